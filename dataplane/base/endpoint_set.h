@@ -9,10 +9,10 @@
 namespace ringroad {
 
 // Programs that a configuration may allow on a node.
-inline constexpr std::size_t kProgramsMax = 224;
+inline constexpr std::size_t kProgramsMax = 256;
 // Their attachments, an endpoint each: a program may have several, and the tools of operators have
-// some of their own. Frames name an endpoint by one byte.
-inline constexpr std::size_t kEndpointsMax = 256;
+// some of their own.
+inline constexpr std::size_t kEndpointsMax = 320;
 // The last is for a program within the dataplane's own process.
 inline constexpr std::uint16_t kInlineEndpoint = kEndpointsMax - 1;
 // Received on other lcores for programs that do not read: for all of them together. One alone may

@@ -52,13 +52,21 @@ dist_net_error_t TransmitHalf::check(const dist_net_outgoing_t& message) const {
   return DIST_NET_SUCCESS;
 }
 
-// Without a word of the dataplane's, the quota.
+// Without a word of the dataplane's, the quota. It is a share of what receivers without room leave
+// of the arena: whatever is under way may come back and wait, too.
 std::uint32_t TransmitHalf::bytes_worth(std::uint16_t node) const {
   const std::uint32_t shown = control_.worth[node].load(std::memory_order_relaxed);
-  return shown == 0 ? quota_.quota().bytes : std::min(shown, quota_.quota().bytes);
+  std::uint32_t quota = quota_.quota().bytes;
+  if (control_.verdict.lines.load(std::memory_order_relaxed) != 0) [[unlikely]] {
+    const std::uint64_t waiting = control_.waiting[0].bytes.load(std::memory_order_relaxed);
+    quota -= static_cast<std::uint32_t>(std::min<std::uint64_t>(waiting, arena_bytes_) * quota /
+                                        arena_bytes_);
+  }
+  return shown == 0 ? quota : std::min(shown, quota);
 }
 
-// But for what waits there for receivers without room.
+// But for what waits there for receivers without room. Likewise, the quota of messages is a share
+// of what all such receivers leave: the difference counts as used.
 host::Quota TransmitHalf::used_toward(std::uint16_t node) const {
   host::Quota used = quota_.used(node);
   if (control_.verdict.lines.load(std::memory_order_relaxed) == 0) [[likely]]
@@ -66,6 +74,9 @@ host::Quota TransmitHalf::used_toward(std::uint16_t node) const {
   const auto& waiting = control_.waiting[node];
   used.messages -= std::min(used.messages, waiting.messages.load(std::memory_order_relaxed));
   used.bytes -= std::min(used.bytes, waiting.bytes.load(std::memory_order_relaxed));
+  const std::uint32_t quota = quota_.quota().messages;
+  const std::uint32_t all = control_.waiting[0].messages.load(std::memory_order_relaxed);
+  used.messages = std::min(quota, used.messages + all * quota / host::kTransmitUnits);
   return used;
 }
 

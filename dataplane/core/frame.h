@@ -69,8 +69,8 @@
 // machines may run as it. The header alone counts, and a control process' beacon fills the rest
 // (control/core/beacon.h), without records and trailer. UDP's checksum covers it.
 //
-// `flags` are marks in the low byte (core/message.h). A message that is marked to go in a line has
-// the index of its sender in the high byte, and stands in a record of its own. So does each one
+// `flags` are marks in the low 4 bits (core/message.h). A message that is marked to go in a line
+// has the index of its sender above them, and stands in a record of its own. So does each one
 // behind it that goes to the same program, until the line ends (core/receiver_gates.h).
 //
 // A cancelled message (kMarkCancelled) has length 0 and no payload. Its type field holds the

@@ -95,7 +95,7 @@ namespace {
 
 // Of a message that has not been cancelled.
 bool are_good_flags(std::uint16_t flags) {
-  const auto marks = static_cast<std::uint8_t>(flags);
+  const std::uint8_t marks = marks_of(flags);
   return flags == 0 || marks == kMarkInLine || marks == (kMarkInLine | kMarkBeginsLine);
 }
 

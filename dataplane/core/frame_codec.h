@@ -27,11 +27,22 @@ inline constexpr std::size_t kAckRangesMax = 32;
 struct MessageRecord {
   std::uint8_t kind = static_cast<std::uint8_t>(RecordKind::kMessage);
   std::uint8_t priority = 0;
-  std::uint16_t flags = 0;  // marks, and in a line also its sender's index << 8
+  std::uint16_t flags = 0;  // marks, and in a line also its sender's index
   std::uint32_t type = 0;
   std::uint32_t sequence = 0;
   std::uint32_t length = 0;
 };
+
+inline constexpr unsigned kMarkBits = 4;
+constexpr std::uint16_t flags_of(std::uint8_t marks, std::uint16_t sender) {
+  return static_cast<std::uint16_t>(marks | sender << kMarkBits);
+}
+constexpr std::uint8_t marks_of(std::uint16_t flags) {
+  return static_cast<std::uint8_t>(flags % (1u << kMarkBits));
+}
+constexpr std::uint16_t sender_of(std::uint16_t flags) {
+  return static_cast<std::uint16_t>(flags >> kMarkBits);
+}
 
 struct RunRecord {
   std::uint8_t kind = static_cast<std::uint8_t>(RecordKind::kRun);
@@ -58,7 +69,7 @@ struct OutcomeRecord {
   std::uint32_t program = 0;
 };
 inline constexpr std::uint16_t kOutcomeReturned = 5;
-inline constexpr std::uint32_t kProgramIndexMax = 511;
+inline constexpr std::uint32_t kProgramIndexMax = 1'023;
 
 struct AckRecord {
   std::uint8_t kind = static_cast<std::uint8_t>(RecordKind::kAck);

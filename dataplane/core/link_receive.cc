@@ -221,8 +221,8 @@ void Link::process_records(const FrameShape& shape, Incoming& in, Nanos now) {
                                .pieces = pieces,
                                .frames = frames,
                                .is_returnable = returns_,
-                               .marks = static_cast<std::uint8_t>(flags),
-                               .owner = static_cast<std::uint16_t>(flags >> 8)};
+                               .marks = marks_of(flags),
+                               .owner = sender_of(flags)};
   const DeliverResult result = sink_.on_message(message);
   if (result == DeliverResult::kDelivered) {
     ++statistics_.messages_received;

@@ -34,7 +34,7 @@ MessageRecord record_of(const MessageTraits& message, std::uint64_t sequence, bo
   record.type = message.type.value;
   record.length = message.length;
   if (message.marks != 0 && has_lines) [[unlikely]]
-    record.flags = static_cast<std::uint16_t>(message.marks | message.owner << 8);
+    record.flags = flags_of(message.marks, message.owner);
   return record;
 }
 

@@ -6,7 +6,8 @@
 
 namespace ringroad {
 
-static_assert(kEndpointsMax - 1 <= kProgramIndexMax, "frames name programs");
+static_assert(2 * kEndpointsMax - 1 <= kProgramIndexMax, "frames name programs, and groups");
+static_assert(sender_of(flags_of(kMarkInLine, kEndpointsMax - 1)) == kEndpointsMax - 1);
 
 ReceiverGates::ReceiverGates()
     : gates_(static_cast<Gate*>(std::calloc(kGates, sizeof(Gate))), &std::free) {

@@ -5,9 +5,17 @@
 #include "dataplane/base/check.h"
 
 namespace ringroad {
+namespace {
 
-ReceiverLines::ReceiverLines(std::uint32_t messages_max, std::uint32_t waiting_bytes_most)
-    : waiting_bytes_most_(waiting_bytes_most),
+// Of `all` for one line. All lines together stay near half of it, however many they are.
+std::uint32_t share(std::uint32_t all, std::uint32_t of_others, std::uint32_t parts) {
+  return std::max(1u, (all / 2 - std::min(all / 2, of_others)) * 2 / parts);
+}
+
+}  // namespace
+
+ReceiverLines::ReceiverLines(std::uint32_t messages_max, std::uint32_t bytes_max)
+    : most_{messages_max, bytes_max},
       lines_(kLinesMax),
       nodes_(std::make_unique_for_overwrite<Node[]>(messages_max)) {
   free_.reserve(kLinesMax);   // at start
@@ -109,16 +117,17 @@ void ReceiverLines::insert(std::uint16_t index, const Message& message) {
 }
 
 void ReceiverLines::count(Line& line, std::uint32_t messages, std::uint32_t bytes, bool is_more) {
-  Waiting& all = waiting_[line.receiver.node.value];
   const std::uint32_t sign = is_more ? 1u : ~0u;  // unsigned: adds or takes away
-  line.waiting += sign * messages;
-  line.waiting_bytes += sign * bytes;
-  all.messages += sign * messages;
-  all.bytes += sign * bytes;
+  for (Waiting* sum : {&line.waiting, &waiting_[line.receiver.node.value], &waiting_[0]}) {
+    sum->messages += sign * messages;
+    sum->bytes += sign * bytes;
+  }
   has_changed_ = true;
-  const bool is_above = line.waiting >= kWaitingMost || line.waiting_bytes >= waiting_bytes_most_;
-  const bool is_below =
-      line.waiting <= kWaitingMost / 2 && line.waiting_bytes <= waiting_bytes_most_ / 2;
+  const Waiting &own = line.waiting, &all = waiting_[0];
+  const Waiting most{share(most_.messages, all.messages - own.messages, kShareOfMessages),
+                     share(most_.bytes, all.bytes - own.bytes, kShareOfBytes)};
+  const bool is_above = own.messages >= most.messages || own.bytes >= most.bytes;
+  const bool is_below = own.messages <= most.messages / 2 && own.bytes <= most.bytes / 2;
   line.is_full = is_above || (line.is_full && !is_below);
 }
 
@@ -128,7 +137,7 @@ std::uint32_t ReceiverLines::poll(Nanos now, std::uint32_t newest, Carrier& carr
     const std::uint16_t index = used_[i];
     left += advance(index, now, newest, carrier);
     const Line& line = lines_[index];
-    if (line.waiting == 0 && line.under_way == 0 && now - line.used >= kForgotten) {
+    if (line.waiting.messages == 0 && line.under_way == 0 && now - line.used >= kForgotten) {
       end(index);
       used_.erase(used_.begin() + static_cast<std::ptrdiff_t>(i));
     } else {

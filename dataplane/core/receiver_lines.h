@@ -32,8 +32,10 @@ class ReceiverLines {
   static constexpr std::size_t kLinesMax = 256, kTypesMax = 1'024;
   static constexpr Nanos kRetryLeast = milliseconds(1), kRetryMost = milliseconds(16);
   static constexpr Nanos kForgotten = seconds(1);
-  // Of a line: beyond either, the program shall send it no more for now.
-  static constexpr std::uint32_t kWaitingMost = 256;
+  // A line is full, and the program shall send it no more for now, when it has this share of what
+  // the other lines leave of the program's messages, or of its bytes. So many full lines together
+  // still leave room for the receivers that read.
+  static constexpr std::uint32_t kShareOfMessages = 16, kShareOfBytes = 8;
 
   struct Receiver {
     NodeId node;
@@ -62,8 +64,8 @@ class ReceiverLines {
     ~Carrier() = default;
   };
 
-  // `waiting_bytes_most`: likewise for kWaitingMost.
-  ReceiverLines(std::uint32_t messages_max, std::uint32_t waiting_bytes_most);
+  // What the program can have under way.
+  ReceiverLines(std::uint32_t messages_max, std::uint32_t bytes_max);
 
   bool empty() const { return used_.empty(); }
   // The line that a message of that type has to join; kNone: it goes its own way.
@@ -86,7 +88,7 @@ class ReceiverLines {
   struct Waiting {
     std::uint32_t messages = 0, bytes = 0;
   };
-  // Messages that wait in lines to that node.
+  // Messages that wait in lines to that node; for node 0, in all lines.
   const Waiting& waiting(NodeId node) const { return waiting_[node.value]; }
   // Whether anything of the above, or of the following, changed since the last call.
   bool has_changed() { return std::exchange(has_changed_, false); }
@@ -103,7 +105,7 @@ class ReceiverLines {
   struct Line {
     Receiver receiver;
     std::uint16_t first = kNone, last = kNone;
-    std::uint32_t waiting = 0, waiting_bytes = 0;
+    Waiting waiting;
     std::uint32_t under_way = 0;
     std::uint32_t window = 1;  // how many may be
     bool is_begun = false;     // the gate is open
@@ -137,7 +139,7 @@ class ReceiverLines {
   bool may_leave(Line& line, Nanos now, std::uint32_t newest, Carrier& carrier);
   void end(std::uint16_t index);
 
-  const std::uint32_t waiting_bytes_most_;
+  const Waiting most_;
   std::vector<Line> lines_;
   std::vector<std::uint16_t> free_, used_;
   std::vector<Type> types_;

@@ -54,7 +54,7 @@ Application::Application(const ApplicationConfig& config, const ChannelGeometry&
       units_(kTransmitUnits),
       quota_(
           Quota::of(config.quota_percent, geometry.transmit_arena_bytes, config.message_bytes_max)),
-      lines_(kTransmitUnits, geometry.transmit_arena_bytes / 8),
+      lines_(kTransmitUnits, geometry.transmit_arena_bytes),
       receive_blocks_(geometry.receive_arena_bytes),
       slots_(kReceiveSlots) {
   RR_CHECK(segment_.bytes() >= geometry.segment_bytes);

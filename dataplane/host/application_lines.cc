@@ -103,7 +103,7 @@ void Application::take_back(std::uint16_t index, std::uint16_t program) {
 // What the library has to know of lines. News may mean room for somebody who waits.
 void Application::show_lines() {
   ChannelControl& shown = control();
-  for (std::uint16_t node = 1; node <= kNodesMax; ++node) {
+  for (std::uint16_t node = 0; node <= kNodesMax; ++node) {
     const ReceiverLines::Waiting& waiting = lines_.waiting(NodeId{node});
     shown.waiting[node].messages.store(waiting.messages, std::memory_order_relaxed);
     shown.waiting[node].bytes.store(waiting.bytes, std::memory_order_relaxed);

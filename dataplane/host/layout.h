@@ -173,7 +173,7 @@ struct ChannelControl {
   // 0 where the dataplane is of a release that did not tell.
   std::atomic<std::uint32_t> worth[kNodesMax + 1];
   // By node id: messages, and bytes of their blocks, that wait for receivers without room
-  // (core/receiver_lines.h). They count for no quota.
+  // (core/receiver_lines.h). They count for no quota. Node 0 has the sums.
   struct Waiting {
     std::atomic<std::uint32_t> messages, bytes;
   } waiting[kNodesMax + 1];

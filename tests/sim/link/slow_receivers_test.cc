@@ -192,7 +192,7 @@ class Sender final : public ReceiverLines::Carrier {
 
   const std::uint16_t owner_;
   Link1& node_;
-  ReceiverLines lines_{kMessages, 1 << 20};
+  ReceiverLines lines_{kMessages, 8 << 20};
   std::vector<Unit> units_{kMessages};
   std::vector<std::uint16_t> free_;
   std::uint32_t number_ = 0;
