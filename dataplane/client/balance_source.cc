@@ -178,9 +178,16 @@ void BalanceThread::forget_lost(Nanos now) {
 
 void BalanceThread::report(std::size_t node, bool success, std::uint64_t latency_ns) {
   latency_ns = std::min(latency_ns, kLatencyMaxNs);
-  take_back(node);
+  end(node);
   source_.results().report(node, success, static_cast<float>(latency_ns), caller_.line(node));
   source_.maintain(monotonic_now());
+}
+
+void BalanceThread::take_back(std::size_t node) {
+  end(node);
+  const Nanos now = monotonic_now();
+  source_.results().pass_over(node, now);
+  source_.maintain(now);
 }
 
 void BalanceThread::hear(std::size_t node, std::uint32_t queue_depth, float load) {

@@ -94,10 +94,8 @@ class alignas(kCacheLineBytes) BalanceThread {
     return node;
   }
   void report(std::size_t node, bool success, std::uint64_t latency_ns);
-  void take_back(std::size_t node) {
-    if (!caller_.end(node)) source_.results().give_back(node);
-    tell_threads();
-  }
+  // The request was not made. Other nodes are preferred for a moment.
+  void take_back(std::size_t node);
   void hear(std::size_t node, std::uint32_t queue_depth, float load);
 
   // With the latest table.
@@ -126,6 +124,10 @@ class alignas(kCacheLineBytes) BalanceThread {
         return caller_.consistent_hash(*table_, key, size);
     }
     return 0;
+  }
+  void end(std::size_t node) {
+    if (!caller_.end(node)) source_.results().give_back(node);
+    tell_threads();
   }
   // A store to the thread's own memory, which the others read when they refresh().
   void tell_threads() { near_requests_.store(caller_.near_requests(), std::memory_order_relaxed); }

@@ -41,7 +41,8 @@ DIST_NET_API raft_node_id_t load_balancer_select_node(int algorithm, const void*
 
 /* Reports a node's load, for this program's own choices. The node's control process reports its
  * load by itself, so call this only if the program knows more, or sooner. It helps most to call it
- * with each reply, if the reply says how many requests still wait there.
+ * with each reply, if the reply says how many requests still wait there. Once each near node
+ * has a queue of 4 (at the default limit of load), other zones get work too.
  *   cpu_usage, memory_usage, network_usage   0 to 1
  *   queue_depth                              requests at the node, of all callers
  *   messages_per_second                      for people; does not change a choice */
@@ -57,7 +58,8 @@ DIST_NET_API void load_balancer_report_request_result(raft_node_id_t node_id, bo
                                                       uint64_t response_time_ns);
 
 /* Takes a choice back, for a request that was not made after all, such as without room to send it.
- * That is neither a success nor a failure of the node. */
+ * That is neither a success nor a failure of the node. For about a quarter of a second this program
+ * prefers other nodes, also those of other zones. A session key keeps its node. */
 DIST_NET_API void load_balancer_take_back(raft_node_id_t node_id);
 
 /* ---- More than one answer, or not from all nodes --------------------------------------------- */

@@ -11,6 +11,8 @@ constexpr float kLatencyFall = 1.0f / 16;
 // A node that failed is tried again after this time, and after twice the time if it fails again.
 constexpr Nanos kPause = seconds(1);
 constexpr std::uint32_t kPauseDoublingsMax = 5;
+// A node without room is passed over for this time.
+constexpr Nanos kFullFor = milliseconds(250);
 constexpr Nanos kSessionGeneration = seconds(60);
 
 std::uint64_t mix(std::uint64_t z) {  // splitmix64's last step
@@ -78,6 +80,15 @@ void BalanceResults::give_back(std::size_t node) {
   notify();
 }
 
+void BalanceResults::pass_over(std::size_t node, Nanos now) {
+  constexpr auto kRelaxed = std::memory_order_relaxed;
+  nodes_[node].full_until.store((now + kFullFor).count, kRelaxed);
+  if (last_full() == balance_bit(node)) return;
+  last_full_.store(balance_bit(node), kRelaxed);
+  full_.fetch_or(balance_bit(node), kRelaxed);
+  notify();
+}
+
 void BalanceResults::hear(std::size_t node, std::uint32_t queue_depth, float load) {
   Node& row = nodes_[node];
   row.heard_load.store(load, std::memory_order_relaxed);
@@ -102,6 +113,12 @@ void BalanceResults::tick(Nanos now) {
       avoided_.fetch_and(~balance_bit(node), kRelaxed);
       notify();
     }
+  }
+  for (std::uint64_t left = full(); left != 0; left &= left - 1) {
+    const auto node = static_cast<std::size_t>(std::countr_zero(left));
+    if (now.count < nodes_[node].full_until.load(kRelaxed)) continue;
+    full_.fetch_and(~balance_bit(node), kRelaxed);
+    notify();
   }
   std::int64_t since = generation_since_.load(kRelaxed);
   if (now.count - since < kSessionGeneration.count ||
@@ -145,6 +162,7 @@ void BalanceCaller::adopt(const BalanceNodes& nodes) {
     if (std::exchange(heard_before_[i], heard_[i]) != heard_[i]) continue;
     elsewhere_[i] = std::max(0.0f, nodes_.nodes[i].waiting - static_cast<float>(outstanding_[i]));
     loads_[i] = nodes_.nodes[i].load;
+    queueing_ &= ~balance_bit(i);
   }
   unweighed_ = nodes_.known;
   look();
@@ -163,7 +181,7 @@ void BalanceCaller::look() {
 }
 
 void BalanceCaller::look_near() {
-  near_ = without_avoided(nodes_.usable & nodes_.near, results_.avoided());
+  near_ = without_avoided(nodes_.usable & nodes_.near, results_.avoided()) & ~results_.full();
   near_requests_ = 0;
   for (std::uint64_t left = near_; left != 0; left &= left - 1) {
     near_requests_ += outstanding_[static_cast<std::size_t>(std::countr_zero(left))];
@@ -180,12 +198,13 @@ void BalanceCaller::look_near() {
 }
 
 bool BalanceCaller::have_enough(std::uint64_t near) const {
+  if (nodes_.near_requests_max == 0) return false;
+  if ((near & ~queueing_) == 0) return true;
   std::uint64_t requests = near_elsewhere_;
   for (std::uint64_t left = near; left != 0; left &= left - 1) {
     requests += outstanding_[static_cast<std::size_t>(std::countr_zero(left))];
   }
-  return nodes_.near_requests_max != 0 &&
-         requests >= nodes_.near_requests_max * static_cast<std::uint64_t>(std::popcount(near));
+  return requests >= nodes_.near_requests_max * static_cast<std::uint64_t>(std::popcount(near));
 }
 
 void BalanceCaller::weigh(std::size_t node) {
@@ -212,8 +231,14 @@ void BalanceCaller::mask(std::uint64_t among) {
 
 std::uint64_t BalanceCaller::candidates(std::uint64_t among) const {
   const std::uint64_t usable = nodes_.usable & among;
-  const std::uint64_t near = without_avoided(usable & nodes_.near, results_.avoided());
-  return near != 0 && !have_enough(near) ? near : without_avoided(usable, results_.avoided());
+  const std::uint64_t full = results_.full();
+  const std::uint64_t near = without_avoided(usable & nodes_.near, results_.avoided()) & ~full;
+  if (near != 0 && !have_enough(near)) return near;
+  const std::uint64_t all = without_avoided(usable, results_.avoided());
+  if ((all & ~full) != 0) return all & ~full;
+  // None had room. Another one than the last may have some by now.
+  const std::uint64_t others = all & ~results_.last_full();
+  return others != 0 ? others : all;
 }
 
 std::uint64_t BalanceCaller::hash_candidates(std::uint64_t among) const {

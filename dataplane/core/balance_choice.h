@@ -49,6 +49,8 @@ class BalanceResults {
   void report(std::size_t node, bool success, float latency_ns, float line);
   // The request was another thread's.
   void give_back(std::size_t node);
+  // The node had no room for a request. Others are preferred for a moment.
+  void pass_over(std::size_t node, Nanos now);
   void hear(std::size_t node, std::uint32_t queue_depth, float load);
   Heard heard(std::size_t node) const {
     const std::uint64_t word = nodes_[node].heard.load(std::memory_order_relaxed);
@@ -70,6 +72,9 @@ class BalanceResults {
   std::uint32_t changes() const { return changes_.load(std::memory_order_acquire); }
   // Nodes that fail for this process, whatever others see.
   std::uint64_t avoided() const { return avoided_.load(std::memory_order_relaxed); }
+  // Nodes that had no room a moment ago, and the latest of them.
+  std::uint64_t full() const { return full_.load(std::memory_order_relaxed); }
+  std::uint64_t last_full() const { return full() & last_full_.load(std::memory_order_relaxed); }
   float latency_ns(std::size_t node) const {
     return nodes_[node].latency_ns.load(std::memory_order_relaxed);
   }
@@ -107,10 +112,11 @@ class BalanceResults {
     std::atomic<std::uint64_t> successes{0}, failures{0}, latency_sum_ns{0}, line{0};
     std::atomic<std::int64_t> back_at{0};  // 0: not decided yet
     std::atomic<std::uint32_t> times_out{0};
+    std::atomic<std::int64_t> full_until{0};
   };
 
   alignas(kCacheLineBytes) std::atomic<std::uint32_t> changes_{0};
-  std::atomic<std::uint64_t> avoided_{0}, returned_{0};
+  std::atomic<std::uint64_t> avoided_{0}, returned_{0}, full_{0}, last_full_{0};
   std::atomic<std::uint32_t> failures_until_out_{3}, successes_until_back_{5};
   std::atomic<std::uint32_t> generation_{0};
   std::atomic<std::int64_t> generation_since_{0};
@@ -171,6 +177,10 @@ class BalanceCaller {
     elsewhere_[node] = std::max(static_cast<float>(heard.queue_depth) - own, 0.0f);
     loads_[node] = results_.heard_load(node);
     unweighed_ |= balance_bit(node);
+    const bool has_queue = heard.queue_depth >= nodes_.near_requests_max;
+    if (has_queue == ((queueing_ & balance_bit(node)) != 0)) return;
+    queueing_ ^= balance_bit(node);
+    if ((near_ & balance_bit(node)) != 0) look_near();
   }
   // Lately the process had `average` requests under way there. Any beyond that were lost.
   void forget_lost(std::size_t node, double average);
@@ -184,6 +194,7 @@ class BalanceCaller {
   std::uint32_t outstanding(std::size_t node) const { return outstanding_[node]; }
   std::uint64_t candidates() const { return candidates_; }
   // Those that a wish leaves, by the same rules: near nodes alone, until they have requests enough.
+  // Nodes without room come last.
   std::uint64_t candidates(std::uint64_t among) const;
   // A key has one node, wherever its callers are.
   std::uint64_t hash_candidates(std::uint64_t among) const;
@@ -274,8 +285,9 @@ class BalanceCaller {
   // This thread's requests there, their number from which on all nodes are candidates, and those of
   // the other threads.
   std::uint32_t near_requests_ = 0, near_full_ = ~0u, near_elsewhere_ = 0;
-  std::uint64_t masked_ = 0;  // the nodes in lowest_
-  std::uint64_t listed_ = 0;  // what members_ holds
+  std::uint64_t queueing_ = 0;  // nodes that were heard to have requests enough, of all callers
+  std::uint64_t masked_ = 0;    // the nodes in lowest_
+  std::uint64_t listed_ = 0;    // what members_ holds
   std::uint32_t member_count_ = 0;
   std::uint64_t unweighed_ = 0;  // nodes whose costs have changed since they were computed
   // A tournament: behind the first kNodesMax come the nodes' costs, and [i] has the lower ones of

@@ -83,6 +83,17 @@ def test_three_nodes_on_virtual_cards_exchange_messages(scene):
         deployment.assert_nothing_left()
 
 
+def work_is_spread_over_the_zones(deployment):
+    scene = deployment.scene
+    if not os.path.exists(scene.program(CONTROL)):
+        return  # its stand-in does not balance
+    done = scene.run("env", f"PYTHONPATH={harness.TREE}/tools/python", "PYTHONDONTWRITEBYTECODE=1",
+                     f"LD_LIBRARY_PATH={scene.program('dataplane/client')}", sys.executable,
+                     os.path.join(os.path.dirname(os.path.abspath(__file__)), "workers.py"),
+                     seconds=120)  # fmt: skip
+    assert done.code == 0, done.tail()
+
+
 def killed_processes_are_told_and_started_again(deployment):
     before = {name: deployment.pid(name) for name in NAMES}
     kill(before["node-2-dataplane"])
@@ -122,6 +133,7 @@ def messages_flow_after_the_fabric_was_killed_and_started(deployment):
 def test_a_deployment_is_damaged_and_repaired(scene):
     with Deployment(scene, real_tree(scene)) as deployment:
         deployment.succeed("deploy", "--cluster-size", 3)
+        work_is_spread_over_the_zones(deployment)
         killed_processes_are_told_and_started_again(deployment)
         one_process_of_a_node_is_ended_alone(deployment)
         messages_flow_after_the_fabric_was_killed_and_started(deployment)

@@ -439,6 +439,46 @@ TEST(BalanceChoice, ManyRequestsAtOnceGoBeyondTheZone) {
   }
 }
 
+TEST(BalanceChoice, ANodeWithoutRoomIsPassedOverForAMoment) {
+  for (const BalanceAlgorithm algorithm : kAll) {
+    if (algorithm == BalanceAlgorithm::kConsistentHash) continue;
+    ZonedFleet fleet;
+    const auto choose = [&](std::uint64_t among = ~std::uint64_t{0}) {
+      return fleet.choose_often(algorithm, 30, false, {.among = among});
+    };
+    const Counts by_key = fleet.choose_often(BalanceAlgorithm::kConsistentHash, 30);
+    fleet.results.pass_over(0, fleet.now);
+    fleet.results.tick(fleet.now + milliseconds(100));
+    EXPECT_EQ(choose()[1], 0);
+    EXPECT_EQ(choose(0b011)[2], 30);
+    EXPECT_EQ(choose(0b001)[1], 30) << "there is no other";
+    EXPECT_EQ(fleet.choose_often(BalanceAlgorithm::kConsistentHash, 30), by_key);
+    fleet.results.pass_over(1, fleet.now);
+    EXPECT_EQ(choose()[3], 30);
+    fleet.results.pass_over(2, fleet.now);
+    const Counts all_full = choose();
+    EXPECT_EQ(all_full[1] + all_full[2], 30) << "any but the last one";
+    fleet.results.tick(fleet.now + seconds(1));
+    EXPECT_EQ(choose()[1], 30);
+  }
+}
+
+TEST(BalanceChoice, AQueueThatANearNodeReportsOpensOtherZones) {
+  ZonedFleet fleet;
+  const auto near_choices_with = [&](std::uint32_t queue_depth) {
+    fleet.results.hear(0, queue_depth, 0);
+    fleet.caller->on_heard(0);
+    return fleet.choose_often(BalanceAlgorithm::kRoundRobin, 60)[1];
+  };
+  EXPECT_EQ(near_choices_with(3), 60);
+  EXPECT_EQ(near_choices_with(4), 20);
+  EXPECT_EQ(near_choices_with(0), 60);
+  EXPECT_EQ(near_choices_with(100), 20);
+  fleet.tick();
+  fleet.tick();
+  EXPECT_EQ(fleet.choose_often(BalanceAlgorithm::kRoundRobin, 60)[1], 60) << "the report is old";
+}
+
 TEST(BalanceChoice, RequestsOfOtherThreadsCountForTheZoneToo) {
   ZonedFleet fleet;
   fleet.caller->set_near_elsewhere(3);

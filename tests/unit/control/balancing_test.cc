@@ -15,6 +15,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -118,6 +119,20 @@ TEST_F(BalancingTest, ThreadsOfAProgramFillTheZoneTogetherAndThenGoBeyond) {
     EXPECT_EQ(counts[1], 4) << "as long as the near node has few requests";
   }
   for (const std::size_t node : {1u, 2u, 3u}) EXPECT_GE(counts[node], 10) << "node " << node;
+}
+
+TEST_F(BalancingTest, AfterAChoiceIsTakenBackAllThreadsPreferOtherNodes) {
+  BalanceSource source(config_.host.socket);
+  ASSERT_EQ(source.open(), DIST_NET_SUCCESS);
+  source.maintain(monotonic_now() + seconds(3'600));  // so the moment does not end by itself
+  BalanceThread thread(source, 1), other(source, 2);
+  const std::size_t node = thread.choose(BalanceAlgorithm::kLeastLoaded, nullptr, 0) - 1;
+  thread.take_back(node);
+  EXPECT_EQ(thread.caller().outstanding(node), 0u);
+  EXPECT_EQ(source.results().totals(node).failures, 0u);
+  for (BalanceThread* one : {&thread, &other}) {
+    EXPECT_EQ(one->caller().candidates(), 0b111 & ~balance_bit(node));
+  }
 }
 
 TEST_F(BalancingTest, ControlSumsUpWhatProgramsReport) {
@@ -278,6 +293,7 @@ class LoadBalancerTest : public BalancingTest {
   void a_key_has_one_node_however_it_is_asked_for();
   void work_that_needs_consensus_goes_where_a_majority_is();
   void a_choice_is_explained();
+  void a_choice_is_taken_back();
   void without_a_healthy_node_the_error_says_so();
 };
 
@@ -291,6 +307,7 @@ TEST_F(LoadBalancerTest, MeetsEachRequest) {
   work_that_needs_consensus_goes_where_a_majority_is();
   a_choice_is_explained();
   without_a_healthy_node_the_error_says_so();
+  a_choice_is_taken_back();
 }
 
 void LoadBalancerTest::work_for_a_service_goes_to_its_nodes() {
@@ -342,6 +359,19 @@ void LoadBalancerTest::a_choice_is_explained() {
   EXPECT_NE(all.find("; weights"), std::string::npos) << all;
   EXPECT_EQ(load_balancer_explain(&request, text.data(), 8), length) << "of the whole text";
   EXPECT_EQ(std::string{text.data()}, all.substr(0, 7));
+}
+
+void LoadBalancerTest::a_choice_is_taken_back() {
+  std::thread([] {  // without the requests that the other cases have left open
+    load_balancer_request_t request{};
+    request.among = LOAD_BALANCER_NODE(2);
+    request.outstanding_max = 1;
+    for (int i = 0; i < 10; ++i) {  // more than the failures that would take it out
+      EXPECT_EQ(choose(request, 2), (Chosen{1, 0, 1, 0}));
+      load_balancer_take_back(2);
+    }
+  })
+      .join();
 }
 
 void LoadBalancerTest::without_a_healthy_node_the_error_says_so() {

@@ -47,7 +47,8 @@ def report(node: int, seconds: float | None) -> None:
 
 
 def take_back(node: int) -> None:
-    """The chosen node was not asked after all, such as without room to send. That is no failure."""
+    """The chosen node was not asked after all, such as without room to send. That is no failure.
+    Other nodes are preferred for a moment, also those of other zones."""
     later("load_balancer_take_back")(node)
 
 
