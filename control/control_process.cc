@@ -258,9 +258,16 @@ void ControlProcess::tick() {
 
 void ControlProcess::tell_services() {
   const NodeId self = state_.config().local_node.node_id;
+  Receivers::Seen receivers{.dataplane = state_.report().started};
+  const host::ApplicationsReport& programs = state_.applications();
+  for (std::size_t i = 0; i < programs.count; ++i) {
+    const host::ApplicationsReport::Row& row = programs.rows[i];
+    if (row.binding_count != 0) receivers.processes.insert(row.process_id);
+  }
   services_.tick(state_.is_live() && state_.report().consensus.is_here,
                  {.nodes_up = state_.links_up() | node_bit(self),
-                  .is_partitioned = state_.network().is_likely()});
+                  .is_partitioned = state_.network().is_likely(),
+                  .receivers = std::move(receivers)});
 }
 
 // Reads the latest counters for later questions, in this thread or another.

@@ -1,6 +1,9 @@
 #include "control/services/service_registry.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "absl/strings/numbers.h"
@@ -12,6 +15,7 @@
 #include "dataplane/client/registry.h"
 #include "dataplane/client/service_view.h"
 #include "dataplane/system/clock.h"
+#include "dataplane/system/file.h"
 
 namespace ringroad::control {
 namespace {
@@ -27,6 +31,11 @@ constexpr std::uint32_t kKeepLeaseMs = 700;
 constexpr Nanos kLeaseInterval = seconds(1);
 // Other nodes may take slots that this one does not know of yet.
 constexpr int kSlotTriesMax = 100;
+constexpr std::size_t kReceiversBytesMax = 256 << 20;
+
+std::string receivers_file(const std::string& host_socket) {
+  return host::path_beside(host_socket, "-receivers");
+}
 
 std::string key_of(std::uint32_t slot) {
   return absl::StrFormat("%s%05d", std::string(kServicePrefix), slot);
@@ -78,6 +87,7 @@ RpcResult ServiceRegistry::follow(const Network& network) {
     if (error == DIST_REGISTRY_OK) file_->table().confirm(asked);
     if (error != DIST_REGISTRY_OK && !is_interrupted_) return error_of(error);
   }
+  keep_receivers(network.receivers);
   // The services of a drained node go on, too.
   registry_->set_goes_on(true);
   keep_registrations();
@@ -124,17 +134,34 @@ void ServiceRegistry::adopt_registrations() {
   const ServiceTable& table = elder.table(monotonic_now());
   table.for_each("", [&](std::uint32_t slot, const ServiceFacts& facts) {
     ServiceRecord record;
-    if (facts.node == node_.value && is_running(facts.process, facts.process_started) &&
-        table.read(slot, record)) {
-      registrations_.push_back({.slot = slot,
-                                .process = record.process,
-                                .process_started = record.process_started,
-                                .type = record.type,
-                                .name = record.name,
-                                .value = service_json(record).dump()});
-    }
+    if (facts.node == node_.value && table.read(slot, record)) adopt(slot, record);
     return true;
   });
+  adopt_receivers();
+}
+
+void ServiceRegistry::adopt(std::uint32_t slot, const ServiceRecord& record) {
+  if (!is_running(record.process, record.process_started)) return;
+  registrations_.push_back({.slot = slot,
+                            .process = record.process,
+                            .process_started = record.process_started,
+                            .type = record.type,
+                            .name = record.name,
+                            .value = service_json(record).dump()});
+}
+
+void ServiceRegistry::adopt_receivers() {
+  const auto text = read_file(receivers_file(host_socket_), kReceiversBytesMax);
+  Json saved = Json::parse(text.value_or(""), nullptr, /*allow_exceptions=*/false);
+  if (!saved.is_object() || !saved["withheld"].is_object()) return;
+  receivers_.restore(saved["receivers"]);
+  for (const auto& [digits, value] : saved["withheld"].items()) {
+    std::uint32_t slot = 0;
+    ServiceRecord record;
+    const bool is_service = absl::SimpleAtoi(digits, &slot) && slot < kServiceSlots &&
+                            read_service(value, record).empty() && record.node == node_.value;
+    if (is_service && find(record.type, record.name) == nullptr) adopt(slot, record);
+  }
 }
 
 // ---- What the cluster knows ----
@@ -236,6 +263,25 @@ void ServiceRegistry::keep_leases(Nanos now) {
   }
 }
 
+void ServiceRegistry::keep_receivers(const Receivers::Seen& seen) {
+  std::set<std::uint32_t> offering;
+  for (const Registration& one : registrations_) offering.insert(one.process);
+  receivers_.look(offering, seen, monotonic_now());
+  Json saved = {{"receivers", receivers_.saved()}, {"withheld", Json::object()}};
+  for (const Registration& one : registrations_) {
+    if (!receivers_.is_lost(one.process)) continue;
+    saved["withheld"][absl::StrCat(one.slot)] = Json::parse(one.value, nullptr, false);
+  }
+  const std::string text = saved["receivers"].empty() ? "" : saved.dump();
+  if (std::exchange(receivers_saved_, text) == text) return;
+  const std::string path = receivers_file(host_socket_);
+  if (text.empty()) {
+    ::unlink(path.c_str());
+  } else {
+    room_.Update(replace_files({{.path = path, .text = text, .mode = 0600}}));
+  }
+}
+
 // Removes what belonged to programs that have ended, and writes again what got lost: by a lease
 // that ended while this process was away or had no majority.
 void ServiceRegistry::keep_registrations() {
@@ -257,6 +303,10 @@ void ServiceRegistry::keep_registrations() {
       continue;
     }
     ++i;
+    if (receivers_.is_lost(one.process)) {
+      if (erase(one) != DIST_REGISTRY_OK) return;
+      continue;
+    }
     const Key& key = keys_[one.slot];
     const bool is_own = key.node == node_.value;
     if (is_own && key.lease != 0 && key.lease == lease_of(one.slot)) continue;
@@ -330,7 +380,9 @@ std::optional<std::uint32_t> ServiceRegistry::next_free_slot() {
   for (std::uint32_t i = 0; i < kServiceSlots; ++i) {
     const std::uint32_t slot = next_slot_;
     next_slot_ = (next_slot_ + 1) % kServiceSlots;
-    if (keys_[slot].revision == 0) return slot;
+    if (keys_[slot].revision != 0) continue;
+    // A registration may be without its key for a time.
+    if (std::ranges::count(registrations_, slot, &Registration::slot) == 0) return slot;
   }
   return std::nullopt;
 }
@@ -377,6 +429,7 @@ RpcResult ServiceRegistry::enroll(const ServiceRecord& service) {
   }
   if (error != DIST_REGISTRY_OK) return error_of(error);
   const std::uint32_t type = kServiceMessageTypes + wanted.slot;
+  if (receivers_.is_lost(wanted.process)) receivers_.forget(wanted.process);  // it knows better
   if (before != nullptr) {
     *before = std::move(wanted);
   } else {

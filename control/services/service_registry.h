@@ -9,6 +9,9 @@
 // A control process that starts takes over the registrations of the last one, from its file, if
 // their programs still run.
 //
+// A program that does not come back after a restart of the dataplane (receivers.h) keeps its
+// registrations, but they have no keys until it does. A second file tells the next control process.
+//
 // One thread's, and it blocks: for a Worker. Other threads may call start_over(), interrupt() and
 // stop().
 #pragma once
@@ -22,6 +25,7 @@
 #include <vector>
 
 #include "control/rpc/message.h"
+#include "control/services/receivers.h"
 #include "control/services/service_file.h"
 #include "dataplane/client/dist_registry.h"
 
@@ -40,6 +44,7 @@ class ServiceRegistry {
   struct Network {
     std::uint64_t nodes_up = 0;
     bool is_partitioned = false;
+    Receivers::Seen receivers{};
   };
   // Takes what has changed in the cluster into the table, waiting for that for half a second, and
   // keeps this node's registrations. Its result is null, or why the table is not kept.
@@ -75,12 +80,15 @@ class ServiceRegistry {
 
   std::optional<RpcError> begin();
   void adopt_registrations();
+  void adopt(std::uint32_t slot, const ServiceRecord& record);
+  void adopt_receivers();
   dist_registry_error_t load();
   dist_registry_error_t watch(std::uint32_t timeout_ms);
   void apply(const dist_registry_item_t& item);
   void forget(std::uint32_t slot);
 
   void keep_leases(Nanos now);
+  void keep_receivers(const Receivers::Seen& seen);
   void keep_registrations();
   dist_registry_error_t find_lease(std::uint32_t slot);
   dist_registry_error_t write(const Registration& registration);
@@ -106,6 +114,8 @@ class ServiceRegistry {
   std::vector<Key> keys_ = std::vector<Key>(kServiceSlots);
   dist_registry_watch_t position_{};  // next_revision 0: not known
   std::vector<Registration> registrations_;
+  Receivers receivers_;
+  std::optional<std::string> receivers_saved_;  // the text of their file; empty: there is none
   std::array<std::uint64_t, kServiceSlots / kKeysPerLease> leases_{};  // 0: none
   Nanos leases_kept_;
   std::uint32_t next_slot_;

@@ -1,8 +1,10 @@
 /* Which services run in the cluster, where they are, and how to reach them.
  *
  * A program registers its service with its node. Within about a second all nodes know it, until the
- * program deregisters it or ends: then it is gone within 5 s. Nobody has to renew anything. On a
- * node that is drained, or whose control process is away, services end too. They come back with it.
+ * program deregisters it or ends: then it is gone within 5 s. Nobody has to renew anything. A
+ * drained node keeps its services. While a node's control process is away, its services end too.
+ * They come back with it. A program that had bound a message type has 5 s for dist_net_reconnect()
+ * after a restart of the dataplane. Else its services are gone until it has called that.
  *
  * A lookup reads a copy in shared memory, in the caller's thread: without a message, a lock or a
  * system call. The node's control process keeps the copy from the registry that the cluster agrees

@@ -94,7 +94,7 @@ def remove(deployment: Deployment) -> None:
         names += [f"node-{node}", f"node-{node}-control", f"node-{node}-balance", f"port-{node}"]
         for path in glob.glob(glob.escape(deployment.config_of(node)) + "*"):
             os.unlink(path)
-        for left in ("services", "peers.pem"):
+        for left in ("services", "receivers", "peers.pem"):
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(f"{deployment.sockets}/node-{node}-{left}")
     for name in names:

@@ -1,11 +1,13 @@
 /* A program that offers a service, and one that looks for services.
  *
- *   service offer NODE TYPE NAME [METADATA]   registers it and stays; answers messages to it
+ *   service offer NODE TYPE NAME [METADATA]   registers it and stays; answers messages to it.
+ *                                             Without its dataplane, it reconnects on SIGUSR1
  *   service find NODE TYPE                    prints a line for each: NAME NODE HEALTH METADATA
  *   service call NODE TYPE                    sends a message to one, by the type that it got
  *   service send NODE TYPE                    likewise, but names the service and not its node
  *   service state NODE                        prints: STALE QUORUM PARTITIONED AGE_MS
  *   service time NODE TYPE                    prints how many nanoseconds a lookup takes */
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,10 +26,27 @@ static int fail(const char* what) {
   return 1;
 }
 
-static int offer(const char* type, const char* name, const char* metadata) {
-  const network_endpoint_t endpoint = {.address = "10.0.0.1", .port = 8080};
+static void print_messages(void) {
   dist_net_message_t message;
   int32_t count = 0;
+  while ((count = dist_net_receive(NULL, &message, 1)) >= 0) {
+    if (count == 0) {
+      dist_net_wait(NULL, -1);
+      continue;
+    }
+    printf("got %.*s\n", (int)message.size, (const char*)message.payload);
+    fflush(stdout);
+    dist_net_release(NULL, &message, 1);
+  }
+}
+
+static int offer(const char* type, const char* name, const char* metadata) {
+  const network_endpoint_t endpoint = {.address = "10.0.0.1", .port = 8080};
+  sigset_t go_on;
+  int signal_number = 0;
+  sigemptyset(&go_on);
+  sigaddset(&go_on, SIGUSR1);
+  sigprocmask(SIG_BLOCK, &go_on, NULL);
   if (service_discovery_register_service(type, name, &endpoint, 1, metadata) != 0) {
     return fail("register");
   }
@@ -38,16 +57,11 @@ static int offer(const char* type, const char* name, const char* metadata) {
   }
   puts("registered");
   fflush(stdout);
-  while ((count = dist_net_receive(NULL, &message, 1)) >= 0) {
-    if (count == 0) {
-      dist_net_wait(NULL, -1);
-      continue;
-    }
-    printf("got %.*s\n", (int)message.size, (const char*)message.payload);
-    fflush(stdout);
-    dist_net_release(NULL, &message, 1);
-  }
-  return fail("receive");
+  do {
+    print_messages();
+    sigwait(&go_on, &signal_number);
+  } while (dist_net_reconnect(NULL) == DIST_NET_SUCCESS);
+  return fail("reconnect");
 }
 
 static int32_t find(const char* type, service_discovery_copy_t* copy) {

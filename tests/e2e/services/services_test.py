@@ -3,6 +3,7 @@
 or their node died, and still known on a side without a majority. Prints the times."""
 
 import os
+import pathlib
 import signal
 import sys
 import time
@@ -124,15 +125,36 @@ def test_a_minority_knows_what_it_knew_and_says_so(scene):
 
 def test_services_outlive_their_control_process(scene):
     services = Services(scene)
-    services.offer(1, "inference", "first")
+    first = services.offer(1, "inference", "first")
     services.wait_for(3, ["first"])
     control = next(one for one in scene.processes if one.name == "control")
     control.kill(signal.SIGKILL)
     control.finish()
     services.wait_for(3, [])
     assert services.found(1) == ["first"], "lookups go on without control"
-    scene.control(services.cluster.configs[1])
+    control = scene.control(services.cluster.configs[1])
     services.wait_for(3, ["first"])
+    wait(lambda: services.ask("call", 3, "inference").code == 0, 20, "a message to arrive")
+    a_service_is_gone_until_its_program_reconnects(services, first, control)
+
+
+def a_service_is_gone_until_its_program_reconnects(services, program, control):
+    scene, cluster = services.scene, services.cluster
+    receivers = pathlib.Path(scene.path("node-1-receivers"))
+    wait(receivers.exists, 20, "control to see the program")
+    control.kill(signal.SIGKILL)
+    control.finish()
+    cluster.kill(1)
+    cluster.start(1)
+    control = scene.control(cluster.configs[1])
+    wait(lambda: '"first"' in receivers.read_text("utf-8"), 60, "control to miss the program")
+    for node in (1, 3):
+        services.wait_for(node, [])
+    control.kill(signal.SIGKILL)
+    control.finish()
+    scene.control(cluster.configs[1])
+    program.kill(signal.SIGUSR1)
+    services.wait_for(3, ["first"], 40)
     wait(lambda: services.ask("call", 3, "inference").code == 0, 20, "a message to arrive")
 
 

@@ -10,6 +10,7 @@
 #include <cstring>
 #include <filesystem>
 #include <mutex>
+#include <set>
 
 #include "control/services/program_life.h"
 #include "control/services/service_registry.h"
@@ -247,6 +248,31 @@ TEST_F(ServicesTest, TakesOverFromAControlProcessThatEnded) {
   const RpcResult again = next.enroll(offer("inference", "a", self_));
   ASSERT_EQ(kind_of(again), "none");
   EXPECT_EQ(std::get<Json>(again)["message_type"], type);
+}
+
+TEST(Receivers, OnlyAProgramThatARestartLeftBehindIsLost) {
+  constexpr std::uint32_t kStays = 1, kReconnects = 2, kLeaves = 3, kNeverAttached = 4;
+  const std::set<std::uint32_t> offering{kStays, kReconnects, kLeaves, kNeverAttached};
+  const Nanos first = seconds(1), second = seconds(2);
+  Receivers receivers;
+  const auto lost_at = [&](Nanos now, const Receivers::Seen& seen) {
+    receivers.look(offering, seen, now);
+    std::set<std::uint32_t> lost = offering;
+    std::erase_if(lost, [&](std::uint32_t process) { return !receivers.is_lost(process); });
+    return lost;
+  };
+  EXPECT_TRUE(lost_at(seconds(10), {first, {kStays, kReconnects, kLeaves}}).empty());
+  EXPECT_TRUE(lost_at(seconds(20), {first, {kStays, kReconnects}}).empty());
+  EXPECT_TRUE(lost_at(seconds(30), {first, {kStays, kReconnects}}).empty());
+  EXPECT_TRUE(lost_at(seconds(31), {first, {}}).empty()) << "the dataplane stops";
+  EXPECT_TRUE(lost_at(seconds(90), {second, {}}).empty()) << "its time away does not count";
+  EXPECT_EQ(lost_at(seconds(90) + kReconnectWithin, {second, {kReconnects}}), std::set{kStays});
+  const Json saved = receivers.saved();
+  receivers = {};
+  receivers.restore(saved);
+  receivers.restore(Json::parse(R"([7, [], ["2", 1, true]])"));
+  EXPECT_EQ(lost_at(seconds(100), {second, {kReconnects}}), std::set{kStays});
+  EXPECT_TRUE(lost_at(seconds(101), {second, {kStays, kReconnects}}).empty());
 }
 
 TEST_F(ServicesTest, KeepsTheServicesOfADrainedNodeAndTakesNoNewOnes) {
