@@ -32,6 +32,10 @@ class Registry:
         self.values[bytes.fromhex(params["key"]["hex"])] = bytes.fromhex(params["value"]["hex"])
         return {"schema_version": 1, "revision": 3, "version": 1}
 
+    def swap(self, connection, params):
+        assert params["if_absent"], params
+        return self.put(connection, params)
+
     def get(self, _connection, params):
         value = self.values[bytes.fromhex(params["key"]["hex"])]
         answer = fake_control.filled(fake_control.METHODS["registry.get"]["result"], "")
@@ -40,7 +44,8 @@ class Registry:
 
 def registry_cli(scene):
     registry = Registry()
-    return registry, Cli(scene, registry_put=registry.put, registry_get=registry.get)
+    return registry, Cli(scene, registry_put=registry.put, registry_get=registry.get,
+                         registry_cas=registry.swap)
 
 
 def test_keys_and_values_are_the_words_that_were_typed(scene):
@@ -63,10 +68,13 @@ def test_a_file_is_kept_and_fetched_byte_for_byte(scene):
              "ringroad registry put file - < file\n"
              "ringroad registry get file --raw > fetched; cmp file fetched\n"
              "ringroad registry get file > line; (cat file; echo) | cmp - line\n"
-             "printf %s - | ringroad registry put dash -\n")  # fmt: skip
+             "printf %s - | ringroad registry put dash -\n"
+             "printf behind | ringroad registry put -- -k -\n"
+             "ringroad registry cas swapped - --if-absent < file\n")  # fmt: skip
     done = scene.run("/bin/bash", "-c", shell)
     assert done.code == 0, done.tail()
-    assert registry.values == {b"file": BYTES, b"dash": b"-"}, registry.values
+    assert registry.values == {b"file": BYTES, b"dash": b"-", b"-k": b"behind",
+                               b"swapped": BYTES}, registry.values
     assert "value_hex" in cli.run("registry", "get", "file", "--raw", "-j", code=2).text()
 
 

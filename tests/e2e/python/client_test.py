@@ -8,6 +8,7 @@ import os
 import pickle
 import re
 import signal
+import struct
 import sys
 import textwrap
 import threading
@@ -145,8 +146,14 @@ def test_work_goes_to_a_healthy_node(scene: harness.Scene) -> None:
 
     harness.wait(has_worked, 30, "the nodes to know each other's health")
     assert runs[-1].out[0] in [f"node {node}: word has 4" for node in (1, 2)], runs[-1].tail()
+
     # Without room to send, a node is none the worse.
-    held_back = scene.run(sys.executable, "-c", HELD_BACK)
+    def has_chosen() -> bool:
+        runs.append(scene.run(sys.executable, "-c", HELD_BACK))
+        return "none of the nodes asked for is healthy" not in runs[-1].text()
+
+    harness.wait(has_chosen, 30, "node 2 to be healthy")
+    held_back = runs[-1]
     assert (held_back.code, held_back.out) == (0, ["2"]), held_back.tail()
     assert all("ALREADY_STARTED" in line for line in held_back.err), held_back.tail()
     assert len(held_back.err) == 2, held_back.tail()
@@ -154,7 +161,7 @@ def test_work_goes_to_a_healthy_node(scene: harness.Scene) -> None:
 
 def test_structs_have_the_fields_of_the_headers(_: harness.Scene) -> None:
     from ringroad import library
-    for header, name, struct in (
+    for header, name, layout in (
             ("dist_net", "dist_net_outgoing_t", library.Outgoing),
             ("dist_registry", "dist_registry_item_t", library.RegistryItem),
             ("load_balancer", "load_balancer_request_t", library.BalancerRequest),
@@ -165,7 +172,7 @@ def test_structs_have_the_fields_of_the_headers(_: harness.Scene) -> None:
             text = re.sub(r"/\*.*?\*/", "", file.read(), flags=re.DOTALL)
         body = text.partition(f"}} {name};")[0].rpartition("typedef struct {")[2]
         fields = re.findall(r"(\w+)(?:\[\w+\])?[;,]", body)
-        assert fields == [field[0] for field in struct._fields_], (name, fields)
+        assert fields == [field[0] for field in layout._fields_], (name, fields)
 
 
 def test_pip_installs_what_is_committed(scene: harness.Scene) -> None:
@@ -324,16 +331,30 @@ def test_requests_and_messages_are_told_apart(scene: harness.Scene) -> None:
     missing = refuses(lambda: first.request(2, TYPE + 1, b"?", 600), ringroad.Undelivered, "node 2")
     assert missing.reason == "NO_RECEIVER" and isinstance(missing, ringroad.TimedOut)
     # To a type of messages.
-    refuses(lambda: first.request(2, TYPE, b"?", 1), ringroad.TimedOut, "requests=True")
+    harness.wait(lambda: "requests=True" in str(refuses(
+        lambda: first.request(2, TYPE, b"?", 1), ringroad.TimedOut, "")), 60, "a delivery in time")
     refuses(lambda: second.reply(second.receive(60), b"!"), ValueError, "requests=True")
+    first.send(2, TYPE, b"last", timeout=60)
+    while bytes(second.receive(60).payload) != b"last":
+        pass  # the other tries
     # To a type of requests.
     second.bind(TYPE + 1, requests=True)
-    for payload in (b"hello world", b"hi", b"", pickle.dumps(["a", "list", 3])):
+    for payload in (b"hello world", b"hi", b"", pickle.dumps(["a", "list", 3]), b"a PRice list",
+                    "\u00fcber Nacht".encode(), struct.pack("<IId", 1, 2, 0.5), bytes(16)):
         first.send(2, TYPE + 1, payload, token=5)
         message = second.receive(60)
         assert bytes(message.payload) == payload, message
         refuses(lambda one=message: second.reply(one, b"!"), ValueError, "is no request")
         assert [one.token for one in first.outcomes(60)] == [5], "those of requests are not told"
+    # As programs in C ask.
+    for reply_type, reply_types in ((TYPE + 2, None), (TYPE + 257, None), (9000, [9000])):
+        second.unbind(TYPE + 1)
+        second.bind(TYPE + 1, requests=True, reply_types=reply_types)
+        first.bind(reply_type)
+        first.send(2, TYPE + 1, struct.pack("<II", reply_type, 7) + b"word", timeout=60)
+        request = second.receive(60)
+        second.reply(request, bytes(request.payload).upper())
+        assert bytes(first.receive(60).payload) == struct.pack("<I", 7) + b"WORD"
 
 
 def test_numbers_that_are_none_are_refused(scene: harness.Scene) -> None:

@@ -2,7 +2,6 @@
 from __future__ import annotations
 
 import collections
-import re
 import struct
 import typing
 
@@ -15,9 +14,9 @@ BURST = 16
 OUTCOMES_MAX = 4096  # that nobody has collected; the library keeps the others
 # A request begins with the type for its reply and a number. The reply begins with that number.
 _REQUEST, _REPLY = struct.Struct("<II"), struct.Struct("<I")
-# Whoever sends text or a pickle to a type of requests has mixed them up: no program's type for
-# replies looks like that.
-_NO_REQUEST = re.compile(rb"[\t\n\r -~]{4}|\x80[\x04\x05]\x95")
+# Replies to a program have this type plus its application id. No text begins like such a type.
+REPLIES = 0x52500000
+_REPLY_TYPES = range(REPLIES, REPLIES + 2048)
 # The outcome of a request has this token, with the node and the number.
 _REQUESTS = 1 << 63
 
@@ -67,7 +66,8 @@ def reply_to(request: Message, payload: Buffer) -> bytes:
     """The payload of a reply."""
     if request.number < 0:
         raise ValueError(f"this message of type {request.type} is no request: those are sent by "
-                         "request(), and their type is bound with requests=True")
+                         "request(), and their type is bound with requests=True (and with "
+                         "reply_types, for C programs that choose their own)")
     return b"".join((_REPLY.pack(request.number), payload))
 
 
@@ -81,7 +81,9 @@ class Arrivals:
             collections.deque())
         self.outcomes: collections.deque[Outcome] = before.outcomes if before else (
             collections.deque())
-        self.request_types: set[int] = before.request_types if before else set()
+        # Each with the further types that its requests may name for their replies.
+        self.request_types: dict[int, typing.Container[int]] = (
+            before.request_types if before else {})
         self.wants_outcomes = False
         self.reply_type = 0
         self.questions: dict[int, Question] = {}  # by their token
@@ -106,18 +108,18 @@ class Arrivals:
                 question = self.questions.get(_REQUESTS | received.sender << 32 | number)
                 if question is not None and not question.is_over:
                     question.reply = plain._replace(payload=payload[_REPLY.size:])
-        elif received.type in self.request_types:
-            self.messages.append(self._request(plain))
+        elif (reply_types := self.request_types.get(received.type)) is not None:
+            self.messages.append(self._request(plain, reply_types))
         else:
             self.messages.append(plain)
 
     @staticmethod
-    def _request(plain: Message) -> Message:
+    def _request(plain: Message, reply_types: typing.Container[int]) -> Message:
         """As a request, if it is one."""
-        if len(plain.payload) < _REQUEST.size or _NO_REQUEST.match(plain.payload):
+        if len(plain.payload) < _REQUEST.size:
             return plain
         reply_type, number = _REQUEST.unpack_from(plain.payload)
-        if reply_type > TYPE_MAX:
+        if reply_type > TYPE_MAX or not (reply_type in _REPLY_TYPES or reply_type in reply_types):
             return plain
         return plain._replace(payload=plain.payload[_REQUEST.size:], reply_type=reply_type,
                               number=number)

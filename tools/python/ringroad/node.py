@@ -10,7 +10,7 @@ import threading
 import time
 import typing
 
-from ringroad.arrivals import TYPE_MAX, Arrivals, Message, Outcome, Question, reply_to
+from ringroad.arrivals import REPLIES, TYPE_MAX, Arrivals, Message, Outcome, Question, reply_to
 from ringroad.attachment import Attachment, Claim
 from ringroad.errors import (DISCONNECTED, UNAVAILABLE, Disconnected, NotConnected, RingroadError,
                              TimedOut, WouldBlock, last_error)
@@ -19,8 +19,7 @@ from ringroad.waiting import Tasks, Threads
 
 HIGH, NORMAL, LOW = 1, 4, 7  # priorities
 BROADCAST = 0xffff
-# Replies to a program have this type plus its application id.
-REPLIES = 0x52500000
+_PROGRAMS_MAX = 256  # of a node
 _EXCLUSIVE, _SHARED, _CATCH_ALL = 0, 1, 2  # dist_net_bind_mode_t
 _WANT_OUTCOME = 1
 _OPEN = ("_attachment", "_arrivals", "_threads", "_tasks")  # the attributes that close() removes
@@ -212,21 +211,34 @@ class Node:
 
     # ---- receiving ----
 
-    def bind(self, kind: int, *, shared: bool = False, requests: bool = False) -> None:
+    def bind(self, kind: int, *, shared: bool = False, requests: bool = False,
+             reply_types: typing.Container[int] | None = None) -> None:
         """Receives messages of this type, alone or `shared` with other programs of the node.
 
         With `requests` they are those of request(), to be answered by reply(). Without, they are
-        those of send(), and those of request() stay unanswered. Text that was sent to a type of
-        requests arrives whole all the same, with a `number` of -1."""
+        those of send(), and those of request() stay unanswered.
+
+        A request begins with the type for its reply: one of request(), or one of `reply_types`,
+        which are for programs in C. Unless given, these are the 256 types above `kind`. Any other
+        message arrives whole, with a `number` of -1."""
         if not 0 <= kind <= TYPE_MAX:
             raise ValueError(f"type {kind}: those of programs are 0 to {TYPE_MAX}")
         types = self._arrivals.request_types
-        before = kind in types
-        (types.add if requests else types.discard)(kind)  # first, since messages may come at once
+        before = types.get(kind)
+        if reply_types is None:
+            reply_types = range(kind + 1, kind + 1 + _PROGRAMS_MAX)
+
+        def note(replies: typing.Container[int] | None) -> None:
+            if replies is None:
+                types.pop(kind, None)
+            else:
+                types[kind] = replies
+
+        note(reply_types if requests else None)  # first, since messages may come at once
         try:
             self._bind(kind, _SHARED if shared else _EXCLUSIVE)
         except RingroadError:
-            (types.add if before else types.discard)(kind)
+            note(before)
             raise
 
     def bind_others(self) -> None:
@@ -239,7 +251,7 @@ class Node:
         self._bound[kind] = mode
 
     def unbind(self, kind: int, *, shared: bool = False) -> None:
-        self._arrivals.request_types.discard(kind)
+        self._arrivals.request_types.pop(kind, None)
         self._check(self._attachment.library.dist_net_unbind(self._attachment.pointer, kind,
                                                              _SHARED if shared else _EXCLUSIVE))
         self._bound.pop(kind, None)
