@@ -1,5 +1,9 @@
 #include "dataplane/runtime_plan.h"
 
+#include <linux/capability.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
@@ -28,6 +32,14 @@ std::uint64_t speed_of(const PortConfig& port) {
   return speed != 0 ? speed : card_speed_max(*card);
 }
 
+// Linux tells them only to processes with CAP_SYS_ADMIN (proc_pid_pagemap(5)).
+bool may_know_physical_addresses() {
+  __user_cap_header_struct header{.version = _LINUX_CAPABILITY_VERSION_3, .pid = 0};
+  __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3]{};
+  if (::syscall(SYS_capget, &header, sets) != 0) return true;  // EAL finds out
+  return (sets[0].effective & (1u << CAP_SYS_ADMIN)) != 0;
+}
+
 // An error when a card cannot be driven. With too little memory, the plan says so and has none.
 absl::Status plan_eal(const NodeConfig& config, std::span<const PortConfig> ports,
                       std::span<const MemoryDemand> demands, RuntimePlan& plan) {
@@ -38,6 +50,13 @@ absl::Status plan_eal(const NodeConfig& config, std::span<const PortConfig> port
   for (const Card& card : *cards) {
     addresses.push_back(card.address);
     if (!card.takes_physical_addresses()) continue;
+    if (!may_know_physical_addresses()) {
+      return absl::PermissionDeniedError(absl::StrCat(
+          "port nic: no IOMMU translates for ", card.address,
+          ", which therefore needs root's rights (CAP_SYS_ADMIN); mend: ",
+          card.has_iommu ? absl::StrCat("sudo ringroad port bind ", card.address)
+                         : "run it as root; under systemd, add the drop-in of drivers/README.md"));
+    }
     by_physical_address = true;
     if (plan.mode.mode == MemoryMode::kHuge) continue;
     plan.lack = absl::FailedPreconditionError(

@@ -1,6 +1,7 @@
 #include "consensus/log/posix_file_system.h"
 
 #include <fcntl.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -79,6 +80,15 @@ class PosixFile : public File {
 
 constexpr int kFlags[] = {O_RDONLY, O_RDWR, O_RDWR | O_CREAT | O_TRUNC};  // by OpenMode
 
+// systemd-tmpfiles takes nothing out of a locked folder (tmpfiles.d(5), "Age"). It holds the lock
+// itself while it looks there. After a second the log does without.
+void keep_cleaners_away(const FileDescriptor& folder) {
+  for (int tries = 0; tries < 100; ++tries) {
+    if (::flock(folder.get(), LOCK_SH | LOCK_NB) == 0 || errno != EWOULDBLOCK) return;
+    ::usleep(10'000);
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<PosixFileSystem>> PosixFileSystem::create(const std::string& path) {
@@ -92,6 +102,7 @@ absl::StatusOr<std::unique_ptr<PosixFileSystem>> PosixFileSystem::open_folder(
     const std::string& path) {
   FileDescriptor folder{::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
   if (!folder.valid()) return error_of(errno, absl::StrCat("open ", path));
+  keep_cleaners_away(folder);
   return std::unique_ptr<PosixFileSystem>(new PosixFileSystem(path, std::move(folder)));
 }
 

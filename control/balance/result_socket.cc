@@ -7,6 +7,7 @@
 #include <span>
 
 #include "control/rpc/peer_check.h"
+#include "dataplane/base/endpoint_set.h"
 #include "dataplane/system/unix_socket.h"
 
 namespace ringroad::control {
@@ -61,8 +62,8 @@ void ResultSocket::accept_programs() {
     if (!peer) continue;
     const auto own = static_cast<std::size_t>(std::ranges::count(
         programs_, peer->user, [](const Program& program) { return program.user; }));
-    // No user keeps others out.
-    if (programs_.size() >= kProgramsMax || own >= kProgramsMax / 2) continue;
+    // A user may have as many as a node can attach, and still keeps no other user out.
+    if (programs_.size() >= 2 * kEndpointsMax || own >= kEndpointsMax) continue;
     programs_.push_back({.socket = std::move(socket), .user = peer->user});
   }
 }

@@ -34,8 +34,6 @@ class ResultSocket {
   const std::array<std::uint64_t, kBalanceAlgorithms>& decisions() const { return decisions_; }
   std::size_t programs() const { return programs_.size(); }
 
-  static constexpr std::size_t kProgramsMax = 128;
-
  private:
   struct Program {
     FileDescriptor socket;

@@ -84,8 +84,8 @@ dist_net_error_t find_node_here(raft_node_id_t wanted, ConfigFile& found) {
   if (wanted == DIST_NET_ANY_NODE) {
     const auto nodes = host::nodes_here(host::kHostSuffix);
     if (nodes.empty()) {
-      return fail(DIST_NET_UNAVAILABLE,
-                  "no node runs on this machine" + host::nodes_elsewhere(host::kHostSuffix));
+      return fail(DIST_NET_UNAVAILABLE, "no node runs on this machine; mend: start one" +
+                                            host::nodes_elsewhere(host::kHostSuffix));
     }
     if (nodes.size() > 1) {
       return fail(DIST_NET_INVALID_ARGUMENT,

@@ -5,8 +5,10 @@
 #include <algorithm>
 #include <bit>
 #include <cerrno>
+#include <chrono>
 #include <cstdio>
 #include <cstring>
+#include <thread>
 
 #include "dataplane/client/error.h"
 #include "dataplane/host/process_barrier.h"
@@ -38,6 +40,17 @@ bool watch(int events, int descriptor) {
   return ::epoll_ctl(events, EPOLL_CTL_ADD, descriptor, &event) == 0;
 }
 
+// A dataplane has few seats for programs that are attaching, and hangs up on some when many start
+// together. These try again, for about three seconds in all.
+constexpr int kAttachTries = 10;
+
+// The pauses grow, and differ from program to program.
+void pause_after_try(int tries) {
+  const std::int64_t least_us = std::min(2'500 << tries, 500'000);
+  std::this_thread::sleep_for(
+      std::chrono::microseconds(least_us + monotonic_now().count % least_us));
+}
+
 }  // namespace
 
 dist_net_context::dist_net_context(ConfigFile where, std::string name, std::uint32_t flags)
@@ -48,12 +61,19 @@ dist_net_context::~dist_net_context() = default;
 // --- Attaching -----------------------------------------------------------------------------------
 
 dist_net_error_t dist_net_context::attach() {
-  auto connection = std::make_unique<Connection>();
-  dist_net_error_t error = connection->attachment.attach(where_.socket, name_, flags_);
-  if (error == DIST_NET_DISCONNECTED && (flags_ & DIST_NET_TOOL) != 0) {
-    // An earlier dataplane hangs up on a flag that it does not know.
+  std::unique_ptr<Connection> connection;
+  const auto attach_with = [&](std::uint32_t wanted) {
     connection = std::make_unique<Connection>();
-    error = connection->attachment.attach(where_.socket, name_, flags_ & ~DIST_NET_TOOL);
+    return connection->attachment.attach(where_.socket, name_, wanted);
+  };
+  dist_net_error_t error = attach_with(flags_);
+  for (int tries = 1; error == DIST_NET_DISCONNECTED && tries < kAttachTries; ++tries) {
+    pause_after_try(tries);
+    error = attach_with(flags_);
+    // An earlier dataplane hangs up on a flag that it does not know, each time.
+    if (error == DIST_NET_DISCONNECTED && (flags_ & DIST_NET_TOOL) != 0) {
+      error = attach_with(flags_ & ~DIST_NET_TOOL);
+    }
   }
   if (error != DIST_NET_SUCCESS) return error;
   const host::Offer& offer = connection->attachment.offer();

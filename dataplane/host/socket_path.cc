@@ -1,10 +1,13 @@
 #include "dataplane/host/socket_path.h"
 
+#include <sys/socket.h>
 #include <sys/stat.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <fstream>
+
+#include "dataplane/system/unix_socket.h"
 
 namespace ringroad::host {
 namespace {
@@ -32,6 +35,20 @@ uid_t caller() {
   return number != nullptr ? static_cast<uid_t>(std::strtoul(number, nullptr, 10)) : ::getuid();
 }
 
+// A killed process leaves its socket's file. A connection of the wrong type tells whether somebody
+// still has the socket, and that process notices nothing (unix(7), EPROTOTYPE).
+bool has_running_node(const std::string& directory) {
+  for (std::uint16_t id = 1; id <= kNodesMax; ++id) {
+    for (const std::string_view suffix : {kHostSuffix, kControlSuffix}) {
+      const std::string socket = socket_in(directory, NodeId{id}, suffix);
+      const auto address = unix_address(socket);
+      if (!address || ::access(socket.c_str(), F_OK) != 0) continue;
+      if (!connect_to(*address, SOCK_DGRAM).valid() && errno == EPROTOTYPE) return true;
+    }
+  }
+  return false;
+}
+
 // "/tmp/x" for "/tmp/x/node-3.sock". Empty for other sockets, and for a directory that a shell
 // would not take as it is: any user may have named it.
 std::string_view directory_of_node(std::string_view path, std::string_view suffix) {
@@ -53,14 +70,23 @@ std::vector<std::string> socket_directories() {
   const std::string own = runtime_directory();
   if (!path_from_environment("RINGROAD_RUNTIME_DIR").empty()) return {own};
   std::vector<std::string> found;
-  for (const uid_t user : {::getuid(), caller()}) {
+  const auto add_those_of = [&found](uid_t user) {
     for (std::string& directory : directories_of(user)) {
       const bool is_new = std::ranges::find(found, directory) == found.end();
       if (is_new && is_directory_of(directory, user)) found.push_back(std::move(directory));
     }
-  }
+  };
+  add_those_of(::getuid());
   if (::access(kSystemDirectory, X_OK) == 0) found.emplace_back(kSystemDirectory);
-  return found.empty() ? std::vector{own} : found;
+  add_those_of(caller());
+  if (found.size() < 2) return found.empty() ? std::vector{own} : found;
+  // By directory and not by socket: a killed node's number must not lead to another cluster.
+  std::vector<std::string> running, others;
+  for (const std::string& directory : found) {
+    (has_running_node(directory) ? running : others).push_back(directory);
+  }
+  running.insert(running.end(), others.begin(), others.end());
+  return running;
 }
 
 std::string find_socket(NodeId node, std::string_view suffix) {
@@ -98,14 +124,15 @@ std::string nodes_elsewhere(std::string_view suffix) {
     if (is_usable && is_directory_of(directory, ::getuid())) break;
   }
   if (!usable.empty()) {
-    return "; nodes run in " + usable + "; mend: export RINGROAD_RUNTIME_DIR=" + usable;
+    return "; or, for nodes that run elsewhere: export RINGROAD_RUNTIME_DIR=" + usable;
   }
+  // The list also has the sockets of other mount namespaces, by the paths that they have there.
   if (!removed.empty()) {
-    return "; nodes run on, though their sockets were removed from " + removed +
-           "; mend: restart them";
+    return "; nodes listen in " + removed +
+           ": in a container, or their sockets were removed and they need a restart";
   }
   if (foreign.empty()) return {};
-  return "; another user's nodes run in " + foreign + "; mend: ask as that user, or as root";
+  return "; or ask as root, or as the user whose nodes run in " + foreign;
 }
 
 }  // namespace ringroad::host

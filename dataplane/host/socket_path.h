@@ -52,19 +52,19 @@ inline std::string path_beside(std::string_view socket, std::string_view suffix)
 }
 
 // The directories in which a program looks for nodes, never none: $RINGROAD_RUNTIME_DIR alone, or
-// the user's own ones and then /run/ringroad, as far as they are there. Under sudo they include
-// those of the user who called it.
+// the user's own ones, /run/ringroad, and those of the user who called sudo, as far as they are
+// there. Those in which a node runs come first.
 std::vector<std::string> socket_directories();
 
 // The socket of a node on this machine; where it would be when there is none.
 std::string find_socket(NodeId node, std::string_view suffix);
 
-// The nodes with such a socket on this machine, ascending. Those of /run/ringroad count only when
-// the caller has none of its own.
+// The nodes with such a socket on this machine, ascending: those of the first directory that has
+// any.
 std::vector<NodeId> nodes_here(std::string_view suffix);
 
-// Ends an error which says that nodes_here() found none: nodes that run elsewhere on this machine,
-// and how to reach them. Empty when there are none.
+// Follows the mend of an error which says that nodes_here() found none: nodes that run elsewhere on
+// this machine, and how to reach them. Empty when there are none.
 std::string nodes_elsewhere(std::string_view suffix);
 
 }  // namespace ringroad::host

@@ -47,10 +47,19 @@ FileDescriptor take_turn(const std::string& directory) {
   return turn;
 }
 
-// Removes the socket file that a killed process left.
+// A link that leads earlier libraries to a deployment's socket: tools/local_cluster/places.py.
+bool is_sign(const std::filesystem::path& path) {
+  std::error_code none;
+  const std::filesystem::path target = std::filesystem::read_symlink(path, none);
+  return !none && target.filename() == path.filename() &&
+         target.parent_path().filename().string().starts_with("ringroad-");
+}
+
+// Removes the socket file that a killed process left, or a sign.
 absl::Status remove_stale(const std::string& path, const UnixAddress& address, int type) {
   struct stat status{};
   if (::lstat(path.c_str(), &status) != 0) return absl::OkStatus();  // removed meanwhile
+  if (is_sign(path) && ::unlink(path.c_str()) == 0) return absl::OkStatus();
   if (!S_ISSOCK(status.st_mode)) {
     return absl::AlreadyExistsError(
         cat(path, " is there and is no socket; mend: remove it or choose another path"));

@@ -101,10 +101,16 @@ ReceivedBytes receive_bytes(int socket, std::span<std::byte> bytes,
   header.msg_iovlen = 1;
   header.msg_control = control.data();
   header.msg_controllen = control.size();
-  ssize_t size = 0;
-  do {
-    size = ::recvmsg(socket, &header, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-  } while (size < 0 && errno == EINTR);
+  const auto receive = [&] {
+    ssize_t got = 0;
+    do {
+      got = ::recvmsg(socket, &header, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+    } while (got < 0 && errno == EINTR);
+    return got;
+  };
+  ssize_t size = receive();
+  // The peer closed with messages unread. Linux tells that once, before what the peer sent last.
+  if (size < 0 && errno == ECONNRESET) size = receive();
   if (size < 0) return {errno == EAGAIN ? SocketResult::kAgain : SocketResult::kClosed};
   std::size_t count = 0;
   const bool fits = take_descriptors(header, descriptors, count);

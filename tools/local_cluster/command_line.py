@@ -90,9 +90,14 @@ OPTIONS: dict[str, tuple[str, Kind]] = {
     "--help": ("", A_FLAG),
 }
 Options = dict[str, typing.Any]  # by name; a flag is True
+SHOWN_MAX = 120  # characters at each end of a refusal
+PATH_MAX = 4096
 
 
 def wrong_usage(text: str) -> Failed:
+    """A very long word loses its middle."""
+    if len(text) > 2 * SHOWN_MAX:
+        text = f"{text[:SHOWN_MAX]}...{text[-SHOWN_MAX:]}"
     return Failed(text, f"{DEPLOY} --help lists what it takes", code=2)
 
 
@@ -116,6 +121,8 @@ def _read_value(option: str, kind: Kind, text: str) -> int | str:
         raise wrong_usage(f'{option}: "{text}" is not 1 to 63 letters, digits, dots and dashes')
     if not text:
         raise wrong_usage(f"{option} takes a value")
+    if len(text) >= PATH_MAX:
+        raise wrong_usage(f'{option}: "{text}" is too long for a path')
     return text if kind == A_NAME else "/" + os.path.abspath(text).lstrip("/")
 
 

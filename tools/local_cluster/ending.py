@@ -119,7 +119,7 @@ def remove_folders(deployment: Deployment) -> None:
             os.rmdir(deployment.directory)
         except OSError:
             warn(f"{deployment.directory}: left there, it holds files of somebody else")
-    places.remove_sign(deployment.sockets)
+    places.remove_signs(deployment.sockets, deployment.nodes)
     if deployment.made_sockets:
         with contextlib.suppress(OSError):
             os.rmdir(deployment.sockets)

@@ -4,7 +4,9 @@ The programs follow the same rule, in dataplane/host/socket_path.{h,cc}. It take
 session, so cron, su and sudo lead to the same folders.
 """
 import contextlib
+import glob
 import os
+import typing
 
 SYSTEM = "/run/ringroad"  # nodes that systemd starts have it
 
@@ -45,17 +47,30 @@ def _sign() -> str:
     return f"{session}/ringroad" if session else f"/tmp/ringroad-{os.getuid()}"
 
 
-def put_sign(directory: str) -> None:
-    """Leads those programs to the user's own directory."""
-    if directory == user_directory(os.getuid()) and not os.path.lexists(_sign()):
+def _system_signs(directory: str, nodes: typing.Iterable[int]) -> dict[str, str]:
+    """Such programs look only in /run/ringroad if they may write there, as root's may."""
+    names = [f"node-{node}{end}.sock" for node in nodes for end in ("", "-control")]
+    return {f"{SYSTEM}/{name}": f"{directory}/{name}" for name in names}
+
+
+def put_signs(directory: str, nodes: typing.Iterable[int]) -> None:
+    """Leads those programs to the user's own directory. Nodes of the system go first: they get no
+    signs beside them, and one that starts later replaces its own."""
+    if directory != user_directory(os.getuid()):
+        return
+    signs = {_sign(): directory}
+    if not glob.glob(f"{SYSTEM}/node-*.sock"):
+        signs.update(_system_signs(directory, nodes))
+    for sign, target in signs.items():
         with contextlib.suppress(OSError):
-            os.symlink(directory, _sign())
+            os.symlink(target, sign)
 
 
-def remove_sign(directory: str) -> None:
-    with contextlib.suppress(OSError):
-        if os.readlink(_sign()) == directory:
-            os.unlink(_sign())
+def remove_signs(directory: str, nodes: typing.Iterable[int]) -> None:
+    for sign, target in {_sign(): directory, **_system_signs(directory, nodes)}.items():
+        with contextlib.suppress(OSError):
+            if os.readlink(sign) == target:
+                os.unlink(sign)
 
 
 def possible_directories() -> dict[str, int]:

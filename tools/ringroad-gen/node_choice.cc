@@ -17,13 +17,11 @@ absl::StatusOr<NodeChoice> choose_node(const std::string& text) {
       sockets.push_back(host::find_socket(node, host::kHostSuffix));
     }
     if (sockets.empty()) {
-      const std::string elsewhere = host::nodes_elsewhere(host::kHostSuffix);
       return absl::NotFoundError(absl::StrCat(
           "--node: no node runs here (no node-*.sock in ",
           absl::StrJoin(host::socket_directories(), " or "), ")",
-          !elsewhere.empty()
-              ? elsewhere
-              : "; start ringroad-dataplane, or name its configuration or socket with --node"));
+          "; start ringroad-dataplane, or name its configuration or socket with --node",
+          host::nodes_elsewhere(host::kHostSuffix)));
     }
     if (sockets.size() > 1) {
       return absl::NotFoundError(absl::StrCat("--node: several nodes run here; name one of: ",

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "control/keeper.h"
 #include "control/tls/certificate.h"
 #include "control/tls/judge.h"
+#include "dataplane/host/socket_path.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/fields.h"
 #include "tools/ringroad/remote_transport.h"
@@ -31,6 +33,13 @@ std::string others_here(const Target& target) {
     return "";
   }
   return cat("; nodes here: ", numbers_text(ids));
+}
+
+// For a node that was asked by its number, where nothing tells of it or of any other.
+std::string others_elsewhere(const Target& target) {
+  if (!target.node_id || !control_sockets_here().empty()) return "";
+  const NodeId node{static_cast<std::uint16_t>(*target.node_id)};
+  return target.keeper().config_file(node) ? "" : host::nodes_elsewhere(host::kControlSuffix);
 }
 
 }  // namespace
@@ -105,7 +114,7 @@ absl::Status Session::with_context(const absl::Status& status) const {
   }
   if (!client_ && absl::IsUnavailable(status)) {
     text += others_here(*target_);
-    text += cat("; mend: ", start_command(target_->node_id));
+    text += cat("; mend: ", start_command(target_->node_id), others_elsewhere(*target_));
   }
   // If the control process itself answers "timed out", that is about the request, and no restart
   // helps.

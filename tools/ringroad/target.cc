@@ -95,10 +95,9 @@ absl::StatusOr<Target> choose_target(const std::string& text, const std::string&
     }
     const std::string problem =
         cat("no control process: no node-N-control.sock in ", absl::StrJoin(directories, " or "));
-    const std::string elsewhere = host::nodes_elsewhere(host::kControlSuffix);
-    if (!elsewhere.empty()) return absl::UnavailableError(cat(problem, elsewhere));
-    return absl::UnavailableError(
-        cat(problem, "; mend: ", start_command({}), "; or name its socket with --node"));
+    return absl::UnavailableError(cat(problem, "; mend: ", start_command({}),
+                                      "; or name its socket with --node",
+                                      host::nodes_elsewhere(host::kControlSuffix)));
   }
   if (ids.size() == 1) return of_node(ids.front());
   absl::Status denied;

@@ -16,7 +16,9 @@ SESSION = "10.2.0.9 50000 10.2.0.1 22"  # of SSH, over eth1
 # Its arguments are a command, which it runs there. eth0 has the default route. A driverctl that is
 # installed here is never found.
 MACHINE = """set -e
-mount --bind {sys} /sys
+mkdir -p {sys}/devices/system
+mount --rbind /sys/devices/system {sys}/devices/system
+mount --rbind {sys} /sys
 ip link add eth0 type veth peer name eth1
 ip address add 10.1.0.1/24 dev eth0
 ip address add 10.2.0.1/24 dev eth1
@@ -76,11 +78,13 @@ class Machine:
 
     def port(self, *words, code=0, user=()):
         """Runs `ringroad port` there. Returns all that it printed."""
-        prefix = ("unshare", "--mount", "--net", "sh", self.scene.path("machine"), *user)
-        process = self.scene.run(self.scene.program("tools/ringroad/ringroad"), "port", *words,
-                                 prefix=prefix)  # fmt: skip
+        process = self.run(harness.programs.CLI, "port", *words, user=user)
         assert process.code == code, process.tail()
         return process.text()
+
+    def run(self, program, *words, user=()):
+        prefix = ("unshare", "--mount", "--net", "sh", self.scene.path("machine"), *user)
+        return self.scene.run(self.scene.program(program), *words, prefix=prefix)
 
     def driver(self, interface):
         link = self.scene.path(f"sys/bus/pci/devices/{ADDRESSES[interface]}/driver")
@@ -128,6 +132,24 @@ def test_only_root_binds_cards(scene):
     nobody = (shutil.which("setpriv"), "--reuid=65534", "--regid=65534", "--clear-groups")
     assert "the same with sudo" in machine.port("bind", "eth1", code=7, user=nobody)
     assert not machine.calls()
+
+
+def test_a_card_without_an_iommu_takes_rights_that_the_node_asks_for(scene):
+    machine = Machine(scene)
+    address = ADDRESSES["eth1"]
+    device = scene.path(f"sys/devices/pci0000:00/{address}")
+    os.remove(f"{device}/driver")
+    os.symlink("../../../bus/pci/drivers/uio_pci_generic", f"{device}/driver")
+    config = scene.config(1, (), ports=[{"kind": "nic", "device": address}])
+    plan = (harness.programs.DATAPLANE, "--config", config, "--plan")
+    assert "CAP_SYS_ADMIN" not in machine.run(*plan).text()
+    # Under systemd, root may lack them as well.
+    limited = (shutil.which("setpriv"), "--bounding-set=-sys_admin", "--inh-caps=-sys_admin")
+    for mend in (f"mend: sudo ringroad port bind {address}", "drop-in"):
+        refused = machine.run(*plan, user=limited)
+        assert refused.code == 1 and "CAP_SYS_ADMIN" in refused.text(), refused.tail()
+        assert mend in refused.text(), refused.tail()
+        shutil.rmtree(f"{device}/iommu_group", ignore_errors=True)
 
 
 def test_a_driverctl_that_is_missing_or_fails_is_told(scene):

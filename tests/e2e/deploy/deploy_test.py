@@ -7,13 +7,14 @@ import os
 import re
 import signal
 import socket
+import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import harness  # noqa: E402  pylint: disable=wrong-import-position
 from deployment import (  # noqa: E402  pylint: disable=wrong-import-position
-    CONTROL, DATAPLANE, FABRIC, FAKE_FABRIC, STAY, Deployment, alive, fake_tree, halt, kill,
-    real_tree, running,
+    CONTROL, DATAPLANE, FABRIC, FAKE_FABRIC, SCRIPT, STAY, Deployment, alive, fake_tree, halt,
+    kill, real_tree, running,
 )  # fmt: skip
 from harness import Skip, wait  # noqa: E402  pylint: disable=wrong-import-position
 
@@ -141,6 +142,23 @@ def test_a_deployment_is_damaged_and_repaired(scene):
         deployment.assert_nothing_left()
 
 
+def scripts_read_the_status_and_start_what_has_died(deployment):
+    def states(code):
+        shown = deployment.run("status", "--json")
+        assert_answers(shown, code)
+        status = shown.json()
+        assert status["fabric"]["process_id"] == deployment.pid("fabric"), status
+        return ([node[kind]["state"] for node in status["nodes"]
+                 for kind in ("dataplane", "control")],
+                [problem["process"] for problem in status["problems"]])
+
+    deployment.succeed("stop", "1", "control")
+    kill(deployment.pid("node-2-dataplane"))
+    assert states(5) == (["running", "stopped", "dead", "running"], ["node-2-dataplane"])
+    deployment.succeed("start")
+    assert states(0) == (["running", "stopped", "running", "running"], [])
+
+
 def test_a_halted_process_is_told_with_its_mend(scene):
     with Deployment(scene, fake_tree(scene)) as deployment:
         deployment.succeed("deploy", "--cluster-size", 2)
@@ -157,6 +175,7 @@ def test_a_halted_process_is_told_with_its_mend(scene):
         shown = deployment.succeed("restart", "2", "dataplane")
         assert any("is halted (SIGSTOP): continued" in line for line in shown.out), shown.tail()
         assert any(f"ended (process {pid})" in line for line in shown.out), shown.tail()
+        scripts_read_the_status_and_start_what_has_died(deployment)
         deployment.succeed("destroy")
         deployment.assert_nothing_left()
 
@@ -172,6 +191,13 @@ def test_a_dry_run_says_every_step_and_changes_nothing(scene):
         for text in ("node-1.json", "node-2.json", FABRIC, DATAPLANE, CONTROL, "nothing was"):
             assert text in words, f"no {text}\n{shown.tail()}"
         assert sum("would start" in line for line in shown.out) == 5, shown.tail()
+        reader, writer = os.pipe()
+        os.close(reader)  # as head does
+        unread = subprocess.run(
+            [SCRIPT, "deploy", "--cluster-size", "2", "--dry-run", "--build", deployment.build],
+            stdout=writer, stderr=subprocess.PIPE, env=scene.environment, check=False)
+        os.close(writer)
+        assert (unread.returncode, unread.stderr) == (0, b""), unread
         assert sorted(os.listdir(scene.directory)) == before
         deployment.succeed("deploy", "--cluster-size", 2)
         pids = {deployment.pid(name) for name in os.listdir(deployment.path("processes"))}
@@ -205,11 +231,14 @@ def test_what_is_wrong_at_the_command_line_is_told_with_its_mend(scene):
             (("deplyo",), 2, 'did you mean "deploy"?'),
             (("deploi", "--cluster-size", 3), 2, 'did you mean "deploy"?'),
             (("frobnicate",), 2, "one of: deploy status"),
+            (("long " * 10_000,), 2, "one of: deploy status"),
+            (("deploy", "--hosts", "long" * 10_000), 2, "too long for a path"),
             (("deploy", "--cluster-sise", 3), 2, 'did you mean "--cluster-size"?'),
             (("deploy", "--cluster-sise=3"), 2, 'did you mean "--cluster-size"?'),
         ):
             shown = deployment.run(*arguments)
             assert_answers(shown, code, text, "mend: ")
+            assert len(shown.text()) < 1000, shown.text()[:1000]
         deployment.succeed("deploy", "--cluster-size", 2)
         for arguments, code, text in (
             (("stop", "3"), 3, "1 to 2"),

@@ -9,10 +9,20 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from person import WAYS, Person
 import harness
+from deployment import end_all, fake_tree
 from local_cluster.programs import GENERATOR
 
 CLIENT = os.path.join(harness.TREE, "tools", "python")
 PYTHON = "import ringroad; ringroad.Registry(1).put('from/python', b'found')"
+# Leaves a socket as a killed process does, or stays and answers nothing.
+SOCKET = """import signal, socket, sys
+held = socket.socket(socket.AF_UNIX)
+held.bind(sys.argv[1])
+if sys.argv[2:]:
+    held.listen()
+    print("listens", flush=True)
+    signal.pause()
+"""
 
 
 def every_program_finds_the_node(person: Person, way: str) -> None:
@@ -22,6 +32,34 @@ def every_program_finds_the_node(person: Person, way: str) -> None:
                variables=(f"PYTHONPATH={CLIENT}", f"LD_LIBRARY_PATH={library}"))
     person.run(way, os.path.abspath(person.scene.program(GENERATOR)), "consensus", "--duration",
                "100ms", "--depth", 2)
+
+
+def under_sudo_the_running_nodes_of_the_system_go_first(person: Person) -> None:
+    """The user's node 1 runs. /run is the test's own."""
+    def asked() -> str:
+        return person.ask("node", "show", "--timeout", "0.1", way="sudo", code=None).text()
+
+    person.run("sudo", "mount", "-t", "tmpfs", "tmpfs", "/run")
+    person.run("sudo", "mkdir", "/run/ringroad", "/var/tmp/ringroad-0")
+    person.run("sudo", sys.executable, "-c", SOCKET, "/var/tmp/ringroad-0/node-5-control.sock")
+    with person.scene.start("system", sys.executable, "-c", SOCKET,
+                            "/run/ringroad/node-7-control.sock", "stay",
+                            prefix=person.inside) as system:
+        system.wait_for("listens")
+        assert "ringroad: node 7" in (said := asked()), said
+    assert person.ask("registry", "get", "greeting", way="sudo").out == ["hello"]
+    person.run("sudo", "rm", "-r", "/run/ringroad/node-7-control.sock", "/var/tmp/ringroad-0")
+
+
+def earlier_libraries_of_root_are_led_to_its_nodes(person: Person) -> None:
+    """They look only in /run/ringroad, which is the test's own by now."""
+    person.scene.at_end.callback(end_all, person.scene)
+    person.deploy("deploy", "--build", fake_tree(person.scene), way="sudo")
+    try:
+        person.run("sudo", "test", "-S", "/run/ringroad/node-1-control.sock")
+    finally:
+        person.deploy("destroy", way="sudo")
+    assert person.run("sudo", "ls", "/run/ringroad").out == []
 
 
 def test_a_cluster_is_found_by_its_user_from_everywhere(scene: harness.Scene) -> None:
@@ -39,16 +77,29 @@ def test_a_cluster_is_found_by_its_user_from_everywhere(scene: harness.Scene) ->
     assert "belongs to somebody else" in refused.text() and f"as user {person.id}" in refused.text()
     left = person.ask("registry", "range", "gen/", "-j").json()
     assert left["keys"] == [], f"the generator left keys: {left}"
+    under_sudo_the_running_nodes_of_the_system_go_first(person)
 
-    # Looked for in another folder, the cluster is named, and no second one advised.
+    # Looked for in another folder, the cluster is named.
     other = ("RINGROAD_RUNTIME_DIR=/var/tmp/other",)
     place = f"/var/tmp/ringroad-{person.id}"
     said = person.ask("cluster", "status", code=4, variables=other).text()
-    assert f"mend: export RINGROAD_RUNTIME_DIR={place}" in said, said
+    assert said.endswith(f"export RINGROAD_RUNTIME_DIR={place}"), said
+    assert "mend: systemctl start" in said, said
     said = person.deploy("status", code=3, variables=other).text()
     assert f"status --directory {place}/deployment" in said and "--cluster-size" not in said, said
     person.deploy("destroy", way="cron")
     assert not person.processes() and not os.listdir(person.tmp)
+    earlier_libraries_of_root_are_led_to_its_nodes(person)
+
+
+def test_programs_name_the_folder_of_a_cluster_that_is_elsewhere(scene: harness.Scene) -> None:
+    person = Person(scene)
+    advice = "export RINGROAD_RUNTIME_DIR=/var/tmp/mine"
+    assert advice in person.deploy("deploy", "--directory", "/var/tmp/mine").text()
+    for node in ((), ("--node", 1)):
+        said = person.ask("node", "show", *node, code=4).text()
+        assert said.endswith(advice), said
+    person.ask("node", "show", variables=advice.split()[1:])
 
 
 if __name__ == "__main__":

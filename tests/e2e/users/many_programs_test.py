@@ -9,6 +9,7 @@ import re
 import resource
 import signal
 import socket
+import stat
 import sys
 import typing
 
@@ -21,6 +22,11 @@ from session import Session, http
 
 PLACES = 64  # of /limits/applications_max
 BYTES_EACH_MAX = 4 << 20  # of a program that sends next to nothing
+OFFER = """from ringroad import services
+services.start(1)
+with services.registered("printing", "office"):
+    print("offered")
+"""
 
 
 class Users:
@@ -80,6 +86,9 @@ def test_operators_are_served_on_a_full_node(scene: harness.Scene) -> None:
         session.succeed("start", "1", "control")
         wait(lambda: session.cli("service", "list", "--node", "1", code=None).code == 0, 30,
              "control to have the services")
+        offer = scene.run(sys.executable, "-c", OFFER)
+        assert offer.out == ["offered"], offer.tail()
+        assert stat.S_IMODE(os.stat(scene.path("node-1-services")).st_mode) == 0o600
 
         crowd.kill(signal.SIGKILL)
 
@@ -95,22 +104,53 @@ def test_silent_clients_keep_nobody_out(scene: harness.Scene) -> None:
             assert "dist_node_info" in http(metrics, "/metrics")[1]
 
 
+@contextlib.contextmanager
+def without_free_files(pid: int) -> typing.Iterator[None]:
+    numbers = {int(number) for number in os.listdir(f"/proc/{pid}/fd")}
+    first_free = min(set(range(len(numbers) + 1)) - numbers)
+    usual = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, (first_free, usual[1]))
+    try:
+        yield
+    finally:
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, usual)
+
+
 def test_a_node_without_free_files_says_so(scene: harness.Scene) -> None:
     with Session(scene) as session:
         users = Users(session)
-        dataplane = session.pid("node-1-dataplane")
-        numbers = [int(number) for number in os.listdir(f"/proc/{dataplane}/fd")]
-        usual = resource.prlimit(dataplane, resource.RLIMIT_NOFILE)
-        resource.prlimit(dataplane, resource.RLIMIT_NOFILE, (max(numbers) + 1, usual[1]))
-        try:
-            # Some numbers between these may be free.
+        with without_free_files(session.pid("node-1-dataplane")):
+            # Programs that have just left may still free some.
             said = ""
             while "refusal" in said or not said:
                 said = users.crowd(1).out[0]
             assert "open files" in said, said
-        finally:
-            resource.prlimit(dataplane, resource.RLIMIT_NOFILE, usual)
         assert users.crowd(1).out[1] == "attached 1"
+
+
+def test_a_fabric_without_free_files_hangs_up_and_so_does_not_spin(scene: harness.Scene) -> None:
+    with Session(scene) as session, without_free_files(session.pid("fabric")):
+        for name, kind in (("fabric", socket.SOCK_SEQPACKET),
+                           ("fabric-control", socket.SOCK_STREAM)):
+            with socket.socket(socket.AF_UNIX, kind) as client:
+                client.settimeout(60)
+                client.connect(scene.path(f"{name}.sock"))
+                assert client.recv(1) == b"", name
+
+
+def test_control_without_free_files_says_so_ever_more_rarely(scene: harness.Scene) -> None:
+    with Session(scene) as session, contextlib.ExitStack() as clients:
+        def told() -> list[int]:
+            said = session.said("node-1-control")
+            return [int(n) for n in re.findall(r"accept on the control.*times\W+(\d+)", said)]
+
+        with without_free_files(session.pid("node-1-control")):
+            for _ in range(8):  # as above
+                client = clients.enter_context(socket.socket(socket.AF_UNIX))
+                client.connect(scene.path("node-1-control.sock"))
+            wait(lambda: len(told()) >= 4, 60, "control to tell of it")
+        assert told()[:4] == [1, 2, 4, 8], told()
+        session.cli("node", "show", "--node", "1")
 
 
 if __name__ == "__main__":

@@ -221,6 +221,7 @@ TEST(Config, TheSchemaNamesForEachKeyTheProgramsToRestart) {
   EXPECT_EQ(restart_for("/cluster_nodes/3"), "");
   EXPECT_EQ(restart_for("/ports/0/mtu"), "ringroad-dataplane");
   EXPECT_EQ(restart_for("/host/socket"), "ringroad-dataplane and ringroad-control");
+  EXPECT_EQ(restart_for("/host/group"), "ringroad-dataplane and ringroad-control");
   for (const char* pointer :
        {"/eal_extra", "/eal_extra/0", "/host/group", "/control/group", "/control/remote/listen",
         "/ports/0/kind", "/ports/0/interface", "/ports/0/device", "/ports/1/socket"}) {

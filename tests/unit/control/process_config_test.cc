@@ -53,11 +53,11 @@ TEST_F(ProcessTest, NamesWhatTakesARestartOfTheDataplane) {
   NodeConfig started = *config;
   started.limits.queue_messages = 4'096;
   started.cluster_name = "renamed";  // control's to tell, and so no difference
-  started.host.group = "staff";
+  started.eal_extra = {"--log-level=8"};
   launch_dataplane(print_config(started));
   EXPECT_TRUE(becomes_true([this] {
     return gap() ==
-           "/host/group, /limits/queue_messages change only at a restart of ringroad-dataplane";
+           "/eal_extra, /limits/queue_messages change only at a restart of ringroad-dataplane";
   })) << gap();
   dataplane_.reset();
   launch_dataplane(print_config(*config));

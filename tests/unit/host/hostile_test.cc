@@ -330,14 +330,52 @@ TEST(Hostile, SilentConnectionsKeepNobodyOut) {
   NodeThread node;
   std::vector<std::unique_ptr<RawProgram>> silent;
   for (int i = 0; i < 64; ++i) silent.push_back(std::make_unique<RawProgram>(node.socket));
-  const auto before = monotonic_now();
   RawProgram program{node.socket};
   EXPECT_TRUE(program.attach());
   auto control = ControlAttachment::connect(node.socket);
   ASSERT_TRUE(control.ok()) << control.status();
   EXPECT_TRUE(
       eventually([&] { return (*control)->greet() == ControlAttachment::Greeting::kAttached; }));
-  EXPECT_LT((monotonic_now() - before).count, seconds(2).count) << "before they are late";
+}
+
+// The server's clock stands still, so none of them is ever late.
+TEST(Hostile, NobodyWaitsUntilSilentConnectionsAreLate) {
+  const TemporaryDirectory directory;
+  FakeNode node(NodeId{1}, {NodeId{2}});
+  const std::string path = directory / "node-1.sock";
+  const auto server = HostServer::create(server_config(path, node));
+  ASSERT_TRUE(server.ok()) << server.status();
+  std::vector<std::unique_ptr<RawProgram>> silent;
+  for (int i = 0; i < 64; ++i) {
+    silent.push_back(std::make_unique<RawProgram>(path));
+    (*server)->service(seconds(1));
+  }
+  RawProgram program{path};
+  ASSERT_TRUE(program.say(hello_of_this_release()));
+  (*server)->service(seconds(1));
+  ASSERT_TRUE(program.hear());
+  EXPECT_NE(program.message.as<Offer>(), nullptr);
+}
+
+// As when many programs start together.
+TEST(Hostile, AProgramThatLosesItsSeatTriesAgain) {
+  NodeThread node;
+  const std::string path = node.socket + "2";
+  const auto crowded = UnixListener::open(path, {});
+  ASSERT_TRUE(crowded.ok()) << crowded.status();
+  std::thread hangs_up{[&] {
+    FileDescriptor seat;
+    for (int i = 0; i < 3; ++i) {
+      seat.reset();
+      const bool has_come = eventually([&] {
+        return (seat = FileDescriptor{::accept(crowded->get(), nullptr, nullptr)}).valid();
+      });
+      if (!has_come) return;
+    }
+    EXPECT_EQ(::rename(node.socket.c_str(), path.c_str()), 0);
+  }};
+  EXPECT_EQ(Client(path).error, DIST_NET_SUCCESS) << dist_net_last_error();
+  hangs_up.join();
 }
 
 // ---- places ----

@@ -1,6 +1,8 @@
 #include "consensus/log/log_writer.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
+#include <sys/file.h>
 
 #include "consensus/log/posix_file_system.h"
 #include "log_model.h"
@@ -61,6 +63,18 @@ TEST(LogWriter, WhatWasFlushedIsThereAfterARestart) {
   const auto entries = read_entries(files, *found);
   ASSERT_EQ(entries.size(), 3u);
   EXPECT_EQ(entries.at(2).payload, Bytes(10, std::byte{7}));
+}
+
+TEST(LogWriter, ItsFolderIsLockedAgainstCleanersAndOpenToReaders) {
+  TemporaryDirectory folder;
+  const FileDescriptor cleaner{::open(folder.path().c_str(), O_RDONLY | O_CLOEXEC)};
+  {
+    const auto files = PosixFileSystem::open_folder(folder.path());
+    ASSERT_TRUE(files.ok());
+    EXPECT_NE(::flock(cleaner.get(), LOCK_EX | LOCK_NB), 0);
+    EXPECT_TRUE(PosixFileSystem::open_folder(folder.path()).ok());
+  }
+  EXPECT_EQ(::flock(cleaner.get(), LOCK_EX | LOCK_NB), 0);
 }
 
 TEST(LogWriter, TheSameHoldsOnARealFolder) {

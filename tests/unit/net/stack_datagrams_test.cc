@@ -344,6 +344,23 @@ TEST(StackDatagrams, SpeaksVersion1OfMldToRoutersThatDo) {
   EXPECT_EQ(packet.at(62), 143) << "nobody has asked by version 1 for long";
 }
 
+// A card is told of them once, so those of discovery are there before anybody listens.
+TEST(StackDatagrams, NamesTheMacsOfAllGroupsOfItsFamilies) {
+  using Macs = std::vector<MacAddress>;
+  constexpr MacAddress kHosts{{0x01, 0x00, 0x5e, 0, 0, 1}}, kNodes{{0x33, 0x33, 0, 0, 0, 1}};
+  constexpr MacAddress kOfMac{{0x33, 0x33, 0xff, 0xa, 0xb, 0xc}};
+  constexpr MacAddress kOfAddress{{0x33, 0x33, 0xff, 0xd, 0xe, 0xf}};
+  StackConfig config = config_of({{2, 0, 0, 0xa, 0xb, 0xc}}, kOurAddress, *parse_ip("fd00::d:e0f"));
+  EXPECT_EQ(Stack(config).groups(),
+            (Macs{kHosts, kGroupMac, kNodes, kGroupMacIpv6, kOfMac, kOfAddress}));
+  config.address = {};
+  config.ipv6.address = *parse_ip("fd00::a:b0c");  // in one group with the link-local address
+  EXPECT_EQ(Stack(config).groups(), (Macs{kNodes, kGroupMacIpv6, kOfMac}));
+  config.address = kOurAddress;
+  config.ipv6 = {};
+  EXPECT_EQ(Stack(config).groups(), (Macs{kHosts, kGroupMac}));
+}
+
 TEST(StackDatagrams, JoinsAndLeavesItsGroupByMld) {
   StackConfig config = ours();
   config.address = {};

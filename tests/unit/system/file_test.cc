@@ -2,13 +2,16 @@
 #include "dataplane/system/file.h"
 
 #include <gtest/gtest.h>
+#include <sys/inotify.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <csignal>
 #include <fstream>
 
+#include "dataplane/system/file_descriptor.h"
 #include "tests/temporary_directory.h"
 
 namespace ringroad {
@@ -44,6 +47,20 @@ TEST(File, IsReadWholeOrNamedInAnError) {
   std::ofstream(path) << std::string((1 << 20) + 1, 'x');
   EXPECT_EQ(read_whole_file(path, 1 << 20).status(),
             absl::FailedPreconditionError(path + ": larger than 1 MB"));
+}
+
+TEST(File, OverItsLimitIsRefusedUnread) {
+  const TemporaryDirectory directory;
+  const std::string path = directory / "sparse";
+  std::ofstream(path) << "text";
+  ASSERT_EQ(::truncate(path.c_str(), off_t{3} << 30), 0);
+  const FileDescriptor reads{::inotify_init1(IN_NONBLOCK | IN_CLOEXEC)};
+  if (::inotify_add_watch(reads.get(), path.c_str(), IN_ACCESS) < 0) GTEST_SKIP() << "no inotify";
+  char events[256];
+  EXPECT_TRUE(absl::IsFailedPrecondition(read_whole_file(path, 1 << 20).status()));
+  EXPECT_LT(::read(reads.get(), events, sizeof events), 0);
+  EXPECT_EQ(read_file(path, 4), "text");
+  EXPECT_GT(::read(reads.get(), events, sizeof events), 0) << "a read is noticed";
 }
 
 TEST(File, IsMadeWhereNoneWas) {

@@ -69,6 +69,29 @@ TEST_F(Listener, LeavesAnotherKindOfFileAlone) {
   EXPECT_EQ(std::filesystem::file_size(path_), 4U);
 }
 
+TEST_F(Listener, TakesTheNameFromALinkToADeploymentAndFromNoOther) {
+  std::filesystem::create_symlink(directory_ / "other/socket", path_);
+  EXPECT_EQ(open().status().code(), absl::StatusCode::kAlreadyExists);
+  std::filesystem::remove(path_);
+  std::filesystem::create_symlink(directory_ / "ringroad-0/socket", path_);
+  const auto listener = open();
+  ASSERT_TRUE(listener.ok()) << listener.status();
+  EXPECT_TRUE(answers());
+}
+
+TEST_F(Listener, LastWordsArriveThoughItLeftAMessageUnread) {
+  const auto listener = open();
+  ASSERT_TRUE(listener.ok()) << listener.status();
+  const FileDescriptor client = connect_to(*unix_address(path_), SOCK_SEQPACKET);
+  FileDescriptor server{::accept(listener->get(), nullptr, nullptr)};
+  std::array<std::byte, 4> words{};
+  ASSERT_EQ(send_bytes(client.get(), words, {}), SocketResult::kDone);
+  ASSERT_EQ(send_bytes(server.get(), words, {}), SocketResult::kDone);
+  server.reset();
+  EXPECT_EQ(receive_bytes(client.get(), words, {}).result, SocketResult::kDone);
+  EXPECT_EQ(receive_bytes(client.get(), words, {}).result, SocketResult::kClosed);
+}
+
 TEST_F(Listener, MakesDirectoriesAndRemovesItsFileAtTheEnd) {
   path_ = directory_ / "deep/er/socket";
   auto listener = open();

@@ -133,7 +133,7 @@ void check_card(const Machine& machine, const PortConfig& port, const std::strin
     return findings.wrong(cat(card->address, " is bound to ", driver),
                           cat("sudo ringroad port bind ", card->address));
   }
-  if (!card->rivals.empty() && !card->is_bifurcated()) {
+  if (!card->rivals.empty() && card->driver == "vfio-pci") {
     return findings.wrong(cat(card->rivals.front().name, " is in the IOMMU group of ",
                               card->address, ": DPDK gets the card once that is free, too"),
                           card->rivals.front().mend);

@@ -111,6 +111,8 @@ TEST_F(Doctor, WantsACardThatDpdkMayDrive) {
   cards().plant_neighbour(address, "0000:3b:00.1");
   expect("port 0", kWrong, "0000:3b:00.1 (i40e) is in the IOMMU group of 0000:3b:00.0",
          "sudo ringroad port bind 0000:3b:00.1");
+  cards().plant_card(address, "igb_uio", "");  // which takes no whole group
+  expect("port 0", kWarning, "past the IOMMU", "sudo ringroad port bind 0000:3b:00.0");
   cards().plant_card(address, "mlx5_core", "eth0");
   expect("port 0", kOk, "bound to mlx5_core, which DPDK works beside");
 }
