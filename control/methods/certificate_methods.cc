@@ -37,6 +37,7 @@ RpcResult join(MethodParts& parts, const Json& params) {
   return Json{{"schema_version", 1},
               {"certificate", joined->certificate},
               {"authority", joined->authority},
+              {"above", joined->above},
               {"revocations", joined->revocations}};
 }
 

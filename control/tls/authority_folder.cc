@@ -26,6 +26,21 @@ absl::Status make_directory(const std::string& path) {
   return absl::InternalError(absl::StrCat(path, ": ", error.message()));
 }
 
+// The file may have them in any order.
+std::string pem_above_first(const std::vector<Certificate>& all) {
+  std::vector<X509*> rest;
+  for (std::size_t i = 1; i < all.size(); ++i) rest.push_back(all[i].get());
+  std::string text;
+  for (X509* last = all.front().get(); !has_signed(last, last);) {
+    const auto next = std::ranges::find_if(rest, [&](X509* one) { return has_signed(one, last); });
+    if (next == rest.end()) break;
+    last = *next;
+    rest.erase(next);
+    text += pem_of(last);
+  }
+  return text;
+}
+
 }  // namespace
 
 absl::StatusOr<AuthorityFolder> AuthorityFolder::open(const std::string& directory) {
@@ -38,8 +53,9 @@ absl::StatusOr<AuthorityFolder> AuthorityFolder::open(const std::string& directo
   for (const Certificate& one : *certificates) {
     if ((X509_get_extension_flags(one.get()) & EXFLAG_SS) == 0) between += pem_of(one.get());
   }
+  std::string above = pem_above_first(*certificates);
   return AuthorityFolder(directory, {std::move(certificates->front()), *std::move(key)},
-                         std::move(between));
+                         std::move(between), std::move(above));
 }
 
 absl::StatusOr<AuthorityFolder> AuthorityFolder::open_or_make(const std::string& directory,
@@ -148,11 +164,7 @@ absl::StatusOr<std::vector<std::string>> AuthorityFolder::numbers_of(NodeId node
 }
 
 absl::StatusOr<std::string> AuthorityFolder::number_of(X509* certificate) const {
-  if (X509_check_issued(authority_.certificate.get(), certificate) == X509_V_OK &&
-      X509_verify(certificate, X509_get0_pubkey(authority_.certificate.get())) == 1) {
-    return serial_of(certificate);
-  }
-  (void)take_openssl_error();
+  if (has_signed(authority_.certificate.get(), certificate)) return serial_of(certificate);
   return absl::InvalidArgumentError(absl::StrCat("the certificate of ", uri_of(certificate),
                                                  " was not signed by the authority in ",
                                                  directory_));

@@ -41,14 +41,18 @@ class AuthorityFolder {
 
   const X509* certificate() const { return authority_.certificate.get(); }
   std::string authority_pem() const { return pem_of(authority_.certificate.get()); }
+  // Those of ca.pem that lead from the authority to a root, in that order; empty: none does. A node
+  // needs them in its ca.pem to see that one of them has revoked the authority.
+  const std::string& above_pem() const { return above_; }
   // The text of node.pem, or of a person's: the certificate, and what leads from it to a root.
   std::string identity_pem(X509* certificate) const { return pem_of(certificate) + between_; }
 
  private:
-  AuthorityFolder(std::string directory, Identity authority, std::string between)
+  AuthorityFolder(std::string directory, Identity authority, std::string between, std::string above)
       : directory_(std::move(directory)),
         authority_(std::move(authority)),
-        between_(std::move(between)) {}
+        between_(std::move(between)),
+        above_(std::move(above)) {}
   std::string path(const char* name) const { return directory_ + "/" + name; }
   struct Lists {
     RevocationList own;  // null: there is none
@@ -64,6 +68,7 @@ class AuthorityFolder {
   std::string directory_;
   Identity authority_;
   std::string between_;  // the authority and others, without roots; empty: it is one
+  std::string above_;
 };
 
 // Replaces a node's or, by its name, a person's certificate and key. The certificate goes first, as

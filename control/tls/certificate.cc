@@ -11,6 +11,7 @@
 
 #include <algorithm>
 #include <ctime>
+#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
@@ -43,11 +44,17 @@ std::string written(Write&& write) {
 // Whether each block has its first and its last line. The library passes over others in silence.
 bool has_whole_blocks(std::string_view pem) {
   constexpr std::string_view kFirst = "-----BEGIN ", kLast = "-----END ", kDashes = "-----";
+  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
   std::string_view open;  // the name of the block
+  // The library drops that mark only where it begins to read: at the start, and behind a block.
+  bool may_have_mark = true;
   while (!pem.empty()) {
     std::string_view line = pem.substr(0, pem.find('\n'));
     pem.remove_prefix(std::min(line.size() + 1, pem.size()));
-    while (line.ends_with('\r') || line.ends_with(' ')) line.remove_suffix(1);
+    if (std::exchange(may_have_mark, false) && line.starts_with(kByteOrderMark)) {
+      line.remove_prefix(kByteOrderMark.size());
+    }
+    line = line.substr(0, line.find_last_not_of(" \t\r") + 1);
     const bool is_marker = line.starts_with('-') &&
                            (line.find("-BEGIN") != line.npos || line.find("-END") != line.npos);
     if (!is_marker) continue;
@@ -56,6 +63,7 @@ bool has_whole_blocks(std::string_view pem) {
     line.remove_prefix(is_first ? kFirst.size() : kLast.size());
     if (is_first ? !open.empty() : open != line) return false;
     open = is_first ? line : "";
+    may_have_mark = !is_first;
   }
   return open.empty();
 }
@@ -123,6 +131,13 @@ Extension make_extension(int kind, const std::string& value, X509* issuer, X509*
 // The library takes it as changeable, since it caches there.
 bool is_authority(const X509* certificate) {
   return X509_check_ca(const_cast<X509*>(certificate)) != 0;
+}
+
+bool has_signed(X509* authority, X509* certificate) {
+  const bool is_signed = X509_check_issued(authority, certificate) == X509_V_OK &&
+                         X509_verify(certificate, X509_get0_pubkey(authority)) == 1;
+  (void)take_openssl_error();
+  return is_signed;
 }
 
 // TLS signs by the algorithms that tls_context.cc lists.

@@ -55,6 +55,8 @@ Extension make_extension(int kind, const std::string& value, X509* issuer = null
                          X509* subject = nullptr);
 
 bool is_authority(const X509* certificate);
+// By names and signature. Dates are not looked at.
+bool has_signed(X509* authority, X509* certificate);
 CertificateHash hash_of(const X509* certificate);
 // "2027-03-20 14:05 UTC"
 std::string time_text(const ASN1_TIME* time);

@@ -1,8 +1,9 @@
 // A node's certificate and the authorities that it trusts: the files of its directory.
 //
-//   ca.pem     the authorities whose certificates it accepts, one or several; none needs to be a
-//   root node.pem   its certificate, and those between it and an authority node.key   the key to
-//   it; nobody else may read the file crl.pem    certificates that are revoked; may be missing
+//   ca.pem     the authorities whose certificates it accepts, one or several, roots or not
+//   node.pem   its certificate, and those between it and an authority
+//   node.key   the key to it; nobody else may read the file
+//   crl.pem    certificates that are revoked; may be missing
 //
 // Immutable once read; changed files make a new one.
 #pragma once

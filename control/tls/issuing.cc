@@ -4,6 +4,7 @@
 #include <openssl/x509v3.h>
 
 #include "absl/strings/str_cat.h"
+#include "control/tls/signature.h"
 
 namespace ringroad::control {
 namespace {
@@ -49,7 +50,7 @@ absl::StatusOr<Certificate> sign(Certificate made, X509* issuer, EVP_PKEY* key,
                                  bool has_extensions) {
   X509* const certificate = made.get();
   if (has_extensions && X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) == 1 &&
-      X509_sign(certificate, key, EVP_sha256()) != 0) {
+      X509_sign(certificate, key, digest_for(key)) != 0) {
     return made;
   }
   return absl::InternalError(absl::StrCat("signing a certificate: ", take_openssl_error()));
@@ -192,7 +193,7 @@ absl::StatusOr<RevocationList> revoke_serials(const Identity& authority, X509_CR
               add_entry(made.get(), std::move(entry));
   }
   if (is_done && X509_CRL_sort(made.get()) == 1 &&
-      X509_CRL_sign(made.get(), authority.key.get(), EVP_sha256()) != 0) {
+      X509_CRL_sign(made.get(), authority.key.get(), digest_for(authority.key.get())) != 0) {
     return made;
   }
   return absl::InternalError(absl::StrCat("signing a revocation list: ", take_openssl_error()));

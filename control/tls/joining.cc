@@ -84,13 +84,21 @@ absl::StatusOr<Joining::Joined> Joining::join(const Issuer& issuer, const std::s
   open_.erase(found);
   return Joined{.certificate = authority->identity_pem(certificate->get()),
                 .authority = authority->authority_pem(),
-                .revocations = *std::move(revocations)};
+                .revocations = *std::move(revocations),
+                .above = authority->above_pem()};
 }
 
 std::string hex_hash(const X509* certificate) {
   const CertificateHash hash = hash_of(certificate);
   return absl::BytesToHexString(
       absl::string_view(reinterpret_cast<const char*>(hash.data()), hash.size()));
+}
+
+bool lead_up_from(const std::vector<Certificate>& authorities, const std::string& hash) {
+  for (std::size_t i = 1; i < authorities.size(); ++i) {
+    if (!has_signed(authorities[i].get(), authorities[i - 1].get())) return false;
+  }
+  return !authorities.empty() && hex_hash(authorities.front().get()) == hash;
 }
 
 std::string make_request(EVP_PKEY* key) {

@@ -6,6 +6,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "control/tls/certificate.h"
@@ -32,6 +33,7 @@ class Joining {
   struct Joined {
     // In PEM. The lists are the authority's and those of the signing node; empty: there are none.
     std::string certificate, authority, revocations;
+    std::string above;  // see AuthorityFolder::above_pem()
   };
   // `request` is make_request()'s. Anybody may have sent both. Only a certificate uses the secret
   // up.
@@ -48,6 +50,8 @@ class Joining {
 
 // SHA-256 of a certificate, in hexadecimal.
 std::string hex_hash(const X509* certificate);
+// Whether the first has this hex_hash(), and each other one has signed the one before it.
+bool lead_up_from(const std::vector<Certificate>& authorities, const std::string& hash);
 // Asks for a certificate for this key: a signing request that names nobody, in base64. Empty:
 // OpenSSL refuses.
 std::string make_request(EVP_PKEY* key);

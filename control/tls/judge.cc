@@ -33,6 +33,15 @@ int on_fault(int is_good, X509_STORE_CTX* chain) {
       is_tolerated = revoked_depth != kNone ||
                      seconds_until(X509_get0_notAfter(certificate)) >= -kClockToleranceSeconds;
       break;
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
+      // The chain has gone as far as ca.pem leads, and may end there without a root. Set from the
+      // start, the flag would end it at the first authority, and hide the lists of those above.
+      is_tolerated =
+          X509_STORE_CTX_get_num_untrusted(chain) < sk_X509_num(X509_STORE_CTX_get0_chain(chain));
+      if (is_tolerated) {
+        X509_VERIFY_PARAM_set_flags(X509_STORE_CTX_get0_param(chain), X509_V_FLAG_PARTIAL_CHAIN);
+      }
+      break;
     case X509_V_ERR_CRL_NOT_YET_VALID:
     case X509_V_ERR_CRL_HAS_EXPIRED:
     case X509_V_ERR_UNABLE_TO_GET_CRL:
@@ -63,8 +72,7 @@ Chain chain_of(X509_STORE* believed, X509* certificate, STACK_OF(X509) * others,
   }
   X509_VERIFY_PARAM* const rules = X509_STORE_CTX_get0_param(chain.get());
   X509_VERIFY_PARAM_set_auth_level(rules, kSecurityLevel);
-  X509_VERIFY_PARAM_set_flags(
-      rules, X509_V_FLAG_PARTIAL_CHAIN | X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
+  X509_VERIFY_PARAM_set_flags(rules, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
   X509_STORE_CTX_set_verify_cb(chain.get(), on_fault);
   return chain;
 }

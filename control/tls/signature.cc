@@ -31,11 +31,6 @@ const unsigned char* bytes_of(std::string_view text) {
   return reinterpret_cast<const unsigned char*>(text.data());
 }
 
-// Ed25519 hashes by itself.
-const EVP_MD* digest_for(const EVP_PKEY* key) {
-  return EVP_PKEY_is_a(key, "ED25519") == 1 ? nullptr : EVP_sha256();
-}
-
 void append_piece(std::string& to, std::string_view piece) {
   RR_CHECK(piece.size() <= 0xffff);
   std::byte size[2];
@@ -97,6 +92,10 @@ std::optional<Parts> read_parts(std::string_view text) {
 absl::Status wrong(const std::string& text) { return absl::InvalidArgumentError(text); }
 
 }  // namespace
+
+const EVP_MD* digest_for(const EVP_PKEY* key) {
+  return EVP_PKEY_is_a(key, "ED25519") == 1 ? nullptr : EVP_sha256();
+}
 
 absl::StatusOr<std::string> make_signature(const Credentials& own, std::string_view data,
                                            Signed what) {

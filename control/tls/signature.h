@@ -38,4 +38,7 @@ absl::StatusOr<NodeId> check_signature(const Credentials& own, const std::string
                                        std::string_view signature,
                                        Signed what = Signed::kProgramData);
 
+// The hash with which a key signs anything. Null for Ed25519, which hashes by itself.
+const EVP_MD* digest_for(const EVP_PKEY* key);
+
 }  // namespace ringroad::control

@@ -3,11 +3,13 @@
 
 #include <gmock/gmock.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <filesystem>
 #include <functional>
 
 #include "agreement_fixture.h"
+#include "control/tls/joining.h"
 #include "control/tls/signature.h"
 #include "odd_certificate.h"
 
@@ -26,10 +28,10 @@ void sign_again(const Identity& made, const Identity& issuer, const EVP_MD* hash
 
 // An authority that `root` has signed, which has to allow that.
 Identity between(const Identity& root, const Extensions& extensions = kAuthority,
-                 const EVP_MD* hash = EVP_sha256()) {
+                 const EVP_MD* hash = EVP_sha256(), const char* name = "between") {
   Identity made = odd(root, extensions);
   X509_NAME_add_entry_by_txt(X509_get_subject_name(made.certificate.get()), "CN", MBSTRING_ASC,
-                             reinterpret_cast<const unsigned char*>("between"), -1, -1, 0);
+                             reinterpret_cast<const unsigned char*>(name), -1, -1, 0);
   sign_again(made, root, hash);
   return made;
 }
@@ -122,6 +124,28 @@ TEST_F(Judgement, OfWeakKeysAndHashesComesWithTheFiles) {
               HasSubstr("is from an authority that has a weak key"));
 }
 
+// No node would send these, so the test writes the signature (signature.h).
+TEST_F(Judgement, OfWeakKeysAndHashesComesWithASignatureToo) {
+  const Identity signer = odd({}, kAuthority, -kDay, kDay, PrivateKey(EVP_RSA_gen(2'048)));
+  const auto two =
+      node_with(kTwo, signer, {.ca = pem_of(signer.certificate.get()), .between = "", .lists = ""});
+  const auto fault = [&](const Identity& own) {
+    const std::vector<std::byte> der = der_of(own.certificate.get(), i2d_X509);
+    std::string signature("RRS1\0\0", 6);
+    signature += {static_cast<char>(der.size() & 0xff), static_cast<char>(der.size() >> 8)};
+    signature.append(reinterpret_cast<const char*>(der.data()), der.size());
+    return std::string(
+        check_signature(*two, kCluster, kTwo, "10 boxes", signature).status().message());
+  };
+  const std::string uri = node_uri(kCluster, kOne);
+  const Identity own = *issue_certificate(signer, uri);
+  EXPECT_THAT(fault(own), HasSubstr("signed something else")) << "the certificate is believed";
+  sign_again(own, signer, EVP_md5());
+  EXPECT_THAT(fault(own), HasSubstr("node 1's certificate was signed with a weak hash"));
+  EXPECT_THAT(fault(odd(signer, usual("URI:" + uri), -kDay, kDay, PrivateKey(EVP_RSA_gen(1'024)))),
+              HasSubstr("node 1's certificate has a weak key"));
+}
+
 TEST_F(Judgement, RefusesTheKeysThatNoHandshakeTakes) {
   const std::string uri = node_uri(kCluster, kOne);
   const auto make = [&](PrivateKey key) {
@@ -135,12 +159,17 @@ TEST_F(Judgement, RefusesTheKeysThatNoHandshakeTakes) {
     return wire.client_secret ? "" : wire.client.problem();
   };
   const auto key_of = [](const char* kind) {
-    return PrivateKey(EVP_PKEY_Q_keygen(nullptr, nullptr, kind));
+    const std::unique_ptr<EVP_PKEY_CTX, Freed<EVP_PKEY_CTX_free>> maker(
+        EVP_PKEY_CTX_new_from_name(nullptr, kind, nullptr));
+    EVP_PKEY* key = nullptr;
+    EXPECT_TRUE(EVP_PKEY_keygen_init(maker.get()) == 1 && EVP_PKEY_keygen(maker.get(), &key) == 1);
+    return PrivateKey(key);
   };
   const std::string other = "TLS does not take here";
   EXPECT_THAT(make(PrivateKey(EVP_EC_gen("P-521"))), HasSubstr(other));
   EXPECT_THAT(make(PrivateKey(EVP_EC_gen("brainpoolP256r1"))), HasSubstr(other));
   EXPECT_THAT(make(key_of("ED448")), HasSubstr(other));
+  EXPECT_THAT(make(key_of("RSA-PSS")), HasSubstr(other));
   EXPECT_EQ(make(PrivateKey(EVP_EC_gen("P-384"))), "");
   EXPECT_EQ(make(key_of("ED25519")), "");
   EXPECT_EQ(make(PrivateKey(EVP_RSA_gen(2'048))), "");
@@ -189,6 +218,57 @@ TEST_F(Judgement, TakesAnIntermediateAsTheAuthority) {
   EXPECT_THAT(std::string(alone.status().message()), HasSubstr("no authority's certificate"));
 }
 
+TEST_F(Judgement, GoesAsFarUpAsTheAuthoritiesLead) {
+  const Identity upper = between(root_, kAuthority, EVP_sha256(), "upper"), lower = between(upper);
+  const std::string upper_pem = pem_of(upper.certificate.get());
+  const std::string lower_pem = pem_of(lower.certificate.get());
+  const auto fault = [&](const std::string& ca, const std::string& lists) {
+    return node_with(kOne, lower, {.ca = ca, .between = lower_pem, .lists = lists})->fault();
+  };
+  const auto revoked = HasSubstr("is from an authority that was revoked");
+  const std::string both = lower_pem + upper_pem;
+  for (const std::string& ca : {both, both + root_pem_}) {
+    EXPECT_EQ(fault(ca, list_of(upper, one_->certificate())), "");
+    EXPECT_THAT(fault(ca, list_of(upper, lower.certificate.get())), revoked);
+  }
+  EXPECT_THAT(fault(both + root_pem_, list_of(root_, upper.certificate.get())), revoked);
+
+  // Without a root, the last authority's signature and dates count all the same.
+  const auto not_believed = HasSubstr("is not from an authority that");
+  const Identity namesake = between(root_, kAuthority, EVP_sha256(), "upper");
+  EXPECT_THAT(fault(pem_of(namesake.certificate.get()), ""), not_believed);
+  EXPECT_THAT(fault(pem_of(authority_.certificate.get()), ""), not_believed);
+  X509_gmtime_adj(X509_getm_notAfter(upper.certificate.get()), -kDay / 2);
+  sign_again(upper, root_);
+  EXPECT_THAT(fault(lower_pem + pem_of(upper.certificate.get()), ""),
+              HasSubstr("is from an authority that expired"));
+}
+
+TEST_F(Judgement, OfAMachineThatJoinsHasTheAuthoritiesAboveAndNoOthers) {
+  const Identity upper = between(root_, kAuthority, EVP_sha256(), "upper"), lower = between(upper);
+  const std::string own = pem_of(lower.certificate.get()), next = pem_of(upper.certificate.get());
+  const std::string foreign = pem_of(authority_.certificate.get());
+  write_private(directory_ / "ca.pem", own + root_pem_ + foreign + next);
+  write_private(directory_ / "ca.key", pem_of(lower.key.get()));
+  const Issuer issuer{.directory = directory_.path(), .cluster = kCluster};
+  Joining joining;
+  const auto token = joining.invite(issuer, kOne, {});
+  ASSERT_TRUE(token.ok()) << token.status();
+  const PrivateKey key(EVP_EC_gen("P-256"));
+  const auto joined = joining.join(issuer, token->secret, make_request(key.get()), {});
+  ASSERT_TRUE(joined.ok()) << joined.status();
+  EXPECT_EQ(joined->authority, own);
+  EXPECT_EQ(joined->above, next + root_pem_);
+  const auto is_taken = [&](const std::string& text) {
+    write_private(directory_ / "got.pem", text);
+    return lead_up_from(*read_certificates(directory_ / "got.pem"), token->authority);
+  };
+  EXPECT_TRUE(is_taken(own));
+  EXPECT_TRUE(is_taken(own + joined->above));
+  EXPECT_FALSE(is_taken(own + joined->above + foreign));
+  EXPECT_FALSE(is_taken(joined->above));
+}
+
 TEST_F(Judgement, WarnsBeforeTheAuthorityEnds) {
   EXPECT_EQ(one_->facts().authority_ends, "");
   X509* const authority = authority_.certificate.get();
@@ -228,6 +308,47 @@ TEST_F(Judgement, RefusesAFileWithADamagedPart) {
     EXPECT_THAT(fault(list + changed), HasSubstr(damaged)) << at;
     EXPECT_THAT(fault(changed + list), HasSubstr(damaged)) << at;
   }
+}
+
+TEST_F(Judgement, RefusesCertificatesWithADamagedPartButNotWithAnEditorsMarks) {
+  const Identity own = issue(node_uri(kCluster, kOne));
+  const std::string ca = pem_of(authority_.certificate.get()), mark = "\xef\xbb\xbf";
+  const auto fault = [&](const std::string& authorities, const std::string& behind) {
+    const Files files{.ca = authorities, .between = behind, .lists = ""};
+    return std::string(read_with(kOne, own, files).status().message());
+  };
+  for (const std::string& part :
+       {root_pem_.substr(0, 100), root_pem_.substr(1), "#\n" + mark + root_pem_}) {
+    EXPECT_THAT(fault(ca + part, ""), HasSubstr("ca.pem: a certificate in it is damaged"));
+    EXPECT_THAT(fault(ca, part), HasSubstr("node.pem: a certificate in it is damaged"));
+  }
+  std::string with_tabs = ca;
+  with_tabs.insert(with_tabs.size() - 1, "\t").insert(with_tabs.find('\n'), " \t\r");
+  for (const std::string& text :
+       {mark + ca + root_pem_, mark + root_pem_ + mark + ca, root_pem_ + with_tabs}) {
+    ASSERT_EQ(fault(text, ""), "");
+    EXPECT_EQ(read_certificates(directory_ / "ca.pem")->size(), 2u);
+  }
+}
+
+// Root counts as a member of every group, so another user reads.
+TEST_F(Judgement, RefusesAKeyThatAForeignGroupCanRead) {
+  constexpr uid_t kUser = 65'534;
+  constexpr gid_t kForeignGroup = 54'321;
+  const std::string key = directory_ / "node.key";
+  if (::chown(key.c_str(), kUser, kForeignGroup) != 0) GTEST_SKIP() << "it takes root";
+  ASSERT_EQ(::chmod(directory_.path().c_str(), 0711), 0);
+  const auto fault = [&](mode_t mode) {
+    EXPECT_EQ(::chmod(key.c_str(), mode), 0);
+    EXPECT_EQ(::seteuid(kUser), 0);
+    std::string said(read_private_key(key).status().message());
+    EXPECT_EQ(::seteuid(0), 0);
+    return said;
+  };
+  EXPECT_EQ(fault(0600), "");
+  EXPECT_THAT(fault(0640), HasSubstr("others can read this key"));
+  ASSERT_EQ(::chown(key.c_str(), kUser, ::getegid()), 0);
+  EXPECT_EQ(fault(0640), "");
 }
 
 TEST_F(Judgement, LetsTheNodesGroupReadItsKey) {

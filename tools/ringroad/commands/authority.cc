@@ -93,10 +93,12 @@ absl::Status write_identity(const std::string& place, const AuthorityFolder& aut
                                    identity.key.get(), name);
 }
 
-// Whom the owner of that folder believes: the authority in DIR, without those that it has revoked.
+// Whom the owner of that folder believes: the authority in DIR and those above it, without the
+// certificates that they have revoked.
 absl::Status write_believed(const std::string& place, const AuthorityFolder& authority,
                             const std::string& directory) {
-  std::vector<NewFile> files = {{place + "/ca.pem", authority.authority_pem(), 0644}};
+  std::vector<NewFile> files = {
+      {place + "/ca.pem", authority.authority_pem() + authority.above_pem(), 0644}};
   const auto revoked = read_whole_file(directory + "/ca/crl.pem", control::kPemBytesMax);
   if (revoked.ok()) {
     files.push_back({place + "/crl.pem", *revoked, 0644});

@@ -82,12 +82,13 @@ absl::Status write_new(const std::string& path, const std::string& text, mode_t 
           is_there ? "; mend: another folder, or move that one away" : ""));
 }
 
-// Checks the signing node's answer: the authority that the token names, and a certificate for our
-// key. An answer is not trusted, though its sender has proved to know that authority.
+// Checks the signing node's answer: the authority that the token names, those above it, and a
+// certificate for our key. An answer is not trusted, though its sender has proved to know that
+// authority.
 absl::StatusOr<std::string> check_answer(const std::string& directory, const Token& token) {
   const auto authority = control::read_certificates(directory + "/ca.pem");
   if (!authority.ok()) return authority.status();
-  if (authority->size() != 1 || control::hex_hash(authority->front().get()) != token.authority) {
+  if (!control::lead_up_from(*authority, token.authority)) {
     return absl::FailedPreconditionError("the answer holds another authority than the token names");
   }
   const auto made = control::read_certificates(directory + "/node.pem");
@@ -122,7 +123,8 @@ absl::StatusOr<std::string> fetch(Session& session, const Token& token, EVP_PKEY
   const json question = {{"secret", token.secret}, {"request", control::make_request(key)}};
   const auto answer = client.call("certificate.join", question, session.timeout());
   if (!answer.ok()) return answer.status();
-  std::vector<NewFile> files = {{directory + "/ca.pem", pem_in(*answer, "authority"), 0644},
+  const std::string believed = pem_in(*answer, "authority") + pem_in(*answer, "above");
+  std::vector<NewFile> files = {{directory + "/ca.pem", believed, 0644},
                                 {directory + "/node.pem", pem_in(*answer, "certificate"), 0644}};
   const std::string revocations = pem_in(*answer, "revocations");
   std::error_code error;
