@@ -22,7 +22,8 @@ std::string text_in(const AuditFields& fields, const char* key) {
 
 class Verifier {
  public:
-  explicit Verifier(const std::vector<AuditWitness>& witnesses) : witnesses_(witnesses) {}
+  Verifier(const std::vector<AuditWitness>& witnesses, const AuditBeginnings& beginnings)
+      : witnesses_(witnesses), beginnings_(beginnings) {}
 
   // False: a fault was found, and no more is wanted.
   bool take(std::string_view line, bool is_whole);
@@ -35,6 +36,8 @@ class Verifier {
     verdict_.fault = std::move(fault);
     return false;
   }
+  void begin_at(const AuditRecord& record);
+  void check_end();
   bool resolve_doubt(const AuditRecord& record);
   bool follows(const AuditRecord& record);
   bool take_loose(const AuditRecord& record);
@@ -42,7 +45,9 @@ class Verifier {
   void note(const AuditRecord& record);
 
   const std::vector<AuditWitness>& witnesses_;
+  const AuditBeginnings& beginnings_;
   AuditVerdict verdict_;
+  std::string head_fault_;            // of first lines that are missing
   std::optional<std::string> loose_;  // lines that are none, since the last that is one
   // The last line does not continue the one before it. The next tells which of them was changed.
   bool is_in_doubt_ = false;
@@ -56,6 +61,11 @@ std::string unreadable(std::uint64_t sequence) {
   return cat("line ", sequence, " was changed, or put there: it cannot be read");
 }
 
+std::string removed(std::uint64_t first, std::uint64_t last) {
+  if (first == last) return cat("line ", first, " was removed");
+  return cat("lines ", first, " to ", last, " were removed");
+}
+
 bool Verifier::take(std::string_view line, bool is_whole) {
   const auto record = is_whole ? read_audit_record(line) : std::nullopt;
   if (!record) {
@@ -66,6 +76,7 @@ bool Verifier::take(std::string_view line, bool is_whole) {
     return fail(unreadable(verdict_.last.sequence + 1));
   }
   if (is_in_doubt_) return resolve_doubt(*record);
+  if (verdict_.last.sequence == 0) begin_at(*record);
   if (!take_loose(*record) || !follows(*record) || !agrees_with_witnesses(*record)) return false;
   note(*record);
   return true;
@@ -76,6 +87,19 @@ void Verifier::begin_file() {
   loose_.reset();
   verdict_.ends_torn = false;
   ++verdict_.torn;
+}
+
+// The first record that is there. What it says of the line before it has to be believed.
+void Verifier::begin_at(const AuditRecord& record) {
+  const bool is_behind_text = loose_ && record.event != "torn";  // which stands for a line
+  const std::uint64_t sequence = record.mark.sequence;
+  if (sequence <= 1 || record.before == verdict_.last.hash) return;
+  verdict_.first = is_behind_text ? sequence - 1 : sequence;
+  verdict_.last = {.sequence = verdict_.first - 1, .hash = record.before};
+  auto given = beginnings_.find(record.node);
+  if (given == beginnings_.end()) given = beginnings_.find(kNoNode);
+  const std::uint64_t expected = given == beginnings_.end() ? 1 : given->second;
+  if (expected < verdict_.first) head_fault_ = removed(expected, verdict_.first - 1);
 }
 
 // If the last line is the one that this one names, the line before it is another than it was.
@@ -95,8 +119,7 @@ bool Verifier::follows(const AuditRecord& record) {
     if (record.mark.sequence < expected) {
       return fail(cat("line ", record.mark.sequence, " stands again behind line ", last.sequence));
     }
-    if (record.mark.sequence == expected + 1) return fail(cat("line ", expected, " was removed"));
-    return fail(cat("lines ", expected, " to ", record.mark.sequence - 1, " were removed"));
+    return fail(removed(expected, record.mark.sequence - 1));
   }
   if (verdict_.node != kNoNode && record.node != verdict_.node) {
     return fail(cat("line ", expected, " was changed: it is of node ", record.node.value));
@@ -109,7 +132,8 @@ bool Verifier::follows(const AuditRecord& record) {
 // A text that is not a record must be a record cut short. The next record names it.
 bool Verifier::take_loose(const AuditRecord& record) {
   const bool names_torn = record.event == "torn";
-  if (!loose_ && !names_torn) return true;
+  const bool is_behind_head = verdict_.first > 1 && record.mark.sequence == verdict_.first;
+  if (!loose_ && (!names_torn || is_behind_head)) return true;
   if (!names_torn) return fail(unreadable(verdict_.last.sequence + 1));
   if (!loose_ || sha256_hex(*loose_) != text_in(record.fields, "sha256")) {
     return fail(
@@ -146,12 +170,11 @@ void Verifier::note(const AuditRecord& record) {
   verdict_.witnessed.push_back(std::move(heard));
 }
 
-AuditVerdict Verifier::end() {
+void Verifier::check_end() {
   const AuditMark& last = verdict_.last;
-  if (!verdict_.fault.empty()) return std::move(verdict_);
   if (is_in_doubt_) {
     verdict_.fault = either_changed(last.sequence);
-    return std::move(verdict_);
+    return;
   }
   const AuditWitness* latest = nullptr;
   for (const AuditWitness& witness : witnesses_) {
@@ -168,14 +191,23 @@ AuditVerdict Verifier::end() {
   } else if (loose_ && !verdict_.ends_torn) {
     verdict_.fault = unreadable(last.sequence + 1);
   }
+}
+
+AuditVerdict Verifier::end() {
+  if (verdict_.fault.empty()) check_end();
+  if (!head_fault_.empty()) {
+    verdict_.lacks_only_head = verdict_.fault.empty();
+    verdict_.fault = cat(head_fault_, verdict_.lacks_only_head ? "" : "; ", verdict_.fault);
+  }
   return std::move(verdict_);
 }
 
 }  // namespace
 
 absl::StatusOr<AuditVerdict> verify_audit_log(const std::vector<std::string>& paths,
-                                              const std::vector<AuditWitness>& witnesses) {
-  Verifier verifier(witnesses);
+                                              const std::vector<AuditWitness>& witnesses,
+                                              const AuditBeginnings& beginnings) {
+  Verifier verifier(witnesses, beginnings);
   bool is_right = true;
   for (const std::string& path : paths) {
     if (!is_right) break;
@@ -191,16 +223,20 @@ absl::StatusOr<AuditVerdict> verify_audit_log(const std::vector<std::string>& pa
 
 std::vector<std::vector<std::string>> part_audit_logs(const std::vector<std::string>& paths) {
   std::vector<std::vector<std::string>> logs;
+  std::map<NodeId, std::size_t> latest;  // the index of each node's log
   for (const std::string& path : paths) {
-    bool begins = true;
+    std::optional<AuditRecord> first;
     // Whoever verifies it tells why a file cannot be read.
     (void)for_each_line(path, [&](std::string_view line, bool is_whole) {
-      const auto record = is_whole ? read_audit_record(line) : std::nullopt;
-      begins = !record || record->mark.sequence == 1;
-      return false;
+      if (is_whole) first = read_audit_record(line);
+      return !first;
     });
-    if (begins || logs.empty()) logs.emplace_back();
-    logs.back().push_back(path);
+    const NodeId node = first ? first->node : kNoNode;
+    if (!first || first->mark.sequence == 1 || !latest.contains(node)) {
+      latest[node] = logs.size();
+      logs.emplace_back();
+    }
+    logs[latest[node]].push_back(path);
   }
   return logs;
 }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -22,25 +23,33 @@ struct AuditWitness {
 };
 
 struct AuditVerdict {
-  NodeId node;  // whose log it is; kNoNode: it has no line
+  NodeId node;              // whose log it is; kNoNode: it has no line
+  std::uint64_t first = 1;  // the number of the first line that is there
   AuditMark last;
-  std::uint64_t torn = 0;  // lines that a crash or a full disk cut short
-  bool ends_torn = false;  // such a one is the last, which control names when it goes on
-  std::uint64_t lost = 0;  // lines that could not be written
-  std::string fault;       // the first line changed, removed or cut off; empty: none is
+  std::uint64_t torn = 0;        // lines that a crash or a full disk cut short
+  bool ends_torn = false;        // such a one is the last, which control names when it goes on
+  std::uint64_t lost = 0;        // lines that could not be written
+  std::string fault;             // the first line changed, removed or cut off; empty: none is
+  bool lacks_only_head = false;  // the fault is that first lines are missing; the rest is whole
   std::vector<AuditWitness> witnessed;
 };
 
-// One log in several files: those that were moved away come first, in their order. Errors: a file
-// cannot be read.
+// For a node, the line from which its log has to be there; else that is line 1. The entry of
+// kNoNode holds for nodes without one.
+using AuditBeginnings = std::map<NodeId, std::uint64_t>;
+
+// One log in several files: those that were moved away come first, in their order. If its first
+// lines are missing, the rest is checked all the same. Errors: a file cannot be read.
 absl::StatusOr<AuditVerdict> verify_audit_log(const std::vector<std::string>& paths,
-                                              const std::vector<AuditWitness>& witnesses);
+                                              const std::vector<AuditWitness>& witnesses,
+                                              const AuditBeginnings& beginnings = {});
 inline absl::StatusOr<AuditVerdict> verify_audit_log(const std::string& path,
                                                      const std::vector<AuditWitness>& witnesses) {
   return verify_audit_log(std::vector{path}, witnesses);
 }
 
-// The files of several logs, one log after the other. Each begins with its first line.
+// Parts files into logs, by the node that wrote them, and keeps their order. A file with line 1
+// begins another log.
 std::vector<std::vector<std::string>> part_audit_logs(const std::vector<std::string>& paths);
 
 }  // namespace ringroad::control

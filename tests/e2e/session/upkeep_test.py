@@ -49,6 +49,18 @@ def test_other_nodes_know_what_was_cut_off_an_audit_log(scene):
         said = session.text("audit", "verify", cut, "--peer", other, code=5)
         assert f"all behind line {start - 1} is cut off: node 2 knew line" in said, said
 
+        rest, others_rest = scene.path("rest.log"), scene.path("others-rest.log")
+        for path, shorter in (own, rest), (other, others_rest):
+            with open(path, encoding="utf-8") as whole:
+                with open(shorter, "w", encoding="utf-8") as part:
+                    part.writelines(whole.readlines()[1:])
+        both = ("audit", "verify", rest, "--peer", others_rest, "--from", "2")
+        said = session.text(*both, code=5)
+        assert "of node 1 from line 2 on, none changed" in said, said
+        assert "line 1 was removed; the rest is whole" in said and "--from 2:2" in said, said
+        session.cli(*both, "--from", "2:2")
+        session.cli(*both, "--from", "2:x", code=2)
+
 
 # ---- one file, which dataplane and control process read at different times ----
 

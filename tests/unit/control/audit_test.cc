@@ -155,7 +155,38 @@ TEST_F(AuditTest, GoesOnInANewFileWhenTheOldOneWasMovedAway) {
   const std::string other = directory_ / "other.log";
   AuditLog(other, kTwo, log_).write("start");
   EXPECT_EQ(part_audit_logs({oldest, old, other, path_}),
-            (std::vector<std::vector<std::string>>{{oldest, old}, {other, path_}}));
+            (std::vector<std::vector<std::string>>{{oldest, old, path_}, {other}}));
+  EXPECT_EQ(part_audit_logs({other, old, path_}),
+            (std::vector<std::vector<std::string>>{{other}, {old, path_}}));
+}
+
+TEST_F(AuditTest, ChecksTheRestOfALogWhoseFirstLinesAreGone) {
+  write_six();
+  std::vector<std::string> rest = lines(path_);
+  rest.erase(rest.begin(), rest.begin() + 2);
+  rewrite(rest);
+  const auto fault_from = [&](NodeId node, std::uint64_t line) {
+    return verify_audit_log({path_}, {}, {{node, line}})->fault;
+  };
+  EXPECT_TRUE(verify().lacks_only_head);
+  EXPECT_EQ(verify().first, 3u);
+  EXPECT_EQ(verify().last.sequence, 6u);
+  EXPECT_EQ(fault_from(kOne, 3), "");
+  EXPECT_EQ(fault_from(kNoNode, 4), "");
+  EXPECT_EQ(fault_from(kOne, 2), "line 2 was removed");
+  EXPECT_EQ(fault_from(kTwo, 3), "lines 1 to 2 were removed");
+  const AuditWitness later{.witness = kTwo, .about = kOne, .mark = {.sequence = 7}, .time = "noon"};
+  EXPECT_EQ(fault({later}),
+            "lines 1 to 2 were removed; all behind line 6 is cut off: node 2 knew line 7 at noon");
+
+  rest[0].replace(rest[0].find("change"), 6, "charge");
+  rewrite(rest);
+  EXPECT_EQ(fault(), "lines 1 to 2 were removed; line 3 was changed");
+  EXPECT_FALSE(verify().lacks_only_head);
+  EXPECT_EQ(fault_from(kOne, 3), "line 3 was changed");
+  rest[0] = "x";
+  rewrite(rest);
+  EXPECT_EQ(fault_from(kOne, 3), "line 3 was changed, or put there: it cannot be read");
 }
 
 TEST_F(AuditTest, AFileThatIsReplacedByAPartOfItIsFoundOut) {

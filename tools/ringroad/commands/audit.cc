@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/numbers.h"
 #include "control/audit/verify.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
@@ -46,35 +47,74 @@ absl::StatusOr<ExitCode> show_audit_log(Session& session, const Given& given) {
   return ExitCode::kOk;
 }
 
+// "120" is for the log that is checked, and "2:120" for that of node 2.
+absl::StatusOr<control::AuditBeginnings> beginnings_of(const Given& given) {
+  control::AuditBeginnings beginnings;
+  for (const std::string& text : given.all("--from")) {
+    const std::size_t colon = text.find(':');
+    NodeId whose = kNoNode;
+    if (colon != std::string::npos) {
+      const auto node = node_id_of("--from", text.substr(0, colon));
+      if (!node.ok()) return node.status();
+      whose = NodeId{static_cast<std::uint16_t>(*node)};
+    }
+    std::uint64_t line = 0;
+    if (!absl::SimpleAtoi(text.substr(colon + 1), &line) || line == 0) {
+      return absl::InvalidArgumentError(
+          cat("--from: \"", printable(text),
+              "\" is no line; write 120, or 2:120 for the log of node 2"));
+    }
+    beginnings[whose] = line;
+  }
+  return beginnings;
+}
+
+std::uint64_t audit_line_count(const AuditVerdict& verdict) {
+  return verdict.last.sequence + 1 - verdict.first;
+}
+
 json told(const std::string& path, const AuditVerdict& verdict) {
-  return {
-      {"file", path},          {"node_id", verdict.node.value}, {"lines", verdict.last.sequence},
-      {"torn", verdict.torn},  {"lost", verdict.lost},          {"ok", verdict.fault.empty()},
-      {"fault", verdict.fault}};
+  return {{"file", path},
+          {"node_id", verdict.node.value},
+          {"lines", audit_line_count(verdict)},
+          {"first_line", verdict.first},
+          {"torn", verdict.torn},
+          {"lost", verdict.lost},
+          {"ok", verdict.fault.empty()},
+          {"fault", verdict.fault}};
 }
 
 std::string verdict_text(const std::string& path, const AuditVerdict& verdict) {
   std::string text = cat(printable(path), ": ");
+  if (verdict.lacks_only_head) {
+    return cat(text, verdict.fault, "; the rest is whole. If they were deleted on purpose: --from ",
+               verdict.node.value, ":", verdict.first, "\n");
+  }
   if (!verdict.fault.empty()) return cat(text, verdict.fault, "\n");
-  text += cat(plural(verdict.last.sequence, "line"), " of node ", verdict.node.value,
-              ", none changed or removed");
+  text += cat(plural(audit_line_count(verdict), "line"), " of node ", verdict.node.value);
+  if (verdict.first > 1) text += cat(" from line ", verdict.first, " on");
+  text += ", none changed or removed";
   if (verdict.lost > 0) text += cat("; ", verdict.lost, " could not be written");
   if (verdict.ends_torn) text += "; the last one is torn, which control notes when it goes on";
   return cat(text, "\n");
 }
 
 absl::StatusOr<ExitCode> verify_logs(Session& session, const Given& given) {
+  const auto beginnings = beginnings_of(given);
+  if (!beginnings.ok()) return beginnings.status();
+  control::AuditBeginnings of_peers = *beginnings;
+  of_peers.erase(kNoNode);
   std::vector<AuditWitness> witnesses;
   std::vector<std::pair<std::string, AuditVerdict>> verdicts;
   for (const auto& paths : control::part_audit_logs(given.all("--peer"))) {
-    auto verdict = control::verify_audit_log(paths, {});
+    auto verdict = control::verify_audit_log(paths, {}, of_peers);
     if (!verdict.ok()) return verdict.status();
     witnesses.insert(witnesses.end(), verdict->witnessed.begin(), verdict->witnessed.end());
     verdicts.emplace_back(paths.back(), *std::move(verdict));
   }
   const std::vector<std::string>& own = given.all("FILE");
   if (own.empty()) return absl::InvalidArgumentError("audit verify: which file? FILE");
-  auto verdict = control::verify_audit_log(own, witnesses);
+  auto verdict = control::verify_audit_log(own, witnesses, *beginnings);
   if (!verdict.ok()) return verdict.status();
   verdicts.emplace(verdicts.begin(), own.back(), *std::move(verdict));
   bool is_whole = true;
@@ -106,7 +146,8 @@ std::vector<Command> audit_commands() {
        .details = "Each line has the hash of the one before it. What was cut off at the end, or "
                   "written anew as a whole, only the logs of other nodes tell, which remember each "
                   "other's last line once a minute. Of a log that was rotated, name all files, the "
-                  "oldest first. Ends with 5 when something is wrong.",
+                  "oldest first. Missing first lines are a fault, unless --from allows it; the "
+                  "rest is checked in any case. Ends with 5 when something is wrong.",
        .arguments = {files},
        .options = {{"--peer",
                     "another node's audit log; may be given again",
@@ -114,11 +155,21 @@ std::vector<Command> audit_commands() {
                     Source::kFile,
                     {},
                     {},
+                    Count::kAny},
+                   {"--from",
+                    "lines before this one were deleted on purpose; NODE:LINE for any node's log; "
+                    "may be given again",
+                    "LINE",
+                    Source::kNothing,
+                    {},
+                    {},
                     Count::kAny}},
        .examples = {{"ringroad audit verify node-1-audit.log --peer node-2-audit.log",
                      "the log of node 1, by the word of node 2"},
                     {"ringroad audit verify node-1-audit.log.1 node-1-audit.log",
-                     "after logrotate has moved its first part away"}},
+                     "after logrotate has moved its first part away"},
+                    {"ringroad audit verify node-1-audit.log --from 5001",
+                     "after it has deleted lines 1 to 5000"}},
        .run = verify_logs},
   };
 }
