@@ -9,7 +9,8 @@
 namespace ringroad::control {
 namespace {
 
-constexpr std::string_view kRequestEnd = "\r\n\r\n";
+// RFC 9112, 2.2: a recipient may take a single LF as the end of a line.
+constexpr std::string_view kRequestEnd = "\n\r\n", kBareRequestEnd = "\n\n";
 constexpr std::size_t kReadBytesMax = 32 * kHttpRequestBytesMax;
 
 // Up to the next `separator`, which is taken, too.
@@ -18,6 +19,16 @@ std::string_view take_until(std::string_view& text, std::string_view separator) 
   const std::string_view taken = text.substr(0, end);
   text.remove_prefix(std::min(end + separator.size(), text.size()));
   return taken;
+}
+
+std::string_view take_line(std::string_view& text) {
+  std::string_view line = take_until(text, "\n");
+  if (line.ends_with('\r')) line.remove_suffix(1);
+  return line;
+}
+
+bool has_request_end(std::string_view text) {
+  return text.find(kRequestEnd) != text.npos || text.find(kBareRequestEnd) != text.npos;
 }
 
 bool is_called(std::string_view name, std::string_view wanted) {
@@ -44,13 +55,13 @@ std::string_view path_of(std::string_view target) {
 
 // RFC 9112, 3: METHOD SP TARGET SP VERSION, and then a line for each field.
 std::optional<HttpRequest> parse_http_request(std::string_view text) {
-  std::string_view first = take_until(text, "\r\n");
+  std::string_view first = take_line(text);
   HttpRequest request{.method = take_until(first, " "), .path = path_of(take_until(first, " "))};
   const bool is_good = !request.method.empty() && !request.path.empty() &&
                        (first == "HTTP/1.1" || first == "HTTP/1.0");
   if (!is_good) return std::nullopt;
   while (!text.empty()) {
-    std::string_view line = take_until(text, "\r\n");
+    std::string_view line = take_line(text);
     if (line.empty()) break;
     const std::string_view name = take_until(line, ":");
     const std::string_view value = without_blanks(line);
@@ -68,7 +79,7 @@ asio::awaitable<std::optional<std::string>> read_http_request(RpcStream& stream)
   std::size_t size = 0, read = 0;
   bool is_too_long = false;
   asio::error_code error;
-  while (std::string_view(request).substr(0, size).find(kRequestEnd) == std::string_view::npos) {
+  while (!has_request_end(std::string_view(request).substr(0, size))) {
     if (error || read > kReadBytesMax) co_return std::nullopt;
     if (size == request.size()) {
       is_too_long = true;

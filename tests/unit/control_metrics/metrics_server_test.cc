@@ -75,6 +75,16 @@ TEST(MetricsServer, LetsTheKernelChooseAPortAndTellsWhich) {
   EXPECT_TRUE(answer_to("GET /healthz HTTP/1.0\r\n\r\n", *server).ends_with("\r\n\r\nok\n"));
 }
 
+TEST(MetricsServer, TakesLinesThatEndWithoutACarriageReturn) {
+  Sample sample;
+  const auto server = started("127.0.0.1:0", sample);
+  ASSERT_NE(server, nullptr);
+  for (const char* said : {"GET /healthz HTTP/1.0\n\n", "GET /healthz HTTP/1.0\r\n\n",
+                           "GET /page.json HTTP/1.1\nAccept: */*\nHost: localhost\n\r\n"}) {
+    EXPECT_TRUE(answer_to(said, *server).starts_with("HTTP/1.1 200 ")) << said;
+  }
+}
+
 TEST(MetricsServer, SaysThatARequestIsTooLong) {
   Sample sample;
   const auto server = started("127.0.0.1:0", sample);
@@ -230,9 +240,13 @@ TEST(MetricsServer, AnswersAndGoesAtOnceWhateverOthersDo) {
     }
     EXPECT_TRUE(answer_to("GET /healthz HTTP/1.1\r\n\r\n", *server).ends_with("ok\n")) << said;
   }
+  // A server that waited for this silent client would need all its patience.
   const auto before = std::chrono::steady_clock::now();
+  clients.emplace_back(loop).connect(loopback(port_of(*server)));
+  EXPECT_TRUE(answer_to("GET /healthz HTTP/1.1\r\n\r\n", *server).ends_with("ok\n"));
   server.reset();
-  EXPECT_LT(std::chrono::steady_clock::now() - before, std::chrono::seconds(2));
+  EXPECT_LT(std::chrono::steady_clock::now() - before,
+            std::chrono::milliseconds(MetricsServer::kPatienceMs));
 }
 
 }  // namespace
