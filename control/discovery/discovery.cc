@@ -452,6 +452,7 @@ std::vector<std::string> Discovery::problems(Nanos now) const {
     problems.push_back(std::move(conflict));
   }
   if (!signing_fault_.empty()) problems.push_back(cat("no node can find it: ", signing_fault_));
+  for (std::string& fault : dns_.left_out()) problems.push_back(std::move(fault));
   if (dns_.addresses().empty() && !dns_.fault().empty()) {
     problems.push_back(cat("discovery by DNS finds nobody: ", printable(dns_.fault())));
   }

@@ -47,8 +47,9 @@ void on_answer(void* to, int status, int, unsigned char* bytes, int size) {
       parse_dns_answer(std::as_bytes(std::span(bytes, static_cast<std::size_t>(size))));
 }
 
-// "10.0.0.53", "10.0.0.53:5353", "[fd00::53]" or "[fd00::53]:5353"
+// "10.0.0.53", "10.0.0.53:5353", "fd00::53", "[fd00::53]" or "[fd00::53]:5353"
 bool is_resolver(const std::string& text) {
+  if (parse_ip(text)) return true;
   auto place = parse_ip_endpoint(text);
   if (!place) place = parse_ip_endpoint(text + ":53");
   return place && place->port != 0;
@@ -60,11 +61,6 @@ class Lookup {
       : question_(question), is_stopped_(is_stopped), ends_(monotonic_now() + kLookupLasts) {}
 
   absl::StatusOr<DnsNodes> run() {
-    for (const std::string& resolver : question_.resolvers) {
-      if (is_resolver(resolver)) continue;
-      return absl::InvalidArgumentError(
-          cat("/discovery/dns/resolvers: \"", resolver, "\" is not an address (like 10.0.0.53)"));
-    }
     if (auto status = open(); !status.ok()) return status;
     const std::string service = cat("_ringroad._udp.", question_.domain);
     std::vector<Wanted> about_nodes;
@@ -101,6 +97,11 @@ class Lookup {
 
  private:
   absl::Status open(int flags = 0) {
+    std::vector<std::string> usable = question_.resolvers;
+    std::erase_if(usable, [](const std::string& one) { return !is_resolver(one); });
+    if (usable.empty() && !question_.resolvers.empty()) {  // the machine's were not asked for
+      return absl::InvalidArgumentError("/discovery/dns/resolvers: none is an address");
+    }
     ares_options options{};
     options.flags = flags;
     options.timeout = kTryMs;
@@ -109,7 +110,7 @@ class Lookup {
     int result =
         ares_init_options(&channel, &options, ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES);
     if (result == ARES_SUCCESS) channel_.reset(channel);
-    const std::string resolvers = join(question_.resolvers, ",");
+    const std::string resolvers = join(usable, ",");
     if (result == ARES_SUCCESS && !resolvers.empty()) {
       result = ares_set_servers_ports_csv(channel, resolvers.c_str());
     }
@@ -233,6 +234,17 @@ class Lookup {
 };
 
 }  // namespace
+
+std::vector<std::string> faults_of_resolvers(const DnsQuestion& question) {
+  std::vector<std::string> faults;
+  if (question.domain.empty()) return faults;
+  for (const std::string& resolver : question.resolvers) {
+    if (is_resolver(resolver)) continue;
+    faults.push_back(cat("/discovery/dns/resolvers: \"", printable(resolver),
+                         "\" is not an address (like 10.0.0.53), and is left out"));
+  }
+  return faults;
+}
 
 absl::StatusOr<DnsNodes> look_up_nodes(const DnsQuestion& question,
                                        const std::atomic<bool>& is_stopped) {

@@ -34,6 +34,9 @@ struct DnsNodes {
   bool is_whole = true;              // no resolver failed to tell some of the records
 };
 
+// A sentence for each of its resolvers that is no address. These are left out.
+std::vector<std::string> faults_of_resolvers(const DnsQuestion& question);
+
 // Blocks until all is known, for some seconds at most, or until `is_stopped`. For a thread of its
 // own. A node whose records can't be had is left out; no node at all is an error.
 absl::StatusOr<DnsNodes> look_up_nodes(const DnsQuestion& question,

@@ -29,6 +29,8 @@ class DnsPeers {
   const std::vector<IpAddress>& addresses() const { return addresses_; }
   // Why the last question had no good answer; empty: it had.
   const std::string& fault() const { return fault_; }
+  // See faults_of_resolvers().
+  std::vector<std::string> left_out() const { return faults_of_resolvers(question_); }
 
  private:
   bool has_thread();

@@ -196,16 +196,24 @@ TEST_F(DnsTest, SaysWhyItFindsNobody) {
   EXPECT_THAT(found_by(question())[0], HasSubstr("malformed"));
   resolver_.clear();
   EXPECT_THAT(found_by(question())[0], HasSubstr("_ringroad._udp.demo.test"));
-  DnsQuestion asked = question();
-  for (const char* wrong : {"nobody", "10.0.0.999", "127.0.0.1:99999"}) {
-    asked.resolvers = {resolver_.address(), wrong};
-    EXPECT_THAT(found_by(asked)[0],
-                HasSubstr(cat("/discovery/dns/resolvers: \"", wrong, "\" is not an address")));
-  }
   is_stopped_ = true;
   const int before = resolver_.questions();
   found_by(question());
   EXPECT_EQ(resolver_.questions(), before) << "it asks nobody any more";
+}
+
+TEST_F(DnsTest, LeavesOutAndNamesAResolverThatIsNoAddress) {
+  DnsQuestion asked = question();
+  EXPECT_THAT(faults_of_resolvers(asked), testing::IsEmpty());
+  for (const char* wrong : {"nobody", "10.0.0.999", "127.0.0.1:99999"}) {
+    asked.resolvers = {wrong, resolver_.address()};
+    EXPECT_EQ(found_by(asked), std::vector<std::string>{"10.0.1.1"});
+    EXPECT_THAT(faults_of_resolvers(asked),
+                testing::ElementsAre(HasSubstr(cat("\"", wrong, "\" is not an address"))));
+  }
+  is_stopped_ = true;  // so that no resolver of the machine can be asked
+  asked.resolvers = {"10.0.0.999"};
+  EXPECT_EQ(found_by(asked)[0], "/discovery/dns/resolvers: none is an address");
 }
 
 TEST_F(DnsTest, NamesTheResolversThatDoNotHelp) {
