@@ -228,8 +228,7 @@ def test_nobody_there_is_unreachable_and_says_what_starts_it(scene):
     cli.fake.close()
     os.unlink(cli.socket())
     said = cli.run("cluster", "status", code=4).err[0]
-    # Other tests may run nodes meanwhile.
-    assert "mend: systemctl start" in said or "mend: export RINGROAD_RUNTIME_DIR=" in said, said
+    assert "mend: systemctl start" in said, said
 
 
 def test_a_socket_that_may_not_be_opened_is_denied(scene):

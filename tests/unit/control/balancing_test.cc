@@ -21,6 +21,7 @@
 
 #include "control/balance/balancing.h"
 #include "control/balance/machine_load.h"
+#include "dataplane/base/endpoint_set.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/client/balance_source.h"
 #include "dataplane/client/load_balancer.h"
@@ -252,6 +253,16 @@ TEST_F(BalancingTest, AFileOfAnotherSizeIsReplacedAndNotShortened) {
   old.seekg(0, std::ios::end);
   EXPECT_EQ(static_cast<std::size_t>(old.tellg()), sizeof(BalanceTable) + 4'096);
   EXPECT_EQ(std::filesystem::file_size(path), sizeof(BalanceTable));
+}
+
+TEST_F(BalancingTest, HearsAsManyProgramsOfOneUserAsANodeTakes) {
+  const auto address = unix_address(host::balance_socket(config_.host.socket));
+  std::vector<FileDescriptor> sockets;
+  while (sockets.size() < kProgramsMax) {
+    sockets.push_back(connect_to(*address, SOCK_SEQPACKET | SOCK_NONBLOCK));
+    if (sockets.size() % 32 == 0) tick();
+  }
+  EXPECT_EQ(balancing_->programs(), kProgramsMax);
 }
 
 TEST_F(BalancingTest, GarbageEndsTheConnectionAndChangesNothing) {
