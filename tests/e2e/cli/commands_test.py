@@ -425,11 +425,41 @@ def test_certificates_are_renewed_and_revoked_in_their_folders(scene):
     cli.run("cert", "revoke", "--ca", authority, os.path.join(folder, "node-2/node.pem"))
     lists = {content(name) for name in ("ca/crl.pem", "node-1/crl.pem", "node-2/crl.pem")}
     assert len(lists) == 1, "each node has the whole list"
+    cli.run("cert", "create", "--viewer", "ann", folder)
+    assert content("viewer-ann/crl.pem") in lists, "and so has a person who comes later"
     cli.run("cert", "revoke", "--ca", authority, "--node", "7", code=3)
     cli.run("cert", "revoke", code=2)
     cli.run("cert", "create", "--nodes", "1", scene.path("other"))
     foreign = scene.path("other/node-1/node.pem")
     assert "not signed by" in cli.run("cert", "revoke", "--ca", authority, foreign, code=2).err[0]
+
+
+def test_an_intermediate_signs_until_the_authority_above_it_revokes_it(scene):
+    cli = Cli(scene)
+    root, tls = pathlib.Path(scene.path("root")), pathlib.Path(scene.path("tls"))
+
+    def make_authority(folder, *signer):
+        folder.mkdir(parents=True)
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-days", "999",
+                        "-subj", f"/CN={folder.name}", "-keyout", folder / "ca.key",
+                        "-out", folder / "ca.pem", *signer],
+                       check=True, capture_output=True)  # fmt: skip
+        return (folder / "ca.pem").read_text()
+
+    above = make_authority(root)
+    own = make_authority(tls / "ca", "-CA", root / "ca.pem", "-CAkey", root / "ca.key")
+    (tls / "ca/ca.pem").write_text(own + above)
+    node = tls / "node-1"
+    for command in "create", "renew":
+        cli.run("cert", command, "--nodes", "1", str(tls))
+        assert (node / "node.pem").read_text().endswith(own), command
+        assert (node / "ca.pem").read_text() == own + above, command
+    config = scene.config(1, [2], security={"tls": {"directory": str(node)}})
+    cli.run("cert", "check", "--config", config)
+    cli.run("cert", "revoke", "--ca", str(root), str(tls / "ca/ca.pem"))
+    (node / "crl.pem").write_text((root / "crl.pem").read_text())
+    said = cli.run("cert", "check", "--config", config, code=1)
+    assert "is from an authority that was revoked" in said.text(), said.tail()
 
 
 def test_later_certificates_are_for_the_cluster_of_earlier_ones(scene):
