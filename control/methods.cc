@@ -21,7 +21,8 @@ asio::awaitable<RpcResult> ask_consensus(MethodParts& parts, const Method& metho
     const std::string reason = method.refuses(parts.state.view(), params);
     if (!reason.empty()) co_return RpcError::failed(reason);
   }
-  RpcResult result = co_await parts.registry.run(method.ask, std::move(params), std::move(client));
+  RpcResult result =
+      co_await parts.registry.run(method.ask, std::move(params), std::move(client), method.waits);
   if (method.shows != nullptr && !std::holds_alternative<RpcError>(result)) {
     const NodeId self = parts.state.config().local_node.node_id;
     co_await see_report(

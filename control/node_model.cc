@@ -387,7 +387,9 @@ Summary NodeModel::summary(Nanos now) const {
   summary.problems |= consensus_.trouble().problems;
   if (!known_.certificate.is_fine()) summary.problems |= kProblemCertificate;
   summary.drops_per_second = static_cast<std::uint32_t>(std::min(known_.drops_per_second, 4e9));
-  summary.applications = static_cast<std::uint32_t>(applications_->count);
+  // Earlier releases refuse a summary with more.
+  summary.applications =
+      static_cast<std::uint32_t>(std::min<std::size_t>(applications_->count, 64));
   summary.links_up = links_up();
   summary.links_configured = static_cast<std::uint16_t>(report.link_count);
   summary.consensus = part_in(report.consensus);

@@ -45,9 +45,10 @@ RpcError error_of_opening(dist_net_error_t error, const std::string& socket) {
 }  // namespace
 
 struct RegistryCalls::Running {
-  explicit Running(const RpcClient* asker) : client(asker) {}
+  Running(const RpcClient* asker, bool looks) : client(asker), only_looks(looks) {}
 
   const RpcClient* const client;
+  const bool only_looks;
   std::atomic<bool> is_given_up{false};
   asio::thread_pool thread{1};  // last: it ends before the rest
 };
@@ -59,7 +60,7 @@ RegistryCalls::~RegistryCalls() {
   for (const auto& running : running_) running->thread.join();
 }
 
-std::optional<RpcError> RegistryCalls::refusal(const RpcClient& client) const {
+std::optional<RpcError> RegistryCalls::refusal(const RpcClient& client, bool only_looks) const {
   if (!client.may_open(socket_)) {
     return RpcError::denied(absl::StrCat("the dataplane's socket may not be opened: ", socket_,
                                          ": ", std::strerror(EACCES), kMayNotOpen));
@@ -67,11 +68,10 @@ std::optional<RpcError> RegistryCalls::refusal(const RpcClient& client) const {
   std::size_t own = 0, of_viewers = 0;
   for (const auto& running : running_) {
     if (running->client == &client) ++own;
-    if (running->client->role() == RpcRole::kViewer) ++of_viewers;
+    if (running->only_looks) ++of_viewers;
   }
-  const bool has_room =
-      running_.size() < kRegistryCallsMax && own < kRegistryCallsOfClientMax &&
-      (client.role() != RpcRole::kViewer || of_viewers < kRegistryCallsOfViewersMax);
+  const bool has_room = running_.size() < kRegistryCallsMax && own < kRegistryCallsOfClientMax &&
+                        (!only_looks || of_viewers < kRegistryCallsOfViewersMax);
   if (has_room) return std::nullopt;
   return RpcError::busy(absl::StrCat(running_.size(),
                                      " requests wait for consensus already; mend: try again when "
@@ -79,11 +79,12 @@ std::optional<RpcError> RegistryCalls::refusal(const RpcClient& client) const {
 }
 
 asio::awaitable<RpcResult> RegistryCalls::run(Call call, nlohmann::json params,
-                                              std::shared_ptr<RpcClient> client) {
-  if (auto error = refusal(*client)) co_return *error;
+                                              std::shared_ptr<RpcClient> client, bool waits) {
+  const bool only_looks = waits || client->role() == RpcRole::kViewer;
+  if (auto error = refusal(*client, only_looks)) co_return *error;
   std::shared_ptr<Running> running;
   try {
-    running = std::make_shared<Running>(client.get());
+    running = std::make_shared<Running>(client.get(), only_looks);
   } catch (const std::system_error& failure) {
     co_return RpcError::busy(absl::StrCat("no thread can be started to ask consensus: ",
                                           failure.what(), "; mend: try again; ulimit -u"));

@@ -4,8 +4,8 @@
 // A call attaches to the dataplane as any program does, and detaches at its end. A client of this
 // machine must have the right to do that itself.
 //
-// Invariant: at most kRegistryCallsMax calls run, half of them for clients who may only look. More
-// are refused, none waits for its turn.
+// Invariant: at most kRegistryCallsMax calls run, half of them for watches and for clients who may
+// only look. More are refused, none waits for its turn.
 #pragma once
 
 #include <atomic>
@@ -22,7 +22,7 @@ namespace ringroad::control {
 
 inline constexpr std::size_t kRegistryCallsMax = 16;
 inline constexpr std::size_t kRegistryCallsOfClientMax = 8;
-inline constexpr std::size_t kRegistryCallsOfViewersMax = 8;  // of all together
+inline constexpr std::size_t kRegistryCallsOfViewersMax = 8;  // of all together, and watches
 
 class RegistryCalls {
  public:
@@ -36,14 +36,14 @@ class RegistryCalls {
 
   // Errors: denied, busy, unreachable (no dataplane), and those of the call.
   asio::awaitable<RpcResult> run(Call call, nlohmann::json params,
-                                 std::shared_ptr<RpcClient> client);
+                                 std::shared_ptr<RpcClient> client, bool waits);
   // Ends the client's calls.
   void on_gone(const RpcClient& client);
 
  private:
   struct Running;
 
-  std::optional<RpcError> refusal(const RpcClient& client) const;
+  std::optional<RpcError> refusal(const RpcClient& client, bool only_looks) const;
 
   const std::string socket_;
   std::vector<std::shared_ptr<Running>> running_;

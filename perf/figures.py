@@ -6,6 +6,7 @@ differs says so in its medium.
 """
 import statistics
 
+import busy_registry
 import consensus
 import lone_node
 import measure
@@ -27,6 +28,7 @@ SINGLE = ("--single", "--size", 64, "--cpu", cpu(0))
 HEADLINE_OFFERED = 4.2e6
 HEADLINE_SHARE = 0.7
 EMBEDDED = "three whole nodes in one process, rings between them, a log each on this disk"
+WHOLE = "three dataplanes, their control processes and the fabric on two CPUs, one disk"
 ELECTION_TIMEOUT_MAX_NS, TRANSFER_NS = 300e6, 10e6
 ORIGINAL_P99_NS, ORIGINAL_P95_NS = 250_000.0, 150_000.0
 
@@ -128,6 +130,19 @@ def api(size, to_reach):
         medium="shared memory, application to io lcore and back",
         limit="a ring between two processes: {baseline}", to_reach=to_reach,
         note="a message counts once for each way")
+
+
+def beside_slow(size, key):
+    """`key` is "value" for the rate, or "p99_ns"."""
+    is_rate = key == "value"
+    return Figure(
+        name=f"slow.{size}B.{'rate' if is_rate else 'p99'}",
+        unit="messages/s" if is_rate else "ns", higher_is_better=is_rate,
+        ours=node_pair.beside_slow(size, key), baseline=node_pair.beside_slow(size, key, True),
+        baseline_name="the same 14 while the other two get nothing",
+        medium="two nodes and the fabric on one CPU, 17 programs on the other",
+        limit="nobody slow: {baseline}", to_reach=0.95,
+        note="14 programs of a node, beside a halted one and one that takes 20 ms a message")
 
 
 def local_rate(size):
@@ -285,6 +300,7 @@ FIGURES = [
         medium="shared memory, two applications, by reference; payload untouched",
         limit="one crossing of a cache line: {baseline}", to_reach=0.4,
         note="one way, p99; the original says 180 ns"),
+    *(beside_slow(size, key) for size in (64, 1024, 16384, 65536) for key in ("value", "p99_ns")),
     local_rate(64), local_rate(1024), local_rate(65536),
     *(choice(algorithm, nodes) for algorithm in range(5) for nodes in (5, 16, 64)),
     *(choice_by_two(algorithm) for algorithm in range(5)),
@@ -331,6 +347,21 @@ FIGURES = [
         baseline=consensus.embedded("consensus.read.writes"),
         baseline_name="consensus.embedded.256B", medium=EMBEDDED,
         limit="linearizable, a round of heartbeats for each pass", to_reach=3),
+    Figure(
+        name="registry.watches", unit="ops/s", ours=busy_registry.writes(busy_registry.WATCHES),
+        baseline=busy_registry.writes(0), baseline_name="the same without watches", medium=WHOLE,
+        limit="no watch: {baseline}", to_reach=0.95,
+        note="writes, while 10,000 watches of other keys wait at the leader"),
+    Figure(
+        name="registry.backup", unit="ns", higher_is_better=False, rounds_max=3,
+        ours=busy_registry.backup, baseline=lambda context: 1e9, baseline_name="a second",
+        medium=WHOLE, limit="10 MB of keys beside 100,000 writes a second", to_reach=1.0),
+    Figure(
+        name="registry.catch_up", unit="bytes/s", rounds_max=3, ours=busy_registry.catching_up,
+        baseline=program("write_flush", "--bytes", 1 << 20),
+        baseline_name="pwrite and fdatasync of 1 MB each", medium=WHOLE,
+        limit="the disk alone: {baseline}",
+        note="a new member gets 150 MB, and the log behind them"),
     Figure(
         name="failover", unit="ns", higher_is_better=False, rounds_max=1,
         ours=leader("failover", "--times", 200),

@@ -15,6 +15,10 @@ perf_programs += executable('untraced_pair',
   link_whole: [untraced_core_lib, untraced_dataplane_lib], dependencies: [runtime_dep, cli11_dep])
 perf_programs += executable('api_loop', 'api_loop.cc', dependencies: [client_dep, cli11_dep])
 perf_programs += executable('api_calls', 'api_calls.cc', dependencies: [client_dep, cli11_dep])
+perf_programs += executable('slow_receivers', 'slow_receivers.cc',
+  dependencies: [client_dep, base_dep, cli11_dep])
+perf_programs += executable('quiet_watches', 'quiet_watches.cc',
+  dependencies: [client_dep, consensus_machine_dep, cli11_dep])
 perf_programs += executable('local_pair', 'local_pair.cc', dependencies: [client_dep, cli11_dep])
 perf_programs += executable('log_append', 'log_append.cc',
   dependencies: [consensus_log_dep, cli11_dep])

@@ -166,6 +166,20 @@ def fabric_round_trip(context: Context) -> float:
     return applications_round_trip(context, start_together)
 
 
+def beside_slow(size: int, key: str, healthy: bool = False) -> typing.Callable[[Context], float]:
+    """A figure of slow_receivers. Two nodes and the fabric have one CPU, all programs the other."""
+    def sample(context: Context) -> float:
+        with open_cluster(context, CLUSTER) as cluster:
+            configs = [cluster.config(node, (1, 2)) for node in (1, 2)]
+            cluster.start("cluster", cluster.program(CLUSTER), *configs,
+                          prefix=measure.pinned(context.cpus[0])).wait_for("ready")
+            return measure.pick(measure.run(
+                context, "slow_receivers", "--from", cluster.path("node-1.sock"), "--to",
+                cluster.path("node-2.sock"), "--size", size, "--seconds", context.seconds,
+                *["--healthy"] * healthy, cpu=context.cpus[1]), key)
+    return sample
+
+
 def beside_others(context: Context) -> float:
     """Of 10,000 messages of 16 KB a second, as many as arrive while two other programs want each
     CPU. Three nodes have a process each. The note has the latency."""

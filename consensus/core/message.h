@@ -27,9 +27,11 @@
 // kTimeoutNow           leader -> successor     campaign at once
 // kForgetLeader         driver -> follower      the leader is known to be gone
 // kReadIndex            client, node -> leader  context: the reader's own number; index: kByLease,
-//                                               where a lease may answer it
+//                                               where a lease may answer it; commit: 0, or an
+//                                               entry whose storers the answer shall name
 // kReadIndexResponse    leader -> node          context, index: read when applied up to it; 0: ask
-//                                               again, this is not the leader
+//                                               again, this is not the leader; reject_hint: those
+//                                               storers, as the bits of a NodeSet
 // kStorageAppendResponse log writer -> self     what Ready::responses says, when it is durable
 // kStorageApplyResponse machine -> self         index: applied up to; size_bytes
 //
@@ -83,7 +85,7 @@ inline constexpr Index kByLease{1};
 
 // Why another node should lead, the gravest last. It travels as the index of a kHeartbeatResponse.
 // A node that does not know of it tells 0, and ignores what others tell.
-enum class Reluctance : std::uint8_t { kNone, kSlowDisk, kFullDisk, kDrained, kLeaving };
+enum class Reluctance : std::uint8_t { kNone, kSlowDisk, kDrained, kFullDisk, kLeaving };
 
 // One more than the highest.
 inline constexpr std::size_t kMessageTypes = 23;

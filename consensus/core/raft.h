@@ -93,6 +93,8 @@ class Raft {
   // the leader's lease may answer, if it has one: then it is linearizable as far as no clock drifts
   // more than clock_drift_ppm_max.
   [[nodiscard]] StepResult read_index(std::uint64_t context, ReadMode mode = ReadMode::kSafe);
+  // A read whose answer also names the members that have stored the entry at `index`.
+  [[nodiscard]] StepResult read_storers(std::uint64_t context, Index index);
   void campaign();
   void transfer_leader(NodeId to);
   // kNoNode: the best one, by reluctance, priority and how far it is. kNoNode again when there is
@@ -173,6 +175,7 @@ class Raft {
     NodeId from;
     std::uint64_t context = 0;
     ReadMode mode = ReadMode::kSafe;
+    Index stored;  // 0: nobody asks who has it
     Index index;
     std::uint64_t round = 0;
   };

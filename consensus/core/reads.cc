@@ -20,12 +20,17 @@ StepResult Raft::read_index(std::uint64_t context, ReadMode mode) {
                .context = context});
 }
 
+StepResult Raft::read_storers(std::uint64_t context, Index index) {
+  return step(
+      {.type = MessageType::kReadIndex, .from = config_.id, .commit = index, .context = context});
+}
+
 // Thesis 6.4, step 1: before its first commit, a leader may not know the latest commit index.
 bool Raft::has_committed_in_term() const { return log_.term(log_.committed()) == term_; }
 
 StepResult Raft::on_read_index(const Message& m) {
   const ReadMode mode = m.index == kByLease ? ReadMode::kLease : ReadMode::kSafe;
-  PendingRead read{.from = m.from, .context = m.context, .mode = mode};
+  PendingRead read{.from = m.from, .context = m.context, .mode = mode, .stored = m.commit};
   if (waiting_reads_.size() + pending_reads_.size() >= config_.pending_reads_max) {
     return StepResult::kReadsFull;
   }
@@ -42,7 +47,11 @@ StepResult Raft::on_read_index(const Message& m) {
 StepResult Raft::forward_read(const Message& m) {
   if (leader_ == kNoNode) return StepResult::kNoLeader;
   if (m.from == config_.id || m.from == kNoNode) {
-    send({.type = MessageType::kReadIndex, .to = leader_, .index = m.index, .context = m.context});
+    send({.type = MessageType::kReadIndex,
+          .to = leader_,
+          .index = m.index,
+          .commit = m.commit,
+          .context = m.context});
   } else {
     send({.type = MessageType::kReadIndexResponse, .to = m.from, .context = m.context});
   }
@@ -100,13 +109,20 @@ void Raft::answer_confirmed_reads() {
 }
 
 void Raft::answer_read(const PendingRead& read) {
+  NodeSet storers;
+  if (read.stored != Index{}) {
+    for (const NodeId id : tracker_.members()) {
+      if (tracker_.progress(id).match >= read.stored) storers.insert(id);
+    }
+  }
   if (read.from == kNoNode || read.from == config_.id) {
-    read_states_.push_back({read.context, read.index});
+    read_states_.push_back({read.context, read.index, storers});
     return;
   }
   send({.type = MessageType::kReadIndexResponse,
         .to = read.from,
         .index = read.index,
+        .reject_hint = Index{storers.bits()},
         .context = read.context});
 }
 

@@ -55,6 +55,8 @@ struct Restored {
 struct ReadState {
   std::uint64_t context = 0;
   Index index;
+  // Of Raft::read_storers(). Empty if the leader does not know that question.
+  NodeSet storers = {};
 };
 
 // A piece of a snapshot on its way in. Pieces of one snapshot arrive in order, without a gap.

@@ -261,7 +261,7 @@ StepResult Raft::step_follower(const Message& m) {
       maybe_campaign(Campaign::kTransfer);
       return StepResult::kOk;
     case MessageType::kReadIndexResponse:
-      read_states_.push_back({m.context, m.index});
+      read_states_.push_back({m.context, m.index, NodeSet{m.reject_hint.value}});
       return StepResult::kOk;
     default:
       return StepResult::kOk;

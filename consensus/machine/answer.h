@@ -22,8 +22,8 @@
 //                  what it was, with version 0 if that is not known any more; `modified` is the
 //                  event's revision
 //   read log       position 8, payload size 4, zero 4, payload
-//   list leases,   id 8, time to live 8 (ns), what is left of it 8, keys 4, first key's size 2,
-//   zero list sessions  2, first key; a session has no keys
+//   list leases,   id 8, time to live 8 (ns), what is left of it 8, keys 4, first key's
+//   list sessions  size 2, zero 2, first key; a session has no keys
 #pragma once
 
 #include "consensus/machine/request.h"

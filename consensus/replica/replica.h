@@ -210,6 +210,9 @@ class Replica {
     std::optional<Index> look_at;       // so far
     bool was_proposed = false;          // at least once, so it may take effect
     std::optional<Nanos> loses_quorum_since;
+    // An entry that was appended after the request came, and the members that have it.
+    raft::EntryId probe;
+    raft::NodeSet storers;
   };
 
   Replica(const ReplicaConfig& config, durable::LogChannel& channel, Outbox& outbox,
@@ -225,12 +228,13 @@ class Replica {
   raft::Reluctance reluctance() const;
   void maybe_give_way();
   bool shows(const MemberChange& change) const;
-  bool loses_quorum(const MemberChange& change) const;
+  bool keeps_quorum(WaitingChange& first);
+  raft::NodeSet voters_after(const MemberChange& change) const;
   bool answers(NodeId id) const;
   std::uint32_t change_members_on();
   std::uint32_t make_change(WaitingChange& first);
   void on_members_changed();
-  void on_change_read(std::uint64_t context, Index index);
+  void on_change_read(const raft::ReadState& read);
   RegistryOutcome why_not_changed(std::size_t place) const;
   void end_change(std::size_t place, RegistryOutcome outcome);
   Nanos change_waits_for() const;

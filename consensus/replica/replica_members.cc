@@ -5,6 +5,9 @@
 // changed before. A proposal may be lost or dropped on the way to the leader. So after a while all
 // of this is repeated.
 //
+// A change must leave a majority of voters that work. A node that was halted a moment ago, or whose
+// disk is stuck, still seems to. So an empty entry goes first, and only those count that store it.
+//
 // A node that should not lead tells so, and as a leader it hands over to one that minds less.
 #include <algorithm>
 
@@ -31,8 +34,8 @@ constexpr Nanos kGiveWayCalm = seconds(30);
 
 raft::Reluctance Replica::reluctance() const {
   if (is_leaving_) return raft::Reluctance::kLeaving;
-  if (is_drained_) return raft::Reluctance::kDrained;
   if (wants_room()) return raft::Reluctance::kFullDisk;
+  if (is_drained_) return raft::Reluctance::kDrained;
   return vitals_.is_disk_slow() ? raft::Reluctance::kSlowDisk : raft::Reluctance::kNone;
 }
 
@@ -72,17 +75,44 @@ bool Replica::shows(const MemberChange& change) const {
   }
 }
 
-// Whether less than a majority of the voters that there would be answers today.
-bool Replica::loses_quorum(const MemberChange& change) const {
+raft::NodeSet Replica::voters_after(const MemberChange& change) const {
   raft::NodeSet voters = raft_->tracker().configuration().voters;
   if (change.type == raft::ConfChangeType::kAddNode) {
     voters.insert(change.node);
   } else {
     voters.erase(change.node);
   }
-  std::uint32_t living = 0;
-  for (const NodeId id : voters) living += answers(id) ? 1 : 0;
-  return living < raft::majority_of(voters.count());
+  return voters;
+}
+
+// False: not as far as is known yet. The next look tells more, unless the change ends here.
+bool Replica::keeps_quorum(WaitingChange& first) {
+  if (first.probe.term != raft_->term()) {
+    first.probe = {raft_->term(), next(raft_->log().last_index())};
+    first.storers = {};
+  }
+  const raft::NodeSet voters = voters_after(first.change);
+  const raft::NodeSet members = raft_->tracker().configuration().members();
+  std::uint32_t answering = 0, storing = 0;
+  for (const NodeId id : voters) {
+    if (!answers(id)) continue;
+    ++answering;
+    // Who is no member yet gets no entries.
+    if (first.storers.contains(id) || !members.contains(id)) ++storing;
+  }
+  const std::uint32_t majority = raft::majority_of(voters.count());
+  if (storing >= majority) return true;
+  if (raft_->log().last_index() < first.probe.index) {
+    const raft::Entry empty;
+    (void)raft_->propose({&empty, 1});  // one that is lost comes again
+  }
+  first.next_look_at = now_ + config_.raft.heartbeat_interval;
+  // Who is silent for a moment may only be busy. Who answers has until the deadline to store.
+  if (!first.loses_quorum_since) first.loses_quorum_since = now_;
+  if (answering < majority && now_ - *first.loses_quorum_since >= kQuorumPatience) {
+    end_change(0, first.was_proposed ? RegistryOutcome::kTimedOut : RegistryOutcome::kLosesQuorum);
+  }
+  return false;
 }
 
 // A leader hears its followers at each heartbeat.
@@ -111,7 +141,8 @@ std::uint32_t Replica::change_members_on() {
     return work + make_change(first);
   }
   if (now_ < first.next_look_at || leader_ == kNoNode) return work;
-  if (raft_->read_index(last_context_ + 1) != raft::StepResult::kOk) return work;
+  if (raft_->read_storers(last_context_ + 1, first.probe.index) != raft::StepResult::kOk)
+    return work;
   first.read = ++last_context_;
   first.next_look_at = now_ + config_.raft.election_timeout * kElectionsUntilLook;
   return work + 1;
@@ -123,18 +154,10 @@ std::uint32_t Replica::make_change(WaitingChange& first) {
     end_change(0, RegistryOutcome::kDone);
     return 1;
   }
-  if (!change.may_lose_quorum && loses_quorum(change)) {
-    // Who is silent for a moment may only be busy.
-    if (!first.loses_quorum_since) first.loses_quorum_since = now_;
-    first.next_look_at = now_ + config_.raft.heartbeat_interval;
-    if (now_ - *first.loses_quorum_since >= kQuorumPatience) {
-      end_change(0, RegistryOutcome::kLosesQuorum);
-    }
-    return 1;
-  }
-  first.loses_quorum_since.reset();
   // A leader would drop it, and is told when the other one is made.
   if (raft_->role() == raft::Role::kLeader && raft_->has_pending_change()) return 1;
+  if (!change.may_lose_quorum && !keeps_quorum(first)) return 1;
+  first.loses_quorum_since.reset();
   const raft::ConfChange asked(raft::ConfChangeSingle{change.type, change.node});
   const auto result = raft_->propose_conf_change(asked, raft::EntryType::kConfChangeV2);
   first.was_proposed |= result == raft::StepResult::kOk;
@@ -153,17 +176,24 @@ void Replica::on_members_changed() {
   first.next_look_at = now_;
 }
 
-void Replica::on_change_read(std::uint64_t context, Index index) {
-  if (changes_.empty() || changes_.front().read != context) return;
-  changes_.front().read.reset();
-  if (index != Index{}) changes_.front().look_at = index;
+void Replica::on_change_read(const raft::ReadState& read) {
+  if (changes_.empty() || changes_.front().read != read.context) return;
+  WaitingChange& first = changes_.front();
+  first.read.reset();
+  if (read.index == Index{}) return;
+  first.look_at = read.index;
+  // A committed entry has storers. A leader of an earlier release names none: then links decide.
+  const bool is_untold =
+      read.storers.empty() && first.probe.index != Index{} && read.index >= first.probe.index;
+  first.storers = is_untold ? raft_->tracker().configuration().members() : read.storers;
 }
 
 RegistryOutcome Replica::why_not_changed(std::size_t place) const {
+  if (changes_[place].was_proposed) return RegistryOutcome::kTimedOut;
   if (!hears_quorum()) return RegistryOutcome::kNoQuorum;
   if (leader_ == kNoNode) return RegistryOutcome::kNoLeader;
-  if (changes_[place].loses_quorum_since) return RegistryOutcome::kLosesQuorum;
-  return changes_[place].was_proposed ? RegistryOutcome::kTimedOut : RegistryOutcome::kOtherChange;
+  return changes_[place].loses_quorum_since ? RegistryOutcome::kLosesQuorum
+                                            : RegistryOutcome::kOtherChange;
 }
 
 // Also one whose operator waits no longer.

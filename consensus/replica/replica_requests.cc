@@ -170,7 +170,7 @@ std::uint32_t Replica::start_reads(raft::ReadMode mode) {
 // Reads that the leader dropped are asked again.
 void Replica::on_reads(std::span<const raft::ReadState> reads) {
   for (const raft::ReadState& read : reads) {
-    on_change_read(read.context, read.index);
+    on_change_read(read);
     const auto group = std::ranges::find(reads_, read.context, &ReadGroup::context);
     if (group == reads_.end() || group->index) continue;
     if (read.index != Index{}) {

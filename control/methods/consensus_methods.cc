@@ -211,12 +211,12 @@ RpcError loses_quorum(const dist_consensus_status_t& status, raft_node_id_t node
   }
   if (left == 0) return RpcError::conflict("nothing is changed: it is the only voter");
   std::string text = absl::StrCat("nothing is changed: the voters would be ", describe_nodes(left),
-                                  ", of which no majority answers");
+                                  ", of which no majority answers and stores");
   if (silent != 0) absl::StrAppend(&text, " (silent: ", describe_nodes(silent), ")");
-  return RpcError::conflict(absl::StrCat(
-      text,
-      "; mend: start those that are down; or insist with --force: nothing can be written then "
-      "until they are back"));
+  return RpcError::conflict(absl::StrCat(text,
+                                         "; mend: start those that are down, or mend their disks; "
+                                         "or insist with --force: nothing can be written then "
+                                         "until they are back"));
 }
 
 // Answers when the members are so.

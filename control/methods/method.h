@@ -64,6 +64,7 @@ struct Method {
       act = {};
   // Blocks in a thread of its own until consensus answers.
   RegistryCalls::Call ask = nullptr;
+  bool waits = false;  // `ask` waits for news, and mostly takes all its time
   // Whether a report shows what `ask` changed. The answer waits for that, as see_report() does.
   bool (*shows)(const NodeReport& report, NodeId self) = nullptr;
   // Why `ask` would be in vain, by what is known here. Empty: it may not be.

@@ -351,6 +351,7 @@ RpcResult put_all(dist_registry_t* registry, const Json& params) {
     puts.push_back({.key = item["key"].get_ref<const std::string&>(),
                     .value = item["value"].get_ref<const std::string&>()});
   }
+  registry->ask_for(host::kOfService);  // what a backup holds has fitted before
   dist_registry_error_t error = DIST_REGISTRY_OK;
   const std::size_t written = registry->put_all(puts, timeout_ms(params), error);
   if (written == 0 && error != DIST_REGISTRY_OK) return error_of(error);
@@ -375,7 +376,7 @@ std::vector<Method> registry_methods() {
       {.name = "registry.cas", .ask = with_bytes<compare_and_swap>},
       {.name = "registry.range", .ask = with_bytes<range>},
       {.name = "registry.read_all", .ask = with_bytes<read_all>},
-      {.name = "registry.watch", .ask = with_bytes<watch>},
+      {.name = "registry.watch", .ask = with_bytes<watch>, .waits = true},
       {.name = "lease.grant", .ask = grant_lease},
       {.name = "lease.keep", .ask = keep_lease},
       {.name = "lease.revoke", .ask = revoke_lease},

@@ -40,6 +40,7 @@ struct dist_net_context final : ringroad::client::Forkable {
   void node_info(dist_net_node_info_t& info) const;
   void kernels(char* name) const;  // host::kKernelsNameMax bytes
   bool is_connected(raft_node_id_t node) const;
+  const std::string& socket() const { return where_.socket; }
   // The control process's socket: from the configuration file, else beside the node's.
   std::string control_socket() const;
 

@@ -215,9 +215,11 @@ DIST_NET_API uint32_t dist_net_broadcast_message(uint32_t message_type, const vo
 
 /* Appends the data to the cluster's ordered log (dist_registry.h reads it, and says how much it
  * keeps: 64 MiB of all programs). BLOCKS until a majority of the nodes has it on disk. After these
- * errors the data may be in the log, or get there later: DIST_NET_TIMEOUT        `timeout_ms` is
- * over DIST_NET_DISCONNECTED   the dataplane is gone DIST_NET_NO_CONSENSUS   the node takes no part
- * in consensus, or no longer does After all others it is not, and never will be:
+ * errors the data may be in the log, or get there later:
+ *   DIST_NET_TIMEOUT        `timeout_ms` is over
+ *   DIST_NET_DISCONNECTED   the dataplane is gone
+ *   DIST_NET_NO_CONSENSUS   the node takes no part in consensus, or no longer does
+ * After all others it is not, and never will be:
  *   DIST_NET_NOT_CONNECTED  the node reaches no leader or no majority
  *   DIST_NET_WOULD_BLOCK    too many requests are waiting
  * Any thread may call it; calls wait for each other. */

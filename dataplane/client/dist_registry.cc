@@ -7,6 +7,7 @@
 
 #include "dataplane/client/config_file.h"
 #include "dataplane/client/error.h"
+#include "dataplane/client/lease_keeper.h"
 #include "dataplane/client/registry.h"
 #include "dataplane/client/registry_words.h"
 
@@ -77,13 +78,13 @@ dist_net_error_t dist_registry_open(const dist_net_options_t* options, dist_regi
 void dist_registry_close(dist_registry_t* registry) { delete registry; }
 
 uint64_t dist_registry_revision(dist_registry_t* registry) {
-  if (registry == nullptr) return 0;
+  if (registry == nullptr || registry->is_of_parent()) return 0;
   const std::scoped_lock lock{registry->mutex()};
   return registry->revision();
 }
 
 const char* dist_registry_reason(dist_registry_t* registry) {
-  if (registry == nullptr) return "";
+  if (registry == nullptr || registry->is_of_parent()) return "";
   const std::scoped_lock lock{registry->mutex()};
   return registry->reason().c_str();
 }
@@ -210,6 +211,22 @@ dist_registry_error_t dist_registry_lease_grant(dist_registry_t* registry, uint6
   });
 }
 
+dist_registry_error_t dist_registry_lease_hold(dist_registry_t* registry, uint64_t ttl_ms,
+                                               uint32_t timeout_ms, uint64_t* lease) {
+  dist_registry_error_t error = with_registry(registry, [&] { return registry->start_keeper(); });
+  if (error == DIST_REGISTRY_OK) {
+    error = dist_registry_lease_grant(registry, ttl_ms, timeout_ms, lease);
+  }
+  if (error != DIST_REGISTRY_OK) return error;
+  // Not in turn: another thread's watch may have the handle for long.
+  try {
+    registry->keeper()->keep(*lease, time_of(ttl_ms));
+  } catch (const std::bad_alloc&) {
+    return DIST_REGISTRY_NO_MEMORY;
+  }
+  return DIST_REGISTRY_OK;
+}
+
 dist_registry_error_t dist_registry_lease_keep_alive(dist_registry_t* registry, uint64_t lease,
                                                      uint32_t timeout_ms) {
   return with_registry(registry, [&] {
@@ -223,6 +240,7 @@ dist_registry_error_t dist_registry_lease_revoke(dist_registry_t* registry, uint
                                                  uint32_t timeout_ms,
                                                  dist_registry_result_t* result) {
   return with_registry(registry, [&] {
+    if (registry->keeper() != nullptr) registry->keeper()->forget(lease);
     return finish(
         registry->write({.kind = machine::Kind::kRevokeLease, .lease = machine::LeaseId{lease}},
                         timeout_ms),
@@ -254,17 +272,16 @@ dist_registry_error_t dist_registry_watch(dist_registry_t* registry, const void*
     }
     request.revision = machine::Revision{watch->next_revision};
     request.skip = watch->next_skip;
-    dist_registry::Reply reply = registry->read(request, 0, true, timeout_ms);
+    dist_registry::Reply reply = registry->await_news(request, timeout_ms);
+    watch->next_revision = request.revision.value;
+    watch->next_skip = request.skip;
     if (reply.error == DIST_REGISTRY_COMPACTED) watch->compacted = reply.reader.answer().value;
-    // That nobody answered in time is no news either.
     if (reply.error != DIST_REGISTRY_OK) return reply.error;
     machine::EventItem found;
     while (watch->count < events_max && reply.reader.take(found)) {
       events[watch->count].type = static_cast<dist_registry_event_type_t>(found.type);
       events[watch->count++].item = item_of(found.key);
     }
-    watch->next_revision = reply.reader.next().number;
-    watch->next_skip = reply.reader.next().skip;
     return DIST_REGISTRY_OK;
   });
 }
@@ -290,10 +307,9 @@ dist_registry_error_t dist_registry_read_log(dist_registry_t* registry, uint64_t
     }
     const std::uint32_t most = *count;
     *count = 0;
-    dist_registry::Reply reply = registry->read({.kind = machine::Kind::kReadLog,
-                                                 .position = machine::LogPosition{position},
-                                                 .limit = most},
-                                                0, true, timeout_ms);
+    machine::Request request{
+        .kind = machine::Kind::kReadLog, .position = machine::LogPosition{position}, .limit = most};
+    dist_registry::Reply reply = registry->await_news(request, timeout_ms);
     if (reply.error == DIST_REGISTRY_COMPACTED && compacted != nullptr) {
       *compacted = reply.reader.answer().value;
     }

@@ -5,7 +5,7 @@
  * A dist_registry_t is an attachment of its own to the node's dataplane, beside those of
  * dist_net.h. Its functions may be called from any thread, one at a time (a lock sees to that).
  * They BLOCK: until there is an answer, or `timeout_ms` is over. None makes progress in the
- * background.
+ * background, but for dist_registry_lease_hold().
  *
  * Once. Writes belong to a session, which the library opens with the first one and renews with
  * each. A write is done at most once whatever becomes of leaders and connections meanwhile; within
@@ -152,6 +152,14 @@ dist_registry_range(dist_registry_t* registry, const void* key, size_t key_size,
 DIST_NET_API dist_registry_error_t dist_registry_lease_grant(dist_registry_t* registry,
                                                              uint64_t ttl_ms, uint32_t timeout_ms,
                                                              uint64_t* lease);
+/* As dist_registry_lease_grant(), and the lease is renewed until it is revoked or the handle
+ * closed. A thread of the library does that, also while the node is drained, and after it has
+ * restarted. The lease ends when the program does. It may end before, if for three quarters of
+ * `ttl_ms` the program is halted, or its node is away or has no majority.
+ * dist_registry_lease_keep_alive() tells that. */
+DIST_NET_API dist_registry_error_t dist_registry_lease_hold(dist_registry_t* registry,
+                                                            uint64_t ttl_ms, uint32_t timeout_ms,
+                                                            uint64_t* lease);
 DIST_NET_API dist_registry_error_t dist_registry_lease_keep_alive(dist_registry_t* registry,
                                                                   uint64_t lease,
                                                                   uint32_t timeout_ms);
@@ -188,8 +196,8 @@ typedef struct {
  * from now on; DIST_REGISTRY_OK with no events when the time is over.
  *
  * A call waits for a node that restarts or has no leader, as long as its time lasts. After any
- * error `watch` is as it was, and the next call goes on from there: each event comes once and in
- * order. One error ends a watch, DIST_REGISTRY_COMPACTED: the events up to `compacted` are not
+ * error the next call goes on from `watch`: each event comes once and in order.
+ * One error ends a watch, DIST_REGISTRY_COMPACTED: the events up to `compacted` are not
  * kept, or `next_revision` lies ahead of the registry, which was restored and is at `compacted`.
  * Then read the keys again, and watch from the revision after dist_registry_revision(). */
 DIST_NET_API dist_registry_error_t dist_registry_watch(dist_registry_t* registry, const void* key,

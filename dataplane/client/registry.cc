@@ -4,8 +4,12 @@
 #include <cstring>
 #include <iterator>
 #include <optional>
+#include <system_error>
+#include <tuple>
 #include <utility>
 
+#include "dataplane/client/context.h"
+#include "dataplane/client/lease_keeper.h"
 #include "dataplane/client/registry_words.h"
 #include "dataplane/core/local_service.h"
 #include "dataplane/system/clock.h"
@@ -87,12 +91,17 @@ bool says_not_done(dist_registry_error_t error) {
   return error == DIST_REGISTRY_NO_LEADER || error == DIST_REGISTRY_NO_QUORUM ||
          error == DIST_REGISTRY_LOG_FULL || error == DIST_REGISTRY_NOT_MEMBER ||
          error == DIST_REGISTRY_NO_CONSENSUS || error == DIST_REGISTRY_BUSY ||
-         error == DIST_REGISTRY_DRAINING || error == DIST_REGISTRY_TRANSFERRING;
+         error == DIST_REGISTRY_DRAINING || error == DIST_REGISTRY_TRANSFERRING ||
+         error == DIST_REGISTRY_NO_ROOM;
 }
 
 }  // namespace
 
+dist_registry::dist_registry(dist_net_context_t* context) : context_(context) {}
+
 dist_registry::~dist_registry() {
+  // Its thread is the parent's.
+  if (is_of_parent()) std::ignore = keeper_.release();
   close_session();
   dist_net_close(context_);
 }
@@ -118,7 +127,10 @@ dist_registry::Reply dist_registry::write(machine::Request request, std::uint32_
     request.answered = machine::RequestNumber{number_};
     request.number = machine::RequestNumber{++number_};
     Reply reply = ask(request, 0, false, deadline);
-    if (may_be_done_ && says_not_done(reply.error)) reply.error = DIST_REGISTRY_TIMED_OUT;
+    if (may_be_done_ && says_not_done(reply.error)) {
+      reply.error = DIST_REGISTRY_TIMED_OUT;
+      reason_.clear();
+    }
     // A session that expired while it was idle: this write was not done under it.
     if (reply.error != DIST_REGISTRY_SESSION_UNKNOWN || attempt > 0 || was_repeated_) return reply;
     session_ = 0;
@@ -131,6 +143,47 @@ dist_registry::Reply dist_registry::read(const machine::Request& request, std::u
   const dist_registry_error_t fault = check(request);
   if (fault != DIST_REGISTRY_OK) return {.error = fault};
   return ask(request, consistency, waits, deadline_of(timeout_ms));
+}
+
+// The node answers each second, and says from where to go on. So a quiet watch keeps up with the
+// history, however long it waits.
+dist_registry::Reply dist_registry::await_news(machine::Request& request,
+                                               std::uint32_t timeout_ms) {
+  const dist_registry_error_t fault = check(request);
+  if (fault != DIST_REGISTRY_OK) return {.error = fault};
+  const std::int64_t deadline = deadline_of(timeout_ms);
+  for (bool is_last = false;;) {
+    Reply reply = ask(request, 0, true, deadline);
+    // The rest of the time was too short for an answer.
+    if (is_last && reply.error == DIST_REGISTRY_TIMED_OUT && !is_given_up()) return {};
+    if (reply.error != DIST_REGISTRY_OK) return reply;
+    const machine::Answer& answer = reply.reader.answer();
+    if (request.kind == machine::Kind::kWatch) {
+      request.revision = machine::Revision{reply.reader.next().number};
+      request.skip = reply.reader.next().skip;
+    } else {
+      request.position = machine::LogPosition{reply.reader.next().number};
+    }
+    // The node's patience is whole milliseconds.
+    if (answer.count > 0 || answer.more || is_over(deadline - 1'000'000)) return reply;
+    is_last = is_over(deadline - kAgainNs);
+  }
+}
+
+dist_registry_error_t dist_registry::start_keeper() {
+  if (keeper_ != nullptr) return DIST_REGISTRY_OK;
+  dist_net_options_t options{};
+  options.socket = context_->socket().c_str();
+  dist_registry_t* own = nullptr;
+  const dist_net_error_t error = dist_registry_open(&options, &own);
+  if (error == DIST_NET_LIMIT_REACHED) return DIST_REGISTRY_BUSY;
+  if (error != DIST_NET_SUCCESS) return DIST_REGISTRY_DISCONNECTED;
+  try {
+    keeper_ = std::make_unique<client::LeaseKeeper>(std::unique_ptr<dist_registry_t>(own));
+  } catch (const std::system_error&) {
+    return DIST_REGISTRY_NO_MEMORY;
+  }
+  return DIST_REGISTRY_OK;
 }
 
 dist_registry_error_t dist_registry::read_all(Reading& reading, std::uint8_t consistency,
@@ -350,9 +403,10 @@ dist_registry_error_t dist_registry::exchange(const Call& call, std::int64_t dea
 dist_registry_error_t dist_registry::send(const Call& call, std::int64_t deadline_ns) {
   const std::int64_t left_ms =
       std::max<std::int64_t>(0, deadline_ns - monotonic_now().count) / 1'000'000;
-  // A request that is repeated must not pile up in the node; one that waits may take all its time.
-  const std::int64_t patience_ms =
-      call.waits ? left_ms : std::min<std::int64_t>(left_ms, kAgainNs / 1'000'000);
+  // A request that is repeated must not pile up in the node.
+  const std::int64_t patience_ms = call.verb == host::RegistryVerb::kChange
+                                       ? left_ms
+                                       : std::min<std::int64_t>(left_ms, kAgainNs / 1'000'000);
   const int flags = (call.waits ? host::kWaits : 0) | (goes_on_ ? host::kGoesOn : 0) | asks_for_;
   const RegistryRequestHeader header{.token = ++token_,
                                      .version = host::kRegistryVersion,

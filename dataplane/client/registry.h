@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <span>
 #include <string>
@@ -18,6 +19,10 @@
 #include "consensus/machine/answer.h"
 #include "dataplane/client/dist_registry.h"
 #include "dataplane/host/registry_protocol.h"
+
+namespace ringroad::client {
+class LeaseKeeper;
+}
 
 inline dist_registry_item_t item_of(const ringroad::machine::KeyItem& key) {
   return {.key = key.key.data(),
@@ -33,7 +38,7 @@ inline dist_registry_item_t item_of(const ringroad::machine::KeyItem& key) {
 struct dist_registry {
  public:
   // Takes the context over.
-  explicit dist_registry(dist_net_context_t* context) : context_(context) {}
+  explicit dist_registry(dist_net_context_t* context);
   // Closes the session, too: the cluster keeps only so many.
   ~dist_registry();
   dist_registry(const dist_registry&) = delete;
@@ -48,6 +53,13 @@ struct dist_registry {
   Reply write(ringroad::machine::Request request, std::uint32_t timeout_ms);
   Reply read(const ringroad::machine::Request& request, std::uint8_t consistency, bool waits,
              std::uint32_t timeout_ms);
+  // A watch, or a read of the log, until it has items or the time is over. `request` moves on to
+  // where the next one begins, also if an error follows.
+  Reply await_news(ringroad::machine::Request& request, std::uint32_t timeout_ms);
+
+  [[nodiscard]] dist_registry_error_t start_keeper();
+  // Null until it is started.
+  ringroad::client::LeaseKeeper* keeper() { return keeper_.get(); }
 
   // All keys as they were at one moment, whatever changes meanwhile.
   struct Reading {
@@ -157,4 +169,5 @@ struct dist_registry {
   std::string reason_;
   std::uint8_t asks_for_ = 0;
   const std::atomic<bool>* is_given_up_ = nullptr;
+  std::unique_ptr<ringroad::client::LeaseKeeper> keeper_;
 };

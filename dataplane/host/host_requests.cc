@@ -13,6 +13,7 @@
 
 #include "dataplane/host/host_server.h"
 #include "dataplane/host/pair_layout.h"
+#include "dataplane/system/text.h"
 
 namespace ringroad::host {
 namespace {
@@ -54,10 +55,23 @@ bool populate(SharedSegment& segment, const ChannelGeometry& geometry) {
          segment.populate(geometry.receive_arena, front).ok();
 }
 
+// As people know it: by the whole name of its file, and a script of Python's by its own.
+std::string title_of(pid_t process, const std::string& command) {
+  std::ifstream words("/proc/" + std::to_string(process) + "/cmdline");
+  std::string word, title = command;
+  for (int i = 0; i < 4 && std::getline(words, word, '\0'); ++i) {
+    word.erase(0, word.rfind('/') + 1);
+    if (i == 0 && word.starts_with(command)) title = word;
+    if (i > 0 && command.starts_with("python") && word.ends_with(".py")) return word;
+  }
+  return title;
+}
+
 // A name that was made of the command and a number tells no more than the command.
 ProgramFacts facts_of(const std::string& name, pid_t process, uid_t user) {
   const std::string command = command_of(process);
-  const std::string& told = name.starts_with(command + "-") ? command : name;
+  const std::string told =
+      name.starts_with(command + "-") ? printable(title_of(process, command)) : name;
   ProgramFacts facts;
   std::memcpy(facts.name, told.data(), std::min(told.size(), sizeof facts.name - 1));
   facts.is_owner = user == 0 || user == ::geteuid();

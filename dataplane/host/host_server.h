@@ -51,7 +51,7 @@ enum class HostCommandKind : std::uint8_t {
 
 struct HostCommand {
   HostCommandKind kind = HostCommandKind::kAttach;
-  std::uint16_t index = 0;             // of the endpoint, below limits.applications_max
+  std::uint16_t index = 0;             // of the endpoint, below kEndpointsMax
   Application* application = nullptr;  // with kAttach and kDetach
   MessageType type;                    // with kBind and kUnbind
   BindMode mode = BindMode::kExclusive;

@@ -39,6 +39,22 @@ absl::StatusOr<RpcConnection*> control_of(Session& session) {
   return client;
 }
 
+absl::StatusOr<json> ask_at(Session& session, const std::string& socket, const std::string& method,
+                            const json& params) {
+  std::atomic<bool> is_given_up{false};
+  auto result = std::async(std::launch::async, [&] {
+    return control::answer_of_consensus(socket, method, params, is_given_up);
+  });
+  while (result.wait_for(kLookPause) != std::future_status::ready) {
+    if (session.interrupts.stop_signal() != 0) is_given_up = true;
+  }
+  // As it would come from control: the same errors, and no bytes that are not UTF-8.
+  const json answer =
+      json::parse(control::print_line(control::make_response(nullptr, result.get())));
+  if (!answer.contains("error")) return answer["result"];
+  return is_given_up ? interrupted() : status_of_rpc_error(answer["error"]);
+}
+
 // The answer of the node's dataplane, while nobody listens at control's socket. `fault` says that.
 absl::StatusOr<json> ask_dataplane(Session& session, const absl::Status& fault,
                                    const std::string& method, const json& params) {
@@ -50,18 +66,7 @@ absl::StatusOr<json> ask_dataplane(Session& session, const absl::Status& fault,
     session.is_control_away = true;
     session.tell(cat(target->name(), ": its control process is away; its dataplane answers"));
   }
-  std::atomic<bool> is_given_up{false};
-  auto result = std::async(std::launch::async, [&] {
-    return control::answer_of_consensus(*socket, method, params, is_given_up);
-  });
-  while (result.wait_for(kLookPause) != std::future_status::ready) {
-    if (session.interrupts.stop_signal() != 0) is_given_up = true;
-  }
-  // As it would come from control: the same errors, and no bytes that are not UTF-8.
-  const json answer =
-      json::parse(control::print_line(control::make_response(nullptr, result.get())));
-  if (!answer.contains("error")) return answer["result"];
-  return is_given_up ? interrupted() : status_of_rpc_error(answer["error"]);
+  return ask_at(session, *socket, method, params);
 }
 
 }  // namespace
@@ -81,7 +86,13 @@ absl::StatusOr<json> await_consensus(Session& session, const std::string& method
   // A watch from now on asks for the present revision first, and may wait as long for that.
   auto answer = (*client)->call(method, params, 2 * timeout_seconds + kGraceSeconds);
   if (!answer.ok() && !is_rpc_error(answer.status())) session.hang_up();
-  return answer;
+  // Control waits for a few watches only. Further ones of this machine ask the dataplane.
+  const auto target = session.target();
+  if (!absl::IsResourceExhausted(answer.status()) || !target.ok() || target->is_remote) {
+    return answer;
+  }
+  const auto socket = host_socket(session);
+  return socket.ok() ? ask_at(session, *socket, method, params) : answer;
 }
 
 json bytes_json(const std::string& bytes) { return {{"hex", absl::BytesToHexString(bytes)}}; }

@@ -122,14 +122,10 @@ def test_the_last_quorum_is_not_removed_unless_forced(scene: Scene) -> None:
     halted, left = cluster.others(leader)
     os.kill(cluster.nodes[halted].child.pid, signal.SIGSTOP)
     try:
-        # The leader takes it for living until it has missed some heartbeats.
-        silent = 0
-        while silent < 10:
-            members = cluster.status(leader)["members"]
-            is_active = next(m["active"] for m in members if m["node_id"] == halted)
-            silent = 0 if is_active else silent + 1
-        refused = cluster.ask(leader, "cluster", "remove", left, code=None)
-        assert refused.code != 0 and "majority" in refused.err[-1], refused.tail()
+        # At once, while its links are still up.
+        for asked, removed in ((left, leader), (leader, left)):
+            refused = cluster.ask(asked, "cluster", "remove", removed, "--timeout", 40, code=1)
+            assert "majority" in refused.err[-1], refused.tail()
         assert cluster.status(leader)["voters"] == [1, 2, 3]
         cluster.ask(leader, "registry", "put", "color", "blue")
         cluster.ask(leader, "cluster", "remove", halted)

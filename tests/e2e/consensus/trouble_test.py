@@ -85,7 +85,9 @@ def test_a_change_of_members_and_leases_that_wait_are_named_until_they_go_on(sce
     cluster.ask(1, "registry", "lease", "grant", "600")
     wait(cluster.is_well, 60, "a healthy cluster")
     cluster.stick(2, 3)  # they answer the leader, and store nothing
-    late = cluster.ask(1, "cluster", "remove", 3, "--timeout", 6, code=6)
+    refused = cluster.ask(1, "cluster", "remove", 3, "--timeout", 1, code=None)
+    assert refused.code != 0, refused.tail()
+    late = cluster.ask(1, "cluster", "remove", 3, "--force", "--timeout", 4, code=6)
     assert "it may have been done, or still be" in late.err[-1], late.tail()
     removal = scene.start("remove", scene.program(programs.CLI), "cluster", "remove", 3, "--node",
                           1, "--timeout", 300)  # fmt: skip

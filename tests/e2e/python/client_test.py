@@ -340,14 +340,14 @@ def test_requests_and_messages_are_told_apart(scene: harness.Scene) -> None:
     # To a type of requests.
     second.bind(TYPE + 1, requests=True)
     for payload in (b"hello world", b"hi", b"", pickle.dumps(["a", "list", 3]), b"a PRice list",
-                    "\u00fcber Nacht".encode(), struct.pack("<IId", 1, 2, 0.5), bytes(16)):
+                    "\u00fcber Nacht".encode(), struct.pack("<dI", 0.1, 2), bytes(16)):
         first.send(2, TYPE + 1, payload, token=5)
         message = second.receive(60)
         assert bytes(message.payload) == payload, message
         refuses(lambda one=message: second.reply(one, b"!"), ValueError, "is no request")
         assert [one.token for one in first.outcomes(60)] == [5], "those of requests are not told"
     # As programs in C ask.
-    for reply_type, reply_types in ((TYPE + 2, None), (TYPE + 257, None), (9000, [9000])):
+    for reply_type, reply_types in ((TYPE + 2, None), (9000, None), (1 << 24, [1 << 24])):
         second.unbind(TYPE + 1)
         second.bind(TYPE + 1, requests=True, reply_types=reply_types)
         first.bind(reply_type)

@@ -4,6 +4,7 @@ usage: careless_program.py NODE SEED
 """
 from __future__ import annotations
 
+import contextlib
 import os
 import random
 import signal
@@ -58,10 +59,22 @@ class Careless:
             self.registries.append(ringroad.Registry(self.number))
         registry = self.chance.choice(self.registries)
         key = f"careless/{self.chance.randrange(50)}"
-        lease = registry.lease(self.chance.randint(2, 5)) if self.chance.random() < 0.3 else None
+        lease = (registry.lease(self.chance.randint(2, 5), hold=self.chance.random() < 0.5)
+                 if self.chance.random() < 0.3 else None)
         registry.put(key, os.urandom(self.chance.choice((1, 1_000))), lease=lease)
         if self.chance.random() < 0.3:
             registry.delete(key)
+
+    def watch(self) -> None:
+        """In a thread, which is there at forks, halts and the end."""
+        def follow(registry: ringroad.Registry, seconds: float) -> None:
+            with contextlib.suppress(ringroad.RingroadError):
+                revisions = [event.item.modified
+                             for event in registry.watch("careless/", prefix=True, timeout=seconds)]
+                assert revisions == sorted(revisions), revisions
+        if threading.active_count() < 3:
+            arguments = (ringroad.Registry(self.number), self.chance.random())
+            threading.Thread(target=follow, args=arguments, daemon=True).start()
 
     def fork(self) -> None:
         """The child ends at once, with all that it got from here, or uses it by mistake."""
@@ -89,7 +102,8 @@ class Careless:
     def run(self, seconds: float) -> None:
         acts: list[typing.Callable[[], None]] = [
             self.bind, self.bind, self.flood, self.tell_all, self.read, self.read, self.attach,
-            self.detach, self.write, self.fork, self.leave_a_child, self.rest, self.halt]
+            self.detach, self.write, self.watch, self.fork, self.leave_a_child, self.rest,
+            self.halt]
         end = time.monotonic() + seconds
         while time.monotonic() < end:
             try:

@@ -58,6 +58,23 @@ with ringroad.Node(here) as node:
     print(node.outcomes(timeout=60)[0].result, flush=True)
 """
 
+# TO COUNT: floods COUNT types from 20 on, one after the other, and then ends the reader of type 8.
+FLOODER = """
+import sys, ringroad
+to, count = map(int, sys.argv[1:])
+with ringroad.Node(1) as node:
+    for type in range(20, 20 + count):
+        try:
+            while True:
+                node.send(to, type, bytes(4), timeout=0.2)
+        except ringroad.WouldBlock as error:
+            print(error, flush=True)
+    for number in (*range(3_000), 0xffffffff):
+        node.send(to, 8, number.to_bytes(4, "little"), timeout=30, token=number)
+        while number == 0xffffffff and node.outcomes(timeout=30)[-1].token != number:
+            pass
+"""
+
 
 def python(scene: harness.Scene, name: str, text: str, *words: object) -> Program:
     return scene.start(name, sys.executable, "-c", text, *words)
@@ -90,11 +107,20 @@ def check_one_halted(scene: harness.Scene, to: int, size: int, *shared: str) -> 
     assert "type 7" in full and f"node {to}" in full, full
 
 
-def test_a_halted_program_of_another_node_delays_only_its_own_messages(
+def test_halted_programs_of_another_node_delay_only_their_own_messages(
         scene: harness.Scene) -> None:
     start_nodes(scene)
     for size in (16, 60_000):
         check_one_halted(scene, 2, size)
+    halted = [reader(scene, 2, number) for number in range(20, 24)]
+    for one in halted:
+        one.kill(signal.SIGSTOP)
+    other = reader(scene, 2, 8)
+    flooder = python(scene, "flooder", FLOODER, 2, len(halted))
+    assert flooder.finish() == 0, flooder.tail()
+    assert other.finish() == 0 and other.out[-1] == "read 3000", other.tail()
+    for one in halted:
+        one.kill()
 
 
 def test_a_halted_program_of_the_same_node_delays_only_its_own_messages(

@@ -23,9 +23,10 @@ from local_cluster.program import Program
 from session import Session
 
 CLIENT = os.path.join(harness.TREE, "tools", "python")
-SECONDS = float(os.environ.get("RINGROAD_MISUSE_SECONDS", "40"))
+SECONDS = float(os.environ.get("RINGROAD_MISUSE_SECONDS", "60"))
 SEED = int(os.environ.get("RINGROAD_MISUSE_SEED", "1"))
 CARELESS = 6  # at a time
+CRASHES = (-signal.SIGSEGV, -signal.SIGBUS, -signal.SIGABRT)
 MEMORY_MB = 200  # that the registry may have grown by: its log and history keep the latest writes
 RESTARTED = 3  # the node that is drained and restarted; careful programs use the others
 
@@ -97,7 +98,9 @@ class Misuse:
         self.begun = 0
 
     def fill_up(self) -> None:
-        self.programs = [program for program in self.programs if program.alive()]
+        for ended in [program for program in self.programs if not program.alive()]:
+            assert ended.finish() not in CRASHES, ended.tail()
+            self.programs.remove(ended)
         while len(self.programs) < CARELESS:
             self.begun += 1
             self.programs.append(self.session.scene.start(

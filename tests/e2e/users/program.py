@@ -2,7 +2,7 @@
 """A program of node 2, for the tests of what operators do to it.
 
 usage: program.py watch PREFIX        lists the keys, then prints each change
-       program.py hold KEY SECONDS    holds a key by a lease, and prints each renewal
+       program.py hold KEY SECONDS    holds a key by a lease, and prints four times in its time
        program.py offer TYPE NAME     offers a service
 """
 import signal
@@ -24,10 +24,10 @@ def watch(prefix: str) -> None:
 
 
 def hold(key: str, seconds: str) -> None:
-    with ringroad.Registry(NODE) as registry, registry.lease(float(seconds)) as lease:
+    with ringroad.Registry(NODE) as registry, \
+            registry.lease(float(seconds), hold=True) as lease:
         registry.put(key, "held", lease=lease)
-        while not list(registry.watch(key, timeout=float(seconds) / 8)):
-            lease.keep_alive(float(seconds))
+        while not list(registry.watch(key, timeout=float(seconds) / 4)):
             print("held", flush=True)
 
 

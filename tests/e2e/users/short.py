@@ -14,6 +14,7 @@ import sys
 import ringroad
 
 DAY = 86_400
+AT_ONCE = 4
 
 
 def write(node: int, number: int, how: str) -> None:
@@ -26,10 +27,17 @@ def write(node: int, number: int, how: str) -> None:
     registry.close()
 
 
+def has_ended_well() -> bool:
+    """Waits for one of them."""
+    return os.waitstatus_to_exitcode(os.wait()[1]) in (0, -signal.SIGKILL)
+
+
 def main() -> None:
     node, count, how = int(sys.argv[1]), int(sys.argv[2]), "".join(sys.argv[3:])
     ended = 0
     for number in range(count):
+        if number >= AT_ONCE:
+            ended += has_ended_well()
         child = os.fork()
         if child == 0:
             try:
@@ -38,8 +46,7 @@ def main() -> None:
             except ringroad.RingroadError as error:
                 print(error, flush=True)
                 os._exit(1)  # pylint: disable=protected-access
-        _, status = os.waitpid(child, 0)
-        ended += os.waitstatus_to_exitcode(status) in (0, -signal.SIGKILL)
+    ended += sum(has_ended_well() for _ in range(min(count, AT_ONCE)))
     print(f"{ended} of {count}", flush=True)
 
 

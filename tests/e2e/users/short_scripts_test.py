@@ -1,10 +1,14 @@
 #!/usr/bin/env python3
 """Shell loops and short programs that write and end. They leave nothing behind that the cluster has
-little of, and an operator sees who does."""
+little of, and an operator sees who does.
+
+RINGROAD_SHORT_WRITERS says how many programs write, a few at a time.
+"""
 from __future__ import annotations
 
 import os
 import sys
+import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..", folder) for folder in ("", "session", "deploy")]
@@ -13,7 +17,9 @@ from harness import wait
 from session import Session
 
 CLIENT = os.path.join(harness.TREE, "tools", "python")
-MANY = 100  # programs, one after the other
+WRITERS = int(os.environ.get("RINGROAD_SHORT_WRITERS", "1100"))  # more than there can be sessions
+MANY = 100
+WATCHERS = 30
 # Each node's control process has one, and a shell may still end.
 SESSIONS_AT_REST = 8
 
@@ -22,7 +28,8 @@ def run_short(session: Session, count: int, *how: str) -> None:
     session.scene.environment.update(
         PYTHONPATH=CLIENT, PYTHONDONTWRITEBYTECODE="1",
         LD_LIBRARY_PATH=os.path.join(session.scene.build, "dataplane/client"))
-    program = session.scene.run(sys.executable, os.path.join(HERE, "short.py"), 2, count, *how)
+    program = session.scene.run(sys.executable, os.path.join(HERE, "short.py"), 2, count, *how,
+                                seconds=200 + count / 10)
     assert program.out == [f"{count} of {count}"], program.tail()
 
 
@@ -33,14 +40,16 @@ def sessions(session: Session) -> list[dict[str, object]]:
 
 def test_short_programs_leave_no_sessions(scene: harness.Scene) -> None:
     with Session(scene) as session:
-        run_short(session, MANY)
+        begun = time.monotonic()
+        run_short(session, WRITERS)
+        print(f"# {WRITERS} writers, {WRITERS / (time.monotonic() - begun):.0f} a second")
         # An orderly end needs no patience.
         wait(lambda: len(sessions(session)) <= SESSIONS_AT_REST, 5, "closed sessions")
         run_short(session, MANY, "killed")
         wait(lambda: len(sessions(session)) <= SESSIONS_AT_REST, 20, "the node to close them")
 
 
-def test_a_shell_loop_writes_all_it_says(scene: harness.Scene) -> None:
+def test_shell_loops_write_and_watch_all_they_say(scene: harness.Scene) -> None:
     with Session(scene) as session:
         loop = ("seq \"$2\" | xargs -P6 -I{} \"$1\" registry put loop/{} \"value {}\" --node 1 "
                 ">/dev/null")
@@ -50,6 +59,17 @@ def test_a_shell_loop_writes_all_it_says(scene: harness.Scene) -> None:
         assert {item["key"]: item["value"] for item in keys} == {
             f"loop/{number}": f"value {number}" for number in range(1, MANY + 1)}
         wait(lambda: len(sessions(session)) <= SESSIONS_AT_REST, 5, "closed sessions")
+        # Each waits for news. They leave the operator room, and all hear of the same change.
+        revision = session.json("registry", "put", "flag", "down", "--node", 1)["revision"]
+        watchers = [scene.start("watch", scene.program(harness.programs.CLI), "registry", "watch",
+                                "flag", "--from", revision, "-c", 2, "--node", 1)
+                    for _ in range(WATCHERS)]
+        for watcher in watchers:
+            watcher.wait_for("down")
+        session.cli("raft", "status", "--node", 1)
+        session.cli("registry", "put", "flag", "up", "--node", 1)
+        for watcher in watchers:
+            assert watcher.finish() == 0 and watcher.out[-1].endswith("up"), watcher.tail()
 
 
 def test_leases_are_listed_with_who_left_them(scene: harness.Scene) -> None:
@@ -57,12 +77,14 @@ def test_leases_are_listed_with_who_left_them(scene: harness.Scene) -> None:
         run_short(session, 3, "leases")
         session.cli("registry", "lease", "grant", "600", "--node", "1")
         rows = session.result("lease.list", "registry", "lease", "list", "--node", "2")["leases"]
-        forgotten = [row for row in rows if row["program"] and "python" in row["program"]]
+        forgotten = [row for row in rows if row["program"] == "short.py"]
         assert [row["node_id"] for row in forgotten] == [2, 2, 2], rows
         assert all(row["left_seconds"] > 80_000 and row["keys"] == 0 for row in forgotten), rows
         assert [row["program"] for row in rows if row["node_id"] == 1] == ["ringroad"], rows
         shown = session.cli("registry", "lease", "list", "--node", "2")
-        assert "python" in shown.out[0] and "node 2" in shown.out[0], shown.tail()
+        assert "short.py" in shown.out[0] and "node 2" in shown.out[0], shown.tail()
+        elsewhere = session.cli("registry", "lease", "list", "--node", "3")
+        assert elsewhere.out[-1].endswith("lease list --node 2"), elsewhere.tail()
         for row in rows:
             session.cli("registry", "lease", "revoke", row["lease"])
 

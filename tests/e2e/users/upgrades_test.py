@@ -17,8 +17,8 @@ from steady_load import Load
 from local_cluster.program import Program
 
 CLIENT = os.path.join(harness.TREE, "tools", "python")
-LONG, SHORT = 60, 4  # seconds that a lease lives; a node restarts within the first
-RENEWALS = 10  # that take longer than the short one lives
+LONG, SHORT = 20, 4  # seconds that a lease lives; a node restarts within the first
+QUARTERS = 6  # of its time that a lease is seen to live
 
 
 def changes_in(lines: list[str]) -> list[str]:
@@ -93,17 +93,24 @@ def test_programs_go_on_while_their_node_is_drained_restarted_and_upgraded(
         refused = session.text("registry", "put", "new", "work", "--node", "2", code=4)
         assert "drained" in refused, refused
         session.succeed("restart", 2, "control")
-        holder.wait_until(lambda: len(holder.out) >= renewed + RENEWALS, "to renew its lease")
+        holder.wait_until(lambda: len(holder.out) >= renewed + QUARTERS, "to keep its lease")
         assert session.json("registry", "get", "short", "--node", "2")["version"] == 1
         holder.kill()
         users.check()
         session.cli("node", "undrain", "2")
-        session.succeed("restart", 2, "dataplane")
+        restarted = len(users.holder.out)
+        # Keys change while the node is away.
+        session.succeed("stop", 2, "dataplane")
+        users.change_jobs()
+        session.succeed("start", 2, "dataplane")
         users.check()
         load = Load(scene, sender=1, receiver=2, writers=(1, 3))
         session.succeed("restart", "--rolling")
         load.check()
+        users.holder.wait_until(lambda: len(users.holder.out) >= restarted + QUARTERS,
+                                "to keep its lease beyond its time")
         users.check()
+        assert session.cli("registry", "get", "short", "--node", "2", code=None).code == 3
 
 
 def test_a_watch_that_cannot_go_on_says_how_to_begin_again(scene: harness.Scene) -> None:
@@ -114,7 +121,7 @@ def test_a_watch_that_cannot_go_on_says_how_to_begin_again(scene: harness.Scene)
         said = re.search(r"revision 1000000 lies ahead: the registry is at (\d+).* --from (\d+)$",
                          ended)
         assert said and int(said[2]) == int(said[1]) + 1, ended
-        session.cli("registry", "watch", "color", "--from", said[2], "--timeout", "0.1", "--node",
+        session.cli("registry", "watch", "color", "--from", said[2], "--timeout", "1", "--node",
                     "2", code=6)
 
 

@@ -4,10 +4,11 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <array>
+#include <cstring>
 #include <deque>
 #include <map>
 #include <memory>
-#include <set>
 #include <vector>
 
 #include "dataplane/base/prng.h"
@@ -19,12 +20,22 @@
 namespace ringroad {
 namespace {
 
-constexpr std::uint32_t kPrograms = 6, kTypesEach = 2, kSenders = 3;
+constexpr std::uint32_t kTypesEach = 2;
+constexpr NodeId kReceiving{64};
 constexpr std::uint32_t kMessages = 4'096;  // under way at most, of a sender
 
 struct Payload {
-  std::uint32_t sender, priority, number;
+  std::uint32_t sender, priority, number, microsecond;
 };
+
+struct Shape {
+  std::uint32_t nodes = 1, senders_each = 3;
+  std::uint32_t programs = 6;
+  std::uint32_t message_bytes = sizeof(Payload);
+  double loss_share = 0;
+};
+
+std::uint32_t microsecond_of(Nanos time) { return static_cast<std::uint32_t>(time.count / 1'000); }
 
 class Link1 : public LinkSink {
  public:
@@ -49,7 +60,7 @@ class Link1 : public LinkSink {
 };
 
 // Programs with room for a few messages each.
-class Receivers final : public Link1 {
+class Receivers {
  public:
   struct Program {
     std::size_t room = 64;
@@ -57,10 +68,11 @@ class Receivers final : public Link1 {
     Nanos every{};  // kNever: halted
     Nanos next{};
     std::uint64_t taken = 0;
+    std::vector<std::uint32_t> microseconds;  // from sending to taking
     std::map<std::pair<std::uint32_t, std::uint32_t>, std::uint32_t> latest;
   };
 
-  DeliverResult on_message(const InboundMessage& message) override {
+  DeliverResult on_message(const InboundMessage& message) {
     const auto index = static_cast<std::uint16_t>(message.type.value / kTypesEach);
     const auto returned =
         static_cast<DeliverResult>(static_cast<std::uint16_t>(DeliverResult::kReturned) + index);
@@ -71,8 +83,9 @@ class Receivers final : public Link1 {
     }
     gates.on_taken(index);
     Payload payload{};
-    EXPECT_EQ(message.length, sizeof payload);
-    message.copy_to(reinterpret_cast<std::byte*>(&payload));
+    bytes_.resize(message.length);
+    message.copy_to(bytes_.data());
+    std::memcpy(&payload, bytes_.data(), sizeof payload);
     auto& latest = program.latest[{payload.sender, payload.priority}];
     EXPECT_GT(payload.number, latest) << "program " << index << ", sender " << payload.sender
                                       << ", priority " << payload.priority;
@@ -80,11 +93,11 @@ class Receivers final : public Link1 {
     program.inbox.push_back(payload);
     return DeliverResult::kDelivered;
   }
-  void on_outcome(const OutboundMessage&, Outcome) override {}
 
   void run(Nanos now) {
     for (Program& program : programs) {
       while (program.every != kNever && program.next <= now && !program.inbox.empty()) {
+        program.microseconds.push_back(microsecond_of(now) - program.inbox.front().microsecond);
         program.inbox.pop_front();
         ++program.taken;
         program.next = std::max(program.next, now - program.every) + program.every;
@@ -93,13 +106,30 @@ class Receivers final : public Link1 {
   }
 
   ReceiverGates gates;
-  std::vector<Program> programs{kPrograms};
+  std::vector<Program> programs;
+
+ private:
+  std::vector<std::byte> bytes_;
+};
+
+class ReceivingEnd final : public Link1 {
+ public:
+  explicit ReceivingEnd(Receivers& receivers) : receivers_(receivers) {}
+  DeliverResult on_message(const InboundMessage& message) override {
+    return receivers_.on_message(message);
+  }
+  void on_outcome(const OutboundMessage&, Outcome) override {}
+
+ private:
+  Receivers& receivers_;
 };
 
 // A program that sends, as the application's channel does it.
 class Sender final : public ReceiverLines::Carrier {
  public:
-  Sender(std::uint16_t owner, Link1& node) : owner_(owner), node_(node) {
+  // `name` is unique among all nodes' senders.
+  Sender(std::uint16_t owner, std::uint32_t name, Link1& node, std::uint32_t message_bytes)
+      : owner_(owner), name_(name), node_(node), filler_(message_bytes - sizeof(Payload)) {
     for (std::uint16_t i = 0; i < kMessages; ++i) free_.push_back(i);
   }
 
@@ -110,13 +140,14 @@ class Sender final : public ReceiverLines::Carrier {
     if (is_full || free_.empty()) return false;
     const std::uint16_t index = free_.back();
     free_.pop_back();
-    units_[index] = {.payload = {owner_, priority.value, ++number_},
+    units_[index] = {.payload = {name_, priority.value, ++number_, microsecond_of(now)},
+                     .pieces = {std::as_bytes(std::span(&units_[index].payload, 1)), filler_},
                      .type = type,
                      .priority = priority,
                      .is_used = true,
                      .is_in_line = false};
     ++sent;
-    const std::uint16_t line = lines_.find(NodeId{2}, priority, type);
+    const std::uint16_t line = lines_.find(kReceiving, priority, type);
     if (line != ReceiverLines::kNone) {
       lines_.join(line, message_of(index));
       units_[index].is_in_line = true;
@@ -126,7 +157,6 @@ class Sender final : public ReceiverLines::Carrier {
       end(index);
       return false;
     }
-    (void)now;
     return true;
   }
   void on_outcome(std::uint16_t index, Outcome outcome, Nanos now) {
@@ -134,7 +164,7 @@ class Sender final : public ReceiverLines::Carrier {
     ASSERT_TRUE(unit.is_used);
     if (is_returned(outcome)) {
       ++returned;
-      ASSERT_TRUE(lines_.on_returned({NodeId{2}, unit.priority, returner_of(outcome)},
+      ASSERT_TRUE(lines_.on_returned({kReceiving, unit.priority, returner_of(outcome)},
                                      message_of(index), unit.is_in_line, now));
       unit.is_in_line = true;
       return;
@@ -165,6 +195,7 @@ class Sender final : public ReceiverLines::Carrier {
  private:
   struct Unit {
     Payload payload;
+    std::array<std::span<const std::byte>, 2> pieces;
     MessageType type;
     Priority priority;
     bool is_used, is_in_line;
@@ -172,18 +203,22 @@ class Sender final : public ReceiverLines::Carrier {
 
   ReceiverLines::Message message_of(std::uint16_t index) const {
     const Unit& unit = units_[index];
-    return {index, unit.payload.number, unit.type, sizeof(Payload)};
+    return {index, unit.payload.number, unit.type, length()};
   }
   SendResult offer(std::uint16_t index, std::uint8_t marks) {
     const Unit& unit = units_[index];
-    return node_.link->offer({.to = NodeId{2},
+    return node_.link->offer({.to = kReceiving,
+                              .piece_count = static_cast<std::uint16_t>(filler_.empty() ? 1 : 2),
                               .type = unit.type,
                               .priority = unit.priority,
                               .marks = marks,
                               .owner = owner_,
-                              .length = sizeof(Payload),
-                              .payload = reinterpret_cast<const std::byte*>(&unit.payload),
+                              .length = length(),
+                              .pieces = unit.pieces.data(),
                               .token = index});
+  }
+  std::uint32_t length() const {
+    return static_cast<std::uint32_t>(sizeof(Payload) + filler_.size());
   }
   void end(std::uint16_t index) {
     units_[index].is_used = false;
@@ -191,8 +226,10 @@ class Sender final : public ReceiverLines::Carrier {
   }
 
   const std::uint16_t owner_;
+  const std::uint32_t name_;
   Link1& node_;
-  ReceiverLines lines_{kMessages, 8 << 20};
+  const std::vector<std::byte> filler_;
+  ReceiverLines lines_{kMessages, 4 << 20};
   std::vector<Unit> units_{kMessages};
   std::vector<std::uint16_t> free_;
   std::uint32_t number_ = 0;
@@ -208,88 +245,190 @@ class Senders final : public Link1 {
   Nanos now{};
 };
 
+// Each node that sends has a link to the one of the receivers.
 struct World {
-  World(std::uint64_t seed, double loss) : prng(seed), loss_share(loss) {
-    LinkConfig config;
-    config.features |= kFeatureReturns;
-    config.self = NodeId{1};
-    config.peer = NodeId{2};
-    a.make(config, seed + 1);
-    std::swap(config.self, config.peer);
-    b.make(config, seed + 2);
-    for (std::uint16_t i = 0; i < kSenders; ++i) {
-      a.senders.push_back(std::make_unique<Sender>(i, a));
+  struct Path {
+    explicit Path(Receivers& receivers) : far(receivers) {}
+    Senders near;
+    ReceivingEnd far;
+  };
+
+  World(std::uint64_t seed, const Shape& of_shape) : prng(seed), shape(of_shape) {
+    receivers.programs.resize(shape.programs);
+    for (std::uint16_t node = 1; node <= shape.nodes; ++node) {
+      Path& path = paths.emplace_back(receivers);
+      LinkConfig config;
+      config.features |= kFeatureReturns;
+      config.frame_bytes_max = config.ordinary_frame_bytes = 8'192;
+      config.self = NodeId{node};
+      config.peer = kReceiving;
+      path.near.make(config, seed + 2 * node);
+      std::swap(config.self, config.peer);
+      path.far.make(config, seed + 2 * node + 1);
+      for (std::uint16_t i = 0; i < shape.senders_each; ++i) {
+        const auto name = static_cast<std::uint32_t>(senders.size());
+        path.near.senders.push_back(
+            std::make_unique<Sender>(i, name, path.near, shape.message_bytes));
+        senders.push_back(path.near.senders.back().get());
+      }
+    }
+    while (!std::ranges::all_of(
+        paths, [](const Path& path) { return path.near.link->state() == LinkState::kUp; })) {
+      step();
     }
   }
 
   void exchange(Link1& from, Link1& to) {
-    std::vector<std::byte> frame(from.link->config().frame_bytes_max);
+    frame.resize(from.link->config().frame_bytes_max);
     while (const std::size_t size = from.link->poll_frame(now, frame)) {
-      if (prng.below(1'000'000) < static_cast<std::uint64_t>(loss_share * 1e6)) continue;
+      if (prng.below(1'000'000) < static_cast<std::uint64_t>(shape.loss_share * 1e6)) continue;
       to.receive({frame.begin(), frame.begin() + static_cast<std::ptrdiff_t>(size)}, now);
     }
   }
   // 20 us.
-  void step(std::uint32_t load) {
-    now = a.now = now + microseconds(20);
-    a.link->on_time(now);
-    b.link->on_time(now);
-    b.gates.begin_pass(now);
-    for (const auto& sender : a.senders) {
-      sender->poll(now);
-      for (std::uint32_t i = 0; i < load; ++i) {
-        const MessageType type{static_cast<std::uint32_t>(prng.below(kPrograms * kTypesEach))};
-        (void)sender->send(Priority{static_cast<std::uint8_t>(1 + prng.below(2))}, type, now);
-      }
+  void step() {
+    now = now + microseconds(20);
+    receivers.gates.begin_pass(now);
+    for (Path& path : paths) {
+      path.near.now = now;
+      path.near.link->on_time(now);
+      path.far.link->on_time(now);
+      for (const auto& sender : path.near.senders) sender->poll(now);
+      exchange(path.near, path.far);
     }
-    exchange(a, b);
-    b.run(now);
-    if (b.link->has_stalled()) (void)b.link->redeliver(now);
-    exchange(b, a);
+    receivers.run(now);
+    for (Path& path : paths) {
+      if (path.far.link->has_stalled()) (void)path.far.link->redeliver(now);
+      exchange(path.far, path.near);
+    }
+  }
+  // A message of each sender, by one of the program's types.
+  void send(std::uint64_t program, Priority priority = Priority{4}) {
+    for (Sender* const sender : senders) {
+      const auto type = static_cast<std::uint32_t>(program * kTypesEach + prng.below(kTypesEach));
+      (void)sender->send(priority, MessageType{type}, now);
+    }
+  }
+  bool is_all_delivered() const {
+    return std::ranges::all_of(senders,
+                               [](const Sender* one) { return one->sent == one->delivered; });
+  }
+  // All that was sent arrives once everybody reads.
+  void expect_all_in_the_end() {
+    for (auto& program : receivers.programs) program.every = {};
+    for (int i = 0; i < 50'000 && !is_all_delivered(); ++i) step();
+    EXPECT_TRUE(is_all_delivered());
   }
 
   Prng prng;
-  double loss_share;
+  const Shape shape;
   Nanos now{};
-  Senders a;
-  Receivers b;
+  Receivers receivers;
+  std::deque<Path> paths;
+  std::vector<Sender*> senders;
+  std::vector<std::byte> frame;
 };
+
+#ifdef RINGROAD_SLOW_BUILD
+constexpr int kSeeds = 3, kRounds = 100;
+constexpr std::uint32_t kSendingNodes = 4;
+#else
+constexpr int kSeeds = 12, kRounds = 1'500;
+constexpr std::uint32_t kSendingNodes = 63;
+#endif
 
 class SlowReceivers : public testing::TestWithParam<int> {};
 
 TEST_P(SlowReceivers, DelayNobodyButThemselves) {
   const auto seed = static_cast<std::uint64_t>(GetParam());
-  World world(seed, seed % 3 == 0 ? 0 : 0.02);
-  for (int i = 0; i < 50; ++i) world.step(0);
-  auto& programs = world.b.programs;
+  World world(seed, {.loss_share = seed % 3 == 0 ? 0 : 0.02});
+  auto& programs = world.receivers.programs;
   programs[0].every = kNever;           // halted
   programs[1].every = milliseconds(2);  // slow
   programs[2].every = microseconds(50 + 10 * (seed % 10));
   const int steps = 5'000;
-  for (int i = 0; i < steps; ++i) world.step(2);
+  for (int i = 0; i < 2 * steps; ++i) {
+    world.send(world.prng.below(programs.size()),
+               Priority{static_cast<std::uint8_t>(1 + world.prng.below(2))});
+    if (i % 2 == 1) world.step();
+  }
   // 3 senders, 2 messages each in 20 us, and a sixth of them for each program.
   const std::uint64_t wanted = steps;
-  for (std::size_t i = 3; i < kPrograms; ++i) {
+  for (std::size_t i = 3; i < programs.size(); ++i) {
     EXPECT_GT(programs[i].taken, wanted * 9 / 10) << "program " << i << " waits for others";
   }
   EXPECT_GT(programs[1].taken, 40u);
   EXPECT_GT(programs[2].taken, wanted / 10);
-  // All that was sent arrives once everybody reads.
-  for (auto& program : programs) program.every = {};
-  std::uint64_t sent = 0, delivered = 0;
-  for (int i = 0; i < 50'000; ++i) {
-    world.step(0);
-    sent = delivered = 0;
-    for (const auto& sender : world.a.senders) {
-      sent += sender->sent;
-      delivered += sender->delivered;
-    }
-    if (sent == delivered) break;
-  }
-  EXPECT_EQ(sent, delivered);
+  world.expect_all_in_the_end();
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, SlowReceivers, testing::Range(1, 13));
+INSTANTIATE_TEST_SUITE_P(Seeds, SlowReceivers, testing::Range(1, kSeeds + 1));
+
+struct Served {
+  std::size_t messages;
+  std::uint32_t p99_us;
+};
+
+// What 14 of 16 programs get. The other two get nothing, or are halted and slow.
+Served serve_fourteen(std::uint32_t message_bytes, bool has_slow_ones) {
+  World world(
+      message_bytes,
+      {.senders_each = 1, .programs = 16, .message_bytes = message_bytes, .loss_share = 0.01});
+  auto& programs = world.receivers.programs;
+  programs[0].every = kNever;
+  programs[1].every = milliseconds(20);
+  const int rounds_to_fill = 100;
+  for (int round = 0; round < rounds_to_fill + kRounds; ++round) {
+    for (std::size_t i = 0; i < programs.size(); ++i) {
+      if (round == rounds_to_fill) programs[i].microseconds.clear();
+      if (i >= 2 || has_slow_ones) world.send(i);
+      world.step();
+    }
+  }
+  std::vector<std::uint32_t> all;
+  for (std::size_t i = 2; i < programs.size(); ++i) {
+    all.insert(all.end(), programs[i].microseconds.begin(), programs[i].microseconds.end());
+  }
+  EXPECT_EQ(world.senders[0]->returned > 0, has_slow_ones);
+  world.expect_all_in_the_end();
+  std::ranges::sort(all);
+  return {all.size(), all.at(all.size() * 99 / 100)};
+}
+
+TEST(SixteenReceivers, KeepTheirRateAndP99BesideAHaltedAndASlowOneAtEverySize) {
+  for (const std::uint32_t bytes : {16u, 1'024u, 16'384u, 65'536u}) {
+    const Served alone = serve_fourteen(bytes, false), beside = serve_fourteen(bytes, true);
+    std::printf("%u B: %zu messages and p99 %u us; beside the two %zu and %u us\n", bytes,
+                alone.messages, alone.p99_us, beside.messages, beside.p99_us);
+    EXPECT_GE(beside.messages * 100, alone.messages * 95) << bytes;
+    EXPECT_LE(beside.p99_us * 95, (alone.p99_us + 20) * 100) << bytes;  // a step more
+  }
+}
+
+TEST(HaltedReceivers, LeaveNoFrameAtTheirNodeAndRoomAtAllTheirSenders) {
+  const std::size_t halted = 64;
+  World world(1, {.nodes = kSendingNodes, .senders_each = 1, .programs = halted + 1});
+  auto& programs = world.receivers.programs;
+  for (std::size_t i = 0; i < halted; ++i) programs[i].every = kNever;
+  programs[halted].room = kMessages;
+  const auto flood = [&](int rounds) {
+    for (int round = 0; round < rounds; ++round) {
+      for (std::size_t i = 0; i < halted; ++i) world.send(i);
+      for (int i = 0; i < 100; ++i) world.step();
+    }
+  };
+  flood(60);
+  const std::uint64_t sent = world.senders[0]->sent;
+  flood(2);
+  EXPECT_EQ(world.senders[0]->sent, sent) << "senders are refused";
+  for (const Sender* const sender : world.senders) {
+    EXPECT_LT(sender->sent - sender->delivered, kMessages * 3 / 4);
+  }
+  for (const World::Path& path : world.paths) EXPECT_EQ(path.far.held.size(), 0u);
+  world.send(halted);
+  world.step();
+  EXPECT_EQ(programs[halted].taken, kSendingNodes);
+}
 
 }  // namespace
 }  // namespace ringroad

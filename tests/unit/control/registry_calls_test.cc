@@ -98,7 +98,8 @@ class RegistryCallsTest : public testing::Test {
     for (const auto& group : {consensus_methods(), registry_methods()}) {
       for (const Method& method : group) {
         if (method.name != name) continue;
-        return asio::co_spawn(loop_, calls_.run(method.ask, params, client), asio::use_future);
+        return asio::co_spawn(loop_, calls_.run(method.ask, params, client, method.waits),
+                              asio::use_future);
       }
     }
     return {};
@@ -223,6 +224,21 @@ TEST_F(RegistryCallsTest, KeepsRoomForOperatorsWhateverViewersWaitFor) {
   asio::post(loop_, [&] {
     for (const auto& viewer : viewers) calls_.on_gone(*viewer);
   });
+  for (auto& one : waiting) EXPECT_EQ(kind_of(one.get()), "timed_out");
+}
+
+TEST_F(RegistryCallsTest, KeepsRoomForOperatorsHoweverManyWatch) {
+  keep_silent();
+  const Json patient = {{"key", "color"}, {"timeout_seconds", 600}};
+  const auto first = std::make_shared<Asker>(true), second = std::make_shared<Asker>(true);
+  std::vector<std::future<RpcResult>> waiting;
+  waiting.reserve(kRegistryCallsOfViewersMax);
+  for (std::size_t i = 0; i < kRegistryCallsOfViewersMax; ++i) {
+    waiting.push_back(ask(first, patient, "registry.watch"));
+  }
+  EXPECT_EQ(kind_of(ask(second, patient, "registry.watch").get()), "busy");
+  EXPECT_EQ(kind_of(ask(second, {{"timeout_seconds", 0.05}}).get()), "timed_out");
+  asio::post(loop_, [&] { calls_.on_gone(*first); });
   for (auto& one : waiting) EXPECT_EQ(kind_of(one.get()), "timed_out");
 }
 

@@ -82,6 +82,32 @@ TEST_F(Members, TheLastQuorumIsNotTakenAwayUnlessToldSo) {
   EXPECT_EQ(cluster.told(lead, machine::put("key", "value")).outcome, RegistryOutcome::kDone);
 }
 
+// Both answer heartbeats, or did so a moment ago, and their links are up.
+TEST_F(Members, ANodeThatStoresNothingCountsForNoQuorumWhoeverIsAsked) {
+  const std::uint16_t lead = cluster.leader(), stuck = cluster.follower();
+  const std::uint16_t left = other(lead, stuck);
+  cluster.stall_disk(stuck, true);
+  EXPECT_EQ(cluster.await(change(lead, ConfChangeType::kRemoveNode, left)).outcome,
+            RegistryOutcome::kLosesQuorum);
+  EXPECT_EQ(cluster.await(change(left, ConfChangeType::kRemoveNode, lead)).outcome,
+            RegistryOutcome::kLosesQuorum);
+  EXPECT_EQ(voters(lead).count(), 3u);
+  const std::uint64_t in_time = change(left, ConfChangeType::kRemoveNode, left);
+  cluster.run_for(seconds(2));
+  cluster.stall_disk(stuck, false);
+  EXPECT_EQ(cluster.await(in_time).outcome, RegistryOutcome::kDone);
+}
+
+TEST_F(Members, AChangeThatWasProposedIsNeverCalledNotDone) {
+  const std::uint16_t lead = cluster.leader(), first = cluster.follower();
+  ASSERT_EQ(cluster.told(lead, machine::put("key", "value")).outcome, RegistryOutcome::kDone);
+  for (const std::uint16_t node : {first, other(lead, first)}) cluster.stall_disk(node, true);
+  const std::uint64_t asked = change(lead, ConfChangeType::kRemoveNode, first, true);
+  cluster.run_for(milliseconds(100));
+  cluster.isolate(lead);
+  EXPECT_EQ(cluster.await(asked).outcome, RegistryOutcome::kTimedOut);
+}
+
 TEST_F(Members, ADeadNodeCanBeRemoved) {
   const std::uint16_t lead = cluster.leader(), dead = cluster.follower();
   cluster.kill(dead);

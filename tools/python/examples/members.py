@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Shows who is there: a key for each program, which goes with the program.
 
-usage: members.py HERE watch        prints who is there, then who comes and goes
-       members.py HERE NAME COUNT   is there under that name for COUNT renewals of its lease
+usage: members.py HERE watch          prints who is there, then who comes and goes
+       members.py HERE NAME SECONDS   is there under that name for so long
 """
 import sys
 import time
@@ -16,9 +16,7 @@ with ringroad.Registry(int(sys.argv[1])) as registry:
         for event in registry.watch("members/", prefix=True, revision=there.revision + 1):
             print(event.type, event.item.key.decode(), flush=True)
     else:
-        with registry.lease(10) as lease:
+        with registry.lease(10, hold=True) as lease:
             registry.put(f"members/{sys.argv[2]}", f"node {sys.argv[1]}", lease=lease)
-            for _ in range(int(sys.argv[3])):
-                time.sleep(1)
-                lease.keep_alive()
+            time.sleep(int(sys.argv[3]))
             print(*(item.key.decode() for item in registry.items("members/")))

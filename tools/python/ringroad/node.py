@@ -19,7 +19,6 @@ from ringroad.waiting import Tasks, Threads
 
 HIGH, NORMAL, LOW = 1, 4, 7  # priorities
 BROADCAST = 0xffff
-_PROGRAMS_MAX = 256  # of a node
 _EXCLUSIVE, _SHARED, _CATCH_ALL = 0, 1, 2  # dist_net_bind_mode_t
 _WANT_OUTCOME = 1
 _OPEN = ("_attachment", "_arrivals", "_threads", "_tasks")  # the attributes that close() removes
@@ -35,6 +34,15 @@ class Accepted(int):
         accepted = cls(len(nodes))
         accepted.nodes = nodes
         return accepted
+
+
+class _ChosenReplies(typing.NamedTuple):
+    """The types that programs in C choose for the replies to a request of that type."""
+    kind: int
+
+    def __contains__(self, reply_type: object) -> bool:
+        return isinstance(reply_type, int) and any(
+            0 < reply_type - base <= 0xffff for base in (0, self.kind))
 
 
 class Node:
@@ -219,14 +227,15 @@ class Node:
         those of send(), and those of request() stay unanswered.
 
         A request begins with the type for its reply: one of request(), or one of `reply_types`,
-        which are for programs in C. Unless given, these are the 256 types above `kind`. Any other
-        message arrives whole, with a `number` of -1."""
+        which are for programs in C. Unless given, these are all from 1 to 65,535, and to 65,535
+        above `kind`. Any other message arrives whole, with a `number` of -1. With `reply_types=()`
+        so does one that begins with a small number."""
         if not 0 <= kind <= TYPE_MAX:
             raise ValueError(f"type {kind}: those of programs are 0 to {TYPE_MAX}")
         types = self._arrivals.request_types
         before = types.get(kind)
         if reply_types is None:
-            reply_types = range(kind + 1, kind + 1 + _PROGRAMS_MAX)
+            reply_types = _ChosenReplies(kind)
 
         def note(replies: typing.Container[int] | None) -> None:
             if replies is None:

@@ -17,7 +17,7 @@ from ringroad.attachment import Owned
 from ringroad.errors import (REGISTRY_COMPACTED, REGISTRY_TIMED_OUT, HistoryLost, RegistryError,
                              Unsupported, last_error, registry_error)
 from ringroad.library import (Options, RegistryCompare, RegistryEntry, RegistryEvent, RegistryItem,
-                              RegistryResult, RegistryWatch, load, load_revisions, options)
+                              RegistryResult, RegistryWatch, later, load, load_revisions, options)
 from ringroad.waiting import SLICE, Renewed
 
 LINEARIZABLE, LEASE, STALE = 0, 1, 2  # dist_registry_consistency_t
@@ -28,6 +28,7 @@ _IF_REVISION, _IF_VALUE, _IF_ABSENT = 1, 2, 4
 _PAGE = 64
 _KEY_BYTES_MAX = 1024
 _PAUSE = 0.05  # seconds, before a watch asks again that got no answer
+_TURN = 0.001  # ... or an empty one: other threads get their turn
 Text = str | bytes
 P = typing.ParamSpec("P")
 T = typing.TypeVar("T")
@@ -283,10 +284,17 @@ class Registry(Renewed):
         return found, more.value and bool(found), revision
 
     @_in_turn
-    def lease(self, seconds: float, *, timeout: float = 5) -> Lease:
-        """A lease that lives that long after each keep_alive()."""
-        number = ctypes.c_uint64()
-        self._call("dist_registry_lease_grant", _ms(seconds), _ms(timeout), number)
+    def lease(self, seconds: float, *, hold: bool = False, timeout: float = 5) -> Lease:
+        """A lease that lives that long after each keep_alive().
+
+        With `hold` the library renews it, until it is revoked or this registry is closed. It ends
+        when this program does, or is halted for that long. It outlives a shorter restart of the
+        node.
+        """
+        number, name = ctypes.c_uint64(), f"dist_registry_lease_{'hold' if hold else 'grant'}"
+        if hold:
+            later(name)
+        self._call(name, _ms(seconds), _ms(timeout), number)
         return Lease(self, number.value)
 
     @_in_turn
@@ -325,8 +333,8 @@ class Registry(Renewed):
             if found:
                 yield from found
                 heard = time.monotonic()
-            elif found is None:
-                time.sleep(_PAUSE)
+            else:
+                time.sleep(_PAUSE if found is None else _TURN)
 
     @_in_turn
     def _changes(self, start: bytes, end: bytes | None, state: RegistryWatch) -> list[Event] | None:

@@ -283,6 +283,13 @@ absl::StatusOr<ExitCode> list_holds(Session& session, const std::string& what) {
   }
   std::string text = summary_of(rows, what) + "\n";
   if (!rows.empty()) text += table_of(rows, columns).text(session.look());
+  const auto unnamed = std::ranges::find_if(rows, [](const json& row) {
+    return child_of(row, "node_id").is_number() && text_of(row, "program").empty();
+  });
+  if (unnamed != rows.end()) {
+    text += cat("a node knows the names of its own programs; next: ringroad registry ", what,
+                " list --node ", count_of(*unnamed, "node_id"), "\n");
+  }
   return session.print({{"schema_version", 1}, {plural_key, rows}, {"more", more}}, text);
 }
 
