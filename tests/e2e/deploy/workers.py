@@ -3,7 +3,7 @@ Ends when the work has been spread."""
 from __future__ import annotations
 
 import asyncio
-import time
+import threading
 
 import ringroad
 from ringroad import balancing
@@ -18,7 +18,7 @@ def wait_until_healthy(node: int) -> None:
             balancing.report(balancing.choose(among=[node]), 0.001)
             return
         except ringroad.NotConnected:
-            time.sleep(0.1)
+            threading.Event().wait(0.1)
 
 
 async def serve(worker: ringroad.Node) -> None:

@@ -5,7 +5,8 @@
 //
 // The tables below hold a seed for each mistake, in direct mode. A change of the code or of the
 // simulator changes all runs. If a seed then misses its mistake, the program searches seeds 1 to N
-// (default: 2,000) and prints one that finds it, for the table.
+// (default: 2,000) and prints one that finds it, for the table. That world has to hold without the
+// mistake.
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cinttypes>
@@ -42,7 +43,7 @@ constexpr Known<Bug> kCoreBugs[] = {
     {Bug::kNoUpToDateCheck, "no_up_to_date_check", 18},
     {Bug::kUpToDateByLengthOnly, "up_to_date_by_length_only", 37},
     {Bug::kPreVoteSkipped, "pre_vote_skipped", 2},
-    {Bug::kVotesTwice, "votes_twice", 19},
+    {Bug::kVotesTwice, "votes_twice", 18},
     {Bug::kUnmatchedCommitLearned, "unmatched_commit_learned", 37},
     {Bug::kNoPreviousCheck, "no_previous_check", 37},
     {Bug::kRejectCounted, "reject_counted", 1},
@@ -50,10 +51,10 @@ constexpr Known<Bug> kCoreBugs[] = {
     {Bug::kAppendCommitsBeyondMatch, "append_commits_beyond_match", 1},
     {Bug::kConflictKept, "conflict_kept", 7},
     {Bug::kStaleLeaderReads, "stale_leader_reads", 101},
-    {Bug::kReadBeforeFirstCommit, "read_before_first_commit", 82},
+    {Bug::kReadBeforeFirstCommit, "read_before_first_commit", 88},
     {Bug::kLeaseWithoutDrift, "lease_without_drift", 1019},
     {Bug::kLeaseNotPromised, "lease_not_promised", 67},
-    {Bug::kNoPromiseAfterRestart, "no_promise_after_restart", 207},
+    {Bug::kNoPromiseAfterRestart, "no_promise_after_restart", 123},
     {Bug::kPromiseOfOneTerm, "promise_of_one_term", 1636},
     {Bug::kLeaseKeptInTransfer, "lease_kept_in_transfer", 29},
     {Bug::kZoneRuleIgnored, "zone_rule_ignored", 2},
@@ -94,8 +95,8 @@ constexpr Known<durable::Bug> kLogBugs[] = {
     {durable::Bug::kSessionsLostInSnapshot, "sessions_lost_in_snapshot", 4},
     {durable::Bug::kChangeDoneWhenProposed, "change_done_when_proposed", 11},
     {durable::Bug::kOwnSnapshotFirst, "own_snapshot_first", 17, true},
-    {durable::Bug::kClockBeginsAnew, "clock_begins_anew", 344, true},
-    {durable::Bug::kClockWaitsForWriters, "clock_waits_for_writers", 389, true},
+    {durable::Bug::kClockBeginsAnew, "clock_begins_anew", 14, true},
+    {durable::Bug::kClockWaitsForWriters, "clock_waits_for_writers", 2431, true},
 };
 static_assert(std::size(kLogBugs) == durable::kBugs - 1, "one line for each");
 
@@ -111,7 +112,17 @@ struct Found {
   std::string failure;
 };
 
-Scenario scenario_of(std::uint64_t seed) { return draw_scenario(seed, Mode::kDirect); }
+// The clock loses its turn only where writers always fill the log. Few seeds draw that.
+bool is_log_crowded = false;
+
+Scenario scenario_of(std::uint64_t seed) {
+  Scenario scenario = draw_scenario(seed, Mode::kDirect);
+  if (!is_log_crowded) return scenario;
+  scenario.replica.raft.uncommitted_bytes_max = 600;
+  scenario.replica.clock_interval = ringroad::milliseconds(200);
+  scenario.load.think_us_max = 500;
+  return scenario;
+}
 
 // Seeds 1 to `count`, the promising ones first. What stops progress mostly needs load. For other
 // mistakes, worlds without load are as good and cost half as much.
@@ -147,15 +158,22 @@ Found search(const std::vector<std::uint64_t>& seeds, unsigned processes, bool s
   return first == seeds.size() ? Found{} : Found{seeds[first], failure};
 }
 
-// Looks for the bug that is planted now.
-void look_for(Tap& tap, const Options& options, const std::string& name, std::uint64_t known_seed,
-              bool stops_progress) {
-  Found found = search({known_seed}, 1, stops_progress);
+template <typename Bug>
+void look_for(Tap& tap, const Options& options, const Known<Bug>& known, Bug& planted) {
+  const std::string name = known.name;
+  const bool stops_progress = known.stops_progress;
+  is_log_crowded = name == "clock_waits_for_writers";
+  planted = known.bug;
+  Found found = search({known.seed}, 1, stops_progress);
   if (found.seed == 0) {
-    std::printf("# %s: not by seed %" PRIu64 " any more\n", name.c_str(), known_seed);
+    std::printf("# %s: not by seed %" PRIu64 " any more\n", name.c_str(), known.seed);
     found = search(seeds_to_try(options.search, stops_progress), options.processes, stops_progress);
   }
-  tap.tell(found.seed != 0, name + " is found");
+  planted = Bug::kNone;
+  const bool fails_anyway = found.seed != 0 && search({found.seed}, 1, stops_progress).seed != 0;
+  planted = known.bug;
+  tap.tell(found.seed != 0 && !fails_anyway, name + " is found");
+  if (fails_anyway) std::printf("# this world fails without it, too\n");
   if (found.seed == 0) {
     std::printf("# not in %" PRIu64 " seeds\n", options.search);
     return;
@@ -171,8 +189,7 @@ template <typename Bug, std::size_t N>
 void look_for_each(Tap& tap, const Options& options, const Known<Bug> (&bugs)[N], Bug& planted) {
   for (const Known<Bug>& known : bugs) {
     if (!options.only.empty() && options.only != known.name) continue;
-    planted = known.bug;
-    look_for(tap, options, known.name, known.seed, known.stops_progress);
+    look_for(tap, options, known, planted);
     planted = Bug::kNone;
   }
 }

@@ -3,6 +3,7 @@
 // or moved changes all seeds, and with them the table in planted_bugs.cc.
 #include "tests/sim/consensus/scenario.h"
 
+#include <algorithm>
 #include <array>
 
 namespace ringroad::raft::sim {
@@ -196,6 +197,12 @@ Scenario draw_scenario(std::uint64_t seed, Mode mode, TroubleSet allowed) {
   const NodeSet not_upgraded{prng.next()};
   if (s.troubles.has(Trouble::kVersions)) s.not_upgraded = not_upgraded;
   draw_load(prng, s);
+  // Clients that never rest fill a window of four entries. A member that is behind then gets
+  // entries exactly as fast as they come, and no protocol lets it catch up.
+  Config& raft = s.replica.raft;
+  if (!s.is_quiet && raft.append_entries_max == 1) {
+    raft.inflight_messages_max = std::max(raft.inflight_messages_max, 16u);
+  }
   return s;
 }
 
