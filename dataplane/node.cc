@@ -201,6 +201,7 @@ void Node::attach(std::uint16_t index, Endpoint& endpoint) {
   LcoreExchange* const exchange = impl_->exchange;
   impl_->delivery.attach(
       index, exchange == nullptr ? endpoint : exchange->inboxes[index].lead_to(endpoint));
+  impl_->list_endpoints();
   endpoint.on_peers(*impl_);
   if (impl_->program_trace != nullptr) endpoint.set_trace(impl_->program_trace);
   impl_->announce_change();
@@ -210,6 +211,7 @@ void Node::detach(std::uint16_t index) {
   for (Impl::Peer& peer : impl_->peers_) peer.woken_link().forget_owner(index);
   impl_->forget_in_lanes(index);
   impl_->delivery.detach(index);
+  impl_->list_endpoints();
   if (LcoreExchange* const exchange = impl_->exchange) {
     exchange->inboxes[index].leave();
     exchange->departures[index].fetch_add(1, std::memory_order_release);
@@ -217,9 +219,13 @@ void Node::detach(std::uint16_t index) {
   }
 }
 
-void Node::attach_system(Endpoint& endpoint) { impl_->delivery.attach_system(endpoint); }
+void Node::attach_system(Endpoint& endpoint) {
+  impl_->delivery.attach_system(endpoint);
+  impl_->list_endpoints();
+}
 void Node::attach_consensus(Endpoint& endpoint, LocalService& service) {
   impl_->delivery.attach_consensus(endpoint, service);
+  impl_->list_endpoints();
 }
 DeliverResult Node::answer(std::uint16_t owner, const InboundMessage& message) {
   return impl_->delivery.answer(owner, message);

@@ -274,6 +274,14 @@ struct Node::Impl final : Sender, LinkSink {
   const std::unique_ptr<AeadLibrary> library;  // null: frames are plain
   NodePort first_port;
   Delivery delivery;
+  // Its endpoints in a row, which ends with null. Each pass visits them twice, and a search among
+  // all places shows in the time of a round trip.
+  std::array<Endpoint*, kEndpointsMax + 3> endpoints{};
+  void list_endpoints() {
+    Endpoint** next = endpoints.data();
+    delivery.for_each_endpoint([&](Endpoint& endpoint) { *next++ = &endpoint; });
+    *next = nullptr;
+  }
   DatagramSink* datagram_sink = nullptr;
   NodeStatistics statistics;
   LinkStatistics removed_links;  // sums of what they counted

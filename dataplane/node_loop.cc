@@ -182,7 +182,7 @@ void Node::Impl::on_stranger(NodeId named, const Inbound& inbound, Nanos now) {
 
 std::uint32_t Node::Impl::poll_endpoints(Nanos now) {
   std::uint32_t work = 0;
-  delivery.for_each_endpoint([&](Endpoint& endpoint) { work += endpoint.poll(now, *this); });
+  for (Endpoint** at = endpoints.data(); *at != nullptr; ++at) work += (*at)->poll(now, *this);
   if (!lanes.empty()) [[unlikely]]
     return work + redeliver_by_lanes(now);
   for (Peer& peer : peers_) {
@@ -278,7 +278,7 @@ void Node::Impl::send_for_lcores(Nanos now) {
 }
 
 void Node::Impl::publish() {
-  delivery.for_each_endpoint([](Endpoint& endpoint) { endpoint.publish(); });
+  for (Endpoint** at = endpoints.data(); *at != nullptr; ++at) (*at)->publish();
 }
 
 // ---- the end ----

@@ -57,7 +57,7 @@ class Registry:
         text = "".join(json.dumps(line) + "\n" for line in (head, *items)).encode()
         with open(self.nodes.path("filler.json"), "wb") as file:
             file.write(text + b'{"sha256":"%s"}\n' % hashlib.sha256(text).hexdigest().encode())
-        self.ask("registry", "restore", file.name)
+        self.ask("registry", "restore", file.name, "--overwrite")
 
     def load(self, rate: int) -> None:
         """Returns when two seconds' worth are written."""

@@ -70,8 +70,9 @@ std::string title_of(pid_t process, const std::string& command) {
 // A name that was made of the command and a number tells no more than the command.
 ProgramFacts facts_of(const std::string& name, pid_t process, uid_t user) {
   const std::string command = command_of(process);
-  const std::string told =
-      name.starts_with(command + "-") ? printable(title_of(process, command)) : name;
+  const std::string told = name == command || name.starts_with(command + "-")
+                               ? printable(title_of(process, command))
+                               : name;
   ProgramFacts facts;
   std::memcpy(facts.name, told.data(), std::min(told.size(), sizeof facts.name - 1));
   facts.is_owner = user == 0 || user == ::geteuid();
