@@ -1,6 +1,6 @@
 // quiet_watches: watches of keys that never change, as a load on a node. A program has one for each
 // of its attachments, so this one speaks the registry's protocol itself. Like the library, it asks
-// again after each empty answer, which comes once a second.
+// again after each empty answer, which comes every five seconds.
 //
 // Prints "ready" when all have had their first answer. Runs until it is ended, or a watch is
 // refused.
@@ -17,7 +17,7 @@ namespace {
 
 using namespace ringroad;
 
-constexpr std::uint32_t kPatienceMs = 1'000;
+constexpr std::uint32_t kPatienceMs = 5'000;
 
 void ask_for_news(dist_net_context_t* context, raft_node_id_t node, std::uint64_t number) {
   const std::string key = "quiet/" + std::to_string(number);

@@ -264,7 +264,9 @@ RegistryOutcome Replica::why_not_done(const Request& request) const {
 // Answers requests at their deadline. In a minority it refuses them earlier, after the time of an
 // election. A command that was proposed once may have taken effect, so it is not refused.
 std::uint32_t Replica::expire() {
-  if (requests_.size() == 0 || now_ - expired_at_ < kExpireInterval) return 0;
+  // This looks at every request. Thousands of watches make it rarer, so that it costs no more.
+  const auto thousands = static_cast<std::int64_t>(watches_.size() / 1'000);
+  if (requests_.size() == 0 || now_ - expired_at_ < kExpireInterval * (1 + thousands)) return 0;
   expired_at_ = now_;
   const Nanos again = config_.raft.election_timeout * kElectionsUntilAgain;
   const bool is_cut_off = leader_ == kNoNode && !hears_quorum();

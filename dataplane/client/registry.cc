@@ -25,6 +25,8 @@ static_assert(DIST_NET_TYPE_MAX + 1 == kServiceTypeFirst);
 constexpr Nanos kSessionTime = seconds(60);
 // Without an answer by then, the node is asked again: it may have been restarted.
 constexpr std::int64_t kAgainNs = 1'000'000'000;
+// Likewise of a read that waits for news. Each costs the node as much as a write.
+constexpr std::int64_t kNewsAgainNs = 5'000'000'000;
 // Between two looks whether the call was given up, where that is possible.
 constexpr std::int64_t kTurnUs = 100'000;
 // For the way to the node alone.
@@ -145,8 +147,8 @@ dist_registry::Reply dist_registry::read(const machine::Request& request, std::u
   return ask(request, consistency, waits, deadline_of(timeout_ms));
 }
 
-// The node answers each second, and says from where to go on. So a quiet watch keeps up with the
-// history, however long it waits.
+// The node answers every few seconds, and says from where to go on. So a quiet watch keeps up with
+// the history, however long it waits.
 dist_registry::Reply dist_registry::await_news(machine::Request& request,
                                                std::uint32_t timeout_ms) {
   const dist_registry_error_t fault = check(request);
@@ -375,7 +377,9 @@ dist_registry_error_t dist_registry::exchange(const Call& call, std::int64_t dea
       const std::int64_t grace = 100'000'000;
       // A second copy of a change of members would wait for the first one, as for another's.
       const bool is_repeated = call.verb != host::RegistryVerb::kChange;
-      const std::int64_t again_ns = is_repeated ? monotonic_now().count + kAgainNs : deadline_ns;
+      const std::int64_t again_ns =
+          is_repeated ? monotonic_now().count + (call.waits ? kNewsAgainNs : kAgainNs)
+                      : deadline_ns;
       error = await(std::min(deadline_ns, again_ns) + grace);
     }
     if (error == DIST_REGISTRY_OK) {
@@ -404,9 +408,9 @@ dist_registry_error_t dist_registry::send(const Call& call, std::int64_t deadlin
   const std::int64_t left_ms =
       std::max<std::int64_t>(0, deadline_ns - monotonic_now().count) / 1'000'000;
   // A request that is repeated must not pile up in the node.
-  const std::int64_t patience_ms = call.verb == host::RegistryVerb::kChange
-                                       ? left_ms
-                                       : std::min<std::int64_t>(left_ms, kAgainNs / 1'000'000);
+  const std::int64_t again_ms = (call.waits ? kNewsAgainNs : kAgainNs) / 1'000'000;
+  const std::int64_t patience_ms =
+      call.verb == host::RegistryVerb::kChange ? left_ms : std::min(left_ms, again_ms);
   const int flags = (call.waits ? host::kWaits : 0) | (goes_on_ ? host::kGoesOn : 0) | asks_for_;
   const RegistryRequestHeader header{.token = ++token_,
                                      .version = host::kRegistryVersion,

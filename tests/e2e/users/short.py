@@ -1,12 +1,14 @@
 """A short program: writes keys, and ends in one way or another.
 
-usage: short.py NODE COUNT [killed | leases]
+usage: short.py NODE COUNT [killed | leases | threads]
 
 Each write is that of a process of its own, forked from this one, which costs little. "killed": they
-do not come to their ends. "leases": each also leaves a lease of a day behind.
+do not come to their ends. "leases": each also leaves a lease of a day behind. "threads": each has
+only a registry of its own, which is quicker.
 """
 from __future__ import annotations
 
+import concurrent.futures
 import os
 import signal
 import sys
@@ -34,6 +36,11 @@ def has_ended_well() -> bool:
 
 def main() -> None:
     node, count, how = int(sys.argv[1]), int(sys.argv[2]), "".join(sys.argv[3:])
+    if how == "threads":
+        with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as threads:
+            done = list(threads.map(lambda number: write(node, number, how), range(count)))
+        print(f"{len(done)} of {count}", flush=True)
+        return
     ended = 0
     for number in range(count):
         if number >= AT_ONCE:

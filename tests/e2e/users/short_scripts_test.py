@@ -41,8 +41,9 @@ def sessions(session: Session) -> list[dict[str, object]]:
 def test_short_programs_leave_no_sessions(scene: harness.Scene) -> None:
     with Session(scene) as session:
         begun = time.monotonic()
-        run_short(session, WRITERS)
+        run_short(session, WRITERS, "threads")
         print(f"# {WRITERS} writers, {WRITERS / (time.monotonic() - begun):.0f} a second")
+        run_short(session, MANY)
         # An orderly end needs no patience.
         wait(lambda: len(sessions(session)) <= SESSIONS_AT_REST, 5, "closed sessions")
         run_short(session, MANY, "killed")
