@@ -26,7 +26,7 @@ Share ConsensusLcore::share_of(const ProgramRequest& request) {
 }
 
 void ConsensusLcore::end_programs(Nanos now) {
-  for (std::uint16_t owner = 0; owner < programs_.size(); ++owner) {
+  for (std::uint16_t owner = 0; owner < kEndpointsMax; ++owner) {
     const std::uint32_t generation = endpoint_->generation(owner);
     KnownProgram& program = programs_[owner];
     if (!program.is_known || program.generation >= generation) continue;

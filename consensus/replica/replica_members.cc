@@ -108,8 +108,8 @@ bool Replica::keeps_quorum(WaitingChange& first) {
   }
   first.next_look_at = now_ + config_.raft.heartbeat_interval;
   // Who is silent for a moment may only be busy. Who answers has until the deadline to store.
-  if (!first.loses_quorum_since) first.loses_quorum_since = now_;
-  if (answering < majority && now_ - *first.loses_quorum_since >= kQuorumPatience) {
+  if (!first.loses_quorum_since || answering >= majority) first.loses_quorum_since = now_;
+  if (now_ - *first.loses_quorum_since >= kQuorumPatience) {
     end_change(0, first.was_proposed ? RegistryOutcome::kTimedOut : RegistryOutcome::kLosesQuorum);
   }
   return false;

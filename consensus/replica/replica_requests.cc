@@ -48,9 +48,10 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
   if (!slot) return false;
   Request& waiting = requests_.at(*slot);
   waiting.kind = decoded.kind;
-  // Opening a session twice is harmless: the unused one expires.
-  waiting.may_repeat =
-      decoded.session != machine::kNoClient || decoded.kind == machine::Kind::kOpenSession;
+  // Opening a session twice is harmless: the unused one expires. So is keeping a lease twice.
+  waiting.may_repeat = decoded.session != machine::kNoClient ||
+                       decoded.kind == machine::Kind::kOpenSession ||
+                       decoded.kind == machine::Kind::kKeepLease;
   waiting.asked_at = now_;
   if (machine::is_query(decoded.kind)) {
     waiting.state = Request::State::kReading;

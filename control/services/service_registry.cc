@@ -278,7 +278,9 @@ void ServiceRegistry::keep_receivers(const Receivers::Seen& seen) {
   if (text.empty()) {
     ::unlink(path.c_str());
   } else {
-    room_.Update(replace_files({{.path = path, .text = text, .mode = 0600}}));
+    const absl::Status written = replace_files({{.path = path, .text = text, .mode = 0600}});
+    if (!written.ok()) receivers_saved_.reset();
+    room_.Update(written);
   }
 }
 

@@ -64,8 +64,8 @@ void KeptPages::drop() {
 }
 
 void KeptPages::replace(std::byte* at, std::size_t size, std::byte* to) {
-  ::mmap(at, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_FIXED,
-         -1, 0);
+  (void)::mmap(at, size, PROT_READ | PROT_WRITE,
+               MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_FIXED, -1, 0);
   if (pages_ == nullptr) return;
   ::mremap(pages_, size_, size_, MREMAP_MAYMOVE | MREMAP_FIXED, to);
   pages_ = nullptr;

@@ -13,7 +13,8 @@ namespace {
 
 // So a node may be away for three quarters of a lease's time.
 constexpr std::int64_t kRenewalsInTime = 4;
-constexpr std::uint32_t kRenewalPatienceMs = 1'000;
+// A renewal may be lost with a leader. So it is waited for until the next one is due, within these.
+constexpr Nanos kRenewalPatienceLeast = milliseconds(100), kRenewalPatienceMost = seconds(1);
 constexpr Nanos kRenewalPause = milliseconds(20);  // after one that failed
 
 // A thread that begins meanwhile takes none of the program's signals.
@@ -33,11 +34,14 @@ class SignalsBlocked {
 };
 
 // It may be done twice, so it takes no session.
-dist_registry_error_t renew_lease(dist_registry_t& registry, std::uint64_t lease) noexcept {
+dist_registry_error_t renew_lease(dist_registry_t& registry, std::uint64_t lease,
+                                  Nanos interval) noexcept {
+  const Nanos patience = std::clamp(interval, kRenewalPatienceLeast, kRenewalPatienceMost);
   try {
     const machine::Request request{.kind = machine::Kind::kKeepLease,
                                    .lease = machine::LeaseId{lease}};
-    return registry.read(request, 0, false, kRenewalPatienceMs).error;
+    return registry.read(request, 0, false, static_cast<std::uint32_t>(patience.count / 1'000'000))
+        .error;
   } catch (const std::exception&) {
     return DIST_REGISTRY_NO_MEMORY;
   }
@@ -85,14 +89,15 @@ void LeaseKeeper::run() {
       changed_.wait_for(lock, std::chrono::nanoseconds((next->second.due - now).count));
     } else {
       const std::uint64_t lease = next->first;
+      const Nanos interval = next->second.interval;
       lock.unlock();
-      const dist_registry_error_t error = renew_lease(*registry_, lease);
+      const dist_registry_error_t error = renew_lease(*registry_, lease, interval);
       lock.lock();
       if (error == DIST_REGISTRY_LEASE_UNKNOWN) leases_.erase(lease);
       const auto kept = leases_.find(lease);
       if (kept == leases_.end()) continue;
       kept->second.due =
-          error == DIST_REGISTRY_OK ? now + kept->second.interval : monotonic_now() + kRenewalPause;
+          error == DIST_REGISTRY_OK ? now + interval : monotonic_now() + kRenewalPause;
     }
   }
 }

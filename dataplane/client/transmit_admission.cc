@@ -58,7 +58,9 @@ std::uint32_t TransmitHalf::bytes_worth(std::uint16_t node) const {
   const std::uint32_t shown = control_.worth[node].load(std::memory_order_relaxed);
   std::uint32_t quota = quota_.quota().bytes;
   if (control_.verdict.lines.load(std::memory_order_relaxed) != 0) [[unlikely]] {
-    const std::uint64_t waiting = control_.waiting[0].bytes.load(std::memory_order_relaxed);
+    // A broadcast waits in a line for each node, but has one block.
+    const std::uint64_t waiting = std::min<std::uint64_t>(
+        control_.waiting[0].bytes.load(std::memory_order_relaxed), block_bytes_);
     quota -= static_cast<std::uint32_t>(std::min<std::uint64_t>(waiting, arena_bytes_) * quota /
                                         arena_bytes_);
   }

@@ -29,7 +29,7 @@ struct Payload {
 };
 
 struct Shape {
-  std::uint32_t nodes = 1, senders_each = 3;
+  std::uint16_t nodes = 1, senders_each = 3;
   std::uint32_t programs = 6;
   std::uint32_t message_bytes = sizeof(Payload);
   double loss_share = 0;
@@ -331,10 +331,10 @@ struct World {
 
 #ifdef RINGROAD_SLOW_BUILD
 constexpr int kSeeds = 3, kRounds = 100;
-constexpr std::uint32_t kSendingNodes = 4;
+constexpr std::uint16_t kSendingNodes = 4;
 #else
 constexpr int kSeeds = 12, kRounds = 1'500;
-constexpr std::uint32_t kSendingNodes = 63;
+constexpr std::uint16_t kSendingNodes = 63;
 #endif
 
 class SlowReceivers : public testing::TestWithParam<int> {};

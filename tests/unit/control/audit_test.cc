@@ -139,7 +139,7 @@ TEST_F(AuditTest, GoesOnInANewFileWhenTheOldOneWasMovedAway) {
   EXPECT_EQ(lines(oldest).size(), 1u);
   EXPECT_EQ(lines(path_).size(), 1u);
   std::filesystem::rename(path_, old);
-  std::ofstream{path_};  // as logrotate's "create" does
+  std::ofstream{path_}.close();  // as logrotate's "create" does
   log->look_for_move();
   log->look_for_move();
   ASSERT_EQ(lines(path_).size(), 1u) << "what the next process goes on from";

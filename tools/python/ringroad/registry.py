@@ -288,8 +288,8 @@ class Registry(Renewed):
         """A lease that lives that long after each keep_alive().
 
         With `hold` the library renews it, until it is revoked or this registry is closed. It ends
-        when this program does, or is halted for that long. It outlives a shorter restart of the
-        node.
+        when this program does, or is halted for three quarters of that time. It outlives a shorter
+        restart of the node.
         """
         number, name = ctypes.c_uint64(), f"dist_registry_lease_{'hold' if hold else 'grant'}"
         if hold:
