@@ -21,17 +21,17 @@ static long long now_ms(void) {
   return now.tv_sec * 1000LL + now.tv_nsec / 1000000;
 }
 
-static const struct timespec pause_10_ms = {0, 10000000};
+static const struct timespec kPause = {0, 10000000};
 
 static void be_slow(void) {
   const long long deadline = now_ms() + 100;
-  while (now_ms() < deadline) nanosleep(&pause_10_ms, NULL);
+  while (now_ms() < deadline) nanosleep(&kPause, NULL);
 }
 
 // As long as the fault is there, and for two minutes at most.
 static void be_stuck(const char* path) {
   const long long deadline = now_ms() + 120000;
-  while (now_ms() < deadline && has_fault(path, "stuck")) nanosleep(&pause_10_ms, NULL);
+  while (now_ms() < deadline && has_fault(path, "stuck")) nanosleep(&kPause, NULL);
 }
 
 int fdatasync(int file) {
