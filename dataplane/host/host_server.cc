@@ -175,6 +175,7 @@ void HostServer::take_in(FileDescriptor socket, Nanos now) {
   client->group = peer->gid;
   client->socket = std::move(socket);
   client->deadline = now + seconds(2);
+  if (!watch(client->socket.get(), client.get())) return;
   // Without it, or in another namespace of processes, only the socket tells when it ends.
   client->process_end =
       FileDescriptor{static_cast<int>(::syscall(SYS_pidfd_open, client->process, 0))};
@@ -182,7 +183,6 @@ void HostServer::take_in(FileDescriptor socket, Nanos now) {
   if (client->process_end.valid()) {
     ::epoll_ctl(ends_.get(), EPOLL_CTL_ADD, client->process_end.get(), &end);
   }
-  if (!watch(client->socket.get(), client.get())) return;
   clients_.push_back(std::move(client));
   // Who has said hello already need not fear for his seat.
   read_requests(*clients_.back(), now);
@@ -342,6 +342,8 @@ void HostServer::hang_up(Client& client) {
 void HostServer::forget(Client& client) {
   client.state = Client::State::kGone;
   client.has_place = false;
+  // A fork of this process may have a copy, and the registration would outlive the client.
+  ::epoll_ctl(ends_.get(), EPOLL_CTL_DEL, client.process_end.get(), nullptr);
   client.process_end.reset();
   // The application still holds its end: the registration would outlive our descriptor.
   if (client.application.valid()) {
