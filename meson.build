@@ -51,6 +51,11 @@ cold_options = get_option('optimization') in ['2', '3'] ? ['optimization=1'] : [
 add_project_arguments(sanitize_args, language: ['c', 'cpp'])
 add_project_link_arguments(sanitize_args, language: ['c', 'cpp'])
 
+# For code that makes many of the registry's requests. gcc would clear each by `rep stos`, which
+# takes longer to start than to decode one.
+request_arguments = cxx.get_supported_arguments(
+  '-mmemset-strategy=vector_loop:256:noalign,libcall:-1:noalign')
+
 root_inc = include_directories('.')
 
 # System headers: they don't pass our warnings.
@@ -60,6 +65,7 @@ threads_dep = dependency('threads')
 # Other projects get libringroad, which needs nothing of what a node needs.
 if meson.is_subproject() or get_option('client_only')
   subdir('dataplane/base')
+  subdir('consensus/client')
   subdir('dataplane/client')
   subdir_done()
 endif
@@ -98,11 +104,16 @@ subdir('dataplane/config')
 subdir('consensus/core')
 subdir('consensus/log')
 subdir('consensus/machine')
+subdir('consensus/client')
 subdir('consensus/replica')
 subdir('hugepages')
 subdir('drivers')
 subdir('dataplane/host')
 subdir('dataplane/client')
+subdir('dataplane/loop')
+subdir('dataplane/node')
+subdir('dataplane/process')
+subdir('consensus/lcore')
 subdir('dataplane')
 subdir('control')
 subdir('tools')

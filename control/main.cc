@@ -16,10 +16,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "asio/signal_set.hpp"
-#include "control/control_process.h"
-#include "control/cores.h"
+#include "control/process/control_process.h"
+#include "control/state/cores.h"
+#include "control/state/zones.h"
 #include "control/tls/certificate.h"
-#include "control/zones.h"
 #include "dataplane/aead/fips.h"
 #include "dataplane/config/config.h"
 #include "dataplane/system/command_line.h"

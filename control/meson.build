@@ -16,7 +16,7 @@ control_core_lib = static_library('ringroad_control_core',
   'core/leader_choice.cc', 'core/letters.cc', 'core/member_record.cc', 'core/member_table.cc',
   'core/membership_policy.cc', 'core/partition.cc', 'core/peer_book.cc', 'core/phi_accrual.cc',
   'core/problems.cc', 'core/rates.cc', 'core/summary.cc',
-  'core/trace_book.cc', 'core/trace_letter.cc',
+  'core/trace_book.cc', 'core/trace_message.cc',
   override_options: hot_options, dependencies: [base_dep, net_dep, absl_status_dep])
 control_core_dep = declare_dependency(link_with: control_core_lib,
   dependencies: [base_dep, net_dep, absl_status_dep])
@@ -25,7 +25,7 @@ absl_time_dep = dependency('absl_time', include_type: 'system')
 
 # The interface to people and programs: text, its description, and the socket.
 control_rpc_lib = static_library('ringroad_control_rpc',
-  'log.cc', 'rpc/connection.cc', 'rpc/interface.cc', 'rpc/message.cc', 'rpc/peer_check.cc',
+  'base/log.cc', 'rpc/connection.cc', 'rpc/interface.cc', 'rpc/message.cc', 'rpc/peer_check.cc',
   'rpc/server.cc', rpc_schema_text,
   cpp_args: coroutine_args, override_options: cold_options,
   dependencies: [base_dep, config_dep, host_dep, json_dep, asio_dep, spdlog_dep, absl_status_dep,
@@ -34,9 +34,10 @@ control_rpc_dep = declare_dependency(link_with: control_rpc_lib,
   dependencies: [config_dep, host_dep, json_dep, asio_dep, spdlog_dep, absl_status_dep])
 
 # Shared with the CLI, which tells how to start a control process that is not there to say so.
-control_keeper_lib = static_library('ringroad_control_keeper', 'keeper.cc',
+control_restart_commands_lib = static_library('ringroad_control_restart_commands',
+  'state/restart_commands.cc',
   dependencies: [control_core_dep, system_dep])
-control_keeper_dep = declare_dependency(link_with: control_keeper_lib,
+control_restart_commands_dep = declare_dependency(link_with: control_restart_commands_lib,
   dependencies: [control_core_dep, system_dep])
 
 # Certificates, and handshakes between control processes.
@@ -62,8 +63,8 @@ subdir('metrics')
 # What consensus answers. Shared with the CLI, which asks it itself while control is away.
 control_consensus_deps = [control_core_dep, control_rpc_dep, core_dep, consensus_machine_dep]
 control_consensus_lib = static_library('ringroad_control_consensus',
-  'consensus_answer.cc', 'methods/consensus_methods.cc', 'methods/registry_methods.cc',
-  'registry_calls.cc', 'worker.cc',
+  'methods/consensus_methods.cc', 'methods/registry_methods.cc', 'registry/consensus_answer.cc',
+  'registry/registry_calls.cc', 'registry/registry_link.cc', 'base/worker.cc',
   cpp_args: coroutine_args, override_options: cold_options, link_with: client_lib,
   dependencies: control_consensus_deps)
 control_consensus_dep = declare_dependency(link_with: control_consensus_lib,
@@ -71,35 +72,31 @@ control_consensus_dep = declare_dependency(link_with: control_consensus_lib,
 
 # Everything but main().
 control_lib = static_library('ringroad_control',
-  'answers.cc', 'audit/audit_log.cc', 'audit/audited_handler.cc', 'audit/peers.cc',
-  'balance/balancing.cc', 'balance/machine_load.cc', 'balance/result_socket.cc',
-  'capture.cc', 'config/changes.cc', 'config/config_file.cc', 'counts_by_reason.cc',
-  'config/configuration.cc', 'config/version_store.cc', 'config_steps.cc', 'control_process.cc',
-  'dataplane_channel.cc', 'discovery/desired_peers.cc', 'discovery/discovery.cc',
+  'audit/audit_log.cc', 'audit/audited_handler.cc', 'audit/peers.cc', 'balance/balancing.cc',
+  'balance/machine_load.cc', 'balance/result_socket.cc', 'base/published_file.cc',
+  'capture/capture.cc', 'capture/packet_filter.cc', 'capture/trace.cc', 'cluster/gossip_driver.cc',
+  'cluster/membership_manager.cc', 'cluster/partition_watch.cc', 'cluster/rival_watch.cc',
+  'config/changes.cc', 'config/config_file.cc', 'config/config_steps.cc', 'config/configuration.cc',
+  'config/version_store.cc', 'discovery/desired_peers.cc', 'discovery/discovery.cc',
   'discovery/dns_lookup.cc', 'discovery/dns_peers.cc', 'discovery/peer_file.cc',
-  'gossip_driver.cc',
-  'methods.cc', 'methods/balance_methods.cc', 'methods/capture_methods.cc',
-  'methods/certificate_methods.cc',
-  'methods/config_methods.cc',
-  'methods/link_methods.cc', 'methods/member_methods.cc',
-  'methods/network_methods.cc',
+  'methods/balance_methods.cc', 'methods/capture_methods.cc', 'methods/certificate_methods.cc',
+  'methods/config_methods.cc', 'methods/link_methods.cc', 'methods/member_methods.cc',
+  'methods/methods.cc', 'methods/network_methods.cc', 'methods/service_methods.cc',
   'methods/signature_methods.cc', 'methods/status_methods.cc', 'methods/trace_methods.cc',
-  'node_model.cc',
-  'packet_filter.cc', 'page/page_answers.cc', 'partition_watch.cc',
-  'published_file.cc',
-  'remote/listener.cc', 'remote/page_visit.cc', 'rival_watch.cc',
-  'tls/certificate_renewer.cc',
-  'steward.cc', 'tls/link_keys.cc', 'tls/tls_stream.cc', 'trace.cc', 'cores.cc',
-  'zones.cc',
-  'methods/service_methods.cc', 'services/program_life.cc', 'services/receivers.cc',
-  'services/service_file.cc',
-  'services/service_registry.cc', 'services/service_text.cc', 'services/services.cc',
+  'page/page_answers.cc', 'process/control_process.cc', 'process/dataplane_channel.cc',
+  'remote/listener.cc', 'remote/page_visit.cc', 'services/program_life.cc', 'services/receivers.cc',
+  'services/service_file.cc', 'services/service_registry.cc', 'services/service_text.cc',
+  'services/services.cc', 'state/answers.cc', 'state/cores.cc', 'state/counts_by_reason.cc',
+  'state/node_model.cc', 'state/zones.cc', 'tls/certificate_renewer.cc', 'tls/link_keys.cc',
+  'tls/tls_stream.cc',
   cpp_args: coroutine_args, override_options: cold_options,
-  dependencies: [control_core_dep, control_keeper_dep, control_consensus_dep, control_metrics_dep,
+  dependencies: [control_core_dep, control_restart_commands_dep, control_consensus_dep,
+  control_metrics_dep,
                  report_dep, control_audit_dep, control_tls_dep, pcap_dep,
                  kernels_dep, service_notifier_dep, dependency('libcares', include_type: 'system')])
 control_dep = declare_dependency(link_with: control_lib,
-  dependencies: [control_core_dep, control_keeper_dep, control_consensus_dep, control_metrics_dep,
+  dependencies: [control_core_dep, control_restart_commands_dep, control_consensus_dep,
+  control_metrics_dep,
                  report_dep, control_audit_dep, control_tls_dep, pcap_dep,
                  service_notifier_dep])
 

@@ -14,7 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "consensus/lcore/consensus_threads.h"
 #include "dataplane/config/config.h"
-#include "dataplane/runtime.h"
+#include "dataplane/process/runtime.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/command_line.h"
 #include "dataplane/system/service_notifier.h"
@@ -137,7 +137,7 @@ int main(int argc, char** argv) {
       "  ringroad-dataplane --config node1.json --check  is the file right? exit code 0 or 2\n"
       "  ringroad-dataplane --config node1.json --plan   CPUs and memory it would take\n"
       "\n"
-      "SIGUSR1 prints what it has counted; so does its end."};
+      "Prints its counters on SIGUSR1, and when it stops."};
   std::string path;
   bool check = false, print = false, plan_only = false, print_eal = false;
   app.add_option("-c,--config", path, "the node's JSON configuration file")->required();

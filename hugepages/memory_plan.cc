@@ -57,7 +57,7 @@ std::uint32_t derive_buffers(const NodeConfig& config, std::uint32_t loops) {
   count += config.limits.held_frames * links * (config.lanes_max() - 1) / 4;
   // Packets handed from lcore to lcore: a full ring to each one and another from it. More are full
   // only while several lcores stand still. And packets in the inboxes of programs that do not read
-  // (dataplane/program_inbox.h).
+  // (dataplane/node/program_inbox.h).
   if (loops > 1) {
     count += std::uint64_t{2} * kLcoreRingPackets * loops;
     count +=

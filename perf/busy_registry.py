@@ -108,6 +108,8 @@ def backup(context: Context) -> float:
         with registry.timed() as took:
             told = registry.ask("registry", "backup", registry.nodes.path("backup.json"))
         megabytes = os.path.getsize(registry.nodes.path("backup.json")) / 1e6
+    if took["writes"] < BACKUP_WRITES / 2:
+        raise measure.NotMeasured(f"only {took['writes']:,.0f} writes a second went on beside it")
     context.notes["registry.backup"] = (
         f"{told['keys']:,} keys, {megabytes:.0f} MB, beside {took['writes'] / 1e3:.0f} K writes/s")
     return float(took["seconds"]) * 1e9

@@ -30,7 +30,7 @@ HEADLINE_SHARE = 0.7
 EMBEDDED = "three whole nodes in one process, rings between them, a log each on this disk"
 WHOLE = "three dataplanes, their control processes and the fabric on two CPUs, one disk"
 ELECTION_TIMEOUT_MAX_NS, TRANSFER_NS = 300e6, 10e6
-ORIGINAL_P99_NS, ORIGINAL_P95_NS = 250_000.0, 150_000.0
+GOAL_P99_NS, GOAL_P95_NS = 250_000.0, 150_000.0
 
 
 def bounce(scale):
@@ -38,13 +38,13 @@ def bounce(scale):
     return program("bounce", *PAIR_CPUS, key="p50_ns", scale=scale)
 
 
-def original_p99(context):
+def goal_p99(context):
     """The note tells how much of the time the machine keeps one of the two CPUs from its programs.
     """
     share = measure.run(context, "bounce", *PAIR_CPUS, "--seconds", 3)["held_up_share"]
     context.baseline_notes["headline.memif.1024B"] = (
         f"the two CPUs alone: {100 * share:.2f} % of the time held up for more than 250 us")
-    return ORIGINAL_P99_NS
+    return GOAL_P99_NS
 
 
 def capacity(context):
@@ -68,7 +68,7 @@ def headline(context):
     context.notes["headline.memif.1024B"] = (
         f"{offered / 1e6:.2f} M/s offered, {measure.pick(result, 'msgs_per_s') / 1e6:.2f} M/s "
         f"received; p95 {latency['p95'] / 1000:.1f} us "
-        f"(the original: {ORIGINAL_P95_NS / 1000:.0f})")
+        f"(the goal: {GOAL_P95_NS / 1000:.0f})")
     return measure.pick(latency, "p99")
 
 
@@ -138,9 +138,11 @@ def beside_slow(size, key):
     return Figure(
         name=f"slow.{size}B.{'rate' if is_rate else 'p99'}",
         unit="messages/s" if is_rate else "ns", higher_is_better=is_rate,
-        ours=node_pair.beside_slow(size, key), baseline=node_pair.beside_slow(size, key, True),
+        ours=node_pair.beside_slow(size, key),
+        baseline=node_pair.beside_slow(size, f"baseline_{key}"),
         baseline_name="the same 14 while the other two get nothing",
-        medium="two nodes and the fabric on one CPU, 17 programs on the other",
+        medium="two nodes and the fabric on one CPU, 17 programs on the other; in turns "
+               "with a second pair, the baseline",
         limit="nobody slow: {baseline}", to_reach=0.95,
         note="14 programs of a node, beside a halted one and one that takes 20 ms a message")
 
@@ -269,7 +271,7 @@ FIGURES = [
     api(64, 1.0), api(1024, 0.5),
     Figure(
         name="headline.memif.1024B", unit="ns", higher_is_better=False, ours=headline,
-        baseline=original_p99, baseline_name="the original's p99 of 250 us",
+        baseline=goal_p99, baseline_name="the goal, a p99 of 250 us",
         medium=MEMIF, limit="offered: 4.2 M/s or 70 % of p2p.memif.1024B", to_reach=1.0),
     pingpong("pingpong.memif.64B", node_pair.round_trip, "memif, both ends polling", bounce(1.0),
              "two threads bounce a cache line there and back", 0.083),
@@ -299,7 +301,7 @@ FIGURES = [
         baseline=bounce(0.5), baseline_name="half of a cache line's bounce (p50)",
         medium="shared memory, two applications, by reference; payload untouched",
         limit="one crossing of a cache line: {baseline}", to_reach=0.4,
-        note="one way, p99; the original says 180 ns"),
+        note="one way, p99; the goal is 180 ns"),
     *(beside_slow(size, key) for size in (64, 1024, 16384, 65536) for key in ("value", "p99_ns")),
     local_rate(64), local_rate(1024), local_rate(65536),
     *(choice(algorithm, nodes) for algorithm in range(5) for nodes in (5, 16, 64)),

@@ -10,6 +10,7 @@
 #include <array>
 #include <vector>
 
+#include "dataplane/aead/libraries.h"
 #include "dataplane/core/link.h"
 #include "dataplane/kernels/choose.h"
 #include "perf/program.h"

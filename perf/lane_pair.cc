@@ -19,8 +19,8 @@
 #include <memory>
 #include <vector>
 
-#include "dataplane/node.h"
-#include "dataplane/node_lane.h"
+#include "dataplane/node/node.h"
+#include "dataplane/node/node_lane.h"
 #include "drivers/segment.h"
 #include "perf/program.h"
 #include "tests/pmd/eal_start.h"

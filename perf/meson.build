@@ -8,8 +8,8 @@ perf_programs += lane_pair_exe
 # nothing is taken from the usual ones.
 untraced_core_lib = static_library('untraced_core', core_sources, cpp_args: '-DRINGROAD_UNTRACED',
   override_options: hot_options, dependencies: base_dep)
-untraced_dataplane_lib = static_library('untraced_dataplane', dataplane_sources,
-  cpp_args: '-DRINGROAD_UNTRACED', override_options: hot_options, dependencies: dataplane_deps)
+untraced_dataplane_lib = static_library('untraced_dataplane', node_sources,
+  cpp_args: '-DRINGROAD_UNTRACED', override_options: hot_options, dependencies: node_deps)
 perf_programs += executable('untraced_pair',
   objects: lane_pair_exe.extract_all_objects(recursive: false),
   link_whole: [untraced_core_lib, untraced_dataplane_lib], dependencies: [runtime_dep, cli11_dep])

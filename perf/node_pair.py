@@ -166,17 +166,34 @@ def fabric_round_trip(context: Context) -> float:
     return applications_round_trip(context, start_together)
 
 
-def beside_slow(size: int, key: str, healthy: bool = False) -> typing.Callable[[Context], float]:
-    """A figure of slow_receivers. Two nodes and the fabric have one CPU, all programs the other."""
-    def sample(context: Context) -> float:
-        with open_cluster(context, CLUSTER) as cluster:
+def run_beside_slow(context: Context, size: int) -> measure.Json:
+    """The nodes of both pairs have one CPU, all programs the other."""
+    with open_cluster(context, CLUSTER) as ours, open_cluster(context, CLUSTER) as baseline:
+        pids = []
+        for cluster in (ours, baseline):
             configs = [cluster.config(node, (1, 2)) for node in (1, 2)]
-            cluster.start("cluster", cluster.program(CLUSTER), *configs,
-                          prefix=measure.pinned(context.cpus[0])).wait_for("ready")
-            return measure.pick(measure.run(
-                context, "slow_receivers", "--from", cluster.path("node-1.sock"), "--to",
-                cluster.path("node-2.sock"), "--size", size, "--seconds", context.seconds,
-                *["--healthy"] * healthy, cpu=context.cpus[1]), key)
+            nodes = cluster.start("cluster", cluster.program(CLUSTER), *configs,
+                                  prefix=measure.pinned(context.cpus[0]))
+            nodes.wait_for("ready")
+            pids.append(nodes.process.pid)
+        return measure.run(
+            context, "slow_receivers", "--pids", *pids, "--from", ours.path("node-1.sock"),
+            baseline.path("node-1.sock"), "--to", ours.path("node-2.sock"),
+            baseline.path("node-2.sock"), "--size", size, "--seconds", context.seconds,
+            cpu=context.cpus[1])
+
+
+def beside_slow(size: int, key: str) -> typing.Callable[[Context], float]:
+    """A figure of slow_receivers. One run has a sample of each of its keys."""
+    def sample(context: Context) -> float:
+        runs = context.memory.setdefault(f"slow {size}", [])
+        unused = [run for run in runs if key in run]
+        if not unused:
+            runs.append(run_beside_slow(context, size))
+            unused = runs[-1:]
+        value = measure.pick(unused[0], key)
+        del unused[0][key]
+        return value
     return sample
 
 

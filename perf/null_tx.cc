@@ -10,7 +10,7 @@
 #include <cstring>
 
 #include "dataplane/net/stack.h"
-#include "dataplane/runtime.h"
+#include "dataplane/process/runtime.h"
 #include "perf/program.h"
 
 namespace {

@@ -1,16 +1,20 @@
 // slow_receivers: what a halted and a slow program cost the others of their node. One program sends
 // to 16 on another node, in turn. One of these never reads, and one takes 20 ms for each message.
-// With --healthy those two are bound, and get nothing: that is the baseline.
+// On a second pair of nodes those two are bound, and get nothing: that is the baseline.
 //
 // Prints the messages a second that the other 14 get, and their p99 from sending to reading. One
 // thread plays all programs, each by an attachment of its own. It keeps as many messages under way
-// to the 14 in either case.
+// to the 14 in either case. The pairs take turns, since a machine's speed changes by more than the
+// difference within a second. The other pair's process is halted meanwhile: it shares the CPU.
+// After a failure the caller has to continue it.
 #include <CLI/CLI.hpp>
 #include <array>
+#include <csignal>
 #include <cstring>
 #include <vector>
 
 #include "dataplane/base/histogram.h"
+#include "dataplane/base/prng.h"
 #include "perf/dataplane_child.h"
 
 namespace {
@@ -20,7 +24,8 @@ using namespace ringroad;
 constexpr std::uint32_t kReceivers = 16, kHalted = 0, kSlow = 1, kFirstHealthy = 2;
 constexpr std::uint32_t kBurstMax = 16;
 constexpr std::size_t kUnderWayBytes = 16 * 1024;  // to each; at least one message
-constexpr Nanos kSlowPause = milliseconds(20);
+constexpr Nanos kSlowPause = milliseconds(20), kTurn = milliseconds(100),
+                kWakingUp = milliseconds(10);
 
 struct Stamp {
   Nanos sent_at;
@@ -52,6 +57,42 @@ class Programs {
     node_ = info.node_id;
   }
 
+  void take_turn() {
+    counts_ = false;
+    run(kWakingUp);
+    counts_ = true;
+    slow_count_ -= receivers_[kSlow].received;
+    const Nanos begun = monotonic_now();
+    run(kTurn);
+    took_ = took_ + (monotonic_now() - begun);
+    slow_count_ += receivers_[kSlow].received;
+  }
+  // The halted one has all that it takes, and so has the sender for it.
+  bool is_steady() const { return is_healthy_ ? latencies_.count() > 0 : is_refused_; }
+  void begin_to_count() {
+    latencies_ = {};
+    took_ = {};
+    slow_count_ = 0;
+  }
+  double rate() const { return per_second(latencies_.count()); }
+  double slow_rate() const { return per_second(slow_count_); }
+  double p99_ns() const { return static_cast<double>(latencies_.quantile(0.99)); }
+
+ private:
+  double per_second(std::uint64_t count) const {
+    return static_cast<double>(count) * 1e9 / static_cast<double>(took_.count);
+  }
+  // Sends for so long, and then reads what is still under way.
+  void run(Nanos span) {
+    for (const Nanos end = monotonic_now() + span; monotonic_now() < end;) pass();
+    const Nanos ended = monotonic_now();
+    for (std::uint32_t type = kFirstHealthy; type < kReceivers; ++type) {
+      while (receivers_[type].received < receivers_[type].sent) {
+        if (perf::seconds_since(ended) > 10) std::exit(perf::fail("a message does not arrive"));
+        read(type, kBurstMax);
+      }
+    }
+  }
   void pass() {
     const Nanos now = monotonic_now();
     for (std::uint32_t type = kFirstHealthy; type < kReceivers; ++type) {
@@ -68,17 +109,13 @@ class Programs {
     next_slow_ = now + kSlowPause;
     read(kSlow, 1);
   }
-  // The halted one has all that it takes, and so has the sender for it.
-  bool is_steady() const { return is_healthy_ ? latencies.count() > 0 : is_refused_; }
-  std::uint64_t slow_messages() const { return receivers_[kSlow].received; }
-
-  LogLinearHistogram<7, 40> latencies;  // of the 14, in ns
-
- private:
   bool send(std::uint32_t type, Nanos now) {
     Receiver& to = receivers_[type];
     std::array<dist_net_outgoing_t, kBurstMax> out{};
-    for (std::size_t i = 0; i < burst_; ++i) {
+    // Bursts that all fill whole frames would stay in step with them, and their blocks in order.
+    // Any other message ends that, also one for a receiver that reads.
+    const std::size_t count = burst_ - prng_.below((burst_ + 1) / 2);
+    for (std::size_t i = 0; i < count; ++i) {
       const Stamp stamp{now, to.sent + i};
       std::memcpy(&payloads_[i * size_], &stamp, sizeof stamp);
       out[i].node = node_;
@@ -88,7 +125,7 @@ class Programs {
       out[i].size = size_;
     }
     const std::uint32_t sent =
-        dist_net_send(sender_, out.data(), static_cast<std::uint32_t>(burst_));
+        dist_net_send(sender_, out.data(), static_cast<std::uint32_t>(count));
     to.sent += sent;
     return sent > 0;
   }
@@ -103,7 +140,8 @@ class Programs {
       Stamp stamp{};
       std::memcpy(&stamp, in[i].payload, sizeof stamp);
       if (stamp.number != receiver.received++) std::exit(perf::fail("a message is out of order"));
-      if (type != kSlow) latencies.record(static_cast<std::uint64_t>((now - stamp.sent_at).count));
+      if (type != kSlow && counts_)
+        latencies_.record(static_cast<std::uint64_t>((now - stamp.sent_at).count));
     }
     dist_net_release(receiver.context, in.data(), static_cast<std::uint32_t>(count));
   }
@@ -113,40 +151,59 @@ class Programs {
   const bool is_healthy_;
   std::vector<std::byte> payloads_;
   std::array<Receiver, kReceivers> receivers_{};
+  Prng prng_{1};
   raft_node_id_t node_ = 0;
   Nanos next_try_{}, next_slow_{};
-  bool is_refused_ = false;
+  bool is_refused_ = false, counts_ = false;
+  LogLinearHistogram<7, 40> latencies_;  // of the 14, in ns
+  Nanos took_{};
+  std::uint64_t slow_count_ = 0;
 };
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  std::string from, to;
+  std::vector<std::string> from, to;
+  std::vector<pid_t> pids;
   std::size_t size = 64;
   double run_seconds = 1;
-  bool is_healthy = false;
   CLI::App app{"What 14 programs get beside a halted and a slow one"};
-  app.add_option("--from", from, "the socket of the sender's node")->required();
-  app.add_option("--to", to, "the socket of the receivers' node")->required();
+  app.add_option("--from", from, "sockets of the senders' nodes; the baseline's last")
+      ->expected(2)
+      ->required();
+  app.add_option("--to", to, "sockets of the receivers' nodes")->expected(2)->required();
+  app.add_option("--pids", pids, "of the processes that run the pairs")
+      ->expected(2)
+      ->required()
+      ->check(CLI::PositiveNumber);
   app.add_option("--size", size, "message bytes")
       ->check(CLI::Range(sizeof(Stamp), std::size_t{1} << 24))
       ->capture_default_str();
-  app.add_option("--seconds", run_seconds, "how long to run")->capture_default_str();
-  app.add_flag("--healthy", is_healthy, "the baseline: only the 14 get messages");
+  app.add_option("--seconds", run_seconds, "how long each pair runs")->capture_default_str();
   CLI11_PARSE(app, argc, argv);
 
-  Programs programs(from, to, size, is_healthy);
+  Programs ours(from[0], to[0], size, false), baseline(from[1], to[1], size, true);
+  const auto take_turns = [&] {
+    ::kill(pids[1], SIGSTOP);
+    ours.take_turn();
+    ::kill(pids[0], SIGSTOP);
+    ::kill(pids[1], SIGCONT);
+    baseline.take_turn();
+    ::kill(pids[0], SIGCONT);
+  };
   const Nanos begun = monotonic_now();
-  while (!programs.is_steady() || perf::seconds_since(begun) < 0.5) {
+  while (!ours.is_steady() || !baseline.is_steady() || perf::seconds_since(begun) < 1) {
     if (perf::seconds_since(begun) > 30) return perf::fail("no link, or nobody is refused");
-    programs.pass();
+    take_turns();
   }
-  programs.latencies = {};
-  const std::uint64_t slow_before = programs.slow_messages();
-  const double took = perf::run_for(run_seconds, [&] { programs.pass(); });
-  perf::print_result(
-      {{"value", static_cast<double>(programs.latencies.count()) / took},
-       {"p99_ns", static_cast<double>(programs.latencies.quantile(0.99))},
-       {"slow_per_s", static_cast<double>(programs.slow_messages() - slow_before) / took}});
+  ours.begin_to_count();
+  baseline.begin_to_count();
+  const Nanos counted = monotonic_now();
+  while (perf::seconds_since(counted) < 2 * run_seconds) take_turns();
+  perf::print_result({{"value", ours.rate()},
+                      {"p99_ns", ours.p99_ns()},
+                      {"slow_per_s", ours.slow_rate()},
+                      {"baseline_value", baseline.rate()},
+                      {"baseline_p99_ns", baseline.p99_ns()}});
   return 0;
 }

@@ -37,7 +37,7 @@ Configuration with_applied_changes(Configuration configuration, const Restored& 
     const auto change = decode_conf_change(e.payload());
     require(change.has_value(), absl::StrCat("entry ", e.index.value, " was applied, and is no ",
                                              "change of the membership"));
-    // One that could not be applied was refused by every node alike.
+    // A change that could not be applied was refused by every node alike.
     const auto changed = apply(configuration, *change);
     if (changed.ok()) configuration = changed->configuration;
   }

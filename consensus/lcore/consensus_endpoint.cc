@@ -18,7 +18,8 @@ constexpr Priority kAnswerPriority{1};
 
 }  // namespace
 
-ConsensusEndpoint::ConsensusEndpoint(Node& node, Parcels& inbound, Parcels& outbound, Loop& loop)
+ConsensusEndpoint::ConsensusEndpoint(Node& node, LcoreBuffers& inbound, LcoreBuffers& outbound,
+                                     Loop& loop)
     : node_(node), inbound_(inbound), outbound_(outbound), loop_(loop) {
   node_.attach_consensus(*this, *this);
 }
@@ -27,13 +28,13 @@ ConsensusEndpoint::ConsensusEndpoint(Node& node, Parcels& inbound, Parcels& outb
 
 DeliverResult ConsensusEndpoint::on_message(const InboundMessage& message) {
   if (message.length > inbound_.bytes_each()) return DeliverResult::kNoReceiver;
-  Parcel* const parcel = inbound_.take_empty();
-  if (parcel == nullptr) return DeliverResult::kBusy;
-  parcel->kind = Parcel::Kind::kPeerMessage;
-  parcel->node = message.from;
-  parcel->length = message.length;
-  message.copy_to(parcel->data);
-  inbound_.give_full(parcel);
+  LcoreBuffer* const buffer = inbound_.take_empty();
+  if (buffer == nullptr) return DeliverResult::kBusy;
+  buffer->kind = LcoreBuffer::Kind::kPeerMessage;
+  buffer->node = message.from;
+  buffer->length = message.length;
+  message.copy_to(buffer->data);
+  inbound_.give_full(buffer);
   has_news_ = true;
   ++own_.messages_received;
   return DeliverResult::kDelivered;
@@ -41,10 +42,10 @@ DeliverResult ConsensusEndpoint::on_message(const InboundMessage& message) {
 
 DeliverResult ConsensusEndpoint::on_request(std::uint16_t owner, const InboundMessage& message) {
   if (message.length < sizeof(host::RegistryRequestHeader) ||
-      parcel_bytes(message.length) > inbound_.bytes_each() || owner >= kEndpointsMax) {
+      record_bytes(message.length) > inbound_.bytes_each() || owner >= kEndpointsMax) {
     return DeliverResult::kNoReceiver;
   }
-  const std::uint32_t bytes = parcel_bytes(message.length);
+  const std::uint32_t bytes = record_bytes(message.length);
   if (requests_ != nullptr && requests_->length + bytes > inbound_.bytes_each()) {
     inbound_.give_full(std::exchange(requests_, nullptr));
     has_news_ = true;
@@ -52,10 +53,10 @@ DeliverResult ConsensusEndpoint::on_request(std::uint16_t owner, const InboundMe
   if (requests_ == nullptr) {
     requests_ = inbound_.take_empty();
     if (requests_ == nullptr) return DeliverResult::kBusy;
-    requests_->kind = Parcel::Kind::kRequests;
+    requests_->kind = LcoreBuffer::Kind::kRequests;
     requests_->length = requests_->taken = 0;
   }
-  const ParcelRecord record{
+  const BufferRecord record{
       .length = message.length, .owner = owner, .generation = generation(owner)};
   std::memcpy(requests_->data + requests_->length, &record, sizeof record);
   message.copy_to(requests_->data + requests_->length + sizeof record);
@@ -76,7 +77,7 @@ void ConsensusEndpoint::trace_request(std::uint16_t owner, const InboundMessage&
   trace_->on_write(owner, header.token, message);
 }
 
-void ConsensusEndpoint::trace_answer(const ParcelItem& item) {
+void ConsensusEndpoint::trace_answer(const BufferItem& item) {
   host::RegistryReplyHeader header;
   if (item.bytes.size() < sizeof header) return;
   std::memcpy(&header, item.bytes.data(), sizeof header);
@@ -107,42 +108,42 @@ std::uint32_t ConsensusEndpoint::poll(Nanos /*now*/, Sender& sender) {
   work += static_cast<std::uint32_t>(waiting_count_ - kept);
   waiting_count_ = kept;
   for (std::uint32_t i = 0; i < kBurst; ++i) {
-    Parcel* const parcel = outbound_.take_full();
-    if (parcel == nullptr) break;
+    LcoreBuffer* const buffer = outbound_.take_full();
+    if (buffer == nullptr) break;
     ++work;
-    if (parcel->kind == Parcel::Kind::kPeerMessage) {
-      send(parcel, sender);
-    } else if (!answer(parcel)) {
+    if (buffer->kind == LcoreBuffer::Kind::kPeerMessage) {
+      send(buffer, sender);
+    } else if (!answer(buffer)) {
       if (waiting_count_ == kAnswersWaiting) drop_oldest_answers();
-      waiting_[waiting_count_++] = parcel;
+      waiting_[waiting_count_++] = buffer;
     }
   }
   return work;
 }
 
 void ConsensusEndpoint::drop_oldest_answers() {
-  ParcelItem item;
+  BufferItem item;
   for (; peek(*waiting_[0], item); take(*waiting_[0], item)) ++own_.answers_lost;
   give_back(waiting_[0]);
   std::move(waiting_.begin() + 1, waiting_.end(), waiting_.begin());
   --waiting_count_;
 }
 
-void ConsensusEndpoint::send(Parcel* parcel, Sender& sender) {
+void ConsensusEndpoint::send(LcoreBuffer* buffer, Sender& sender) {
   const SendResult result =
-      sender.send({.to = parcel->node,
-                   .piece_count = static_cast<std::uint16_t>(parcel->pieces.size()),
+      sender.send({.to = buffer->node,
+                   .piece_count = static_cast<std::uint16_t>(buffer->pieces.size()),
                    .type = Node::kConsensusMessage,
                    .priority = kConsensusPriority,
                    .owner = Node::kConsensusIndex,
-                   .length = parcel->length,
-                   .pieces = parcel->pieces.data(),
-                   .token = reinterpret_cast<std::uintptr_t>(parcel)});
+                   .length = buffer->length,
+                   .pieces = buffer->pieces.data(),
+                   .token = reinterpret_cast<std::uintptr_t>(buffer)});
   if (result == SendResult::kAccepted) {
     ++own_.messages_sent;
     return;
   }
-  on_outcome(parcel->node, reinterpret_cast<std::uintptr_t>(parcel), Outcome::kNotSent);
+  on_outcome(buffer->node, reinterpret_cast<std::uintptr_t>(buffer), Outcome::kNotSent);
 }
 
 void ConsensusEndpoint::on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) {
@@ -152,16 +153,16 @@ void ConsensusEndpoint::on_outcome(NodeId peer, std::uint64_t token, Outcome out
     has_news_ = true;
   }
   toward_[peer.value - 1U].fetch_sub(1, std::memory_order_relaxed);
-  give_back(reinterpret_cast<Parcel*>(token));
+  give_back(reinterpret_cast<LcoreBuffer*>(token));
 }
 
 // False: the program has no room for all answers now.
-bool ConsensusEndpoint::answer(Parcel* parcel) {
-  ParcelItem item;
-  for (; peek(*parcel, item); take(*parcel, item)) {
+bool ConsensusEndpoint::answer(LcoreBuffer* buffer) {
+  BufferItem item;
+  for (; peek(*buffer, item); take(*buffer, item)) {
     DeliverResult result = DeliverResult::kNoReceiver;
-    if (generation(parcel->owner) == item.record.generation) {
-      result = node_.answer(parcel->owner, {.from = node_.config().local_node.node_id,
+    if (generation(buffer->owner) == item.record.generation) {
+      result = node_.answer(buffer->owner, {.from = node_.config().local_node.node_id,
                                             .type = kRegistryReply,
                                             .priority = kAnswerPriority,
                                             .length = item.record.length,
@@ -172,11 +173,11 @@ bool ConsensusEndpoint::answer(Parcel* parcel) {
     if (kLooksForTrace && trace_ != nullptr) [[unlikely]]
       trace_answer(item);
   }
-  give_back(parcel);
+  give_back(buffer);
   return true;
 }
 
-void ConsensusEndpoint::give_back(Parcel* parcel) { outbound_.give_empty(parcel); }
+void ConsensusEndpoint::give_back(LcoreBuffer* buffer) { outbound_.give_empty(buffer); }
 
 // ---- sleep ----
 

@@ -4,29 +4,29 @@
 // Owned by the io lcore. Nothing is allocated after construction. The other end is a ConsensusLcore
 // on another thread.
 //
-// A parcel stays with its link until the message's outcome. Answers wait in a queue while their
+// A buffer stays with its link until the message's outcome. Answers wait in a queue while their
 // program has no room; a full queue drops the oldest, and the program's request times out. A peer's
-// message without a free parcel stays with the link, which tries again.
+// message without a free buffer stays with the link, which tries again.
 #pragma once
 
 #include <array>
 #include <atomic>
 #include <cstdint>
 
-#include "consensus/lcore/parcel.h"
+#include "consensus/lcore/lcore_buffer.h"
 #include "dataplane/base/endpoint_set.h"
 #include "dataplane/base/sequence_lock.h"
 #include "dataplane/core/endpoint.h"
 #include "dataplane/core/local_service.h"
-#include "dataplane/loop.h"
-#include "dataplane/node.h"
+#include "dataplane/loop/loop.h"
+#include "dataplane/node/node.h"
 
 namespace ringroad::consensus {
 
 class ConsensusEndpoint final : public Endpoint, public LocalService {
  public:
   // Both pools outlive it. It fills `inbound` and empties `outbound`.
-  ConsensusEndpoint(Node& node, Parcels& inbound, Parcels& outbound, Loop& loop);
+  ConsensusEndpoint(Node& node, LcoreBuffers& inbound, LcoreBuffers& outbound, Loop& loop);
 
   DeliverResult on_message(const InboundMessage& message) override;
   void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) override;
@@ -58,7 +58,7 @@ class ConsensusEndpoint final : public Endpoint, public LocalService {
     Seat seat;
     return seats_[owner].read(seat) ? seat : Seat{};
   }
-  // Likewise: whether a program has gone since the last call.
+  // Whether a program has gone since the last call.
   bool take_gone() {
     return has_gone_.load(std::memory_order_relaxed) && has_gone_.exchange(false);
   }
@@ -67,10 +67,10 @@ class ConsensusEndpoint final : public Endpoint, public LocalService {
     return generations_[owner].load(std::memory_order_relaxed);
   }
   // From the loop's thread: messages to the peer without an outcome yet.
-  std::uint32_t parcels_toward(NodeId peer) const {
+  std::uint32_t buffers_toward(NodeId peer) const {
     return toward_[peer.value - 1U].load(std::memory_order_relaxed);
   }
-  void add_parcel_toward(NodeId peer) {
+  void add_buffer_toward(NodeId peer) {
     toward_[peer.value - 1U].fetch_add(1, std::memory_order_relaxed);
   }
   // From the loop's thread: its counts, for report().
@@ -79,22 +79,22 @@ class ConsensusEndpoint final : public Endpoint, public LocalService {
  private:
   static constexpr std::size_t kAnswersWaiting = 64;
 
-  void send(Parcel* parcel, Sender& sender);
-  bool answer(Parcel* parcel);
+  void send(LcoreBuffer* buffer, Sender& sender);
+  bool answer(LcoreBuffer* buffer);
   void drop_oldest_answers();
-  void give_back(Parcel* parcel);
+  void give_back(LcoreBuffer* buffer);
   void trace_request(std::uint16_t owner, const InboundMessage& message);
-  void trace_answer(const ParcelItem& item);
+  void trace_answer(const BufferItem& item);
 
   Node& node_;
-  Parcels& inbound_;
-  Parcels& outbound_;
-  Loop& loop_;                  // the consensus lcore's
-  bool has_news_ = false;       // wake the loop after this pass
-  Parcel* requests_ = nullptr;  // of this pass
+  LcoreBuffers& inbound_;
+  LcoreBuffers& outbound_;
+  Loop& loop_;                       // the consensus lcore's
+  bool has_news_ = false;            // wake the loop after this pass
+  LcoreBuffer* requests_ = nullptr;  // of this pass
   std::array<std::atomic<std::uint32_t>, kPlaces> generations_{};
   std::array<SequenceLocked<Seat>, kPlaces> seats_;
-  std::array<Parcel*, kAnswersWaiting> waiting_{};  // answers, in order
+  std::array<LcoreBuffer*, kAnswersWaiting> waiting_{};  // answers, in order
   std::size_t waiting_count_ = 0;
   // Both lcores write these. The first seldom changes, and the loop reads it in each pass.
   alignas(64) std::atomic<std::uint64_t> unreachable_{0};

@@ -20,10 +20,10 @@ namespace ringroad::consensus {
 
 namespace {
 
-constexpr std::uint32_t kParcels = 256;
-// Half of the outbound parcels are for links, in equal parts. A dead peer holds its part until the
+constexpr std::uint32_t kBuffers = 256;
+// Half of the outbound buffers are for links, in equal parts. A dead peer holds its part until the
 // link is closed. The other half is for answers.
-constexpr std::uint32_t kParcelsOnLinks = kParcels / 2;
+constexpr std::uint32_t kBuffersOnLinks = kBuffers / 2;
 constexpr std::size_t kDiscoveredMembers = 6;
 constexpr Nanos kPatienceMax = seconds(600);
 // Bytes of a message beside one entry's payload: headers and the envelope.
@@ -181,26 +181,26 @@ absl::StatusOr<std::unique_ptr<ConsensusLcore>> ConsensusLcore::create(
   }
 
   const std::string name = absl::StrCat("consensus-", config.replica.raft.id.value);
-  const std::uint32_t bytes = parcel_bytes(node.config().limits.message_bytes_max);
-  auto inbound = Parcels::create(absl::StrCat(name, "-in").c_str(), kParcels, bytes);
+  const std::uint32_t bytes = record_bytes(node.config().limits.message_bytes_max);
+  auto inbound = LcoreBuffers::create(absl::StrCat(name, "-in").c_str(), kBuffers, bytes);
   if (!inbound.ok()) return inbound.status();
   made->inbound_ = *std::move(inbound);
-  auto outbound = Parcels::create(absl::StrCat(name, "-out").c_str(), kParcels, bytes);
+  auto outbound = LcoreBuffers::create(absl::StrCat(name, "-out").c_str(), kBuffers, bytes);
   if (!outbound.ok()) return outbound.status();
   made->outbound_ = *std::move(outbound);
-  made->empty_.reserve(kParcels);
-  for (Parcel& parcel : made->outbound_->all()) {
-    parcel.pieces.reserve(config.replica.raft.append_entries_max + 1);
+  made->empty_.reserve(kBuffers);
+  for (LcoreBuffer& buffer : made->outbound_->all()) {
+    buffer.pieces.reserve(config.replica.raft.append_entries_max + 1);
   }
 
   // Few of the peers that are discovered later take part in consensus.
   const std::size_t listed = node.config().cluster_nodes.size();
   const auto peers = static_cast<std::uint32_t>(
       std::max(listed, std::min(node.config().peers_planned(), kDiscoveredMembers)));
-  made->parcels_per_peer_ = std::max(2U, kParcelsOnLinks / std::max(1U, peers));
+  made->buffers_per_peer_ = std::max(2U, kBuffersOnLinks / std::max(1U, peers));
   // Appends take half of them; the rest is for votes, heartbeats and responses.
   made->config_.replica.raft.inflight_messages_max = std::min(
-      config.replica.raft.inflight_messages_max, std::max(1U, made->parcels_per_peer_ / 2));
+      config.replica.raft.inflight_messages_max, std::max(1U, made->buffers_per_peer_ / 2));
   made->config_.replica.raft.snapshot_chunks_inflight_max =
       std::min(config.replica.raft.snapshot_chunks_inflight_max,
                made->config_.replica.raft.inflight_messages_max);
@@ -238,14 +238,14 @@ void ConsensusLcore::start(const durable::Recovered& recovered, durable::WriterT
 ConsensusLcore::~ConsensusLcore() {
   if (writer_ != nullptr) writer_->detach(channel_);
   if (replica_ == nullptr) return;
-  for (Parcel& parcel : outbound_->all()) let_go(parcel);
+  for (LcoreBuffer& buffer : outbound_->all()) let_go(buffer);
   replica_.reset();
 }
 
 // ---- passes ----
 
 std::uint32_t ConsensusLcore::poll(Nanos) {
-  const std::size_t taken = take_parcels();
+  const std::size_t taken = take_buffers();
   const Nanos now = monotonic_now();
   if (now - published_at_ >= kPublishEvery) publish(now);
   return pass(taken, now);
@@ -260,14 +260,14 @@ Nanos ConsensusLcore::next_deadline() const {
 std::uint32_t ConsensusLcore::pass(std::size_t taken, Nanos now) {
   take_back();
   replica_->tick(now);
-  for (Parcel* const parcel : std::span(taken_).first(taken)) {
-    if (parcel->kind == Parcel::Kind::kPeerMessage) {
-      replica_->on_message(parcel->node, parcel->bytes());
+  for (LcoreBuffer* const buffer : std::span(taken_).first(taken)) {
+    if (buffer->kind == LcoreBuffer::Kind::kPeerMessage) {
+      replica_->on_message(buffer->node, buffer->bytes());
     } else {
-      ParcelItem item;
-      for (; peek(*parcel, item); take(*parcel, item)) take_request(item, now);
+      BufferItem item;
+      for (; peek(*buffer, item); take(*buffer, item)) take_request(item, now);
     }
-    inbound_->give_empty(parcel);
+    inbound_->give_empty(buffer);
   }
   auto work = static_cast<std::uint32_t>(taken);
   if (endpoint_->take_gone()) end_programs(now);
@@ -298,7 +298,7 @@ ConsensusCounts ConsensusLcore::counts() const {
   return counts;
 }
 
-std::size_t ConsensusLcore::take_parcels() {
+std::size_t ConsensusLcore::take_buffers() {
   std::size_t taken = 0;
   while (taken < taken_.size() && (taken_[taken] = inbound_->take_full()) != nullptr) ++taken;
   return taken;
@@ -307,26 +307,26 @@ std::size_t ConsensusLcore::take_parcels() {
 // ---- what leaves ----
 
 void ConsensusLcore::take_back() {
-  while (Parcel* const parcel = outbound_->take_empty()) {
-    let_go(*parcel);
-    empty_.push_back(parcel);
+  while (LcoreBuffer* const buffer = outbound_->take_empty()) {
+    let_go(*buffer);
+    empty_.push_back(buffer);
   }
 }
 
-// The first piece is the head, which lies in the parcel.
-void ConsensusLcore::let_go(Parcel& parcel) {
-  for (std::size_t i = 1; i < parcel.pieces.size(); ++i) {
-    replica_->payloads().release(parcel.pieces[i].data());
+// The first piece is the head, which lies in the buffer.
+void ConsensusLcore::let_go(LcoreBuffer& buffer) {
+  for (std::size_t i = 1; i < buffer.pieces.size(); ++i) {
+    replica_->payloads().release(buffer.pieces[i].data());
   }
-  parcel.pieces.clear();
+  buffer.pieces.clear();
 }
 
-Parcel* ConsensusLcore::take_empty() {
+LcoreBuffer* ConsensusLcore::take_empty() {
   if (empty_.empty()) take_back();
   if (empty_.empty()) return nullptr;
-  Parcel* const parcel = empty_.back();
+  LcoreBuffer* const buffer = empty_.back();
   empty_.pop_back();
-  return parcel;
+  return buffer;
 }
 
 // ---- peers ----
@@ -334,33 +334,33 @@ Parcel* ConsensusLcore::take_empty() {
 void ConsensusLcore::send(const raft::Message& message) {
   const std::size_t bytes = raft::encoded_bytes(message);
   const bool may_take = bytes <= node_.config().limits.message_bytes_max &&
-                        endpoint_->parcels_toward(message.to) < parcels_per_peer_;
-  Parcel* const parcel = may_take ? take_empty() : nullptr;
-  if (parcel == nullptr) {
+                        endpoint_->buffers_toward(message.to) < buffers_per_peer_;
+  LcoreBuffer* const buffer = may_take ? take_empty() : nullptr;
+  if (buffer == nullptr) {
     ++not_sent_;
     return;
   }
-  parcel->kind = Parcel::Kind::kPeerMessage;
-  parcel->node = message.to;
-  parcel->length = static_cast<std::uint32_t>(bytes);
-  std::size_t own_bytes = raft::encode_head(message, {parcel->data, outbound_->bytes_each()});
+  buffer->kind = LcoreBuffer::Kind::kPeerMessage;
+  buffer->node = message.to;
+  buffer->length = static_cast<std::uint32_t>(bytes);
+  std::size_t own_bytes = raft::encode_head(message, {buffer->data, outbound_->bytes_each()});
   if (message.chunk_bytes > 0) {
     // The chunk's buffer is used again, so it is copied. Such a message has no entries.
     RR_CHECK(message.entries.empty());
-    std::memcpy(parcel->data + own_bytes, message.chunk, message.chunk_bytes);
+    std::memcpy(buffer->data + own_bytes, message.chunk, message.chunk_bytes);
     own_bytes += message.chunk_bytes;
   }
-  parcel->pieces.emplace_back(parcel->data, own_bytes);
-  raft::payload_pieces(message.entries, [this, parcel](std::span<const std::byte> piece) {
+  buffer->pieces.emplace_back(buffer->data, own_bytes);
+  raft::payload_pieces(message.entries, [this, buffer](std::span<const std::byte> piece) {
     replica_->payloads().reference(piece.data());
-    parcel->pieces.push_back(piece);
+    buffer->pieces.push_back(piece);
   });
-  endpoint_->add_parcel_toward(message.to);
-  outbound_->give_full(parcel);
+  endpoint_->add_buffer_toward(message.to);
+  outbound_->give_full(buffer);
 }
 
 bool ConsensusLcore::has_room(NodeId peer) const {
-  return endpoint_->parcels_toward(peer) < std::max(1U, parcels_per_peer_ / 2);
+  return endpoint_->buffers_toward(peer) < std::max(1U, buffers_per_peer_ / 2);
 }
 
 bool ConsensusLcore::is_connected(NodeId peer) const {
@@ -369,7 +369,7 @@ bool ConsensusLcore::is_connected(NodeId peer) const {
 
 // ---- programs ----
 
-void ConsensusLcore::take_request(const ParcelItem& item, Nanos now) {
+void ConsensusLcore::take_request(const BufferItem& item, Nanos now) {
   ProgramRequest request{.from = {.owner = static_cast<std::uint16_t>(item.record.owner),
                                   .generation = item.record.generation},
                          .header = {},
@@ -405,42 +405,42 @@ host::RegistryReplyHeader ConsensusLcore::reply_header(std::uint64_t token, host
 }
 
 std::span<std::byte> ConsensusLcore::begin_answer(const ProgramName& to, std::size_t bytes_max) {
-  Parcel*& parcel = answers_[to.owner];
-  const std::uint32_t bytes = parcel_bytes(static_cast<std::uint32_t>(bytes_max));
+  LcoreBuffer*& buffer = answers_[to.owner];
+  const std::uint32_t bytes = record_bytes(static_cast<std::uint32_t>(bytes_max));
   RR_CHECK(bytes <= outbound_->bytes_each());
-  if (parcel != nullptr && parcel->length + bytes > outbound_->bytes_each()) {
-    outbound_->give_full(std::exchange(parcel, nullptr));
+  if (buffer != nullptr && buffer->length + bytes > outbound_->bytes_each()) {
+    outbound_->give_full(std::exchange(buffer, nullptr));
   }
-  if (parcel == nullptr) {
-    parcel = take_empty();
-    if (parcel == nullptr) {
+  if (buffer == nullptr) {
+    buffer = take_empty();
+    if (buffer == nullptr) {
       ++answers_lost_;
       return {};
     }
-    parcel->kind = Parcel::Kind::kAnswers;
-    parcel->owner = to.owner;
-    parcel->length = parcel->taken = 0;
+    buffer->kind = LcoreBuffer::Kind::kAnswers;
+    buffer->owner = to.owner;
+    buffer->length = buffer->taken = 0;
     has_answers_.add(to.owner);
   }
-  return {parcel->data + parcel->length + sizeof(ParcelRecord), bytes_max};
+  return {buffer->data + buffer->length + sizeof(BufferRecord), bytes_max};
 }
 
 void ConsensusLcore::finish_answer(const ProgramName& to, std::size_t length) {
-  Parcel& parcel = *answers_[to.owner];
+  LcoreBuffer& buffer = *answers_[to.owner];
   constexpr std::int64_t kFlushMost = std::numeric_limits<std::uint32_t>::max();
   const std::int64_t flush_ns = std::min(replica_->latest_flush().count, kFlushMost);
-  const ParcelRecord record{.length = static_cast<std::uint32_t>(length),
+  const BufferRecord record{.length = static_cast<std::uint32_t>(length),
                             .owner = to.owner,
                             .generation = to.generation,
                             .flush_ns = static_cast<std::uint32_t>(flush_ns)};
-  std::memcpy(parcel.data + parcel.length, &record, sizeof record);
-  parcel.length += parcel_bytes(record.length);
+  std::memcpy(buffer.data + buffer.length, &record, sizeof record);
+  buffer.length += record_bytes(record.length);
 }
 
 void ConsensusLcore::hand_over_answers() {
   has_answers_.for_each([&](std::size_t owner) {
-    Parcel*& parcel = answers_[owner];
-    if (parcel != nullptr) outbound_->give_full(std::exchange(parcel, nullptr));
+    LcoreBuffer*& buffer = answers_[owner];
+    if (buffer != nullptr) outbound_->give_full(std::exchange(buffer, nullptr));
   });
   has_answers_ = {};
 }

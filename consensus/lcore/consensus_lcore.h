@@ -1,11 +1,11 @@
 // A node's consensus on the consensus lcore: the replica, the channel to its log writer, and the
-// parcels to and from the node's io lcore.
+// buffers to and from the node's io lcore.
 //
 // create() recovers the node's folder and opens its log. A Loop polls the object; the loop's thread
 // makes all calls but create() and the destructor.
 //
-// Lcores exchange parcels only (parcel.h). Passes are bounded, and heartbeats come before messages
-// and requests.
+// Lcores exchange buffers only (lcore_buffer.h). Passes are bounded, and heartbeats come before
+// messages and requests.
 #pragma once
 
 #include <atomic>
@@ -21,8 +21,8 @@
 #include "dataplane/base/endpoint_set.h"
 #include "dataplane/config/config.h"
 #include "dataplane/host/registry_protocol.h"
-#include "dataplane/loop.h"
-#include "dataplane/node.h"
+#include "dataplane/loop/loop.h"
+#include "dataplane/node/node.h"
 
 namespace ringroad::consensus {
 
@@ -111,15 +111,15 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
     machine::Kind kind = machine::Kind::kNone;
   };
 
-  // An empty parcel for the io lcore; nullptr when all are in use.
-  Parcel* take_empty();
-  // Takes back sent parcels and releases their payloads.
+  // An empty buffer for the io lcore; nullptr when all are in use.
+  LcoreBuffer* take_empty();
+  // Takes back sent buffers and releases their payloads.
   void take_back();
-  void let_go(Parcel& parcel);
+  void let_go(LcoreBuffer& buffer);
 
   std::uint32_t pass(std::size_t taken, Nanos now);
-  std::size_t take_parcels();
-  void take_request(const ParcelItem& item, Nanos now);
+  std::size_t take_buffers();
+  void take_request(const BufferItem& item, Nanos now);
   void submit(const ProgramRequest& request, Nanos now);
   // Its share of the replicated state's room. Learns who the program is.
   Share share_of(const ProgramRequest& request);
@@ -137,7 +137,7 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
   RegistryOutcome outcome_of(const host::MembershipRequest& asked);
   // A reply without a body.
   void answer_plainly(const ProgramRequest& request, RegistryOutcome outcome);
-  // Room for an answer of at most `bytes_max`; empty without a free parcel. finish_answer() sends
+  // Room for an answer of at most `bytes_max`; empty without a free buffer. finish_answer() sends
   // the first `length` bytes of it.
   std::span<std::byte> begin_answer(const ProgramName& to, std::size_t bytes_max);
   void finish_answer(const ProgramName& to, std::size_t length);
@@ -155,8 +155,8 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
    private:
     Loop& loop_;
   } log_done_;
-  std::unique_ptr<Parcels> inbound_, outbound_;
-  std::vector<Parcel*> empty_;  // of outbound_; the one used last is at the end
+  std::unique_ptr<LcoreBuffers> inbound_, outbound_;
+  std::vector<LcoreBuffer*> empty_;  // of outbound_; the one used last is at the end
   std::unique_ptr<ConsensusEndpoint> endpoint_;
   std::unique_ptr<durable::PosixFileSystem> files_;
   std::unique_ptr<durable::LogWriter> log_;
@@ -164,15 +164,15 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
   durable::WriterThread* writer_ = nullptr;
   std::unique_ptr<Replica> replica_;
   std::vector<std::string> findings_;
-  std::uint32_t parcels_per_peer_ = 0;  // most parcels on one link
-  std::array<Parcel*, 64> taken_{};     // in this pass
+  std::uint32_t buffers_per_peer_ = 0;    // most buffers on one link
+  std::array<LcoreBuffer*, 64> taken_{};  // in this pass
   // Answers of this pass, by program, and which programs have some.
-  std::array<Parcel*, kEndpointsMax> answers_{};
+  std::array<LcoreBuffer*, kEndpointsMax> answers_{};
   EndpointSet has_answers_;
   std::array<KnownProgram, ConsensusEndpoint::kPlaces> programs_{};
   std::vector<WaitingRequest> waiting_;
   std::vector<std::uint32_t> free_places_;
-  // Messages to peers, and answers, that found no free parcel.
+  // Messages to peers, and answers, that found no free buffer.
   std::uint64_t not_sent_ = 0, answers_lost_ = 0;
   Nanos published_at_;
   std::string stopped_;  // constant once why_stopped_ points to it

@@ -13,8 +13,8 @@
 #include "consensus/lcore/consensus_lcore.h"
 #include "consensus/log/writer_thread.h"
 #include "dataplane/config/config.h"
-#include "dataplane/loop.h"
-#include "dataplane/runtime.h"
+#include "dataplane/loop/loop.h"
+#include "dataplane/process/runtime.h"
 
 namespace ringroad::consensus {
 

@@ -135,6 +135,10 @@ absl::StatusOr<std::unique_ptr<EmbeddedCluster>> EmbeddedCluster::start(
 }
 
 EmbeddedCluster::~EmbeddedCluster() {
+  // Their slow threads end before the consensus that they tell of programs.
+  for (const Member& member : members_) {
+    if (member.runtime != nullptr) member.runtime->leave();
+  }
   consensus_.stop();
   if (!io_thread_.joinable()) return;
   io_.stop();

@@ -19,7 +19,7 @@
 
 #include "absl/status/statusor.h"
 #include "consensus/lcore/consensus_threads.h"
-#include "dataplane/runtime.h"
+#include "dataplane/process/runtime.h"
 #include "drivers/segment.h"
 #include "hugepages/eal.h"
 #include "hugepages/mempool.h"

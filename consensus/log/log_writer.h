@@ -129,7 +129,7 @@ class LogWriter {
   std::uint32_t skip_next_ = 1;  // after another that does not compress
 };
 
-// Makes the log of a node that never was: its first segment, which says who the first members are,
+// Makes the log of a new node: its first segment, which says who the first members are,
 // and then its identity. Nothing of a folder that has an identity is touched (kAlreadyExists).
 [[nodiscard]] absl::Status format(FileSystem& files, const LogConfig& config,
                                   const Identity& identity, const ConfState& members);

@@ -29,16 +29,20 @@ enum class Bug : std::uint8_t {
   kOlderSnapshotTaken,       // of two snapshots, the one before the latest
   kLossForgotten,            // a node that has lost entries votes after its next restart
   // In the replica.
-  kAnsweredBeforeStored,    // a response leaves before its job is done
-  kReadBeforeApplied,       // a query is answered before the machine has got there
-  kSessionsLostInSnapshot,  // a snapshot leaves out who was answered what
-  kChangeDoneWhenProposed,  // a change of members is called done before it shows
+  kAnsweredBeforeStored,     // a response leaves before its job is done
+  kReadBeforeApplied,        // a query is answered before the machine has got there
+  kSessionsLostInSnapshot,   // a snapshot leaves out who was answered what
+  kChangeDoneWhenProposed,   // a change of members is called done before it shows
+  kQuorumNotChecked,         // a voter is removed though those that work are no majority then
+  kReadingEndsBesideWrites,  // a reading of all keys counts as idle while others write
   // In the replica, where nothing gets wrong, but something never ends.
   kOwnSnapshotFirst,      // a node begins its own snapshot while the leader's arrives
   kClockBeginsAnew,       // a new leader counts the time of leases from its own start
   kClockWaitsForWriters,  // the clock of leases moves only when the log has room for writes
+  kLogCutUnderSnapshot,   // a leader keeps no entries for a follower that gets its snapshot
+  kDamagedSnapshotKept,   // a snapshot that does not read is sent again, and no new one made
 };
-inline constexpr std::uint8_t kBugs = static_cast<std::uint8_t>(Bug::kClockWaitsForWriters) + 1;
+inline constexpr std::uint8_t kBugs = static_cast<std::uint8_t>(Bug::kDamagedSnapshotKept) + 1;
 
 #ifdef RINGROAD_PLANTED_BUGS
 inline Bug planted_bug = Bug::kNone;

@@ -57,6 +57,8 @@ class Walk {
   // Blocks behind the end, or a segment that is missing: the latest record may have been there.
   void latest_is_unknown(const std::string& file, std::uint64_t offset, const char* what);
   void finish();
+  // Whether only records that are cut tell some damage from a torn tail.
+  bool lacks_proof() const { return proof_needed_ > proof_kept_; }
 
  private:
   LogState& state() const { return out_.state; }
@@ -73,6 +75,7 @@ class Walk {
 
   Recovered& out_;
   Position proven_;
+  Position proof_needed_ = 0, proof_kept_ = 0;
   Position end_ = 0;  // of the last record that was kept
   std::uint64_t end_offset_ = 0;
   bool is_cut_ = false;
@@ -119,15 +122,17 @@ bool Walk::record(const SegmentFile& file, const SegmentBytes& bytes, const Segm
     const bool may_be_torn =
         unreadable_before_ == 0 && !bytes.is_unreadable(scan.searched_from(), scan.offset());
     if (at >= proven_ && may_be_torn && !planted(Bug::kTornTailTakenForDamage)) return false;
+    if (may_be_torn) proof_needed_ = at + 1;
     gap(file, scan.searched_from(), h);
   }
   unreadable_before_ = 0;
   std::span<const std::byte> plain;
   const BodyResult body = read_body(h, scan.record(), scratch_, plain);
-  if (body != BodyResult::kOk && h.position >= proven_ &&
-      !bytes.is_unreadable(scan.offset(), scan.end())) {
-    return false;
+  if (body != BodyResult::kOk && !bytes.is_unreadable(scan.offset(), scan.end())) {
+    if (h.position >= proven_) return false;
+    proof_needed_ = h.position + 1;
   }
+  proof_kept_ = std::max(proof_kept_, h.durable);
   apply(file, scan.offset(), h, body, plain);
   if (out_.segments.empty() || out_.segments.back().epoch != file.epoch) {
     out_.segments.push_back({file.epoch, *scan.base(), file.bytes, {}});
@@ -182,8 +187,11 @@ void Walk::apply_body(const RecordHeader& h, std::span<const std::byte> plain) {
   switch (h.kind) {
     case RecordKind::kSegment: {
       const SegmentBody body = decode_segment_body(plain.data());
-      state().first_members = body.first_members;
-      out_.first_members_are_known = true;
+      // A node that had lost them, and went on from a snapshot, names none in its later segments.
+      if (!body.first_members.voters.empty()) {
+        state().first_members = body.first_members;
+        out_.first_members_are_known = true;
+      }
       state().configuration = {h.configuration_index, body.configuration};
       state().snapshot = body.snapshot;
       out_.configuration_is_certain = true;
@@ -332,23 +340,11 @@ std::optional<Position> base_after(const std::vector<UsedSegment>& used, std::ui
   return used.back().base + used.back().bytes;
 }
 
-absl::Status walk_log(FileSystem& files, Recovered& out) {
-  const auto segments = find_segments(files);
-  if (!segments.ok()) return segments.status();
+absl::Status walk_segments(FileSystem& files, std::span<const SegmentFile> segments, Walk& walk,
+                           Recovered& out) {
   SegmentBytes bytes;
-  Position proven = 0;
-  std::vector<UsedSegment> bases;
-  for (const SegmentFile& file : *segments) {
-    if (absl::Status status = read_segment(files, file, bytes); !status.ok()) return status;
-    SegmentScan scan(bytes, file.epoch, base_after(bases, file.epoch));
-    while (scan.next()) proven = std::max(proven, scan.header().durable);
-    if (scan.base()) bases.push_back({file.epoch, *scan.base(), file.bytes, {}});
-  }
-  out.proven = proven;
-  if (planted(Bug::kDamageTakenForTornTail)) proven = 0;
-  Walk walk(out, proven);
   std::uint64_t missing = 0;
-  for (const SegmentFile& file : *segments) {
+  for (const SegmentFile& file : segments) {
     if (absl::Status status = read_segment(files, file, bytes); !status.ok()) return status;
     walk.segment(file, bytes, base_after(out.segments, file.epoch));
     const bool is_used = !out.segments.empty() && out.segments.back().epoch == file.epoch;
@@ -371,6 +367,34 @@ absl::Status walk_log(FileSystem& files, Recovered& out) {
     walk.latest_is_unknown(segment_name(missing), 0, "the segment is missing");
   }
   return absl::OkStatus();
+}
+
+absl::Status walk_log(FileSystem& files, Recovered& out) {
+  const auto segments = find_segments(files);
+  if (!segments.ok()) return segments.status();
+  Position proven = 0, witness = 0;  // the first record that proves so much
+  std::vector<UsedSegment> bases;
+  for (SegmentBytes bytes; const SegmentFile& file : *segments) {
+    if (absl::Status status = read_segment(files, file, bytes); !status.ok()) return status;
+    SegmentScan scan(bytes, file.epoch, base_after(bases, file.epoch));
+    while (scan.next()) {
+      if (scan.header().durable <= proven) continue;
+      proven = scan.header().durable;
+      witness = scan.header().position;
+    }
+    if (scan.base()) bases.push_back({file.epoch, *scan.base(), file.bytes, {}});
+  }
+  Walk walk(out, planted(Bug::kDamageTakenForTornTail) ? 0 : proven);
+  absl::Status status = walk_segments(files, *segments, walk, out);
+  // The only witness of a damage stays, also if it is torn itself. Were it cut and zeroed, the next
+  // start would take the damage for a torn tail, and the node would vote without the entries.
+  if (status.ok() && walk.lacks_proof()) {
+    out = {};
+    Walk again(out, witness + 1);
+    status = walk_segments(files, *segments, again, out);
+  }
+  out.proven = proven;
+  return status;
 }
 
 // Finds out whose folder this is, by the identity and by the other files.

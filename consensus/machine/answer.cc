@@ -57,7 +57,8 @@ template bool AnswerWriter::add(const EventItem&);
 template bool AnswerWriter::add(const LogItem&);
 template bool AnswerWriter::add(const HoldItem&);
 
-std::size_t AnswerWriter::finish(Kind kind, const Answer& answer, Next next) {
+// Flattened, as the coders of requests are.
+[[gnu::flatten]] std::size_t AnswerWriter::finish(Kind kind, const Answer& answer, Next next) {
   const Header header{.kind = static_cast<std::uint8_t>(kind),
                       .status = answer.status,
                       .flags = static_cast<std::uint8_t>((answer.repeated ? kRepeated : 0) |
@@ -72,7 +73,7 @@ std::size_t AnswerWriter::finish(Kind kind, const Answer& answer, Next next) {
   return used_;
 }
 
-AnswerReader::AnswerReader(Bytes bytes) {
+[[gnu::flatten]] AnswerReader::AnswerReader(Bytes bytes) {
   Reader reader(bytes);
   Header header;
   code_header(reader, header);

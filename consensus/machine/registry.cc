@@ -34,7 +34,12 @@ Answer Registry::store(KeyTable::Place place, Bytes key, Bytes value, LeaseId le
     LeaseId lease;
   } old;
   const bool exists = keys_.is_at(place, key);
-  if (exists) old = {place->second.created, place->second.version, place->second.lease};
+  if (exists) {
+    old = {place->second.created, place->second.version, place->second.lease};
+    // Its size is needed below, and seldom in the cache. The new value is copied meanwhile.
+    __builtin_prefetch(place->second.value.bytes().data());
+  }
+  const Blob stored_value(value);
   if (lease != kNoLease && lease != old.lease) {
     const Lease* found = leases_.find(lease);
     if (found == nullptr) return {.status = Status::kLeaseUnknown};
@@ -43,7 +48,6 @@ Answer Registry::store(KeyTable::Place place, Bytes key, Bytes value, LeaseId le
   if (!keys_.has_room(place, exists, key, value.size(), *limits_))
     return {.status = Status::kNoRoom};
   revision_ = next(revision_);
-  const Blob stored_value(value);
   const Revision created = exists ? old.created : revision_;
   const std::uint64_t version = old.version + 1;
   place = keys_.put(place, exists, key, {stored_value, created, revision_, version, lease});

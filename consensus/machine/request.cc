@@ -191,22 +191,24 @@ bool body_makes_sense(const Request& r) {
 
 }  // namespace
 
-std::size_t encoded_bytes(const Request& request) {
+// Flattened, so that the coder's state stays in registers: each request is decoded several times.
+[[gnu::flatten]] std::size_t encoded_bytes(const Request& request) {
   Counter counter;
   code_head(counter, request);
   code_body(counter, request);
   return counter.counted();
 }
 
-std::size_t encode(const Request& request, std::span<std::byte> to) {
+[[gnu::flatten]] std::size_t encode(const Request& request, std::span<std::byte> to) {
   Writer writer(to);
   code_head(writer, request);
   code_body(writer, request);
   return encoded_bytes(request);
 }
 
-Status decode(Bytes bytes, Level level, Request& r) {
-  r = {};
+[[gnu::flatten]] Status decode(Bytes bytes, Level level, Request& r) {
+  static constexpr Request kEmpty{};  // `r = {}` would copy one from the stack, and wait for it
+  r = kEmpty;
   Reader reader(bytes);
   code_head(reader, r);
   if (reader.wrong() == Wrong::kShort) return Status::kBadRequest;

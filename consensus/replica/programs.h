@@ -110,7 +110,7 @@ void Programs::take_due(Nanos now, Nanos again, std::size_t most, IsOpen is_open
     next_due_ = std::min(next_due_, close_at);
     ++at;
   }
-  // Those that were closed by their programs are still here.
+  // Sessions that were closed by their programs are still here.
   if (!sessions_.empty()) next_due_ = std::min(next_due_, now + kTidyInterval);
 }
 

@@ -258,7 +258,7 @@ std::uint32_t Replica::poll(Nanos now) {
   work += answer_watches();
   work += close_sessions();
   work += change_members_on();
-  work += tend_readings();
+  work += update_readings();
   work += write_snapshot();
   work += expire();
   const machine::State& state = machine_->state();

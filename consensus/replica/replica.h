@@ -294,7 +294,7 @@ class Replica {
   void on_reads(std::span<const raft::ReadState> reads);
   std::uint32_t answer_reads();
   bool answer_query(RequestSlot slot);
-  std::uint32_t tend_readings();
+  std::uint32_t update_readings();
   void answer_command(std::span<const std::byte> entry, const machine::Answer& result);
   std::uint32_t expire();
   void answer(RequestSlot slot, RegistryOutcome outcome, const machine::Answer& answer,

@@ -156,7 +156,8 @@ std::uint32_t Replica::make_change(WaitingChange& first) {
   }
   // A leader would drop it, and is told when the other one is made.
   if (raft_->role() == raft::Role::kLeader && raft_->has_pending_change()) return 1;
-  if (!change.may_lose_quorum && !keeps_quorum(first)) return 1;
+  const bool checks = !change.may_lose_quorum && !durable::planted(durable::Bug::kQuorumNotChecked);
+  if (checks && !keeps_quorum(first)) return 1;
   first.loses_quorum_since.reset();
   const raft::ConfChange asked(raft::ConfChangeSingle{change.type, change.node});
   const auto result = raft_->propose_conf_change(asked, raft::EntryType::kConfChangeV2);

@@ -227,8 +227,9 @@ bool Replica::answer_query(RequestSlot slot) {
   return true;
 }
 
-std::uint32_t Replica::tend_readings() {
-  if (now_ >= next_idle_readings_at_) {
+std::uint32_t Replica::update_readings() {
+  if (now_ >= next_idle_readings_at_ ||
+      (durable::planted(durable::Bug::kReadingEndsBesideWrites) && requests_.size() > 0)) {
     next_idle_readings_at_ = now_ + kReadingPatience;
     machine_->end_idle_readings();
   }

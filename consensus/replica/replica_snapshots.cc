@@ -125,6 +125,7 @@ Index Replica::needed_by_followers() const {
     if (id == config_.raft.id || !outbox_.is_connected(id)) continue;
     const raft::Progress& progress = raft_->tracker().progress(id);
     const bool gets_snapshot = progress.state == raft::ProgressState::kSnapshot;
+    if (gets_snapshot && durable::planted(durable::Bug::kLogCutUnderSnapshot)) continue;
     least = std::min(least, gets_snapshot ? progress.pending_snapshot : progress.match);
   }
   return least;
@@ -141,7 +142,7 @@ bool Replica::waits_for_room() const {
 bool Replica::wants_snapshot() const {
   const Index applied = machine_->applied();
   if (waits_for_room() || applied != raft_->log().applied()) return false;
-  if (is_damaged_) return true;
+  if (is_damaged_ && !durable::planted(durable::Bug::kDamagedSnapshotKept)) return true;
   const std::uint64_t since = applied.value - std::min(applied, snapshot_.index).value;
   const std::uint64_t worth =
       std::min(snapshot_.size_bytes, config_.held_bytes_max / 4) * config_.compaction_percent / 100;
@@ -173,7 +174,9 @@ std::uint32_t Replica::write_snapshot() {
                            ? next_piece_at_
                            : next_piece_at_ - (kPieceInterval - kPieceIntervalMin);
   if (writing_ == nullptr || now_ < due_at) return 0;
-  next_piece_at_ = now_ + kPieceInterval;
+  // A follower waits for one that replaces a damaged one, and a full log for any. So may writes.
+  const bool is_awaited = is_damaged_ || is_log_full();
+  next_piece_at_ = now_ + (is_awaited ? kPieceIntervalMin : kPieceInterval);
   bytes_since_piece_ = 0;
   Stored* stored = nullptr;
   durable::LogJob& job = claim(stored);

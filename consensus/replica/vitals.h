@@ -40,7 +40,7 @@ class Vitals {
   }
   // For how long the leases' clock has stood still here, whether or not it is needed.
   Nanos since_clock(Nanos now) const { return now - clock_moved_at_; }
-  // Likewise, if it is needed.
+  // For how long it has stood still while it is needed; else 0.
   Nanos clock_still_for(Nanos now) const { return is_clock_needed_ ? since_clock(now) : Nanos{}; }
   Nanos flush_time() const { return flush_time_; }
   bool is_disk_slow() const { return is_disk_slow_; }

@@ -1,6 +1,8 @@
 #include "consensus/replica/watches.h"
 
 #include <algorithm>
+#include <iterator>
+#include <optional>
 
 #include "dataplane/base/check.h"
 
@@ -59,9 +61,14 @@ void Watches::remove(RequestSlot slot, const machine::Request& request) {
 // Goes from the longest beginning of the key to the shortest. If the entry before a beginning is
 // none itself, only what both have in common can still be one.
 void Watches::take_of_key(Bytes key, std::vector<RequestSlot>& out) {
-  for (Bytes beginning = key;;) {
-    auto at = watches_.lower_bound(Watch{.common = beginning, .slot = {}, .first = {}, .end = {}});
-    while (at != watches_.end() && machine::same_bytes(at->common, beginning)) {
+  for (std::optional<Bytes> beginning = key; beginning;) {
+    const Bytes common = *beginning;
+    auto at = common.empty() ? watches_.begin() : watches_.lower_bound(Watch{.common = common});
+    beginning.reset();
+    if (at != watches_.begin()) {
+      beginning = common.first(common_length(std::prev(at)->common, common));
+    }
+    while (at != watches_.end() && machine::same_bytes(at->common, common)) {
       if (at->has(key)) {
         out.push_back(at->slot);
         at = watches_.erase(at);
@@ -69,11 +76,6 @@ void Watches::take_of_key(Bytes key, std::vector<RequestSlot>& out) {
         ++at;
       }
     }
-    if (beginning.empty()) return;
-    at = watches_.lower_bound(Watch{.common = beginning, .slot = {}, .first = {}, .end = {}});
-    if (at == watches_.begin()) return;
-    --at;
-    beginning = beginning.first(common_length(at->common, beginning));
   }
 }
 

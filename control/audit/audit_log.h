@@ -15,7 +15,7 @@
 
 #include "absl/status/status.h"
 #include "control/audit/record.h"
-#include "control/log.h"
+#include "control/base/log.h"
 #include "dataplane/config/config.h"
 #include "dataplane/system/file_descriptor.h"
 

@@ -12,10 +12,10 @@
 #include "absl/status/status.h"
 #include "control/balance/machine_load.h"
 #include "control/balance/result_socket.h"
+#include "control/base/log.h"
+#include "control/base/published_file.h"
 #include "control/core/balance_news.h"
 #include "control/core/balancer.h"
-#include "control/log.h"
-#include "control/published_file.h"
 #include "dataplane/config/config.h"
 #include "dataplane/host/shared_segment.h"
 
@@ -37,7 +37,8 @@ class Balancing {
   void set_config(const NodeConfig& config);
   // The nodes on a side of the network with a quorum.
   void set_quorum(std::uint64_t nodes) { balancer_.set_quorum(nodes); }
-  // Those that gossip believes to have failed, and those that it suspects. None: it stands still.
+  // The nodes that gossip believes to have failed, and those that it suspects. None: it stands
+  // still.
   void set_gossip(std::uint64_t failed, std::uint64_t suspected) {
     balancer_.set_gossip(failed, suspected);
   }

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "dataplane/config/config.h"
-#include "dataplane/node_report.h"
+#include "dataplane/node/node_report.h"
 #include "nlohmann/json.hpp"
 
 namespace ringroad::control {
@@ -20,8 +20,8 @@ struct ConfigChange {
 
 // Peers first, then the rest by pointer.
 std::vector<ConfigChange> changes_between(const NodeConfig& before, const NodeConfig& after);
-// Likewise, where the processes still run with `running`: a value that goes back to that one needs
-// no restart.
+// The changes, where the processes still run with `running`: a value that goes back to that one
+// needs no restart.
 std::vector<ConfigChange> changes_between(const NodeConfig& before, const NodeConfig& after,
                                           const NodeConfig& running);
 
@@ -41,7 +41,7 @@ struct ConfigStep {
 // addresses.
 std::vector<ConfigStep> steps_between(const NodeConfig& before, const NodeConfig& after);
 
-// Likewise, from what a dataplane reports to `wanted`. Empty when nothing is left to change.
+// The steps from what a dataplane reports to `wanted`. Empty when nothing is left to change.
 std::vector<ConfigStep> differences(const NodeReport& report, const NodeConfig& wanted);
 
 // `running` with the values of `applied` for all keys that change at run time.

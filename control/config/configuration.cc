@@ -140,6 +140,15 @@ absl::StatusOr<NodeConfig> Configuration::read(const std::string& text,
 absl::StatusOr<NodeConfig> Configuration::read_document(const Json& document) const {
   auto config = read(document.dump(), kDocument);
   if (!config.ok()) return config;
+  const std::string& log = applied_.consensus.directory;
+  const bool keeps_log = !log.empty() && config->consensus.directory == log;
+  if (keeps_log && config->cluster_name != applied_.cluster_name) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        kDocument, ": /cluster/name: \"", config->cluster_name, "\" is not \"",
+        applied_.cluster_name, "\", and the dataplane would refuse its log in ", log,
+        " at the next start; mend: keep the name, or give the node a new log in another "
+        "/consensus/directory"));
+  }
   const auto kernels =
       choose_kernels(config->dataplane.kernels, absl::StrCat(kDocument, ": /dataplane/kernels"));
   if (!kernels.ok()) return absl::InvalidArgumentError(kernels.status().message());
@@ -295,7 +304,7 @@ asio::awaitable<absl::Status> Configuration::take_steps(std::vector<ConfigStep> 
     if (status.ok()) continue;
     const std::string failed =
         absl::StrCat(steps[i].describe(), ": ", std::string(status.message()));
-    // One that was not answered may still be done: it is taken back too.
+    // A step that was not answered may still be done: it is taken back too.
     steps.resize(absl::IsDeadlineExceeded(status) ? i + 1 : i);
     const std::string left = co_await undo(steps);
     co_return absl::Status(status.code(),

@@ -11,11 +11,17 @@ constexpr double kCovarianceAtStart = 1;
 // Features that do not vary would let it grow without end.
 constexpr double kCovarianceMax = 100;
 
-}  // namespace
-
-double BalanceModel::product(const Features& a, const Features& b) {
+double product(const BalanceModel::Features& a, const BalanceModel::Features& b) {
   return std::inner_product(a.begin(), a.end(), b.begin(), 0.0);
 }
+
+}  // namespace
+
+BalanceModel::BalanceModel() {
+  for (std::size_t i = 0; i < kModelFeatures; ++i) covariance_[i][i] = kCovarianceAtStart;
+}
+
+double BalanceModel::predict(const Features& features) const { return product(weights_, features); }
 
 void BalanceModel::learn(const Features& features, double outcome) {
   const double surprise = outcome - predict(features);
@@ -26,11 +32,7 @@ void BalanceModel::learn(const Features& features, double outcome) {
   for (std::size_t i = 0; i < kModelFeatures; ++i) weights_[i] += change[i];
 }
 
-LeastSquaresModel::LeastSquaresModel() {
-  for (std::size_t i = 0; i < kModelFeatures; ++i) covariance_[i][i] = kCovarianceAtStart;
-}
-
-BalanceModel::Features LeastSquaresModel::correction(const Features& features, double surprise) {
+BalanceModel::Features BalanceModel::correction(const Features& features, double surprise) {
   Features gain, change;
   for (std::size_t i = 0; i < kModelFeatures; ++i) gain[i] = product(covariance_[i], features);
   const double scale = kMemory + product(gain, features);

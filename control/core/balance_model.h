@@ -2,8 +2,8 @@
 // request in its queue will take. It predicts the logarithm of the ratio to the node's own average:
 // so one set of weights serves slow and fast nodes alike.
 //
-//   BalanceModel        predicts, and measures its error, however it learns
-//   LeastSquaresModel   what control uses; tests/sim/balance/learners.h has others to compare
+// It learns by recursive least squares, which forget (Haykin, Adaptive Filter Theory, chapter 10).
+// They need no learning rate, which would have to fit the cluster.
 #pragma once
 
 #include <array>
@@ -20,10 +20,10 @@ class BalanceModel {
   static constexpr std::array<const char*, kModelFeatures> kFeatureNames = {
       "constant", "trend", "queue", "cpu", "memory", "network"};
 
-  virtual ~BalanceModel() = default;
+  BalanceModel();
 
   // The expected logarithm of the ratio.
-  double predict(const Features& features) const { return product(weights_, features); }
+  double predict(const Features& features) const;
   void learn(const Features& features, double outcome);
 
   const Features& weights() const { return weights_; }
@@ -33,33 +33,19 @@ class BalanceModel {
   // Whether its predictions are near enough to choose by them.
   bool is_good() const { return examples_ >= kExamplesMin && error_ < kErrorMax; }
 
- protected:
-  static double product(const Features& a, const Features& b);
-
  private:
   static constexpr std::uint64_t kExamplesMin = 20;
   static constexpr double kErrorMax = 0.7;  // a factor of two
   static constexpr double kErrorStep = 0.02;
-
-  // Returns the change of the weights. `surprise`: the outcome less its prediction.
-  virtual Features correction(const Features& features, double surprise) = 0;
-
-  Features weights_{};
-  double error_ = 0, error_without_ = 0;
-  std::uint64_t examples_ = 0;
-};
-
-// Recursive least squares, which forget (Haykin, Adaptive Filter Theory, chapter 10).
-class LeastSquaresModel final : public BalanceModel {
- public:
-  LeastSquaresModel();
-
- private:
   static constexpr double kMemory = 0.99;  // of an example's weight is left at the next one
 
-  Features correction(const Features& features, double surprise) override;
+  // Returns the change of the weights. `surprise`: the outcome less its prediction.
+  Features correction(const Features& features, double surprise);
 
+  Features weights_{};
   std::array<Features, kModelFeatures> covariance_{};
+  double error_ = 0, error_without_ = 0;
+  std::uint64_t examples_ = 0;
 };
 
 }  // namespace ringroad::control

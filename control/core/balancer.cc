@@ -50,7 +50,7 @@ void Balancer::set_members(std::span<const BalanceMember> members) {
     present |= balance_bit(index);
     nodes_[index].zone = member.zone;
   }
-  // One that is configured again later begins anew.
+  // A node that is configured again later begins anew.
   for_each_index(members_ & ~present, [this](std::size_t index) { nodes_[index] = {}; });
   members_ = present;
 }
@@ -148,7 +148,7 @@ void Balancer::learn(Node& node, double latency_ns, double service_ns, double wa
   const double service = std::max(1.0, service_ns);
   if (node.service_ns == 0) node.service_ns = static_cast<float>(service);
   const double ratio = std::clamp(std::log(service / node.service_ns), -3.0, 3.0);
-  if (node.has_features) model_->learn(node.features, ratio);
+  if (node.has_features) model_.learn(node.features, ratio);
   node.latency_ns =
       node.latency_ns == 0
           ? static_cast<float>(latency_ns)
@@ -286,7 +286,7 @@ std::uint64_t Balancer::near_nodes(std::uint64_t usable) {
 
 float Balancer::share_of(std::size_t index) const {
   const Node& node = nodes_[index];
-  // Those that are out work again only because most are out, and then in full.
+  // Nodes that are out work again only because most are out, and then in full.
   const float ramp = node.health == NodeHealth::kReturning ? node.ramp : 1.0f;
   return (usable_ & balance_bit(index)) != 0 ? node.weight * ramp : 0.0f;
 }
@@ -303,7 +303,7 @@ float Balancer::median_service_ns() const {
 
 // The model's prediction, without small differences from `median_ns`.
 double Balancer::expected_service_ns(const Node& node, double median_ns) const {
-  const double change = node.has_features ? model_->predict(node.features) : 0.0;
+  const double change = node.has_features ? model_.predict(node.features) : 0.0;
   const double service_ns =
       double{node.service_ns} * std::exp(std::clamp(change, -kCorrectionMax, kCorrectionMax));
   if (service_ns <= 0 || median_ns <= 0) return service_ns;
@@ -319,7 +319,7 @@ void Balancer::fill(BalanceNodes& table) const {
   table.draining = 0;
   table.failures_until_out = options_.failures_until_out;
   table.successes_until_back = options_.successes_until_back;
-  table.uses_model = model_->is_good() ? 1 : 0;
+  table.uses_model = model_.is_good() ? 1 : 0;
   // At a load of 1 near nodes are never too busy.
   table.near_requests_max = options_.near_load_max >= 1
                                 ? 0
@@ -342,10 +342,10 @@ void Balancer::fill(BalanceNodes& table) const {
   const std::vector<std::uint8_t> schedule = build_schedule(shares);
   std::ranges::copy(schedule, table.schedule.begin());
   table.schedule_length = static_cast<std::uint32_t>(schedule.size());
-  std::ranges::transform(model_->weights(), table.model_weights.begin(),
+  std::ranges::transform(model_.weights(), table.model_weights.begin(),
                          [](double weight) { return static_cast<float>(weight); });
-  table.model_error = static_cast<float>(model_->error());
-  table.error_without_model = static_cast<float>(model_->error_without());
+  table.model_error = static_cast<float>(model_.error());
+  table.error_without_model = static_cast<float>(model_.error_without());
 }
 
 NodeWeights Balancer::hash_weights() const {

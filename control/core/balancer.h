@@ -14,7 +14,6 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
-#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -93,9 +92,7 @@ struct BalanceCounts {
 
 class Balancer {
  public:
-  Balancer(NodeId self, BalanceOptions options,
-           std::unique_ptr<BalanceModel> model = std::make_unique<LeastSquaresModel>())
-      : self_(self), options_(options), model_(std::move(model)) {}
+  Balancer(NodeId self, BalanceOptions options) : self_(self), options_(options) {}
 
   void set_options(const BalanceOptions& options) { options_ = options; }
   // All nodes of the cluster, this one included.
@@ -132,7 +129,7 @@ class Balancer {
   std::uint64_t members() const { return members_; }
   bool is_member(NodeId node) const;
   Status status(NodeId node) const;
-  const BalanceModel& model() const { return *model_; }
+  const BalanceModel& model() const { return model_; }
 
  private:
   struct Node {
@@ -173,7 +170,7 @@ class Balancer {
   std::uint64_t failed_ = 0, suspected_ = 0;  // by gossip
   int reach_ = 0;                             // 0: the zone, 1: the region, 2: everywhere
   std::array<Node, kNodesMax> nodes_{};
-  std::unique_ptr<BalanceModel> model_;
+  BalanceModel model_;
   Nanos last_;
 };
 

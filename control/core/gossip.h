@@ -88,7 +88,7 @@ class Gossip {
   std::vector<Member> members() const;
   // Null if it was never known, or is forgotten. Until the next call.
   const Member* find(NodeId node) const;
-  // Those that are forgotten, as a mask of node_bit(): who failed, who left, or all.
+  // The members that are forgotten, as a mask of node_bit(): who failed, who left, or all.
   std::uint64_t forgotten(MemberState last) const;
   std::uint64_t forgotten() const {
     return forgotten(MemberState::kFailed) | forgotten(MemberState::kLeft);

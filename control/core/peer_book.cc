@@ -104,7 +104,7 @@ void PeerBook::contradict(const Beacon& beacon, Nanos now) {
   if (all.front().heard > at->began) ++at->unexplained;
 }
 
-// One that goes elsewhere is about to end.
+// A link that goes elsewhere is about to end.
 bool PeerBook::note_links(std::span<const PeerLink> links, Nanos now) {
   bool has_changed = false;
   for (const PeerLink& link : links) {

@@ -20,7 +20,7 @@ class PhiAccrual {
   // Arrivals are never taken for more regular than this.
   static constexpr Nanos kDeviationMin = milliseconds(250);
 
-  // One that is not later than the latest is ignored.
+  // A heartbeat that is not later than the latest is ignored.
   void on_heartbeat(Nanos at);
   // 0 to kPhiMax; 0 until two intervals are known.
   double phi(Nanos now) const;

@@ -14,7 +14,7 @@ namespace {
 
 // Within this time the live nodes notice that another one is missing, and report it.
 constexpr Nanos kOthersTell = seconds(4);
-// Likewise, in looks a second apart, for a peer to notice that a program of its does not read.
+// Within so many looks, a second apart, a peer notices that a program of its does not read.
 constexpr int kLooksUntilTold = 6;
 // An election takes less; one that fails is tried again.
 constexpr int kLooksUntilLeaderless = 5;
@@ -245,6 +245,7 @@ class Finder {
     if ((summary.problems & kProblemBuffersLow) != 0) buffers_low(node.node, "");
     if ((summary.problems & kProblemCertificate) != 0) certificate_ends(node.node);
     if ((summary.problems & kProblemUnread) != 0) unread(node.node, "");
+    if ((summary.problems & kProblemSlowReader) != 0) slow(node.node, "");
     if ((summary.problems & kProblemNoReceiver) != 0) unclaimed(node.node, "messages");
     if ((summary.problems & kProblemLoss) != 0) loses_somewhere(node.node);
     if ((summary.problems & kProblemDropsGrowing) != 0) {
@@ -258,11 +259,12 @@ class Finder {
     return view != nullptr && view->state == NodeState::kDown;
   }
 
+  // Whether a program there is known to read nothing, or too slowly.
   bool has_unread(NodeId node) const {
-    if (node == view_.self()) return local_.unread;
+    if (node == view_.self()) return local_.unread || !local_.slow_programs.empty();
     const NodeView* view = view_.find(node);
     return view != nullptr && view->is_fresh(now_) &&
-           (view->summary->problems & kProblemUnread) != 0;
+           (view->summary->problems & (kProblemUnread | kProblemSlowReader)) != 0;
   }
 
   // Nodes that may hear a node that we do not, but report nothing. Their control process is dead,
@@ -435,7 +437,8 @@ class Finder {
 
   void slow(NodeId node, const std::string& programs) {
     add(kWarning, kProgram, node, kNoNode,
-        absl::StrCat("messages wait for ", programs, ", which reads too slowly"),
+        programs.empty() ? "messages wait for a program there that reads too slowly"
+                         : absl::StrCat("messages wait for ", programs, ", which reads too slowly"),
         {at_node("app show", node)});
   }
 

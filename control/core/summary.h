@@ -47,10 +47,12 @@ inline constexpr std::uint16_t kProblemSnapshotDamaged = 8'192;  // on its disk
 inline constexpr std::uint16_t kConsensusProblems = kProblemBehind | kProblemLeaderChanges |
                                                     kProblemLeasesStill | kProblemDiskSlow |
                                                     kProblemChangeWaits | kProblemSnapshotDamaged;
+inline constexpr std::uint16_t kProblemSlowReader = 16'384;  // messages wait for a slow program
 // Releases that don't know a problem ignore it.
 inline constexpr std::uint16_t kProblemsKnown =
     kProblemPortDown | kProblemBuffersLow | kProblemDropsGrowing | kProblemUnread |
-    kProblemNoReceiver | kProblemLoss | kProblemNoRoom | kProblemCertificate | kConsensusProblems;
+    kProblemNoReceiver | kProblemLoss | kProblemNoRoom | kProblemCertificate | kConsensusProblems |
+    kProblemSlowReader;
 
 enum class ConsensusPart : std::uint16_t {
   kNone,  // or not known

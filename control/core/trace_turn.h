@@ -1,5 +1,5 @@
-// For which node this one watches messages (control/trace.h). Another one waits for at most kMost,
-// however often the first one asks again.
+// For which node this one watches messages (control/capture/trace.h). Another one waits for at most
+// kMost, however often the first one asks again.
 //
 // Pure.
 #pragma once
@@ -20,7 +20,7 @@ class TraceTurn {
     return std::max(std::min(end_, begun_ + kMost) - now, Nanos{});
   }
   void take(NodeId node, Nanos end, Nanos now) {
-    // One that asks again goes on with its turn, unless the others had as long a time meanwhile.
+    // A node that asks again goes on with its turn, unless the others had as long a time meanwhile.
     if (node != asker_ || now >= end_ + kMost) begun_ = now;
     asker_ = node;
     end_ = end;

@@ -357,7 +357,7 @@ void Discovery::answer(const Beacon& beacon, const IpAddress& from, bool is_news
   if (asks && beacon.has(kBeaconWantsOthers)) pass_on(beacon.node, beacon.address, now);
 }
 
-// One that asks again gets the next ones.
+// A node that asks again gets the next ones.
 void Discovery::pass_on(NodeId asker, const IpAddress& to, Nanos now) {
   std::vector<const DiscoveredPeer*> others;
   for (const auto& [node, peer] : book_.peers()) {

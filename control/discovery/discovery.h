@@ -23,11 +23,11 @@
 #include <vector>
 
 #include "asio/io_context.hpp"
+#include "control/base/log.h"
 #include "control/core/discovery_counts.h"
 #include "control/core/peer_book.h"
 #include "control/discovery/desired_peers.h"
 #include "control/discovery/dns_peers.h"
-#include "control/log.h"
 #include "control/tls/credentials.h"
 #include "dataplane/base/limits.h"
 #include "dataplane/config/config.h"
@@ -89,7 +89,7 @@ class Discovery {
   std::vector<std::byte> make_beacon(const IpAddress& own_address, std::uint16_t flags);
   bool send_to(std::span<const IpAddress> targets, std::uint16_t flags,
                std::uint16_t port = kDiscoveryPort);
-  // Those of the configuration and of DNS.
+  // The addresses of the configuration and of DNS.
   std::set<IpAddress> listed_addresses() const;
   void tell(Nanos now);
   std::string silence_of_addresses(Nanos now) const;

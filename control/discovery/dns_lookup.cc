@@ -119,7 +119,7 @@ class Lookup {
         cat("/discovery/dns/resolvers: ", resolvers, ": ", ares_strerror(result)));
   }
 
-  // Those that are asked, which are the machine's when the configuration names none.
+  // The resolvers that are asked, which are the machine's when the configuration names none.
   std::string resolvers_text() const {
     ares_addr_port_node* found = nullptr;
     if (ares_get_servers_ports(channel_.get(), &found) != ARES_SUCCESS) return "no resolver";

@@ -1,23 +1,25 @@
 // The node's part in consensus: its state, its log, the members of the cluster, and draining.
 #include <algorithm>
-#include <array>
-#include <chrono>
-#include <thread>
 
 #include "absl/strings/str_cat.h"
+#include "asio/this_coro.hpp"
+#include "consensus/client/consensus_questions.h"
+#include "control/base/wait_for_call.h"
 #include "control/core/partition.h"
 #include "control/methods/method.h"
-#include "dataplane/client/registry.h"
 #include "dataplane/system/clock.h"
 
 namespace ringroad::control {
 namespace {
 
 using Json = nlohmann::json;
+using Result = asio::awaitable<RpcResult>;
+using host::ConsensusReport;
+using host::MembershipVerb;
 
 constexpr std::uint64_t kEntriesUnlessAsked = 20;
-constexpr std::chrono::milliseconds kLookPause{50};  // between two looks at who leads
-constexpr std::chrono::seconds kAskAgain{1};         // that a node shall lead
+constexpr Nanos kLookPause = milliseconds(50);  // between two looks at who leads
+constexpr Nanos kAskAgain = seconds(1);         // that a node shall lead
 
 // By the numbers of dist_registry.h.
 constexpr const char* kRoles[] = {"follower", "candidate", "leader", "pre-candidate"};
@@ -25,26 +27,53 @@ constexpr const char* kEntryKinds[] = {"empty", "request", "members"};
 constexpr const char* kChanges[] = {"votes", "follows", "is removed", "leads"};
 
 Json node_or_null(raft_node_id_t node) { return node == 0 ? Json(nullptr) : Json(node); }
+bool leads(const ConsensusReport& report) { return report.role == DIST_CONSENSUS_LEADER; }
+
+RpcError malformed() { return error_of({.error = DIST_REGISTRY_BAD_REQUEST}); }
+
+// Returns why there is no report.
+asio::awaitable<std::optional<RpcError>> look(RegistryCall& call, ConsensusReport& report) {
+  const RegistryQuestion question{.verb = host::RegistryVerb::kStatus};
+  const RegistryReply reply = co_await call.ask(question);
+  if (!reply.ok()) co_return error_of(reply);
+  const auto read = read_report(reply.body);
+  if (!read) co_return malformed();
+  report = *read;
+  co_return std::nullopt;
+}
+
+asio::awaitable<RegistryReply> ask_for_change(RegistryCall& call, MembershipVerb verb,
+                                              std::uint16_t node, bool may_lose_quorum = false) {
+  const host::MembershipRequest request{
+      .verb = verb, .may_lose_quorum = static_cast<std::uint8_t>(may_lose_quorum), .node = node};
+  const RegistryQuestion question = question_of(request);
+  RegistryReply reply = co_await call.ask(question);
+  co_return reply;
+}
 
 // Only the leader knows how far the others are.
-Json members_json(const dist_consensus_status_t& status) {
-  const bool leads = status.role == DIST_CONSENSUS_LEADER;
+Json members_json(const ConsensusReport& status) {
   Json members = Json::array();
   for (std::size_t i = 0; i < kNodesMax; ++i) {
     const bool votes = (status.voters >> i & 1) != 0;
     if (!votes && (status.learners >> i & 1) == 0) continue;
-    const bool is_active = i + 1 == status.node || status.is_active[i];
-    members.push_back({{"node_id", i + 1},
-                       {"votes", votes},
-                       {"match_index", leads ? Json(status.match[i]) : Json(nullptr)},
-                       {"active", leads ? Json(is_active) : Json(nullptr)},
-                       {"snapshot_received_bytes", nullptr},
-                       {"snapshot_expected_bytes", nullptr}});
+    const bool is_active = i + 1 == status.node || status.members[i].is_active != 0;
+    members.push_back(
+        {{"node_id", i + 1},
+         {"votes", votes},
+         {"match_index", leads(status) ? Json(status.members[i].match) : Json(nullptr)},
+         {"active", leads(status) ? Json(is_active) : Json(nullptr)},
+         {"snapshot_received_bytes", nullptr},
+         {"snapshot_expected_bytes", nullptr}});
   }
   return members;
 }
 
-Json status_json(const dist_consensus_status_t& s) {
+Json status_json(const ConsensusReport& s) {
+  using enum host::RegistryOutcome;
+  const auto ended = [&s](host::RegistryOutcome outcome) {
+    return s.answers[static_cast<std::size_t>(outcome)];
+  };
   return Json{{"schema_version", 1},
               {"node_id", s.node},
               {"role", kRoles[s.role % std::size(kRoles)]},
@@ -54,15 +83,15 @@ Json status_json(const dist_consensus_status_t& s) {
               {"applied_index", s.applied},
               {"first_index", s.first},
               {"last_index", s.last},
-              {"durable_index", s.durable},
+              {"durable_index", s.stable},
               {"snapshot_index", s.snapshot},
               {"voters", ids_of(s.voters)},
               {"learners", ids_of(s.learners)},
-              {"joint", s.is_joint},
+              {"joint", s.is_joint != 0},
               {"members", members_json(s)},
-              {"drained", s.is_drained},
-              {"wants_room", s.wants_room},
-              {"zone_rule_degraded", s.zone_rule_degraded},
+              {"drained", s.is_drained != 0},
+              {"wants_room", s.wants_room != 0},
+              {"zone_rule_degraded", s.zone_rule_degraded != 0},
               {"stopped", s.stopped[0] == '\0' ? Json(nullptr) : Json(s.stopped)},
               {"elections_won_total", s.elections_won},
               {"entries_applied_total", s.entries_applied},
@@ -71,11 +100,11 @@ Json status_json(const dist_consensus_status_t& s) {
               {"snapshots_installed_total", s.snapshots_installed},
               {"requests_waiting", s.requests_waiting},
               {"requests",
-               {{"answered", s.answered},
-                {"no_leader", s.no_leader},
-                {"no_quorum", s.no_quorum},
-                {"log_full", s.log_full},
-                {"timed_out", s.timed_out}}},
+               {{"answered", ended(kDone)},
+                {"no_leader", ended(kNoLeader)},
+                {"no_quorum", ended(kNoQuorum)},
+                {"log_full", ended(kLogFull)},
+                {"timed_out", ended(kTimedOut)}}},
               {"registry_revision", s.revision},
               {"log_position", s.log_position},
               {"keys", s.keys},
@@ -92,8 +121,8 @@ Json status_json(const dist_consensus_status_t& s) {
 }
 
 // How full the replicated state is. Null: the dataplane is of an earlier release.
-void add_room(const host::ConsensusReport& report, Json& result) {
-  using Room = host::ConsensusReport::Room;
+void add_room(const ConsensusReport& report, Json& result) {
+  using Room = ConsensusReport::Room;
   const auto add = [&result](const char* used_key, const char* most_key, const Room& room) {
     const bool is_known = room.most > 0;
     if (used_key != nullptr) result[used_key] = is_known ? Json(room.used) : Json(nullptr);
@@ -107,15 +136,13 @@ void add_room(const host::ConsensusReport& report, Json& result) {
   add("history_bytes", "history_bytes_max", report.history_bytes_room);
 }
 
-RpcResult status(dist_registry_t* registry, const Json& params) {
-  dist_consensus_status_t s{};
-  auto error = dist_consensus_status(registry, timeout_ms(params), &s);
-  host::ConsensusReport report{};
-  if (error == DIST_REGISTRY_OK) error = registry->report(timeout_ms(params), report);
-  if (error != DIST_REGISTRY_OK) return error_of(error);
-  Json result = status_json(s);
+Result status(RegistryCall& call, const Json& /*params*/) {
+  ConsensusReport report;
+  const std::optional<RpcError> error = co_await look(call, report);
+  if (error) co_return *error;
+  Json result = status_json(report);
   add_room(report, result);
-  return result;
+  co_return result;
 }
 
 Json bytes_or_null(std::uint64_t bytes, const ConsensusTrouble& trouble) {
@@ -143,70 +170,72 @@ void add_trouble(const ConsensusTrouble& trouble, const ClusterView& view, Json&
 }
 
 // The last stage that an entry has reached; each includes those before it.
-const char* stage_text(std::uint64_t index, const dist_consensus_log_t& log) {
+const char* stage_text(std::uint64_t index, const host::LogPage& log) {
   if (index <= log.applied) return "applied";
   if (index <= log.commit) return "committed";
-  return index <= log.durable ? "durable" : "in memory";
+  return index <= log.stable ? "durable" : "in memory";
 }
 
-Json entry_json(const dist_consensus_entry_t& entry, const dist_consensus_log_t& log) {
+Json entry_json(const host::LogRow& entry, const host::LogPage& log) {
+  const auto kind = static_cast<std::size_t>(entry.kind);
   return {{"index", entry.index},
           {"term", entry.term},
-          {"kind", entry.kind < std::size(kEntryKinds) ? kEntryKinds[entry.kind] : "unknown"},
+          {"kind", kind < std::size(kEntryKinds) ? kEntryKinds[kind] : "unknown"},
           {"stage", stage_text(entry.index, log)},
           {"asked_at_node_id", node_or_null(entry.node)},
-          {"size_bytes", entry.size},
+          {"size_bytes", entry.size_bytes},
           {"what", entry.what}};
 }
 
-RpcResult log(dist_registry_t* registry, const Json& params) {
+// The first question is for the log's bounds alone.
+Result log(RegistryCall& call, const Json& params) {
   const std::uint64_t wanted = params.value("count", kEntriesUnlessAsked);
-  dist_consensus_log_t log{};
-  std::uint32_t count = 0;
-  auto error = dist_consensus_log(registry, 0, timeout_ms(params), nullptr, &count, &log);
-  if (error != DIST_REGISTRY_OK) return error_of(error);
-  const std::uint64_t last_ones = log.last + 1 - std::min(wanted, log.last + 1 - log.first);
-  std::uint64_t next = std::max(params.value("from", last_ones), log.first);
-  std::array<dist_consensus_entry_t, 64> page;
+  host::LogRequest request{};
+  host::LogPage page{};
   Json entries = Json::array();
-  while (entries.size() < wanted && next <= log.last) {
-    count = static_cast<std::uint32_t>(std::min(page.size(), wanted - entries.size()));
-    error = dist_consensus_log(registry, next, timeout_ms(params), page.data(), &count, &log);
-    // The log was compacted between two pages: the entries that are left follow.
-    if (error == DIST_REGISTRY_COMPACTED) {
-      next = log.first;
-      continue;
+  do {
+    const RegistryQuestion question = question_of(request);
+    const RegistryReply reply = co_await call.ask(question);
+    if (!reply.ok()) co_return error_of(reply);
+    const auto read = read_log_rows(reply.body, request.count);
+    if (!read) co_return malformed();
+    page = read->page;
+    for (const host::LogRow& row : read->rows) entries.push_back(entry_json(row, page));
+    if (request.count == 0) {
+      const std::uint64_t last_ones = page.last + 1 - std::min(wanted, page.last + 1 - page.first);
+      request.from = params.value("from", last_ones);
+    } else if (read->rows.empty()) {
+      break;
+    } else {
+      request.from = read->rows.back().index + 1;  // or the first that a compaction has left
     }
-    if (error != DIST_REGISTRY_OK) return error_of(error);
-    if (count == 0) break;
-    for (std::uint32_t i = 0; i < count; ++i) entries.push_back(entry_json(page[i], log));
-    next = page[count - 1].index + 1;
-  }
-  return Json{
-      {"schema_version", 1},        {"first_index", log.first},     {"last_index", log.last},
-      {"commit_index", log.commit}, {"durable_index", log.durable}, {"applied_index", log.applied},
-      {"entries", entries}};
+    request.count = static_cast<std::uint32_t>(
+        std::min<std::uint64_t>(host::kLogRowsMax, wanted - entries.size()));
+  } while (request.count > 0 && request.from <= page.last);
+  Json result = {{"schema_version", 1},          {"first_index", page.first},
+                 {"last_index", page.last},      {"commit_index", page.commit},
+                 {"durable_index", page.stable}, {"applied_index", page.applied}};
+  result["entries"] = std::move(entries);
+  co_return result;
 }
 
-Json changed(const dist_consensus_status_t& status, raft_node_id_t node,
-             dist_consensus_change_t change) {
+Json changed(const ConsensusReport& status, std::uint16_t node, MembershipVerb verb) {
   return {{"schema_version", 1},
           {"node_id", node},
-          {"change", kChanges[change]},
+          {"change", kChanges[static_cast<std::size_t>(verb)]},
           {"voters", ids_of(status.voters)},
           {"learners", ids_of(status.learners)},
           {"leader_id", node_or_null(status.leader)}};
 }
 
 // The voters that would be left, and which of them the leader has not heard of lately.
-RpcError loses_quorum(const dist_consensus_status_t& status, raft_node_id_t node,
-                      dist_consensus_change_t change) {
-  const std::uint64_t bit = node_bit(NodeId{static_cast<std::uint16_t>(node)});
+RpcError loses_quorum(const ConsensusReport& status, std::uint16_t node, MembershipVerb verb) {
+  const std::uint64_t bit = node_bit(NodeId{node});
   const std::uint64_t left =
-      change == DIST_CONSENSUS_ADD ? status.voters | bit : status.voters & ~bit;
+      verb == MembershipVerb::kAdd ? status.voters | bit : status.voters & ~bit;
   std::uint64_t silent = 0;
   for (std::size_t i = 0; i < kNodesMax; ++i) {
-    const bool is_silent = status.role == DIST_CONSENSUS_LEADER && !status.is_active[i];
+    const bool is_silent = leads(status) && status.members[i].is_active == 0;
     if (is_silent && i + 1 != status.node) silent |= left & (std::uint64_t{1} << i);
   }
   if (left == 0) return RpcError::conflict("nothing is changed: it is the only voter");
@@ -220,52 +249,48 @@ RpcError loses_quorum(const dist_consensus_status_t& status, raft_node_id_t node
 }
 
 // Answers when the members are so.
-template <dist_consensus_change_t kChange>
-RpcResult change(dist_registry_t* registry, const Json& params) {
-  const auto node = params.at("node_id").get<raft_node_id_t>();
-  const std::uint32_t patience_ms = timeout_ms(params);
+Result change(RegistryCall& call, const Json& params, MembershipVerb verb) {
+  const auto node = params.at("node_id").get<std::uint16_t>();
   const bool may_lose_quorum = params.value("may_lose_quorum", false);
-  const auto error = registry->change(kChange, node, patience_ms, may_lose_quorum);
-  if (error != DIST_REGISTRY_OK && error != DIST_REGISTRY_LOSES_QUORUM) return error_of(error);
-  dist_consensus_status_t s{};
-  const auto unknown = dist_consensus_status(registry, patience_ms, &s);
-  if (unknown != DIST_REGISTRY_OK) return error_of(unknown);
-  if (error != DIST_REGISTRY_OK) return loses_quorum(s, node, kChange);
-  return changed(s, node, kChange);
+  const RegistryReply reply = co_await ask_for_change(call, verb, node, may_lose_quorum);
+  if (!reply.ok() && reply.error != DIST_REGISTRY_LOSES_QUORUM) co_return error_of(reply);
+  ConsensusReport report;
+  const std::optional<RpcError> error = co_await look(call, report);
+  if (error) co_return *error;
+  if (!reply.ok()) co_return loses_quorum(report, node, verb);
+  co_return changed(report, node, verb);
 }
 
 // Answers when the node leads. A leader gives a hand-over up after an election timeout, so it is
 // asked again.
-RpcResult transfer(dist_registry_t* registry, const Json& params) {
-  using Clock = std::chrono::steady_clock;
-  const auto node = params.at("node_id").get<raft_node_id_t>();
-  const std::uint32_t patience_ms = timeout_ms(params);
-  const Clock::time_point deadline = Clock::now() + std::chrono::milliseconds(patience_ms);
-  Clock::time_point next_ask = Clock::now();
-  for (;;) {
-    if (Clock::now() >= next_ask) {
-      const auto error = registry->change(DIST_CONSENSUS_TRANSFER, node, patience_ms);
-      if (error != DIST_REGISTRY_OK && error != DIST_REGISTRY_TRANSFERRING) return error_of(error);
-      next_ask = Clock::now() + kAskAgain;
+Result transfer(RegistryCall& call, const Json& params) {
+  const auto node = params.at("node_id").get<std::uint16_t>();
+  asio::steady_timer pause(co_await asio::this_coro::executor);
+  const Nanos deadline = monotonic_now() + call.patience();
+  ConsensusReport report;
+  for (Nanos next_ask;;) {
+    if (monotonic_now() >= next_ask) {
+      const RegistryReply reply = co_await ask_for_change(call, MembershipVerb::kTransfer, node);
+      if (!reply.ok() && reply.error != DIST_REGISTRY_TRANSFERRING) co_return error_of(reply);
+      next_ask = monotonic_now() + kAskAgain;
     }
-    dist_consensus_status_t s{};
-    const auto error = dist_consensus_status(registry, patience_ms, &s);
-    if (error != DIST_REGISTRY_OK) return error_of(error);
-    if (s.leader == node) return changed(s, node, DIST_CONSENSUS_TRANSFER);
-    if (Clock::now() >= deadline) {
-      return RpcError::timed_out(absl::StrCat(
+    const std::optional<RpcError> error = co_await look(call, report);
+    if (error) co_return *error;
+    if (report.leader == node) co_return changed(report, node, MembershipVerb::kTransfer);
+    if (monotonic_now() >= deadline) {
+      co_return RpcError::timed_out(absl::StrCat(
           "node ", node, " was asked to lead, and does not yet: it is down, or lacks entries; ",
           "next: ringroad raft status --node ", node));
     }
-    std::this_thread::sleep_for(kLookPause);
+    co_await wait_for(pause, kLookPause);
   }
 }
 
-bool has_handed_over(const dist_consensus_status_t& status) {
-  return status.role != DIST_CONSENSUS_LEADER && status.leader != status.node;
+bool has_handed_over(const ConsensusReport& status) {
+  return !leads(status) && status.leader != status.node;
 }
 
-RpcError still_leads(const dist_consensus_status_t& status) {
+RpcError still_leads(const ConsensusReport& status) {
   return RpcError::timed_out(
       absl::StrCat("node ", status.node, " takes no new work, and ",
                    has_handed_over(status) ? "nobody leads yet"
@@ -276,33 +301,37 @@ RpcError still_leads(const dist_consensus_status_t& status) {
 }
 
 // Drains this node, or ends that. A node that led has handed over when another one leads.
-template <dist_consensus_change_t kChange>
-RpcResult drain(dist_registry_t* registry, const Json& params) {
-  using Clock = std::chrono::steady_clock;
-  const std::uint32_t patience_ms = timeout_ms(params);
-  const Clock::time_point begun = Clock::now();
-  dist_consensus_status_t s{};
-  auto error = dist_consensus_status(registry, patience_ms, &s);
-  if (error != DIST_REGISTRY_OK) return error_of(error);
-  const bool led = s.role == DIST_CONSENSUS_LEADER;
-  error = dist_consensus_change(registry, kChange, s.node, patience_ms);
-  if (error != DIST_REGISTRY_OK) return error_of(error);
-  const bool hands_over = led && kChange == DIST_CONSENSUS_DRAIN;
-  const Clock::time_point deadline = Clock::now() + std::chrono::milliseconds(patience_ms);
+Result drain(RegistryCall& call, const Json& /*params*/, MembershipVerb verb) {
+  asio::steady_timer pause(co_await asio::this_coro::executor);
+  const Nanos begun = monotonic_now();
+  ConsensusReport report;
+  std::optional<RpcError> error = co_await look(call, report);
+  if (error) co_return *error;
+  const bool led = leads(report);
+  const RegistryReply reply = co_await ask_for_change(call, verb, report.node);
+  if (!reply.ok()) co_return error_of(reply);
+  const bool hands_over = led && verb == MembershipVerb::kDrain;
+  const Nanos deadline = monotonic_now() + call.patience();
   for (;;) {
-    error = dist_consensus_status(registry, patience_ms, &s);
-    if (error != DIST_REGISTRY_OK) return error_of(error);
-    if (!hands_over || (has_handed_over(s) && s.leader != 0)) break;
-    if (Clock::now() >= deadline) return still_leads(s);
-    std::this_thread::sleep_for(kLookPause);
+    error = co_await look(call, report);
+    if (error) co_return *error;
+    if (!hands_over || (has_handed_over(report) && report.leader != 0)) break;
+    if (monotonic_now() >= deadline) co_return still_leads(report);
+    co_await wait_for(pause, kLookPause);
   }
-  return Json{{"schema_version", 1},
-              {"node_id", s.node},
-              {"drained", s.is_drained},
-              {"led", led},
-              {"leader_id", node_or_null(s.leader)},
-              {"requests_waiting", s.requests_waiting},
-              {"seconds", std::chrono::duration<double>(Clock::now() - begun).count()}};
+  Json result = {{"schema_version", 1},
+                 {"node_id", report.node},
+                 {"drained", report.is_drained != 0},
+                 {"led", led},
+                 {"leader_id", node_or_null(report.leader)},
+                 {"requests_waiting", report.requests_waiting},
+                 {"seconds", seconds_of(monotonic_now() - begun)}};
+  co_return result;
+}
+
+template <auto kMethod, MembershipVerb kVerb>
+Result with(RegistryCall& call, const Json& params) {
+  return kMethod(call, params, kVerb);
 }
 
 // A drained node hands leadership over again at once. What nodes tell may be some seconds old.
@@ -327,15 +356,16 @@ bool shows(const NodeReport& report, NodeId self) {
 }  // namespace
 
 std::vector<Method> consensus_methods() {
+  using enum MembershipVerb;
   return {
       {.name = "raft.status", .ask = status, .adds = add_trouble},
       {.name = "raft.log", .ask = log},
-      {.name = "cluster.add", .ask = change<DIST_CONSENSUS_ADD_LEARNER>},
-      {.name = "cluster.promote", .ask = change<DIST_CONSENSUS_ADD>},
-      {.name = "cluster.remove", .ask = change<DIST_CONSENSUS_REMOVE>},
+      {.name = "cluster.add", .ask = with<change, kAddLearner>},
+      {.name = "cluster.promote", .ask = with<change, kAdd>},
+      {.name = "cluster.remove", .ask = with<change, kRemove>},
       {.name = "cluster.transfer_leader", .ask = transfer, .refuses = refuses_to_lead},
-      {.name = "node.drain", .ask = drain<DIST_CONSENSUS_DRAIN>, .shows = shows<true>},
-      {.name = "node.undrain", .ask = drain<DIST_CONSENSUS_UNDRAIN>, .shows = shows<false>},
+      {.name = "node.drain", .ask = with<drain, kDrain>, .shows = shows<true>},
+      {.name = "node.undrain", .ask = with<drain, kUndrain>, .shows = shows<false>},
   };
 }
 

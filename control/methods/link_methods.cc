@@ -75,7 +75,7 @@ RpcResult list(MethodParts& parts, const Json& params) {
   if (peer && parts.state.find_peer(*peer) == nullptr) {
     return RpcError::not_found(no_peer(parts, *peer));
   }
-  return link_list(parts.state, peer, parts.keeper, monotonic_now());
+  return link_list(parts.state, peer, parts.restart_commands, monotonic_now());
 }
 
 asio::awaitable<RpcResult> reset(MethodParts& parts, Json params, Client) {

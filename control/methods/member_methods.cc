@@ -5,8 +5,8 @@
 #include "absl/strings/str_cat.h"
 #include "asio/steady_timer.hpp"
 #include "asio/this_coro.hpp"
+#include "control/base/wait_for_call.h"
 #include "control/methods/method.h"
-#include "control/wait_for_call.h"
 #include "dataplane/base/limits.h"
 #include "dataplane/config/check.h"
 #include "dataplane/system/clock.h"
@@ -22,7 +22,7 @@ Json member_json(NodeId node, const std::string& name, const std::string& zone,
           {"address", to_string(address)}, {"port", port}, {"is_self", is_self}};
 }
 
-// Those that are configured or have a link, and those that gossip tells of.
+// The nodes that are configured or have a link, and those that gossip tells of.
 std::vector<Json> all_members(const NodeConfig& config, const Gossip& gossip) {
   const LocalNodeConfig& local = config.local_node;
   std::vector<Json> members = {member_json(local.node_id, local.name, local.zone,

@@ -9,22 +9,22 @@
 #include <vector>
 
 #include "asio/awaitable.hpp"
-#include "control/answers.h"
 #include "control/balance/balancing.h"
-#include "control/capture.h"
+#include "control/base/worker.h"
+#include "control/capture/capture.h"
+#include "control/capture/trace.h"
+#include "control/cluster/gossip_driver.h"
 #include "control/config/configuration.h"
-#include "control/dataplane_channel.h"
 #include "control/discovery/discovery.h"
-#include "control/gossip_driver.h"
-#include "control/node_model.h"
-#include "control/registry_calls.h"
+#include "control/process/dataplane_channel.h"
+#include "control/registry/registry_calls.h"
 #include "control/rpc/interface.h"
 #include "control/rpc/server.h"
 #include "control/services/services.h"
+#include "control/state/answers.h"
+#include "control/state/node_model.h"
 #include "control/tls/credentials.h"
 #include "control/tls/joining.h"
-#include "control/trace.h"
-#include "control/worker.h"
 
 namespace ringroad::control {
 
@@ -32,7 +32,7 @@ namespace ringroad::control {
 struct MethodParts {
   const RpcInterface& interface;
   NodeModel& state;
-  const Keeper& keeper;
+  const RestartCommands& restart_commands;
   DataplaneChannel& channel;
   Configuration& configuration;
   Services& services;
@@ -62,9 +62,8 @@ struct Method {
   std::function<asio::awaitable<RpcResult>(MethodParts& parts, nlohmann::json params,
                                            std::shared_ptr<RpcClient> client)>
       act = {};
-  // Blocks in a thread of its own until consensus answers.
-  RegistryCalls::Call ask = nullptr;
-  bool waits = false;  // `ask` waits for news, and mostly takes all its time
+  // Asks consensus, and nothing else of the process: so the CLI can do it while control is away.
+  RegistryCalls::Method ask = nullptr;
   // Whether a report shows what `ask` changed. The answer waits for that, as see_report() does.
   bool (*shows)(const NodeReport& report, NodeId self) = nullptr;
   // Why `ask` would be in vain, by what is known here. Empty: it may not be.

@@ -4,44 +4,48 @@
 // makes a string of it before a method sees it.
 #include <algorithm>
 #include <array>
+#include <iterator>
+#include <map>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "consensus/client/consensus_questions.h"
+#include "consensus/machine/holder.h"
 #include "control/methods/method.h"
-#include "dataplane/client/registry.h"
 #include "dataplane/system/clock.h"
 
 namespace ringroad::control {
 namespace {
 
 using Json = nlohmann::json;
+using Result = asio::awaitable<RpcResult>;
+using machine::Kind;
 
-constexpr std::size_t kItemsMax = 256;
+constexpr std::uint32_t kItemsMax = 256, kEventsMax = 64;
 // Bytes of keys and values in one answer. The item that goes beyond is the last one.
 constexpr std::size_t kItemBytesMax = 256 * 1024;
-// Likewise of read_all, where each key also counts for its names and quotes.
+// Bytes in one answer of read_all, where each key also counts for its names and quotes.
 constexpr std::size_t kPageBytesMax = 1024 * 1024;
 constexpr std::size_t kNamesBytes = 64;
 // Of leases and sessions.
 constexpr std::size_t kRowsMax = 2'000;
-
-std::string_view view(const void* data, std::size_t size) {
-  return {static_cast<const char*>(data), size};
-}
+// A page takes less time than its way to the node and back.
+constexpr std::size_t kPagesAtOnce = 8;
+constexpr std::size_t kPutsAtOnce = 512;
 
 std::string hex(std::string_view bytes) {
   return absl::BytesToHexString(absl::string_view(bytes.data(), bytes.size()));
 }
 
-std::string text_in(const Json& params, const char* key) {
+std::string string_in(const Json& params, const char* key) {
   return params.value(key, std::string());
 }
 
 // A key in quotes, as the shell prints it: "color".
 std::string quoted_key(const std::string& key) { return absl::StrCat("\"", key, "\""); }
 
-dist_registry_consistency_t consistency_in(const Json& params) {
-  const std::string word = text_in(params, "consistency");
+std::uint8_t consistency_in(const Json& params) {
+  const std::string word = string_in(params, "consistency");
   if (word == "stale") return DIST_REGISTRY_STALE;
   return word == "lease" ? DIST_REGISTRY_LEASE : DIST_REGISTRY_LINEARIZABLE;
 }
@@ -60,123 +64,131 @@ std::string next_key(std::string key) {
   return key;
 }
 
-Json item_json(const dist_registry_item_t& item) {
+Json item_json(const machine::KeyItem& item) {
   return {{"schema_version", 1},
-          {"key", view(item.key, item.key_size)},
-          {"key_hex", hex(view(item.key, item.key_size))},
-          {"value", view(item.value, item.value_size)},
-          {"value_hex", hex(view(item.value, item.value_size))},
-          {"created_revision", item.created},
-          {"modified_revision", item.modified},
+          {"key", text_in(item.key)},
+          {"key_hex", hex(text_in(item.key))},
+          {"value", text_in(item.value)},
+          {"value_hex", hex(text_in(item.value))},
+          {"created_revision", item.created.value},
+          {"modified_revision", item.modified.value},
           {"version", item.version},
-          {"lease", item.lease == 0 ? Json(nullptr) : Json(item.lease)}};
+          {"lease", item.lease.value == 0 ? Json(nullptr) : Json(item.lease.value)}};
 }
 
-Json written(const dist_registry_result_t& result) {
-  return {{"schema_version", 1}, {"revision", result.revision}, {"version", result.version}};
+RpcResult written(const RegistryReply& reply) {
+  if (!reply.ok()) return error_of(reply);
+  const machine::Answer answer = reply.answer();
+  return Json{
+      {"schema_version", 1}, {"revision", answer.revision.value}, {"version", answer.value}};
 }
 
-// The latest answer's, under the name that raft.status has for it.
+// The answer's, under the name that raft.status has for it.
 constexpr const char* kRegistryRevision = "registry_revision";
 
-RpcResult get(dist_registry_t* registry, const Json& params) {
-  const std::string key = text_in(params, "key");
-  dist_registry_item_t item{};
-  const auto error = dist_registry_get(registry, key.data(), key.size(), consistency_in(params),
-                                       timeout_ms(params), &item);
-  if (error == DIST_REGISTRY_NOT_FOUND) {
-    return RpcError::not_found(absl::StrCat("registry: no key ", quoted_key(key)));
+Result get(RegistryCall& call, const Json& params) {
+  const std::string key = string_in(params, "key");
+  const RegistryQuestion question{.request = {.kind = Kind::kGet, .key = bytes_in(key)},
+                                  .consistency = consistency_in(params)};
+  const RegistryReply reply = co_await call.ask(question);
+  if (!reply.ok() && reply.error != DIST_REGISTRY_NOT_FOUND) co_return error_of(reply);
+  machine::KeyItem item;
+  if (!reply.reader().take(item)) {
+    co_return RpcError::not_found(absl::StrCat("registry: no key ", quoted_key(key)));
   }
-  if (error != DIST_REGISTRY_OK) return error_of(error);
   Json answer = item_json(item);
-  answer[kRegistryRevision] = registry->revision();
-  return answer;
+  answer[kRegistryRevision] = reply.answer().revision.value;
+  co_return answer;
 }
 
-RpcResult put(dist_registry_t* registry, const Json& params) {
-  const std::string key = text_in(params, "key"), value = text_in(params, "value");
-  dist_registry_result_t result{};
-  const auto error =
-      dist_registry_put(registry, key.data(), key.size(), value.data(), value.size(),
-                        params.value("lease", std::uint64_t{0}), timeout_ms(params), &result);
-  if (error != DIST_REGISTRY_OK) return error_of(error);
-  return written(result);
+Result put(RegistryCall& call, const Json& params) {
+  const std::string key = string_in(params, "key"), value = string_in(params, "value");
+  const RegistryQuestion question{
+      .request = {.kind = Kind::kPut,
+                  .key = bytes_in(key),
+                  .value = bytes_in(value),
+                  .lease = machine::LeaseId{params.value("lease", std::uint64_t{0})}}};
+  const RegistryReply reply = co_await call.ask(question);
+  co_return written(reply);
 }
 
-RpcResult remove(dist_registry_t* registry, const Json& params) {
-  const std::string key = text_in(params, "key");
+Result remove(RegistryCall& call, const Json& params) {
+  const std::string key = string_in(params, "key");
   const bool is_prefix = params.value("prefix", false);
   const std::string end = is_prefix ? end_of_prefix(key) : "";
-  dist_registry_result_t result{};
+  RegistryQuestion question{
+      .request = {.kind = Kind::kDelete, .key = bytes_in(key), .end = bytes_in(end)}};
+  if (is_prefix) question.request.flags = machine::kOfRange;
+  machine::Answer answer;
   std::uint64_t deleted = 0;
   do {
-    const auto error =
-        is_prefix
-            ? dist_registry_delete_range(registry, key.data(), key.size(), end.data(), end.size(),
-                                         timeout_ms(params), &result)
-            : dist_registry_delete(registry, key.data(), key.size(), timeout_ms(params), &result);
-    if (error != DIST_REGISTRY_OK && error != DIST_REGISTRY_NOT_FOUND) return error_of(error);
-    deleted += result.deleted;
-  } while (result.more);
+    const RegistryReply reply = co_await call.ask(question);
+    if (!reply.ok() && reply.error != DIST_REGISTRY_NOT_FOUND) co_return error_of(reply);
+    answer = reply.answer();
+    deleted += answer.count;
+  } while (answer.more);
   if (deleted == 0) {
-    return RpcError::not_found(
+    co_return RpcError::not_found(
         absl::StrCat("registry: no key ", is_prefix ? "begins with " : "", quoted_key(key)));
   }
-  return Json{{"schema_version", 1}, {"revision", result.revision}, {"deleted", deleted}};
+  Json result = {{"schema_version", 1}, {"revision", answer.revision.value}, {"deleted", deleted}};
+  co_return result;
 }
 
-RpcResult compare_and_swap(dist_registry_t* registry, const Json& params) {
+Result compare_and_swap(RegistryCall& call, const Json& params) {
   if (params.count("if_value") + params.count("if_revision") + params.count("if_absent") != 1) {
-    return RpcError::invalid_params("/params: expected one of if_value, if_revision and if_absent");
+    co_return RpcError::invalid_params(
+        "/params: expected one of if_value, if_revision and if_absent");
   }
-  const std::string key = text_in(params, "key"), value = text_in(params, "value");
-  const std::string expected = text_in(params, "if_value");
-  const dist_registry_compare_t compare{
-      .condition = params.contains("if_absent")  ? DIST_REGISTRY_IF_ABSENT
-                   : params.contains("if_value") ? DIST_REGISTRY_IF_VALUE
-                                                 : DIST_REGISTRY_IF_REVISION,
-      .revision = params.value("if_revision", std::uint64_t{0}),
-      .expected = expected.data(),
-      .expected_size = expected.size()};
-  dist_registry_result_t result{};
-  const auto error =
-      dist_registry_compare_and_swap(registry, key.data(), key.size(), &compare, value.data(),
-                                     value.size(), 0, timeout_ms(params), &result);
-  if (error == DIST_REGISTRY_COMPARE_FAILED) {
-    return RpcError::failed(absl::StrCat(
-        "registry: ", quoted_key(key), " is not as expected, ",
-        result.version == 0 ? "it is not there"
-                            : absl::StrCat("its last change was at revision ", result.version)));
-  }
-  if (error != DIST_REGISTRY_OK) return error_of(error);
-  return written(result);
+  const std::string key = string_in(params, "key"), value = string_in(params, "value");
+  const std::string expected = string_in(params, "if_value");
+  const RegistryQuestion question{
+      .request = {.kind = Kind::kCompareAndSwap,
+                  .flags = params.contains("if_absent")  ? machine::kIfAbsent
+                           : params.contains("if_value") ? machine::kIfValue
+                                                         : machine::kIfRevision,
+                  .key = bytes_in(key),
+                  .value = bytes_in(value),
+                  .expected = bytes_in(expected),
+                  .revision = machine::Revision{params.value("if_revision", std::uint64_t{0})}}};
+  const RegistryReply reply = co_await call.ask(question);
+  if (reply.error != DIST_REGISTRY_COMPARE_FAILED) co_return written(reply);
+  const std::uint64_t changed = reply.answer().value;
+  std::string state = "it is not there";
+  if (changed != 0) state = absl::StrCat("its last change was at revision ", changed);
+  co_return RpcError::failed(
+      absl::StrCat("registry: ", quoted_key(key), " is not as expected, ", state));
 }
 
-RpcResult range(dist_registry_t* registry, const Json& params) {
-  const std::string prefix = text_in(params, "prefix");
-  const std::string from = params.value("from", prefix), end = end_of_prefix(prefix);
-  std::array<dist_registry_item_t, kItemsMax> items;
-  auto count = static_cast<std::uint32_t>(params.value("limit", items.size()));
-  bool more = false;
-  const auto error =
-      dist_registry_range(registry, from.data(), from.size(), end.data(), end.size(),
-                          consistency_in(params), timeout_ms(params), items.data(), &count, &more);
-  if (error != DIST_REGISTRY_OK) return error_of(error);
-  Json answer = {
-      {"schema_version", 1}, {kRegistryRevision, registry->revision()}, {"keys", Json::array()}};
+Json range_json(machine::AnswerReader items) {
+  Json answer = {{"schema_version", 1},
+                 {kRegistryRevision, items.answer().revision.value},
+                 {"keys", Json::array()}};
   std::size_t bytes = 0, taken = 0;
-  for (; taken < count && bytes < kItemBytesMax; ++taken) {
-    Json item = item_json(items[taken]);
-    item.erase("schema_version");
-    answer["keys"].push_back(std::move(item));
-    bytes += items[taken].key_size + items[taken].value_size;
+  machine::KeyItem item;
+  std::string_view last;
+  for (; bytes < kItemBytesMax && items.take(item); ++taken) {
+    answer["keys"].push_back(item_json(item));
+    answer["keys"].back().erase("schema_version");
+    bytes += item.key.size() + item.value.size();
+    last = text_in(item.key);
   }
-  answer["more"] = taken > 0 && (more || taken < count);
-  if (answer["more"] == true) {
-    const dist_registry_item_t& last = items[taken - 1];
-    answer["next"] = {{"hex", hex(next_key(std::string(view(last.key, last.key_size))))}};
-  }
+  answer["more"] = taken > 0 && (items.answer().more || taken < items.answer().count);
+  if (answer["more"] == true) answer["next"] = {{"hex", hex(next_key(std::string(last)))}};
   return answer;
+}
+
+Result range(RegistryCall& call, const Json& params) {
+  const std::string prefix = string_in(params, "prefix");
+  const std::string from = params.value("from", prefix), end = end_of_prefix(prefix);
+  const RegistryQuestion question{.request = {.kind = Kind::kRange,
+                                              .key = bytes_in(from),
+                                              .end = bytes_in(end),
+                                              .limit = params.value("limit", kItemsMax)},
+                                  .consistency = consistency_in(params)};
+  const RegistryReply reply = co_await call.ask(question);
+  if (!reply.ok()) co_return error_of(reply);
+  co_return range_json(reply.reader());
 }
 
 // As parameters are: a text, or two digits a byte.
@@ -185,8 +197,8 @@ Json bytes_json(std::string_view bytes) {
   return {{"hex", hex(bytes)}};
 }
 
-RpcError error_of_reading(dist_registry_error_t error) {
-  switch (error) {
+RpcError error_of_reading(const RegistryReply& reply) {
+  switch (reply.error) {
     case DIST_REGISTRY_COMPACTED:
       return RpcError::conflict(
           "registry: this reading of all keys has ended: the node was restarted, or took over the "
@@ -200,188 +212,263 @@ RpcError error_of_reading(dist_registry_error_t error) {
           "registry: a key with its value is larger than this node's /limits/message_bytes_max; "
           "mend: raise that, or ask a node where it is higher (--node N)");
     default:
-      return error_of(error);
+      return error_of(reply);
   }
 }
 
-// Each answer has several of the node's pages.
-RpcResult read_all(dist_registry_t* registry, const Json& params) {
-  dist_registry::Reading reading;
-  reading.id = params.value("reading", std::uint64_t{0});
-  reading.last_key = text_in(params, "after");
+// All keys as they were at one moment, as far as one answer of read_all has them.
+struct Reading {
+  std::uint64_t id = 0;  // 0: not begun
+  std::string last_key;
+  std::uint64_t revision = 0, keys_total = 0;
+  bool more = true;
   Json keys = Json::array();
   std::size_t bytes = 0;
-  const auto take = [&](const dist_registry_item_t& item) {
-    Json key = {{"key", bytes_json(view(item.key, item.key_size))},
-                {"value", bytes_json(view(item.value, item.value_size))}};
-    if (item.lease != 0) key["lease"] = item.lease;
-    keys.push_back(std::move(key));
-    bytes += kNamesBytes + item.key_size + item.value_size;
-  };
-  const Nanos enough = monotonic_now() + milliseconds(timeout_ms(params)) / 2;
-  while (reading.more && bytes < kPageBytesMax) {
-    if (!keys.empty() && monotonic_now() > enough) break;
-    const auto error =
-        registry->read_all(reading, consistency_in(params), timeout_ms(params), take);
-    if (error != DIST_REGISTRY_OK) return error_of_reading(error);
+
+  // Only the first page needs a leader.
+  std::vector<RegistryQuestion> questions(std::uint8_t consistency) const {
+    if (id == 0) return {{.request = {.kind = Kind::kReadAll}, .consistency = consistency}};
+    const RegistryQuestion next_page{.request = {.kind = Kind::kReadAll,
+                                                 .flags = machine::kNextPage,
+                                                 .reading = machine::ReadingId{id}},
+                                     .consistency = DIST_REGISTRY_STALE};
+    std::vector<RegistryQuestion> pages(kPagesAtOnce, next_page);
+    pages.front().request.flags = 0;
+    pages.front().request.key = bytes_in(last_key);
+    return pages;
   }
-  return Json{{"schema_version", 1},          {"reading", reading.id},
-              {"revision", reading.revision}, {"keys_total", reading.keys},
-              {"keys", std::move(keys)},      {"more", reading.more}};
+
+  // Stops at a gap, as after a page that was asked twice. Invariant: the first one is no error.
+  void take(const std::vector<RegistryReply>& pages) {
+    std::uint64_t keys_before = pages.front().reader().next().skip;
+    for (const RegistryReply& reply : pages) {
+      machine::AnswerReader page = reply.reader();
+      if (!more || !reply.ok() || page.next().skip != keys_before) return;
+      keys_before += page.answer().count;
+      id = page.answer().value;
+      revision = page.answer().revision.value;
+      keys_total = page.next().number;
+      more = page.answer().more;
+      for (machine::KeyItem item; page.take(item);) {
+        keys.push_back(
+            {{"key", bytes_json(text_in(item.key))}, {"value", bytes_json(text_in(item.value))}});
+        if (item.lease.value != 0) keys.back()["lease"] = item.lease.value;
+        bytes += kNamesBytes + item.key.size() + item.value.size();
+        last_key = text_in(item.key);
+      }
+    }
+  }
+};
+
+// Each answer has several of the node's pages.
+Result read_all(RegistryCall& call, const Json& params) {
+  Reading reading;
+  reading.id = params.value("reading", std::uint64_t{0});
+  reading.last_key = string_in(params, "after");
+  const Nanos enough = monotonic_now() + call.patience() / 2;
+  while (reading.more && reading.bytes < kPageBytesMax) {
+    if (!reading.keys.empty() && monotonic_now() > enough) break;
+    std::vector<RegistryQuestion> questions = reading.questions(consistency_in(params));
+    const std::vector<RegistryReply> pages = co_await call.ask_all(questions);
+    if (!pages.front().ok()) co_return error_of_reading(pages.front());
+    reading.take(pages);
+  }
+  Json answer = {{"schema_version", 1},
+                 {"reading", reading.id},
+                 {"revision", reading.revision},
+                 {"keys_total", reading.keys_total},
+                 {"more", reading.more}};
+  answer["keys"] = std::move(reading.keys);
+  co_return answer;
 }
 
-// Why a watch cannot go on from where it was, and how it can. `position.compacted` is either the
-// end of what is gone, or the registry's own revision.
-RpcError lost_history(const dist_registry_watch_t& position) {
+// Why a watch cannot go on from the revision `from`, and how it can. `compacted` is either the end
+// of what is gone, or the registry's own revision.
+RpcError lost_history(std::uint64_t from, std::uint64_t compacted) {
   const std::string why =
-      position.next_revision <= position.compacted
-          ? absl::StrCat("events from revision ", position.next_revision, " to ",
-                         position.compacted, " are no longer kept")
-          : absl::StrCat("revision ", position.next_revision, " lies ahead: the registry is at ",
-                         position.compacted, ", as after a restore");
+      from <= compacted
+          ? absl::StrCat("events from revision ", from, " to ", compacted, " are no longer kept")
+          : absl::StrCat("revision ", from, " lies ahead: the registry is at ", compacted,
+                         ", as after a restore");
   return RpcError::failed(absl::StrCat("registry: ", why,
                                        "; mend: read the keys again (ringroad registry range), and "
                                        "watch with --from ",
-                                       position.compacted + 1));
+                                       compacted + 1));
 }
 
-RpcResult watch(dist_registry_t* registry, const Json& params) {
-  const std::string key = text_in(params, "key"), end = end_of_prefix(key);
-  const bool is_prefix = params.value("prefix", false);
-  dist_registry_watch_t position{.next_revision = params.value("from_revision", std::uint64_t{0}),
-                                 .next_skip = params.value("skip", std::uint32_t{0}),
-                                 .count = 0,
-                                 .compacted = 0};
-  std::array<dist_registry_event_t, 64> events;
-  const auto error =
-      dist_registry_watch(registry, key.data(), key.size(), is_prefix ? end.data() : nullptr,
-                          end.size(), timeout_ms(params), events.data(), events.size(), &position);
-  if (error == DIST_REGISTRY_COMPACTED) return lost_history(position);
-  if (error != DIST_REGISTRY_OK) return error_of(error);
-  static constexpr std::array<const char*, 3> kTypes = {"put", "deleted", "expired"};
-  Json told = Json::array();
-  for (std::uint32_t i = 0; i < position.count; ++i) {
-    Json event = item_json(events[i].item);
-    event["event"] = kTypes[static_cast<std::size_t>(events[i].type) % kTypes.size()];
-    told.push_back(std::move(event));
+Json events_json(const RegistryReply& reply) {
+  static constexpr std::array<const char*, machine::kEventTypes> kTypes = {"put", "deleted",
+                                                                           "expired"};
+  Json events = Json::array();
+  machine::AnswerReader reader = reply.reader();
+  for (machine::EventItem event; reader.take(event);) {
+    events.push_back(item_json(event.key));
+    events.back()["event"] = kTypes[static_cast<std::size_t>(event.type)];
   }
-  return Json{{"schema_version", 1},
-              {"events", std::move(told)},
-              {"next_revision", position.next_revision},
-              {"next_skip", position.next_skip}};
+  return {{"schema_version", 1},
+          {"events", std::move(events)},
+          {"next_revision", reply.next.number},
+          {"next_skip", reply.next.skip}};
 }
 
-RpcResult grant_lease(dist_registry_t* registry, const Json& params) {
+Result watch(RegistryCall& call, const Json& params) {
+  const std::string key = string_in(params, "key"), end = end_of_prefix(key);
+  const std::uint64_t from = params.value("from_revision", std::uint64_t{0});
+  RegistryQuestion question{.request = {.kind = Kind::kWatch,
+                                        .key = bytes_in(key),
+                                        .revision = machine::Revision{from},
+                                        .limit = kEventsMax,
+                                        .skip = from == 0 ? 0 : params.value("skip", 0U)},
+                            .flags = host::kWaits};
+  if (params.value("prefix", false)) {
+    question.request.flags = machine::kOfRange;
+    question.request.end = bytes_in(end);
+  }
+  const RegistryReply reply = co_await call.ask(question);
+  if (reply.error == DIST_REGISTRY_COMPACTED) {
+    co_return lost_history(reply.next.number, reply.answer().value);
+  }
+  if (!reply.ok()) co_return error_of(reply);
+  co_return events_json(reply);
+}
+
+Result grant_lease(RegistryCall& call, const Json& params) {
   const auto ttl_seconds = params.at("ttl_seconds").get<double>();
-  std::uint64_t lease = 0;
-  const auto error = dist_registry_lease_grant(
-      registry, static_cast<std::uint64_t>(ttl_seconds * 1e3), timeout_ms(params), &lease);
-  if (error != DIST_REGISTRY_OK) return error_of(error);
-  return Json{{"schema_version", 1}, {"lease", lease}, {"ttl_seconds", ttl_seconds}};
+  const RegistryQuestion question{
+      .request = {.kind = Kind::kGrantLease,
+                  .time = milliseconds(static_cast<std::int64_t>(ttl_seconds * 1e3))}};
+  const RegistryReply reply = co_await call.ask(question);
+  if (!reply.ok()) co_return error_of(reply);
+  Json answer = {
+      {"schema_version", 1}, {"lease", reply.answer().value}, {"ttl_seconds", ttl_seconds}};
+  co_return answer;
 }
 
-RpcResult keep_lease(dist_registry_t* registry, const Json& params) {
+Result change_lease(RegistryCall& call, const Json& params, Kind kind, const char* verb) {
   const auto lease = params.at("lease").get<std::uint64_t>();
-  const auto error = dist_registry_lease_keep_alive(registry, lease, timeout_ms(params));
-  if (error != DIST_REGISTRY_OK) return error_of(error);
-  return Json{{"schema_version", 1}, {"lease", lease}, {"verb", "keep"}};
+  const RegistryQuestion question{.request = {.kind = kind, .lease = machine::LeaseId{lease}}};
+  const RegistryReply reply = co_await call.ask(question);
+  if (!reply.ok()) co_return error_of(reply);
+  Json answer = {{"schema_version", 1}, {"lease", lease}, {"verb", verb}};
+  co_return answer;
 }
 
-RpcResult revoke_lease(dist_registry_t* registry, const Json& params) {
-  const auto lease = params.at("lease").get<std::uint64_t>();
-  const auto error = dist_registry_lease_revoke(registry, lease, timeout_ms(params), nullptr);
-  if (error != DIST_REGISTRY_OK) return error_of(error);
-  return Json{{"schema_version", 1}, {"lease", lease}, {"verb", "revoke"}};
+Result keep_lease(RegistryCall& call, const Json& params) {
+  return change_lease(call, params, Kind::kKeepLease, "keep");
 }
 
-// Who holds them, and how long they last if nobody keeps them. What was granted by an earlier
-// release has no holder, and a program that was never here has no name.
-template <dist_registry::Holds kWhat>
-RpcResult list_holds(dist_registry_t* registry, const Json& params) {
-  constexpr bool kIsLeases = kWhat == dist_registry::Holds::kLeases;
-  std::map<std::uint32_t, std::string> names;
-  auto error = registry->names(timeout_ms(params), names);
-  Json rows = Json::array();
-  const auto take = [&](const dist_registry::Hold& hold) {
-    const auto name = names.find(hold.program);
-    Json row = {{kIsLeases ? "lease" : "session", hold.id},
-                {"node_id", hold.node == kNoNode ? Json(nullptr) : Json(hold.node.value)},
-                {"program", name == names.end() ? Json(nullptr) : Json(name->second)},
-                {"ttl_seconds", static_cast<double>(hold.ttl_ms) / 1e3},
-                {"left_seconds", static_cast<double>(hold.left_ms) / 1e3}};
-    if (kIsLeases) {
-      row["keys"] = hold.keys;
-      row["first_key"] = hold.keys == 0 ? Json(nullptr) : bytes_json(hold.first_key);
-    }
-    rows.push_back(std::move(row));
+Result revoke_lease(RegistryCall& call, const Json& params) {
+  return change_lease(call, params, Kind::kRevokeLease, "revoke");
+}
+
+// What was granted by an earlier release has no holder, and a program that was never here has no
+// name.
+Json hold_json(const machine::HoldItem& item, bool is_lease,
+               const std::map<std::uint32_t, std::string>& names) {
+  const auto in_seconds = [](Nanos time) {
+    const std::int64_t whole_ms = time.count / 1'000'000;
+    return static_cast<double>(whole_ms) / 1e3;
   };
-  std::uint64_t after = params.value("after", std::uint64_t{0});
+  const machine::Holder holder = machine::holder_of(item.time_to_live);
+  const auto name = names.find(holder.program);
+  Json row = {{is_lease ? "lease" : "session", item.id},
+              {"node_id", holder.node == kNoNode ? Json(nullptr) : Json(holder.node.value)},
+              {"program", name == names.end() ? Json(nullptr) : Json(name->second)},
+              {"ttl_seconds", in_seconds(item.time_to_live)},
+              {"left_seconds", in_seconds(item.left)}};
+  if (is_lease) {
+    row["keys"] = item.keys;
+    row["first_key"] = item.keys == 0 ? Json(nullptr) : bytes_json(text_in(item.first_key));
+  }
+  return row;
+}
+
+// Who holds them, and how long they last if nobody keeps them.
+Result list_holds(RegistryCall& call, const Json& params, Kind kind) {
+  const bool of_leases = kind == Kind::kListLeases;
+  RegistryQuestion question{.verb = host::RegistryVerb::kNames};
+  RegistryReply reply = co_await call.ask(question);
+  if (!reply.ok()) co_return error_of(reply);
+  std::map<std::uint32_t, std::string> names;
+  for (const host::NameRow& row : read_names(reply.body)) names[row.number] = row.name;
+  question = {.request = {.kind = kind, .after = params.value("after", std::uint64_t{0})}};
+  Json rows = Json::array();
   bool more = true;
-  while (error == DIST_REGISTRY_OK && more && rows.size() < kRowsMax) {
-    error = registry->list(kWhat, after, more, timeout_ms(params), take);
-  }
-  if (error != DIST_REGISTRY_OK) return error_of(error);
-  return Json{
-      {"schema_version", 1}, {kIsLeases ? "leases" : "sessions", std::move(rows)}, {"more", more}};
-}
-
-// Replaces each {"hex": ...} among the parameters by its bytes. Returns the first one that is none.
-std::optional<RpcError> read_bytes(Json& params) {
-  for (auto& [name, value] : params.items()) {
-    if (!value.is_object()) continue;
-    const auto digits = value.at("hex").get<std::string>();
-    const bool is_hex = digits.size() % 2 == 0 &&
-                        digits.find_first_not_of("0123456789abcdefABCDEF") == std::string::npos;
-    if (!is_hex) {
-      return RpcError::invalid_params(absl::StrCat("/params/", name, "/hex: \"",
-                                                   digits.substr(0, 20),
-                                                   "\" is not bytes; expected two digits a byte"));
+  while (more && rows.size() < kRowsMax) {
+    reply = co_await call.ask(question);
+    if (!reply.ok()) co_return error_of(reply);
+    machine::AnswerReader page = reply.reader();
+    const std::uint64_t before = question.request.after;
+    for (machine::HoldItem item; page.take(item);) {
+      rows.push_back(hold_json(item, of_leases, names));
+      question.request.after = item.id;
     }
-    value = absl::HexStringToBytes(digits);
+    more = page.answer().more && question.request.after != before;
   }
-  return std::nullopt;
+  Json answer = {{"schema_version", 1}, {"more", more}};
+  answer[of_leases ? "leases" : "sessions"] = std::move(rows);
+  co_return answer;
 }
 
-// An error only if not even the first one is written. A later call for the rest gets the reason.
-RpcResult put_all(dist_registry_t* registry, const Json& params) {
-  std::vector<Json> items = params.at("items").get<std::vector<Json>>();
-  std::vector<dist_registry::Put> puts;
+Result list_leases(RegistryCall& call, const Json& params) {
+  return list_holds(call, params, Kind::kListLeases);
+}
+
+Result list_sessions(RegistryCall& call, const Json& params) {
+  return list_holds(call, params, Kind::kListSessions);
+}
+
+// Writes keys without a lease, many at a time and in any order. The result says how many of the
+// first ones are written; those behind the next one may be. It is an error only if not even the
+// first one is written: a later call for the rest gets the reason.
+Result put_all(RegistryCall& call, const Json& params) {
+  Json items = params.at("items");
+  std::vector<RegistryQuestion> puts;
   for (Json& item : items) {
-    if (auto error = read_bytes(item)) return *error;
-    puts.push_back({.key = item["key"].get_ref<const std::string&>(),
-                    .value = item["value"].get_ref<const std::string&>()});
+    if (auto error = read_bytes(item)) co_return *error;
+    puts.push_back({.request = {.kind = Kind::kPut,
+                                .key = bytes_in(item["key"].get_ref<const std::string&>()),
+                                .value = bytes_in(item["value"].get_ref<const std::string&>())},
+                    .flags = host::kOfService});  // what a backup holds has fitted before
   }
-  registry->ask_for(host::kOfService);  // what a backup holds has fitted before
-  dist_registry_error_t error = DIST_REGISTRY_OK;
-  const std::size_t written = registry->put_all(puts, timeout_ms(params), error);
-  if (written == 0 && error != DIST_REGISTRY_OK) return error_of(error);
-  return Json{{"schema_version", 1}, {"written", written}};
-}
-
-template <RegistryCalls::Call kCall>
-RpcResult with_bytes(dist_registry_t* registry, const Json& params) {
-  Json read = params;
-  if (auto error = read_bytes(read)) return *error;
-  return kCall(registry, read);
+  const Nanos enough = monotonic_now() + call.patience() / 2;
+  std::vector<RegistryReply> replies;  // of the first puts
+  std::size_t done = 0;
+  for (; done < puts.size(); ++done) {
+    if (done == replies.size()) {
+      if (done > 0 && monotonic_now() > enough) break;
+      const auto some = std::span(puts).subspan(done, std::min(kPutsAtOnce, puts.size() - done));
+      std::vector<RegistryReply> more = co_await call.ask_all(some);
+      std::ranges::move(more, std::back_inserter(replies));
+    }
+    if (!replies[done].ok() && monotonic_now() < enough) {
+      RegistryReply alone = co_await call.ask(puts[done]);  // so it may find room
+      replies[done] = std::move(alone);
+    }
+    if (!replies[done].ok()) break;
+  }
+  if (done == 0 && !replies.empty()) co_return error_of(replies.front());
+  Json answer = {{"schema_version", 1}, {"written", done}};
+  co_return answer;
 }
 
 }  // namespace
 
 std::vector<Method> registry_methods() {
   return {
-      {.name = "registry.get", .ask = with_bytes<get>},
-      {.name = "registry.put", .ask = with_bytes<put>},
+      {.name = "registry.get", .ask = get},
+      {.name = "registry.put", .ask = put},
       {.name = "registry.put_all", .ask = put_all},
-      {.name = "registry.delete", .ask = with_bytes<remove>},
-      {.name = "registry.cas", .ask = with_bytes<compare_and_swap>},
-      {.name = "registry.range", .ask = with_bytes<range>},
-      {.name = "registry.read_all", .ask = with_bytes<read_all>},
-      {.name = "registry.watch", .ask = with_bytes<watch>, .waits = true},
+      {.name = "registry.delete", .ask = remove},
+      {.name = "registry.cas", .ask = compare_and_swap},
+      {.name = "registry.range", .ask = range},
+      {.name = "registry.read_all", .ask = read_all},
+      {.name = "registry.watch", .ask = watch},
       {.name = "lease.grant", .ask = grant_lease},
       {.name = "lease.keep", .ask = keep_lease},
       {.name = "lease.revoke", .ask = revoke_lease},
-      {.name = "lease.list", .ask = list_holds<dist_registry::Holds::kLeases>},
-      {.name = "session.list", .ask = list_holds<dist_registry::Holds::kSessions>},
+      {.name = "lease.list", .ask = list_leases},
+      {.name = "session.list", .ask = list_sessions},
   };
 }
 

@@ -23,7 +23,7 @@ RpcError no_such_process() {
 }
 
 asio::awaitable<RpcResult> enroll(MethodParts& parts, Json params, Client client) {
-  const auto service = std::make_shared<ServiceRecord>();
+  const auto service = std::make_unique<ServiceRecord>();
   const std::string fault = read_service(params, *service);
   if (!fault.empty()) co_return RpcError::invalid_params(absl::StrCat("/params", fault));
   const LocalNodeConfig& node = parts.state.config().local_node;
@@ -33,13 +33,14 @@ asio::awaitable<RpcResult> enroll(MethodParts& parts, Json params, Client client
   service->process_started = start_of_process(service->process);
   service->registered_ms = static_cast<std::uint64_t>(wall_clock_now().count / 1'000'000);
   if (service->process_started == 0) co_return no_such_process();
-  RpcResult result = co_await parts.services.enroll(service);
+  RpcResult result = co_await parts.services.registry().enroll(*service);
   co_return result;
 }
 
 asio::awaitable<RpcResult> withdraw(MethodParts& parts, const Json& params, const Client& client) {
-  return parts.services.withdraw(params.at("type").get<std::string>(),
-                                 params.at("name").get<std::string>(), client->process());
+  return parts.services.registry().withdraw(params.at("type").get<std::string>(),
+                                            params.at("name").get<std::string>(),
+                                            client->process());
 }
 
 Json listed_service(const ServiceTable& table, std::uint32_t slot, std::int64_t now_ms) {

@@ -18,19 +18,24 @@ std::vector<Method> status_methods() {
       {.name = "node.status",
        .read =
            [](MethodParts& parts, const Json&) {
-             return node_status(parts.state, parts.process(), parts.keeper, monotonic_now());
+             return node_status(parts.state, parts.process(), parts.restart_commands,
+                                monotonic_now());
            }},
       {.name = "cluster.status",
        .read =
            [](MethodParts& parts, const Json&) {
-             return cluster_status(parts.state, parts.keeper, monotonic_now());
+             return cluster_status(parts.state, parts.restart_commands, monotonic_now());
            }},
       {.name = "port.list",
-       .read = [](MethodParts& parts,
-                  const Json&) { return port_list(parts.state, parts.keeper, monotonic_now()); }},
+       .read =
+           [](MethodParts& parts, const Json&) {
+             return port_list(parts.state, parts.restart_commands, monotonic_now());
+           }},
       {.name = "app.list",
-       .read = [](MethodParts& parts,
-                  const Json&) { return app_list(parts.state, parts.keeper, monotonic_now()); }},
+       .read =
+           [](MethodParts& parts, const Json&) {
+             return app_list(parts.state, parts.restart_commands, monotonic_now());
+           }},
   };
 }
 

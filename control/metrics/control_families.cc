@@ -145,6 +145,7 @@ constexpr std::pair<std::uint16_t, const char*> kProblems[] = {
     {kProblemBuffersLow, "buffers_low"},
     {kProblemDropsGrowing, "drops"},
     {kProblemUnread, "unread_messages"},
+    {kProblemSlowReader, "slow_reader"},
     {kProblemNoReceiver, "no_receiver"},
     {kProblemLoss, "loss"},
     {kProblemNoRoom, "no_room"},

@@ -1,14 +1,11 @@
-// An event loop in a thread of its own serves all clients at once, so that none waits for another.
 // Each visit is a coroutine: it reads a request, takes a snapshot, prints it, writes it and hangs
-// up. No exception may end the thread: after one, the visit ends without an answer.
+// up. So no client waits for another's bytes. After an exception the visit ends without an answer.
 //
-// A port that is taken is no reason not to start: the next free one of a few is. The thread is made
-// with all signals blocked, since those are the process' own loop's.
+// Answers are made in turn, each followed by a pause as long as it took. So scrapers cannot keep
+// the loop from its other work. Probes cost little, and do not wait behind them.
 //
-// Invariant: the thread writes nothing of the process's: it reads a snapshot, which is a copy.
+// A port that is taken is no reason not to start: the next free one of a few is.
 #include "control/metrics/metrics_server.h"
-
-#include <signal.h>
 
 #include <algorithm>
 #include <chrono>
@@ -16,7 +13,6 @@
 #include <optional>
 #include <set>
 #include <string_view>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -27,12 +23,14 @@
 #include "asio/io_context.hpp"
 #include "asio/ip/tcp.hpp"
 #include "asio/steady_timer.hpp"
-#include "control/accept_loop.h"
+#include "control/base/accept_loop.h"
+#include "control/base/turns.h"
 #include "control/metrics/node_collector.h"
 #include "control/metrics/tcp_user.h"
 #include "control/page/http_visit.h"
 #include "control/rpc/socket_stream.h"
 #include "dataplane/net/address.h"
+#include "dataplane/system/clock.h"
 #include "dataplane/system/seats.h"
 
 namespace ringroad::control {
@@ -83,6 +81,11 @@ HttpAnswer readiness(const MetricsSnapshot& snapshot) {
   return {.status = 503, .body = text + snapshot.unready + "\n"};
 }
 
+bool is_probe(std::string_view text) {
+  const auto request = parse_http_request(text);
+  return request && (request->path == "/healthz" || request->path == "/readyz");
+}
+
 HttpAnswer answer_to(std::string_view text, const Ends& ends, SnapshotSource& source) {
   const auto request = parse_http_request(text);
   if (!request) {
@@ -125,22 +128,6 @@ std::string text_of(const tcp::endpoint& place) {
   return absl::StrFormat("%s:%d", place.address().to_string(), place.port());
 }
 
-// Threads started meanwhile take no signals: those are for the process' own loop.
-class SignalsBlocked {
- public:
-  SignalsBlocked() {
-    sigset_t all;
-    sigfillset(&all);
-    ::pthread_sigmask(SIG_SETMASK, &all, &before_);
-  }
-  ~SignalsBlocked() { ::pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
-  SignalsBlocked(const SignalsBlocked&) = delete;
-  SignalsBlocked& operator=(const SignalsBlocked&) = delete;
-
- private:
-  sigset_t before_;
-};
-
 // One client, from its coming to its going.
 struct Visit {
   Visit(asio::io_context& loop, tcp::socket socket, std::uint64_t visit)
@@ -159,30 +146,25 @@ using VisitPointer = std::shared_ptr<Visit>;
 
 }  // namespace
 
-struct MetricsServer::Impl {
-  explicit Impl(SnapshotSource& served) : source(served) {}
-  ~Impl() {
-    loop.stop();
-    if (thread.joinable()) thread.join();
-  }
-  Impl(const Impl&) = delete;
-  Impl& operator=(const Impl&) = delete;
+// Its coroutines share it, since they end after the server.
+struct MetricsServer::Impl : std::enable_shared_from_this<Impl> {
+  Impl(asio::io_context& on, SnapshotSource& served) : loop(on), source(served) {}
 
   asio::error_code listen(const tcp::endpoint& place);
-  void run();
   void receive(tcp::socket socket);
   asio::awaitable<void> serve(VisitPointer visit);
-  asio::awaitable<void> answer(Visit& visit);
+  asio::awaitable<void> answer(VisitPointer visit);
 
+  asio::io_context& loop;
   SnapshotSource& source;
-  asio::io_context loop{1};
   tcp::acceptor acceptor{loop};
-  asio::steady_timer pause{loop};
+  asio::steady_timer accept_pause{loop}, answer_pause{loop};
+  Turns answers{loop};
+  Nanos next_answer;
   std::set<VisitPointer> visits;
   std::uint64_t count = 0;  // of visits
   std::string address;
   bool has_moved = false;
-  std::thread thread;
 };
 
 asio::error_code MetricsServer::Impl::listen(const tcp::endpoint& place) {
@@ -193,15 +175,6 @@ asio::error_code MetricsServer::Impl::listen(const tcp::endpoint& place) {
   if (!error) acceptor.bind(place, error);
   if (!error) acceptor.listen(asio::socket_base::max_listen_connections, error);
   return error;
-}
-
-void MetricsServer::Impl::run() {
-  while (!loop.stopped()) {
-    try {
-      loop.run();
-    } catch (const std::exception&) {  // out of memory: the others go on
-    }
-  }
 }
 
 void MetricsServer::Impl::receive(tcp::socket socket) {
@@ -223,12 +196,12 @@ void MetricsServer::Impl::receive(tcp::socket socket) {
   visit->deadline.async_wait([visit](asio::error_code error) {
     if (!error) visit->stream.close();
   });
-  asio::co_spawn(loop, serve(visit), asio::detached);
+  asio::co_spawn(loop, serve(visit), [self = shared_from_this()](const std::exception_ptr&) {});
 }
 
 asio::awaitable<void> MetricsServer::Impl::serve(VisitPointer visit) {
   try {
-    co_await answer(*visit);
+    co_await answer(visit);
   } catch (const std::exception&) {  // out of memory: hang up
   }
   visit->deadline.cancel();
@@ -236,26 +209,36 @@ asio::awaitable<void> MetricsServer::Impl::serve(VisitPointer visit) {
   visits.erase(visit);
 }
 
-asio::awaitable<void> MetricsServer::Impl::answer(Visit& visit) {
-  const auto request = co_await read_http_request(visit.stream);
+asio::awaitable<void> MetricsServer::Impl::answer(VisitPointer visit) {
+  const auto request = co_await read_http_request(visit->stream);
   if (!request) co_return;
-  visit.has_asked = true;
-  const HttpAnswer answer = answer_to(*request, visit.ends, source);
-  co_await write_http_answer(visit.stream, answer, !request->starts_with("HEAD "));
+  visit->has_asked = true;
+  Turns::Turn turn;
+  if (!is_probe(*request)) {
+    turn = co_await answers.take();
+    if (visits.contains(visit)) co_await wait_for(answer_pause, next_answer - monotonic_now());
+  }
+  if (!visits.contains(visit)) co_return;  // it has made room, or the server is gone
+  const Nanos begun = monotonic_now();
+  const HttpAnswer answer = answer_to(*request, visit->ends, source);
+  if (turn != nullptr) next_answer = monotonic_now() + (monotonic_now() - begun);
+  turn.reset();
+  co_await write_http_answer(visit->stream, answer, !request->starts_with("HEAD "));
   // A client that still sends would lose the answer if the connection were closed now.
   asio::error_code error;
-  visit.stream.socket().shutdown(tcp::socket::shutdown_send, error);
+  visit->stream.socket().shutdown(tcp::socket::shutdown_send, error);
   std::string rest(kRequestBytesMax, '\0');
   for (int reads = 0; !error && reads < kLastReadsMax; ++reads) {
-    co_await visit.stream.read_some(asio::buffer(rest), error);
+    co_await visit->stream.read_some(asio::buffer(rest), error);
   }
 }
 
-absl::StatusOr<std::unique_ptr<MetricsServer>> MetricsServer::start(const std::string& listen,
+absl::StatusOr<std::unique_ptr<MetricsServer>> MetricsServer::start(asio::io_context& loop,
+                                                                    const std::string& listen,
                                                                     SnapshotSource& source) {
   const auto asked = parse_place(listen);
   if (!asked.ok()) return asked.status();
-  auto impl = std::make_unique<Impl>(source);
+  auto impl = std::make_shared<Impl>(loop, source);
   const int ports = asked->port() == 0 ? 1 : std::min<int>(kPortsMax, 0x10000 - asked->port());
   tcp::endpoint place = *asked;
   asio::error_code error;
@@ -271,35 +254,31 @@ absl::StatusOr<std::unique_ptr<MetricsServer>> MetricsServer::start(const std::s
         "the configuration chooses another",
         text_of(*asked), place.port()));
   }
-  std::string fault = error ? error.message() : "";
-  if (!error) {
-    impl->address = text_of(impl->acceptor.local_endpoint());
-    const auto receive = [raw = impl.get()](tcp::socket socket) {
-      try {
-        raw->receive(std::move(socket));
-      } catch (const std::exception&) {  // out of memory: hang up
-      }
-    };
-    const auto say_nothing = [](const std::string&) {};
-    asio::co_spawn(impl->loop, accept_loop(impl->acceptor, impl->pause, say_nothing, receive),
-                   asio::detached);
-    const SignalsBlocked blocked;
-    try {
-      impl->thread = std::thread([raw = impl.get()] { raw->run(); });
-    } catch (const std::exception& failure) {
-      fault = absl::StrFormat("no thread can be started: %s", failure.what());
-    }
-  }
-  if (!fault.empty()) {
+  if (error) {
     return absl::UnavailableError(
-        absl::StrFormat("metrics: cannot listen at %s: %s", text_of(place), fault));
+        absl::StrFormat("metrics: cannot listen at %s: %s", text_of(place), error.message()));
   }
+  impl->address = text_of(impl->acceptor.local_endpoint());
+  const auto receive = [impl](tcp::socket socket) {
+    try {
+      impl->receive(std::move(socket));
+    } catch (const std::exception&) {  // out of memory: hang up
+    }
+  };
+  const auto say_nothing = [](const std::string&) {};
+  asio::co_spawn(loop, accept_loop(impl->acceptor, impl->accept_pause, say_nothing, receive),
+                 asio::detached);
   return std::unique_ptr<MetricsServer>(new MetricsServer(std::move(impl)));
 }
 
-MetricsServer::MetricsServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+MetricsServer::MetricsServer(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
-MetricsServer::~MetricsServer() = default;
+MetricsServer::~MetricsServer() {
+  asio::error_code ignored;
+  impl_->acceptor.close(ignored);
+  impl_->accept_pause.cancel();
+  for (const VisitPointer& visit : std::exchange(impl_->visits, {})) visit->stream.close();
+}
 
 const std::string& MetricsServer::address() const { return impl_->address; }
 

@@ -1,8 +1,8 @@
 // HTTP: /metrics in Prometheus' text format, /healthz, /readyz, a live page, and / that names them.
-// Served by a thread of its own, which only reads.
+// Served on the process's event loop, of whose time it takes half at most.
 //
 //   /metrics   200 and every figure of the node (README.md lists them)
-//   /healthz   200 while the process lives
+//   /healthz   200 while that loop runs
 //   /readyz    200 when the node is ready, else 503 and why not
 //   /page      the live page, which asks for /page.json each second
 //
@@ -16,8 +16,6 @@
 // address with most connections makes room, and silent ones go first (system/seats.h). So those who
 // say nothing, or take nothing, hold nobody up. No file is ever served, and nothing is written
 // anywhere.
-//
-// The thread takes no signals.
 #pragma once
 
 #include <cstddef>
@@ -25,6 +23,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "asio/io_context.hpp"
 #include "control/metrics/metrics_snapshot.h"
 #include "control/page/http_visit.h"
 
@@ -39,10 +38,11 @@ class MetricsServer {
 
   // Listens at `listen` ("address:port", as the configuration has it). Where that port is taken,
   // the next ones are tried, so that nodes of one host take consecutive ports; port 0 lets the
-  // kernel choose. `source` outlives the server. To be called from one thread at a time.
-  static absl::StatusOr<std::unique_ptr<MetricsServer>> start(const std::string& listen,
+  // kernel choose. `source` outlives the server.
+  static absl::StatusOr<std::unique_ptr<MetricsServer>> start(asio::io_context& loop,
+                                                              const std::string& listen,
                                                               SnapshotSource& source);
-  // Closes all connections.
+  // Closes all connections. The loop then ends their coroutines.
   ~MetricsServer();
   MetricsServer(const MetricsServer&) = delete;
   MetricsServer& operator=(const MetricsServer&) = delete;
@@ -54,8 +54,8 @@ class MetricsServer {
 
  private:
   struct Impl;
-  explicit MetricsServer(std::unique_ptr<Impl> impl);
-  std::unique_ptr<Impl> impl_;
+  explicit MetricsServer(std::shared_ptr<Impl> impl);
+  std::shared_ptr<Impl> impl_;
 };
 
 }  // namespace ringroad::control

@@ -9,13 +9,13 @@
 #include <string>
 #include <vector>
 
-#include "control/control_counts.h"
+#include "control/base/control_counts.h"
 #include "control/core/balancer.h"
 #include "control/core/discovery_counts.h"
 #include "control/core/gossip_totals.h"
 #include "dataplane/base/ids.h"
 #include "dataplane/host/control_protocol.h"
-#include "dataplane/node_report.h"
+#include "dataplane/node/node_report.h"
 
 namespace ringroad::control {
 
@@ -49,7 +49,7 @@ struct MetricsSnapshot {
   BalanceCounts balance;
 };
 
-// From any thread, several at a time.
+// Asked on the server's event loop.
 class SnapshotSource {
  public:
   virtual void snapshot(MetricsSnapshot& out) = 0;

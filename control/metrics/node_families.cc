@@ -8,8 +8,8 @@
 
 #include "control/metrics/node_collector.h"
 #include "dataplane/core/link_metrics.h"
-#include "dataplane/drops.h"
-#include "dataplane/node_metrics.h"
+#include "dataplane/node/drops.h"
+#include "dataplane/node/node_metrics.h"
 
 namespace ringroad::control {
 namespace {

@@ -7,7 +7,7 @@
 #include <variant>
 
 #include "asio/co_spawn.hpp"
-#include "control/rethrow.h"
+#include "control/base/rethrow.h"
 #include "control/rpc/inner_client.h"
 
 namespace ringroad::control {
@@ -60,7 +60,6 @@ PageAnswers::PageAnswers(asio::io_context& loop, RpcHandler& methods, const Log&
 void PageAnswers::tick() {
   if (is_stopping_ || is_busy_) return;
   if (ticks_wanted_ <= 0) {
-    const std::lock_guard lock(mutex_);
     text_.clear();
     public_text_.clear();
     return;
@@ -77,7 +76,6 @@ void PageAnswers::stop() {
 
 std::string PageAnswers::latest(bool may_see_all) {
   ticks_wanted_ = kTicksAfterReader;
-  const std::lock_guard lock(mutex_);
   return may_see_all ? text_ : public_text_;
 }
 
@@ -113,14 +111,11 @@ asio::awaitable<void> PageAnswers::make() {
   }
   page["raft"] = raft_;
   page["events"] = log_.recent();
-  std::string text = text_of_page(page);
+  text_ = text_of_page(page);
   page["events"] = nullptr;
   leave_out_texts(page);
-  std::string public_text = text_of_page(page);
+  public_text_ = text_of_page(page);
   is_busy_ = false;
-  const std::lock_guard lock(mutex_);
-  text_ = std::move(text);
-  public_text_ = std::move(public_text);
 }
 
 }  // namespace ringroad::control

@@ -8,16 +8,16 @@
 //
 // Users without a right to the control socket get figures and names, as in /metrics: `events` is
 // null, and texts of problems, paths and addresses are left out.
+//
+// One event loop's.
 #pragma once
 
-#include <atomic>
 #include <memory>
-#include <mutex>
 #include <string>
 
 #include "asio/awaitable.hpp"
 #include "asio/io_context.hpp"
-#include "control/log.h"
+#include "control/base/log.h"
 #include "control/rpc/server.h"
 #include "nlohmann/json.hpp"
 
@@ -28,11 +28,11 @@ class PageAnswers {
   // All outlive it.
   PageAnswers(asio::io_context& loop, RpcHandler& methods, const Log& log);
 
-  // On the loop's thread, once a second.
+  // Once a second.
   void tick();
   void stop();
 
-  // From any thread. Empty: nobody had asked lately; ask again in a second.
+  // Empty: nobody had asked lately; ask again in a second.
   std::string latest(bool may_see_all);
 
  private:
@@ -49,8 +49,7 @@ class PageAnswers {
   bool is_asking_raft_ = false;
   bool is_busy_ = false;
   bool is_stopping_ = false;
-  std::atomic<int> ticks_wanted_ = 0;  // so many more, unless somebody asks again
-  std::mutex mutex_;
+  int ticks_wanted_ = 0;  // so many more, unless somebody asks again
   std::string text_, public_text_;
 };
 

@@ -12,9 +12,9 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "asio/co_spawn.hpp"
-#include "control/accept_loop.h"
+#include "control/base/accept_loop.h"
+#include "control/base/rethrow.h"
 #include "control/remote/page_visit.h"
-#include "control/rethrow.h"
 #include "dataplane/net/address.h"
 #include "dataplane/system/clock.h"
 

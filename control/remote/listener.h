@@ -23,7 +23,7 @@
 #include "asio/io_context.hpp"
 #include "asio/ip/tcp.hpp"
 #include "asio/steady_timer.hpp"
-#include "control/log.h"
+#include "control/base/log.h"
 #include "control/rpc/server.h"
 #include "control/tls/tls_stream.h"
 

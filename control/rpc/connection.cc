@@ -18,8 +18,8 @@
 #include "absl/strings/str_cat.h"
 #include "asio/buffer.hpp"
 #include "asio/co_spawn.hpp"
-#include "control/rethrow.h"
-#include "control/wait_for_call.h"
+#include "control/base/rethrow.h"
+#include "control/base/wait_for_call.h"
 #include "dataplane/base/check.h"
 #include "dataplane/config/did_you_mean.h"
 #include "dataplane/config/fault.h"
@@ -176,6 +176,12 @@ asio::awaitable<void> RpcServer::Connection::answer([[maybe_unused]] Self self, 
   const std::size_t count = line.requests.size();
   Json answers = Json::array();
   for (RpcRequest& request : line.requests) {
+    // The rest of a batch whose client is gone: a watch could wait for an hour, for nobody.
+    const RpcInterface& interface = server_.interface_;
+    if (is_closed_ && interface.has_method(request.method) &&
+        interface.role_of(request.method) == RpcRole::kViewer) {
+      continue;
+    }
     const std::optional<Json> id = request.id;
     ++server_.counts_.requests;
     const RpcResult result = co_await result_of(std::move(request));

@@ -8,8 +8,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "asio/co_spawn.hpp"
-#include "control/accept_loop.h"
-#include "control/rethrow.h"
+#include "control/base/accept_loop.h"
+#include "control/base/rethrow.h"
 #include "control/rpc/connection.h"
 #include "control/rpc/socket_stream.h"
 #include "dataplane/system/seats.h"

@@ -20,8 +20,8 @@
 #include "asio/io_context.hpp"
 #include "asio/local/stream_protocol.hpp"
 #include "asio/steady_timer.hpp"
-#include "control/control_counts.h"
-#include "control/log.h"
+#include "control/base/control_counts.h"
+#include "control/base/log.h"
 #include "control/rpc/interface.h"
 #include "control/rpc/message.h"
 #include "control/rpc/peer_check.h"
@@ -116,7 +116,7 @@ class RpcServer {
     bool is_refusal = true;
   };
   asio::awaitable<LastWord> answer_stranger(std::string line, RpcError refusal);
-  // Whether the user may connect to the socket. From any thread, once start() has returned.
+  // Whether the user may connect to the socket. Once start() has returned.
   bool admits(uid_t user) const {
     return is_owner(user) || (group_ && may_ask(identity_of(user), group_));
   }

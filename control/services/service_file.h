@@ -12,7 +12,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "control/published_file.h"
+#include "control/base/published_file.h"
 #include "dataplane/base/service_table.h"
 
 namespace ringroad::control {

@@ -12,32 +12,30 @@
 // A program that does not come back after a restart of the dataplane (receivers.h) keeps its
 // registrations, but they have no keys until it does. A second file tells the next control process.
 //
-// One thread's, and it blocks: for a Worker. Other threads may call start_over(), interrupt() and
-// stop().
+// One event loop's. Its coroutines take turns, but for the wait for changes in the cluster.
 #pragma once
 
 #include <array>
-#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "control/rpc/message.h"
+#include "control/base/turns.h"
+#include "control/registry/registry_link.h"
 #include "control/services/receivers.h"
 #include "control/services/service_file.h"
-#include "dataplane/client/dist_registry.h"
 
 namespace ringroad::control {
 
 // How long a dead node's services stay, but for the time of an election.
-inline constexpr std::uint64_t kServiceLeaseMs = 3'000;
+inline constexpr Nanos kServiceLease = seconds(3);
 
 class ServiceRegistry {
  public:
-  // `host_socket` is the dataplane's, and `group` may read the table.
-  ServiceRegistry(std::string host_socket, NodeId node, std::string group = "");
+  // The link outlives it. `group` may read the table.
+  ServiceRegistry(asio::io_context& loop, RegistryLink& link, NodeId node, std::string group = "");
   ~ServiceRegistry();
 
   // The event loop's knowledge of the network.
@@ -48,18 +46,15 @@ class ServiceRegistry {
   };
   // Takes what has changed in the cluster into the table, waiting for that for half a second, and
   // keeps this node's registrations. Its result is null, or why the table is not kept.
-  RpcResult follow(const Network& network);
+  asio::awaitable<RpcResult> follow(Network network);
 
   // `service` has all its fields. An error names what is wrong; timed_out: it may be registered.
-  RpcResult enroll(const ServiceRecord& service);
-  RpcResult withdraw(const std::string& type, const std::string& name, std::uint32_t process);
+  // It lasts until the result.
+  asio::awaitable<RpcResult> enroll(const ServiceRecord& service);
+  asio::awaitable<RpcResult> withdraw(std::string type, std::string name, std::uint32_t process);
 
   // The dataplane is another one, maybe of another cluster.
   void start_over() { is_new_ = true; }
-  // While it is set, follow() does not wait.
-  void interrupt(bool on) { is_interrupted_ = on; }
-  // Ends what is under way.
-  void stop() { is_stopped_ = is_interrupted_ = true; }
 
  private:
   // Keys of one lease. The registry has a limit of its own, 1,024.
@@ -68,7 +63,8 @@ class ServiceRegistry {
   struct Key {                   // of a slot, as this node knows it
     std::uint64_t revision = 0;  // of its last change; 0: there is none
     std::uint64_t lease = 0;
-    std::uint32_t node = 0;  // 0: its value is no service
+    std::uint32_t node = 0;    // 0: its value is no service
+    std::uint64_t erased = 0;  // by this node at that revision; earlier events may still come
   };
   struct Registration {  // of a program of this node
     std::uint32_t slot;
@@ -78,22 +74,28 @@ class ServiceRegistry {
     std::string value;
   };
 
-  std::optional<RpcError> begin();
+  using Reply = asio::awaitable<RegistryReply>;
+
+  Reply ask(RegistryQuestion question, Nanos patience);
+  asio::awaitable<std::optional<RpcError>> begin();
   void adopt_registrations();
   void adopt(std::uint32_t slot, const ServiceRecord& record);
+  static Registration registration_of(std::uint32_t slot, const ServiceRecord& record);
   void adopt_receivers();
-  dist_registry_error_t load();
-  dist_registry_error_t watch(std::uint32_t timeout_ms);
-  void apply(const dist_registry_item_t& item);
-  void forget(std::uint32_t slot);
+  Reply load();
+  Reply watch(machine::Next from);
+  void take_events(const RegistryReply& news);
+  void apply(const machine::KeyItem& item);
+  void forget(std::uint32_t slot, std::uint64_t erased);
 
-  void keep_leases(Nanos now);
+  asio::awaitable<void> keep_leases();
+  bool are_leases_due() const;
   void keep_receivers(const Receivers::Seen& seen);
-  void keep_registrations();
-  dist_registry_error_t find_lease(std::uint32_t slot);
-  dist_registry_error_t write(const Registration& registration);
-  dist_registry_error_t try_to_write(const Registration& registration);
-  dist_registry_error_t erase(const Registration& registration);
+  asio::awaitable<void> keep_registrations();
+  void remove(Registration& registration);
+  Reply write(const Registration& registration, std::uint8_t flags);
+  Reply try_to_write(const Registration& registration, std::uint8_t flags);
+  Reply erase(const Registration& registration);
   std::uint64_t& lease_of(std::uint32_t slot) { return leases_[slot / kKeysPerLease]; }
   // It may have taken the slot after a lease of this node had ended.
   bool is_of_another_node(std::uint32_t slot) const {
@@ -102,17 +104,16 @@ class ServiceRegistry {
   std::optional<std::uint32_t> next_free_slot();
   Registration* find(std::string_view type, std::string_view name);
 
-  const std::string host_socket_;
+  RegistryLink& link_;
   const std::string group_;
   const NodeId node_;
-  std::atomic<bool> is_interrupted_{false}, is_stopped_{false}, is_new_{false};
-  std::unique_ptr<dist_registry_t, decltype(&dist_registry_close)> registry_{nullptr,
-                                                                             &dist_registry_close};
+  Turns turns_;
+  bool is_new_ = false;
   std::unique_ptr<ServiceFile> file_;
   bool has_table_ = false;  // programs have one, of this process or an earlier one
   absl::Status room_;       // for the table
   std::vector<Key> keys_ = std::vector<Key>(kServiceSlots);
-  dist_registry_watch_t position_{};  // next_revision 0: not known
+  machine::Next position_;  // of the watch; revision 0: not known
   std::vector<Registration> registrations_;
   Receivers receivers_;
   std::optional<std::string> receivers_saved_;  // the text of their file; empty: there is none

@@ -24,7 +24,7 @@ bool read_word(const Json& object, const char* key, std::span<char> to, std::siz
   return true;
 }
 
-// Likewise of a whole number up to that of `T`.
+// False: it is there, and is no whole number that `T` holds.
 template <typename T>
 bool read_whole(const Json& object, const char* key, T& to) {
   const auto found = object.find(key);

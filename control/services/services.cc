@@ -2,7 +2,7 @@
 
 #include <map>
 
-#include "control/wait_for_call.h"
+#include "control/base/wait_for_call.h"
 #include "dataplane/system/clock.h"
 
 namespace ringroad::control {
@@ -12,13 +12,12 @@ constexpr Nanos kServicesPause = milliseconds(500);
 
 }  // namespace
 
-Services::Services(asio::io_context& loop, const std::string& host_socket, NodeId node, Log& log,
+Services::Services(asio::io_context& loop, RegistryLink& link, NodeId node, Log& log,
                    const std::string& group)
-    : log_(log), pause_(loop), view_(host_socket), registry_(host_socket, node, group) {}
+    : log_(log), pause_(loop), view_(link.socket()), registry_(loop, link, node, group) {}
 
 void Services::stop() {
   is_stopped_ = true;
-  registry_.stop();
   pause_.cancel();
 }
 
@@ -31,8 +30,8 @@ void Services::tick(bool takes_part, const ServiceRegistry::Network& network) {
 asio::awaitable<void> Services::run() {
   while (!is_stopped_) {
     if (takes_part_) {
-      Work work = [this, network = network_] { return registry_.follow(network); };
-      const RpcResult result = co_await worker_.run(std::move(work));
+      ServiceRegistry::Network network = network_;
+      const RpcResult result = co_await registry_.follow(std::move(network));
       if (is_stopped_) break;
       note(result);
       if (std::holds_alternative<nlohmann::json>(result)) continue;  // it has waited itself
@@ -52,23 +51,6 @@ void Services::note(const RpcResult& result) {
   } else {
     log_.warning("services may be out of date", {{"reason", fault}});
   }
-}
-
-asio::awaitable<RpcResult> Services::write(Work work) {
-  ++writes_waiting_;
-  registry_.interrupt(true);
-  RpcResult result = co_await worker_.run(std::move(work));
-  if (--writes_waiting_ == 0 && !is_stopped_) registry_.interrupt(false);
-  co_return result;
-}
-
-asio::awaitable<RpcResult> Services::enroll(const std::shared_ptr<const ServiceRecord>& service) {
-  return write([this, service] { return registry_.enroll(*service); });
-}
-
-asio::awaitable<RpcResult> Services::withdraw(const std::string& type, const std::string& name,
-                                              std::uint32_t process) {
-  return write([this, type, name, process] { return registry_.withdraw(type, name, process); });
 }
 
 const ServiceTable* Services::table() {

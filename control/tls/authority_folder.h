@@ -41,8 +41,8 @@ class AuthorityFolder {
 
   const X509* certificate() const { return authority_.certificate.get(); }
   std::string authority_pem() const { return pem_of(authority_.certificate.get()); }
-  // Those of ca.pem that lead from the authority to a root, in that order; empty: none does. A node
-  // needs them in its ca.pem to see that one of them has revoked the authority.
+  // The certificates of ca.pem that lead from the authority to a root, in that order; empty: none
+  // does. A node needs them in its ca.pem to see that one of them has revoked the authority.
   const std::string& above_pem() const { return above_; }
   // The text of node.pem, or of a person's: the certificate, and what leads from it to a root.
   std::string identity_pem(X509* certificate) const { return pem_of(certificate) + between_; }

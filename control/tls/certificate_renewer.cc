@@ -72,7 +72,7 @@ bool CertificateRenewer::take_up(NodeId from, std::span<const std::byte> answer,
   return false;
 }
 
-// One that is lost is followed by the next.
+// A message that is lost is followed by the next.
 void CertificateRenewer::send(NodeId peer, std::span<const std::byte> message) {
   static_assert(kRenewalBytesMax <= host::kControlPayloadMax);
   (void)channel_.send(peer, host::kSystemRenewal, message);

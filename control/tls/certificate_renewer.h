@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "control/dataplane_channel.h"
-#include "control/log.h"
+#include "control/base/log.h"
+#include "control/process/dataplane_channel.h"
 #include "control/tls/credentials.h"
 #include "control/tls/renewal.h"
 #include "dataplane/config/config.h"

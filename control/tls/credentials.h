@@ -27,7 +27,8 @@ class Credentials {
   static absl::StatusOr<std::shared_ptr<const Credentials>> read(const std::string& directory,
                                                                  const std::string& cluster,
                                                                  NodeId node);
-  // Likewise of anybody: NAME.pem and NAME.key in place of the node's, for the identity `uri`.
+  // Reads and checks anybody's: NAME.pem and NAME.key in place of the node's, for the identity
+  // `uri`.
   static absl::StatusOr<std::shared_ptr<const Credentials>> read_named(const std::string& directory,
                                                                        const std::string& name,
                                                                        const std::string& uri,
@@ -35,7 +36,7 @@ class Credentials {
 
   // Why a peer with the same files would refuse the certificate. Empty: it would accept it.
   std::string fault() const;
-  // Likewise of another certificate, in place of this one.
+  // Why a peer would refuse `certificate` in place of the present one.
   std::string fault_of_successor(X509* certificate) const;
   // The text of node.pem with that one: those between this one and an authority stay, if they lead
   // on from there.

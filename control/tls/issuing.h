@@ -25,7 +25,7 @@ absl::StatusOr<PrivateKey> make_key(const std::string& whose);
 absl::StatusOr<Identity> make_authority(const std::string& cluster, int days = kAuthorityDays);
 absl::StatusOr<Identity> issue_certificate(const Identity& authority, const std::string& uri,
                                            int days = kCertificateDays);
-// Likewise for a key that somebody else keeps. It ends with the authority, if not before.
+// A certificate for a key that somebody else keeps. It ends with the authority, if not before.
 absl::StatusOr<Certificate> certify_key(const Identity& authority, EVP_PKEY* key,
                                         const std::string& uri, int days = kCertificateDays);
 

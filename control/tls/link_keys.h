@@ -16,9 +16,9 @@
 
 #include "asio/io_context.hpp"
 #include "asio/steady_timer.hpp"
-#include "control/control_counts.h"
-#include "control/dataplane_channel.h"
-#include "control/log.h"
+#include "control/base/control_counts.h"
+#include "control/base/log.h"
+#include "control/process/dataplane_channel.h"
 #include "control/tls/certificate_renewer.h"
 #include "control/tls/key_agreement.h"
 #include "dataplane/config/config.h"

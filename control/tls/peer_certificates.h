@@ -14,7 +14,7 @@ namespace ringroad::control {
 // "node-1.sock" gives "node-1-peers.pem".
 std::string peer_certificates_file(std::string_view host_socket);
 
-// Those of the cluster's nodes. None: the file is missing, or is not one of these.
+// The certificates of the cluster's nodes. None: the file is missing, or is not one of these.
 std::map<NodeId, PeerCertificate> read_peer_certificates(const std::string& path,
                                                          const std::string& cluster);
 // Each has its own certificate.

@@ -1,4 +1,4 @@
-#include "dataplane/aead/aead.h"
+#include "dataplane/aead/libraries.h"
 
 namespace ringroad {
 

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <cstring>
 
-#include "dataplane/aead/aead.h"
 #include "dataplane/aead/bytes_of.h"
+#include "dataplane/aead/libraries.h"
 #include "dataplane/aead/shared_gcm.h"
 #include "dataplane/base/check.h"
 #include "dataplane/base/wipe.h"

@@ -2,8 +2,8 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
-#include "dataplane/aead/aead.h"
 #include "dataplane/aead/bytes_of.h"
+#include "dataplane/aead/libraries.h"
 #include "dataplane/base/check.h"
 #include "dataplane/system/secret_memory.h"
 

@@ -58,7 +58,7 @@ class EndpointSet {
     while (words_[i] == 0) ++i;
     return i * kBits + static_cast<std::size_t>(std::countr_zero(words_[i]));
   }
-  // Those that `others` lacks.
+  // The endpoints that `others` lacks.
   EndpointSet without(const EndpointSet& others) const {
     EndpointSet rest;
     for (std::size_t i = 0; i < words_.size(); ++i) rest.words_[i] = words_[i] & ~others.words_[i];

@@ -1,6 +1,6 @@
 // The times at which a traced message passed from stage to stage at one end of a link. Both ends
 // name the frame that the message travelled in, so that their records can be put together. Made by
-// an io lcore (dataplane/node_trace.h), read by control processes.
+// an io lcore (dataplane/node/node_trace.h), read by control processes.
 //
 //   program   in the library's call, until the message is in the program's ring
 //   ring      until the io lcore takes it out

@@ -204,7 +204,7 @@ dist_net_error_t Attachment::read_answer(const host::SocketMessage& reply,
   // In the order of the replies.
   static constexpr std::pair<dist_net_error_t, const char*> kErrors[] = {
       {DIST_NET_SUCCESS, ""},
-      {DIST_NET_VERSION, "library and dataplane are of different releases"},
+      {DIST_NET_VERSION, "library and dataplane speak different protocol versions"},
       {DIST_NET_LIMIT_REACHED, "this program, or its node, has all it may have"},
       {DIST_NET_NO_MEMORY, "the dataplane has no memory for it"},
       {DIST_NET_TYPE_TAKEN, ""},

@@ -288,7 +288,7 @@ std::int32_t dist_net_context::poll_outcomes(dist_net_outcome_report_t* reports,
     if (taken != 0 || count == 0) return static_cast<std::int32_t>(taken);
   }
   if (!is_lost_ && (!has_verdict() || check_alive())) return 0;
-  // Those that the end has brought.
+  // The outcomes that the end has brought.
   const std::scoped_lock lock{transmit_lock_};
   const std::uint32_t last = connection_->transmit->take_outcomes(reports, count);
   if (last == 0) return fail(DIST_NET_DISCONNECTED);

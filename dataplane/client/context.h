@@ -31,6 +31,8 @@ struct dist_net_context final : ringroad::client::Forkable {
   // As attach(), after the old attachment was lost; binds again.
   dist_net_error_t reconnect();
   bool is_attached() const { return connection_ != nullptr; }
+  // Looks whether the dataplane is still there: a system call. Invariant: is_attached().
+  bool check_alive();
   // The attachment is that of the process that forked this one.
   bool is_left_to_parent() const { return parents_ != nullptr; }
   void before_fork() override;
@@ -91,7 +93,6 @@ struct dist_net_context final : ringroad::client::Forkable {
 
   template <typename Request>  // Bind or Unbind
   dist_net_error_t ask_for(std::uint32_t type, dist_net_bind_mode_t mode);
-  bool check_alive();
   // Something happened since the waiting thread's last return.
   bool is_ready();
   std::uint32_t changes() const;

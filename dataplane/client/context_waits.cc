@@ -31,8 +31,14 @@ std::uint32_t dist_net_context::changes() const {
 }
 
 bool dist_net_context::is_ready() {
-  if (connection_->receive->has_messages() || connection_->transmit->has_completions() ||
-      has_verdict() || changes() != changes_seen_) {
+  if (connection_->receive->has_messages() || has_verdict() || changes() != changes_seen_) {
+    return true;
+  }
+  if (ringroad::client::TransmitHalf& transmit = *connection_->transmit;
+      transmit.has_completions()) {
+    // A program that asked for no outcome polls for none. Left there, these would end each wait.
+    const std::scoped_lock lock{transmit_lock_};
+    if (!is_lost_ && !transmit.owes_outcomes()) transmit.drain();
     return true;
   }
   const std::scoped_lock lock{channels_mutex_};
@@ -56,7 +62,10 @@ bool dist_net_context::arm() {
   // these flags. If they use none, this issues theirs, too.
   host::full_fence();
   if (fences && !host::fence_everywhere()) return false;  // rather look again than sleep on
-  return !is_ready() && !connection_->attachment.has_incoming();
+  if (is_ready() || connection_->attachment.has_incoming()) return false;
+  // Another call, perhaps of another thread, may have read the completions that brought them.
+  const std::scoped_lock lock{transmit_lock_};
+  return !connection_->transmit->has_new_outcomes();
 }
 
 void dist_net_context::disarm() {
@@ -66,7 +75,7 @@ void dist_net_context::disarm() {
 
 void dist_net_context::stop_waiting() {
   connection_->attachment.control().application_asleep.value.store(0, std::memory_order_relaxed);
-  host::hush_bell(connection_->attachment.bell());
+  host::clear_bell(connection_->attachment.bell());
   {
     const std::scoped_lock lock{channels_mutex_};
     for (const auto& local : channels_) local->channel->disarm();
@@ -147,6 +156,6 @@ void dist_net_context::sleep_until_progress(const Progress& before, int interrup
     ::ppoll(waiting, std::size(waiting), &limit, nullptr);
   }
   attachment.control().application_asleep.value.store(0, std::memory_order_relaxed);
-  host::hush_bell(attachment.bell());
+  host::clear_bell(attachment.bell());
   check_alive();
 }

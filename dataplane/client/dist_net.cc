@@ -20,7 +20,7 @@ using namespace ringroad::client;
 
 namespace {
 
-// The context of the functions that name none, as the original API has it: the one piece of state
+// The context of the functions that name none: the one piece of state
 // that the whole process shares.
 struct Default {
   bool is_initialised = false;

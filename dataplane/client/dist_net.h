@@ -64,17 +64,19 @@ typedef uint32_t raft_node_id_t;
 #define DIST_NET_PRIORITY_NORMAL 4u
 #define DIST_NET_PRIORITY_LOW 7u
 
-/* Message types from 0 to this one are free for programs to use. */
+/* Programs can use the message types from 0 to this one. Those from 0xfff00000 on belong to
+ * services (service_discovery.h). dataplane/client/README.md lists those that tools use. */
 #define DIST_NET_TYPE_MAX 0xfffffeffu
 
 typedef enum {
   DIST_NET_SUCCESS = 0,
   DIST_NET_WOULD_BLOCK = -1,      /* no room now; see dist_net_error_details() */
-  DIST_NET_INVALID_ARGUMENT = -2, /* a null pointer, an unknown flag, a claim that is none */
+  DIST_NET_INVALID_ARGUMENT = -2, /* a null pointer, an unknown flag, or a claim that
+                                     dist_net_claim() did not return */
   DIST_NET_NOT_STARTED = -3,      /* dist_net_init() or dist_net_start() was not called */
-  DIST_NET_ALREADY_STARTED = -4,  /* stop first */
+  DIST_NET_ALREADY_STARTED = -4,  /* the default context is attached already */
   DIST_NET_DISCONNECTED = -5,     /* the dataplane, or the other end of a channel, is gone */
-  DIST_NET_NO_SUCH_NODE = -6,     /* not in the cluster's configuration */
+  DIST_NET_NO_SUCH_NODE = -6,     /* the node is neither configured nor discovered */
   DIST_NET_NOT_CONNECTED = -7,    /* the link to that node is down */
   DIST_NET_TOO_LARGE = -8,        /* over the configured maximum */
   DIST_NET_BAD_PRIORITY = -9,     /* not 1 to 7 */
@@ -83,9 +85,9 @@ typedef enum {
   DIST_NET_NO_MEMORY = -12,
   DIST_NET_CONFIGURATION = -13, /* the file cannot be read, or contradicts the dataplane */
   DIST_NET_UNAVAILABLE = -14,   /* no dataplane listens at the socket */
-  DIST_NET_VERSION = -15,       /* library and dataplane are of different releases */
+  DIST_NET_VERSION = -15,       /* library and dataplane have different protocol versions */
   DIST_NET_TIMEOUT = -16,
-  DIST_NET_NO_CONSENSUS = -17,    /* no consensus here */
+  DIST_NET_NO_CONSENSUS = -17,    /* this node takes no part in consensus */
   DIST_NET_NO_SUCH_PROGRAM = -18, /* nobody of that name accepts local channels */
   DIST_NET_NAME_TAKEN = -19,      /* another program on this node has that name */
   DIST_NET_DENIED = -20,          /* this user may not ask the node's control process */
@@ -106,7 +108,8 @@ typedef enum {
   DIST_NET_REASON_BYTE_CREDIT = 9,    /* ... likewise, in bytes */
   DIST_NET_REASON_FLIGHT = 10,        /* ... because the network has not acknowledged enough */
   DIST_NET_REASON_LOCAL = 11,         /* the other end of a local channel is not releasing */
-  DIST_NET_REASON_DELAY = 12,         /* as many bytes are on their way as that node takes soon */
+  DIST_NET_REASON_DELAY = 12,         /* enough is in flight to that node; more would only wait
+                                         in a queue */
   DIST_NET_REASON_RECEIVER = 13       /* the program bound to that type does not read; `used` is the
                                          type. Others on that node get their messages */
 } dist_net_reason_t;

@@ -2,17 +2,22 @@
 // exception leaves them.
 #include "dataplane/client/dist_registry.h"
 
+#include <cstring>
 #include <mutex>
 #include <new>
+#include <utility>
 
+#include "consensus/client/consensus_questions.h"
+#include "consensus/client/registry_words.h"
 #include "dataplane/client/config_file.h"
 #include "dataplane/client/error.h"
 #include "dataplane/client/lease_keeper.h"
 #include "dataplane/client/registry.h"
-#include "dataplane/client/registry_words.h"
 
 namespace machine = ringroad::machine;
+namespace host = ringroad::host;
 using ringroad::Nanos;
+using ringroad::RegistryEnd;
 
 namespace {
 
@@ -34,7 +39,34 @@ dist_registry_error_t with_registry(dist_registry_t* registry, Function function
   }
 }
 
-dist_registry_error_t finish(const dist_registry::Reply& reply, dist_registry_result_t* result) {
+// The end of a request to the replicated state. The reader's items point into the handle.
+struct Reply {
+  dist_registry_error_t error;
+  machine::AnswerReader reader;
+  machine::Next next;
+};
+
+Reply ask(dist_registry_t* registry, const machine::Request& request, std::uint32_t timeout_ms,
+          dist_registry_consistency_t consistency = DIST_REGISTRY_LINEARIZABLE,
+          std::uint8_t flags = 0) {
+  const RegistryEnd end = registry->ask(
+      {.request = request, .consistency = static_cast<std::uint8_t>(consistency), .flags = flags},
+      timeout_ms);
+  return {end.error, end.reader(), end.next};
+}
+
+dist_registry_item_t item_of(const machine::KeyItem& key) {
+  return {.key = key.key.data(),
+          .key_size = key.key.size(),
+          .value = key.value.data(),
+          .value_size = key.value.size(),
+          .created = key.created.value,
+          .modified = key.modified.value,
+          .version = key.version,
+          .lease = key.lease.value};
+}
+
+dist_registry_error_t finish(const Reply& reply, dist_registry_result_t* result) {
   if (result == nullptr) return reply.error;
   const machine::Answer& answer = reply.reader.answer();
   *result = {.revision = answer.revision.value,
@@ -47,6 +79,60 @@ dist_registry_error_t finish(const dist_registry::Reply& reply, dist_registry_re
 Nanos time_of(std::uint64_t ms) {
   constexpr std::uint64_t kMost = 1ull << 40;
   return ringroad::milliseconds(static_cast<std::int64_t>(std::min(ms, kMost)));
+}
+
+dist_consensus_status_t status_of(const host::ConsensusReport& report) {
+  dist_consensus_status_t status{};
+  status.node = report.node;
+  status.leader = report.leader;
+  status.role = static_cast<dist_consensus_role_t>(report.role);
+  status.term = report.term;
+  status.commit = report.commit;
+  status.applied = report.applied;
+  status.first = report.first;
+  status.last = report.last;
+  status.durable = report.stable;
+  status.snapshot = report.snapshot;
+  status.voters = report.voters;
+  status.learners = report.learners;
+  status.is_joint = report.is_joint != 0;
+  status.wants_room = report.wants_room != 0;
+  status.zone_rule_degraded = report.zone_rule_degraded != 0;
+  status.elections_won = report.elections_won;
+  status.entries_applied = report.entries_applied;
+  status.reads = report.reads;
+  status.snapshots_made = report.snapshots_made;
+  status.snapshots_installed = report.snapshots_installed;
+  status.requests_waiting = report.requests_waiting;
+  status.answered = report.answers[0];
+  status.no_leader = report.answers[1];
+  status.no_quorum = report.answers[2];
+  status.log_full = report.answers[3];
+  status.timed_out = report.answers[4];
+  status.revision = report.revision;
+  status.log_position = report.log_position;
+  status.keys = report.keys;
+  status.leases = report.leases;
+  status.sessions = report.sessions;
+  for (std::size_t i = 0; i < std::size(report.members); ++i) {
+    status.match[i] = report.members[i].match;
+    status.is_active[i] = report.members[i].is_active != 0;
+  }
+  std::memcpy(status.stopped, report.stopped, sizeof status.stopped);
+  status.stopped[sizeof status.stopped - 1] = '\0';
+  status.is_drained = report.is_drained != 0;
+  return status;
+}
+
+dist_consensus_entry_t entry_of(const host::LogRow& row) {
+  dist_consensus_entry_t entry{};
+  entry.index = row.index;
+  entry.term = row.term;
+  entry.size = row.size_bytes;
+  entry.kind = static_cast<dist_consensus_entry_kind_t>(row.kind);
+  entry.node = row.node;
+  std::memcpy(entry.what, row.what, sizeof entry.what - 1);
+  return entry;
 }
 
 }  // namespace
@@ -95,11 +181,12 @@ dist_registry_error_t dist_registry_put(dist_registry_t* registry, const void* k
                                         const void* value, size_t value_size, uint64_t lease,
                                         uint32_t timeout_ms, dist_registry_result_t* result) {
   return with_registry(registry, [&] {
-    return finish(registry->write({.kind = machine::Kind::kPut,
-                                   .key = bytes_of(key, key_size),
-                                   .value = bytes_of(value, value_size),
-                                   .lease = machine::LeaseId{lease}},
-                                  timeout_ms),
+    return finish(ask(registry,
+                      {.kind = machine::Kind::kPut,
+                       .key = bytes_of(key, key_size),
+                       .value = bytes_of(value, value_size),
+                       .lease = machine::LeaseId{lease}},
+                      timeout_ms),
                   result);
   });
 }
@@ -109,9 +196,8 @@ dist_registry_error_t dist_registry_get(dist_registry_t* registry, const void* k
                                         uint32_t timeout_ms, dist_registry_item_t* item) {
   return with_registry(registry, [&] {
     if (item == nullptr) return DIST_REGISTRY_INVALID_ARGUMENT;
-    dist_registry::Reply reply =
-        registry->read({.kind = machine::Kind::kGet, .key = bytes_of(key, key_size)},
-                       static_cast<std::uint8_t>(consistency), false, timeout_ms);
+    Reply reply = ask(registry, {.kind = machine::Kind::kGet, .key = bytes_of(key, key_size)},
+                      timeout_ms, consistency);
     machine::KeyItem found;
     if (reply.error == DIST_REGISTRY_OK && reply.reader.take(found)) *item = item_of(found);
     return reply.error;
@@ -122,9 +208,9 @@ dist_registry_error_t dist_registry_delete(dist_registry_t* registry, const void
                                            size_t key_size, uint32_t timeout_ms,
                                            dist_registry_result_t* result) {
   return with_registry(registry, [&] {
-    return finish(registry->write({.kind = machine::Kind::kDelete, .key = bytes_of(key, key_size)},
-                                  timeout_ms),
-                  result);
+    return finish(
+        ask(registry, {.kind = machine::Kind::kDelete, .key = bytes_of(key, key_size)}, timeout_ms),
+        result);
   });
 }
 
@@ -133,11 +219,12 @@ dist_registry_error_t dist_registry_delete_range(dist_registry_t* registry, cons
                                                  uint32_t timeout_ms,
                                                  dist_registry_result_t* result) {
   return with_registry(registry, [&] {
-    return finish(registry->write({.kind = machine::Kind::kDelete,
-                                   .flags = machine::kOfRange,
-                                   .key = bytes_of(key, key_size),
-                                   .end = bytes_of(end, end_size)},
-                                  timeout_ms),
+    return finish(ask(registry,
+                      {.kind = machine::Kind::kDelete,
+                       .flags = machine::kOfRange,
+                       .key = bytes_of(key, key_size),
+                       .end = bytes_of(end, end_size)},
+                      timeout_ms),
                   result);
   });
 }
@@ -171,7 +258,7 @@ dist_registry_error_t dist_registry_compare_and_swap(dist_registry_t* registry, 
       request.value = bytes_of(value, value_size);
       request.lease = machine::LeaseId{lease};
     }
-    return finish(registry->write(request, timeout_ms), result);
+    return finish(ask(registry, request, timeout_ms), result);
   });
 }
 
@@ -183,12 +270,12 @@ dist_registry_error_t dist_registry_range(dist_registry_t* registry, const void*
   return with_registry(registry, [&] {
     if (count == nullptr || (items == nullptr && *count > 0)) return DIST_REGISTRY_INVALID_ARGUMENT;
     const std::uint32_t most = *count;
-    dist_registry::Reply reply =
-        registry->read({.kind = machine::Kind::kRange,
-                        .key = bytes_of(key, key_size),
-                        .end = bytes_of(end, end_size),
-                        .limit = std::max(most, 1u)},
-                       static_cast<std::uint8_t>(consistency), false, timeout_ms);
+    Reply reply = ask(registry,
+                      {.kind = machine::Kind::kRange,
+                       .key = bytes_of(key, key_size),
+                       .end = bytes_of(end, end_size),
+                       .limit = std::max(most, 1u)},
+                      timeout_ms, consistency);
     const bool is_refused =
         reply.error == DIST_REGISTRY_INVALID_ARGUMENT || reply.error == DIST_REGISTRY_TOO_LARGE;
     if (!is_refused) *count = 0;
@@ -204,8 +291,8 @@ dist_registry_error_t dist_registry_lease_grant(dist_registry_t* registry, uint6
                                                 uint32_t timeout_ms, uint64_t* lease) {
   return with_registry(registry, [&] {
     if (lease == nullptr) return DIST_REGISTRY_INVALID_ARGUMENT;
-    const dist_registry::Reply reply =
-        registry->write({.kind = machine::Kind::kGrantLease, .time = time_of(ttl_ms)}, timeout_ms);
+    const Reply reply =
+        ask(registry, {.kind = machine::Kind::kGrantLease, .time = time_of(ttl_ms)}, timeout_ms);
     if (reply.error == DIST_REGISTRY_OK) *lease = reply.reader.answer().value;
     return reply.error;
   });
@@ -230,8 +317,8 @@ dist_registry_error_t dist_registry_lease_hold(dist_registry_t* registry, uint64
 dist_registry_error_t dist_registry_lease_keep_alive(dist_registry_t* registry, uint64_t lease,
                                                      uint32_t timeout_ms) {
   return with_registry(registry, [&] {
-    return registry
-        ->write({.kind = machine::Kind::kKeepLease, .lease = machine::LeaseId{lease}}, timeout_ms)
+    return ask(registry, {.kind = machine::Kind::kKeepLease, .lease = machine::LeaseId{lease}},
+               timeout_ms)
         .error;
   });
 }
@@ -242,8 +329,8 @@ dist_registry_error_t dist_registry_lease_revoke(dist_registry_t* registry, uint
   return with_registry(registry, [&] {
     if (registry->keeper() != nullptr) registry->keeper()->forget(lease);
     return finish(
-        registry->write({.kind = machine::Kind::kRevokeLease, .lease = machine::LeaseId{lease}},
-                        timeout_ms),
+        ask(registry, {.kind = machine::Kind::kRevokeLease, .lease = machine::LeaseId{lease}},
+            timeout_ms),
         result);
   });
 }
@@ -264,17 +351,11 @@ dist_registry_error_t dist_registry_watch(dist_registry_t* registry, const void*
       request.flags = machine::kOfRange;
       request.end = bytes_of(end, end_size);
     }
-    if (watch->next_revision == 0) {  // the answer says where the future begins
-      const dist_registry::Reply now = registry->read(request, 0, false, timeout_ms);
-      if (now.error != DIST_REGISTRY_OK) return now.error;
-      watch->next_revision = now.reader.next().number;
-      watch->next_skip = 0;
-    }
     request.revision = machine::Revision{watch->next_revision};
-    request.skip = watch->next_skip;
-    dist_registry::Reply reply = registry->await_news(request, timeout_ms);
-    watch->next_revision = request.revision.value;
-    watch->next_skip = request.skip;
+    request.skip = watch->next_revision == 0 ? 0 : watch->next_skip;
+    Reply reply = ask(registry, request, timeout_ms, DIST_REGISTRY_LINEARIZABLE, host::kWaits);
+    watch->next_revision = reply.next.number;
+    watch->next_skip = reply.next.skip;
     if (reply.error == DIST_REGISTRY_COMPACTED) watch->compacted = reply.reader.answer().value;
     if (reply.error != DIST_REGISTRY_OK) return reply.error;
     machine::EventItem found;
@@ -289,8 +370,8 @@ dist_registry_error_t dist_registry_watch(dist_registry_t* registry, const void*
 dist_registry_error_t dist_registry_append(dist_registry_t* registry, const void* data, size_t size,
                                            uint32_t timeout_ms, uint64_t* position) {
   return with_registry(registry, [&] {
-    const dist_registry::Reply reply = registry->write(
-        {.kind = machine::Kind::kAppend, .value = bytes_of(data, size)}, timeout_ms);
+    const Reply reply =
+        ask(registry, {.kind = machine::Kind::kAppend, .value = bytes_of(data, size)}, timeout_ms);
     if (reply.error == DIST_REGISTRY_OK && position != nullptr) {
       *position = reply.reader.answer().value;
     }
@@ -307,9 +388,9 @@ dist_registry_error_t dist_registry_read_log(dist_registry_t* registry, uint64_t
     }
     const std::uint32_t most = *count;
     *count = 0;
-    machine::Request request{
+    const machine::Request request{
         .kind = machine::Kind::kReadLog, .position = machine::LogPosition{position}, .limit = most};
-    dist_registry::Reply reply = registry->await_news(request, timeout_ms);
+    Reply reply = ask(registry, request, timeout_ms, DIST_REGISTRY_LINEARIZABLE, host::kWaits);
     if (reply.error == DIST_REGISTRY_COMPACTED && compacted != nullptr) {
       *compacted = reply.reader.answer().value;
     }
@@ -326,8 +407,13 @@ dist_registry_error_t dist_registry_read_log(dist_registry_t* registry, uint64_t
 dist_registry_error_t dist_consensus_status(dist_registry_t* registry, uint32_t timeout_ms,
                                             dist_consensus_status_t* status) {
   return with_registry(registry, [&] {
-    return status == nullptr ? DIST_REGISTRY_INVALID_ARGUMENT
-                             : registry->status(timeout_ms, *status);
+    if (status == nullptr) return DIST_REGISTRY_INVALID_ARGUMENT;
+    const RegistryEnd end = registry->ask({.verb = host::RegistryVerb::kStatus}, timeout_ms);
+    if (end.error != DIST_REGISTRY_OK) return end.error;
+    const auto report = ringroad::read_report(end.body);
+    if (!report) return DIST_REGISTRY_BAD_REQUEST;
+    *status = status_of(*report);
+    return DIST_REGISTRY_OK;
   });
 }
 
@@ -338,7 +424,10 @@ dist_registry_error_t dist_consensus_change(dist_registry_t* registry,
     if (node < 1 || node > 64 || change > DIST_CONSENSUS_UNDRAIN) {
       return DIST_REGISTRY_INVALID_ARGUMENT;
     }
-    return registry->change(change, node, timeout_ms);
+    const host::MembershipRequest request{.verb = static_cast<host::MembershipVerb>(change),
+                                          .may_lose_quorum = 0,
+                                          .node = static_cast<std::uint16_t>(node)};
+    return registry->ask(ringroad::question_of(request), timeout_ms).error;
   });
 }
 
@@ -349,7 +438,20 @@ dist_registry_error_t dist_consensus_log(dist_registry_t* registry, uint64_t fro
     if (count == nullptr || log == nullptr || (entries == nullptr && *count > 0)) {
       return DIST_REGISTRY_INVALID_ARGUMENT;
     }
-    return registry->log(from, timeout_ms, entries, *count, *log);
+    const host::LogRequest request{.from = from, .count = std::exchange(*count, 0), .zero = 0};
+    const RegistryEnd end = registry->ask(ringroad::question_of(request), timeout_ms);
+    if (end.error != DIST_REGISTRY_OK) return end.error;
+    const auto read = ringroad::read_log_rows(end.body, request.count);
+    if (!read) return DIST_REGISTRY_BAD_REQUEST;
+    const host::LogPage& page = read->page;
+    *log = {.first = page.first,
+            .last = page.last,
+            .commit = page.commit,
+            .applied = page.applied,
+            .durable = page.stable};
+    if (from != 0 && from < page.first) return DIST_REGISTRY_COMPACTED;
+    for (const host::LogRow& row : read->rows) entries[(*count)++] = entry_of(row);
+    return DIST_REGISTRY_OK;
   });
 }
 

@@ -9,11 +9,11 @@
  *
  * Once. Writes belong to a session, which the library opens with the first one and renews with
  * each. A write is done at most once whatever becomes of leaders and connections meanwhile; within
- * its timeout it is repeated until it is answered. What leaves open whether it was done, or will
- * be, is DIST_REGISTRY_TIMED_OUT, _STOPPED, _DISCONNECTED and _SESSION_UNKNOWN, and nothing else.
+ * its timeout it is repeated until it is answered. Only four results leave open whether it was
+ * done or will be: DIST_REGISTRY_TIMED_OUT, _STOPPED, _DISCONNECTED and _SESSION_UNKNOWN.
  *
- * What is returned by pointer (keys, values, payloads) is the handle's, and lives until its next
- * call. Sizes are in bytes, times in milliseconds. */
+ * Keys, values and payloads that are returned by pointer belong to the handle, and are valid until
+ * its next call. Sizes are in bytes, times in milliseconds. */
 #ifndef RINGROAD_DIST_REGISTRY_H
 #define RINGROAD_DIST_REGISTRY_H
 
@@ -35,7 +35,7 @@ typedef enum {
   DIST_REGISTRY_SESSION_UNKNOWN = 5, /* expired while a write was repeated: it may have been done */
   DIST_REGISTRY_TOO_LARGE = 8,       /* a key over 1,024 bytes; more than one message holds */
   DIST_REGISTRY_NO_ROOM = 9,         /* a limit of the state is reached */
-  DIST_REGISTRY_BAD_REQUEST = 10,    /* it says what cannot be */
+  DIST_REGISTRY_BAD_REQUEST = 10,    /* a field is invalid, or two contradict each other */
   DIST_REGISTRY_UNSUPPORTED = 11,    /* not all nodes understand it yet */
   /* Why there is no answer. But for TIMED_OUT, STOPPED and DISCONNECTED, nothing was done. */
   DIST_REGISTRY_NO_LEADER = -1,  /* none was elected in time */
@@ -51,8 +51,8 @@ typedef enum {
   DIST_REGISTRY_BUSY = -11,          /* as many requests as this node holds wait for an answer */
   DIST_REGISTRY_TRANSFERRING = -12,  /* leadership is being handed over: try again */
   DIST_REGISTRY_DRAINING = -13,      /* this node is drained and takes no new work: ask another */
-  DIST_REGISTRY_NOT_VOTER = -14,     /* whom it names is no voter, so it cannot lead */
-  DIST_REGISTRY_OTHER_VERSION = -15, /* this library and the dataplane are of different releases */
+  DIST_REGISTRY_NOT_VOTER = -14,     /* the named node has no vote, so it cannot lead */
+  DIST_REGISTRY_OTHER_VERSION = -15, /* library and dataplane have different protocol versions */
   DIST_REGISTRY_OTHER_CHANGE = -16,  /* another change of the members is under way */
   DIST_REGISTRY_LOSES_QUORUM = -17   /* the voters that answer would be no majority any more */
 } dist_registry_error_t;
@@ -249,7 +249,7 @@ typedef struct {
   uint64_t requests_waiting, answered, no_leader, no_quorum, log_full, timed_out;
   uint64_t revision, log_position, keys, leases, sessions;
   uint64_t match[64]; /* of a leader: up to where node n + 1 has the log */
-  bool is_active[64]; /* of a leader: heard of of late */
+  bool is_active[64]; /* of a leader: it has heard from node n + 1 recently */
   char stopped[512];  /* why it takes no part any more; "" while it does */
   bool is_drained;    /* it takes no new work, and leads no longer than it must */
 } dist_consensus_status_t;

@@ -13,7 +13,7 @@ dist_net_error_t fail(dist_net_error_t error);
 dist_net_error_t fail(const dist_net_error_details_t& details);
 dist_net_error_t fail(dist_net_error_t error, const std::string& text);
 
-// Likewise, for dist_net_accepted_nodes().
+// Records the nodes for this thread's dist_net_accepted_nodes().
 void note_accepted_nodes(std::uint64_t nodes);
 
 }  // namespace ringroad::client

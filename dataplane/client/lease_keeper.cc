@@ -33,15 +33,13 @@ class SignalsBlocked {
   sigset_t before_{};
 };
 
-// It may be done twice, so it takes no session.
 dist_registry_error_t renew_lease(dist_registry_t& registry, std::uint64_t lease,
                                   Nanos interval) noexcept {
   const Nanos patience = std::clamp(interval, kRenewalPatienceLeast, kRenewalPatienceMost);
   try {
     const machine::Request request{.kind = machine::Kind::kKeepLease,
                                    .lease = machine::LeaseId{lease}};
-    return registry.read(request, 0, false, static_cast<std::uint32_t>(patience.count / 1'000'000))
-        .error;
+    return registry.ask({request}, static_cast<std::uint32_t>(patience.count / 1'000'000)).error;
   } catch (const std::exception&) {
     return DIST_REGISTRY_NO_MEMORY;
   }

@@ -21,7 +21,7 @@ using host::kPairRing;
 constexpr std::uint32_t kSendsPerLook = 256, kBytesPerLook = 256 * 1'024;
 // Empty polls in a row between looks at whether the other side still lives (a system call).
 constexpr std::uint32_t kPollsPerLook = 16'384;
-// Likewise, claims refused.
+// Refused claims in a row between such looks.
 constexpr std::uint32_t kRefusalsPerLook = 256;
 constexpr std::uint32_t kReturnsPerRing = 32;
 
@@ -85,7 +85,7 @@ void LocalChannel::after_fork(bool is_child) {
 }
 
 bool LocalChannel::is_alive() {
-  if (!is_broken_ && !host::hush_bell(incoming_.bell.get())) is_broken_ = true;
+  if (!is_broken_ && !host::clear_bell(incoming_.bell.get())) is_broken_ = true;
   return !is_broken_;
 }
 

@@ -1,11 +1,12 @@
 # The library for programs, without what it shares with the dataplane. Control links this one, since
-# the library itself hides the functions that end a call early.
+# the library itself hides registry_transport.h.
 client_lib = static_library('ringroad_client',
   'attachment.cc', 'balance_source.cc', 'base64.cc', 'config_file.cc', 'context.cc',
   'context_waits.cc', 'control_call.cc', 'dist_net.cc', 'dist_registry.cc', 'error.cc', 'fork.cc',
   'lease_keeper.cc', 'load_balancer.cc', 'local_channel.cc', 'names.cc', 'registry.cc',
-  'registry_cluster.cc', 'registry_words.cc', 'service_discovery.cc', 'signature.cc',
+  'registry_transport.cc', 'service_discovery.cc', 'signature.cc',
   'transmit_admission.cc', 'transmit_half.cc', 'transmit_outcomes.cc',
+  link_with: registry_client_lib,
   include_directories: root_inc, dependencies: [base_dep, json_dep, threads_dep], pic: true,
   gnu_symbol_visibility: 'hidden')
 

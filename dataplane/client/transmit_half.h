@@ -48,6 +48,9 @@ class TransmitHalf {
   // Reads what ended since. Returns whether anything did.
   bool drain();
   bool has_completions() const;
+  bool owes_outcomes() const { return outcomes_owed_ != 0; }
+  // Whether outcomes wait to be taken that came since the last time it said so.
+  bool has_new_outcomes();
   // After a refusal and a flush: whether the refused message may be accepted now. When it says no,
   // the dataplane will count a change as soon as a ring that was full has room.
   bool finds_room();
@@ -121,6 +124,8 @@ class TransmitHalf {
   void end(const host::Completion& completion, std::uint32_t index);
   void end_run(const host::Completion& completion);
   void end_untaken();
+  static constexpr std::uint32_t kCompletionsPerSort = 4'096;
+  void sort_free_records();
   // Outcomes are read at the start of a send, to keep the arena's used part small and in the cache.
   // Below these limits that would fetch the dataplane's line for little.
   static constexpr std::uint32_t kDrainAboveUnits = 256;
@@ -149,11 +154,14 @@ class TransmitHalf {
   std::vector<Record> records_;
   std::vector<Asked> asked_;  // by record
   // First in, first out, so that tokens in flight are consecutive and complete together. Uses only
-  // as many records as were ever needed at once, so that they stay in the cache.
+  // as many records as were ever needed at once, so that they stay in the cache. Sorted now and
+  // then, while messages wait for a slow receiver.
   std::vector<std::uint16_t> free_records_;
   std::uint32_t free_head_ = 0, free_tail_ = 0, records_used_ = 0;
+  std::uint32_t sorted_at_ = 0;  // of completion_head_
   std::vector<dist_net_outcome_report_t> outcomes_;
   std::uint32_t outcome_head_ = 0, outcome_tail_ = 0, outcomes_owed_ = 0;
+  std::uint32_t outcomes_told_ = 0;  // of outcome_tail_
   dist_net_statistics_t statistics_{};
   Nanos called_;  // while it wants stamps: the call under way
 };

@@ -3,6 +3,7 @@
 #include <array>
 #include <bit>
 #include <iterator>
+#include <utility>
 
 #include "dataplane/client/transmit_half.h"
 #include "dataplane/core/message.h"
@@ -37,16 +38,34 @@ bool TransmitHalf::drain() {
   }
   control_.application.completion_head.store(completion_head_, std::memory_order_release);
   if (attachment_.wake_dataplane(host::kWakeForCompletions)) ++statistics_.bells_rung;
+  if (completion_head_ - sorted_at_ >= kCompletionsPerSort) [[unlikely]]
+    sort_free_records();
   return true;
 }
 
+// Messages that waited for a slow receiver end long after their neighbours. In time that shuffles
+// the free records, and then no two messages complete together.
+void TransmitHalf::sort_free_records() {
+  sorted_at_ = completion_head_;
+  if (control_.verdict.lines.load(std::memory_order_relaxed) == 0) return;
+  free_head_ = free_tail_ = 0;
+  for (std::uint32_t index = 0; index < records_used_; ++index) {
+    if (records_[index].held.in_use) continue;
+    free_records_[free_tail_++] = static_cast<std::uint16_t>(index);
+  }
+}
+
 bool TransmitHalf::finds_room() {
-  const bool has_drained = drain();
-  if (tail_ - head_seen_ < host::kTransmitRing) return has_drained;
-  // Pairs with the dataplane's between showing its head and looking whether our ring was full.
-  host::full_fence();
-  head_seen_ = control_.dataplane.transmit_head.load(std::memory_order_acquire);
-  return has_drained || tail_ - head_seen_ < host::kTransmitRing;
+  bool has_room = drain();
+  if (tail_ - head_seen_ >= host::kTransmitRing) {
+    // Pairs with the dataplane's between showing its head and looking whether our ring was full.
+    host::full_fence();
+    head_seen_ = control_.dataplane.transmit_head.load(std::memory_order_acquire);
+    has_room = has_room || tail_ - head_seen_ < host::kTransmitRing;
+  }
+  // The call tries again, and only its last refusal counts.
+  if (has_room && dist_net_error_details().error == DIST_NET_WOULD_BLOCK) --statistics_.would_block;
+  return has_room;
 }
 
 // Ends what `completion` speaks of. Messages to one node of which nobody asked for the outcome, the
@@ -67,7 +86,7 @@ void TransmitHalf::end_run(const host::Completion& completion) {
       end(completion, index++);
       continue;
     }
-    // Those like it.
+    // The following messages that are like it.
     const std::uint32_t limit = std::min({last - index, kRun, kTransmitUnits - index});
     std::uint32_t run = 0, free_tail = free_tail_;
     for (; run < limit && records[index].held.word() == held.word(); ++run, ++index) {
@@ -159,6 +178,11 @@ void TransmitHalf::report(std::uint32_t index, std::uint32_t node, std::uint8_t 
       .outcome = is_refusal ? DIST_NET_NOT_SENT : static_cast<dist_net_outcome_t>(result),
       .error = is_refusal ? error_of(static_cast<SendResult>(result - host::kRefused))
                           : DIST_NET_SUCCESS};
+}
+
+bool TransmitHalf::has_new_outcomes() {
+  return outcome_head_ != outcome_tail_ &&
+         std::exchange(outcomes_told_, outcome_tail_) != outcome_tail_;
 }
 
 std::uint32_t TransmitHalf::take_outcomes(dist_net_outcome_report_t* reports, std::uint32_t count) {

@@ -11,8 +11,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "dataplane/aead/aead.h"
 #include "dataplane/config/names.h"
+#include "dataplane/core/aead.h"
 #include "dataplane/core/frame_sizes.h"
 #include "dataplane/net/headers.h"
 #include "dataplane/net/stack.h"

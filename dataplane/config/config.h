@@ -14,11 +14,11 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "dataplane/aead/suite.h"
 #include "dataplane/base/detector_kind.h"
 #include "dataplane/base/gossip_timers.h"
 #include "dataplane/base/ids.h"
 #include "dataplane/base/limits.h"
+#include "dataplane/core/aead_suite.h"
 #include "dataplane/net/address.h"
 #include "drivers/port_kinds.h"
 
@@ -82,7 +82,7 @@ struct PortConfig {  // /ports/*
   std::optional<IpAddress> address;  // of the second port; the first has bind_address
   std::uint8_t prefix_length = 24;   // of that address; default of IPv6: kPrefixLength6Default
   std::optional<IpAddress> gateway;
-  // Likewise for bind_address6.
+  // Prefix and gateway of bind_address6.
   std::optional<std::uint8_t> prefix_length6;
   std::optional<IpAddress> gateway6;
   std::optional<bool> udp_checksum;   // fill it; default: no
@@ -400,7 +400,7 @@ struct NodeConfig {
   // In no file: the kernels that a starting runtime chose by `dataplane` and the environment. Null
   // in a configuration that was only read.
   const Kernels* kernels = nullptr;
-  // Likewise: its endpoints take messages back from receivers without room.
+  // No key either: the node's endpoints take messages back from receivers without room.
   bool takes_returns = true;
 
   std::uint32_t lanes_max() const { return limits.lanes_max.value_or(cpu.io_lcores); }
@@ -439,8 +439,8 @@ absl::StatusOr<NodeConfig> parse_config(std::string_view json, std::string_view 
 
 // The whole configuration as JSON, defaults filled in; parse_config takes it back unchanged.
 std::string print_config(const NodeConfig& config);
-// Likewise, without what has its default, for a control process that may be of an earlier release:
-// that refuses keys it does not know.
+// The configuration as JSON without what has its default, for a control process that may be of an
+// earlier release: that refuses keys it does not know.
 std::string print_started_config(const NodeConfig& config);
 
 // Where a node makes its sockets. Programs that look for a node use host::find_socket().

@@ -28,7 +28,7 @@ class JsonSchema {
   // Counts all faults and words the first `told_max`: a text costs much more than the check. The
   // texts use the schema's titles, ranges, examples and x-help.
   Faults check(const nlohmann::json& value, std::size_t told_max) const;
-  // Likewise, by one of the document's "definitions". It must have that name.
+  // Checks by one of the document's "definitions". It must have that name.
   Faults check_as(const std::string& definition, const nlohmann::json& value,
                   std::size_t told_max) const;
 

@@ -23,9 +23,9 @@
 #include <memory>
 #include <vector>
 
-#include "dataplane/aead/aead.h"
 #include "dataplane/base/ids.h"
 #include "dataplane/base/wipe.h"
+#include "dataplane/core/aead.h"
 #include "dataplane/core/frame_seal.h"
 #include "dataplane/core/received_packets.h"
 

@@ -193,8 +193,8 @@ class BalanceCaller {
 
   std::uint32_t outstanding(std::size_t node) const { return outstanding_[node]; }
   std::uint64_t candidates() const { return candidates_; }
-  // Those that a wish leaves, by the same rules: near nodes alone, until they have requests enough.
-  // Nodes without room come last.
+  // The nodes that a wish leaves, by the same rules: near nodes alone, until they have requests
+  // enough. Nodes without room come last.
   std::uint64_t candidates(std::uint64_t among) const;
   // A key has one node, wherever its callers are.
   std::uint64_t hash_candidates(std::uint64_t among) const;

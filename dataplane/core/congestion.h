@@ -74,7 +74,7 @@ class CongestionWindow {
   std::uint64_t bytes() const { return window_; }
   // Whether a frame may leave while `flight` bytes are on their way.
   bool has_room(std::uint64_t flight) const { return flight < limit_; }
-  // Likewise one of the most urgent priority, which does not wait behind the others.
+  // Whether a frame of the most urgent priority may leave. It does not wait behind the others.
   bool has_urgent_room(std::uint64_t flight) const {
     return flight < limit_ * 2 + frame_bytes_ * 4;
   }

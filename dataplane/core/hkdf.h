@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <span>
 
-#include "dataplane/aead/aead.h"
+#include "dataplane/core/aead.h"
 
 namespace ringroad {
 

@@ -46,7 +46,7 @@ class LaneTurns {
       left &= ~(1u << lane);
       const Sent sent = visit(lane, room_, send);
       room_ -= std::min(sent.frames, room_);
-      // One that had only what others left of the pass goes first in the next.
+      // A lane that had only what others left of the pass goes first in the next.
       const bool was_cut_short = sent.has_more && room_ == 0 && !is_first;
       turn_ = static_cast<std::uint32_t>(was_cut_short ? lane : lane + 1);
       is_first = false;

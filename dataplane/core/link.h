@@ -80,7 +80,7 @@ class Link {
 
   // Cheap: whether poll_frame would return a frame now, deadlines aside.
   bool has_work() const;
-  // Likewise, for one with messages of the most urgent priority.
+  // Whether it would return a frame with messages of the most urgent priority.
   bool has_urgent_work() const { return is_up() && (sendable() & 1) != 0 && sent_.has_room(); }
 
   // Runs timers that are due: loss, probes, keepalive, dead peer, hello. Call when

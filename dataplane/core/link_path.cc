@@ -147,7 +147,7 @@ bool Link::may_begin(const SendStream& stream) const {
   return true;
 }
 
-// Likewise the oldest of what was lost.
+// Whether the oldest of what was lost fits the path now.
 bool Link::may_repeat(SendStream& stream) const {
   std::uint64_t sequence = stream.first_lost();
   if (const LostFragment* fragment = stream.first_lost_fragment()) {

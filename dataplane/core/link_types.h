@@ -7,10 +7,10 @@
 #include <optional>
 #include <span>
 
-#include "dataplane/aead/aead.h"
 #include "dataplane/base/histogram.h"
 #include "dataplane/base/ids.h"
 #include "dataplane/base/limits.h"
+#include "dataplane/core/aead.h"
 #include "dataplane/core/frame.h"
 #include "dataplane/core/message.h"
 #include "dataplane/kernels/kernels.h"

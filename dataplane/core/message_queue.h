@@ -131,8 +131,8 @@ class MessageQueue {
     }
     bodies_[sequence & mask_] = {message.payload, message.token};
   }
-  // Likewise the first of `messages`, for which there is room, that were written long enough ago.
-  // Those that are unlike the one before are added if accepts(message). Returns how many.
+  // Adds the first of `messages`, for which there is room, that were written long enough ago.
+  // Messages that are unlike the one before are added if accepts(message). Returns how many.
   template <typename Accepts>
   std::size_t push_burst(std::uint64_t sequence, std::span<const OutboundMessage> messages,
                          Accepts accepts) {

@@ -94,15 +94,13 @@ class PathSize {
   // ---- the fate of all other frames ----
 
   // An acknowledgement came; what it says of frames follows.
-  void on_ack() {
-    passed_ = 0;
-    is_counted_ = false;
-  }
+  void on_ack() { passed_ = 0; }
   void on_acked(std::uint32_t bytes) {
+    is_counted_ = false;
     passed_ = std::max(passed_, bytes);
     if (bytes >= lost_bytes_) forget_losses();
   }
-  // One that is no longer than those which just arrived was lost for another reason.
+  // A frame that is no longer than those which just arrived was lost for another reason.
   void on_lost(std::uint32_t bytes) {
     if (bytes <= std::max(passed_, least_bytes()) || bytes > bytes_) return;
     lost_bytes_ = std::min(lost_bytes_, bytes);
@@ -115,7 +113,7 @@ class PathSize {
     on_lost(bytes);
   }
 
-  // One that was taken for unanswered has arrived: it was the peer that took its time.
+  // A frame that was taken for unanswered has arrived: it was the peer that took its time.
   void on_late_ack() { forget_losses(); }
 
   // Whether frames vanish that are longer than others which arrive. Ask after an acknowledgement.
@@ -127,8 +125,11 @@ class PathSize {
   }
 
  private:
-  static constexpr std::uint32_t kTriesMax = 3;   // RFC 8899, section 5.1.2
-  static constexpr std::uint32_t kLossesMax = 3;  // at different times
+  static constexpr std::uint32_t kTriesMax = 3;  // RFC 8899, section 5.1.2
+  // With a shorter frame acknowledged between each two. A peer that has no room behind a lost frame
+  // acknowledges only pings, too, until that frame arrives. It is sent again in each such round.
+  // Shorter frames would be harmful then: the peer has no room for its parts.
+  static constexpr std::uint32_t kLossesMax = 5;
   static constexpr std::uint32_t kStepBytes = 32;
   static constexpr std::uint32_t kNoLoss = ~std::uint32_t{0};
 
@@ -166,7 +167,7 @@ class PathSize {
   std::uint32_t passed_ = 0;  // the longest of the latest acknowledgement
   std::uint32_t losses_ = 0;  // since one of lost_bytes_ or more arrived
   std::uint32_t lost_bytes_ = kNoLoss;
-  bool is_counted_ = false;  // since the latest acknowledgement
+  bool is_counted_ = false;  // since the latest frame was acknowledged
 };
 
 }  // namespace ringroad

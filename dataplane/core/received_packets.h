@@ -26,7 +26,7 @@ class PacketWindow {
   // Records a number for which is_new() held.
   void add(std::uint64_t number) {
     if (number >= next_) {
-      // Those left out have not come yet.
+      // The packets left out have not come yet.
       const std::uint64_t skipped = std::min<std::uint64_t>(number - next_, kPacketWindow - 1);
       seen_.clear_range(number - skipped, skipped);
       next_ = number + 1;

@@ -7,6 +7,17 @@
 namespace ringroad {
 namespace {
 
+// A try that comes back has cost the link a whole message, and others wait behind that. So a line
+// of long messages may wait up to 8 times kRetryMost. It then sends one at a time, and keeps its
+// delay for more of them: a receiver that has needed so long for some room will again.
+Nanos retry_most(std::uint32_t length) {
+  return ReceiverLines::kRetryMost * std::clamp<std::int64_t>(length / 8'192, 1, 8);
+}
+// Each delivery takes this part off such a delay: about 1 MB of them undoes a doubling.
+std::int64_t part_regained(std::uint32_t length) {
+  return std::clamp<std::int64_t>((1 << 20) / (std::int64_t{length} + 1), 2, 16);
+}
+
 // Of `all` for one line. All lines together stay near half of it, however many they are.
 std::uint32_t share(std::uint32_t all, std::uint32_t of_others, std::uint32_t parts) {
   return std::max(1u, (all / 2 - std::min(all / 2, of_others)) * 2 / parts);
@@ -67,7 +78,7 @@ bool ReceiverLines::on_returned(const Receiver& receiver, const Message& message
   if (line.is_begun) {
     line.is_begun = false;
     line.window = 1;
-    line.delay = std::min(line.delay * 2, kRetryMost);
+    line.delay = std::min(line.delay * 2, retry_most(message.length));
     line.retry_time = now + line.delay;
   }
   join(index, message);
@@ -79,12 +90,16 @@ void ReceiverLines::on_ended(std::uint16_t index, bool is_delivered, Nanos now) 
   line.used = now;
   --line.under_way;
   if (!is_delivered) return;
+  if (line.delay > kRetryMost) {
+    line.delay = line.delay - line.delay / part_regained(nodes_[index].length);
+    return;
+  }
   line.window = std::min(line.window + 1, kWindowMost);
   line.delay = std::max(line.delay / 2, kRetryLeast);
 }
 
 // A receiver without a place for one more type keeps those that it has: the others come back first.
-// One that has moved to another program has the line of that one.
+// A type that has moved to another program has the line of that one.
 void ReceiverLines::note_type(std::uint16_t line, MessageType type) {
   const Receiver& receiver = lines_[line].receiver;
   for (Type& one : types_) {
@@ -96,6 +111,7 @@ void ReceiverLines::note_type(std::uint16_t line, MessageType type) {
     return;
   }
   if (types_.size() < kTypesMax) types_.push_back({type, line});  // has room
+  type_bits_ |= bit_of(type);
 }
 
 // Mostly the newest. Those that came back have their place among the others.
@@ -149,6 +165,8 @@ std::uint32_t ReceiverLines::poll(Nanos now, std::uint32_t newest, Carrier& carr
 
 void ReceiverLines::end(std::uint16_t index) {
   std::erase_if(types_, [index](const Type& type) { return type.line == index; });
+  type_bits_ = 0;
+  for (const Type& type : types_) type_bits_ |= bit_of(type.type);
   free_.push_back(index);  // has room
   has_changed_ = true;
 }

@@ -2,8 +2,8 @@
 // all that the program sends to the same receivers after them. They wait here, in a line for each
 // receiver and priority, and so stand in nobody's way. The other end is receiver_gates.h.
 //
-// The first of a line is tried again after a while: from 1 ms on, up to 16 ms while there is no
-// room. When it is delivered, more follow, at first one at a time and then ever more together.
+// While there is no room, the first of a line is tried again after 1 to 16 ms, a long one after up
+// to 128 ms. When it is delivered, more follow, at first one at a time and then ever more together.
 //
 // Order: all messages of the program have a number. A line is sorted by it, and its first message
 // leaves only when none with a lower number is under way outside the lines: that one may be for the
@@ -68,6 +68,8 @@ class ReceiverLines {
   ReceiverLines(std::uint32_t messages_max, std::uint32_t bytes_max);
 
   bool empty() const { return used_.empty(); }
+  // False: find() has no line for that type. Cheap enough for each message.
+  bool may_have(MessageType type) const { return (type_bits_ & bit_of(type)) != 0; }
   // The line that a message of that type has to join; kNone: it goes its own way.
   std::uint16_t find(NodeId node, Priority priority, MessageType type) const;
   std::uint16_t find(const Receiver& receiver) const;
@@ -129,6 +131,7 @@ class ReceiverLines {
   static constexpr std::uint32_t kWindowMost = 256;
   static constexpr Nanos kLookAgain = microseconds(100);
 
+  static std::uint64_t bit_of(MessageType type) { return std::uint64_t{1} << (type.value % 64); }
   static bool is_before(std::uint32_t a, std::uint32_t b) {
     return static_cast<std::int32_t>(a - b) < 0;
   }
@@ -143,6 +146,7 @@ class ReceiverLines {
   std::vector<Line> lines_;
   std::vector<std::uint16_t> free_, used_;
   std::vector<Type> types_;
+  std::uint64_t type_bits_ = 0;  // bit_of() each of them
   std::unique_ptr<Node[]> nodes_;
   std::array<Waiting, kNodesMax + 1> waiting_{};
   bool has_changed_ = false;

@@ -89,7 +89,7 @@ class WindowSize {
   }
 
   std::uint64_t least_, most_, bytes_;
-  // Those that the peer may not have known when the latest bytes left it: four make a window.
+  // The grants that the peer may not have known when the latest bytes left it: four make a window.
   std::array<std::uint64_t, 8> grants_{};
   std::uint32_t grant_count_ = 0;
   // The span looked at: since when and which byte, and how much of it was lost.

@@ -275,8 +275,12 @@ SendResult Application::offer(std::uint16_t index, Sender& sender, std::uint8_t 
 }
 
 void Application::offer_or_park(std::uint16_t index, Sender& sender) {
-  if (!lines_.empty() && join_line(index, sender)) return;
   const Unit unit = units_[index];  // a copy: it may end within the offer
+  if (!lines_.empty()) {
+    const bool may_have_line =
+        unit.to == config_.self.value || lines_.may_have(MessageType{unit.type});
+    if (may_have_line && join_line(index, sender)) return;
+  }
   const ParkingQueue& queue = queues_[queue_index(unit.to, unit.priority)];
   if (queue.first != kNoUnit) {
     park(index);

@@ -153,9 +153,9 @@ std::uint64_t ControlAttachment::packets_dropped() const {
   return shared().capture.dropped.load(std::memory_order_relaxed);
 }
 
-void ControlAttachment::hush() {
+void ControlAttachment::clear_bell() {
   shared().control_asleep.store(0, std::memory_order_relaxed);
-  (void)hush_bell(bell());
+  (void)host::clear_bell(bell());
 }
 
 bool ControlAttachment::is_idle_after_arming() {

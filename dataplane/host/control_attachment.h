@@ -6,7 +6,7 @@
 //   } wait until attachment->bell() or attachment->socket() is readable; socket() readable now
 //   means that the dataplane is gone: start over
 //
-//   attachment->hush();                       // before looking, so that no ring is missed
+//   attachment->clear_bell();                       // before looking, so that no ring is missed
 //   while (attachment->poll_event(event)) ...
 //   attachment->is_idle_after_arming()        // false: look again before waiting
 #pragma once
@@ -61,7 +61,7 @@ class ControlAttachment {
   [[nodiscard]] bool poll_packet(CapturedPacket& packet, std::span<const std::byte>& bytes);
   std::uint64_t packets_dropped() const;
 
-  void hush();
+  void clear_bell();
   bool is_idle_after_arming();
 
  private:

@@ -25,7 +25,7 @@
 #include "dataplane/base/endpoint_set.h"
 #include "dataplane/base/limits.h"
 #include "dataplane/host/protocol.h"
-#include "dataplane/node_report.h"
+#include "dataplane/node/node_report.h"
 
 namespace ringroad::host {
 
@@ -50,11 +50,11 @@ inline constexpr std::uint32_t kSystemRenewal = 19;  // control to control: cont
 inline constexpr std::uint32_t kSystemAudit = 24;    // control to control: where its audit log is
 inline constexpr std::uint32_t kSystemBalance = 26;  // control to control: core/balance_news.h
 inline constexpr std::uint32_t kSystemGossip = 27;   // control to control: core/gossip_message.h
-inline constexpr std::uint32_t kSystemTrace = 28;    // control to control: core/trace_letter.h
+inline constexpr std::uint32_t kSystemTrace = 28;    // control to control: core/trace_message.h
 
 // The node's own notice: frames in that node's name come from another address than that node's. The
 // payload is the address. Nobody has authenticated it.
-inline constexpr std::uint32_t kSystemStranger = 29;
+inline constexpr std::uint32_t kSystemUnknownSource = 29;
 
 enum class ControlCommandKind : std::uint16_t {
   kNone = 0,

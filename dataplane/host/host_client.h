@@ -1,5 +1,5 @@
-// A connection to the node's socket, as HostServer keeps it: a program that is attaching, attached,
-// or on its way out; or the control process.
+// A connection to the node's socket, as HostServer keeps it: a program that is attaching or
+// attached, or the control process.
 #pragma once
 
 #include <sys/types.h>
@@ -11,7 +11,7 @@
 
 #include "dataplane/host/application.h"
 #include "dataplane/host/control_channel.h"
-#include "dataplane/node.h"
+#include "dataplane/node/node.h"
 #include "dataplane/system/file_descriptor.h"
 
 namespace ringroad::host {
@@ -24,12 +24,10 @@ struct Binding {
 
 struct Client {
   enum class State : std::uint8_t {
-    kGreeting,   // connected; its Hello is awaited
-    kMapping,    // has the Offer; its Mapped is awaited
-    kAttaching,  // the io lcore is taking it in
+    kGreeting,  // connected; its Hello is awaited
+    kMapping,   // has the Offer; its Mapped is awaited
     kLive,
-    kDetaching,  // the io lcore is letting it go
-    kGone,       // to be destroyed at the end of this pass
+    kGone,  // to be destroyed at the end of this pass
   };
   static constexpr std::uint16_t kNoIndex = 0xffff;
   static constexpr std::uint16_t kControlIndex = 0xfffe;  // the control process, not an application
@@ -46,15 +44,12 @@ struct Client {
   std::string name;
   std::uint32_t flags = 0;
   std::uint16_t index = kNoIndex;
-  bool has_place = false;  // of those that /limits/applications_max counts
-  bool is_hung_up = false;
+  bool has_place = false;    // of those that /limits/applications_max counts
   bool never_rings = false;  // was told that it need not
-  bool is_busy = false;      // a command of this client is with the io lcore
   // The types that the io lcore has bound for it, without the catch-all: a copy of its part of the
   // node's Bindings.
   std::vector<Binding> bindings;
   bool has_catch_all = false;
-  bool asks_reason = false;  // of the request under way
 
   ChannelGeometry geometry{};
   SharedSegment segment;       // until the Application has it
@@ -64,6 +59,7 @@ struct Client {
   std::unique_ptr<ControlChannel> control;  // instead of `endpoint`
 
   bool is_control() const { return index == kControlIndex; }
+  bool is_gone() const { return state == State::kGone; }
   bool is_attaching() const { return state <= State::kMapping; }
 };
 

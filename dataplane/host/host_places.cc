@@ -28,7 +28,7 @@ namespace {
 constexpr std::size_t kToolIndices = 23;
 constexpr std::size_t kIndices = kInlineEndpoint;  // the last one is never given away
 constexpr std::size_t kProgramIndices = kIndices - kToolIndices;
-// A tool that is asked to leave takes a moment. Meanwhile others find these free.
+// With no more of them free, a tool takes a program's place if it can, or makes another tool leave.
 constexpr std::size_t kToolIndicesSpare = 4;
 constexpr std::size_t kFurtherAPlace = 3;  // attachments that cost nothing
 
@@ -59,11 +59,9 @@ std::string program_text(const Client& client) {
 
 }  // namespace
 
-// Without those of programs that have gone: the next one need not wait until the io lcore has let
-// go of them.
 std::size_t HostServer::places_taken() const {
-  return static_cast<std::size_t>(std::ranges::count_if(
-      clients_, [](const auto& client) { return client->has_place && !client->is_hung_up; }));
+  return static_cast<std::size_t>(
+      std::ranges::count_if(clients_, [](const auto& client) { return client->has_place; }));
 }
 
 std::size_t HostServer::free_indices(std::size_t begin, std::size_t end) const {
@@ -78,7 +76,7 @@ bool HostServer::is_further(const Client& client) const {
   for (const auto& other : clients_) {
     const bool is_same = other.get() != &client && other->process == client.process &&
                          other->user == client.user && other->index < kProgramIndices &&
-                         !other->is_hung_up;
+                         !other->is_gone();
     if (is_same) ++(other->has_place ? places : further);
   }
   return client.process != 0 && further < places * kFurtherAPlace;
@@ -143,7 +141,7 @@ void HostServer::displace_tool(const Client& newcomer) {
   std::vector<Client*> tools;
   for (const auto& client : clients_) {
     const bool is_controls = control_ != nullptr && client->process == control_->process;
-    if (client.get() != &newcomer && !client->is_control() && !is_controls && !client->is_hung_up &&
+    if (client.get() != &newcomer && !client->is_control() && !is_controls && !client->is_gone() &&
         client->index != Client::kNoIndex && client->index >= kProgramIndices) {
       tools.push_back(client.get());
     }
@@ -182,7 +180,7 @@ bool HostServer::may_bind_more(Client& client) {
 std::string HostServer::places_text() const {
   std::map<std::string, std::size_t> counts;
   for (const auto& client : clients_) {
-    if (client->has_place && !client->is_hung_up) ++counts[without_number(client->name)];
+    if (client->has_place) ++counts[without_number(client->name)];
   }
   std::vector<std::pair<std::string, std::size_t>> names(counts.begin(), counts.end());
   std::ranges::sort(names, [](const auto& a, const auto& b) {

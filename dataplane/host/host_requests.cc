@@ -1,6 +1,7 @@
 // Reads the requests of a connection, and answers them. All of it is input from outside: a request
 // that no library sends ends the connection. Runs on the slow path, and never waits for an
 // application.
+#include <poll.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -10,6 +11,7 @@
 #include <cerrno>
 #include <cstring>
 #include <fstream>
+#include <optional>
 
 #include "dataplane/host/host_server.h"
 #include "dataplane/host/pair_layout.h"
@@ -18,11 +20,14 @@
 namespace ringroad::host {
 namespace {
 
-// Requests read from one connection in one pass, so that a talkative one does not keep the others.
-constexpr std::uint32_t kRequestBurst = 16;
-
 std::string read_name(const char (&text)[kApplicationNameMax]) {
   return {text, ::strnlen(text, kApplicationNameMax)};
+}
+
+std::optional<Binding> binding_of(std::uint32_t type, std::uint32_t mode) {
+  mode &= ~kBindAsksReason;
+  if (mode > static_cast<std::uint32_t>(BindMode::kCatchAll)) return std::nullopt;
+  return Binding{MessageType{type}, static_cast<BindMode>(mode)};
 }
 
 // The kernel's name of a process: up to 15 bytes of its file's name. Keeps only characters that are
@@ -81,25 +86,19 @@ ProgramFacts facts_of(const std::string& name, pid_t process, uid_t user) {
 
 }  // namespace
 
+// One for each connection and pass. A request may wait for the io lcore, and a talkative program
+// must not keep the others.
 std::uint32_t HostServer::read_requests(Client& client, Nanos now) {
+  if (client.is_gone()) return 0;
   SocketMessage message;
-  for (std::uint32_t work = 0; work < kRequestBurst; ++work) {
-    if (client.state >= Client::State::kDetaching || client.is_hung_up) return work;
-    const SocketResult result = receive_message(client.socket.get(), message);
-    if (result == SocketResult::kAgain) return work;
-    if (result == SocketResult::kClosed) {
-      hang_up(client);
-      return work + 1;
-    }
-    // A library has one request under way, and waits for its answer.
-    const bool is_sane = result == SocketResult::kDone && message.descriptor_count == 0 &&
-                         !client.is_busy && handle(client, message, now);
-    if (is_sane) continue;
-    ++statistics_.malformed;
-    hang_up(client);
-    return work + 1;
-  }
-  return kRequestBurst;
+  const SocketResult result = receive_message(client.socket.get(), message);
+  if (result == SocketResult::kAgain) return 0;
+  const bool is_sane = result == SocketResult::kDone && message.descriptor_count == 0 &&
+                       handle(client, message, now);
+  if (is_sane) return 1;
+  if (result != SocketResult::kClosed) ++statistics_.malformed;
+  hang_up(client);
+  return 1;
 }
 
 bool HostServer::handle(Client& client, SocketMessage& message, Nanos now) {
@@ -117,10 +116,10 @@ bool HostServer::handle(Client& client, SocketMessage& message, Nanos now) {
   }
   if (client.is_control()) return false;  // it has its ring
   if (const auto* bind = message.as<Bind>()) {
-    return on_bind(client, bind->type, bind->mode, HostCommandKind::kBind);
+    return on_bind(client, bind->type, bind->mode);
   }
   if (const auto* unbind = message.as<Unbind>()) {
-    return on_bind(client, unbind->type, unbind->mode, HostCommandKind::kUnbind);
+    return on_unbind(client, unbind->type, unbind->mode);
   }
   if (const auto* open = message.as<Open>()) return on_open(client, *open);
   if (const auto* close = message.as<Close>()) {
@@ -143,32 +142,23 @@ bool HostServer::answer(Client& client, Reply reply) {
   message.reply = reply;
   // The socket has room for many answers, and the library reads each one before it sends another
   // request. So if one does not fit, the program does not read.
-  if (!client.is_hung_up && send_message(client.socket.get(), message) != SocketResult::kDone) {
+  if (!client.is_gone() && send_message(client.socket.get(), message) != SocketResult::kDone) {
     hang_up(client);
   }
   return true;
 }
 
-// Likewise.
-bool HostServer::refuse_binding(Client& client, Reply reply, const std::string& reason) {
-  answer(client, reply);
-  if (client.asks_reason && !client.is_hung_up) send_reason(client.socket.get(), reason);
-  return true;
-}
-
-// Likewise.
+// Returns true, as answer() does.
 bool HostServer::turn_away(Client& client, Reply reply, const std::string& reason) {
   ++statistics_.refused;
-  if (!client.is_hung_up) refuse(client.socket.get(), reply, reason);
+  if (!client.is_gone()) refuse(client.socket.get(), reply, reason);
   hang_up(client);
   return true;
 }
 
-// A program that was killed may start again before the io lcore has let go of it.
 bool HostServer::is_name_taken(const std::string& name) const {
-  return std::ranges::any_of(clients_, [&](const auto& other) {
-    return other->state != Client::State::kGone && !other->is_hung_up && other->name == name;
-  });
+  return std::ranges::any_of(
+      clients_, [&](const auto& other) { return !other->is_gone() && other->name == name; });
 }
 
 // For a program that gave none: its command, or that with a number. Others may have taken any name
@@ -209,6 +199,13 @@ HostServer::Refusal HostServer::make_channel(Client& client) {
 
 bool HostServer::on_hello(Client& client, const Hello& hello, Nanos now) {
   if ((hello.flags & ~kHelloFlagsKnown) != 0) return false;
+  // It may want the name or the place of a program that has left since this pass began.
+  std::vector<pollfd> ends;
+  for (const auto& other : clients_) ends.push_back({other->socket.get(), POLLRDHUP, 0});
+  (void)::poll(ends.data(), ends.size(), 0);
+  for (std::size_t i = 0; i < ends.size(); ++i) {
+    if (ends[i].revents != 0 && clients_[i].get() != &client) hang_up(*clients_[i]);
+  }
   const Refusal refusal = admit(client, hello);
   BellPair bell;
   if (refusal.reply != Reply::kDone) return turn_away(client, refusal.reply, refusal.reason);
@@ -259,10 +256,10 @@ bool HostServer::on_control_hello(Client& client, const ControlHello& hello) {
                              bell.listener.get()};
   if (send_message(client.socket.get(), offer, descriptors) != SocketResult::kDone) return false;
   client.index = Client::kControlIndex;
-  client.state = Client::State::kAttaching;
+  client.state = Client::State::kLive;
   control_ = &client;
   applications_time_ = Nanos{};
-  give_command(client, HostCommandKind::kAttachControl);
+  node_->set_control(client.control.get());
   return true;
 }
 
@@ -283,30 +280,49 @@ bool HostServer::on_mapped(Client& client) {
       .quota_percent = config_.limits.application_quota_percent,
       .never_rings = client.never_rings,
       .bell = client.bell.get(),
-      .notice = done_bell_.get(),
+      .notice = notice_bell_.get(),
       .kernels = config_.kernels,
       .chooser = &chooser_,
       .program = facts_of(client.name, client.process, client.user)};
   client.endpoint =
       std::make_unique<Application>(application, client.geometry, std::move(client.segment));
-  client.state = Client::State::kAttaching;
-  give_command(client, HostCommandKind::kAttach);
-  return true;
+  node_->attach(client.index, *client.endpoint);
+  client.state = Client::State::kLive;
+  ++statistics_.attached;
+  return answer(client, Reply::kDone);
 }
 
-bool HostServer::on_bind(Client& client, std::uint32_t type, std::uint32_t mode,
-                         HostCommandKind kind) {
-  client.asks_reason = (mode & kBindAsksReason) != 0;
-  mode &= ~kBindAsksReason;
-  if (mode > static_cast<std::uint32_t>(BindMode::kCatchAll)) return false;
-  const Binding asked{MessageType{type}, static_cast<BindMode>(mode)};
-  const bool takes_one = kind == HostCommandKind::kBind && asked.mode != BindMode::kCatchAll &&
-                         std::ranges::find(client.bindings, asked) == client.bindings.end();
-  if (takes_one && !may_bind_more(client)) {
-    return refuse_binding(client, Reply::kTooMany, types_text(client));
+bool HostServer::on_bind(Client& client, std::uint32_t type, std::uint32_t mode) {
+  const auto asked = binding_of(type, mode);
+  if (!asked) return false;
+  const auto refuse_for = [&](Reply reply, const std::string& reason) {
+    answer(client, reply);
+    const bool wants_reason = (mode & kBindAsksReason) != 0 && !client.is_gone();
+    if (wants_reason) send_reason(client.socket.get(), reason);
+    return true;
+  };
+  const bool takes_one = asked->mode != BindMode::kCatchAll &&
+                         std::ranges::find(client.bindings, *asked) == client.bindings.end();
+  if (takes_one && !may_bind_more(client)) return refuse_for(Reply::kTooMany, types_text(client));
+  const BindResult result = node_->bind(client.index, asked->type, asked->mode);
+  if (result == BindResult::kTaken) {
+    return refuse_for(Reply::kTaken, owner_text(client, asked->type, asked->mode));
   }
-  give_command(client, kind, asked.type, asked.mode);
-  return true;
+  if (result != BindResult::kBound) {
+    return refuse_for(Reply::kTooMany, "the node's programs have bound all types it has room for");
+  }
+  if (takes_one) client.bindings.push_back(*asked);
+  if (asked->mode == BindMode::kCatchAll) client.has_catch_all = true;
+  return answer(client, Reply::kDone);
+}
+
+bool HostServer::on_unbind(Client& client, std::uint32_t type, std::uint32_t mode) {
+  const auto asked = binding_of(type, mode);
+  if (!asked) return false;
+  node_->unbind(client.index, asked->type, asked->mode);
+  std::erase(client.bindings, *asked);
+  if (asked->mode == BindMode::kCatchAll) client.has_catch_all = false;
+  return answer(client, Reply::kDone);
 }
 
 bool HostServer::has_channel_room(const Client& client) const {
@@ -319,8 +335,8 @@ bool HostServer::has_channel_room(const Client& client) const {
 bool HostServer::on_open(Client& client, const Open& open) {
   const std::string name = read_name(open.name);
   const auto found = std::ranges::find_if(clients_, [&](const auto& other) {
-    return other.get() != &client && other->state == Client::State::kLive && !other->is_hung_up &&
-           other->name == name && (other->flags & kHelloAcceptsLocal) != 0;
+    return other.get() != &client && other->state == Client::State::kLive && other->name == name &&
+           (other->flags & kHelloAcceptsLocal) != 0;
   });
   if (found == clients_.end()) return answer(client, Reply::kNoSuchProgram);
   Client& other = **found;

@@ -9,8 +9,6 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "dataplane/base/check.h"
-
 namespace ringroad::host {
 namespace {
 
@@ -56,13 +54,11 @@ absl::Status HostServer::open() {
   listener_ = std::move(*listening);
   events_ = FileDescriptor{::epoll_create1(EPOLL_CLOEXEC)};
   wake_ = FileDescriptor{::epoll_create1(EPOLL_CLOEXEC)};
-  command_bell_ = FileDescriptor{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
-  done_bell_ = FileDescriptor{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+  notice_bell_ = FileDescriptor{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
   ends_ = FileDescriptor{::epoll_create1(EPOLL_CLOEXEC)};
-  const bool watched = events_.valid() && wake_.valid() && command_bell_.valid() &&
-                       done_bell_.valid() && ends_.valid() && watch(listener_.get(), &listener_) &&
-                       watch(done_bell_.get(), &done_bell_) && watch(ends_.get(), &ends_) &&
-                       wake_by(command_bell_.get());
+  const bool watched = events_.valid() && wake_.valid() && notice_bell_.valid() && ends_.valid() &&
+                       watch(listener_.get(), &listener_) &&
+                       watch(notice_bell_.get(), &notice_bell_) && watch(ends_.get(), &ends_);
   return watched ? absl::OkStatus() : absl::ErrnoToStatus(errno, "descriptors of the host channel");
 }
 
@@ -80,11 +76,6 @@ bool HostServer::wake_by(int bell) {
 
 // --- The io lcore's side -------------------------------------------------------------------------
 
-void HostServer::complete(const HostCommand& command, BindResult result) {
-  RR_CHECK(done_.push({command, result}));
-  ::eventfd_write(done_bell_.get(), 1);
-}
-
 void HostServer::clear_wake() {
   std::array<epoll_event, kEndpointsMax + 1> rung;
   while (::epoll_wait(wake_.get(), rung.data(), static_cast<int>(rung.size()), 0) < 0 &&
@@ -95,29 +86,28 @@ void HostServer::clear_wake() {
 // --- The slow thread's side ----------------------------------------------------------------------
 
 std::uint32_t HostServer::service(Nanos now) {
+  chooser_.look(now);  // first: a program that attaches now may send at once
   std::array<epoll_event, 64> ready;
   const int count = ::epoll_wait(events_.get(), ready.data(), static_cast<int>(ready.size()), 0);
-  std::uint32_t work = finish_commands();  // first: a newcomer may want the place of who has left
+  std::uint32_t work = 0;
   for (int i = 0; i < count; ++i) {
     void* const what = ready[static_cast<std::size_t>(i)].data.ptr;
     if (what == &listener_) {
       work += accept_all(now);
     } else if (what == &ends_) {
       work += reap_ended();
-    } else if (what == &done_bell_) {
+    } else if (what == &notice_bell_) {
       eventfd_t ignored;
-      ::eventfd_read(done_bell_.get(), &ignored);
+      ::eventfd_read(notice_bell_.get(), &ignored);
     } else {
       work += read_requests(*static_cast<Client*>(what), now);
     }
   }
-  work += finish_commands();
   work += reap_broken();
   work += expire(now);
   if (now >= deaf_until_) listen_again(now);
   report_applications(now);
-  chooser_.look(now);
-  std::erase_if(clients_, [](const auto& client) { return client->state == Client::State::kGone; });
+  std::erase_if(clients_, [](const auto& client) { return client->is_gone(); });
   return work;
 }
 
@@ -207,75 +197,6 @@ std::uint32_t HostServer::reap_ended() {
   return static_cast<std::uint32_t>(std::max(0, count));
 }
 
-void HostServer::give_command(Client& client, HostCommandKind kind, MessageType type,
-                              BindMode mode) {
-  RR_CHECK(!client.is_busy);
-  client.is_busy = true;
-  RR_CHECK(commands_.push(
-      {kind, client.index, client.endpoint.get(), type, mode, client.control.get()}));
-  wake_io();
-}
-
-void HostServer::remember(Client& client, const HostCommand& bind) {
-  const Binding bound{bind.type, bind.mode};
-  if (bound.mode == BindMode::kCatchAll) {
-    client.has_catch_all = true;
-  } else if (std::ranges::find(client.bindings, bound) == client.bindings.end()) {
-    client.bindings.push_back(bound);
-  }
-}
-
-void HostServer::finish_binding(Client& client, const HostCommand& bind, BindResult result) {
-  if (result == BindResult::kBound) {
-    remember(client, bind);
-    answer(client, Reply::kDone);
-  } else if (result == BindResult::kTaken) {
-    refuse_binding(client, Reply::kTaken, owner_text(client, bind.type, bind.mode));
-  } else {
-    refuse_binding(client, Reply::kTooMany,
-                   "the node's programs have bound all types it has room for");
-  }
-}
-
-std::uint32_t HostServer::finish_commands() {
-  std::uint32_t work = 0;
-  for (Done finished; done_.pop(finished); ++work) {
-    const auto found = std::ranges::find_if(clients_, [&](const auto& client) {
-      return client->index == finished.command.index && client->is_busy;
-    });
-    RR_CHECK(found != clients_.end());
-    Client& client = **found;
-    client.is_busy = false;
-    switch (finished.command.kind) {
-      case HostCommandKind::kAttach:
-        client.state = Client::State::kLive;
-        ++statistics_.attached;
-        answer(client, Reply::kDone);
-        break;
-      case HostCommandKind::kBind:
-        finish_binding(client, finished.command, finished.result);
-        break;
-      case HostCommandKind::kUnbind:
-        std::erase(client.bindings, Binding{finished.command.type, finished.command.mode});
-        if (finished.command.mode == BindMode::kCatchAll) client.has_catch_all = false;
-        answer(client, Reply::kDone);
-        break;
-      case HostCommandKind::kDetach:
-        ++statistics_.detached;
-        forget(client);
-        break;
-      case HostCommandKind::kAttachControl:
-        client.state = Client::State::kLive;
-        break;
-      case HostCommandKind::kDetachControl:
-        forget(client);
-        break;
-    }
-    if (client.is_hung_up && client.state == Client::State::kLive) hang_up(client);
-  }
-  return work;
-}
-
 std::uint32_t HostServer::expire(Nanos now) {
   std::uint32_t work = 0;
   for (const auto& client : clients_) {
@@ -292,7 +213,7 @@ std::uint32_t HostServer::reap_broken() {
   for (const auto& client : clients_) {
     const bool is_broken = client->state == Client::State::kLive && client->endpoint != nullptr &&
                            client->endpoint->is_broken();
-    if (!is_broken || client->is_hung_up) continue;
+    if (!is_broken) continue;
     ++statistics_.broken;
     ++work;
     hang_up(*client);
@@ -321,26 +242,18 @@ void HostServer::report_applications(Nanos now) {
   control_->control->write_applications(report);
 }
 
-// Ends a connection that either side has closed. The io lcore first detaches an attached
-// application. If a command is under way, the application goes after it.
+// Ends a connection that either side has closed. The client is destroyed at the end of the pass.
 void HostServer::hang_up(Client& client) {
-  if (!client.is_hung_up) {
-    client.is_hung_up = true;
-    ::epoll_ctl(events_.get(), EPOLL_CTL_DEL, client.socket.get(), nullptr);
-    ::shutdown(client.socket.get(), SHUT_RDWR);
+  const Client::State before = std::exchange(client.state, Client::State::kGone);
+  if (before == Client::State::kGone) return;
+  ::epoll_ctl(events_.get(), EPOLL_CTL_DEL, client.socket.get(), nullptr);
+  ::shutdown(client.socket.get(), SHUT_RDWR);
+  if (client.is_control()) {
+    node_->set_control(nullptr);
+  } else if (before == Client::State::kLive) {
+    node_->detach(client.index);
+    ++statistics_.detached;
   }
-  if (client.is_busy || client.state >= Client::State::kDetaching) return;
-  if (client.state == Client::State::kLive) {
-    client.state = Client::State::kDetaching;
-    give_command(client,
-                 client.is_control() ? HostCommandKind::kDetachControl : HostCommandKind::kDetach);
-  } else {
-    forget(client);
-  }
-}
-
-void HostServer::forget(Client& client) {
-  client.state = Client::State::kGone;
   client.has_place = false;
   // A fork of this process may have a copy, and the registration would outlive the client.
   ::epoll_ctl(ends_.get(), EPOLL_CTL_DEL, client.process_end.get(), nullptr);

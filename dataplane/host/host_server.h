@@ -1,23 +1,14 @@
 // The slow path of the applications' channel: the node's Unix socket, attach and detach, and what
 // applications ask for. Runs on one slow thread, which waits on wait_descriptor() and calls
-// service(). It never touches data of the io lcore.
+// service(). It changes the node through a HostedNode, and waits for that meanwhile.
 //
-// The io lcore and this thread speak through two lock-free queues. poll_command(), complete(),
-// wake_descriptor() and clear_wake() are the io lcore's; everything else is the slow thread's:
+// wake_descriptor() and clear_wake() are the io lcore's; everything else is the slow thread's.
 //
-//   HostCommand command;
-//   while (host.poll_command(command)) {
-//     host.complete(command, apply_command(command, node, control));
-//   }
-//
-// Invariant: at most one command of an application is under way. Invariant: an Application is
-// destroyed only after its kDetach was completed, or with the server, when the loop has ended.
+// Invariant: an Application is destroyed only after the node has detached it, or with the server,
+// when the loop has ended.
 #pragma once
 
-#include <sys/eventfd.h>
-
 #include <atomic>
-#include <bit>
 #include <bitset>
 #include <cstdint>
 #include <memory>
@@ -33,56 +24,26 @@
 #include "dataplane/host/host_client.h"
 #include "dataplane/host/node_chooser.h"
 #include "dataplane/host/socket.h"
-#include "dataplane/host/spsc_queue.h"
-#include "dataplane/node.h"
+#include "dataplane/node/node.h"
 #include "dataplane/system/spare_descriptor.h"
 #include "dataplane/system/unix_listener.h"
 
 namespace ringroad::host {
 
-enum class HostCommandKind : std::uint8_t {
-  kAttach,
-  kDetach,
-  kBind,
-  kUnbind,
-  kAttachControl,
-  kDetachControl,
-};
+// The node, as the server changes it. Each function returns when all io lcores know of the change.
+// They do not touch what was detached from then on. `index` is below kEndpointsMax.
+class HostedNode {
+ public:
+  virtual void attach(std::uint16_t index, Endpoint& program) = 0;
+  virtual void detach(std::uint16_t index) = 0;
+  virtual BindResult bind(std::uint16_t index, MessageType type, BindMode mode) = 0;
+  virtual void unbind(std::uint16_t index, MessageType type, BindMode mode) = 0;
+  // The control process's; null: it has gone.
+  virtual void set_control(ControlChannel* channel) = 0;
 
-struct HostCommand {
-  HostCommandKind kind = HostCommandKind::kAttach;
-  std::uint16_t index = 0;             // of the endpoint, below kEndpointsMax
-  Application* application = nullptr;  // with kAttach and kDetach
-  MessageType type;                    // with kBind and kUnbind
-  BindMode mode = BindMode::kExclusive;
-  ControlChannel* control = nullptr;  // with kAttachControl and kDetachControl
+ protected:
+  ~HostedNode() = default;
 };
-
-// `control` is the node's endpoint of the control process. What was detached is not touched from
-// then on.
-template <typename Node, typename Control>
-BindResult apply_command(const HostCommand& command, Node& node, Control& control) {
-  switch (command.kind) {
-    case HostCommandKind::kAttach:
-      node.attach(command.index, *command.application);
-      break;
-    case HostCommandKind::kDetach:
-      node.detach(command.index);
-      break;
-    case HostCommandKind::kBind:
-      return node.bind(command.index, command.type, command.mode);
-    case HostCommandKind::kUnbind:
-      node.unbind(command.index, command.type, command.mode);
-      break;
-    case HostCommandKind::kAttachControl:
-      control.attach(*command.control);
-      break;
-    case HostCommandKind::kDetachControl:
-      control.detach();
-      break;
-  }
-  return BindResult::kBound;
-}
 
 struct HostServerConfig {
   std::string socket;  // a path; its directory is made when missing
@@ -107,15 +68,16 @@ class HostServer final {
   // Only when the io lcore makes no more calls, and the node has detached all applications.
   ~HostServer();
 
+  // Before the first program comes. It lasts as long as service() is called.
+  void set_node(HostedNode& node) { node_ = &node; }
+
   int wait_descriptor() const { return events_.get(); }
   // Handles connections, requests, answers, hang-ups and deadlines. Returns how much.
   std::uint32_t service(Nanos now);
   // When service() is next due unasked.
   Nanos next_deadline() const;
 
-  [[nodiscard]] bool poll_command(HostCommand& command) { return commands_.pop(command); }
-  void complete(const HostCommand& command, BindResult result = BindResult::kBound);
-  // Readable when an application or this server rang. Not to be read: clear_wake() after waking.
+  // Readable when an application rang. Not to be read: clear_wake() after waking.
   int wake_descriptor() const { return wake_.get(); }
   void clear_wake();
 
@@ -128,22 +90,11 @@ class HostServer final {
   }
   bool never_sleeps() const { return never_sleeps_.load(std::memory_order_relaxed); }
 
-  // Rings the io lcore, as a command does.
-  void wake_io() { ::eventfd_write(command_bell_.get(), 1); }
   std::size_t attached_count() const;
-  bool has_control() const {
-    return control_ != nullptr && control_->state == Client::State::kLive;
-  }
+  bool has_control() const { return control_ != nullptr; }
   const HostStatistics& statistics() const { return statistics_; }
 
  private:
-  struct Done {
-    HostCommand command;
-    BindResult result = BindResult::kBound;
-  };
-  // One command a client, and kEndpointsMax of them and control: neither queue ever fills.
-  static constexpr std::size_t kQueue = std::bit_ceil(kEndpointsMax + 1);
-
   explicit HostServer(const HostServerConfig& config)
       : config_(config),
         chooser_(balance_file(config.socket)),
@@ -157,16 +108,10 @@ class HostServer final {
   void take_in(FileDescriptor socket, Nanos now);
   void listen_again(Nanos now);
   std::uint32_t reap_ended();
-  std::uint32_t finish_commands();
   std::uint32_t expire(Nanos now);
   std::uint32_t reap_broken();
   void report_applications(Nanos now);
-  void give_command(Client& client, HostCommandKind kind, MessageType type = {},
-                    BindMode mode = BindMode::kExclusive);
-  void remember(Client& client, const HostCommand& bind);
-  void finish_binding(Client& client, const HostCommand& bind, BindResult result);
   void hang_up(Client& client);
-  void forget(Client& client);
 
   // host_places.cc: who finds a place, and what the others are told
   std::size_t places_taken() const;
@@ -202,29 +147,29 @@ class HostServer final {
   Refusal admit(Client& client, const Hello& hello);
   Refusal make_channel(Client& client);
   bool on_mapped(Client& client);
-  bool on_bind(Client& client, std::uint32_t type, std::uint32_t mode, HostCommandKind kind);
+  bool on_bind(Client& client, std::uint32_t type, std::uint32_t mode);
+  bool on_unbind(Client& client, std::uint32_t type, std::uint32_t mode);
   bool has_channel_room(const Client& client) const;
   bool on_open(Client& client, const Open& open);
   bool answer(Client& client, Reply reply);
-  bool refuse_binding(Client& client, Reply reply, const std::string& reason);
   bool turn_away(Client& client, Reply reply, const std::string& reason = "");
 
   HostServerConfig config_;
   NodeChooser chooser_;
   HostStatistics statistics_;
   UnixListener listener_;
-  FileDescriptor events_, wake_, command_bell_, done_bell_;
-  FileDescriptor ends_;  // of clients' processes
+  HostedNode* node_ = nullptr;
+  FileDescriptor events_, wake_;
+  FileDescriptor notice_bell_;  // an Application rings it when it is broken
+  FileDescriptor ends_;         // of clients' processes
   SpareDescriptor spare_;
   Nanos deaf_until_ = kNever;  // no descriptor is left: nobody is let in before
-  SpscQueue<HostCommand, kQueue> commands_;
-  SpscQueue<Done, kQueue> done_;
   std::vector<std::unique_ptr<Client>> clients_;
   std::bitset<kEndpointsMax> indices_;
   std::vector<ClientPair> channels_;
   std::uint32_t last_channel_ = 0;
   std::atomic<bool> never_sleeps_;
-  Client* control_ = nullptr;  // the control process, from its hello until it is forgotten
+  Client* control_ = nullptr;  // the control process, while it is attached
   Nanos applications_time_;    // when control next gets the list of applications
   std::unique_ptr<ApplicationsReport> applications_ = std::make_unique<ApplicationsReport>();
 };

@@ -27,7 +27,7 @@ class SharedSegment {
   // A memfd of `bytes`, sealed against shrinking and growing; not mapped.
   static absl::StatusOr<SharedSegment> create(const char* name, std::uint64_t bytes);
 
-  // One that was received; not mapped.
+  // A segment that was received; not mapped.
   static SharedSegment adopt(FileDescriptor descriptor, std::uint64_t bytes);
 
   absl::Status map();

@@ -33,7 +33,7 @@ void ring_bell(int ringer) {
       ::send(ringer, &one, sizeof one, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-bool hush_bell(int listener) {
+bool clear_bell(int listener) {
   char heard[8];
   while (true) {
     const ssize_t got = ::recv(listener, heard, sizeof heard, MSG_DONTWAIT);

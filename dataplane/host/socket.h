@@ -55,6 +55,6 @@ struct BellPair {
 [[nodiscard]] bool make_bell(BellPair& bell);
 void ring_bell(int ringer);
 // Makes the listener unreadable until the next ring. False: the other end is closed.
-bool hush_bell(int listener);
+bool clear_bell(int listener);
 
 }  // namespace ringroad::host

@@ -105,7 +105,7 @@ class Checker {
   static void clear(std::byte* to, std::size_t length, std::size_t gap) {
     std::memset(to - kAlignments, static_cast<int>(kUntouched), length + kAlignments + gap);
   }
-  // Those bytes, and nothing beside them.
+  // Whether `to` holds those bytes, and nothing beside them.
   bool holds(const std::byte* to, const std::byte* from, std::size_t length) const {
     const auto is_untouched = [](std::byte byte) { return byte == kUntouched; };
     return std::memcmp(to, from, length) == 0 && std::all_of(to - kAlignments, to, is_untouched) &&

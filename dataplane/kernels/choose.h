@@ -21,7 +21,7 @@ const char* kernel_set_name(KernelSet set);
 // Lists the features that `set` needs and this machine lacks: "AVX512BW, VPCLMULQDQ". Empty if the
 // set runs here.
 std::string missing_for(KernelSet set);
-// Likewise for a machine that says itself which `flags` its CPU has: "avx512bw", as in
+// What is missing on a machine that says itself which `flags` its CPU has: "avx512bw", as in
 // /proc/cpuinfo.
 std::string missing_for(KernelSet set, const std::function<bool(const char* flag)>& has);
 // The widest set that runs here.

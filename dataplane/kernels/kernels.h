@@ -57,7 +57,7 @@ struct PacketChecksum {
 
 // The crc32c of all sets: ISA-L chooses by the CPU, too, and is as fast as folding of our own.
 std::uint32_t crc32c_by_isal(std::uint32_t crc, const std::byte* from, std::size_t bytes);
-// Those of CPUs without AVX-512.
+// The kernels of CPUs without AVX-512.
 std::uint32_t gather_away_staged(std::uint32_t crc, std::byte* to, const Piece* pieces,
                                  std::size_t count, std::size_t bytes);
 void copy_by_words(std::byte* to, const std::byte* from, std::size_t bytes);

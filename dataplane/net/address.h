@@ -97,7 +97,7 @@ struct IpNetwork {
 
 std::optional<MacAddress> parse_mac(std::string_view text);    // "02:00:00:00:00:01"
 std::optional<Ipv4Address> parse_ipv4(std::string_view text);  // dotted quad, no leading zeros
-// Likewise, or any form of RFC 4291, section 2.2, without a zone.
+// A dotted quad, or any form of RFC 4291, section 2.2, without a zone.
 std::optional<IpAddress> parse_ip(std::string_view text);
 std::string to_string(MacAddress mac);
 std::string to_string(Ipv4Address address);

@@ -101,7 +101,7 @@ Inbound Stack::on_mld(const Ipv6Packet& packet, Nanos now) {
   return on_group_query(read_mld_query(message), mld1_until_, now);
 }
 
-// Those of neighbour discovery, and last that of the discovery of nodes.
+// The groups of neighbour discovery, and last that of the discovery of nodes.
 std::array<IpAddress, 3> Stack::mld_groups() const {
   return {solicited_node_group(config_.ipv6.address), solicited_node_group(link_local_),
           kDiscoveryGroupIpv6};

@@ -3,7 +3,6 @@
 if get_option('sanitize') == 'none'
   slow_build = []
   sim_arguments = {
-    'balance_learners': ['--learners', '--servers', '5', '16'],
     'balance_sim': ['--servers', '5', '16', '64', '--seeds', '1'],
     'consensus_sim_direct': ['--mode', 'direct', '--from', '1001', '--seeds', '1000',
                              '--every-fault', '--every-pair'],

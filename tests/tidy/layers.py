@@ -21,38 +21,48 @@ SYSTEM = BASE + ["dataplane/system"]
 # Plain data over base and net, read by every host that configures itself.
 CONFIG = ["dataplane/config/config.h", "drivers/port_kinds.h"]
 # For programs that explain configurations, and reports of a node, to people.
-READING = CONFIG + ["dataplane/config", "dataplane/drops.h", "dataplane/node_metrics.h",
-                    "dataplane/node_report.h", "dataplane/net"]
+READING = CONFIG + ["dataplane/config", "dataplane/node/drops.h", "dataplane/node/node_metrics.h",
+                    "dataplane/node/node_report.h", "dataplane/net"]
 
 # Folder: the project paths (prefixes) that its files may include beside their own folder's.
 MAY_INCLUDE = {
     "dataplane/base": [],
     "dataplane/system": BASE,
     "dataplane/kernels": BASE,
-    # Only the interfaces of kernels and encryption: a link is handed their functions.
-    "dataplane/core": BASE + ["dataplane/aead/aead.h", "dataplane/kernels/kernels.h"],
+    # Only the interface of kernels: a link is handed their functions.
+    "dataplane/core": BASE + ["dataplane/kernels/kernels.h"],
     "dataplane/net": BASE,
     # It checks that a link can hold the longest message, and names the default sockets.
-    "dataplane/config": SYSTEM + CONFIG + ["dataplane/aead/aead.h", "dataplane/aead/suite.h",
+    "dataplane/config": SYSTEM + CONFIG + ["dataplane/core/aead.h", "dataplane/core/aead_suite.h",
                                            "dataplane/core/frame_sizes.h", "dataplane/net",
                                            "dataplane/host/socket_path.h"],
-    "dataplane/aead": BASE + ["dataplane/kernels/kernels.h", "dataplane/system/secret_memory.h"],
+    "dataplane/aead": BASE + ["dataplane/core/aead.h", "dataplane/core/aead_suite.h",
+                              "dataplane/kernels/kernels.h", "dataplane/system/secret_memory.h"],
     "hugepages": SYSTEM + CONFIG,
     "drivers": SYSTEM + CONFIG + ["dataplane/kernels/kernels.h", "dataplane/net", "hugepages"],
     "drivers/memif": SYSTEM + ["dataplane/kernels/kernels.h"],
     # The channel's serving side hands applications to a node as endpoints.
-    "dataplane/host": SYSTEM + CONFIG + ["dataplane/core", "dataplane/kernels", "dataplane/node.h",
-                                         "dataplane/node_report.h"],
+    "dataplane/host": SYSTEM + CONFIG + ["dataplane/core", "dataplane/kernels",
+                                         "dataplane/node/node.h",
+                                         "dataplane/node/node_report.h"],
     # It encodes what it asks of the replicated state.
     "dataplane/client": SYSTEM + ["dataplane/core/balance_choice.h",
                                   "dataplane/core/local_service.h", "dataplane/core/message.h",
-                                  "dataplane/host", "consensus/machine"],
+                                  "dataplane/host", "consensus/client", "consensus/machine"],
+    "dataplane/loop": SYSTEM + CONFIG + ["dataplane/host/spin.h"],
+    "dataplane/node": SYSTEM + CONFIG + ["dataplane/aead", "dataplane/core", "dataplane/host",
+                                         "dataplane/kernels", "dataplane/loop", "dataplane/net",
+                                         "drivers", "hugepages"],
+    "dataplane/process": ["dataplane", "drivers", "hugepages"],
     # Its main starts the node's consensus.
     "dataplane": ["drivers", "hugepages", "consensus/lcore", "consensus/log"],
     "consensus/core": BASE,
     # The log is written by a thread of its own, beside the lcores.
     "consensus/log": SYSTEM + ["dataplane/kernels", "consensus/core"],
     "consensus/machine": BASE + ["consensus/core/ids.h"],
+    # It speaks the programs' protocol, and ends questions with the errors of their header.
+    "consensus/client": BASE + ["consensus/machine", "dataplane/client/dist_registry.h",
+                                "dataplane/host/registry_protocol.h"],
     # It ends requests with the protocol's outcomes, and counts them.
     "consensus/replica": BASE + ["consensus/core", "consensus/log", "consensus/machine",
                                  "dataplane/core/consensus_counts.h",
@@ -64,14 +74,14 @@ MAY_INCLUDE = {
     # It asks consensus as a program does, by the client library.
     "control": SYSTEM + READING + ["dataplane/aead/fips.h", "dataplane/client", "dataplane/core",
                                    "dataplane/host", "dataplane/kernels/choose.h",
-                                   "consensus/core"],
+                                   "consensus/client", "consensus/core", "consensus/machine"],
     "tools": [""],
     "tests": [""],
     "perf": [""],
 }
 
 PURE = ["dataplane/base", "dataplane/core", "dataplane/net", "consensus/core",
-        "consensus/machine", "control/core"]
+        "consensus/client", "consensus/machine", "control/core"]
 
 # Kernels are pure but for intrinsics and ISA-L.
 WITHOUT_EAL = PURE + ["dataplane/aead", "dataplane/kernels", "dataplane/system", "dataplane/client",

@@ -9,6 +9,7 @@ foreach name, script : {
   'cycles_by_stage': 'perf_stages_test.py',
   'checked_sources': 'clang_tidy_test.py',
   'packages': 'setup_test.py',
+  'generated_pages': 'manual_test.py',
 }
   test(name, python, args: files(script), suite: 'tidy', protocol: 'tap',
     env: ['PYTHONDONTWRITEBYTECODE=1'])

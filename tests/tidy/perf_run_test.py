@@ -147,7 +147,7 @@ def test_the_headline_asks_bounce_properly():
 echo '{"held_up_share": 0.5}'
 """
     with built(body, "bounce") as folder:
-        assert figures.original_p99(measure.Context(folder, [4, 6])) == 250_000
+        assert figures.goal_p99(measure.Context(folder, [4, 6])) == 250_000
 
 
 def test_parsing_is_the_other_half():

@@ -7,12 +7,13 @@ syntax tree: comments and string literals are blanked first where code is meant.
 import os
 import re
 import subprocess
+from collections.abc import Iterator
 
 import layers
 
 TOP_LEVEL = {
     "meson.build", "meson_options.txt", "dataplane", "consensus", "control", "drivers", "tools",
-    "hugepages", "tests", "perf", "README.md", "LICENSE", "CHANGELOG.md",
+    "hugepages", "tests", "perf", "README.md", "LICENSE", "CHANGELOG.md", "CONTRIBUTING.md",
 }
 PROJECT_TOPS = {"dataplane", "consensus", "control", "drivers", "tools", "hugepages", "tests",
                 "perf"}
@@ -27,8 +28,8 @@ LOOP_FILES = [
     "dataplane/kernels/avx*.cc", "dataplane/kernels/portable.cc", "dataplane/kernels/crc32c*",
     "dataplane/core/frame_codec.*", "dataplane/core/bit_ring.h",
     "dataplane/base/copy_bytes.h", "dataplane/net/headers.h", "dataplane/net/checksum.h",
-    "dataplane/net/packet_writer.h", "dataplane/host/spsc_queue.h", "dataplane/node_loop.cc",
-    "dataplane/loop.cc", "dataplane/core/link_send.cc", "dataplane/core/link_receive.cc",
+    "dataplane/net/packet_writer.h", "dataplane/host/spsc_queue.h", "dataplane/node/node_loop.cc",
+    "dataplane/loop/loop.cc", "dataplane/core/link_send.cc", "dataplane/core/link_receive.cc",
     "dataplane/core/link_controls.cc", "dataplane/core/link_window.cc",
     "dataplane/core/sent_packets.h", "dataplane/core/send_stream.h",
     "dataplane/core/message_queue.h",
@@ -293,6 +294,14 @@ def top_level(tree):
             yield f"{entry}: has no place at the top level"
 
 
+def loose_files(tree: Tree) -> Iterator[str]:
+    """Sources of the two processes lie in folders, but for their main()."""
+    for path in tree.sources():
+        folder, name = os.path.split(path)
+        if folder in ("control", "dataplane") and name != "main.cc":
+            yield f"{path}: belongs into a folder of {folder}/"
+
+
 def links_in_pages(tree):
     """Links in pages lead somewhere, to a heading too."""
     pages = {path for path in tree.paths if path.endswith(".md")}
@@ -324,4 +333,4 @@ def scripts_run(tree):
 
 RULES = [include_directions, includes_from_root, file_openings, line_length, whitespace, chance,
          clocks_in_cores, hash_containers_in_cores, allocation_in_loops, sleeps_in_tests,
-         unfinished, paths_of_one_machine, top_level, links_in_pages, scripts_run]
+         unfinished, paths_of_one_machine, top_level, loose_files, links_in_pages, scripts_run]

@@ -16,10 +16,12 @@ from local_cluster.waiting import Failed
 HELP = f"""\
 usage: {DEPLOY} COMMAND [options]
 
-A cluster on this machine, with a fabric for its network: no NIC, hugepages or root needed.
+A cluster on this machine or on several hosts. On this machine a fabric is its network: no NIC,
+hugepages or root needed.
 
   deploy --cluster-size N    make and start N nodes (1 to 64), and wait until all see one another
-  deploy --hosts FILE        one node on each host that the file lists, by ssh; again: what differs
+  deploy --hosts FILE        one node on each host that the file lists, by ssh; run again, it
+                             updates only what changed
   status                     what runs: a line a node; exit code 5 when something is dead or halted
   logs NODE [WHICH]          the end of its logs; --follow to stay
   stop NODE [WHICH]          end it

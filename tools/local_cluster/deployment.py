@@ -45,7 +45,7 @@ class Deployment:
     fabric: str = "memif"  # or vhost: the nodes' ports are virtual cards
     made_directory: bool = True
     made_sockets: bool = False
-    command: str = DEPLOY  # control/keeper.cc reads it
+    command: str = DEPLOY  # control/state/restart_commands.cc reads it
     pages_before: str = ""
     pages_after: str = ""
     made_mount: bool = False

@@ -40,8 +40,9 @@ class Program:
 
     @staticmethod
     def _drain(stream: typing.IO[str], lines: list[str]) -> None:
-        for line in stream:
-            lines.append(line.rstrip("\n"))
+        with stream:  # closed at its end: a long test starts many thousands of programs
+            for line in stream:
+                lines.append(line.rstrip("\n"))
 
     def __enter__(self) -> "Program":
         return self

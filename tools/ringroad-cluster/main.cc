@@ -16,7 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "consensus/lcore/embedded_cluster.h"
 #include "dataplane/config/config.h"
-#include "dataplane/runtime.h"
+#include "dataplane/process/runtime.h"
 #include "dataplane/system/command_line.h"
 #include "tools/ringroad-fabric/control_server.h"
 #include "tools/ringroad-fabric/fabric.h"

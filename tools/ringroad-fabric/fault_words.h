@@ -52,7 +52,7 @@ void for_each_pair(const Direction& direction, std::size_t ports, Function funct
 // Sets the words on all pairs that the direction names, or on none when a word is wrong.
 absl::Status set_faults(Faults& faults, std::size_t ports, const Direction& direction,
                         std::span<const std::string_view> words);
-// Likewise for words that begin with their direction: "1->2", "loss=1%".
+// Sets words that begin with their direction: "1->2", "loss=1%".
 absl::Status set_faults(Faults& faults, std::size_t ports, std::span<const std::string_view> words);
 // The direction as parse_direction() takes it.
 absl::Status set_partitioned(Faults& faults, std::size_t ports, std::string_view direction,

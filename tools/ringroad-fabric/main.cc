@@ -15,7 +15,7 @@
 #include "absl/status/status.h"
 #include "dataplane/config/config.h"
 #include "dataplane/host/spin.h"
-#include "dataplane/loop.h"
+#include "dataplane/loop/loop.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/command_line.h"
 #include "dataplane/system/spare_descriptor.h"

@@ -11,7 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "dataplane/base/ids.h"
-#include "dataplane/pollable.h"
+#include "dataplane/loop/pollable.h"
 #include "dataplane/system/file_descriptor.h"
 #include "tools/ringroad-fabric/control_server.h"
 #include "tools/ringroad-fabric/fabric.h"

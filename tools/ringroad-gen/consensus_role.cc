@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "dataplane/base/check.h"
@@ -14,10 +15,9 @@
 namespace ringroad::gen {
 namespace {
 
-constexpr Nanos kRepeatInterval = milliseconds(5);
+constexpr Nanos kServeInterval = milliseconds(5);
 constexpr Nanos kOverdue = milliseconds(500);  // beyond the node's own patience
 constexpr Nanos kDrainMax = seconds(20);
-constexpr std::uint64_t kSlotMask = 0xffff'ffff;
 
 }  // namespace
 
@@ -27,24 +27,26 @@ ConsensusRole::ConsensusRole(const ConsensusLoad& load)
       folder_(absl::StrCat("gen/", absl::Hex(load.seed), "/")),
       folder_end_(absl::StrCat("gen/", absl::Hex(load.seed), "0")),
       latency_(load.clock) {
-  RR_CHECK(load_.depth >= 1 && load_.depth <= kDepthMax && load_.size >= sizeof(Slot::count));
+  RR_CHECK(load_.depth >= 1 && load_.depth <= kDepthMax && load_.size >= sizeof(Slot::written));
   RR_CHECK(!load_.nodes.empty());
-  filling_.resize(load_.size);
+  value_.resize(load_.size);
   Prng fill = prng_.fork();
   if (!load_.is_compressible) {
-    for (std::byte& byte : filling_) byte = static_cast<std::byte>(fill.next());
+    for (std::byte& byte : value_) byte = static_cast<std::byte>(fill.next());
   }
-  clients_.resize(load_.clients);
+  for (std::uint32_t c = 0; c < load_.clients; ++c) {
+    clients_.push_back({RegistryClient({.name = static_cast<std::uint16_t>(c),
+                                        .patience = load_.patience,
+                                        .grace = kOverdue,
+                                        .insists = true})});
+  }
   slots_.resize(std::size_t{load_.clients} * load_.depth);
   for (std::uint32_t i = 0; i < slots_.size(); ++i) {
     slots_[i].client = i / load_.depth;
     slots_[i].key = absl::StrCat(folder_, i);
-    slots_[i].bytes.resize(sizeof(host::RegistryRequestHeader) + 128 + slots_[i].key.size() +
-                           load_.size);
     clients_[slots_[i].client].free.push_back(i);
   }
-  for (Client& client : clients_) client.is_answered.resize(4 * kDepthMax);
-  for (const NodeId node : load_.nodes) alive_ |= std::uint64_t{1} << (node.value - 1);
+  for (const NodeId node : load_.nodes) alive_.insert(node);
 }
 
 // ---- passes ----
@@ -56,14 +58,14 @@ std::uint32_t ConsensusRole::poll(Nanos now, Sender& sender) {
     reader_.answer([this](ConsensusSnapshot& out) { snapshot(out); });
   if (done()) return 0;
   advance(now);
-  std::uint32_t work = now >= repeat_at_ ? repeat(now, sender) : 0;
+  std::uint32_t work = 0;
   if (state_.phase == ConsensusPhase::kOpening) {
     for (std::uint32_t c = 0; c < clients_.size(); ++c) {
       Client& client = clients_[c];
-      if (client.session != 0 || client.free.size() < load_.depth || home(c) != sender.self()) {
-        continue;
-      }
-      work += begin(c, Ask::kOpen, now, now, sender) ? 1 : 0;
+      const bool has_begun = client.registry.has_session() || client.free.size() < load_.depth;
+      if (has_begun || home(c) != sender.self()) continue;
+      begin(c, Ask::kOpen, now, now);
+      ++work;
     }
   } else if (state_.phase == ConsensusPhase::kWarmingUp ||
              state_.phase == ConsensusPhase::kMeasuring) {
@@ -73,13 +75,15 @@ std::uint32_t ConsensusRole::poll(Nanos now, Sender& sender) {
       const Slot& slot = slots_[to_check_];
       if (slot.written == 0 || slot.is_lost) continue;
       if (home(slot.client) != sender.self()) break;
-      if (!begin(slot.client, Ask::kCheck, now, now, sender)) break;
+      begin(slot.client, Ask::kCheck, now, now);
       ++work;
     }
   } else if (state_.phase == ConsensusPhase::kRemoving) {
     const bool is_next = has_keys_ && under_way_ == 0 && home(0) == sender.self();
-    if (is_next && begin(0, Ask::kRemove, now, now, sender)) ++work;
+    if (is_next) begin(0, Ask::kRemove, now, now);
+    work += is_next ? 1 : 0;
   }
+  if (std::exchange(has_begun_, false) || now >= serve_at_) work += serve_clients(now, sender);
   return work;
 }
 
@@ -101,7 +105,7 @@ void ConsensusRole::advance(Nanos now) {
     case ConsensusPhase::kOpening:
       if (is_stopping) {
         is_done_.store(true, std::memory_order_relaxed);
-      } else if (std::ranges::all_of(clients_, [](const Client& c) { return c.session != 0; })) {
+      } else if (std::ranges::all_of(clients_, &RegistryClient::has_session, &Client::registry)) {
         enter(ConsensusPhase::kWarmingUp);
         if (load_.rate_per_s > 0) schedule_ = Schedule(load_.rate_per_s, now, 0, load_.batch);
       }
@@ -152,7 +156,7 @@ std::uint32_t ConsensusRole::ask_new(Nanos now, Sender& sender) {
     while (client.free.size() >= load_.batch) {
       for (std::uint32_t i = 0; i < load_.batch; ++i) {
         const Ask ask = prng_.below(100) < load_.read_percent ? Ask::kRead : Ask::kWrite;
-        if (!begin(c, ask, now, now, sender)) return asked;
+        begin(c, ask, now, now);
         ++asked;
       }
     }
@@ -160,14 +164,13 @@ std::uint32_t ConsensusRole::ask_new(Nanos now, Sender& sender) {
   return asked;
 }
 
-// Serves the clients in turn, a limited number at a time. If a node took only a part of a batch,
-// the rest goes first later.
+// Serves the clients in turn, a batch at a time.
 std::uint32_t ConsensusRole::ask_as_due(Nanos now, Sender& sender) {
   std::uint32_t asked = 0;
   has_due_ = false;
   while (schedule_.is_due(now)) {
     std::uint32_t tries = 0;
-    while (tries < clients_.size() && clients_[next_client_].free.size() < load_.batch - handed_) {
+    while (tries < clients_.size() && clients_[next_client_].free.size() < load_.batch) {
       next_client_ = (next_client_ + 1) % load_.clients;
       ++tries;
     }
@@ -179,12 +182,11 @@ std::uint32_t ConsensusRole::ask_as_due(Nanos now, Sender& sender) {
       has_due_ = true;  // its own node's pass is next
       return asked;
     }
-    for (; handed_ < load_.batch; ++handed_) {
+    for (std::uint32_t i = 0; i < load_.batch; ++i) {
       const Ask ask = prng_.below(100) < load_.read_percent ? Ask::kRead : Ask::kWrite;
-      if (!begin(next_client_, ask, schedule_.intended(now), now, sender)) return asked;
+      begin(next_client_, ask, schedule_.intended(now), now);
       ++asked;
     }
-    handed_ = 0;
     schedule_.advance();
     next_client_ = (next_client_ + 1) % load_.clients;
   }
@@ -201,53 +203,41 @@ NodeId ConsensusRole::home(std::uint32_t client) const {
   return kNoNode;
 }
 
-// Repeats requests that were refused for now, never answered, or lost with their node.
-std::uint32_t ConsensusRole::repeat(Nanos now, Sender& sender) {
-  std::uint32_t repeated = 0;
-  bool has_others = false;
-  for (std::uint32_t i = 0; i < slots_.size(); ++i) {
-    Slot& slot = slots_[i];
-    if (!slot.is_waiting) continue;
-    if (slot.not_before == kNever && now - slot.asked > load_.patience + kOverdue) again(slot, now);
-    if (slot.not_before > now) continue;
-    if (now - slot.first_asked > load_.give_up) {
-      ++state_.counters.unanswered;
-      slot.is_waiting = false;
-      slot.is_lost = true;
-      --under_way_;
-      continue;
-    }
-    if (home(slot.client) != sender.self()) {
-      has_others = true;
-      continue;
-    }
-    if (!send(i, now, sender)) break;
-    ++state_.counters.repeated;
-    ++repeated;
+// Requests that wait for the pass of their own node, or for room there, go in the next pass.
+std::uint32_t ConsensusRole::serve_clients(Nanos now, Sender& sender) {
+  const std::uint64_t repeated = state_.counters.repeated;
+  serve_at_ = now + kServeInterval;
+  for (std::uint32_t c = 0; c < clients_.size(); ++c) {
+    RegistryClient& registry = clients_[c].registry;
+    if (registry.next_deadline() > now) continue;
+    registry.on_time(now);
+    if (home(c) == sender.self()) send(clients_[c], now, sender);
+    while (const auto end = registry.poll_end()) on_end(*end);
+    if (registry.next_deadline() <= now) serve_at_ = now;
   }
-  if (!has_others) repeat_at_ = now + kRepeatInterval;
-  return repeated;
+  return static_cast<std::uint32_t>(state_.counters.repeated - repeated);
 }
 
-bool ConsensusRole::send(std::uint32_t index, Nanos now, Sender& sender) {
-  Slot& slot = slots_[index];
-  const SendResult result = sender.send({.to = sender.self(),
-                                         .type = kRegistryRequest,
-                                         .priority = Priority{1},
-                                         .owner = kInlineEndpoint,
-                                         .length = slot.length,
-                                         .payload = slot.bytes.data(),
-                                         .token = index});
-  if (result != SendResult::kAccepted) return false;
-  slot.node = sender.self();
-  slot.asked = now;
-  slot.not_before = kNever;
-  return true;
+void ConsensusRole::send(Client& client, Nanos now, Sender& sender) {
+  while (const auto request = client.registry.poll_request(now)) {
+    const SendResult result =
+        sender.send({.to = sender.self(),
+                     .type = kRegistryRequest,
+                     .priority = Priority{1},
+                     .owner = kInlineEndpoint,
+                     .length = static_cast<std::uint32_t>(request->bytes.size()),
+                     .payload = request->bytes.data(),
+                     .token = request->token});
+    if (result != SendResult::kAccepted) return;
+    client.registry.on_sent(now);
+    client.nodes_asked.insert(sender.self());
+    state_.counters.repeated += request->is_repeated ? 1 : 0;
+  }
 }
 
 Nanos ConsensusRole::next_deadline() const {
   if (done()) return kNever;
-  Nanos next = under_way_ > 0 ? repeat_at_ : state_.at + kRepeatInterval;
+  Nanos next = under_way_ > 0 ? serve_at_ : state_.at + kServeInterval;
   if (load_.rate_per_s > 0 && state_.phase != ConsensusPhase::kOpening) {
     next = std::min(next, schedule_.intended(state_.at));
   }
@@ -280,11 +270,8 @@ DeliverResult ConsensusRole::on_message(const InboundMessage& message) {
     bytes = answer_;
   }
   std::memcpy(&header, bytes.data(), sizeof header);
-  const std::uint64_t index = header.token & kSlotMask;
-  if (index >= slots_.size()) return DeliverResult::kDelivered;
-  Slot& slot = slots_[index];
-  // A reply to an earlier request, or to one that already has a reply.
-  if (!slot.is_waiting || slot.generation != header.token >> 32) return DeliverResult::kDelivered;
+  const std::uint16_t client = RegistryClient::name_of(header.token);
+  if (client >= clients_.size()) return DeliverResult::kDelivered;
   if (header.leader != 0) state_.leader = NodeId{header.leader};
   const auto outcome = static_cast<std::size_t>(header.outcome);
   if (outcome < state_.counters.outcomes.size()) ++state_.counters.outcomes[outcome];
@@ -293,25 +280,26 @@ DeliverResult ConsensusRole::on_message(const InboundMessage& message) {
     failure_ =
         "the node does not understand what it is asked; mend: use a generator of its version";
   }
-  if (header.outcome != host::RegistryOutcome::kDone) {
-    again(slot, state_.at + kRepeatInterval);
-    return DeliverResult::kDelivered;
-  }
-  on_answer(slot, machine::AnswerReader(bytes.subspan(sizeof header)));
+  RegistryClient& registry = clients_[client].registry;
+  registry.on_reply(bytes, state_.at);
+  while (const auto end = registry.poll_end()) on_end(*end);
   return DeliverResult::kDelivered;
 }
 
 // ---- an embedded cluster's nodes ----
 
 void ConsensusRole::on_node_gone(NodeId node) {
-  alive_ &= ~(std::uint64_t{1} << (node.value - 1));
+  alive_.erase(node);
   if (state_.leader == node) state_.leader = kNoNode;
-  for (Slot& slot : slots_) {
-    if (slot.is_waiting && slot.node == node) again(slot, state_.at);
+  for (Client& client : clients_) {
+    if (!client.nodes_asked.contains(node)) continue;
+    client.nodes_asked.erase(node);
+    client.registry.on_lost();
+    serve_at_ = state_.at;
   }
 }
 
-void ConsensusRole::on_node_back(NodeId node) { alive_ |= std::uint64_t{1} << (node.value - 1); }
+void ConsensusRole::on_node_back(NodeId node) { alive_.insert(node); }
 
 void ConsensusRole::begin_watch(Nanos now) {
   watch_ = {.since = now, .longest_gap = {}, .resumed = {}};

@@ -4,8 +4,8 @@
 //
 // Each place for a request has a key of its own, and writes its own count there. So the right
 // result of each read is known. At the end all keys are read back, and no acknowledged write may be
-// missing. A request that is not answered is repeated under the same number of its session: once,
-// however often it is asked. Then all keys are deleted.
+// missing. Then all keys are deleted. Each client is a RegistryClient, which repeats what gets no
+// answer.
 //
 // Closed loop: a client asks again when it was answered, `batch` requests at a time. Open loop
 // (`rate_per_s`): requests are due by the clock, however earlier ones fared, and latency counts
@@ -21,11 +21,10 @@
 #include <string>
 #include <vector>
 
-#include "consensus/machine/answer.h"
-#include "consensus/machine/request.h"
+#include "consensus/client/registry_client.h"
+#include "consensus/core/node_set.h"
 #include "dataplane/base/histogram.h"
 #include "dataplane/base/prng.h"
-#include "dataplane/host/registry_protocol.h"
 #include "tools/ringroad-gen/consensus_load.h"
 #include "tools/ringroad-gen/role.h"
 #include "tools/ringroad-gen/schedule.h"
@@ -110,60 +109,48 @@ class ConsensusRole final : public Role {
     bool is_waiting = false;  // was asked, and not answered
     bool is_lost = false;     // given up: what its key holds is not known
     std::uint32_t client = 0;
-    std::uint32_t generation = 0;  // of what is asked
-    NodeId node;                   // that was asked
-    Nanos intended;
-    Nanos first_asked, asked;
-    Nanos not_before;           // to be repeated then
-    std::uint64_t number = 0;   // in the session
-    std::uint64_t count = 0;    // that it writes
+    Nanos intended, first_asked;
     std::uint64_t written = 0;  // as acknowledged
     std::string key;
-    std::vector<std::byte> bytes;  // header and request
-    std::uint32_t length = 0;
   };
+  // A question's tag is the index of its slot.
   struct Client {
-    std::uint64_t session = 0;
-    std::uint64_t number = 0;       // of the last request
-    std::uint64_t answered = 0;     // all up to here
-    std::vector<bool> is_answered;  // by number, of those behind `answered`
-    std::vector<std::uint32_t> free;
+    RegistryClient registry;
+    std::vector<std::uint32_t> free = {};
+    raft::NodeSet nodes_asked = {};
   };
 
   // consensus_role.cc
   void advance(Nanos now);
   std::uint32_t ask_new(Nanos now, Sender& sender);
   std::uint32_t ask_as_due(Nanos now, Sender& sender);
-  std::uint32_t repeat(Nanos now, Sender& sender);
+  std::uint32_t serve_clients(Nanos now, Sender& sender);
   NodeId home(std::uint32_t client) const;
-  bool is_alive(NodeId node) const { return (alive_ >> (node.value - 1) & 1) != 0; }
-  bool send(std::uint32_t slot, Nanos now, Sender& sender);
+  bool is_alive(NodeId node) const { return alive_.contains(node); }
+  void send(Client& client, Nanos now, Sender& sender);
   // consensus_requests.cc
-  bool begin(std::uint32_t client, Ask ask, Nanos intended, Nanos now, Sender& sender);
+  void begin(std::uint32_t client, Ask ask, Nanos intended, Nanos now);
   void end_requests();
-  void write_request(Slot& slot);
-  void on_answer(Slot& slot, const machine::AnswerReader& reader);
-  void finish(Slot& slot);
-  void again(Slot& slot, Nanos when);
-  void note_number(Client& client, std::uint64_t number);
+  RegistryQuestion question_of(const Slot& slot);
+  void on_end(const RegistryEnd& end);
+  void on_answer(Slot& slot, machine::AnswerReader reader);
 
   ConsensusLoad load_;
   Prng prng_;
   std::string folder_, folder_end_;  // all keys of this run, as a range
-  std::vector<std::byte> filling_;   // of values, behind the count
+  std::vector<std::byte> value_;     // the count, and a filling
   std::vector<Client> clients_;
   std::vector<Slot> slots_;
   std::vector<std::byte> answer_;
-  std::vector<std::byte> value_;
   Schedule schedule_;
   std::uint32_t next_client_ = 0;
-  std::uint32_t handed_ = 0;     // of the batch that is due
   std::uint32_t under_way_ = 0;  // slots that wait
   std::uint32_t to_check_ = 0;   // the next slot whose key is to be read back
   bool has_keys_ = true;         // in the registry
-  std::uint64_t alive_ = 0;
+  raft::NodeSet alive_;
   ConsensusSnapshot state_;  // as read() tells it
-  Nanos repeat_at_{};
+  Nanos serve_at_{};         // the clients' timers, and what waits to be sent
+  bool has_begun_ = false;   // requests, in this pass
   bool has_due_ = false;
   Nanos phase_since_{};
   LatencyRecorder latency_;

@@ -5,7 +5,7 @@
 
 #include "consensus/lcore/embedded_cluster.h"
 #include "dataplane/kernels/choose.h"
-#include "dataplane/runtime.h"
+#include "dataplane/process/runtime.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/temporary_folder.h"
 #include "tools/ringroad-gen/application_driver.h"

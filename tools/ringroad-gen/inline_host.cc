@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "dataplane/kernels/choose.h"
 #include "dataplane/net/stack.h"
-#include "dataplane/runtime.h"
+#include "dataplane/process/runtime.h"
 #include "tools/ringroad-gen/node_choice.h"
 
 namespace ringroad::gen {

@@ -13,6 +13,7 @@ gen_dep = declare_dependency(link_with: gen_lib,
 # Load on consensus.
 gen_consensus_lib = static_library('ringroad_gen_consensus',
   'consensus_report.cc', 'consensus_requests.cc', 'consensus_role.cc',
+  cpp_args: request_arguments, link_with: registry_client_lib,
   dependencies: [gen_dep, consensus_replica_dep, host_dep, json_dep])
 gen_consensus_dep = declare_dependency(link_with: gen_consensus_lib,
   dependencies: [gen_dep, consensus_replica_dep, host_dep])

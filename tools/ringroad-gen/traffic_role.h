@@ -6,8 +6,8 @@
 // to send: every sender on the node gets them and takes its own). bindings() lists them.
 //
 // Everything but snapshot_from_outside(), stop() and done() belongs to the lcore that polls it.
-// Those are for one other thread. It leaves an empty snapshot, and the lcore fills it at its next
-// poll. So the fast path has no shared counters, only one load a poll.
+// These functions are for one other thread. It leaves an empty snapshot, and the lcore fills it at
+// its next poll. So the fast path has no shared counters, only one load a poll.
 #pragma once
 
 #include <atomic>

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "dataplane/aead/aead.h"
+#include "dataplane/core/aead.h"
 #include "dataplane/core/frame_sizes.h"
 #include "dataplane/net/stack.h"
 #include "dataplane/system/interface_speed.h"

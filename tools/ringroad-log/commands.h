@@ -25,7 +25,7 @@ struct Options {
   std::uint64_t to = 0;
 };
 
-// Makes the log of a node that never was; changes nothing where there is one.
+// Makes the log of a new node; changes nothing where there is one.
 struct FormatOptions {
   std::string folder;
   std::string cluster = "ringroad";

@@ -70,7 +70,7 @@ int main(int argc, char** argv) {
   export_command->add_option("--to", options.to, "the last index");
   FormatOptions format_options;
   CLI::App* format_command = app.add_subcommand(
-      "format", "makes the log of a node that never was; touches no log that is there");
+      "format", "creates the log of a new node; refuses a folder that already has one");
   const CLI::Range node_ids(1u, 64u);
   format_command->add_option("FOLDER", format_options.folder, "made if it is not there")
       ->required();

@@ -13,7 +13,7 @@
 
 #include "dataplane/base/check.h"
 #include "dataplane/config/config.h"
-#include "dataplane/runtime_plan.h"
+#include "dataplane/process/runtime_plan.h"
 #include "dataplane/system/text.h"
 #include "drivers/factory.h"
 #include "hugepages/topology.h"

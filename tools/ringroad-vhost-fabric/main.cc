@@ -10,7 +10,7 @@
 
 #include "dataplane/config/config.h"
 #include "dataplane/host/spin.h"
-#include "dataplane/loop.h"
+#include "dataplane/loop/loop.h"
 #include "dataplane/system/command_line.h"
 #include "dataplane/system/stop_signals.h"
 #include "dataplane/system/text.h"

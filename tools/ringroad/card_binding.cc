@@ -100,7 +100,8 @@ void add_with_lower(const std::string& interface, const std::string& root,
   }
 }
 
-// Those on the card, and on its virtual functions (SR-IOV), which end with the kernel's driver.
+// The interfaces on the card, and on its virtual functions (SR-IOV), which end with the kernel's
+// driver.
 std::vector<std::string> interfaces_with(const Card& card, const std::string& root) {
   std::vector<std::string> interfaces = card.interfaces;
   const std::string folder = root + "/sys/bus/pci/devices/" + card.address + "/";

@@ -1,11 +1,7 @@
 #include "tools/ringroad/consensus.h"
 
-#include <atomic>
-#include <chrono>
-#include <future>
-
 #include "absl/strings/escaping.h"
-#include "control/consensus_answer.h"
+#include "control/registry/consensus_answer.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/attachment.h"
 #include "tools/ringroad/exit_code.h"
@@ -18,7 +14,6 @@ using nlohmann::json;
 
 // Control answers when consensus did not do so in time. That answer is waited for, too.
 constexpr double kGraceSeconds = 2;
-constexpr std::chrono::milliseconds kLookPause{20};  // between two looks for ctrl-C
 
 absl::StatusOr<json> without_node(Session& session, absl::StatusOr<json> answer) {
   if (answer.ok() || !is_rpc_error(answer.status())) return answer;
@@ -41,18 +36,13 @@ absl::StatusOr<RpcConnection*> control_of(Session& session) {
 
 absl::StatusOr<json> ask_at(Session& session, const std::string& socket, const std::string& method,
                             const json& params) {
-  std::atomic<bool> is_given_up{false};
-  auto result = std::async(std::launch::async, [&] {
-    return control::answer_of_consensus(socket, method, params, is_given_up);
-  });
-  while (result.wait_for(kLookPause) != std::future_status::ready) {
-    if (session.interrupts.stop_signal() != 0) is_given_up = true;
-  }
+  const auto is_given_up = [&] { return session.interrupts.stop_signal() != 0; };
+  const control::RpcResult result =
+      control::answer_of_consensus(socket, method, params, is_given_up);
   // As it would come from control: the same errors, and no bytes that are not UTF-8.
-  const json answer =
-      json::parse(control::print_line(control::make_response(nullptr, result.get())));
+  const json answer = json::parse(control::print_line(control::make_response(nullptr, result)));
   if (!answer.contains("error")) return answer["result"];
-  return is_given_up ? interrupted() : status_of_rpc_error(answer["error"]);
+  return is_given_up() ? interrupted() : status_of_rpc_error(answer["error"]);
 }
 
 // The answer of the node's dataplane, while nobody listens at control's socket. `fault` says that.
@@ -83,10 +73,10 @@ absl::StatusOr<json> await_consensus(Session& session, const std::string& method
   params["timeout_seconds"] = timeout_seconds;
   const auto client = control_of(session);
   if (!client.ok()) return ask_dataplane(session, client.status(), method, params);
-  // A watch from now on asks for the present revision first, and may wait as long for that.
+  // Control of an earlier release takes twice the time for a watch from now on.
   auto answer = (*client)->call(method, params, 2 * timeout_seconds + kGraceSeconds);
   if (!answer.ok() && !is_rpc_error(answer.status())) session.hang_up();
-  // Control waits for a few watches only. Further ones of this machine ask the dataplane.
+  // It also waits for a few watches only. Further ones of this machine ask the dataplane.
   const auto target = session.target();
   if (!absl::IsResourceExhausted(answer.status()) || !target.ok() || target->is_remote) {
     return answer;

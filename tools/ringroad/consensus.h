@@ -15,7 +15,7 @@ namespace ringroad::cli {
 absl::StatusOr<nlohmann::json> ask_consensus(Session& session, const std::string& method,
                                              nlohmann::json params = nlohmann::json::object());
 
-// Likewise, for a question that normally waits: no notice that the answer takes long.
+// As ask_consensus(), for a question that normally waits: no notice that the answer takes long.
 absl::StatusOr<nlohmann::json> await_consensus(Session& session, const std::string& method,
                                                nlohmann::json params, double timeout_seconds);
 

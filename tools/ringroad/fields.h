@@ -13,7 +13,7 @@
 namespace ringroad::cli {
 
 std::string text_of(const nlohmann::json& object, const char* key);  // printable; or empty
-// Likewise, in the lines that it has.
+// The printable text, in the lines that it has.
 std::string lines_of(const nlohmann::json& object, const char* key);
 std::optional<double> number_of(const nlohmann::json& object, const char* key);
 std::uint64_t count_of(const nlohmann::json& object, const char* key);  // or 0

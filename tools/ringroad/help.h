@@ -9,7 +9,7 @@ namespace ringroad::cli {
 
 // Also of the man pages.
 inline constexpr char kIntroduction[] =
-    "Asks and tells a running Ringroad node. Without a command, on a terminal: a\n"
+    "Shows and changes a running Ringroad node. Without a command, on a terminal: a\n"
     "shell with history and completion.";
 inline constexpr char kExitCodes[] =
     "0 ok, 1 failed, 2 wrong usage, 3 not found, 4 unreachable,\n"

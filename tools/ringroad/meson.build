@@ -5,12 +5,13 @@ filter_text_dep = declare_dependency(link_with: filter_text_lib,
 
 # Everything but main is a library, so that tests drive it without a process.
 cli_dependencies = [base_dep, net_dep, cards_dep, config_dep, json_dep, answer_text_dep,
-  threads_dep, edit_dep, hugepages_dep, kernels_dep, control_consensus_dep, control_keeper_dep,
+  threads_dep, edit_dep, hugepages_dep, kernels_dep, control_consensus_dep,
+  control_restart_commands_dep,
   control_audit_dep, control_tls_dep, filter_text_dep]
 cli_lib = static_library('ringroad_cli',
   'attachment.cc', 'capture_line.cc', 'capture_sink.cc', 'card_binding.cc', 'complete.cc',
   'consensus.cc', 'exit_code.cc', 'help.cc', 'input.cc', 'interrupts.cc',
-  'ledger.cc', 'local_transport.cc', 'manual.cc', 'output.cc', 'parse.cc', 'pcapng.cc',
+  'trace_table.cc', 'local_transport.cc', 'manual.cc', 'output.cc', 'parse.cc', 'pcapng.cc',
   'registry_backup.cc', 'remote_transport.cc', 'round_trips.cc', 'rpc_connection.cc', 'run.cc',
   'screen.cc', 'session.cc', 'shell.cc', 'tar.cc', 'target.cc', 'top_frame.cc',
   'transport.cc', 'tree.cc', 'view.cc',

@@ -28,7 +28,7 @@ absl::StatusOr<std::unique_ptr<Transport>> connect_remote(const std::string& add
                                                           double timeout_seconds,
                                                           Interrupts& interrupts);
 
-// Likewise for a machine without a certificate. It believes the node that shows the authority with
+// Connects a machine without a certificate. It believes the node that shows the authority with
 // this hash (control::hex_hash).
 absl::StatusOr<std::unique_ptr<Transport>> connect_newcomer(const std::string& address,
                                                             const std::string& authority,

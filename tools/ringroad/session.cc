@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "control/keeper.h"
+#include "control/state/restart_commands.h"
 #include "control/tls/certificate.h"
 #include "control/tls/judge.h"
 #include "dataplane/host/socket_path.h"
@@ -39,7 +39,8 @@ std::string others_here(const Target& target) {
 std::string others_elsewhere(const Target& target) {
   if (!target.node_id || !control_sockets_here().empty()) return "";
   const NodeId node{static_cast<std::uint16_t>(*target.node_id)};
-  return target.keeper().config_file(node) ? "" : host::nodes_elsewhere(host::kControlSuffix);
+  return target.restart_commands().config_file(node) ? ""
+                                                     : host::nodes_elsewhere(host::kControlSuffix);
 }
 
 }  // namespace

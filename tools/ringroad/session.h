@@ -53,7 +53,7 @@ class Session {
                                      const nlohmann::json& params = nlohmann::json::object());
   absl::StatusOr<nlohmann::json> ask(const std::string& method, const nlohmann::json& params,
                                      double timeout_seconds);
-  // Likewise, without printing which node was chosen; for completion.
+  // Asks without printing which node was chosen; for completion.
   absl::StatusOr<nlohmann::json> ask_quietly(const std::string& method);
   // The connection itself, made when there is none.
   absl::StatusOr<RpcConnection*> client();

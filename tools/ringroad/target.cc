@@ -7,7 +7,7 @@
 #include <filesystem>
 
 #include "absl/strings/str_join.h"
-#include "control/keeper.h"
+#include "control/state/restart_commands.h"
 #include "dataplane/host/socket_path.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/remote_transport.h"
@@ -29,18 +29,18 @@ Target of_node(std::uint32_t id) { return {.socket = socket_of(id), .node_id = i
 std::optional<std::string> deployed(std::optional<std::uint32_t> node_id, bool is_restart) {
   if (!node_id) return std::nullopt;
   const NodeId node{static_cast<std::uint16_t>(*node_id)};
-  const control::Keeper keeper = of_node(*node_id).keeper();
-  if (!keeper.config_file(node)) return std::nullopt;
-  return is_restart ? keeper.restart_command(node, control::Restart::kControl)
-                    : keeper.start_command(node, control::Restart::kControl);
+  const control::RestartCommands restart_commands = of_node(*node_id).restart_commands();
+  if (!restart_commands.config_file(node)) return std::nullopt;
+  return is_restart ? restart_commands.restart_command(node, control::Restart::kControl)
+                    : restart_commands.start_command(node, control::Restart::kControl);
 }
 
 }  // namespace
 
 std::string Target::name() const { return node_id ? cat("node ", *node_id) : socket; }
 
-control::Keeper Target::keeper() const {
-  return control::Keeper(std::filesystem::path(socket).parent_path().string());
+control::RestartCommands Target::restart_commands() const {
+  return control::RestartCommands(std::filesystem::path(socket).parent_path().string());
 }
 
 std::string start_command(std::optional<std::uint32_t> node_id) {

@@ -10,7 +10,7 @@
 #include "tools/ringroad/interrupts.h"
 
 namespace ringroad::control {
-class Keeper;
+class RestartCommands;
 }
 
 namespace ringroad::cli {
@@ -23,7 +23,7 @@ struct Target {
   // The first words of a text about this target: "node 3", or `socket`.
   std::string name() const;
   // The program that starts and restarts the nodes whose sockets are there.
-  control::Keeper keeper() const;
+  control::RestartCommands restart_commands() const;
 };
 
 // `text` is a node's id, a socket's path or HOST:PORT; errors name its `source`. Empty: the

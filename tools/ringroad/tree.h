@@ -67,7 +67,7 @@ class Given {
   // two throw a WrongValue.
   std::uint64_t whole(const std::string& name, std::uint64_t least, std::uint64_t most,
                       std::uint64_t otherwise) const;
-  // Likewise a number of seconds, written "2", "0.5" or with a unit ("500ms", "2m").
+  // A number of seconds, written "2", "0.5" or with a unit ("500ms", "2m").
   double seconds(const std::string& name, double least, double most, double otherwise) const;
   std::uint32_t node(const std::string& name) const;  // a node's id
 

@@ -194,7 +194,7 @@ def test_usage_is_explained_and_exits_2(scene):
         process = cli.run(*words, code=2)
         assert any(said in line for line in process.err), f"{words}: {process.tail()}"
         assert not process.out
-    assert cli.run(code=2).err[0].startswith("Asks and tells a running Ringroad node")
+    assert cli.run(code=2).err[0].startswith("Shows and changes a running Ringroad node")
 
 
 def test_whom_to_ask_is_the_only_one_or_the_lowest_that_answers(scene):

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The programs that dataplane/client/README.md shows: each is compiled with the command that stands
-there, and does between two nodes what the page says."""
+there, and does between two nodes what the page says. Both processes of a node accept each
+configuration that tools/manual/configuration.md shows."""
 
 import base64
 import contextlib
@@ -17,6 +18,7 @@ from local_cluster import programs, sockets  # noqa: E402  pylint: disable=wrong
 from local_cluster.program import Program  # noqa: E402  pylint: disable=wrong-import-position
 
 PAGE = os.path.join(harness.TREE, "dataplane", "client", "README.md")
+CONFIGURATIONS = os.path.join(harness.TREE, "tools", "manual", "configuration.md")
 
 
 def compile_examples(scene: harness.Scene, wanted: str = "") -> None:
@@ -24,8 +26,8 @@ def compile_examples(scene: harness.Scene, wanted: str = "") -> None:
     with open(PAGE, encoding="utf-8") as file:
         page = file.read()
     sources = re.findall(r"^```c\n/\* (\w+)\.c \*/\n(.*?)^```$", page, re.M | re.S)
-    assert [name for name, _ in sources] == ["hello", "length", "jobs", "spread", "sign",
-                                             "services"]
+    assert [name for name, _ in sources] == ["hello", "pipe", "length", "ticket", "jobs",
+                                             "journal", "spread", "sign", "services"]
     command = re.search(r"^cc hello\.c .*$", page, re.M)
     assert command, "the page does not say how to compile"
     build = os.path.abspath(scene.build)
@@ -97,6 +99,60 @@ def test_the_examples_do_what_the_page_says(scene: harness.Scene) -> None:
     server.finish()
 
 
+def test_input_arrives_whole_though_its_receiver_pauses(scene: harness.Scene) -> None:
+    compile_examples(scene, "pipe")
+    start_nodes(scene)
+    pipe = scene.path("pipe")
+    nobody = run_until_connected(scene, "sh", "-c", f"echo word | {pipe} 1 2")
+    assert (nobody.code, nobody.err) == (1, ["DIST_NET_NO_RECEIVER"]), nobody.tail()
+
+    receiver = scene.start("receiver", pipe, "2")
+    receiver.wait_for("waiting")
+    lines = [f"{number:01000}" for number in range(16_000)]  # more than both arenas hold
+    with open(scene.path("input"), "w", encoding="utf-8") as file:
+        file.writelines(line + "\n" for line in lines)
+    receiver.child.send_signal(signal.SIGSTOP)
+    try:
+        sender = scene.start("sender", "sh", "-c", f"exec {pipe} 1 2 < {scene.path('input')}")
+        with contextlib.suppress(harness.TimedOut):  # time to fill all queues
+            harness.until(lambda: not sender.alive(), 1, "the sender to end")
+        assert sender.alive(), sender.tail()
+    finally:
+        receiver.child.send_signal(signal.SIGCONT)
+    assert sender.finish() == 0, sender.tail()
+    receiver.wait_until(lambda: len(receiver.out) == len(lines), "all lines")
+    assert receiver.out == lines
+
+
+def start_consensus(scene: harness.Scene) -> None:
+    """Two voters. Returns when they have a leader."""
+    for node, role in ((1, "master"), (2, "slave")):
+        port = {"kind": "memif", "role": role, "socket": scene.path("pair.sock")}
+        scene.dataplane(scene.config(node, [1, 2], ports=[port], **scene.make_log(node, [1, 2])))
+    put = (scene.program(programs.CLI), "registry", "put", "ready", "yes", "--node")
+    harness.wait(lambda: all(scene.run(*put, node).code == 0 for node in (1, 2)), 20, "a leader")
+
+
+def test_no_ticket_is_drawn_twice(scene: harness.Scene) -> None:
+    compile_examples(scene, "ticket")
+    start_consensus(scene)
+    drawing = [scene.start("ticket", scene.path("ticket"), node) for node in (1, 2) * 4]
+    for program in drawing:
+        assert program.finish() == 0, program.tail()
+    assert sorted(int(program.out[0]) for program in drawing) == list(range(1, 9))
+
+
+def test_a_reader_sees_earlier_and_later_entries_in_order(scene: harness.Scene) -> None:
+    compile_examples(scene, "journal")
+    start_consensus(scene)
+    assert scene.run(scene.path("journal"), 1, "started").out == ["1"]
+    reader = scene.start("reader", scene.path("journal"), 2)
+    reader.wait_for("started")
+    assert scene.run(scene.path("journal"), 2, "ended").out == ["2"]
+    reader.wait_for("ended")
+    assert reader.out == ["1 started", "2 ended"], reader.tail()
+
+
 def test_requests_are_spread_over_the_nodes_of_a_service(scene: harness.Scene) -> None:
     compile_examples(scene)
     scene.controls(start_nodes(scene))
@@ -142,6 +198,18 @@ def test_a_signature_tells_which_node_made_it(scene: harness.Scene) -> None:
     assert is_signed(65_536)
     with contextlib.suppress(KeyError):  # the answer is an error
         assert not is_signed(65_537), "more than the interface allows"
+
+
+def test_each_configuration_of_the_manual_is_accepted(scene: harness.Scene) -> None:
+    with open(CONFIGURATIONS, encoding="utf-8") as file:
+        shown = re.findall(r"^```json\n(.*?)^```$", file.read(), re.M | re.S)
+    assert shown, "the page shows no configuration"
+    for text in shown:
+        with open(scene.path("shown.json"), "w", encoding="utf-8") as file:
+            file.write(text)
+        for program in (programs.DATAPLANE, programs.CONTROL):
+            run = scene.run(scene.program(program), "--check", "--config", scene.path("shown.json"))
+            assert (run.code, run.err) == (0, []), text + run.tail()
 
 
 if __name__ == "__main__":

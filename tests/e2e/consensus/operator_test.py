@@ -2,9 +2,11 @@
 """What an operator asks of consensus on real processes: the entries of a node's log, a node made
 ready to be taken down, and how what is refused is said, by the CLI and by the C library."""
 
+import concurrent.futures
 import contextlib
 import ctypes
 import os
+import signal
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -13,6 +15,7 @@ import fake_control as interface  # noqa: E402  pylint: disable=wrong-import-pos
 import harness  # noqa: E402  pylint: disable=wrong-import-position
 from consensus_test import STEADY, Cluster  # noqa: E402  pylint: disable=wrong-import-position
 from harness import wait  # noqa: E402  pylint: disable=wrong-import-position
+from local_cluster import sockets  # noqa: E402  pylint: disable=wrong-import-position
 
 BAD_REQUEST, NOT_VOTER = 10, -14
 TRANSFER, DRAIN = 3, 4  # of dist_consensus_change_t
@@ -203,6 +206,29 @@ def test_each_refusal_is_said_in_its_own_words(scene):
         assert b"does not take such a request" in library.dist_registry_strerror(BAD_REQUEST)
         assert library.dist_consensus_change(handle, TRANSFER, 3, 2000) == NOT_VOTER
         assert library.dist_consensus_change(handle, DRAIN, 2, 2000) == BAD_REQUEST, "another's"
+
+
+def test_many_watches_through_control_outlive_a_dataplane_that_is_halted_and_killed(
+        scene: harness.Scene) -> None:  # fmt: skip
+    cluster = Cluster(scene, **STEADY)
+    cluster.ask(1, "registry", "put", "other", "key")
+    control, count = scene.path("node-1-control.sock"), 40
+    with concurrent.futures.ThreadPoolExecutor(count) as pool:
+        watches = [pool.submit(sockets.ask_control, control, "registry.watch", 130, key="color",
+                               from_revision=1, timeout_seconds=120)
+                   for _ in range(count)]  # fmt: skip
+        # One more is control's own, for the services.
+        wait(lambda: cluster.status(1)["requests_waiting"] > count, 60, "all watches to wait")
+        cluster.nodes[1].kill(signal.SIGSTOP)
+        halted = cluster.ask(1, "registry", "get", "other", "--timeout", 1, code=None)
+        assert halted.code in (4, 6), halted.tail()
+        cluster.kill(1)
+        cluster.ask(2, "registry", "put", "color", "blue")
+        cluster.start(1)
+        for watch in watches:
+            assert [event["value"] for event in watch.result()["events"]] == ["blue"]
+    cluster.ask(1, "registry", "put", "color", "red")
+    wait(lambda: cluster.status(2)["sessions"] == 0, 30, "control to close its session")
 
 
 if __name__ == "__main__":

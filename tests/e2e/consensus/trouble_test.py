@@ -51,6 +51,18 @@ class Troubled(Cluster):
         return [told[-1] for told in self.http(node, "/metrics").splitlines()
                 if told.startswith(line)] == ["1"]  # fmt: skip
 
+    def doctor(self, node: int) -> str:
+        """What it says. It flushes a file of its own, too."""
+        return self.scene.run("env", "-u", "LD_PRELOAD", self.scene.program(programs.CLI), "doctor",
+                              "--node", node, "-j").text()  # fmt: skip
+
+    def expect_named(self, node: int, problem: str, words: str) -> None:
+        """By cluster status, the metric, /readyz and doctor."""
+        wait(lambda: self.names(node, words), 60, f"cluster status to say {words!r}")
+        wait(lambda: self.tells(node, problem), 60, f"the metric of {problem}")
+        wait(lambda: words in self.http(node, "/readyz"), 60, f"/readyz to say {words!r}")
+        wait(lambda: words in self.doctor(node), 60, f"doctor to say {words!r}")
+
     def is_well(self):
         return not any(self.problems(node) for node in self.ids) and all(
             " 200 " in self.http(node, "/readyz").splitlines()[0] for node in self.ids)
@@ -95,11 +107,12 @@ def test_a_change_of_members_and_leases_that_wait_are_named_until_they_go_on(sce
          "the change to be named", removal)  # fmt: skip
     wait(lambda: cluster.names(1, "the time of leases has stood still for "), 60,
          "the leases to be named", removal)  # fmt: skip
-    assert cluster.tells(1, "leases_still")
+    cluster.expect_named(1, "leases_still", "the time of leases has stood still")
     # What was named may have been the change of the command that ended.
     wait(lambda: cluster.tells(1, "change_waits"), 60, "the metric", removal)
     wait(lambda: "warning: a change of the members" in cluster.http(1, "/readyz"), 60, "/readyz",
          removal)  # fmt: skip
+    wait(lambda: "a change of the members" in cluster.doctor(1), 60, "doctor", removal)
     wait(lambda: cluster.status(1)["change_waits_seconds"] > 3, 60, "raft status", removal)
     second = cluster.ask(1, "cluster", "remove", 2, "--timeout", 1, code=1)
     assert "another change of the members is under way" in second.err[-1], second.tail()
@@ -108,6 +121,19 @@ def test_a_change_of_members_and_leases_that_wait_are_named_until_they_go_on(sce
     assert removal.out == ["node 3 is removed; voters: 1, 2"], removal.tail()
     wait(lambda: not cluster.names(1, "waits for "), 60, "no change to wait")
     wait(lambda: not cluster.names(1, "leases"), 60, "leases to run")
+
+
+def test_a_slow_disk_hands_over_and_is_named_as_restless_leaders_are(scene: harness.Scene) -> None:
+    cluster = Troubled(scene)
+    writer = scene.generator("consensus", "--node", cluster.configs[2], "--quiet", "--rate", 20,
+                             "--duration", "10m")  # fmt: skip
+    pathlib.Path(scene.path("log-1.slow")).touch()
+    wait(lambda: cluster.status(2)["leader_id"] in (2, 3), 60, "node 1 to hand over", writer)
+    cluster.expect_named(1, "slow_disk", "too long for a leader")
+    for node in (2, 3) * 4:
+        wait(lambda node=node: cluster.ask(2, "cluster", "transfer-leader", node,
+                                           code=None).code == 0, 60, f"node {node} to lead")
+    cluster.expect_named(2, "leader_changes", "consensus has changed its leader")
 
 
 def test_the_quorum_is_taken_away_only_by_who_insists(scene):

@@ -11,10 +11,10 @@
 #include <fstream>
 #include <iostream>
 #include <iterator>
-#include <mutex>
 #include <optional>
 #include <string>
 
+#include "asio/signal_set.hpp"
 #include "control/metrics/metrics_server.h"
 #include "control/metrics/node_collector.h"
 #include "tests/unit/control_metrics/sample_snapshot.h"
@@ -27,48 +27,43 @@ class Figures final : public SnapshotSource {
   Figures(std::unique_ptr<MetricsSnapshot> snapshot, std::string page)
       : snapshot_(std::move(snapshot)), page_(std::move(page)) {}
 
-  void snapshot(MetricsSnapshot& out) override {
-    const std::lock_guard lock(mutex_);
-    out = *snapshot_;
-  }
+  void snapshot(MetricsSnapshot& out) override { out = *snapshot_; }
 
   std::string page_json(std::optional<uid_t>) override { return page_; }
 
   void become_ready() {
-    const std::lock_guard lock(mutex_);
     snapshot_->ready = true;
     snapshot_->unready.clear();
   }
   void lose_dataplane() {
-    const std::lock_guard lock(mutex_);
     snapshot_->attached = snapshot_->ready = false;
     snapshot_->unready = "no dataplane";
   }
 
  private:
-  std::mutex mutex_;
   std::unique_ptr<MetricsSnapshot> snapshot_;
   const std::string page_;
 };
 
 int serve(const std::string& listen, Figures& figures) {
-  sigset_t signals;
-  sigemptyset(&signals);
-  for (const int number : {SIGTERM, SIGUSR1, SIGUSR2}) sigaddset(&signals, number);
-  ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-  auto server = MetricsServer::start(listen, figures);
+  asio::io_context loop{1};
+  asio::signal_set signals(loop, SIGTERM, SIGUSR1, SIGUSR2);
+  auto server = MetricsServer::start(loop, listen, figures);
   if (!server.ok()) {
     std::cerr << server.status().message() << std::endl;
     return 1;
   }
   std::cout << "listens at " << (*server)->address() << std::endl;
   for (int number = 0; number != SIGTERM;) {
-    ::sigwait(&signals, &number);
+    number = 0;
+    signals.async_wait([&](asio::error_code /*none*/, int caught) { number = caught; });
+    while (number == 0) loop.run_one();
     if (number == SIGUSR1) figures.become_ready();
     if (number == SIGUSR2) figures.lose_dataplane();
   }
   const auto before = std::chrono::steady_clock::now();
   server->reset();
+  loop.run();
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - before;
   std::cout << "ended in " << took.count() << std::endl;
   return 0;

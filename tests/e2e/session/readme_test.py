@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Runs every command of README.md, section by section. Each must succeed on a fresh build with an
-empty runtime directory."""
+"""Runs the commands of README.md and of the pages for users, section by section. Each must succeed
+on a fresh build with an empty runtime directory."""
 
+import glob
 import json
 import os
 import re
@@ -17,11 +18,30 @@ from local_cluster.program import Program  # noqa: E402  pylint: disable=wrong-i
 SCRIPT = os.path.join(TREE, "tools", "deploy_distributed.sh")
 # Run by others: tools/test runs this test, and .ci/run runs the quickstart.
 ELSEWHERE = ("tools/quickstart", "tools/test")
+CONFIGURATION = "tools/manual/configuration.md"
+# By page, its sections with commands. They run in this order, and each leaves the cluster as the
+# next one needs it.
+ON_A_CLUSTER = {
+    "README.md": ["Ringroad", "The first five minutes"],
+    "tools/manual/clusters.md": ["On this machine"],
+    "tools/manual/operations.md": ["Look at consensus", "Take a node down for maintenance",
+                                   "Back up the registry"],
+    "tools/ringroad/README.md": ["First commands"],
+    "tools/distributed_network_demo/README.md": ["Run it"],
+}  # fmt: skip
+ON_THEIR_OWN = {
+    CONFIGURATION: ["By hand"],
+    "tools/manual/security.md": ["Encryption"],
+    "tools/manual/install.md": ["Debian packages"],  # tests/e2e/package does what it says
+}
 
 
-def blocks():
-    """The section and the commands of each block, and the JSON file that the page shows."""
-    with open(os.path.join(TREE, "README.md"), encoding="utf-8") as file:
+def blocks(page):
+    """The section and the commands of each block, and the JSON files that the page shows.
+
+    A block has commands if it names no language, and begins with one of our programs.
+    """
+    with open(os.path.join(TREE, page), encoding="utf-8") as file:
         text = file.read()
     section, found, shown = "", [], []
     for match in re.finditer(r"^#+ ([^\n]+)$|^```(\w*)\n(.*?)^```$", text, re.M | re.S):
@@ -29,11 +49,10 @@ def blocks():
             section = match[1]
         elif match[2] == "json":
             shown.append(match[3])
-        elif not match[2] and re.match(r"[a-z./]+ ?", match[3]) and "-->" not in match[3]:
+        elif not match[2] and re.match(r"build|tools|ringroad|curl", match[3]):
             commands = [re.sub(r"\s+#.*", "", line).strip() for line in match[3].splitlines()]
-            if re.match(r"(build|tools|ringroad|curl)", commands[0]):
-                found.append((section, [command for command in commands if command]))
-    return found, shown[0]
+            found.append((section, [command for command in commands if command]))
+    return found, shown
 
 
 class Shell:
@@ -54,6 +73,9 @@ class Shell:
         self.background = []
 
     def run(self, command):
+        if command.startswith("tools/deploy_distributed.sh deploy "):
+            # The script follows the link to the real tree, and would take the build/ there.
+            command += f" --build '{os.path.abspath(self.scene.build)}'"
         shell = Program("bash", ["bash", "-c", f"cd '{self.root}'\n{command.rstrip('& ')}"],
                         self.scene.environment, own_session=True)  # fmt: skip
         if command.endswith("&"):
@@ -88,22 +110,19 @@ class Shell:
 
 
 def test_the_commands_of_each_section_are_known_to_this_test(_scene):
-    sections = list(dict.fromkeys(section for section, _ in blocks()[0]))
-    known = ["Ringroad", "The first five minutes", "A cluster on this machine",
-             "As Debian packages", "The CLI", "The demo program", "By hand",
-             "Encryption"]  # fmt: skip
-    assert sections == known, sections
-    assert [command.split()[0] for command in blocks()[0][0][1]] == list(ELSEWHERE)
+    known = ON_A_CLUSTER | ON_THEIR_OWN
+    for page in sorted({*known, *glob.glob("tools/manual/*.md", root_dir=TREE)}):
+        sections = list(dict.fromkeys(section for section, _ in blocks(page)[0]))
+        assert sections == known.get(page, []), (page, sections)
+    _, first = blocks("README.md")[0][0]
+    assert [command.split()[0] for command in first] == list(ELSEWHERE)
 
 
 def test_a_cluster_is_deployed_asked_and_ended_as_it_is_shown(scene):
     shell = Shell(scene)
     try:
         shell.run("tools/deploy_distributed.sh deploy --cluster-size 3")
-        for section, commands in blocks()[0]:
-            # tests/e2e/package does what the page says of packages.
-            if section in ("Ringroad", "As Debian packages", "By hand", "Encryption"):
-                continue
+        for _, commands in (block for page in ON_A_CLUSTER for block in blocks(page)[0]):
             for command in commands:
                 if command in ELSEWHERE:
                     continue
@@ -126,7 +145,7 @@ def test_a_cluster_is_deployed_asked_and_ended_as_it_is_shown(scene):
 
 def test_messages_flow_by_hand_as_it_is_shown(scene):
     shell = Shell(scene)
-    found, shown = blocks()
+    found, (shown, *_) = blocks(CONFIGURATION)
     commands = dict(found)["By hand"]
     assert [command.split()[0] for command in commands] == [
         "ringroad", "ringroad-fabric", "ringroad-control", "ringroad-control", "ringroad-gen",
@@ -152,7 +171,7 @@ def test_messages_flow_by_hand_as_it_is_shown(scene):
 
 def test_certificates_are_made_and_judged_as_it_is_shown(scene):
     shell = Shell(scene)
-    create, check = dict(blocks()[0])["Encryption"]
+    create, check = dict(blocks("tools/manual/security.md")[0])["Encryption"]
     folder = scene.path("certificates")
     made = shell.run(create.replace(" certificates", f" {folder}"))
     assert "spiffe://demo/node/3" in made, made

@@ -1,6 +1,8 @@
 """A program that does at random whatever the client allows, and ends in any way. Harms nobody else.
 
 usage: careless_program.py NODE SEED
+
+Exit code 70: one of its threads met an error that is no refusal of the client's.
 """
 from __future__ import annotations
 
@@ -12,6 +14,7 @@ import subprocess
 import sys
 import threading
 import time
+import traceback
 import typing
 
 import ringroad
@@ -112,7 +115,19 @@ class Careless:
                 pass  # refusals are no fault
 
 
+def on_error(error: BaseException | None) -> None:
+    cause = error
+    while cause is not None:
+        if isinstance(cause, (KeyboardInterrupt, SystemExit, ringroad.RingroadError)):
+            return
+        cause = cause.__context__
+    traceback.print_exception(error)
+    os._exit(os.EX_SOFTWARE)
+
+
 def main() -> None:
+    sys.excepthook = lambda _kind, error, _trace: on_error(error)
+    threading.excepthook = lambda told: on_error(told.exc_value)
     careless = Careless(int(sys.argv[1]), int(sys.argv[2]))
     careless.run(careless.chance.uniform(0.5, 6))
     end = careless.chance.randrange(4)

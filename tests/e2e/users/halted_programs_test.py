@@ -7,10 +7,11 @@ import signal
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "python")]
+sys.path[:0] = [os.path.join(HERE, "..", folder) for folder in ("", "python", "session")]
 import harness
 from client_test import start_nodes
 from local_cluster.program import Program
+from session import Session
 
 # NODE TYPE PAUSE [SHARED]: prints how many messages it has read, and whether they came in order.
 READER = """
@@ -75,6 +76,15 @@ with ringroad.Node(1) as node:
             pass
 """
 
+# TO TYPE: sends as much as that receiver takes.
+PUSHER = """
+import itertools, sys, ringroad
+with ringroad.Node(1) as node:
+    for number in itertools.count():
+        node.send(int(sys.argv[1]), int(sys.argv[2]), number.to_bytes(4, "little") + bytes(4_000),
+                  timeout=60)
+"""
+
 
 def python(scene: harness.Scene, name: str, text: str, *words: object) -> Program:
     return scene.start(name, sys.executable, "-c", text, *words)
@@ -133,6 +143,20 @@ def test_a_halted_subscriber_delays_only_what_it_shares(scene: harness.Scene) ->
     start_nodes(scene)
     for to in (2, 1):
         check_one_halted(scene, to, 1_000, "shared")
+
+
+def test_a_slow_program_is_named_at_its_node_and_at_its_senders(scene: harness.Scene) -> None:
+    with Session(scene, is_last=True) as session:
+        session.offer_python_client()
+        slow = python(scene, "slow", READER, 2, 7, 0.02)
+        slow.wait_for("reads")
+        reader(scene, 2, 8)
+        pusher = python(scene, "pusher", PUSHER, 2, 7)
+        session.wait_for_problem(rf"\(process {slow.child.pid}\), which reads too slowly", node=2)
+        session.wait_for_problem("node 2: .* a program there that reads too slowly", node=1)
+        pusher.kill()
+        slow.kill()
+        session.wait_until_healthy()
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """A short program: writes keys, and ends in one way or another.
 
-usage: short.py NODE COUNT [killed | leases | threads]
+usage: short.py NODE COUNT [processes | killed | leases | threads]
 
 Each write is that of a process of its own, forked from this one, which costs little. "killed": they
 do not come to their ends. "leases": each also leaves a lease of a day behind. "threads": each has

@@ -2,11 +2,13 @@
 """Shell loops and short programs that write and end. They leave nothing behind that the cluster has
 little of, and an operator sees who does.
 
-RINGROAD_SHORT_WRITERS says how many programs write, a few at a time.
+RINGROAD_SHORT_WRITERS says how many programs write, a few at a time: first as threads that each
+attach, then as processes.
 """
 from __future__ import annotations
 
 import os
+import signal
 import sys
 import time
 
@@ -16,18 +18,16 @@ import harness
 from harness import wait
 from session import Session
 
-CLIENT = os.path.join(harness.TREE, "tools", "python")
-WRITERS = int(os.environ.get("RINGROAD_SHORT_WRITERS", "1100"))  # more than there can be sessions
 MANY = 100
+WRITERS = int(os.environ.get("RINGROAD_SHORT_WRITERS", "1100"))  # more than there can be sessions
+PROCESSES = int(os.environ.get("RINGROAD_SHORT_WRITERS", MANY))
 WATCHERS = 30
 # Each node's control process has one, and a shell may still end.
 SESSIONS_AT_REST = 8
 
 
 def run_short(session: Session, count: int, *how: str) -> None:
-    session.scene.environment.update(
-        PYTHONPATH=CLIENT, PYTHONDONTWRITEBYTECODE="1",
-        LD_LIBRARY_PATH=os.path.join(session.scene.build, "dataplane/client"))
+    session.offer_python_client()
     program = session.scene.run(sys.executable, os.path.join(HERE, "short.py"), 2, count, *how,
                                 seconds=200 + count / 10)
     assert program.out == [f"{count} of {count}"], program.tail()
@@ -40,10 +40,10 @@ def sessions(session: Session) -> list[dict[str, object]]:
 
 def test_short_programs_leave_no_sessions(scene: harness.Scene) -> None:
     with Session(scene) as session:
-        begun = time.monotonic()
-        run_short(session, WRITERS, "threads")
-        print(f"# {WRITERS} writers, {WRITERS / (time.monotonic() - begun):.0f} a second")
-        run_short(session, MANY)
+        for count, how in ((WRITERS, "threads"), (PROCESSES, "processes")):
+            begun = time.monotonic()
+            run_short(session, count, how)
+            print(f"# {count} writers as {how}, {count / (time.monotonic() - begun):.0f} a second")
         # An orderly end needs no patience.
         wait(lambda: len(sessions(session)) <= SESSIONS_AT_REST, 5, "closed sessions")
         run_short(session, MANY, "killed")
@@ -71,6 +71,19 @@ def test_shell_loops_write_and_watch_all_they_say(scene: harness.Scene) -> None:
         session.cli("registry", "put", "flag", "up", "--node", 1)
         for watcher in watchers:
             assert watcher.finish() == 0 and watcher.out[-1].endswith("up"), watcher.tail()
+
+
+def test_sessions_are_listed_with_who_has_them(scene: harness.Scene) -> None:
+    with Session(scene) as session:
+        session.offer_python_client()
+        holder = scene.start("hold", sys.executable, os.path.join(HERE, "program.py"), "hold",
+                             "lock", 60)
+        wait(lambda: session.cli("registry", "get", "lock", code=None).code == 0, 60, "the key")
+        rows = session.result("session.list", "registry", "session", "list", "--node", "2")
+        assert {row["node_id"] for row in rows["sessions"] if row["program"] == "program.py"} == {2}
+        holder.kill(signal.SIGINT)
+        holder.finish()
+        assert session.cli("registry", "get", "lock", code=None).code == 3
 
 
 def test_leases_are_listed_with_who_left_them(scene: harness.Scene) -> None:

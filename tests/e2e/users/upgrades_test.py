@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import os
 import re
+import signal
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -16,7 +17,6 @@ from session import Session
 from steady_load import Load
 from local_cluster.program import Program
 
-CLIENT = os.path.join(harness.TREE, "tools", "python")
 LONG, SHORT = 20, 4  # seconds that a lease lives; a node restarts within the first
 QUARTERS = 6  # of its time that a lease is seen to live
 
@@ -34,7 +34,7 @@ class Users:
         self.session = session
         scene = session.scene
         compile_examples(scene, "jobs")
-        scene.environment.update(PYTHONPATH=CLIENT, PYTHONDONTWRITEBYTECODE="1")
+        session.offer_python_client()
         self.number, self.changes = 1, list[str]()
         session.cli("registry", "put", "jobs/1", "of jobs/1", "--node", "1")
         self.watchers = [self.start("watch", "jobs/"),
@@ -111,6 +111,20 @@ def test_programs_go_on_while_their_node_is_drained_restarted_and_upgraded(
                                 "to keep its lease beyond its time")
         users.check()
         assert session.cli("registry", "get", "short", "--node", "2", code=None).code == 3
+
+
+def test_a_halted_program_loses_its_lock(scene: harness.Scene) -> None:
+    """That is why its library renews the lease, and not its node."""
+    with Session(scene) as session:
+        session.offer_python_client()
+        holder = scene.start("hold", sys.executable, os.path.join(HERE, "program.py"), "hold",
+                             "halted", SHORT)
+        holder.wait_until(lambda: len(holder.out) >= QUARTERS, "to keep its lease beyond its time")
+        session.cli("registry", "get", "halted")
+        holder.kill(signal.SIGSTOP)
+        wait(lambda: session.cli("registry", "get", "halted", code=None).code == 3, 60,
+             "the key to go")
+        holder.kill()
 
 
 def test_a_watch_that_cannot_go_on_says_how_to_begin_again(scene: harness.Scene) -> None:

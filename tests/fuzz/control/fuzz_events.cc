@@ -8,10 +8,10 @@
 #include <memory>
 #include <span>
 
-#include "control/answers.h"
-#include "control/dataplane_channel.h"
-#include "control/node_model.h"
+#include "control/process/dataplane_channel.h"
 #include "control/rpc/interface.h"
+#include "control/state/answers.h"
+#include "control/state/node_model.h"
 #include "dataplane/base/check.h"
 #include "tests/fuzz/input.h"
 
@@ -86,10 +86,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto what = input.take<std::uint8_t>(), node = input.take<std::uint8_t>();
     world->step(what, node, input.take_piece());
   }
-  const Keeper keeper("/nowhere");
-  const auto status = cluster_status(world->model, keeper, world->now);
+  const RestartCommands restart_commands("/nowhere");
+  const auto status = cluster_status(world->model, restart_commands, world->now);
   RR_CHECK(kInterface.check_result("cluster.status", status).empty());
-  const auto links = link_list(world->model, std::nullopt, keeper, world->now);
+  const auto links = link_list(world->model, std::nullopt, restart_commands, world->now);
   RR_CHECK(kInterface.check_result("link.list", links).empty());
   return 0;
 }

@@ -1,6 +1,6 @@
 // Fuzzes a link's receiving side with frames that are encrypted with the right keys: see
 // fuzzed_link.h.
-#include "dataplane/aead/aead.h"
+#include "dataplane/aead/libraries.h"
 #include "tests/fuzz/frame/fuzzed_link.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

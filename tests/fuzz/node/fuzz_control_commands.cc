@@ -16,10 +16,10 @@
 #include <map>
 
 #include "dataplane/base/check.h"
-#include "dataplane/control_endpoint.h"
 #include "dataplane/host/control_segment.h"
 #include "dataplane/host/socket.h"
-#include "dataplane/loop.h"
+#include "dataplane/loop/loop.h"
+#include "dataplane/process/node_changes.h"
 #include "tests/pmd/eal_start.h"
 #include "tests/pmd/node/patch_port.h"
 
@@ -57,9 +57,14 @@ class Nodes {
       nodes_[i] = std::make_unique<Node>(
           config_of(static_cast<std::uint16_t>(i + 1), static_cast<std::uint16_t>(2 - i)),
           *ports_[i], pool_, i, now_);
-      endpoints_[i] =
-          std::make_unique<ControlEndpoint>(*nodes_[i], loop_, i == 0 ? changes_ : other_changes_);
+      endpoints_[i] = std::make_unique<ControlEndpoint>(*nodes_[i], loop_);
     }
+    changes_ = std::make_unique<NodeChanges>(
+        NodeChanges::Parts{.node = *nodes_[0],
+                           .loop = loop_,
+                           .control = endpoints_[0].get(),
+                           .has_room = [](std::size_t) { return true; },
+                           .next_seed = [] { return 1; }});
     BellPair bell;
     RR_CHECK(make_bell(bell));
     channel_ = *ControlChannel::create(std::move(bell.ringer));
@@ -81,14 +86,8 @@ class Nodes {
   void pass() {
     now_ = now_ + microseconds(50);
     for (auto& node : nodes_) node->poll(now_);
-    PeerRequest request;
-    while (changes_.poll_request(request)) {
-      PeerReady ready{.asked = request, .draft = {}};
-      ready.draft = nodes_[0]->draft_peer(request.config(), 1, now_);
-      changes_.give(std::move(ready));
-    }
-    PeerChanged changed;
-    while (changes_.poll_changed(changed)) changed.retired.reset();
+    changes_->poll(now_);
+    changes_->serve(now_);
     ControlEvent event;
     while (rte_ring_dequeue_elem(event_ring(segment_), &event, sizeof event) == 0) {
       if (event.kind != ControlEventKind::kResult) continue;
@@ -116,8 +115,7 @@ class Nodes {
   std::unique_ptr<PatchPort> ports_[2];
   std::unique_ptr<Node> nodes_[2];
   Loop loop_{Loop::Options{}};
-  FileDescriptor bell_{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
-  PeerChanges changes_{bell_.get()}, other_changes_{bell_.get()};
+  std::unique_ptr<NodeChanges> changes_;
   std::unique_ptr<ControlEndpoint> endpoints_[2];
   std::unique_ptr<ControlChannel> channel_;
   FileDescriptor listener_;

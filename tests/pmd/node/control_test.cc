@@ -6,10 +6,10 @@
 #include <map>
 #include <vector>
 
-#include "dataplane/control_endpoint.h"
 #include "dataplane/host/control_attachment.h"
-#include "dataplane/host_commands.h"
-#include "dataplane/loop.h"
+#include "dataplane/loop/loop.h"
+#include "dataplane/process/control_endpoint.h"
+#include "dataplane/process/node_changes.h"
 #include "dataplane/system/clock.h"
 #include "tests/pmd/node/node_pair.h"
 #include "tests/temporary_directory.h"
@@ -37,25 +37,20 @@ struct ControlSide {
     config.self = node.sender().self();
     config.started_config = "as it was started";
     server = *host::HostServer::create(config);
-    commands = std::make_unique<HostCommands>(*server);
-    endpoint = std::make_unique<ControlEndpoint>(node, loop, changes);
-    commands->set_node(node, *endpoint);
-    RR_CHECK(loop.add(*commands).ok());
+    endpoint = std::make_unique<ControlEndpoint>(node, loop);
+    changes = std::make_unique<NodeChanges>(
+        NodeChanges::Parts{.node = node,
+                           .loop = loop,
+                           .server = server.get(),
+                           .control = endpoint.get(),
+                           .has_room = [this](std::size_t) { return has_room; },
+                           .next_seed = [] { return 7; }});
+    RR_CHECK(loop.add(*changes).ok());
   }
   void step(Nanos now) {
     server->service(monotonic_now());
-    commands->poll(now);
-    PeerRequest request;
-    while (changes.poll_request(request)) {
-      PeerReady ready{.asked = request, .draft = {}};
-      if (has_room) ready.draft = node.draft_peer(request.config(), 7, now);
-      changes.give(std::move(ready));
-    }
-    PeerChanged change;
-    while (changes.poll_changed(change)) {
-      changed.push_back(change.is_added ? change.peer.value : -change.peer.value);
-      change.retired.reset();
-    }
+    changes->poll(now);
+    changes->serve(now);
     if (attachment == nullptr || !reads) return;
     ControlEvent event;
     while (attachment->poll_event(event)) events.push_back(event);
@@ -63,14 +58,11 @@ struct ControlSide {
 
   Node& node;
   Loop loop{Loop::Options{}};
-  FileDescriptor bell{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
-  PeerChanges changes{bell.get()};
   std::unique_ptr<host::HostServer> server;
-  std::unique_ptr<HostCommands> commands;
   std::unique_ptr<ControlEndpoint> endpoint;
+  std::unique_ptr<NodeChanges> changes;
   std::unique_ptr<ControlAttachment> attachment;
   std::vector<ControlEvent> events;
-  std::vector<int> changed;  // node ids, negative when they left
   bool has_room = true;
   bool reads = true;  // false: a control process that hangs
 };
@@ -369,7 +361,7 @@ TEST_F(Control, APeerIsAddedSpeaksAndIsRemoved) {
   EXPECT_TRUE(nodes_[0]->sender().peers().empty());
   EXPECT_EQ(run(0, ControlCommandKind::kRemovePeer, 2), ControlResult::kNoSuchNode);
   EXPECT_EQ(run(0, ControlCommandKind::kAddPeer, 2, 0, peer_at(2)), ControlResult::kDone);
-  EXPECT_EQ(sides_[0]->changed, (std::vector<int>{-2, 2}));
+  EXPECT_EQ(nodes_[0]->sender().peers().size(), 1U);
   ASSERT_TRUE(connect_and_bind());
   ASSERT_EQ(send(0, "again", 2), SendResult::kAccepted);
   ASSERT_TRUE(run_until([&] { return !endpoints_[0].outcomes.empty(); }));

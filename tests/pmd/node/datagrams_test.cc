@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "dataplane/lane_lcore.h"
 #include "dataplane/net/headers.h"
+#include "dataplane/node/lane_lcore.h"
 #include "tests/pmd/node/many_queue_port.h"
 #include "tests/pmd/node/node_pair.h"
 #include "tests/unit/net/packets.h"
@@ -113,9 +113,9 @@ TEST_F(Datagrams, AFloodOfThemHarmsNoMessage) {
   EXPECT_EQ(drops(1, DropReason::kDatagramRate), kMessages * kFlood - SourceShares::kOfOneSource);
 }
 
-struct RecordingStrangers final : StrangerSink {
-  void on_stranger(NodeId named, const IpAddress& from, std::uint16_t,
-                   std::span<const std::byte>) override {
+struct RecordingUnknownSources final : UnknownSourceSink {
+  void on_unknown_source(NodeId named, const IpAddress& from, std::uint16_t,
+                         std::span<const std::byte>) override {
     EXPECT_EQ(from, kStranger);
     told.push_back(named.value);
   }
@@ -123,8 +123,8 @@ struct RecordingStrangers final : StrangerSink {
 };
 
 TEST_F(Datagrams, FramesInANodesNameThatComeFromElsewhereAreToldWithinLimits) {
-  RecordingStrangers strangers;
-  nodes_[1]->set_stranger_sink(&strangers);
+  RecordingUnknownSources strangers;
+  nodes_[1]->set_unknown_source_sink(&strangers);
   const auto frame_of = [](std::uint16_t source) {
     const FrameHeader header{.version = kFrameVersion,
                              .kind = static_cast<std::uint8_t>(FrameKind::kHello),

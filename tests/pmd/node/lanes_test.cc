@@ -13,9 +13,9 @@
 #include "dataplane/base/byte_order.h"
 #include "dataplane/core/frame.h"
 #include "dataplane/core/lane_choice.h"
-#include "dataplane/lane_lcore.h"
-#include "dataplane/node_lane.h"
-#include "dataplane/node_wire.h"
+#include "dataplane/node/lane_lcore.h"
+#include "dataplane/node/node_lane.h"
+#include "dataplane/node/node_wire.h"
 #include "tests/pmd/node/busy_program.h"
 #include "tests/pmd/node/node_pair.h"
 

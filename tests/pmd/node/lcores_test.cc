@@ -17,10 +17,10 @@
 #include <thread>
 #include <vector>
 
-#include "dataplane/lane_changes.h"
-#include "dataplane/lane_lcore.h"
-#include "dataplane/loop.h"
-#include "dataplane/node.h"
+#include "dataplane/loop/loop.h"
+#include "dataplane/node/lane_lcore.h"
+#include "dataplane/node/node.h"
+#include "dataplane/process/node_changes.h"
 #include "dataplane/system/clock.h"
 #include "drivers/segment.h"
 #include "tests/pmd/node/busy_program.h"
@@ -56,7 +56,12 @@ class Host {
       others.push_back(lcores_.back().get());
     }
     node_->set_lcores(exchange_, others);
-    lanes_ = std::make_unique<LaneChanges>(*node_, bell_);
+    lanes_ = std::make_unique<NodeChanges>(
+        NodeChanges::Parts{.node = *node_,
+                           .loop = *loops_[0],
+                           .slow_bell = bell_,
+                           .has_room = [](std::size_t) { return true; },
+                           .next_seed = [this] { return ++seed_; }});
     EXPECT_TRUE(loops_[0]->add(*node_).ok());
     EXPECT_TRUE(loops_[0]->add(*lanes_).ok());
     for (std::uint16_t i = 0; i < kPrograms; ++i) {
@@ -129,13 +134,10 @@ class Host {
 
  private:
   void make_lanes() {
-    std::uint64_t seed = 77;
     while (!is_over_) {
       eventfd_t rung = 0;
       (void)::eventfd_read(bell_, &rung);
-      if (lanes_->serve(monotonic_now(), [] { return true; }, [&] { return ++seed; })) {
-        loops_[0]->wake();
-      }
+      lanes_->serve(monotonic_now());
       pollfd wait{bell_, POLLIN, 0};
       (void)::poll(&wait, 1, 50);
     }
@@ -147,9 +149,10 @@ class Host {
   std::vector<std::unique_ptr<LaneLcore>> lcores_;
   std::vector<std::unique_ptr<BusyProgram>> programs_;
   std::unique_ptr<Node> node_;
-  std::unique_ptr<LaneChanges> lanes_;
+  std::unique_ptr<NodeChanges> lanes_;
   std::vector<std::thread> threads_;
   std::unique_ptr<NodeReport> report_ = std::make_unique<NodeReport>();
+  std::uint64_t seed_ = 77;
   std::atomic<bool> is_over_{false};
 };
 

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "dataplane/base/check.h"
-#include "dataplane/node.h"
+#include "dataplane/node/node.h"
 #include "tests/pmd/node/buffer_pool.h"
 #include "tests/pmd/node/patch_port.h"
 

@@ -1,6 +1,6 @@
 // Two whole nodes in one process, joined by a patch cable, under a time of the test's own: what
 // arrives, what is told of it, and that every buffer comes back.
-#include "dataplane/node.h"
+#include "dataplane/node/node.h"
 
 #include <gtest/gtest.h>
 #include <rte_eal.h>
@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "dataplane/net/headers.h"
-#include "dataplane/node_wire.h"
+#include "dataplane/node/node_wire.h"
 #include "tests/pmd/node/node_pair.h"
 #include "tests/unit/net/ipv6_packets.h"
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "dataplane/core/frame_codec.h"
-#include "dataplane/node_wire.h"
+#include "dataplane/node/node_wire.h"
 #include "tests/pmd/node/buffer_pool.h"
 #include "tests/unit/net/packets.h"
 

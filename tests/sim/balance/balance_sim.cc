@@ -1,11 +1,10 @@
 // How well the balancing algorithms choose: p99 and throughput of each, beside random choice, JBSQ
 // and an oracle.
 //
-//   balance_sim [--servers N]... [--from S] [--seeds K] [--silent] [--plot FILE.svg] [--learners]
+//   balance_sim [--servers N]... [--from S] [--seeds K] [--silent] [--plot FILE.svg]
 //
 // The adaptive algorithm was tuned on seeds below 1000, so it is judged on others. Output is TAP; a
-// case fails if adaptive misses one of its three goals (see judge()). With --learners, adaptive
-// alone runs, with each way in which its model could learn; see judge_learners().
+// case fails if adaptive misses one of its three goals (see judge()).
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <array>
@@ -15,7 +14,6 @@
 #include <string>
 #include <vector>
 
-#include "tests/sim/balance/learners.h"
 #include "tests/sim/balance/plot.h"
 #include "tests/sim/balance/scenarios.h"
 
@@ -31,16 +29,14 @@ struct Seeds {
   std::uint64_t from = 1'001, count = 3;
 };
 
-Outcome run_seeds(const Scenario& scenario, Chooser chooser, const Learner& learner, Seeds seeds) {
+Outcome run_seeds(const Scenario& scenario, Chooser chooser, Seeds seeds) {
   Outcome sum;
   for (std::uint64_t seed = seeds.from; seed < seeds.from + seeds.count; ++seed) {
-    const Outcome outcome = World(scenario, chooser, seed, learner.make()).run(kRunLength);
+    const Outcome outcome = World(scenario, chooser, seed).run(kRunLength);
     sum.latency.add(outcome.latency);
     sum.answered += outcome.answered;
     sum.lost += outcome.lost;
     sum.seconds += outcome.seconds;
-    sum.model_errors += outcome.model_errors;
-    sum.looks += outcome.looks;
   }
   return sum;
 }
@@ -97,42 +93,12 @@ std::vector<std::string> judge(const std::vector<Judged>& rows) {
   return faults;
 }
 
-// The p99 of adaptive with each learner, and the error of its predictions. The first learner is in
-// use, so no other may be clearly better in either: by more than 5 % over all scenarios.
-std::vector<std::string> judge_learners(const std::vector<Scenario>& scenarios, Seeds seeds) {
-  const auto count = static_cast<double>(scenarios.size());
-  std::array<double, kLearnerCount> means{}, errors{};
-  means.fill(1);
-  std::printf("# %-26s", "p99 of adaptive in ms");
-  for (const Learner& learner : kLearners) std::printf(" %15s", learner.name);
-  for (const Scenario& scenario : scenarios) {
-    std::printf("\n# %-26s", scenario.name.c_str());
-    for (std::size_t i = 0; i < kLearnerCount; ++i) {
-      const Outcome outcome = run_seeds(scenario, Chooser::kAdaptive, kLearners[i], seeds);
-      means[i] *= std::pow(outcome.p99_ms(), 1 / count);
-      errors[i] += outcome.model_error() / count;
-      std::printf(" %15.2f", outcome.p99_ms());
-    }
-  }
-  std::printf("\n# %-26s", "geometric mean");
-  for (const double mean : means) std::printf(" %15.2f", mean);
-  std::printf("\n# %-26s", "error, as in lb explain");
-  for (const double error : errors) std::printf(" %15.3f", error);
-  std::printf("\n");
-  std::vector<std::string> faults;
-  for (std::size_t i = 1; i < kLearnerCount; ++i) {
-    const double best = std::min(means[i] / means[0], errors[i] / errors[0]);
-    if (best < 0.95) faults.push_back(std::string{kLearners[i].name} + " is better");
-  }
-  return faults;
-}
-
 std::vector<Judged> run_all(const std::vector<Scenario>& scenarios, Seeds seeds) {
   std::vector<Judged> rows;
   for (const Scenario& scenario : scenarios) {
     Judged& row = rows.emplace_back(Judged{.scenario = scenario, .outcomes = {}});
     for (std::size_t k = 0; k < kChoosers; ++k) {
-      row.outcomes[k] = run_seeds(scenario, static_cast<Chooser>(k), kLearners[0], seeds);
+      row.outcomes[k] = run_seeds(scenario, static_cast<Chooser>(k), seeds);
     }
   }
   return rows;
@@ -143,7 +109,7 @@ std::vector<Judged> run_all(const std::vector<Scenario>& scenarios, Seeds seeds)
 int main(int argc, char** argv) {
   std::vector<std::size_t> fleets = {16};
   Seeds seeds;
-  bool is_silent = false, compares_learners = false;
+  bool is_silent = false;
   std::string plot;
   CLI::App app{"Balancing algorithms in simulated fleets"};
   app.add_option("--servers", fleets, "how many; several fleets run one after the other")
@@ -153,9 +119,7 @@ int main(int argc, char** argv) {
       ->check(CLI::Range(1u, 1'000u))
       ->capture_default_str();
   app.add_flag("--silent", is_silent, "replies do not say how many requests their server has");
-  CLI::Option* const drawn = app.add_option("--plot", plot, "an SVG of the last fleet's p99");
-  app.add_flag("--learners", compares_learners, "compare ways in which adaptive's model can learn")
-      ->excludes(drawn);
+  app.add_option("--plot", plot, "an SVG of the last fleet's p99");
   CLI11_PARSE(app, argc, argv);
 
   int number = 0;
@@ -165,18 +129,12 @@ int main(int argc, char** argv) {
     std::vector<Scenario> scenarios = balance_scenarios(servers);
     for (Scenario& scenario : scenarios) scenario.tells_queue = !is_silent;
     std::printf("# %zu servers, %zu programs\n", servers, scenarios.front().programs);
-    std::vector<std::string> faults;
-    if (compares_learners) {
-      faults = judge_learners(scenarios, seeds);
-    } else {
-      rows = run_all(scenarios, seeds);
-      print_table(rows);
-      faults = judge(rows);
-    }
+    rows = run_all(scenarios, seeds);
+    print_table(rows);
+    const std::vector<std::string> faults = judge(rows);
     for (const std::string& fault : faults) std::printf("# adaptive: %s\n", fault.c_str());
-    std::printf(
-        "%s %d - adaptive %s with %zu servers\n", faults.empty() ? "ok" : "not ok", ++number,
-        compares_learners ? "learns as well as in other ways" : "reaches its goals", servers);
+    std::printf("%s %d - adaptive reaches its goals with %zu servers\n",
+                faults.empty() ? "ok" : "not ok", ++number, servers);
     std::fflush(stdout);
     is_fine &= faults.empty();
   }

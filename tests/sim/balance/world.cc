@@ -34,13 +34,12 @@ const char* chooser_name(Chooser chooser) {
   return kNames[static_cast<std::size_t>(chooser)];
 }
 
-World::World(const Scenario& scenario, Chooser chooser, std::uint64_t seed,
-             std::unique_ptr<control::BalanceModel> model)
+World::World(const Scenario& scenario, Chooser chooser, std::uint64_t seed)
     : scenario_(scenario),
       chooser_(chooser),
       random_(seed),
       servers_(scenario.servers),
-      balancer_(NodeId{1}, {.slow_start = milliseconds(500)}, std::move(model)),
+      balancer_(NodeId{1}, {.slow_start = milliseconds(500)}),
       table_(std::make_unique<BalanceTable>()) {
   std::vector<control::BalanceMember> members;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
@@ -271,8 +270,6 @@ void World::look_as_control() {
   }
   measure_servers();
   balancer_.tick({&sums, 1}, now_);
-  outcome_.model_errors += balancer_.model().error();
-  ++outcome_.looks;
   publish();
   plan(now_ + kControlTick, Kind::kControl);
 }

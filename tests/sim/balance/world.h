@@ -61,19 +61,14 @@ struct Outcome {
   Histogram latency;  // from the first attempt to the answer, in nanoseconds
   std::uint64_t answered = 0, lost = 0;
   double seconds = 0;
-  double model_errors = 0;  // the sum of BalanceModel::error() at each look of control
-  std::uint64_t looks = 0;
 
   double p99_ms() const { return static_cast<double>(latency.quantile(0.99)) / 1e6; }
   double throughput() const { return static_cast<double>(answered) / seconds; }
-  double model_error() const { return model_errors / static_cast<double>(looks); }
 };
 
 class World {
  public:
-  // The model is for Chooser::kAdaptive.
-  World(const Scenario& scenario, Chooser chooser, std::uint64_t seed,
-        std::unique_ptr<control::BalanceModel> model);
+  World(const Scenario& scenario, Chooser chooser, std::uint64_t seed);
   ~World();
   Outcome run(Nanos length);
 

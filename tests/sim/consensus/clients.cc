@@ -58,6 +58,15 @@ void Clients::close() {
   for (Client& client : clients_) client.left = client.is_resting ? 0 : 1;
 }
 
+// A write takes a round trip and a flush, and then half of `think_us_max` on average. Clients that
+// also read are writers, too: they can fill a small log.
+void Clients::slow_writers(std::uint32_t times) {
+  constexpr std::uint32_t kWriteUs = 4'000;
+  for (Client& client : clients_) {
+    client.think_us_max = (client.think_us_max + 2 * kWriteUs) * times;
+  }
+}
+
 bool Clients::are_resting() const {
   return std::ranges::all_of(clients_, [](const Client& c) { return c.is_resting; });
 }

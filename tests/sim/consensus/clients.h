@@ -26,6 +26,8 @@ class Clients {
   // One more client writes kRestoredKeys keys in a row, as after the loss of a registry. Does
   // nothing while it is at it.
   void restore();
+  // Each writer needs about `times` as long for a write from now on.
+  void slow_writers(std::uint32_t times);
   // Each client completes its request and one more write, then rests.
   void close();
   bool are_resting() const;

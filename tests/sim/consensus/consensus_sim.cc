@@ -101,14 +101,16 @@ void print_seed(const Scenario& s, const Report& r) {
 // The reports of all seeds.
 class Sum {
  public:
-  void add(std::uint64_t seed, const Report& report) {
+  void add(const Scenario& scenario, const Report& report) {
+    const std::uint64_t seed = scenario.seed;
     ++seeds_;
     events_ += report.events;
     elections_ += report.elections;
     requests_ += report.requests;
     quorums_lost_ += report.is_quorum_lost;
+    slowed_ += report.has_slowed_writers;
     tally_.add(report.tally);
-    pairs_.add(report.pairs);
+    if (scenario.load.writers > 0) pairs_.add(report.pairs);
     digest_ += mixed(mixed(0, seed), report.hash);  // of all seeds, in any order
     if (!report.failure.empty()) failed_.emplace(seed, report);
   }
@@ -117,9 +119,9 @@ class Sum {
 
   void print(double elapsed_seconds) const {
     std::printf("# %" PRIu64 " seeds in %.0f s: %" PRIu64 " events, %" PRIu64 " elections, %" PRIu64
-                " requests answered, %" PRIu64
-                " quorums lost to damage, %zu failures; digest %016" PRIx64 "\n# how often:\n",
-                seeds_, elapsed_seconds, events_, elections_, requests_, quorums_lost_,
+                " requests answered, %" PRIu64 " quorums lost to damage, %" PRIu64
+                " times writers were slowed, %zu failures; digest %016" PRIx64 "\n# how often:\n",
+                seeds_, elapsed_seconds, events_, elections_, requests_, quorums_lost_, slowed_,
                 failed_.size(), digest_);
     for (std::size_t i = 0; i < kFaults; ++i) {
       const auto fault = static_cast<Fault>(i);
@@ -128,7 +130,7 @@ class Sum {
   }
   // A row for each operation, with a column for each one up to it.
   void print_pairs() {
-    std::printf("# pairs of operations that met, at one node or at two (!):\n");
+    std::printf("# pairs of operations that met beside writers, at one node or at two (!):\n");
     for (std::size_t row = 0; row < kOperations; ++row) {
       std::string line =
           std::to_string(row + 1) + "  " + std::string(name_of(static_cast<Operation>(row)));
@@ -160,6 +162,7 @@ class Sum {
     }
     return all;
   }
+  bool slows_few_writers() const { return slowed_ * 500 <= seeds_; }
   bool loses_few_quorums() const { return quorums_lost_ * 100 <= seeds_; }
 
  private:
@@ -172,6 +175,7 @@ class Sum {
   }
 
   std::uint64_t seeds_ = 0, events_ = 0, elections_ = 0, requests_ = 0, quorums_lost_ = 0;
+  std::uint64_t slowed_ = 0;
   std::uint64_t digest_ = 0;
   Tally tally_;
   Pairs pairs_;
@@ -203,8 +207,9 @@ int main(int argc, char** argv) {
   if (options.minutes > 0) options.seeds = ~std::uint64_t{0} >> 1;
   Sum sum;
   const auto take = [&](std::uint64_t seed, const Report& report) {
-    sum.add(seed, report);
-    if (options.verbose) print_seed(scenario_of(options, seed), report);
+    const Scenario scenario = scenario_of(options, seed);
+    sum.add(scenario, report);
+    if (options.verbose) print_seed(scenario, report);
     if (!report.failure.empty()) {
       std::printf("# seed %" PRIu64 ": %s\n", seed, kind_of(report.failure).c_str());
     }
@@ -235,6 +240,7 @@ int main(int argc, char** argv) {
     for (const std::string& what : missing) std::printf("# never: %s\n", what.c_str());
     tap.tell(missing.empty(), "every kind of trouble happened");
     tap.tell(sum.loses_few_quorums(), "damage took the quorum of no more than one world of 100");
+    tap.tell(sum.slows_few_writers(), "writers outran snapshots in no more than one world of 500");
   }
   if (options.every_pair) {
     const auto apart = sum.apart(options.mode);

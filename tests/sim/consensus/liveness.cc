@@ -1,6 +1,7 @@
 #include "tests/sim/consensus/liveness.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "tests/sim/consensus/world.h"
 
@@ -9,6 +10,8 @@ namespace ringroad::raft::sim {
 namespace {
 constexpr Nanos kStep = milliseconds(20);
 constexpr std::size_t kSteps = kBehindMax.count / kStep.count;
+constexpr std::uint32_t kSlowedBy = 4;
+constexpr char kStaysBehind[] = " does not catch up: it is at ";
 }  // namespace
 
 void Liveness::step() {
@@ -20,6 +23,23 @@ void Liveness::step() {
   if (clock != clock_ || is_idle) clock_as_is_since_ = world_.scheduler().now();
   clock_ = clock;
   if (committed_.size() > kSteps) committed_.pop_front();
+  was_outrun_ = was_outrun_ || is_snapshot_outrun();
+}
+
+// The leader's log is at its limit, and lacks the entries behind a snapshot that still travels.
+bool Liveness::is_snapshot_outrun() const {
+  const NodeId leading = world_.leader();
+  if (leading == kNoNode) return false;
+  const Raft& raft = world_.node(leading).raft();
+  const Scenario& scenario = world_.scenario();
+  const std::uint64_t entry_bytes_max = scenario.replica.batch_bytes_max;
+  if (raft.log().bytes() + entry_bytes_max < scenario.replica.catch_up_bytes_max) return false;
+  for (const NodeId id : raft.tracker().members()) {
+    const Progress& progress = raft.tracker().progress(id);
+    const bool gets_snapshot = progress.state == ProgressState::kSnapshot;
+    if (gets_snapshot && progress.pending_snapshot < raft.log().compacted()) return true;
+  }
+  return false;
 }
 
 std::string Liveness::who_is_behind() const {
@@ -30,8 +50,8 @@ std::string Liveness::who_is_behind() const {
     const std::string name = "node " + std::to_string(id.value);
     if (!member.is_running()) return name + " is " + std::string(name_of(member.state()));
     if (member.applied() < committed_.front()) {
-      return name + " does not catch up: it is at " + std::to_string(member.applied().value) +
-             " of " + std::to_string(committed_.back().value) + "; its leader knows of " +
+      return name + kStaysBehind + std::to_string(member.applied().value) + " of " +
+             std::to_string(committed_.back().value) + "; its leader knows of " +
              std::to_string(leading.value) + ":\n" +
              world_.node(leading).raft().tracker().describe();
     }
@@ -74,13 +94,19 @@ std::string Liveness::look() {
 }
 
 std::string Liveness::watch() {
-  const Nanos healed = world_.scheduler().now();
+  Nanos healed = world_.scheduler().now();
   while (true) {
     const std::string broken = look();
     if (world_.scheduler().now() - clock_as_is_since_ > kClockStillMax) {
       return "clock: that of the leases stands still while entries are committed";
     }
-    if (broken.empty() || world_.scheduler().now() - healed > kWellWithin) return broken;
+    if (broken.empty()) return broken;
+    if (world_.scheduler().now() - healed <= kWellWithin) continue;
+    const bool is_excused = was_outrun_ && broken.find(kStaysBehind) != std::string::npos;
+    if (!is_excused || std::exchange(has_slowed_writers_, true)) return broken;
+    world_.note(kNoNode, "writers have outrun a snapshot, and are slowed");
+    world_.clients().slow_writers(kSlowedBy);
+    healed = world_.scheduler().now();
   }
 }
 

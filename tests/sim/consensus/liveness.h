@@ -20,6 +20,10 @@ class World;
 // - the clock of leases runs, at least at so many percent of the time's pace.
 //
 // And the clock never stands still for kClockStillMax while entries are committed.
+//
+// A leader keeps entries for a member only up to ReplicaConfig::catch_up_bytes_max. If writers fill
+// all of that while a snapshot travels, they are slowed to a quarter, once, and the time begins
+// anew.
 inline constexpr Nanos kWellWithin = seconds(10);
 inline constexpr Nanos kWatched = seconds(1);
 inline constexpr Nanos kBehindMax = milliseconds(400);
@@ -32,8 +36,10 @@ class Liveness {
   explicit Liveness(World& world) : world_(world) {}
   // Lets time pass. Returns which promise is broken; empty: none.
   std::string watch();
+  bool has_slowed_writers() const { return has_slowed_writers_; }
 
  private:
+  bool is_snapshot_outrun() const;
   bool is_over() const;  // some other promise is broken
   void step();
   // For kWatched.
@@ -46,6 +52,8 @@ class Liveness {
   std::deque<Index> committed_;  // one for each step, the latest last
   Nanos clock_;
   Nanos clock_as_is_since_;  // or since when nothing was committed
+  bool was_outrun_ = false;
+  bool has_slowed_writers_ = false;
 };
 
 }  // namespace ringroad::raft::sim

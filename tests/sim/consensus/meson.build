@@ -1,8 +1,8 @@
 consensus_world_sources = files('clients.cc', 'direct_network.cc', 'disk.cc', 'disk_files.cc',
   'durable_log.cc', 'explain.cc', 'invariants.cc', 'lease_edges.cc', 'link_network.cc',
   'liveness.cc', 'meetings.cc', 'membership.cc', 'node.cc', 'node_passes.cc', 'node_requests.cc',
-  'node_writer.cc', 'operations.cc', 'runner.cc', 'scenario.cc', 'tally.cc', 'troubles.cc',
-  'world.cc')
+  'node_writer.cc', 'operations.cc', 'runner.cc', 'scenario.cc', 'situations.cc', 'tally.cc',
+  'troubles.cc', 'world.cc')
 consensus_world_deps = [consensus_replica_dep, core_dep, kernels_dep, history_dep]
 consensus_world_lib = static_library('consensus_world', consensus_world_sources,
   dependencies: consensus_world_deps, override_options: hot_options)

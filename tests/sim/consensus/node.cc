@@ -109,6 +109,8 @@ void Node::run() {
                        std::to_string(raft().log().last_index().value) +
                        (is_non_voting_ ? ", without a vote" : ""));
   if (!is_non_voting_) world_.on_running(id_);
+  // It may have had all again, and crashed before that was on its disk.
+  if (is_non_voting_ && was_ruined_ && !world_.ruined().contains(id_)) world_.on_ruined(id_);
   world_.network().start(id_);
   configuration_ = raft().tracker().configuration();
   conf_ = conf_state(configuration_);

@@ -18,6 +18,7 @@
 #include "consensus/log/planted.h"
 #include "tests/sim/consensus/explain.h"
 #include "tests/sim/consensus/runner.h"
+#include "tests/sim/consensus/situations.h"
 #include "tests/sim/consensus/tap.h"
 #include "tests/unit/consensus/late_change.h"
 
@@ -95,10 +96,23 @@ constexpr Known<durable::Bug> kLogBugs[] = {
     {durable::Bug::kSessionsLostInSnapshot, "sessions_lost_in_snapshot", 4},
     {durable::Bug::kChangeDoneWhenProposed, "change_done_when_proposed", 11},
     {durable::Bug::kOwnSnapshotFirst, "own_snapshot_first", 17, true},
-    {durable::Bug::kClockBeginsAnew, "clock_begins_anew", 14, true},
-    {durable::Bug::kClockWaitsForWriters, "clock_waits_for_writers", 2431, true},
+    {durable::Bug::kClockBeginsAnew, "clock_begins_anew", 23, true},
+    {durable::Bug::kClockWaitsForWriters, "clock_waits_for_writers", 2353, true},
+    {durable::Bug::kDamagedSnapshotKept, "damaged_snapshot_kept", 102, true},
 };
-static_assert(std::size(kLogBugs) == durable::kBugs - 1, "one line for each");
+
+struct Situated {
+  durable::Bug bug;
+  const char* name;
+  std::string (*situation)();
+};
+constexpr Situated kSituatedBugs[] = {
+    {durable::Bug::kLogCutUnderSnapshot, "log_cut_under_snapshot", catch_up_beside_writers},
+    {durable::Bug::kReadingEndsBesideWrites, "reading_ends_beside_writes", back_up_beside_writers},
+    {durable::Bug::kQuorumNotChecked, "quorum_not_checked", remove_beside_a_dead_voter},
+};
+static_assert(std::size(kLogBugs) + std::size(kSituatedBugs) == durable::kBugs - 1,
+              "one line for each");
 
 struct Options {
   std::uint64_t search = 2'000;
@@ -204,6 +218,17 @@ void look_for_late_change(Tap& tap, const Options& options) {
   planted_bug = Bug::kNone;
 }
 
+void look_in_situations(Tap& tap, const Options& options) {
+  for (const Situated& known : kSituatedBugs) {
+    if (!options.only.empty() && options.only != known.name) continue;
+    durable::planted_bug = known.bug;
+    const std::string failure = known.situation();
+    durable::planted_bug = durable::Bug::kNone;
+    tap.tell(!failure.empty() && known.situation().empty(), std::string(known.name) + " is found");
+    std::printf("# by its situation: %s\n", failure.c_str());
+  }
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -220,6 +245,7 @@ int main(int argc, char** argv) {
   Tap tap;
   look_for_each(tap, options, kCoreBugs, planted_bug);
   look_for_each(tap, options, kLogBugs, durable::planted_bug);
+  look_in_situations(tap, options);
   look_for_late_change(tap, options);
   return tap.finish();
 }

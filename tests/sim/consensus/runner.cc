@@ -53,7 +53,8 @@ void run_and_tell(const Scenario& scenario, std::size_t lines_max) {
   dying_timeline = nullptr;
   std::ostringstream line;
   line << "R " << r.hash << ' ' << r.events << ' ' << r.elections << ' ' << r.committed << ' '
-       << r.requests << ' ' << r.is_quorum_lost << ' ' << r.recovery.count;
+       << r.requests << ' ' << r.is_quorum_lost << ' ' << r.has_slowed_writers << ' '
+       << r.recovery.count;
   for (std::size_t i = 0; i < kFaults; ++i) line << ' ' << r.tally[static_cast<Fault>(i)];
   for (const std::uint64_t times : r.pairs.all()) line << ' ' << times;
   std::string text = r.failure;
@@ -66,7 +67,7 @@ Report parse_report(const std::string& text) {
   Report r;
   std::istringstream line(text.substr(2));
   line >> r.hash >> r.events >> r.elections >> r.committed >> r.requests >> r.is_quorum_lost >>
-      r.recovery.count;
+      r.has_slowed_writers >> r.recovery.count;
   for (std::size_t i = 0; i < kFaults; ++i) {
     std::uint64_t times = 0;
     line >> times;

@@ -18,6 +18,25 @@ constexpr std::uint32_t kNewcomersMax = 8;
 constexpr std::uint16_t kReplacementsMax = 8;  // of those
 constexpr Nanos kDownMax = milliseconds(600);
 constexpr Nanos kQuickRestart = milliseconds(20);
+
+// A node that was removed, and does not know it, deposes each leader unless all have pre-vote and
+// the quorum check (thesis 4.2.3). The product has both. Without them the operator has to end such
+// nodes. Returns whether there was one.
+bool end_disturbers(World& world) {
+  const Config& raft = world.scenario().replica.raft;
+  const NodeSet running = world.running();
+  if ((raft.pre_vote && raft.check_quorum) || running.empty()) return false;
+  NodeId furthest = *running.begin();
+  for (const NodeId id : running) {
+    if (world.node(id).applied() > world.node(furthest).applied()) furthest = id;
+  }
+  const NodeSet removed = running - world.node(furthest).raft().tracker().members();
+  for (const NodeId id : removed) {
+    world.note(id, "is no member, and is ended");
+    world.node(id).kill();
+  }
+  return !removed.empty();
+}
 }  // namespace
 
 World::World(const Scenario& scenario, std::size_t lines_max)
@@ -127,7 +146,10 @@ void World::observe_versions() {
   operations_.set(Operation::kUpgrade, kAllNodes, old > 0 && old < all.count());
 }
 
-void World::on_stopped(NodeId id) { restart_later(id, {}, kDownMax); }
+void World::on_stopped(NodeId id) {
+  if (node(id).has_bad_snapshot()) on_ruined(id);  // as at a crash
+  restart_later(id, {}, kDownMax);
+}
 
 void World::on_tripwire(NodeId id, Fault at) {
   tally_.add(at);
@@ -300,13 +322,18 @@ Report World::run() {
 Report World::finish() {
   if (invariants_.failure().empty()) {
     if (!is_healed_) heal();
-    const std::string broken = scenario_.is_quiet ? "" : Liveness(*this).watch();
+    Liveness liveness(*this);
+    const std::string broken = scenario_.is_quiet ? "" : liveness.watch();
+    report_.has_slowed_writers = liveness.has_slowed_writers();
     if (!broken.empty() && !is_quorum_lost()) invariants_.fail(kNoNode, broken);
   }
   if (invariants_.failure().empty()) {
     clients_.close();
     const Nanos from = scheduler_.now();
     run_until(from + scenario_.recovery_time_max, true);
+    if (!why_not_recovered().empty() && end_disturbers(*this)) {
+      run_until(scheduler_.now() + scenario_.recovery_time_max, true);
+    }
     report_.recovery = scheduler_.now() - from;
     const std::string why = why_not_recovered();
     report_.is_quorum_lost = !why.empty() && is_quorum_lost();

@@ -31,7 +31,8 @@ struct Report {
   // Damage hit more voters than the cluster could do without. It kept its promises and stays
   // silent.
   bool is_quorum_lost = false;
-  Nanos recovery{};  // from healing until all were alike
+  bool has_slowed_writers = false;  // liveness.h says when
+  Nanos recovery{};                 // from healing until all were alike
   Tally tally;
   Pairs pairs;
 };

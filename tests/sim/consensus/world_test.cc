@@ -1,10 +1,11 @@
-// A seed gives one run: again, and with every compiler.
+// A seed gives one run: again, and with every compiler. And single worlds whose outcome is known.
 #include <gtest/gtest.h>
 
 #include <array>
 #include <cinttypes>
 #include <cstdio>
 
+#include "tests/sim/consensus/situations.h"
 #include "tests/sim/consensus/world.h"
 
 namespace ringroad::raft::sim {
@@ -41,6 +42,20 @@ TEST(World, SixSeedsRunAsEveryCompilerRunsThem) {
     }
   }
 }
+
+// Each was found in a long run.
+TEST(World, SeedsThatOnceFailedHold) {
+  for (const std::uint64_t seed :
+       {34'648u, 43'204u, 53'277u, 54'269u, 58'234u, 58'819u, 73'739u, 81'648u, 91'613u}) {
+    (void)hash_of_run(seed, Mode::kDirect);
+  }
+}
+
+TEST(World, AMemberCatchesUpBesideWriters) { EXPECT_EQ(catch_up_beside_writers(), ""); }
+
+TEST(World, ABackupEndsBesideWriters) { EXPECT_EQ(back_up_beside_writers(), ""); }
+
+TEST(World, NoVoterIsRemovedBesideADeadOne) { EXPECT_EQ(remove_beside_a_dead_voter(), ""); }
 
 }  // namespace
 }  // namespace ringroad::raft::sim

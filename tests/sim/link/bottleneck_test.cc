@@ -156,16 +156,22 @@ TEST(Bottleneck, AnUrgentMessageBesideAStreamIsNearlyAsFastAsAlone) {
 // Nineteen frames in twenty are lost. Without a budget, each that arrives would cost nineteen
 // repeats.
 TEST(Bottleneck, LossCausesNoStormOfRepeats) {
-  SharedWireOptions options = options_of({1, 0, {}});
-  SharedWire wire(options);
-  wire.faults().loss_ppm = 950'000;
-  wire.stream(0, kLongMessages[0]);
-  wire.run(milliseconds(300));
-  const std::uint64_t arrived = wire.received(0).frames_received;
-  EXPECT_GT(arrived, 20u);
-  // Besides those, a flight and one for each probe.
-  EXPECT_LE(wire.sent(0).messages_retransmitted,
-            4 * arrived + options.link.flight_frames_max + wire.sent(0).probes_sent);
+  std::uint64_t all_arrived = 0;
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    SharedWireOptions options = options_of({1, 0, {}});
+    options.seed = seed;
+    SharedWire wire(options);
+    wire.faults().loss_ppm = 950'000;
+    wire.stream(0, kLongMessages[0]);
+    wire.run(milliseconds(300));
+    const std::uint64_t arrived = wire.received(0).frames_received;
+    all_arrived += arrived;
+    // Besides those, a flight and one for each probe.
+    EXPECT_LE(wire.sent(0).messages_retransmitted,
+              4 * arrived + options.link.flight_frames_max + wire.sent(0).probes_sent)
+        << seed;
+  }
+  EXPECT_GT(all_arrived, 100u);
 }
 
 }  // namespace

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "absl/container/flat_hash_set.h"
-#include "dataplane/aead/aead.h"
+#include "dataplane/aead/libraries.h"
 
 namespace ringroad::sim {
 

@@ -18,6 +18,7 @@
 #include <string>
 #include <tuple>
 
+#include "dataplane/aead/libraries.h"
 #include "tests/sim/link/nonce_ledger.h"
 #include "tests/sim/link/sealed_pair.h"
 #include "tests/unit/core/frame_records.h"

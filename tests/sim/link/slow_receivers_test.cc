@@ -33,6 +33,9 @@ struct Shape {
   std::uint32_t programs = 6;
   std::uint32_t message_bytes = sizeof(Payload);
   double loss_share = 0;
+  std::uint32_t frame_bytes = 8'192;
+  // Nodes of earlier releases know no returns.
+  bool senders_take_returns = true, receiver_returns = true;
 };
 
 std::uint32_t microsecond_of(Nanos time) { return static_cast<std::uint32_t>(time.count / 1'000); }
@@ -258,12 +261,14 @@ struct World {
     for (std::uint16_t node = 1; node <= shape.nodes; ++node) {
       Path& path = paths.emplace_back(receivers);
       LinkConfig config;
-      config.features |= kFeatureReturns;
-      config.frame_bytes_max = config.ordinary_frame_bytes = 8'192;
+      const std::uint64_t earlier = config.features;
+      config.features = earlier | (shape.senders_take_returns ? kFeatureReturns : 0);
+      config.frame_bytes_max = config.ordinary_frame_bytes = shape.frame_bytes;
       config.self = NodeId{node};
       config.peer = kReceiving;
       path.near.make(config, seed + 2 * node);
       std::swap(config.self, config.peer);
+      config.features = earlier | (shape.receiver_returns ? kFeatureReturns : 0);
       path.far.make(config, seed + 2 * node + 1);
       for (std::uint16_t i = 0; i < shape.senders_each; ++i) {
         const auto name = static_cast<std::uint32_t>(senders.size());
@@ -364,16 +369,57 @@ TEST_P(SlowReceivers, DelayNobodyButThemselves) {
 
 INSTANTIATE_TEST_SUITE_P(Seeds, SlowReceivers, testing::Range(1, kSeeds + 1));
 
+TEST(HaltedReceivers, KeepTheirMessagesInTheStreamWhereOneEndKnowsNoReturns) {
+  for (const bool is_sender_new : {false, true}) {
+    World world(1, {.loss_share = 0.02,
+                    .senders_take_returns = is_sender_new,
+                    .receiver_returns = !is_sender_new});
+    auto& programs = world.receivers.programs;
+    programs[0].every = kNever;
+    for (int i = 0; i < 1'000; ++i) {
+      world.send(world.prng.below(programs.size()));
+      world.step();
+    }
+    EXPECT_EQ(programs[0].inbox.size(), programs[0].room);
+    EXPECT_FALSE(world.is_all_delivered());
+    world.expect_all_in_the_end();
+    for (const Sender* const sender : world.senders) EXPECT_EQ(sender->returned, 0u);
+  }
+}
+
+// Others wait behind each try.
+TEST(SlowReceiverOfLongMessages, GetsAllThatItTakesByFewTries) {
+  World world(1, {.senders_each = 1, .message_bytes = 65'536});
+  Receivers::Program& slow = world.receivers.programs[0];
+  slow.every = milliseconds(20);
+  const auto send_for = [&](Nanos duration) {
+    for (const Nanos end = world.now + duration; world.now < end;) {
+      world.send(0);
+      for (int i = 0; i < 10; ++i) world.step();
+    }
+  };
+  send_for(milliseconds(500));
+  const std::uint64_t taken = slow.taken, returned = world.senders[0]->returned;
+  send_for(seconds(1));
+  EXPECT_GE(slow.taken - taken, 49u);
+  EXPECT_LE(world.senders[0]->returned - returned, 12u);
+  world.expect_all_in_the_end();
+}
+
 struct Served {
   std::size_t messages;
   std::uint32_t p99_us;
 };
 
-// What 14 of 16 programs get. The other two get nothing, or are halted and slow.
-Served serve_fourteen(std::uint32_t message_bytes, bool has_slow_ones) {
-  World world(
-      message_bytes,
-      {.senders_each = 1, .programs = 16, .message_bytes = message_bytes, .loss_share = 0.01});
+// What 14 of 16 programs get. The other two get nothing, or are halted and slow. A message is sent
+// every `steps`.
+Served serve_fourteen(std::uint32_t message_bytes, std::uint32_t frame_bytes, int steps,
+                      bool has_slow_ones) {
+  World world(message_bytes, {.senders_each = 1,
+                              .programs = 16,
+                              .message_bytes = message_bytes,
+                              .loss_share = 0.01,
+                              .frame_bytes = frame_bytes});
   auto& programs = world.receivers.programs;
   programs[0].every = kNever;
   programs[1].every = milliseconds(20);
@@ -382,7 +428,7 @@ Served serve_fourteen(std::uint32_t message_bytes, bool has_slow_ones) {
     for (std::size_t i = 0; i < programs.size(); ++i) {
       if (round == rounds_to_fill) programs[i].microseconds.clear();
       if (i >= 2 || has_slow_ones) world.send(i);
-      world.step();
+      for (int step = 0; step < steps; ++step) world.step();
     }
   }
   std::vector<std::uint32_t> all;
@@ -397,12 +443,24 @@ Served serve_fourteen(std::uint32_t message_bytes, bool has_slow_ones) {
 
 TEST(SixteenReceivers, KeepTheirRateAndP99BesideAHaltedAndASlowOneAtEverySize) {
   for (const std::uint32_t bytes : {16u, 1'024u, 16'384u, 65'536u}) {
-    const Served alone = serve_fourteen(bytes, false), beside = serve_fourteen(bytes, true);
-    std::printf("%u B: %zu messages and p99 %u us; beside the two %zu and %u us\n", bytes,
-                alone.messages, alone.p99_us, beside.messages, beside.p99_us);
-    EXPECT_GE(beside.messages * 100, alone.messages * 95) << bytes;
-    EXPECT_LE(beside.p99_us * 95, (alone.p99_us + 20) * 100) << bytes;  // a step more
+    for (const std::uint32_t frame_bytes : {1'432u, 8'192u}) {
+      const int steps = bytes / frame_bytes > 16 ? 3 : 1;  // 9 Gb/s, not 26
+      const Served alone = serve_fourteen(bytes, frame_bytes, steps, false);
+      const Served beside = serve_fourteen(bytes, frame_bytes, steps, true);
+      std::printf(
+          "%u B in frames of %u: %zu messages and p99 %u us; beside the two %zu and %u us\n", bytes,
+          frame_bytes, alone.messages, alone.p99_us, beside.messages, beside.p99_us);
+      EXPECT_GE(beside.messages * 100, alone.messages * 95) << bytes;
+      EXPECT_LE(beside.p99_us * 95, (alone.p99_us + 20) * 100) << bytes;  // a step more
+    }
   }
+}
+
+// At 26 Gb/s and with loss, the receiver has no room for most frames, and acknowledges only pings.
+// That is no path which loses long frames: in shorter ones the next message would never be whole.
+TEST(SixteenReceivers, GetAllThoughTheirNodeRefusesMostFrames) {
+  // It expects all in the end. While they are sent, repeats take a part of the link's time.
+  EXPECT_GT(serve_fourteen(65'536, 1'432, 1, true).messages, 14u * kRounds / 2);
 }
 
 TEST(HaltedReceivers, LeaveNoFrameAtTheirNodeAndRoomAtAllTheirSenders) {

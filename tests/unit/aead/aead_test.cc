@@ -1,5 +1,5 @@
 // Both libraries against published values, and against each other.
-#include "dataplane/aead/aead.h"
+#include "dataplane/aead/libraries.h"
 
 #include <gtest/gtest.h>
 

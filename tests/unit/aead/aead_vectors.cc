@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "dataplane/aead/aead.h"
+#include "dataplane/aead/libraries.h"
 #include "dataplane/aead/shared_gcm.h"
 
 namespace {

@@ -11,7 +11,7 @@
 #include <functional>
 #include <vector>
 
-#include "dataplane/aead/aead.h"
+#include "dataplane/aead/libraries.h"
 #include "dataplane/aead/shared_gcm.h"
 #include "dataplane/base/prng.h"
 #include "tests/sanitized.h"

@@ -15,7 +15,7 @@
 #include "control/audit/audited_handler.h"
 #include "control/audit/peers.h"
 #include "control/audit/verify.h"
-#include "control/rethrow.h"
+#include "control/base/rethrow.h"
 #include "control/rpc/interface.h"
 #include "spdlog/sinks/null_sink.h"
 #include "tests/temporary_directory.h"

@@ -1,5 +1,5 @@
 // Balancing without processes: the tables that are built, the choices by them, and which nodes the
-// balancer lets work.
+// balancer lets work. One long file, since the tests of choices and of the balancer share Fleet.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -584,7 +584,7 @@ TEST(Balancer, AdaptiveTriesASlowNodeNowAndThen) {
 // --- The model -----------------------------------------------------------------------------------
 
 TEST(BalanceModel, LearnsWhatDependsOnTheLoad) {
-  LeastSquaresModel model;
+  BalanceModel model;
   Prng random{1};
   for (int i = 0; i < 500; ++i) {
     const double cpu = static_cast<double>(random.below(1'000)) / 1'000;
@@ -596,7 +596,7 @@ TEST(BalanceModel, LearnsWhatDependsOnTheLoad) {
 }
 
 TEST(BalanceModel, IsNotUsedWhileItErrs) {
-  LeastSquaresModel model;
+  BalanceModel model;
   EXPECT_FALSE(model.is_good()) << "it has learned nothing yet";
   for (int i = 0; i < 500; ++i) model.learn({1, 0, 0, 0, 0, 0}, 0.1);
   EXPECT_TRUE(model.is_good());

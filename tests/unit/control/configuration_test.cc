@@ -127,6 +127,20 @@ TEST_F(ConfigurationTest, RefusesAClusterNameThatTheCertificateDoesNotHave) {
   EXPECT_TRUE(std::holds_alternative<Json>(apply(document))) << "the case does not count";
 }
 
+TEST_F(ConfigurationTest, RefusesAClusterNameThatTheLogDoesNotHave) {
+  Json document = small();
+  document["consensus"]["directory"] = directory_ / "log";
+  std::ofstream(path_) << document.dump();
+  start();
+  document["cluster"]["name"] = "other";
+  const RpcResult refused = apply(document);
+  ASSERT_TRUE(std::holds_alternative<RpcError>(refused));
+  const std::string fault = std::get<RpcError>(refused).faults.at(0);
+  EXPECT_NE(fault.find(R"(/cluster/name: "other" is not "ringroad")"), std::string::npos) << fault;
+  document["consensus"]["directory"] = directory_ / "new-log";
+  EXPECT_TRUE(std::holds_alternative<Json>(apply(document)));
+}
+
 TEST_F(ConfigurationTest, ChangesAtOnceWhatCanAndNamesWhatTakesARestart) {
   Json next = small();
   next["cluster_nodes"] = {peer(3, "10.0.1.33"), peer(4, "10.0.1.4")};

@@ -1,5 +1,5 @@
 // Which CPUs a node's threads use, on planted /proc and /sys trees.
-#include "control/cores.h"
+#include "control/state/cores.h"
 
 #include <gtest/gtest.h>
 

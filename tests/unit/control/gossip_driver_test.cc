@@ -1,5 +1,5 @@
 // Gossip on one event loop: several drivers whose messages go from hand to hand.
-#include "control/gossip_driver.h"
+#include "control/cluster/gossip_driver.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Lines of the log, in both of its formats.
-#include "control/log.h"
+#include "control/base/log.h"
 
 #include <gtest/gtest.h>
 

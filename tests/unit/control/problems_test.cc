@@ -295,6 +295,12 @@ TEST_F(Problems, NameAProgramThatReadsTooSlowly) {
   EXPECT_EQ(only().text, "node 1: messages wait for sink (process 4711), which reads too slowly");
 }
 
+TEST_F(Problems, NameTheNodeOfAnotherProgramThatReadsTooSlowly) {
+  tells(kTwo, kProblemSlowReader);
+  EXPECT_EQ(only().text, "node 2: messages wait for a program there that reads too slowly");
+  EXPECT_EQ(only().next[0], "ringroad app show --node 2");
+}
+
 TEST_F(Problems, NamePortBuffersAndDropsTheGravestFirst) {
   facts_.drops_per_second = 120;
   facts_.drop_reason = "udp checksum";

@@ -15,7 +15,7 @@
 
 #include "asio/post.hpp"
 #include "becomes_true.h"
-#include "control/control_process.h"
+#include "control/process/control_process.h"
 #include "fake_dataplane.h"
 #include "rpc_client.h"
 #include "spdlog/sinks/null_sink.h"

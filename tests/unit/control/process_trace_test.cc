@@ -1,7 +1,7 @@
 // Traces: what a client gets when its node and a peer tell their halves, and who may not have one.
 #include <future>
 
-#include "control/core/trace_letter.h"
+#include "control/core/trace_message.h"
 #include "process_fixture.h"
 
 namespace ringroad::control::test {
@@ -10,15 +10,15 @@ namespace {
 class TraceTest : public ProcessTest {
  protected:
   // The latest letter of the kind that control sent to the node.
-  std::optional<TraceLetter> told_to(NodeId node, TraceLetter::Kind kind) {
-    std::optional<TraceLetter> latest;
+  std::optional<TraceMessage> told_to(NodeId node, TraceMessage::Kind kind) {
+    std::optional<TraceMessage> latest;
     for (const host::ControlCommand& command : sent_to(node, host::kSystemTrace)) {
-      const auto letter = decode_trace_letter({command.payload, command.length});
+      const auto letter = decode_trace_message({command.payload, command.length});
       if (letter && letter->kind == kind) latest = letter;
     }
     return latest;
   }
-  void tell_from(NodeId node, const TraceLetter& letter) {
+  void tell_from(NodeId node, const TraceMessage& letter) {
     dataplane_->post_message(node, host::kSystemTrace, encode(letter));
   }
   // As this node's dataplane hands it over.
@@ -41,12 +41,12 @@ TEST_F(TraceTest, PutsTheHalvesOfBothNodesTogether) {
   auto answer = std::async(std::launch::async, [this] {
     return call("trace", {{"peer_id", 2}, {"every", 1}, {"messages_max", 1}, {"seconds_max", 20}});
   });
-  std::optional<TraceLetter> ask;
+  std::optional<TraceMessage> ask;
   ASSERT_TRUE(becomes_true([&] {
-    ask = told_to(kTwo, TraceLetter::Kind::kAsk);
+    ask = told_to(kTwo, TraceMessage::Kind::kAsk);
     return ask && count_of(ControlCommandKind::kStartTrace) == 1;
   }));
-  EXPECT_FALSE(told_to(kThree, TraceLetter::Kind::kAsk)) << "not asked for";
+  EXPECT_FALSE(told_to(kThree, TraceMessage::Kind::kAsk)) << "not asked for";
   TestClient other(directory_ / "control.sock");
   EXPECT_EQ(kind_of(other.call("trace")), "conflict");
 
@@ -72,7 +72,7 @@ TEST_F(TraceTest, PutsTheHalvesOfBothNodesTogether) {
                           .first = begin + Nanos{300},
                           .second = begin + Nanos{350},
                           .delivered = begin + Nanos{400}};
-  tell_from(kTwo, {.kind = TraceLetter::Kind::kRecords,
+  tell_from(kTwo, {.kind = TraceMessage::Kind::kRecords,
                    .trace = ask->trace,
                    .machine = ask->machine,
                    .records = {there}});
@@ -91,7 +91,7 @@ TEST_F(TraceTest, PutsTheHalvesOfBothNodesTogether) {
   EXPECT_EQ(result["peers"],
             Json::array({{{"peer_id", 2}, {"answer", "watches"}, {"same_clock", true}}}));
   EXPECT_TRUE(becomes_true([&] {
-    return told_to(kTwo, TraceLetter::Kind::kEnd) && count_of(ControlCommandKind::kStopTrace) == 1;
+    return told_to(kTwo, TraceMessage::Kind::kEnd) && count_of(ControlCommandKind::kStopTrace) == 1;
   })) << "both ends stop";
 }
 
@@ -108,12 +108,13 @@ TEST_F(TraceTest, EndsWithItsClient) {
 
 TEST_F(TraceTest, WatchesForOnePeerAtATime) {
   start_dataplane();
-  const TraceLetter ask{
-      .kind = TraceLetter::Kind::kAsk, .trace = 9, .every = 10, .time_ms = 60'000};
+  const TraceMessage ask{
+      .kind = TraceMessage::Kind::kAsk, .trace = 9, .every = 10, .time_ms = 60'000};
   tell_from(kTwo, ask);
-  ASSERT_TRUE(becomes_true([&] { return told_to(kTwo, TraceLetter::Kind::kWatches).has_value(); }));
+  ASSERT_TRUE(
+      becomes_true([&] { return told_to(kTwo, TraceMessage::Kind::kWatches).has_value(); }));
   tell_from(kThree, ask);
-  EXPECT_TRUE(becomes_true([&] { return told_to(kThree, TraceLetter::Kind::kBusy).has_value(); }));
+  EXPECT_TRUE(becomes_true([&] { return told_to(kThree, TraceMessage::Kind::kBusy).has_value(); }));
   const Json refused = client_->call("trace");
   EXPECT_EQ(kind_of(refused), "conflict");
   EXPECT_TRUE(says(refused, "node 2 traces"));
@@ -125,23 +126,25 @@ TEST_F(TraceTest, WatchesForOnePeerAtATime) {
           .first = Nanos{1},
           .second = Nanos{2},
           .delivered = Nanos{3}});
-  ASSERT_TRUE(becomes_true([&] { return told_to(kTwo, TraceLetter::Kind::kRecords).has_value(); }));
-  EXPECT_EQ(told_to(kTwo, TraceLetter::Kind::kRecords)->records.size(), 1u);
-  tell_from(kTwo, {.kind = TraceLetter::Kind::kEnd, .trace = 9});
+  ASSERT_TRUE(
+      becomes_true([&] { return told_to(kTwo, TraceMessage::Kind::kRecords).has_value(); }));
+  EXPECT_EQ(told_to(kTwo, TraceMessage::Kind::kRecords)->records.size(), 1u);
+  tell_from(kTwo, {.kind = TraceMessage::Kind::kEnd, .trace = 9});
   EXPECT_TRUE(becomes_true([&] { return count_of(ControlCommandKind::kStopTrace) == 1; }));
 }
 
 TEST_F(TraceTest, IsNotStoppedByTheLateEndOfAPeersTrace) {
   start_dataplane();
-  tell_from(kTwo, {.kind = TraceLetter::Kind::kAsk, .trace = 9, .time_ms = 1});
-  ASSERT_TRUE(becomes_true([&] { return told_to(kTwo, TraceLetter::Kind::kWatches).has_value(); }));
+  tell_from(kTwo, {.kind = TraceMessage::Kind::kAsk, .trace = 9, .time_ms = 1});
+  ASSERT_TRUE(
+      becomes_true([&] { return told_to(kTwo, TraceMessage::Kind::kWatches).has_value(); }));
   ASSERT_TRUE(becomes_true([&] {
     return client_->call("trace", {{"seconds_max", 0.01}}).contains("result");
   })) << "the peer's time is over";
-  tell_from(kTwo, {.kind = TraceLetter::Kind::kEnd, .trace = 9});
-  tell_from(kThree, {.kind = TraceLetter::Kind::kAsk, .trace = 10, .time_ms = 1});
+  tell_from(kTwo, {.kind = TraceMessage::Kind::kEnd, .trace = 9});
+  tell_from(kThree, {.kind = TraceMessage::Kind::kAsk, .trace = 10, .time_ms = 1});
   ASSERT_TRUE(
-      becomes_true([&] { return told_to(kThree, TraceLetter::Kind::kWatches).has_value(); }));
+      becomes_true([&] { return told_to(kThree, TraceMessage::Kind::kWatches).has_value(); }));
   EXPECT_EQ(count_of(ControlCommandKind::kStopTrace), 1) << "its own end";
 }
 

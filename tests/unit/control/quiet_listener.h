@@ -1,7 +1,7 @@
 // A listener to a dataplane for tests in which that one says nothing of interest.
 #pragma once
 
-#include "control/dataplane_channel.h"
+#include "control/process/dataplane_channel.h"
 
 namespace ringroad::control {
 

@@ -1,5 +1,5 @@
 // Requests for consensus from clients of the control socket: a node whose consensus answers as the
-// test says, and the real client library in the calls' threads.
+// test says, and control's real link to it.
 #include <gtest/gtest.h>
 
 #include <array>
@@ -12,6 +12,7 @@
 #include "asio/use_future.hpp"
 #include "consensus/machine/answer.h"
 #include "control/audit/audited_handler.h"
+#include "control/base/rethrow.h"
 #include "control/methods/method.h"
 #include "control/rpc/inner_client.h"
 #include "dataplane/host/registry_protocol.h"
@@ -78,7 +79,9 @@ std::string query_reply(machine::Driven& registry, std::string_view question) {
 
 class RegistryCallsTest : public testing::Test {
  protected:
+  RegistryCallsTest() { asio::co_spawn(loop_, link_.run(), rethrow); }
   ~RegistryCallsTest() override {
+    asio::post(loop_, [this] { link_.stop(); });
     work_.reset();
     loop_thread_.join();
   }
@@ -98,8 +101,7 @@ class RegistryCallsTest : public testing::Test {
     for (const auto& group : {consensus_methods(), registry_methods()}) {
       for (const Method& method : group) {
         if (method.name != name) continue;
-        return asio::co_spawn(loop_, calls_.run(method.ask, params, client, method.waits),
-                              asio::use_future);
+        return asio::co_spawn(loop_, calls_.run(method.ask, params, client), asio::use_future);
       }
     }
     return {};
@@ -107,7 +109,8 @@ class RegistryCallsTest : public testing::Test {
 
   host::test::NodeThread node_;
   asio::io_context loop_{1};
-  RegistryCalls calls_{node_.socket};
+  RegistryLink link_{loop_, node_.socket};
+  RegistryCalls calls_{link_};
   asio::executor_work_guard<asio::io_context::executor_type> work_{loop_.get_executor()};
   std::thread loop_thread_{[this] { loop_.run(); }};
 };
@@ -190,56 +193,35 @@ TEST_F(RegistryCallsTest, SaysThatAReadingHasEndedAndThatThereAreTooMany) {
   EXPECT_EQ(read(Json::object()), "busy");
 }
 
-TEST_F(RegistryCallsTest, RefusesMoreThanOneClientMayHaveUnderWayUntilItIsGone) {
-  keep_silent();
-  const auto greedy = std::make_shared<Asker>(true), other = std::make_shared<Asker>(true);
-  const Json patient = {{"timeout_seconds", 600}};
-  std::vector<std::future<RpcResult>> waiting;
-  waiting.reserve(kRegistryCallsOfClientMax);
-  for (std::size_t i = 0; i < kRegistryCallsOfClientMax; ++i) {
-    waiting.push_back(ask(greedy, patient));
+TEST_F(RegistryCallsTest, KeepsRoomForOperatorsWhileViewersWaitUntilTheyAreGone) {
+  reply_with([](std::string_view question) {
+    const bool is_watch = question.find("color") != std::string_view::npos;
+    return is_watch ? std::string(sizeof(RegistryReplyHeader), '\0') : status_reply(question);
+  });
+  const auto greedy = std::make_shared<Asker>(true, RpcRole::kViewer);
+  std::vector<std::future<RpcResult>> waiting(1'000);
+  for (auto& one : waiting) {
+    one = ask(greedy, {{"key", "color"}, {"timeout_seconds", 600}}, "registry.watch");
   }
-  EXPECT_EQ(kind_of(ask(greedy, patient).get()), "busy");
-  EXPECT_EQ(kind_of(ask(other, {{"timeout_seconds", 0.05}}).get()), "timed_out");
+  const Json large = {{"key", std::string(1 << 20, 'k')}};
+  EXPECT_EQ(kind_of(ask(greedy, large, "registry.get").get()), "busy");
+  const RpcResult looked_at = ask(std::make_shared<Asker>(true), large, "registry.get").get();
+  EXPECT_TRUE(std::get<RpcError>(looked_at).message.starts_with("consensus: too large"));
+  EXPECT_EQ(kind_of(ask(std::make_shared<Asker>(true), {{"timeout_seconds", 60}}).get()), "none");
+  EXPECT_TRUE(host::test::eventually([&] { return node_.attached == 1; }));
   asio::post(loop_, [&] { calls_.on_gone(*greedy); });
   for (auto& one : waiting) {
     ASSERT_EQ(one.wait_for(std::chrono::seconds(30)), std::future_status::ready);
     EXPECT_EQ(kind_of(one.get()), "timed_out");
   }
-  reply_with(status_reply);
-  EXPECT_EQ(kind_of(ask(greedy, patient).get()), "none");
 }
 
-TEST_F(RegistryCallsTest, KeepsRoomForOperatorsWhateverViewersWaitFor) {
+TEST_F(RegistryCallsTest, EndsAQuestionThatGetsNoReplyInTime) {
   keep_silent();
-  std::vector<std::shared_ptr<Asker>> viewers;
-  std::vector<std::future<RpcResult>> waiting;
-  for (std::size_t i = 0; i < kRegistryCallsOfViewersMax; ++i) {
-    viewers.push_back(std::make_shared<Asker>(true, RpcRole::kViewer));
-    waiting.push_back(ask(viewers.back(), {{"timeout_seconds", 600}}));
-  }
-  const Json hasty = {{"timeout_seconds", 0.05}};
-  EXPECT_EQ(kind_of(ask(std::make_shared<Asker>(true, RpcRole::kViewer), hasty).get()), "busy");
-  EXPECT_EQ(kind_of(ask(std::make_shared<Asker>(true), hasty).get()), "timed_out");
-  asio::post(loop_, [&] {
-    for (const auto& viewer : viewers) calls_.on_gone(*viewer);
-  });
-  for (auto& one : waiting) EXPECT_EQ(kind_of(one.get()), "timed_out");
-}
-
-TEST_F(RegistryCallsTest, KeepsRoomForOperatorsHoweverManyWatch) {
-  keep_silent();
-  const Json patient = {{"key", "color"}, {"timeout_seconds", 600}};
-  const auto first = std::make_shared<Asker>(true), second = std::make_shared<Asker>(true);
-  std::vector<std::future<RpcResult>> waiting;
-  waiting.reserve(kRegistryCallsOfViewersMax);
-  for (std::size_t i = 0; i < kRegistryCallsOfViewersMax; ++i) {
-    waiting.push_back(ask(first, patient, "registry.watch"));
-  }
-  EXPECT_EQ(kind_of(ask(second, patient, "registry.watch").get()), "busy");
-  EXPECT_EQ(kind_of(ask(second, {{"timeout_seconds", 0.05}}).get()), "timed_out");
-  asio::post(loop_, [&] { calls_.on_gone(*first); });
-  for (auto& one : waiting) EXPECT_EQ(kind_of(one.get()), "timed_out");
+  const auto client = std::make_shared<Asker>(true);
+  ASSERT_TRUE(host::test::eventually([&] {  // the first ones may end while it attaches
+    return kind_of(ask(client, {{"timeout_seconds", 0.05}}).get()) == "timed_out";
+  }));
 }
 
 TEST_F(RegistryCallsTest, DeniesWhatTheClientMayNotAskTheDataplaneItself) {

@@ -1,5 +1,5 @@
 // Node 1 notices a second machine by frames and letters, without discovery.
-#include "control/rival_watch.h"
+#include "control/cluster/rival_watch.h"
 
 #include <gmock/gmock.h>
 
@@ -38,7 +38,7 @@ class RivalWatchTest : public testing::Test {
   // The dataplane's report: frames in that node's name come from there.
   void see(NodeId named, std::uint16_t host) {
     const IpAddress from = address_of(host);
-    EXPECT_TRUE(watch_.on_message(named, host::kSystemStranger,
+    EXPECT_TRUE(watch_.on_message(named, host::kSystemUnknownSource,
                                   std::as_bytes(std::span(from.bytes)), now_));
   }
   bool hear(NodeId from, NodeId node, std::uint16_t host) {

@@ -12,6 +12,9 @@
 #include <mutex>
 #include <set>
 
+#include "asio/co_spawn.hpp"
+#include "asio/use_future.hpp"
+#include "control/base/rethrow.h"
 #include "control/services/program_life.h"
 #include "control/services/service_registry.h"
 #include "control/services/service_text.h"
@@ -50,6 +53,43 @@ std::string kind_of(const RpcResult& result) {
   const auto* error = std::get_if<RpcError>(&result);
   return error == nullptr ? "none" : error->kind + ": " + error->message;
 }
+
+// A control process's part in services. Its loop runs while a call waits.
+class OwnServices {
+ public:
+  explicit OwnServices(const std::string& socket) : link_(loop_, socket) {
+    asio::co_spawn(loop_, link_.run(), rethrow);
+  }
+  ~OwnServices() {
+    link_.stop();
+    loop_.run();
+  }
+
+  RpcResult follow(const ServiceRegistry::Network& network) {
+    return result_of(begin_to_follow(network));
+  }
+  RpcResult enroll(const ServiceRecord& service) {
+    return result_of(asio::co_spawn(loop_, registry_.enroll(service), asio::use_future));
+  }
+  RpcResult withdraw(const std::string& type, const std::string& name, std::uint32_t process) {
+    return result_of(
+        asio::co_spawn(loop_, registry_.withdraw(type, name, process), asio::use_future));
+  }
+  void start_over() { registry_.start_over(); }
+
+  std::future<RpcResult> begin_to_follow(const ServiceRegistry::Network& network) {
+    return asio::co_spawn(loop_, registry_.follow(network), asio::use_future);
+  }
+  RpcResult result_of(std::future<RpcResult> result) {
+    while (result.wait_for(std::chrono::seconds(0)) != std::future_status::ready) loop_.run_one();
+    return result.get();
+  }
+
+ private:
+  asio::io_context loop_{1};
+  RegistryLink link_;
+  ServiceRegistry registry_{loop_, link_, NodeId{1}};
+};
 
 class ServicesTest : public testing::Test {
  protected:
@@ -113,7 +153,7 @@ class ServicesTest : public testing::Test {
   }
 
   // Whether it has followed the cluster. A busy machine may answer one of its questions too late.
-  bool follows(ServiceRegistry& services) {
+  bool follows(OwnServices& services) {
     return host::test::eventually([&] { return kind_of(services.follow(network_)) == "none"; });
   }
 
@@ -140,7 +180,7 @@ class ServicesTest : public testing::Test {
 using Names = std::vector<std::string>;
 
 TEST_F(ServicesTest, RegistersFindsAndEndsServices) {
-  ServiceRegistry services(node_.socket, NodeId{1});
+  OwnServices services(node_.socket);
   ASSERT_TRUE(follows(services));
   EXPECT_EQ(names(), Names{});
   const RpcResult made = services.enroll(offer("inference", "a", self_));
@@ -156,8 +196,28 @@ TEST_F(ServicesTest, RegistersFindsAndEndsServices) {
   EXPECT_EQ(kind_of(services.withdraw("inference", "a", self_)).substr(0, 9), "not_found");
 }
 
+TEST_F(ServicesTest, AnEventThatComesLateDoesNotBringAServiceBack) {
+  OwnServices services(node_.socket);
+  ASSERT_EQ(kind_of(services.enroll(offer("inference", "a", self_))), "none");
+  auto following = services.begin_to_follow(network_);  // its watch gets the key's creation
+  ASSERT_EQ(kind_of(services.withdraw("inference", "a", self_)), "none");
+  (void)services.result_of(std::move(following));
+  EXPECT_EQ(names(), Names{});
+}
+
+TEST_F(ServicesTest, GivesItsSessionBackAndKeepsItsServicesWhileItOnlyFollows) {
+  OwnServices services(node_.socket);
+  ASSERT_EQ(kind_of(services.enroll(offer("inference", "a", self_))), "none");
+  EXPECT_TRUE(host::test::eventually([&] {
+    (void)services.follow(network_);
+    const std::scoped_lock lock{mutex_};
+    return machine_.machine().state().sessions.map().size() == 0;
+  }));
+  EXPECT_EQ(names(), Names{"a"});
+}
+
 TEST_F(ServicesTest, EndsTheServicesOfAProgramThatDied) {
-  ServiceRegistry services(node_.socket, NodeId{1});
+  OwnServices services(node_.socket);
   const pid_t child = ::fork();
   if (child == 0) {
     ::pause();
@@ -178,7 +238,7 @@ TEST_F(ServicesTest, EndsTheServicesOfAProgramThatDied) {
 }
 
 TEST_F(ServicesTest, FollowsOtherNodesAndWhatIsNoService) {
-  ServiceRegistry services(node_.socket, NodeId{1});
+  OwnServices services(node_.socket);
   const std::string value = service_json(offer("inference", "far", 7, 2)).dump();
   const std::string large(200'000, 'x');
   change([&](machine::Driven& machine) {
@@ -200,7 +260,7 @@ TEST_F(ServicesTest, FollowsOtherNodesAndWhatIsNoService) {
 }
 
 TEST_F(ServicesTest, WritesAgainWhatItsLeaseTookAway) {
-  ServiceRegistry services(node_.socket, NodeId{1});
+  OwnServices services(node_.socket);
   ASSERT_EQ(kind_of(services.enroll(offer("inference", "a", self_))), "none");
   change([](machine::Driven& machine) { machine.apply(machine::clock_at(seconds(100))); });
   EXPECT_TRUE(host::test::eventually([&] {  // it renews its leases once a second
@@ -213,14 +273,14 @@ TEST_F(ServicesTest, WritesAgainWhatItsLeaseTookAway) {
 }
 
 TEST_F(ServicesTest, RegistersWhenItsLeaseHasJustEnded) {
-  ServiceRegistry services(node_.socket, NodeId{1});
+  OwnServices services(node_.socket);
   ASSERT_EQ(kind_of(services.enroll(offer("inference", "a", self_))), "none");
   change([](machine::Driven& machine) { machine.apply(machine::clock_at(seconds(100))); });
   EXPECT_EQ(kind_of(services.enroll(offer("inference", "b", self_))), "none");
 }
 
 TEST_F(ServicesTest, LeavesASlotToTheNodeThatHasItNow) {
-  ServiceRegistry services(node_.socket, NodeId{1});
+  OwnServices services(node_.socket);
   ASSERT_EQ(kind_of(services.enroll(offer("inference", "a", self_))), "none");
   const std::string value = service_json(offer("inference", "far", 7, 2)).dump();
   change([&](machine::Driven& machine) {
@@ -234,7 +294,7 @@ TEST_F(ServicesTest, LeavesASlotToTheNodeThatHasItNow) {
 TEST_F(ServicesTest, TakesOverFromAControlProcessThatEnded) {
   Json type;
   {
-    ServiceRegistry services(node_.socket, NodeId{1});
+    OwnServices services(node_.socket);
     const RpcResult made = services.enroll(offer("inference", "a", self_));
     ASSERT_EQ(kind_of(made), "none");
     type = std::get<Json>(made)["message_type"];
@@ -242,7 +302,7 @@ TEST_F(ServicesTest, TakesOverFromAControlProcessThatEnded) {
   }
   change([](machine::Driven& machine) { machine.apply(machine::clock_at(seconds(100))); });
   EXPECT_EQ(names(), Names{"a"}) << "lookups go on while control is away";
-  ServiceRegistry next(node_.socket, NodeId{1});
+  OwnServices next(node_.socket);
   ASSERT_TRUE(follows(next));
   EXPECT_EQ(names(), Names{"a"});
   const RpcResult again = next.enroll(offer("inference", "a", self_));
@@ -277,13 +337,13 @@ TEST(Receivers, OnlyAProgramThatARestartLeftBehindIsLost) {
 
 TEST_F(ServicesTest, KeepsTheServicesOfADrainedNodeAndTakesNoNewOnes) {
   {
-    ServiceRegistry services(node_.socket, NodeId{1});
+    OwnServices services(node_.socket);
     ASSERT_EQ(kind_of(services.enroll(offer("inference", "a", self_))), "none");
     ASSERT_EQ(kind_of(services.enroll(offer("inference", "b", self_))), "none");
     ASSERT_TRUE(follows(services));
   }
   drain();
-  ServiceRegistry next(node_.socket, NodeId{1});  // control was restarted
+  OwnServices next(node_.socket);  // control was restarted
   ASSERT_TRUE(follows(next));
   change([](machine::Driven& machine) {  // the leases of the first one end
     machine.apply(machine::clock_at(seconds(1)));
@@ -301,7 +361,7 @@ TEST_F(ServicesTest, KeepsTheServicesOfADrainedNodeAndTakesNoNewOnes) {
 }
 
 TEST_F(ServicesTest, KeepsWhatItKnowsWithoutAMajority) {
-  ServiceRegistry services(node_.socket, NodeId{1});
+  OwnServices services(node_.socket);
   ASSERT_EQ(kind_of(services.enroll(offer("inference", "a", self_))), "none");
   ASSERT_TRUE(follows(services));
   client::ServiceView view{node_.socket};
@@ -323,7 +383,7 @@ TEST_F(ServicesTest, RefusesMoreServicesThanTheClusterMayHave) {
       if (slot != 4'321) put_in_slot(machine, slot, "{}");
     }
   });
-  ServiceRegistry services(node_.socket, NodeId{1});
+  OwnServices services(node_.socket);
   const RpcResult last = services.enroll(offer("inference", "last", self_));
   ASSERT_EQ(kind_of(last), "none");
   EXPECT_EQ(std::get<Json>(last)["message_type"], kServiceMessageTypes + 4'321);
@@ -349,7 +409,7 @@ TEST_F(ServicesTest, KnowsAllServicesThatTheClusterMayHave) {
       put_in_slot(machine, slot, slot == 4'321 ? wanted : slot % 100 == 0 ? large : small);
     }
   });
-  ServiceRegistry services(node_.socket, NodeId{1});
+  OwnServices services(node_.socket);
   ASSERT_TRUE(follows(services));
   const Names all = names();
   EXPECT_EQ(all.size(), kServiceSlots);
@@ -358,7 +418,7 @@ TEST_F(ServicesTest, KnowsAllServicesThatTheClusterMayHave) {
 
 // By the C functions, as programs do.
 TEST_F(ServicesTest, ProgramsLookUpByTypeZoneAndMetadata) {
-  ServiceRegistry services(node_.socket, NodeId{1});
+  OwnServices services(node_.socket);
   ServiceRecord small = offer("inference", "small", self_);
   std::strcpy(small.zone, "az-1");
   std::strcpy(small.metadata, "gpu model=small");

@@ -4,7 +4,7 @@
 #include <numeric>
 
 #include "control/core/trace_book.h"
-#include "control/core/trace_letter.h"
+#include "control/core/trace_message.h"
 #include "control/core/trace_turn.h"
 
 namespace ringroad::control {
@@ -132,47 +132,47 @@ TEST(TraceBook, ForgetsTheOldestHalvesThatWait) {
   EXPECT_EQ(book.messages().size(), 1u);
 }
 
-TEST(TraceLetter, SurvivesTheWay) {
-  const TraceLetter ask{
-      .kind = TraceLetter::Kind::kAsk, .trace = 9, .every = 100, .time_ms = 2'000, .machine = 3};
-  const auto asked = decode_trace_letter(encode(ask));
+TEST(TraceMessage, SurvivesTheWay) {
+  const TraceMessage ask{
+      .kind = TraceMessage::Kind::kAsk, .trace = 9, .every = 100, .time_ms = 2'000, .machine = 3};
+  const auto asked = decode_trace_message(encode(ask));
   ASSERT_TRUE(asked);
   EXPECT_EQ(asked->every, 100u);
   EXPECT_EQ(asked->time_ms, 2'000u);
-  const TraceLetter full{.kind = TraceLetter::Kind::kRecords,
-                         .trace = 9,
-                         .machine = 3,
-                         .records = std::vector(kTraceLetterRecordsMax, received())};
+  const TraceMessage full{.kind = TraceMessage::Kind::kRecords,
+                          .trace = 9,
+                          .machine = 3,
+                          .records = std::vector(kTraceMessageRecordsMax, received())};
   const auto bytes = encode(full);
-  EXPECT_LE(bytes.size(), kTraceLetterBytesMax);
-  const auto told = decode_trace_letter(bytes);
+  EXPECT_LE(bytes.size(), kTraceMessageBytesMax);
+  const auto told = decode_trace_message(bytes);
   ASSERT_TRUE(told);
-  ASSERT_EQ(told->records.size(), kTraceLetterRecordsMax);
+  ASSERT_EQ(told->records.size(), kTraceMessageRecordsMax);
   EXPECT_EQ(told->records.back().delivered, received().delivered);
   EXPECT_EQ(told->machine, 3u);
 }
 
-TEST(TraceLetter, BelievesNothingThatIsOutOfRange) {
-  const TraceLetter letter{
-      .kind = TraceLetter::Kind::kRecords, .trace = 9, .machine = 3, .records = {received()}};
+TEST(TraceMessage, BelievesNothingThatIsOutOfRange) {
+  const TraceMessage letter{
+      .kind = TraceMessage::Kind::kRecords, .trace = 9, .machine = 3, .records = {received()}};
   const auto right = encode(letter);
-  ASSERT_TRUE(decode_trace_letter(right));
+  ASSERT_TRUE(decode_trace_message(right));
   for (std::size_t size = 0; size < right.size(); ++size) {
-    EXPECT_FALSE(decode_trace_letter(std::span(right).first(size))) << size;
+    EXPECT_FALSE(decode_trace_message(std::span(right).first(size))) << size;
   }
   for (const std::size_t at : {0u, 4u, 6u, 16u}) {  // magic, version, kind, count
     auto wrong = right;
     wrong[at] = std::byte{0x77};
-    EXPECT_FALSE(decode_trace_letter(wrong)) << at;
+    EXPECT_FALSE(decode_trace_message(wrong)) << at;
   }
-  TraceLetter backwards = letter;
+  TraceMessage backwards = letter;
   backwards.records[0].delivered = Nanos{1};
-  EXPECT_FALSE(decode_trace_letter(encode(backwards)));
-  TraceLetter unlike = letter;
+  EXPECT_FALSE(decode_trace_message(encode(backwards)));
+  TraceMessage unlike = letter;
   unlike.records[0].event = TraceEvent::kSent;
-  EXPECT_FALSE(decode_trace_letter(encode(unlike))) << "a peer tells of its own half only";
-  const TraceLetter none{.kind = TraceLetter::Kind::kAsk, .trace = 9, .every = 0, .time_ms = 1};
-  EXPECT_FALSE(decode_trace_letter(encode(none)));
+  EXPECT_FALSE(decode_trace_message(encode(unlike))) << "a peer tells of its own half only";
+  const TraceMessage none{.kind = TraceMessage::Kind::kAsk, .trace = 9, .every = 0, .time_ms = 1};
+  EXPECT_FALSE(decode_trace_message(encode(none)));
 }
 
 constexpr NodeId kSelfish{2}, kOther{3};

@@ -9,14 +9,14 @@
 #include <chrono>
 #include <iterator>
 #include <optional>
+#include <thread>
 #include <vector>
 
 #include "asio/ip/tcp.hpp"
+#include "asio/post.hpp"
 #include "asio/write.hpp"
 #include "control/metrics/tcp_user.h"
-#include "tests/sanitized.h"
 #include "tests/unit/control_metrics/sample_snapshot.h"
-#include "tests/without_threads.h"
 
 namespace ringroad::control {
 namespace {
@@ -38,13 +38,33 @@ std::string at(std::uint16_t port) { return "127.0.0.1:" + std::to_string(port);
 
 tcp::endpoint loopback(std::uint16_t port) { return {asio::ip::address_v4::loopback(), port}; }
 
-std::uint16_t port_of(const MetricsServer& server) {
+// A server on a loop with a thread of its own. The loop has to end with the server.
+class Served {
+ public:
+  Served(const std::string& listen, SnapshotSource& source)
+      : server_(MetricsServer::start(loop_, listen, source)), thread_([this] { loop_.run(); }) {}
+  ~Served() {
+    if (ok()) asio::post(loop_, [this] { server_->reset(); });
+    thread_.join();
+  }
+  bool ok() const { return server_.ok(); }
+  const absl::Status& status() const { return server_.status(); }
+  const std::string& address() const { return (*server_)->address(); }
+  bool has_moved() const { return (*server_)->has_moved(); }
+
+ private:
+  asio::io_context loop_{1};
+  absl::StatusOr<std::unique_ptr<MetricsServer>> server_;
+  std::thread thread_;
+};
+
+std::uint16_t port_of(const Served& server) {
   return static_cast<std::uint16_t>(
       std::stoul(server.address().substr(server.address().rfind(':') + 1)));
 }
 
 // The whole answer to a client that says this.
-std::string answer_to(const std::string& said, const MetricsServer& server) {
+std::string answer_to(const std::string& said, const Served& server) {
   tcp::iostream client(loopback(port_of(server)));
   client << said << std::flush;
   return {std::istreambuf_iterator<char>(client), {}};
@@ -60,10 +80,10 @@ class Taken {
   tcp::acceptor acceptor_{loop_, loopback(0)};
 };
 
-std::unique_ptr<MetricsServer> started(const std::string& listen, SnapshotSource& source) {
-  auto server = MetricsServer::start(listen, source);
-  EXPECT_TRUE(server.ok()) << server.status();
-  return server.ok() ? std::move(*server) : nullptr;
+std::unique_ptr<Served> started(const std::string& listen, SnapshotSource& source) {
+  auto server = std::make_unique<Served>(listen, source);
+  EXPECT_TRUE(server->ok()) << server->status();
+  return server->ok() ? std::move(server) : nullptr;
 }
 
 TEST(MetricsServer, LetsTheKernelChooseAPortAndTellsWhich) {
@@ -127,7 +147,7 @@ TEST(TcpUser, HoldsTheClientsEndAndIsNobodyWhereThatIsNotCertain) {
 TEST(MetricsServer, TakesThePortItIsAskedForWhenItIsFree) {
   Sample sample;
   std::uint16_t port = 0;
-  std::unique_ptr<MetricsServer> server;
+  std::unique_ptr<Served> server;
   // Another process may take the port in between, but not each time.
   for (int tries = 0; tries < 5 && (server == nullptr || server->has_moved()); ++tries) {
     port = Taken().port();
@@ -158,7 +178,7 @@ TEST(MetricsServer, RefusesWhatIsNoPlaceToListenAt) {
   for (const char* listen : {"", ":", "9090", "127.0.0.1", "127.0.0.1:", ":9090", "127.0.0.1:65536",
                              "127.0.0.1:-1", "127.0.0.1:+1", "127.0.0.1: 1", "127.0.0.1:9090s",
                              "127.0.0.1:1,127.0.0.1:2", "localhost:9090", "127.0.0:9090"}) {
-    const auto server = MetricsServer::start(listen, sample);
+    const Served server(listen, sample);
     ASSERT_FALSE(server.ok()) << listen;
     EXPECT_EQ(server.status().message(),
               std::string("metrics: \"") + listen +
@@ -170,29 +190,11 @@ TEST(MetricsServer, RefusesWhatIsNoPlaceToListenAt) {
 TEST(MetricsServer, SaysWhyItCannotListenAtAnAddressOfSomebodyElse) {
   Sample sample;
   // Set aside for documentation (RFC 5737): no host has it.
-  const auto server = MetricsServer::start("192.0.2.1:9090", sample);
+  const Served server("192.0.2.1:9090", sample);
   ASSERT_FALSE(server.ok());
   EXPECT_EQ(server.status().message(),
             "metrics: cannot listen at 192.0.2.1:9090: Cannot assign requested address");
 }
-
-#ifndef RINGROAD_IS_SANITIZED
-
-void start_without_threads() {
-  Sample sample;
-  run_without_threads([&] {
-    const auto server = MetricsServer::start("127.0.0.1:0", sample);
-    return std::string(server.status().message());
-  });
-}
-
-TEST(MetricsServerDeathTest, SaysWhyItCannotStartAndDoesNotBlameThePort) {
-  GTEST_FLAG_SET(death_test_style, "threadsafe");
-  EXPECT_EXIT(start_without_threads(), testing::ExitedWithCode(1),
-              "cannot listen at 127.0.0.1:0: .*thread");
-}
-
-#endif
 
 TEST(MetricsServer, SaysSoWhenEveryPortUpToTheLastIsTaken) {
   Sample sample;
@@ -201,7 +203,7 @@ TEST(MetricsServer, SaysSoWhenEveryPortUpToTheLastIsTaken) {
   asio::error_code ignored;  // somebody else has it, which serves as well
   taken.bind(loopback(65'535), ignored);
   taken.listen(1, ignored);
-  const auto server = MetricsServer::start("127.0.0.1:65535", sample);
+  const Served server("127.0.0.1:65535", sample);
   ASSERT_FALSE(server.ok());
   EXPECT_EQ(server.status().message(),
             "metrics: cannot listen at 127.0.0.1:65535 nor at a port up to 65535; \"metrics\": "

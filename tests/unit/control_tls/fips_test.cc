@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "control/tls/signature.h"
-#include "dataplane/aead/aead.h"
+#include "dataplane/aead/libraries.h"
 #include "tests/unit/control_tls/agreement_fixture.h"
 
 namespace ringroad::control {

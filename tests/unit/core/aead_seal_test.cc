@@ -8,6 +8,7 @@
 #include <new>
 #include <string>
 
+#include "dataplane/aead/libraries.h"
 #include "dataplane/core/frame_codec.h"
 #include "dataplane/core/received_packets.h"
 #include "dataplane/kernels/choose.h"

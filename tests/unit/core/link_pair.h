@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "dataplane/aead/libraries.h"
 #include "dataplane/core/link.h"
 #include "dataplane/kernels/choose.h"
 

@@ -107,7 +107,7 @@ TEST(PathSize, FallsWhenLongFramesVanishAndShorterOnesArrive) {
   search(path, kJumboFrame, kSearchStart);
   for (const std::uint32_t next : {kOrdinaryFrame, PathSize::kLeastBytes}) {
     const std::uint32_t bytes = path.frame_bytes();
-    for (int i = 0; i < 3; ++i) {
+    for (int i = 0; i < 5; ++i) {
       EXPECT_FALSE(path.has_black_hole());
       path.on_ack();
       path.on_acked(1'000);
@@ -120,6 +120,18 @@ TEST(PathSize, FallsWhenLongFramesVanishAndShorterOnesArrive) {
   }
   for (int i = 0; i < 10; ++i) path.on_unanswered(PathSize::kLeastBytes);
   EXPECT_FALSE(path.has_black_hole()) << "there is nothing to fall to";
+}
+
+TEST(PathSize, SilenceCountsOnceUntilAFrameIsAcknowledged) {
+  JumboPath path;
+  search(path, kJumboFrame, kSearchStart);
+  for (int i = 0; i < 100; ++i) path.on_unanswered(kJumboFrame);
+  for (int i = 0; i < 4; ++i) {
+    EXPECT_FALSE(path.has_black_hole());
+    path.on_acked(100);
+    path.on_unanswered(kJumboFrame);
+  }
+  EXPECT_TRUE(path.has_black_hole());
 }
 
 TEST(PathSize, OrdinaryLossIsNoBlackHole) {

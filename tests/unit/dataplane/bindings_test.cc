@@ -1,4 +1,4 @@
-#include "dataplane/bindings.h"
+#include "dataplane/node/bindings.h"
 
 #include <gtest/gtest.h>
 

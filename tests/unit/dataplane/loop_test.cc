@@ -1,6 +1,6 @@
 // The loop that polls nodes, consensus and the fabric: order, sleep and wake-up, calls from other
 // threads.
-#include "dataplane/loop.h"
+#include "dataplane/loop/loop.h"
 
 #include <gtest/gtest.h>
 #include <sys/eventfd.h>
@@ -133,6 +133,26 @@ TEST_F(LoopTest, LooksAgainAtADeadlineAndWithoutASignalSoon) {
   const std::uint64_t polls = silent.polls;
   EXPECT_TRUE(becomes([&] { return silent.polls > polls + 10; })) << "it sleeps only for moments";
   loop_.remove(silent);
+}
+
+// ThreadSanitizer sees it if a call meets a pass, or another call.
+TEST(LoopCallsTest, EachCallRunsOnceAndAloneWhileTheLoopBeginsAndEnds) {
+  LoopCalls calls;
+  std::uint64_t counted = 0, passes = 0;
+  std::atomic<int> callers{2};
+  const auto call_often = [&] {
+    for (int i = 0; i < 500; ++i) calls.call([&] { ++counted; }, [] {}, kNever);
+    --callers;
+  };
+  const std::jthread first(call_often), second(call_often);
+  while (callers > 0) {
+    calls.begin();
+    calls.poll();
+    ++counted;
+    ++passes;
+    calls.end();
+  }
+  EXPECT_EQ(counted, 1'000 + passes);
 }
 
 TEST_F(LoopTest, RunsCallsBetweenPassesAndGivesUpOnAStuckLoop) {

@@ -434,7 +434,7 @@ TEST_F(ByHand, BurstsWaitWhileTheReceiverHoldsAllSlotsAndThenKeepTheirOrder) {
 TEST_F(ByHand, ASleepingProgramIsRungOncePerSleep) {
   node_.bind(0, MessageType{7}, BindMode::kExclusive);
   node_.poll(Nanos{});
-  EXPECT_TRUE(hush_bell(bell_.listener.get()));
+  EXPECT_TRUE(clear_bell(bell_.listener.get()));
   control().application_asleep.value.store(1);
   char heard = 0;
   for (int i = 0; i < 3; ++i) {
@@ -455,7 +455,7 @@ class Asleep : public ByHand {
     is_rung_after([] {});
   }
   bool is_rung_after(const std::function<void()>& happening) {
-    hush_bell(bell_.listener.get());
+    clear_bell(bell_.listener.get());
     control().application_asleep.value.store(1);
     happening();
     application_->poll(Nanos{}, node_);

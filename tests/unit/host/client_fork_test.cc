@@ -107,6 +107,10 @@ TEST_F(ForkingProgram, MayForkWhileItsThreadsAreBusy) {
   }
   is_over = true;
   sending.join();
+  // The node may not have taken all that the thread has sent.
+  ASSERT_TRUE(eventually(
+      [&] { return client.send(1, 8, "last", DIST_NET_WANT_OUTCOME) == DIST_NET_SUCCESS; }));
+  EXPECT_EQ(client.outcome().outcome, DIST_NET_NO_RECEIVER);
   exchange_messages();
 }
 

@@ -73,6 +73,42 @@ TEST(Client, WaitSleepsAndIsWokenByAMessageAndByItsTimeout) {
   EXPECT_GT(node.sleeps, 0U);
 }
 
+TEST(Client, AProgramThatHasSentAndPollsForNoOutcomeSleeps) {
+  NodeThread node;
+  QuietClient client{node};
+  ASSERT_EQ(client.send(2, 7, "an answer"), DIST_NET_SUCCESS);
+  ASSERT_EQ(dist_net_wait(client, 60'000'000), DIST_NET_SUCCESS);  // there is room again
+  int events = 0;
+  while (events < 100 && dist_net_wait(client, 20'000) == DIST_NET_SUCCESS) ++events;
+  EXPECT_LT(events, 100);
+  EXPECT_TRUE(dist_net_arm(client));
+  dist_net_disarm(client);
+}
+
+TEST(Client, AnOutcomeThatWasAskedForEndsEachWaitUntilItIsPolled) {
+  NodeThread node;
+  QuietClient client{node};
+  ASSERT_EQ(client.send(2, 7, "x", DIST_NET_WANT_OUTCOME, 5), DIST_NET_SUCCESS);
+  for (int i = 0; i < 3; ++i) ASSERT_EQ(dist_net_wait(client, 60'000'000), DIST_NET_SUCCESS);
+  dist_net_outcome_report_t outcome{};
+  ASSERT_TRUE(eventually([&] { return dist_net_poll_outcomes(client, &outcome, 1) == 1; }));
+  EXPECT_EQ(outcome.token, 5U);
+  wait_for_quiet(client);
+}
+
+TEST(Client, AnOutcomeThatAnotherCallHasCollectedEndsTheNextWait) {
+  NodeThread node;
+  QuietClient client{node};
+  ASSERT_EQ(client.send(2, 7, "x", DIST_NET_WANT_OUTCOME, 5), DIST_NET_SUCCESS);
+  dist_net_statistics_t statistics{};
+  ASSERT_TRUE(eventually([&] {
+    return dist_net_get_statistics(client, &statistics) == DIST_NET_SUCCESS &&
+           statistics.delivered == 1;
+  }));
+  EXPECT_EQ(dist_net_wait(client, 1'000'000), DIST_NET_SUCCESS);
+  wait_for_quiet(client);
+}
+
 TEST(Client, ALinkThatCameUpBeforeTheWaitEndsItAtOnce) {
   NodeThread node;
   node.node.peer(2).connected = false;

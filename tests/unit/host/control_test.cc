@@ -28,12 +28,10 @@ struct Dataplane {
     auto created = HostServer::create(server_config(socket(), node));
     EXPECT_TRUE(created.ok()) << created.status();
     host = std::move(*created);
+    host->set_node(changes);
   }
   std::string socket() const { return directory.path() + "/node-1.sock"; }
-  void serve() {
-    host->service(monotonic_now());
-    node.take_commands(*host);
-  }
+  void serve() { host->service(monotonic_now()); }
   // Attached on both sides, or null.
   std::unique_ptr<ControlAttachment> attach() {
     auto connected = ControlAttachment::connect(socket());
@@ -58,6 +56,7 @@ struct Dataplane {
 
   TemporaryDirectory directory;
   FakeNode node;
+  FakeChanges changes{node};
   std::unique_ptr<HostServer> host;
   std::string refusal;
 };
@@ -231,7 +230,7 @@ TEST_F(AttachedControl, CapturedPacketsWrapAndWhatDoesNotFitIsCounted) {
 }
 
 TEST_F(AttachedControl, ASleepingControlIsRungAndASleepingDataplaneToo) {
-  control->hush();
+  control->clear_bell();
   ASSERT_TRUE(control->is_idle_after_arming());
   ControlEvent event{};
   event.kind = ControlEventKind::kMessage;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <poll.h>
+#include <sys/eventfd.h>
 
 #include <algorithm>
 #include <atomic>
@@ -16,8 +17,9 @@
 #include <thread>
 #include <vector>
 
-#include "dataplane/delivery.h"
 #include "dataplane/host/host_server.h"
+#include "dataplane/loop/loop_calls.h"
+#include "dataplane/node/delivery.h"
 #include "dataplane/system/clock.h"
 #include "tests/temporary_directory.h"
 
@@ -170,16 +172,6 @@ class FakeNode final : public Sender {
   void unbind(std::uint16_t index, MessageType type, BindMode mode) {
     delivery_.unbind(index, type, mode);
   }
-  void attach(ControlChannel& channel) { control = &channel; }
-  void detach() { control = nullptr; }
-
-  std::uint32_t take_commands(HostServer& host) {
-    std::uint32_t work = 0;
-    for (HostCommand command; host.poll_command(command); ++work) {
-      host.complete(command, apply_command(command, *this, *this));
-    }
-    return work;
-  }
 
   std::uint32_t poll(Nanos now) {
     std::uint32_t work = 0;
@@ -235,6 +227,40 @@ class FakeNode final : public Sender {
   std::map<std::uint16_t, std::deque<OutboundMessage>> flights_;
 };
 
+// A server's changes of the node: by the io thread while one runs, else at once.
+class FakeChanges final : public HostedNode {
+ public:
+  explicit FakeChanges(FakeNode& node) : node_(node) {}
+
+  void attach(std::uint16_t index, Endpoint& program) override {
+    call([&] { node_.attach(index, program); });
+  }
+  void detach(std::uint16_t index) override {
+    call([&] { node_.detach(index); });
+  }
+  BindResult bind(std::uint16_t index, MessageType type, BindMode mode) override {
+    BindResult result = BindResult::kBound;
+    call([&] { result = node_.bind(index, type, mode); });
+    return result;
+  }
+  void unbind(std::uint16_t index, MessageType type, BindMode mode) override {
+    call([&] { node_.unbind(index, type, mode); });
+  }
+  void set_control(ControlChannel* channel) override {
+    call([&] { node_.control = channel; });
+  }
+
+  LoopCalls calls;
+  const FileDescriptor bell{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+
+ private:
+  void call(const std::function<void()>& change) {
+    calls.call(change, [this] { ::eventfd_write(bell.get(), 1); }, kNever);
+  }
+
+  FakeNode& node_;
+};
+
 inline HostServerConfig server_config(const std::string& socket, const FakeNode& node) {
   HostServerConfig config;
   config.socket = socket;
@@ -259,6 +285,7 @@ class NodeThread {
     auto created = HostServer::create(config);
     if (!created.ok()) return;
     host = std::move(*created);
+    host->set_node(changes_);
     io_ = std::thread{[this] { run_io(); }};
     slow_ = std::thread{[this] { run_slow(); }};
   }
@@ -289,22 +316,26 @@ class NodeThread {
 
  private:
   void run_io() {
+    changes_.calls.begin();
     while (!stopping_) {
       is_paused_ = pausing_.load();
       if (is_paused_) {
         std::this_thread::yield();
         continue;
       }
-      const std::uint32_t work = node.take_commands(*host) + node.poll(monotonic_now());
-      if (work != 0) continue;
+      changes_.calls.poll();
+      if (node.poll(monotonic_now()) != 0) continue;
       if (node.arm()) {
         ++sleeps;
-        pollfd waiting{host->wake_descriptor(), POLLIN, 0};
-        ::poll(&waiting, 1, 5);  // links of the test change without ringing
+        pollfd waiting[] = {{host->wake_descriptor(), POLLIN, 0}, {changes_.bell.get(), POLLIN, 0}};
+        ::poll(waiting, 2, 5);  // links of the test change without ringing
+        eventfd_t rung = 0;
+        (void)::eventfd_read(changes_.bell.get(), &rung);
       }
       host->clear_wake();
       node.disarm();
     }
+    changes_.calls.end();
   }
   void run_slow() {
     while (!stopping_) {
@@ -315,6 +346,7 @@ class NodeThread {
     }
   }
 
+  FakeChanges changes_{node};
   TemporaryDirectory directory_;
   std::atomic<bool> stopping_{false}, pausing_{false}, is_paused_{false};
   std::thread io_, slow_;

@@ -1,6 +1,6 @@
 // Programs that do not keep to the protocol, each speaking to a whole host channel over its real
 // socket and shared memory: whatever they do, the node goes on serving the others, and gets back
-// what it gave them.
+// what it gave them. One long file, since its tests share RawProgram, which speaks the protocol.
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/mman.h>

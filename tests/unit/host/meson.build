@@ -6,9 +6,8 @@ host_tests = {
   'hostile': ['hostile_test.cc'],
   'service': ['service_test.cc'],
   # With the sources under test: the library hides all but dist_net.h.
-  'registry': ['base64_test.cc', 'registry_test.cc', 'registry_words_test.cc'] + files(
-    '../../../consensus/machine/answer.cc', '../../../dataplane/client/base64.cc',
-    '../../../dataplane/client/registry_words.cc'),
+  'registry': ['base64_test.cc', 'registry_test.cc'] + files(
+    '../../../consensus/machine/answer.cc', '../../../dataplane/client/base64.cc'),
   # Likewise.
   'local-hostile': ['local_hostile_test.cc'] + files('../../../dataplane/client/error.cc',
     '../../../dataplane/client/fork.cc', '../../../dataplane/client/local_channel.cc'),

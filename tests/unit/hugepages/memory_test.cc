@@ -64,6 +64,10 @@ TEST(MemoryPlan, ConsensusIsCountedWhereANodeTakesPart) {
   EXPECT_GE(with.most_bytes() - with.start_bytes(),
             without.most_bytes() - without.start_bytes() + ConsensusConfig::kLogBytesMax);
   EXPECT_NE(describe(with).find("\nlog "), std::string::npos) << describe(with);
+  // A full registry takes more than its keys and values.
+  EXPECT_GT(with.consensus_state, 256ull << 20);
+  EXPECT_GE(with.most_bytes() - without.most_bytes(), with.consensus_state);
+  EXPECT_NE(describe(with).find("\nregistry "), std::string::npos) << describe(with);
 }
 
 TEST(MemoryPlan, CountsFollowTheLimits) {

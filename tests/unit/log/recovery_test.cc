@@ -147,6 +147,44 @@ TEST_F(Recovery, WhatANodeAwaitsIsNotForgottenByFallingAgainAndEndsWithReadmissi
   EXPECT_EQ(found().state.awaited, Index{0});
 }
 
+TEST_F(Recovery, DamageStaysKnownThoughTheOnlyRecordThatProvesItIsTorn) {
+  append(1, 2, 1, 0);
+  const std::uint64_t damaged = append(3, 2, 1, 0);
+  const std::uint64_t torn = append(5, 1, 1, 0);
+  flip(damaged + kHeaderBytes + 3);
+  flip(torn + kHeaderBytes + 3);
+  for (int start = 0; start < 2; ++start) {
+    EXPECT_EQ(found().intact_last(), Index{2});
+    EXPECT_GE(found().state.awaited, Index{4}) << "start " << start;
+    reopen();
+  }
+}
+
+TEST_F(Recovery, ATornTailBehindDamageThatIsProvenAnywayLosesNothing) {
+  append(1, 2, 1, 0);
+  const std::uint64_t harmless = log_->end();
+  mark();
+  append(3, 1, 1, 0);
+  append(4, 1, 1, 0);
+  const std::uint64_t torn = append(5, 1, 1, 0);
+  flip(harmless + header::kSequence);
+  flip(torn + kHeaderBytes + 3);
+  const Recovered recovered = found();
+  EXPECT_EQ(recovered.damages.size(), 1u);
+  EXPECT_EQ(recovered.last_index(), Index{4});
+  EXPECT_EQ(recovered.state.awaited, Index{0});
+}
+
+TEST_F(Recovery, FirstMembersThatWereLostAreNotKnownAgainByALaterSegment) {
+  append(1, 1, 1, 0);
+  mark();
+  flip(header::kSequence);
+  ASSERT_FALSE(found().first_members_are_known);
+  reopen();
+  for (std::uint64_t index = 2; found().segments.size() < 2; ++index) append(index, 1, 1, 0);
+  EXPECT_FALSE(found().first_members_are_known);
+}
+
 TEST_F(Recovery, WhereTheDiskCannotReadTheEndTheHardStateIsNotKnown) {
   append(1, 3, 1, 0);
   mark();

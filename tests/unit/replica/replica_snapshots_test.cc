@@ -1,6 +1,9 @@
 // Snapshots that meet other work: the node's own, writes that never pause, damage.
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <optional>
+
 #include "consensus/log/snapshot_store.h"
 #include "tests/unit/replica/replica_cluster.h"
 
@@ -12,11 +15,18 @@ struct Writes {
   ReplicaCluster& cluster;
   std::size_t value_bytes = 200;
   int written = 0;
+  std::optional<Prng> noise{};  // for values that the log cannot compress
+
+  std::string value() {
+    std::string text(value_bytes, 'x');
+    if (noise) std::ranges::generate(text, [&] { return static_cast<char>(noise->next()); });
+    return text;
+  }
 
   void go_on(Nanos duration, Nanos pause = microseconds(200)) {
     for (const Nanos end = cluster.now() + duration; cluster.now() < end;) {
       const std::string key = "key-" + std::to_string(++written % 200);
-      cluster.ask(cluster.leader(), machine::put(key, std::string(value_bytes, 'x')));
+      cluster.ask(cluster.leader(), machine::put(key, value()));
       cluster.run_for(pause);
     }
   }
@@ -114,6 +124,32 @@ TEST(ReplicaSnapshots, AMemberCatchesUpWhileOthersWrite) {
   writes.go_on(seconds(2));
   EXPECT_TRUE(has_caught_up(cluster, away));
   EXPECT_LE(cluster.replica(away).counts().snapshots_installed, 2u);
+}
+
+// The README's limits, for a smaller log.
+TEST(ReplicaSnapshots, TheLogWaitsForAMemberWithinItsLimitsOfMemoryAndDisk) {
+  ReplicaConfig config = short_log();
+  config.limits.history_events_max = 4;
+  config.held_bytes_max = 500'000;
+  config.catch_up_bytes_max = 2 * config.held_bytes_max;
+  ReplicaCluster cluster(3, config);
+  Writes writes{.cluster = cluster, .value_bytes = 2'000, .noise = Prng{1}};
+  const std::uint16_t lead = cluster.leader(), stuck = cluster.follower();
+  const std::uint64_t empty = cluster.files(lead).used_bytes();
+  cluster.stall_disk(stuck, true);
+  std::uint64_t memory = 0, disk = 0;
+  for (int i = 0; i < 250; ++i) {  // 5 MB
+    writes.go_on(milliseconds(2));
+    memory = std::max(memory, cluster.replica(lead).raft().log().bytes());
+    disk = std::max(disk, cluster.files(lead).used_bytes());
+  }
+  const std::uint64_t state = cluster.replica(lead).counts().snapshot_bytes;
+  EXPECT_GT(memory, config.catch_up_bytes_max) << "the log has waited";
+  EXPECT_LT(memory, 3 * config.held_bytes_max + state);
+  EXPECT_LT(disk, empty + 2 * config.held_bytes_max + 4 * state);
+  cluster.stall_disk(stuck, false);
+  writes.go_on(seconds(1), milliseconds(10));
+  EXPECT_TRUE(has_caught_up(cluster, stuck));
 }
 
 }  // namespace

@@ -158,9 +158,10 @@ class Node:
             raise ValueError(f"node {to}, type {kind}, priority {priority}, token {token}: these "
                              "are numbers from 0 on, of 32 bits, and of 64 for the token")
         pointer, size, keeper = pointer_to(payload)
-        flags = 0 if token is None else _WANT_OUTCOME
-        # Also without a token: the library's wait ends at once until its outcomes were looked at.
-        self._arrivals.wants_outcomes = True
+        flags = 0
+        if token is not None:
+            flags = _WANT_OUTCOME
+            self._arrivals.wants_outcomes = True
         return Outgoing(to, kind, priority, flags, token or 0, pointer, size), keeper
 
     def send(self, to: int, kind: int, payload: Buffer, *, priority: int = NORMAL,

@@ -296,9 +296,10 @@ std::vector<Command> authority_commands() {
        .examples = {{"ringroad cert renew certificates", "of all nodes there"}},
        .run = renew},
       {.path = "cert revoke",
-       .summary = "Takes certificates back: nobody believes them any more.",
+       .summary = "Revokes certificates: nodes no longer accept them.",
        .details =
-           "--node N names all that node N was given. The list, crl.pem, goes into the authority's "
+           "With --node N: all certificates of node N. The list, crl.pem, goes into the "
+           "authority's "
            "folder and those of nodes and people beside it. Earlier entries stay, and so do lists "
            "of other authorities in that file. Naming no certificate only gives it a new date.",
        .arguments = {{"FILE", "a certificate in PEM", Source::kFile, Count::kMaybe}},

@@ -240,7 +240,7 @@ std::vector<Command> backup_commands() {
        .summary = "Writes all keys and values into a file, as they were at one revision.",
        .details = "Others may go on writing meanwhile. The ordered log of programs is not in it.",
        .arguments = {{"FILE", "is replaced", Source::kFile}},
-       .options = {{"--stale", "what this node has, where the majority is lost"}},
+       .options = {{"--stale", "read this node's own copy, when no majority can answer"}},
        .examples = {{"ringroad registry backup registry.json", "with a checksum at its end"}},
        .run = back_up},
       {.path = "registry restore",

@@ -3,7 +3,7 @@
 // file finds the node and prints the findings.
 #include "tools/ringroad/commands/doctor.h"
 
-#include "control/keeper.h"
+#include "control/state/restart_commands.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
 #include "tools/ringroad/fields.h"
@@ -66,12 +66,13 @@ Finding missed(const absl::Status& status, const std::optional<Target>& target) 
   Finding finding{Severity::kWrong, "control", std::move(text), std::move(mend)};
   if (!target || !target->node_id) return finding;
   const NodeId node{static_cast<std::uint16_t>(*target->node_id)};
-  const control::Keeper keeper = target->keeper();
+  const control::RestartCommands restart_commands = target->restart_commands();
   if (absl::IsDeadlineExceeded(status)) {
-    finding.mend = keeper.restart_command(node, control::Restart::kControl);
+    finding.mend = restart_commands.restart_command(node, control::Restart::kControl);
   } else if (absl::IsUnavailable(status)) {
-    finding.mend = keeper.start_command(node, control::Restart::kControl);
-    if (!keeper.config_file(node)) finding.mend += "    or: ringroad-control --config FILE";
+    finding.mend = restart_commands.start_command(node, control::Restart::kControl);
+    if (!restart_commands.config_file(node))
+      finding.mend += "    or: ringroad-control --config FILE";
   }
   return finding;
 }
@@ -98,7 +99,7 @@ absl::Status know_the_node(Session& session, const std::string& chosen_file,
     examination.is_control_missed = target.has_value();
     if (file.empty() && target && target->node_id) {
       const NodeId node{static_cast<std::uint16_t>(*target->node_id)};
-      file = target->keeper().config_file(node).value_or("");
+      file = target->restart_commands().config_file(node).value_or("");
     }
   }
   if (file.empty()) return absl::OkStatus();

@@ -54,7 +54,7 @@ absl::StatusOr<ExitCode> invite(Session& session, const Given& given) {
                 token + "\n");
   if (!session.is_json()) {
     session.tell(cat("good for one certificate of node ", node,
-                     ", for an hour; on its machine: ringroad cert join TOKEN"));
+                     ", for an hour; on its machine: ringroad cert join TOKEN DIR"));
   }
   return ExitCode::kOk;
 }

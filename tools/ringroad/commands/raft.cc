@@ -193,7 +193,7 @@ std::vector<Command> raft_commands() {
        .examples = {{"ringroad cluster add 4", "node 4 begins to catch up"}},
        .run = changing("cluster.add")},
       {.path = "cluster promote",
-       .summary = "Gives a node that follows a vote.",
+       .summary = "Gives a vote to a node that follows the log.",
        .details = waits,
        .arguments = {node},
        .options = {force},

@@ -14,7 +14,7 @@
 #include <optional>
 #include <utility>
 
-#include "control/keeper.h"
+#include "control/state/restart_commands.h"
 #include "dataplane/base/freed.h"
 #include "dataplane/system/file.h"
 #include "dataplane/system/file_descriptor.h"
@@ -130,7 +130,7 @@ class SupportArchive {
     if (node_ == 0) return;
     std::optional<std::string> deployed;
     if (target.ok()) {
-      deployed = target->keeper().config_file(NodeId{static_cast<std::uint16_t>(node_)});
+      deployed = target->restart_commands().config_file(NodeId{static_cast<std::uint16_t>(node_)});
     }
     if (config_file_.empty()) {
       config_file_ = deployed.value_or(cat("/etc/ringroad/node-", node_, ".json"));

@@ -2,8 +2,8 @@
 // time, and stops when this command ends early.
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/ledger.h"
 #include "tools/ringroad/session.h"
+#include "tools/ringroad/trace_table.h"
 
 namespace ringroad::cli {
 namespace {
@@ -17,10 +17,11 @@ absl::StatusOr<ExitCode> trace(Session& session, const Given& given) {
   request["seconds_max"] = seconds;
   const auto answer = session.ask("trace", request, seconds + session.timeout());
   if (!answer.ok()) return answer.status();
-  const std::string nothing = no_ledger_text(*answer);
+  const std::string nothing = no_trace_table_text(*answer);
   if (!nothing.empty()) return absl::DeadlineExceededError(nothing);
-  return session.print(*answer, given.has("--one") ? single_ledger_text(*answer, session.look())
-                                                   : ledger_text(*answer, session.look()));
+  return session.print(*answer, given.has("--one")
+                                    ? single_trace_table_text(*answer, session.look())
+                                    : trace_table_text(*answer, session.look()));
 }
 
 }  // namespace

@@ -151,27 +151,29 @@ std::string Machine::state_folder() const {
 
 NodeId Machine::node() const { return config_ ? config_->local_node.node_id : NodeId{1}; }
 
-control::Keeper Machine::keeper() const { return control::Keeper(runtime_folder(), root_); }
+control::RestartCommands Machine::restart_commands() const {
+  return control::RestartCommands(runtime_folder(), root_);
+}
 
 std::string Machine::start_command(control::Restart process) const {
-  return keeper().start_command(node(), process);
+  return restart_commands().start_command(node(), process);
 }
 
 std::string Machine::restart_command(control::Restart process) const {
-  return keeper().restart_command(node(), process);
+  return restart_commands().restart_command(node(), process);
 }
 
 bool Machine::is_kept_socket(const std::string& path) const {
   if (config_ && (path == config_->host.socket || path == config_->control.socket)) return true;
-  const control::Keeper keeper = this->keeper();
+  const control::RestartCommands restart_commands = this->restart_commands();
   const std::string fabric = cat(runtime_folder(), "/fabric");
   if (path == fabric + ".sock" || path == fabric + "-control.sock") {
-    return keeper.config_file(node()).has_value();
+    return restart_commands.config_file(node()).has_value();
   }
   for (std::uint16_t id = 1; id <= kNodesMax; ++id) {
     const std::string front = cat(runtime_folder(), "/node-", id);
     if (path != front + ".sock" && path != front + "-control.sock") continue;
-    return keeper.config_file(NodeId{id}).has_value();
+    return restart_commands.config_file(NodeId{id}).has_value();
   }
   return false;
 }

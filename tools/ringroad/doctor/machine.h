@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "control/keeper.h"
+#include "control/state/restart_commands.h"
 #include "dataplane/system/quantity.h"
 #include "hugepages/cpu_plan.h"
 #include "hugepages/memory_plan.h"
@@ -98,7 +98,7 @@ class Machine {
   const nlohmann::json& status_at(const std::string& pointer) const;  // or null
   void plan_loops();
   NodeId node() const;
-  control::Keeper keeper() const;
+  control::RestartCommands restart_commands() const;
   std::string name_of_process(const std::string& folder) const;
 
   std::string root_;  // without the slash at its end: empty for this machine

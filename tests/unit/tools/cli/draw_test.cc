@@ -113,6 +113,15 @@ TEST(ClusterText, NamesTheCommandThatMendsWhole) {
   EXPECT_THAT(cluster_text(answer, {}), HasSubstr("\n  mend: " + mend + "\n"));
 }
 
+TEST(ClusterText, ShowsBothLinesOfAProblem) {
+  json answer = cluster(1);
+  answer["problems"][0]["text"] = "the first line\nthe second line";
+  const std::string text = cluster_text(answer, {});
+  EXPECT_THAT(text, HasSubstr("the first line"));
+  EXPECT_THAT(text, HasSubstr(" the second line"));
+  EXPECT_EQ(text.find("line?"), std::string::npos) << text;
+}
+
 TEST(ClusterText, AnyProblemAndAnyNodeThatIsNotUpIsUnhealthy) {
   json answer = cluster(1);
   answer["nodes"][0]["state"] = "up";

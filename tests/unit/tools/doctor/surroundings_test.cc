@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "control/keeper.h"
+#include "control/state/restart_commands.h"
 #include "dataplane/base/check.h"
 #include "dataplane/system/unix_socket.h"
 #include "planted_machine.h"
@@ -347,18 +347,18 @@ TEST_F(Doctor, NamesTheUnitsOfANodeThatWasDeployedFromElsewhere) {
   plant("/opt/ringroad/node.json", "{}");
   expect("buffers", kWrong, "4,000 are not given back",
          "sudo systemctl restart ringroad-node-1-dataplane");
-  const control::Keeper keeper("/opt/ringroad/run", examination_.root);
-  EXPECT_EQ(keeper.config_file(NodeId{1}), std::nullopt) << "whose it is, its log tells";
+  const control::RestartCommands restart_commands("/opt/ringroad/run", examination_.root);
+  EXPECT_EQ(restart_commands.config_file(NodeId{1}), std::nullopt) << "whose it is, its log tells";
   plant("/opt/ringroad/logs/node-1-dataplane.log", "");
-  EXPECT_EQ(keeper.config_file(NodeId{1}), "/opt/ringroad/node.json");
-  EXPECT_EQ(keeper.config_file(NodeId{2}), std::nullopt);
+  EXPECT_EQ(restart_commands.config_file(NodeId{1}), "/opt/ringroad/node.json");
+  EXPECT_EQ(restart_commands.config_file(NodeId{2}), std::nullopt);
 }
 
 TEST_F(Doctor, NamesTheFolderOfADeploymentAsAShellTakesIt) {
   plant("/srv/$ a/deployment", "");
   plant("/srv/$ a/node-1.json", "{}");
-  const control::Keeper keeper("/srv/$ a", examination_.root);
-  EXPECT_EQ(keeper.restart_command(NodeId{1}, control::Restart::kControl),
+  const control::RestartCommands restart_commands("/srv/$ a", examination_.root);
+  EXPECT_EQ(restart_commands.restart_command(NodeId{1}, control::Restart::kControl),
             "tools/deploy_distributed.sh restart 1 control --directory '/srv/$ a'");
 }
 

@@ -1,0 +1,436 @@
+// The life of a call:
+//
+//   kUnnumbered   a write waits for the session, or for room in its window
+//   kQueued       for the driver to send it
+//   kSent         for the reply
+//   kPaused       after a refusal that may pass
+//   kEnded        for poll_end()
+#include "consensus/client/registry_client.h"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "consensus/client/registry_words.h"
+#include "dataplane/base/check.h"
+
+namespace ringroad {
+namespace {
+
+using host::RegistryVerb;
+using machine::Kind;
+
+constexpr Nanos kSessionTime = seconds(60);
+// The patience of a read that waits for news. Each attempt costs the node as much as a write.
+constexpr Nanos kNewsPatience = seconds(5);
+// Before the next attempt. With less time left there is none: the node would refuse it at once,
+// and for a reason that says nothing.
+constexpr Nanos kPause = milliseconds(5);
+
+// Of a buffer that is kept for the next call.
+constexpr std::size_t kKeptBytesMax = 66 * 1024;
+
+// A token: the client's name 16, attempt 24, place 24.
+constexpr int kTokenPartBits = 24;
+constexpr std::uint32_t kTokenPartMask = (1U << kTokenPartBits) - 1;
+
+// Refuses byte strings that are none, and those that the encoding of a request has no place for.
+dist_registry_error_t check(const machine::Request& request) {
+  static_assert(machine::kPayloadBytesMax == machine::kValueBytesMax);
+  for (const auto& [bytes, most] : {std::pair{request.key, machine::kKeyBytesMax},
+                                    std::pair{request.end, machine::kKeyBytesMax},
+                                    std::pair{request.value, machine::kValueBytesMax},
+                                    std::pair{request.expected, machine::kValueBytesMax}}) {
+    if (bytes.data() == nullptr && !bytes.empty()) return DIST_REGISTRY_INVALID_ARGUMENT;
+    if (bytes.size() > most) return DIST_REGISTRY_TOO_LARGE;
+  }
+  return DIST_REGISTRY_OK;
+}
+
+// Other commands may be done twice.
+bool needs_number(Kind kind) {
+  return kind != Kind::kNone && !machine::is_query(kind) && kind != Kind::kKeepLease &&
+         kind != Kind::kOpenSession && kind != Kind::kCloseSession;
+}
+
+// Of one attempt only. An earlier one may have succeeded. The session remembers all other answers.
+bool says_not_done(dist_registry_error_t error, machine::Bytes body) {
+  if (error == DIST_REGISTRY_OK || is_doubtful(error)) return false;
+  return body.empty() || error == DIST_REGISTRY_NO_ROOM;
+}
+
+// The request was lost with a leader, or waited for one.
+bool ran_out_of_time(dist_registry_error_t error) {
+  return error == DIST_REGISTRY_TIMED_OUT || error == DIST_REGISTRY_NO_LEADER;
+}
+
+}  // namespace
+
+// ---- questions ----
+
+void RegistryClient::ask(const RegistryQuestion& question, std::uint64_t tag, Nanos deadline) {
+  const Place place = begin(question, tag, deadline);
+  Call& call = calls_[place];
+  if (question.verb != RegistryVerb::kAsk) {
+    call.bytes.resize(sizeof(host::RegistryRequestHeader) + question.body.size());
+    std::ranges::copy(question.body, call.body().begin());
+    return queue(place);
+  }
+  if (const auto fault = check(question.request); fault != DIST_REGISTRY_OK) {
+    return end(place, fault);
+  }
+  const auto encode = [&call](const machine::Request& request) {
+    call.bytes.resize(sizeof(host::RegistryRequestHeader) + machine::encoded_bytes(request));
+    machine::encode(request, call.body());
+  };
+  if (call.kind == Kind::kOpenSession) {
+    opening_ = place;
+    encode({.kind = Kind::kOpenSession, .time = kSessionTime});
+  } else if (!needs_number(call.kind)) {
+    encode(question.request);
+  } else if (unnumbered_.empty() && has_number()) {
+    machine::Request request = question.request;
+    take_number(call, request);
+    encode(request);
+  } else {
+    encode(question.request);
+    return wait_for_number(place);
+  }
+  queue(place);
+}
+
+inline RegistryClient::Place RegistryClient::begin(const RegistryQuestion& question,
+                                                   std::uint64_t tag, Nanos deadline) {
+  if (free_.empty()) {
+    RR_CHECK(calls_.size() <= kTokenPartMask);
+    free_.push_back(static_cast<Place>(calls_.size()));
+    calls_.emplace_back();
+  }
+  const Place place = free_.back();
+  free_.pop_back();
+  const machine::Request& request = question.request;
+  const machine::Next from{
+      .number = request.kind == Kind::kReadLog ? request.position.value : request.revision.value,
+      .skip = request.skip};
+  static_cast<Progress&>(calls_[place]) = {.kind = request.kind,
+                                           .verb = question.verb,
+                                           .consistency = question.consistency,
+                                           .flags = question.flags,
+                                           .deadline = deadline,
+                                           .end = {.tag = tag, .next = from}};
+  return place;
+}
+
+void RegistryClient::forget(std::uint64_t first, std::uint64_t count) {
+  for (Place place = 0; place < calls_.size(); ++place) {
+    const Call& call = calls_[place];
+    if (call.state != State::kFree && call.end.tag != kNoTag && call.end.tag - first < count) {
+      drop(place);
+    }
+  }
+  if (opening_ && calls_[*opening_].end.tag == kNoTag && unnumbered_.empty()) drop(*opening_);
+}
+
+void RegistryClient::forget_all() {
+  for (Place place = 0; place < calls_.size(); ++place) {
+    if (calls_[place].state != State::kFree) drop(place);
+  }
+}
+
+void RegistryClient::close_session(Nanos deadline) {
+  RR_CHECK(!is_writing());
+  if (!has_session()) return;
+  ask({.request = {.kind = Kind::kCloseSession, .session = std::exchange(session_, {})}}, kNoTag,
+      deadline);
+}
+
+// ---- states ----
+
+inline void RegistryClient::enter(Place place, State state, Nanos due) {
+  calls_[place].state = state;
+  calls_[place].due = due;
+  next_due_ = std::min(next_due_, due);
+}
+
+inline void RegistryClient::queue(Place place) {
+  enter(place, State::kQueued, calls_[place].deadline + options_.grace);
+  queued_.push_back(place);
+}
+
+void RegistryClient::wait_for_number(Place place) {
+  enter(place, State::kUnnumbered, calls_[place].deadline + options_.grace);
+  unnumbered_.push_back(place);
+}
+
+inline void RegistryClient::leave_queues(Place place) {
+  const State state = calls_[place].state;
+  std::deque<Place>* const queue = state == State::kQueued       ? &queued_
+                                   : state == State::kUnnumbered ? &unnumbered_
+                                   : state == State::kEnded      ? &ended_
+                                                                 : nullptr;
+  if (queue != nullptr) queue->erase(std::ranges::find(*queue, place));
+}
+
+void RegistryClient::end(Place place, dist_registry_error_t error, machine::Bytes body) {
+  leave_queues(place);
+  Call& call = calls_[place];
+  const bool changes = needs_number(call.kind) || call.kind == Kind::kKeepLease ||
+                       call.verb == RegistryVerb::kChange;
+  call.end.error = error;
+  call.end.body = body;
+  if (changes && call.may_be_done && says_not_done(error, body)) {
+    call.end.error = DIST_REGISTRY_TIMED_OUT;
+    call.end.body = {};
+  }
+  // The rest of the time was too short for another answer.
+  if (error == DIST_REGISTRY_TIMED_OUT && call.is_confirmed) call.end.error = DIST_REGISTRY_OK;
+  give_number_back(call);
+  if (opening_ == place) on_opening_ended(place);
+  if (call.end.tag == kNoTag) return release(place);
+  enter(place, State::kEnded, kNever);
+  ended_.push_back(place);
+}
+
+void RegistryClient::drop(Place place) {
+  leave_queues(place);
+  give_number_back(calls_[place]);
+  if (opening_ == place) opening_.reset();
+  release(place);
+}
+
+inline void RegistryClient::release(Place place) {
+  std::vector<std::byte>& bytes = calls_[place].bytes;
+  if (bytes.capacity() > kKeptBytesMax) bytes = std::vector<std::byte>();
+  enter(place, State::kFree, kNever);
+  free_.push_back(place);
+}
+
+std::optional<RegistryEnd> RegistryClient::poll_end() {
+  if (ended_.empty()) return std::nullopt;
+  const Place place = ended_.front();
+  ended_.pop_front();
+  release(place);
+  return calls_[place].end;
+}
+
+void RegistryClient::expire(Nanos now) {
+  next_due_ = kNever;
+  for (Place place = 0; place < calls_.size(); ++place) {
+    const Call& call = calls_[place];
+    if (now < call.due) {
+      next_due_ = std::min(next_due_, call.due);
+    } else if (call.state == State::kSent) {
+      on_refusal(place, DIST_REGISTRY_TIMED_OUT, now);
+    } else if (call.state == State::kPaused) {
+      queue(place);
+    } else {
+      end(place, hindrance_ == DIST_REGISTRY_OK ? DIST_REGISTRY_TIMED_OUT : hindrance_);
+    }
+  }
+}
+
+Nanos RegistryClient::next_deadline() const {
+  const bool may_number = !unnumbered_.empty() && (has_session() ? has_number() : !opening_);
+  if (!ended_.empty() || may_number) return Nanos{};
+  if (queued_.empty()) return is_idle() ? kNever : next_due_;
+  return hindrance_ == DIST_REGISTRY_OK ? Nanos{} : std::min(next_due_, send_again_at_);
+}
+
+// ---- the session (thesis 6.3) ----
+
+inline void RegistryClient::take_number(Call& call, machine::Request& request) {
+  request.session = call.session = session_;
+  request.number = machine::RequestNumber{call.number = ++number_};
+  request.answered = machine::RequestNumber{answered_};
+}
+
+// Also of a write that was given up. The registry refuses it once it has seen a later write.
+inline void RegistryClient::give_number_back(Call& call) {
+  const std::uint64_t number = std::exchange(call.number, 0);
+  if (number == 0 || call.session != session_) return;
+  has_ended_[number % kWindow] = true;
+  while (has_ended_[(answered_ + 1) % kWindow]) has_ended_[++answered_ % kWindow] = false;
+}
+
+void RegistryClient::number_writes() {
+  while (!unnumbered_.empty() && has_number()) {
+    const Place place = unnumbered_.front();
+    Call& call = calls_[place];
+    machine::Request request;
+    const machine::Status status = machine::decode(call.body(), machine::kLevelKnown, request);
+    if (status != machine::Status::kOk) {
+      end(place, error_of(status));
+      continue;
+    }
+    take_number(call, request);
+    machine::encode(request, call.body());
+    unnumbered_.pop_front();
+    queue(place);
+  }
+  if (unnumbered_.empty() || has_session() || opening_) return;
+  const Call& first = calls_[unnumbered_.front()];
+  ask({.request = {.kind = Kind::kOpenSession}, .flags = first.flags}, kNoTag,
+      Nanos{first.deadline});
+}
+
+// Writes that wait for it end as it does, unless they have more time.
+void RegistryClient::on_opening_ended(Place opening) {
+  opening_.reset();
+  const Call& call = calls_[opening];
+  if (call.end.error == DIST_REGISTRY_OK) {
+    session_ = machine::ClientId{call.end.reader().answer().value};
+    number_ = answered_ = 0;
+    has_ended_.reset();
+    return;
+  }
+  const bool may_pass = ran_out_of_time(call.end.error) || call.end.error == hindrance_;
+  for (const Place place : std::deque(unnumbered_)) {
+    if (may_pass && calls_[place].deadline > call.deadline) continue;
+    end(place, call.end.error, call.end.body);
+  }
+}
+
+// ---- requests ----
+
+inline std::uint64_t RegistryClient::token_of(Place place, std::uint32_t attempt) const {
+  return (std::uint64_t{options_.name} << kTokenPartBits | (attempt & kTokenPartMask))
+             << kTokenPartBits |
+         place;
+}
+
+// A request that is repeated must not pile up in the node. Two kinds have all of their time at
+// once. A second copy of a change of members would wait for the first one, as for another's. A
+// second copy of the question for a page would get the next page.
+inline Nanos RegistryClient::patience_of(const Call& call, Nanos now) const {
+  const Nanos left = std::max(call.deadline - now, Nanos{});
+  if (call.verb == RegistryVerb::kChange || call.kind == Kind::kReadAll) return left;
+  return std::min(left, call.waits_for_news() ? kNewsPatience : options_.patience);
+}
+
+std::optional<RegistryClient::Request> RegistryClient::poll_request(Nanos now) {
+  if (!unnumbered_.empty()) number_writes();
+  if (queued_.empty()) return std::nullopt;
+  Call& call = calls_[queued_.front()];
+  // A watch "from now on" learns first where that is. A second attempt could miss an event else.
+  // Nodes of earlier releases take any flag for kWaits.
+  const bool has_no_position = call.kind == Kind::kWatch && call.end.next.number == 0;
+  const host::RegistryRequestHeader header{
+      .token = token_of(queued_.front(), call.attempt + 1),
+      .version = host::kRegistryVersion,
+      .verb = call.verb,
+      .consistency = call.consistency,
+      .flags = has_no_position ? std::uint8_t{0} : call.flags,
+      .patience_ms = static_cast<std::uint32_t>(patience_of(call, now).count / 1'000'000)};
+  std::memcpy(call.bytes.data(), &header, sizeof header);
+  return Request{.token = header.token, .bytes = call.bytes, .is_repeated = call.was_sent};
+}
+
+void RegistryClient::on_sent(Nanos now) {
+  const Place place = queued_.front();
+  queued_.pop_front();
+  Call& call = calls_[place];
+  ++call.attempt;
+  call.was_sent = true;
+  hindrance_ = DIST_REGISTRY_OK;
+  enter(place, State::kSent, now + patience_of(call, now) + options_.grace);
+}
+
+void RegistryClient::on_unsent(dist_registry_error_t error, Nanos now) {
+  if (error != DIST_REGISTRY_LOG_FULL && error != DIST_REGISTRY_DISCONNECTED) {
+    return end(queued_.front(), error);
+  }
+  hindrance_ = error;
+  send_again_at_ = now + kPause;
+}
+
+void RegistryClient::on_lost() {
+  for (Place place = 0; place < calls_.size(); ++place) {
+    if (calls_[place].state != State::kSent) continue;
+    calls_[place].may_be_done = true;
+    queue(place);
+  }
+}
+
+// ---- replies ----
+
+inline std::optional<RegistryClient::Place> RegistryClient::find_sent(std::uint64_t token) const {
+  const auto place = static_cast<Place>(token & kTokenPartMask);
+  const bool is_sent = place < calls_.size() && calls_[place].state == State::kSent &&
+                       token == token_of(place, calls_[place].attempt);
+  return is_sent ? std::optional(place) : std::nullopt;
+}
+
+void RegistryClient::on_no_consensus(std::uint64_t token) {
+  if (const auto place = find_sent(token)) end(*place, DIST_REGISTRY_NO_CONSENSUS);
+}
+
+void RegistryClient::on_reply(machine::Bytes bytes, Nanos now) {
+  host::RegistryReplyHeader header;
+  if (bytes.size() < sizeof header) return;
+  std::memcpy(&header, bytes.data(), sizeof header);
+  const auto place = find_sent(header.token);
+  if (!place) return;
+  if (header.version != host::kRegistryVersion) return end(*place, DIST_REGISTRY_OTHER_VERSION);
+  if (header.outcome != host::RegistryOutcome::kDone) {
+    return on_refusal(*place, error_of(header.outcome), now);
+  }
+  const machine::Bytes body = bytes.subspan(sizeof header);
+  if (calls_[*place].verb != RegistryVerb::kAsk) return end(*place, DIST_REGISTRY_OK, body);
+  on_answer(*place, body, now);
+}
+
+void RegistryClient::on_refusal(Place place, dist_registry_error_t error, Nanos now) {
+  Call& call = calls_[place];
+  const bool may_pass = options_.insists || ran_out_of_time(error);
+  if (!may_pass || now + kPause >= call.deadline) return end(place, error);
+  call.may_be_done |= is_doubtful(error);
+  enter(place, State::kPaused, now + kPause);
+}
+
+void RegistryClient::on_answer(Place place, machine::Bytes body, Nanos now) {
+  Call& call = calls_[place];
+  const machine::AnswerReader reader(body);
+  if (!reader.is_good()) return end(place, DIST_REGISTRY_BAD_REQUEST);
+  const machine::Answer& answer = reader.answer();
+  const dist_registry_error_t error = error_of(answer.status);
+  if (error == DIST_REGISTRY_SESSION_UNKNOWN && call.number != 0) {
+    if (call.session == session_) session_ = {};
+    // The session expired while it was idle: this write was not done under it.
+    if (!call.may_be_done && !std::exchange(call.is_renumbered, true)) {
+      call.number = 0;
+      return wait_for_number(place);
+    }
+  }
+  if (error == DIST_REGISTRY_OK && call.waits_for_news()) {
+    call.end.next = reader.next();
+    if (answer.count == 0 && !answer.more && now + kPause < call.deadline) {
+      call.is_confirmed = now + options_.patience >= call.deadline;
+      return ask_for_later_news(place);
+    }
+  }
+  end(place, error, body);
+}
+
+void RegistryClient::ask_for_later_news(Place place) {
+  Call& call = calls_[place];
+  machine::Request request;
+  const machine::Status status = machine::decode(call.body(), machine::kLevelKnown, request);
+  if (status != machine::Status::kOk) return end(place, error_of(status));
+  if (call.kind == Kind::kWatch) {
+    request.revision = machine::Revision{call.end.next.number};
+    request.skip = call.end.next.skip;
+  } else {
+    request.position = machine::LogPosition{call.end.next.number};
+  }
+  machine::encode(request, call.body());
+  queue(place);
+}
+
+std::string_view reason_of(const RegistryEnd& end) {
+  if (end.error != DIST_REGISTRY_NO_ROOM) return {};
+  const machine::AnswerReader reader = end.reader();
+  if (reader.answer().status != machine::Status::kNoRoom) return {};
+  return text_in(reader.rest());
+}
+
+}  // namespace ringroad

@@ -1,0 +1,189 @@
+// The one client of the registry. It takes questions and the time, gives requests as bytes, takes
+// replies, and says how each question ended. The library, control and the generator drive it.
+//
+// It asks again while no reply comes. A write has a number in the client's session, so it takes
+// effect once. The session is opened for the first write, and again when it has expired. A watch
+// that waits is asked anew every few seconds, from where the last reply says. So it keeps up with
+// the registry's history, however long it is quiet.
+//
+// A driver's duties, after each event and at next_deadline():
+//   1. Send what poll_request() gives, and call on_sent() or on_unsent().
+//   2. Give each reply to on_reply(), and then the time to on_time().
+//   3. Call poll_end() until it has nothing, and before the bytes of a reply are released.
+//
+// Invariant: each question ends once, unless it is forgotten. A command that may have taken effect
+// never ends with an error that says that it has not.
+//
+// Pure; one thread's.
+#pragma once
+
+#include <bitset>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "consensus/machine/answer.h"
+#include "dataplane/client/dist_registry.h"
+#include "dataplane/host/registry_protocol.h"
+
+namespace ringroad {
+
+inline machine::Bytes bytes_in(std::string_view text) { return std::as_bytes(std::span(text)); }
+inline std::string_view text_in(machine::Bytes bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+// Its bytes are copied when it is asked.
+struct RegistryQuestion {
+  machine::Request request = {};  // of kAsk, without session and numbers
+  host::RegistryVerb verb = host::RegistryVerb::kAsk;
+  machine::Bytes body = {};  // of other verbs
+  std::uint8_t consistency = DIST_REGISTRY_LINEARIZABLE;
+  std::uint8_t flags = 0;  // host::kWaits and its kin
+};
+
+// How a question ended.
+struct RegistryEnd {
+  std::uint64_t tag = 0;  // as it was asked with
+  dist_registry_error_t error = DIST_REGISTRY_OK;
+  machine::Bytes body = {};  // of the reply, in the driver's bytes; empty: there was none
+  machine::Next next = {};   // where a question with host::kWaits goes on, also after an error
+
+  // Of kAsk.
+  machine::AnswerReader reader() const { return machine::AnswerReader(body); }
+};
+
+class RegistryClient {
+ public:
+  struct Options {
+    std::uint16_t name = 0;  // tells apart clients that share an attachment; see name_of()
+    // How long the node may keep a request. Then it is asked again: it may have been restarted.
+    Nanos patience = seconds(1);
+    Nanos grace = milliseconds(100);  // for the way of a reply, beyond any patience or deadline
+    bool insists = false;             // also asks again after refusals that may pass, as a full log
+  };
+  // Not for a driver's questions.
+  static constexpr std::uint64_t kNoTag = ~std::uint64_t{0};
+  // The client that the reply with this token is for.
+  static std::uint16_t name_of(std::uint64_t token) {
+    return static_cast<std::uint16_t>(token >> 48);
+  }
+
+  explicit RegistryClient(const Options& options) : options_(options) {}
+
+  // It ends soon after `deadline` at the latest. kOpenSession opens the session ahead of a write.
+  void ask(const RegistryQuestion& question, std::uint64_t tag, Nanos deadline);
+  // Questions with a tag in [first, first + count) do not end. A write may still take effect.
+  void forget(std::uint64_t first, std::uint64_t count);
+  void forget_all();
+  // Gives the session back, since a cluster keeps only so many. Invariant: !is_writing().
+  void close_session(Nanos deadline);
+
+  struct Request {
+    std::uint64_t token;
+    machine::Bytes bytes;  // valid until the next call
+    bool is_repeated;
+  };
+  // The same one until it is sent.
+  std::optional<Request> poll_request(Nanos now);
+  void on_sent(Nanos now);
+  // DIST_REGISTRY_LOG_FULL (no room) and _DISCONNECTED may pass, and are said of all that waits
+  // to be sent. Other errors end the question.
+  void on_unsent(dist_registry_error_t error, Nanos now);
+
+  // Bytes that are no reply to a request under way are ignored.
+  void on_reply(machine::Bytes bytes, Nanos now);
+  // The request with this token has reached a node that takes no part in consensus.
+  void on_no_consensus(std::uint64_t token);
+  // The node is gone, with all that it was asked. That is sent again.
+  void on_lost();
+
+  void on_time(Nanos now) {
+    if (now >= next_due_) expire(now);
+  }
+
+  std::optional<RegistryEnd> poll_end();
+  // When the driver has something to do though nothing happens. kNever: it has not.
+  Nanos next_deadline() const;
+
+  bool is_idle() const { return free_.size() == calls_.size(); }
+  bool is_writing() const {
+    return opening_ || !unnumbered_.empty() || (has_session() && answered_ != number_);
+  }
+  bool has_session() const { return session_ != machine::kNoClient; }
+
+ private:
+  using Place = std::uint32_t;  // in calls_
+  static constexpr std::uint64_t kWindow = machine::Limits{}.session_window;
+
+  enum class State : std::uint8_t { kFree, kUnnumbered, kQueued, kSent, kPaused, kEnded };
+  struct Progress {
+    State state = State::kFree;
+    machine::Kind kind = machine::Kind::kNone;
+    host::RegistryVerb verb = host::RegistryVerb::kAsk;
+    std::uint8_t consistency = 0, flags = 0;
+    bool was_sent = false;
+    bool may_be_done = false;    // by an attempt whose result is not known
+    bool is_renumbered = false;  // in a second session
+    bool is_confirmed = false;   // near the deadline the node has said that there is no news
+    Nanos deadline = {};
+    Nanos due = {};  // of what `state` waits for
+    machine::ClientId session = {};
+    std::uint64_t number = 0;  // in the session; 0: none
+    RegistryEnd end = {};
+  };
+  struct Call : Progress {
+    std::uint32_t attempt = 0;     // counts on from the place's earlier calls
+    std::vector<std::byte> bytes;  // header and body
+
+    std::span<std::byte> body() {
+      return std::span(bytes).subspan(sizeof(host::RegistryRequestHeader));
+    }
+    bool waits_for_news() const { return (flags & host::kWaits) != 0 && machine::is_query(kind); }
+  };
+
+  Place begin(const RegistryQuestion& question, std::uint64_t tag, Nanos deadline);
+  void enter(Place place, State state, Nanos due);
+  void queue(Place place);
+  void wait_for_number(Place place);
+  void leave_queues(Place place);
+  void end(Place place, dist_registry_error_t error, machine::Bytes body = {});
+  void drop(Place place);
+  void release(Place place);
+  std::uint64_t token_of(Place place, std::uint32_t attempt) const;
+  std::optional<Place> find_sent(std::uint64_t token) const;
+  Nanos patience_of(const Call& call, Nanos now) const;
+
+  bool has_number() const { return has_session() && number_ - answered_ < kWindow; }
+  void take_number(Call& call, machine::Request& request);
+  void give_number_back(Call& call);
+  void number_writes();
+  void on_opening_ended(Place opening);
+
+  void on_refusal(Place place, dist_registry_error_t error, Nanos now);
+  void on_answer(Place place, machine::Bytes body, Nanos now);
+  void ask_for_later_news(Place place);
+  void expire(Nanos now);
+
+  Options options_;
+  std::vector<Call> calls_;
+  std::vector<Place> free_;
+  std::deque<Place> unnumbered_, queued_, ended_;
+  Nanos next_due_ = kNever;  // no call is due earlier
+  // Why the first of `queued_` was not sent, and when it is tried again.
+  dist_registry_error_t hindrance_ = DIST_REGISTRY_OK;
+  Nanos send_again_at_;
+
+  machine::ClientId session_;
+  std::optional<Place> opening_;
+  std::uint64_t number_ = 0;        // of the session's last write
+  std::uint64_t answered_ = 0;      // all writes up to here have ended
+  std::bitset<kWindow> has_ended_;  // by number, of the writes behind `answered_`
+};
+
+// Which limit a DIST_REGISTRY_NO_ROOM is about, and who uses it up. Empty for other ends.
+std::string_view reason_of(const RegistryEnd& end);
+
+}  // namespace ringroad

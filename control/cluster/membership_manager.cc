@@ -1,0 +1,169 @@
+#include "control/cluster/membership_manager.h"
+
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "asio/co_spawn.hpp"
+#include "control/base/rethrow.h"
+#include "control/rpc/inner_client.h"
+#include "control/state/zones.h"
+#include "dataplane/system/clock.h"
+
+namespace ringroad::control {
+namespace {
+
+// Between two looks at the members: often only where something is to do.
+constexpr Nanos kLookOften = seconds(5);
+constexpr Nanos kLookSeldom = seconds(60);
+// A learner that lacks no more than this has caught up: a link brings as many at once.
+constexpr std::uint64_t kEntriesLacking = 256;
+
+std::uint64_t mask_of(const nlohmann::json& nodes) {
+  std::uint64_t mask = 0;
+  for (const auto& node : nodes) mask |= node_bit(NodeId{node.get<std::uint16_t>()});
+  return mask;
+}
+
+}  // namespace
+
+MembershipFacts membership_facts(const nlohmann::json& raft_status, const ClusterView& view,
+                                 Nanos now) {
+  MembershipFacts facts;
+  facts.leader = view.self();
+  facts.voters = mask_of(raft_status.at("voters"));
+  facts.learners = mask_of(raft_status.at("learners"));
+  facts.is_joint = raft_status.at("joint").get<bool>();
+  facts.living = node_bit(view.self());
+  const auto last = raft_status.at("last_index").get<std::uint64_t>();
+  for (const auto& member : raft_status.at("members")) {
+    const std::uint64_t bit = node_bit(NodeId{member.at("node_id").get<std::uint16_t>()});
+    if (member.at("active") == true) facts.living |= bit;
+    if (!member.at("match_index").is_number()) continue;  // told by a leader only
+    const bool lacks_few = member["match_index"].get<std::uint64_t>() + kEntriesLacking >= last;
+    if (lacks_few) facts.caught_up |= bit & facts.learners;
+  }
+  for (const NodeView& node : view.nodes()) {
+    const bool is_there = node.link_up && node.is_fresh(now);
+    if (!is_there || node.summary->consensus == ConsensusPart::kNone ||
+        node.summary->consensus == ConsensusPart::kStopped) {
+      continue;
+    }
+    facts.candidates |= node_bit(node.node);
+  }
+  // The leader counts anew who answers it several times a second: one look may miss somebody.
+  facts.living |= facts.candidates & (facts.voters | facts.learners);
+  return facts;
+}
+
+MembershipManager::MembershipManager(asio::io_context& loop, RpcHandler& methods, NodeModel& state,
+                                     Log& log, Nanos now)
+    : loop_(loop),
+      methods_(methods),
+      state_(state),
+      log_(log),
+      self_(std::make_shared<InnerClient>(RpcRole::kOwner, "ringroad-control")),
+      last_look_(now) {}
+
+void MembershipManager::stop() {
+  is_stopping_ = true;
+  methods_.on_gone(*self_);
+}
+
+Nanos MembershipManager::pause() const {
+  const bool is_automatic = state_.config().consensus.membership == MembershipMode::kAutomatic;
+  const bool leads = state_.report().consensus.is_leader;
+  return (is_automatic && leads) || !state_.known().member_gaps.empty() ? kLookOften : kLookSeldom;
+}
+
+void MembershipManager::tell_zone_fault() {
+  std::string fault = zone_fault(state_.config(), state_.view());
+  if (!fault.empty() && fault != zone_fault_) log_.warning(fault);
+  zone_fault_ = std::move(fault);
+}
+
+void MembershipManager::tick(Nanos now) {
+  const ConsensusCounts& consensus = state_.report().consensus;
+  const bool takes_part = state_.is_live() && consensus.is_here && !consensus.is_stopped;
+  if (!takes_part || !consensus.is_leader) policy_.reset();
+  if (!takes_part) state_.known().member_gaps = {};
+  if (takes_part) tell_zone_fault();
+  if (!takes_part || is_busy_ || is_stopping_) return;
+
+  const std::string& zone = state_.config().consensus.leader_zone;
+  if (!zone.empty() && hand_overs_.is_due(now)) {
+    const NodeId node = better_leader(state_.view(), nodes_in_zone(state_.config(), zone), now);
+    if (node != kNoNode) {
+      hand_overs_.on_hand_over(now);
+      is_busy_ = true;
+      asio::co_spawn(loop_, hand_over(node), rethrow);
+      return;
+    }
+  }
+  if (now - last_look_ < pause()) return;
+  last_look_ = now;
+  is_busy_ = true;
+  asio::co_spawn(loop_, look_at_members(), rethrow);
+}
+
+asio::awaitable<void> MembershipManager::change(const char* method, NodeId node, const char* what) {
+  std::string name = method;
+  nlohmann::json params = {{"node_id", node.value}};
+  const RpcResult result = co_await methods_.call(std::move(name), std::move(params), self_);
+  if (const auto* error = std::get_if<RpcError>(&result)) {
+    log_.warning(absl::StrCat(what, ": failed"),
+                 {{"node", node.value}, {"reason", error->message}});
+  } else {
+    log_.info(what, {{"node", node.value}});
+  }
+}
+
+asio::awaitable<void> MembershipManager::hand_over(NodeId node) {
+  co_await change("cluster.transfer_leader", node, "leadership to the preferred zone");
+  is_busy_ = false;
+}
+
+asio::awaitable<void> MembershipManager::look_at_members() {
+  std::string name = "raft.status";
+  nlohmann::json params = nlohmann::json::object();
+  const RpcResult result = co_await methods_.call(std::move(name), std::move(params), self_);
+  const auto* status = std::get_if<nlohmann::json>(&result);
+  if (status != nullptr && !is_stopping_) {
+    const Nanos now = monotonic_now();
+    MembershipFacts facts = membership_facts(*status, state_.view(), now);
+    facts.seen = state_.members_living();
+    const std::uint64_t members = facts.voters | facts.learners;
+    std::uint64_t known = 0;
+    for (const NodeView& node : state_.view().nodes()) known |= node_bit(node.node);
+    const ConsensusConfig& config = state_.config().consensus;
+    const bool is_automatic = config.membership == MembershipMode::kAutomatic;
+    state_.known().member_gaps = {
+        .not_members = is_automatic ? 0 : facts.candidates & ~members,
+        .not_known = members & ~known,
+        .gone = is_automatic ? 0 : members & known & state_.members_gone()};
+    if (is_automatic && (*status)["role"] == "leader") {
+      policy_.set_missing_max(seconds(config.remove_missing_after_s));
+      co_await take(policy_.look(facts, now));
+    }
+  }
+  is_busy_ = false;
+}
+
+asio::awaitable<void> MembershipManager::take(MembershipStep step) {
+  using enum MembershipStep::Kind;
+  switch (step.kind) {
+    case kNone:
+      break;
+    case kAddLearner:
+      co_await change("cluster.add", step.node, "new member of consensus");
+      break;
+    case kPromote:
+      co_await change("cluster.promote", step.node, "member becomes a voter");
+      break;
+    case kRemove:
+      co_await change("cluster.remove", step.node, "missing member removed");
+      break;
+  }
+}
+
+}  // namespace ringroad::control

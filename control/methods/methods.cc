@@ -1,0 +1,92 @@
+#include "control/methods/methods.h"
+
+#include "asio/steady_timer.hpp"
+#include "asio/this_coro.hpp"
+#include "control/base/wait_for_call.h"
+#include "dataplane/base/check.h"
+#include "dataplane/system/clock.h"
+
+namespace ringroad::control {
+namespace {
+
+asio::awaitable<RpcResult> ask_consensus(MethodParts& parts, const Method& method,
+                                         nlohmann::json params, std::shared_ptr<RpcClient> client) {
+  // A dataplane that stands still would not answer. One that control has not found yet may be
+  // there all the same.
+  if (parts.state.is_attached()) {
+    if (auto fault = fault_of_dataplane(parts)) co_return *fault;
+  }
+  if (method.refuses != nullptr) {
+    parts.refresh();
+    const std::string reason = method.refuses(parts.state.view(), params);
+    if (!reason.empty()) co_return RpcError::failed(reason);
+  }
+  RpcResult result = co_await parts.registry.run(method.ask, std::move(params), std::move(client));
+  if (method.shows != nullptr && !std::holds_alternative<RpcError>(result)) {
+    const NodeId self = parts.state.config().local_node.node_id;
+    co_await see_report(
+        parts, [&method, self](const NodeReport& report) { return method.shows(report, self); });
+  }
+  if (auto* answer = std::get_if<nlohmann::json>(&result); answer && method.adds != nullptr) {
+    parts.refresh();
+    if (parts.state.is_live()) method.adds(parts.state.trouble(), parts.state.view(), *answer);
+  }
+  co_return result;
+}
+
+}  // namespace
+
+Methods::Methods(MethodParts parts) : parts_(std::move(parts)) {
+  for (const auto& group :
+       {status_methods(), member_methods(), link_methods(), network_methods(), config_methods(),
+        capture_methods(), certificate_methods(), consensus_methods(), registry_methods(),
+        signature_methods(), balance_methods(), service_methods(), trace_methods()}) {
+    for (const Method& method : group) {
+      RR_CHECK(parts_.interface.has_method(method.name));
+      methods_.emplace(method.name, method);
+    }
+  }
+  RR_CHECK(methods_.size() == parts_.interface.methods().size());
+}
+
+asio::awaitable<RpcResult> Methods::call(std::string name, nlohmann::json params,
+                                         std::shared_ptr<RpcClient> client) {
+  const Method& method = methods_.at(name);
+  if (method.read) {
+    parts_.refresh();
+    co_return method.read(parts_, params);
+  }
+  if (method.ask != nullptr) {
+    RpcResult answer = co_await ask_consensus(parts_, method, std::move(params), client);
+    co_return answer;
+  }
+  RpcResult result = co_await method.act(parts_, std::move(params), std::move(client));
+  co_return result;
+}
+
+bool Methods::serves(const RpcClient& client) const { return parts_.capture.serves(client); }
+
+void Methods::on_hung_up(const RpcClient& client) { parts_.capture.on_hung_up(client); }
+
+void Methods::on_gone(const RpcClient& client) {
+  parts_.registry.on_gone(client);
+  parts_.trace.on_gone(client);
+}
+
+std::optional<RpcError> fault_of_dataplane(const MethodParts& parts) {
+  const std::string fault = parts.dataplane_fault();
+  if (fault.empty()) return std::nullopt;
+  return RpcError::unreachable(fault);
+}
+
+asio::awaitable<void> see_report(MethodParts& parts, std::function<bool(const NodeReport&)> shows) {
+  asio::steady_timer timer(co_await asio::this_coro::executor);
+  const Nanos begun = monotonic_now();
+  while (monotonic_now() - begun < seconds(1)) {
+    parts.refresh();
+    if (parts.state.is_attached() && shows(parts.state.report())) co_return;
+    co_await wait_for(timer, milliseconds(10));
+  }
+}
+
+}  // namespace ringroad::control

@@ -1,0 +1,581 @@
+// The order of events. The constructor builds all parts and touches nothing; start() takes the
+// sockets and spawns its coroutines, and from then on things happen for one of four reasons:
+//
+//   a second has passed    tick(): counters, rates, is the dataplane as configured, what others are
+//                          told, what is logged and told to systemd
+//   the channel says so    on_attached() and its kin
+//   somebody asks          Methods, which calls refresh() first so that answers are fresh
+//   a signal came          stop(), reload(), from main
+//
+// Members are in the order of their dependence: each gets only members before it.
+#include "control/process/control_process.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <bit>
+#include <filesystem>
+
+#include "absl/strings/str_cat.h"
+#include "asio/co_spawn.hpp"
+#include "control/base/rethrow.h"
+#include "control/base/wait_for_call.h"
+#include "control/core/letters.h"
+#include "control/state/zones.h"
+#include "dataplane/system/clock.h"
+
+namespace ringroad::control {
+namespace {
+
+// Between two tries of a change that the dataplane refused.
+constexpr Nanos kReconcilePause = seconds(10);
+
+// Since the start. Until then, the dataplane keeps the links that discovery led to before.
+constexpr Nanos kPeersTellWithin = seconds(10);
+
+// Where discovered peers are kept: beside the configuration, or else where the sockets are.
+std::vector<std::string> peer_files_of(const std::string& config_file, const NodeConfig& config) {
+  return {absl::StrCat(config_file, ".peers"), absl::StrCat(config.control.socket, ".peers")};
+}
+
+// A dataplane that has just begun has no links yet.
+constexpr Nanos kLinksComeWithin = seconds(5);
+// Since a member left or failed, until cluster.status asks whether to remove it.
+constexpr Nanos kGoneForLong = seconds(600);
+
+constexpr Nanos kBalancePause = milliseconds(100);
+
+Balancing::Traffic traffic_of(const NodeModel& state, Nanos now) {
+  Balancing::Traffic traffic{.links_up = state.links_up()};
+  if (!state.is_live()) return traffic;
+  for (std::size_t i = 0; i < state.report().present_loops().size(); ++i) {
+    traffic.busy_share =
+        std::max(traffic.busy_share, static_cast<float>(state.loop_rates(i).busy_share));
+  }
+  traffic.messages_per_second =
+      static_cast<std::uint64_t>(state.summary(now).messages_received_per_second);
+  return traffic;
+}
+
+}  // namespace
+
+ControlProcess::ControlProcess(asio::io_context& loop, Options options, Log& log)
+    : loop_(loop),
+      log_(log),
+      version_(std::move(options.version)),
+      look_interval_(options.look_interval),
+      started_(monotonic_now()),
+      audit_(audit_file_of(options.config), options.config.local_node.node_id, log),
+      audit_peers_(audit_),
+      state_(options.config, started_),
+      restart_commands_(
+          std::filesystem::path(options.config.control.socket).parent_path().string()),
+      channel_(loop,
+               {.socket = options.config.host.socket, .node = options.config.local_node.node_id},
+               *this),
+      stepper_(
+          channel_, [this] { return dataplane_fault(); },
+          [this](const NodeConfig& config) { return discovery_.with_peers(config); }),
+      configuration_(options.config_file, options.config, stepper_, [this] { on_config(); }),
+      capture_(loop, channel_),
+      trace_(loop, channel_, state_),
+      keys_(loop, channel_, log),
+      discovery_(
+          loop, log,
+          {.send =
+               [this](const IpAddress& to, std::uint16_t port, std::span<const std::byte> bytes) {
+                 return channel_.send_datagram(to, port, bytes);
+               },
+           .receive = [this](bool on) { channel_.receive_datagrams(on); },
+           .credentials = [this] { return keys_.credentials(); },
+           .on_change = [this] { take_up_peers(); },
+           .files = peer_files_of(options.config_file, options.config)}),
+      gossip_(loop, log, options.config,
+              [this](NodeId to, std::span<const std::byte> bytes) {
+                static_assert(kGossipBytesMax <= host::kControlPayloadMax);
+                channel_.send(to, host::kSystemGossip, bytes);
+              }),
+      rivals_(options.config.local_node.node_id, channel_, discovery_, gossip_, log),
+      registry_link_(loop, options.config.host.socket),
+      registry_(registry_link_),
+      services_(loop, registry_link_, options.config.local_node.node_id, log,
+                options.config.host.group),
+      balancing_(options.config, services_, log),
+      methods_({.interface = interface_,
+                .state = state_,
+                .restart_commands = restart_commands_,
+                .channel = channel_,
+                .configuration = configuration_,
+                .services = services_,
+                .capture = capture_,
+                .trace = trace_,
+                .registry = registry_,
+                .joining = joining_,
+                .balancing = balancing_,
+                .process = [this] { return facts(); },
+                .refresh = [this] { refresh(); },
+                .dataplane_fault = [this] { return dataplane_fault(); },
+                .worker = worker_,
+                .credentials = [this] { return keys_.credentials(); },
+                .discovery = discovery_,
+                .gossip = gossip_}),
+      audited_methods_(interface_, methods_, audit_),
+      server_(loop,
+              {.socket = options.config.control.socket,
+               .group = options.config.control.group,
+               .limits = {}},
+              interface_, audited_methods_, log),
+      second_(loop),
+      watchdog_(loop),
+      balance_(loop),
+      told_version_(configuration_.version()),
+      partitions_(options.config.local_node.node_id, {.settles = look_interval_ * 3}),
+      membership_manager_(loop, audited_methods_, state_, log, started_),
+      page_(loop, methods_, log) {
+  discovery_.set_config(options.config);
+  take_up_peers();
+  keys_.on_handshake([this](NodeId peer, const std::string& failure) {
+    AuditFields fields = {{"peer", peer.value}, {"result", failure.empty() ? "agreed" : "failed"}};
+    if (!failure.empty()) fields["reason"] = failure;
+    audit_.write("handshake", fields);
+  });
+  refresh();
+}
+
+ControlProcess::~ControlProcess() {
+  if (is_stopping_) audit_.write("stop");
+}
+
+absl::Status ControlProcess::start() {
+  if (auto status = server_.start(); !status.ok()) return status;
+  const NodeConfig& config = state_.config();
+  if (!config.control.remote_listen.empty()) {
+    remote_ = std::make_unique<RemoteListener>(
+        loop_,
+        RemoteListener::Options{.listen = config.control.remote_listen,
+                                .cluster = config.cluster_name,
+                                .node = config.local_node.node_id,
+                                .directory = config.security.tls_directory,
+                                .page_json = [this] { return page_.latest(true); }},
+        server_, log_);
+    if (auto status = remote_->start(); !status.ok()) return status;
+    log_.info("remote access", {{"listen", remote_->address()}});
+  }
+  if (!config.metrics.listen.empty()) {
+    auto metrics = MetricsServer::start(loop_, config.metrics.listen, *this);
+    if (!metrics.ok()) return metrics.status();
+    metrics_ = *std::move(metrics);
+    log_.info(metrics_->has_moved() ? "metrics: the port asked for is taken, so the next free one"
+                                    : "metrics",
+              {{"listen", metrics_->address()}});
+  }
+  asio::co_spawn(loop_, channel_.run(), rethrow);
+  asio::co_spawn(loop_, keep_time(), rethrow);
+  asio::co_spawn(loop_, registry_link_.run(), rethrow);
+  asio::co_spawn(loop_, services_.run(), rethrow);
+  asio::co_spawn(loop_, feed_watchdog(), rethrow);
+  balancing_.start();
+  asio::co_spawn(loop_, keep_balance(), rethrow);
+  log_.info("ready", {{"node", config.local_node.node_id.value},
+                      {"socket", config.control.socket},
+                      {"config", configuration_.file()}});
+  audit_.write("start", {{"cluster", config.cluster_name},
+                         {"version", version_},
+                         {"process", ::getpid()},
+                         {"configuration", told_version_}});
+  for (const std::string& warning : zone_warnings(config)) log_.warning(warning);
+  service_.ready(service_status());
+  return absl::OkStatus();
+}
+
+void ControlProcess::stop() {
+  if (is_stopping_) return;
+  is_stopping_ = true;
+  service_.stopping();
+  second_.cancel();
+  watchdog_.cancel();
+  balance_.cancel();
+  gossip_.stop();
+  keys_.stop();
+  membership_manager_.stop();
+  page_.stop();
+  channel_.stop();
+  services_.stop();
+  registry_link_.stop();
+  if (remote_ != nullptr) remote_->stop();
+  metrics_.reset();
+  server_.stop();
+}
+
+asio::awaitable<void> ControlProcess::keep_time() {
+  Nanos next = monotonic_now();
+  while (!is_stopping_) {
+    tick();
+    // From the one before, so that ticks do not drift; after a stall it begins anew.
+    const Nanos now = monotonic_now();
+    next = std::max(next + look_interval_, now);
+    co_await wait_for(second_, next - now);
+  }
+}
+
+asio::awaitable<void> ControlProcess::feed_watchdog() {
+  const auto interval = service_.ping_interval();
+  while (interval && !is_stopping_) {
+    service_.ping();
+    co_await wait_for(watchdog_, *interval);
+  }
+}
+
+asio::awaitable<void> ControlProcess::keep_balance() {
+  while (!is_stopping_) {
+    balancing_.tick(monotonic_now());
+    co_await wait_for(balance_, kBalancePause);
+  }
+}
+
+void ControlProcess::tick() {
+  refresh();
+  const Nanos now = monotonic_now();
+  keys_.tick(now);
+  state_.set_secret_problems(keys_.problems());
+  state_.known().certificate = keys_.certificate();
+  audit_.look_for_move();
+  audit_peers_.tick(now);
+  if (remote_ != nullptr) remote_->tick(now);
+  state_.known().audit_fault = audit_.fault();
+  state_.tick(now);
+  watch_network(now);
+  tick_gossip(now);
+  membership_manager_.tick(now);
+  maybe_reconcile(now);
+  tell_others(now);
+  if (state_.is_live()) discovery_.tick(now, state_.peer_links());
+  state_.known().discovery = rivals_.tick(state_, now);
+  note_changes();
+  tell_services();
+  page_.tick();
+  service_.status(service_status());
+}
+
+void ControlProcess::tell_services() {
+  const NodeId self = state_.config().local_node.node_id;
+  Receivers::Seen receivers{.dataplane = state_.report().started};
+  const host::ApplicationsReport& programs = state_.applications();
+  for (std::size_t i = 0; i < programs.count; ++i) {
+    const host::ApplicationsReport::Row& row = programs.rows[i];
+    if (row.binding_count != 0) receivers.processes.insert(row.process_id);
+  }
+  services_.tick(state_.is_live() && state_.report().consensus.is_here,
+                 {.nodes_up = state_.links_up() | node_bit(self),
+                  .is_partitioned = state_.network().is_likely(),
+                  .receivers = std::move(receivers)});
+}
+
+// Reads the latest counters for later questions.
+void ControlProcess::refresh() {
+  auto report = std::make_unique<NodeReport>();
+  auto applications = std::make_unique<host::ApplicationsReport>();
+  if (channel_.read_report(*report)) {
+    if (!channel_.read_applications(*applications)) applications->count = 0;
+    state_.on_reports(*report, *applications, monotonic_now());
+  }
+}
+
+// As it is now, with what mends it.
+std::string ControlProcess::dataplane_fault() {
+  refresh();
+  const std::string fault = state_.dataplane_fault();
+  if (fault.empty()) return "";
+  const NodeId self = state_.config().local_node.node_id;
+  return absl::StrCat(fault,
+                      "; mend: ", restart_commands_.restart_command(self, Restart::kDataplane));
+}
+
+void ControlProcess::snapshot(MetricsSnapshot& out) {
+  refresh();
+  const NodeConfig& config = state_.config();
+  out.node = config.local_node.node_id;
+  out.cluster = config.cluster_name;
+  out.name = config.local_node.name;
+  out.zone = config.local_node.zone;
+  out.version = version_;
+  out.plain = !config.security.tls_enabled;
+  out.certificate_expiry = state_.known().certificate.expiry;
+  out.handshakes = keys_.counts();
+  out.discovery = discovery_.counts();
+  out.gossip = gossip_.totals();
+  out.gossip.events[static_cast<std::size_t>(GossipEventKind::kDuplicate)] = rivals_.found();
+  out.partitions_begun = partitions_begun_;
+  out.partitions_ended = partitions_ended_;
+  out.nodes_lost = std::popcount(state_.network().lost());
+  out.links_cut = state_.network().cuts.size();
+  out.lacks_quorum =
+      !state_.network().sides.empty() && state_.network().sides.front().quorum == Quorum::kNo;
+  out.attached = state_.is_attached();
+  out.unready = unready_reason(state_);
+  out.ready = out.unready.empty();
+  out.warnings = warnings(state_);
+  const NodeView* self = state_.view().find(config.local_node.node_id);
+  out.problems = state_.is_live() && self->summary ? self->summary->problems : 0;
+  out.has_report = state_.has_report();
+  out.report = state_.report();
+  out.applications = state_.applications();
+  out.balance = balancing_.counts();
+  out.control_uptime_seconds = static_cast<double>((monotonic_now() - started_).count) / 1e9;
+  out.channel = channel_.counts();
+  out.rpc = server_.counts();
+  if (remote_ != nullptr) out.rpc.refused += remote_->counts().refused;
+}
+
+void ControlProcess::tell_others(Nanos now) {
+  const std::vector<std::byte> balance_news = balancing_.measure(traffic_of(state_, now));
+  // A dataplane that stands still would send old figures when it continues.
+  if (!state_.is_attached() || !state_.has_report() || state_.is_still()) return;
+  if (state_.links_up() == 0) return;
+  static_assert(std::max({kSummaryBytes, kAuditMarkBytes, kBalanceNewsBytesMax}) <=
+                host::kControlPayloadMax);
+  const auto summary = encode(state_.summary(now));
+  const std::uint64_t heard = partitions_.heard_without_link();
+  const auto hearing = encode_hearing(state_.config().local_node.node_id, heard);
+  const ConsensusTrouble trouble = state_.trouble();
+  const auto figures = encode(state_.config().local_node.node_id, trouble);
+  const bool has_figures = trouble.problems != 0 || trouble.arriving_bytes_total != 0;
+  const std::vector<std::byte> audit_mark = audit_peers_.poll_message(now);
+  // A message that finds no room is lost; the next one replaces it.
+  for (const NodeReport::LinkRow& link : state_.links()) {
+    if (link.state != LinkState::kUp) continue;
+    if (!channel_.send(link.peer, host::kSystemControl, summary)) break;
+    if (has_figures && !channel_.send(link.peer, host::kSystemControl, figures)) break;
+    if (heard != 0 && !channel_.send(link.peer, host::kSystemControl, hearing)) break;
+    if (!channel_.send(link.peer, host::kSystemBalance, balance_news)) break;
+    if (audit_mark.empty()) continue;
+    if (!channel_.send(link.peer, host::kSystemAudit, audit_mark)) break;
+  }
+}
+
+// Ports and links that came or went since the last look.
+void ControlProcess::note_changes() {
+  if (!state_.has_report()) return;
+  const std::uint64_t links = state_.is_attached() ? state_.links_up() : 0;
+  for (const PeerConfig& peer : state_.config().cluster_nodes) {
+    const std::uint64_t bit = node_bit(peer.node_id);
+    if (((links ^ links_seen_up_) & bit) == 0) continue;
+    const bool up = (links & bit) != 0;
+    log_.write(up ? LogLevel::kInfo : LogLevel::kWarning, up ? "link up" : "link down",
+               {{"node", peer.node_id.value}, {"name", peer.name}});
+  }
+  links_seen_up_ = links;
+  const bool port_up = state_.is_attached() && state_.report().are_ports_up();
+  if (port_up != port_seen_up_) {
+    log_.write(port_up ? LogLevel::kInfo : LogLevel::kWarning, port_up ? "port up" : "port down");
+  }
+  port_seen_up_ = port_up;
+}
+
+// Each begin and end of a partition is a line of the log, and counted in /metrics.
+void ControlProcess::watch_network(Nanos now) {
+  using enum PartitionEvent::Kind;
+  partitions_.set_gossip(gossip_.sights());
+  const std::vector<PartitionEvent> events = partitions_.tick(state_, now);
+  state_.set_network(partitions_.shape(), events, now);
+  const NetworkShape& network = state_.network();
+  balancing_.set_quorum(network.with_quorum());
+  for (const PartitionEvent& event : events) {
+    const std::int64_t age = (now - event.since).count / seconds(1).count;
+    switch (event.kind) {
+      case kPartitionBegan:
+      case kPartitionChanged:
+        if (event.kind == kPartitionBegan) ++partitions_begun_;
+        log_.warning(
+            event.kind == kPartitionBegan ? "partition, or nodes down" : "partition changed",
+            {{"lost", describe_nodes(network.lost())},
+             {"known_to_live", network.is_certain()},
+             {"quorum_here", quorum_name(network.sides.front().quorum)},
+             {"seconds", age}});
+        break;
+      case kPartitionEnded:
+        ++partitions_ended_;
+        log_.info("partition over", {{"seconds", age}});
+        break;
+      case kCutsBegan:
+        log_.warning("links are cut between nodes that other nodes still connect",
+                     {{"count", network.cuts.size()}, {"seconds", age}});
+        break;
+      case kCutsEnded:
+        log_.info("no link is cut any more", {{"seconds", age}});
+        break;
+    }
+  }
+}
+
+void ControlProcess::tick_gossip(Nanos now) {
+  const std::uint64_t links = state_.links_up();
+  const bool may_hear = links != 0 || now - state_.attached_since() >= kLinksComeWithin;
+  if (!state_.is_live() || !may_hear) {
+    gossip_.pause();
+    state_.set_members_seen(0, 0);
+    balancing_.set_gossip(0, 0);
+    return;
+  }
+  MemberRecord self = own_record(state_.config(), version_);
+  const std::uint64_t own_bit = node_bit(state_.config().local_node.node_id);
+  for (const auto& [name, nodes] : services_.services()) {
+    if ((nodes & own_bit) != 0) ++self.services;
+  }
+  self.load = static_cast<std::uint16_t>(1'000 * traffic_of(state_, now).busy_share);
+  self.hears = partitions_.heard();
+  gossip_.tick(links, self);
+  state_.set_members_seen(gossip_.living(), gossip_.gone_for(kGoneForLong));
+  balancing_.set_gossip(gossip_.nodes_in(MemberState::kFailed),
+                        gossip_.nodes_in(MemberState::kSuspect));
+}
+
+std::string ControlProcess::service_status() const {
+  if (!state_.is_attached()) return absl::StrCat("no dataplane: ", state_.away_reason());
+  return absl::StrCat("dataplane ", channel_.dataplane_process(), ", ",
+                      std::popcount(state_.links_up()), " of ",
+                      state_.config().cluster_nodes.size(), " links up");
+}
+
+void ControlProcess::on_attached() {
+  state_.on_attached(monotonic_now());
+  keys_.on_attached();
+  discovery_.on_attached(monotonic_now());
+  log_.info("attached to the dataplane", {{"process", channel_.dataplane_process()}});
+  const std::string text = channel_.started_config();
+  const auto started = parse_config(text, "the dataplane's configuration");
+  if (!started.ok() && !text.empty()) log_.warning(std::string(started.status().message()));
+  configuration_.on_dataplane(started.ok() ? std::optional(*started) : std::nullopt);
+  next_reconcile_ = Nanos{};
+  refresh();
+  service_.status(service_status());
+}
+
+void ControlProcess::on_detached() {
+  state_.on_detached(channel_.away_reason(), monotonic_now());
+  gossip_.pause();
+  capture_.on_detached();
+  trace_.on_detached();
+  if (is_stopping_) return;
+  log_.warning("detached from the dataplane", {{"reason", channel_.away_reason()}});
+  note_changes();
+  refresh();
+  service_.status(service_status());
+}
+
+void ControlProcess::on_message(NodeId from, std::uint32_t type,
+                                std::span<const std::byte> payload) {
+  if (keys_.on_message(from, type, payload)) return;
+  if (rivals_.on_message(from, type, payload, monotonic_now())) return;
+  if (type == host::kSystemGossip) return gossip_.on_message(from, payload);
+  if (type == host::kSystemTrace) return trace_.on_message(from, payload);
+  if (type == host::kSystemAudit) return audit_peers_.on_message(from, payload, monotonic_now());
+  if (type == host::kSystemBalance &&
+      balancing_.on_message(from, payload, wall_clock_now().count / 1'000'000)) {
+    return;
+  }
+  const Nanos now = monotonic_now();
+  const bool understood =
+      type == host::kSystemControl &&
+      (state_.on_summary(from, payload, now) || partitions_.on_message(from, payload, now));
+  // A node of a later release may say more than we know.
+  if (!understood) {
+    log_.debug("a message that says nothing to us",
+               {{"node", from.value}, {"type", type}, {"bytes", payload.size()}});
+  }
+}
+
+void ControlProcess::on_packet(const host::CapturedPacket& packet,
+                               std::span<const std::byte> bytes) {
+  if (packet.direction == host::kCaptureTrace) return trace_.on_record(bytes);
+  capture_.on_packet(packet, bytes);
+}
+
+void ControlProcess::on_datagram(const IpAddress& from, std::uint16_t,
+                                 std::span<const std::byte> bytes) {
+  discovery_.on_datagram(from, bytes, monotonic_now());
+}
+
+void ControlProcess::on_away(const std::string& reason) {
+  state_.on_away(reason);
+  log_.warning("no dataplane", {{"reason", reason}});
+  refresh();
+  service_.status(service_status());
+}
+
+void ControlProcess::on_config() {
+  const NodeConfig& config = configuration_.running();
+  discovery_.set_config(config);
+  take_up_peers();
+  log_.set_level(config.control.log_level);
+  log_.set_format(config.control.log_format);
+  state_.known().gaps = configuration_.gaps();
+  if (configuration_.version() == told_version_) return;
+  told_version_ = configuration_.version();
+  log_.info("configuration changed", {{"version", told_version_}});
+  audit_.write("configuration", {{"version", told_version_}});
+}
+
+// The configuration's and the discovered ones. maybe_reconcile() brings them to the dataplane.
+void ControlProcess::take_up_peers() {
+  const NodeConfig config = discovery_.with_peers(configuration_.running());
+  state_.set_config(config, configuration_.version(), monotonic_now());
+  keys_.set_config(config);
+  balancing_.set_config(config);
+}
+
+// Compares the dataplane with the configuration regularly, and not only when it attaches. So they
+// agree again after any disturbance.
+void ControlProcess::maybe_reconcile(Nanos now) {
+  if (!state_.is_attached() || !state_.has_report() || configuration_.is_changing()) return;
+  if (now < next_reconcile_ || state_.report().time <= stepper_.last_taken()) return;
+  std::vector<ConfigStep> steps = differences(state_.report(), state_.config());
+  if (discovery_.is_on() && now - started_ < kPeersTellWithin) {
+    std::erase_if(
+        steps, [](const ConfigStep& step) { return step.kind == ConfigStep::Kind::kRemovePeer; });
+  }
+  if (steps.empty() && configuration_.gaps().unmet.empty()) return;
+  asio::co_spawn(loop_, reconcile(std::move(steps)), rethrow);
+}
+
+asio::awaitable<void> ControlProcess::reconcile(std::vector<ConfigStep> steps) {
+  for (const ConfigStep& step : steps) {
+    log_.info("the dataplane differs from the configuration", {{"mend", step.describe()}});
+  }
+  co_await configuration_.reconcile(std::move(steps));
+  const ConfigGaps& gaps = state_.known().gaps = configuration_.gaps();
+  for (const std::string& unmet : gaps.unmet) log_.warning(unmet);
+  if (!gaps.unmet.empty()) next_reconcile_ = monotonic_now() + kReconcilePause;
+}
+
+void ControlProcess::reload() {
+  audit_.look_for_move();
+  asio::co_spawn(loop_, read_file_again(), rethrow);
+}
+
+asio::awaitable<void> ControlProcess::read_file_again() {
+  const RpcResult result = co_await configuration_.reload();
+  if (const auto* error = std::get_if<RpcError>(&result)) {
+    log_.error(error->message, {{"file", configuration_.file()}});
+    for (const std::string& fault : error->faults) log_.error(fault);
+    co_return;
+  }
+  for (const auto& change : std::get<nlohmann::json>(result)["changes"]) {
+    log_.info(change["effect"] == "now" ? "changed" : "changes at a restart only",
+              {{"pointer", change["pointer"]}, {"restart", change["restart"]}});
+  }
+}
+
+ProcessFacts ControlProcess::facts() const {
+  return {.version = version_,
+          .config_file = configuration_.file(),
+          .config_version = configuration_.version(),
+          .metrics_listen = metrics_ == nullptr ? "" : metrics_->address(),
+          .remote_listen = remote_ == nullptr ? "" : remote_->address(),
+          .process_id = static_cast<std::uint32_t>(::getpid()),
+          .started = started_,
+          .dataplane_process = channel_.dataplane_process(),
+          .kernels = channel_.kernels()};
+}
+
+}  // namespace ringroad::control

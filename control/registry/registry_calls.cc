@@ -1,0 +1,95 @@
+#include "control/registry/registry_calls.h"
+
+#include <cerrno>
+#include <cstring>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+
+namespace ringroad::control {
+namespace {
+
+constexpr double kTimeoutSeconds = 5;
+
+std::size_t bytes_counted(const nlohmann::json& params) {
+  return kRegistryCallBytesLeast +
+         params.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace).size();
+}
+
+}  // namespace
+
+RegistryCall::RegistryCall(RegistryLink& link, const RpcClient* client,
+                           const nlohmann::json& params)
+    : link_(link),
+      client_(client),
+      patience_{static_cast<std::int64_t>(params.value("timeout_seconds", kTimeoutSeconds) * 1e9)} {
+}
+
+asio::awaitable<RegistryReply> RegistryCall::ask(RegistryQuestion question) {
+  const std::span<RegistryQuestion> one(&question, 1);
+  std::vector<RegistryReply> replies = co_await ask_all(one);
+  co_return std::move(replies.front());
+}
+
+asio::awaitable<std::vector<RegistryReply>> RegistryCall::ask_all(
+    std::span<RegistryQuestion> questions) {
+  for (RegistryQuestion& question : questions) question.flags |= host::kOfOperator;
+  std::vector<RegistryReply> replies(questions.size());
+  if (!is_given_up_) replies = co_await link_.ask_all(questions, patience_, this);
+  co_return replies;
+}
+
+asio::awaitable<RpcResult> RegistryCalls::run(Method method, nlohmann::json params,
+                                              std::shared_ptr<RpcClient> client) {
+  if (client != nullptr && !client->may_open(link_.socket())) {
+    co_return may_not_open(absl::StrCat(link_.socket(), ": ", std::strerror(EACCES)));
+  }
+  const std::size_t bytes = bytes_counted(params);
+  const std::size_t of_viewer = client != nullptr && client->role() == RpcRole::kViewer ? bytes : 0;
+  if (bytes_ + bytes > kRegistryCallBytesMax ||
+      viewers_bytes_ + of_viewer > kRegistryCallBytesMax / 2) {
+    co_return RpcError::busy(absl::StrCat(running_.size(),
+                                          " requests wait for consensus already; mend: try again "
+                                          "when one of them has its answer"));
+  }
+  if (auto error = read_bytes(params)) co_return *error;
+  bytes_ += bytes;
+  viewers_bytes_ += of_viewer;
+  const auto call = running_.emplace(running_.end(), link_, client.get(), params);
+  RpcResult result;
+  try {
+    result = co_await method(*call, params);
+  } catch (const std::exception& failure) {
+    result = RpcError::internal(failure.what());
+  }
+  running_.erase(call);
+  bytes_ -= bytes;
+  viewers_bytes_ -= of_viewer;
+  co_return result;
+}
+
+void RegistryCalls::on_gone(const RpcClient& client) {
+  for (RegistryCall& call : running_) {
+    if (call.client_ != &client) continue;
+    call.is_given_up_ = true;
+    link_.give_up(&call);
+  }
+}
+
+std::optional<RpcError> read_bytes(nlohmann::json& params) {
+  for (auto& [name, value] : params.items()) {
+    if (!value.is_object()) continue;
+    const auto digits = value.at("hex").get<std::string>();
+    const bool is_hex = digits.size() % 2 == 0 &&
+                        digits.find_first_not_of("0123456789abcdefABCDEF") == std::string::npos;
+    if (!is_hex) {
+      return RpcError::invalid_params(absl::StrCat("/params/", name, "/hex: \"",
+                                                   digits.substr(0, 20),
+                                                   "\" is not bytes; expected two digits a byte"));
+    }
+    value = absl::HexStringToBytes(digits);
+  }
+  return std::nullopt;
+}
+
+}  // namespace ringroad::control

@@ -1,0 +1,180 @@
+// The state of the node and of the cluster, as the control process knows it: the dataplane's latest
+// reports, the rates between the last two ticks, and the view of all nodes. Reports and times are
+// arguments. For one thread.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "control/core/cluster_view.h"
+#include "control/core/consensus_trouble.h"
+#include "control/core/partition.h"
+#include "control/core/peer_book.h"
+#include "control/core/problems.h"
+#include "control/core/rates.h"
+#include "control/core/summary.h"
+#include "dataplane/base/ids.h"
+#include "dataplane/config/config.h"
+#include "dataplane/host/control_protocol.h"
+#include "dataplane/node/node_report.h"
+
+namespace ringroad::control {
+
+ConsensusPart part_in(const ConsensusCounts& consensus);
+
+struct ProgramRates {
+  TrafficRates traffic;
+  int unread_ticks = 0;  // ticks in a row in which messages waited and the program took none
+
+  int slow_ticks = 0;  // ... and the program took fewer than it had no room for
+
+  bool is_unread() const { return unread_ticks >= 2; }
+  bool is_slow() const { return slow_ticks >= 2; }
+};
+
+struct LinkRates {
+  TrafficRates traffic;
+  HistogramWindow round_trip;
+  LossWindow loss;                               // of frames
+  std::array<int, kPriorities> waiting_ticks{};  // ticks in a row in which a queue had no credit
+  int narrow_ticks = 0;  // likewise, in which frames were shorter than both ends take
+};
+
+struct PortRates {
+  double packets_sent = 0, packets_received = 0, bytes_sent = 0, bytes_received = 0;
+};
+
+struct LoopRates {
+  double busy_share = 0, asleep_share = 0, passes = 0;
+};
+
+class NodeModel {
+ public:
+  NodeModel(const NodeConfig& config, Nanos now);
+
+  // The configuration in force; peers may have come and gone.
+  void set_config(const NodeConfig& config, std::uint64_t version, Nanos now);
+  const NodeConfig& config() const { return config_; }
+  // Other parts of the process set what they find out: gaps, certificate, audit_fault, discovery
+  // and member_gaps. local_facts() adds what follows from the reports.
+  LocalFacts& known() { return known_; }
+  const LocalFacts& known() const { return known_; }
+  // Why links to these peers have no secret.
+  void set_secret_problems(std::map<NodeId, std::string> problems) {
+    no_secret_ = std::move(problems);
+  }
+  bool lacks_secret(const NodeReport::LinkRow& link) const {
+    return link.encrypts_otherwise || no_secret_.contains(link.peer);
+  }
+  // `events`: what began or ended just now.
+  void set_network(NetworkShape shape, std::span<const PartitionEvent> events, Nanos now);
+  const NetworkShape& network() const { return known_.network; }
+  struct NetworkEvent {
+    PartitionEvent what;
+    Nanos told;
+  };
+  static constexpr std::size_t kNetworkEventsMax = 16;
+  // The latest, the oldest of them first.
+  const std::deque<NetworkEvent>& network_events() const { return network_events_; }
+  // By gossip, as masks of node_bit(): who lives, and who left or failed long ago.
+  void set_members_seen(std::uint64_t living, std::uint64_t gone) {
+    members_living_ = living;
+    members_gone_ = gone;
+  }
+  std::uint64_t members_living() const { return members_living_; }
+  std::uint64_t members_gone() const { return members_gone_; }
+
+  void on_attached(Nanos now);
+  void on_detached(const std::string& reason, Nanos now);
+  void on_away(const std::string& reason) { known_.away_reason = reason; }
+  // The dataplane's latest reports, possibly the same as before. Rates stay those of the last tick.
+  void on_reports(const NodeReport& report, const host::ApplicationsReport& applications,
+                  Nanos now);
+  // Once a second: rates of the time since the last tick.
+  void tick(Nanos now);
+  // From another node's control process: its summary, or the figures beside it. False: it is
+  // neither, or of no peer.
+  bool on_summary(NodeId from, std::span<const std::byte> bytes, Nanos now);
+
+  Summary summary(Nanos now) const;
+  // Of this node's consensus.
+  ConsensusTrouble trouble() const;
+  LocalFacts local_facts() const;
+
+  // The dataplane is attached, but does not write its ten reports a second: it is stopped or stuck.
+  bool is_still() const { return known_.attached && still_for_ > kStillAfter; }
+  static constexpr Nanos kStillAfter = seconds(2);
+  bool is_attached() const { return known_.attached; }
+  // The dataplane is attached and its report is current.
+  bool is_live() const { return known_.attached && has_report_ && !is_still(); }
+  const std::string& away_reason() const { return known_.away_reason; }
+  // Why the dataplane cannot answer; empty if it can.
+  std::string dataplane_fault() const;
+  Nanos attached_since() const { return known_.away_since; }  // or away since
+  bool has_report() const { return has_report_; }
+  const NodeReport& report() const { return *report_; }
+  const host::ApplicationsReport& applications() const { return *applications_; }
+  // Empty unless is_live(). Each has a peer from 1 to 64.
+  std::span<const NodeReport::LinkRow> links() const;
+  const NodeReport::LinkRow* find_link(NodeId peer) const;
+  const PeerConfig* find_peer(NodeId peer) const;
+  std::uint64_t links_up() const;
+  // Where its frames go: to one of the peer's endpoints.
+  PeerPlace place_of(const NodeReport::LinkRow& link) const;
+  std::vector<PeerLink> peer_links() const;  // those that are up
+  // Age of the dataplane's last report at the last update; 0 without a dataplane.
+  Nanos still_for() const { return still_for_; }
+
+  const LinkRates& link_rates(NodeId peer) const { return link_rates_[peer.value]; }
+  const PortRates& port_rates(std::size_t port) const { return port_rates_[port]; }
+  const LoopRates& loop_rates(std::size_t loop) const { return loop_rates_[loop]; }
+  ProgramRates program_rates(std::uint32_t application_id) const;
+  const ClusterView& view() const { return view_; }
+
+ private:
+  void forget_rates();
+  void look_at_dataplane(Nanos now);
+  void tick_ports(Nanos elapsed);
+  void tick_loops(Nanos elapsed);
+  void tick_links(Nanos elapsed);
+  void tick_applications(Nanos elapsed);
+  void tick_drops(Nanos elapsed);
+  void look_at_address();
+  std::string rival_of_address() const;
+  std::string programs_that(bool (ProgramRates::*are_so)() const) const;
+  bool has_unread() const;
+
+  NodeConfig config_;
+  std::uint64_t config_version_ = 1;
+  LocalFacts known_;
+  ClusterView view_;
+  bool has_report_ = false;
+
+  // Behind pointers: they are large.
+  std::unique_ptr<NodeReport> report_, ticked_report_;
+  std::unique_ptr<host::ApplicationsReport> applications_, ticked_applications_;
+  bool has_ticked_ = false;
+
+  std::vector<LinkRates> link_rates_;  // by node id
+  std::array<PortRates, NodeReport::kPortsMax> port_rates_;
+  std::array<LoopRates, NodeReport::kLoopsMax> loop_rates_;
+  std::map<std::uint32_t, ProgramRates> program_rates_;
+  Nanos still_for_;
+  // Ticks in a row with messages that a program does not read, and that found no receiver.
+  int unread_ticks_ = 0, unclaimed_ticks_ = 0;
+  double unclaimed_per_second_ = 0;
+  ConsensusWatch consensus_;
+  std::optional<Nanos> address_claimed_;  // when another machine last spoke from this node's
+  std::map<NodeId, std::string> no_secret_;
+  std::deque<NetworkEvent> network_events_;
+  std::uint64_t members_living_ = 0, members_gone_ = 0;
+};
+
+}  // namespace ringroad::control

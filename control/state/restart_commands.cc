@@ -1,0 +1,90 @@
+#include "control/state/restart_commands.h"
+
+#include <filesystem>
+
+#include "absl/strings/str_cat.h"
+#include "dataplane/system/file.h"
+#include "dataplane/system/text.h"
+
+namespace ringroad::control {
+namespace {
+
+// As tools/local_cluster/deployment.py names them.
+constexpr char kMarker[] = "deployment";
+constexpr char kScript[] = "tools/deploy_distributed.sh ";
+constexpr char kInstalledScript[] = "ringroad-deploy ";
+constexpr char kHostConfig[] = "/node.json";
+constexpr std::size_t kMarkerBytesMax = 4096;
+
+std::string config_name(NodeId node) { return absl::StrCat("/node-", node.value, ".json"); }
+
+bool is_file(const std::string& path) {
+  std::error_code ignored;
+  return std::filesystem::is_regular_file(path, ignored);
+}
+
+// The marker tells which of the two scripts made it. Nothing else of its text is taken over.
+const char* script_of(const std::string& marker) {
+  const std::string text = read_file(marker, kMarkerBytesMax).value_or("");
+  return text.find("\ncommand=ringroad-deploy\n") != std::string::npos ? kInstalledScript : kScript;
+}
+
+}  // namespace
+
+// Its sockets lie in the runtime directory, with the deployment's directory below it, or, where a
+// directory was chosen, beside the marker.
+std::optional<RestartCommands::Deployment> RestartCommands::find_deployment(NodeId node) const {
+  const std::string below = absl::StrCat(folder_, "/", kMarker);
+  const auto is_deployment = [&](const std::string& directory) {
+    return is_file(absl::StrCat(root_, directory, "/", kMarker)) &&
+           is_file(absl::StrCat(root_, directory, config_name(node)));
+  };
+  if (is_deployment(below)) return Deployment{.directory = below, .option = ""};
+  if (!is_deployment(folder_)) return std::nullopt;
+  return Deployment{.directory = folder_,
+                    .option = absl::StrCat(" --directory ", shell_word(folder_))};
+}
+
+// The folder of a node that deploy --hosts put here, with sockets in run/ and logs in logs/.
+std::string RestartCommands::host_directory() const {
+  return std::filesystem::path(folder_).parent_path().string();
+}
+
+std::string RestartCommands::command(const char* verb, NodeId node, Restart restart) const {
+  if (restart == Restart::kNothing) return "";
+  const bool is_network = restart == Restart::kNetwork;
+  if (const auto deployment = find_deployment(node)) {
+    const std::string what =
+        is_network ? "fabric" : absl::StrCat(node.value, " ", restart_name(restart));
+    const std::string marker = absl::StrCat(root_, deployment->directory, "/", kMarker);
+    return absl::StrCat(script_of(marker), verb, " ", what, deployment->option);
+  }
+  if (is_network) return "";
+  if (is_file(absl::StrCat(root_, host_directory(), kHostConfig))) {
+    return absl::StrCat("sudo systemctl ", verb, " ringroad-node-", node.value, "-",
+                        restart_name(restart));
+  }
+  return absl::StrCat("sudo systemctl ", verb, " ringroad-", restart_name(restart), "@",
+                      node.value);
+}
+
+std::string RestartCommands::restart_command(NodeId node, Restart restart) const {
+  return command("restart", node, restart);
+}
+
+std::string RestartCommands::start_command(NodeId node, Restart restart) const {
+  return command("start", node, restart);
+}
+
+std::optional<std::string> RestartCommands::config_file(NodeId node) const {
+  if (const auto deployment = find_deployment(node)) {
+    return absl::StrCat(deployment->directory, config_name(node));
+  }
+  const std::string config = absl::StrCat(host_directory(), kHostConfig);
+  const std::string log =
+      absl::StrCat(host_directory(), "/logs/node-", node.value, "-dataplane.log");
+  if (!is_file(root_ + config) || !is_file(root_ + log)) return std::nullopt;
+  return config;
+}
+
+}  // namespace ringroad::control

@@ -1,0 +1,84 @@
+#include "control/state/zones.h"
+
+#include <algorithm>
+#include <bit>
+#include <map>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "control/core/partition.h"
+
+namespace ringroad::control {
+namespace {
+
+// Masks of nodes by the zone's name; "" has those without one.
+std::map<std::string, std::uint64_t> zones_of(const NodeConfig& config) {
+  std::map<std::string, std::uint64_t> zones;
+  zones[config.local_node.zone] |= node_bit(config.local_node.node_id);
+  for (const PeerConfig& peer : config.cluster_nodes) zones[peer.zone] |= node_bit(peer.node_id);
+  return zones;
+}
+
+}  // namespace
+
+std::uint64_t nodes_in_zone(const NodeConfig& config, const std::string& zone) {
+  return zones_of(config)[zone];
+}
+
+std::vector<std::string> zone_warnings(const NodeConfig& config) {
+  const std::uint32_t wanted = config.consensus.quorum_zones;
+  if (wanted < 2) return {};
+  std::map<std::string, std::uint64_t> zones = zones_of(config);
+  const std::uint64_t nowhere = zones[""];
+  zones.erase("");
+  std::vector<std::string> warnings;
+  if (zones.size() <= wanted) {
+    warnings.push_back(absl::StrCat(
+        "/consensus/quorum_zones: ", wanted, " of ", zones.size(),
+        " zones: nothing commits while one of them is lost; mend: voters in a further zone"));
+  }
+  if (nowhere != 0) {
+    warnings.push_back(absl::StrCat("/consensus/quorum_zones: ", describe_nodes(nowhere),
+                                    " without a zone: what is stored there counts for no zone; "
+                                    "mend: set its zone"));
+  }
+  return warnings;
+}
+
+std::string zone_fault(const NodeConfig& config, const ClusterView& view) {
+  const std::uint32_t wanted = config.consensus.quorum_zones;
+  const bool have_all_told = std::ranges::all_of(
+      view.nodes(), [](const NodeView& node) { return node.summary.has_value(); });
+  const std::uint64_t voters = voters_in(view);
+  if (wanted < 2 || !have_all_told || voters == 0) return "";
+  std::vector<std::string> empty;
+  std::string largest;  // the zone that has half of the voters or more
+  std::size_t with_voters = 0;
+  for (const auto& [zone, nodes] : zones_of(config)) {
+    if (zone.empty()) continue;
+    const int here = std::popcount(nodes & voters);
+    if (here == 0) {
+      empty.push_back(zone);
+    } else {
+      ++with_voters;
+    }
+    if (2 * here >= std::popcount(voters)) largest = zone;
+  }
+  const std::string needed =
+      absl::StrCat("an entry shall be in ", wanted, " zones (/consensus/quorum_zones), and ");
+  const std::string without = absl::StrCat("there is none in ", absl::StrJoin(empty, ", "));
+  if (with_voters < wanted) {
+    return absl::StrCat(needed, "only ", with_voters, " have a voter: ", without);
+  }
+  // With no zone to spare, the loss of one stops commits in any case: zone_warnings() says so.
+  if (with_voters + empty.size() == wanted) return "";
+  if (with_voters == wanted) {
+    return absl::StrCat(needed, "no more have a voter: ", without,
+                        ", and nothing commits while another one is lost");
+  }
+  if (largest.empty()) return "";
+  return absl::StrCat(needed, "nothing commits while ", largest,
+                      " is lost: half of the voters or more are there");
+}
+
+}  // namespace ringroad::control

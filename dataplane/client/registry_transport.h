@@ -1,0 +1,22 @@
+// Carries the requests and replies of a RegistryClient through a program's attachment.
+#pragma once
+
+#include <functional>
+
+#include "consensus/client/registry_client.h"
+#include "dataplane/client/dist_net.h"
+
+namespace ringroad::client {
+
+// The body is valid during the call.
+using TakeEnd = std::function<void(const RegistryEnd&)>;
+
+// Does the client's duties once, and never waits. False: the dataplane is gone, and the client
+// knows that. `context` may be null while there is no attachment.
+bool exchange(dist_net_context_t* context, RegistryClient& client, const TakeEnd& take);
+
+// Forgets all questions and closes the session. Waits until the node has the request, for 100 ms at
+// most, and not for the cluster's answer. A node that gets none closes the session by itself.
+void take_leave(dist_net_context_t* context, RegistryClient& client);
+
+}  // namespace ringroad::client

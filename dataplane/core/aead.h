@@ -1,0 +1,80 @@
+// Authenticated encryption of frames, as a link sees it. Its libraries are in dataplane/aead.
+//
+// A library object is made at start and may be used by one thread. Its keys are made at start, too:
+// a new secret is put into a key that exists, which allocates nothing (OpenSSL's own allocations
+// aside). Nonces are the caller's care: one that repeats under a key gives both messages away.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+
+#include "dataplane/base/check.h"
+#include "dataplane/core/aead_suite.h"
+#include "dataplane/kernels/kernels.h"
+
+namespace ringroad {
+
+inline constexpr std::size_t kAeadKeyBytes = 32;
+inline constexpr std::size_t kAeadNonceBytes = 12;
+inline constexpr std::size_t kAeadTagBytes = 16;
+inline constexpr std::size_t kSha256Bytes = 32;
+inline constexpr std::size_t kHkdfInfoBytesMax = 128;
+inline constexpr std::size_t kHmacBytesMax = kSha256Bytes + kHkdfInfoBytesMax + 1;
+
+using AeadNonce = std::array<std::byte, kAeadNonceBytes>;
+using Sha256 = std::array<std::byte, kSha256Bytes>;
+
+// A key and what its cipher derives from it; wiped when it is replaced and at its end.
+class AeadKey {
+ public:
+  virtual ~AeadKey() = default;
+
+  virtual void set(std::span<const std::byte, kAeadKeyBytes> key) = 0;
+
+  // Encrypts the pieces to `to`, one directly behind the other, and writes the tag behind them.
+  // `bytes` is the sum of their lengths. A piece may lie where its encrypted bytes go.
+  virtual void seal(const AeadNonce& nonce, std::span<const std::byte> header,
+                    std::span<const Piece> pieces, std::size_t bytes, std::byte* to) = 0;
+
+  // Decrypts `bytes`, whose last kAeadTagBytes are the tag, in place. When it returns false, what
+  // stands there is not to be read.
+  [[nodiscard]] virtual bool open(const AeadNonce& nonce, std::span<const std::byte> header,
+                                  std::span<std::byte> bytes) = 0;
+
+  // Whether there is the same for memory that another core can write meanwhile. Each encrypted byte
+  // is written once, or read once, and the header has at most 64 bytes. With much at once it is
+  // faster for other memory, too.
+  virtual bool can_share() const { return false; }
+  // Both need can_share(). Pieces may lie in such memory, too: each of their bytes is read once.
+  // `is_far`: the core that reads what is written. Then a store fence comes before the store that
+  // tells it.
+  virtual void seal_shared(const AeadNonce& /*nonce*/, std::span<const std::byte> /*header*/,
+                           std::span<const Piece> /*pieces*/, std::size_t /*bytes*/,
+                           std::byte* /*to*/, bool /*is_far*/) {
+    RR_CHECK(false);  // a frame must not leave as it is
+  }
+  // `to`: memory of this core's, with room for all but the tag. `from` may be the same.
+  [[nodiscard]] virtual bool open_shared(const AeadNonce& /*nonce*/,
+                                         std::span<const std::byte> /*header*/,
+                                         std::span<const std::byte> /*from*/, std::byte* /*to*/) {
+    return false;
+  }
+};
+
+class AeadLibrary {
+ public:
+  virtual ~AeadLibrary() = default;
+  virtual const char* name() const = 0;
+  // Not to be used before set(). The library outlives it.
+  virtual std::unique_ptr<AeadKey> make_key(AeadSuite suite) = 0;
+  // `data` has at most kHmacBytesMax.
+  virtual Sha256 hmac_sha256(std::span<const std::byte> key, std::span<const std::byte> data) = 0;
+  // At start, for memory of the caller's in which secrets will stand: locks it where it can, and
+  // leaves it out of core dumps.
+  virtual void protect(void* /*memory*/, std::size_t /*bytes*/) {}
+};
+
+}  // namespace ringroad

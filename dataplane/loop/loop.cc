@@ -1,0 +1,179 @@
+#include "dataplane/loop/loop.h"
+
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+
+#include <algorithm>
+#include <cerrno>
+
+#include "dataplane/system/loop_clock.h"
+#include "dataplane/system/prompt_thread.h"
+
+namespace ringroad {
+namespace {
+
+// A full fence that g++ takes under ThreadSanitizer, too.
+void fence() { __sync_synchronize(); }
+
+constexpr std::int64_t kCrowdedSleeps = 20;  // as many sleeps without a signal in one
+
+// One writer: a load and a store, not a locked instruction.
+void count(std::atomic<std::uint64_t>& counter, std::uint64_t n = 1) {
+  counter.store(counter.load(std::memory_order_relaxed) + n, std::memory_order_relaxed);
+}
+
+}  // namespace
+
+// ---- members ----
+
+absl::Status Loop::open() {
+  if (epoll_.valid()) return absl::OkStatus();
+  epoll_.reset(epoll_create1(EPOLL_CLOEXEC));
+  bell_.reset(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+  if (!epoll_.valid() || !bell_.valid()) return absl::ErrnoToStatus(errno, "epoll for an lcore");
+  return watch(bell_.get());
+}
+
+absl::Status Loop::watch(int descriptor) {
+  epoll_event event{.events = EPOLLIN, .data = {.fd = descriptor}};
+  if (epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, descriptor, &event) != 0) {
+    return absl::ErrnoToStatus(errno, "epoll_ctl for an lcore");
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Loop::add(Pollable& member) {
+  if (auto status = open(); !status.ok()) return status;
+  absl::Status status;
+  call([&] { status = admit(member); });
+  return status;
+}
+
+absl::Status Loop::admit(Pollable& member) {
+  if (const int descriptor = member.wait_descriptor(); descriptor >= 0) {
+    if (auto status = watch(descriptor); !status.ok()) return status;
+  }
+  members_.push_back(&member);  // at start
+  return absl::OkStatus();
+}
+
+void Loop::remove(Pollable& member) {
+  call([&] {
+    if (std::erase(members_, &member) == 0) return;
+    const int descriptor = member.wait_descriptor();
+    if (descriptor >= 0) (void)epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, descriptor, nullptr);
+  });
+}
+
+void Loop::set_idle(IdlePolicy idle) {
+  options_.idle = idle;
+  for (Pollable* member : members_) member->on_idle(idle);
+}
+
+// ---- passes ----
+
+[[gnu::hot]] void Loop::run() {
+  become_prompt();
+  LoopClock clock;
+  Nanos last_work = clock.now();
+  const Nanos started = last_work;
+  Nanos pass_started = last_work;
+  bool was_busy = false;
+  calls_.begin();
+  while (!is_stopping_.load(std::memory_order_relaxed)) {
+    const Nanos now = clock.now();
+    count_time(now - started, was_busy ? now - pass_started : Nanos{});
+    pass_started = now;
+    calls_.poll();
+    std::uint32_t work = 0;
+    for (Pollable* member : members_) work += member->poll(now);
+    was_busy = work != 0;
+    count(counters_.passes);
+    if (was_busy) {
+      last_work = now;
+      count(counters_.busy_passes);
+    } else if (options_.idle == IdlePolicy::kAdaptive) {
+      if (!options_.spin.is_over(now - last_work, now)) {
+        options_.spin.pause();
+      } else if (sleep(now)) {
+        last_work = clock.now();
+      }
+    }
+    // kPoll looks again at once: its CPU is its own, and a pause is 40 to 140 cycles of every
+    // message's way (perf/run --only pingpong.memif).
+  }
+  calls_.end();
+}
+
+void Loop::count_time(Nanos run, Nanos busy) {
+  counters_.run_ns.store(static_cast<std::uint64_t>(run.count), std::memory_order_relaxed);
+  if (busy > Nanos{}) count(counters_.busy_ns, static_cast<std::uint64_t>(busy.count));
+}
+
+// ---- sleep ----
+
+// False when the next deadline is too near for a sleep.
+bool Loop::sleep(Nanos now) {
+  const Nanos duration = wake_time(now) - now;
+  if (duration <= options_.sleep_min) return false;
+  // Either wake() sees the flag, or arm() sees what was published before wake().
+  is_asleep_.store(true, std::memory_order_relaxed);
+  fence();
+  bool is_idle = !is_stopping_.load(std::memory_order_relaxed) && !calls_.has_waiting();
+  for (Pollable* member : members_) is_idle = member->arm() && is_idle;
+  if (is_idle) block(duration);
+  is_asleep_.store(false, std::memory_order_relaxed);
+  for (Pollable* member : members_) member->disarm();
+  return true;
+}
+
+Nanos Loop::wake_time(Nanos now) const {
+  // Where CPU-bound programs want this CPU, each look takes it from them.
+  const Nanos blind =
+      options_.sleep_without_signal * (now < options_.spin.crowded_until ? kCrowdedSleeps : 1);
+  Nanos time = now + options_.sleep_max;
+  for (const Pollable* member : members_) {
+    time = std::min(time, member->next_deadline());
+    if (!member->has_signal()) time = std::min(time, now + blind);
+  }
+  return time;
+}
+
+void Loop::block(Nanos duration) {
+  const Nanos before = monotonic_now();
+  const timespec timeout{duration.count / 1'000'000'000, duration.count % 1'000'000'000};
+  epoll_event events[8];
+  const int ready = epoll_pwait2(epoll_.get(), events, 8, &timeout, nullptr);
+  // Where waiting fails (a kernel before 5.11), sleep by the clock rather than not at all.
+  if (ready < 0 && errno != EINTR) {
+    const timespec moment{0, options_.sleep_without_signal.count};
+    nanosleep(&moment, nullptr);
+  }
+  eventfd_t rung = 0;
+  (void)eventfd_read(bell_.get(), &rung);
+  count(counters_.sleeps);
+  const Nanos slept = std::max(monotonic_now() - before, Nanos{});
+  count(counters_.sleep_ns, static_cast<std::uint64_t>(slept.count));
+}
+
+void Loop::wake() {
+  fence();
+  if (is_asleep_.load(std::memory_order_relaxed)) (void)eventfd_write(bell_.get(), 1);
+}
+
+void Loop::stop() {
+  is_stopping_.store(true, std::memory_order_relaxed);
+  wake();
+}
+
+LoopReport Loop::report() const {
+  const auto read = [](const auto& counter) { return counter.load(std::memory_order_relaxed); };
+  return {.passes = read(counters_.passes),
+          .busy_passes = read(counters_.busy_passes),
+          .sleeps = read(counters_.sleeps),
+          .busy_ns = read(counters_.busy_ns),
+          .sleep_ns = read(counters_.sleep_ns),
+          .run_ns = read(counters_.run_ns)};
+}
+
+}  // namespace ringroad

@@ -1,0 +1,88 @@
+// The loop of an lcore: polls its members in turn, and sleeps when none has work. The io lcore, the
+// consensus lcore and the fabric each have one; the members differ.
+//
+// Idle policy. `poll` never sleeps: for dedicated cores. `adaptive` spins a little after the last
+// work (host/spin.h), then arms every member and blocks in epoll until a signal or the next
+// deadline.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "dataplane/config/config.h"
+#include "dataplane/host/spin.h"
+#include "dataplane/loop/loop_calls.h"
+#include "dataplane/loop/loop_report.h"
+#include "dataplane/loop/pollable.h"
+#include "dataplane/system/file_descriptor.h"
+
+namespace ringroad {
+
+class Loop {
+ public:
+  struct Options {
+    IdlePolicy idle = IdlePolicy::kAdaptive;
+    host::Spin spin = host::spin_on(1);  // adaptive: without work before going to sleep
+    Nanos sleep_min{};                   // a nearer deadline is spun for
+    Nanos sleep_max = milliseconds(100);
+    Nanos sleep_without_signal = microseconds(100);  // while a member has none
+  };
+
+  explicit Loop(const Options& options) : options_(options) {}
+  Loop(const Loop&) = delete;
+  Loop& operator=(const Loop&) = delete;
+
+  // From one thread: the loop's before run(), another one meanwhile. Members are polled in the
+  // order in which they were added, and live until remove() returned or the loop ended.
+  absl::Status add(Pollable& member);
+  void remove(Pollable& member);
+
+  // Returns after stop(), which any thread and a signal handler may call.
+  void run();
+  void stop();
+
+  // From any thread, after it has published work for a member: ends a sleep. Costs a system call
+  // only when the loop sleeps.
+  void wake();
+  // From any other thread: runs the function in the loop's thread, between two passes. False when
+  // the loop, being stuck, did not begin it within `limit`. See loop_calls.h.
+  bool call(const std::function<void()>& function, Nanos limit = kNever) {
+    return calls_.call(function, [this] { wake(); }, limit);
+  }
+
+  // From the loop's thread.
+  void set_idle(IdlePolicy idle);
+  IdlePolicy idle() const { return options_.idle; }
+
+  // From any thread.
+  LoopReport report() const;
+
+ private:
+  // Written by the loop only.
+  struct Counters {
+    std::atomic<std::uint64_t> passes{0}, busy_passes{0}, sleeps{0};
+    std::atomic<std::uint64_t> busy_ns{0}, sleep_ns{0}, run_ns{0};
+  };
+
+  absl::Status open();
+  absl::Status admit(Pollable& member);
+  absl::Status watch(int descriptor);
+  bool sleep(Nanos now);
+  Nanos wake_time(Nanos now) const;
+  void block(Nanos duration);
+  void count_time(Nanos run, Nanos busy);
+
+  Options options_;
+  std::vector<Pollable*> members_;
+  LoopCalls calls_;
+  std::atomic<bool> is_stopping_{false};
+  std::atomic<bool> is_asleep_{false};
+  FileDescriptor epoll_, bell_;
+  // Written in each pass. So they are not in the line of is_asleep_, which wake() reads elsewhere.
+  alignas(64) Counters counters_;
+};
+
+}  // namespace ringroad

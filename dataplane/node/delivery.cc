@@ -1,0 +1,221 @@
+#include "dataplane/node/delivery.h"
+
+#include "dataplane/base/check.h"
+
+namespace ringroad {
+namespace {
+
+std::uint16_t group_of(const EndpointSet& receivers) {
+  return static_cast<std::uint16_t>(kEndpointsMax + receivers.first());
+}
+
+constexpr DeliverResult returned_for(std::uint16_t receiver) {
+  return static_cast<DeliverResult>(static_cast<std::uint16_t>(DeliverResult::kReturned) +
+                                    receiver);
+}
+
+}  // namespace
+
+void Delivery::attach(std::uint16_t index, Endpoint& endpoint) {
+  RR_CHECK(index < kEndpointsMax && endpoints_[index] == nullptr);
+  endpoints_[index] = &endpoint;
+  attached_.add(index);
+  const ProgramFacts* const facts = endpoint.facts();
+  if (service_ != nullptr && facts != nullptr) service_->on_attached(index, *facts);
+}
+
+void Delivery::detach(std::uint16_t index) {
+  RR_CHECK(index < kEndpointsMax && endpoints_[index] != nullptr);
+  bindings_.unbind_all(index);
+  local_[index].fill({});
+  const auto forget = [index](auto& all) {
+    for (Streams& streams : all) {
+      for (Partial& partial : streams) partial.taken.remove(index);
+    }
+  };
+  for (auto& lane : from_peers_) forget(lane);
+  forget(local_);
+  endpoints_[index] = nullptr;
+  attached_.remove(index);
+  gates_.forget_program(index);
+  if (service_ != nullptr) service_->on_detached(index);
+}
+
+std::uint16_t Delivery::receiver_of(MessageType type) const {
+  const Receivers receivers = receivers_of(type);
+  if (receivers.is_none()) return kNobody;
+  return receivers.is_one() ? receivers.one() : group_of(receivers.all());
+}
+
+void Delivery::attach_system(Endpoint& endpoint) {
+  RR_CHECK(endpoints_[kSystemIndex] == nullptr);
+  endpoints_[kSystemIndex] = &endpoint;
+}
+
+void Delivery::attach_consensus(Endpoint& endpoint, LocalService& service) {
+  RR_CHECK(endpoints_[kConsensusIndex] == nullptr);
+  endpoints_[kConsensusIndex] = &endpoint;
+  service_ = &service;
+}
+
+// ---- between endpoints of this node ----
+
+SendResult Delivery::send(const OutboundMessage& message) {
+  if (message.priority.value >= kPriorities) return SendResult::kBadPriority;
+  if (message.length > message_bytes_max_) return SendResult::kTooLarge;
+  Partial& partial = local_[message.owner][message.priority.value];
+  if (partial.token != message.token) partial = {.token = message.token};
+  std::span<const std::byte> whole;
+  std::span<const std::span<const std::byte>> pieces{&whole, 1};
+  if (message.piece_count == 0) {
+    whole = {message.payload, message.length};
+  } else {
+    pieces = {message.pieces, message.piece_count};
+  }
+  const InboundMessage inbound{.from = self_,
+                               .type = message.type,
+                               .priority = message.priority,
+                               .length = message.length,
+                               .pieces = pieces};
+  const bool is_request = message.type == kRegistryRequest && service_ != nullptr;
+  const DeliverResult result =
+      is_request ? service_->on_request(message.owner, inbound) : deliver(inbound, partial);
+  if (result == DeliverResult::kBusy) return SendResult::kQueueFull;
+  ++statistics_.local;
+  on_outcome(message,
+             result == DeliverResult::kDelivered ? Outcome::kDelivered : Outcome::kNoReceiver);
+  return SendResult::kAccepted;
+}
+
+// Only to a single receiver. An endpoint sends no burst while an earlier message of that stream
+// waits for some of its receivers, so no Partial describes any of these.
+std::size_t Delivery::send_burst(const InboundBurst& burst) {
+  const Receivers receivers = receivers_of(burst.type);
+  if (!receivers.is_one()) return 0;
+  const std::size_t delivered = endpoints_[receivers.one()]->on_messages(burst);
+  statistics_.local += delivered;
+  statistics_.delivered += delivered;
+  return delivered;
+}
+
+DeliverResult Delivery::answer(std::uint16_t owner, const InboundMessage& message) {
+  RR_CHECK(owner < kEndpointsMax);
+  Endpoint* endpoint = endpoints_[owner];
+  return endpoint == nullptr ? DeliverResult::kNoReceiver : endpoint->on_message(message);
+}
+
+// ---- from peers ----
+
+// Only to a single receiver, and not while it lacks an earlier message. The system's messages are
+// few: they go one by one.
+std::size_t Delivery::on_messages(const InboundBurst& burst, std::uint8_t lane) {
+  if (burst.priority.value == 0 || is_leaving_) return 0;
+  const Receivers receivers = receivers_of(burst.type);
+  const Partial& partial = from_peers_[lane][burst.from.value][burst.priority.value];
+  if (!receivers.is_one() || !partial.taken.is_empty()) return 0;
+  const std::uint16_t receiver = receivers.one();
+  if (!gates_.is_free(burst.from, burst.priority, receiver)) [[unlikely]]
+    return 0;
+  const std::size_t delivered = endpoints_[receiver]->on_messages(burst);
+  if (delivered != 0) gates_.on_taken(receiver);
+  statistics_.delivered += delivered;
+  return delivered;
+}
+
+[[gnu::hot]] DeliverResult Delivery::deliver(const InboundMessage& message, Partial& partial) {
+  if (message.priority.value == 0) {
+    const bool is_consensus = message.type == kConsensusMessage;
+    Endpoint* system = endpoints_[is_consensus ? kConsensusIndex : kSystemIndex];
+    return system == nullptr ? DeliverResult::kNoReceiver : system->on_message(message);
+  }
+  const Receivers receivers = receivers_of(message.type);
+  DeliverResult result = DeliverResult::kNoReceiver;
+  if (receivers.is_one() && partial.taken.is_empty()) [[likely]] {
+    result = deliver_alone(message, receivers.one());
+  } else if (!receivers.is_none() || !partial.taken.is_empty()) {
+    result = deliver_shared(message, partial, receivers.all());
+  }
+  switch (result) {
+    case DeliverResult::kDelivered:
+      ++statistics_.delivered;
+      break;
+    case DeliverResult::kNoReceiver:
+      ++statistics_.no_receiver;
+      break;
+    case DeliverResult::kBusy:
+    default:  // returned
+      ++statistics_.busy;
+      break;
+  }
+  return result;
+}
+
+bool Delivery::is_only_receiver(std::uint16_t index) {
+  if (only_receiver_of_ != bindings_.changes()) {
+    only_receiver_of_ = bindings_.changes();
+    only_receiver_ = bindings_.only_receiver();
+  }
+  return only_receiver_ == index;
+}
+
+DeliverResult Delivery::deliver_alone(const InboundMessage& message, std::uint16_t receiver) {
+  if (!gates_.lets_in(message, receiver)) [[unlikely]]
+    return returned_for(receiver);
+  const DeliverResult result = endpoints_[receiver]->on_message(message);
+  if (result != DeliverResult::kBusy) [[likely]] {
+    gates_.on_taken(receiver);
+    return result;
+  }
+  return gates_.sends_back(message, receiver, is_only_receiver(receiver)) ? returned_for(receiver)
+                                                                          : result;
+}
+
+// Together they are one receiver: all have room, or none gets it. Delivered when one of them took
+// it; busy until each has taken it or refused it for good.
+DeliverResult Delivery::deliver_shared(const InboundMessage& message, Partial& partial,
+                                       const EndpointSet& receivers) {
+  if (partial.taken.is_empty()) {
+    const std::uint16_t group = group_of(receivers);
+    if (!gates_.lets_in(message, group)) return returned_for(group);
+    bool has_room = true;
+    receivers.for_each(
+        [&](std::size_t index) { has_room &= endpoints_[index]->has_room(message.length); });
+    if (!has_room) {
+      return gates_.sends_back(message, group, false) ? returned_for(group) : DeliverResult::kBusy;
+    }
+    gates_.on_taken(group);
+  }
+  receivers.without(partial.taken).for_each([&](std::size_t index) {
+    const DeliverResult result = endpoints_[index]->on_message(message);
+    if (result == DeliverResult::kBusy) return;
+    partial.taken.add(index);
+    partial.delivered |= result == DeliverResult::kDelivered;
+  });
+  if (!receivers.without(partial.taken).is_empty()) return DeliverResult::kBusy;
+  const bool delivered = partial.delivered;
+  partial.taken = {};
+  partial.delivered = false;
+  return delivered ? DeliverResult::kDelivered : DeliverResult::kNoReceiver;
+}
+
+bool Delivery::has_partial() const {
+  for (const auto& lane : from_peers_) {
+    for (const Streams& streams : lane) {
+      for (const Partial& partial : streams) {
+        if (!partial.taken.is_empty()) return true;
+      }
+    }
+  }
+  return false;
+}
+
+// ---- outcomes ----
+
+// An endpoint may be detached while its link reports outcomes.
+void Delivery::on_outcome(const OutboundMessage& message, Outcome outcome) {
+  if (Endpoint* owner = endpoints_[message.owner]) {
+    owner->on_outcome(message.to, message.token, outcome);
+  }
+}
+
+}  // namespace ringroad

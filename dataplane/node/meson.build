@@ -1,0 +1,19 @@
+# The counters of a node, as metrics and in words. For programs that have no node, too.
+report_lib = static_library('ringroad_report', 'drops.cc', 'node_metrics.cc', 'node_report.cc',
+  dependencies: [base_dep, core_dep, net_dep, absl_status_dep])
+report_dep = declare_dependency(link_with: report_lib,
+  dependencies: [base_dep, core_dep, net_dep, absl_status_dep])
+
+# The endpoints of a node. Pure.
+delivery_lib = static_library('ringroad_delivery', 'bindings.cc', 'delivery.cc',
+  override_options: hot_options, dependencies: [base_dep, core_dep])
+delivery_dep = declare_dependency(link_with: delivery_lib, dependencies: [base_dep, core_dep])
+
+# The node; nothing of the machine.
+node_deps = [loop_dep, delivery_dep, aead_dep, kernels_dep, host_dep, net_dep, dpdk_dep,
+  absl_status_dep]
+node_sources = files(
+  'lane_lcore.cc', 'node.cc', 'node_lanes.cc', 'node_lcores.cc', 'node_loop.cc', 'node_paths.cc',
+  'node_trace.cc', 'node_turns.cc', 'node_wire.cc', 'packet_mesh.cc', 'program_inbox.cc')
+node_lib = static_library('ringroad_node', node_sources,
+  override_options: hot_options, dependencies: node_deps)

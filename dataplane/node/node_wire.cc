@@ -1,0 +1,204 @@
+// Nothing here allocates (mbufs come from the pool), locks, logs or calls the system.
+#include "dataplane/node/node_wire.h"
+
+#include "dataplane/base/check.h"
+#include "dataplane/base/copy_bytes.h"
+#include "dataplane/base/stream_bytes.h"
+#include "dataplane/core/frame_codec.h"
+#include "dataplane/node/packet_mesh.h"
+
+namespace ringroad {
+namespace {
+
+std::span<std::byte> room_of(rte_mbuf* packet) {
+  return {rte_pktmbuf_mtod(packet, std::byte*), rte_pktmbuf_tailroom(packet)};
+}
+
+}  // namespace
+
+StackConfig stack_config(const NodeConfig& config, const Port& port, std::size_t index) {
+  const PortConfig& port_config = config.ports[index];
+  IpNetwork ipv4 = config.ipv4(), ipv6 = config.ipv6();
+  if (index != 0) {
+    const IpNetwork own{.address = port_config.address.value_or(IpAddress{}),
+                        .prefix_length = port_config.prefix_length,
+                        .gateway = port_config.gateway};
+    ipv4 = own.address.is_ipv4() ? own : IpNetwork{};
+    ipv6 = own.address.is_ipv4() ? IpNetwork{} : own;
+  }
+  StackConfig stack;
+  stack.mac = port.mac();
+  stack.address = ipv4.address.ipv4();
+  stack.prefix_length = ipv4.prefix_length;
+  if (ipv4.gateway) stack.gateway = ipv4.gateway->ipv4();
+  stack.ipv6 = ipv6;
+  stack.fill_udp_checksum =
+      port_config.udp_checksum.value_or(false) && !port.capabilities().fills_udp_checksum;
+  stack.udp_port = config.local_node.bind_port;
+  stack.vlan_id = port_config.vlan.value_or(0);
+  stack.mtu = port.capabilities().mtu;
+  return stack;
+}
+
+std::uint16_t Wire::burst_limit(const PortCapabilities& port) {
+  const std::uint32_t bytes = port.leaves_rests ? kLeftBurstBytes : kBurstBytes;
+  return static_cast<std::uint16_t>(std::clamp<std::uint32_t>(bytes / port.mtu, 1, kBurst));
+}
+
+Wire::Wire(const Port& port, PortQueue& queue, rte_mempool* pool, const StackConfig& stack)
+    : queue_(queue),
+      pool_(pool),
+      stack_(stack),
+      burst_limit_(burst_limit(port.capabilities())),
+      // A checksum of the stack's reads all of the packet again.
+      is_read_by_core_(port.capabilities().is_read_by_core && !stack.fill_udp_checksum) {}
+
+Wire::~Wire() {
+  for (std::uint16_t i = 0; i < burst_count_; ++i) rte_pktmbuf_free(burst_[i]);
+  for (std::uint16_t i = 0; i < spares_; ++i) rte_pktmbuf_free(spare_[i]);
+}
+
+// The rest that only a link is to read, when it decrypts it. All that others may read is put into
+// the packet first: beacons and handshakes, whatever secret they name.
+const std::byte* Wire::left_out(rte_mbuf* packet, const std::byte* rest) const {
+  if (rest == nullptr) return nullptr;
+  const auto* const data = rte_pktmbuf_mtod(packet, std::byte*);
+  const auto header = load_record<FrameHeader>(data + Stack::kHeadroomBytes);
+  const bool is_data = header.kind == static_cast<std::uint8_t>(FrameKind::kData);
+  if (tap_ == nullptr && is_data && header.key_epoch != 0 && header.lane == 0 &&
+      stack_.is_known(packet_bytes(packet))) [[likely]] {
+    return rest;
+  }
+  copy_bytes(rte_pktmbuf_mtod_offset(packet, std::byte*, kSealedHeadBytes), rest,
+             rte_pktmbuf_data_len(packet) - kSealedHeadBytes);
+  return nullptr;
+}
+
+// Packets that the port refused go first, to keep the order of a link's frames.
+std::uint32_t Wire::retry_refused() {
+  if (burst_count_ == 0) return 0;
+  const std::uint16_t before = burst_count_;
+  flush();
+  return before - burst_count_;
+}
+
+std::uint32_t Wire::end_send() {
+  if (!is_sending_) return 0;
+  flush();
+  const std::uint64_t sent = statistics_.packets_sent - sent_before_;
+  if (sent != 0) {
+    queue_.publish();
+    // For the next frame, which need not wait for the answer.
+    reader_ = queue_.is_reader_far() ? FrameReader::kFarCore : FrameReader::kOtherCore;
+  }
+  return static_cast<std::uint32_t>(sent);
+}
+
+[[gnu::hot]] void Wire::send_frames(Link& link, const Stack::Destination& to, Nanos now,
+                                    std::uint32_t most) {
+  if (fill_in_place(link, to, now, most)) return;
+  const std::size_t headroom = to.headroom_bytes();
+  const FrameReader reader = is_read_by_core_ ? reader_ : FrameReader::kThisCore;
+  // Then the others get their turn.
+  for (std::uint32_t i = 0; i < most; ++i) {
+    rte_mbuf* packet = take_buffer();
+    if (packet == nullptr) return;
+    const std::span<std::byte> room = room_of(packet);
+    const std::size_t bytes = link.poll_frame(now, room.subspan(headroom), reader);
+    if (bytes == 0) {
+      spare_[spares_++] = packet;
+      return;
+    }
+    stack_.encapsulate(to, room.data(), bytes);
+    if (!add_to_burst(packet, headroom + bytes, now)) return;
+  }
+}
+
+// False when the port has packets copied instead.
+bool Wire::fill_in_place(Link& link, const Stack::Destination& to, Nanos now, std::uint32_t most) {
+  const std::size_t headroom = to.headroom_bytes();
+  for (std::uint32_t i = 0; i < most; ++i) {
+    // The first frame alone must not wait for the next one's place.
+    if (i == 1 && !link.has_work()) return true;
+    std::span<std::byte> room;
+    switch (queue_.claim(room)) {
+      case PortQueue::Claim::kReady:
+        break;
+      case PortQueue::Claim::kFull:
+        claim_full_ = true;
+        return true;
+      case PortQueue::Claim::kNotHere:
+        return false;
+    }
+    const std::size_t bytes = link.poll_frame(now, room.subspan(headroom), reader_);
+    if (bytes == 0) return true;
+    stack_.encapsulate(to, room.data(), bytes);
+    if (tap_ != nullptr) [[unlikely]]
+      tap_->on_packet(true, room.first(headroom + bytes), now);
+    queue_.commit(static_cast<std::uint32_t>(headroom + bytes));
+    ++statistics_.packets_sent;
+  }
+  return true;
+}
+
+void Wire::send_ready(PacketRing& packets, Nanos now) {
+  if (port_full_) return;
+  std::array<rte_mbuf*, kBurst> burst;
+  const auto room = static_cast<std::size_t>(burst_limit_ - burst_count_);
+  const std::uint16_t count = packets.pop(std::span(burst).first(room));
+  for (std::uint16_t i = 0; i < count; ++i) {
+    (void)add_to_burst(burst[i], rte_pktmbuf_data_len(burst[i]), now);
+  }
+}
+
+void Wire::send_own(Nanos now) {
+  while (stack_.has_packet()) {
+    rte_mbuf* packet = take_buffer();
+    if (packet == nullptr) return;
+    const std::size_t bytes = stack_.poll_packet(now, room_of(packet));
+    if (bytes == 0) {
+      spare_[spares_++] = packet;
+      return;
+    }
+    if (!add_to_burst(packet, bytes, now)) return;
+  }
+}
+
+// False when the port takes no more.
+bool Wire::add_to_burst(rte_mbuf* packet, std::size_t bytes, Nanos now) {
+  packet->data_len = static_cast<std::uint16_t>(bytes);
+  packet->pkt_len = static_cast<std::uint32_t>(bytes);
+  if (tap_ != nullptr) [[unlikely]]
+    tap_->on_packet(true, packet_bytes(packet), now);
+  burst_[burst_count_++] = packet;
+  if (burst_count_ >= burst_limit_) flush();
+  return !port_full_;
+}
+
+rte_mbuf* Wire::take_buffer() {
+  if (spares_ == 0) {
+    // A burst at a time: the buffers just freed, still warm, come back first.
+    if (rte_pktmbuf_alloc_bulk(pool_, spare_.data(), burst_limit_) != 0) {
+      ++statistics_.no_buffer;
+      is_short_ = true;
+      return nullptr;
+    }
+    spares_ = burst_limit_;
+  }
+  return spare_[--spares_];
+}
+
+// Gives the burst to the port, and keeps the refused packets in order.
+[[gnu::hot]] void Wire::flush() {
+  if (burst_count_ == 0) return;
+  if (is_read_by_core_) end_stream();
+  const std::uint16_t sent = queue_.transmit_burst({burst_.data(), burst_count_});
+  RR_CHECK(sent <= burst_count_);
+  statistics_.packets_sent += sent;
+  statistics_.packets_requeued += burst_count_ - sent;
+  std::move(burst_.begin() + sent, burst_.begin() + burst_count_, burst_.begin());
+  burst_count_ = static_cast<std::uint16_t>(burst_count_ - sent);
+  port_full_ = burst_count_ != 0;
+}
+
+}  // namespace ringroad

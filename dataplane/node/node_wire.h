@@ -1,0 +1,184 @@
+// A queue of a port as one io lcore uses it: packets in, classified by the stack; frames of links
+// and the stack's own packets out.
+//
+// Owned by that lcore. Nothing is allocated after construction. Packets come from the pool, or are
+// built in the port's memory. Those that the port refuses are kept, and go first in the next pass.
+//
+// A pass: retry_refused(), receive(); then begin_send(), send_own(), send_from() for each link that
+// has work, end_send().
+#pragma once
+
+#include <rte_mbuf.h>
+#include <rte_prefetch.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <span>
+
+#include "dataplane/core/link.h"
+#include "dataplane/net/stack.h"
+#include "dataplane/node/node.h"
+#include "drivers/port.h"
+
+struct rte_mempool;
+
+namespace ringroad {
+
+class PacketRing;
+
+// Ports may copy so many bytes of an encrypted frame, all headers. Its link reads the rest.
+inline constexpr std::uint32_t kSealedHeadBytes = Stack::kHeadroomBytes + kFrameHeaderBytes;
+
+// `index`: of the port in the configuration.
+StackConfig stack_config(const NodeConfig& config, const Port& port, std::size_t index = 0);
+
+struct WireStatistics {
+  std::uint64_t packets_received = 0, packets_sent = 0, packets_requeued = 0;
+  std::uint64_t next_hop_unresolved = 0, no_buffer = 0;
+
+  void add_to(NodeStatistics& sum) const {
+    sum.packets_received += packets_received;
+    sum.packets_sent += packets_sent;
+    sum.packets_requeued += packets_requeued;
+    sum.next_hop_unresolved += next_hop_unresolved;
+    sum.no_buffer += no_buffer;
+  }
+};
+
+inline std::span<const std::byte> packet_bytes(const rte_mbuf* packet) {
+  return {rte_pktmbuf_mtod(packet, const std::byte*), rte_pktmbuf_data_len(packet)};
+}
+
+class Wire {
+ public:
+  // `port`, `queue` and `pool` outlive it.
+  Wire(const Port& port, PortQueue& queue, rte_mempool* pool, const StackConfig& stack);
+  ~Wire();
+  Wire(const Wire&) = delete;
+  Wire& operator=(const Wire&) = delete;
+
+  std::uint32_t retry_refused();
+  // Hands each packet of a burst to take(packet, inbound, checksum, rest), which owns it then.
+  // `checksum` is the port's, of the frame. `rest`: see ReceivedFrame; of lane 0 only. Returns how
+  // many packets there were.
+  template <typename Take>
+  std::uint32_t receive(Nanos now, Take&& take);
+  // How long the port had nothing, just before this pass.
+  Nanos silence() const { return silence_; }
+  // How long a packet of this pass may have waited in the port: since a pass took all there was.
+  Nanos waited_max() const { return waited_max_; }
+
+  // False when the port still holds up earlier packets: nothing more is sent in this pass.
+  bool begin_send() {
+    claim_full_ = is_short_ = false;
+    sent_before_ = statistics_.packets_sent;
+    return is_sending_ = !port_full_;
+  }
+  void send_own(Nanos now);
+  // A link's share of a pass, in frames. A pass receives as many.
+  std::uint16_t share() const { return burst_limit_; }
+  // Sends frames of one link until it has no more, or has sent `most` of them.
+  void send_from(Link& link, Stack::Destination& to, Nanos now, std::uint32_t most) {
+    if (stack_.route(to, now) == Route::kReady) {
+      send_frames(link, to, now, most);
+    } else {
+      ++statistics_.next_hop_unresolved;
+    }
+  }
+  void send_from(Link& link, Stack::Destination& to, Nanos now) {
+    send_from(link, to, now, share());
+  }
+  // As send_from(), over a way that is known to be ready.
+  void send_frames(Link& link, const Stack::Destination& to, Nanos now, std::uint32_t most);
+  // A burst of another lcore's packets, if there is room.
+  void send_ready(PacketRing& packets, Nanos now);
+  bool is_full() const { return port_full_ || claim_full_; }
+  // Returns how many packets have left since begin_send().
+  std::uint32_t end_send();
+  // Packets or links wait for room in the port or for buffers, of which nobody gives a signal.
+  bool waits_for_room() const { return burst_count_ != 0 || claim_full_ || is_short_; }
+
+  void set_tap(PacketTap* tap) { tap_ = tap; }
+  PacketTap* tap() const { return tap_; }
+  Stack& stack() { return stack_; }
+  const Stack& stack() const { return stack_; }
+  PortQueue& queue() const { return queue_; }
+  const WireStatistics& statistics() const { return statistics_; }
+
+ private:
+  static constexpr std::uint16_t kBurst = 32;
+  // A pass receives about this much, and sends as much for each link. More would make the two ends
+  // of a link work in turns, and would push buffers out of the cache. Less would not spread the
+  // fixed cost of a pass.
+  static constexpr std::uint32_t kBurstBytes = 48 * 1024;
+  // Where links fetch one frame after the other, a burst does not have to fit the cache.
+  static constexpr std::uint32_t kLeftBurstBytes = 96 * 1024;
+
+  static std::uint16_t burst_limit(const PortCapabilities& port);
+  const std::byte* left_out(rte_mbuf* packet, const std::byte* rest) const;
+  bool fill_in_place(Link& link, const Stack::Destination& to, Nanos now, std::uint32_t most);
+  bool add_to_burst(rte_mbuf* packet, std::size_t bytes, Nanos now);
+  rte_mbuf* take_buffer();
+  void flush();
+
+  PortQueue& queue_;
+  rte_mempool* const pool_;
+  Stack stack_;
+  const std::uint16_t burst_limit_;             // packets, at most kBurst
+  const bool is_read_by_core_;                  // another one, where packets lie
+  FrameReader reader_ = FrameReader::kFarCore;  // of frames at the other end of shared memory
+  PacketTap* tap_ = nullptr;
+  WireStatistics statistics_;
+  std::uint64_t sent_before_ = 0;
+
+  Nanos quiet_since_ = kNever;  // the first of the latest passes that received nothing
+  Nanos silence_;               // before this pass
+  Nanos emptied_, waited_max_;
+
+  // Buffers taken from the pool for frames to come: a stack, so that the warmest goes out first.
+  std::array<rte_mbuf*, kBurst> spare_{};
+  std::uint16_t spares_ = 0;
+  // Packets built in this pass, or refused by the port in an earlier one.
+  std::array<rte_mbuf*, kBurst> burst_{};
+  std::uint16_t burst_count_ = 0;
+  bool is_sending_ = false;  // since begin_send()
+  bool port_full_ = false;
+  bool claim_full_ = false;  // the port had no room to build in, this pass
+  bool is_short_ = false;    // the pool had no buffer, this pass
+};
+
+template <typename Take>
+std::uint32_t Wire::receive(Nanos now, Take&& take) {
+  std::array<rte_mbuf*, kBurst> packets;
+  const std::uint16_t count = queue_.receive_burst(std::span{packets}.first(burst_limit_));
+  statistics_.packets_received += count;
+  waited_max_ = now - emptied_;
+  if (count < burst_limit_) emptied_ = now;
+  if (count == 0) {
+    quiet_since_ = std::min(quiet_since_, now);
+    return 0;
+  }
+  silence_ = quiet_since_ == kNever ? Nanos{} : now - quiet_since_;
+  quiet_since_ = kNever;
+  const std::span<const std::uint32_t> checksums = queue_.checksums();
+  const std::span<const std::byte* const> rests = queue_.rests();
+  for (std::uint16_t i = 0; i < count; ++i) {
+    // The next packet's headers arrive while this one is worked on.
+    if (i + 1 < count) rte_prefetch0(rte_pktmbuf_mtod(packets[i + 1], void*));
+    const std::span<const std::byte> packet = packet_bytes(packets[i]);
+    const std::byte* const rest = rests.empty() ? nullptr : left_out(packets[i], rests[i]);
+    if (tap_ != nullptr) [[unlikely]]
+      tap_->on_packet(false, packet, now);
+    const Inbound inbound = stack_.on_packet(packet, now);
+    // The port's checksum is of the frame if that fills the packet behind the usual headers.
+    const bool is_checked = !checksums.empty() && inbound.kind == Inbound::Kind::kFrame &&
+                            inbound.payload.data() == packet.data() + stack_.headroom_bytes() &&
+                            inbound.payload.size() == packet.size() - stack_.headroom_bytes();
+    take(packets[i], inbound, is_checked ? std::optional{checksums[i]} : std::nullopt, rest);
+  }
+  return count;
+}
+
+}  // namespace ringroad

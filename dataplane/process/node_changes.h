@@ -1,0 +1,66 @@
+// The slow thread's changes of a running node: programs, peers and lanes that come and go. The io
+// lcore may not allocate, and a link is megabytes. So the slow thread makes and destroys all of
+// them, and hands them in and out by Loop::call().
+//
+// It is a member of the node's loop, too, behind the node. There it rings the slow thread when a
+// peer or a lane is due, and lets the bells of programs end the loop's sleep.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <vector>
+
+#include "dataplane/host/host_server.h"
+#include "dataplane/loop/loop.h"
+#include "dataplane/node/node.h"
+#include "dataplane/process/control_endpoint.h"
+
+namespace ringroad {
+
+class NodeChanges final : public host::HostedNode, public Pollable {
+ public:
+  // What it points to outlives the object.
+  struct Parts {
+    Node& node;
+    Loop& loop;
+    int slow_bell = -1;  // an eventfd that the slow thread waits on
+    // Null: the node serves no programs, or no control process.
+    host::HostServer* server = nullptr;
+    ControlEndpoint* control = nullptr;
+    // Whether there are buffers for so many links and lanes.
+    std::function<bool(std::size_t links)> has_room;
+    std::function<std::uint64_t()> next_seed;  // of a link's sessions
+  };
+  explicit NodeChanges(Parts parts);
+
+  // The slow thread's, after its bell.
+  void serve(Nanos now);
+
+  void attach(std::uint16_t index, Endpoint& program) override;
+  void detach(std::uint16_t index) override;
+  BindResult bind(std::uint16_t index, MessageType type, BindMode mode) override;
+  void unbind(std::uint16_t index, MessageType type, BindMode mode) override;
+  void set_control(host::ControlChannel* channel) override;
+
+  std::uint32_t poll(Nanos now) override;
+  bool arm() override { return true; }
+  void disarm() override;
+  Nanos next_deadline() const override { return kNever; }
+  int wait_descriptor() const override;
+  void on_idle(IdlePolicy idle) override;
+
+ private:
+  void change_programs(const std::function<void()>& change);
+  bool serve_peer(Nanos now);
+  bool serve_lane(Nanos now);
+  bool has_room_for_link() const { return parts_.has_room(peers_.size() + lanes_ + 1); }
+
+  const Parts parts_;
+  std::atomic<bool> is_rung_{false};
+  // The slow thread's.
+  std::vector<NodeId> peers_;  // ascending
+  std::size_t lanes_ = 0;      // beside each link's first
+};
+
+}  // namespace ringroad

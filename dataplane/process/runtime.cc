@@ -1,0 +1,414 @@
+#include "dataplane/process/runtime.h"
+
+#include <poll.h>
+#include <pthread.h>
+#include <rte_lcore.h>
+#include <sys/eventfd.h>
+
+#include <algorithm>
+#include <atomic>
+#include <bit>
+#include <cerrno>
+#include <optional>
+#include <thread>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "dataplane/base/check.h"
+#include "dataplane/core/frame.h"
+#include "dataplane/kernels/choose.h"
+#include "dataplane/net/stack.h"
+#include "dataplane/node/lane_lcore.h"
+#include "dataplane/node/node_wire.h"
+#include "dataplane/process/control_endpoint.h"
+#include "dataplane/process/node_changes.h"
+#include "dataplane/system/clock.h"
+#include "dataplane/system/file_descriptor.h"
+#include "dataplane/system/random_seed.h"
+#include "drivers/factory.h"
+#include "hugepages/eal.h"
+#include "hugepages/mempool.h"
+
+namespace ringroad {
+namespace {
+
+constexpr Nanos kWatchInterval = milliseconds(250);
+constexpr Nanos kPortPatience = seconds(2);
+
+std::string port_mend_of(const PortConfig& port) {
+  if (!port.interface.empty()) {
+    return absl::StrFormat("port     has no link; mend: is the interface up? ip link show %s",
+                           port.interface);
+  }
+  if (port.kind != PortKind::kMemif) return "port     has no link; mend: ringroad doctor";
+  return absl::StrFormat(
+      "port     memif has no link yet: nobody answers at %s as id %d\n"
+      "         mend: start the fabric, or the other node (%s there); both ends name the same "
+      "socket and id",
+      port.socket, port.id,
+      port.role == MemifRole::kMaster ? "\"role\": \"slave\"" : "\"role\": \"master\"");
+}
+
+}  // namespace
+
+struct Runtime::Impl {
+  RuntimePlan plan;
+  std::unique_ptr<Eal> eal;
+  Mempool pool;
+  std::unique_ptr<Port> port, second_port;
+  std::unique_ptr<Node> node;
+  std::unique_ptr<host::HostServer> server;
+  std::unique_ptr<Loop> own_loop;
+  Loop* loop = nullptr;         // own_loop, or the shared one
+  std::uint32_t io_lcores = 1;  // that run this node
+  std::unique_ptr<ControlEndpoint> control;
+  std::unique_ptr<NodeChanges> changes;  // null: nothing changes, and there is no slow thread
+  // The io lcores above 0, if there are any.
+  std::unique_ptr<LcoreExchange> exchange;
+  std::vector<std::unique_ptr<LaneLcore>> lcores;
+  std::vector<std::unique_ptr<Loop>> lcore_loops;
+  std::vector<std::thread> lcore_threads;
+  std::thread slow;
+  std::atomic<bool> slow_stop{false};
+  FileDescriptor slow_bell;
+
+  // The slow thread's, once it runs.
+  std::function<void(const std::string&)> on_event;
+  std::string port_mend;                // what to say of a port that does not come up
+  std::vector<std::string> shortfalls;  // of the ports' capabilities, until they were said
+  Nanos started;
+  bool port_seen_up = false, port_complained = false, second_seen_up = false;
+  std::uint64_t links_seen_up = 0;
+
+  ~Impl() {
+    end_slow_thread();
+    if (own_loop == nullptr && loop != nullptr) leave_loop();
+    own_loop.reset();
+    changes.reset();
+    node.reset();  // lets go of the applications before the server unmaps them
+    lcore_loops.clear();
+    lcores.clear();
+    exchange.reset();
+    control.reset();
+    server.reset();
+    if (second_port) second_port->stop();
+    second_port.reset();
+    if (port) port->stop();
+    port.reset();
+    pool.reset();
+    eal.reset();
+  }
+
+  // The port computes the checksum without the headers before a frame and without the checksum
+  // behind it. Encrypted frames have none, and links read them where they came.
+  absl::StatusOr<std::unique_ptr<Port>> start_port(const NodeConfig& config, std::uint32_t index,
+                                                   std::uint32_t queues) {
+    const PortConfig& port_config = config.ports[index];
+    const bool encrypts = config.security.tls_enabled;
+    const PacketChecksum checksum{
+        .kernels = plan.kernels,
+        .is_taken = !encrypts,
+        .skip_front = static_cast<std::uint32_t>(
+            Stack::headroom_bytes(port_config.vlan.value_or(0),
+                                  port_config.address.value_or(config.local_node.bind_address))),
+        .skip_back = kChecksumBytes,
+        .head_bytes = encrypts ? kSealedHeadBytes : 0};
+    auto made = make_port(port_config, index, config.local_node.node_id, pool.get(), checksum,
+                          static_cast<std::uint16_t>(queues));
+    if (!made.ok()) return made.status();
+    if (auto status = (*made)->start(); !status.ok()) return status;
+    return made;
+  }
+
+  // The configured port, with a pool for its packets.
+  absl::Status open_port(const NodeConfig& config) {
+    auto made = create_packet_pool(absl::StrCat("packets-", config.local_node.node_id.value),
+                                   plan.memory.pools.front());
+    if (!made.ok()) return made.status();
+    pool = *std::move(made);
+    auto started_port = start_port(config, 0, io_lcores);
+    if (!started_port.ok()) return started_port.status();
+    port = *std::move(started_port);
+    return absl::OkStatus();
+  }
+
+  absl::Status start_second_port(const NodeConfig& config) {
+    if (config.ports.size() < 2 || port == nullptr) return absl::OkStatus();
+    auto made = start_port(config, 1, 1);
+    if (!made.ok()) return made.status();
+    second_port = *std::move(made);
+    return node->add_port(*second_port);
+  }
+
+  absl::Status start_host(const NodeConfig& config) {
+    host::HostServerConfig host_config = host::host_server_config(config);
+    host_config.started_config = print_started_config(config);
+    host_config.kernels = kernel_set_name(plan.kernels->set);
+    auto created = host::HostServer::create(host_config);
+    if (!created.ok()) return created.status();
+    server = *std::move(created);
+    return absl::OkStatus();
+  }
+
+  // Each has a queue of the port, as far as that has them.
+  absl::Status make_lcores(const NodeConfig& config) {
+    const std::uint32_t count = config.cpu.io_lcores;
+    if (count == 1) return absl::OkStatus();
+    exchange = std::make_unique<LcoreExchange>(count);
+    exchange->loops[0] = loop;
+    std::vector<LaneLcore*> others;
+    for (std::uint32_t i = 1; i < count; ++i) {
+      lcores.push_back(std::make_unique<LaneLcore>(config, i, *port, pool.get(), *exchange,
+                                                   monotonic_now(), second_port.get()));
+      lcore_loops.push_back(std::make_unique<Loop>(loop_options(config)));
+      exchange->loops[i] = lcore_loops.back().get();
+      if (auto status = lcore_loops.back()->add(*lcores.back()); !status.ok()) return status;
+      others.push_back(lcores.back().get());
+    }
+    node->set_lcores(*exchange, others);
+    return absl::OkStatus();
+  }
+
+  Loop::Options loop_options(const NodeConfig& config) const {
+    return {.idle = config.cpu.idle_of_io(), .spin = host::spin_on(plan.loop_cpus.size())};
+  }
+
+  void run_lcores() {
+    for (std::uint32_t i = 1; i <= lcores.size(); ++i) {
+      lcore_threads.emplace_back([this, i] {
+        run_on(plan.cpus_of(CpuRole::kIo, i));
+        pthread_setname_np(pthread_self(), absl::StrCat("rr-io-", i).c_str());
+        // For a cache of packet buffers; without one it is slower, not wrong.
+        const bool is_registered = rte_thread_register() == 0;
+        lcore_loops[i - 1]->run();
+        if (is_registered) rte_thread_unregister();
+      });
+    }
+  }
+  void stop_lcores() {
+    for (auto& other : lcore_loops) other->stop();
+    for (std::thread& thread : lcore_threads) thread.join();
+    lcore_threads.clear();
+  }
+
+  // All above the port.
+  absl::Status assemble(const NodeConfig& config, const Options& options) {
+    const Shared* const shared = options.shared;
+    Port& first_port = port != nullptr ? *port : *shared->port;
+    NodeConfig node_config = config;
+    node_config.kernels = plan.kernels;
+    node_config.cpu.io_lcores = io_lcores;
+    node =
+        std::make_unique<Node>(node_config, first_port, pool != nullptr ? pool.get() : shared->pool,
+                               options.seed != 0 ? options.seed : random_seed(), monotonic_now());
+    if (auto status = start_second_port(config); !status.ok()) return status;
+
+    on_event = options.on_event;
+    port_mend = port_mend_of(config.ports.front());
+    note_shortfall("port     ", first_port);
+    if (second_port != nullptr) note_shortfall("port 1   ", *second_port);
+    started = monotonic_now();
+    if (shared == nullptr) own_loop = std::make_unique<Loop>(loop_options(config));
+    loop = shared == nullptr ? own_loop.get() : &shared->loop;
+    if (auto status = make_lcores(node_config); !status.ok()) return status;
+    if (auto status = allow_changes(); !status.ok()) return status;
+    if (shared == nullptr) {
+      if (auto status = join_loop(); !status.ok()) return status;
+    }
+    if (shared == nullptr && plan.floating) run_on(plan.loop_cpus);
+    return absl::OkStatus();
+  }
+
+  absl::Status allow_changes() {
+    if (server == nullptr && node->config().lanes_max() == 1) return absl::OkStatus();
+    slow_bell.reset(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+    if (!slow_bell.valid()) return absl::ErrnoToStatus(errno, "eventfd");
+    if (server != nullptr) control = std::make_unique<ControlEndpoint>(*node, *loop);
+    const auto has_room = [this](std::size_t links) {
+      return has_buffers_for(node->config(), plan.memory.pools.front().buffers, links);
+    };
+    changes = std::make_unique<NodeChanges>(NodeChanges::Parts{.node = *node,
+                                                               .loop = *loop,
+                                                               .slow_bell = slow_bell.get(),
+                                                               .server = server.get(),
+                                                               .control = control.get(),
+                                                               .has_room = has_room,
+                                                               .next_seed = random_seed});
+    return absl::OkStatus();
+  }
+
+  absl::Status join_loop() {
+    if (auto status = loop->add(*node); !status.ok()) return status;
+    if (Pollable* const second = node->second_port()) {
+      if (auto status = loop->add(*second); !status.ok()) return status;
+    }
+    return changes == nullptr ? absl::OkStatus() : loop->add(*changes);
+  }
+  void leave_loop() {
+    if (changes != nullptr) loop->remove(*changes);
+    if (node == nullptr) return;
+    if (Pollable* const second = node->second_port()) loop->remove(*second);
+    loop->remove(*node);
+  }
+
+  // It changes the node, so it runs only while the owner leaves the node to the loop. A change may
+  // need passes of all io lcores. So it is the slow thread that stops the node's own loop, at its
+  // end.
+  void start_slow_thread() {
+    if (changes == nullptr) return;
+    slow = std::thread([this] {
+      run_on(plan.allowed);
+      serve();
+      if (own_loop != nullptr) own_loop->stop();
+    });
+  }
+  void stop_slow_thread() {
+    slow_stop.store(true);
+    ::eventfd_write(slow_bell.get(), 1);
+  }
+  void end_slow_thread() {
+    if (!slow.joinable()) return;
+    stop_slow_thread();
+    slow.join();
+  }
+
+  void note_shortfall(const char* name, const Port& of) {
+    const std::string& what = of.capabilities().shortfall;
+    if (!what.empty()) shortfalls.push_back(name + what);
+  }
+
+  // Ports and links that came or went since the last look.
+  void watch(Nanos now) {
+    if (!on_event) return;
+    for (const std::string& text : std::exchange(shortfalls, {})) on_event(text);
+    const bool up = node->is_port_up();
+    const std::uint64_t links = node->links_up();
+    if (up != port_seen_up) on_event(up ? "port     up" : "port     down: nothing goes in or out");
+    if (!up && !port_complained && now - started > kPortPatience) {
+      port_complained = true;
+      on_event(port_mend);
+    }
+    const bool is_second_up = node->is_second_port_up();
+    if (is_second_up != second_seen_up) {
+      on_event(is_second_up ? "port 1   up" : "port 1   down: frames take the first port");
+    }
+    second_seen_up = is_second_up;
+    for (std::uint64_t left = links ^ links_seen_up; left != 0; left &= left - 1) {
+      on_event(absl::StrFormat("link     node %d is %s", std::countr_zero(left) + 1,
+                               (links & left & -left) != 0 ? "up" : "down"));
+    }
+    port_seen_up = up;
+    links_seen_up = links;
+  }
+
+  void serve() {
+    for (;;) {
+      eventfd_t rung = 0;
+      (void)::eventfd_read(slow_bell.get(), &rung);
+      if (slow_stop.load()) return;
+      const Nanos now = monotonic_now();
+      watch(now);
+      changes->serve(now);
+      Nanos wait = kWatchInterval;
+      pollfd waits[2] = {{slow_bell.get(), POLLIN, 0}, {-1, POLLIN, 0}};
+      if (server != nullptr) {
+        if (server->service(now) != 0) continue;
+        waits[1].fd = server->wait_descriptor();
+        wait = std::min(server->next_deadline() - now, wait);
+      }
+      const int wait_ms = static_cast<int>(std::max<std::int64_t>(0, wait.count) / 1'000'000 + 1);
+      (void)::poll(waits, 2, wait_ms);
+    }
+  }
+};
+
+absl::StatusOr<std::unique_ptr<Runtime>> Runtime::create(const NodeConfig& config,
+                                                         const Options& options) {
+  if (auto status = check_fips(config); !status.ok()) return status;
+  const Shared* const shared = options.shared;
+  auto impl = std::make_unique<Impl>();
+  std::optional<HugepageTurn> turn;
+  if (shared == nullptr) {
+    turn.emplace();
+    auto plan = plan_runtime(config);
+    if (!plan.ok()) return plan.status();
+    if (!plan->lack.ok()) return plan->lack;
+    impl->plan = *std::move(plan);
+    // /cpu/io and /cpu/io_lcores planned CPUs in the first release, and one lcore ran. So it stays.
+    if (config.dataplane.io_lcores) impl->io_lcores = impl->plan.io_lcores();
+  } else {
+    impl->plan = shared->plan;
+    impl->plan.memory = plan_memory(config, impl->plan.cpus);
+    auto kernels = kernels_for(config);
+    if (!kernels.ok()) return kernels.status();
+    impl->plan.kernels = *kernels;
+  }
+
+  // The socket first: a name that is taken is the commonest mistake, and the cheapest to find.
+  if (options.applications) {
+    if (auto status = impl->start_host(config); !status.ok()) return status;
+  }
+  if (shared == nullptr) {
+    auto eal = Eal::start(impl->plan.eal_arguments);
+    if (!eal.ok()) return eal.status();
+    impl->eal = *std::move(eal);
+    turn.reset();
+  }
+  if (shared == nullptr || shared->port == nullptr) {
+    if (auto status = impl->open_port(config); !status.ok()) return status;
+  }
+  if (auto status = impl->assemble(config, options); !status.ok()) return status;
+  return std::unique_ptr<Runtime>(new Runtime(std::move(impl)));
+}
+
+Runtime::Runtime(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Runtime::~Runtime() = default;
+void Runtime::run() {
+  impl_->run_lcores();
+  impl_->start_slow_thread();
+  impl_->loop->run();
+  RR_CHECK(impl_->changes == nullptr || impl_->slow_stop.load());  // only stop() ends it
+  impl_->stop_lcores();
+  close();
+}
+void Runtime::close() {
+  impl_->end_slow_thread();
+  impl_->node->close(monotonic_now());
+}
+absl::Status Runtime::join() {
+  const absl::Status joined = impl_->join_loop();
+  if (joined.ok()) impl_->start_slow_thread();
+  return joined;
+}
+void Runtime::leave() {
+  impl_->end_slow_thread();
+  impl_->leave_loop();
+}
+bool Runtime::report(NodeReport& out) {
+  return impl_->loop->call(
+      [&] {
+        impl_->node->report(out);
+        out.loops.front() = impl_->loop->report();
+        out.idle = impl_->loop->idle();
+      },
+      seconds(1));
+}
+bool Runtime::finish_messages() {
+  bool is_done = true;
+  const auto leave = [&] {
+    impl_->node->leave();
+    is_done = impl_->node->has_left();
+  };
+  return !impl_->loop->call(leave, seconds(1)) || is_done;
+}
+void Runtime::stop() {
+  if (impl_->changes != nullptr) return impl_->stop_slow_thread();
+  impl_->loop->stop();
+}
+Node& Runtime::node() { return *impl_->node; }
+Loop& Runtime::loop() { return *impl_->loop; }
+rte_mempool* Runtime::pool() { return impl_->pool.get(); }
+const RuntimePlan& Runtime::plan() const { return impl_->plan; }
+
+}  // namespace ringroad

@@ -1,0 +1,185 @@
+#include "dataplane/process/runtime_plan.h"
+
+#include <linux/capability.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "dataplane/aead/fips.h"
+#include "dataplane/kernels/choose.h"
+#include "dataplane/system/interface_speed.h"
+#include "dataplane/system/secret_memory.h"
+#include "drivers/card.h"
+#include "drivers/factory.h"
+#include "hugepages/eal.h"
+
+namespace ringroad {
+namespace {
+
+const char* describe(IdlePolicy idle) {
+  return idle == IdlePolicy::kPoll ? "poll: never sleeps; for a dedicated CPU"
+                                   : "adaptive: sleeps when idle, until it is woken";
+}
+
+std::uint64_t speed_of(const PortConfig& port) {
+  if (port.kind != PortKind::kNic) return interface_speed(port.interface);
+  const auto card = find_card(port.device);
+  if (!card.ok()) return 0;
+  const std::uint64_t speed = card_speed(*card);
+  return speed != 0 ? speed : card_speed_max(*card);
+}
+
+// Linux tells them only to processes with CAP_SYS_ADMIN (proc_pid_pagemap(5)).
+bool may_know_physical_addresses() {
+  __user_cap_header_struct header{.version = _LINUX_CAPABILITY_VERSION_3, .pid = 0};
+  __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3]{};
+  if (::syscall(SYS_capget, &header, sets) != 0) return true;  // EAL finds out
+  return (sets[0].effective & (1u << CAP_SYS_ADMIN)) != 0;
+}
+
+// An error when a card cannot be driven. With too little memory, the plan says so and has none.
+absl::Status plan_eal(const NodeConfig& config, std::span<const PortConfig> ports,
+                      std::span<const MemoryDemand> demands, RuntimePlan& plan) {
+  const auto cards = cards_of(ports);
+  if (!cards.ok()) return cards.status();
+  std::vector<std::string> addresses;
+  bool by_physical_address = false;
+  for (const Card& card : *cards) {
+    addresses.push_back(card.address);
+    if (!card.takes_physical_addresses()) continue;
+    if (!may_know_physical_addresses()) {
+      return absl::PermissionDeniedError(absl::StrCat(
+          "port nic: no IOMMU translates for ", card.address,
+          ", which therefore needs root's rights (CAP_SYS_ADMIN); mend: ",
+          card.has_iommu ? absl::StrCat("sudo ringroad port bind ", card.address)
+                         : "run it as root; under systemd, add the drop-in of drivers/README.md"));
+    }
+    by_physical_address = true;
+    if (plan.mode.mode == MemoryMode::kHuge) continue;
+    plan.lack = absl::FailedPreconditionError(
+        absl::StrCat("port nic: no IOMMU translates for ", card.address,
+                     ", which therefore needs hugepages; ", plan.mode.reason));
+    return absl::OkStatus();
+  }
+  plan.eal_arguments = derive_eal_arguments(plan.cpus, plan.mode.mode, demands, config.eal_extra,
+                                            addresses, by_physical_address);
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::StatusOr<const Kernels*> kernels_for(const NodeConfig& config, const std::string& file) {
+  const KernelsWish wish = kernels_wish(config.dataplane.kernels);
+  const bool is_in_file = wish.source != kKernelsVariable && !file.empty();
+  return choose_kernels(wish.wanted,
+                        is_in_file ? absl::StrCat(file, ": ", wish.source) : wish.source);
+}
+
+absl::StatusOr<RuntimePlan> plan_runtime(const NodeConfig& given,
+                                         std::span<const NodeConfig> others) {
+  RuntimePlan plan;
+  NodeConfig config = given;
+  auto kernels = kernels_for(config);
+  if (!kernels.ok()) return kernels.status();
+  plan.kernels = *kernels;
+  auto topology = read_topology();
+  if (!topology.ok()) return topology.status();
+  plan.topology = *std::move(topology);
+  auto allowed = allowed_cpus();
+  if (!allowed.ok()) return allowed.status();
+  plan.allowed = *std::move(allowed);
+  const bool is_auto = config.dataplane.io_lcores == LcoreCount{} && config.cpu.io.empty();
+  if (is_auto && config.cpu.io_lcores == 1) {
+    config.cpu.io_lcores =
+        suggest_io_lcores(plan.topology, plan.allowed, speed_of(config.ports.front()));
+  }
+  // Nodes that share a process share its one io lcore.
+  if (!others.empty()) config.cpu.io_lcores = 1;
+  const auto takes_part = [](const NodeConfig& node) { return !node.consensus.directory.empty(); };
+  const bool has_consensus = takes_part(config) || std::ranges::any_of(others, takes_part);
+  auto cpus = plan_cpus(plan.topology, plan.allowed, config.cpu,
+                        {.consensus = has_consensus, .control = true, .background = has_consensus});
+  if (!cpus.ok()) return cpus.status();
+  plan.cpus = *std::move(cpus);
+  plan.floating = config.cpu.idle_of_io() == IdlePolicy::kAdaptive && config.cpu.io.empty();
+  plan.loop_cpus = floating_cpus(plan.topology, plan.allowed, plan.cpus);
+  plan.pins_consensus = has_consensus && (config.cpu.consensus.has_value() ||
+                                          config.cpu.idle_of_consensus() == IdlePolicy::kPoll);
+  plan.memory = plan_memory(config, plan.cpus);
+  std::vector<MemoryDemand> demands = memory_demands(plan.memory);
+  for (const NodeConfig& other : others) {  // on the same NUMA nodes: those of the loop's CPUs
+    const std::vector<MemoryDemand> more = memory_demands(plan_memory(other, plan.cpus));
+    for (std::size_t i = 0; i < demands.size(); ++i) demands[i].bytes += more[i].bytes;
+  }
+  auto offer = read_memory_offer();
+  if (!offer.ok()) return offer.status();
+  auto mode = choose_memory_mode(config.memory.mode, demands, *offer);
+  if (!mode.ok()) {
+    plan.lack = mode.status();
+    return plan;
+  }
+  plan.mode = *std::move(mode);
+  std::vector<PortConfig> ports = config.ports;
+  for (const NodeConfig& other : others) {
+    ports.insert(ports.end(), other.ports.begin(), other.ports.end());
+  }
+  if (auto status = plan_eal(config, ports, demands, plan); !status.ok()) return status;
+  return plan;
+}
+
+std::uint32_t RuntimePlan::io_lcores() const {
+  return static_cast<std::uint32_t>(
+      std::ranges::count(cpus.placements, CpuRole::kIo, &Placement::role));
+}
+
+std::vector<std::uint32_t> RuntimePlan::cpus_of(CpuRole role, std::uint32_t index) const {
+  if (!floating || (pins_consensus && role == CpuRole::kConsensus)) {
+    for (const Placement& placement : cpus.placements) {
+      if (placement.role == role && placement.index == index) return {placement.cpu};
+    }
+  }
+  return role == CpuRole::kIo || role == CpuRole::kConsensus ? loop_cpus : allowed;
+}
+
+std::string describe(const RuntimePlan& plan, const NodeConfig& config) {
+  std::string text = absl::StrCat("machine  ", describe(plan.topology), "\n");
+  if (plan.floating) {
+    absl::StrAppend(&text, "CPUs     loops", plan.pins_consensus ? " but consensus" : "",
+                    " float over CPUs ", absl::StrJoin(plan.loop_cpus, ","),
+                    ", which they share with every process there, and sleep when idle\n"
+                    "         (adaptive); name /cpu/io to pin them, or use \"idle\": \"poll\":\n");
+  }
+  absl::StrAppend(&text, describe(plan.cpus, plan.topology));
+  absl::StrAppend(&text, "memory   ", plan.lack.ok() ? plan.mode.reason : "there is not enough",
+                  "\n", describe(plan.memory));
+  absl::StrAppend(&text, "kernels  ",
+                  describe(*plan.kernels, kernels_wish(config.dataplane.kernels)), "\n");
+  absl::StrAppend(&text, "idle     io ", describe(config.cpu.idle_of_io()), "\n");
+  if (std::ranges::count(plan.cpus.placements, CpuRole::kConsensus, &Placement::role) > 0) {
+    absl::StrAppend(&text, "         consensus ", describe(config.cpu.idle_of_consensus()), "\n");
+  }
+  return text;
+}
+
+absl::Status check_fips(const NodeConfig& config) {
+  const std::string fault = config.security.fips ? use_fips_alone() : "";
+  if (fault.empty()) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat("/security/tls/fips: ", fault));
+}
+
+std::string describe_security(const NodeConfig& config) {
+  if (!config.security.tls_enabled) {
+    return "WARNING  plain: frames are NOT encrypted (/security/tls/enabled is false)\n";
+  }
+  std::string text = "security frames are encrypted, once control processes have agreed on keys\n";
+  if (!can_protect_more()) {
+    text +=
+        "WARNING  secrets may reach the swap disk: no more memory can be locked; mend: ulimit -l\n";
+  }
+  return text;
+}
+
+}  // namespace ringroad

@@ -1,0 +1,288 @@
+#!/usr/bin/env python3
+"""Writes the manual's two reference pages from their sources.
+
+  configuration-keys.md   from dataplane/config/ringroad.schema.json
+  errors.md               from dist_net.h and dist_registry.h, and ADVICE in this script
+"""
+import argparse
+import json
+import pathlib
+import re
+import sys
+import typing
+
+Schema = dict[str, typing.Any]
+
+TREE = pathlib.Path(__file__).resolve().parents[2]
+SCRIPT = "tools/manual/generate.py"
+
+KEYS_OPENING = f"""# Configuration keys
+
+`{SCRIPT}` writes this page from the [schema](../../dataplane/config/ringroad.schema.json).
+[Configuration](configuration.md) has complete files.
+
+- A key is a JSON pointer, as in error messages. `N` is an index in a list, from 0.
+- "Restart" names the process that must restart before a change takes effect.
+  [`ringroad config apply`](configuration.md#changing-the-configuration) changes all other keys
+  while the node runs.
+- Only root and the user of the control process may change keys that are marked "owner only".
+- A socket's path can also be `@name`, for an abstract socket.
+"""
+
+ERRORS_OPENING = f"""# Errors of the C API
+
+`{SCRIPT}` writes this page from [dist_net.h](../../dataplane/client/dist_net.h) and
+[dist_registry.h](../../dataplane/client/dist_registry.h). Later releases can add values, so expect
+unknown ones.
+
+| retry | means |
+|---|---|
+| yes | Nothing was done. The same call can succeed later. |
+| no | The same call fails again until you change something. |
+| with care | It may have been done. Find out first, or repeat only what does no harm twice. |
+"""
+
+# Heading, header, enumeration, and the text above its table.
+ENUMERATIONS = [
+    ("Errors", "dist_net.h", "dist_net_error_t",
+     "`dist_net_last_error()` has the text of the thread's last error. The functions of\n"
+     "`load_balancer.h` and `service_discovery.h` return these errors, too."),
+    ("Why a call would block", "dist_net.h", "dist_net_reason_t",
+     "After `DIST_NET_WOULD_BLOCK`, `dist_net_error_details()` has the reason, node and priority."),
+    ("Outcomes of messages", "dist_net.h", "dist_net_outcome_t",
+     "Each accepted message has one outcome. `DIST_NET_WANT_OUTCOME` asks for a report of it."),
+    ("Errors of the registry", "dist_registry.h", "dist_registry_error_t",
+     "`dist_registry_strerror()` has the text. Within a call's timeout, the library itself\n"
+     "waits for a leader, reconnects, and repeats the request. You can always repeat a read."),
+]
+
+YES, NO, CARE = "yes", "no", "with care"
+# Whether a retry helps, and what to do. It has every constant of ENUMERATIONS whose value is not 0.
+ADVICE = {
+    "DIST_NET_WOULD_BLOCK": (YES, "For a message, call `dist_net_wait()` first, or use "
+                                  "`dist_net_send_within()`. For a proposal, a service or a "
+                                  "signature, pause."),
+    "DIST_NET_INVALID_ARGUMENT": (NO, "Correct the call."),
+    "DIST_NET_NOT_STARTED": (NO, "Call `dist_net_init()` and `dist_net_start()` first."),
+    "DIST_NET_ALREADY_STARTED": (NO, "Call `dist_net_stop()`, or `dist_net_open()` for a second "
+                                     "context."),
+    "DIST_NET_DISCONNECTED": (CARE, "Call `dist_net_reconnect()`. A proposal may be in the log. "
+                                    "A forked child opens its own context."),
+    "DIST_NET_NO_SUCH_NODE": (NO, "Check the id. A node that is still to be discovered, or a "
+                                  "service, can appear later."),
+    "DIST_NET_NOT_CONNECTED": (YES, "Wait for the link, or choose another node. For a proposal "
+                                    "or a service, wait for a majority. A node that is drained, "
+                                    "or no member, also refuses proposals so."),
+    "DIST_NET_TOO_LARGE": (NO, "Split the data. For messages, see `/limits/message_bytes_max`."),
+    "DIST_NET_BAD_PRIORITY": (NO, "Use a priority from 1 to 7."),
+    "DIST_NET_TYPE_TAKEN": (NO, "Use another type, or let all programs bind it as shared. The "
+                                "text names the program."),
+    "DIST_NET_LIMIT_REACHED": (NO, "Close contexts or channels, or unbind types. See "
+                                   "`/limits/applications_max`."),
+    "DIST_NET_NO_MEMORY": (NO, "Free memory or file descriptors."),
+    "DIST_NET_CONFIGURATION": (NO, "Correct the path, the node id or the address. Signing needs a "
+                                   "node with a certificate."),
+    "DIST_NET_UNAVAILABLE": (CARE, "Start the node, or wait for its restart. \"Permission "
+                                   "denied\" means that the user is not in `/host/group`. "
+                                   "Services, balancing and signatures also need the control "
+                                   "process; services need consensus. If control hung up, a "
+                                   "service may be registered. Registering again does no harm."),
+    "DIST_NET_VERSION": (NO, "Use library and node of one release "
+                             "([compatibility](compatibility.md))."),
+    "DIST_NET_TIMEOUT": (CARE, "A proposal or a service's registration may still take effect. "
+                               "After a wait, no event came."),
+    "DIST_NET_NO_CONSENSUS": (CARE, "Use a node with working consensus. A proposal may be in the "
+                                    "log. For balancing, wait for a majority."),
+    "DIST_NET_NO_SUCH_PROGRAM": (NO, "Start that program with its name and "
+                                     "`DIST_NET_ACCEPT_LOCAL`. For a service: this program has "
+                                     "not registered it."),
+    "DIST_NET_NAME_TAKEN": (NO, "Choose another name for the program or the service."),
+    "DIST_NET_DENIED": (NO, "Join the group that `/control/group` names."),
+    "DIST_NET_BAD_SIGNATURE": (NO, "Do not trust the data."),
+
+    "DIST_NET_REASON_RING": (YES, "Wait."),
+    "DIST_NET_REASON_ARENA": (YES, "Commit or abandon claims, and wait. See "
+                                   "`/limits/application_arena_bytes`."),
+    "DIST_NET_REASON_UNRESOLVED": (YES, "Wait until earlier messages have their outcome."),
+    "DIST_NET_REASON_QUOTA_MESSAGES": (YES, "Wait. See `/limits/application_quota_percent`."),
+    "DIST_NET_REASON_QUOTA_BYTES": (YES, "Wait. See `/limits/application_quota_percent`."),
+    "DIST_NET_REASON_OUTCOMES": (NO, "Call `dist_net_poll_outcomes()` first."),
+    "DIST_NET_REASON_QUEUE": (YES, "Wait. See `/limits/queue_messages`."),
+    "DIST_NET_REASON_MESSAGE_CREDIT": (YES, "Wait. Look at the programs of that node, and at its "
+                                            "`/limits/window_messages`."),
+    "DIST_NET_REASON_BYTE_CREDIT": (YES, "Wait. Look at the programs of that node, and at its "
+                                         "`/limits/window_bytes_max`."),
+    "DIST_NET_REASON_FLIGHT": (YES, "Wait. Look for losses in `ringroad link show`, and see "
+                                    "`/limits/flight_frames`."),
+    "DIST_NET_REASON_LOCAL": (YES, "Wait until the other program releases messages."),
+    "DIST_NET_REASON_DELAY": (YES, "Wait."),
+    "DIST_NET_REASON_RECEIVER": (YES, "Wait. `ringroad cluster status` names the program."),
+
+    "DIST_NET_DELIVERED": (NO, "Nothing. Only a reply proves that the program has processed it."),
+    "DIST_NET_NOT_SENT": (YES, "Send it again. The report's `error` may have the reason."),
+    "DIST_NET_NO_RECEIVER": (YES, "Send it again when a program has bound the type."),
+    "DIST_NET_UNKNOWN": (CARE, "Send it again only if the receiver recognizes duplicates."),
+
+    "DIST_REGISTRY_NOT_FOUND": (NO, "Watch the key if you wait for it."),
+    "DIST_REGISTRY_COMPARE_FAILED": (NO, "Read the key again, and compare with that."),
+    "DIST_REGISTRY_COMPACTED": (NO, "Read the keys again, and watch from there. In the log, go on "
+                                    "behind `compacted`."),
+    "DIST_REGISTRY_LEASE_UNKNOWN": (NO, "Get a new lease, and put its keys again."),
+    "DIST_REGISTRY_SESSION_UNKNOWN": (CARE, "Read the key to see whether it was written."),
+    "DIST_REGISTRY_TOO_LARGE": (NO, "Shorten the key, or split the value."),
+    "DIST_REGISTRY_NO_ROOM": (NO, "`dist_registry_reason()` names the limit and who uses it."),
+    "DIST_REGISTRY_BAD_REQUEST": (NO, "Correct the request."),
+    "DIST_REGISTRY_UNSUPPORTED": (NO, "Upgrade all members first."),
+    "DIST_REGISTRY_NO_LEADER": (YES, "If it lasts, look at `ringroad cluster status`."),
+    "DIST_REGISTRY_NO_QUORUM": (YES, "Wait for the other voters, or ask another node."),
+    "DIST_REGISTRY_LOG_FULL": (YES, "Pause first."),
+    "DIST_REGISTRY_TIMED_OUT": (CARE, "A compare and swap by revision succeeds at most once. If "
+                                      "its repetition fails to compare, read the key: the first "
+                                      "call may have written it. A repeated append can be in the "
+                                      "log twice."),
+    "DIST_REGISTRY_NOT_MEMBER": (NO, "Ask another node, or add this one: `ringroad cluster add`."),
+    "DIST_REGISTRY_STOPPED": (CARE, "Ask another node. `ringroad raft status` has the cause."),
+    "DIST_REGISTRY_DISCONNECTED": (CARE, "Keep the handle: the next call reconnects."),
+    "DIST_REGISTRY_INVALID_ARGUMENT": (NO, "Look for a null pointer or a number out of range."),
+    "DIST_REGISTRY_NO_CONSENSUS": (NO, "Set `/consensus/directory`, or ask another node."),
+    "DIST_REGISTRY_NO_MEMORY": (NO, "Free memory in the program."),
+    "DIST_REGISTRY_BUSY": (YES, "Pause first."),
+    "DIST_REGISTRY_TRANSFERRING": (YES, "Pause first."),
+    "DIST_REGISTRY_DRAINING": (NO, "Ask another node, or run `ringroad node undrain`."),
+    "DIST_REGISTRY_NOT_VOTER": (NO, "Name a voter, or run `ringroad cluster promote` first."),
+    "DIST_REGISTRY_OTHER_VERSION": (NO, "Use library and node of one release."),
+    "DIST_REGISTRY_OTHER_CHANGE": (YES, "Wait until that change is done."),
+    "DIST_REGISTRY_LOSES_QUORUM": (NO, "Start the voters that are down first."),
+}
+
+RESTARTS = {"": "no", "ringroad-dataplane": "dataplane", "ringroad-control": "control",
+            "ringroad-dataplane and ringroad-control": "both"}
+
+
+class SourceError(Exception):
+    """A source has something that this script does not know."""
+
+
+def table(heads: list[str], rows: typing.Iterable[list[str]]) -> str:
+    def line(cells: list[str]) -> str:
+        return "| " + " | ".join(re.sub(r"([|<])", r"\\\1", cell) for cell in cells) + " |\n"
+
+    return line(heads) + "|---" * len(heads) + "|\n" + "".join(map(line, rows))
+
+
+def literal(value: object) -> str:
+    return f"`{json.dumps(value)}`"
+
+
+def resolve(key: Schema, root: Schema) -> Schema:
+    """A key's own words replace those of the definition that it refers to."""
+    return root["definitions"][key["$ref"].split("/")[-1]] | key if "$ref" in key else key
+
+
+def values_of(key: Schema, root: Schema) -> str:
+    """Type and range."""
+    if "enum" in key:
+        numbers = [value for value in key["enum"] if isinstance(value, int)]
+        words = [literal(value) for value in key["enum"] if value not in numbers]
+        return ", ".join(words + ([f"{min(numbers)} to {max(numbers)}"] if numbers else []))
+    if key["type"] == "integer":
+        return f"integer, {key['minimum']:,} to {key['maximum']:,}"
+    if key["type"] == "array":
+        item = values_of(resolve(key["items"], root), root)
+        return f"list of {key.get('minItems', 0)} to {key['maxItems']} items: {item}"
+    if key["type"] == "string" and "$ref" in key:  # a definition's examples fit only some keys
+        return f"string: {key['title']}"
+    if key["type"] == "string":
+        like = f", like {literal(key['examples'][0])}" if "examples" in key else ""
+        return f"string of up to {key['maxLength']:,} characters{like}"
+    return str(key["type"])
+
+
+def key_rows(pointer: str, key: Schema, parent: Schema, root: Schema) -> typing.Iterator[list[str]]:
+    """The row of a key, and those of the keys inside. They inherit its x-restart and
+    x-owner-only."""
+    key = {name: parent[name] for name in ("x-restart", "x-owner-only") if name in parent} | key
+    title = key.get("title", "")
+    key = resolve(key, root)
+    if key["type"] != "object":
+        text = (title and f"{title[0].upper()}{title[1:]}. ") + key.get("description", "")
+        text, *told = re.split(r" ?Default: (.*)\.$", text)
+        default = literal(key["default"]) if "default" in key else told[0] if told else ""
+        if pointer.split("/")[-1] in parent.get("required", []):
+            default = "required"
+        restart = RESTARTS[key["x-restart"]] + ("; owner only" if key.get("x-owner-only") else "")
+        yield [f"`{pointer}`", values_of(key, root), default, restart, text.strip()]
+    elif "description" in key:
+        yield [f"`{pointer}`", "object", "", "", key["description"]]
+    if key["type"] == "array":
+        pointer, key = pointer + "/N", key | key["items"]
+    for name, inner in key.get("properties", {}).items():
+        yield from key_rows(f"{pointer}/{name}", inner, key, root)
+
+
+def keys_page(tree: pathlib.Path) -> str:
+    root = json.loads((tree / "dataplane/config/ringroad.schema.json").read_text("utf-8"))
+    heads = ["key", "type and range", "default", "restart", "meaning"]
+    return KEYS_OPENING + "".join(
+        f"\n## `/{name}`\n\n" + table(heads, key_rows(f"/{name}", key, root, root))
+        for name, key in root["properties"].items())
+
+
+def constants(header: str, enumeration: str) -> typing.Iterator[tuple[str, str, str]]:
+    """Name, value and comment of each constant but 0. Without a comment, the name has to do."""
+    found = re.search(rf"typedef enum {{([^}}]*)}} {enumeration};", header)
+    if not found:
+        raise SourceError(f"no header has the enumeration {enumeration}")
+    for name, value, comment in re.findall(r"^ +(DIST_\w+)(?: = ([^,\s]+))?,? *(?:/\*(.*?)\*/)?",
+                                           found[1], re.M | re.S):
+        if value != "0":
+            words = comment.split() or name.lower().split("_")[2:]
+            yield name, value, " ".join(words)
+
+
+def errors_page(tree: pathlib.Path) -> str:
+    found = {name: list(constants((tree / "dataplane/client" / header).read_text("utf-8"), name))
+             for _, header, name, _ in ENUMERATIONS}
+    names = {name for rows in found.values() for name, _, _ in rows}
+    if differing := sorted(names ^ ADVICE.keys()):
+        raise SourceError(f"the headers and ADVICE differ in {', '.join(differing)}; "
+                          f"mend: give ADVICE in {SCRIPT} one entry for each constant")
+    heads = ["constant", "value", "cause", "retry", "what to do"]
+    return ERRORS_OPENING + "".join(
+        f"\n## {heading}\n\n{text}\n\n" + table(
+            heads, ([f"`{name}`", value, cause, *ADVICE[name]]
+                    for name, value, cause in found[enumeration]))
+        for heading, _, enumeration, text in ENUMERATIONS)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
+        epilog="Exit codes: 0 done, 1 a page is outdated or a source is wrong, 2 wrong usage.")
+    parser.add_argument("--check", action="store_true",
+                        help="write nothing; fail if a page is outdated")
+    parser.add_argument("--tree", type=pathlib.Path, default=TREE, metavar="DIR",
+                        help="the source tree (default: the one that holds this script)")
+    options = parser.parse_args()
+    try:
+        pages = {"configuration-keys.md": keys_page(options.tree),
+                 "errors.md": errors_page(options.tree)}
+    except (OSError, SourceError) as error:
+        print(f"{SCRIPT}: {error}", file=sys.stderr)
+        return 1
+    code = 0
+    for name, text in pages.items():
+        path = options.tree / "tools/manual" / name
+        if path.exists() and path.read_text("utf-8") == text:
+            continue
+        if options.check:
+            print(f"tools/manual/{name} is outdated; mend: run {SCRIPT}", file=sys.stderr)
+            code = 1
+        else:
+            path.write_text(text, "utf-8")
+            print(f"wrote tools/manual/{name}")
+    return code
+
+
+if __name__ == "__main__":
+    sys.exit(main())
