@@ -30,12 +30,9 @@ using namespace ringroad;
 constexpr int kFailed = 1;
 constexpr int kUsage = 2;
 
-// The loop has ended, so it cannot report.
 void print_end(Runtime& runtime) {
   NodeReport report;
-  runtime.node().report(report);
-  report.loops.front() = runtime.loop().report();
-  std::cerr << describe(report);
+  if (runtime.report(report)) std::cerr << describe(report);
 }
 
 // "node 1 (demo): 2 of 3 links up", as systemctl status shows it.

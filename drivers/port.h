@@ -30,6 +30,7 @@ struct PortCapabilities {
   bool shared_memory = false;         // never leaves the machine
   bool leaves_rests = false;          // of long packets: see PortQueue::rests()
   bool is_read_by_core = false;       // another core reads packets where they lie, and no card
+  bool is_relayed = false;            // its packets pass another io lcore, which wakes this one
   std::uint64_t link_bits_per_s = 0;  // 0: not known or not meaningful
   // Settings of the configuration that the device lacks, in words. Empty: it has all.
   std::string shortfall;

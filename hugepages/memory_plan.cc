@@ -53,11 +53,11 @@ std::uint32_t derive_buffers(const NodeConfig& config, std::uint32_t loops) {
   // Peers that come while the node runs need a quarter: has_buffers_for().
   const std::uint64_t links_to_come = (config.peers_planned() + 3) / 4;
   count += config.limits.held_frames * std::max(links, links_to_come);
-  // A further lane is made as long as a quarter of that is there for it: has_buffers_for().
-  count += config.limits.held_frames * links * (config.lanes_max() - 1) / 4;
+  // A quarter of that for each further lane: they seldom all keep many.
+  count += config.limits.held_frames * links * (config.lanes() - 1) / 4;
   // Packets handed from lcore to lcore: a full ring to each one and another from it. More are full
   // only while several lcores stand still. And packets in the inboxes of programs that do not read
-  // (dataplane/node/program_inbox.h).
+  // (dataplane/lanes/program_inbox.h).
   if (loops > 1) {
     count += std::uint64_t{2} * kLcoreRingPackets * loops;
     count +=
@@ -107,7 +107,7 @@ MemoryPlan plan_memory(const NodeConfig& config, const CpuPlan& cpus, const Memo
   plan.base = sizes.base;
   plan.per_link = link_bytes(config.limits, sizes);
   plan.links = static_cast<std::uint32_t>(config.cluster_nodes.size());
-  plan.lanes_max = config.lanes_max();
+  plan.lanes = config.lanes();
   if (!config.consensus.directory.empty()) {
     plan.consensus =
         sizes.consensus_base + sizes.consensus_messages * config.limits.message_bytes_max;
@@ -156,6 +156,9 @@ std::string describe(const MemoryPlan& plan) {
   line("base", "program, stacks, tables", plan.base);
   line("links", absl::StrFormat("%s x %s", plural(plan.links, "link"), megabytes(plan.per_link)),
        plan.per_link * plan.links);
+  if (plan.lanes > 1) {
+    line("lanes", absl::StrFormat("%u more a link", plan.lanes - 1), plan.lane_bytes());
+  }
   if (plan.consensus > 0) line("consensus", "without its log and keys", plan.consensus);
   for (const PoolPlan& pool : plan.pools) {
     line("buffers",
@@ -164,10 +167,6 @@ std::string describe(const MemoryPlan& plan) {
          pool.bytes + plan.eal_bytes_per_pool_node);
   }
   line("at start", "", plan.start_bytes());
-  if (plan.lanes_max > 1) {
-    line("lanes", absl::StrFormat("at most %u more a link, under load", plan.lanes_max - 1),
-         plan.lane_bytes());
-  }
   line("applications",
        absl::StrFormat("%s each, at most %u", megabytes(plan.per_application),
                        plan.applications_max),

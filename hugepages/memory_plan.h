@@ -66,7 +66,7 @@ struct MemoryPlan {
   std::uint64_t base = 0;
   std::uint64_t per_link = 0;
   std::uint32_t links = 0;
-  std::uint32_t lanes_max = 1;                // of a link; all but two come under load
+  std::uint32_t lanes = 1;                    // of each link
   std::uint64_t consensus = 0;                // without log and keys; 0: none here
   std::uint64_t consensus_log = 0;            // at most, when this node leads
   std::uint64_t consensus_state = 0;          // at most, when the registry is full
@@ -75,15 +75,14 @@ struct MemoryPlan {
   std::uint64_t per_application = 0;
   std::uint32_t applications_max = 0;
 
+  // Memory of all further lanes. Each takes as much as a link.
+  std::uint64_t lane_bytes() const { return per_link * links * (lanes - 1); }
   // From the start on, without applications.
-  std::uint64_t node_bytes() const { return base + per_link * links + consensus; }
+  std::uint64_t node_bytes() const { return base + per_link * links + lane_bytes() + consensus; }
   std::uint64_t buffer_bytes() const;
   std::uint64_t start_bytes() const { return node_bytes() + buffer_bytes(); }
-  // Memory of all further lanes. Each takes as much as a link.
-  std::uint64_t lane_bytes() const { return per_link * links * (lanes_max - 1); }
   std::uint64_t most_bytes() const {
-    return start_bytes() + lane_bytes() + consensus_log + consensus_state +
-           per_application * applications_max;
+    return start_bytes() + consensus_log + consensus_state + per_application * applications_max;
   }
 };
 

@@ -23,7 +23,7 @@ PAIR_CPUS = ("--cpu-a", cpu(0), "--cpu-b", cpu(1))
 LOCAL_CPUS = ("--cpu-sender", cpu(0), "--cpu-receiver", cpu(1))
 MEMIF = "memif, shared memory, jumbo frames; one CPU a node"
 ONE_CPU = "one CPU, no port"
-SINGLE = ("--single", "--size", 64, "--cpu", cpu(0))
+SINGLE = ("--size", 64, "--cpu", cpu(0))
 
 HEADLINE_OFFERED = 4.2e6
 HEADLINE_SHARE = 0.7
@@ -253,16 +253,8 @@ FIGURES = [
         limit="one core: {baseline}", to_reach=1.8,
         note="two flows; a memif has one queue, so the first core moves the frames of both"),
     Figure(
-        name="switch.lanes", unit="messages/s",
-        ours=program("lane_pair", "--lanes", 16, "--cpu", cpu(0)),
-        baseline=program("lane_pair", "--lanes", 1, "--cpu", cpu(0)),
-        baseline_name="the same messages over one lane",
-        medium="two nodes on one CPU, a ring between them",
-        limit="one lane: {baseline}", to_reach=0.97,
-        note="16 programs send messages of 1,024 B; with 16 lanes each has its own"),
-    Figure(
         name="trace.off", unit="messages/s",
-        ours=program("lane_pair", *SINGLE),
+        ours=program("single_message", *SINGLE),
         baseline=program("untraced_pair", *SINGLE),
         baseline_name="the same nodes, compiled without a look for a trace",
         medium="two nodes on one CPU, a ring between them; one message of 64 B under way",

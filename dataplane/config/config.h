@@ -403,7 +403,10 @@ struct NodeConfig {
   // No key either: the node's endpoints take messages back from receivers without room.
   bool takes_returns = true;
 
-  std::uint32_t lanes_max() const { return limits.lanes_max.value_or(cpu.io_lcores); }
+  // Of each link. An io lcore runs one.
+  std::uint32_t lanes() const {
+    return std::min(limits.lanes_max.value_or(cpu.io_lcores), cpu.io_lcores);
+  }
   // Memory is set aside for so many peers: the listed ones, and those that may be discovered.
   std::size_t peers_planned() const {
     constexpr std::uint32_t kNodesWithDiscovery = 16;

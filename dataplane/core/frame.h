@@ -58,8 +58,8 @@
 // encrypts (kHelloPlain). An end that offers nothing sends 0.
 //
 // Each lane of a link has sessions, packet numbers, sequences and windows of its own, and its own
-// hellos. All two nodes have lane 0. Frames of another lane are sent only to a peer whose hello on
-// lane 0 offered kFeatureLanes. Handshakes and messages of priority 0 are sent on lane 0 alone.
+// hellos. The hellos of lane 0 say how many lanes each end has (lanes_feature()), and the link has
+// the smaller number. Handshakes and messages of priority 0 are sent on lane 0 alone.
 //
 // A frame of kind handshake has no records. Its payload, at most kHandshakeBytesMax, passes between
 // the control processes of two ends that encrypt, and is theirs to check. It names the session
@@ -109,10 +109,14 @@ enum class RecordKind : std::uint8_t {
 
 inline constexpr std::uint64_t kFeatureRuns = 1;     // reads records of kind run
 inline constexpr std::uint64_t kFeatureWaits = 2;    // reads how long a packet may have waited
-inline constexpr std::uint64_t kFeatureLanes = 4;    // takes frames of further lanes
 inline constexpr std::uint64_t kFeatureReturns = 8;  // takes messages back
+// Release e60434e6 offers 4 for lanes that come with the load. A link to it has one lane.
 inline constexpr std::uint64_t kFeatures = kFeatureRuns | kFeatureWaits;  // of every link
 inline constexpr unsigned kFeatureBits = 8;
+// The upper four of them count the lanes beside the first.
+constexpr std::uint64_t lanes_feature(std::uint32_t lanes) { return std::uint64_t{lanes - 1} << 4; }
+constexpr std::uint32_t lanes_of(std::uint64_t features) { return (features >> 4 & 0xf) + 1; }
+static_assert(lanes_of(lanes_feature(kLanesMax)) == kLanesMax);
 // Above the features, what a hello's sender has to encrypt with: the id of its latest secret, or:
 inline constexpr std::uint64_t kHelloPlain = 0;     // it does not encrypt
 inline constexpr std::uint64_t kHelloNoSecret = 1;  // it has none yet

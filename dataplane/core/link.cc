@@ -65,7 +65,6 @@ Link::Link(const LinkConfig& config, LinkSink& sink, Prng prng, Nanos now)
     send_.emplace_back(config_.queue_messages_max, config_.flight_frames_max * 2);
     receive_.emplace_back(config_.window_messages, window_bytes(config_), config_.window_bytes_max);
   }
-  last_session_ = config_.last_session;
   start_connecting(now);
 }
 
@@ -383,11 +382,6 @@ void Link::on_new_way() {
   probe_count_ = 0;
   if (sent_.count() > 0) send_probe();
   ping_due_ = true;
-}
-
-bool Link::is_behind() const {
-  return std::ranges::any_of(send_,
-                             [](const SendStream& stream) { return stream.next < stream.tail; });
 }
 
 Backpressure Link::backpressure(Priority priority) const {

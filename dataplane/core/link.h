@@ -15,7 +15,7 @@
 // LinkConfig::held_frames_max.
 //
 // A link to a peer may have several lanes. Each is an object of this class, with a number that its
-// frames name, and knows nothing of the others (lane_choice.h).
+// frames name. Lane 0 leads: the others open, close and get their secrets by follow().
 //
 // It does not choose a path, close frames (FrameSeal does), or talk to applications.
 #pragma once
@@ -50,6 +50,18 @@ HelloRecord hello_of(const LinkConfig& config);
 // `offered` is the hello's packet number, of which the secret's name is left out.
 HelloTerms terms_of(const HelloRecord& record, std::uint64_t offered);
 
+// What lane 0 of a link tells the others.
+struct LinkLead {
+  std::uint32_t lanes = 0;  // of its session; 0: it is not up
+  Nanos began;              // that session
+  bool is_sealed = false;
+  Nanos dead_after;
+  LinkSecret secret;  // the latest; with id 0: none
+  bool sends_with_secret = false;
+  Nanos secret_end = kNever;
+  std::uint32_t secrets_ended = 0;  // how often it has forgotten them all
+};
+
 class Link {
  public:
   // `sink` outlives the link, and its methods may call offer() on this link, and nothing else of
@@ -80,8 +92,6 @@ class Link {
 
   // Cheap: whether poll_frame would return a frame now, deadlines aside.
   bool has_work() const;
-  // Whether it would return a frame with messages of the most urgent priority.
-  bool has_urgent_work() const { return is_up() && (sendable() & 1) != 0 && sent_.has_room(); }
 
   // Runs timers that are due: loss, probes, keepalive, dead peer, hello. Call when
   // now >= next_deadline(), or every pass of the loop; then poll_frame.
@@ -123,8 +133,6 @@ class Link {
   // the other when it has seen that the first one does. The secret before opens frames for
   // kSecretRetires after that. Session, windows and messages go on.
   [[gnu::cold]] void install_secret(const LinkSecret& secret, bool sends, Nanos now);
-  // Gives the latest secret, if there is one, to a new lane of the same link.
-  void share_secret(Link& lane, Nanos now) const;
   // Forgets all secrets. An encrypted session ends at once and without a goodbye; the link says
   // hello again and comes up with the next secret.
   [[gnu::cold]] void end_secrets(Nanos now);
@@ -137,10 +145,14 @@ class Link {
   bool is_sealed() const { return is_up() && seal_ != &checksum_; }
   // By its latest hello, the peer encrypts and this end does not, or the reverse.
   bool encrypts_otherwise() const { return encrypts_otherwise_; }
-  // Up, and both ends take frames of further lanes.
-  bool has_lanes() const { return is_up() && has_lanes_; }
-  // The last session number it took; see LinkConfig::last_session.
-  std::uint32_t last_session() const { return last_session_; }
+
+  // Of lane 0: how many lanes its session has (0: it is not up), since when, and all of that.
+  std::uint32_t lanes() const { return is_up() ? lanes_ : 0; }
+  Nanos began() const { return began_; }
+  [[gnu::cold]] LinkLead lead() const;
+  // Of another lane. It is closed unless lane 0's session has it. A session of its own ends if it
+  // is older than that one: the peer may have come back.
+  [[gnu::cold]] void follow(const LinkLead& first, Nanos now);
 
   // How many bytes are worth having unresolved toward the peer: more would wait for milliseconds.
   // Ask often, at best when what could leave has left.
@@ -161,8 +173,6 @@ class Link {
   std::uint32_t unresolved(Priority priority) const {
     return priority.value < kPriorities ? send_[priority.value].unresolved() : 0;
   }
-  // Whether accepted messages have not left yet.
-  bool is_behind() const;
   const LinkConfig& config() const { return config_; }
   const LinkStatistics& statistics() const { return statistics_; }
   // The longest message that it takes now; 0: not up.
@@ -386,7 +396,13 @@ class Link {
   Nanos proof_time_;                 // not before
   Nanos answer_time_;                // when a hello of a peer that hears us is answered again
   Nanos secret_end_ = kNever;
-  Nanos retire_time_ = kNever;  // of the secret before the latest
+  Nanos retire_time_ = kNever;      // of the secret before the latest
+  bool sends_with_secret_ = false;  // as install_secret() was told
+  std::uint32_t secrets_ended_ = 0;
+  std::uint32_t lanes_ = 0;
+  Nanos began_;                   // the latest session
+  Nanos first_began_;             // lane 0's, as of the latest follow()
+  bool is_first_sealed_ = false;  // lane 0, as of then
   struct Handshake {
     std::array<std::byte, kHandshakeBytesMax> bytes;
     std::size_t size = 0;
@@ -417,8 +433,7 @@ class Link {
   std::uint8_t repeated_mask_ = 0;
   bool may_send_runs_ = false;
   bool tells_waits_ = false;  // so does the peer
-  bool has_lanes_ = false;
-  bool returns_ = false;  // both ends take messages back
+  bool returns_ = false;      // both ends take messages back
   bool close_due_ = false;
   std::uint64_t close_number_ = 0;
   std::uint16_t close_reason_ = 0;

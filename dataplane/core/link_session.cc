@@ -25,6 +25,9 @@
 // An end expects that frame from one peer at a time. One that has named a number of ours keeps its
 // place against hellos that name none, which anybody can send: so a flood of them keeps no link
 // down.
+#include <algorithm>
+#include <utility>
+
 #include "dataplane/core/link.h"
 
 namespace ringroad {
@@ -99,7 +102,8 @@ void Link::begin_session(Nanos now) {
   tells_waits_ = (candidate_features_ & config_.features & kFeatureWaits) != 0;
   begin_window();
   returns_ = (candidate_features_ & config_.features & kFeatureReturns) != 0;
-  has_lanes_ = (candidate_features_ & config_.features & kFeatureLanes) != 0;
+  lanes_ = std::min(lanes_of(candidate_features_), lanes_of(config_.features));
+  began_ = now;
   round_trip_ = RoundTrip(config_.initial_rtt, config_.probe_timeout_min);
   last_received_ = now;
   is_owed_ = false;
@@ -119,7 +123,9 @@ void Link::reply_hello(SessionId own, SessionId peer) {
 FrameSeal* Link::agreed_seal(std::uint64_t offered) {
   if (aead_ == nullptr) return &checksum_;  // the other end decides whether it accepts that
   const std::uint64_t secret = offered >> kFeatureBits;
-  if (secret == kHelloPlain) return config_.accepts_plain ? &checksum_ : nullptr;
+  // Nobody shall give a plain lane to a link whose first one is encrypted.
+  if (secret == kHelloPlain)
+    return config_.accepts_plain && !is_first_sealed_ ? &checksum_ : nullptr;
   return secret == aead_->secret_id() ? aead_.get() : nullptr;
 }
 
@@ -138,6 +144,7 @@ void Link::install_secret(const LinkSecret& secret, bool sends, Nanos now) {
   RR_CHECK(aead_ != nullptr);
   begin_change();
   aead_->install(secret, sends);
+  sends_with_secret_ = sends;
   wants_secret_ = false;
   retire_time_ = kNever;  // until the peer has shown that it has the new one
   secret_end_ = now + config_.secret_lifetime;
@@ -146,17 +153,12 @@ void Link::install_secret(const LinkSecret& secret, bool sends, Nanos now) {
   if (state_ == LinkState::kUp && sends && sent_.has_room()) ping_due_ = true;
 }
 
-void Link::share_secret(Link& lane, Nanos now) const {
-  if (aead_ == nullptr || aead_->secret_id() == 0) return;
-  lane.install_secret(aead_->latest_secret(), false, now);
-  lane.secret_end_ = secret_end_;
-}
-
 void Link::end_secrets(Nanos now) {
   begin_change();
   retire_time_ = secret_end_ = kNever;
   if (aead_ == nullptr || aead_->secret_id() == 0) return;
   aead_->forget();
+  ++secrets_ended_;
   wants_secret_ = true;
   proof_due_ = close_due_ = false;  // nothing is left to encrypt them with
   if (state_ == LinkState::kUp && seal_ != &checksum_) reset(now);
@@ -297,6 +299,37 @@ std::size_t Link::write_proof(std::span<std::byte> out) {
   FrameDraft draft(aead_->place(out.data()), config_.frame_bytes_max, aead_->trailer_bytes());
   draft.add(PingRecord{});
   return finish_frame(draft, out, header, *aead_);
+}
+
+// ---- lanes ----
+
+LinkLead Link::lead() const {
+  return {.lanes = lanes(),
+          .began = began_,
+          .is_sealed = is_sealed(),
+          .dead_after = dead_after_,
+          .secret = aead_ == nullptr ? LinkSecret{} : aead_->latest_secret(),
+          .sends_with_secret = sends_with_secret_,
+          .secret_end = secret_end_,
+          .secrets_ended = secrets_ended_};
+}
+
+void Link::follow(const LinkLead& first, Nanos now) {
+  set_dead_after(first.dead_after);
+  if (secrets_ended_ != first.secrets_ended) end_secrets(now);
+  secrets_ended_ = first.secrets_ended;
+  if (first.secret.id != 0 && first.secret.id != aead_->secret_id()) {
+    install_secret(first.secret, first.sends_with_secret, now);
+    secret_end_ = first.secret_end;
+  }
+  is_first_sealed_ = first.is_sealed;
+  if (config_.lane >= first.lanes) return close(now);
+  // The peer's lane may have followed first, and begun a session. That one goes on.
+  const bool is_older =
+      std::exchange(first_began_, first.began) != first.began && began_ < first.began;
+  if (state_ == LinkState::kClosed || (is_up() && (is_older || is_sealed() != first.is_sealed))) {
+    reset(now);
+  }
 }
 
 // ---- handshakes ----

@@ -21,8 +21,6 @@ struct LinkConfig {
   NodeId self;
   NodeId peer;
   std::uint8_t lane = 0;
-  // The last session number of the link that had this lane before, under the same secrets; 0: none.
-  std::uint32_t last_session = 0;
   // Header to trailer; from the port's MTU. A session's frames are of the smaller end's size, or
   // shorter, where the path carries no more.
   std::uint32_t frame_bytes_max = 1'432;

@@ -10,7 +10,7 @@
 // slot. Cost: proportional to the packets newly acknowledged or lost, never to those in flight.
 //
 // Packets go round in about as few places of the ring as those in flight need. So a link touches
-// little memory, and sixteen lanes find theirs in the cache.
+// little memory, and many links find theirs in the cache.
 #pragma once
 
 #include <algorithm>

@@ -33,7 +33,7 @@ void Delivery::detach(std::uint16_t index) {
       for (Partial& partial : streams) partial.taken.remove(index);
     }
   };
-  for (auto& lane : from_peers_) forget(lane);
+  forget(from_peers_);
   forget(local_);
   endpoints_[index] = nullptr;
   attached_.remove(index);
@@ -108,10 +108,10 @@ DeliverResult Delivery::answer(std::uint16_t owner, const InboundMessage& messag
 
 // Only to a single receiver, and not while it lacks an earlier message. The system's messages are
 // few: they go one by one.
-std::size_t Delivery::on_messages(const InboundBurst& burst, std::uint8_t lane) {
+std::size_t Delivery::on_messages(const InboundBurst& burst) {
   if (burst.priority.value == 0 || is_leaving_) return 0;
   const Receivers receivers = receivers_of(burst.type);
-  const Partial& partial = from_peers_[lane][burst.from.value][burst.priority.value];
+  const Partial& partial = from_peers_[burst.from.value][burst.priority.value];
   if (!receivers.is_one() || !partial.taken.is_empty()) return 0;
   const std::uint16_t receiver = receivers.one();
   if (!gates_.is_free(burst.from, burst.priority, receiver)) [[unlikely]]
@@ -199,11 +199,9 @@ DeliverResult Delivery::deliver_shared(const InboundMessage& message, Partial& p
 }
 
 bool Delivery::has_partial() const {
-  for (const auto& lane : from_peers_) {
-    for (const Streams& streams : lane) {
-      for (const Partial& partial : streams) {
-        if (!partial.taken.is_empty()) return true;
-      }
+  for (const Streams& streams : from_peers_) {
+    for (const Partial& partial : streams) {
+      if (!partial.taken.is_empty()) return true;
     }
   }
   return false;

@@ -61,10 +61,6 @@ class Delivery {
   static constexpr std::uint16_t kNobody = 0xffff;
   std::uint16_t receiver_of(MessageType type) const;
 
-  // For the deliveries of other io lcores, which follow this one.
-  const Bindings& bindings() const { return bindings_; }
-  void set_bindings(const Bindings& bindings) { bindings_ = bindings; }
-
   // A message of an endpoint to this node. Delivers it and reports its outcome before it returns. A
   // busy receiver refuses it as a full queue would (kQueueFull).
   [[nodiscard]] SendResult send(const OutboundMessage& message);
@@ -77,17 +73,17 @@ class Delivery {
   void begin_pass(Nanos now) { gates_.begin_pass(now); }
   Nanos next_deadline() const { return gates_.next_deadline(); }
 
-  // Messages of peers, as LinkSink hands them over, by a lane of the link.
-  [[nodiscard]] DeliverResult on_message(const InboundMessage& message, std::uint8_t lane = 0) {
-    Partial& partial = from_peers_[lane][message.from.value][message.priority.value];
+  // Messages of peers, as LinkSink hands them over.
+  [[nodiscard]] DeliverResult on_message(const InboundMessage& message) {
+    Partial& partial = from_peers_[message.from.value][message.priority.value];
     if (is_leaving_ && message.priority.value != 0 && partial.taken.is_empty()) [[unlikely]]
       return DeliverResult::kBusy;
     return deliver(message, partial);
   }
-  [[nodiscard]] std::size_t on_messages(const InboundBurst& burst, std::uint8_t lane = 0);
-  // The lane's session has ended, and with it all messages that some receivers still lack.
-  void forget_peer(NodeId peer, std::uint8_t lane = 0) {
-    from_peers_[lane][peer.value].fill({});
+  [[nodiscard]] std::size_t on_messages(const InboundBurst& burst);
+  // The link's session has ended, and with it all messages that some receivers still lack.
+  void forget_peer(NodeId peer) {
+    from_peers_[peer.value].fill({});
     gates_.forget_peer(peer);
   }
 
@@ -137,7 +133,7 @@ class Delivery {
   EndpointSet attached_;  // programs
   bool is_leaving_ = false;
   LocalService* service_ = nullptr;
-  std::array<std::array<Streams, kNodesMax + 1>, kLanesMax> from_peers_{};
+  std::array<Streams, kNodesMax + 1> from_peers_{};
   std::array<Streams, kEndpointsMax + 2> local_{};  // by sender
   DeliveryStatistics statistics_;
 };

@@ -12,8 +12,6 @@ delivery_dep = declare_dependency(link_with: delivery_lib, dependencies: [base_d
 # The node; nothing of the machine.
 node_deps = [loop_dep, delivery_dep, aead_dep, kernels_dep, host_dep, net_dep, dpdk_dep,
   absl_status_dep]
-node_sources = files(
-  'lane_lcore.cc', 'node.cc', 'node_lanes.cc', 'node_lcores.cc', 'node_loop.cc', 'node_paths.cc',
-  'node_trace.cc', 'node_turns.cc', 'node_wire.cc', 'packet_mesh.cc', 'program_inbox.cc')
+node_sources = files('node.cc', 'node_loop.cc', 'node_paths.cc', 'node_trace.cc', 'node_wire.cc')
 node_lib = static_library('ringroad_node', node_sources,
   override_options: hot_options, dependencies: node_deps)

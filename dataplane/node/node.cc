@@ -26,8 +26,9 @@ constexpr std::uint32_t kOrdinaryMtu = 1'500;  // which most paths carry
 }  // namespace
 
 Node::Impl::Impl(const NodeConfig& node_config, Port& port, rte_mempool* mempool,
-                 std::uint64_t seed, Nanos now)
-    : config(node_config),
+                 std::uint64_t seed, Nanos now, std::uint8_t number)
+    : lane(number),
+      config(node_config),
       pool(mempool),
       spare_buffers(mempool, node_config),
       library(node_config.security.tls_enabled ? make_aead(node_config.security.fips) : nullptr),
@@ -41,29 +42,26 @@ Node::Impl::Impl(const NodeConfig& node_config, Port& port, rte_mempool* mempool
   Prng prng{seed};
   peers_.reserve(kNodesMax);
   peer_ids.reserve(kNodesMax);
-  if (config.lanes_max() > 1) make_room_for_lanes();
   for (const PeerConfig& peer : config.cluster_nodes) {
-    insert_peer(peer,
-                std::make_unique<Link>(link_config(peer.node_id, header_bytes_to(peer)),
-                                       static_cast<LinkSink&>(*this), prng.fork(), now),
-                now);
+    insert_peer(peer, make_link(peer, prng.fork(), now), now);
   }
 }
 
-// Frames fit the way to either endpoint.
-std::uint32_t Node::Impl::header_bytes_to(const PeerConfig& peer) {
-  return static_cast<std::uint32_t>(
+// Reads only what no pass changes.
+std::unique_ptr<Link> Node::Impl::make_link(const PeerConfig& peer, Prng prng, Nanos now) {
+  // Frames fit the way to either endpoint.
+  const auto header_bytes = static_cast<std::uint32_t>(
       std::max(Stack::ip_and_udp_bytes(peer.address),
                Stack::ip_and_udp_bytes(peer.second_address.value_or(peer.address))));
-}
-
-LinkConfig Node::Impl::link_config(NodeId peer, std::uint32_t header_bytes) const {
+  const PortCapabilities& port = first_port.port.capabilities();
   const LimitsConfig& limits = config.limits;
   LinkConfig link;
   link.self = config.local_node.node_id;
-  link.peer = peer;
-  link.frame_bytes_max = static_cast<std::uint32_t>(
-      std::min<std::size_t>(first_port.port.capabilities().mtu - header_bytes, kFrameBytesMax));
+  link.peer = peer.node_id;
+  link.lane = lane;
+  link.names_frames = lane != 0;  // for the inboxes of programs
+  link.frame_bytes_max =
+      static_cast<std::uint32_t>(std::min<std::size_t>(port.mtu - header_bytes, kFrameBytesMax));
   link.ordinary_frame_bytes = kOrdinaryMtu - header_bytes;
   link.message_bytes_max = limits.message_bytes_max;
   link.queue_messages_max = limits.queue_messages;
@@ -77,29 +75,28 @@ LinkConfig Node::Impl::link_config(NodeId peer, std::uint32_t header_bytes) cons
   link.accepts_plain = config.security.accept_plain;
   // Elsewhere the round trip tells of busy processors, and not of a queue in the network. af_packet
   // and af_xdp are no better on a card: their packets wait for the kernel first, which waited_max()
-  // does not count.
-  if (config.ports.front().kind != PortKind::kNic) link.features &= ~kFeatureWaits;
+  // does not count. Nor does it count the wait for another lcore.
+  if (config.ports.front().kind != PortKind::kNic || port.is_relayed)
+    link.features &= ~kFeatureWaits;
   if (config.takes_returns) link.features |= kFeatureReturns;
   link.suite = config.security.suite;
   link.secret_lifetime = seconds(config.security.keys_last_s);
-  if (!peer_lanes.empty()) link.features |= kFeatureLanes;
-  return link;
+  link.features |= lanes_feature(config.lanes());
+  return std::make_unique<Link>(link, static_cast<LinkSink&>(*this), prng, now);
 }
 
 // Within the reserved memory: there are at most kNodesMax peers.
 void Node::Impl::insert_peer(const PeerConfig& peer, std::unique_ptr<Link> link, Nanos now) {
   const auto place =
       std::ranges::find_if(peers_, [&](const Peer& p) { return p.config.node_id > peer.node_id; });
-  peers_.insert(place,
-                {.config = peer,
-                 .link = std::move(link),
-                 .destination = destination_of(first_port.wire.stack(), peer.address, peer.port, 0),
-                 .since = now,
-                 .lanes = peer_lanes.empty() ? nullptr : &peer_lanes[peer.node_id.value],
-                 .way = PathChoice(self() < peer.node_id)});
+  Peer& added = *peers_.insert(place, {.config = peer,
+                                       .link = std::move(link),
+                                       .since = now,
+                                       .way = PathChoice(self() < peer.node_id)});
+  added.destination = way_to(added);
   has_ways = has_ways || peer.second_address.has_value();
   index_peers();
-  (void)find_peer(peer.node_id)->woken_link();
+  if (lane != 0) added.link->close(now);
 }
 
 void Node::Impl::index_peers() {
@@ -113,9 +110,6 @@ void Node::Impl::index_peers() {
 
 Node::Impl::~Impl() {
   peers_.clear();  // links give their held frames back
-  peer_lanes.clear();
-  leaving_lanes.clear();
-  ended_lanes.clear();
 }
 
 // ---- sending ----
@@ -126,11 +120,6 @@ Node::Impl::~Impl() {
   if (peer == nullptr) return SendResult::kNoSuchNode;
   if (is_leaving && message.priority.value != 0) [[unlikely]]
     return SendResult::kNotConnected;
-  if (peer->lanes != nullptr) [[unlikely]] {
-    SendResult refusal{};
-    (void)offer_by_lane(*peer, {&message, 1}, refusal);
-    return refusal;
-  }
   return peer->link->offer(message);
 }
 
@@ -146,8 +135,7 @@ std::uint32_t Node::Impl::send_burst(std::span<const OutboundMessage> messages,
       ++accepted;
       continue;
     }
-    accepted += peer->lanes == nullptr ? peer->link->offer_burst(rest, refusal)
-                                       : offer_by_lane(*peer, rest, refusal);
+    accepted += peer->link->offer_burst(rest, refusal);
     if (refusal != SendResult::kAccepted) break;
   }
   return accepted;
@@ -161,11 +149,7 @@ bool Node::Impl::is_connected(NodeId id) const {
 
 std::uint64_t Node::Impl::queue_bytes(NodeId id) {
   Peer* peer = find_peer(id);
-  if (peer == nullptr) return Sender::queue_bytes(id);
-  std::uint64_t bytes = peer->link->queue_bytes(pass_time);
-  if (peer->lanes != nullptr) [[unlikely]]
-    bytes += queue_bytes_of_lanes(*peer);
-  return bytes;
+  return peer == nullptr ? Sender::queue_bytes(id) : peer->link->queue_bytes(pass_time);
 }
 
 Backpressure Node::Impl::backpressure(NodeId id, Priority priority) const {
@@ -187,37 +171,27 @@ void Node::Impl::on_link_state(NodeId id, LinkState state) {
   if (peer == nullptr) return;
   peer->since = pass_time;
   delivery.forget_peer(id);
-  if (peer->lanes == nullptr || state == LinkState::kUp) return;
-  peer->lanes->is_over = true;
-  lanes_due = {};
+  ++changes;
 }
 
 // ---- the node ----
 
-Node::Node(const NodeConfig& config, Port& port, rte_mempool* pool, std::uint64_t seed, Nanos now)
-    : impl_(std::make_unique<Impl>(config, port, pool, seed, now)) {}
+Node::Node(const NodeConfig& config, Port& port, rte_mempool* pool, std::uint64_t seed, Nanos now,
+           std::uint8_t lane)
+    : impl_(std::make_unique<Impl>(config, port, pool, seed, now, lane)) {}
 Node::~Node() = default;
 
 void Node::attach(std::uint16_t index, Endpoint& endpoint) {
-  LcoreExchange* const exchange = impl_->exchange;
-  impl_->delivery.attach(
-      index, exchange == nullptr ? endpoint : exchange->inboxes[index].lead_to(endpoint));
+  impl_->delivery.attach(index, endpoint);
   impl_->list_endpoints();
   endpoint.on_peers(*impl_);
   if (impl_->program_trace != nullptr) endpoint.set_trace(impl_->program_trace);
-  impl_->announce_change();
 }
 
 void Node::detach(std::uint16_t index) {
-  for (Impl::Peer& peer : impl_->peers_) peer.woken_link().forget_owner(index);
-  impl_->forget_in_lanes(index);
+  for (Impl::Peer& peer : impl_->peers_) peer.link->forget_owner(index);
   impl_->delivery.detach(index);
   impl_->list_endpoints();
-  if (LcoreExchange* const exchange = impl_->exchange) {
-    exchange->inboxes[index].leave();
-    exchange->departures[index].fetch_add(1, std::memory_order_release);
-    impl_->announce_change();
-  }
 }
 
 void Node::attach_system(Endpoint& endpoint) {
@@ -234,16 +208,14 @@ DeliverResult Node::answer(std::uint16_t owner, const InboundMessage& message) {
 
 void Node::set_tap(PacketTap* tap) {
   impl_->for_each_port([tap](Impl::NodePort& one) { one.wire.set_tap(tap); });
-  if (impl_->exchange != nullptr) {
-    impl_->exchange->is_tapped.store(tap != nullptr, std::memory_order_relaxed);
-  }
+  ++impl_->changes;
 }
+PacketTap* Node::tap() const { return impl_->first_port.wire.tap(); }
 
 void Node::set_trace(MessageTrace* trace, bool of_programs) {
   impl_->trace = trace;
   impl_->program_trace = of_programs ? trace : nullptr;
   for (Impl::Peer& peer : impl_->peers_) peer.link->set_trace(trace);
-  for (Impl::OwnLane* lane : impl_->lanes) lane->link().set_trace(trace);
   impl_->delivery.for_each_endpoint(
       [this](Endpoint& endpoint) { endpoint.set_trace(impl_->program_trace); });
 }
@@ -262,19 +234,32 @@ bool Node::send_datagram(const IpAddress& to, std::uint16_t port,
 
 void Node::set_dead_after(Nanos dead_after) {
   impl_->dead_after = dead_after;
-  for (Impl::Peer& peer : impl_->peers_) peer.woken_link().set_dead_after(dead_after);
-  for (Impl::PeerLanes& all : impl_->peer_lanes) {
-    for (Impl::PeerLanes::Lane& lane : all.lanes) {
-      if (lane.link != nullptr) lane.link->set_dead_after(dead_after);
-    }
-  }
+  for (Impl::Peer& peer : impl_->peers_) peer.link->set_dead_after(dead_after);
+  ++impl_->changes;
+}
+Nanos Node::dead_after() const { return impl_->dead_after; }
+
+bool Node::install_secret(NodeId peer, const LinkSecret& secret, bool sends, Nanos now) {
+  Link* const found = link(peer);
+  if (found != nullptr) found->install_secret(secret, sends, now);
+  ++impl_->changes;
+  return found != nullptr;
 }
 
-// Reads only what no pass changes.
+bool Node::end_secrets(NodeId peer, Nanos now) {
+  Link* const found = link(peer);
+  if (found != nullptr) found->end_secrets(now);
+  ++impl_->changes;
+  return found != nullptr;
+}
+
+void Node::follow(NodeId peer, const LinkLead& first) {
+  if (Link* const found = link(peer)) found->follow(first, impl_->pass_time);
+}
+std::uint64_t Node::changes() const { return impl_->changes; }
+
 Node::PeerDraft Node::draft_peer(const PeerConfig& peer, std::uint64_t seed, Nanos now) const {
-  const std::uint32_t header_bytes = Impl::header_bytes_to(peer);
-  return {peer, std::make_unique<Link>(impl_->link_config(peer.node_id, header_bytes),
-                                       static_cast<LinkSink&>(*impl_), Prng{seed}, now)};
+  return {peer, impl_->make_link(peer, Prng{seed}, now)};
 }
 
 bool Node::add_peer(PeerDraft draft) {
@@ -289,7 +274,6 @@ bool Node::add_peer(PeerDraft draft) {
 std::unique_ptr<Link> Node::remove_peer(NodeId id) {
   Impl::Peer* peer = impl_->find_peer(id);
   if (peer == nullptr) return nullptr;
-  if (peer->lanes != nullptr) impl_->remove_lanes(*peer->lanes);  // tells outcomes
   std::unique_ptr<Link> link = std::move(peer->link);
   impl_->removed_links.add(link->statistics());
   impl_->peers_.erase(impl_->peers_.begin() + impl_->peer_index[id.value]);
@@ -300,32 +284,21 @@ std::unique_ptr<Link> Node::remove_peer(NodeId id) {
 }
 
 BindResult Node::bind(std::uint16_t index, MessageType type, BindMode mode) {
-  const BindResult result = impl_->delivery.bind(index, type, mode);
-  impl_->announce_change();
-  return result;
+  return impl_->delivery.bind(index, type, mode);
 }
-
 bool Node::unbind(std::uint16_t index, MessageType type, BindMode mode) {
-  const bool was_bound = impl_->delivery.unbind(index, type, mode);
-  impl_->announce_change();
-  return was_bound;
+  return impl_->delivery.unbind(index, type, mode);
 }
 
 Sender& Node::sender() { return *impl_; }
 const NodeConfig& Node::config() const { return impl_->config; }
 Link* Node::link(NodeId peer) {
   Impl::Peer* found = impl_->find_peer(peer);
-  return found == nullptr ? nullptr : &found->woken_link();
+  return found == nullptr ? nullptr : found->link.get();
 }
 const Link* Node::link(NodeId peer) const {
   const Impl::Peer* found = impl_->find_peer(peer);
   return found == nullptr ? nullptr : found->link.get();
-}
-const Link* Node::link(NodeId peer, std::uint8_t lane) const {
-  const Impl::Peer* const found = impl_->find_peer(peer);
-  if (found == nullptr || lane == 0) return link(peer);
-  NodeLane* const further = impl_->find_lane(*found, lane);
-  return further == nullptr ? nullptr : further->own_link();
 }
 NodeStatistics Node::statistics() const {
   const DeliveryStatistics& delivered = impl_->delivery.statistics();
@@ -349,7 +322,7 @@ void Node::report(NodeReport& out) const {
     row.mtu = static_cast<std::uint16_t>(one.port.capabilities().mtu);
     row.since = one.since;
     row.statistics = one.port.statistics();
-    row.queue_count = 1;
+    row.queue_count = one.port.capabilities().is_relayed ? 0 : 1;
     row.queues.front() = one.wire.queue().statistics();
     add_counters(out.stack, one.wire.stack().statistics());
   });
@@ -386,13 +359,11 @@ void Node::report(NodeReport& out) const {
                                    std::max(out.time - link.last_received(), Nanos{}).count /
                                    milliseconds(1).count)
                          : 0;
-    if (peer.lanes != nullptr) impl_->report_lanes(*peer.lanes, row);
   }
   NodeReport::LinkRow& removed = out.links[out.link_count];
   removed = {};
   removed.statistics = impl_->removed_links;
-  out.loop_count = static_cast<std::uint32_t>(impl_->lcores.size() + 1);
-  impl_->report_lcores(out);
+  out.loop_count = 1;
 }
 bool Node::is_port_up() const { return impl_->first_port.is_up.load(std::memory_order_relaxed); }
 bool Node::is_second_port_up() const {
@@ -401,5 +372,6 @@ bool Node::is_second_port_up() const {
 std::uint64_t Node::links_up() const { return impl_->links_up.load(std::memory_order_relaxed); }
 Port& Node::port() { return impl_->first_port.port; }
 int Node::wait_descriptor() const { return impl_->first_port.wait_descriptor(); }
+bool Node::has_signal() const { return impl_->first_port.has_signal(); }
 
 }  // namespace ringroad

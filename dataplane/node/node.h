@@ -1,6 +1,9 @@
 // A node: its links, a queue of its port, the bindings of message types to endpoints, and the loop
 // that moves messages between them. An object, not a set of globals: one process may hold several.
 //
+// Each io lcore has one. It runs that lcore's lane of each link, and knows of no other lane
+// (lanes/lanes.h).
+//
 // Owned by one io lcore, which calls poll(); attach, bind and detach are called by that lcore too
 // (the slow thread calls into its loop). Nothing is allocated after construction.
 #pragma once
@@ -24,10 +27,7 @@ struct rte_mempool;
 
 namespace ringroad {
 
-class LaneLcore;
 class MessageTrace;
-class NodeLane;
-struct LcoreExchange;
 
 // Sees every packet of a node's port, both ways, while it is set.
 class PacketTap {
@@ -71,7 +71,9 @@ class Node final : public Pollable {
   };
 
   // `port` and `pool` outlive the node. The pool's buffers hold the port's longest packets.
-  Node(const NodeConfig& config, Port& port, rte_mempool* pool, std::uint64_t seed, Nanos now);
+  // The links of a `lane` above 0 are closed until they follow().
+  Node(const NodeConfig& config, Port& port, rte_mempool* pool, std::uint64_t seed, Nanos now,
+       std::uint8_t lane = 0);
   ~Node() override;
 
   // One pass: receive, endpoints, timers, transmit.
@@ -80,7 +82,7 @@ class Node final : public Pollable {
   void disarm() override;
   Nanos next_deadline() const override;
   int wait_descriptor() const override;  // its queue's
-  bool has_signal() const override { return wait_descriptor() >= 0; }
+  bool has_signal() const override;
 
   // Endpoints live until detach() returned, and `index` (below kEndpointsMax) names them.
   void attach(std::uint16_t index, Endpoint& endpoint);
@@ -103,7 +105,8 @@ class Node final : public Pollable {
 
   // Null: no tap.
   void set_tap(PacketTap* tap);
-  // Follows the messages of the links that this lcore runs; null: none. `of_programs`: also from
+  PacketTap* tap() const;
+  // Follows the messages of its links; null: none. `of_programs`: also from
   // the programs of this node on, whenever they come. Links that come later are left out until
   // the next call.
   void set_trace(MessageTrace* trace, bool of_programs);
@@ -116,6 +119,7 @@ class Node final : public Pollable {
                                    std::span<const std::byte> bytes);
   // For all links, and for those that are added later.
   void set_dead_after(Nanos dead_after);
+  Nanos dead_after() const;
 
   // From any one thread: allocates what add_peer() needs.
   PeerDraft draft_peer(const PeerConfig& peer, std::uint64_t seed, Nanos now) const;
@@ -125,40 +129,17 @@ class Node final : public Pollable {
   // another thread. Call close() first, and let a pass go by, so that the peer learns of it.
   std::unique_ptr<Link> remove_peer(NodeId peer);
 
-  // As of Link, for all lanes. False when there is no such peer.
+  // As of Link. False when there is no such peer.
   [[nodiscard]] bool install_secret(NodeId peer, const LinkSecret& secret, bool sends, Nanos now);
   [[nodiscard]] bool end_secrets(NodeId peer, Nanos now);
-
-  // Lanes beside the first come and go with the load (core/lane_choice.h). Another thread makes and
-  // destroys them, for the io lcore allocates nothing: process/node_changes.h.
-  struct LaneWish {
-    NodeId peer;
-    std::uint8_t number = 0;
-    bool accepts_plain = false;
-    std::uint32_t last_session = 0;  // as in LinkConfig
-    std::uint32_t header_bytes = 0;  // of IP and UDP, before its frames
-  };
-  bool has_lane_news() const;  // a wish, or a lane that has ended
-  [[nodiscard]] bool poll_lane_wish(LaneWish& wish);
-  std::unique_ptr<NodeLane> poll_ended_lane();  // null: there is none
-  // From any one thread.
-  std::unique_ptr<NodeLane> draft_lane(const LaneWish& wish, std::uint64_t seed, Nanos now) const;
-  // Null: there is no memory for it. Returns a lane that nobody needs any more.
-  std::unique_ptr<NodeLane> add_lane(const LaneWish& wish, std::unique_ptr<NodeLane> lane);
+  void follow(NodeId peer, const LinkLead& first);
+  // Counts changes of its links' leads, and of its tap.
+  std::uint64_t changes() const;
 
   // A second port, of /ports/1; before the loop runs. It outlives the node. Its queue's signals
   // come by second_port(), which the loop has to poll, too; null: there is none.
   absl::Status add_port(Port& port);
   Pollable* second_port();
-
-  // Further io lcores, which run lanes for this one: lane n belongs to lcore n % (their number and
-  // one). Once, before any program is attached. They outlive the node.
-  void set_lcores(LcoreExchange& exchange, std::span<LaneLcore* const> others);
-  // For the loops of the other lcores.
-  void set_idle(IdlePolicy idle);
-  // Whether the other lcores know of the latest attach(), detach(), bind() and unbind(). Before
-  // that a program's memory may not go.
-  bool has_settled() const;
 
   // Before close(), so that it leaves no outcome unknown. From now on messages of programs to peers
   // are refused (kNotConnected), and those of peers wait undelivered. Consensus and control go on.
@@ -172,10 +153,8 @@ class Node final : public Pollable {
 
   Sender& sender();
   const NodeConfig& config() const;
-  const Link* link(NodeId peer) const;  // lane 0
+  const Link* link(NodeId peer) const;  // null: there is no such peer
   Link* link(NodeId peer);
-  // Any lane that this lcore runs; null: there is none.
-  const Link* link(NodeId peer, std::uint8_t lane) const;
   NodeStatistics statistics() const;
   void report(NodeReport& out) const;
   // From any thread: whether the port has a link, and which links are up (bit n: node n + 1).

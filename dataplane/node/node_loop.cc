@@ -28,10 +28,6 @@ constexpr Nanos kRefusedRetry = microseconds(20);
     work += from.wire.retry_refused();
     work += impl_->receive(from, now);
   });
-  if (impl_->exchange != nullptr) [[unlikely]]
-    work += impl_->take_from_lcores(now);
-  if (now >= impl_->lanes_due) [[unlikely]]
-    impl_->update_lanes(now);
   work += impl_->poll_endpoints(now);
   // Programs have what came before its sender is told so. This process may be killed in between.
   if (work != 0) impl_->publish();
@@ -43,54 +39,37 @@ constexpr Nanos kRefusedRetry = microseconds(20);
   impl_->publish();
   if (kLooksForTrace && impl_->trace != nullptr) [[unlikely]]
     impl_->trace->on_published();
-  if (impl_->exchange != nullptr) [[unlikely]]
-    impl_->tell_lcores();
   ++impl_->statistics.polls;
   if (work != 0) ++impl_->statistics.busy_polls;
   return work;
 }
 
-// Neighbours get our MAC whenever they may not know it. Both ports are looked at together: if the
-// second were seen to come up first, links would take it and stay there.
+// Neighbours get our MAC whenever they may not know it: lane 0 tells for all. Both ports are looked
+// at together: if the second were seen to come up first, links would take it and stay there.
 std::uint32_t Node::Impl::service_ports(Nanos now) {
   std::uint32_t work = 0;
-  for_each_port([now, &work](NodePort& one) {
+  for_each_port([this, now, &work](NodePort& one) {
     work += one.port.service(now);
     // A peer that dies is noticed wherever the port looks at it, also while it receives.
     const bool up = one.port.is_link_up();
     if (up == one.is_up.load(std::memory_order_relaxed)) [[likely]]
       return;
-    if (up) one.wire.stack().announce();
+    if (up && lane == 0) one.wire.stack().announce();
     one.since = now;
     one.is_up.store(up, std::memory_order_relaxed);
     ++work;  // the next pass sends the announcement
   });
-  if (second_port != nullptr) [[unlikely]]
-    work += drop_for_lcores();
   return work;
 }
 
 // ---- in ----
 
 [[gnu::hot]] std::uint32_t Node::Impl::receive(NodePort& from, Nanos now) {
-  is_on_second_port = &from != &first_port;
-  const auto receive_burst = [this, &from, now] {
-    return from.wire.receive(
-        now,
-        [this, now](rte_mbuf* packet, const Inbound& inbound, std::optional<std::uint32_t> checksum,
-                    const std::byte* rest) { on_inbound(packet, inbound, checksum, rest, now); });
-  };
-  std::uint32_t received = receive_burst();
-  // Lcores without a queue send a burst each in a pass, and as much comes back. None but this one
-  // has a queue of the second port.
-  for (const LaneLcore* lcore : lcores) {
-    if (received == 0 || (lcore->has_queue() && !is_on_second_port)) break;
-    const std::uint32_t more = receive_burst();
-    if (more == 0) break;
-    received += more;
-  }
-  is_on_second_port = false;
-  return received;
+  receiving = &from;
+  return from.wire.receive(
+      now,
+      [this, now](rte_mbuf* packet, const Inbound& inbound, std::optional<std::uint32_t> checksum,
+                  const std::byte* rest) { on_inbound(packet, inbound, checksum, rest, now); });
 }
 
 void Node::Impl::on_inbound(rte_mbuf* packet, const Inbound& inbound,
@@ -112,21 +91,19 @@ void Node::Impl::on_too_long(const Inbound& inbound, Nanos now) {
   const auto header = load_record<FrameHeader>(inbound.payload.data());
   Peer* peer = find_peer(NodeId{header.destination_node});
   if (peer == nullptr || NodeId{header.source_node} != self() || !is_from(*peer, inbound) ||
-      peer->destination.port() != inbound.source_port || header.lane >= kLanesMax ||
-      way_to(*peer, header.lane).source_port() != inbound.own_port) {
+      peer->destination.port() != inbound.source_port || header.lane != lane ||
+      peer->destination.source_port() != inbound.own_port) {
     return;
   }
   const auto frame_bytes = static_cast<std::uint32_t>(inbound.mtu - header_bytes);
-  const SessionId session{header.source_session};
-  if (header.lane == 0) return peer->woken_link().on_path_limit(session, frame_bytes, now);
-  if (NodeLane* lane = find_lane(*peer, header.lane))
-    lane->on_path_limit(session, frame_bytes, now);
+  peer->link->on_path_limit(SessionId{header.source_session}, frame_bytes, now);
 }
 
 // A node that has moved, or a second machine with its id. Control looks into it.
 void Node::Impl::on_unknown_source(NodeId named, const Inbound& inbound, Nanos now) {
   const bool is_known = named == self() || find_peer(named) != nullptr;
-  if (unknown_source_sink == nullptr || !is_known || !strangers.take(inbound.source, now)) return;
+  if (unknown_source_sink == nullptr || !is_known || !unknown_sources.take(inbound.source, now))
+    return;
   unknown_source_sink->on_unknown_source(named, inbound.source, inbound.source_port,
                                          inbound.payload);
 }
@@ -153,26 +130,16 @@ void Node::Impl::on_unknown_source(NodeId named, const Inbound& inbound, Nanos n
       error = FrameError::kSource;
       on_unknown_source(source, inbound, now);
     } else {
-      Link* link = peer->link.get();
-      if (peer->lanes != nullptr) [[unlikely]] {
-        const bool is_further = header[offsetof(FrameHeader, lane)] != std::byte{0};
-        if (is_further && hand_on(packet, *peer, header)) return;
-        link = is_further ? link_for_frame(*peer, header) : &peer->woken_link();
-      }
-      if (link == nullptr) {
-        error = FrameError::kSession;
-      } else {
-        std::byte* const start = rte_pktmbuf_mtod(packet, std::byte*);
-        disposition = link->on_frame({.bytes = {start + (header - start), bytes.size()},
-                                      .handle = reinterpret_cast<std::uintptr_t>(packet),
-                                      .checksum = checksum,
-                                      .rest = rest,
-                                      .silence = silence_before(),
-                                      .waited_max = waited_max()},
-                                     now, error);
-        if (has_ways && error == FrameError::kNone) [[unlikely]]
-          note_way(*peer, inbound, now);
-      }
+      std::byte* const start = rte_pktmbuf_mtod(packet, std::byte*);
+      disposition = peer->link->on_frame({.bytes = {start + (header - start), bytes.size()},
+                                          .handle = reinterpret_cast<std::uintptr_t>(packet),
+                                          .checksum = checksum,
+                                          .rest = rest,
+                                          .silence = receiving->wire.silence(),
+                                          .waited_max = receiving->wire.waited_max()},
+                                         now, error);
+      if (has_ways && error == FrameError::kNone) [[unlikely]]
+        note_way(*peer, inbound, now);
     }
   }
   ++statistics.frame_errors[static_cast<std::size_t>(error)];
@@ -184,8 +151,6 @@ void Node::Impl::on_unknown_source(NodeId named, const Inbound& inbound, Nanos n
 std::uint32_t Node::Impl::poll_endpoints(Nanos now) {
   std::uint32_t work = 0;
   for (Endpoint** at = endpoints.data(); *at != nullptr; ++at) work += (*at)->poll(now, *this);
-  if (!lanes.empty()) [[unlikely]]
-    return work + redeliver_by_lanes(now);
   for (Peer& peer : peers_) {
     if (peer.link->has_stalled()) work += peer.link->redeliver(now);
   }
@@ -193,22 +158,15 @@ std::uint32_t Node::Impl::poll_endpoints(Nanos now) {
 }
 
 // Returns whether any was due that can't wait for the next pass.
-bool Node::Impl::run_timers_of(Link& link, Nanos now) {
-  const Nanos deadline = link.next_deadline();
-  if (now < deadline) [[likely]]
-    return false;
-  // Controls that a link has put off are due at 0. What they bring can wait.
-  const bool is_pressing = deadline != Nanos{} || link.state() != LinkState::kUp;
-  link.on_time(now);
-  return is_pressing;
-}
-
 bool Node::Impl::run_timers(Nanos now) {
   bool was_due = false;
-  if (!lanes.empty()) [[unlikely]] {
-    was_due = run_timers_of_lanes(now);
-  } else {
-    for (Peer& peer : peers_) was_due = run_timers_of(*peer.link, now) || was_due;
+  for (Peer& peer : peers_) {
+    const Nanos deadline = peer.link->next_deadline();
+    if (now < deadline) [[likely]]
+      continue;
+    // Controls that a link has put off are due at 0. What they bring can wait.
+    was_due = was_due || deadline != Nanos{} || peer.link->state() != LinkState::kUp;
+    peer.link->on_time(now);
   }
   for_each_port([now, &was_due](NodePort& one) {
     Stack& stack = one.wire.stack();
@@ -225,9 +183,6 @@ bool Node::Impl::run_timers(Nanos now) {
 [[gnu::hot]] std::uint32_t Node::Impl::send(Nanos now) {
   if (has_ways) [[unlikely]]
     choose_ways(now);
-  // Lanes of a session that has just ended send nothing more.
-  if (now >= lanes_due) [[unlikely]]
-    update_lanes(now);
   return transmit(now);
 }
 
@@ -241,41 +196,19 @@ bool Node::Impl::run_timers(Nanos now) {
   // Nobody has a turn, so first_link stays: else one link might miss each pass that can send.
   if (!is_ready) return 0;
   // A port may have room for one burst only: who goes first changes with each pass.
-  const bool has_others = !lcores.empty(), are_others_first = statistics.polls % 2 != 0;
-  if (has_others && are_others_first) [[unlikely]]
-    send_for_lcores(now);
   const std::size_t links = peers_.size();
-  const bool has_lanes = !lanes.empty();
   for (std::size_t i = 0; i < links; ++i) {
     std::size_t index = first_link + i;
     if (index >= links) index -= links;
     Peer& peer = peers_[index];
     Wire& out = wire_of(peer);
     if (out.is_full()) continue;  // it holds up its own links alone
-    if (has_lanes) [[unlikely]] {
-      send_by_lanes(peer, out, now);
-    } else if (peer.link->has_work()) {
-      out.send_from(*peer.link, peer.destination, now);
-    }
+    if (peer.link->has_work()) out.send_from(*peer.link, peer.destination, now);
   }
-  if (has_others && !are_others_first) [[unlikely]]
-    send_for_lcores(now);
   if (++first_link >= links) first_link = 0;
   std::uint32_t sent = 0;
   for_each_port([&sent](NodePort& to) { sent += to.wire.end_send(); });
   return sent;
-}
-
-// Packets of lcores without a queue of their own. Another one goes first every other pass, so that
-// each has its turn both before and after the node's own.
-void Node::Impl::send_for_lcores(Nanos now) {
-  for (std::size_t i = 0; i < lcores.size(); ++i) {
-    const LaneLcore& lcore = *lcores[(statistics.polls / 2 + i) % lcores.size()];
-    PacketMesh& packets = exchange->packets;
-    if (!lcore.has_queue()) first_port.wire.send_ready(packets.outgoing(lcore.index()), now);
-    if (second_port != nullptr)
-      second_port->wire.send_ready(packets.outgoing_by_second(lcore.index()), now);
-  }
 }
 
 void Node::Impl::publish() {
@@ -290,54 +223,33 @@ void Node::leave() {
 }
 
 bool Node::has_left() const {
-  const auto is_done = [](const Link& link) {
-    return link.state() != LinkState::kUp || link.is_settled();
-  };
-  for (const Impl::Peer& peer : impl_->peers_) {
-    if (!is_done(*peer.link)) return false;
-    if (peer.lanes == nullptr) continue;
-    for (const Impl::PeerLanes::Lane& lane : peer.lanes->lanes) {
-      if (lane.state != Impl::PeerLanes::State::kUp) continue;
-      Link* const own = lane.link->own_link();
-      if (own == nullptr ? lane.link->load().has_messages : !is_done(*own)) return false;
-    }
-  }
-  return true;
+  return std::ranges::all_of(impl_->peers_, [](const Impl::Peer& peer) {
+    return peer.link->state() != LinkState::kUp || peer.link->is_settled();
+  });
 }
 
 // Says goodbye on every link. What is in flight ends as unknown if leave() did not come before.
-// A few passes, so that the goodbyes leave: nobody is left to send them again. The loops of the
-// other lcores have ended.
+// A few passes, so that the goodbyes leave: nobody is left to send them again.
 void Node::close(Nanos now) {
-  impl_->tell_lcores();
-  for (LaneLcore* lcore : impl_->lcores) lcore->close(now);
-  if (impl_->exchange != nullptr) (void)impl_->take_from_lcores(now);
-  impl_->close_links(now);
+  // The peer has no outcome yet for a message that went to only some of its receivers.
+  const bool is_last_word = impl_->is_leaving && !impl_->delivery.has_partial();
+  for (Impl::Peer& peer : impl_->peers_) peer.link->close(now, is_last_word);
   set_datagram_sink(nullptr);
   set_unknown_source_sink(nullptr);
   for (int pass = 0; pass < 3; ++pass) {
-    impl_->for_each_port([](Impl::NodePort& to) { to.wire.retry_refused(); });
-    // Each lane has its turn in each of them: a goodbye is one frame.
-    for (Impl::PeerLanes& all : impl_->peer_lanes) all.turns.begin_pass(kLanesMax);
+    impl_->for_each_port([now](Impl::NodePort& to) {
+      to.port.service(now);
+      to.wire.retry_refused();
+    });
     impl_->transmit(now);
   }
   impl_->publish();
 }
 
-void Node::Impl::close_links(Nanos now) {
-  // The peer has no outcome yet for a message that went to only some of its receivers.
-  const bool is_last_word = is_leaving && !delivery.has_partial();
-  for (OwnLane* lane : lanes) {
-    lane->link().close(now, is_last_word);
-    lane->close(now);
-  }
-  for (Peer& peer : peers_) peer.woken_link().close(now, is_last_word);
-}
-
 // ---- sleeping ----
 
 bool Node::arm() {
-  bool idle = impl_->first_port.arm() && !impl_->has_news_of_lcores();
+  bool idle = impl_->first_port.arm();
   impl_->delivery.for_each_endpoint([&](Endpoint& endpoint) { idle = endpoint.arm() && idle; });
   return idle;
 }
@@ -359,12 +271,6 @@ Nanos Node::next_deadline() const {
     deadline = std::min(deadline, peer.link->next_deadline());
   }
   deadline = std::min(deadline, impl_->delivery.next_deadline());
-  for (Impl::OwnLane* lane : impl_->lanes) {
-    deadline = std::min(deadline, lane->quiet_link().next_deadline());
-  }
-  if (!impl_->lanes.empty() || !impl_->lcores.empty()) {
-    deadline = std::min(deadline, impl_->lanes_due);
-  }
   impl_->delivery.for_each_endpoint(
       [&](const Endpoint& endpoint) { deadline = std::min(deadline, endpoint.next_deadline()); });
   return deadline;

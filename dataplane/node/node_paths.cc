@@ -1,14 +1,11 @@
 // A node's second port, and which of two ways the frames for each peer take. Frames are taken in
 // from either port, whichever way ours go: each end chooses by itself. A link's session goes on
 // when its way changes, so that messages are repeated, and none is delivered twice.
-#include <rte_mbuf.h>
-
 #include <algorithm>
-#include <array>
 #include <string>
 
+#include "dataplane/net/lane_port.h"
 #include "dataplane/node/node_impl.h"
-#include "dataplane/node/packet_mesh.h"
 #include "dataplane/system/text.h"
 
 namespace ringroad {
@@ -36,14 +33,16 @@ Wire& Node::Impl::wire_of(const Peer& peer) {
   return second_port != nullptr && peer.way.path() == 1 ? second_port->wire : first_port.wire;
 }
 
-Stack::Destination Node::Impl::way_to(const Peer& peer, std::uint8_t lane) {
-  const PeerConfig& config_of_peer = peer.config;
-  const bool is_second = peer.way.path() == 1 && config_of_peer.second_address.has_value();
-  const std::uint16_t udp_port =
-      is_second ? config_of_peer.second_port.value_or(kUdpPortDefault) : config_of_peer.port;
-  return destination_of(wire_of(peer).stack(),
-                        is_second ? *config_of_peer.second_address : config_of_peer.address,
-                        udp_port, lane);
+// Where its frames go, with the UDP source port of this lane.
+Stack::Destination Node::Impl::way_to(const Peer& peer) {
+  const PeerConfig& ends = peer.config;
+  const bool is_second = peer.way.path() == 1 && ends.second_address.has_value();
+  const IpAddress to = is_second ? *ends.second_address : ends.address;
+  const std::uint16_t udp_port = is_second ? ends.second_port.value_or(kUdpPortDefault) : ends.port;
+  const Stack& stack = wire_of(peer).stack();
+  const IpAddress from =
+      to.is_ipv4() ? IpAddress{stack.config().address} : stack.config().ipv6.address;
+  return stack.destination(to, udp_port, lane_port(lane, from, to, udp_port));
 }
 
 // A peer with one endpoint, of a node with one port, has one way.
@@ -52,41 +51,14 @@ void Node::Impl::choose_ways(Nanos now) {
   const std::uint32_t up = first_port.port.is_link_up() | other.port.is_link_up() << 1;
   for (Peer& peer : peers_) {
     if (second_port == nullptr && !peer.config.second_address) continue;
+    if (peer.link->state() == LinkState::kClosed) continue;
     const bool is_up = peer.link->state() == LinkState::kUp;
-    const Nanos since = is_up ? owed_since(peer) : peer.since;
+    const Nanos since = is_up ? peer.link->owed_since() : peer.since;
     const Nanos round_trip = is_up ? peer.link->statistics().smoothed_rtt : Nanos{};
     if (!peer.way.look(up, since, round_trip, now)) continue;
-    peer.destination = way_to(peer, 0);
-    peer.woken_link().on_new_way();
-    if (peer.lanes != nullptr) change_ways(peer);
+    peer.destination = way_to(peer);
+    peer.link->on_new_way();
   }
-}
-
-// All lanes go the way of lane 0. Those of other lcores are told as soon as it is known.
-void Node::Impl::change_ways(const Peer& peer) {
-  for (std::uint8_t number = 1; number < kLanesMax; ++number) {
-    PeerLanes::Lane& lane = peer.lanes->lanes[number];
-    if (lane.link == nullptr) continue;
-    lane.way = way_to(peer, number);
-    Link* const own = lane.link->own_link();
-    if (own == nullptr) continue;
-    own_lane(*peer.lanes, number).destination = lane.way;
-    own->on_new_way();
-  }
-  lanes_due = {};
-}
-
-// Lane 0 says it for all, unless it waits for nothing. Then it is the latest of the others': a
-// frame on any of them shows that the way works.
-Nanos Node::Impl::owed_since(const Peer& peer) {
-  const Nanos since = peer.link->owed_since();
-  if (since != kNever || peer.lanes == nullptr) return since;
-  Nanos latest;
-  for (const PeerLanes::Lane& lane : peer.lanes->lanes) {
-    const Nanos owed = lane.state == PeerLanes::State::kUp ? lane.link->owed_since() : kNever;
-    if (owed != kNever) latest = std::max(latest, owed);
-  }
-  return latest == Nanos{} ? kNever : latest;
 }
 
 // Notes the path of a frame that its link has accepted. Of two endpoints that differ by their port
@@ -94,37 +66,18 @@ Nanos Node::Impl::owed_since(const Peer& peer) {
 void Node::Impl::note_way(Peer& peer, const Inbound& inbound, Nanos now) {
   const PeerConfig& ends = peer.config;
   const bool tells_nothing = second_port == nullptr && ends.second_address == ends.address;
-  const bool is_second = tells_nothing ? peer.way.path() == 1
-                                       : is_on_second_port || ends.second_address == inbound.source;
+  const bool is_second = tells_nothing
+                             ? peer.way.path() == 1
+                             : receiving != &first_port || ends.second_address == inbound.source;
   peer.way.on_frame(is_second ? std::uint8_t{1} : std::uint8_t{0}, now);
 }
 
 // When to look again, though nothing arrives.
 Nanos Node::Impl::ways_due() const {
   const bool is_waiting = std::ranges::any_of(peers_, [](const Peer& peer) {
-    return peer.link->state() == LinkState::kConnecting || owed_since(peer) != kNever;
+    return peer.link->state() == LinkState::kConnecting || peer.link->owed_since() != kNever;
   });
   return is_waiting ? pass_time + PathChoice::kSilenceMax / 4 : kNever;
-}
-
-// Drops packets of other lcores for a port without a link. Their links repeat them by the other
-// port. If the packets stayed, these lcores would wait for room, and never sleep.
-std::uint32_t Node::Impl::drop_for_lcores() {
-  std::uint32_t dropped = 0;
-  const auto drop = [&dropped](PacketRing& packets) {
-    std::array<rte_mbuf*, 32> burst;
-    for (std::size_t i = 0; i < kLcoreRingPackets; i += burst.size()) {
-      const std::uint16_t count = packets.pop(burst);
-      if (count == 0) return;
-      rte_pktmbuf_free_bulk(burst.data(), count);
-      dropped += count;
-    }
-  };
-  for (const LaneLcore* lcore : lcores) {
-    if (!first_port.port.is_link_up()) drop(exchange->packets.outgoing(lcore->index()));
-    if (!second_port->port.is_link_up()) drop(exchange->packets.outgoing_by_second(lcore->index()));
-  }
-  return dropped;
 }
 
 }  // namespace ringroad

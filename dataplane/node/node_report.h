@@ -1,5 +1,5 @@
-// All counters of a node at one instant, and the same in words. Node::report() fills it on the io
-// lcore, except for that lcore's loop, which its owner adds.
+// All counters of a node at one instant, and the same in words. Node::report() fills it for one
+// lane, without its loop, and Lanes::report() for all.
 #pragma once
 
 #include <algorithm>

@@ -122,7 +122,7 @@ void NodeTrace::on_opened(const Frame& frame, Priority priority, std::uint64_t s
 
 bool NodeTrace::is_delivered(const Arrival& arrival) const {
   const TraceRecord& record = arrival.record;
-  const Link* const link = node_.link(record.from, record.lane);
+  const Link* const link = node_.link(record.from);
   return link != nullptr && link->has_taken(record.session, record.priority, arrival.sequence);
 }
 

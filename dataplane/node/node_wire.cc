@@ -5,7 +5,6 @@
 #include "dataplane/base/copy_bytes.h"
 #include "dataplane/base/stream_bytes.h"
 #include "dataplane/core/frame_codec.h"
-#include "dataplane/node/packet_mesh.h"
 
 namespace ringroad {
 namespace {
@@ -65,8 +64,8 @@ const std::byte* Wire::left_out(rte_mbuf* packet, const std::byte* rest) const {
   const auto* const data = rte_pktmbuf_mtod(packet, std::byte*);
   const auto header = load_record<FrameHeader>(data + Stack::kHeadroomBytes);
   const bool is_data = header.kind == static_cast<std::uint8_t>(FrameKind::kData);
-  if (tap_ == nullptr && is_data && header.key_epoch != 0 && header.lane == 0 &&
-      stack_.is_known(packet_bytes(packet))) [[likely]] {
+  if (tap_ == nullptr && is_data && header.key_epoch != 0 && stack_.is_known(packet_bytes(packet)))
+      [[likely]] {
     return rest;
   }
   copy_bytes(rte_pktmbuf_mtod_offset(packet, std::byte*, kSealedHeadBytes), rest,
@@ -94,13 +93,12 @@ std::uint32_t Wire::end_send() {
   return static_cast<std::uint32_t>(sent);
 }
 
-[[gnu::hot]] void Wire::send_frames(Link& link, const Stack::Destination& to, Nanos now,
-                                    std::uint32_t most) {
-  if (fill_in_place(link, to, now, most)) return;
+[[gnu::hot]] void Wire::send_frames(Link& link, const Stack::Destination& to, Nanos now) {
+  if (fill_in_place(link, to, now)) return;
   const std::size_t headroom = to.headroom_bytes();
   const FrameReader reader = is_read_by_core_ ? reader_ : FrameReader::kThisCore;
   // Then the others get their turn.
-  for (std::uint32_t i = 0; i < most; ++i) {
+  for (std::uint32_t i = 0; i < burst_limit_; ++i) {
     rte_mbuf* packet = take_buffer();
     if (packet == nullptr) return;
     const std::span<std::byte> room = room_of(packet);
@@ -115,9 +113,9 @@ std::uint32_t Wire::end_send() {
 }
 
 // False when the port has packets copied instead.
-bool Wire::fill_in_place(Link& link, const Stack::Destination& to, Nanos now, std::uint32_t most) {
+bool Wire::fill_in_place(Link& link, const Stack::Destination& to, Nanos now) {
   const std::size_t headroom = to.headroom_bytes();
-  for (std::uint32_t i = 0; i < most; ++i) {
+  for (std::uint32_t i = 0; i < burst_limit_; ++i) {
     // The first frame alone must not wait for the next one's place.
     if (i == 1 && !link.has_work()) return true;
     std::span<std::byte> room;
@@ -139,16 +137,6 @@ bool Wire::fill_in_place(Link& link, const Stack::Destination& to, Nanos now, st
     ++statistics_.packets_sent;
   }
   return true;
-}
-
-void Wire::send_ready(PacketRing& packets, Nanos now) {
-  if (port_full_) return;
-  std::array<rte_mbuf*, kBurst> burst;
-  const auto room = static_cast<std::size_t>(burst_limit_ - burst_count_);
-  const std::uint16_t count = packets.pop(std::span(burst).first(room));
-  for (std::uint16_t i = 0; i < count; ++i) {
-    (void)add_to_burst(burst[i], rte_pktmbuf_data_len(burst[i]), now);
-  }
 }
 
 void Wire::send_own(Nanos now) {

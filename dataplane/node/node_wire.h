@@ -26,8 +26,6 @@ struct rte_mempool;
 
 namespace ringroad {
 
-class PacketRing;
-
 // Ports may copy so many bytes of an encrypted frame, all headers. Its link reads the rest.
 inline constexpr std::uint32_t kSealedHeadBytes = Stack::kHeadroomBytes + kFrameHeaderBytes;
 
@@ -61,7 +59,7 @@ class Wire {
 
   std::uint32_t retry_refused();
   // Hands each packet of a burst to take(packet, inbound, checksum, rest), which owns it then.
-  // `checksum` is the port's, of the frame. `rest`: see ReceivedFrame; of lane 0 only. Returns how
+  // `checksum` is the port's, of the frame. `rest`: see ReceivedFrame. Returns how
   // many packets there were.
   template <typename Take>
   std::uint32_t receive(Nanos now, Take&& take);
@@ -77,23 +75,14 @@ class Wire {
     return is_sending_ = !port_full_;
   }
   void send_own(Nanos now);
-  // A link's share of a pass, in frames. A pass receives as many.
-  std::uint16_t share() const { return burst_limit_; }
-  // Sends frames of one link until it has no more, or has sent `most` of them.
-  void send_from(Link& link, Stack::Destination& to, Nanos now, std::uint32_t most) {
+  // Sends frames of one link until it has no more, or has sent as many as a pass receives.
+  void send_from(Link& link, Stack::Destination& to, Nanos now) {
     if (stack_.route(to, now) == Route::kReady) {
-      send_frames(link, to, now, most);
+      send_frames(link, to, now);
     } else {
       ++statistics_.next_hop_unresolved;
     }
   }
-  void send_from(Link& link, Stack::Destination& to, Nanos now) {
-    send_from(link, to, now, share());
-  }
-  // As send_from(), over a way that is known to be ready.
-  void send_frames(Link& link, const Stack::Destination& to, Nanos now, std::uint32_t most);
-  // A burst of another lcore's packets, if there is room.
-  void send_ready(PacketRing& packets, Nanos now);
   bool is_full() const { return port_full_ || claim_full_; }
   // Returns how many packets have left since begin_send().
   std::uint32_t end_send();
@@ -118,7 +107,8 @@ class Wire {
 
   static std::uint16_t burst_limit(const PortCapabilities& port);
   const std::byte* left_out(rte_mbuf* packet, const std::byte* rest) const;
-  bool fill_in_place(Link& link, const Stack::Destination& to, Nanos now, std::uint32_t most);
+  void send_frames(Link& link, const Stack::Destination& to, Nanos now);
+  bool fill_in_place(Link& link, const Stack::Destination& to, Nanos now);
   bool add_to_burst(rte_mbuf* packet, std::size_t bytes, Nanos now);
   rte_mbuf* take_buffer();
   void flush();

@@ -77,8 +77,7 @@ ControlResult ControlEndpoint::apply_setting(const ControlCommand& command, Nano
     }
     case ControlCommandKind::kSetIdle:
       if (command.value > static_cast<std::uint64_t>(IdlePolicy::kPoll)) break;
-      loop_.set_idle(static_cast<IdlePolicy>(command.value));
-      node_.set_idle(static_cast<IdlePolicy>(command.value));
+      lanes_.loop().set_idle(static_cast<IdlePolicy>(command.value));
       return ControlResult::kDone;
     case ControlCommandKind::kSetDeadAfter:
       if (command.value < kDeadAfterMsMin || command.value > kDeadAfterMsMax) break;

@@ -8,7 +8,6 @@
 #include "dataplane/base/byte_order.h"
 #include "dataplane/base/check.h"
 #include "dataplane/core/frame_codec.h"
-#include "dataplane/loop/loop.h"
 
 namespace ringroad {
 namespace {
@@ -35,7 +34,7 @@ host::ControlResult result_of(Outcome outcome) {
 
 }  // namespace
 
-ControlEndpoint::ControlEndpoint(Node& node, Loop& loop) : node_(node), loop_(loop) {
+ControlEndpoint::ControlEndpoint(Lanes& lanes) : lanes_(lanes), node_(lanes.first()) {
   node_.attach_system(*this);
 }
 
@@ -263,10 +262,7 @@ std::uint32_t ControlEndpoint::poll(Nanos now, Sender& sender) {
   if (channel_ == nullptr) return work;
   work += take_commands(now, sender);
   if (now >= report_time_) {
-    node_.report(report_);
-    report_.time = now;
-    report_.loops.front() = loop_.report();
-    report_.idle = loop_.idle();
+    lanes_.report(report_);
     report_.control = statistics_;
     channel_->write_report(report_);
     report_time_ = now + kReportInterval;

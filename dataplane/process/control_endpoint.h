@@ -18,20 +18,18 @@
 #include "dataplane/core/endpoint.h"
 #include "dataplane/host/control_channel.h"
 #include "dataplane/host/control_protocol.h"
-#include "dataplane/node/node.h"
+#include "dataplane/lanes/lanes.h"
 #include "dataplane/node/node_trace.h"
 
 namespace ringroad {
-
-class Loop;
 
 class ControlEndpoint final : public Endpoint,
                               public PacketTap,
                               public DatagramSink,
                               public UnknownSourceSink {
  public:
-  // All outlive it. Attaches itself to the node as its system endpoint.
-  ControlEndpoint(Node& node, Loop& loop);
+  // They outlive it. Attaches itself to the node of lane 0 as its system endpoint.
+  explicit ControlEndpoint(Lanes& lanes);
 
   void attach(host::ControlChannel& channel);
   void detach();
@@ -124,8 +122,8 @@ class ControlEndpoint final : public Endpoint,
   std::uint64_t token_of(const Slot& slot) const;
   Slot* slot_of(std::uint64_t token);
 
+  Lanes& lanes_;
   Node& node_;
-  Loop& loop_;
   host::ControlChannel* channel_ = nullptr;
   std::uint32_t attachment_ = 0;  // counts them
   std::uint32_t owed_ = 0;        // commands of this attachment, taken and not yet answered

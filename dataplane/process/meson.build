@@ -1,8 +1,8 @@
 # A node, its end of the channel to the control process, and the slow thread's changes of it.
 node_changes_lib = static_library('ringroad_node_changes',
   'control_commands.cc', 'control_endpoint.cc', 'node_changes.cc',
-  override_options: hot_options, link_with: node_lib, dependencies: node_deps)
-dataplane_dep = declare_dependency(link_with: [node_changes_lib, node_lib],
+  override_options: hot_options, link_with: lanes_lib, dependencies: node_deps)
+dataplane_dep = declare_dependency(link_with: [node_changes_lib, lanes_lib, node_lib],
   dependencies: [node_deps, report_dep])
 
 # A node with everything around it.

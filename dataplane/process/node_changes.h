@@ -1,9 +1,9 @@
-// The slow thread's changes of a running node: programs, peers and lanes that come and go. The io
+// The slow thread's changes of a running node: programs and peers that come and go. An io
 // lcore may not allocate, and a link is megabytes. So the slow thread makes and destroys all of
 // them, and hands them in and out by Loop::call().
 //
-// It is a member of the node's loop, too, behind the node. There it rings the slow thread when a
-// peer or a lane is due, and lets the bells of programs end the loop's sleep.
+// It is a member of lane 0's loop, too, behind the node. There it rings the slow thread when a
+// peer is due or the lanes have to follow, and lets the bells of programs end the loop's sleep.
 #pragma once
 
 #include <atomic>
@@ -12,8 +12,7 @@
 #include <vector>
 
 #include "dataplane/host/host_server.h"
-#include "dataplane/loop/loop.h"
-#include "dataplane/node/node.h"
+#include "dataplane/lanes/lanes.h"
 #include "dataplane/process/control_endpoint.h"
 
 namespace ringroad {
@@ -22,13 +21,12 @@ class NodeChanges final : public host::HostedNode, public Pollable {
  public:
   // What it points to outlives the object.
   struct Parts {
-    Node& node;
-    Loop& loop;
+    Lanes& lanes;
     int slow_bell = -1;  // an eventfd that the slow thread waits on
     // Null: the node serves no programs, or no control process.
     host::HostServer* server = nullptr;
     ControlEndpoint* control = nullptr;
-    // Whether there are buffers for so many links and lanes.
+    // Whether there are buffers for so many links.
     std::function<bool(std::size_t links)> has_room;
     std::function<std::uint64_t()> next_seed;  // of a link's sessions
   };
@@ -44,23 +42,21 @@ class NodeChanges final : public host::HostedNode, public Pollable {
   void set_control(host::ControlChannel* channel) override;
 
   std::uint32_t poll(Nanos now) override;
-  bool arm() override { return true; }
+  bool arm() override { return parts_.lanes.is_idle(); }
   void disarm() override;
   Nanos next_deadline() const override { return kNever; }
   int wait_descriptor() const override;
   void on_idle(IdlePolicy idle) override;
 
  private:
-  void change_programs(const std::function<void()>& change);
-  bool serve_peer(Nanos now);
-  bool serve_lane(Nanos now);
-  bool has_room_for_link() const { return parts_.has_room(peers_.size() + lanes_ + 1); }
+  void serve_peer(Nanos now);
 
   const Parts parts_;
+  Node& node_;  // of lane 0
+  Loop& loop_;  // of lane 0
   std::atomic<bool> is_rung_{false};
   // The slow thread's.
   std::vector<NodeId> peers_;  // ascending
-  std::size_t lanes_ = 0;      // beside each link's first
 };
 
 }  // namespace ringroad

@@ -18,8 +18,8 @@
 #include "dataplane/base/check.h"
 #include "dataplane/core/frame.h"
 #include "dataplane/kernels/choose.h"
+#include "dataplane/lanes/lane_nodes.h"
 #include "dataplane/net/stack.h"
-#include "dataplane/node/lane_lcore.h"
 #include "dataplane/node/node_wire.h"
 #include "dataplane/process/control_endpoint.h"
 #include "dataplane/process/node_changes.h"
@@ -57,18 +57,14 @@ struct Runtime::Impl {
   std::unique_ptr<Eal> eal;
   Mempool pool;
   std::unique_ptr<Port> port, second_port;
-  std::unique_ptr<Node> node;
+  std::uint32_t io_lcores = 1;  // that run this node, a lane each
+  std::vector<std::unique_ptr<Loop>> own_loops;
+  std::vector<Loop*> loops;  // by lane: own ones, or the shared one
+  std::unique_ptr<LaneNodes> nodes;
   std::unique_ptr<host::HostServer> server;
-  std::unique_ptr<Loop> own_loop;
-  Loop* loop = nullptr;         // own_loop, or the shared one
-  std::uint32_t io_lcores = 1;  // that run this node
   std::unique_ptr<ControlEndpoint> control;
-  std::unique_ptr<NodeChanges> changes;  // null: nothing changes, and there is no slow thread
-  // The io lcores above 0, if there are any.
-  std::unique_ptr<LcoreExchange> exchange;
-  std::vector<std::unique_ptr<LaneLcore>> lcores;
-  std::vector<std::unique_ptr<Loop>> lcore_loops;
-  std::vector<std::thread> lcore_threads;
+  std::unique_ptr<NodeChanges> changes;    // null: nothing changes, and there is no slow thread
+  std::vector<std::thread> lcore_threads;  // from lane 1 on
   std::thread slow;
   std::atomic<bool> slow_stop{false};
   FileDescriptor slow_bell;
@@ -83,13 +79,9 @@ struct Runtime::Impl {
 
   ~Impl() {
     end_slow_thread();
-    if (own_loop == nullptr && loop != nullptr) leave_loop();
-    own_loop.reset();
+    if (own_loops.empty() && nodes != nullptr) leave_loop();
     changes.reset();
-    node.reset();  // lets go of the applications before the server unmaps them
-    lcore_loops.clear();
-    lcores.clear();
-    exchange.reset();
+    nodes.reset();  // lets go of the applications before the server unmaps them
     control.reset();
     server.reset();
     if (second_port) second_port->stop();
@@ -101,19 +93,20 @@ struct Runtime::Impl {
   }
 
   // The port computes the checksum without the headers before a frame and without the checksum
-  // behind it. Encrypted frames have none, and links read them where they came.
+  // behind it. Encrypted frames have none, and links read them where they came. Packets that
+  // may change lanes have to be whole.
   absl::StatusOr<std::unique_ptr<Port>> start_port(const NodeConfig& config, std::uint32_t index,
                                                    std::uint32_t queues) {
     const PortConfig& port_config = config.ports[index];
     const bool encrypts = config.security.tls_enabled;
     const PacketChecksum checksum{
         .kernels = plan.kernels,
-        .is_taken = !encrypts,
+        .is_taken = !encrypts && io_lcores == 1,
         .skip_front = static_cast<std::uint32_t>(
             Stack::headroom_bytes(port_config.vlan.value_or(0),
                                   port_config.address.value_or(config.local_node.bind_address))),
         .skip_back = kChecksumBytes,
-        .head_bytes = encrypts ? kSealedHeadBytes : 0};
+        .head_bytes = encrypts && io_lcores == 1 ? kSealedHeadBytes : 0};
     auto made = make_port(port_config, index, config.local_node.node_id, pool.get(), checksum,
                           static_cast<std::uint16_t>(queues));
     if (!made.ok()) return made.status();
@@ -138,7 +131,7 @@ struct Runtime::Impl {
     auto made = start_port(config, 1, 1);
     if (!made.ok()) return made.status();
     second_port = *std::move(made);
-    return node->add_port(*second_port);
+    return absl::OkStatus();
   }
 
   absl::Status start_host(const NodeConfig& config) {
@@ -151,85 +144,71 @@ struct Runtime::Impl {
     return absl::OkStatus();
   }
 
-  // Each has a queue of the port, as far as that has them.
-  absl::Status make_lcores(const NodeConfig& config) {
-    const std::uint32_t count = config.cpu.io_lcores;
-    if (count == 1) return absl::OkStatus();
-    exchange = std::make_unique<LcoreExchange>(count);
-    exchange->loops[0] = loop;
-    std::vector<LaneLcore*> others;
-    for (std::uint32_t i = 1; i < count; ++i) {
-      lcores.push_back(std::make_unique<LaneLcore>(config, i, *port, pool.get(), *exchange,
-                                                   monotonic_now(), second_port.get()));
-      lcore_loops.push_back(std::make_unique<Loop>(loop_options(config)));
-      exchange->loops[i] = lcore_loops.back().get();
-      if (auto status = lcore_loops.back()->add(*lcores.back()); !status.ok()) return status;
-      others.push_back(lcores.back().get());
+  void make_loops(const NodeConfig& config) {
+    const Loop::Options options{.idle = config.cpu.idle_of_io(),
+                                .spin = host::spin_on(plan.loop_cpus.size())};
+    for (std::uint32_t i = 0; i < io_lcores; ++i) {
+      own_loops.push_back(std::make_unique<Loop>(options));
+      loops.push_back(own_loops.back().get());
     }
-    node->set_lcores(*exchange, others);
-    return absl::OkStatus();
-  }
-
-  Loop::Options loop_options(const NodeConfig& config) const {
-    return {.idle = config.cpu.idle_of_io(), .spin = host::spin_on(plan.loop_cpus.size())};
   }
 
   void run_lcores() {
-    for (std::uint32_t i = 1; i <= lcores.size(); ++i) {
+    for (std::uint32_t i = 1; i < io_lcores; ++i) {
       lcore_threads.emplace_back([this, i] {
         run_on(plan.cpus_of(CpuRole::kIo, i));
         pthread_setname_np(pthread_self(), absl::StrCat("rr-io-", i).c_str());
         // For a cache of packet buffers; without one it is slower, not wrong.
         const bool is_registered = rte_thread_register() == 0;
-        lcore_loops[i - 1]->run();
+        loops[i]->run();
         if (is_registered) rte_thread_unregister();
       });
     }
   }
-  void stop_lcores() {
-    for (auto& other : lcore_loops) other->stop();
-    for (std::thread& thread : lcore_threads) thread.join();
-    lcore_threads.clear();
+  void stop_loops() {
+    for (const auto& loop : own_loops) loop->stop();
   }
 
   // All above the port.
   absl::Status assemble(const NodeConfig& config, const Options& options) {
     const Shared* const shared = options.shared;
-    Port& first_port = port != nullptr ? *port : *shared->port;
+    if (auto status = start_second_port(config); !status.ok()) return status;
+    std::vector<Port*> ports{port != nullptr ? port.get() : shared->port};
+    if (second_port != nullptr) ports.push_back(second_port.get());
+    if (shared == nullptr) {
+      make_loops(config);
+    } else {
+      loops = {&shared->loop};
+    }
     NodeConfig node_config = config;
     node_config.kernels = plan.kernels;
     node_config.cpu.io_lcores = io_lcores;
-    node =
-        std::make_unique<Node>(node_config, first_port, pool != nullptr ? pool.get() : shared->pool,
-                               options.seed != 0 ? options.seed : random_seed(), monotonic_now());
-    if (auto status = start_second_port(config); !status.ok()) return status;
+    auto made =
+        LaneNodes::create(node_config, ports, loops, pool != nullptr ? pool.get() : shared->pool,
+                          options.seed != 0 ? options.seed : random_seed(), monotonic_now());
+    if (!made.ok()) return made.status();
+    nodes = *std::move(made);
 
     on_event = options.on_event;
     port_mend = port_mend_of(config.ports.front());
-    note_shortfall("port     ", first_port);
+    note_shortfall("port     ", *ports.front());
     if (second_port != nullptr) note_shortfall("port 1   ", *second_port);
     started = monotonic_now();
-    if (shared == nullptr) own_loop = std::make_unique<Loop>(loop_options(config));
-    loop = shared == nullptr ? own_loop.get() : &shared->loop;
-    if (auto status = make_lcores(node_config); !status.ok()) return status;
     if (auto status = allow_changes(); !status.ok()) return status;
-    if (shared == nullptr) {
-      if (auto status = join_loop(); !status.ok()) return status;
-    }
-    if (shared == nullptr && plan.floating) run_on(plan.loop_cpus);
-    return absl::OkStatus();
+    if (shared != nullptr) return absl::OkStatus();
+    if (plan.floating) run_on(plan.loop_cpus);
+    return join_loops();
   }
 
   absl::Status allow_changes() {
-    if (server == nullptr && node->config().lanes_max() == 1) return absl::OkStatus();
+    if (server == nullptr && io_lcores == 1) return absl::OkStatus();
     slow_bell.reset(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
     if (!slow_bell.valid()) return absl::ErrnoToStatus(errno, "eventfd");
-    if (server != nullptr) control = std::make_unique<ControlEndpoint>(*node, *loop);
+    if (server != nullptr) control = std::make_unique<ControlEndpoint>(nodes->lanes());
     const auto has_room = [this](std::size_t links) {
-      return has_buffers_for(node->config(), plan.memory.pools.front().buffers, links);
+      return has_buffers_for(nodes->node(0).config(), plan.memory.pools.front().buffers, links);
     };
-    changes = std::make_unique<NodeChanges>(NodeChanges::Parts{.node = *node,
-                                                               .loop = *loop,
+    changes = std::make_unique<NodeChanges>(NodeChanges::Parts{.lanes = nodes->lanes(),
                                                                .slow_bell = slow_bell.get(),
                                                                .server = server.get(),
                                                                .control = control.get(),
@@ -238,29 +217,24 @@ struct Runtime::Impl {
     return absl::OkStatus();
   }
 
-  absl::Status join_loop() {
-    if (auto status = loop->add(*node); !status.ok()) return status;
-    if (Pollable* const second = node->second_port()) {
-      if (auto status = loop->add(*second); !status.ok()) return status;
-    }
-    return changes == nullptr ? absl::OkStatus() : loop->add(*changes);
+  absl::Status join_loops() {
+    if (auto status = nodes->join(); !status.ok()) return status;
+    return changes == nullptr ? absl::OkStatus() : loops[0]->add(*changes);
   }
+  // The shared one.
   void leave_loop() {
-    if (changes != nullptr) loop->remove(*changes);
-    if (node == nullptr) return;
-    if (Pollable* const second = node->second_port()) loop->remove(*second);
-    loop->remove(*node);
+    if (changes != nullptr) loops[0]->remove(*changes);
+    nodes->leave();
   }
 
-  // It changes the node, so it runs only while the owner leaves the node to the loop. A change may
-  // need passes of all io lcores. So it is the slow thread that stops the node's own loop, at its
-  // end.
+  // It changes the nodes, so it runs only while the owner leaves them to the loops. So it is the
+  // slow thread that stops their own loops, at its end.
   void start_slow_thread() {
     if (changes == nullptr) return;
     slow = std::thread([this] {
       run_on(plan.allowed);
       serve();
-      if (own_loop != nullptr) own_loop->stop();
+      stop_loops();
     });
   }
   void stop_slow_thread() {
@@ -282,14 +256,14 @@ struct Runtime::Impl {
   void watch(Nanos now) {
     if (!on_event) return;
     for (const std::string& text : std::exchange(shortfalls, {})) on_event(text);
-    const bool up = node->is_port_up();
-    const std::uint64_t links = node->links_up();
+    const bool up = nodes->node(0).is_port_up();
+    const std::uint64_t links = nodes->node(0).links_up();
     if (up != port_seen_up) on_event(up ? "port     up" : "port     down: nothing goes in or out");
     if (!up && !port_complained && now - started > kPortPatience) {
       port_complained = true;
       on_event(port_mend);
     }
-    const bool is_second_up = node->is_second_port_up();
+    const bool is_second_up = nodes->node(0).is_second_port_up();
     if (is_second_up != second_seen_up) {
       on_event(is_second_up ? "port 1   up" : "port 1   down: frames take the first port");
     }
@@ -336,7 +310,10 @@ absl::StatusOr<std::unique_ptr<Runtime>> Runtime::create(const NodeConfig& confi
     if (!plan->lack.ok()) return plan->lack;
     impl->plan = *std::move(plan);
     // /cpu/io and /cpu/io_lcores planned CPUs in the first release, and one lcore ran. So it stays.
-    if (config.dataplane.io_lcores) impl->io_lcores = impl->plan.io_lcores();
+    if (config.dataplane.io_lcores) {
+      const std::uint32_t planned = impl->plan.io_lcores();
+      impl->io_lcores = std::min(planned, config.limits.lanes_max.value_or(planned));
+    }
   } else {
     impl->plan = shared->plan;
     impl->plan.memory = plan_memory(config, impl->plan.cpus);
@@ -367,17 +344,17 @@ Runtime::~Runtime() = default;
 void Runtime::run() {
   impl_->run_lcores();
   impl_->start_slow_thread();
-  impl_->loop->run();
+  impl_->loops[0]->run();
   RR_CHECK(impl_->changes == nullptr || impl_->slow_stop.load());  // only stop() ends it
-  impl_->stop_lcores();
+  for (std::thread& thread : impl_->lcore_threads) thread.join();
   close();
 }
 void Runtime::close() {
   impl_->end_slow_thread();
-  impl_->node->close(monotonic_now());
+  lanes().close(monotonic_now());
 }
 absl::Status Runtime::join() {
-  const absl::Status joined = impl_->join_loop();
+  const absl::Status joined = impl_->join_loops();
   if (joined.ok()) impl_->start_slow_thread();
   return joined;
 }
@@ -386,28 +363,16 @@ void Runtime::leave() {
   impl_->leave_loop();
 }
 bool Runtime::report(NodeReport& out) {
-  return impl_->loop->call(
-      [&] {
-        impl_->node->report(out);
-        out.loops.front() = impl_->loop->report();
-        out.idle = impl_->loop->idle();
-      },
-      seconds(1));
+  return loop().call([&] { lanes().report(out); }, seconds(1));
 }
-bool Runtime::finish_messages() {
-  bool is_done = true;
-  const auto leave = [&] {
-    impl_->node->leave();
-    is_done = impl_->node->has_left();
-  };
-  return !impl_->loop->call(leave, seconds(1)) || is_done;
-}
+bool Runtime::finish_messages() { return lanes().leave(); }
 void Runtime::stop() {
   if (impl_->changes != nullptr) return impl_->stop_slow_thread();
-  impl_->loop->stop();
+  impl_->loops[0]->stop();
 }
-Node& Runtime::node() { return *impl_->node; }
-Loop& Runtime::loop() { return *impl_->loop; }
+Lanes& Runtime::lanes() { return impl_->nodes->lanes(); }
+Node& Runtime::node() { return lanes().first(); }
+Loop& Runtime::loop() { return lanes().loop(); }
 rte_mempool* Runtime::pool() { return impl_->pool.get(); }
 const RuntimePlan& Runtime::plan() const { return impl_->plan; }
 

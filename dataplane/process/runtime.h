@@ -14,8 +14,7 @@
 
 #include "absl/status/statusor.h"
 #include "dataplane/config/config.h"
-#include "dataplane/loop/loop.h"
-#include "dataplane/node/node.h"
+#include "dataplane/lanes/lanes.h"
 #include "dataplane/process/runtime_plan.h"
 
 struct rte_mempool;
@@ -58,14 +57,15 @@ class Runtime {
   absl::Status join();
   void leave();
 
-  // From any other thread while run() runs. False when the loop did not answer within a second.
+  // From any thread but an io lcore. False when the loop did not answer within a second.
   bool report(NodeReport& out);
   // From any other thread, before stop(): Node::leave(). Ask until it returns true: all that was
   // under way has ended, or the loop is stuck.
   bool finish_messages();
 
+  Lanes& lanes();
+  // Of lane 0. Endpoints that were attached before run() may wake it.
   Node& node();
-  // The io lcore's. Endpoints that were attached before run() may wake it.
   Loop& loop();
   rte_mempool* pool();  // null where nodes share one
   const RuntimePlan& plan() const;

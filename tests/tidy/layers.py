@@ -53,6 +53,8 @@ MAY_INCLUDE = {
     "dataplane/node": SYSTEM + CONFIG + ["dataplane/aead", "dataplane/core", "dataplane/host",
                                          "dataplane/kernels", "dataplane/loop", "dataplane/net",
                                          "drivers", "hugepages"],
+    "dataplane/lanes": SYSTEM + CONFIG + ["dataplane/core", "dataplane/loop", "dataplane/net",
+                                          "dataplane/node", "drivers/port.h"],
     "dataplane/process": ["dataplane", "drivers", "hugepages"],
     # Its main starts the node's consensus.
     "dataplane": ["drivers", "hugepages", "consensus/lcore", "consensus/log"],

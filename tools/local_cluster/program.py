@@ -93,8 +93,11 @@ class Program:
             thread.join(5)
 
     def kill(self, number: int = signal.SIGKILL) -> None:
+        """After SIGKILL it returns when the process has ended, and so has freed its sockets."""
         if self.alive():
             self.child.send_signal(number)
+        if number == signal.SIGKILL:
+            until(lambda: not self.alive(), 60, f"{self.name} to die", self)
 
     def end(self, seconds: float = 5) -> None:
         self.process.ask_to_end()

@@ -80,15 +80,15 @@ absl::Status InlineHost::start() {
 absl::Status InlineHost::run(Role& role) {
   const absl::Status attached = attach(role);
   if (attached.ok()) runtime_->run();
-  runtime_->node().detach(kEndpointIndex);
+  runtime_->lanes().detach(kEndpointIndex);
   return attached;
 }
 
 absl::Status InlineHost::attach(Role& role) {
-  runtime_->node().attach(kEndpointIndex, role);
+  runtime_->lanes().attach(kEndpointIndex, role);
   for (const Role::Binding& binding : role.bindings()) {
     const BindMode mode = binding.shared ? BindMode::kShared : BindMode::kExclusive;
-    if (runtime_->node().bind(kEndpointIndex, binding.type, mode) != BindResult::kBound) {
+    if (runtime_->lanes().bind(kEndpointIndex, binding.type, mode) != BindResult::kBound) {
       return absl::AlreadyExistsError(
           absl::StrCat("--type: type ", binding.type.value, " cannot be bound on this node"));
     }
@@ -130,8 +130,7 @@ bool InlineHost::set_alone(NodeId peer, bool is_alone) {
 absl::StatusOr<std::unique_ptr<Host>> host_inline(const Options& options) {
   auto config = read_config(options.config);
   if (!config.ok()) return config.status();
-  // A trial is one flow, which takes one lane. Among several it might move to one that set_alone()
-  // does not reach.
+  // A trial is one flow, which takes one lane. set_alone() reaches only the first.
   if (options.mode == Mode::kQualify) config->limits.lanes_max = 1;
   const auto kernels = kernels_for(*config, options.config);
   if (!kernels.ok()) return kernels.status();

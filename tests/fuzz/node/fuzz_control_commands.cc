@@ -57,11 +57,11 @@ class Nodes {
       nodes_[i] = std::make_unique<Node>(
           config_of(static_cast<std::uint16_t>(i + 1), static_cast<std::uint16_t>(2 - i)),
           *ports_[i], pool_, i, now_);
-      endpoints_[i] = std::make_unique<ControlEndpoint>(*nodes_[i], loop_);
+      lanes_[i] = std::make_unique<Lanes>(*nodes_[i], loop_);
+      endpoints_[i] = std::make_unique<ControlEndpoint>(*lanes_[i]);
     }
     changes_ = std::make_unique<NodeChanges>(
-        NodeChanges::Parts{.node = *nodes_[0],
-                           .loop = loop_,
+        NodeChanges::Parts{.lanes = *lanes_[0],
                            .control = endpoints_[0].get(),
                            .has_room = [](std::size_t) { return true; },
                            .next_seed = [] { return 1; }});
@@ -115,6 +115,7 @@ class Nodes {
   std::unique_ptr<PatchPort> ports_[2];
   std::unique_ptr<Node> nodes_[2];
   Loop loop_{Loop::Options{}};
+  std::unique_ptr<Lanes> lanes_[2];
   std::unique_ptr<NodeChanges> changes_;
   std::unique_ptr<ControlEndpoint> endpoints_[2];
   std::unique_ptr<ControlChannel> channel_;

@@ -1,6 +1,5 @@
 // A program that sends as much as it may at priorities 1 to 7, and checks that what it gets is in
-// order. Urgent messages go first, so that the others hardly move until they have a lane of their
-// own.
+// order.
 #pragma once
 
 #include <gtest/gtest.h>

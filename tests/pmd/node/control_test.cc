@@ -37,10 +37,9 @@ struct ControlSide {
     config.self = node.sender().self();
     config.started_config = "as it was started";
     server = *host::HostServer::create(config);
-    endpoint = std::make_unique<ControlEndpoint>(node, loop);
+    endpoint = std::make_unique<ControlEndpoint>(lanes);
     changes = std::make_unique<NodeChanges>(
-        NodeChanges::Parts{.node = node,
-                           .loop = loop,
+        NodeChanges::Parts{.lanes = lanes,
                            .server = server.get(),
                            .control = endpoint.get(),
                            .has_room = [this](std::size_t) { return has_room; },
@@ -58,6 +57,7 @@ struct ControlSide {
 
   Node& node;
   Loop loop{Loop::Options{}};
+  Lanes lanes{node, loop};
   std::unique_ptr<host::HostServer> server;
   std::unique_ptr<ControlEndpoint> endpoint;
   std::unique_ptr<NodeChanges> changes;

@@ -9,8 +9,6 @@
 #include <vector>
 
 #include "dataplane/net/headers.h"
-#include "dataplane/node/lane_lcore.h"
-#include "tests/pmd/node/many_queue_port.h"
 #include "tests/pmd/node/node_pair.h"
 #include "tests/unit/net/packets.h"
 
@@ -147,22 +145,6 @@ TEST_F(Datagrams, FramesInANodesNameThatComeFromElsewhereAreToldWithinLimits) {
   ASSERT_TRUE(run_until([&] { return refused() == 3 + kFlood; }));
   EXPECT_EQ(strangers.told.size(), SourceShares::kOfOneSource);
   EXPECT_EQ(nodes_[1]->link(NodeId{1})->state(), LinkState::kUp);
-}
-
-TEST_F(Datagrams, AnotherLcoreHandsSoManyASecondToTheFirst) {
-  ASSERT_TRUE(run_until([&] { return cable_->direction[1].empty(); }));
-  LcoreExchange exchange(2);
-  ManyQueuePort port({ports_[1].get(), ports_[1].get()});
-  LaneLcore lcore(config_of(2, 1), 1, port, pool_, exchange, now_);
-  for (int i = 0; i < 100; ++i) {
-    inject(1, from_stranger("beacon"));
-    inject(1, from_stranger("hello", kSecond));
-    lcore.poll(now_);
-  }
-  std::array<rte_mbuf*, 256> packets;
-  const std::uint16_t count = exchange.packets.received(1, 0).pop(packets);
-  rte_pktmbuf_free_bulk(packets.data(), count);
-  EXPECT_EQ(count, SourceShares::kOfOneSource);
 }
 
 }  // namespace

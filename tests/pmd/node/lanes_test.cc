@@ -1,10 +1,8 @@
-// Two nodes whose links have several lanes: lanes come with the load and go with it, one that dies
-// harms no other, and every program's messages arrive in order at each priority.
+// Two nodes whose links have several lanes, under a time of the test's own. A lane that dies harms
+// no other, and each program's messages arrive in order at each priority: the programs check that.
 #include <gtest/gtest.h>
 
-#include <algorithm>
 #include <array>
-#include <deque>
 #include <memory>
 #include <set>
 #include <span>
@@ -12,425 +10,336 @@
 
 #include "dataplane/base/byte_order.h"
 #include "dataplane/core/frame.h"
-#include "dataplane/core/lane_choice.h"
-#include "dataplane/node/lane_lcore.h"
-#include "dataplane/node/node_lane.h"
 #include "dataplane/node/node_wire.h"
-#include "tests/pmd/node/busy_program.h"
-#include "tests/pmd/node/node_pair.h"
+#include "tests/pmd/node/lane_host.h"
+#include "tests/unit/core/quiet_trace.h"
 
 namespace ringroad {
 namespace {
 
-constexpr std::uint16_t kIndex = 1;  // of the program on each node
-constexpr MessageType kType{9};
-constexpr int kLanes = 3;  // as many as a program fills on this cable
+constexpr int kLanes = 3;
 
-class NodeLanes : public NodePair {
+// -1: it is no frame.
+int lane_of(std::span<const std::byte> packet) {
+  if (packet.size() < Stack::kHeadroomBytes + kFrameBytesMin) return -1;
+  return std::to_integer<int>(packet[Stack::kHeadroomBytes + offsetof(FrameHeader, lane)]);
+}
+int lane_of(const rte_mbuf* packet) { return lane_of(packet_bytes(packet)); }
+
+class NodeLanes : public ::testing::Test {
  protected:
-  NodeConfig config_of(std::uint16_t self, std::uint16_t peer) override {
-    NodeConfig config = node_config(self, peer);
-    config.limits.lanes_max = lanes_max_[self - 1];
-    config.limits.held_frames = 128;
-    return config;
+  virtual NodeConfig config_of(std::uint16_t self, std::uint32_t lanes) {
+    return lanes_config(self, lanes);
+  }
+  void make(std::size_t i, std::uint32_t lanes) {
+    const NodeConfig config = config_of(static_cast<std::uint16_t>(i + 1), lanes);
+    std::vector<Port*> ports{&ports_[i]};
+    if (config.ports.size() > 1) ports.push_back(&second_ports_[i]);
+    hosts_[i].reset();
+    hosts_[i] = std::make_unique<LaneHost>(config, ports, pool_, seed_ += 100, now_);
+  }
+  void start(std::uint32_t lanes = kLanes, std::uint32_t of_peer = kLanes) {
+    make(0, lanes);
+    make(1, of_peer);
+    run_for(milliseconds(300));
+  }
+  void start_sending() {
+    start();
+    ASSERT_EQ(hosts_[0]->lanes_up(), kLanes);
+    hosts_[0]->set_sending(true);
+    run_for(milliseconds(20));
   }
 
-  // The slow thread's work for a node.
-  void after_pass() override {
-    for (auto& node : nodes_) {
-      if (node == nullptr) continue;
-      while (node->poll_ended_lane() != nullptr) ++lanes_ended_;
-      for (Node::LaneWish wish; node->poll_lane_wish(wish);) {
-        EXPECT_TRUE(node->add_lane(wish, node->draft_lane(wish, ++seed_, now_)) == nullptr);
+  // What the loops and the slow threads do.
+  void pass() {
+    now_ = now_ + microseconds(100);
+    for (std::size_t i = 0; i < 2; ++i) {
+      LaneHost& host = *hosts_[i];
+      host.nodes->node(0).poll(now_);
+      host.lanes().poll();
+      if (host.lanes().must_follow() && !is_slow_thread_late_) host.lanes().follow();
+      for (std::size_t lane = 1; lane < host.loops.size(); ++lane) {
+        if (i != 1 || lane != lane_at_rest_) host.nodes->node(lane).poll(now_);
       }
     }
   }
+  void run_for(Nanos time) {
+    for (const Nanos end = now_ + time; now_ < end;) pass();
+  }
+  template <typename Condition>
+  bool run_until(Condition condition, Nanos limit = seconds(5)) {
+    for (const Nanos end = now_ + limit; now_ < end && !condition();) pass();
+    return condition();
+  }
 
-  void start() {
-    ASSERT_TRUE(connect());
-    for (std::size_t i = 0; i < 2; ++i) attach(i, kIndex, kType, programs_[i]);
-  }
-  void attach(std::size_t i, std::uint16_t index, MessageType type, BusyProgram& program) {
-    nodes_[i]->attach(index, program);
-    ASSERT_EQ(nodes_[i]->bind(index, type, BindMode::kExclusive), BindResult::kBound);
-  }
-  // And program 1 sends for a second, after which it has all the lanes that it can fill.
-  void start_sending() {
-    start();
-    programs_[0].is_sending = true;
-    run_for(seconds(1));
-  }
-  void run_for(Nanos time, Nanos step = microseconds(50)) {
-    for (const Nanos end = now_ + time; now_ < end;) {
-      now_ = now_ + step;
-      for (auto& node : nodes_) node->poll(now_);
-      after_pass();
-    }
-  }
-  int lanes_of(std::size_t i) { return report_of(i).links[0].lanes; }
   // All that was sent has ended, and what ended as delivered has arrived.
   void drain() {
-    for (BusyProgram& program : programs_) program.is_sending = false;
-    ASSERT_TRUE(run_until([&] {
-      return std::ranges::all_of(programs_,
-                                 [](const BusyProgram& p) { return p.ended() == p.sent; });
-    }));
+    for (auto& host : hosts_) host->set_sending(false);
     for (std::size_t i = 0; i < 2; ++i) {
-      EXPECT_GE(programs_[1 - i].received, programs_[i].outcomes[1]);
-      EXPECT_LE(programs_[1 - i].received, programs_[i].outcomes[1] + programs_[i].outcomes[4]);
+      ASSERT_TRUE(run_until([&] { return counts(i).ended == counts(i).sent; }));
+      run_for(milliseconds(1));
+      EXPECT_GE(counts(1 - i).received, counts(i).delivered);
+      EXPECT_LE(counts(1 - i).received, counts(i).delivered + counts(i).unknown);
     }
   }
+  void expect_all_delivered() {
+    drain();
+    EXPECT_GT(counts(0).sent, 0u);
+    for (std::size_t i = 0; i < 2; ++i) EXPECT_EQ(counts(i).delivered, counts(i).sent);
+  }
+  LaneHost::Counts counts(std::size_t i) { return hosts_[i]->counts(); }
+  // The lanes whose long frames pass the cable in that time.
+  std::set<int> lanes_in_use(PatchCable& cable, Nanos time = milliseconds(20)) {
+    std::set<int> seen;
+    cable.lose = [&](const rte_mbuf* packet) {
+      if (packet_bytes(packet).size() > BusyProgram::kBytes) seen.insert(lane_of(packet));
+      return false;
+    };
+    run_for(time);
+    cable.lose = {};
+    return seen;
+  }
+  void lose_lane(int lane) {
+    cable_->lose = [lane](const rte_mbuf* packet) { return lane_of(packet) == lane; };
+  }
 
-  std::array<std::uint32_t, 2> lanes_max_{kLanes, kLanes};
-  std::array<BusyProgram, 2> programs_{BusyProgram{NodeId{2}, kIndex, kType},
-                                       BusyProgram{NodeId{1}, kIndex, kType}};
-  std::uint64_t seed_ = 1'000;
-  int lanes_ended_ = 0;
+  Nanos now_ = seconds(1);
+  std::uint64_t seed_ = 0;
+  std::size_t lane_at_rest_ = 0;  // of node 2, above 0
+  bool is_slow_thread_late_ = false;
+  BufferPool pool_{"lanes_test", 4'095, kMtu + 64};
+  std::shared_ptr<PatchCable> cable_ = std::make_shared<PatchCable>();
+  std::shared_ptr<PatchCable> second_cable_ = std::make_shared<PatchCable>();
+  std::array<PatchPort, 2> ports_{PatchPort{cable_, 0, kMtu}, PatchPort{cable_, 1, kMtu}};
+  std::array<PatchPort, 2> second_ports_{PatchPort{second_cable_, 0, kMtu},
+                                         PatchPort{second_cable_, 1, kMtu}};
+  std::array<std::unique_ptr<LaneHost>, 2> hosts_;
 };
 
-TEST_F(NodeLanes, ComeWithTheLoadAndKeepAllMessagesInOrder) {
-  start();
-  run_for(milliseconds(300));
-  EXPECT_EQ(lanes_of(0), 2) << "without any message";
-  programs_[0].is_sending = true;
-  run_for(seconds(1));
-  EXPECT_EQ(lanes_of(0), kLanes);
-  EXPECT_EQ(lanes_of(1), kLanes);
-  programs_[1].is_sending = true;
-  run_for(milliseconds(200));
-  drain();
-  EXPECT_GT(programs_[1].received, 10'000u);
-  EXPECT_EQ(programs_[0].outcomes[1], programs_[0].sent) << "all were delivered";
-  EXPECT_EQ(programs_[1].outcomes[1], programs_[1].sent);
-  EXPECT_GE(report_of(0).links[0].statistics.messages_sent, programs_[0].sent)
-      << "the sum of lanes";
-  EXPECT_LT(nodes_[0]->link(NodeId{2})->statistics().messages_sent, programs_[0].sent);
-}
-
-// Each program checks the order of what it gets.
-TEST_F(NodeLanes, MayBeSixteen) {
-  lanes_max_.fill(kLanesMax);
-  for (std::uint16_t i = 0; i < 2; ++i) start_node(i, 7 + i);
-  start();
-  std::deque<BusyProgram> others;
-  for (std::uint16_t index = kIndex + 1; index < kIndex + 3; ++index) {
-    const MessageType type{100u + index};
-    for (std::uint16_t i = 0; i < 2; ++i) {
-      const NodeId peer{static_cast<std::uint16_t>(2 - i)};
-      BusyProgram& program = others.emplace_back(peer, index, type);
-      attach(i, index, type, program);
-      program.is_sending = i == 0;
-    }
-  }
-  programs_[0].is_sending = true;
-  constexpr int kAll = kLanesMax;
-  for (int i = 0; i < 300 && lanes_of(0) < kAll; ++i) run_for(milliseconds(100));
-  EXPECT_EQ(lanes_of(0), kAll);
-  EXPECT_EQ(lanes_of(1), kAll);
-  for (BusyProgram& program : others) program.is_sending = false;
-  drain();
-  for (std::size_t i = 0; i < others.size(); i += 2) {
-    ASSERT_TRUE(run_until([&] { return others[i].ended() == others[i].sent; }));
-    EXPECT_EQ(others[i].outcomes[1], others[i].sent) << "all were delivered";
-    EXPECT_EQ(others[i + 1].received, others[i].sent);
-  }
-  for (auto& node : nodes_) node.reset();  // before its programs
-}
-
-TEST_F(NodeLanes, GoWhenTheyCarryNothingButForTwo) {
-  start_sending();
-  drain();
-  ASSERT_EQ(lanes_of(0), kLanes);
-  run_for(LaneChoice::kQuiet * 2 + seconds(1), milliseconds(1));
-  EXPECT_EQ(lanes_of(0), 2);
-  EXPECT_EQ(lanes_of(1), 2);
-  EXPECT_EQ(lanes_ended_, 2 * (kLanes - 2));
-  programs_[0].is_sending = true;
-  run_for(seconds(1));
-  EXPECT_EQ(lanes_of(0), kLanes) << "and come again";
-  drain();
-  EXPECT_EQ(programs_[0].outcomes[1], programs_[0].sent);
-}
-
-std::byte lane_of(const rte_mbuf* packet) {
-  const std::span<const std::byte> bytes = packet_bytes(packet);
-  const std::size_t at = Stack::kHeadroomBytes + offsetof(FrameHeader, lane);
-  // ARP packets are shorter.
-  return bytes.size() < Stack::kHeadroomBytes + kFrameBytesMin ? std::byte{0} : bytes[at];
-}
-
-// By which cards and switches spread them.
-TEST_F(NodeLanes, HaveAUdpSourcePortEach) {
-  std::set<std::pair<std::byte, std::uint16_t>> seen;  // lanes and ports
-  cable_->lose = [&](const rte_mbuf* packet) {
-    const std::span<const std::byte> bytes = packet_bytes(packet);
-    if (bytes.size() < Stack::kHeadroomBytes + kFrameBytesMin) return false;
-    seen.emplace(lane_of(packet), load_be<std::uint16_t>(&bytes[Stack::kHeadroomBytes - 8]));
-    return false;
-  };
-  start_sending();
-  drain();
-  std::set<std::uint16_t> ports;
-  for (const auto& [lane, port] : seen) ports.insert(port);
-  EXPECT_EQ(seen.size(), std::size_t{kLanes});
-  EXPECT_EQ(ports.size(), std::size_t{kLanes});
-}
-
-// Or frames would pile up at the peer.
-TEST_F(NodeLanes, SendTogetherAsMuchInAPassAsOneLane) {
-  start_sending();
-  ASSERT_EQ(lanes_of(0), kLanes);
-  constexpr int kPasses = 1'000, kFrames = 5;  // of 9,000 bytes
-  int sent = 0;
-  std::set<std::byte> seen;
-  cable_->lose = [&](const rte_mbuf* packet) {
-    if (packet_bytes(packet).size() < kMtu / 2) return false;
-    ++sent;
-    seen.insert(lane_of(packet));
-    return false;
-  };
-  for (int i = 0; i < kPasses; ++i) pass();
-  EXPECT_GT(sent, kPasses * kFrames * 9 / 10);
-  EXPECT_LE(sent, kPasses * kFrames * 11 / 10);
-  EXPECT_EQ(seen.size(), std::size_t{kLanes}) << "they take turns";
-  cable_->lose = {};
-  drain();
-}
-
-TEST_F(NodeLanes, APeerThatOffersNoneSeesLaneZeroAlone) {
-  lanes_max_[1] = 1;
-  start_node(1, 7);
-  int others = 0;
-  cable_->lose = [&](const rte_mbuf* packet) {
-    others += lane_of(packet) != std::byte{0} ? 1 : 0;
-    return false;
-  };
-  start();
-  for (BusyProgram& program : programs_) program.is_sending = true;
-  run_for(seconds(1));
-  EXPECT_EQ(lanes_of(0), 1);
-  EXPECT_EQ(others, 0);
-  drain();
-  EXPECT_EQ(programs_[0].outcomes[1], programs_[0].sent);
-}
-
-TEST_F(NodeLanes, ALaneThatDiesLeavesTheOthersUpAndItsFlowsGoOn) {
-  start_sending();
-  ASSERT_EQ(lanes_of(0), kLanes);
-  cable_->lose = [](const rte_mbuf* packet) { return lane_of(packet) == std::byte{2}; };
-  run_for(seconds(4));
-  EXPECT_EQ(nodes_[0]->link(NodeId{2})->statistics().sessions, 1u);
-  EXPECT_GT(programs_[0].outcomes[4], 0u) << "what was under way on it ended as unknown";
-  EXPECT_LT(lanes_of(0), kLanes);
-  const std::uint64_t before = programs_[1].received;
+TEST_F(NodeLanes, CarryTheFlowsOfProgramsThatSendFromTheStart) {
+  make(0, kLanes);
+  make(1, kLanes);
+  for (auto& host : hosts_) host->set_sending(true);
+  ASSERT_TRUE(run_until([&] { return counts(1).received > 1'000; }));
+  EXPECT_EQ(lanes_in_use(*cable_, milliseconds(50)), (std::set{0, 1, 2}));
+  expect_all_delivered();
   run_for(milliseconds(100));
-  EXPECT_GT(programs_[1].received, before);
-  drain();
+  EXPECT_EQ(hosts_[1]->lanes_up(), kLanes);
+  EXPECT_EQ(hosts_[0]->report().links[0].statistics.messages_sent, counts(0).sent) << "their sum";
+  EXPECT_LT(hosts_[0]->nodes->node(0).link(NodeId{2})->statistics().messages_sent, counts(0).sent);
 }
 
-TEST_F(NodeLanes, TakeNoMessageWhileTheSessionOfTheirLinkEnds) {
-  start_sending();
-  ASSERT_EQ(lanes_of(0), kLanes);
-  drain();
-  run_for(milliseconds(10));  // acknowledgements, or the peer would end it first
-  cable_->lose = [](const rte_mbuf* packet) { return lane_of(packet) == std::byte{0}; };
-  ASSERT_EQ(send(0, "under way", 1), SendResult::kAccepted);
-  endpoints_[0].when_outcome = [&] {
-    programs_[0].is_sending = true;
-    EXPECT_EQ(programs_[0].poll(now_, nodes_[0]->sender()), 0u);
-    programs_[0].is_sending = false;
-  };
-  run_for(seconds(4));
-  EXPECT_EQ(endpoints_[0].outcomes[1], std::vector{Outcome::kUnknown});
+// Cards and switches spread lanes by their UDP ports.
+TEST_F(NodeLanes, AreAsManyAsTheEndWithFewerHasAndHaveASourcePortEach) {
+  for (const auto& [ours, theirs] : {std::pair{16u, 16u}, {4u, 2u}, {1u, 3u}}) {
+    std::set<int> lanes, ports;
+    cable_->lose = [&](const rte_mbuf* packet) {
+      if (lane_of(packet) < 0) return false;
+      lanes.insert(lane_of(packet));
+      ports.insert(load_be<std::uint16_t>(&packet_bytes(packet)[Stack::kHeadroomBytes - 8]));
+      return false;
+    };
+    start(ours, theirs);
+    const std::size_t expected = std::min(ours, theirs);
+    EXPECT_EQ(lanes.size(), expected);
+    EXPECT_EQ(ports.size(), expected);
+    for (auto& host : hosts_) {
+      EXPECT_EQ(host->lanes_up(), static_cast<int>(expected));
+      host->set_sending(true);
+    }
+    run_for(milliseconds(10));
+    expect_all_delivered();
+    cable_->lose = {};
+  }
 }
 
-TEST_F(NodeLanes, EndWithTheirLinkAndComeAgainWithAPeerThatWasRestarted) {
-  start_sending();
-  ASSERT_EQ(lanes_of(0), kLanes);
-  nodes_[1].reset();
-  start_node(1, 8);
-  programs_[1] = BusyProgram{NodeId{1}, kIndex, kType};
-  attach(1, kIndex, kType, programs_[1]);
-  run_for(seconds(2));
-  EXPECT_EQ(lanes_of(0), kLanes);
-  EXPECT_EQ(lanes_of(1), kLanes);
-  EXPECT_GT(programs_[1].received, 1'000u);
-}
-
-TEST_F(NodeLanes, AHelloThatNobodySentKeepsNoLaneAway) {
-  lanes_max_[0] = 2;
-  start_node(0, 7);
+TEST_F(NodeLanes, ALaneThatDiesLeavesItsFlowsToLaneZeroUntilItIsBack) {
   start();
-  // A frame of node 1 becomes a hello for a lane that node 1 has not. Its checksum is wrong then.
-  rte_mbuf* hello = nullptr;
-  constexpr std::size_t kFrame = Stack::kHeadroomBytes;
-  cable_->lose = [&](const rte_mbuf* packet) {
-    const std::span<const std::byte> bytes = packet_bytes(packet);
-    if (hello == nullptr && bytes.size() >= kFrame + kFrameBytesMin &&
-        bytes[kFrame + offsetof(FrameHeader, source_node)] == std::byte{1}) {
-      hello = rte_pktmbuf_copy(packet, pool_, 0, UINT32_MAX);
-    }
-    return false;
-  };
-  run_for(seconds(1), milliseconds(1));
-  cable_->lose = {};
-  ASSERT_NE(hello, nullptr);
-  std::byte* const header = rte_pktmbuf_mtod(hello, std::byte*) + kFrame;
-  header[offsetof(FrameHeader, kind)] = static_cast<std::byte>(FrameKind::kHello);
-  header[offsetof(FrameHeader, lane)] = std::byte{2};
-  cable_->direction[1].push_back(hello);
-  run_for(seconds(3), milliseconds(1));
-  EXPECT_EQ(lanes_ended_, 1) << "it was made, and did not come up";
-  programs_[1].is_sending = true;
+  for (BusyProgram& program : hosts_[0]->programs) program.priorities = 1u << 1;
+  hosts_[0]->set_sending(true);
+  run_for(milliseconds(10));
+  lose_lane(2);
+  const BusyProgram& on_it = hosts_[1]->programs[1];
+  hosts_[0]->programs[0].is_sending = hosts_[0]->programs[2].is_sending = false;
+  ASSERT_TRUE(run_until([&] { return counts(0).unknown != 0; }));
+  const std::uint64_t before = on_it.received;
   run_for(seconds(1));
-  EXPECT_EQ(lanes_of(1), 2);
-  drain();
-}
-
-// Lane 1 is another lcore's on each node. The test polls it, or lets it stand still.
-class NodeLanesElsewhere : public NodeLanes {
- protected:
-  static constexpr std::uint32_t kLcores = 2;
-  struct Others {
-    LcoreExchange exchange{kLcores};
-    std::unique_ptr<LaneLcore> lcore;
-    bool stands_still = false;
-  };
-
-  void SetUp() override {
-    lanes_max_ = {kLcores, kLcores};
-    NodeLanes::SetUp();
-    for (std::size_t i = 0; i < 2; ++i) {
-      others_[i] = std::make_unique<Others>();
-      const auto self = static_cast<std::uint16_t>(i + 1);
-      others_[i]->lcore = std::make_unique<LaneLcore>(
-          config_of(self, static_cast<std::uint16_t>(2 - i)), 1, *ports_[i], pool_,
-          others_[i]->exchange, now_, second_ports_[i].get());
-      LaneLcore* const lcore = others_[i]->lcore.get();
-      nodes_[i]->set_lcores(others_[i]->exchange, {&lcore, 1});
-    }
-  }
-  void TearDown() override {
-    for (auto& node : nodes_) node.reset();
-    for (auto& others : others_) others.reset();
-    NodeLanes::TearDown();
-  }
-
-  NodeConfig config_of(std::uint16_t self, std::uint16_t peer) override {
-    NodeConfig config = NodeLanes::config_of(self, peer);
-    config.cpu.io_lcores = kLcores;
-    config.limits.dead_after_ms = 100;
-    return config;
-  }
-  void after_pass() override {
-    NodeLanes::after_pass();
-    for (auto& others : others_) {
-      if (others != nullptr && !others->stands_still) others->lcore->poll(now_);
-    }
-  }
-
-  std::array<std::unique_ptr<Others>, 2> others_;
-};
-
-TEST_F(NodeLanesElsewhere, MessagesOfANewSessionComeAfterThoseOfTheOldOne) {
-  start_sending();
-  ASSERT_EQ(lanes_of(0), 2);
-  // Messages of lane 1 wait there, while lane 0 begins a new session.
-  others_[1]->stands_still = true;
-  run_for(milliseconds(1));
-  cable_->lose = [](const rte_mbuf* packet) { return lane_of(packet) == std::byte{0}; };
-  run_for(milliseconds(400));
-  const std::uint64_t before = programs_[1].received;
+  EXPECT_EQ(on_it.received, before) << "the peer might still have delivered older ones";
+  EXPECT_EQ(hosts_[0]->lanes_up(), kLanes - 1);
+  EXPECT_TRUE(run_until([&] { return on_it.received > before; }));
+  EXPECT_EQ(hosts_[0]->report().links[0].statistics.sessions, 1u);
   cable_->lose = {};
-  const Link& link = *nodes_[1]->link(NodeId{1});
-  ASSERT_TRUE(run_until([&] { return link.statistics().sessions >= 2; }));
-  run_for(milliseconds(10));
-  EXPECT_EQ(programs_[1].received, before) << "older ones may still come";
-  others_[1]->stands_still = false;
-  EXPECT_TRUE(run_until([&] { return programs_[1].received > before + 10'000; }));
+  ASSERT_TRUE(run_until([&] { return hosts_[0]->nodes->node(2).links_up() != 0; }));
+  run_for(milliseconds(50));
+  EXPECT_EQ(lanes_in_use(*cable_), std::set{2});
   drain();
 }
 
-// As before, with a second port for each node, and a cable between them.
-class NodeLanesOnTwoPorts : public NodeLanesElsewhere {
- protected:
-  void SetUp() override {
-    make_second_ports();
-    NodeLanesElsewhere::SetUp();
-    add_second_ports();
-    start_sending();
-    ASSERT_EQ(lanes_of(0), 2);
+TEST_F(NodeLanes, EndWithLaneZero) {
+  start();
+  lose_lane(0);
+  ASSERT_TRUE(run_until([&] { return hosts_[0]->lanes().first().links_up() == 0; }));
+  pass();
+  EXPECT_EQ(hosts_[0]->nodes->node(1).links_up(), 0u);
+  cable_->lose = {};
+  EXPECT_TRUE(run_until([&] { return hosts_[0]->lanes_up() == kLanes; }));
+}
+
+// Our further lanes still have their sessions with the peer that is gone.
+TEST_F(NodeLanes, LoseNothingThatIsSentToAPeerThatHasJustComeBack) {
+  start();
+  is_slow_thread_late_ = true;
+  make(1, kLanes);
+  ASSERT_TRUE(run_until([&] { return hosts_[0]->report().links[0].statistics.sessions == 2; }));
+  hosts_[0]->set_sending(true);
+  run_for(milliseconds(10));
+  is_slow_thread_late_ = false;
+  run_for(milliseconds(50));
+  EXPECT_EQ(lanes_in_use(*cable_), (std::set{0, 1, 2}));
+  expect_all_delivered();
+}
+
+TEST_F(NodeLanes, KeepTheOrderWhenThePeerComesBackWithFewer) {
+  start_sending();
+  make(1, 2);
+  EXPECT_TRUE(run_until([&] { return hosts_[0]->lanes_up() == 2 && counts(1).received > 1'000; }));
+  hosts_[0]->set_sending(false);
+  EXPECT_TRUE(run_until([&] { return counts(0).ended == counts(0).sent; }));
+}
+
+TEST_F(NodeLanes, MessagesOfANewSessionComeAfterThoseOfTheOldOne) {
+  start_sending();
+  lane_at_rest_ = 1;  // frames wait for it
+  run_for(milliseconds(5));
+  hosts_[0]->lanes().first().link(NodeId{2})->reset(now_);
+  run_for(milliseconds(50));
+  lane_at_rest_ = 0;
+  run_for(milliseconds(100));
+  EXPECT_EQ(lanes_in_use(*cable_), (std::set{0, 1, 2}));
+  drain();
+}
+
+TEST_F(NodeLanes, AProgramThatGoesLeavesNoOutcomeToTheNextInItsPlace) {
+  start_sending();
+  LaneHost& host = *hosts_[0];
+  host.lanes().detach(1);
+  EXPECT_EQ(host.programs[1].ended(), host.programs[1].sent);
+  RecordingEndpoint next;
+  host.attach(1, next);
+  run_for(milliseconds(20));
+  drain();
+  EXPECT_TRUE(next.outcomes.empty());
+  host.lanes().detach(1);
+}
+
+TEST_F(NodeLanes, AProgramThatDoesNotReadHoldsUpItsMessagesAndLosesNone) {
+  start();
+  RecordingEndpoint halted;
+  halted.busy = true;
+  hosts_[1]->lanes().detach(0);
+  hosts_[1]->attach(0, halted);
+  BusyProgram& sender = hosts_[0]->programs[0];
+  sender.priorities = 1u << 1;  // by lane 1
+  sender.is_sending = true;
+  run_for(milliseconds(200));
+  EXPECT_LT(sender.ended(), sender.sent);
+  sender.is_sending = halted.busy = false;
+  EXPECT_TRUE(run_until([&] { return halted.received.size() == sender.sent; }));
+  hosts_[1]->lanes().detach(0);
+}
+
+TEST_F(NodeLanes, ComeAndGoWithAPeerAndTheirCountersNeverFall) {
+  start_sending();
+  drain();
+  Lanes& lanes = hosts_[0]->lanes();
+  const PeerConfig peer = lanes.first().config().cluster_nodes.front();
+  run_for(milliseconds(100));
+  lanes.first().link(peer.node_id)->close(now_);
+  lanes.remove_from_others(peer.node_id);
+  ASSERT_NE(lanes.first().remove_peer(peer.node_id), nullptr);
+  EXPECT_EQ(hosts_[0]->report().sum_of_links().messages_sent, counts(0).sent);
+  run_for(milliseconds(100));
+  EXPECT_EQ(hosts_[0]->report().sum_of_links().messages_sent, counts(0).sent);
+  lanes.add_to_others(peer, 7, now_);
+  ASSERT_TRUE(lanes.first().add_peer(lanes.first().draft_peer(peer, 7, now_)));
+  EXPECT_TRUE(run_until([&] { return hosts_[0]->lanes_up() == kLanes; }));
+}
+
+TEST_F(NodeLanes, LeaveWithoutAnUnknownOutcomeAndSayGoodbye) {
+  start_sending();
+  ASSERT_TRUE(run_until([&] { return hosts_[0]->lanes().leave(); }));
+  hosts_[0]->lanes().close(now_);
+  EXPECT_EQ(counts(0).ended, counts(0).sent);
+  EXPECT_EQ(counts(0).unknown, 0u);
+  is_slow_thread_late_ = true;
+  run_for(milliseconds(1));
+  for (std::size_t lane = 0; lane < kLanes; ++lane) {
+    EXPECT_EQ(hosts_[1]->nodes->node(lane).links_up(), 0u) << lane;
   }
-  NodeConfig config_of(std::uint16_t self, std::uint16_t peer) override {
-    NodeConfig config = NodeLanesElsewhere::config_of(self, peer);
-    add_second_port(config, self, peer);
+}
+
+TEST_F(NodeLanes, APortWithLittleRoomServesAll) {
+  start_sending();
+  cable_->depth = 2;
+  run_for(milliseconds(50));
+  EXPECT_EQ(lanes_in_use(*cable_), (std::set{0, 1, 2}));
+  cable_->depth = 256;
+  expect_all_delivered();
+}
+
+TEST_F(NodeLanes, ATapSeesEachPacketOnce) {
+  struct CountingTap final : PacketTap {
+    void on_packet(bool, std::span<const std::byte>, Nanos) override { ++seen; }
+    std::uint64_t seen = 0;
+  } tap;
+  make(0, kLanes);
+  make(1, kLanes);
+  hosts_[0]->lanes().first().set_tap(&tap);
+  hosts_[0]->lanes().follow();
+  hosts_[0]->set_sending(true);
+  run_for(milliseconds(50));
+  drain();
+  const auto passed = [&] {
+    const PortStatistics port = ports_[0].statistics();
+    return port.packets_received + port.packets_sent;
+  };
+  EXPECT_TRUE(run_until([&] { return tap.seen == passed(); })) << tap.seen << " of " << passed();
+  hosts_[0]->lanes().first().set_tap(nullptr);
+}
+
+TEST_F(NodeLanes, ATracedProgramTakesLaneZeroWhereTheTraceIs) {
+  start_sending();
+  test::QuietTrace trace;
+  hosts_[0]->lanes().first().set_trace(&trace, true);
+  run_for(milliseconds(200));
+  EXPECT_EQ(lanes_in_use(*cable_), std::set{0});
+  hosts_[0]->lanes().first().set_trace(nullptr, false);
+  expect_all_delivered();
+}
+
+class NodeLanesOnTwoPorts : public NodeLanes {
+ protected:
+  NodeConfig config_of(std::uint16_t self, std::uint32_t lanes) override {
+    NodeConfig config = lanes_config(self, lanes);
+    config.limits.dead_after_ms = 100;
+    add_second_port(config, self, config.cluster_nodes.front().node_id.value);
     return config;
   }
-
-  // Whether an answer comes soon, though the program has just lost its way.
-  bool takes_over() {
-    run_for(milliseconds(1));  // what was in the cable arrives
-    const std::uint64_t before = programs_[0].outcomes[1];
-    return run_until([&] { return programs_[0].outcomes[1] > before; }, milliseconds(49));
-  }
-  void expect_all_once() {
-    EXPECT_EQ(lanes_of(0), 2);
-    drain();
-    EXPECT_EQ(programs_[0].outcomes[1], programs_[0].sent) << "all were delivered";
-    EXPECT_EQ(programs_[1].received, programs_[0].sent);
-    EXPECT_EQ(nodes_[0]->link(NodeId{2})->statistics().sessions, 1u);
+  // For longer than a lane lives without an answer.
+  void expect_all_lanes_on(PatchCable& cable) {
+    run_for(milliseconds(120));
+    EXPECT_EQ(lanes_in_use(cable), (std::set{0, 1, 2}));
   }
 };
 
-// Each port is out of use for longer than a lane lives without an answer.
-TEST_F(NodeLanesOnTwoPorts, AllLanesTakeTheOtherWhenOneLosesItsLink) {
-  std::set<std::byte> seen;
-  second_cable_->lose = [&](const rte_mbuf* packet) {
-    if (packet_bytes(packet).size() > kMtu / 2) seen.insert(lane_of(packet));
-    return false;
-  };
+TEST_F(NodeLanesOnTwoPorts, AllTakeTheOtherWhenOneLosesItsLinkOrItsPackets) {
+  start_sending();
   cable_->plugged = false;
-  EXPECT_TRUE(takes_over());
-  run_for(milliseconds(300));
-  EXPECT_EQ(seen.size(), 2u);
+  expect_all_lanes_on(*second_cable_);
   cable_->plugged = true;
-  second_cable_->plugged = false;
-  EXPECT_TRUE(takes_over());
-  run_for(milliseconds(300));
-  expect_all_once();
-}
-
-TEST_F(NodeLanesOnTwoPorts, APortWithoutALinkKeepsNoPacketsOfOtherLcores) {
-  cable_->plugged = false;
-  const std::size_t depth = std::exchange(cable_->depth, 0);  // it refuses all
-  EXPECT_TRUE(takes_over());
-  run_for(milliseconds(10));
-  EXPECT_TRUE(others_[0]->exchange.packets.outgoing(1).empty());
-  cable_->depth = depth;
-  cable_->plugged = true;
-  expect_all_once();
-}
-
-// Lane 0 has nothing to send that would tell.
-TEST_F(NodeLanesOnTwoPorts, ALaneOfAnotherLcoreNoticesThatThePeerDoesNotAnswer) {
-  bool is_elsewhere = false;
-  cable_->lose = [&](const rte_mbuf* packet) {
-    is_elsewhere =
-        is_elsewhere || (packet_bytes(packet).size() > kMtu / 2 && lane_of(packet) == std::byte{1});
-    return false;
-  };
-  for (std::uint8_t p = 1; p < kPriorities && !is_elsewhere; ++p) {
-    drain();
-    is_elsewhere = false;
-    programs_[0].priorities = 1u << p;
-    programs_[0].is_sending = true;
-    run_for(milliseconds(5));
-  }
-  ASSERT_TRUE(is_elsewhere);
-  cable_->lose = [](const rte_mbuf*) { return true; };
-  EXPECT_TRUE(takes_over());
-  run_for(milliseconds(300));
-  expect_all_once();
+  second_cable_->lose = [](const rte_mbuf*) { return true; };
+  expect_all_lanes_on(*cable_);
+  expect_all_delivered();
 }
 
 }  // namespace

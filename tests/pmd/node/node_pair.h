@@ -100,7 +100,7 @@ class NodePair : public ::testing::Test {
     endpoints_[i] = {};
     nodes_[i]->attach(0, endpoints_[i]);
   }
-  // Before SetUp(), if lcores need them; the nodes take them by add_second_ports().
+  // The nodes take them by add_second_ports().
   void make_second_ports() {
     second_cable_ = std::make_shared<PatchCable>();
     for (std::uint16_t i = 0; i < 2; ++i) {

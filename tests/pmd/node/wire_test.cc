@@ -50,12 +50,10 @@ class LeavingPort final : public SingleQueuePort {
   const std::byte* rest_ = nullptr;
 };
 
-std::string frame_of(FrameKind kind, std::uint8_t key_epoch, std::uint8_t lane) {
+std::string frame_of(FrameKind kind, std::uint8_t key_epoch) {
   std::string frame(1'100, 'x');
-  const FrameHeader header{.version = kFrameVersion,
-                           .kind = static_cast<std::uint8_t>(kind),
-                           .lane = lane,
-                           .key_epoch = key_epoch};
+  const FrameHeader header{
+      .version = kFrameVersion, .kind = static_cast<std::uint8_t>(kind), .key_epoch = key_epoch};
   std::memcpy(frame.data(), &header, sizeof header);
   return frame;
 }
@@ -78,11 +76,10 @@ TEST(Wire, OnlyEncryptedDataIsLeftToLinks) {
     });
     return has_rest;
   };
-  const std::string data = frame_of(FrameKind::kData, 2, 0);
+  const std::string data = frame_of(FrameKind::kData, 2);
   EXPECT_FALSE(is_left(data)) << "its headers are not known yet";
   EXPECT_TRUE(is_left(data));
-  EXPECT_FALSE(is_left(frame_of(FrameKind::kData, 0, 0))) << "not encrypted";
-  EXPECT_FALSE(is_left(frame_of(FrameKind::kData, 2, 1))) << "of another lane";
+  EXPECT_FALSE(is_left(frame_of(FrameKind::kData, 0))) << "not encrypted";
   for (const FrameKind kind : {FrameKind::kHello, FrameKind::kHandshake, FrameKind::kBeacon}) {
     EXPECT_FALSE(is_left(frame_of(kind, 2, 0))) << "read by others";
   }

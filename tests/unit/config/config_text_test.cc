@@ -37,7 +37,7 @@ TEST(Config, TheNumberOfIoLcoresMayStandInThreePlaces) {
     document.merge_patch(Json::parse(keys));
     const auto config = parse_config(document.dump(), "n.json");
     return config.ok() ? std::to_string(config->cpu.io_lcores) + " lcores, " +
-                             std::to_string(config->lanes_max()) + " lanes"
+                             std::to_string(config->lanes()) + " lanes"
                        : std::string(config.status().message());
   };
   EXPECT_EQ(lcores("{}"), "1 lcores, 1 lanes");
@@ -45,7 +45,9 @@ TEST(Config, TheNumberOfIoLcoresMayStandInThreePlaces) {
   EXPECT_EQ(lcores(R"({"dataplane": {"io_lcores": 4}})"), "4 lcores, 4 lanes");
   EXPECT_EQ(lcores(R"({"cpu": {"io": [1, 2]}})"), "2 lcores, 2 lanes");
   EXPECT_EQ(lcores(R"({"dataplane": {"io_lcores": 4}, "limits": {"lanes_max": 9}})"),
-            "4 lcores, 9 lanes");
+            "4 lcores, 4 lanes");
+  EXPECT_EQ(lcores(R"({"dataplane": {"io_lcores": 4}, "limits": {"lanes_max": 2}})"),
+            "4 lcores, 2 lanes");
   EXPECT_EQ(lcores(R"({"dataplane": {"io_lcores": 4}, "cpu": {"io_lcores": 3}})"),
             "n.json: /dataplane/io_lcores: 4 contradicts /cpu/io_lcores or /cpu/io, which say 3; "
             "expected one of them alone");

@@ -1,6 +1,6 @@
 test('core', executable('core_test', 'aead_seal_test.cc', 'congestion_test.cc',
-    'frame_codec_test.cc', 'frame_seal_test.cc', 'frame_sizes_test.cc', 'lane_choice_test.cc',
-    'lane_test.cc', 'lane_turns_test.cc', 'link_controls_test.cc', 'link_silence_test.cc',
+    'frame_codec_test.cc', 'frame_seal_test.cc', 'frame_sizes_test.cc', 'lane_test.cc',
+    'link_controls_test.cc', 'link_silence_test.cc',
     'link_test.cc', 'message_queue_test.cc', 'parts_test.cc', 'path_choice_test.cc',
     'path_size_test.cc', 'queue_limit_test.cc', 'released_frames_test.cc', 'run_record_test.cc',
     'sealed_link_test.cc', 'trace_test.cc', 'window_size_test.cc',

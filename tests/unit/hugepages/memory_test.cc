@@ -89,15 +89,13 @@ TEST(MemoryPlan, FurtherLanesAreCountedWhereLinksMayHaveThem) {
   const MemoryPlan without = plan_memory(config, cpus_on({0}));
   EXPECT_EQ(without.lane_bytes(), 0u);
   EXPECT_EQ(describe(without).find("lanes"), std::string::npos);
-  config.limits.lanes_max = 9;
+  config.cpu.io_lcores = 9;
   const MemoryPlan with = plan_memory(config, cpus_on({0}));
-  EXPECT_EQ(with.node_bytes(), without.node_bytes()) << "they come later";
   EXPECT_EQ(with.lane_bytes(), 8 * 2 * with.per_link);
-  EXPECT_GE(with.most_bytes(), without.most_bytes() + with.lane_bytes());
+  EXPECT_EQ(with.node_bytes(), without.node_bytes() + with.lane_bytes());
   // 1,536 buffers without them, and a quarter of 512 for each of 16.
   EXPECT_EQ(with.pools[0].buffers, 4'095u);
-  EXPECT_TRUE(has_buffers_for(config, with.pools[0].buffers, 2 * 9));
-  EXPECT_NE(describe(with).find("at most 8 more a link"), std::string::npos) << describe(with);
+  EXPECT_NE(describe(with).find("8 more a link"), std::string::npos) << describe(with);
 }
 
 TEST(MemoryPlan, FullRingsBetweenLcoresLeaveBuffersForPorts) {

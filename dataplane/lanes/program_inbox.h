@@ -4,8 +4,8 @@
 // else.
 //
 // Order: a message's outcome leaves only after the message lies here, and a flow changes its lane
-// only after that outcome (core/lane_choice.h). So whatever the flow sends next arrives later, on
-// any lane. Lcore 0 empties the inbox before it delivers a message of its own lanes.
+// only after that outcome (core/flow_lane.h). So whatever the flow sends next arrives later, on
+// any lane. Lcore 0 empties the inbox before it delivers a message of lane 0.
 //
 // Payloads stay in the frames that brought them: each entry, or the last of a burst, holds a
 // reference to its packet. A message in several frames takes a place among a few long ones. A
@@ -17,7 +17,6 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
-#include <memory>
 #include <span>
 #include <utility>
 #include <vector>
@@ -46,10 +45,12 @@ class LongMessages {
   std::array<Place, 16> shared_;
 };
 
-class ProgramInbox final : public Endpoint {
+class ProgramInbox {
  public:
-  ProgramInbox();
-  ~ProgramInbox() override { clear(); }
+  // Only lcore 0 calls `program`, which outlives this.
+  explicit ProgramInbox(Endpoint& program) : program_(program) {}
+  // Drops what is left. No other lcore uses it any more.
+  ~ProgramInbox();
 
   // ---- any other lcore
 
@@ -67,39 +68,16 @@ class ProgramInbox final : public Endpoint {
 
   // ---- lcore 0
 
-  // Stands between the node and the program's endpoint from now on.
-  Endpoint& lead_to(Endpoint& program);
-  void leave();
   // How many frames it may hold from now on.
   void set_frames_max(std::uint32_t frames) {
     frames_max_.store(frames, std::memory_order_relaxed);
   }
-  // Drops what another lcore has put here before it knew that the program had left.
-  void tidy() {
-    if (program_ == nullptr) clear();
-  }
-
-  DeliverResult on_message(const InboundMessage& message) override {
-    return drain() ? program_->on_message(message) : DeliverResult::kBusy;
-  }
-  std::size_t on_messages(const InboundBurst& burst) override {
-    return drain() ? program_->on_messages(burst) : 0;
-  }
-  bool has_room(std::uint32_t length) override { return drain() && program_->has_room(length); }
-  void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) override {
-    program_->on_outcome(peer, token, outcome);
-  }
-  void on_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) override {
-    program_->on_outcomes(messages, outcome);
-  }
-  std::uint32_t poll(Nanos now, Sender& sender) override;
-  void publish() override { program_->publish(); }
+  // Delivers what it can. Whether it has delivered all that was put before the call.
+  bool drain() { return is_empty() || deliver(); }
+  // Messages, since the last call.
+  std::uint32_t take_delivered() { return std::exchange(delivered_, 0); }
   // A program that is busy wakes the lcore when it has room again.
-  bool arm() override { return program_->arm() && (is_busy_ || is_empty()); }
-  void disarm() override { program_->disarm(); }
-  void on_peers(const Sender& sender) override { program_->on_peers(sender); }
-  void set_trace(MessageTrace* trace) override { program_->set_trace(trace); }
-  Nanos next_deadline() const override { return program_->next_deadline(); }
+  bool is_idle() const { return is_busy_ || is_empty(); }
 
  private:
   static constexpr std::uint32_t kEntries = 512;
@@ -124,59 +102,19 @@ class ProgramInbox final : public Endpoint {
   bool is_empty() const {
     return tail_.load(std::memory_order_acquire) == head_.load(std::memory_order_relaxed);
   }
-  // Delivers what it can. Whether nothing is left.
-  bool drain() { return is_empty() || deliver(); }
   bool deliver();
   std::size_t deliver_burst(std::uint64_t first);
   bool deliver_one(Entry& first);
   void drop(std::uint64_t first, std::size_t count);
-  void clear();
 
   alignas(kCacheLineBytes) std::atomic<std::uint64_t> tail_{0};  // reserved by the other lcores
   std::atomic<std::uint32_t> frames_{0};                         // that entries refer to
   std::atomic<std::uint32_t> frames_max_{kInboxFrames};
   alignas(kCacheLineBytes) std::atomic<std::uint64_t> head_{0};
-  std::uint32_t delivered_ = 0;  // since the last poll()
+  std::uint32_t delivered_ = 0;
   bool is_busy_ = false;
-  Endpoint* program_ = nullptr;
-  std::unique_ptr<Entry[]> entries_;
-};
-
-// The program as another lcore's delivery sees it.
-class InboxFront final : public Endpoint {
- public:
-  InboxFront(ProgramInbox& inbox, LongMessages& long_messages, std::uint16_t program)
-      : inbox_(inbox), long_messages_(long_messages), program_(program) {}
-
-  DeliverResult on_message(const InboundMessage& message) override {
-    return note(inbox_.put(message, long_messages_, program_));
-  }
-  std::size_t on_messages(const InboundBurst& burst) override {
-    const std::size_t count = inbox_.put(burst);
-    has_put_ = has_put_ || count != 0;
-    return count;
-  }
-  bool has_room(std::uint32_t) override { return inbox_.may_put(); }
-  // Outcomes go to lcore 0 by another way.
-  void on_outcome(NodeId, std::uint64_t, Outcome) override {}
-  std::uint32_t poll(Nanos, Sender&) override { return 0; }
-  void publish() override {}
-  bool arm() override { return true; }
-  void disarm() override {}
-
-  // Whether it has put anything since the last call.
-  bool take_news() { return std::exchange(has_put_, false); }
-
- private:
-  DeliverResult note(DeliverResult result) {
-    has_put_ = has_put_ || result == DeliverResult::kDelivered;
-    return result;
-  }
-
-  ProgramInbox& inbox_;
-  LongMessages& long_messages_;
-  const std::uint16_t program_;
-  bool has_put_ = false;
+  Endpoint& program_;
+  std::array<Entry, kEntries> entries_;
 };
 
 }  // namespace ringroad

@@ -1,4 +1,4 @@
-#include "dataplane/node/program_inbox.h"
+#include "dataplane/lanes/program_inbox.h"
 
 #include <algorithm>
 
@@ -49,8 +49,6 @@ void LongMessages::free(Place& place) {
 }
 
 // ---- any other lcore ----
-
-ProgramInbox::ProgramInbox() : entries_(std::make_unique<Entry[]>(kEntries)) {}
 
 // As many entries as there are, up to `wanted`, side by side from `first` on.
 std::uint32_t ProgramInbox::reserve(std::uint32_t wanted, std::uint64_t& first) {
@@ -121,30 +119,18 @@ DeliverResult ProgramInbox::put(const InboundMessage& message, LongMessages& lon
 
 // ---- lcore 0 ----
 
-Endpoint& ProgramInbox::lead_to(Endpoint& program) {
-  clear();  // of a program that was here before
-  program_ = &program;
-  return *this;
+ProgramInbox::~ProgramInbox() {
+  for (std::uint64_t head = head_.load(std::memory_order_relaxed); is_ready(head); ++head) {
+    drop(head, 1);
+  }
 }
 
-void ProgramInbox::leave() {
-  clear();
-  program_ = nullptr;
-  is_busy_ = false;
-}
-
-std::uint32_t ProgramInbox::poll(Nanos now, Sender& sender) {
-  (void)drain();
-  const std::uint32_t work = program_->poll(now, sender);
-  return work + std::exchange(delivered_, 0);
-}
-
-// Stops at a message that its lcore has not written yet. None behind it is needed before: a message
-// whose outcome was told is written.
+// Stops at a message that its lcore has not written yet, and leaves those that come meanwhile.
 bool ProgramInbox::deliver() {
   std::uint64_t head = head_.load(std::memory_order_relaxed);
+  const std::uint64_t tail = tail_.load(std::memory_order_acquire);
   is_busy_ = false;
-  while (is_ready(head)) {
+  while (head < tail && is_ready(head)) {
     std::size_t count = deliver_burst(head);
     if (count == 0) {
       is_busy_ = !deliver_one(entry(head));
@@ -155,7 +141,7 @@ bool ProgramInbox::deliver() {
     head += count;
     delivered_ += static_cast<std::uint32_t>(count);
   }
-  return is_empty();
+  return head >= tail;
 }
 
 // Delivers the messages from `first` on that are alike, together. Returns how many the program
@@ -174,8 +160,7 @@ std::size_t ProgramInbox::deliver_burst(std::uint64_t first) {
     payloads[count] = {next.data, next.length};
   }
   if (count < 2) return 0;
-  return program_->on_messages(
-      {one.from, one.type, one.priority, std::span(payloads).first(count)});
+  return program_.on_messages({one.from, one.type, one.priority, std::span(payloads).first(count)});
 }
 
 // False: the program is busy.
@@ -184,7 +169,7 @@ bool ProgramInbox::deliver_one(Entry& first) {
   std::span<const std::span<const std::byte>> pieces{&piece, 1};
   if (first.place != nullptr) pieces = first.place->pieces;
   const DeliverResult result =
-      program_->on_message({first.from, first.type, first.priority, first.length, pieces});
+      program_.on_message({first.from, first.type, first.priority, first.length, pieces});
   return result != DeliverResult::kBusy;
 }
 
@@ -203,12 +188,6 @@ void ProgramInbox::drop(std::uint64_t first, std::size_t count) {
   }
   frames_.fetch_sub(static_cast<std::uint32_t>(frames), std::memory_order_relaxed);
   head_.store(first + count, std::memory_order_release);
-}
-
-void ProgramInbox::clear() {
-  for (std::uint64_t head = head_.load(std::memory_order_relaxed); is_ready(head); ++head) {
-    drop(head, 1);
-  }
 }
 
 }  // namespace ringroad
