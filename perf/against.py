@@ -52,16 +52,16 @@ def judge(ratios: typing.Sequence[float]) -> tuple[float, tuple[float, float], s
     return ratio, (low, high), "same" if same else "unsure"
 
 
-def compare(figure: Figure, this: Context, other: Context, rounds: int) -> Json:
-    """The row of one figure: the keys that `perf/run --against DIR --json` prints."""
+def compare(figure: Figure, this: Context, other: Context, rounds: int | None = None) -> Json:
+    """The row of one figure: the keys that `perf/run --against DIR --json` prints. Without `rounds`,
+    a figure that takes long has fewer."""
     row: Json = {"name": figure.name, "value": None, "unit": figure.unit, "other_value": None,
                  "ratio": None, "spread": None, "samples": 0, "verdict": "not measured",
                  "medium": figure.medium}
     samples: dict[str, list[float]] = {"value": [], "other_value": []}
     order = [("value", this), ("other_value", other)]
     problem = ""
-    if figure.rounds_max:
-        rounds = min(rounds, max(figure.rounds_max, ROUNDS_MIN))
+    rounds = rounds or (ROUNDS_MIN if figure.rounds_max else ROUNDS)
     try:
         for _ in range(rounds):
             for key, context in order:

@@ -4,6 +4,7 @@
 // So a flow changes its lane only when all of its messages have their outcome. Pure.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 
 #include "dataplane/base/ids.h"
@@ -26,8 +27,8 @@ class FlowLane {
 
   void on_accepted(std::uint32_t messages) { unresolved_ += messages; }
   void on_ended(std::uint32_t messages) { unresolved_ -= messages; }
-  // Some ended as unknown. The peer may deliver them until then, so none may overtake them.
-  void stay_until(Nanos time) { stays_until_ = time; }
+  // Some have ended, but may still be delivered by this lane until then. None may overtake them.
+  void stay_until(Nanos time) { stays_until_ = std::max(stays_until_, time); }
 
  private:
   std::uint32_t unresolved_ = 0;

@@ -316,7 +316,9 @@ LinkLead Link::lead() const {
 
 void Link::follow(const LinkLead& first, Nanos now) {
   set_dead_after(first.dead_after);
-  if (secrets_ended_ != first.secrets_ended) end_secrets(now);
+  const bool is_new = first.secret.id != 0 && first.secret.id != aead_->secret_id();
+  // Without a session, nothing would retire the secret before.
+  if (secrets_ended_ != first.secrets_ended || (is_new && !is_up())) end_secrets(now);
   secrets_ended_ = first.secrets_ended;
   if (first.secret.id != 0 && first.secret.id != aead_->secret_id()) {
     install_secret(first.secret, first.sends_with_secret, now);

@@ -44,8 +44,10 @@ std::uint32_t LaneRelay::send(std::span<const OutboundMessage> flow) {
   const std::uint8_t priority = flow.front().priority.value;
   std::uint32_t& given = given_[peer][priority];
   const std::uint32_t queued = given - shown_[peer].freed[priority].load(std::memory_order_acquire);
-  const std::uint32_t count = std::min({static_cast<std::uint32_t>(flow.size()),
-                                        queue_messages_max_ - queued, kUnderWayMax - under_way_});
+  const std::uint32_t left = kUnderWayMax - under_way_;
+  const std::uint32_t most = std::min(queue_messages_max_, (left + queued + kShare - 1) / kShare);
+  const std::uint32_t count =
+      std::min({static_cast<std::uint32_t>(flow.size()), most - std::min(most, queued), left});
   for (const OutboundMessage& message : flow.first(count)) RR_CHECK(sent_.push(message));
   given += count;
   under_way_ += count;

@@ -69,7 +69,9 @@ class LaneRelay final : public Endpoint, public PacketTap {
   void on_packet(bool is_outgoing, std::span<const std::byte> bytes, Nanos now) override;
 
  private:
-  static constexpr std::uint32_t kUnderWayMax = 4'096;  // messages
+  static constexpr std::uint32_t kUnderWayMax = 16'384;  // messages
+  // A peer and priority gets this share of what the others leave. Its receiver may be halted.
+  static constexpr std::uint32_t kShare = 8;
 
   struct Ended {
     OutboundMessage message;

@@ -31,11 +31,11 @@ void add_report(NodeReport& sum, const NodeReport& lane) {
   }
   const std::span links = std::span(sum.links).first(sum.link_count);
   LinkStatistics& removed = sum.links[sum.link_count].statistics;
-  removed.add(lane.links[lane.link_count].statistics);
+  removed.add_lane(lane.links[lane.link_count].statistics);
   for (const NodeReport::LinkRow& link : lane.present_links()) {
     const auto found = std::ranges::find(links, link.peer, &NodeReport::LinkRow::peer);
     if (found == links.end()) {
-      removed.add(link.statistics);
+      removed.add_lane(link.statistics);
     } else {
       add_link(*found, link);
     }
@@ -126,7 +126,10 @@ void Lanes::remove_from_others(NodeId peer) {
   follow();  // closes their links; the goodbyes leave before the next call
   for (const auto& relay : relays_) {
     std::unique_ptr<Link> removed;  // it is destroyed here
-    relay->loop().call([&] { removed = relay->node().remove_peer(peer); });
+    relay->loop().call([&] {
+      removed = relay->node().remove_peer(peer);
+      relay->show_report();
+    });
   }
 }
 

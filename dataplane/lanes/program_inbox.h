@@ -62,7 +62,7 @@ class ProgramInbox {
 
   // Whether there may be room for one more.
   bool may_put() const {
-    return frames_.load(std::memory_order_relaxed) < kInboxFrames &&
+    return frames_.load(std::memory_order_relaxed) < frames_max_.load(std::memory_order_relaxed) &&
            tail_.load(std::memory_order_relaxed) - head_.load(std::memory_order_relaxed) < kEntries;
   }
 

@@ -132,8 +132,8 @@ class SplitPort::Queue final : public PortQueue {
   bool arm() override {
     bool is_idle = queue_ == nullptr || queue_->arm();
     for (const PacketRing& ring : handed_) is_idle = is_idle && ring.empty();
-    // Packets for a port without a link wait as the node's own do.
-    if (number_ != 0 || !is_link_up()) return is_idle;
+    // At a port that is full or has no link, packets wait as the node's own do.
+    if (number_ != 0 || is_refused_ || !is_link_up()) return is_idle;
     for (const auto& lane : whole_.queues_) is_idle = is_idle && lane->outgoing_.empty();
     return is_idle && held_.empty();
   }

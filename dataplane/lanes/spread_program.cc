@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "dataplane/core/receiver_lines.h"
+
 namespace ringroad {
 
 SpreadProgram::SpreadProgram(Endpoint& program, std::uint16_t index, Node& first,
@@ -42,7 +44,9 @@ std::uint32_t SpreadProgram::send_flow(std::span<const OutboundMessage> flow, Se
   const std::uint8_t wanted = priority != 0 && !is_traced_ && is_up(own) ? own : 0;
   FlowLane& way = flows_[peer.value][priority];
   if (!way.may_send(wanted, is_up(way.lane()), now_)) {
-    refusal = SendResult::kQueueFull;
+    // A line ends with the session that has its gate.
+    const bool ends_line = (flow.front().marks & kMarkInLine) != 0 && !is_up(way.lane());
+    refusal = ends_line ? SendResult::kNotConnected : SendResult::kQueueFull;
     return 0;
   }
   std::uint32_t accepted = 0;
@@ -68,6 +72,10 @@ void SpreadProgram::on_outcomes(std::span<const OutboundMessage> messages, Outco
     way.on_ended(static_cast<std::uint32_t>(flow.size()));
     // By then the peer has noticed, too, that the lane's session is over.
     if (outcome == Outcome::kUnknown) way.stay_until(now_ + first_.dead_after() * 2);
+    // Messages wait in a line, and its gate is on this lane (core/receiver_gates.h).
+    if (is_returned(outcome) || (flow.back().marks & kMarkInLine) != 0) {
+      way.stay_until(now_ + ReceiverLines::kForgotten);
+    }
   });
   program_.on_outcomes(messages, outcome);
 }

@@ -282,8 +282,8 @@ struct Runtime::Impl {
       (void)::eventfd_read(slow_bell.get(), &rung);
       if (slow_stop.load()) return;
       const Nanos now = monotonic_now();
-      watch(now);
       changes->serve(now);
+      watch(now);
       Nanos wait = kWatchInterval;
       pollfd waits[2] = {{slow_bell.get(), POLLIN, 0}, {-1, POLLIN, 0}};
       if (server != nullptr) {

@@ -13,9 +13,9 @@ namespace ringroad {
 
 class BufferPool {
  public:
-  // `bytes` fit into each buffer.
-  BufferPool(const char* name, unsigned buffers, std::uint32_t bytes)
-      : pool_(rte_pktmbuf_pool_create(name, buffers, 64, 0,
+  // `bytes` fit into each buffer. Each lcore keeps about `cached` of them for itself.
+  BufferPool(const char* name, unsigned buffers, std::uint32_t bytes, unsigned cached = 64)
+      : pool_(rte_pktmbuf_pool_create(name, buffers, cached, 0,
                                       static_cast<std::uint16_t>(RTE_PKTMBUF_HEADROOM + bytes),
                                       SOCKET_ID_ANY)) {
     RR_CHECK(pool_ != nullptr);

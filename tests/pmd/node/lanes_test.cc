@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <array>
+#include <deque>
 #include <memory>
 #include <set>
 #include <span>
@@ -248,6 +249,25 @@ TEST_F(NodeLanes, AProgramThatDoesNotReadHoldsUpItsMessagesAndLosesNone) {
   hosts_[1]->lanes().detach(0);
 }
 
+// Seven programs send by lane 1, the last alone at its priority. Only that one's receiver reads.
+TEST_F(NodeLanes, ReceiversThatDoNotReadLeaveRoomInTheLane) {
+  start(2, 2);
+  std::deque<BusyProgram> senders;
+  std::deque<RecordingEndpoint> receivers;
+  for (std::uint16_t index = 4; index < 11; ++index) {
+    BusyProgram& sender = senders.emplace_back(NodeId{2}, index, LaneHost::type_of(index));
+    sender.priorities = index == 10 ? 1u << 7 : index % 2 == 0 ? 0b0010'1010 : 0b0101'0100;
+    sender.is_sending = index != 10;
+    hosts_[0]->attach(index, sender);
+    hosts_[1]->attach(index, receivers.emplace_back());
+    receivers.back().busy = index != 10;
+  }
+  run_for(milliseconds(20));
+  senders.back().is_sending = true;
+  EXPECT_TRUE(run_until([&] { return receivers.back().received.size() > 3'000; }));
+  hosts_ = {};  // before their programs
+}
+
 TEST_F(NodeLanes, ComeAndGoWithAPeerAndTheirCountersNeverFall) {
   start_sending();
   drain();
@@ -315,6 +335,77 @@ TEST_F(NodeLanes, ATracedProgramTakesLaneZeroWhereTheTraceIs) {
   EXPECT_EQ(lanes_in_use(*cable_), std::set{0});
   hosts_[0]->lanes().first().set_trace(nullptr, false);
   expect_all_delivered();
+}
+
+// Sends what the test says to program 0 of node 2, as program 0. That is by lane 1.
+class NodeLanesWithReturns : public NodeLanes {
+ protected:
+  struct Sending final : Endpoint {
+    DeliverResult on_message(const InboundMessage&) override { return DeliverResult::kNoReceiver; }
+    void on_outcome(NodeId, std::uint64_t, Outcome told) override { outcome = told; }
+    std::uint32_t poll(Nanos, Sender& node) override {
+      sender = &node;
+      return 0;
+    }
+    void publish() override {}
+    bool arm() override { return true; }
+    void disarm() override {}
+
+    Sender* sender = nullptr;
+    Outcome outcome{};
+  };
+
+  NodeConfig config_of(std::uint16_t self, std::uint32_t lanes) override {
+    NodeConfig config = lanes_config(self, lanes);
+    config.takes_returns = true;
+    config.limits.dead_after_ms = 100;
+    return config;
+  }
+  void SetUp() override {
+    start();
+    halted_.busy = true;
+    for (auto& host : hosts_) host->lanes().detach(0);
+    hosts_[0]->attach(0, sending_);
+    hosts_[1]->attach(0, halted_);
+    const auto is_back = [&] {
+      (void)send(0);
+      return is_returned(sending_.outcome);
+    };
+    pass();
+    ASSERT_TRUE(run_until(is_back));
+    run_for(milliseconds(10));
+  }
+  void TearDown() override { hosts_ = {}; }  // before their programs
+  SendResult send(std::uint8_t marks) {
+    return sending_.sender->send({.to = NodeId{2},
+                                  .type = LaneHost::type_of(0),
+                                  .priority = Priority{1},
+                                  .marks = marks,
+                                  .length = kBytes,
+                                  .payload = payload_.data()});
+  }
+
+  static constexpr std::uint32_t kBytes = 2'000;
+  std::array<std::byte, kBytes> payload_{};
+  Sending sending_;
+  RecordingEndpoint halted_;
+  test::QuietTrace trace_;
+};
+
+TEST_F(NodeLanesWithReturns, AFlowWithALineStaysWhereItsGateIs) {
+  hosts_[0]->lanes().first().set_trace(&trace_, true);
+  ASSERT_EQ(send(0), SendResult::kAccepted);
+  EXPECT_EQ(lanes_in_use(*cable_), std::set{1});
+  run_for(seconds(1));
+  ASSERT_EQ(send(0), SendResult::kAccepted);
+  EXPECT_EQ(lanes_in_use(*cable_), std::set{0});
+}
+
+TEST_F(NodeLanesWithReturns, ALineEndsWithItsLaneAndNothingOvertakesIt) {
+  lose_lane(1);
+  ASSERT_TRUE(run_until([&] { return hosts_[0]->lanes_up() < kLanes; }));
+  EXPECT_EQ(send(0), SendResult::kQueueFull);
+  EXPECT_EQ(send(kMarkInLine | kMarkBeginsLine), SendResult::kNotConnected);
 }
 
 class NodeLanesOnTwoPorts : public NodeLanes {

@@ -105,7 +105,8 @@ class Lcores : public ::testing::TestWithParam<LcoresCase> {};
 
 TEST_P(Lcores, KeepAllMessagesInOrderAndLoseNone) {
   const auto [lcores, queues, shift] = GetParam();
-  const BufferPool pool("lcores_test", 16'383, 1'500 + 64);
+  // A thread that is preempted in the pool's ring holds up all others there.
+  const BufferPool pool("lcores_test", 32'767, 1'500 + 64, 512);
   std::vector<std::unique_ptr<Segment>> wires;
   for (std::size_t i = 0; i < queues; ++i) {
     auto wire = Segment::create("lcores_test" + std::to_string(i), 2, 1'500, pool);
