@@ -18,9 +18,10 @@ LIMITS = {"dead_after_ms": 5000}
 
 class Guarded:
     """Running nodes, whose links are up. `ports` are the fabric's. `issuer` is the node that signs
-    the others' next certificates. `tls` are more keys of /security/tls."""
+    the others' next certificates. `io_lcores` are by node. `tls` are more keys of /security/tls."""
 
-    def __init__(self, scene, count=2, ports=0, is_encrypted=True, issuer=None, **tls):
+    def __init__(self, scene, count=2, ports=0, is_encrypted=True, issuer=None, io_lcores=None,
+                 **tls):
         self.scene, self.ids = scene, range(1, count + 1)
         signs = lambda node: {"issuer": scene.path("tls/ca")} if node == issuer else {}
         if is_encrypted:
@@ -29,6 +30,7 @@ class Guarded:
         self.configs = {
             node: scene.config(node, self.ids, cluster={"name": CLUSTER},
                                control={"log": {"level": "debug"}}, limits=LIMITS,
+                               dataplane={"io_lcores": (io_lcores or {}).get(node, 1)},
                                security={"tls": {"directory": scene.path(f"tls/node-{node}"),
                                                  **signs(node), **tls}
                                          if is_encrypted else {"enabled": False}})
@@ -66,6 +68,7 @@ class Guarded:
     def sink(self, node, *options):
         sink = self.scene.generator("sink", "--node", self.configs[node], "--quiet", *options)
         sink.wait_for("receives")
+        return sink
 
     def start_traffic(self, node, peers, duration, *options):
         """Verified messages to these peers, 2,000 a second."""

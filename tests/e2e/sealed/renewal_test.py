@@ -88,6 +88,40 @@ def test_nothing_is_lost_while_secrets_certificates_and_control_processes_change
     assert sessions(nodes) == before, "a link has begun a new session"
 
 
+def lanes(nodes, node):
+    links = nodes.cli("link", "show", "--node", node, "-j").json()["links"]
+    return {link["peer_id"]: link["lanes"] for link in links}
+
+
+def test_all_lanes_take_new_secrets_and_come_back_with_a_node(scene):
+    nodes = Guarded(scene, count=3, io_lcores={1: 2, 2: 3})
+    wait(lambda: lanes(nodes, 1) == {2: 2, 3: 1}, 20, "a lane for each lcore of the smaller end")
+    sinks = [nodes.sink(2), nodes.sink(3)]
+    given = renewals(scene)
+    traffic = nodes.start_traffic(1, "2,3", "10m", "--priority", "4,5")
+    sinks[0].kill(signal.SIGSTOP)
+    for renewed in 2, 4:  # the first time beside a halted receiver
+        nodes.controls[1].kill()
+        nodes.controls[1] = scene.control(nodes.configs[1])
+        wait(lambda more=renewed: renewals(scene) >= given + more, 30,
+             "both links to get a secret", nodes.controls[1])  # fmt: skip
+        sinks[0].kill(signal.SIGCONT)
+    assert traffic.alive(), traffic.tail()
+    traffic.kill(signal.SIGINT)
+    traffic.finish()
+    assert_all_arrived(traffic)
+
+    nodes.dataplanes[2].kill()
+    nodes.dataplanes[2] = scene.dataplane(nodes.configs[2])
+    nodes.dataplanes[2].wait_for("node 1 is up")
+    sinks[0].end()
+    nodes.sink(2)
+    traffic = nodes.start_traffic(1, "2", "1s", "--priority", "4,5")
+    assert traffic.finish() == 0, traffic.tail()
+    assert_all_arrived(traffic)
+    wait(lambda: lanes(nodes, 2) == {1: 2, 3: 1}, 20, "the lanes to be back")
+
+
 def has_line_after(program, first, second):
     lines = iter(list(program.err))
     return any(first in line for line in lines) and any(second in line for line in lines)
