@@ -4,8 +4,7 @@
 // Packets that come to another queue are handed on by a ring. Where the port has fewer queues than
 // there are lanes, lane 0 sends and receives for the others.
 //
-// Lane 0 gets all that is no frame, and answers for the node. The others also see what tells of
-// neighbours and paths. Nothing is allocated after construction.
+// Lane 0 answers for the node (packet_lane.h). Nothing is allocated after construction.
 #pragma once
 
 #include <atomic>

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "dataplane/base/check.h"
+#include "dataplane/lanes/packet_lane.h"
 #include "dataplane/net/stack.h"
 #include "tests/fuzz/input.h"
 #include "tests/unit/net/ipv6_packets.h"
@@ -28,7 +29,14 @@ void feed(Stack& stack, const test::Packet& packet, Nanos now) {
   const test::Exact exact(packet);
   const std::span<const std::byte> bytes = exact;
   const Inbound inbound = stack.on_packet(bytes, now);
+  const std::size_t lane = ringroad::lane_of(bytes, 8801);
+  if (inbound.kind == Inbound::Kind::kFrame && inbound.payload.size() > 2 &&
+      packet[0] % 2 == 0) {  // to our own MAC
+    RR_CHECK(lane == std::to_integer<std::size_t>(inbound.payload[2]));
+  }
+  RR_CHECK(inbound.kind != Inbound::Kind::kTooLong || lane == ringroad::kAllLanes);
   if (inbound.kind == Inbound::Kind::kDatagram) {
+    RR_CHECK(lane == 0);
     RR_CHECK(!inbound.payload.empty() && inbound.payload.size() <= ringroad::kDatagramBytesMax);
   } else if (inbound.kind != Inbound::Kind::kFrame && inbound.kind != Inbound::Kind::kTooLong) {
     return;
