@@ -53,8 +53,8 @@ def judge(ratios: typing.Sequence[float]) -> tuple[float, tuple[float, float], s
 
 
 def compare(figure: Figure, this: Context, other: Context, rounds: int | None = None) -> Json:
-    """The row of one figure: the keys that `perf/run --against DIR --json` prints. Without `rounds`,
-    a figure that takes long has fewer."""
+    """The row of one figure: the keys that `perf/run --against DIR --json` prints. Without
+    `rounds`, a figure that takes long has fewer."""
     row: Json = {"name": figure.name, "value": None, "unit": figure.unit, "other_value": None,
                  "ratio": None, "spread": None, "samples": 0, "verdict": "not measured",
                  "medium": figure.medium}
