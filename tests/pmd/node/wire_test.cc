@@ -81,7 +81,7 @@ TEST(Wire, OnlyEncryptedDataIsLeftToLinks) {
   EXPECT_TRUE(is_left(data));
   EXPECT_FALSE(is_left(frame_of(FrameKind::kData, 0))) << "not encrypted";
   for (const FrameKind kind : {FrameKind::kHello, FrameKind::kHandshake, FrameKind::kBeacon}) {
-    EXPECT_FALSE(is_left(frame_of(kind, 2, 0))) << "read by others";
+    EXPECT_FALSE(is_left(frame_of(kind, 2))) << "read by others";
   }
   EXPECT_TRUE(is_left(data));
 }
