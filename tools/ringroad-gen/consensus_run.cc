@@ -10,7 +10,7 @@
 #include "dataplane/system/temporary_folder.h"
 #include "tools/ringroad-gen/application_driver.h"
 #include "tools/ringroad-gen/complaint.h"
-#include "tools/ringroad-gen/consensus_report.h"
+#include "tools/ringroad-gen/consensus_result.h"
 #include "tools/ringroad-gen/session.h"
 
 namespace ringroad::gen {
@@ -37,13 +37,14 @@ class ConsensusSession final : public Session {
       : Session(role, options, std::move(stop_traffic)), role_(role), facts_(std::move(facts)) {}
 
  private:
-  std::string heading() const override { return gen::heading(facts_); }
+  std::string heading() const override { return consensus_heading(facts_); }
   bool read() override { return role_.read(now_); }
   bool has_begun() const override { return now_.phase != ConsensusPhase::kOpening; }
 
-  std::string take_line(std::uint64_t second) override {
+  Figures take_line(std::uint64_t second) override {
     const ConsensusSnapshot before = std::exchange(before_, now_);
-    return now_.phase <= ConsensusPhase::kMeasuring ? progress_line(second, before, now_) : "";
+    if (now_.phase > ConsensusPhase::kMeasuring) return {};
+    return consensus_progress(second, before, now_);
   }
 
   int conclude(double cpu_share) override {
@@ -56,9 +57,7 @@ class ConsensusSession final : public Session {
           "no leader answered within --connect-timeout; look at: ringroad raft status, and whether "
           "a majority of the nodes is up (ringroad cluster status)");
     }
-    if (now_.measured_from != Nanos{} &&
-        !tell(final_table(now_, facts_, cpu_share), to_json(now_, facts_, cpu_share),
-              all_latency(now_))) {
+    if (now_.measured_from != Nanos{} && !tell(consensus_result(now_, facts_, cpu_share))) {
       return kExitFailed;
     }
     const ConsensusCounters& c = now_.counters;
@@ -93,15 +92,16 @@ int run_embedded(const Options& options) {
   for (std::size_t i = 1; i <= embedded.nodes; ++i) {
     nodes.emplace_back(static_cast<std::uint16_t>(i));
   }
-  ConsensusFacts facts;
-  facts.machine = read_machine();  // before EAL pins this thread to one CPU
+  ConsensusFacts facts{.run = {.mode = Mode::kConsensus,
+                               .is_inline = true,
+                               .machine = read_machine(),  // before EAL pins this thread to one CPU
+                               .medium = "rte_rings in one process, MTU 9000"},
+                       .load = load_of(options, std::move(nodes)),
+                       .embedded = embedded.nodes,
+                       .folder = embedded.directory};
   const auto kernels = kernels_for(embedded.config);
   if (!kernels.ok()) return fail(kExitUsage, kernels.status());
-  facts.machine.kernels = kernel_set_name((*kernels)->set);
-  facts.load = load_of(options, std::move(nodes));
-  facts.embedded = embedded.nodes;
-  facts.folder = embedded.directory;
-  facts.medium = "rte_rings in one process, MTU 9000";
+  facts.run.machine.kernels = kernel_set_name((*kernels)->set);
   ConsensusRole role{facts.load};
   embedded.program = &role;
   embedded.seed = facts.load.seed;
@@ -125,12 +125,12 @@ int run_on_node(const Options& options) {
   const auto host = attach_to(options.node, options.spin_us);
   if (!host.ok()) return fail(exit_code_of(host.status()), host.status());
   const Surroundings& node = (*host)->node();
-  ConsensusFacts facts;
-  facts.node = node.self;
-  facts.load = load_of(options, {facts.node});
-  facts.medium = node.medium;
-  facts.machine = read_machine();
-  facts.machine.kernels = node.kernels;
+  ConsensusFacts facts{.run = {.mode = Mode::kConsensus,
+                               .self = node.self,
+                               .machine = read_machine(),
+                               .medium = node.medium},
+                       .load = load_of(options, {node.self})};
+  facts.run.machine.kernels = node.kernels;
   ConsensusRole role{facts.load};
   ConsensusSession session{role, std::move(facts), options, [&host] { (*host)->stop(); }};
   session.start();

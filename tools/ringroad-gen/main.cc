@@ -1,29 +1,43 @@
 // ringroad-gen: sends, receives and verifies messages between nodes, and measures them; as a
 // program of a running node, or hosting a node in this process (--inline).
 
+#include <unistd.h>
+
 #include "dataplane/system/prompt_thread.h"
 #include "dataplane/system/stop_signals.h"
 #include "tools/ringroad-gen/application_driver.h"
 #include "tools/ringroad-gen/complaint.h"
 #include "tools/ringroad-gen/consensus_run.h"
-#include "tools/ringroad-gen/html_report.h"
 #include "tools/ringroad-gen/inline_host.h"
 #include "tools/ringroad-gen/options.h"
 #include "tools/ringroad-gen/qualifier.h"
 #include "tools/ringroad-gen/session.h"
 #include "tools/ringroad-gen/traffic_plan.h"
 
+namespace ringroad {
+extern const std::string_view kReportPageText;  // report_page.py
+}  // namespace ringroad
+
 namespace {
 
 using namespace ringroad;
 using namespace ringroad::gen;
+
+// Returns only if Python does not start.
+int write_report(const ReportOptions& report) {
+  const std::string script{kReportPageText};
+  const std::string page = report.output.empty() ? report.folder + "/report.html" : report.output;
+  execlp("python3", "python3", "-ISXutf8", "-c", script.c_str(), report.folder.c_str(),
+         page.c_str(), nullptr);
+  return fail(kExitFailed, absl::ErrnoToStatus(errno, "report needs python3"));
+}
 
 int run_traffic(const Options& options, Host& host) {
   auto plan = plan_traffic(options, host.node());
   if (!plan.ok()) return fail(kExitUsage, plan.status());
   if (auto status = host.start(); !status.ok()) return fail(kExitFailed, status);
   if (options.mode == Mode::kQualify) {
-    Qualifier qualifier{options, host};
+    Qualifier qualifier{options, plan->facts, host};
     qualifier.start();
     return qualifier.finish(host.run(qualifier.role()));
   }
@@ -39,9 +53,7 @@ int main(int argc, char** argv) {
   const auto parsed = read_options(argc, argv);
   if (const int* code = std::get_if<int>(&parsed)) return *code;
   const Options& options = std::get<Options>(parsed);
-  if (!options.report.folder.empty()) {
-    return write_report(options.report.folder, options.report.output);
-  }
+  if (!options.report.folder.empty()) return write_report(options.report);
   block_stop_signals();
   signal(SIGPIPE, SIG_IGN);
   become_prompt();

@@ -1,24 +1,28 @@
 gen_lib = static_library('ringroad_gen_traffic',
-  'feedback.cc', 'hgrm.cc', 'html_report.cc', 'machine.cc', 'measured_limits.cc',
-  'pinger.cc', 'qualification.cc', 'qualifier.cc', 'qualify_report.cc', 'report.cc',
-  'summary.cc', 'options.cc', 'traffic_plan.cc', 'session.cc',
-  'sequence_checker.cc',
-  'size_mix.cc', 'svg_plot.cc', 'threshold_search.cc',
+  'feedback.cc', 'hgrm.cc', 'machine.cc', 'measured_limits.cc', 'options.cc', 'pinger.cc',
+  'qualification.cc', 'qualifier.cc', 'qualify_result.cc', 'result_json.cc', 'result_table.cc',
+  'sequence_checker.cc', 'session.cc', 'size_mix.cc', 'summary.cc', 'threshold_search.cc',
+  'traffic_plan.cc', 'traffic_result.cc',
   'traffic_role.cc', 'traffic_sink.cc', 'traffic_source.cc', 'trial_role.cc', 'wire_limit.cc',
   dependencies: [base_dep, system_dep, config_dep, cards_dep, json_dep, cli11_dep, threads_dep,
                  absl_status_dep])
 gen_dep = declare_dependency(link_with: gen_lib,
-  dependencies: [base_dep, system_dep, config_dep, cards_dep, threads_dep, absl_status_dep])
+  dependencies: [base_dep, system_dep, config_dep, cards_dep, json_dep, threads_dep,
+                 absl_status_dep])
 
 # Load on consensus.
 gen_consensus_lib = static_library('ringroad_gen_consensus',
-  'consensus_report.cc', 'consensus_requests.cc', 'consensus_role.cc',
+  'consensus_requests.cc', 'consensus_result.cc', 'consensus_role.cc',
   cpp_args: request_arguments, link_with: registry_client_lib,
-  dependencies: [gen_dep, consensus_replica_dep, host_dep, json_dep])
+  dependencies: [gen_dep, consensus_replica_dep, host_dep])
 gen_consensus_dep = declare_dependency(link_with: gen_consensus_lib,
   dependencies: [gen_dep, consensus_replica_dep, host_dep])
 
-gen_exe = executable('ringroad-gen', 'main.cc', 'application_driver.cc',
+report_page_text = custom_target('report_page_text',
+  input: 'report_page.py', output: 'report_page_text.cc',
+  command: [find_program('python3'), files('../../dataplane/config/embed_text.py'), '@INPUT@',
+            '@OUTPUT@', 'kReportPageText'])
+gen_exe = executable('ringroad-gen', report_page_text, 'main.cc', 'application_driver.cc',
   'consensus_run.cc', 'inline_host.cc', 'node_choice.cc',
   dependencies: [gen_dep, gen_consensus_dep, client_dep, consensus_threads_dep, heap_dep],
   install: true)

@@ -54,15 +54,8 @@ QualificationPlan plan_of(const Options& options, const LinkFacts& link,
   return plan;
 }
 
-QualifyFacts facts_of(const Options& options, const Surroundings& node) {
-  QualifyFacts facts{.self = node.self,
-                     .peer = options.to.front(),
-                     .medium = node.medium,
-                     .is_encrypted = node.encrypts,
-                     .machine = read_machine(),
-                     .link = node.link,
-                     .measured = options.limits};
-  facts.machine.kernels = node.kernels;
+QualifyFacts facts_of(const Options& options, const RunFacts& run, const Surroundings& node) {
+  QualifyFacts facts{.run = run, .link = node.link, .measured = options.limits};
   if (options.qualify.link_bits_per_s > 0) facts.link.bits_per_s = options.qualify.link_bits_per_s;
   return facts;
 }
@@ -76,12 +69,12 @@ std::vector<Role::Binding> bindings_of(const absl::StatusOr<TrafficPlan>& plan) 
 
 }  // namespace
 
-Qualifier::Qualifier(const Options& options, Host& host)
+Qualifier::Qualifier(const Options& options, const RunFacts& run, Host& host)
     : options_(options),
       host_(host),
-      facts_(facts_of(options_, host_.node())),
+      facts_(facts_of(options_, run, host_.node())),
       qualification_(plan_of(options_, facts_.link, host_.node().message_bytes_max)),
-      role_(facts_.peer, bindings_of(plan({.bytes = kStampBytes, .duration = seconds(1)}))) {}
+      role_(facts_.peer(), bindings_of(plan({.bytes = kStampBytes, .duration = seconds(1)}))) {}
 
 Qualifier::~Qualifier() {
   has_ended_ = true;
@@ -101,7 +94,7 @@ void Qualifier::conduct() {
       const auto result = run(*trial);
       if (!result) break;
       qualification_.on_result(*trial, *result);
-      std::cout << trial_line(monotonic_now() - begin, *trial, *result) << std::flush;
+      std::cout << row_text(trial_progress(monotonic_now() - begin, *trial, *result)) << std::flush;
     }
   }
   role_.stop();
@@ -127,7 +120,7 @@ bool Qualifier::wait_for_link() {
     if (has_ended_ || is_interrupted_) return false;
     if (monotonic_now() - started_ > options_.connect_timeout) {
       give_up(kExitUnreachable,
-              absl::StrCat("the link to node ", facts_.peer.value,
+              absl::StrCat("the link to node ", facts_.peer().value,
                            " did not come up within --connect-timeout; look at: the peer's "
                            "dataplane, its address in /cluster_nodes, the medium between them"));
       return false;
@@ -162,12 +155,12 @@ std::optional<TrialResult> Qualifier::run(const Trial& trial) {
     give_up(kExitUsage, std::string{made.status().message()});
     return std::nullopt;
   }
-  if (!host_.set_alone(facts_.peer, trial.frame_bytes > 0)) {
+  if (!host_.set_alone(facts_.peer(), trial.frame_bytes > 0)) {
     give_up(kExitTimedOut, "the node's loop did not answer within a second");
     return std::nullopt;
   }
   traffic_ = std::make_unique<TrafficRole>(std::move(made->role));
-  const PathCounts before = host_.counts(facts_.peer);
+  const PathCounts before = host_.counts(facts_.peer());
   const std::uint64_t downs_before = role_.link_downs();
   const Nanos until = monotonic_now() + trial.duration + kTrialBeside;
   role_.begin(*traffic_);
@@ -183,12 +176,12 @@ std::optional<TrialResult> Qualifier::run(const Trial& trial) {
   if (is_interrupted_) return std::nullopt;
   const auto snapshot = std::make_unique<Snapshot>();
   traffic_->snapshot(*snapshot);
-  const PathCounts now = host_.counts(facts_.peer);
+  const PathCounts now = host_.counts(facts_.peer());
   if (facts_.link.bits_per_s == 0) facts_.link.bits_per_s = now.bits_per_s;
   TrialResult result;
   result.summary = summarize(*snapshot, made->facts, Nanos{});
   if (qualification_.trials() == 0 && !result.summary.by_receiver) {
-    give_up(kExitUnreachable, absl::StrCat("nothing reports from node ", facts_.peer.value,
+    give_up(kExitUnreachable, absl::StrCat("nothing reports from node ", facts_.peer().value,
                                            "; start there: ringroad-gen sink"));
     return std::nullopt;
   }
@@ -211,26 +204,26 @@ int Qualifier::finish(const absl::Status& traffic) {
   if (thread_.joinable()) thread_.join();
   if (!traffic.ok()) give_up(kExitFailed, std::string{traffic.message()});
   if (is_interrupted_) give_up(kExitFailed, "interrupted before the end");
-  QualifyVerdict verdict{
-      .faults = qualification_.faults(),
-      .duration_s = static_cast<double>((monotonic_now() - started_).count) * 1e-9};
-  verdict.faults.insert(verdict.faults.end(), faults_.begin(), faults_.end());
+  std::vector<std::string> faults = qualification_.faults();
+  faults.insert(faults.end(), faults_.begin(), faults_.end());
+  const Result result =
+      qualify_result(qualification_, facts_, faults, seconds_between(started_, monotonic_now()));
   if (qualification_.trials() > 0) {
-    std::cout << qualify_table(qualification_, facts_, verdict) << std::flush;
+    std::cout << table_text(result) << std::flush;
   } else {
-    for (const std::string& fault : verdict.faults) complain(fault);
+    for (const std::string& fault : faults) complain(fault);
   }
-  const int written = write_json(verdict);
+  const int written = write_json(result);
   if (code_ != kExitOk) return code_;
   if (qualification_.messages_damaged() > 0) return kExitUnverified;
-  return verdict.faults.empty() ? written : kExitFailed;
+  return faults.empty() ? written : kExitFailed;
 }
 
-int Qualifier::write_json(const QualifyVerdict& verdict) const {
+int Qualifier::write_json(const Result& result) const {
   const std::string& path = options_.qualify.json_path;
   if (path.empty()) return kExitOk;
   std::ofstream file{path};
-  if (file << qualify_json(qualification_, facts_, verdict) << std::flush) return kExitOk;
+  if (file << json_text(result) << std::flush) return kExitOk;
   complain(absl::StrCat("--json: \"", path, "\" cannot be written"));
   return kExitFailed;
 }

@@ -18,7 +18,7 @@
 #include "absl/status/statusor.h"
 #include "tools/ringroad-gen/options.h"
 #include "tools/ringroad-gen/qualification.h"
-#include "tools/ringroad-gen/qualify_report.h"
+#include "tools/ringroad-gen/qualify_result.h"
 #include "tools/ringroad-gen/traffic_plan.h"
 #include "tools/ringroad-gen/trial_role.h"
 
@@ -26,8 +26,8 @@ namespace ringroad::gen {
 
 class Qualifier {
  public:
-  // `options` were accepted by plan_traffic() for this node, which has started.
-  Qualifier(const Options& options, Host& host);
+  // plan_traffic() has made `run` of `options` for this node, which has started.
+  Qualifier(const Options& options, const RunFacts& run, Host& host);
   ~Qualifier();
 
   Role& role() { return role_; }
@@ -43,7 +43,7 @@ class Qualifier {
   absl::StatusOr<TrafficPlan> plan(const Trial& trial) const;
   std::optional<TrialResult> run(const Trial& trial);
   void give_up(int code, const std::string& why);
-  int write_json(const QualifyVerdict& verdict) const;
+  int write_json(const Result& result) const;
 
   Options options_;
   Host& host_;

@@ -10,7 +10,7 @@
 #include "dataplane/system/stop_signals.h"
 #include "tools/ringroad-gen/complaint.h"
 #include "tools/ringroad-gen/hgrm.h"
-#include "tools/ringroad-gen/report.h"
+#include "tools/ringroad-gen/traffic_result.h"
 
 namespace ringroad::gen {
 
@@ -52,7 +52,7 @@ void Session::on_tick(Nanos now) {
   if (now < next_line_ || has_ended_) return;
   next_line_ = next_line_ + seconds(1);
   ++lines_;
-  if (!options_.quiet && read()) say(take_line(lines_));
+  if (!options_.quiet && read()) say(row_text(take_line(lines_)));
 }
 
 void Session::await_begin(Nanos waited) {
@@ -72,14 +72,13 @@ void Session::say(const std::string& text) const {
   out << text << std::flush;
 }
 
-bool Session::tell(const std::string& table, const std::string& json,
-                   const Histogram& latency) const {
-  say(table);
-  if (options_.json) std::cout << json << std::flush;
+bool Session::tell(const Result& result) const {
+  say(table_text(result));
+  if (options_.json) std::cout << json_text(result) << std::flush;
   if (options_.hdr_file == nullptr) return true;
   std::error_code no_plain_file;  // a pipe has nothing to empty
   std::filesystem::resize_file(options_.hdr_path, 0, no_plain_file);
-  *options_.hdr_file << write_hgrm(latency);
+  *options_.hdr_file << write_hgrm(result.latency);
   if (options_.hdr_file->flush()) return true;
   complain(absl::StrCat("--hdr: \"", options_.hdr_path, "\" cannot be written"));
   return false;
@@ -101,16 +100,16 @@ int Session::finish(const absl::Status& traffic) {
   return traffic.ok() ? code : kExitFailed;
 }
 
-std::string TrafficSession::heading() const { return gen::heading(facts_); }
+std::string TrafficSession::heading() const { return traffic_heading(facts_); }
 
 bool TrafficSession::has_begun() const {
   return (facts_.mode == Mode::kSink ? now_.at : now_.measured_from) != Nanos{};
 }
 
-std::string TrafficSession::take_line(std::uint64_t second) {
+Figures TrafficSession::take_line(std::uint64_t second) {
   const Summary interval = summarize_interval(before_, now_, facts_);
   before_ = now_;
-  return progress_line(second, interval);
+  return traffic_progress(second, interval);
 }
 
 int TrafficSession::conclude(double cpu_share) {
@@ -124,7 +123,7 @@ int TrafficSession::conclude(double cpu_share) {
   if (!has_begun()) return kExitOk;
   Summary total = summarize(now_, facts_, running_since());
   total.cpu_share = cpu_share;
-  if (!tell(final_table(total, facts_), to_json(total, facts_), total.latency)) return kExitFailed;
+  if (!tell(traffic_result(total, facts_))) return kExitFailed;
   if (total.no_receiver > 0 && total.received == 0) return kExitUnreachable;
   if (!total.is_clean()) return kExitUnverified;
   if (facts_.mode != Mode::kRun || was_cut_off()) return kExitOk;

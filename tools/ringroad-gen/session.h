@@ -10,7 +10,7 @@
 
 #include "absl/status/status.h"
 #include "tools/ringroad-gen/options.h"
-#include "tools/ringroad-gen/summary.h"
+#include "tools/ringroad-gen/result.h"
 
 namespace ringroad::gen {
 
@@ -34,13 +34,13 @@ class Session {
   virtual bool read() = 0;
   // Whether the run had begun by then. Until it has, links or a leader are missing.
   virtual bool has_begun() const = 0;
-  // The line for the time since the last one.
-  virtual std::string take_line(std::uint64_t second) = 0;
+  // The line for the time since the last one. Empty: there is none.
+  virtual Figures take_line(std::uint64_t second) = 0;
   // After the end, when the role's counters may be read in any thread. Returns the exit code.
   virtual int conclude(double cpu_share) = 0;
 
   // Prints the result, and writes the file of --hdr. False: it cannot be written, which is told.
-  bool tell(const std::string& table, const std::string& json, const Histogram& latency) const;
+  bool tell(const Result& result) const;
   bool has_timed_out() const { return has_timed_out_; }
   bool was_cut_off() const { return signals_ > 1; }
   Nanos running_since() const { return running_since_; }
@@ -77,7 +77,7 @@ class TrafficSession final : public Session {
   std::string heading() const override;
   bool read() override { return role_.snapshot_from_outside(now_); }
   bool has_begun() const override;
-  std::string take_line(std::uint64_t second) override;
+  Figures take_line(std::uint64_t second) override;
   int conclude(double cpu_share) override;
 
   TrafficRole& role_;

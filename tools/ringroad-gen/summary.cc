@@ -8,10 +8,6 @@ namespace {
 // One part in so many counts: of messages late, of the rate missed, of polls refused.
 constexpr std::uint64_t kPart = 100;
 
-double seconds_between(Nanos from, Nanos until) {
-  return std::max(0.0, static_cast<double>((until - from).count) * 1e-9);
-}
-
 // If the node's refusals caused the lower rate, the generator is not the limit.
 GeneratorLimit generator_limit(const SendCounters& send, const RunFacts& facts, const Summary& s) {
   if (facts.mode != Mode::kRun || send.sent == 0) return GeneratorLimit::kNone;
@@ -35,9 +31,7 @@ void add_source(const Snapshot& snapshot, const RunFacts& facts, Summary& s) {
   // Each peer of a broadcast is sent, and counted, a copy.
   const std::uint64_t copies = facts.broadcast ? std::max(facts.to.size(), std::size_t{1}) : 1;
   s.payloads = snapshot.send.sent_all_phases / copies;
-  if (s.duration_s > 0) {
-    s.payloads_per_s = static_cast<double>(s.sent) / static_cast<double>(copies) / s.duration_s;
-  }
+  s.payloads_per_s = per_second(s.sent, s.duration_s) / static_cast<double>(copies);
   s.late = snapshot.send.late;
   s.late_ns_max = snapshot.send.late_ns_max;
   s.by_receiver = snapshot.peers_reporting > 0;
@@ -86,14 +80,20 @@ const char* name_of(LatencyKind kind) {
   return kNames[static_cast<std::size_t>(kind)];
 }
 
+double seconds_between(Nanos from, Nanos until) {
+  return std::max(0.0, static_cast<double>((until - from).count) * 1e-9);
+}
+
+double per_second(std::uint64_t count, double duration_s) {
+  return duration_s > 0 ? static_cast<double>(count) / duration_s : 0;
+}
+
 double Summary::messages_per_s() const {
-  const double over = receive_s > 0 ? receive_s : duration_s;
-  return over > 0 ? static_cast<double>(received) / over : 0;
+  return per_second(received, receive_s > 0 ? receive_s : duration_s);
 }
 
 double Summary::goodput_bits_per_s() const {
-  const double over = receive_s > 0 ? receive_s : duration_s;
-  return over > 0 ? static_cast<double>(received_bytes) * 8 / over : 0;
+  return 8 * per_second(received_bytes, receive_s > 0 ? receive_s : duration_s);
 }
 
 Summary summarize(const Snapshot& snapshot, const RunFacts& facts, Nanos since) {
@@ -108,7 +108,7 @@ Summary summarize(const Snapshot& snapshot, const RunFacts& facts, Nanos since) 
     case Mode::kPingpong:
       add_pings(snapshot, facts, s);
       break;
-    case Mode::kConsensus:  // has a role and a summary of its own
+    case Mode::kConsensus:  // has a role of its own
     case Mode::kQualify:    // consists of runs
       break;
     case Mode::kSink:

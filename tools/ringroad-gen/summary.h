@@ -1,5 +1,5 @@
 // Turns a role's counters into the figures that people and scripts read. Pure: the words are
-// report.h's, the counting the role's.
+// traffic_result.h's, the counting the role's.
 #pragma once
 
 #include <cstdint>
@@ -75,6 +75,9 @@ struct Summary : ReceiveCounters {
   double goodput_bits_per_s() const;  // received payload
   bool is_clean() const { return lost + duplicated + reordered + corrupted == 0; }
 };
+
+double seconds_between(Nanos from, Nanos until);            // never below 0
+double per_second(std::uint64_t count, double duration_s);  // 0 without a duration
 
 // For the whole run so far. A sink's duration begins with `since`.
 Summary summarize(const Snapshot& snapshot, const RunFacts& facts, Nanos since);

@@ -1,12 +1,11 @@
 gen_tests = {
-  'report': ['html_report_test.cc', 'options_test.cc', 'pure_test.cc', 'qualify_test.cc',
-             'report_test.cc'],
+  'report': ['options_test.cc', 'pure_test.cc', 'qualify_test.cc', 'report_test.cc'],
   'role': ['role_test.cc'],  # also run under TSan
   'sink': ['traffic_sink_test.cc'],
 }
 foreach name, sources : gen_tests
   test('gen_' + name,
     executable('gen_' + name + '_test', sources,
-      dependencies: [gen_dep, json_dep, gtest_dep, gmock_dep]),
+      dependencies: [gen_dep, gtest_dep, gmock_dep]),
     suite: 'unit', protocol: 'gtest', timeout: 60)
 endforeach

@@ -11,7 +11,7 @@
 #include "tests/planted_cards.h"
 #include "tests/temporary_directory.h"
 #include "tests/unit/tools/gen/loopback.h"
-#include "tools/ringroad-gen/qualify_report.h"
+#include "tools/ringroad-gen/qualify_result.h"
 #include "tools/ringroad-gen/trial_role.h"
 
 namespace ringroad::gen {
@@ -210,12 +210,12 @@ TEST(QualificationTest, ATrialIsJudgedByWhatItAsked) {
 
 TEST(QualifyReportTest, TheTableAndTheJsonHoldFiguresAndLimits) {
   const Qualification found = qualify({.sizes = {1'024}}, {});
-  QualifyFacts facts{.self = kA, .peer = kB, .medium = "over the wire"};
+  QualifyFacts facts{.run = {.self = kA, .to = {kB}}};
   facts.link = {.bits_per_s = 1'000'000'000, .mtu = 1'500};
-  const std::string table = qualify_table(found, facts, {.faults = found.faults()});
+  const std::string table = table_text(qualify_result(found, facts, found.faults(), 1));
   EXPECT_THAT(table, HasSubstr("what a link of 1 Gb/s carries at MTU 1,500"));
   EXPECT_THAT(table, HasSubstr("\npass "));
-  const auto told = nlohmann::json::parse(qualify_json(found, facts, {.faults = {"a fault"}}));
+  const auto told = nlohmann::json::parse(json_text(qualify_result(found, facts, {"a fault"}, 1)));
   EXPECT_FALSE(told["passed"].get<bool>());
   EXPECT_EQ(told["faults"][0].get<std::string>(), "a fault");
   EXPECT_EQ(told["sizes"][0]["msgs_per_s"].get<std::uint64_t>(), found.sizes()[0].msgs_per_s);
@@ -223,18 +223,18 @@ TEST(QualifyReportTest, TheTableAndTheJsonHoldFiguresAndLimits) {
   EXPECT_TRUE(told["soak"]["carried"].get<bool>());
 
   facts.link = {.is_shared_memory = true};
-  EXPECT_THAT(qualify_table(found, facts, {}), HasSubstr("unknown: shared memory"));
-  const auto unknown = nlohmann::json::parse(qualify_json(found, facts, {}));
+  EXPECT_THAT(table_text(qualify_result(found, facts, {}, 1)), HasSubstr("unknown: shared memory"));
+  const auto unknown = nlohmann::json::parse(json_text(qualify_result(found, facts, {}, 1)));
   EXPECT_TRUE(unknown["sizes"][0]["limit_msgs_per_s"].is_null());
   EXPECT_TRUE(unknown["passed"].get<bool>());
 }
 
 TEST(QualifyReportTest, FramesHaveATableAndAListOfTheirOwn) {
   const Qualification found = qualify(plan_with_frames(), {.whole_bytes_max = kWholeBytesMax});
-  QualifyFacts facts{.self = kA, .peer = kB, .medium = "over the wire"};
+  QualifyFacts facts{.run = {.self = kA, .to = {kB}}};
   facts.link = {.bits_per_s = 1'000'000'000, .mtu = 1'500};
-  EXPECT_THAT(qualify_table(found, facts, {}), HasSubstr("\nframe B   frames/s"));
-  const auto told = nlohmann::json::parse(qualify_json(found, facts, {}));
+  EXPECT_THAT(table_text(qualify_result(found, facts, {}, 1)), HasSubstr("\n frame B frames/s"));
+  const auto told = nlohmann::json::parse(json_text(qualify_result(found, facts, {}, 1)));
   EXPECT_EQ(told["sizes"].size(), 1U);
   ASSERT_EQ(told["frames"].size(), 3U);
   const auto& frame = told["frames"][0];
@@ -244,14 +244,17 @@ TEST(QualifyReportTest, FramesHaveATableAndAListOfTheirOwn) {
   EXPECT_NEAR(frame["limit_frames_per_s"].get<double>(), 844'595, 1);
 
   const Qualification without = qualify({.sizes = {64}}, {});
-  EXPECT_THAT(qualify_table(without, facts, {}), HasSubstr("that takes --inline"));
-  EXPECT_TRUE(nlohmann::json::parse(qualify_json(without, facts, {}))["frames"].empty());
-  EXPECT_THAT(trial_line({}, {.bytes = 30, .frame_bytes = 128}, {}), HasSubstr("frames of 128 B"));
+  EXPECT_THAT(table_text(qualify_result(without, facts, {}, 1)), HasSubstr("that takes --inline"));
+  EXPECT_TRUE(
+      nlohmann::json::parse(json_text(qualify_result(without, facts, {}, 1)))["frames"].empty());
+  EXPECT_THAT(row_text(trial_progress({}, {.bytes = 30, .frame_bytes = 128}, {})),
+              HasSubstr("30  fastest      128"));
 }
 
 TEST(QualifyReportTest, ABurstThatArrivedAllAtOnceHasNoRate) {
   const Trial burst{.kind = TrialKind::kBurst, .bytes = 64, .messages = 128};
-  EXPECT_THAT(trial_line(seconds(15), burst, {}), HasSubstr("128 messages               -  "));
+  EXPECT_THAT(row_text(trial_progress(seconds(15), burst, {})),
+              HasSubstr("128        -        -  "));
 }
 
 TEST(WireLimitTest, ALinkCarriesItsSpeedLessTheHeaders) {

@@ -7,13 +7,21 @@
 
 #include "tests/unit/tools/gen/loopback.h"
 #include "tools/ringroad-gen/hgrm.h"
-#include "tools/ringroad-gen/report.h"
+#include "tools/ringroad-gen/traffic_result.h"
 
 namespace ringroad::gen {
 namespace {
 
 using testing::HasSubstr;
 using testing::Not;
+
+std::string to_json(const Summary& total, const RunFacts& facts) {
+  return json_text(traffic_result(total, facts));
+}
+
+std::string final_table(const Summary& total, const RunFacts& facts) {
+  return table_text(traffic_result(total, facts));
+}
 
 class ReportTest : public testing::Test {
  protected:
@@ -61,10 +69,10 @@ TEST_F(ReportTest, JsonHasExactlyThePublishedKeysAndTheTrueFigures) {
   EXPECT_EQ(std::ranges::count(text, '\n'), 1);
   const auto json = nlohmann::ordered_json::parse(text);
   EXPECT_THAT(keys_of(json),
-              testing::ElementsAre("schema_version", "mode", "size_bytes", "duration_s", "sent",
-                                   "received", "lost", "duplicated", "reordered", "corrupted",
-                                   "msgs_per_s", "goodput_bits_per_s", "cpu_share", "latency_ns",
-                                   "limit", "environment"));
+              testing::UnorderedElementsAre("schema_version", "mode", "size_bytes", "duration_s",
+                                            "sent", "received", "lost", "duplicated", "reordered",
+                                            "corrupted", "msgs_per_s", "goodput_bits_per_s",
+                                            "cpu_share", "latency_ns", "limit", "environment"));
   EXPECT_THAT(keys_of(json["latency_ns"]),
               testing::ElementsAre("p50", "p90", "p95", "p99", "p999", "max"));
   EXPECT_EQ(json["mode"], "run");
@@ -84,9 +92,9 @@ TEST_F(ReportTest, JsonHasExactlyThePublishedKeysAndTheTrueFigures) {
 
 TEST_F(ReportTest, NamesTheKernelsOfTheNode) {
   const Summary total = run();
-  EXPECT_THAT(heading(facts_), HasSubstr("unknown kernels"));
+  EXPECT_THAT(traffic_heading(facts_), HasSubstr("unknown kernels"));
   facts_.machine.kernels = "avx2";
-  EXPECT_THAT(heading(facts_), HasSubstr("avx2 kernels"));
+  EXPECT_THAT(traffic_heading(facts_), HasSubstr("avx2 kernels"));
   EXPECT_EQ(nlohmann::json::parse(to_json(total, facts_))["environment"]["kernels"], "avx2");
 }
 
@@ -213,7 +221,7 @@ TEST_F(ReportTest, AtFullSpeedTheNodesRefusalsTellWhoseLimitItIs) {
 
 TEST_F(ReportTest, TheHeadingNamesNodesSizeRateMediumAndThatItIsPlain) {
   run();
-  const std::string text = heading(facts_);
+  const std::string text = traffic_heading(facts_);
   EXPECT_THAT(text, HasSubstr("node 1 -> node 2   64 B   100.0 K msg/s offered   loopback"));
   EXPECT_THAT(text, HasSubstr("NOT encrypted"));
   EXPECT_THAT(text, HasSubstr("machine: "));
@@ -233,9 +241,29 @@ TEST_F(ReportTest, ALineASecondHoldsTheIntervalAlone) {
   EXPECT_EQ(interval.received, 2'000U);
   EXPECT_EQ(interval.lost, 0U);
   EXPECT_NEAR(interval.messages_per_s(), 1'000, 1e-6);
-  const std::string line = progress_line(7, interval);
+  const std::string line = row_text(traffic_progress(7, interval));
   EXPECT_THAT(line, HasSubstr("3.1us"));
   EXPECT_THAT(line, Not(HasSubstr("50ms")));
+}
+
+TEST(Result, PeopleSeeKnownFiguresWithWordsAndScriptsThoseWithKeys) {
+  const Figures row = {{"size", 1'024, "B"}, {"", nullptr, "a long title"}, {"hidden", true}};
+  Result result{.lists = {{"rows", "by size", {row}}, {"none", "not shown"}}};
+  result.lines = {{"rate",
+                   {{"limit/used", 0.12, "used {}", Unit::kShare},
+                    {"limit/source", nullptr, "from {}"},
+                    {"", 2e6, "{} msg/s", Unit::kPerSecond}}},
+                  {"write", {{"write_ns", percentiles({}), "{}", Unit::kPercentiles}}}};
+  EXPECT_EQ(table_text(result),
+            "\nby size\n"
+            "       B a long title\n"
+            "   1,024            -\n\n"
+            "rate    used 12 %, 2.000 M msg/s\n");
+  const auto json = nlohmann::json::parse(json_text(result));
+  EXPECT_EQ(json["rows"].dump(), R"([{"hidden":true,"size":1024}])");
+  EXPECT_EQ(json["none"].dump(), "[]");
+  EXPECT_EQ(json["limit"].dump(), R"({"source":null,"used":0.12})");
+  EXPECT_TRUE(json["write_ns"].at("p50").is_null());
 }
 
 TEST(Hgrm, IsReadBackToTheSamePercentiles) {
