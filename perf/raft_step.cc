@@ -30,7 +30,6 @@ class Cores {
     for (std::uint16_t i = 1; i <= count; ++i) {
       Config config;
       config.id = NodeId{i};
-      config.async_storage_writes = true;
       nodes_.push_back(std::make_unique<Raft>(config, restored, Prng{i}, now_));
     }
     leader().campaign();
@@ -75,7 +74,7 @@ class Cores {
   std::uint64_t kept_entries_;
   Nanos now_ = seconds(1);
   std::vector<std::unique_ptr<Raft>> nodes_;
-  raft::test::ReadyLoop loop_{true};
+  raft::test::ReadyLoop loop_;
 };
 
 }  // namespace

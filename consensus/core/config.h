@@ -62,7 +62,6 @@ struct Config {
   bool hand_over_on_removal = true;
   bool forward_proposals = true;
   bool validate_conf_changes = true;
-  bool async_storage_writes = false;
 
   // One kAppend carries at most this many stored bytes and entries, but at least one entry.
   std::uint64_t append_bytes_max = 1 << 20;

@@ -188,22 +188,18 @@ void Log::snapshot_stable(Index index) {
   if (pending_snapshot_.index == index) pending_snapshot_ = {};
 }
 
-Index Log::appliable(bool unstable_too) const {
-  return unstable_too ? committed_ : std::min(committed_, stable_);
-}
-
-std::span<const Entry> Log::next_committed(bool unstable_too) const {
-  if (!has_committed(unstable_too)) return {};
+std::span<const Entry> Log::next_committed() const {
+  if (!has_committed()) return {};
   const std::uint64_t room = applying_bytes_max_ - std::min(applying_bytes_max_, applying_bytes_);
-  return entries(next(applying_), room, appliable(unstable_too).value - applying_.value);
+  return entries(next(applying_), room, appliable().value - applying_.value);
 }
 
-void Log::accept_applying(Index up_to, std::uint64_t bytes, bool unstable_too) {
+void Log::accept_applying(Index up_to, std::uint64_t bytes) {
   RR_CHECK(up_to <= committed_ && up_to >= applying_);
   applying_ = up_to;
   applying_bytes_ += bytes;
   // Also paused when the room did not suffice for all: the rest would go out one by one.
-  applying_paused_ = applying_bytes_ >= applying_bytes_max_ || up_to < appliable(unstable_too);
+  applying_paused_ = applying_bytes_ >= applying_bytes_max_ || up_to < appliable();
 }
 
 void Log::applied_to(Index index, std::uint64_t bytes) {

@@ -13,6 +13,7 @@
 // valid until the next call that is not const; a payload as long as its chunk is referenced.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -82,14 +83,12 @@ class Log {
   void snapshot_stable(Index index);
   Index stable() const { return stable_; }
 
-  // Committed entries that the machine has not received yet. `unstable_too`: also what is not
-  // durable here, which is safe once a quorum has it (thesis 10.2.1), if the driver writes before
-  // applying.
-  std::span<const Entry> next_committed(bool unstable_too) const;
-  bool has_committed(bool unstable_too) const {
-    return !applying_paused_ && !has_pending_snapshot() && appliable(unstable_too) > applying_;
+  // Committed entries that are durable here, and that the machine has not received yet.
+  std::span<const Entry> next_committed() const;
+  bool has_committed() const {
+    return !applying_paused_ && !has_pending_snapshot() && appliable() > applying_;
   }
-  void accept_applying(Index up_to, std::uint64_t bytes, bool unstable_too);
+  void accept_applying(Index up_to, std::uint64_t bytes);
   void applied_to(Index index, std::uint64_t bytes);
   Index applied() const { return applied_; }
   Index applying() const { return applying_; }
@@ -108,7 +107,7 @@ class Log {
   }
   void push(std::span<const Entry> entries);
   void truncate_after(Index index);
-  Index appliable(bool unstable_too) const;
+  Index appliable() const { return std::min(committed_, stable_); }
 
   PayloadArena arena_;
   std::vector<Entry> entries_;

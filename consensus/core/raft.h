@@ -11,8 +11,7 @@
 //   4. `committed` is applied, in order; a change of membership by apply_conf_change().
 //      When it is applied, `applied` goes through step().
 //   5. `reads` are answered when the machine has applied up to their index.
-// With `async_storage_writes` the next Ready may be taken before the last one is written. Without,
-// advance() reports that all five steps are done, and steps the node's own responses.
+// The next Ready may be taken before the last one is written or applied.
 //
 // Files: raft.cc (time, roles), step.cc (terms, dispatch: 3.3), election.cc (votes: 3.4, 4.2.3,
 // 9.6), replication.cc (append, commit: 3.5, 3.6), zones.cc (ours), snapshots.cc (5), reads.cc
@@ -137,8 +136,6 @@ class Raft {
   bool has_ready() const;
   // Hands the batch out. Its contents are handed out only once.
   const Ready& ready();
-  // Without async_storage_writes: the last Ready is done.
-  void advance();
 
   Status status() const;
   Term term() const { return term_; }
@@ -357,7 +354,7 @@ class Raft {
   std::vector<Entry> proposed_;  // on_proposal's, when it replaces a change
   // The last one that was handed out.
   Ready ready_;
-  std::vector<Message> ready_messages_, ready_responses_, steps_on_advance_, advancing_;
+  std::vector<Message> ready_messages_, ready_responses_;
   std::vector<ReadState> ready_reads_;
   std::vector<SnapshotChunk> ready_chunks_;
   std::vector<Entry> ready_forwarded_;

@@ -8,7 +8,6 @@
 
 #include "consensus/core/planted.h"
 #include "consensus/core/raft.h"
-#include "dataplane/base/check.h"
 
 namespace ringroad::raft {
 
@@ -16,8 +15,7 @@ bool Raft::has_ready() const {
   const HardState hard{term_, vote_, log_.committed()};
   return read_round_due_ || !outgoing_.empty() || !after_append_.empty() || !read_states_.empty() ||
          !chunks_.empty() || log_.next_snapshot() != nullptr || !log_.next_unstable().empty() ||
-         log_.has_committed(!config_.async_storage_writes) ||
-         (!hard.empty() && hard != previous_hard_state_) ||
+         log_.has_committed() || (!hard.empty() && hard != previous_hard_state_) ||
          SoftState{leader_, role_} != previous_soft_state_;
 }
 
@@ -52,7 +50,6 @@ Message Raft::storage_response() const {
 }
 
 const Ready& Raft::ready() {
-  RR_CHECK(steps_on_advance_.empty());
   start_read_round();
   for (const Entry& e : ready_forwarded_) log_.arena().release(e.data);
   for (const SnapshotChunk& c : ready_chunks_) log_.arena().release(c.bytes.data());
@@ -74,25 +71,20 @@ const Ready& Raft::ready() {
     ready_snapshot_ = *snapshot;
     ready_.snapshot = &ready_snapshot_;
   }
-  ready_.committed = log_.next_committed(!config_.async_storage_writes);
+  ready_.committed = log_.next_committed();
   // Thesis 3.8: a vote, a term or an entry must not be lost; a commit index is found again.
   ready_.must_sync = !ready_.entries.empty() || ready_.snapshot != nullptr ||
                      (hard.term != previous_hard_state_.term && !planted(Bug::kTermNotDurable)) ||
                      hard.vote != previous_hard_state_.vote;
 
   ready_responses_.clear();
-  for (const Message& m : after_append_) {
-    const bool is_own = m.to == config_.id;
-    (is_own && !config_.async_storage_writes ? steps_on_advance_ : ready_responses_).push_back(m);
-  }
+  for (const Message& m : after_append_) ready_responses_.push_back(m);
   after_append_.clear();
   // Without anything to write, an earlier response says it.
   const bool writes = ready_.hard_state || !ready_.entries.empty() || ready_.snapshot != nullptr ||
                       !ready_responses_.empty();
-  if ((log_.has_unstable() || ready_.snapshot != nullptr) &&
-      (writes || !config_.async_storage_writes)) {
-    (config_.async_storage_writes ? ready_responses_ : steps_on_advance_)
-        .push_back(storage_response());
+  if ((log_.has_unstable() || ready_.snapshot != nullptr) && writes) {
+    ready_responses_.push_back(storage_response());
   }
   if (!ready_.committed.empty()) {
     ready_.applied = {.type = MessageType::kStorageApplyResponse,
@@ -101,9 +93,7 @@ const Ready& Raft::ready() {
                       .index = ready_.committed.back().index,
                       .context = payload_bytes(ready_.committed),
                       .size_bytes = stored_bytes(ready_.committed)};
-    if (!config_.async_storage_writes) steps_on_advance_.push_back(*ready_.applied);
-    log_.accept_applying(ready_.committed.back().index, ready_.applied->size_bytes,
-                         !config_.async_storage_writes);
+    log_.accept_applying(ready_.committed.back().index, ready_.applied->size_bytes);
   }
   log_.accept_unstable();
   previous_hard_state_ = hard;
@@ -113,14 +103,6 @@ const Ready& Raft::ready() {
   ready_.chunks = ready_chunks_;
   ready_.reads = ready_reads_;
   return ready_;
-}
-
-// Steps may add responses of their own, but never to this batch.
-void Raft::advance() {
-  RR_CHECK(!config_.async_storage_writes);
-  advancing_.swap(steps_on_advance_);
-  for (const Message& m : advancing_) (void)dispatch(m);
-  advancing_.clear();
 }
 
 // Entries of earlier terms were never counted as uncommitted. If they are applied in this term,

@@ -105,9 +105,7 @@ Replica::Replica(const ReplicaConfig& config, durable::LogChannel& channel, Outb
       now_(now),
       vitals_(now),
       requests_(config.requests),
-      answer_buffer_(config.answer_bytes_max) {
-  config_.raft.async_storage_writes = true;
-}
+      answer_buffer_(config.answer_bytes_max) {}
 
 absl::StatusOr<std::unique_ptr<Replica>> Replica::start(
     const ReplicaConfig& config, durable::FileSystem& files, const durable::Recovered& recovered,

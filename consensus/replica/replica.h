@@ -66,7 +66,7 @@ class Outbox {
 };
 
 struct ReplicaConfig {
-  raft::Config raft;  // async_storage_writes is set by the replica
+  raft::Config raft;
   machine::Limits limits;
   // A snapshot is made, and the log cut, after compaction_entries, or held_bytes_max. These must
   // also have at least compaction_percent of the last snapshot's bytes, or of a quarter of

@@ -130,6 +130,7 @@ absl::Status Environment::add_nodes(std::size_t count, const NodeTemplate& as) {
     auto node = std::make_unique<Node>();
     node->config = as.config;
     node->config.id = NodeId{static_cast<std::uint16_t>(nodes_.size() + 1)};
+    node->has_threads = as.has_threads;
     node->snapshots_have_size = as.snapshots_have_size;
     node->snapshot_bytes_min = as.snapshot_bytes_min;
     node->snapshots_by_hand = as.snapshots_by_hand;
@@ -211,7 +212,6 @@ void Environment::tick(Node& node, std::uint64_t ticks) {
 }
 
 absl::Status Environment::process_ready(Node& node) {
-  const bool is_async = node.config.async_storage_writes;
   HeldReady ready;
   if (node.raft->has_ready()) ready = hold(node.raft->ready());
 
@@ -221,7 +221,7 @@ absl::Status Environment::process_ready(Node& node) {
   const bool has_append = ready.has_append();
   AppendWork append{node.id(),    ready.hard_state, ready.entries,
                     ready.chunks, ready.snapshot,   std::move(ready.responses)};
-  if (!is_async) {
+  if (!node.has_threads) {
     for (const HeldMessage& m : append.responses) {
       if (m.message.to != node.id()) shown.push_back(describe(m));
     }
@@ -229,11 +229,14 @@ absl::Status Environment::process_ready(Node& node) {
     const absl::StatusOr<bool> stored = store(node, append);
     if (!stored.ok() || !*stored) return stored.status();
     apply(node, ready.committed);
+    if (ready.applied) append.responses.push_back(*std::move(ready.applied));
     for (HeldMessage& m : append.responses) {
-      if (m.message.to != node.id()) send(node, std::move(m));
+      if (m.message.to != node.id()) {
+        send(node, std::move(m));
+      } else {
+        step(node, m).IgnoreError();  // a node that has just removed itself refuses its own
+      }
     }
-    node.raft->advance();
-    offer_what_is_applied(node);
     return absl::OkStatus();
   }
 

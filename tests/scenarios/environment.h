@@ -5,8 +5,8 @@
 // - Messages travel in one queue, in the order they were sent (network.h); a delivery takes those
 //   to one node.
 // - Time is each node's own and moves by ticks of a millisecond.
-// - A node without async storage writes stores, applies and advances within process_ready(). With
-//   them it queues work for its append thread and its apply thread, which are run by commands.
+// - A node with threads queues work for its append thread and its apply thread, which are run by
+//   commands. One without does that work within process_ready(). The core is the same for both.
 // - The machine strings together what is applied (machine.h). Once an entry is reported applied,
 //   the machine as it was then can be sent as a snapshot.
 // - The disk holds the hard state, the log, and the machine as of the log's beginning: a restart
@@ -46,9 +46,10 @@ inline constexpr Nanos kTick = milliseconds(1);
 
 // How add-nodes makes nodes.
 struct NodeTemplate {
-  raft::Config config;      // but for the id
-  raft::Snapshot snapshot;  // of all of them; its term is 1
-  std::string content;      // of that snapshot
+  raft::Config config;       // but for the id
+  raft::Snapshot snapshot;   // of all of them; its term is 1
+  std::string content;       // of that snapshot
+  bool has_threads = false;  // async-storage-writes
   // Without a size they are sent as one message, however long.
   bool snapshots_have_size = false;
   std::uint64_t snapshot_bytes_min = 0;
@@ -77,6 +78,7 @@ struct CrashPoint {
 
 struct Node {
   raft::Config config;
+  bool has_threads = false;
   bool snapshots_have_size = false;
   std::uint64_t snapshot_bytes_min = 0;
   bool snapshots_by_hand = false;

@@ -98,7 +98,7 @@ constexpr std::array kOptions = {
     Option{"max-committed-size-per-ready",
            [](T& t, const V& v) { t.config.applying_bytes_max = bytes_max(v); }},
     Option{"async-storage-writes",
-           [](T& t, const V& v) { t.config.async_storage_writes = truth(v[0]); }},
+           [](T& t, const V& v) { t.has_threads = truth(v[0]); }},
     Option{"prevote", [](T& t, const V& v) { t.config.pre_vote = truth(v[0]); }},
     Option{"checkquorum", [](T& t, const V& v) { t.config.check_quorum = truth(v[0]); }},
     Option{"read-only", [](T& t, const V& v) { t.config.read_mode = read_mode(v[0]); }},

@@ -1,8 +1,7 @@
 // Fuzzes Raft::step() with whatever decodes: a core restored from some state is given hostile
 // messages, the time passes in between, and every Ready is carried out. The input:
 //
-//   1 byte    flags: voters 1 to 4, pre-vote, quorum check, asynchronous writes, lease, joint,
-//             learner
+//   1 byte    flags: voters 1 to 4, pre-vote, quorum check, an unused bit, lease, joint, learner
 //   1 byte    the log: 0 to 7 entries, how many of them are committed, whether a snapshot stands
 //             before them
 //   1 byte    the start: a term above that of the log, voted or not, follower, pre-candidate,
@@ -49,7 +48,6 @@ struct Start {
     config.id = kSelf;
     config.pre_vote = (flags & 4) != 0;
     config.check_quorum = (flags & 8) != 0;
-    config.async_storage_writes = (flags & 16) != 0;
     if ((flags & 32) != 0 && config.check_quorum) config.read_mode = ReadMode::kLease;
     config.pending_reads_max = 8;
     return config;
@@ -77,7 +75,7 @@ struct Start {
 
 class Target {
  public:
-  explicit Target(const Start& start) : loop_(start.config().async_storage_writes) {
+  explicit Target(const Start& start) {
     std::vector<Entry> entries;
     for (std::uint64_t i = 1; i <= start.entries(); ++i) {
       entries.push_back({.term = start.term(i), .index = Index{start.snapshot().value + i}});

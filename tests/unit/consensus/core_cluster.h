@@ -178,7 +178,7 @@ class CoreCluster {
   }
 
   Tweak tweak_;
-  ReadyLoop loop_{false};
+  ReadyLoop loop_;
   Snapshot start_;
   Nanos now_ = seconds(1);
   std::map<int, Node> nodes_;

@@ -102,19 +102,21 @@ TEST_F(LogTest, HandsOutCommittedEntriesOnceAndNoMoreThanMayBeUnderWay) {
   Log bounded(2 * each, 16);
   bounded.load({Term{1}, Index{10}}, entries(11, {1, 1, 1, 1}, payload));
   bounded.commit_to(Index{14});
-  const auto first = bounded.next_committed(false);
+  const auto first = bounded.next_committed();
   ASSERT_EQ(first.size(), 2u);
-  bounded.accept_applying(Index{12}, stored_bytes(first), false);
-  EXPECT_TRUE(bounded.next_committed(false).empty());
+  bounded.accept_applying(Index{12}, stored_bytes(first));
+  EXPECT_TRUE(bounded.next_committed().empty());
   bounded.applied_to(Index{12}, 2 * each);
-  EXPECT_EQ(bounded.next_committed(false).size(), 2u);
+  EXPECT_EQ(bounded.next_committed().size(), 2u);
 }
 
-TEST_F(LogTest, AppliesNothingThatIsNotDurableHereUnlessToldTo) {
+TEST_F(LogTest, AppliesNothingThatIsNotDurableHere) {
   log.append(Term{5}, entries(0, {0}, payload));
   log.commit_to(Index{16});
-  EXPECT_EQ(log.next_committed(false).back().index, Index{15});
-  EXPECT_EQ(log.next_committed(true).back().index, Index{16});
+  EXPECT_EQ(log.next_committed().back().index, Index{15});
+  log.accept_unstable();
+  log.stable_to({Term{5}, Index{16}});
+  EXPECT_EQ(log.next_committed().back().index, Index{16});
 }
 
 TEST_F(LogTest, PayloadsOutliveTheLogsOwnInterestWhileReferenced) {

@@ -170,8 +170,7 @@ TEST_F(RestoredChanges, ThatTheMachineHasAppliedAreInForce) {
   EXPECT_EQ(node->tracker().configuration().describe(), "voters=(1 2)") << "the other was refused";
   node->campaign();
   while (node->has_ready()) {
-    (void)node->ready();
-    node->advance();
+    ReadyLoop().carry_out(*node, node->ready(), [](const Message&) {}, [](const Entry&) {});
   }
   EXPECT_NE(node->role(), Role::kLeader) << "nobody has asked node 2";
 }

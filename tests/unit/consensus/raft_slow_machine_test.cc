@@ -46,7 +46,6 @@ class SlowMachine {
   static Config config(std::uint64_t uncommitted_bytes_max) {
     Config config;
     config.id = id(1);
-    config.async_storage_writes = true;
     config.uncommitted_bytes_max = uncommitted_bytes_max;
     return config;
   }

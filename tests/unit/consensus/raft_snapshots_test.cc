@@ -122,7 +122,6 @@ TEST(SnapshotsOfNothing, AreSentAgainWhenTheyWereLost) {
 TEST(LostEntries, AreThereWhenTheSnapshotThatHasThemIsDurable) {
   Config config;
   config.id = id(2);
-  config.async_storage_writes = true;
   const ConfState members{.voters = {id(1), id(2), id(3)}};
   Raft node(config, {.snapshot = {.conf = members}, .awaited = Index{5}}, Prng{1}, seconds(1));
   const std::byte bytes[4]{};

@@ -288,7 +288,6 @@ TEST(SnapshotFiles, ThatCameInCanBePassedOn) {
 TEST(Writes, OfAnEarlierTermThatWereReplacedMakeNothingStable) {
   Config config;
   config.id = id(1);
-  config.async_storage_writes = true;
   Snapshot start;
   for (int n = 1; n <= 3; ++n) start.conf.voters.insert(id(n));
   Raft node(config, {.snapshot = start}, Prng{1}, seconds(1));

@@ -14,8 +14,6 @@ namespace ringroad::raft::test {
 
 class ReadyLoop {
  public:
-  explicit ReadyLoop(bool has_async_writes) : is_async_(has_async_writes) {}
-
   // Carries out `ready`, the last one of `raft`. Calls `send(message)` for each message to another
   // node and `apply(entry)` for each committed entry, in order. Applies changes of the membership.
   template <typename Send, typename Apply>
@@ -39,15 +37,10 @@ class ReadyLoop {
     if (ready.applied) own_.push_back(*ready.applied);
     // The next calls invalidate the Ready.
     for (const auto& [index, change] : changes_) (void)raft.apply_conf_change(index, change);
-    if (!is_async_) {
-      raft.advance();
-      return;
-    }
     for (const Message& m : own_) (void)raft.step(m);
   }
 
  private:
-  bool is_async_;
   std::vector<Message> own_;
   std::vector<std::pair<Index, ConfChange>> changes_;
 };
