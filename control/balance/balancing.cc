@@ -1,7 +1,6 @@
 #include "control/balance/balancing.h"
 
 #include <algorithm>
-#include <cstring>
 
 #include "dataplane/host/balance_protocol.h"
 
@@ -40,23 +39,6 @@ void Balancing::start() {
     return;
   }
   file_ = *std::move(file);
-  tables_ = {static_cast<BalanceTable*>(file_->memory())};
-  if (const absl::Status sealed = seal_copy(); !sealed.ok()) {
-    log_.warning("programs read the balancing table from its file, which its owner can shorten",
-                 {{"reason", std::string(sealed.message())}});
-  }
-}
-
-absl::Status Balancing::seal_copy() {
-  auto segment = host::SharedSegment::create("ringroad-balance", sizeof(BalanceTable));
-  if (!segment.ok()) return segment.status();
-  if (auto status = segment->map(); !status.ok()) return status;
-  if (auto status = segment->close_to_writers(); !status.ok()) return status;
-  if (auto status = segment->populate(); !status.ok()) return status;
-  sealed_ = *std::move(segment);
-  std::memcpy(sealed_.data(), file_->memory(), sizeof(BalanceTable));
-  tables_.push_back(reinterpret_cast<BalanceTable*>(sealed_.data()));
-  return absl::OkStatus();
 }
 
 void Balancing::set_config(const NodeConfig& config) {
@@ -79,14 +61,11 @@ void Balancing::publish() {
   if (const NodeWeights weights = balancer_.hash_weights(); weights != hashed_) {
     hashed_ = weights;
     const std::vector<std::uint8_t> hash = build_hash(weights);
-    for (BalanceTable* table : tables_) {
-      nodes_->hash_version = table->write_hash(std::span<const std::uint8_t, kHashEntries>{hash});
-    }
+    nodes_->hash_version = table().write_hash(std::span<const std::uint8_t, kHashEntries>{hash});
   }
   publish_services();
   balancer_.fill(*nodes_);
-  for (BalanceTable* table : tables_) table->write(*nodes_);
-  if (sealed_.data() != nullptr) results_.offer(sealed_.descriptor());
+  table().write(*nodes_);
 }
 
 void Balancing::publish_services() {
@@ -103,7 +82,7 @@ void Balancing::publish_services() {
     std::ranges::copy(name, row.name);
     row.nodes = nodes;
   }
-  for (BalanceTable* table : tables_) table->write(*listed);
+  table().write(*listed);
   services_told_ = std::move(services);
 }
 

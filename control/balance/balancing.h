@@ -9,7 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/status/status.h"
 #include "control/balance/machine_load.h"
 #include "control/balance/result_socket.h"
 #include "control/base/log.h"
@@ -17,7 +16,6 @@
 #include "control/core/balance_news.h"
 #include "control/core/balancer.h"
 #include "dataplane/config/config.h"
-#include "dataplane/host/shared_segment.h"
 
 namespace ringroad::control {
 
@@ -66,7 +64,7 @@ class Balancing {
 
  private:
   void apply_orders();
-  absl::Status seal_copy();
+  BalanceTable& table() { return *static_cast<BalanceTable*>(file_->memory()); }
   void publish();
   void publish_services();
 
@@ -78,8 +76,6 @@ class Balancing {
   MachineLoadReader machine_;
   ResultSocket results_;
   std::unique_ptr<PublishedFile> file_;
-  host::SharedSegment sealed_;
-  std::vector<BalanceTable*> tables_;  // in the file and in `sealed_`; equal, versions included
   std::unique_ptr<BalanceNodes> nodes_ = std::make_unique<BalanceNodes>();
   NodeWeights hashed_{};  // what the published hash was built from
   std::vector<std::pair<std::string, std::uint64_t>> services_told_;

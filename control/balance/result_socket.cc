@@ -105,13 +105,4 @@ std::vector<UserResults> ResultSocket::poll() {
   return results;
 }
 
-void ResultSocket::offer(int memory) {
-  const host::BalanceOffer offer;
-  for (Program& program : programs_) {
-    if (program.has_offer) continue;
-    program.has_offer = send_bytes(program.socket.get(), std::as_bytes(std::span{&offer, 1}),
-                                   std::span{&memory, 1}) == SocketResult::kDone;
-  }
-}
-
 }  // namespace ringroad::control

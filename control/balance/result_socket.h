@@ -1,6 +1,5 @@
 // Programs' results (BalanceReport of dataplane/host/balance_protocol.h): listens at the socket,
-// reads what has come, and sums it up by user. Hands out the table, too. Does not block, and is
-// polled.
+// reads what has come, and sums it up by user. Does not block, and is polled.
 #pragma once
 
 #include <sys/types.h>
@@ -27,9 +26,6 @@ class ResultSocket {
   // Returns the reports since the last call, one entry a user.
   std::vector<UserResults> poll();
 
-  // Offers the table to programs that have come since the last call. `memory` is its descriptor.
-  void offer(int memory);
-
   // Choices of all programs since the start, by algorithm.
   const std::array<std::uint64_t, kBalanceAlgorithms>& decisions() const { return decisions_; }
   std::size_t programs() const { return programs_.size(); }
@@ -38,7 +34,6 @@ class ResultSocket {
   struct Program {
     FileDescriptor socket;
     uid_t user = 0;
-    bool has_offer = false;
     host::BalanceReport last;
   };
 

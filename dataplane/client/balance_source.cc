@@ -36,16 +36,13 @@ void BalanceSource::maintain(Nanos now) {
   if (!lock.owns_lock()) return;
   results_.tick(now);
   look_for_newer_file(now);
-  if (!connect_to_control(now)) return;
-  if (!has_offer_) take_offer();
-  tell_control();
+  if (connect_to_control(now)) tell_control();
 }
 
-// While control is away, its sealed memory stays in use.
 void BalanceSource::look_for_newer_file(Nanos now) {
   if (now < look_at_) return;
   look_at_ = now + kLookEvery;
-  if (has_offer_ || (view_.is_sealed() && !socket_.valid()) || !view_.has_newer_file()) return;
+  if (!view_.has_newer_file()) return;
   // If it cannot be read, the old table stays in use. Else all threads take the new one.
   if (open() == DIST_NET_SUCCESS) results_.notify();
 }
@@ -54,7 +51,6 @@ void BalanceSource::look_for_newer_file(Nanos now) {
 void BalanceSource::after_fork(bool is_child) {
   if (is_child) {
     socket_.reset();
-    has_offer_ = false;
     connect_at_ = {};
   }
   mutex_.unlock();
@@ -63,25 +59,12 @@ void BalanceSource::after_fork(bool is_child) {
 bool BalanceSource::connect_to_control(Nanos now) {
   if (socket_.valid()) return true;
   if (now < connect_at_) return false;
-  // Control has as long to make its offer.
-  connect_at_ = look_at_ = now + kLookEvery;
-  has_offer_ = false;
+  connect_at_ = now + kLookEvery;
   const auto address = unix_address(host::balance_socket(host_socket_));
   if (address) socket_ = connect_to(*address, SOCK_SEQPACKET | SOCK_NONBLOCK);
+  // A control process of an earlier release sends a descriptor, which would stay in flight.
+  if (socket_.valid()) ::shutdown(socket_.get(), SHUT_RD);
   return socket_.valid();
-}
-
-// Control processes of earlier releases make none.
-void BalanceSource::take_offer() {
-  host::BalanceOffer offer;
-  FileDescriptor memory;
-  const ReceivedBytes received = receive_bytes(
-      socket_.get(), std::as_writable_bytes(std::span{&offer, 1}), std::span{&memory, 1});
-  const bool is_offer = received.result == SocketResult::kDone && received.size == sizeof offer &&
-                        offer.magic == host::BalanceOffer{}.magic;
-  if (!is_offer || view_.open_sealed(memory) != host::BalanceView::Opened::kDone) return;
-  has_offer_ = true;
-  results_.notify();
 }
 
 void BalanceSource::tell_control() {

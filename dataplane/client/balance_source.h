@@ -1,7 +1,6 @@
 // Where a process's choices come from: the table that control publishes, mapped read-only, and what
-// the process's own requests showed. It begins with the table's file, and goes over to the sealed
-// memory that control hands out (balance_protocol.h). Tells control the results in batches. Runs no
-// thread: the threads that choose or report call maintain() now and then.
+// the process's own requests showed. Tells control the results in batches (balance_protocol.h).
+// Runs no thread: the threads that choose or report call maintain() now and then.
 //
 // A BalanceThread is one thread's share of it, with the fast path.
 #pragma once
@@ -50,7 +49,6 @@ class BalanceSource final : private Forkable {
   void after_fork(bool is_child) override;
   void look_for_newer_file(Nanos now);
   bool connect_to_control(Nanos now);
-  void take_offer();
   void tell_control();
   // Requests of other threads at near nodes, as far as these threads have chosen lately. The caller
   // holds the mutex.
@@ -62,7 +60,6 @@ class BalanceSource final : private Forkable {
   std::atomic<std::int64_t> maintain_at_{0};
   std::mutex mutex_;  // of all below
   FileDescriptor socket_;
-  bool has_offer_ = false;  // from the control process at the other end
   Nanos look_at_, connect_at_;
   std::vector<const BalanceThread*> threads_;
   std::array<std::uint64_t, kBalanceAlgorithms> decisions_ended_{};  // of threads that have ended
@@ -133,7 +130,6 @@ class alignas(kCacheLineBytes) BalanceThread {
   void tell_threads() { near_requests_.store(caller_.near_requests(), std::memory_order_relaxed); }
 
   void keep_fresh() {
-    // In this order: another table may be there since the old one's file was shortened.
     if (!caller_.is_fresh() || !caller_.has_version(table_->version()) || --choices_left_ == 0)
         [[unlikely]] {
       refresh();

@@ -1,13 +1,11 @@
 // The socket and the file by which programs and the control process balance. They stand beside the
 // node's own socket:
 //
+//   NAME-balance        the table (base/balance_table.h), which control publishes. Programs and the
+//                       dataplane map it read-only.
 //   NAME-balance.sock   a SOCK_SEQPACKET socket of control. Each program sends a BalanceReport now
-//                       and then, with the counts since its start. A lost one does no harm. Control
-//                       sends one BalanceOffer. With it comes a descriptor of the table
-//                       (base/balance_table.h) in sealed memory: nobody but control can write it,
-//                       and nobody can shorten it.
-//   NAME-balance        a file with the same table, for the dataplane, and for programs without an
-//                       offer. Its owner could shorten it, which ends a program that reads it then.
+//                       and then, with the counts since its start. A lost one does no harm. A
+//                       program may balance without being attached to the dataplane.
 //
 // The node's socket is NAME.sock. Programs are not trusted: control checks sizes, knows the user by
 // the kernel, and lets one user's results change nothing for others (control/core/balancer.h).
@@ -41,11 +39,6 @@ struct BalanceReport {
 };
 static_assert(std::has_unique_object_representations_v<BalanceReport>);
 static_assert(sizeof(BalanceReport) == 48 + 40 * kNodesMax);
-
-struct BalanceOffer {
-  std::uint32_t magic = 0x5442'5252;  // "RRBT"
-  std::uint32_t version = 1;
-};
 
 inline std::string balance_file(std::string_view host_socket) {
   return path_beside(host_socket, "-balance");

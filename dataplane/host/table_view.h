@@ -1,6 +1,5 @@
 // A table that a node's control process publishes, as others see it: mapped read-only, from a file
-// beside the node's socket or from sealed memory. Any thread may read the table, while one at a
-// time does all else.
+// beside the node's socket. Any thread may read the table, while one at a time does all else.
 #pragma once
 
 #include <fcntl.h>
@@ -42,30 +41,8 @@ class TableView {
   // Unless it returns kDone, the earlier table stays.
   Opened open() {
     // Does not block if it is a pipe.
-    return map(
-        FileDescriptor{::open(path_.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)});
-  }
-  // Instead of the file. Memory that somebody could shorten is refused as kOtherRelease.
-  Opened open_sealed(const FileDescriptor& memory) {
-    const int seals = ::fcntl(memory.get(), F_GET_SEALS);
-    if (seals < 0 || (seals & F_SEAL_SHRINK) == 0) return Opened::kOtherRelease;
-    const Opened result = map(memory);
-    if (result == Opened::kDone) file_ = 0;
-    return result;
-  }
-  bool is_sealed() const { return table() != nullptr && file_ == 0; }
-  // Whether the file is another than what table() is. Control goes on with the same file, unless
-  // that was removed or another release needs another size.
-  bool has_newer_file() const {
-    struct stat status{};
-    return ::stat(path_.c_str(), &status) == 0 && status.st_ino != file_;
-  }
-  // Null: none was opened. It stays mapped until the view ends, also when a newer one is opened.
-  const Table* table() const { return table_.load(std::memory_order_acquire); }
-  const std::string& path() const { return path_; }
-
- private:
-  Opened map(const FileDescriptor& file) {
+    const FileDescriptor file{
+        ::open(path_.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)};
     if (!file.valid()) return Opened::kMissing;
     struct stat status{};
     if (::fstat(file.get(), &status) != 0 || status.st_size != sizeof(Table)) {
@@ -82,10 +59,20 @@ class TableView {
     file_ = status.st_ino;
     return Opened::kDone;
   }
+  // Whether the file is another than what table() is. Control goes on with the same file, unless
+  // that was removed or another release needs another size.
+  bool has_newer_file() const {
+    struct stat status{};
+    return ::stat(path_.c_str(), &status) == 0 && status.st_ino != file_;
+  }
+  // Null: none was opened. It stays mapped until the view ends, also when a newer one is opened.
+  const Table* table() const { return table_.load(std::memory_order_acquire); }
+  const std::string& path() const { return path_; }
 
+ private:
   const std::string path_;
   std::atomic<const Table*> table_{nullptr};
-  std::uint64_t file_ = 0;         // its inode; 0 with sealed memory
+  std::uint64_t file_ = 0;         // its inode
   std::vector<const Table*> old_;  // other threads may still read them
 };
 

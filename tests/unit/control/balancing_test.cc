@@ -1,9 +1,8 @@
 // Balancing between programs and control: the published table, and the use of programs' results.
 // Both ends in one process, joined by the real file and socket.
-#include <fcntl.h>
 #include <grp.h>
 #include <gtest/gtest.h>
-#include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -26,7 +25,6 @@
 #include "dataplane/client/balance_source.h"
 #include "dataplane/client/load_balancer.h"
 #include "dataplane/host/balance_protocol.h"
-#include "dataplane/host/table_view.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/unix_listener.h"
 #include "dataplane/system/unix_socket.h"
@@ -188,60 +186,18 @@ TEST_F(BalancingTest, TheTableIsOnlyForThoseWhoMayAttachAndTheyCannotWriteIt) {
   EXPECT_EQ(mode(), 0640u) << "also the file of an earlier control process";
 }
 
-TEST_F(BalancingTest, ProgramsOutliveAnOwnerWhoShortensTheFile) {
-  BalanceSource source(config_.host.socket);
-  ASSERT_EQ(source.open(), DIST_NET_SUCCESS);
-  BalanceThread thread(source, 1);
-  EXPECT_NE(thread.choose(BalanceAlgorithm::kRoundRobin, nullptr, 0), 0u);
-  for (int i = 0; i < 2; ++i) tell(source);  // control makes an offer, and the program takes it
-  balancing_->order(NodeId{2}, 1, true, 1);
-  tick();
-  std::filesystem::resize_file(host::balance_file(config_.host.socket), 0);
-  std::array<int, 4> counts{};
-  for (int i = 0; i < 20; ++i) ++counts[thread.choose(BalanceAlgorithm::kRoundRobin, nullptr, 0)];
-  EXPECT_EQ(counts, (std::array<int, 4>{0, 10, 0, 10}));
-  EXPECT_NE(thread.choose(BalanceAlgorithm::kConsistentHash, "key", 3), 0u);
-}
-
-TEST_F(BalancingTest, OnlyControlCanChangeTheMemoryThatItOffers) {
-  const auto address = unix_address(host::balance_socket(config_.host.socket));
-  const FileDescriptor socket = connect_to(*address, SOCK_SEQPACKET | SOCK_NONBLOCK);
-  tick();
-  host::BalanceOffer offer;
-  FileDescriptor memory;
-  ASSERT_EQ(receive_bytes(socket.get(), std::as_writable_bytes(std::span{&offer, 1}),
-                          std::span{&memory, 1})
-                .result,
-            SocketResult::kDone);
-  ASSERT_TRUE(memory.valid());
-  EXPECT_NE(::ftruncate(memory.get(), 0), 0);
-  EXPECT_EQ(::pwrite(memory.get(), "x", 1, 0), -1);
-  EXPECT_EQ(::mmap(nullptr, 4'096, PROT_READ | PROT_WRITE, MAP_SHARED, memory.get(), 0),
-            MAP_FAILED);
-  host::BalanceView view(host::balance_file(config_.host.socket));
-  EXPECT_EQ(view.open_sealed(memory), host::BalanceView::Opened::kDone);
-  const FileDescriptor file{::open(view.path().c_str(), O_RDONLY | O_CLOEXEC)};
-  EXPECT_EQ(view.open_sealed(file), host::BalanceView::Opened::kOtherRelease) << "not sealed";
-}
-
-TEST_F(BalancingTest, ProgramsReadTheFileOfAControlProcessThatOffersNoMemory) {
-  BalanceSource source(config_.host.socket);
-  ASSERT_EQ(source.open(), DIST_NET_SUCCESS);
-  for (int i = 0; i < 2; ++i) tell(source);
-  const BalanceTable* const sealed = source.table();
+TEST_F(BalancingTest, ProgramsReportToAControlProcessOfAnEarlierReleaseAndTakeNothingFromIt) {
   balancing_.reset();
-  const auto pass_seconds = [&](int count) {
-    for (int i = 0; i < count; ++i) {
-      told_ = told_ + seconds(1);
-      source.maintain(monotonic_now() + told_);
-    }
-  };
-  pass_seconds(3);
-  EXPECT_EQ(source.table(), sealed) << "while control is away";
   const auto earlier = UnixListener::open(host::balance_socket(config_.host.socket), {});
   ASSERT_TRUE(earlier.ok()) << earlier.status();
-  pass_seconds(2);
-  EXPECT_NE(source.table(), sealed);
+  BalanceSource source(config_.host.socket);
+  source.maintain(monotonic_now());
+  const FileDescriptor program{::accept(earlier->get(), nullptr, nullptr)};
+  host::BalanceReport report;
+  const auto bytes = std::as_writable_bytes(std::span{&report, 1});
+  EXPECT_EQ(send_bytes(program.get(), bytes.first(8), {}), SocketResult::kClosed);
+  EXPECT_EQ(receive_bytes(program.get(), bytes, {}).size, sizeof report);
+  EXPECT_EQ(receive_bytes(program.get(), bytes, {}).result, SocketResult::kAgain) << "it is there";
 }
 
 TEST_F(BalancingTest, AFileOfAnotherSizeIsReplacedAndNotShortened) {
