@@ -1,5 +1,6 @@
 #include "control/state/restart_commands.h"
 
+#include <algorithm>
 #include <filesystem>
 
 #include "absl/strings/str_cat.h"
@@ -15,6 +16,10 @@ constexpr char kScript[] = "tools/deploy_distributed.sh ";
 constexpr char kInstalledScript[] = "ringroad-deploy ";
 constexpr char kHostConfig[] = "/node.json";
 constexpr std::size_t kMarkerBytesMax = 4096;
+// As tools/systemd installs the units.
+constexpr char kUnitSockets[] = "/run/ringroad";
+constexpr const char* kUnitFolders[] = {"/etc/systemd/system", "/usr/local/lib/systemd/system",
+                                        "/usr/lib/systemd/system", "/lib/systemd/system"};
 
 std::string config_name(NodeId node) { return absl::StrCat("/node-", node.value, ".json"); }
 
@@ -50,6 +55,13 @@ std::string RestartCommands::host_directory() const {
   return std::filesystem::path(folder_).parent_path().string();
 }
 
+// A node whose sockets are elsewhere was not started by the unit, even where that is installed.
+bool RestartCommands::has_unit(const std::string& program) const {
+  return folder_ == kUnitSockets && std::ranges::any_of(kUnitFolders, [&](const char* units) {
+           return is_file(cat(root_, units, "/", program, "@.service"));
+         });
+}
+
 std::string RestartCommands::command(const char* verb, NodeId node, Restart restart) const {
   if (restart == Restart::kNothing) return "";
   const bool is_network = restart == Restart::kNetwork;
@@ -64,8 +76,9 @@ std::string RestartCommands::command(const char* verb, NodeId node, Restart rest
     return absl::StrCat("sudo systemctl ", verb, " ringroad-node-", node.value, "-",
                         restart_name(restart));
   }
-  return absl::StrCat("sudo systemctl ", verb, " ringroad-", restart_name(restart), "@",
-                      node.value);
+  const std::string program = cat("ringroad-", restart_name(restart));
+  if (has_unit(program)) return cat("sudo systemctl ", verb, " ", program, "@", node.value);
+  return cat(verb, " it by hand: ", program, " --config FILE");
 }
 
 std::string RestartCommands::restart_command(NodeId node, Restart restart) const {

@@ -1,8 +1,8 @@
 // The program that can restart a node's processes: tools/deploy_distributed.sh, which is installed
-// as ringroad-deploy, where it deployed the node on this machine, else systemd. A deployment is
-// known by the files it makes: its marker and the node's configuration, found from the folder that
-// the node's sockets stand in. A node that deploy --hosts put there has units of its own
-// (tools/local_cluster/on_host.sh).
+// as ringroad-deploy, where it deployed the node on this machine, else systemd, else a person. A
+// deployment is known by the files it makes: its marker and the node's configuration, found from
+// the folder that the node's sockets stand in. A node that deploy --hosts put there has units of
+// its own (tools/local_cluster/on_host.sh).
 //
 // Looks at the disk when it is asked, keeps nothing and starts nothing.
 #pragma once
@@ -36,6 +36,7 @@ class RestartCommands {
   };
   std::optional<Deployment> find_deployment(NodeId node) const;
   std::string host_directory() const;
+  bool has_unit(const std::string& program) const;
   std::string command(const char* verb, NodeId node, Restart restart) const;
 
   std::string folder_, root_;

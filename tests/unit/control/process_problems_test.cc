@@ -31,7 +31,7 @@ TEST_F(ProcessTest, CallsANodeDownWhoseDataplaneStandsStillUntilItGoesOn) {
   document["limits"]["dead_after_ms"] = 2'000;
   const Json refusal = call("config.apply", {{"document", document}});
   for (const char* part : {"unreachable", "nothing was changed: the dataplane has not moved",
-                           "mend: sudo systemctl restart ringroad-dataplane@1"}) {
+                           "mend: restart it by hand: ringroad-dataplane --config FILE"}) {
     EXPECT_TRUE(says(refusal, part)) << part << refusal;
   }
   EXPECT_EQ(told(), std::vector<std::string>{});
@@ -263,7 +263,7 @@ TEST_F(ProcessTest, TellsNoFiguresOfADataplaneThatIsGone) {
     EXPECT_TRUE(status[key].is_null()) << key << status[key];
   }
   EXPECT_EQ(status["loops"], Json::array());
-  EXPECT_EQ(status["dataplane"]["mend"], "sudo systemctl restart ringroad-dataplane@1");
+  EXPECT_EQ(status["dataplane"]["mend"], "restart it by hand: ringroad-dataplane --config FILE");
   const Json port = call("port.list")["ports"][0];
   EXPECT_EQ(port["up"], false);
   EXPECT_LT(port["since_seconds"].get<double>(), 59.0) << "since it is down, not since it was up";

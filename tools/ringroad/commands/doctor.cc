@@ -71,8 +71,6 @@ Finding missed(const absl::Status& status, const std::optional<Target>& target) 
     finding.mend = restart_commands.restart_command(node, control::Restart::kControl);
   } else if (absl::IsUnavailable(status)) {
     finding.mend = restart_commands.start_command(node, control::Restart::kControl);
-    if (!restart_commands.config_file(node))
-      finding.mend += "    or: ringroad-control --config FILE";
   }
   return finding;
 }

@@ -38,6 +38,8 @@ class PlantedMachine : public ::testing::Test {
     plant_cpus();
     plant_memory();
     plant_rest();
+    plant("/lib/systemd/system/ringroad-dataplane@.service", "");
+    plant("/lib/systemd/system/ringroad-control@.service", "");
     auto config = parse_config(R"({
       "local_node": {"node_id": 1, "bind_address": "10.77.0.1"},
       "cluster_nodes": [{"node_id": 2, "endpoints": [{"address": "10.77.0.2"}]}],

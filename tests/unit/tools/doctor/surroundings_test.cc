@@ -354,6 +354,18 @@ TEST_F(Doctor, NamesTheUnitsOfANodeThatWasDeployedFromElsewhere) {
   EXPECT_EQ(restart_commands.config_file(NodeId{2}), std::nullopt);
 }
 
+TEST_F(Doctor, NamesNoUnitForANodeThatWasStartedByHand) {
+  const auto command = [this](const char* sockets) {
+    return control::RestartCommands(sockets, examination_.root)
+        .restart_command(NodeId{1}, control::Restart::kControl);
+  };
+  const std::string by_hand = "restart it by hand: ringroad-control --config FILE";
+  EXPECT_EQ(command("/run/ringroad"), "sudo systemctl restart ringroad-control@1");
+  EXPECT_EQ(command("/var/tmp/ringroad-1000"), by_hand);
+  remove("/lib/systemd/system/ringroad-control@.service");
+  EXPECT_EQ(command("/run/ringroad"), by_hand);
+}
+
 TEST_F(Doctor, NamesTheFolderOfADeploymentAsAShellTakesIt) {
   plant("/srv/$ a/deployment", "");
   plant("/srv/$ a/node-1.json", "{}");
