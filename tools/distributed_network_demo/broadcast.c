@@ -8,7 +8,7 @@
 #include "tools/distributed_network_demo/demo.h"
 #include "tools/distributed_network_demo/pace.h"
 
-enum { kPerSecond = 100, kBurst = 64, kNodesMax = 64 };
+enum { kPerSecond = 100, kBurst = 64 };
 
 typedef struct {
   Demo* demo;

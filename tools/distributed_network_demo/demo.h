@@ -12,6 +12,8 @@
  * mean nothing to Ringroad. */
 enum { kQuestion = 0xd401, kAnswer = 0xd402, kNews = 0xd403, kReceipt = 0xd404 };
 
+enum { kNodesMax = 64 };
+
 /* The payload of all four. A real program would say in which byte order; here both ends are the
  * same program on the same kind of machine. */
 typedef struct {
@@ -20,7 +22,7 @@ typedef struct {
 
 typedef struct {
   uint32_t node_id;  /* 1 to 64 */
-  uint32_t scenario; /* one that exists */
+  uint32_t scenario; /* 1 to 5 */
   uint32_t duration_s;
   char config[4096]; /* the node's configuration; empty: by the node's default socket */
 } Options;
@@ -55,7 +57,7 @@ typedef struct {
 } NumberText;
 const char* grouped(uint64_t value, NumberText* buffer);
 
-int run_point_to_point(Demo* demo);
+int run_point_to_point(Demo* demo, bool balances);
 int run_broadcast(Demo* demo);
 int run_consensus(Demo* demo);
 int run_failover(Demo* demo);

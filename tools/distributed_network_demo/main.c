@@ -1,6 +1,6 @@
 /* distributed_network_demo: what a program of a Ringroad cluster does, one call explained after the
  * other. Attaches to a node that runs on this machine, plays one scenario for some seconds, sums up
- * and detaches. Uses dist_net.h and dist_registry.h, and nothing else of Ringroad.
+ * and detaches. Uses the public headers of libringroad, and nothing else of Ringroad.
  */
 
 #include "tools/distributed_network_demo/demo.h"
@@ -8,11 +8,13 @@
 static int play(Demo* demo) {
   switch (demo->options.scenario) {
     case 1:
-      return run_point_to_point(demo);
+      return run_point_to_point(demo, false);
     case 2:
       return run_broadcast(demo);
     case 3:
       return run_consensus(demo);
+    case 4:
+      return run_point_to_point(demo, true);
     default:
       return run_failover(demo);
   }

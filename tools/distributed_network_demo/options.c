@@ -6,29 +6,28 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { kNodesMax = 64, kSecondsMax = 3600, kScenarios = 8 };
-/* Those that are there: a bit each. */
-static const uint32_t kScenariosToday = 1u << 1 | 1u << 2 | 1u << 3 | 1u << 5;
+enum { kSecondsMax = 3600, kScenarios = 5 };
 
 static void print_help(FILE* out) {
   fputs(
       "usage: distributed_network_demo --node-id N --scenario S --duration SECONDS [options]\n"
       "\n"
       "Attaches to a running node as any program does, exchanges messages through Ringroad's C\n"
-      "API (dataplane/client/dist_net.h, dist_registry.h), and says what it does and why as it\n"
-      "goes.\n"
+      "API (dataplane/client/dist_net.h, dist_registry.h, load_balancer.h), and says what it does\n"
+      "and why as it goes.\n"
       "\n"
       "  --node-id N         the node on this machine to attach to, 1 to 64\n"
       "  --scenario S        1  point to point: numbered messages to the next node, and answers\n"
       "                      2  broadcast: messages to every other node, and who received them\n"
       "                      3  consensus: what all nodes agree on, written, read and watched\n"
+      "                      4  load balancing: as 1, to the nodes that the balancer chooses\n"
       "                      5  failover: writes while you end the leader, and how long none was\n"
       "                         acknowledged\n"
       "  --duration SECONDS  1 to 3600\n"
       "  --config FILE       the node's configuration, which names its socket\n"
       "  --directory DIR     a deployment's directory: short for --config DIR/node-N.json\n"
       "\n"
-      "Start 1 and 2 on several nodes at once: a node without a running demo receives messages\n"
+      "Start 1, 2 and 4 on several nodes at once: a node without a running demo gets messages\n"
       "that nobody there reads, and the demo says so.\n"
       "\n"
       "Example\n"
@@ -57,16 +56,6 @@ static uint32_t read_number(const char* text, uint32_t most) {
   return *end == '\0' && value <= most ? (uint32_t)value : 0;
 }
 
-static int read_scenario(const char* text, Options* options) {
-  options->scenario = read_number(text, kScenarios);
-  if (options->scenario == 0) return refuse("--scenario", text, "is not a scenario (1, 2, 3 or 5)");
-  if ((kScenariosToday >> options->scenario & 1) != 0) return -1;
-  return fail(kExitUsage,
-              "scenario %u is not there yet\n"
-              "  mend: --scenario 1 (point to point), 2 (broadcast), 3 (consensus) or 5 (failover)",
-              options->scenario);
-}
-
 static int set_config(Options* options, const char* config, const char* directory) {
   int length = 0;
   if (config != NULL && directory != NULL) {
@@ -86,7 +75,7 @@ static int set_config(Options* options, const char* config, const char* director
 
 static int check_complete(const Options* options) {
   const char* missing = options->node_id == 0      ? "--node-id N"
-                        : options->scenario == 0   ? "--scenario 1 (2, 3 or 5)"
+                        : options->scenario == 0   ? "--scenario S (1 to 5)"
                         : options->duration_s == 0 ? "--duration SECONDS"
                                                    : NULL;
   if (missing == NULL) return -1;
@@ -105,7 +94,7 @@ int read_options(int argc, char** argv, Options* options) {
                                            {"help", no_argument, NULL, 'h'},
                                            {NULL, 0, NULL, 0}};
   const char *config = NULL, *directory = NULL;
-  int letter = 0, code = -1;
+  int letter = 0;
   memset(options, 0, sizeof *options);
   while ((letter = getopt_long(argc, argv, "h", kOptions, NULL)) != -1) {
     switch (letter) {
@@ -114,8 +103,9 @@ int read_options(int argc, char** argv, Options* options) {
         if (options->node_id == 0) return refuse("--node-id", optarg, "is not a node (1 to 64)");
         break;
       case 's':
-        code = read_scenario(optarg, options);
-        if (code != -1) return code;
+        options->scenario = read_number(optarg, kScenarios);
+        if (options->scenario == 0)
+          return refuse("--scenario", optarg, "is not a scenario (1 to 5)");
         break;
       case 'd':
         options->duration_s = read_number(optarg, kSecondsMax);
@@ -138,7 +128,7 @@ int read_options(int argc, char** argv, Options* options) {
     }
   }
   if (optind < argc) return refuse("command line", argv[optind], "is not an option");
-  code = check_complete(options);
+  const int code = check_complete(options);
   if (code != -1) return code;
   return set_config(options, config, directory);
 }

@@ -1,4 +1,6 @@
 /* Scenario 1: every node sends numbered messages to the next one, which answers each.
+ * Scenario 4: the same, but the load balancer chooses the node for each message. It is told how
+ * each request ended, and so leaves out nodes that do not answer.
  *
  * Three things can be told apart by its figures. An outcome (DIST_NET_WANT_OUTCOME) is what the
  * other node's dataplane says of a message: delivered to a program, or not. An answer is what the
@@ -7,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "dataplane/client/load_balancer.h"
 #include "tools/distributed_network_demo/demo.h"
 #include "tools/distributed_network_demo/pace.h"
 #include "tools/distributed_network_demo/round_trips.h"
@@ -15,7 +18,9 @@ enum { kPerSecond = 1000, kBurst = 64 };
 
 typedef struct {
   Demo* demo;
-  raft_node_id_t to;
+  bool balances;
+  raft_node_id_t to; /* of all messages, unless it balances */
+  uint64_t asked_of[kNodesMax + 1], answers_of[kNodesMax + 1]; /* by node */
   RoundTrips trips;
   uint64_t delivered, no_receiver, not_sent, unknown; /* outcomes */
   uint64_t received, answered;                        /* questions of others */
@@ -36,29 +41,30 @@ static raft_node_id_t next_node(const dist_net_node_info_t* node) {
   return higher != 0 ? higher : lowest != 0 ? lowest : node->node_id;
 }
 
-static void tell_no_receiver(PointToPoint* run) {
+static void tell_no_receiver(PointToPoint* run, raft_node_id_t node) {
   if (run->told_no_receiver) return;
   run->told_no_receiver = true;
   printf(
       "! no receiver on node %u: the message came to that node, and no program there has bound\n"
       "  its type; start the demo there too:\n"
-      "  distributed_network_demo --node-id %u --scenario 1 --duration %u\n",
-      run->to, run->to, run->demo->options.duration_s);
+      "  distributed_network_demo --node-id %u --scenario %u --duration %u\n",
+      node, node, run->demo->options.scenario, run->demo->options.duration_s);
 }
 
-static void tell_refused(PointToPoint* run, dist_net_error_t error) {
+static void tell_refused(PointToPoint* run, raft_node_id_t node, dist_net_error_t error) {
   if (run->told_refused) return;
   run->told_refused = true;
   printf("! not accepted: %s\n", dist_net_last_error());
-  if (error == DIST_NET_NOT_CONNECTED) {
-    printf("  no link to node %u: does that node run? it is tried again all the while\n", run->to);
+  if (error == DIST_NET_NOT_CONNECTED && node != 0) {
+    printf("  no link to node %u: does that node run? it is tried again all the while\n", node);
   }
 }
 
 static void send_question(PointToPoint* run, int64_t now) {
   const DemoMessage payload = {.number = run->trips.sent};
   dist_net_outgoing_t message = {
-      .node = run->to,
+      .node =
+          run->balances ? load_balancer_select_node(LOAD_BALANCER_ROUND_ROBIN, NULL, 0) : run->to,
       .type = kQuestion,
       .priority = DIST_NET_PRIORITY_NORMAL,
       .flags = DIST_NET_WANT_OUTCOME,
@@ -66,14 +72,17 @@ static void send_question(PointToPoint* run, int64_t now) {
       .payload = &payload,
       .size = sizeof payload,
   };
-  if (dist_net_send(NULL, &message, 1) == 1) {
+  /* Node 0: no healthy node is left. */
+  if (message.node != 0 && dist_net_send(NULL, &message, 1) == 1) {
+    ++run->asked_of[message.node];
     note_sent(&run->trips, now);
     return;
   }
   const dist_net_error_t error = dist_net_error_details().error;
   ++run->skipped;
   if (error == DIST_NET_DISCONNECTED) run->failed = kExitUnreachable;
-  tell_refused(run, error);
+  tell_refused(run, message.node, error);
+  if (run->balances && message.node != 0) load_balancer_take_back(message.node);
 }
 
 static void answer(PointToPoint* run, const dist_net_message_t* question) {
@@ -88,9 +97,15 @@ static void answer(PointToPoint* run, const dist_net_message_t* question) {
 /* A payload may be of any size and content: another program chose it. */
 static void take_answer(PointToPoint* run, const dist_net_message_t* message, int64_t now) {
   DemoMessage payload;
-  const bool fits = message->from == run->to && message->size == sizeof payload;
+  const bool fits = run->asked_of[message->from] > 0 && message->size == sizeof payload;
   if (fits) memcpy(&payload, message->payload, sizeof payload);
-  if (!fits || !note_answer(&run->trips, payload.number, now)) ++run->stray;
+  if (!fits || !note_answer(&run->trips, payload.number, now)) {
+    ++run->stray;
+    return;
+  }
+  ++run->answers_of[message->from];
+  const int64_t took_ns = run->trips.took_ns[run->trips.answered - 1];
+  if (run->balances) load_balancer_report_request_result(message->from, true, (uint64_t)took_ns);
 }
 
 static uint32_t receive(PointToPoint* run) {
@@ -118,13 +133,16 @@ static void collect_outcomes(PointToPoint* run) {
   int32_t count = 0;
   while ((count = dist_net_poll_outcomes(NULL, reports, kBurst)) > 0) {
     for (int32_t i = 0; i < count; ++i) {
+      if (run->balances && reports[i].outcome != DIST_NET_DELIVERED) {
+        load_balancer_report_request_result(reports[i].node, false, 0);
+      }
       switch (reports[i].outcome) {
         case DIST_NET_DELIVERED:
           ++run->delivered;
           break;
         case DIST_NET_NO_RECEIVER:
           ++run->no_receiver;
-          tell_no_receiver(run);
+          tell_no_receiver(run, reports[i].node);
           break;
         case DIST_NET_NOT_SENT:
           ++run->not_sent;
@@ -169,8 +187,14 @@ static void print_summary(PointToPoint* run) {
   TimeText p50, p90, p99, most;
   const uint64_t sent = run->trips.sent, answers = run->trips.answered;
   finish_round_trips(&run->trips);
-  printf("\nsent        %s messages to node %u", grouped(sent, &a), run->to);
+  printf("\nsent        %s messages", grouped(sent, &a));
+  if (!run->balances) printf(" to node %u", run->to);
   if (run->skipped > 0) printf("; %s more were not accepted", grouped(run->skipped, &b));
+  for (uint32_t node = 1; run->balances && node <= kNodesMax; ++node) {
+    if (run->asked_of[node] == 0) continue;
+    printf("\nnode %-6u chosen %s times, answered %s", node, grouped(run->asked_of[node], &a),
+           grouped(run->answers_of[node], &b));
+  }
   printf("\noutcomes    %s delivered, %s no receiver, %s not sent, %s unknown",
          grouped(run->delivered, &a), grouped(run->no_receiver, &b), grouped(run->not_sent, &c),
          grouped(run->unknown, &d));
@@ -190,19 +214,36 @@ static void print_summary(PointToPoint* run) {
   if (run->delivered == 0) printf("nothing was delivered\n");
 }
 
-int run_point_to_point(Demo* demo) {
-  PointToPoint run = {.demo = demo, .to = next_node(&demo->node)};
+static void explain(const PointToPoint* run) {
+  if (run->balances) {
+    printf(
+        "load_balancer_select_node      chooses the node for each of %d messages a second, in "
+        "turn\n"
+        "load_balancer_report_request_result\n"
+        "                               says how each ended: a node that fails is left out\n",
+        kPerSecond);
+    return;
+  }
+  printf(
+      "dist_net_send                  %d messages a second to node %u, asking for each one's\n"
+      "                               outcome (DIST_NET_WANT_OUTCOME)\n",
+      kPerSecond, run->to);
+  if (run->to == run->demo->node.node_id) printf("! no other node is configured: it asks itself\n");
+}
+
+int run_point_to_point(Demo* demo, bool balances) {
+  PointToPoint run = {.demo = demo, .balances = balances, .to = next_node(&demo->node)};
+  if (balances && load_balancer_init() != DIST_NET_SUCCESS) {
+    return fail(kExitFailed, "%s\n  mend: tools/deploy_distributed.sh deploy --cluster-size 3",
+                dist_net_last_error());
+  }
   int code = bind_type(kQuestion, "questions");
   if (code == -1) code = bind_type(kAnswer, "answers");
   if (code != -1) return code;
   if (!make_round_trips(&run.trips, (size_t)kPerSecond * (demo->options.duration_s + 1))) {
     return fail(kExitFailed, "out of memory");
   }
-  printf(
-      "dist_net_send                  %d messages a second to node %u, asking for each one's\n"
-      "                               outcome (DIST_NET_WANT_OUTCOME)\n",
-      kPerSecond, run.to);
-  if (run.to == demo->node.node_id) printf("! no other node is configured: it asks itself\n");
+  explain(&run);
   printf("\n   s       sent   delivered    answers    received   round trip p50\n");
   exchange(&run);
   print_summary(&run);

@@ -140,6 +140,22 @@ def test_consensus_is_shown_call_by_call_and_timed(scene):
     assert not cluster.json(1, "registry", "range", "demo/")["keys"], "it left keys behind"
 
 
+def test_balancing_spreads_over_the_nodes_that_answer(scene: harness.Scene) -> None:
+    configs, _ = scene.start_nodes(3, balance={"slow_start_ms": 0})
+    scene.controls(configs)
+
+    def is_spread() -> bool:
+        """At first links may be down, and on a busy machine failures may be noticed late."""
+        first = demo(scene, 1, 4, 1)
+        first.finish()
+        told = {int(node): (int(chosen), int(answered)) for node, chosen, answered in re.findall(
+            r"node (\d) +chosen (\d+) times, answered (\d+)", first.text())}
+        return len(told) == 3 and told[3][1] == 0 and 2 * told[3][0] < min(told[1][1], told[2][1])
+
+    demo(scene, 2, 1, 600).wait_for("received   round trip")  # node 3 has none
+    wait(is_spread, 60, "nodes 1 and 2 to get most requests")
+
+
 def test_a_follower_that_plays_failover_tells_how_long_the_leaders_death_was_felt(scene):
     cluster = Cluster(scene, **STEADY)
     leader = cluster.leader()
@@ -155,18 +171,16 @@ def test_a_follower_that_plays_failover_tells_how_long_the_leaders_death_was_fel
     assert number(longest, watching) > 100
 
 
-def test_consensus_without_it_says_what_to_do(scene):
+def test_without_consensus_or_control_it_says_what_to_do(scene):
     scene.start_nodes(1)
-    for scenario in (3, 5):
+    for scenario in (3, 4, 5):
         refused = demo(scene, 1, scenario, 1)
         assert refused.finish() == 1 and "mend: " in refused.text(), refused.tail()
 
 
 def test_what_is_wrong_at_the_command_line_is_told_with_its_mend(scene):
     for arguments, code, text in (
-        ((1, 4, 1), 2, "scenario 4 is not there yet"),
-        ((1, 8, 1), 2, "scenario 8 is not there yet"),
-        ((1, 9, 1), 2, '"9" is not a scenario'),
+        ((1, 6, 1), 2, '"6" is not a scenario'),
         ((65, 1, 1), 2, "1 to 64"),
         ((0, 1, 1), 2, "1 to 64"),
         ((1, 1, 0), 2, "1 to 3600"),
