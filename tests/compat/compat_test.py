@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""What worked with the first release works with this build: its configurations, its log, its
-programs, and the names that other programs use."""
+"""What worked with a release works with this build: its configurations, its log, its programs, and
+the names that other programs use. The first argument is the release's commit."""
 import glob
 import sys
 import typing
@@ -10,7 +10,8 @@ import surface
 from first_program import FirstRegistry
 from harness import Scene, main, programs
 
-NOT_PRINTED = {"protocol_version", "cipher_suites"}  # they have no effect without TLS
+NOT_PRINTED = {"$schema", "protocol_version", "cipher_suites"}  # they change nothing
+RELEASE = released.FIRST
 
 
 def differences(stored: typing.Any, printed: typing.Any, path: str = "") -> typing.Iterator[str]:
@@ -26,20 +27,20 @@ def differences(stored: typing.Any, printed: typing.Any, path: str = "") -> typi
 
 
 def test_configurations_mean_the_same(scene: Scene) -> None:
-    paths = glob.glob(released.path_of("configurations/*.json"))
-    assert len(paths) == 5
+    paths = glob.glob(RELEASE.path_of("configurations/*.json"))
+    assert paths
     for path in paths:
         for program in (programs.DATAPLANE, programs.CONTROL):
             checked = scene.run(*programs.node(scene.build, program, path), "--check")
             assert checked.code == 0, checked.tail()
         printed = scene.run(*programs.node(scene.build, programs.DATAPLANE, path), "--print-config")
-        found = list(differences(released.read_json(path), printed.json()))
+        found = list(differences(RELEASE.read_json(path), printed.json()))
         assert not found, "\n".join([path, *found])
 
 
 def test_a_log_gives_what_was_written(scene: Scene) -> None:
-    cluster = released.Cluster(scene)
-    expected = released.read_json("log.json")
+    cluster = released.Cluster(scene, RELEASE)
+    expected = RELEASE.read_json("log.json")
     for _ in range(2):
         keys = cluster.ask("registry", "range", "--json").json()["keys"]
         assert not list(differences(expected["keys"], keys)), keys
@@ -54,14 +55,15 @@ def test_a_log_gives_what_was_written(scene: Scene) -> None:
 
 
 def test_programs_exchange_messages(scene: Scene) -> None:
-    released.exchange_messages(released.Cluster(scene))
+    released.exchange_messages(released.Cluster(scene, RELEASE))
 
 
 def test_no_name_is_gone(scene: Scene) -> None:
-    names = set(surface.read_names(released.path_of("surface.txt")))
-    gone = names - surface.collect(released.Cluster(scene))
+    names = set(surface.read_names(RELEASE.path_of("surface.txt")))
+    gone = names - surface.collect(released.Cluster(scene, RELEASE))
     assert not gone, "\n".join(["no longer there:", *sorted(gone)])
 
 
 if __name__ == "__main__":
+    RELEASE = released.Release(sys.argv.pop(1))
     main(sys.modules[__name__])

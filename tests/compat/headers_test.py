@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Compiles the public headers as C and as C++, and compares them with those of the first release:
+"""Compiles the public headers as C and as C++, and compares them with those of each release:
 the values of constants, and the size and the members of structs.
 
 The arguments are the C and the C++ compiler.
 """
+import glob
 import os
 import subprocess
 import sys
@@ -13,14 +14,14 @@ TREE = os.path.normpath(os.path.join(HERE, "..", ".."))
 sys.path.insert(0, os.path.join(HERE, "..", "tidy"))
 from tap import Tap
 
-RELEASED = os.path.join(HERE, "4811b6c", "api.txt")
+HEADERS = ("dist_net.h", "dist_registry.h", "load_balancer.h", "service_discovery.h")
 WARNINGS = ["-Wall", "-Wextra", "-Wpedantic", "-Werror"]
 
 
-def program(assertion: str) -> str:
+def program(path: str, assertion: str) -> str:
     """A source with an assertion for each line of the list: a value, and its expression."""
-    lines = ["#include <dist_registry.h>", "#include <stddef.h>"]
-    with open(RELEASED, encoding="ascii") as file:
+    lines = [f"#include <{name}>" for name in (*HEADERS, "stddef.h")]
+    with open(path, encoding="ascii") as file:
         for line in file:
             value, expression = line.rstrip("\n").split(" ", 1)
             lines.append(f'{assertion}((long long)({expression}) == {value}, '
@@ -38,10 +39,12 @@ def compile_source(compiler: str, language: str, standard: str, source: str) -> 
 
 def main(c_compiler: str, cxx_compiler: str) -> int:
     tap = Tap()
-    tap.case("programs in C find every constant and struct as in the first release",
-             compile_source(c_compiler, "c", "c11", program("_Static_assert")).splitlines())
-    tap.case("so do programs in C++",
-             compile_source(cxx_compiler, "c++", "c++11", program("static_assert")).splitlines())
+    for path in sorted(glob.glob(os.path.join(HERE, "*", "api.txt"))):
+        commit = os.path.basename(os.path.dirname(path))
+        tap.case(f"programs in C find every constant and struct as in {commit}", compile_source(
+            c_compiler, "c", "c11", program(path, "_Static_assert")).splitlines())
+        tap.case(f"so do programs in C++, for {commit}", compile_source(
+            cxx_compiler, "c++", "c++11", program(path, "static_assert")).splitlines())
     return tap.finish()
 
 

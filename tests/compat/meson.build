@@ -1,11 +1,14 @@
-# Today's build with files, programs and names of the first release.
+# Today's build with files, programs and names of the releases.
 test('compat-headers', find_program('headers_test.py'),
   args: [' '.join(meson.get_compiler('c').cmd_array()), ' '.join(cxx.cmd_array())],
   suite: 'e2e', protocol: 'tap')
 # Python cannot load a sanitized library.
 if get_option('sanitize') == 'none' and not get_option('fuzz')
-  test('compat', find_program('compat_test.py'), args: ['--build', meson.project_build_root()],
-    depends: [client, cluster_exe, control_exe, dataplane_exe, demo_exe, fabric_exe, gen_exe,
-              log_tool_exe, ringroad_exe],
-    suite: 'e2e', protocol: 'tap', timeout: 180)
+  foreach release : ['4811b6c', 'e60434e6']
+    test('compat-' + release, find_program('compat_test.py'),
+      args: [release, '--build', meson.project_build_root()],
+      depends: [client, cluster_exe, control_exe, dataplane_exe, demo_exe, fabric_exe, gen_exe,
+                kernels_tool_exe, log_tool_exe, ringroad_exe, vhost_fabric_exe],
+      suite: 'e2e', protocol: 'tap', timeout: 300)
+  endforeach
 endif

@@ -1,7 +1,8 @@
-"""The stored files of the first release, and a cluster that runs on them.
+"""The stored files of a release, and a cluster that runs on them.
 
 Its two nodes are connected by a fabric. Node 1 has the stored consensus log and a control process.
 """
+import dataclasses
 import json
 import os
 import sys
@@ -20,28 +21,33 @@ LIBRARY = "dataplane/client/libringroad.so"
 GREETING = 7  # a message type
 
 
-def path_of(name: str) -> str:
-    return os.path.join(HERE, "4811b6c", name)
+@dataclasses.dataclass(frozen=True)
+class Release:
+    """Its files are in the folder that is named after its commit."""
+
+    commit: str
+
+    def path_of(self, name: str) -> str:
+        return os.path.join(HERE, self.commit, name)
+
+    def read_json(self, name: str) -> typing.Any:
+        with open(self.path_of(name), encoding="utf-8") as file:
+            return json.load(file)
 
 
-def read_json(name: str) -> typing.Any:
-    with open(path_of(name), encoding="utf-8") as file:
-        return json.load(file)
-
-
-def unpack_log(folder: str) -> None:
-    with tarfile.open(path_of("log.tar.xz")) as archive:
-        archive.extractall(folder)
+RELEASES = (Release("4811b6c"), Release("e60434e6"))
+FIRST = RELEASES[0]
 
 
 class Cluster:
     """`builds` names the build directory of each node, which is the scene's if not given."""
 
-    def __init__(self, scene: harness.Scene,
+    def __init__(self, scene: harness.Scene, release: Release,
                  builds: typing.Mapping[int, str] | None = None) -> None:
-        self.scene = scene
+        self.scene, self.release = scene, release
         self.builds = {1: scene.build, 2: scene.build, **(builds or {})}
-        unpack_log(scene.path("log"))
+        with tarfile.open(release.path_of("log.tar.xz")) as archive:
+            archive.extractall(scene.path("log"))
         self.nodes: dict[int, Program] = {}
         scene.fabric(2)
         for node in self.builds:
@@ -54,7 +60,7 @@ class Cluster:
         return self.scene.path(f"node-{node}.json")
 
     def _write_config(self, node: int) -> None:
-        with open(path_of(f"node-{node}.json"), encoding="utf-8") as file:
+        with open(self.release.path_of(f"node-{node}.json"), encoding="utf-8") as file:
             text = file.read().replace("FOLDER", self.scene.directory)
         with open(self.config(node), "w", encoding="utf-8") as file:
             file.write(text)

@@ -7,25 +7,37 @@
   symbol   of the library
 
 A line of surface.txt is one name. Names that differ in their last word share a line: "flag ringroad
-ping | --count --size" is two names.
+ping | --count --size" is two names. A release lists only the names that no earlier one has.
 """
+import json
 import re
 import subprocess
 import typing
 
 from first_program import FirstProgram
-from released import GREETING, Cluster  # also finds the modules below
+from released import FIRST, GREETING, Cluster  # also finds the modules below
 from harness import wait
 from local_cluster import programs, sockets
 
 PROGRAMS = (programs.DATAPLANE, programs.CONTROL, programs.CLI, programs.LOG_TOOL, programs.FABRIC,
             programs.GENERATOR, "tools/ringroad-cluster/ringroad-cluster",
-            "tools/distributed_network_demo/distributed_network_demo")
+            "tools/distributed_network_demo/distributed_network_demo", programs.VHOST_FABRIC,
+            "tools/ringroad-kernels/ringroad-kernels")
 ANSWERS = ("app show", "cluster members", "cluster status", "config show", "link show", "node show",
            "ping 2", "port show", "raft log", "raft status", "registry cas new x --if-absent",
            "registry delete key-2", "registry get key-1", "registry lease grant 10",
            "registry put late x", "registry range", "version")
-COUNTED = {"drops", "outcomes", "refused"}  # objects whose keys are data
+# Objects whose keys are data, and lists that are empty at times. The RPC methods describe both.
+OPAQUE = {"drops", "outcomes", "params", "refused", "cuts", "events", "problems", "sides"}
+
+
+def answers(cluster: Cluster) -> tuple[str, ...]:
+    """Commands of the cluster's release that print JSON."""
+    if cluster.release == FIRST:
+        return ANSWERS
+    audit = cluster.scene.path("node-1-audit.log")
+    return (*ANSWERS, "cluster partitions", "lb drain 2", "lb explain", "lb show", "lb undrain 2",
+            "lb weight 2 1", "service list", f"audit show {audit}", f"audit verify {audit}")
 
 
 def read_names(path: str) -> typing.Iterator[str]:
@@ -61,7 +73,7 @@ def keys(value: typing.Any, path: str = "") -> typing.Iterator[str]:
         for key, item in value.items():
             at = f"{path}.{key}".lstrip(".")
             yield at
-            if key not in COUNTED:
+            if key not in OPAQUE:
                 yield from keys(item, at)
 
 
@@ -96,6 +108,16 @@ def metrics(exposition: str) -> typing.Iterator[str]:
         yield " ".join(["metric", name, *sorted(re.findall(r'[{,](\w+)="', labels))])
 
 
+def qualified(cluster: Cluster, program: str) -> typing.Any:
+    """The result of a short qualification, if it has passed. On a busy machine it may not."""
+    path = cluster.scene.path("qualified.json")
+    done = cluster.scene.run(program, "qualify", "--peer", 2, "--quick", "--size", 16384, "--trial",
+                             "100ms", "--soak", "100ms", "--json", path, "--node",
+                             cluster.config(1))
+    with open(path, encoding="utf-8") as file:
+        return done.code == 0 and json.load(file)
+
+
 def generated(cluster: Cluster) -> typing.Iterator[str]:
     """The keys that the generator prints."""
     program = f"{cluster.builds[1]}/{programs.GENERATOR}"
@@ -107,6 +129,9 @@ def generated(cluster: Cluster) -> typing.Iterator[str]:
         assert shown.code == 0, shown.tail()
         for key in keys(shown.json()):
             yield f"json ringroad-gen {words.split()[0]}: {key}"
+    if cluster.release != FIRST:
+        for key in keys(wait(lambda: qualified(cluster, program), 120, "a path to pass")):
+            yield f"json ringroad-gen qualify: {key}"
     sink.end()
     for key in keys(sink.json()):
         yield f"json ringroad-gen sink: {key}"
@@ -128,7 +153,7 @@ def collect(cluster: Cluster) -> set[str]:
     program = attach_program(cluster)
     found = {name for program in PROGRAMS for name in flags([f"{build}/{program}"])}
     found.update(generated(cluster))
-    for words in ANSWERS:
+    for words in answers(cluster):
         shown = cluster.ask(*words.split(), "--json")
         assert shown.out, shown.tail()
         name = " ".join(filter(str.isalpha, words.split()[:2]))
