@@ -1,48 +1,33 @@
-// Nodes witness each other's audit logs: once a minute each sends the others its last line's number
-// and hash, which they write into their own logs.
-//
-//   offset  size
-//        0     8  the line's number, little-endian
-//        8    32  its SHA-256
+// Nodes witness each other's audit logs. A node's record has the number and hash of its last line,
+// which the others write into their own logs.
 //
 // Lines about other nodes' logs are not told in turn: then nobody would ever fall silent.
 #pragma once
 
-#include <cstddef>
 #include <map>
-#include <optional>
-#include <span>
-#include <vector>
 
 #include "control/audit/audit_log.h"
+#include "control/core/node_table.h"
 
 namespace ringroad::control {
-
-inline constexpr std::size_t kAuditMarkBytes = 40;
-
-std::vector<std::byte> encode(const AuditMark& mark);
-// Nothing when it is none. A later release may say more behind it.
-std::optional<AuditMark> decode_audit_mark(std::span<const std::byte> bytes);
 
 class AuditPeers {
  public:
   explicit AuditPeers(AuditLog& log) : log_(log) {}
 
-  // The message for all peers; empty: none is due.
-  std::vector<std::byte> poll_message(Nanos now);
-  // A peer's. Its news get a line: at once, or with a later tick if the last line is recent.
-  void on_message(NodeId from, std::span<const std::byte> bytes, Nanos now);
-  void tick(Nanos now);
+  // Once a second. The own record gets a new mark once a minute at most. A peer's new mark gets a
+  // line: at once, or with a later tick if the last line is recent.
+  void tick(NodeTable& table, Nanos now);
 
  private:
-  struct Heard {
-    AuditMark mark, noted;
+  struct Noted {
+    AuditMark mark;
     Nanos not_before;  // the next line
   };
 
   AuditLog& log_;
-  Nanos next_message_;
-  std::map<NodeId, Heard> heard_;
+  Nanos next_mark_;
+  std::map<NodeId, Noted> noted_;
 };
 
 }  // namespace ringroad::control

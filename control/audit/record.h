@@ -15,6 +15,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "control/core/audit_mark.h"
 #include "dataplane/base/ids.h"
 #include "nlohmann/json.hpp"
 
@@ -23,15 +24,6 @@ namespace ringroad::control {
 using AuditFields = nlohmann::ordered_json;
 
 inline constexpr std::size_t kAuditLineBytesMax = 64 * 1024;
-inline constexpr std::size_t kAuditHashDigits = 64;
-
-// A line by its number and hash. Number 0: the place before the first one.
-struct AuditMark {
-  std::uint64_t sequence = 0;
-  std::string hash = std::string(kAuditHashDigits, '0');
-
-  bool operator==(const AuditMark&) const = default;
-};
 
 struct AuditRecord {
   AuditMark mark;

@@ -86,29 +86,38 @@ void Balancing::publish_services() {
   services_told_ = std::move(services);
 }
 
-std::vector<std::byte> Balancing::measure(const Traffic& traffic) {
+BalanceNews Balancing::measure(const Traffic& traffic) {
   news_.load = machine_.read();
   news_.load.network = traffic.busy_share;
   news_.load.messages_per_second = traffic.messages_per_second;
   balancer_.set_load(balancer_.self(), news_.load);
   balancer_.set_links(traffic.links_up);
-  return encode(news_);
+  BalanceNews told{.region = news_.region, .load = news_.load};
+  for (std::size_t i = 0, count = 0; i < kNodesMax && count < kOrdersToldMax; ++i) {
+    told.orders[next_order_] = news_.orders[next_order_];
+    if (told.orders[next_order_].when_ms != 0) ++count;
+    next_order_ = (next_order_ + 1) % kNodesMax;
+  }
+  return told;
 }
 
-bool Balancing::on_message(NodeId from, std::span<const std::byte> bytes,
-                           std::int64_t wall_clock_ms) {
-  const auto news = decode_balance_news(bytes);
-  if (!news) return false;
-  if (balancer_.is_member(from)) {
-    balancer_.set_load(from, news->load);
-    balancer_.set_region(from, news->region);
+void Balancing::read(const NodeTable& table, std::int64_t wall_clock_ms) {
+  balancer_.set_gossip(table.members_in(MemberState::kFailed),
+                       table.members_in(MemberState::kSuspect));
+  for (const NodeEntry& entry : table.entries()) {
+    const std::optional<BalanceNews>& news = entry.record.balance;
+    if (!news || entry.node == table.self()) continue;
+    if (balancer_.is_member(entry.node)) {
+      balancer_.set_load(entry.node, news->load);
+      balancer_.set_region(entry.node, news->region);
+    }
+    if (merge(news_.orders, news->orders, wall_clock_ms)) apply_orders();
   }
-  if (merge(news_.orders, news->orders, wall_clock_ms)) apply_orders();
-  return true;
 }
 
 void Balancing::order(NodeId node, float weight, bool draining, std::int64_t wall_clock_ms) {
-  BalanceOrder& order = news_.orders[node.value - 1u];
+  next_order_ = node.value - 1u;
+  BalanceOrder& order = news_.orders[next_order_];
   order = {.when_ms = std::max(wall_clock_ms, order.when_ms + 1),
            .weight = weight,
            .draining = draining};

@@ -1,5 +1,5 @@
 // A node's share of balancing. Ten times a second it reads programs' results and publishes the
-// table. Once a second it measures this machine, and reports to the other nodes' control processes.
+// table. Once a second it measures this machine, for the node's record.
 // core/balancer decides how much each node gets. For the event loop's thread.
 #pragma once
 
@@ -15,6 +15,7 @@
 #include "control/base/published_file.h"
 #include "control/core/balance_news.h"
 #include "control/core/balancer.h"
+#include "control/core/node_table.h"
 #include "dataplane/config/config.h"
 
 namespace ringroad::control {
@@ -35,11 +36,8 @@ class Balancing {
   void set_config(const NodeConfig& config);
   // The nodes on a side of the network with a quorum.
   void set_quorum(std::uint64_t nodes) { balancer_.set_quorum(nodes); }
-  // The nodes that gossip believes to have failed, and those that it suspects. None: it stands
-  // still.
-  void set_gossip(std::uint64_t failed, std::uint64_t suspected) {
-    balancer_.set_gossip(failed, suspected);
-  }
+  // Takes over the other nodes' loads and orders, and who has failed or is suspected.
+  void read(const NodeTable& table, std::int64_t wall_clock_ms);
 
   // The dataplane's knowledge of this machine.
   struct Traffic {
@@ -49,9 +47,7 @@ class Balancing {
   };
   void tick(Nanos now);  // ten times a second
   // Once a second. Returns what the other nodes are told.
-  std::vector<std::byte> measure(const Traffic& traffic);
-  // False: it is no message of this kind.
-  bool on_message(NodeId from, std::span<const std::byte> bytes, std::int64_t wall_clock_ms);
+  BalanceNews measure(const Traffic& traffic);
 
   // Orders of people. They reach all nodes.
   void order(NodeId node, float weight, bool draining, std::int64_t wall_clock_ms);
@@ -73,6 +69,7 @@ class Balancing {
   Log& log_;
   Balancer balancer_;
   BalanceNews news_;
+  std::size_t next_order_ = 0;  // the index of the first one that is told next
   MachineLoadReader machine_;
   ResultSocket results_;
   std::unique_ptr<PublishedFile> file_;

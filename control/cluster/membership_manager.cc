@@ -13,6 +13,8 @@
 namespace ringroad::control {
 namespace {
 
+// Since a member left or failed, until cluster.status asks whether to remove it.
+constexpr Nanos kGoneForLong = seconds(600);
 // Between two looks at the members: often only where something is to do.
 constexpr Nanos kLookOften = seconds(5);
 constexpr Nanos kLookSeldom = seconds(60);
@@ -27,14 +29,14 @@ std::uint64_t mask_of(const nlohmann::json& nodes) {
 
 }  // namespace
 
-MembershipFacts membership_facts(const nlohmann::json& raft_status, const ClusterView& view,
+MembershipFacts membership_facts(const nlohmann::json& raft_status, const NodeTable& table,
                                  Nanos now) {
   MembershipFacts facts;
-  facts.leader = view.self();
+  facts.leader = table.self();
   facts.voters = mask_of(raft_status.at("voters"));
   facts.learners = mask_of(raft_status.at("learners"));
   facts.is_joint = raft_status.at("joint").get<bool>();
-  facts.living = node_bit(view.self());
+  facts.living = node_bit(table.self());
   const auto last = raft_status.at("last_index").get<std::uint64_t>();
   for (const auto& member : raft_status.at("members")) {
     const std::uint64_t bit = node_bit(NodeId{member.at("node_id").get<std::uint16_t>()});
@@ -43,10 +45,10 @@ MembershipFacts membership_facts(const nlohmann::json& raft_status, const Cluste
     const bool lacks_few = member["match_index"].get<std::uint64_t>() + kEntriesLacking >= last;
     if (lacks_few) facts.caught_up |= bit & facts.learners;
   }
-  for (const NodeView& node : view.nodes()) {
+  for (const NodeEntry& node : table.nodes()) {
     const bool is_there = node.link_up && node.is_fresh(now);
-    if (!is_there || node.summary->consensus == ConsensusPart::kNone ||
-        node.summary->consensus == ConsensusPart::kStopped) {
+    if (!is_there || node.record.summary->consensus == ConsensusPart::kNone ||
+        node.record.summary->consensus == ConsensusPart::kStopped) {
       continue;
     }
     facts.candidates |= node_bit(node.node);
@@ -77,7 +79,7 @@ Nanos MembershipManager::pause() const {
 }
 
 void MembershipManager::tell_zone_fault() {
-  std::string fault = zone_fault(state_.config(), state_.view());
+  std::string fault = zone_fault(state_.config(), state_.table());
   if (!fault.empty() && fault != zone_fault_) log_.warning(fault);
   zone_fault_ = std::move(fault);
 }
@@ -92,7 +94,7 @@ void MembershipManager::tick(Nanos now) {
 
   const std::string& zone = state_.config().consensus.leader_zone;
   if (!zone.empty() && hand_overs_.is_due(now)) {
-    const NodeId node = better_leader(state_.view(), nodes_in_zone(state_.config(), zone), now);
+    const NodeId node = better_leader(state_.table(), nodes_in_zone(state_.config(), zone), now);
     if (node != kNoNode) {
       hand_overs_.on_hand_over(now);
       is_busy_ = true;
@@ -130,17 +132,16 @@ asio::awaitable<void> MembershipManager::look_at_members() {
   const auto* status = std::get_if<nlohmann::json>(&result);
   if (status != nullptr && !is_stopping_) {
     const Nanos now = monotonic_now();
-    MembershipFacts facts = membership_facts(*status, state_.view(), now);
-    facts.seen = state_.members_living();
+    MembershipFacts facts = membership_facts(*status, state_.table(), now);
+    facts.seen = state_.table().mask_of(&NodeEntry::lives);
     const std::uint64_t members = facts.voters | facts.learners;
-    std::uint64_t known = 0;
-    for (const NodeView& node : state_.view().nodes()) known |= node_bit(node.node);
+    const std::uint64_t known = state_.table().mask_of(&NodeEntry::is_configured);
     const ConsensusConfig& config = state_.config().consensus;
     const bool is_automatic = config.membership == MembershipMode::kAutomatic;
     state_.known().member_gaps = {
         .not_members = is_automatic ? 0 : facts.candidates & ~members,
         .not_known = members & ~known,
-        .gone = is_automatic ? 0 : members & known & state_.members_gone()};
+        .gone = is_automatic ? 0 : members & known & state_.table().gone_for(kGoneForLong, now)};
     if (is_automatic && (*status)["role"] == "leader") {
       policy_.set_missing_max(seconds(config.remove_missing_after_s));
       co_await take(policy_.look(facts, now));

@@ -21,8 +21,8 @@
 
 namespace ringroad::control {
 
-// The leader's facts about members, from the result of raft.status and the view of all nodes.
-MembershipFacts membership_facts(const nlohmann::json& raft_status, const ClusterView& view,
+// The leader's facts about members, from the result of raft.status and the table of all nodes.
+MembershipFacts membership_facts(const nlohmann::json& raft_status, const NodeTable& table,
                                  Nanos now);
 
 class MembershipManager {

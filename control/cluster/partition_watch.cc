@@ -1,7 +1,5 @@
 #include "control/cluster/partition_watch.h"
 
-#include "control/core/letters.h"
-
 namespace ringroad::control {
 namespace {
 
@@ -10,63 +8,68 @@ constexpr Nanos kHeardLately = seconds(3);
 
 }  // namespace
 
+// Nothing is known while no dataplane is attached that moves.
+void PartitionWatch::tick(NodeModel& state, Nanos now) {
+  if (!state.is_live()) return state.set_network({}, {}, now);
+  state.table().own().record.hears = hears(state, now);
+  const std::vector<PartitionEvent> events =
+      detector_.look(state.table(), state.config().discovery.detector, now);
+  state.set_network(detector_.shape(), events, now);
+  for (const PartitionEvent& event : events) tell(event, now);
+}
+
 // A link that is up and suspiciously silent counts as cut before the dataplane gives it up.
-HeartbeatSight PartitionWatch::own_sight(const NodeModel& state, Nanos now) {
-  HeartbeatSight own{.observer = state.config().local_node.node_id, .told = now};
+std::uint64_t PartitionWatch::hears(const NodeModel& state, Nanos now) {
+  std::uint64_t nodes = 0;
   const Nanos reported = state.report().time;
-  for (const NodeReport::LinkRow& link : state.links()) {
-    Peer& peer = peers_[link.peer.value];
-    const std::uint64_t frames = link.statistics.frames_received;
-    const bool is_new = peer.frames && *peer.frames != frames;
-    if (is_new) peer.heard = now;
-    peer.frames = frames;
-    if (link.state != LinkState::kUp) {
-      peer.silence = {};
+  for (const NodeReport::LinkRow& row : state.links()) {
+    Link& link = links_[row.peer.value];
+    const std::uint64_t frames = row.statistics.frames_received;
+    const bool is_new = link.frames && *link.frames != frames;
+    if (is_new) link.heard = now;
+    link.frames = frames;
+    if (row.state != LinkState::kUp) {
+      link.silence = {};
       // Without a common secret there is no link, however well the network works.
-      const bool is_heard = peer.heard && now - *peer.heard < kHeardLately;
-      if (is_heard && !state.lacks_secret(link)) own.hears |= node_bit(link.peer);
+      const bool is_heard = link.heard && now - *link.heard < kHeardLately;
+      if (is_heard && !state.lacks_secret(row)) nodes |= node_bit(row.peer);
       continue;
     }
     // Without a new frame, the rounded time would look like one.
-    if (is_new && link.silence_ms != 0) {
-      peer.silence.on_heartbeat(reported - milliseconds(std::int64_t{link.silence_ms} - 1));
+    if (is_new && row.silence_ms != 0) {
+      link.silence.on_heartbeat(reported - milliseconds(std::int64_t{row.silence_ms} - 1));
     }
-    if (!peer.silence.is_suspicious(reported)) own.links |= node_bit(link.peer);
+    if (!link.silence.is_suspicious(reported)) nodes |= node_bit(row.peer);
   }
-  return own;
+  return nodes;
 }
 
-bool PartitionWatch::on_message(NodeId from, std::span<const std::byte> bytes, Nanos now) {
-  const std::optional<std::uint64_t> heard = decode_hearing(from, bytes);
-  if (!heard) return false;
-  peers_[from.value].hears = *heard;
-  peers_[from.value].told = now;
-  return true;
-}
-
-std::vector<PartitionEvent> PartitionWatch::tick(const NodeModel& state, Nanos now) {
-  is_known_ = state.is_live();
-  heard_ = linked_ = 0;
-  if (!is_known_) return {};
-  std::vector<HeartbeatSight> heartbeats = {own_sight(state, now)};
-  heard_ = heartbeats.front().hears;
-  linked_ = heartbeats.front().links;
-  NetworkSight sight;
-  for (const NodeView& node : state.view().nodes()) {
-    sight.members |= node_bit(node.node);
-    if (node.node == state.view().self() || !node.summary) continue;
-    const Peer& peer = peers_[node.node.value];
-    heartbeats.push_back({.observer = node.node,
-                          .links = node.summary->links_up,
-                          .hears = now - peer.told < kHeardLately ? peer.hears : 0,
-                          .told = node.told});
+void PartitionWatch::tell(const PartitionEvent& event, Nanos now) {
+  using enum PartitionEvent::Kind;
+  const NetworkShape& network = detector_.shape();
+  const std::int64_t age = (now - event.since).count / seconds(1).count;
+  switch (event.kind) {
+    case kPartitionBegan:
+    case kPartitionChanged:
+      if (event.kind == kPartitionBegan) ++begun_;
+      log_.warning(event.kind == kPartitionBegan ? "partition, or nodes down" : "partition changed",
+                   {{"lost", describe_nodes(network.lost())},
+                    {"known_to_live", network.is_certain()},
+                    {"quorum_here", quorum_name(network.sides.front().quorum)},
+                    {"seconds", age}});
+      break;
+    case kPartitionEnded:
+      ++ended_;
+      log_.info("partition over", {{"seconds", age}});
+      break;
+    case kCutsBegan:
+      log_.warning("links are cut between nodes that other nodes still connect",
+                   {{"count", network.cuts.size()}, {"seconds", age}});
+      break;
+    case kCutsEnded:
+      log_.info("no link is cut any more", {{"seconds", age}});
+      break;
   }
-  sight.voters = voters_in(state.view());
-  sight.heartbeats = heartbeats;
-  sight.gossip = gossip_;
-  detector_.set_kind(gossip_.empty() ? DetectorKind::kHeartbeat
-                                     : state.config().discovery.detector);
-  return detector_.look(sight, now);
 }
 
 }  // namespace ringroad::control

@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "dataplane/base/byte_order.h"
+#include "dataplane/base/name.h"
 
 namespace ringroad::control {
 namespace {
@@ -67,7 +68,7 @@ std::optional<BalanceNews> decode_balance_news(std::span<const std::byte> bytes)
   }
   BalanceNews news;
   news.region.assign(reinterpret_cast<const char*>(at + region_at), region_bytes);
-  if (!is_label(news.region)) return std::nullopt;
+  if (!news.region.empty() && !is_name(news.region)) return std::nullopt;
   const auto cpu = from_thousandths(load_le<std::uint16_t>(at + 12));
   const auto memory = from_thousandths(load_le<std::uint16_t>(at + 14));
   const auto network = from_thousandths(load_le<std::uint16_t>(at + 16));

@@ -1,6 +1,6 @@
-// A message of control processes for balancing, once a second: the region and the load of the
-// sender's machine, and orders that people gave for nodes. Everyone passes orders on, and the
-// latest one counts. So an order reaches all nodes, also those that were away.
+// The field of a node's record that balancing reads: the region and the load of its machine, and
+// orders that people gave for nodes. Everyone passes orders on, and the latest one counts. So an
+// order reaches all nodes, also those that were away.
 //
 //   offset  size
 //        0     4  magic "RRBN"
@@ -28,7 +28,6 @@
 #include <vector>
 
 #include "control/core/balancer.h"
-#include "control/core/member_record.h"
 
 namespace ringroad::control {
 
@@ -40,12 +39,13 @@ struct BalanceOrder {
 using BalanceOrders = std::array<BalanceOrder, kNodesMax>;
 
 struct BalanceNews {
-  std::string region;  // a label (member_record.h), or empty: the zone's name tells it
+  std::string region;  // a name, or empty: the zone's name tells it
   MachineLoad load;
   BalanceOrders orders{};
 };
 
-inline constexpr std::size_t kBalanceNewsBytesMax = 32 + 12 * kNodesMax + kLabelBytesMax;
+// So many orders fit a field. If there are more, they take turns.
+inline constexpr std::size_t kOrdersToldMax = 12;
 
 std::vector<std::byte> encode(const BalanceNews& news);
 // Nothing when it is none of a version we know.

@@ -2,7 +2,7 @@
 
 #include <array>
 
-#include "control/core/letter_head.h"
+#include "control/core/message_head.h"
 #include "dataplane/base/name.h"
 
 namespace ringroad::control {

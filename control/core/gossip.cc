@@ -1,383 +1,289 @@
+// The timers, counted from when a node's record is due:
+//
+//   ping_timeout / 2               it is asked for, and again after each ping_timeout
+//   probe_interval                 the node is suspected
+//   ping_timeout + suspicion_min   it has failed
+//   5 * suspicion_max              it has failed, even if this node hears nobody
 #include "control/core/gossip.h"
 
 #include <algorithm>
 #include <bit>
 #include <utility>
 
-#include "control/core/summary.h"
-#include "dataplane/base/check.h"
-
 namespace ringroad::control {
 namespace {
 
-constexpr std::size_t kHelpers = 3;
-constexpr std::size_t kNewsReceivers = 3;
-constexpr unsigned kHealthWorst = 8;
+constexpr Nanos kRecordInterval = seconds(1);
 // So many other nodes do not all die at once.
-constexpr std::size_t kOthersMin = 3;
+constexpr int kOthersMin = 3;
 constexpr std::int64_t kDeafSuspicionsMax = 5;  // times suspicion_max
-// A question to each member, its helpers and answers, and all members' records for a few nodes.
-constexpr std::size_t kLettersMax = 512;
+constexpr unsigned kHealthWorst = 8;
+// A run and its successor never send together for so long, even if their records come late.
+constexpr Nanos kOverlapMin = seconds(1);
+// How long a second machine is named after its last record, and a last record is passed on.
+constexpr Nanos kLastRecordLasts = seconds(60);
+// Messages with records of other nodes in one tick. The dataplane has room for 128 messages.
+constexpr std::size_t kPassedOnMax = 48;
 
 }  // namespace
 
-Gossip::Gossip(NodeId self, std::uint64_t seed, const GossipOptions& options, Nanos now)
-    : self_(self),
-      options_(options),
+Gossip::Gossip(NodeTable& table, std::uint64_t seed, const GossipTimers& timers, Nanos now)
+    : table_(table),
+      timers_(timers),
+      interval_(std::min(kRecordInterval, timers.probe_interval * 4)),
+      tick_interval_(std::clamp(timers.ping_timeout / 3, milliseconds(2), milliseconds(50))),
       prng_(seed),
-      table_(self, InstanceId{prng_.next()}, options, now),
-      now_(now),
-      heard_(now),
-      sequence_(static_cast<std::uint32_t>(prng_.next())),
-      news_at_(now),
-      retry_at_(now) {
-  RR_CHECK(options.timers.ping_timeout < options.timers.probe_interval);
-  RR_CHECK(options.timers.suspicion_min <= options.timers.suspicion_max);
-  // Nodes that start together don't ping together.
-  const auto interval = static_cast<std::uint64_t>(options.timers.probe_interval.count);
-  probe_.help_at = kNever;
-  probe_.ends = now + Nanos{static_cast<std::int64_t>(prng_.below(interval))};
+      ticked_(now),
+      round_begun_(now - interval_),
+      heard_(now) {
+  peer_of(table.self()).run = {.instance = InstanceId{prng_.next() | 1}, .first = now};
+  table.own().member = MemberState::kAlive;
+  table.own().member_since = now;
 }
 
-void Gossip::set_self(const MemberRecord& record) { table_.set_self(record); }
-
-void Gossip::join(NodeId node) {
-  RR_CHECK(node.value >= 1 && node.value <= kNodesMax);
-  if (node == self_ || table_.is_live(node)) return;
-  joining_ |= node_bit(node);
-  retry_at_ = now_;
+void Gossip::publish() {
+  peer_of(table_.self()).run.fields = encode(table_.own().record);
+  has_news_ = true;
 }
 
 void Gossip::leave() {
-  if (has_left()) return;
-  table_.leave(now_);
-  letters_.clear();
-  for (const NodeId node : table_.live_nodes()) post({.to = node, .header = {}});
+  table_.own().record.has_left = true;
+  publish();
+  round_begun_ = ticked_ - interval_;
 }
 
-// A node that did not run for a while can't tell how long others were silent: that time does not
-// count. Afterwards the first deadline is now, so that it gets on even if it is always late.
-void Gossip::wake(Nanos now) {
-  const Nanos nap = options_.timers.ping_timeout / 4;  // does no harm
-  if (!options_.lifeguard || now - now_ < nap) {
-    now_ = std::max(now_, now);
-    return;
-  }
-  const Nanos slept = now - std::max(next_deadline(), now_);  // some were due at once
-  now_ = now;
-  if (slept < nap) return;
-  heard_ = heard_ + slept;
-  probe_.ends = probe_.ends + slept;
-  if (probe_.help_at != kNever) probe_.help_at = probe_.help_at + slept;
-  table_.shift_suspicions(slept);
+Nanos Gossip::interval_of(const NodeEntry& entry) const {
+  return entry.is_earlier_release ? kRecordInterval : interval_;
 }
 
-bool Gossip::is_deaf() const {
-  return options_.lifeguard && now_ - heard_ > options_.timers.ping_timeout * 2 &&
-         table_.live() >= kOthersMin;
+Nanos Gossip::due_of(const NodeEntry& entry) const {
+  return std::max(entry.told + interval_of(entry), peer_of(entry.node).excused_until);
 }
 
-void Gossip::on_message(NodeId from, std::span<const std::byte> bytes, Nanos now) {
-  wake(now);
-  if (from.value < 1 || from.value > kNodesMax || from == self_ || has_left()) return;
-  ++counts_.received;
-  const std::optional<GossipMessage> message = decode_gossip(bytes);
-  if (!message) {
-    ++counts_.malformed;
-    return;
-  }
-  for (const GossipRecord& record : message->records) table_.on_record(from, record, now_);
-  for (const GossipClaim& claim : message->claims) {
-    if (table_.on_claim(from, claim, now_)) worsen(1);
-  }
-  Entry& sender = table_.entry(from);
-  if (!sender.is_known && !sender.is_forgotten) return;  // it did not say who it is
-  if (is_deaf()) {
-    table_.forgive_silence(now_ - heard_, options_.timers.suspicion_max * kDeafSuspicionsMax, now_);
-  }
-  heard_ = now_;
-  sender.checked = now_;
-  sender.unanswered = 0;
-  if (sender.is_known) joining_ &= ~node_bit(from);
-  answer(from, message->header);
+// ---- records that come ----
+
+bool Gossip::on_message(NodeId from, std::span<const std::byte> bytes, Nanos now) {
+  const std::optional<GossipMessage> message = decode_gossip(from, bytes);
+  if (!message || from == table_.self()) return false;
+  peer_of(from).owed |= message->wanted;
+  peer_of(from).digest = message->digest;
+  return std::ranges::all_of(message->records,
+                             [&](const GossipRecord& record) { return take(from, record, now); });
 }
 
-void Gossip::answer(NodeId from, const GossipHeader& header) {
-  const GossipHeader ack{.kind = GossipKind::kAck, .sequence = header.sequence, .subject = self_};
-  switch (header.kind) {
-    case GossipKind::kPing:
-      return post({.to = from, .header = ack, .about = header.subject});
-    case GossipKind::kAck:
-      return on_ack(from, header);
-    case GossipKind::kPingRequest:
-      return on_ping_request(from, header);
-    case GossipKind::kNack:
-      if (header.sequence == probe_.sequence) probe_.nacks |= node_bit(from) & probe_.helpers;
-      return;
-    case GossipKind::kJoin: {
-      post({.to = from, .header = ack});
-      Nanos& told_at = told_all_at_[from.value - 1u];
-      if (told_at > now_) return;
-      told_at = now_ + options_.timers.retry_interval / 2;
-      return post({.to = from, .header = {}, .all_from = NodeId{1}});
+// A node's own record always counts. One that is passed on counts only while we lack a recent one,
+// so nobody speaks for a node that we hear. False: the record is malformed.
+bool Gossip::take(NodeId from, const GossipRecord& record, Nanos now) {
+  NodeEntry& entry = table_.at(record.node);
+  Peer& peer = peer_of(record.node);
+  const bool is_direct = record.node == from;
+  const Nanos sent = is_direct ? now : now - record.age;
+  const bool is_overdue = now - entry.told >= interval_of(entry) + timers_.ping_timeout / 2;
+  const bool is_lacking = entry.told_by == kNoNode || (is_overdue && sent > entry.told);
+  const bool counts = is_direct || (is_lacking && record.node != table_.self());
+  const bool is_held = record.instance == peer.run.instance;
+  if ((is_held && !counts) || !is_news(record, is_direct)) return true;
+
+  Run& run = is_held ? peer.run : peer.other;
+  std::optional<NodeRecord> decoded;
+  if (!is_held || entry.is_earlier_release || !std::ranges::equal(record.fields, run.fields)) {
+    decoded = decode_record(record.node, record.fields);
+    if (!decoded) return false;
+    if (run.instance != record.instance) run = {.instance = record.instance, .first = sent};
+    run.endpoint = decoded->identity.endpoint;
+    run.fields.assign(record.fields.begin(), record.fields.end());
+  }
+  run.version = record.version;
+  run.latest = sent;
+  if (!counts) return true;
+
+  if (!std::exchange(run.was_held, true)) {
+    if (entry.member) peer.change = GossipEventKind::kReplaced;
+  } else if (is_held && decoded && decoded->identity != entry.record.identity) {
+    peer.change = peer.change.value_or(GossipEventKind::kChanged);
+  }
+  if (!is_held) std::swap(peer.run, peer.other);
+  if (decoded) entry.record = *std::move(decoded);
+  entry.told = sent;
+  entry.told_by = from;
+  entry.is_earlier_release = false;
+  return true;
+}
+
+// A version that a third node passed on may be invented. It must not bar the true ones.
+bool Gossip::is_news(const GossipRecord& record, bool is_direct) const {
+  const NodeEntry& entry = table_.at(record.node);
+  const Peer& peer = peer_of(record.node);
+  if (record.instance != peer.run.instance) {
+    return is_direct || record.instance != peer.other.instance ||
+           record.version > peer.other.version;
+  }
+  if (record.version > peer.run.version) return true;
+  if (entry.is_direct()) return false;
+  return is_direct || (entry.lives() && record.version != peer.run.version);
+}
+
+// ---- a tick ----
+
+Gossip::Output Gossip::tick(Nanos now, std::uint64_t links, std::uint64_t vouched_for) {
+  Run& own = peer_of(table_.self()).run;
+  ++own.version;
+  own.latest = now;
+  const Survey seen = survey(now);
+  excuse(seen, now);
+  Output output;
+  update(table_.own(), MemberState::kAlive, now, output);
+  for (NodeEntry& entry : table_.entries()) {
+    if (entry.told_by == kNoNode || entry.node == table_.self()) continue;
+    update(entry, judge(entry, seen, vouched_for, now), now, output);
+    maybe_ask_for(entry, seen, now);
+  }
+  maybe_begin_round(seen, links, now);
+  write_messages(seen, links, now, output);
+  return output;
+}
+
+Gossip::Survey Gossip::survey(Nanos now) const {
+  Survey survey{.recent = node_bit(table_.self()), .heard = heard_};
+  for (const NodeEntry& entry : table_.entries()) {
+    if (entry.told_by == kNoNode && !entry.member) continue;
+    const Peer& peer = peer_of(entry.node);
+    if (entry.member == MemberState::kAlive && !entry.is_earlier_release) {
+      survey.digest += peer.run.instance.value;
     }
-    case GossipKind::kNews:
-    case GossipKind::kCount:
-      return;
+    // No other node has this digest. So the peers ask for both runs, as long as there are two.
+    if (entry.duplicate) survey.digest += peer.other.instance.value * table_.self().value;
+    if (entry.node == table_.self()) continue;
+    const std::uint64_t bit = node_bit(entry.node);
+    if (entry.lives()) survey.living |= bit;
+    if (entry.is_direct()) survey.heard = std::max(survey.heard, entry.told);
+    if (entry.is_earlier_release) continue;
+    if (entry.lives() && entry.is_direct()) survey.askable |= bit;
+    const Nanos age = now - entry.told;
+    if (age < interval_ || (age < kLastRecordLasts && entry.record.has_left)) survey.recent |= bit;
   }
+  return survey;
 }
 
-void Gossip::on_ack(NodeId from, const GossipHeader& header) {
-  const bool is_from_helper = (probe_.helpers & node_bit(from)) != 0;
-  if (header.sequence == probe_.sequence && header.subject == probe_.target &&
-      (from == probe_.target || is_from_helper)) {
-    probe_.is_answered = true;
-  }
-  for (std::size_t i = 0; i < kNodesMax; ++i) {
-    Relay& relay = relays_[i];
-    if (relay.target != from || relay.sequence != header.sequence) continue;
-    relay.target = kNoNode;
-    relay.nack_at = kNever;
-    post({.to = NodeId{static_cast<std::uint16_t>(i + 1)},
-          .header = {.kind = GossipKind::kAck, .sequence = relay.asked_sequence, .subject = from},
-          .about = from});
-  }
-}
-
-void Gossip::on_ping_request(NodeId from, const GossipHeader& header) {
-  if (header.subject == kNoNode || header.subject == self_ || header.subject == from) return;
-  const Nanos patience = options_.timers.probe_interval - options_.timers.ping_timeout;
-  relays_[from.value - 1u] = {.target = header.subject,
-                              .sequence = ++sequence_,
-                              .asked_sequence = header.sequence,
-                              .nack_at = now_ + patience / 2};
-  ping(header.subject, sequence_);
-}
-
-void Gossip::tick(Nanos now) {
-  wake(now);
-  if (has_left()) return;
-  tick_suspects();
-  tick_probe();
-  tick_relays();
-  tick_news();
-  tick_retries();
-  table_.forget_rivals(now_);
-  table_.forget_gone(now_);
-}
-
-void Gossip::tick_suspects() {
-  for (Entry& entry : table_.entries()) {
-    if (entry.member.state != MemberState::kSuspect) continue;
-    if (is_due(entry)) {
-      table_.bury(entry.member.node, now_);
-    } else if (options_.lifeguard && now_ >= entry.ask_at) {
-      question(entry);
-    }
-  }
-}
-
-// Whether the suspect's time is over.
-bool Gossip::is_due(const Entry& suspect) const {
-  const Nanos patience = options_.timers.suspicion_max * kDeafSuspicionsMax;
-  if (now_ - suspect.suspected_at < patience && is_deaf()) return false;
-  const bool is_announced = std::popcount(suspect.announcers) >= 2;
-  const bool is_silent = !options_.lifeguard || (suspect.unanswered > 0 && now_ >= suspect.ask_at);
-  return now_ >= table_.expiry(suspect) || (is_announced && is_silent);
-}
-
-// A node that suspects another one tells it so, repeatedly, to get its denial. It also asks others,
-// since the link may be down. A node that gets no answer twice becomes an accuser.
-void Gossip::question(Entry& suspect) {
-  if (suspect.unanswered >= 2) table_.accuse(suspect.member.node, now_);
-  ++suspect.unanswered;
-  suspect.ask_at = now_ + options_.timers.ping_timeout;
-  const NodeId node = suspect.member.node;
-  post({.to = node,
-        .header = {.kind = GossipKind::kPing, .sequence = ++sequence_},
-        .is_question = true});
-  for (const NodeId other : choose_alive(1, node)) {
-    post({.to = other,
-          .header = {.kind = GossipKind::kPing, .sequence = ++sequence_, .subject = node},
-          .about = node,
-          .is_question = true});
-  }
-}
-
-void Gossip::tick_probe() {
-  if (now_ >= probe_.ends) {
-    end_probe();
-    begin_probe();
-  } else if (now_ >= probe_.help_at) {
-    probe_.help_at = kNever;
-    if (!probe_.is_answered) ask_helpers();
-  }
-}
-
-void Gossip::end_probe() {
-  if (probe_.target == kNoNode) return;
-  if (probe_.is_answered) {
-    health_ -= health_ > 0 ? 1 : 0;
-    return;
-  }
-  // A helper says at least that it has no answer. If even that is missing, the fault may be here.
-  const int missing = std::popcount(probe_.helpers & ~probe_.nacks);
-  worsen(probe_.helpers == 0 ? 1 : static_cast<unsigned>(missing));
-  table_.accuse(probe_.target, now_);
-}
-
-void Gossip::begin_probe() {
-  const std::int64_t slowness = 1 + std::int64_t{health_};
-  probe_ = {.target = next_target(),
-            .sequence = ++sequence_,
-            .help_at = now_ + options_.timers.ping_timeout * slowness,
-            .ends = now_ + options_.timers.probe_interval * slowness,
-            .is_answered = false};
-  if (probe_.target == kNoNode) {
-    probe_.help_at = kNever;
-    return;
-  }
-  table_.entry(probe_.target).checked = now_;
-  ping(probe_.target, probe_.sequence);
-}
-
-// The one that was neither heard nor pinged for the longest time. So all are checked in turn, and
-// those first that may be dead. Equal ones: the next id after ours.
-NodeId Gossip::next_target() const {
-  NodeId best = kNoNode;
-  for (std::size_t i = 0; i + 1 < kNodesMax; ++i) {
-    const NodeId node{static_cast<std::uint16_t>((self_.value + i) % kNodesMax + 1)};
-    if (!table_.is_live(node)) continue;
-    const Entry& entry = table_.entry(node);
-    if (options_.lifeguard && entry.member.state == MemberState::kSuspect) continue;
-    if (best == kNoNode || entry.checked < table_.entry(best).checked) best = node;
-  }
-  return best;
-}
-
-void Gossip::ask_helpers() {
-  for (const NodeId helper : choose_alive(kHelpers, probe_.target)) {
-    probe_.helpers |= node_bit(helper);
-    post({.to = helper,
-          .header = {.kind = GossipKind::kPingRequest,
-                     .sequence = probe_.sequence,
-                     .subject = probe_.target}});
-  }
-}
-
-void Gossip::tick_relays() {
-  for (std::size_t i = 0; i < kNodesMax; ++i) {
-    Relay& relay = relays_[i];
-    if (now_ < relay.nack_at) continue;
-    relay.nack_at = kNever;  // an answer that still comes is passed on
-    if (!options_.lifeguard) continue;
-    post({.to = NodeId{static_cast<std::uint16_t>(i + 1)},
-          .header = {.kind = GossipKind::kNack,
-                     .sequence = relay.asked_sequence,
-                     .subject = relay.target}});
-  }
-}
-
-void Gossip::tick_news() {
-  if (now_ < news_at_ || !table_.has_news()) return;
-  news_at_ = now_ + options_.timers.news_interval;
-  // Suspects, too: they have to hear what is said of them.
-  for (const NodeId to : choose_live(kNewsReceivers)) post({.to = to, .header = {}});
-}
-
-// Nodes that failed may live behind a cut that has healed.
-void Gossip::tick_retries() {
-  if (now_ < retry_at_) return;
-  retry_at_ = now_ + options_.timers.retry_interval;
-  std::vector<NodeId> failed;
-  for (const Entry& entry : table_.entries()) {
-    if (entry.is_known && entry.member.state == MemberState::kFailed) {
-      failed.push_back(entry.member.node);
-    }
-  }
-  if (!failed.empty()) ping(failed[prng_.below(failed.size())], ++sequence_);
-  for (std::uint64_t left = joining_; left != 0; left &= left - 1) {
-    const NodeId node{static_cast<std::uint16_t>(std::countr_zero(left) + 1)};
-    post({.to = node, .header = {.kind = GossipKind::kJoin, .sequence = ++sequence_}});
-  }
-}
-
-Nanos Gossip::next_deadline() const {
-  if (has_left()) return kNever;
-  Nanos next = std::min({probe_.ends, probe_.help_at, retry_at_});
-  if (table_.has_news()) next = std::min(next, news_at_);
-  for (const Relay& relay : relays_) next = std::min(next, relay.nack_at);
-  const bool is_patient = is_deaf();  // the next question is the time to look again
-  for (const Entry& entry : table_.entries()) {
-    if (entry.member.state != MemberState::kSuspect) continue;
-    if (!is_patient) next = std::min(next, table_.expiry(entry));
-    if (options_.lifeguard) next = std::min(next, entry.ask_at);
-  }
-  return next;
-}
-
-void Gossip::worsen(unsigned by) {
-  if (options_.lifeguard) health_ = std::min(health_ + by, kHealthWorst);
-}
-
-std::vector<NodeId> Gossip::choose_alive(std::size_t count, NodeId besides) {
-  std::vector<NodeId> nodes = table_.live_nodes();
-  std::erase_if(nodes, [&](NodeId node) {
-    return node == besides || table_.entry(node).member.state != MemberState::kAlive;
+// Time in which this node slept does not count. After it has heard nobody, all get their whole time
+// again, since links come back one by one.
+void Gossip::excuse(const Survey& survey, Nanos now) {
+  const Nanos slept = now - std::exchange(ticked_, now) - tick_interval_ * 2;
+  const Nanos silence = survey.heard - std::exchange(heard_, survey.heard);
+  const bool was_deaf = silence > kRecordInterval + timers_.ping_timeout &&
+                        std::popcount(survey.living) >= kOthersMin;
+  if (slept <= Nanos{} && !was_deaf) return;
+  has_slept_ |= slept > timers_.ping_timeout;
+  for_each_node(survey.living, [&](NodeId node) {
+    const NodeEntry& entry = table_.at(node);
+    const Nanos due = std::min(due_of(entry) + std::max(slept, Nanos{}), now + interval_of(entry));
+    peer_of(node).excused_until = was_deaf ? std::max(due, now) : due;
   });
-  return draw(std::move(nodes), count);
 }
 
-std::vector<NodeId> Gossip::choose_live(std::size_t count) {
-  return draw(table_.live_nodes(), count);
-}
-
-std::vector<NodeId> Gossip::draw(std::vector<NodeId> nodes, std::size_t count) {
-  count = std::min(count, nodes.size());
-  for (std::size_t i = 0; i < count; ++i) {
-    std::swap(nodes[i], nodes[i + prng_.below(nodes.size() - i)]);
+// That a node leaves is believed at once of the node itself only.
+std::optional<MemberState> Gossip::judge(const NodeEntry& entry, const Survey& survey,
+                                         std::uint64_t vouched_for, Nanos now) const {
+  const bool is_recent = now - entry.told < interval_of(entry) + timers_.probe_interval;
+  const Nanos due = due_of(entry), late = now - due;
+  if (is_recent && !entry.record.has_left) return MemberState::kAlive;
+  if (entry.is_direct() && entry.record.has_left) return MemberState::kLeft;
+  if (!entry.lives() || late < timers_.probe_interval) return entry.member;
+  const bool doubts_itself = survey.heard <= due + timers_.ping_timeout &&
+                             std::popcount(survey.living) >= kOthersMin &&
+                             late < timers_.suspicion_max * kDeafSuspicionsMax;
+  if (late < timers_.ping_timeout + timers_.suspicion_min || doubts_itself ||
+      has_node(vouched_for, entry.node)) {
+    return MemberState::kSuspect;
   }
-  nodes.resize(count);
-  return nodes;
+  return entry.record.has_left ? MemberState::kLeft : MemberState::kFailed;
 }
 
-std::vector<Member> Gossip::members() const {
-  std::vector<Member> members;
-  for (const Entry& entry : table_.entries()) {
-    if (entry.is_known) members.push_back(entry.member);
+void Gossip::update(NodeEntry& entry, std::optional<MemberState> state, Nanos now, Output& output) {
+  using enum GossipEventKind;
+  Peer& peer = peer_of(entry.node);
+  const auto tell = [&](GossipEventKind kind, const MemberEndpoint& other = {}) {
+    output.events.push_back({kind, entry.node, entry.record.identity.endpoint, other});
+  };
+  if (const auto change = std::exchange(peer.change, std::nullopt)) {
+    tell(*change, *change == kReplaced ? peer.other.endpoint : MemberEndpoint{});
   }
-  return members;
-}
-
-const Member* Gossip::find(NodeId node) const {
-  if (node.value < 1 || node.value > kNodesMax || !table_.entry(node).is_known) return nullptr;
-  return &table_.entry(node).member;
-}
-
-std::uint64_t Gossip::forgotten(MemberState last) const {
-  std::uint64_t nodes = 0;
-  for (const Entry& entry : table_.entries()) {
-    if (entry.is_forgotten && entry.member.state == last) nodes |= node_bit(entry.member.node);
+  if (state != entry.member) {
+    if (state == MemberState::kFailed) tell(kFailed);
+    if (state == MemberState::kLeft) tell(kLeft);
+    if (state == MemberState::kAlive && !entry.lives()) {
+      tell(entry.is_listed(now) ? kReturned : kJoined);
+    }
+    entry.member = state;
+    entry.member_since = now;
   }
-  return nodes;
+  const Nanos both_until = std::min(peer.run.latest, peer.other.latest);
+  const bool is_duplicate = now - both_until < kLastRecordLasts &&
+                            both_until - std::max(peer.run.first, peer.other.first) >= kOverlapMin;
+  if (is_duplicate && !entry.duplicate) tell(kDuplicate, peer.other.endpoint);
+  entry.duplicate = is_duplicate ? std::optional(peer.other.endpoint) : std::nullopt;
 }
 
-GossipCounts Gossip::counts() const {
-  GossipCounts counts = counts_;
-  counts.events_lost = table_.events_lost();
-  return counts;
+void Gossip::maybe_ask_for(const NodeEntry& entry, const Survey& survey, Nanos now) {
+  Nanos& asked = peer_of(entry.node).asked;
+  const Nanos overdue = entry.told + interval_ + timers_.ping_timeout / 2;
+  const bool is_first = asked < overdue;
+  if (!entry.lives() || entry.is_earlier_release || now < overdue) return;
+  if (!is_first && now - asked < timers_.ping_timeout) return;
+  asked = now;
+  for_each_node(is_first ? node_bit(entry.told_by) : survey.askable | node_bit(entry.node),
+                [&](NodeId peer) { peer_of(peer).wanted |= node_bit(entry.node); });
 }
 
-void Gossip::post(const Letter& letter) {
-  if (letters_.size() == kLettersMax) {
-    ++counts_.unsent;
-    return;
-  }
-  letters_.push_back(letter);
+// Peers with a new link exchange their records at once.
+void Gossip::maybe_begin_round(const Survey& survey, std::uint64_t links, Nanos now) {
+  const std::uint64_t own_bit = node_bit(table_.self());
+  for_each_node(links & ~std::exchange(links_, links), [&](NodeId peer) {
+    peer_of(peer).owed |= own_bit;
+    peer_of(peer).wanted |= node_bit(peer);
+  });
+  if (now - round_begun_ < (has_news_ ? interval_ / 2 : interval_ - tick_interval_ / 2)) return;
+  round_begun_ = now;
+  has_news_ = false;
+  std::vector<NodeId> differing;
+  for_each_node(links, [&](NodeId node) {
+    Peer& peer = peer_of(node);
+    peer.owed |= own_bit;
+    if (has_node(survey.askable, node) && peer.digest != survey.digest) differing.push_back(node);
+  });
+  if (!differing.empty()) peer_of(differing[prng_.below(differing.size())]).wanted = kEveryNode;
+
+  const bool is_deaf = survey.living != 0 && now - heard_ > interval_ + timers_.ping_timeout;
+  const bool is_unwell = std::exchange(has_slept_, false) || is_deaf;
+  health_ = is_unwell ? std::min(health_ + 1, kHealthWorst) : std::max(health_, 1u) - 1;
 }
 
-void Gossip::ping(NodeId to, std::uint32_t sequence) {
-  post({.to = to, .header = {.kind = GossipKind::kPing, .sequence = sequence}});
+// The own record never waits. Those of others may wait for a later tick, so chance picks the peer
+// that is served first.
+void Gossip::write_messages(const Survey& survey, std::uint64_t links, Nanos now, Output& output) {
+  const std::uint64_t own_bit = node_bit(table_.self());
+  std::size_t passed_on = 0;
+  const auto write_to = [&](NodeId to) {
+    Peer& peer = peer_of(to);
+    const std::uint64_t nodes = peer.owed & (passed_on < kPassedOnMax ? survey.recent : own_bit);
+    if (nodes == 0 && peer.wanted == 0) return;
+    peer.owed &= ~nodes;
+    GossipMessage message{.wanted = std::exchange(peer.wanted, 0), .digest = survey.digest};
+    for_each_node(nodes, [&](NodeId node) {
+      const auto add = [&](const Run& run) {
+        message.records.push_back({node, run.instance, run.version, now - run.latest, run.fields});
+      };
+      add(peer_of(node).run);
+      if (table_.at(node).duplicate && node != table_.self()) add(peer_of(node).other);
+    });
+    for (std::vector<std::byte>& bytes : encode(table_.self(), message)) {
+      output.messages.push_back({to, std::move(bytes)});
+      if ((nodes & ~own_bit) != 0) ++passed_on;
+    }
+  };
+  const std::uint64_t first = kEveryNode << prng_.below(kNodesMax);
+  for_each_node(links & ~own_bit & first, write_to);
+  for_each_node(links & ~own_bit & ~first, write_to);
 }
 
 }  // namespace ringroad::control

@@ -1,179 +1,130 @@
-// Membership of the cluster by SWIM with Lifeguard: each node pings one other at a time, and asks
-// further ones to ping it if no answer comes. Then it suspects it, and gives it time to deny that.
-// Changes travel with the pings, and in messages of their own while they are fresh.
+// Keeps a NodeTable filled with the records of all nodes, and says by their age who lives.
 //
-//   SWIM       Das, Gupta, Motivala: "SWIM: Scalable Weakly-consistent Infection-style Process
-//              Group Membership Protocol", 2002
-//   Lifeguard  Dadgar, Phillips, Currey: "Lifeguard: Local Health Awareness for More Accurate
-//              Failure Detection", 2018
+//   1. Each node sends its own record to all peers once a second.
+//   2. If a record is overdue, the node asks the peer that the last one came from, then all peers.
+//      A peer passes the record on as soon as it has a recent one, and says how old it is.
+//   3. A node whose record stays overdue is suspected, and then has failed. Nobody accuses anybody,
+//      so no member can make another one fail.
+//   4. Each message has a digest of the runs that its sender knows. Once a second a node asks one
+//      peer with another digest for all records. So it learns of nodes that it has no link to.
+//   5. Two runs of one node that send at the same time are two machines with one id.
 //
-// Lifeguard's idea goes a step further here. A node that hears nobody at all is more likely slow or
-// cut off than all others are dead. So that time does not count against a suspect, up to five times
-// suspicion_max.
+// A node blames nobody for time in which it did not run. One that hears nobody at all is more
+// likely cut off than all others are dead, so it waits for five times suspicion_max. Both rules are
+// from Dadgar, Phillips, Currey: "Lifeguard", 2018.
 //
-// The driver's duties:
-//   1. Give each run another seed, from the system's randomness. The run's instance comes from it.
-//   2. set_self() with the node's record, then join() for each node that may be a member. One that
-//      answers is enough. Do so again when a link comes up to a node that is not alive: it may have
-//      been forgotten.
-//   3. on_message() for each message of another node's Gossip. `from` is whom the link proved to be
-//      its sender. Read all that wait before a tick, or their senders look silent.
-//   4. tick() at next_deadline() or soon after. Earlier or more often does no harm. Each other call
-//      may bring the deadline forward.
-//   5. After each call, poll() and poll_event() until they are empty. Messages go as one piece to
-//      the other node's Gossip. They may be lost, late or repeated; drop those of a link that is
-//      down.
-//   6. leave() before the process ends for good, then poll() a last time. A process that is to
-//      start again soon just ends: the next one takes over its place.
+// Gossip advises: consensus alone decides who has a quorum.
 //
-// Time never goes back. Each node sends the same number of bytes however many nodes there are, but
-// for changes. Gossip advises: consensus alone decides who has a quorum.
-//
-// Pure, for one thread. Memory is bounded, whatever the other members send.
+// Pure, for one thread. Time never goes back. Memory and the messages of a tick are bounded,
+// whatever the other members send.
 #pragma once
 
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <optional>
 #include <span>
 #include <vector>
 
 #include "control/core/gossip_message.h"
-#include "control/core/gossip_options.h"
-#include "control/core/member_record.h"
-#include "control/core/member_table.h"
-#include "dataplane/base/ids.h"
+#include "control/core/gossip_totals.h"
+#include "control/core/node_table.h"
+#include "dataplane/base/gossip_timers.h"
 #include "dataplane/base/limits.h"
 #include "dataplane/base/prng.h"
 
 namespace ringroad::control {
 
-struct GossipCounts {
-  std::uint64_t sent = 0, received = 0;  // messages
-  std::uint64_t bytes_sent = 0;
-  std::uint64_t malformed = 0;    // received, and ignored
-  std::uint64_t unsent = 0;       // the driver did not poll, and the queue was full
-  std::uint64_t events_lost = 0;  // likewise
+struct GossipEvent {
+  GossipEventKind kind = GossipEventKind::kJoined;
+  NodeId node;
+  MemberEndpoint endpoint;
+  MemberEndpoint other;  // kReplaced: the endpoint before; kDuplicate: the second machine's
 };
 
 class Gossip {
  public:
   struct Outgoing {
     NodeId to;
-    std::span<const std::byte> bytes;  // at most kGossipBytesMax; until the next call
+    std::vector<std::byte> bytes;  // for on_message() there; it may be lost or late
+  };
+  struct Output {
+    std::vector<Outgoing> messages;
+    std::vector<GossipEvent> events;
   };
 
-  // `self` is 1 to 64.
-  Gossip(NodeId self, std::uint64_t seed, const GossipOptions& options, Nanos now);
+  // `table` outlives it. Each run needs another seed, from the system's randomness.
+  Gossip(NodeTable& table, std::uint64_t seed, const GossipTimers& timers, Nanos now);
 
-  // Its texts have to be labels. Services, load and whom it hears spread within seconds, all else
-  // at once.
-  void set_self(const MemberRecord& record);
-  // Asks that node for the members until it answers. Its own id and members are ignored.
-  void join(NodeId node);
-  // Tells all members. From now on this object only waits for poll().
+  // The table's own record has changed. The peers get it within half a second.
+  void publish();
+  // The next tick tells all peers that this node leaves. It has to be the last one.
   void leave();
+  // `from` is whom the link proved to be the sender. False: the message is malformed.
+  bool on_message(NodeId from, std::span<const std::byte> bytes, Nanos now);
+  // Every tick_interval(). Masks of node_bit(): the peers with a link, and nodes that are known to
+  // live though no record of them can come. These don't fail.
+  Output tick(Nanos now, std::uint64_t links, std::uint64_t vouched_for = 0);
 
-  void on_message(NodeId from, std::span<const std::byte> bytes, Nanos now);
-  void tick(Nanos now);
-  Nanos next_deadline() const;
-
-  std::optional<Outgoing> poll();
-  std::optional<GossipEvent> poll_event() { return table_.poll_event(); }
-
-  // All that are known, this node among them, by ascending id. Who failed or left is known until
-  // GossipOptions::forget_after.
-  std::vector<Member> members() const;
-  // Null if it was never known, or is forgotten. Until the next call.
-  const Member* find(NodeId node) const;
-  // The members that are forgotten, as a mask of node_bit(): who failed, who left, or all.
-  std::uint64_t forgotten(MemberState last) const;
-  std::uint64_t forgotten() const {
-    return forgotten(MemberState::kFailed) | forgotten(MemberState::kLeft);
-  }
-  // 0 is healthy. Timeouts grow with it, since this node is slow or badly connected itself.
+  Nanos tick_interval() const { return tick_interval_; }
+  InstanceId instance() const { return peer_of(table_.self()).run.instance; }
+  // 0 is healthy. It grows to 8 while this node runs late, or hears nobody.
   unsigned health() const { return health_; }
-  GossipCounts counts() const;
 
  private:
-  using Entry = MemberTable::Entry;
-
-  struct Letter {  // a message that poll() writes
-    NodeId to;
-    GossipHeader header;
-    // kNews: all members from this one on, and not only changes.
-    NodeId all_from = kNoNode;
-    NodeId about = kNoNode;    // says what we know of that member
-    bool is_question = false;  // about a suspect: it says nothing else
+  // The latest record of one run of a control process, as it came.
+  struct Run {
+    InstanceId instance;
+    std::uint64_t version = 0;
+    Nanos first, latest;    // when it sent the records that we know
+    bool was_held = false;  // in the table
+    MemberEndpoint endpoint;
+    std::vector<std::byte> fields;
   };
-  struct Probe {
-    NodeId target;
-    std::uint32_t sequence = 0;
-    Nanos help_at;  // when others are asked; kNever once they are
-    Nanos ends;
-    bool is_answered = true;
-    std::uint64_t helpers = 0, nacks = 0;
+  struct Peer {
+    Run run, other;  // the table's; and the one before it, or a second machine's
+    std::optional<GossipEventKind> change;  // kReplaced or kChanged, for the next tick
+    Nanos excused_until;                    // its record is not due before
+    Nanos asked;                            // when we last asked for its record
+    std::uint64_t wanted = 0, owed = 0;     // records that we ask it for, and that it asked us for
+    std::uint64_t digest = 0;               // of its latest message
   };
-  struct Relay {  // a ping for another node; one for each that may ask
-    NodeId target;
-    std::uint32_t sequence = 0, asked_sequence = 0;
-    Nanos nack_at = kNever;
+  // The table at one tick; masks of node_bit().
+  struct Survey {
+    std::uint64_t living = 0;   // other nodes
+    std::uint64_t askable = 0;  // those of them whose own messages of gossip arrive
+    std::uint64_t recent = 0;   // records that are worth passing on
+    std::uint64_t digest = 0;
+    Nanos heard;  // when any node's own record last came
   };
 
-  void wake(Nanos now);
-  bool is_deaf() const;
-  bool has_left() const { return table_.self().member.state == MemberState::kLeft; }
+  Peer& peer_of(NodeId node) { return peers_[node.value - 1u]; }
+  const Peer& peer_of(NodeId node) const { return peers_[node.value - 1u]; }
+  Nanos interval_of(const NodeEntry& entry) const;
+  Nanos due_of(const NodeEntry& entry) const;
 
-  void answer(NodeId from, const GossipHeader& header);
-  void on_ack(NodeId from, const GossipHeader& header);
-  void on_ping_request(NodeId from, const GossipHeader& header);
+  bool take(NodeId from, const GossipRecord& record, Nanos now);
+  bool is_news(const GossipRecord& record, bool is_direct) const;
 
-  void tick_suspects();
-  bool is_due(const Entry& suspect) const;
-  void question(Entry& suspect);
-  void tick_probe();
-  void end_probe();
-  void begin_probe();
-  void ask_helpers();
-  void tick_relays();
-  void tick_news();
-  void tick_retries();
+  Survey survey(Nanos now) const;
+  void excuse(const Survey& survey, Nanos now);
+  std::optional<MemberState> judge(const NodeEntry& entry, const Survey& survey,
+                                   std::uint64_t vouched_for, Nanos now) const;
+  void update(NodeEntry& entry, std::optional<MemberState> state, Nanos now, Output& output);
+  void maybe_ask_for(const NodeEntry& entry, const Survey& survey, Nanos now);
+  void maybe_begin_round(const Survey& survey, std::uint64_t links, Nanos now);
+  void write_messages(const Survey& survey, std::uint64_t links, Nanos now, Output& output);
 
-  void worsen(unsigned by);
-  NodeId next_target() const;
-  // Up to `count` members by chance: alive ones other than `besides`, or all that are live.
-  std::vector<NodeId> choose_alive(std::size_t count, NodeId besides);
-  std::vector<NodeId> choose_live(std::size_t count);
-  std::vector<NodeId> draw(std::vector<NodeId> nodes, std::size_t count);
-
-  void post(const Letter& letter);
-  void ping(NodeId to, std::uint32_t sequence);
-  void write(const Letter& letter, GossipWriter& writer);
-  bool has_to_know(NodeId to) const;
-  std::uint64_t write_news(std::uint64_t written, GossipWriter& writer);
-  void write_refreshed(std::uint64_t written, GossipWriter& writer);
-  void write_all(const Letter& letter, GossipWriter& writer);
-  bool write_entry(const Entry& entry, GossipWriter& writer) const;
-
-  NodeId self_;
-  GossipOptions options_;
+  NodeTable& table_;
+  const GossipTimers timers_;
+  const Nanos interval_, tick_interval_;  // between two own records; between two ticks
   Prng prng_;
-  MemberTable table_;
-  Nanos now_;
-  Nanos heard_;  // when any member last said something
+  std::array<Peer, kNodesMax> peers_;
+  Nanos ticked_, round_begun_, heard_;
+  std::uint64_t links_ = 0;  // at the last tick
+  bool has_news_ = false;    // since the last round, like the next
+  bool has_slept_ = false;
   unsigned health_ = 0;
-  std::uint32_t sequence_;
-  Probe probe_;
-  std::array<Relay, kNodesMax> relays_;
-  std::uint64_t joining_ = 0;  // nodes that have not answered yet
-  std::array<Nanos, kNodesMax> told_all_at_{};
-  Nanos news_at_, retry_at_;
-  std::size_t refreshed_ = 0;  // the index of the record that was sent last without being news
-  std::deque<Letter> letters_;
-  std::array<std::byte, kGossipBytesMax> buffer_;
-  GossipCounts counts_;
 };
 
 }  // namespace ringroad::control

@@ -5,7 +5,7 @@
 
 #include <cstdint>
 
-#include "control/core/cluster_view.h"
+#include "control/core/node_table.h"
 #include "dataplane/base/ids.h"
 
 namespace ringroad::control {
@@ -15,7 +15,7 @@ inline constexpr Nanos kLeaderLinkUp = seconds(10);
 
 // The healthy voter in the preferred zone that hears the most nodes, if this node leads and is not
 // there itself. kNoNode: nothing is to change. `preferred` has bit n-1 for node n.
-NodeId better_leader(const ClusterView& view, std::uint64_t preferred, Nanos now);
+NodeId better_leader(const NodeTable& table, std::uint64_t preferred, Nanos now);
 
 // When to hand leadership over by better_leader(). Whoever gives it back at once, as a node with a
 // slow disk does, is asked less and less often.

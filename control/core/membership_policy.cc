@@ -55,8 +55,8 @@ MembershipStep MembershipPolicy::choose(const MembershipFacts& facts, Nanos now)
     const NodeId node = lowest_of(left);
     if (now - missing_since_[node.value] >= options_.missing_max) return {kRemove, node};
   }
-  const std::uint64_t strangers = facts.candidates & ~facts.voters & ~facts.learners;
-  return strangers == 0 ? MembershipStep{} : MembershipStep{kAddLearner, lowest_of(strangers)};
+  const std::uint64_t outside = facts.candidates & ~facts.voters & ~facts.learners;
+  return outside == 0 ? MembershipStep{} : MembershipStep{kAddLearner, lowest_of(outside)};
 }
 
 }  // namespace ringroad::control

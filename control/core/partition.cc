@@ -11,16 +11,6 @@
 namespace ringroad::control {
 namespace {
 
-bool has_node(std::uint64_t nodes, NodeId node) { return (nodes & node_bit(node)) != 0; }
-
-bool is_node_id(NodeId node) { return node.value >= 1 && node.value <= kNodesMax; }
-
-void for_each_node(std::uint64_t nodes, auto&& visit) {
-  for (; nodes != 0; nodes &= nodes - 1) {
-    visit(NodeId{static_cast<std::uint16_t>(std::countr_zero(nodes) + 1)});
-  }
-}
-
 bool is_majority(std::uint64_t nodes, std::uint64_t voters) {
   return std::popcount(nodes & voters) * 2 > std::popcount(voters);
 }
@@ -85,17 +75,17 @@ void PartitionDetector::Settled<Value>::look(Value now_seen, Nanos now, Nanos se
   since = seen_since;
 }
 
-std::vector<PartitionEvent> PartitionDetector::look(const NetworkSight& sight, Nanos now) {
+std::vector<PartitionEvent> PartitionDetector::look(const NodeTable& table, DetectorKind kind,
+                                                    Nanos now) {
   using enum PartitionEvent::Kind;
-  std::ranges::fill(rows_, Row{});
-  if (options_.kind != DetectorKind::kGossip) read_heartbeats(sight, now);
-  if (options_.kind != DetectorKind::kHeartbeat) read_gossip(sight);
+  const std::uint64_t members = table.mask_of(&NodeEntry::is_configured);
+  read_rows(table, kind, members, now);
   find_links();
-  const std::uint64_t side = find_side();
-  look_at_nodes(sight.members, side, now);
+  const std::uint64_t side = find_side(table.self());
+  look_at_nodes(members, side, now);
   look_at_cuts(side, now);
 
-  const NetworkShape before = std::exchange(shape_, make_shape(sight));
+  const NetworkShape before = std::exchange(shape_, make_shape(members, table.voters()));
   std::vector<PartitionEvent> events;
   if (shape_.has_partition() != before.has_partition()) {
     events.push_back(shape_.has_partition()
@@ -111,34 +101,16 @@ std::vector<PartitionEvent> PartitionDetector::look(const NetworkSight& sight, N
   return events;
 }
 
-void PartitionDetector::read_heartbeats(const NetworkSight& sight, Nanos now) {
-  for (const HeartbeatSight& heartbeat : sight.heartbeats) {
-    if (!is_node_id(heartbeat.observer) || now - heartbeat.told >= options_.fresh) continue;
-    rows_[heartbeat.observer.value] = {
-        .is_known = true,
-        .links = heartbeat.links & sight.members,
-        .hears = (heartbeat.links | heartbeat.hears) & sight.members};
-  }
-}
-
-// Links are known best by those who have them. Gossip adds which nodes are heard without a link.
-void PartitionDetector::read_gossip(const NetworkSight& sight) {
-  using enum GossipSight::State;
-  std::uint64_t with_heartbeat = 0;
-  for_each_node(sight.members, [&](NodeId node) {
-    if (rows_[node.value].is_known) with_heartbeat |= node_bit(node);
-  });
-  for (const GossipSight& told : sight.gossip) {
-    if (!is_node_id(told.observer) || !is_node_id(told.subject)) continue;
-    if (told.observer == told.subject || !has_node(sight.members, told.subject)) continue;
-    Row& row = rows_[told.observer.value];
-    const bool is_gossip_alone = !has_node(with_heartbeat, told.observer);
-    row.is_known = true;
-    // A suspect may refute that.
-    if (told.state == kAlive || (told.state == kSuspect && is_gossip_alone)) {
-      row.hears |= node_bit(told.subject);
-      if (is_gossip_alone) row.links |= node_bit(told.subject);
-    }
+void PartitionDetector::read_rows(const NodeTable& table, DetectorKind kind, std::uint64_t members,
+                                  Nanos now) {
+  const std::uint64_t audible =
+      kind == DetectorKind::kGossip ? members & ~table.gone_for(Nanos{}, now) : members;
+  std::ranges::fill(rows_, Row{});
+  for (const NodeEntry& entry : table.nodes()) {
+    if (!entry.is_fresh(now) || (kind == DetectorKind::kHeartbeat && !entry.is_direct())) continue;
+    const std::uint64_t hears = entry.record.hears & audible;
+    rows_[entry.node.value] = {
+        .is_known = true, .links = entry.record.summary->links_up & hears, .hears = hears};
   }
 }
 
@@ -154,8 +126,8 @@ void PartitionDetector::find_links() {
 }
 
 // All nodes that links lead to, this one first.
-std::uint64_t PartitionDetector::find_side() const {
-  std::uint64_t side = node_bit(self_);
+std::uint64_t PartitionDetector::find_side(NodeId self) const {
+  std::uint64_t side = node_bit(self);
   for (std::uint64_t fresh = side; fresh != 0;) {
     std::uint64_t found = 0;
     for_each_node(fresh, [&](NodeId from) { found |= rows_[from.value].linked; });
@@ -177,7 +149,7 @@ void PartitionDetector::look_at_nodes(std::uint64_t members, std::uint64_t side,
     const Reach reach = has_node(side, node)    ? Reach::kReached
                         : has_node(heard, node) ? Reach::kHeard
                                                 : Reach::kSilent;
-    reach_[id].look(reach, now, options_.settles);
+    reach_[id].look(reach, now, settles_);
   }
 }
 
@@ -196,7 +168,7 @@ void PartitionDetector::look_at_cuts(std::uint64_t side, Nanos now) {
       const Hearing hearing = hearing_of(a, b);
       const auto known = cuts_.find({a, b});
       if (known == cuts_.end() && hearing == Hearing{}) return;
-      cuts_[{a, b}].look(hearing, now, options_.settles);
+      cuts_[{a, b}].look(hearing, now, settles_);
     });
   });
   std::erase_if(cuts_, [&](const auto& cut) {
@@ -215,10 +187,10 @@ std::uint64_t PartitionDetector::bridges_of(NodeId a, NodeId b, std::uint64_t si
   return bridges;
 }
 
-NetworkShape PartitionDetector::make_shape(const NetworkSight& sight) const {
+NetworkShape PartitionDetector::make_shape(std::uint64_t members, std::uint64_t voters) const {
   NetworkSide sides[] = {
       {.reach = Reach::kReached}, {.reach = Reach::kHeard}, {.reach = Reach::kSilent}};
-  for_each_node(sight.members, [&](NodeId node) {
+  for_each_node(members, [&](NodeId node) {
     const Settled<Reach>& reach = reach_[node.value];
     NetworkSide& side = sides[static_cast<std::size_t>(reach.value)];
     const bool is_first = side.nodes == 0;
@@ -231,12 +203,12 @@ NetworkShape PartitionDetector::make_shape(const NetworkSight& sight) const {
 
   NetworkShape shape;
   const std::uint64_t ours = sides[0].nodes;
-  const bool has_quorum = is_majority(ours, sight.voters);
+  const bool has_quorum = is_majority(ours, voters);
   for (NetworkSide& side : sides) {
     if (side.nodes == 0) continue;
     // Lost nodes may have lost each other too, so a majority of them is no quorum for certain.
-    const bool may_have_quorum = !has_quorum && is_majority(side.nodes, sight.voters);
-    if (sight.voters != 0) {
+    const bool may_have_quorum = !has_quorum && is_majority(side.nodes, voters);
+    if (voters != 0) {
       side.quorum = side.reach == Reach::kReached ? (has_quorum ? Quorum::kYes : Quorum::kNo)
                     : may_have_quorum             ? Quorum::kUnknown
                                                   : Quorum::kNo;

@@ -1,54 +1,32 @@
 // Partitions of the cluster, as one node knows them: its own side of the network, the nodes beyond
 // it, and the links that are cut within it.
 //
-// There are two sources. Heartbeats: control processes tell each other once a second which links
-// are up. Gossip: who has heard whom, passed on from node to node. Each detector uses one, or both.
+// Each node's record says whom it hears and to whom it has links. The DetectorKind says which count:
+//
+//   heartbeat  records that came from their nodes themselves
+//   gossip     all records, and a node whose control process has failed or left is not heard
+//   hybrid     all records
 //
 // A node that nobody on this side hears may be down, or on another side: nobody here can tell, and
 // the detector does not claim to. If its frames still arrive, it lives and the network is cut.
 //
-// A change counts once it has held for Options::settles, since nodes do not notice it all at once.
+// A change counts once it has held for a while, since nodes do not notice it all at once.
 //
 // Pure. Masks have bit n-1 for node n (node_bit).
 #pragma once
 
 #include <cstdint>
 #include <map>
-#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "control/core/summary.h"
+#include "control/core/node_table.h"
 #include "dataplane/base/detector_kind.h"
 #include "dataplane/base/ids.h"
 #include "dataplane/base/limits.h"
 
 namespace ringroad::control {
-
-// One node's opinion of another, by gossip.
-struct GossipSight {
-  enum class State : std::uint8_t { kAlive, kSuspect, kDead };
-  NodeId observer;
-  NodeId subject;
-  State state = State::kAlive;
-  Nanos since;  // of `state`
-};
-
-// A control process's report on its own links.
-struct HeartbeatSight {
-  NodeId observer;
-  std::uint64_t links = 0;  // up, so that both ends hear each other
-  std::uint64_t hears = 0;  // frames arrive from these, with a link or without
-  Nanos told;
-};
-
-struct NetworkSight {
-  std::uint64_t members = 0;  // this node among them
-  std::uint64_t voters = 0;   // of consensus; 0: there are none, or they are not known
-  std::span<const HeartbeatSight> heartbeats;  // this node's own is the first
-  std::span<const GossipSight> gossip;
-};
 
 enum class Reach : std::uint8_t {
   kReached,  // on this node's side
@@ -106,16 +84,11 @@ const char* partition_event_name(PartitionEvent::Kind kind);  // "partition_bega
 
 class PartitionDetector {
  public:
-  struct Options {
-    DetectorKind kind = DetectorKind::kHybrid;
-    Nanos settles = seconds(3);
-    Nanos fresh = seconds(5);  // how long a heartbeat's word is believed
-  };
-  PartitionDetector(NodeId self, Options options) : self_(self), options_(options) {}
+  // `settles`: how long a change has to hold.
+  explicit PartitionDetector(Nanos settles) : settles_(settles) {}
 
-  void set_kind(DetectorKind kind) { options_.kind = kind; }
   // Once a second. Returns the partitions that began or ended since the last call.
-  std::vector<PartitionEvent> look(const NetworkSight& sight, Nanos now);
+  std::vector<PartitionEvent> look(const NodeTable& table, DetectorKind kind, Nanos now);
   const NetworkShape& shape() const { return shape_; }
 
  private:
@@ -139,18 +112,16 @@ class PartitionDetector {
   };
   using Pair = std::pair<NodeId, NodeId>;
 
-  void read_heartbeats(const NetworkSight& sight, Nanos now);
-  void read_gossip(const NetworkSight& sight);
+  void read_rows(const NodeTable& table, DetectorKind kind, std::uint64_t members, Nanos now);
   void find_links();
-  std::uint64_t find_side() const;
+  std::uint64_t find_side(NodeId self) const;
   Hearing hearing_of(NodeId a, NodeId b) const;
   void look_at_nodes(std::uint64_t members, std::uint64_t side, Nanos now);
   void look_at_cuts(std::uint64_t side, Nanos now);
-  NetworkShape make_shape(const NetworkSight& sight) const;
+  NetworkShape make_shape(std::uint64_t members, std::uint64_t voters) const;
   std::uint64_t bridges_of(NodeId a, NodeId b, std::uint64_t side) const;
 
-  NodeId self_;
-  Options options_;
+  Nanos settles_;
   Row rows_[kNodesMax + 1];
   Settled<Reach> reach_[kNodesMax + 1];
   std::map<Pair, Settled<Hearing>> cuts_;  // of those that are cut, or were until now

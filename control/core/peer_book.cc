@@ -11,7 +11,7 @@ namespace ringroad::control {
 namespace {
 
 // Fewer might have been on their way when the later instance began.
-constexpr int kBeaconsOfARival = 2;
+constexpr int kBeaconsOfADuplicate = 2;
 constexpr Nanos kBeaconIntervalMax = seconds(30), kBeaconIntervalMaxAlone = seconds(8);
 
 auto told_by(const Beacon& beacon) {
@@ -142,7 +142,7 @@ bool PeerBook::note_instance(const Beacon& beacon, Nanos now) {
   if (at == all.begin()) return beacon.node != self_;
   Instance& first = all.front();
   const bool is_successor = at->first_ms > first.first_ms && at->last_ms > first.last_ms;
-  if (beacon.node != self_ && (is_successor || now - first.heard > kRivalLasts)) {
+  if (beacon.node != self_ && (is_successor || now - first.heard > kDuplicateLasts)) {
     first.unexplained = at->unexplained = 0;
     std::rotate(all.begin(), at, at + 1);
     return true;
@@ -183,23 +183,23 @@ bool PeerBook::forget(Nanos silence_max, std::uint64_t links_up, Nanos now) {
 }
 
 // The text does not depend on which of the two was known first.
-std::string describe(const Rivals& rivals, NodeId self) {
-  const auto [low, high] = std::minmax(rivals.address, rivals.other);
-  const std::string who = rivals.node == self
-                              ? absl::StrCat("another live machine, at ", to_string(rivals.other),
-                                             ", is node ", rivals.node.value, " too")
-                              : absl::StrCat("two live machines are node ", rivals.node.value,
+std::string describe(const DuplicateId& duplicate, NodeId self) {
+  const auto [low, high] = std::minmax(duplicate.address, duplicate.other);
+  const std::string who = duplicate.node == self
+                              ? absl::StrCat("another live machine, at ", to_string(duplicate.other),
+                                             ", is node ", duplicate.node.value, " too")
+                              : absl::StrCat("two live machines are node ", duplicate.node.value,
                                              ", at ", to_string(low), " and ", to_string(high));
   return absl::StrCat(who, "; mend: give one of them another /local_node/node_id");
 }
 
-std::vector<Rivals> PeerBook::rivals(Nanos now) const {
-  std::vector<Rivals> found;
+std::vector<DuplicateId> PeerBook::duplicates(Nanos now) const {
+  std::vector<DuplicateId> found;
   for (const auto& [node, all] : instances_) {
     const auto other = std::ranges::find_if(all, [&](const Instance& instance) {
-      return instance.unexplained >= kBeaconsOfARival && now - instance.heard <= kRivalLasts;
+      return instance.unexplained >= kBeaconsOfADuplicate && now - instance.heard <= kDuplicateLasts;
     });
-    if (other == all.end() || now - all.front().heard > kRivalLasts) continue;
+    if (other == all.end() || now - all.front().heard > kDuplicateLasts) continue;
     found.push_back({.node = node, .address = all.front().address, .other = other->address});
   }
   return found;

@@ -67,13 +67,13 @@ struct DiscoveredPeer {
 };
 
 // Two live machines with one id.
-struct Rivals {
+struct DuplicateId {
   NodeId node;
   IpAddress address;  // "::" of this node itself
   IpAddress other;
 };
 // The problem as text for people at node `self`, with its fix.
-std::string describe(const Rivals& rivals, NodeId self);
+std::string describe(const DuplicateId& duplicate, NodeId self);
 
 struct PeerBookOptions {
   bool is_signed = true;      // else beacons prove nothing
@@ -84,7 +84,7 @@ class PeerBook {
  public:
   static constexpr std::uint64_t kClockToleranceMs = 300'000;
   static constexpr Nanos kAnswerInterval = milliseconds(900);  // a node
-  static constexpr Nanos kRivalLasts = seconds(300);
+  static constexpr Nanos kDuplicateLasts = seconds(300);
   static constexpr Nanos kHoldsFor = seconds(10);
   static constexpr std::size_t kInstancesMax = 4;
 
@@ -116,7 +116,7 @@ class PeerBook {
   bool forget(Nanos silence_max, std::uint64_t links_up, Nanos now);
 
   const std::map<NodeId, DiscoveredPeer>& peers() const { return peers_; }
-  std::vector<Rivals> rivals(Nanos now) const;
+  std::vector<DuplicateId> duplicates(Nanos now) const;
 
  private:
   struct Instance {

@@ -35,14 +35,14 @@ std::string describe_restart(const std::string& processes,
 
 class Finder {
  public:
-  Finder(const ClusterView& view, const LocalFacts& local, Nanos now)
-      : view_(view), local_(local), now_(now) {}
+  Finder(const NodeTable& table, const LocalFacts& local, Nanos now)
+      : table_(table), local_(local), now_(now) {}
 
   std::vector<Problem> find() {
     find_local();
-    find_certificate(view_.self());
-    for (const NodeView& node : view_.nodes()) {
-      if (node.node != view_.self()) find_remote(node);
+    find_certificate(table_.self());
+    for (const NodeEntry& node : table_.nodes()) {
+      if (node.node != table_.self()) find_remote(node);
     }
     return std::move(problems_);
   }
@@ -62,7 +62,7 @@ class Finder {
   }
 
   void find_local() {
-    const NodeId self = view_.self();
+    const NodeId self = table_.self();
     if (!local_.audit_fault.empty()) {
       add(kWarning, kNode, self, kNoNode, local_.audit_fault, {at_node("config show", self)});
     }
@@ -100,10 +100,10 @@ class Finder {
       unclaimed(self, absl::StrFormat("%.0f messages", local_.unclaimed_per_second));
     }
     if (local_.drops_per_second >= 1) {
-      const bool is_stranger = local_.drop_reason == "source";
+      const bool is_unknown_source = local_.drop_reason == "source";
       drops(self, absl::StrFormat("%.0f packets a second are dropped, most as: %s%s",
                                   local_.drops_per_second, local_.drop_reason,
-                                  is_stranger ? " (of a machine that is no peer, or of a second "
+                                  is_unknown_source ? " (of a machine that is no peer, or of a second "
                                                 "one with the id of a peer)"
                                               : ""));
     }
@@ -219,22 +219,22 @@ class Finder {
     }
   }
 
-  void find_remote(const NodeView& node) {
+  void find_remote(const NodeEntry& node) {
     if (!local_.attached || local_.still_for > Nanos{} || !node.link_up) return;
     if (!node.is_fresh(now_)) return silent(node);
-    const Summary& summary = *node.summary;
+    const Summary& summary = *node.record.summary;
     if ((summary.problems & kProblemPortDown) != 0) port_down(node.node, "");
-    for (const NodeView& peer : view_.nodes()) {
+    for (const NodeEntry& peer : table_.nodes()) {
       if (peer.node == node.node) continue;
       if ((summary.links_waiting & node_bit(peer.node)) != 0) {
         waits(node.node, peer.node, absl::StrFormat("messages wait for node %d", peer.node.value),
               std::nullopt);
       }
       // A link between two other nodes is reported once: by its lower end, if that one reports.
-      const bool told_by_peer = peer.is_fresh(now_) && peer.node < node.node &&
-                                peer.node != view_.self() &&
-                                (peer.summary->links_up & node_bit(node.node)) == 0;
-      if (peer.node == view_.self() || told_by_peer || is_down(peer.node)) continue;
+      const bool told_by_peer = peer.link_up && peer.is_fresh(now_) && peer.node < node.node &&
+                                peer.node != table_.self() &&
+                                (peer.record.summary->links_up & node_bit(node.node)) == 0;
+      if (peer.node == table_.self() || told_by_peer || is_down(peer.node)) continue;
       if ((summary.links_up & node_bit(peer.node)) == 0) {
         link_down(node.node, peer.node, std::nullopt);
       }
@@ -255,26 +255,26 @@ class Finder {
   }
 
   bool is_down(NodeId node) const {
-    const NodeView* view = view_.find(node);
-    return view != nullptr && view->state == NodeState::kDown;
+    const NodeEntry* entry = table_.find(node);
+    return entry != nullptr && entry->state == NodeState::kDown;
   }
 
   // Whether a program there is known to read nothing, or too slowly.
   bool has_unread(NodeId node) const {
-    if (node == view_.self()) return local_.unread || !local_.slow_programs.empty();
-    const NodeView* view = view_.find(node);
-    return view != nullptr && view->is_fresh(now_) &&
-           (view->summary->problems & (kProblemUnread | kProblemSlowReader)) != 0;
+    if (node == table_.self()) return local_.unread || !local_.slow_programs.empty();
+    const NodeEntry* entry = table_.find(node);
+    return entry != nullptr && entry->is_fresh(now_) &&
+           (entry->record.summary->problems & (kProblemUnread | kProblemSlowReader)) != 0;
   }
 
   // Nodes that may hear a node that we do not, but report nothing. Their control process is dead,
   // or only we are cut off from them. A node that is down itself is reported as such.
   std::vector<NodeId> silent_witnesses(NodeId node) const {
     std::vector<NodeId> silent;
-    for (const NodeView& view : view_.nodes()) {
-      const bool is_other = view.node != node && view.node != view_.self();
-      if (is_other && !view.is_fresh(now_) && view.state != NodeState::kDown) {
-        silent.push_back(view.node);
+    for (const NodeEntry& entry : table_.nodes()) {
+      const bool is_other = entry.node != node && entry.node != table_.self();
+      if (is_other && !entry.is_fresh(now_) && entry.state != NodeState::kDown) {
+        silent.push_back(entry.node);
       }
     }
     return silent;
@@ -317,9 +317,9 @@ class Finder {
                                 ? absl::StrCat("node ", silent.front().value, " tells nothing")
                                 : absl::StrCat(silent.size(), " others tell nothing");
     add(kWrong, kLink, node, kNoNode,
-        absl::StrCat("not heard by node ", view_.self().value, " for ", describe_age(age), ", and ",
+        absl::StrCat("not heard by node ", table_.self().value, " for ", describe_age(age), ", and ",
                      who, ": whether it is down, or only a link to it, is not known"),
-        {show_link(view_.self(), node), at_node("doctor", node)});
+        {show_link(table_.self(), node), at_node("doctor", node)});
   }
 
   void alone(NodeId self) {
@@ -342,9 +342,9 @@ class Finder {
       add(kWrong, kLink, node, peer, absl::StrCat(text, ": ", reason), {show_link(node, peer)});
       return;
     }
-    if (const NodeId witness = view_.witness(peer, node, now_); witness != kNoNode) {
+    if (const NodeId witness = table_.witness(peer, node, now_); witness != kNoNode) {
       absl::StrAppend(&text, "; node ", witness.value, " sees node ", peer.value);
-    } else if (node == view_.self() && silent_witnesses(peer).empty()) {
+    } else if (node == table_.self() && silent_witnesses(peer).empty()) {
       absl::StrAppend(&text, "; nobody else sees node ", peer.value);
     }
     // Until the other nodes have reported whether they miss the peer too, the fault may be at the
@@ -363,9 +363,9 @@ class Finder {
         {show_link(node, peer), at_node("config show", peer)});
   }
 
-  void silent(const NodeView& node) {
-    const Nanos since = node.summary ? std::max(node.told, node.link_since) : node.link_since;
-    if (now_ - since < ClusterView::kFresh) return;  // it may have begun only now
+  void silent(const NodeEntry& node) {
+    const Nanos since = node.record.summary ? std::max(node.told, node.link_since) : node.link_since;
+    if (now_ - since < NodeTable::kFresh) return;  // it may have begun only now
     add(kWrong, kNode, node.node, kNoNode,
         absl::StrCat("its link is up, but its control process has told nothing for ",
                      describe_age(now_ - since), ": is ringroad-control running there?"),
@@ -383,8 +383,8 @@ class Finder {
   // the peer had time to report, nor if it reports nothing.
   void waits(NodeId node, NodeId peer, const std::string& what, std::optional<int> looks) {
     if (has_unread(peer)) return;
-    const NodeView* view = view_.find(peer);
-    const bool has_told = view != nullptr && view->is_fresh(now_);
+    const NodeEntry* entry = table_.find(peer);
+    const bool has_told = entry != nullptr && entry->is_fresh(now_);
     const bool is_link = has_told && looks && *looks >= kLooksUntilTold;
     add(kWarning, kLink, node, peer,
         absl::StrCat(what, ": the link does not carry them fast enough, ",
@@ -476,7 +476,7 @@ class Finder {
         {at_node("port show", node), at_node("node show", node)});
   }
 
-  const ClusterView& view_;
+  const NodeTable& table_;
   const LocalFacts& local_;
   Nanos now_;
   std::vector<Problem> problems_;
@@ -521,8 +521,8 @@ bool are_buffers_low(std::uint32_t buffers, std::uint32_t buffers_free) {
   return buffers > 0 && buffers_free < buffers / 20;
 }
 
-std::vector<Problem> find_problems(const ClusterView& view, const LocalFacts& local, Nanos now) {
-  return Finder(view, local, now).find();
+std::vector<Problem> find_problems(const NodeTable& table, const LocalFacts& local, Nanos now) {
+  return Finder(table, local, now).find();
 }
 
 std::string describe_age(Nanos age) {

@@ -6,7 +6,7 @@
 // is blamed for waiting for it. Nothing is claimed that is not known: a silent node may know
 // better.
 //
-// Pure: the caller passes the state of this node, and the cluster view has that of the others.
+// Pure: the caller passes the state of this node, and the table has that of the others.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "control/core/certificate_facts.h"
-#include "control/core/cluster_view.h"
+#include "control/core/node_table.h"
 #include "control/core/consensus_trouble.h"
 #include "control/core/partition.h"
 #include "control/core/rates.h"
@@ -114,7 +114,7 @@ bool are_buffers_low(std::uint32_t buffers, std::uint32_t buffers_free);
 bool concerns(const Problem& problem, NodeId self);
 
 // The gravest first.
-std::vector<Problem> find_problems(const ClusterView& view, const LocalFacts& local, Nanos now);
+std::vector<Problem> find_problems(const NodeTable& table, const LocalFacts& local, Nanos now);
 
 // "38 s", "12 min", "3 h", "2 d"
 std::string describe_age(Nanos age);

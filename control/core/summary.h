@@ -1,29 +1,10 @@
-// A node's summary, which its control process sends to all others once a second: a fixed,
-// little-endian struct, one message of the system's type kSystemControl.
-//
-//   offset  size
-//        0    10  head (letter_head.h), "RRCS"
-//       10     2  problems, a mask of kProblem...
-//       12     4  applications attached
-//       16     8  links up, bit n-1 for node n
-//       24     8  links whose messages wait for the peer's programs, likewise
-//       32     2  links configured
-//       34     2  its part in consensus, a ConsensusPart
-//       36     4  packets dropped as malformed or for want of buffers, a second
-//       40     8  messages sent, a thousandth of one a second
-//       48     8  messages received, likewise
-//       56     8  round-trip p99 in nanoseconds; 0: not known
-//       64     8  uptime of the dataplane in milliseconds
-//       72     8  version of the sender's configuration
-//
-// Pure. Input from other nodes is hostile: decode() refuses values out of range.
+// How a node is: its problems, links and rates. It is a field of the node's record. Pure.
 #pragma once
 
-#include <array>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <span>
 
 #include "dataplane/base/ids.h"
 
@@ -62,33 +43,37 @@ enum class ConsensusPart : std::uint16_t {
   kDrained,
   kStopped,  // it takes part no more: what it wrote, or is to apply, failed
 };
-const char* consensus_part_name(ConsensusPart part);  // "follower"; of none: "-"
+constexpr const char* consensus_part_name(ConsensusPart part) {
+  constexpr const char* kNames[] = {"-", "follower", "learner", "leader", "drained", "stopped"};
+  return kNames[static_cast<std::size_t>(part)];
+}
 
 struct Summary {
   NodeId node;
-  std::uint16_t problems = 0;
+  std::uint16_t problems = 0;  // a mask of kProblem...
   std::uint32_t applications = 0;
   std::uint64_t links_up = 0;
-  std::uint64_t links_waiting = 0;
+  std::uint64_t links_waiting = 0;  // whose messages wait for the peer's programs
   std::uint16_t links_configured = 0;
   ConsensusPart consensus = ConsensusPart::kNone;
-  std::uint32_t drops_per_second = 0;
+  std::uint32_t drops_per_second = 0;  // packets: malformed, or for want of buffers
   double messages_sent_per_second = 0;
   double messages_received_per_second = 0;
   std::optional<Nanos> round_trip_p99;
-  Nanos uptime;
+  Nanos uptime;  // of the dataplane
   std::uint64_t config_version = 0;
 
   bool operator==(const Summary&) const = default;
 };
 
-inline constexpr std::size_t kSummaryBytes = 80;
-
-std::array<std::byte, kSummaryBytes> encode(const Summary& summary);
-
-// Nothing when it is no summary of `from`, of a version we know.
-std::optional<Summary> decode_summary(NodeId from, std::span<const std::byte> bytes);
-
+// A set of nodes is a mask, with bit n-1 for node n.
+inline constexpr std::uint64_t kEveryNode = ~std::uint64_t{0};
 constexpr std::uint64_t node_bit(NodeId node) { return std::uint64_t{1} << (node.value - 1); }
+constexpr bool has_node(std::uint64_t nodes, NodeId node) { return (nodes & node_bit(node)) != 0; }
+void for_each_node(std::uint64_t nodes, auto&& visit) {
+  for (; nodes != 0; nodes &= nodes - 1) {
+    visit(NodeId{static_cast<std::uint16_t>(std::countr_zero(nodes) + 1)});
+  }
+}
 
 }  // namespace ringroad::control

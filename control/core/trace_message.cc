@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <cstring>
 
-#include "control/core/letter_head.h"
+#include "control/core/message_head.h"
 
 namespace ringroad::control {
 namespace {
 
-constexpr std::uint32_t kLetterMagic = 0x4c54'5252;  // "RRTL"
-constexpr std::size_t kLetterHeadBytes = 32;
+constexpr std::uint32_t kTraceMagic = 0x4c54'5252;  // "RRTL"
+constexpr std::size_t kTraceHeadBytes = 32;
 constexpr std::int64_t kTimeMost = std::int64_t{1} << 60;  // differences don't overflow
 
 bool has_right_times(const TraceRecord& record) {
@@ -21,7 +21,7 @@ bool has_right_times(const TraceRecord& record) {
 // `number` stands for one of two fields.
 template <typename C, Coded<TraceMessage> L>
 void code_head(C& c, L& message, auto& number) {
-  code_constant(c, kLetterMagic);
+  code_constant(c, kTraceMagic);
   code_constant<std::uint16_t>(c, 1);
   auto kind = static_cast<std::uint16_t>(message.kind);
   c.number(kind);
@@ -37,7 +37,7 @@ void code_head(C& c, L& message, auto& number) {
 std::vector<std::byte> encode(const TraceMessage& message) {
   RR_CHECK(message.records.size() <= kTraceMessageRecordsMax);
   const auto records = std::as_bytes(std::span(message.records));
-  std::vector<std::byte> bytes(kLetterHeadBytes + records.size());
+  std::vector<std::byte> bytes(kTraceHeadBytes + records.size());
   Writer writer(bytes);
   const auto count = static_cast<std::uint32_t>(message.records.size());
   code_head(writer, message, message.kind == TraceMessage::Kind::kAsk ? message.every : count);

@@ -444,8 +444,8 @@ std::string Discovery::silence_of_addresses(Nanos now) const {
 
 std::vector<std::string> Discovery::problems(Nanos now) const {
   std::vector<std::string> problems;
-  for (const Rivals& rivals : book_.rivals(now)) {
-    problems.push_back(describe(rivals, config_.local_node.node_id));
+  for (const DuplicateId& duplicate : book_.duplicates(now)) {
+    problems.push_back(describe(duplicate, config_.local_node.node_id));
   }
   if (!is_on()) return problems;
   for (std::string& conflict : desired_peers(config_, book_).conflicts) {

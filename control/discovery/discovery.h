@@ -58,7 +58,7 @@ class Discovery {
   // Once a second while a dataplane runs, with all links that are up.
   void tick(Nanos now, std::span<const PeerLink> links);
   void on_datagram(const IpAddress& from, std::span<const std::byte> datagram, Nanos now);
-  // Asks whether a machine there runs as this same node. If so, rivals() has it after two answers.
+  // Asks whether a machine there runs as this same node. If so, duplicates() has it after two answers.
   void greet(const IpAddress& address, bool wants_answer = true);
 
   bool is_on() const { return config_.discovery.is_on(); }
@@ -75,7 +75,7 @@ class Discovery {
   NodeConfig with_peers(const NodeConfig& config) const;
   // Null: it was not heard.
   const DiscoveredPeer* find(NodeId node) const;
-  std::vector<Rivals> rivals(Nanos now) const { return book_.rivals(now); }
+  std::vector<DuplicateId> duplicates(Nanos now) const { return book_.duplicates(now); }
   // Problems that people have to fix, a sentence each.
   std::vector<std::string> problems(Nanos now) const;
   DiscoveryCounts counts() const;

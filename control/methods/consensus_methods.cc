@@ -150,7 +150,7 @@ Json bytes_or_null(std::uint64_t bytes, const ConsensusTrouble& trouble) {
 }
 
 // What lies behind the problems that cluster.status names, and whom the leader sends a snapshot.
-void add_trouble(const ConsensusTrouble& trouble, const ClusterView& view, Json& result) {
+void add_trouble(const ConsensusTrouble& trouble, const NodeTable& table, Json& result) {
   result["entries_behind"] = trouble.entries_behind;
   result["behind_seconds"] = seconds_of(trouble.behind_for);
   result["leader_changes_in_a_minute"] = trouble.leader_changes;
@@ -160,8 +160,8 @@ void add_trouble(const ConsensusTrouble& trouble, const ClusterView& view, Json&
   result["change_waits_seconds"] = seconds_of(trouble.change_waits_for);
   for (Json& member : result["members"]) {
     const NodeId id{member["node_id"].get<std::uint16_t>()};
-    const NodeView* node = view.find(id);
-    const ConsensusTrouble its = id == view.self() ? trouble
+    const NodeEntry* node = table.find(id);
+    const ConsensusTrouble its = id == table.self() ? trouble
                                  : node == nullptr ? ConsensusTrouble{}
                                                    : node->trouble_at(monotonic_now());
     member["snapshot_received_bytes"] = bytes_or_null(its.arriving_bytes, its);
@@ -335,11 +335,11 @@ Result with(RegistryCall& call, const Json& params) {
 }
 
 // A drained node hands leadership over again at once. What nodes tell may be some seconds old.
-std::string refuses_to_lead(const ClusterView& view, const Json& params) {
+std::string refuses_to_lead(const NodeTable& table, const Json& params) {
   const auto id = params.at("node_id").get<std::uint16_t>();
-  const NodeView* node = view.find(NodeId{id});
+  const NodeEntry* node = table.find(NodeId{id});
   const bool is_drained = node != nullptr && node->is_fresh(monotonic_now()) &&
-                          node->summary->consensus == ConsensusPart::kDrained;
+                          node->record.summary->consensus == ConsensusPart::kDrained;
   if (!is_drained) return "";
   return absl::StrCat("node ", id, " is drained, and would hand leadership over again; mend: ",
                       "ringroad node undrain ", id);

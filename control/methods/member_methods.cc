@@ -23,30 +23,29 @@ Json member_json(NodeId node, const std::string& name, const std::string& zone,
 }
 
 // The nodes that are configured or have a link, and those that gossip tells of.
-std::vector<Json> all_members(const NodeConfig& config, const Gossip& gossip) {
+std::vector<Json> all_members(const NodeConfig& config, const NodeTable& table, Nanos now) {
   const LocalNodeConfig& local = config.local_node;
   std::vector<Json> members = {member_json(local.node_id, local.name, local.zone,
                                            local.bind_address, local.bind_port, true)};
   for (const PeerConfig& peer : config.cluster_nodes) {
     members.push_back(member_json(peer.node_id, peer.name, peer.zone, peer.address, peer.port));
   }
-  for (const Member& member : gossip.members()) {
-    const auto is_it = [&](const Json& known) { return known["node_id"] == member.node.value; };
-    if (std::ranges::any_of(members, is_it)) continue;
-    const MemberRecord& record = member.record;
-    members.push_back(member_json(member.node, record.name, record.zone, record.endpoint.address,
-                                  record.endpoint.port));
+  for (const NodeEntry& entry : table.entries()) {
+    if (entry.is_configured || !entry.is_listed(now)) continue;
+    const NodeIdentity& told = entry.record.identity;
+    members.push_back(
+        member_json(entry.node, told.name, told.zone, told.endpoint.address, told.endpoint.port));
   }
   std::ranges::sort(members, {}, [](const Json& member) { return member["node_id"].get<int>(); });
   return members;
 }
 
 // The member's description of itself. Null values: nothing was heard of it.
-void add_own_word(const Member* told, Json& member) {
+void add_own_word(const NodeEntry* told, Json& member) {
   for (const char* key : {"region", "version", "services", "load"}) member[key] = nullptr;
   if (told == nullptr) return;
-  member["region"] = told->record.region;
-  member["version"] = told->record.version;
+  member["region"] = told->record.identity.region;
+  member["version"] = told->record.identity.version;
   member["services"] = told->record.services;
   member["load"] = told->record.load / 1'000.0;
 }
@@ -54,7 +53,7 @@ void add_own_word(const Member* told, Json& member) {
 RpcResult members(MethodParts& parts, const Json&) {
   const Nanos now = monotonic_now();
   const NodeConfig& config = parts.state.config();
-  std::vector<Json> members = all_members(config, parts.gossip.gossip());
+  std::vector<Json> members = all_members(config, parts.state.table(), now);
   const std::vector<PeerConfig>& listed = parts.configuration.running().cluster_nodes;
   for (Json& member : members) {
     const NodeId node{member["node_id"].get<std::uint16_t>()};
@@ -69,11 +68,12 @@ RpcResult members(MethodParts& parts, const Json&) {
       for (const std::string& name : seen_by_names(heard->means)) seen_by.push_back(name);
     }
     // Without a dataplane that moves, gossip stands still.
-    const Member* const told = parts.state.is_live() ? parts.gossip.gossip().find(node) : nullptr;
-    if (told != nullptr && node != parts.state.view().self()) seen_by.push_back("gossip");
+    const NodeEntry& entry = parts.state.table().at(node);
+    const NodeEntry* const told = parts.state.is_live() && entry.is_listed(now) ? &entry : nullptr;
+    if (told != nullptr && node != parts.state.table().self()) seen_by.push_back("gossip");
     member["seen_by"] = std::move(seen_by);
-    member["gossip"] = told == nullptr ? Json() : Json(member_state_name(told->state));
-    member["gossip_seconds"] = told == nullptr ? Json() : Json(seconds_of(now - told->since));
+    member["gossip"] = told == nullptr ? Json() : Json(member_state_name(*told->member));
+    member["gossip_seconds"] = told == nullptr ? Json() : Json(seconds_of(now - told->member_since));
     add_own_word(told, member);
     member["known_seconds"] =
         heard == nullptr ? Json() : Json(seconds_of(now - heard->first_heard));

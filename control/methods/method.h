@@ -13,7 +13,6 @@
 #include "control/base/worker.h"
 #include "control/capture/capture.h"
 #include "control/capture/trace.h"
-#include "control/cluster/gossip_driver.h"
 #include "control/config/configuration.h"
 #include "control/discovery/discovery.h"
 #include "control/process/dataplane_channel.h"
@@ -49,7 +48,6 @@ struct MethodParts {
   // The node's own credentials. Null: none are in force.
   std::function<std::shared_ptr<const Credentials>()> credentials;
   Discovery& discovery;
-  const GossipDriver& gossip;
 };
 
 // Exactly one of `read`, `act` and `ask` is set. Parameters have passed the method's schema,
@@ -67,9 +65,9 @@ struct Method {
   // Whether a report shows what `ask` changed. The answer waits for that, as see_report() does.
   bool (*shows)(const NodeReport& report, NodeId self) = nullptr;
   // Why `ask` would be in vain, by what is known here. Empty: it may not be.
-  std::string (*refuses)(const ClusterView& view, const nlohmann::json& params) = nullptr;
+  std::string (*refuses)(const NodeTable& table, const nlohmann::json& params) = nullptr;
   // Adds to the result of `ask` what this process knows: of its own node, and of the others.
-  void (*adds)(const ConsensusTrouble& own, const ClusterView& view,
+  void (*adds)(const ConsensusTrouble& own, const NodeTable& table,
                nlohmann::json& result) = nullptr;
 };
 

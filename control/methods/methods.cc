@@ -18,7 +18,7 @@ asio::awaitable<RpcResult> ask_consensus(MethodParts& parts, const Method& metho
   }
   if (method.refuses != nullptr) {
     parts.refresh();
-    const std::string reason = method.refuses(parts.state.view(), params);
+    const std::string reason = method.refuses(parts.state.table(), params);
     if (!reason.empty()) co_return RpcError::failed(reason);
   }
   RpcResult result = co_await parts.registry.run(method.ask, std::move(params), std::move(client));
@@ -29,7 +29,7 @@ asio::awaitable<RpcResult> ask_consensus(MethodParts& parts, const Method& metho
   }
   if (auto* answer = std::get_if<nlohmann::json>(&result); answer && method.adds != nullptr) {
     parts.refresh();
-    if (parts.state.is_live()) method.adds(parts.state.trouble(), parts.state.view(), *answer);
+    if (parts.state.is_live()) method.adds(parts.state.trouble(), parts.state.table(), *answer);
   }
   co_return result;
 }

@@ -20,7 +20,6 @@
 #include "asio/co_spawn.hpp"
 #include "control/base/rethrow.h"
 #include "control/base/wait_for_call.h"
-#include "control/core/letters.h"
 #include "control/state/zones.h"
 #include "dataplane/system/clock.h"
 
@@ -37,11 +36,6 @@ constexpr Nanos kPeersTellWithin = seconds(10);
 std::vector<std::string> peer_files_of(const std::string& config_file, const NodeConfig& config) {
   return {absl::StrCat(config_file, ".peers"), absl::StrCat(config.control.socket, ".peers")};
 }
-
-// A dataplane that has just begun has no links yet.
-constexpr Nanos kLinksComeWithin = seconds(5);
-// Since a member left or failed, until cluster.status asks whether to remove it.
-constexpr Nanos kGoneForLong = seconds(600);
 
 constexpr Nanos kBalancePause = milliseconds(100);
 
@@ -90,12 +84,8 @@ ControlProcess::ControlProcess(asio::io_context& loop, Options options, Log& log
            .credentials = [this] { return keys_.credentials(); },
            .on_change = [this] { take_up_peers(); },
            .files = peer_files_of(options.config_file, options.config)}),
-      gossip_(loop, log, options.config,
-              [this](NodeId to, std::span<const std::byte> bytes) {
-                static_assert(kGossipBytesMax <= host::kControlPayloadMax);
-                channel_.send(to, host::kSystemGossip, bytes);
-              }),
-      rivals_(options.config.local_node.node_id, channel_, discovery_, gossip_, log),
+      gossip_(loop, channel_, state_, log),
+      duplicates_(discovery_, log),
       registry_link_(loop, options.config.host.socket),
       registry_(registry_link_),
       services_(loop, registry_link_, options.config.local_node.node_id, log,
@@ -117,8 +107,7 @@ ControlProcess::ControlProcess(asio::io_context& loop, Options options, Log& log
                 .dataplane_fault = [this] { return dataplane_fault(); },
                 .worker = worker_,
                 .credentials = [this] { return keys_.credentials(); },
-                .discovery = discovery_,
-                .gossip = gossip_}),
+                .discovery = discovery_}),
       audited_methods_(interface_, methods_, audit_),
       server_(loop,
               {.socket = options.config.control.socket,
@@ -129,7 +118,7 @@ ControlProcess::ControlProcess(asio::io_context& loop, Options options, Log& log
       watchdog_(loop),
       balance_(loop),
       told_version_(configuration_.version()),
-      partitions_(options.config.local_node.node_id, {.settles = look_interval_ * 3}),
+      partitions_(look_interval_ * 3, log),
       membership_manager_(loop, audited_methods_, state_, log, started_),
       page_(loop, methods_, log) {
   discovery_.set_config(options.config);
@@ -228,6 +217,7 @@ asio::awaitable<void> ControlProcess::feed_watchdog() {
 
 asio::awaitable<void> ControlProcess::keep_balance() {
   while (!is_stopping_) {
+    balancing_.read(state_.table(), wall_clock_now().count / 1'000'000);
     balancing_.tick(monotonic_now());
     co_await wait_for(balance_, kBalancePause);
   }
@@ -240,17 +230,17 @@ void ControlProcess::tick() {
   state_.set_secret_problems(keys_.problems());
   state_.known().certificate = keys_.certificate();
   audit_.look_for_move();
-  audit_peers_.tick(now);
+  audit_peers_.tick(state_.table(), now);
   if (remote_ != nullptr) remote_->tick(now);
   state_.known().audit_fault = audit_.fault();
   state_.tick(now);
-  watch_network(now);
-  tick_gossip(now);
+  partitions_.tick(state_, now);
+  balancing_.set_quorum(state_.network().with_quorum());
   membership_manager_.tick(now);
   maybe_reconcile(now);
-  tell_others(now);
   if (state_.is_live()) discovery_.tick(now, state_.peer_links());
-  state_.known().discovery = rivals_.tick(state_, now);
+  state_.known().discovery = duplicates_.tick(state_, now);
+  tell_others(now);
   note_changes();
   tell_services();
   page_.tick();
@@ -304,9 +294,9 @@ void ControlProcess::snapshot(MetricsSnapshot& out) {
   out.handshakes = keys_.counts();
   out.discovery = discovery_.counts();
   out.gossip = gossip_.totals();
-  out.gossip.events[static_cast<std::size_t>(GossipEventKind::kDuplicate)] = rivals_.found();
-  out.partitions_begun = partitions_begun_;
-  out.partitions_ended = partitions_ended_;
+  out.gossip.events[static_cast<std::size_t>(GossipEventKind::kDuplicate)] = duplicates_.found();
+  out.partitions_begun = partitions_.begun();
+  out.partitions_ended = partitions_.ended();
   out.nodes_lost = std::popcount(state_.network().lost());
   out.links_cut = state_.network().cuts.size();
   out.lacks_quorum =
@@ -315,8 +305,8 @@ void ControlProcess::snapshot(MetricsSnapshot& out) {
   out.unready = unready_reason(state_);
   out.ready = out.unready.empty();
   out.warnings = warnings(state_);
-  const NodeView* self = state_.view().find(config.local_node.node_id);
-  out.problems = state_.is_live() && self->summary ? self->summary->problems : 0;
+  const NodeEntry* self = state_.table().find(config.local_node.node_id);
+  out.problems = state_.is_live() && self->record.summary ? self->record.summary->problems : 0;
   out.has_report = state_.has_report();
   out.report = state_.report();
   out.applications = state_.applications();
@@ -327,30 +317,16 @@ void ControlProcess::snapshot(MetricsSnapshot& out) {
   if (remote_ != nullptr) out.rpc.refused += remote_->counts().refused;
 }
 
+// Completes the own record. The model, the audit log and both watches have set their fields.
 void ControlProcess::tell_others(Nanos now) {
-  const std::vector<std::byte> balance_news = balancing_.measure(traffic_of(state_, now));
-  // A dataplane that stands still would send old figures when it continues.
-  if (!state_.is_attached() || !state_.has_report() || state_.is_still()) return;
-  if (state_.links_up() == 0) return;
-  static_assert(std::max({kSummaryBytes, kAuditMarkBytes, kBalanceNewsBytesMax}) <=
-                host::kControlPayloadMax);
-  const auto summary = encode(state_.summary(now));
-  const std::uint64_t heard = partitions_.heard_without_link();
-  const auto hearing = encode_hearing(state_.config().local_node.node_id, heard);
-  const ConsensusTrouble trouble = state_.trouble();
-  const auto figures = encode(state_.config().local_node.node_id, trouble);
-  const bool has_figures = trouble.problems != 0 || trouble.arriving_bytes_total != 0;
-  const std::vector<std::byte> audit_mark = audit_peers_.poll_message(now);
-  // A message that finds no room is lost; the next one replaces it.
-  for (const NodeReport::LinkRow& link : state_.links()) {
-    if (link.state != LinkState::kUp) continue;
-    if (!channel_.send(link.peer, host::kSystemControl, summary)) break;
-    if (has_figures && !channel_.send(link.peer, host::kSystemControl, figures)) break;
-    if (heard != 0 && !channel_.send(link.peer, host::kSystemControl, hearing)) break;
-    if (!channel_.send(link.peer, host::kSystemBalance, balance_news)) break;
-    if (audit_mark.empty()) continue;
-    if (!channel_.send(link.peer, host::kSystemAudit, audit_mark)) break;
-  }
+  NodeEntry& own = state_.table().own();
+  const Balancing::Traffic traffic = traffic_of(state_, now);
+  own.record.identity = own_identity(state_.config(), version_);
+  own.record.services = static_cast<std::uint16_t>(std::ranges::count_if(
+      services_.services(), [&](const auto& each) { return has_node(each.second, own.node); }));
+  own.record.load = static_cast<std::uint16_t>(1'000 * traffic.busy_share);
+  own.record.balance = balancing_.measure(traffic);
+  gossip_.publish();
 }
 
 // Ports and links that came or went since the last look.
@@ -370,64 +346,6 @@ void ControlProcess::note_changes() {
     log_.write(port_up ? LogLevel::kInfo : LogLevel::kWarning, port_up ? "port up" : "port down");
   }
   port_seen_up_ = port_up;
-}
-
-// Each begin and end of a partition is a line of the log, and counted in /metrics.
-void ControlProcess::watch_network(Nanos now) {
-  using enum PartitionEvent::Kind;
-  partitions_.set_gossip(gossip_.sights());
-  const std::vector<PartitionEvent> events = partitions_.tick(state_, now);
-  state_.set_network(partitions_.shape(), events, now);
-  const NetworkShape& network = state_.network();
-  balancing_.set_quorum(network.with_quorum());
-  for (const PartitionEvent& event : events) {
-    const std::int64_t age = (now - event.since).count / seconds(1).count;
-    switch (event.kind) {
-      case kPartitionBegan:
-      case kPartitionChanged:
-        if (event.kind == kPartitionBegan) ++partitions_begun_;
-        log_.warning(
-            event.kind == kPartitionBegan ? "partition, or nodes down" : "partition changed",
-            {{"lost", describe_nodes(network.lost())},
-             {"known_to_live", network.is_certain()},
-             {"quorum_here", quorum_name(network.sides.front().quorum)},
-             {"seconds", age}});
-        break;
-      case kPartitionEnded:
-        ++partitions_ended_;
-        log_.info("partition over", {{"seconds", age}});
-        break;
-      case kCutsBegan:
-        log_.warning("links are cut between nodes that other nodes still connect",
-                     {{"count", network.cuts.size()}, {"seconds", age}});
-        break;
-      case kCutsEnded:
-        log_.info("no link is cut any more", {{"seconds", age}});
-        break;
-    }
-  }
-}
-
-void ControlProcess::tick_gossip(Nanos now) {
-  const std::uint64_t links = state_.links_up();
-  const bool may_hear = links != 0 || now - state_.attached_since() >= kLinksComeWithin;
-  if (!state_.is_live() || !may_hear) {
-    gossip_.pause();
-    state_.set_members_seen(0, 0);
-    balancing_.set_gossip(0, 0);
-    return;
-  }
-  MemberRecord self = own_record(state_.config(), version_);
-  const std::uint64_t own_bit = node_bit(state_.config().local_node.node_id);
-  for (const auto& [name, nodes] : services_.services()) {
-    if ((nodes & own_bit) != 0) ++self.services;
-  }
-  self.load = static_cast<std::uint16_t>(1'000 * traffic_of(state_, now).busy_share);
-  self.hears = partitions_.heard();
-  gossip_.tick(links, self);
-  state_.set_members_seen(gossip_.living(), gossip_.gone_for(kGoneForLong));
-  balancing_.set_gossip(gossip_.nodes_in(MemberState::kFailed),
-                        gossip_.nodes_in(MemberState::kSuspect));
 }
 
 std::string ControlProcess::service_status() const {
@@ -453,7 +371,6 @@ void ControlProcess::on_attached() {
 
 void ControlProcess::on_detached() {
   state_.on_detached(channel_.away_reason(), monotonic_now());
-  gossip_.pause();
   capture_.on_detached();
   trace_.on_detached();
   if (is_stopping_) return;
@@ -466,20 +383,12 @@ void ControlProcess::on_detached() {
 void ControlProcess::on_message(NodeId from, std::uint32_t type,
                                 std::span<const std::byte> payload) {
   if (keys_.on_message(from, type, payload)) return;
-  if (rivals_.on_message(from, type, payload, monotonic_now())) return;
-  if (type == host::kSystemGossip) return gossip_.on_message(from, payload);
   if (type == host::kSystemTrace) return trace_.on_message(from, payload);
-  if (type == host::kSystemAudit) return audit_peers_.on_message(from, payload, monotonic_now());
-  if (type == host::kSystemBalance &&
-      balancing_.on_message(from, payload, wall_clock_now().count / 1'000'000)) {
-    return;
+  if (type == host::kSystemUnknownSource) {
+    return duplicates_.on_unknown_source(from, payload, monotonic_now());
   }
-  const Nanos now = monotonic_now();
-  const bool understood =
-      type == host::kSystemControl &&
-      (state_.on_summary(from, payload, now) || partitions_.on_message(from, payload, now));
   // A node of a later release may say more than we know.
-  if (!understood) {
+  if (!gossip_.on_message(from, type, payload)) {
     log_.debug("a message that says nothing to us",
                {{"node", from.value}, {"type", type}, {"bytes", payload.size()}});
   }

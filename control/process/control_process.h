@@ -18,10 +18,10 @@
 #include "control/base/log.h"
 #include "control/capture/capture.h"
 #include "control/capture/trace.h"
+#include "control/cluster/duplicate_watch.h"
 #include "control/cluster/gossip_driver.h"
 #include "control/cluster/membership_manager.h"
 #include "control/cluster/partition_watch.h"
-#include "control/cluster/rival_watch.h"
 #include "control/config/config_steps.h"
 #include "control/config/configuration.h"
 #include "control/discovery/discovery.h"
@@ -84,8 +84,6 @@ class ControlProcess final : public DataplaneListener, public SnapshotSource {
   void refresh();
   std::string dataplane_fault();
   void note_changes();
-  void watch_network(Nanos now);
-  void tick_gossip(Nanos now);
   void on_config();
   void take_up_peers();
   void maybe_reconcile(Nanos now);
@@ -111,7 +109,7 @@ class ControlProcess final : public DataplaneListener, public SnapshotSource {
   LinkKeys keys_;
   Discovery discovery_;
   GossipDriver gossip_;
-  RivalWatch rivals_;
+  DuplicateWatch duplicates_;
   RegistryLink registry_link_;
   RegistryCalls registry_;
   Services services_;
@@ -129,7 +127,6 @@ class ControlProcess final : public DataplaneListener, public SnapshotSource {
   PartitionWatch partitions_;
   MembershipManager membership_manager_;
   PageAnswers page_;
-  std::uint64_t partitions_begun_ = 0, partitions_ended_ = 0;
   std::uint64_t links_seen_up_ = 0;
   bool port_seen_up_ = false;
   ServiceNotifier service_;

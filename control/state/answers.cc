@@ -69,7 +69,7 @@ class ProblemList {
  public:
   ProblemList(const NodeModel& state, const RestartCommands& restart_commands, Nanos now)
       : restart_commands_(restart_commands),
-        problems_(find_problems(state.view(), state.local_facts(), now)) {}
+        problems_(find_problems(state.table(), state.local_facts(), now)) {}
 
   template <typename Wanted>
   Json json(Wanted wanted) const {
@@ -210,12 +210,12 @@ const char* own_role(const NodeModel& state) {
 }
 
 // Other nodes' summaries may be a second old, so this node's own view decides who leads.
-const char* role_of(const NodeModel& state, const NodeView& node, Nanos now) {
+const char* role_of(const NodeModel& state, const NodeEntry& node, Nanos now) {
   if (node.node == state.config().local_node.node_id) return own_role(state);
   const Json leader = leader_json(state);
   if (leader == node.node.value) return consensus_part_name(ConsensusPart::kLeader);
   const bool is_told = state.is_live() && node.is_fresh(now) && node.state != NodeState::kDown;
-  const ConsensusPart part = is_told ? node.summary->consensus : ConsensusPart::kNone;
+  const ConsensusPart part = is_told ? node.record.summary->consensus : ConsensusPart::kNone;
   const bool is_outdated = part == ConsensusPart::kLeader && !leader.is_null();
   return consensus_part_name(is_outdated ? ConsensusPart::kNone : part);
 }
@@ -229,29 +229,29 @@ Json consensus_json(const NodeModel& state) {
           {"drained", consensus.is_drained}};
 }
 
-Json summary_json(const NodeModel& state, const NodeView& view, Nanos now) {
-  const NodeReport::LinkRow* link = state.find_link(view.node);
+Json summary_json(const NodeModel& state, const NodeEntry& entry, Nanos now) {
+  const NodeReport::LinkRow* link = state.find_link(entry.node);
   const LocalNodeConfig& local = state.config().local_node;
-  const PeerConfig* peer = state.find_peer(view.node);
-  Json json = {{"node_id", view.node.value},
+  const PeerConfig* peer = state.find_peer(entry.node);
+  Json json = {{"node_id", entry.node.value},
                {"name", peer == nullptr ? local.name : peer->name},
                {"zone", peer == nullptr ? local.zone : peer->zone},
-               {"state", node_state_name(view.state)},
-               {"role", role_of(state, view, now)},
+               {"state", node_state_name(entry.state)},
+               {"role", role_of(state, entry, now)},
                {"messages_sent_per_second", nullptr},
                {"messages_received_per_second", nullptr},
                {"round_trip_p99_seconds", nullptr},
                {"links_up", nullptr},
-               {"links_total", view.summary ? view.summary->links_configured : links_total(state)},
+               {"links_total", entry.record.summary ? entry.record.summary->links_configured : links_total(state)},
                {"cipher", link == nullptr ? Json(nullptr) : cipher_json(link->cipher)},
                {"sees", nullptr},
-               {"since_seconds", seconds_of(now - view.since)},
+               {"since_seconds", seconds_of(now - entry.since)},
                {"told_seconds", nullptr}};
-  if (!view.summary) return json;
-  json["told_seconds"] = seconds_of(now - view.told);
+  if (!entry.record.summary) return json;
+  json["told_seconds"] = seconds_of(now - entry.told);
   // The summary of a node that is down is outdated.
-  if (!view.is_fresh(now) || view.state == NodeState::kDown) return json;
-  const Summary& summary = *view.summary;
+  if (!entry.is_fresh(now) || entry.state == NodeState::kDown) return json;
+  const Summary& summary = *entry.record.summary;
   json["messages_sent_per_second"] = summary.messages_sent_per_second;
   json["messages_received_per_second"] = summary.messages_received_per_second;
   json["round_trip_p99_seconds"] = seconds_or_null(summary.round_trip_p99);
@@ -360,7 +360,7 @@ Json node_status(const NodeModel& state, const ProcessFacts& process,
                  const RestartCommands& restart_commands, Nanos now) {
   const NodeConfig& config = state.config();
   const NodeReport& report = state.report();
-  const NodeView* self = state.view().find(config.local_node.node_id);
+  const NodeEntry* self = state.table().find(config.local_node.node_id);
   // A dataplane that is gone or stands still has no current values.
   const auto live = [&](const auto& figure) {
     return state.is_live() ? Json(figure) : Json(nullptr);
@@ -406,7 +406,7 @@ Json node_status(const NodeModel& state, const ProcessFacts& process,
 
 Json cluster_status(const NodeModel& state, const RestartCommands& restart_commands, Nanos now) {
   Json nodes = Json::array();
-  for (const NodeView& view : state.view().nodes()) nodes.push_back(summary_json(state, view, now));
+  for (const NodeEntry& entry : state.table().nodes()) nodes.push_back(summary_json(state, entry, now));
   return {{"schema_version", 1},
           {"cluster", state.config().cluster_name},
           {"plain", !state.config().security.tls_enabled},

@@ -1,9 +1,8 @@
-// Three calls change the model:
+// Two calls change the model:
 //
 //   on_reports()  takes the dataplane's counters. Rates stay.
 //   tick()        computes rates once a second, from the reports of two ticks and the dataplane's
 //                 clock. Waiting becomes a problem when two ticks in a row see it.
-//   on_summary()  takes the summary of another node's control process
 //
 // After a dataplane has gone, its last counters stay, but its links and rates do not. The next one
 // starts from zero. An attached dataplane without new reports stands still and has no rates.
@@ -16,7 +15,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "control/core/letters.h"
 #include "control/state/counts_by_reason.h"
 #include "control/state/zones.h"
 
@@ -109,7 +107,7 @@ ConsensusPart part_in(const ConsensusCounts& consensus) {
 
 NodeModel::NodeModel(const NodeConfig& config, Nanos now)
     : config_(config),
-      view_(config.local_node.node_id, peers_of(config), now),
+      table_(config.local_node.node_id, peers_of(config), now),
       report_(std::make_unique<NodeReport>()),
       ticked_report_(std::make_unique<NodeReport>()),
       applications_(std::make_unique<host::ApplicationsReport>()),
@@ -122,7 +120,7 @@ NodeModel::NodeModel(const NodeConfig& config, Nanos now)
 void NodeModel::set_config(const NodeConfig& config, std::uint64_t version, Nanos now) {
   config_ = config;
   config_version_ = version;
-  view_.set_peers(peers_of(config), now);
+  table_.set_peers(peers_of(config), now);
   look_at_dataplane(now);
 }
 
@@ -134,13 +132,13 @@ void NodeModel::set_network(NetworkShape shape, std::span<const PartitionEvent> 
   }
 }
 
-// The links of a dataplane that stands still are unknown. The view then has no dataplane.
+// The links of a dataplane that stands still are unknown. The table then has no dataplane.
 void NodeModel::look_at_dataplane(Nanos now) {
   still_for_ = known_.attached && has_report_ ? std::max(now - report_->time, Nanos{}) : Nanos{};
   const std::vector<LinkTime> times = link_times(config_.local_node.node_id, *report_, links());
-  view_.on_links(known_.attached && !is_still() ? std::optional(links_up()) : std::nullopt, times,
+  table_.on_links(known_.attached && !is_still() ? std::optional(links_up()) : std::nullopt, times,
                  now);
-  view_.tick(now);
+  table_.tick(now);
 }
 
 void NodeModel::forget_rates() {
@@ -180,10 +178,10 @@ void NodeModel::on_reports(const NodeReport& report, const host::ApplicationsRep
                            Nanos now) {
   *report_ = report;
   const std::span rows = std::span(report_->links).first(report.present_links().size());
-  const auto strangers = std::ranges::remove_if(rows, [](const NodeReport::LinkRow& link) {
+  const auto invalid = std::ranges::remove_if(rows, [](const NodeReport::LinkRow& link) {
     return link.peer.value < 1 || link.peer.value > kNodesMax;
   });
-  report_->link_count = rows.size() - strangers.size();
+  report_->link_count = rows.size() - invalid.size();
   *applications_ = applications;
   has_report_ = true;
   look_at_dataplane(now);
@@ -325,7 +323,7 @@ void NodeModel::tick_drops(Nanos elapsed) {
 // A dataplane that has just started may have heard the other machine before it told us anything.
 void NodeModel::look_at_address() {
   const NodeReport& after = *report_;
-  const bool is_young = after.time - after.started < PeerBook::kRivalLasts;
+  const bool is_young = after.time - after.started < PeerBook::kDuplicateLasts;
   const std::uint64_t known = has_ticked_ ? address_claims(*ticked_report_)
                               : is_young  ? 0
                                           : address_claims(after);
@@ -351,24 +349,24 @@ void NodeModel::tick(Nanos now) {
     *ticked_report_ = after;
     *ticked_applications_ = *applications_;
     has_ticked_ = true;
-    if (!is_still()) view_.on_summary(summary(now), now);
+    if (!is_still()) update_own_record(now);
   }
-  view_.tick(now);
+  table_.tick(now);
 }
 
-bool NodeModel::on_summary(NodeId from, std::span<const std::byte> bytes, Nanos now) {
-  if (from == view_.self()) return false;
-  if (const auto trouble = decode_trouble(from, bytes))
-    return view_.on_trouble(from, *trouble, now);
-  const auto summary = decode_summary(from, bytes);
-  if (!summary || !view_.on_summary(*summary, now)) return false;
-  view_.tick(now);
-  return true;
+void NodeModel::update_own_record(Nanos now) {
+  NodeEntry& own = table_.own();
+  own.told = now;
+  own.told_by = own.node;
+  own.record.summary = summary(now);
+  const ConsensusTrouble figures = trouble();
+  const bool has_figures = figures.problems != 0 || figures.arriving_bytes_total != 0;
+  own.record.trouble = has_figures ? std::optional(figures) : std::nullopt;
 }
 
 ConsensusTrouble NodeModel::trouble() const {
   ConsensusTrouble trouble = consensus_.trouble();
-  trouble.silent_voters = voters_in(view_) & ~links_up() & ~node_bit(view_.self());
+  trouble.silent_voters = table_.voters() & ~links_up() & ~node_bit(table_.self());
   return trouble;
 }
 
@@ -436,8 +434,8 @@ bool NodeModel::has_unread() const {
 // Two machines that run a copy of one configuration have one address, too: neither beacons nor
 // gossip go between them. But each hears whom the other asks for its neighbours' MAC. Empty: there
 // is none.
-std::string NodeModel::rival_of_address() const {
-  if (!address_claimed_ || report_->time - *address_claimed_ >= PeerBook::kRivalLasts) return "";
+std::string NodeModel::duplicate_of_address() const {
+  if (!address_claimed_ || report_->time - *address_claimed_ >= PeerBook::kDuplicateLasts) return "";
   const LocalNodeConfig& own = config_.local_node;
   return absl::StrCat("another live machine has this node's address, ", to_string(own.bind_address),
                       own.bind_address6 ? absl::StrCat(" or ", to_string(*own.bind_address6)) : "",
@@ -449,10 +447,10 @@ std::string NodeModel::rival_of_address() const {
 LocalFacts NodeModel::local_facts() const {
   LocalFacts facts = known_;
   if (is_still()) facts.still_for = still_for_;
-  if (std::string rival = rival_of_address(); !rival.empty()) {
-    facts.discovery.push_back(std::move(rival));
+  if (std::string duplicate = duplicate_of_address(); !duplicate.empty()) {
+    facts.discovery.push_back(std::move(duplicate));
   }
-  facts.zone_fault = zone_fault(config_, view_);
+  facts.zone_fault = zone_fault(config_, table_);
   if (!has_report_) return facts;
   facts.port_up = report_->are_ports_up();
   facts.port_since = report_->ports_since();

@@ -1,5 +1,5 @@
 // The state of the node and of the cluster, as the control process knows it: the dataplane's latest
-// reports, the rates between the last two ticks, and the view of all nodes. Reports and times are
+// reports, the rates between the last two ticks, and the table of all nodes. Reports and times are
 // arguments. For one thread.
 #pragma once
 
@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "control/core/cluster_view.h"
+#include "control/core/node_table.h"
 #include "control/core/consensus_trouble.h"
 #include "control/core/partition.h"
 #include "control/core/peer_book.h"
@@ -83,13 +83,6 @@ class NodeModel {
   static constexpr std::size_t kNetworkEventsMax = 16;
   // The latest, the oldest of them first.
   const std::deque<NetworkEvent>& network_events() const { return network_events_; }
-  // By gossip, as masks of node_bit(): who lives, and who left or failed long ago.
-  void set_members_seen(std::uint64_t living, std::uint64_t gone) {
-    members_living_ = living;
-    members_gone_ = gone;
-  }
-  std::uint64_t members_living() const { return members_living_; }
-  std::uint64_t members_gone() const { return members_gone_; }
 
   void on_attached(Nanos now);
   void on_detached(const std::string& reason, Nanos now);
@@ -97,11 +90,8 @@ class NodeModel {
   // The dataplane's latest reports, possibly the same as before. Rates stay those of the last tick.
   void on_reports(const NodeReport& report, const host::ApplicationsReport& applications,
                   Nanos now);
-  // Once a second: rates of the time since the last tick.
+  // Once a second: rates of the time since the last tick, and the own record's summary and trouble.
   void tick(Nanos now);
-  // From another node's control process: its summary, or the figures beside it. False: it is
-  // neither, or of no peer.
-  bool on_summary(NodeId from, std::span<const std::byte> bytes, Nanos now);
 
   Summary summary(Nanos now) const;
   // Of this node's consensus.
@@ -136,7 +126,8 @@ class NodeModel {
   const PortRates& port_rates(std::size_t port) const { return port_rates_[port]; }
   const LoopRates& loop_rates(std::size_t loop) const { return loop_rates_[loop]; }
   ProgramRates program_rates(std::uint32_t application_id) const;
-  const ClusterView& view() const { return view_; }
+  NodeTable& table() { return table_; }
+  const NodeTable& table() const { return table_; }
 
  private:
   void forget_rates();
@@ -147,14 +138,15 @@ class NodeModel {
   void tick_applications(Nanos elapsed);
   void tick_drops(Nanos elapsed);
   void look_at_address();
-  std::string rival_of_address() const;
+  void update_own_record(Nanos now);
+  std::string duplicate_of_address() const;
   std::string programs_that(bool (ProgramRates::*are_so)() const) const;
   bool has_unread() const;
 
   NodeConfig config_;
   std::uint64_t config_version_ = 1;
   LocalFacts known_;
-  ClusterView view_;
+  NodeTable table_;
   bool has_report_ = false;
 
   // Behind pointers: they are large.
@@ -174,7 +166,6 @@ class NodeModel {
   std::optional<Nanos> address_claimed_;  // when another machine last spoke from this node's
   std::map<NodeId, std::string> no_secret_;
   std::deque<NetworkEvent> network_events_;
-  std::uint64_t members_living_ = 0, members_gone_ = 0;
 };
 
 }  // namespace ringroad::control

@@ -45,11 +45,11 @@ std::vector<std::string> zone_warnings(const NodeConfig& config) {
   return warnings;
 }
 
-std::string zone_fault(const NodeConfig& config, const ClusterView& view) {
+std::string zone_fault(const NodeConfig& config, const NodeTable& table) {
   const std::uint32_t wanted = config.consensus.quorum_zones;
   const bool have_all_told = std::ranges::all_of(
-      view.nodes(), [](const NodeView& node) { return node.summary.has_value(); });
-  const std::uint64_t voters = voters_in(view);
+      table.nodes(), [](const NodeEntry& node) { return node.record.summary.has_value(); });
+  const std::uint64_t voters = table.voters();
   if (wanted < 2 || !have_all_told || voters == 0) return "";
   std::vector<std::string> empty;
   std::string largest;  // the zone that has half of the voters or more

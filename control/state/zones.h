@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "control/core/cluster_view.h"
+#include "control/core/node_table.h"
 #include "dataplane/config/config.h"
 
 namespace ringroad::control {
@@ -20,6 +20,6 @@ std::vector<std::string> zone_warnings(const NodeConfig& config);
 // Why entries are in fewer zones than configured, or would be after the loss of one zone: voters
 // are in too few zones, or too many of them are in one. Empty while neither is so, and until all
 // nodes have told whether they vote.
-std::string zone_fault(const NodeConfig& config, const ClusterView& view);
+std::string zone_fault(const NodeConfig& config, const NodeTable& table);
 
 }  // namespace ringroad::control

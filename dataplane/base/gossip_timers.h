@@ -6,12 +6,12 @@
 namespace ringroad {
 
 struct GossipTimers {
-  Nanos probe_interval;  // from one probe to the next. A probe not answered by then has failed
-  Nanos ping_timeout;    // until other nodes are asked to ping, too; less than probe_interval
-  Nanos suspicion_min;   // a silent node counts as failed after so long, if several find it silent
-  Nanos suspicion_max;   // and after so long if only one does
-  Nanos news_interval;   // between messages that carry nothing but changes
-  Nanos retry_interval;  // between attempts to reach nodes that failed, or that we want to join
+  Nanos probe_interval;  // a node whose record is overdue by so much is suspected
+  Nanos ping_timeout;    // between two requests for that record; less than probe_interval
+  Nanos suspicion_min;   // the node has failed after this time and ping_timeout
+  Nanos suspicion_max;   // a node that hears nobody waits for five times this long
+  Nanos news_interval;   // no effect: configurations of earlier releases may have it
+  Nanos retry_interval;  // no effect, for the same reason
 };
 
 // A dead node is known everywhere within 3 seconds.
@@ -24,7 +24,7 @@ inline constexpr GossipTimers kLanTimers{
     .retry_interval = milliseconds(1'000),
 };
 
-// Within 5 to 15 seconds, for links between regions.
+// Within 6 seconds, for links between regions.
 inline constexpr GossipTimers kWideTimers{
     .probe_interval = milliseconds(1'000),
     .ping_timeout = milliseconds(500),

@@ -400,7 +400,7 @@ void check_gossip(const NodeConfig& config, ConfigFaults& faults) {
     faults.add("/discovery/gossip/ping_timeout_ms",
                absl::StrCat(in_ms(timers.ping_timeout), " is not less than probe_interval_ms (",
                             in_ms(timers.probe_interval),
-                            "); expected about half of it, so that other nodes can ping, too"));
+                            "); expected about half of it, so that a node is asked before it is suspected"));
   }
   if (timers.suspicion_min > timers.suspicion_max) {
     faults.add("/discovery/gossip/suspicion_min_ms",

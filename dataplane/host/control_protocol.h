@@ -47,9 +47,9 @@ inline constexpr std::uint32_t kSystemControl = 16;  // control to control, and 
 inline constexpr std::uint32_t kSystemHandshake = 17;
 inline constexpr std::uint32_t kSystemWantsSecret = 18;
 inline constexpr std::uint32_t kSystemRenewal = 19;  // control to control: control/tls/renewal.h
-inline constexpr std::uint32_t kSystemAudit = 24;    // control to control: where its audit log is
-inline constexpr std::uint32_t kSystemBalance = 26;  // control to control: core/balance_news.h
-inline constexpr std::uint32_t kSystemGossip = 27;   // control to control: core/gossip_message.h
+inline constexpr std::uint32_t kSystemAudit = 24;    // of earlier releases: core/earlier_releases.h
+inline constexpr std::uint32_t kSystemBalance = 26;  // of earlier releases, too
+inline constexpr std::uint32_t kSystemGossip = 27;   // of earlier releases, too
 inline constexpr std::uint32_t kSystemTrace = 28;    // control to control: core/trace_message.h
 
 // The node's own notice: frames in that node's name come from another address than that node's. The

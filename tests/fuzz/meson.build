@@ -10,7 +10,6 @@ fuzz_targets = {
   'descriptors': ['host/fuzz_descriptors.cc', 2000, [host_dep, core_dep]],
   'control_commands': ['node/fuzz_control_commands.cc', 100, [dataplane_dep, host_dep]],
   'control_rpc': ['control/fuzz_rpc.cc', 2000, [control_rpc_dep, rpc_deps]],
-  'control_summary': ['control/fuzz_summary.cc', 2000, [control_core_dep, rpc_deps]],
   'control_gossip': ['control/fuzz_gossip.cc', 2000, [control_core_dep]],
   'control_events': ['control/fuzz_events.cc', 2000, [control_dep, rpc_deps]],
   'control_handshake': ['control/fuzz_handshake.cc', 50, [control_tls_dep]],

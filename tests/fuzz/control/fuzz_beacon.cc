@@ -33,7 +33,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     book.take(beacon, datagram, kSeenByMulticast, now);
     RR_CHECK(book.age_of(beacon, beacon.time_ms) == PeerBook::Age::kOld);
     RR_CHECK(book.peers().size() < kNodesMax && !book.peers().contains(NodeId{1}));
-    RR_CHECK(book.rivals(now).size() <= kNodesMax);
+    RR_CHECK(book.duplicates(now).size() <= kNodesMax);
     book.forget(seconds(300), 0, now);
   }
   return 0;

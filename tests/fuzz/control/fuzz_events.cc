@@ -8,6 +8,8 @@
 #include <memory>
 #include <span>
 
+#include "control/core/earlier_releases.h"
+#include "control/core/gossip.h"
 #include "control/process/dataplane_channel.h"
 #include "control/rpc/interface.h"
 #include "control/state/answers.h"
@@ -39,7 +41,9 @@ struct World {
 
   void hear(const host::ControlEvent& event) {
     if (!is_well_formed(event) || event.kind != host::ControlEventKind::kMessage) return;
-    model.on_summary(NodeId{event.node}, {event.payload, event.length}, now);
+    const std::span<const std::byte> bytes{event.payload, event.length};
+    gossip.on_message(NodeId{event.node}, bytes, now);
+    earlier.on_message(NodeId{event.node}, event.type, bytes, now);
   }
 
   void step(std::uint8_t what, std::uint8_t node, std::span<const std::uint8_t> bytes) {
@@ -73,6 +77,8 @@ struct World {
   NodeReport report;
   host::ApplicationsReport applications{};
   NodeModel model;
+  Gossip gossip{model.table(), 1, kLanTimers, now};
+  EarlierReleases earlier{model.table(), gossip.instance()};
 };
 
 }  // namespace

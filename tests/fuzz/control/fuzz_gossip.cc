@@ -1,14 +1,16 @@
-// Messages of hostile members. A node's gossip still sends only messages that others can read,
-// keeps its own state, and has bounded memory.
+// Messages of hostile members, of this release and of earlier ones. A node still sends a bounded
+// number of messages that others can read, keeps its own state, and holds only values in range.
 //
 // The input is a list of messages: a byte for the sender, a byte for the time that passes before it
-// in units of 20 ms, two of a length, little-endian, then the bytes.
+// in units of 20 ms, two of a length, little-endian, then the bytes. Each is tried as every type.
 #include <cstddef>
 #include <cstdint>
 #include <span>
 
+#include "control/core/earlier_releases.h"
 #include "control/core/gossip.h"
 #include "dataplane/base/check.h"
+#include "dataplane/base/endpoint_set.h"
 #include "tests/fuzz/input.h"
 
 namespace {
@@ -16,39 +18,62 @@ namespace {
 using namespace ringroad;
 using namespace ringroad::control;
 
-void drain(Gossip& gossip) {
-  std::size_t sent = 0;
-  while (const auto message = gossip.poll()) {
-    RR_CHECK(message->to.value >= 1 && message->to.value <= kNodesMax);
-    RR_CHECK(message->to != NodeId{1});
-    const auto decoded = decode_gossip(message->bytes);
-    RR_CHECK(decoded);
-    for (const GossipRecord& record : decoded->records) {
-      RR_CHECK(decode_member_record(record.fields));
+constexpr NodeId kSelf{1};
+constexpr std::uint64_t kLinks = 0b1110;
+
+void check_sent(const Gossip::Output& output) {
+  RR_CHECK(output.messages.size() <= 4 * kNodesMax && output.events.size() <= 3 * kNodesMax);
+  for (const auto& [to, bytes] : output.messages) {
+    const auto message = decode_gossip(kSelf, bytes);
+    RR_CHECK(message && has_node(kLinks, to));
+    for (const GossipRecord& each : message->records) {
+      RR_CHECK(decode_record(each.node, each.fields));
     }
-    RR_CHECK(++sent <= 4'000);
   }
-  while (gossip.poll_event()) {
+}
+
+// Its values are in range, and read the same once written again.
+void check_held(NodeId node, NodeRecord record) {
+  if (const auto& summary = record.summary) {
+    RR_CHECK(summary->node == node && !has_node(summary->links_up, node));
+    RR_CHECK(summary->applications <= kEndpointsMax && summary->links_configured < kNodesMax);
+    RR_CHECK(summary->messages_sent_per_second >= 0 && summary->uptime >= Nanos{});
   }
+  RR_CHECK(!record.trouble || record.trouble->behind_for >= Nanos{});
+  RR_CHECK(record.second_addresses.size() <= kSecondAddressesMax);
+  record.balance.reset();  // it may have more orders than a field holds
+  const std::vector<std::byte> fields = encode(record);
+  RR_CHECK(encode(decode_record(node, fields).value()) == fields);
 }
 
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   Nanos now = seconds(1);
-  Gossip gossip(NodeId{1}, 1, {}, now);
-  gossip.set_self({.name = "one"});
+  NodeTable table(kSelf, {}, now);
+  Gossip gossip(table, 1, kLanTimers, now);
+  EarlierReleases earlier(table, gossip.instance());
+  table.own().record = {.identity = {.name = "one"}, .summary = Summary{}};
+  gossip.publish();
   fuzz::Input input(data, size);
   while (input.size() >= 4) {
-    const NodeId from{input.take<std::uint8_t>()};
-    now = now + milliseconds(20) * input.take<std::uint8_t>();
-    gossip.tick(now);
-    drain(gossip);
-    gossip.on_message(from, std::as_bytes(input.take_piece()), now);
-    drain(gossip);
+    const NodeId from{static_cast<std::uint16_t>((input.take<std::uint8_t>() - 1u) % kNodesMax + 1)};
+    const Nanos until = now + milliseconds(20) * input.take<std::uint8_t>();
+    for (; now < until; now = now + milliseconds(100)) {
+      check_sent(gossip.tick(now, kLinks, earlier.vouched_for(kLinks)));
+    }
+    const auto bytes = std::as_bytes(input.take_piece());
+    gossip.on_message(from, bytes, now);
+    for (const auto type : {EarlierReleases::kControlType, EarlierReleases::kAuditType,
+                            EarlierReleases::kBalanceType, EarlierReleases::kSwimType}) {
+      earlier.on_message(from, type, bytes, now);
+    }
+    earlier.tick(now, kLinks);
+    for (const auto& each : earlier.poll()) RR_CHECK(each.bytes.size() <= kGossipBytesMax);
   }
-  RR_CHECK(gossip.find(NodeId{1})->state == MemberState::kAlive);
-  RR_CHECK(gossip.find(NodeId{1})->record.name == "one");
-  RR_CHECK(gossip.members().size() <= kNodesMax);
+  RR_CHECK(table.own().member == MemberState::kAlive && table.own().record.identity.name == "one");
+  for (const NodeEntry& entry : table.entries()) {
+    if (entry.node != kSelf) check_held(entry.node, entry.record);
+  }
   return 0;
 }

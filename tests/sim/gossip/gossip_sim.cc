@@ -76,7 +76,6 @@ int main(int argc, char** argv) {
   std::uint64_t from = 1, seeds = 100;
   std::string profile = "lan";
   double loss = 0, minutes = 1.0 / 6;
-  bool plain = false;
   CLI::App app{"How soon gossip knows that a node died"};
   app.add_option("--nodes", sizes, "one or more sizes of cluster")
       ->check(CLI::Range(2, 64))
@@ -92,7 +91,6 @@ int main(int argc, char** argv) {
   app.add_option("--loss", loss, "percent of all messages that are lost")
       ->check(CLI::Range(0, 50))
       ->capture_default_str();
-  app.add_flag("--plain", plain, "SWIM without Lifeguard");
   CLI11_PARSE(app, argc, argv);
 
   const bool is_wide = profile == "wide";
@@ -106,7 +104,7 @@ int main(int argc, char** argv) {
       WorldOptions options{
           .nodes = sizes[i],
           .seed = seed,
-          .gossip = {.timers = is_wide ? kWideTimers : kLanTimers, .lifeguard = !plain},
+          .timers = is_wide ? kWideTimers : kLanTimers,
           .loss_ppm = static_cast<std::uint32_t>(loss * 10'000)};
       if (is_wide) options.delay_min = milliseconds(20), options.delay_max = milliseconds(80);
       add_death(options, alive, limit, deaths);

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "control/core/summary.h"
+#include "dataplane/base/check.h"
 
 namespace ringroad::control::sim {
 
@@ -21,21 +21,21 @@ void World::start_twin(NodeId node) { start_at(place_of(node) + kNodesMax); }
 void World::start_at(Place place) {
   const NodeId node = node_at(place);
   Host& starting = hosts_[place];
-  starting.gossip = std::make_unique<Gossip>(node, prng_.next(), options_.gossip, now());
-  ++starting.run;
-  starting.wakes = kNever;
-  const std::string number = std::to_string(node.value);
-  MemberRecord record{.name = "node-" + number,
-                      .zone = "az-" + std::to_string(node.value % 3),
-                      .region = "region-1",
-                      .version = "0.1.0"};
-  record.endpoint.address.bytes[15] = static_cast<std::uint8_t>(place + 1);
-  record.endpoint.port = 8801;
-  starting.gossip->set_self(record);
-  for (std::size_t seed = 1; seed <= std::min<std::size_t>(3, nodes()); ++seed) {
-    starting.gossip->join(node_id(seed));
-  }
-  drain(place);
+  starting.table = std::make_unique<NodeTable>(node, std::span<const NodeId>{}, now());
+  starting.gossip = std::make_unique<Gossip>(*starting.table, prng_.next(), options_.timers, now());
+  NodeRecord& record = starting.table->own().record;
+  record = {.identity = {.name = "node-" + std::to_string(node.value),
+                         .zone = "az-" + std::to_string(node.value % 3),
+                         .region = "region-1",
+                         .version = "0.1.0",
+                         .endpoint = {Ipv4Address{static_cast<std::uint32_t>(place + 1)}, 8801}},
+            .hears = kEveryNode,
+            .summary = Summary{},
+            .balance = BalanceNews{.region = "region-1"},
+            .audit = {.sequence = 1}};
+  starting.gossip->publish();
+  scheduler_.after(below(starting.gossip->tick_interval()),
+                   [this, place, run = ++starting.run] { wake(place, run); });
 }
 
 void World::start_all() {
@@ -46,7 +46,7 @@ void World::kill(NodeId node) { hosts_[place_of(node)].gossip.reset(); }
 
 void World::leave(NodeId node) {
   gossip(node).leave();
-  drain(place_of(node));
+  tick(place_of(node));
   kill(node);
 }
 
@@ -90,8 +90,8 @@ bool World::is_agreed() const {
   for (std::size_t a = 1; a <= nodes(); ++a) {
     if (!runs(node_id(a))) continue;
     for (std::size_t b = 1; b <= nodes(); ++b) {
-      const Member* member = hosts_[place_of(node_id(a))].gossip->find(node_id(b));
-      const MemberState state = member != nullptr ? member->state : MemberState::kFailed;
+      const NodeEntry& entry = hosts_[place_of(node_id(a))].table->at(node_id(b));
+      const MemberState state = entry.member.value_or(MemberState::kFailed);
       if (state == MemberState::kSuspect) return false;
       if ((state == MemberState::kAlive) != runs(node_id(b))) return false;
     }
@@ -135,51 +135,39 @@ void World::deliver(NodeId from, Place to, std::uint64_t run, std::span<const st
                   });
     return;
   }
-  receiver.gossip->on_message(from, bytes, now());
-  drain(to);
+  RR_CHECK(receiver.gossip->on_message(from, bytes, now()));
 }
 
-void World::wake(Place place, std::uint64_t run, Nanos due) {
+void World::wake(Place place, std::uint64_t run) {
   Host& woken = hosts_[place];
-  if (!woken.gossip || woken.run != run || woken.wakes != due) return;
-  if (stands(woken) && !woken.slowness->has_timers) {
-    // After the messages that wait, if they are read at once.
-    woken.wakes = woken.stands_until + Nanos{1};
-    scheduler_.at(woken.wakes,
-                  [this, place, run, later = woken.wakes] { wake(place, run, later); });
-    return;
-  }
-  woken.wakes = kNever;
-  woken.gossip->tick(now());
-  drain(place);
+  if (!woken.gossip || woken.run != run) return;
+  const bool sleeps = stands(woken) && !woken.slowness->has_timers;
+  if (!sleeps) tick(place);
+  // After the messages that wait, if they are read at once.
+  scheduler_.at(sleeps ? woken.stands_until + Nanos{1} : now() + woken.gossip->tick_interval(),
+                [this, place, run] { wake(place, run); });
 }
 
-void World::drain(Place place) {
+void World::tick(Place place) {
   Host& sender = hosts_[place];
   const NodeId node = node_at(place);
-  const bool waits = sender.slowness && sender.slowness->has_timers && stands(sender);
-  const Nanos leaves_at = waits ? sender.stands_until : now();
-  while (const std::optional<Gossip::Outgoing> message = sender.gossip->poll()) {
-    bytes_sent_ += message->bytes.size();
+  const Nanos leaves_at = stands(sender) ? sender.stands_until : now();
+  Gossip::Output output = sender.gossip->tick(now(), kEveryNode >> (kNodesMax - nodes()));
+  for (Gossip::Outgoing& message : output.messages) {
+    ++messages_sent_;
+    bytes_sent_ += message.bytes.size();
     const bool arrives =
-        (sender.reaches & node_bit(message->to)) != 0 && !prng_.chance_ppm(options_.loss_ppm);
+        has_node(sender.reaches, message.to) && !prng_.chance_ppm(options_.loss_ppm);
     const Nanos delay = options_.delay_min + below(options_.delay_max - options_.delay_min);
-    const Place end = end_of(place, message->to);
+    const Place end = end_of(place, message.to);
     const bool is_linked = end_of(end, node) == place;
     if (!arrives || !is_linked || !hosts_[end].gossip) continue;
     scheduler_.at(leaves_at + delay,
-                  [this, node, end, run = hosts_[end].run,
-                   bytes = std::vector<std::byte>(message->bytes.begin(), message->bytes.end())] {
+                  [this, node, end, run = hosts_[end].run, bytes = std::move(message.bytes)] {
                     deliver(node, end, run, bytes);
                   });
   }
-  while (const std::optional<GossipEvent> event = sender.gossip->poll_event()) {
-    sightings_.push_back({.time = now(), .observer = node, .event = *event});
-  }
-  const Nanos due = std::max(sender.gossip->next_deadline(), now());
-  if (due >= sender.wakes || due == kNever) return;
-  sender.wakes = due;
-  scheduler_.at(due, [this, place, run = sender.run, due] { wake(place, run, due); });
+  for (const GossipEvent& event : output.events) sightings_.push_back({now(), node, event});
 }
 
 }  // namespace ringroad::control::sim

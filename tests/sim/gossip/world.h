@@ -20,7 +20,7 @@ namespace ringroad::control::sim {
 struct WorldOptions {
   std::size_t nodes = 5;
   std::uint64_t seed = 1;
-  GossipOptions gossip;
+  GossipTimers timers = kLanTimers;
   Nanos delay_min = microseconds(50), delay_max = microseconds(500);
   std::uint32_t loss_ppm = 0;
 };
@@ -46,7 +46,7 @@ class World {
  public:
   explicit World(const WorldOptions& options);
 
-  // A new run of the node, which joins by nodes 1 to 3.
+  // A new run of the node, with a record like that of a healthy node.
   void start(NodeId node);
   void start_all();
   // A second machine with that id. Nodes with odd ids have their links to it, the others to the
@@ -69,6 +69,7 @@ class World {
   std::size_t nodes() const { return options_.nodes; }
   bool runs(NodeId node) const { return hosts_[place_of(node)].gossip != nullptr; }
   Gossip& gossip(NodeId node) { return *hosts_[place_of(node)].gossip; }
+  NodeTable& table(NodeId node) { return *hosts_[place_of(node)].table; }
   // Events of the nodes since the last clear().
   const std::vector<Sighting>& sightings() const { return sightings_; }
   void clear() { sightings_.clear(); }
@@ -76,6 +77,7 @@ class World {
   std::vector<Nanos> times(GossipEventKind kind, NodeId about) const;
   std::size_t count(GossipEventKind kind) const;
   std::uint64_t bytes_sent() const { return bytes_sent_; }
+  std::uint64_t messages_sent() const { return messages_sent_; }
 
  private:
   // Twins stand behind all nodes.
@@ -84,9 +86,9 @@ class World {
   static constexpr NodeId node_at(Place place) { return node_id(place % kNodesMax + 1); }
 
   struct Host {
+    std::unique_ptr<NodeTable> table;
     std::unique_ptr<Gossip> gossip;
     std::uint64_t run = 0;  // what was under way to an earlier one is lost
-    Nanos wakes = kNever;
     Nanos stands_until;
     Nanos stands_next = kNever;
     std::optional<Slowness> slowness;
@@ -100,8 +102,8 @@ class World {
   // True if the node stands still until a later time.
   bool stands(Host& host);
   void deliver(NodeId from, Place to, std::uint64_t run, std::span<const std::byte> bytes);
-  void wake(Place place, std::uint64_t run, Nanos due);
-  void drain(Place place);
+  void wake(Place place, std::uint64_t run);
+  void tick(Place place);
   bool is_agreed() const;
 
   WorldOptions options_;
@@ -109,7 +111,7 @@ class World {
   raft::sim::Scheduler scheduler_;
   std::array<Host, 2 * kNodesMax> hosts_;
   std::vector<Sighting> sightings_;
-  std::uint64_t bytes_sent_ = 0;
+  std::uint64_t bytes_sent_ = 0, messages_sent_ = 0;
 };
 
 }  // namespace ringroad::control::sim

@@ -4,8 +4,8 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <bit>
 #include <cstdint>
-#include <cstdio>
 
 namespace ringroad::control::sim {
 namespace {
@@ -31,21 +31,14 @@ void begin(World& world) {
   world.clear();
 }
 
-// How often any node declares a healthy one dead while a quarter of the nodes is slow, as the
-// Lifeguard paper has it: for up to that time their messages wait, both ways, and their timers go
-// on.
-std::size_t false_alarms(const GossipOptions& gossip, Nanos waits_max) {
+// How often any node declares a healthy one dead while a quarter of the nodes is slow.
+std::size_t false_alarms(const Slowness& slowness) {
   constexpr std::size_t kSlow = 4;
   std::size_t alarms = 0;
   for (std::uint64_t seed = 1; seed <= 2; ++seed) {
-    World world({.nodes = 16, .seed = seed, .gossip = gossip});
+    World world({.nodes = 16, .seed = seed});
     begin(world);
-    for (std::size_t i = 1; i <= kSlow; ++i) {
-      world.set_slow(node_id(i), Slowness{.runs_max = seconds(5),
-                                          .stands_max = waits_max,
-                                          .reads_after = {},
-                                          .has_timers = true});
-    }
+    for (std::size_t i = 1; i <= kSlow; ++i) world.set_slow(node_id(i), slowness);
     world.run(seconds(60));
     alarms +=
         static_cast<std::size_t>(std::ranges::count_if(world.sightings(), [](const Sighting& each) {
@@ -55,42 +48,62 @@ std::size_t false_alarms(const GossipOptions& gossip, Nanos waits_max) {
   return alarms;
 }
 
-TEST(GossipWorld, WithSlowNodesLifeguardRaisesATwentiethOfTheFalseAlarmsOfSwim) {
+TEST(GossipWorld, SlowNodesRaiseNoFalseAlarms) {
   for (const int wait : kWaitsSeconds) {
-    const Nanos waits_max = seconds(wait);
-    const std::size_t swim = false_alarms({.lifeguard = false, .is_trusting = true}, waits_max);
-    const std::size_t lifeguard = false_alarms({.is_trusting = true}, waits_max);
-    const std::size_t ours = false_alarms({}, waits_max);
-    std::printf("waits of %d s: %zu false alarms by SWIM, %zu with Lifeguard, %zu as it runs\n",
-                wait, swim, lifeguard, ours);
-    EXPECT_GE(swim, 300u) << "else this proves little";
-    EXPECT_LE(lifeguard * 20, swim);
-    EXPECT_LE(ours * 20, swim);
+    Slowness slowness{.runs_max = seconds(5), .stands_max = seconds(wait), .has_timers = true};
+    EXPECT_EQ(false_alarms(slowness), 0u) << "messages wait for up to " << wait << " s";
+    slowness.has_timers = false;
+    slowness.reads_after = milliseconds(20);
+    EXPECT_EQ(false_alarms(slowness), 0u) << "processes stand for up to " << wait << " s";
   }
 }
 
-TEST(GossipWorld, BytesOfANodeDontDependOnTheNumberOfNodes) {
-  double least = 1e9, most = 0;
+TEST(GossipWorld, ANodeSendsEachPeerOneMessageASecond) {
   for (const std::size_t nodes : {4, 8, 16, 32, 64}) {
     World world(world_of(nodes));
     begin(world);
-    const std::uint64_t before = world.bytes_sent();
-    // Load and hearing change all the time.
+    const std::uint64_t messages = world.messages_sent(), bytes = world.bytes_sent();
+    // The load changes all the time.
     for (std::uint16_t second = 1; second <= 60; ++second) {
       for (std::size_t i = 1; i <= nodes; ++i) {
-        MemberRecord record = world.gossip(node_id(i)).find(node_id(i))->record;
-        record.load = second;
-        record.hears = second;
-        world.gossip(node_id(i)).set_self(record);
+        world.table(node_id(i)).own().record.load = second;
+        world.gossip(node_id(i)).publish();
       }
       world.run(seconds(1));
     }
-    const double bytes =
-        static_cast<double>(world.bytes_sent() - before) / 60 / static_cast<double>(nodes);
-    least = std::min(least, bytes);
-    most = std::max(most, bytes);
+    EXPECT_EQ(world.table(node_id(1)).at(node_id(nodes)).record.load, 60);
+    EXPECT_LE(world.messages_sent() - messages, 61 * nodes * (nodes - 1));
+    EXPECT_LE(world.bytes_sent() - bytes, 61 * nodes * (nodes - 1) * 280);
   }
-  EXPECT_LE(most, least * 1.2);
+}
+
+// Each node has links to the one before and the one after it, and to few others by chance.
+TEST(GossipWorld, RecordsReachAllNodesThatLinksLeadTo) {
+  for (const auto& [nodes, others_ppm] : {std::pair{5u, 0u}, {16u, 0u}, {64u, 20'000u}}) {
+    World world(world_of(nodes));
+    begin(world);
+    Prng prng(1);
+    for (std::size_t a = 1; a <= nodes; ++a) {
+      for (std::size_t b = a + 2; b <= nodes; ++b) {
+        const bool reaches = prng.chance_ppm(others_ppm);
+        world.set_reaches(node_id(a), node_id(b), reaches);
+        world.set_reaches(node_id(b), node_id(a), reaches);
+      }
+    }
+    world.run(seconds(5));
+    world.table(node_id(1)).own().record.load = 7;
+    world.gossip(node_id(1)).publish();
+    world.run(seconds(3));
+    EXPECT_EQ(world.table(node_id(nodes)).at(node_id(1)).record.load, 7) << nodes << " nodes";
+    world.start(node_id(nodes));
+    world.run(seconds(20));
+    EXPECT_EQ(world.count(GossipEventKind::kFailed), 0u) << nodes << " nodes";
+    EXPECT_EQ(world.times(GossipEventKind::kReplaced, node_id(nodes)).size(), nodes - 1);
+    EXPECT_EQ(std::popcount(world.table(node_id(nodes)).mask_of(&NodeEntry::lives)), int(nodes));
+    world.leave(node_id(1));
+    world.run(seconds(3));
+    EXPECT_EQ(world.count(GossipEventKind::kLeft), nodes - 1);
+  }
 }
 
 TEST(GossipWorld, HalvesKnowThatTheyAreCutAndFindEachOther) {
@@ -100,10 +113,9 @@ TEST(GossipWorld, HalvesKnowThatTheyAreCutAndFindEachOther) {
   world.run(seconds(5));
   EXPECT_EQ(world.count(GossipEventKind::kFailed), 64u * 32);
   for (std::size_t i = 1; i <= 64; ++i) {
-    for (const Member& member : world.gossip(node_id(i)).members()) {
-      const bool is_here = (member.node.value <= 32) == (i <= 32);
-      EXPECT_EQ(member.state, is_here ? MemberState::kAlive : MemberState::kFailed);
-    }
+    const std::uint64_t here = i <= 32 ? kEveryNode >> 32 : kEveryNode << 32;
+    EXPECT_EQ(world.table(node_id(i)).members_in(MemberState::kAlive), here);
+    EXPECT_EQ(world.table(node_id(i)).members_in(MemberState::kFailed), ~here);
   }
   world.set_split(32, false);
   EXPECT_TRUE(world.run_until_agreed(seconds(5)));
@@ -188,12 +200,11 @@ TEST(GossipWorld, AllKnowTwoLiveMachinesWithOneId) {
       EXPECT_NE(each.event.endpoint, each.event.other);
     }
     EXPECT_EQ(told, i == 5 ? 2u : 1u) << "both machines tell it, and each other node once";
-    EXPECT_TRUE(world.gossip(node_id(i)).find(node_id(5))->rival);
+    EXPECT_TRUE(world.table(node_id(i)).at(node_id(5)).duplicate);
   }
   EXPECT_EQ(world.count(GossipEventKind::kFailed), 0u);
 }
 
-// Neither machine has denied anything yet, so both begin with the same incarnation.
 TEST(GossipWorld, AllKnowTwoMachinesWithOneIdThatStartTogether) {
   for (const std::size_t nodes : {3, 4, 8, 32}) {
     for (std::uint64_t seed = 1; seed <= kTwins; ++seed) {

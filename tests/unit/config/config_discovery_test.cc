@@ -54,7 +54,7 @@ TEST(Config, TimersOfGossipComeFromAProfileAndFromKeysOfTheirOwn) {
   document["discovery"]["gossip"] = {{"ping_timeout_ms", 300}, {"suspicion_max_ms", 999}};
   EXPECT_EQ(error_of(document.dump()),
             "n.json: /discovery/gossip/ping_timeout_ms: 300 is not less than probe_interval_ms "
-            "(300); expected about half of it, so that other nodes can ping, too\n"
+            "(300); expected about half of it, so that a node is asked before it is suspected\n"
             "n.json: /discovery/gossip/suspicion_min_ms: 1000 is more than suspicion_max_ms (999); "
             "expected at most that");
 }

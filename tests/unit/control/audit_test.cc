@@ -239,15 +239,21 @@ TEST_F(AuditTest, PeersKnowWhatWasCutOffOrWrittenAnew) {
   {
     AuditLog own(path_, kOne, log_), peers(other, kTwo, log_);
     AuditPeers teller(own), listener(peers);
-    EXPECT_TRUE(teller.poll_message(seconds(1)).empty()) << "nothing is there to tell";
+    NodeTable one(kOne, {}, Nanos{}), two(kTwo, {}, Nanos{});
+    two.at(kOne).told_by = kOne;
+    const auto tick = [&](Nanos now) {
+      teller.tick(one, now);
+      two.at(kOne).record = one.own().record;
+      listener.tick(two, now);
+    };
+    tick(seconds(1));
     for (int i = 1; i <= 5; ++i) own.write("change", {{"was", i}});
-    const auto message = teller.poll_message(seconds(1));
-    listener.on_message(kOne, message, seconds(1));
-    listener.on_message(kOne, message, seconds(100));
-    listener.on_message(kOne, std::span(message).first(kAuditMarkBytes - 1), seconds(200));
-    EXPECT_TRUE(teller.poll_message(seconds(30)).empty());
+    tick(seconds(2));
     own.write("change");
-    EXPECT_FALSE(teller.poll_message(seconds(61)).empty());
+    tick(seconds(30));
+    two.at(kOne).told_by = NodeId{3};  // which could have changed the mark
+    tick(seconds(62));
+    EXPECT_EQ(one.own().record.audit.sequence, 6u) << "a minute after the mark before";
   }
   const auto heard = verify_audit_log(other, {});
   ASSERT_TRUE(heard.ok()) << heard.status();
@@ -272,11 +278,14 @@ TEST_F(AuditTest, PeersKnowWhatWasCutOffOrWrittenAnew) {
 TEST_F(AuditTest, APeerThatTalksALotGetsALineNowAndThen) {
   AuditLog log(directory_ / "third.log", kTwo, log_);
   AuditPeers listener(log);
+  NodeTable table(kTwo, {}, Nanos{});
+  table.at(kOne).told_by = kOne;
   for (std::uint64_t i = 1; i <= 1'000; ++i) {
-    listener.on_message(kOne, encode(AuditMark{.sequence = i}), milliseconds(1'000 + i));
+    table.at(kOne).record.audit.sequence = i;
+    listener.tick(table, milliseconds(1'000 + i));
   }
   EXPECT_EQ(lines(directory_ / "third.log").size(), 1u);
-  listener.tick(seconds(20));
+  listener.tick(table, seconds(20));
   const auto noted = verify_audit_log(directory_ / "third.log", {});
   ASSERT_TRUE(noted.ok()) << noted.status();
   ASSERT_EQ(noted->witnessed.size(), 2u);
@@ -292,7 +301,7 @@ class Signing final : public RpcHandler {
   }
 };
 
-TEST_F(AuditTest, WritesWhatStrangersGotAndNotWhatTheyTried) {
+TEST_F(AuditTest, WritesWhatUnknownSourcesGotAndNotWhatTheyTried) {
   AuditLog log(path_, kOne, log_);
   Signing signing;
   AuditedHandler handler(interface_, signing, log);

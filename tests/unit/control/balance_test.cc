@@ -11,6 +11,7 @@
 
 #include "control/core/balance_news.h"
 #include "control/core/balancer.h"
+#include "dataplane/base/name.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/core/balance_choice.h"
 
@@ -369,7 +370,7 @@ TEST(Balancer, WithNoNodeLeftThereIsNoChoice) {
   for (const BalanceAlgorithm algorithm : kAll) EXPECT_EQ(fleet.choose(algorithm), 0u);
 }
 
-TEST(Balancer, AStrangerAloneDecidesForNobodyElse) {
+TEST(Balancer, AnotherUserAloneDecidesForNobodyElse) {
   Fleet fleet(5);
   fleet.tick(failing({1}, false));
   EXPECT_EQ(fleet.usable(), 0b11111u);
@@ -628,10 +629,10 @@ TEST(BalanceNews, ArrivesAsItWasSent) {
   }
 }
 
-TEST(BalanceNews, WithARegionThatIsNoLabelIsRefused) {
-  EXPECT_TRUE(decode_balance_news(encode(BalanceNews{.region = std::string(kLabelBytesMax, 'a')})));
+TEST(BalanceNews, WithARegionThatIsNoNameIsRefused) {
+  EXPECT_TRUE(decode_balance_news(encode(BalanceNews{.region = std::string(kNameBytesMax, 'a')})));
   EXPECT_FALSE(
-      decode_balance_news(encode(BalanceNews{.region = std::string(kLabelBytesMax + 1, 'a')})));
+      decode_balance_news(encode(BalanceNews{.region = std::string(kNameBytesMax + 1, 'a')})));
   EXPECT_FALSE(decode_balance_news(encode(BalanceNews{.region = "a\nb"})));
 }
 

@@ -399,10 +399,18 @@ TEST_F(BalancingTest, OrdersReachOtherNodes) {
   config_.local_node.node_id = NodeId{2};
   config_.cluster_nodes = peers({1, 3});
   Balancing other(config_, services_, log_);
+  NodeTable table(NodeId{2}, {}, now_);
+  const auto tell_other = [&] {
+    const auto fields = encode(NodeRecord{.balance = balancing_->measure({})});
+    table.at(NodeId{1}).record = decode_record(NodeId{1}, fields).value();
+    other.read(table, 1'000);
+  };
+  for_each_node(kEveryNode, [&](NodeId node) { balancing_->order(node, 0.25f, false, 1'000); });
   balancing_->order(NodeId{3}, 0.5f, false, 1'000);
-  EXPECT_TRUE(other.on_message(NodeId{1}, balancing_->measure({}), 1'000));
-  EXPECT_EQ(other.balancer().status(NodeId{3}).weight, 0.5f);
-  EXPECT_FALSE(other.on_message(NodeId{1}, {}, 1'000));
+  tell_other();
+  EXPECT_EQ(other.balancer().status(NodeId{3}).weight, 0.5f) << "the latest order goes first";
+  for (std::size_t i = 0; i < kNodesMax / kOrdersToldMax; ++i) tell_other();
+  for_each_node(kEveryNode, [&](NodeId node) { EXPECT_NE(other.order_of(node).when_ms, 0); });
 }
 
 }  // namespace

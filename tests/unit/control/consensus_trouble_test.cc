@@ -4,7 +4,6 @@
 
 #include <gtest/gtest.h>
 
-#include "control/core/letters.h"
 #include "control/core/problems.h"
 #include "summaries.h"
 
@@ -213,49 +212,37 @@ constexpr ConsensusTrouble kMuch{.problems = kProblemBehind | kProblemChangeWait
                                  .change_waits_for = seconds(12),
                                  .silent_voters = 6};
 
-TEST(TroubleLetter, ComesAsItWasSentAndFromItsSenderOnly) {
-  auto letter = encode(kTwo, kMuch);
-  EXPECT_EQ(decode_trouble(kTwo, letter), kMuch);
-  EXPECT_FALSE(decode_trouble(kThree, letter));
-  EXPECT_FALSE(decode_trouble(kTwo, std::span(letter).first(kTroubleBytes - 1)));
-  EXPECT_FALSE(decode_trouble(kTwo, encode(told(kTwo, 0)))) << "a summary";
-  EXPECT_FALSE(decode_summary(kTwo, letter));
-  letter[31] = std::byte{0x80};
-  EXPECT_FALSE(decode_trouble(kTwo, letter)) << "no node lacks entries for millions of years";
-}
-
-TEST(TroubleLetter, GivesTheProblemsOfAnotherNodeTheirFigures) {
-  ClusterView view(kOne, std::array{kTwo, kThree}, kStart);
-  view.on_links(bits({kTwo, kThree}), {}, kStart);
+TEST(TroubleOfARecord, GivesTheProblemsOfAnotherNodeTheirFigures) {
+  NodeTable table(kOne, std::array{kTwo, kThree}, kStart);
+  table.on_links(bits({kTwo, kThree}), {}, kStart);
   LocalFacts facts;
   facts.attached = true;
   const auto texts = [&] {
-    view.tick(kStart);
+    table.tick(kStart);
     std::vector<std::string> found;
-    for (const Problem& problem : find_problems(view, facts, kStart)) found.push_back(problem.text);
+    for (const Problem& problem : find_problems(table, facts, kStart)) found.push_back(problem.text);
     return found;
   };
   for (const NodeId node : {kOne, kTwo, kThree}) {
     Summary summary = told(node, bits({kOne, kTwo, kThree}) & ~node_bit(node));
     if (node != kOne) summary.problems = kProblemLeaderChanges;
     if (node == kThree) summary.problems |= kProblemBehind;
-    view.on_summary(summary, kStart);
+    tell(table, summary, kStart);
   }
   ASSERT_EQ(texts().size(), 2u) << "both nodes tell of one consensus";
   EXPECT_TRUE(texts()[0].starts_with("node 2: consensus has changed its leader too often: "));
   EXPECT_EQ(texts()[1], "node 3: it has lacked entries of consensus");
-  EXPECT_EQ(view.find(kThree)->state, NodeState::kDegraded);
+  EXPECT_EQ(table.find(kThree)->state, NodeState::kDegraded);
 
-  EXPECT_TRUE(view.on_trouble(kThree, kMuch, kStart));
+  table.at(kThree).record.trouble = kMuch;
   EXPECT_EQ(texts()[1],
             "node 3: it lacks 1546072 entries of consensus, and has lacked some for 38 s; 49.3 of "
             "157.3 MB of the leader's snapshot have arrived");
-  EXPECT_EQ(view.find(kThree)->trouble_at(kStart + ClusterView::kFresh).entries_behind, 0u)
+  EXPECT_EQ(table.find(kThree)->trouble_at(kStart + NodeTable::kFresh).entries_behind, 0u)
       << "told long ago";
-  view.on_summary(told(kTwo, bits({kOne, kThree})), kStart);
-  view.on_summary(told(kThree, bits({kOne, kTwo})), kStart);
+  tell(table, told(kTwo, bits({kOne, kThree})), kStart);
+  tell(table, told(kThree, bits({kOne, kTwo})), kStart);
   EXPECT_EQ(texts(), std::vector<std::string>{});
-  EXPECT_FALSE(view.on_trouble(NodeId{9}, kMuch, kStart)) << "of no member";
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// The control process's cores: rates, what a node tells another, and what follows from it.
+// The control process's cores: rates, and the states of nodes.
 #include <gtest/gtest.h>
 
 #include "control/core/rates.h"
@@ -84,87 +84,59 @@ TEST(HistogramWindow, ForgetsWhatIsOlderThanItsTicks) {
   EXPECT_EQ(window.recent(of_another_dataplane).count(), 0u);
 }
 
-TEST(Summary, ArrivesAsItWasSent) {
-  Summary summary = told(kTwo, bits({kOne, kThree}));
-  summary.problems = kProblemsKnown;
-  summary.consensus = ConsensusPart::kLearner;
-  summary.applications = 3;
-  summary.links_waiting = bits({kOne});
-  summary.drops_per_second = 12;
-  summary.messages_sent_per_second = 412'000.5;
-  summary.messages_received_per_second = 0.25;
-  summary.round_trip_p99 = microseconds(9);
-  summary.uptime = seconds(77);
-  summary.config_version = 4;
-  EXPECT_EQ(decode_summary(kTwo, encode(summary)), summary);
-}
-
-TEST(Summary, IsBelievedOnlyWhenItCanBeTrue) {
-  const auto good = encode(told(kTwo, bits({kOne})));
-  EXPECT_FALSE(decode_summary(kThree, good)) << "of another node than the one that sent it";
-  EXPECT_FALSE(decode_summary(kTwo, std::span(good).first(kSummaryBytes - 1)));
-  EXPECT_FALSE(decode_summary(kTwo, {}));
-  for (const std::size_t at : {0u, 4u, 6u, 13u, 33u, 34u, 47u, 55u, 63u, 71u}) {
-    auto bad = good;
-    bad[at] = std::byte{0xff};
-    EXPECT_FALSE(decode_summary(kTwo, bad)) << "byte " << at;
-  }
-}
-
-TEST(ClusterView, TellsUpDegradedDownAndUnknown) {
-  ClusterView view(kOne, std::array{kTwo, kThree}, kStart);
-  const auto state = [&](NodeId node) { return view.find(node)->state; };
-  view.tick(kStart);
+TEST(NodeTable, TellsUpDegradedDownAndUnknown) {
+  NodeTable table(kOne, std::array{kTwo, kThree}, kStart);
+  const auto state = [&](NodeId node) { return table.find(node)->state; };
+  table.tick(kStart);
   EXPECT_EQ(state(kOne), NodeState::kDown) << "node 1: no dataplane is attached";
   EXPECT_EQ(state(kTwo), NodeState::kUnknown) << "and so nothing is known of others";
 
-  view.on_links(bits({kTwo, kThree}), {}, kStart);
-  view.on_summary(told(kOne, bits({kTwo, kThree})), kStart);
-  view.on_summary(told(kTwo, bits({kOne, kThree})), kStart);
-  view.on_summary(told(kThree, bits({kTwo})), kStart);
-  view.tick(kStart);
+  table.on_links(bits({kTwo, kThree}), {}, kStart);
+  tell(table, told(kOne, bits({kTwo, kThree})), kStart);
+  tell(table, told(kTwo, bits({kOne, kThree})), kStart);
+  tell(table, told(kThree, bits({kTwo})), kStart);
+  table.tick(kStart);
   EXPECT_EQ(state(kOne), NodeState::kUp);
   EXPECT_EQ(state(kTwo), NodeState::kUp);
   EXPECT_EQ(state(kThree), NodeState::kDegraded) << "one of its two links is down";
 
-  view.on_links(bits({kTwo}), {}, kStart);
-  view.tick(kStart);
+  table.on_links(bits({kTwo}), {}, kStart);
+  table.tick(kStart);
   EXPECT_EQ(state(kThree), NodeState::kDegraded) << "node 2 still sees it";
-  view.on_summary(told(kTwo, bits({kOne})), kStart);
-  view.tick(kStart);
+  tell(table, told(kTwo, bits({kOne})), kStart);
+  table.tick(kStart);
   EXPECT_EQ(state(kThree), NodeState::kDown) << "nobody sees it";
 
-  view.tick(kStart + ClusterView::kFresh);
+  table.tick(kStart + NodeTable::kFresh);
   EXPECT_EQ(state(kTwo), NodeState::kUnknown) << "its link is up and it tells nothing";
-  EXPECT_EQ(view.find(kTwo)->since, kStart + ClusterView::kFresh);
+  EXPECT_EQ(table.find(kTwo)->since, kStart + NodeTable::kFresh);
 }
 
-TEST(ClusterView, TellsSinceWhenByTheDataplanesWordAndNotSinceItBeganToLook) {
+TEST(NodeTable, TellsSinceWhenByTheDataplanesWordAndNotSinceItBeganToLook) {
   const Nanos now = kStart + seconds(725);
-  ClusterView view(kOne, std::array{kTwo, kThree}, now);  // control was restarted
+  NodeTable table(kOne, std::array{kTwo, kThree}, now);  // control was restarted
   const std::array times = {LinkTime{kOne, kStart}, LinkTime{kTwo, kStart + seconds(1)},
                             LinkTime{kThree, kStart + seconds(700)}};
-  view.on_links(bits({kTwo}), times, now);
-  view.tick(now);
-  view.on_summary(told(kOne, bits({kTwo, kThree})), now);
-  view.on_summary(told(kTwo, bits({kOne, kThree})), now);
-  view.tick(now);
-  EXPECT_EQ(view.find(kOne)->since, kStart);
-  EXPECT_EQ(view.find(kTwo)->since, kStart + seconds(1));
-  EXPECT_EQ(view.find(kThree)->since, kStart + seconds(700)) << "down since its link is";
+  table.on_links(bits({kTwo}), times, now);
+  table.tick(now);
+  tell(table, told(kOne, bits({kTwo, kThree})), now);
+  tell(table, told(kTwo, bits({kOne, kThree})), now);
+  table.tick(now);
+  EXPECT_EQ(table.find(kOne)->since, kStart);
+  EXPECT_EQ(table.find(kTwo)->since, kStart + seconds(1));
+  EXPECT_EQ(table.find(kThree)->since, kStart + seconds(700)) << "down since its link is";
 }
 
-TEST(ClusterView, KeepsWhatItKnowsWhenPeersComeAndGo) {
-  ClusterView view(kTwo, std::array{kThree}, kStart);
-  EXPECT_TRUE(view.on_summary(told(kThree, bits({kTwo})), kStart));
-  EXPECT_FALSE(view.on_summary(told(kOne, bits({kTwo})), kStart)) << "no member";
-  view.set_peers(std::array{kThree, kOne}, kStart + seconds(1));
-  ASSERT_EQ(view.nodes().size(), 3u);
-  EXPECT_EQ(view.nodes()[0].node, kOne);
-  EXPECT_TRUE(view.find(kThree)->summary);
-  EXPECT_FALSE(view.find(kOne)->summary);
-  view.set_peers(std::array{kOne}, kStart + seconds(2));
-  EXPECT_EQ(view.find(kThree), nullptr);
+TEST(NodeTable, KeepsWhatItKnowsWhenPeersComeAndGo) {
+  NodeTable table(kTwo, std::array{kThree}, kStart);
+  tell(table, told(kThree, bits({kTwo})), kStart);
+  EXPECT_EQ(table.find(kOne), nullptr);
+  table.set_peers(std::array{kThree, kOne}, kStart + seconds(1));
+  ASSERT_EQ(table.mask_of(&NodeEntry::is_configured), bits({kOne, kTwo, kThree}));
+  EXPECT_TRUE(table.find(kThree)->record.summary);
+  EXPECT_FALSE(table.find(kOne)->record.summary);
+  table.set_peers(std::array{kOne}, kStart + seconds(2));
+  EXPECT_EQ(table.find(kThree), nullptr);
 }
 
 }  // namespace

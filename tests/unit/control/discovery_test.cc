@@ -284,7 +284,7 @@ TEST_F(DiscoveryTest, TwoMachinesWithOneIdProveThemselvesToEachOtherWithoutDisco
     EXPECT_THAT(second.discovery->problems(now_),
                 ElementsAre(HasSubstr("another live machine, at 10.0.1.2, is node 2 too")));
     if (!is_signed) continue;
-    now_ = now_ + PeerBook::kRivalLasts;
+    now_ = now_ + PeerBook::kDuplicateLasts;
     greet(23);
     greet(23);
     EXPECT_THAT(first.discovery->problems(now_), IsEmpty()) << "it has no certificate of node 2";

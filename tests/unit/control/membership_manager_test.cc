@@ -86,7 +86,7 @@ class MembershipManagerTest : public testing::Test {
       Summary summary = told(peer.node_id, bits({kOne}));
       summary.consensus =
           peer.node_id == kFour ? ConsensusPart::kLearner : ConsensusPart::kFollower;
-      state_->on_summary(peer.node_id, encode(summary), now_);
+      tell(state_->table(), summary, now_);
     }
     state_->tick(now_);
     membership_manager_->tick(now_);
@@ -114,7 +114,7 @@ TEST_F(MembershipManagerTest, ChangesNothingUnlessConfiguredToAndNamesWhoIsNoMem
   EXPECT_EQ(methods_.changes, Changes{});
   EXPECT_EQ(state_->known().member_gaps.not_members, bits({kFour}));
   EXPECT_EQ(state_->known().member_gaps.not_known, 0u);
-  const std::vector<Problem> problems = find_problems(state_->view(), state_->local_facts(), now_);
+  const std::vector<Problem> problems = find_problems(state_->table(), state_->local_facts(), now_);
   EXPECT_TRUE(std::ranges::any_of(problems, [](const Problem& problem) {
     return problem.text == "node 1: consensus runs without membership on node 4" &&
            problem.next[0] == "ringroad cluster add 4";
@@ -123,10 +123,13 @@ TEST_F(MembershipManagerTest, ChangesNothingUnlessConfiguredToAndNamesWhoIsNoMem
 
 TEST_F(MembershipManagerTest, NamesMembersThatGossipHasMissedForLong) {
   start();
-  state_->set_members_seen(bits({kOne, kTwo}), bits({kThree, kFour}));
+  for (const NodeId node : {kTwo, kThree, kFour}) {
+    state_->table().at(node).member = MemberState::kFailed;
+    state_->table().at(node).member_since = node == kTwo ? now_ : begun_ - seconds(600);
+  }
   pass(seconds(5));
   EXPECT_EQ(state_->known().member_gaps.gone, bits({kThree})) << "node 4 is no member";
-  const std::vector<Problem> problems = find_problems(state_->view(), state_->local_facts(), now_);
+  const std::vector<Problem> problems = find_problems(state_->table(), state_->local_facts(), now_);
   EXPECT_TRUE(std::ranges::any_of(problems, [](const Problem& problem) {
     return problem.text == "node 1: consensus still counts node 3, which left or failed long ago" &&
            problem.next[1] == "ringroad cluster remove 3";
@@ -163,7 +166,7 @@ TEST_F(MembershipManagerTest, SaysWhichZoneHasNoVoter) {
   const std::string fault =
       "an entry shall be in 4 zones (/consensus/quorum_zones), and only 3 have a voter: there "
       "is none in az-4";
-  EXPECT_EQ(zone_fault(config_, state_->view()), fault);
+  EXPECT_EQ(zone_fault(config_, state_->table()), fault);
   pass(seconds(1));
   const auto told = std::ranges::count_if(log_.recent(), [&](const Json& line) {
     return line.dump().find(fault) != std::string::npos;
@@ -174,21 +177,21 @@ TEST_F(MembershipManagerTest, SaysWhichZoneHasNoVoter) {
 TEST_F(MembershipManagerTest, SaysWhichLossOfAZoneTheVotersDoNotSurvive) {
   start();
   config_.consensus.quorum_zones = 3;
-  EXPECT_EQ(zone_fault(config_, state_->view()),
+  EXPECT_EQ(zone_fault(config_, state_->table()),
             "an entry shall be in 3 zones (/consensus/quorum_zones), and no more have a voter: "
             "there is none in az-4, and nothing commits while another one is lost");
   config_.consensus.quorum_zones = 2;
-  EXPECT_EQ(zone_fault(config_, state_->view()), "") << "two voters are left, in two zones";
+  EXPECT_EQ(zone_fault(config_, state_->table()), "") << "two voters are left, in two zones";
 
   Summary fourth = told(kFour, bits({kOne}));
   fourth.consensus = ConsensusPart::kFollower;
-  state_->on_summary(kFour, encode(fourth), now_);
+  tell(state_->table(), fourth, now_);
   config_.cluster_nodes.back().zone = "az-2";
-  EXPECT_EQ(zone_fault(config_, state_->view()),
+  EXPECT_EQ(zone_fault(config_, state_->table()),
             "an entry shall be in 2 zones (/consensus/quorum_zones), and nothing commits while "
             "az-2 is lost: half of the voters or more are there");
   config_.cluster_nodes.back().zone = "az-4";
-  EXPECT_EQ(zone_fault(config_, state_->view()), "");
+  EXPECT_EQ(zone_fault(config_, state_->table()), "");
 }
 
 TEST_F(MembershipManagerTest, WarnsOfZonesWhoseLossStopsTheQuorum) {

@@ -133,8 +133,8 @@ TEST(MembershipPolicy, KeepsAQuorumAndChangesOneMemberAtATime) {
 
 class LeaderChoice : public testing::Test {
  protected:
-  LeaderChoice() : view_(kOne, std::array{kTwo, kThree}, kStart) {
-    view_.on_links(bits({kTwo, kThree}), {}, kStart);
+  LeaderChoice() : table_(kOne, std::array{kTwo, kThree}, kStart) {
+    table_.on_links(bits({kTwo, kThree}), {}, kStart);
     tell(kOne, ConsensusPart::kLeader, 0);
     tell(kTwo, ConsensusPart::kFollower, 0);
     tell(kThree, ConsensusPart::kFollower, 0);
@@ -143,28 +143,28 @@ class LeaderChoice : public testing::Test {
     Summary summary = told(node, bits({kOne, kTwo, kThree}) & ~node_bit(node));
     summary.consensus = part;
     summary.problems = problems;
-    view_.on_summary(summary, now_);
+    control::tell(table_, summary, now_);
   }
 
   Nanos now_ = kStart + kLeaderLinkUp;
-  ClusterView view_;
+  NodeTable table_;
 };
 
 TEST_F(LeaderChoice, IsAHealthyVoterOfThePreferredZone) {
-  EXPECT_EQ(better_leader(view_, bits({kTwo, kThree}), now_), kTwo);
+  EXPECT_EQ(better_leader(table_, bits({kTwo, kThree}), now_), kTwo);
   tell(kTwo, ConsensusPart::kFollower, kProblemNoRoom);
-  EXPECT_EQ(better_leader(view_, bits({kTwo, kThree}), now_), kThree);
+  EXPECT_EQ(better_leader(table_, bits({kTwo, kThree}), now_), kThree);
   tell(kThree, ConsensusPart::kLearner, 0);
-  EXPECT_EQ(better_leader(view_, bits({kTwo, kThree}), now_), kNoNode);
+  EXPECT_EQ(better_leader(table_, bits({kTwo, kThree}), now_), kNoNode);
 }
 
 TEST_F(LeaderChoice, IsNobodyWhoWouldHandOverAgain) {
   tell(kTwo, ConsensusPart::kDrained, 0);
-  EXPECT_EQ(better_leader(view_, bits({kTwo}), now_), kNoNode);
+  EXPECT_EQ(better_leader(table_, bits({kTwo}), now_), kNoNode);
   tell(kTwo, ConsensusPart::kFollower, kProblemDiskSlow);
-  EXPECT_EQ(better_leader(view_, bits({kTwo}), now_), kNoNode);
+  EXPECT_EQ(better_leader(table_, bits({kTwo}), now_), kNoNode);
   tell(kTwo, ConsensusPart::kFollower, kProblemBehind);
-  EXPECT_EQ(better_leader(view_, bits({kTwo}), now_), kNoNode);
+  EXPECT_EQ(better_leader(table_, bits({kTwo}), now_), kNoNode);
 }
 
 TEST(HandOverPace, GrowsWhileLeadershipDoesNotStay) {
@@ -186,14 +186,14 @@ TEST(HandOverPace, GrowsWhileLeadershipDoesNotStay) {
 }
 
 TEST_F(LeaderChoice, ChangesNothingWhereTheLeaderIsThereOrAnotherNodeLeads) {
-  EXPECT_EQ(better_leader(view_, bits({kOne, kTwo}), now_), kNoNode);
+  EXPECT_EQ(better_leader(table_, bits({kOne, kTwo}), now_), kNoNode);
   tell(kOne, ConsensusPart::kFollower, 0);
-  EXPECT_EQ(better_leader(view_, bits({kTwo}), now_), kNoNode);
+  EXPECT_EQ(better_leader(table_, bits({kTwo}), now_), kNoNode);
 }
 
 TEST_F(LeaderChoice, AsksNobodyWhoseLinkIsNewOrWhoTellsNothing) {
-  EXPECT_EQ(better_leader(view_, bits({kTwo}), now_ - seconds(1)), kNoNode);
-  EXPECT_EQ(better_leader(view_, bits({kTwo}), now_ + ClusterView::kFresh), kNoNode);
+  EXPECT_EQ(better_leader(table_, bits({kTwo}), now_ - seconds(1)), kNoNode);
+  EXPECT_EQ(better_leader(table_, bits({kTwo}), now_ + NodeTable::kFresh), kNoNode);
 }
 
 }  // namespace

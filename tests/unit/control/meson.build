@@ -1,7 +1,7 @@
 control_tests = {
   'core': [control_core_dep],
   'gossip': [control_core_dep],
-  'gossip_driver': [control_dep],
+  'earlier_releases': [control_core_dep],
   'balance': [control_core_dep, core_dep],
   'balancing': [control_dep],
   'problems': [control_core_dep],
@@ -22,7 +22,7 @@ control_tests = {
   'remote': [control_dep, gmock_dep],
   # The dataplane's half of the channel makes its rings with DPDK's library.
   'datagrams': [control_dep, dpdk_dep],
-  'rival_watch': [control_dep, gmock_dep],
+  'duplicate_watch': [control_dep, gmock_dep],
   'process': [control_dep, dpdk_dep],
   'process_problems': [control_dep, dpdk_dep],
   'process_config': [control_dep, dpdk_dep],
@@ -38,10 +38,10 @@ control_tests = {
 # too.
 compiled_together = ['parts', 'process']
 control_programs = {
-  'pure': ['consensus_trouble', 'core', 'dns_answer', 'gossip', 'membership_policy', 'peer_book',
-           'phi_accrual', 'problems', 'trace_book'],
-  'cluster': ['balancing', 'datagrams', 'discovery', 'dns_peers', 'gossip_driver', 'rival_watch',
-              'services', 'membership_manager'],
+  'pure': ['consensus_trouble', 'core', 'dns_answer', 'earlier_releases', 'gossip',
+           'membership_policy', 'peer_book', 'phi_accrual', 'problems', 'trace_book'],
+  'cluster': ['balancing', 'datagrams', 'discovery', 'dns_peers', 'duplicate_watch', 'services',
+              'membership_manager'],
   'simulations': ['balance', 'partition'],
   'parts': ['audit', 'configuration', 'cores', 'log', 'registry_calls', 'remote', 'renewer', 'rpc'],
   'process': ['process', 'process_audit', 'process_capture', 'process_config', 'process_problems',

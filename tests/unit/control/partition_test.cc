@@ -1,5 +1,5 @@
 // Sides, one-way cuts and bridges are named rightly: each shape of five nodes, and random ones of
-// 16 and 64, by what each node could know in a network that delays and loses.
+// 16 and 64, by the records that reach each node. tests/sim/gossip shows that they do.
 #include "control/core/partition.h"
 
 #include <gtest/gtest.h>
@@ -11,8 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "control/core/letters.h"
-#include "partition_network.h"
+#include "dataplane/base/prng.h"
 #include "summaries.h"
 #include "tests/sanitized.h"
 
@@ -22,6 +21,21 @@ namespace {
 constexpr NodeId kFour{4}, kFive{5};
 
 // ---- what is true ----
+
+// hears[a] has the nodes whose frames reach a. By node id.
+using Hears = std::array<std::uint64_t, kNodesMax + 1>;
+
+std::uint64_t all_nodes(std::uint16_t nodes) { return kEveryNode >> (kNodesMax - nodes); }
+
+Hears all_hear(std::uint16_t nodes) {
+  Hears hears{};
+  for_each_node(all_nodes(nodes),
+                [&](NodeId node) { hears[node.value] = all_nodes(nodes) & ~node_bit(node); });
+  return hears;
+}
+
+// Frames of `from` no longer reach `to`.
+void cut(Hears& hears, NodeId from, NodeId to) { hears[to.value] &= ~node_bit(from); }
 
 std::uint64_t links_of(const Hears& hears, std::uint16_t id, std::uint16_t nodes) {
   std::uint64_t links = 0;
@@ -89,42 +103,37 @@ std::string fault_of(const NetworkShape& shape, const Hears& hears, NodeId self,
 
 // ---- what the nodes find ----
 
-struct ShapeScore {
-  int named = 0, right = 0;
-  std::string first_fault;
-};
+NodeTable table_of(NodeId self, std::uint16_t nodes) {
+  std::vector<NodeId> peers;
+  for_each_node(all_nodes(nodes), [&](NodeId node) { peers.push_back(node); });
+  return {self, peers, kStart};
+}
 
-// Lets the network become so, and asks every node, or every `stride`-th.
-void name_shape(const Hears& hears, std::uint16_t nodes, std::uint16_t stride, std::uint64_t seed,
-                ShapeScore& score) {
-  PartitionNetwork network(nodes, seed);
-  std::vector<PartitionDetector> detectors;
-  for (std::uint16_t id = 0; id <= nodes; ++id) {
-    detectors.emplace_back(NodeId{id}, PartitionDetector::Options{});
-  }
-  const auto look = [&](NodeId node, const NetworkSight& sight) {
-    detectors[node.value].look(sight, network.now());
-  };
-  std::uint64_t observers = 0;
+// The record of a voter.
+void tell_links(NodeTable& table, NodeId node, std::uint64_t links, std::uint64_t heard,
+                Nanos now) {
+  tell(table, {.node = node, .links_up = links, .consensus = ConsensusPart::kFollower}, now);
+  table.at(node).record.hears |= heard;
+}
+
+// Lets a whole network become so, and asks every node, or every `stride`-th. A node gets the records
+// of its side, and keeps the last ones of the others. Returns the first error; empty: none.
+std::string name_shape(const Hears& hears, std::uint16_t nodes, std::uint16_t stride) {
   for (std::uint16_t id = stride; id <= nodes; id = static_cast<std::uint16_t>(id + stride)) {
-    observers |= node_bit(NodeId{id});
-  }
-  network.set_observers(observers);
-  network.run(seconds(3), look);
-  network.set_truth(hears);
-  network.run(seconds(12), look);
-  bool is_right = true;
-  for (std::uint16_t id = stride; id <= nodes; id = static_cast<std::uint16_t>(id + stride)) {
-    const std::string fault = fault_of(detectors[id].shape(), hears, NodeId{id}, nodes);
-    if (fault.empty()) continue;
-    is_right = false;
-    if (score.first_fault.empty()) {
-      score.first_fault =
-          "seed " + std::to_string(seed) + ", node " + std::to_string(id) + ": " + fault;
+    NodeTable table = table_of(NodeId{id}, nodes);
+    PartitionDetector detector(seconds(3));
+    for (const int second : {0, 1, 5, 8}) {
+      const Hears now_hears = second == 0 ? all_hear(nodes) : hears;
+      const Nanos now = kStart + seconds(second);
+      for_each_node(side_of(now_hears, id, nodes), [&](NodeId node) {
+        tell_links(table, node, links_of(now_hears, node.value, nodes), now_hears[node.value], now);
+      });
+      detector.look(table, DetectorKind::kHybrid, now);
     }
+    const std::string fault = fault_of(detector.shape(), hears, NodeId{id}, nodes);
+    if (!fault.empty()) return "node " + std::to_string(id) + ": " + fault;
   }
-  ++score.named;
-  score.right += is_right ? 1 : 0;
+  return "";
 }
 
 // Each way in which frames between five nodes may be lost, one-way cuts among them. Of those that
@@ -193,25 +202,19 @@ Hears random_shape(std::uint16_t nodes, Prng& prng) {
 TEST(Partition, OfFiveNodesIsNamedRightlyInEachShape) {
   constexpr int kShapes = 9'608;  // directed graphs with five nodes, but for their names
   const std::vector<Hears> shapes = all_shapes_of_five();
-  ShapeScore score;
+  ASSERT_EQ(shapes.size(), std::size_t{kShapes});
   for (std::size_t i = 0; i < shapes.size(); i += kShapes / sampled(kShapes)) {
-    name_shape(shapes[i], 5, 1, i + 1, score);
+    ASSERT_EQ(name_shape(shapes[i], 5, 1), "") << "shape " << i;
   }
-  EXPECT_EQ(score.named, sampled(kShapes));
-  EXPECT_EQ(score.right, score.named) << score.first_fault;
 }
 
 void name_random_shapes(std::uint16_t nodes, int shapes, std::uint16_t stride) {
   // 0, but with --gtest_shuffle.
   const int round = testing::UnitTest::GetInstance()->random_seed();
   Prng prng(nodes + static_cast<std::uint64_t>(round));
-  ShapeScore score;
   for (int i = 0; i < shapes; ++i) {
-    const Hears hears = random_shape(nodes, prng);
-    name_shape(hears, nodes, stride, prng.next(), score);
+    ASSERT_EQ(name_shape(random_shape(nodes, prng), nodes, stride), "") << "shape " << i;
   }
-  EXPECT_GE(score.right, score.named * 99 / 100.0)
-      << score.right << " of " << score.named << "; " << score.first_fault;
 }
 
 TEST(Partition, Of16NodesIsNamedRightlyInRandomShapes) { name_random_shapes(16, sampled(300), 2); }
@@ -221,16 +224,20 @@ TEST(Partition, Of64NodesIsNamedRightlyInRandomShapes) { name_random_shapes(64, 
 
 class Detector : public testing::Test {
  protected:
-  // This is node 1 of five, which all vote. `told` is what each says of its links.
-  std::vector<PartitionEvent::Kind> look(std::initializer_list<HeartbeatSight> told,
-                                         std::span<const GossipSight> gossip = {}) {
-    std::vector<HeartbeatSight> heartbeats(told);
-    for (HeartbeatSight& heartbeat : heartbeats) heartbeat.told = now_;
-    const std::uint64_t members = all_nodes(5);
+  struct Told {
+    NodeId observer;
+    std::uint64_t links = 0, hears = 0;
+    NodeId by = observer;
+  };
+  // This is node 1 of five, which all vote.
+  std::vector<PartitionEvent::Kind> look(std::initializer_list<Told> records,
+                                         DetectorKind kind = DetectorKind::kHybrid) {
+    for (const Told& each : records) {
+      tell_links(table_, each.observer, each.links, each.hears, now_);
+      table_.at(each.observer).told_by = each.by;
+    }
     std::vector<PartitionEvent::Kind> kinds;
-    for (const PartitionEvent& event : detector_.look(
-             {.members = members, .voters = members, .heartbeats = heartbeats, .gossip = gossip},
-             now_)) {
+    for (const PartitionEvent& event : detector_.look(table_, kind, now_)) {
       kinds.push_back(event.kind);
     }
     now_ = now_ + seconds(1);
@@ -239,16 +246,17 @@ class Detector : public testing::Test {
   const NetworkShape& shape() const { return detector_.shape(); }
 
   Nanos now_ = kStart;
-  PartitionDetector detector_{kOne, {}};
+  NodeTable table_ = table_of(kOne, 5);
+  PartitionDetector detector_{seconds(3)};
 };
 
 using Kinds = std::vector<PartitionEvent::Kind>;
 using enum PartitionEvent::Kind;
 
 TEST_F(Detector, NamesAPartitionOnceItHasHeldAndTellsItsBeginAndEnd) {
-  const HeartbeatSight whole{.observer = kOne, .links = bits({kTwo, kThree, kFour, kFive})};
-  const HeartbeatSight cut_off{.observer = kOne, .links = bits({kTwo})};
-  const HeartbeatSight other{.observer = kTwo, .links = bits({kOne})};
+  const Told whole{.observer = kOne, .links = bits({kTwo, kThree, kFour, kFive})};
+  const Told cut_off{.observer = kOne, .links = bits({kTwo})};
+  const Told other{.observer = kTwo, .links = bits({kOne})};
   EXPECT_EQ(look({whole}), Kinds{});
   const Nanos begun = now_;
   for (int i = 0; i < 3; ++i) EXPECT_EQ(look({cut_off, other}), Kinds{});
@@ -287,11 +295,12 @@ TEST_F(Detector, KnowsThatANodeLivesWhoseFramesStillArrive) {
 }
 
 TEST_F(Detector, NamesBridgesByHeartbeatsAlone) {
-  detector_.set_kind(DetectorKind::kHeartbeat);
   Kinds events;
   for (int i = 0; i < 4; ++i) {
     events = look({{.observer = kOne, .links = bits({kTwo, kFour, kFive})},
-                   {.observer = kTwo, .links = bits({kOne, kThree, kFour, kFive})}});
+                   {.observer = kTwo, .links = bits({kOne, kThree, kFour, kFive})},
+                   {.observer = kThree, .hears = bits({kOne}), .by = kTwo}},
+                  DetectorKind::kHeartbeat);
   }
   EXPECT_EQ(events, Kinds{kCutsBegan});
   EXPECT_FALSE(shape().has_partition());
@@ -302,47 +311,22 @@ TEST_F(Detector, NamesBridgesByHeartbeatsAlone) {
   EXPECT_EQ(shape().cuts[0].bridges, bits({kTwo}));
 }
 
-TEST_F(Detector, BelievesNoHeartbeatThatIsOld) {
-  const HeartbeatSight own{.observer = kOne, .links = bits({kTwo}), .told = now_};
-  HeartbeatSight old{.observer = kTwo, .links = bits({kOne, kThree, kFour, kFive}), .told = now_};
-  const std::uint64_t members = all_nodes(5);
-  for (int i = 0; i < 9; ++i, now_ = now_ + seconds(1)) {
-    HeartbeatSight fresh = own;
-    fresh.told = now_;
-    detector_.look({.members = members, .heartbeats = std::array{fresh, old}}, now_);
+TEST_F(Detector, BelievesNoRecordThatIsOld) {
+  tell_links(table_, kTwo, bits({kOne, kThree, kFour, kFive}), 0, now_);
+  for (int i = 0; i < 9; ++i) {
+    look({{.observer = kOne, .links = bits({kTwo})}});
     EXPECT_EQ(shape().has_partition(), i == 8) << i;
   }
-  EXPECT_EQ(shape().sides[0].quorum, Quorum::kUnknown) << "nobody votes";
 }
 
-TEST_F(Detector, ByGossipAloneIgnoresHeartbeatsAndImpossibleNodes) {
-  detector_.set_kind(DetectorKind::kGossip);
-  using enum GossipSight::State;
-  const GossipSight gossip[] = {{.observer = kOne, .subject = kTwo, .state = kAlive},
-                                {.observer = kOne, .subject = kThree, .state = kSuspect},
-                                {.observer = kOne, .subject = kFour, .state = kDead},
-                                {.observer = NodeId{0}, .subject = kFour, .state = kAlive},
-                                {.observer = kOne, .subject = NodeId{65}, .state = kAlive},
-                                {.observer = NodeId{999}, .subject = kFive, .state = kAlive}};
-  for (int i = 0; i < 5; ++i) {
-    look({{.observer = kOne, .links = bits({kTwo, kThree, kFour, kFive})}}, gossip);
-  }
-  EXPECT_EQ(shape().sides[0].nodes, bits({kOne, kTwo, kThree}));
-  EXPECT_EQ(shape().lost(), bits({kFour, kFive}));
-}
-
-TEST(Hearing, IsReadAsItWasToldAndNothingElseIs) {
-  const auto bytes = encode_hearing(kOne, bits({kOne, kThree}));
-  EXPECT_EQ(decode_hearing(kOne, bytes), bits({kThree})) << "nobody hears himself";
-  EXPECT_FALSE(decode_hearing(kTwo, bytes)) << "of another node";
-  EXPECT_FALSE(decode_hearing(kOne, std::span(bytes).first(23)));
-  EXPECT_FALSE(decode_hearing(kOne, encode(told(kOne, 0))));
-  EXPECT_FALSE(decode_summary(kOne, bytes));
-  for (std::size_t i = 0; i < 10; ++i) {
-    auto damaged = bytes;
-    damaged[i] ^= std::byte{1};
-    EXPECT_FALSE(decode_hearing(kOne, damaged)) << i;
-  }
+TEST_F(Detector, ByGossipLosesANodeWhoseControlProcessHasFailed) {
+  table_.at(kThree).member = MemberState::kSuspect;
+  table_.at(kFour).member = MemberState::kFailed;
+  const Told whole{.observer = kOne, .links = bits({kTwo, kThree, kFour, kFive})};
+  for (int i = 0; i < 5; ++i) look({whole});
+  EXPECT_EQ(shape().lost(), 0u);
+  for (int i = 0; i < 5; ++i) look({whole}, DetectorKind::kGossip);
+  EXPECT_EQ(shape().lost(), bits({kFour}));
 }
 
 TEST(DescribeNodes, ListsThem) {

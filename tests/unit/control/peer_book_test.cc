@@ -99,23 +99,23 @@ TEST_F(Book, BelievesNoBeaconTwiceAndNoneOfAnotherTime) {
 TEST_F(Book, TwoLiveMachinesWithOneIdAreNamed) {
   hears(kOther, 7, 1);
   hears(kOther, 8, 10);
-  EXPECT_TRUE(book_.rivals(seconds(10)).empty()) << "a restart";
+  EXPECT_TRUE(book_.duplicates(seconds(10)).empty()) << "a restart";
   hears(kOther, 7, 11);
-  EXPECT_TRUE(book_.rivals(seconds(11)).empty()) << "it may have been on its way";
+  EXPECT_TRUE(book_.duplicates(seconds(11)).empty()) << "it may have been on its way";
   hears(kOther, 7, 12);
-  ASSERT_EQ(book_.rivals(seconds(12)).size(), 1u);
-  EXPECT_EQ(book_.rivals(seconds(12))[0].node, kOther);
+  ASSERT_EQ(book_.duplicates(seconds(12)).size(), 1u);
+  EXPECT_EQ(book_.duplicates(seconds(12))[0].node, kOther);
   EXPECT_EQ(book_.peers().at(kOther).beacon.instance, 8u) << "the later one counts";
   hears(kOther, 8, 400);
-  EXPECT_TRUE(book_.rivals(seconds(400)).empty()) << "one of them is gone";
+  EXPECT_TRUE(book_.duplicates(seconds(400)).empty()) << "one of them is gone";
 }
 
 TEST_F(Book, AnotherMachineWithTheOwnIdIsNamedAndNoPeer) {
   EXPECT_FALSE(hears(kSelf, 7, 1));
   EXPECT_FALSE(hears(kSelf, 7, 2));
   EXPECT_TRUE(book_.peers().empty());
-  ASSERT_EQ(book_.rivals(seconds(3)).size(), 1u);
-  EXPECT_EQ(book_.rivals(seconds(3))[0].node, kSelf);
+  ASSERT_EQ(book_.duplicates(seconds(3)).size(), 1u);
+  EXPECT_EQ(book_.duplicates(seconds(3))[0].node, kSelf);
 }
 
 TEST_F(Book, AnOlderInstanceSpeaksAgainOnceTheLaterOneIsSilent) {
@@ -233,10 +233,10 @@ TEST_F(Book, WhoContradictsALiveNodeIsAnotherMachine) {
                      seconds(second));
   };
   for (const std::int64_t second : {2, 3, 4}) contradict(second);
-  EXPECT_TRUE(book_.rivals(seconds(4)).empty()) << "it may have moved";
+  EXPECT_TRUE(book_.duplicates(seconds(4)).empty()) << "it may have moved";
   hears(kOther, 7, 5);
   for (const std::int64_t second : {6, 7}) contradict(second);
-  EXPECT_EQ(book_.rivals(seconds(7)).size(), 1u);
+  EXPECT_EQ(book_.duplicates(seconds(7)).size(), 1u);
 }
 
 TEST_F(Book, ForgetsWhoIsSilentAndHasNoLink) {

@@ -10,25 +10,25 @@ namespace {
 
 class Problems : public testing::Test {
  protected:
-  Problems() : view_(kOne, std::array{kTwo, kThree}, kStart) {
+  Problems() : table_(kOne, std::array{kTwo, kThree}, kStart) {
     facts_.attached = true;
     facts_.buffers = facts_.buffers_free = 1'000;
     facts_.links = {{.peer = kTwo, .up = true, .since = kStart},
                     {.peer = kThree, .up = true, .since = kStart}};
-    view_.on_links(bits({kTwo, kThree}), {}, kStart);
-    view_.on_summary(told(kOne, bits({kTwo, kThree})), now_);
-    view_.on_summary(told(kTwo, bits({kOne, kThree})), now_);
-    view_.on_summary(told(kThree, bits({kOne, kTwo})), now_);
+    table_.on_links(bits({kTwo, kThree}), {}, kStart);
+    tell(table_, told(kOne, bits({kTwo, kThree})), now_);
+    tell(table_, told(kTwo, bits({kOne, kThree})), now_);
+    tell(table_, told(kThree, bits({kOne, kTwo})), now_);
   }
 
   std::vector<Problem> find() {
-    view_.tick(now_);
-    return find_problems(view_, facts_, now_);
+    table_.tick(now_);
+    return find_problems(table_, facts_, now_);
   }
   void tells(NodeId node, std::uint16_t problems) {
     Summary summary = told(node, bits({kOne, kTwo, kThree}) & ~node_bit(node));
     summary.problems = problems;
-    view_.on_summary(summary, now_);
+    tell(table_, summary, now_);
   }
   // The only one there is.
   Problem only() {
@@ -38,7 +38,7 @@ class Problems : public testing::Test {
   }
 
   Nanos now_ = kStart + seconds(38);
-  ClusterView view_;
+  NodeTable table_;
   LocalFacts facts_;
 };
 
@@ -78,7 +78,7 @@ TEST_F(Problems, NameACertificateThatEndsWithItsDateAndMend) {
 
 TEST_F(Problems, NameACutLinkAndWhoStillSeesTheNode) {
   facts_.links[1].up = false;
-  view_.on_links(bits({kTwo}), {}, now_);
+  table_.on_links(bits({kTwo}), {}, now_);
   const Problem found = only();
   EXPECT_EQ(found.text, "node 1: link to node 3 is down for 38 s; node 2 sees node 3");
   EXPECT_EQ(found.severity, ProblemSeverity::kWrong);
@@ -91,14 +91,14 @@ TEST_F(Problems, NameACutLinkAndWhoStillSeesTheNode) {
 
 TEST_F(Problems, BlameNoNetworkBeforeTheOthersCouldTellWhetherTheyMissThePeer) {
   facts_.links[1] = {.peer = kThree, .up = false, .since = now_ - seconds(1)};
-  view_.on_links(bits({kTwo}), {}, now_);
+  table_.on_links(bits({kTwo}), {}, now_);
   EXPECT_EQ(only().restart, Restart::kNothing);
 }
 
 TEST_F(Problems, TellADeadNodeOnceWhoeverMissesIt) {
   facts_.links[1].up = false;
-  view_.on_links(bits({kTwo}), {}, now_);
-  view_.on_summary(told(kTwo, bits({kOne})), now_);
+  table_.on_links(bits({kTwo}), {}, now_);
+  tell(table_, told(kTwo, bits({kOne})), now_);
   const Problem found = only();
   EXPECT_EQ(found.text,
             "node 3: down for 38 s: no other node hears it; its dataplane is dead or stopped, or "
@@ -109,10 +109,10 @@ TEST_F(Problems, TellADeadNodeOnceWhoeverMissesIt) {
 }
 
 TEST_F(Problems, DoNotClaimThatNobodyHearsANodeWhileAWitnessIsSilent) {
-  now_ = now_ + ClusterView::kFresh;
+  now_ = now_ + NodeTable::kFresh;
   facts_.links[1].up = false;
-  view_.on_links(bits({kTwo}), {}, now_);
-  view_.on_summary(told(kOne, bits({kTwo})), now_);  // and node 2 has told nothing for long
+  table_.on_links(bits({kTwo}), {}, now_);
+  tell(table_, told(kOne, bits({kTwo})), now_);  // and node 2 has told nothing for long
   const auto found = find();
   ASSERT_EQ(found.size(), 2u);
   EXPECT_EQ(found[1].text.find("node 2: its link is up, but its control process has told nothing"),
@@ -129,13 +129,13 @@ TEST_F(Problems, DoNotClaimThatNobodyHearsANodeWhileAWitnessIsSilent) {
 
 TEST_F(Problems, AskNoNodeThatIsDownWhatItHears) {
   constexpr NodeId kFour{4};
-  view_.set_peers(std::array{kTwo, kThree, kFour}, kStart);
+  table_.set_peers(std::array{kTwo, kThree, kFour}, kStart);
   facts_.links.push_back({.peer = kFour, .up = false, .since = kStart});
   facts_.links[1].up = false;
-  now_ = now_ + ClusterView::kFresh;
-  view_.on_links(bits({kTwo}), {}, now_);
-  view_.on_summary(told(kOne, bits({kTwo})), now_);
-  view_.on_summary(told(kTwo, bits({kOne})), now_);
+  now_ = now_ + NodeTable::kFresh;
+  table_.on_links(bits({kTwo}), {}, now_);
+  tell(table_, told(kOne, bits({kTwo})), now_);
+  tell(table_, told(kTwo, bits({kOne})), now_);
   const auto found = find();
   ASSERT_EQ(found.size(), 2u);
   for (const Problem& problem : found) {
@@ -145,11 +145,11 @@ TEST_F(Problems, AskNoNodeThatIsDownWhatItHears) {
 
 TEST_F(Problems, TellAPartitionOnceAndNotEachNodeBeyondIt) {
   constexpr NodeId kFour{4};
-  view_.set_peers(std::array{kTwo, kThree, kFour}, kStart);
+  table_.set_peers(std::array{kTwo, kThree, kFour}, kStart);
   facts_.links[1].up = false;
   facts_.links.push_back({.peer = kFour, .up = false, .since = kStart});
-  view_.on_links(bits({kTwo}), {}, now_);
-  view_.on_summary(told(kTwo, bits({kOne})), now_);
+  table_.on_links(bits({kTwo}), {}, now_);
+  tell(table_, told(kTwo, bits({kOne})), now_);
   facts_.network.sides = {
       {.reach = Reach::kReached, .nodes = bits({kOne, kTwo}), .quorum = Quorum::kNo},
       {.reach = Reach::kSilent, .nodes = bits({kThree, kFour}), .since = now_ - seconds(7)}};
@@ -166,7 +166,7 @@ TEST_F(Problems, TellAPartitionOnceAndNotEachNodeBeyondIt) {
 
 TEST_F(Problems, TellOfANetworkThatIsGoneOnce) {
   for (auto& link : facts_.links) link.up = false;
-  view_.on_links(bits({}), {}, now_);
+  table_.on_links(bits({}), {}, now_);
   const Problem found = only();
   EXPECT_EQ(found.text,
             "node 1: all its 2 links are down for 38 s, and its port is up: no other node is "
@@ -194,10 +194,10 @@ TEST_F(Problems, TellOfAnotherNodesConsensusThatStoppedOrHasNoRoom) {
   Summary three = told(kThree, bits({kOne, kTwo}));
   three.consensus = ConsensusPart::kFollower;
   three.problems = kProblemNoRoom;
-  view_.on_summary(two, now_);
-  view_.on_summary(three, now_);
-  view_.tick(now_);
-  EXPECT_EQ(view_.find(kTwo)->state, NodeState::kDegraded);
+  tell(table_, two, now_);
+  tell(table_, three, now_);
+  table_.tick(now_);
+  EXPECT_EQ(table_.find(kTwo)->state, NodeState::kDegraded);
   const auto found = find();
   ASSERT_EQ(found.size(), 2u);
   EXPECT_EQ(found[0].text,
@@ -216,8 +216,8 @@ TEST_F(Problems, AccuseNobodyOfWaitingForAProgramThatIsKnownNotToRead) {
 }
 
 TEST_F(Problems, TellALinkBetweenTwoOthersOnce) {
-  view_.on_summary(told(kTwo, bits({kOne})), now_);
-  view_.on_summary(told(kThree, bits({kOne})), now_);
+  tell(table_, told(kTwo, bits({kOne})), now_);
+  tell(table_, told(kThree, bits({kOne})), now_);
   const Problem found = only();
   EXPECT_EQ(found.node, kTwo);
   EXPECT_EQ(found.text, "node 2: link to node 3 is down; node 1 sees node 3");
@@ -225,8 +225,8 @@ TEST_F(Problems, TellALinkBetweenTwoOthersOnce) {
 
 TEST_F(Problems, NameADeadControlProcess) {
   now_ = now_ + seconds(12);
-  view_.on_summary(told(kOne, bits({kTwo, kThree})), now_);
-  view_.on_summary(told(kTwo, bits({kOne, kThree})), now_);
+  tell(table_, told(kOne, bits({kTwo, kThree})), now_);
+  tell(table_, told(kTwo, bits({kOne, kThree})), now_);
   const Problem found = only();
   EXPECT_EQ(found.node, kThree);
   EXPECT_EQ(found.text,
@@ -260,9 +260,9 @@ TEST_F(Problems, BlameNeitherLinkNorProgramBeforeThePeerCouldTellOfAProgram) {
                                                       "ringroad app show --node 2"}));
   // Nor when its control process is silent.
   facts_.links[0].waiting_looks = 60;
-  now_ = now_ + ClusterView::kFresh;
-  view_.on_summary(told(kOne, bits({kTwo, kThree})), now_);
-  view_.on_summary(told(kThree, bits({kOne, kTwo})), now_);
+  now_ = now_ + NodeTable::kFresh;
+  tell(table_, told(kOne, bits({kTwo, kThree})), now_);
+  tell(table_, told(kThree, bits({kOne, kTwo})), now_);
   const auto found = find();
   ASSERT_EQ(found.size(), 2u);
   EXPECT_EQ(found[1].text, either);
@@ -271,7 +271,7 @@ TEST_F(Problems, BlameNeitherLinkNorProgramBeforeThePeerCouldTellOfAProgram) {
 TEST_F(Problems, ClaimNothingOfWhyMessagesWaitBetweenOthers) {
   Summary other = told(kTwo, bits({kOne, kThree}));
   other.links_waiting = bits({kThree});
-  view_.on_summary(other, now_);
+  tell(table_, other, now_);
   EXPECT_EQ(only().text,
             "node 2: messages wait for node 3: the link does not carry them fast enough, or a "
             "program there does not read");
@@ -349,7 +349,7 @@ TEST_F(Problems, SayOfALostDataplaneWhyAndNothingElse) {
   facts_.attached = false;
   facts_.away_reason = "nobody listens";
   facts_.away_since = now_ - seconds(300);
-  view_.on_links(std::nullopt, {}, now_);
+  table_.on_links(std::nullopt, {}, now_);
   EXPECT_EQ(only().text, "node 1: no dataplane is attached for 5 min: nobody listens");
 }
 
@@ -392,7 +392,7 @@ TEST_F(Loss, OfAnotherNodeIsToldWithWhereToLook) {
   const Problem found = only();
   EXPECT_EQ(found.text, "node 2: one of its links loses much of what it sends, and sends it again");
   EXPECT_EQ(found.next[0], "ringroad link show --node 2");
-  EXPECT_EQ(view_.find(kTwo)->state, NodeState::kDegraded);
+  EXPECT_EQ(table_.find(kTwo)->state, NodeState::kDegraded);
 }
 
 // ---- consensus ----

@@ -37,7 +37,7 @@ TEST_F(AuditedProcessTest, WritesStartsChangesAndWhatPeersSay) {
   call("link.reset", {{"peer_id", 2}});
   call("link.reset", {{"peer_id", 9}});
   const AuditMark mark{.sequence = 17, .hash = std::string(64, 'a')};
-  dataplane_->post_message(kTwo, host::kSystemAudit, encode(mark));
+  post_record(kTwo, {.audit = mark});
   ASSERT_TRUE(becomes_true([this] { return records().size() == 4; }));
   const std::vector<AuditRecord> found = records();
   EXPECT_EQ(found[0].event, "start");
@@ -53,8 +53,7 @@ TEST_F(AuditedProcessTest, WritesStartsChangesAndWhatPeersSay) {
 
 TEST_F(AuditedProcessTest, TellsPeersItsLastLine) {
   start_dataplane();
-  ASSERT_TRUE(becomes_true([this] { return !sent_to(kThree, host::kSystemAudit).empty(); }));
-  EXPECT_EQ(sent_to(kThree, host::kSystemAudit).front().length, kAuditMarkBytes);
+  EXPECT_TRUE(becomes_true([this] { return record_sent_to(kThree).audit.sequence == 1; }));
 }
 
 }  // namespace

@@ -110,9 +110,25 @@ class ProcessTest : public testing::Test {
     dataplane_->set_report(report_);  // last, since control may read all of it at once
   }
 
-  // As another node's control process tells it.
+  // As a node's control process sends it, or passes it on.
+  void post_record(NodeId node, const NodeRecord& record, NodeId from = kNoNode) {
+    if (from == kNoNode) from = node;
+    const std::vector<std::byte> fields = encode(record);
+    const GossipMessage message{.records = {{node, InstanceId{7}, ++version_, Nanos{}, fields}}};
+    dataplane_->post_message(from, host::kSystemControl, encode(from, message).front());
+  }
   void post_summary(const Summary& summary) {
-    dataplane_->post_message(summary.node, host::kSystemControl, encode(summary));
+    post_record(summary.node, {.hears = summary.links_up, .summary = summary});
+  }
+  // The latest own record that control has sent to the node; empty if there is none.
+  NodeRecord record_sent_to(NodeId node) {
+    NodeRecord latest;
+    for (const host::ControlCommand& command : sent_to(node, host::kSystemControl)) {
+      const auto message = decode_gossip(kOne, {command.payload, command.length});
+      if (!message || message->records.empty()) continue;
+      latest = decode_record(kOne, message->records.front().fields).value();
+    }
+    return latest;
   }
 
   Json call(const std::string& method, const Json& params = Json::object()) {
@@ -194,6 +210,7 @@ class ProcessTest : public testing::Test {
   Log log_{std::make_shared<spdlog::sinks::null_sink_st>(), {}};
   RpcInterface interface_;
   NodeReport report_;
+  std::uint64_t version_ = 0;  // of the records of other nodes
   std::unique_ptr<FakeDataplane> dataplane_;
   std::unique_ptr<ControlProcess> process_;
   std::thread thread_;

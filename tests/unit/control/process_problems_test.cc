@@ -2,7 +2,6 @@
 #include <regex>
 #include <set>
 
-#include "control/core/letters.h"
 #include "process_fixture.h"
 
 namespace ringroad::control::test {
@@ -105,11 +104,8 @@ TEST_F(ProcessTest, NamesWhatIsNotWellWithConsensusHereAndElsewhere) {
   EXPECT_TRUE(becomes_true([this] {
     return says(call("node.status")["problems"], "node 1: it lacks 1234 entries of consensus");
   }));
-  Summary summary{.node = kTwo, .problems = kProblemDiskSlow};
-  post_summary(summary);
-  dataplane_->post_message(
-      kTwo, host::kSystemControl,
-      encode(kTwo, {.problems = kProblemDiskSlow, .flush_time = milliseconds(310)}));
+  post_record(kTwo, {.summary = Summary{.problems = kProblemDiskSlow},
+                     .trouble = ConsensusTrouble{.flush_time = milliseconds(310)}});
   EXPECT_TRUE(becomes_true([this] {
     return says(call("cluster.status")["problems"],
                 "node 2: a flush of its consensus log takes 310 ms");
@@ -232,18 +228,13 @@ TEST_F(ProcessTest, NamesTheSidesOfTheNetworkAndWhichNodesLiveBeyondACut) {
 TEST_F(ProcessTest, NamesAOneWayCutBetweenTwoOthers) {
   start_dataplane();
   const auto cuts = [this] { return call("cluster.partitions")["cuts"]; };
-  const auto hearing = encode_hearing(kThree, node_bit(kTwo));
   Nanos told;
   ASSERT_TRUE(becomes_true([&] {
     if (monotonic_now() - told < milliseconds(500)) return false;
     told = monotonic_now();
-    for (const NodeId node : {kTwo, kThree}) {
-      Summary summary;
-      summary.node = node;
-      summary.links_up = node_bit(kOne);
-      post_summary(summary);
-    }
-    dataplane_->post_message(kThree, host::kSystemControl, hearing);
+    const Summary summary{.node = kTwo, .links_up = node_bit(kOne)};
+    post_summary(summary);
+    post_record(kThree, {.hears = node_bit(kOne) | node_bit(kTwo), .summary = summary});
     return !cuts().empty();
   }));
   const Json cut = cuts()[0];

@@ -81,8 +81,8 @@ TEST_F(ProcessTest, MakesTheLivePageOnceSomebodyReadsIt) {
 
 TEST_F(ProcessTest, ShowsOtherUsersTheLivePageWithoutTextsOfTheLog) {
   start_dataplane();
-  constexpr uid_t kStranger = 4'000'000'000;
-  for (const std::optional<uid_t> reader : {std::optional(kStranger), std::optional<uid_t>()}) {
+  constexpr uid_t kOtherUser = 4'000'000'000;
+  for (const std::optional<uid_t> reader : {std::optional(kOtherUser), std::optional<uid_t>()}) {
     std::string text;
     ASSERT_TRUE(becomes_true([&] { return !(text = process_->page_json(reader)).empty(); }));
     const Json page = Json::parse(text);
@@ -227,11 +227,7 @@ TEST_F(ProcessTest, TakesNoDataplaneOfAnotherNode) {
 
 TEST_F(ProcessTest, TellsOthersHowItIsAndHearsThem) {
   start_dataplane();
-  const auto told_to = [this](NodeId node) {
-    return std::ranges::any_of(sent_to(node, host::kSystemControl), [](const auto& command) {
-      return decode_summary(kOne, {command.payload, command.length}).has_value();
-    });
-  };
+  const auto told_to = [this](NodeId node) { return record_sent_to(node).summary.has_value(); };
   EXPECT_TRUE(becomes_true([&] { return told_to(kTwo) && told_to(kThree); }));
 
   Summary summary;
@@ -260,23 +256,12 @@ TEST_F(ProcessTest, KnowsNoServicesWithoutConsensusAndSaysWhy) {
 TEST_F(ProcessTest, ShowsWhatGossipTellsOfMembers) {
   start_dataplane();
   // Node 2 speaks for itself, and for a node 4 that nobody has configured.
-  const auto say = [this](NodeId node) {
-    Gossip other(node, node.value, {}, monotonic_now());
-    other.set_self({.name = "node-" + std::to_string(node.value),
-                    .zone = "az-9",
-                    .region = "north",
-                    .version = "0.2.0",
-                    .services = 3,
-                    .load = 250});
-    other.join(kOne);
-    other.tick(monotonic_now());
-    while (const auto message = other.poll()) {
-      dataplane_->post_message(node, host::kSystemGossip, message->bytes);
-    }
-  };
+  const NodeRecord record{.identity = {.zone = "az-9", .region = "north", .version = "0.2.0"},
+                          .services = 3,
+                          .load = 250};
   EXPECT_TRUE(becomes_true([&] {
-    say(kTwo);
-    say(NodeId{4});
+    post_record(kTwo, record);
+    post_record(NodeId{4}, record, kTwo);
     const Json members = call("cluster.members")["members"];
     return members.size() == 4 && members[1]["gossip"] == "alive" && members[3]["zone"] == "az-9";
   })) << call("cluster.members");
@@ -289,10 +274,6 @@ TEST_F(ProcessTest, ShowsWhatGossipTellsOfMembers) {
   EXPECT_EQ(members[3]["load"], 0.25);
   EXPECT_TRUE(members[2]["gossip"].is_null()) << "node 3 has said nothing";
   EXPECT_TRUE(members[2]["region"].is_null());
-  EXPECT_TRUE(becomes_true([&] {
-    say(kTwo);
-    return !sent_to(kTwo, host::kSystemGossip).empty();
-  })) << "it is answered";
 }
 
 TEST_F(ProcessTest, ShowsHowRequestsAreSpreadAndTakesOrders) {
@@ -305,8 +286,24 @@ TEST_F(ProcessTest, ShowsHowRequestsAreSpreadAndTakesOrders) {
   EXPECT_EQ(node_two()["weight"], 0.5);
   EXPECT_TRUE(becomes_true([&] { return node_two()["used"] == false; }));
   EXPECT_EQ(kind_of(call("lb.order", {{"node_id", 9}})), "not_found");
-  EXPECT_TRUE(becomes_true([this] { return !sent_to(kThree, host::kSystemBalance).empty(); }))
-      << "other nodes hear of it";
+  EXPECT_TRUE(becomes_true([this] {
+    return record_sent_to(kThree).balance.value_or(BalanceNews{}).orders[1].draining;
+  })) << "other nodes hear of it";
+}
+
+TEST_F(ProcessTest, SpeaksWithANodeOfAnEarlierRelease) {
+  start_dataplane();
+  NodeTable table(kTwo, {}, monotonic_now());
+  table.own().record.summary = Summary{};
+  table.at(kOne).is_earlier_release = true;
+  EarlierReleases earlier(table, InstanceId{7});
+  EXPECT_TRUE(becomes_true([&] {
+    earlier.tick(monotonic_now(), node_bit(kOne));
+    for (const auto& each : earlier.poll()) dataplane_->post_message(kTwo, each.type, each.bytes);
+    return !sent_to(kTwo, host::kSystemBalance).empty() &&
+           call("cluster.members")["members"][1]["gossip"] == "alive";
+  }));
+  EXPECT_TRUE(sent_to(kThree, host::kSystemBalance).empty());
 }
 
 TEST_F(ProcessTest, CountsEventsThatNoDataplaneOfItsBuildPosts) {

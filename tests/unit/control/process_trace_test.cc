@@ -9,17 +9,17 @@ namespace {
 
 class TraceTest : public ProcessTest {
  protected:
-  // The latest letter of the kind that control sent to the node.
+  // The latest message of the kind that control sent to the node.
   std::optional<TraceMessage> told_to(NodeId node, TraceMessage::Kind kind) {
     std::optional<TraceMessage> latest;
     for (const host::ControlCommand& command : sent_to(node, host::kSystemTrace)) {
-      const auto letter = decode_trace_message({command.payload, command.length});
-      if (letter && letter->kind == kind) latest = letter;
+      const auto message = decode_trace_message({command.payload, command.length});
+      if (message && message->kind == kind) latest = message;
     }
     return latest;
   }
-  void tell_from(NodeId node, const TraceMessage& letter) {
-    dataplane_->post_message(node, host::kSystemTrace, encode(letter));
+  void tell_from(NodeId node, const TraceMessage& message) {
+    dataplane_->post_message(node, host::kSystemTrace, encode(message));
   }
   // As this node's dataplane hands it over.
   void record(const TraceRecord& half) {

@@ -258,9 +258,9 @@ TEST(PeerCheck, OpensASocketWhereTheFileAndItsFoldersAllowThat) {
   const std::string path = directory / "node.sock";
   std::ofstream{path}.put('x');
   ASSERT_EQ(::chmod(path.c_str(), 0660), 0);
-  const uid_t stranger = ::geteuid() + 1'000;
-  const PeerIdentity member{.user = stranger, .group = ::getegid(), .groups = {}};
-  const PeerIdentity other{.user = stranger, .group = ::getegid() + 1'000, .groups = {}};
+  const uid_t other_user = ::geteuid() + 1'000;
+  const PeerIdentity member{.user = other_user, .group = ::getegid(), .groups = {}};
+  const PeerIdentity other{.user = other_user, .group = ::getegid() + 1'000, .groups = {}};
   EXPECT_FALSE(may_open(member, path)) << "the folder is its owner's alone";
   ASSERT_EQ(::chmod(directory.path().c_str(), 0711), 0);
   EXPECT_TRUE(may_open(member, path));

@@ -3,8 +3,12 @@
 
 #include <cstdint>
 #include <initializer_list>
+#include <string>
+#include <string_view>
+#include <vector>
 
-#include "control/core/cluster_view.h"
+#include "absl/strings/escaping.h"
+#include "control/core/node_table.h"
 #include "control/core/summary.h"
 
 namespace ringroad::control {
@@ -24,6 +28,24 @@ inline Summary told(NodeId node, std::uint64_t links_up) {
   summary.links_up = links_up;
   summary.links_configured = 2;
   return summary;
+}
+
+// As if the node's own record had come with it. The node hears those that it has links to.
+inline void tell(NodeTable& table, const Summary& summary, Nanos now) {
+  NodeEntry& entry = table.at(summary.node);
+  entry.record.summary = summary;
+  entry.record.hears = summary.links_up;
+  entry.told = now;
+  entry.told_by = summary.node;
+}
+
+// Of hexadecimal digits, with blanks anywhere.
+inline std::vector<std::byte> bytes_of(std::string_view hex) {
+  std::string digits(hex);
+  std::erase(digits, ' ');
+  const std::string text = absl::HexStringToBytes(digits);
+  const auto bytes = std::as_bytes(std::span(text));
+  return {bytes.begin(), bytes.end()};
 }
 
 }  // namespace ringroad::control

@@ -153,9 +153,9 @@ TEST(TraceMessage, SurvivesTheWay) {
 }
 
 TEST(TraceMessage, BelievesNothingThatIsOutOfRange) {
-  const TraceMessage letter{
+  const TraceMessage message{
       .kind = TraceMessage::Kind::kRecords, .trace = 9, .machine = 3, .records = {received()}};
-  const auto right = encode(letter);
+  const auto right = encode(message);
   ASSERT_TRUE(decode_trace_message(right));
   for (std::size_t size = 0; size < right.size(); ++size) {
     EXPECT_FALSE(decode_trace_message(std::span(right).first(size))) << size;
@@ -165,10 +165,10 @@ TEST(TraceMessage, BelievesNothingThatIsOutOfRange) {
     wrong[at] = std::byte{0x77};
     EXPECT_FALSE(decode_trace_message(wrong)) << at;
   }
-  TraceMessage backwards = letter;
+  TraceMessage backwards = message;
   backwards.records[0].delivered = Nanos{1};
   EXPECT_FALSE(decode_trace_message(encode(backwards)));
-  TraceMessage unlike = letter;
+  TraceMessage unlike = message;
   unlike.records[0].event = TraceEvent::kSent;
   EXPECT_FALSE(decode_trace_message(encode(unlike))) << "a peer tells of its own half only";
   const TraceMessage none{.kind = TraceMessage::Kind::kAsk, .trace = 9, .every = 0, .time_ms = 1};

@@ -1,10 +1,8 @@
-// Node 1 notices a second machine by frames and letters, without discovery.
-#include "control/cluster/rival_watch.h"
+// Node 1 notices a second machine by frames and records, without discovery.
+#include "control/cluster/duplicate_watch.h"
 
 #include <gmock/gmock.h>
 
-#include "dataplane/host/control_protocol.h"
-#include "quiet_listener.h"
 #include "spdlog/sinks/null_sink.h"
 #include "summaries.h"
 
@@ -17,9 +15,9 @@ using ::testing::IsEmpty;
 
 IpAddress address_of(std::uint16_t host) { return Ipv4Address{0x0a00'0100u + host}; }
 
-class RivalWatchTest : public testing::Test {
+class DuplicateWatchTest : public testing::Test {
  protected:
-  RivalWatchTest() { discovery_.set_config(config_); }
+  DuplicateWatchTest() { discovery_.set_config(config_); }
 
   static NodeConfig config_of_one() {
     NodeConfig config;
@@ -38,12 +36,12 @@ class RivalWatchTest : public testing::Test {
   // The dataplane's report: frames in that node's name come from there.
   void see(NodeId named, std::uint16_t host) {
     const IpAddress from = address_of(host);
-    EXPECT_TRUE(watch_.on_message(named, host::kSystemUnknownSource,
-                                  std::as_bytes(std::span(from.bytes)), now_));
+    watch_.on_unknown_source(named, std::as_bytes(std::span(from.bytes)), now_);
   }
-  bool hear(NodeId from, NodeId node, std::uint16_t host) {
-    return watch_.on_message(from, host::kSystemControl,
-                             encode(from, {.node = node, .address = address_of(host)}), now_);
+  // The record of `from` says that a second machine there uses the id of `node`.
+  void hear(NodeId from, NodeId node, std::uint16_t host) {
+    tell(state_.table(), Summary{.node = from}, now_);
+    state_.table().at(from).record.second_addresses = {{node, address_of(host)}};
   }
   std::vector<std::string> told() { return watch_.tick(state_, now_); }
   // Each second for that long.
@@ -59,8 +57,6 @@ class RivalWatchTest : public testing::Test {
   Nanos now_ = seconds(1'000);
   asio::io_context loop_{1};
   Log log_{std::make_shared<spdlog::sinks::null_sink_st>(), {}};
-  QuietListener listener_;
-  DataplaneChannel channel_{loop_, {.socket = "nowhere", .node = kOne}, listener_};
   std::vector<std::string> greeted_;
   Discovery discovery_{loop_,
                        log_,
@@ -73,15 +69,14 @@ class RivalWatchTest : public testing::Test {
                         .credentials = [] { return nullptr; },
                         .on_change = [] {},
                         .files = {}}};
-  GossipDriver gossip_{loop_, log_, config_, [](NodeId, std::span<const std::byte>) {}};
   NodeModel state_{config_, now_};
-  RivalWatch watch_{kOne, channel_, discovery_, gossip_, log_};
+  DuplicateWatch watch_{discovery_, log_};
 };
 
-TEST_F(RivalWatchTest, NamesBothMachinesOnceTheNodeItselfTellsOfTheOther) {
-  EXPECT_TRUE(hear(kTwo, kThree, 9)) << "node 2 can't know";
-  EXPECT_THAT(told(), IsEmpty());
-  EXPECT_TRUE(hear(kThree, kThree, 9));
+TEST_F(DuplicateWatchTest, NamesBothMachinesOnceTheNodeItselfTellsOfTheOther) {
+  hear(kTwo, kThree, 9);
+  EXPECT_THAT(told(), IsEmpty()) << "node 2 can't know";
+  hear(kThree, kThree, 9);
   EXPECT_THAT(told(), ElementsAre("two live machines are node 3, at 10.0.1.3 and 10.0.1.9; mend: "
                                   "give one of them another /local_node/node_id"));
   pass(100, [&] { hear(kThree, kThree, 9); });
@@ -90,7 +85,7 @@ TEST_F(RivalWatchTest, NamesBothMachinesOnceTheNodeItselfTellsOfTheOther) {
   EXPECT_THAT(told(), IsEmpty()) << "one of them has gone";
 }
 
-TEST_F(RivalWatchTest, GreetsAMachineThatIsSaidToRunAsThisNodeNowAndThen) {
+TEST_F(DuplicateWatchTest, GreetsAMachineThatIsSaidToRunAsThisNodeNowAndThen) {
   pass(10, [&] { hear(kTwo, kOne, 9); });
   EXPECT_THAT(greeted_, ElementsAre("10.0.1.9:8801", "10.0.1.9:8801"));
   pass(10, [&] { hear(kTwo, kOne, 1); });
@@ -98,7 +93,7 @@ TEST_F(RivalWatchTest, GreetsAMachineThatIsSaidToRunAsThisNodeNowAndThen) {
   EXPECT_THAT(told(), IsEmpty()) << "nobody answered";
 }
 
-TEST_F(RivalWatchTest, SaysWhatWasSeenOfANodeThatMovedOrOfAMachineThatProvesNothing) {
+TEST_F(DuplicateWatchTest, SaysWhatWasSeenOfANodeThatMovedOrOfAMachineThatProvesNothing) {
   pass(11, [&] { see(kThree, 9); });
   EXPECT_THAT(told(), IsEmpty()) << "a second machine may still prove itself";
   pass(5, [&] { see(kThree, 9); });
@@ -115,15 +110,18 @@ TEST_F(RivalWatchTest, SaysWhatWasSeenOfANodeThatMovedOrOfAMachineThatProvesNoth
   EXPECT_THAT(told(), IsEmpty()) << "a damaged frame of node 2";
 }
 
-TEST_F(RivalWatchTest, TakesNothingElse) {
-  EXPECT_FALSE(watch_.on_message(kTwo, host::kSystemGossip, {}, now_));
-  EXPECT_FALSE(watch_.on_message(kTwo, host::kSystemControl, {}, now_));
-  std::array<std::byte, kRivalLetterBytes> letter =
-      encode(kThree, {.node = kThree, .address = address_of(9)});
-  EXPECT_FALSE(watch_.on_message(kTwo, host::kSystemControl, letter, now_)) << "it is node 3's";
-  letter = encode(kTwo, {.node = NodeId{65}, .address = address_of(9)});
-  EXPECT_FALSE(watch_.on_message(kTwo, host::kSystemControl, letter, now_));
-  EXPECT_THAT(told(), IsEmpty());
+TEST_F(DuplicateWatchTest, TellsTheOthersOfItsOwnSecondMachineAndOfUnknownSourcesInTurn) {
+  state_.table().own().duplicate = MemberEndpoint{.address = address_of(99)};
+  std::uint64_t nodes = 0;
+  for (int i = 0; i < 2; ++i) {
+    for (std::uint16_t id = 2; id <= 9; ++id) see(NodeId{id}, id);
+    EXPECT_THAT(told(), ElementsAre(HasSubstr("another live machine, at 10.0.1.99, is node 1")));
+    const std::vector<SecondAddress>& addresses = state_.table().own().record.second_addresses;
+    ASSERT_EQ(addresses.size(), kSecondAddressesMax);
+    EXPECT_EQ(addresses.front(), (SecondAddress{kOne, address_of(99)}));
+    for (const SecondAddress& each : addresses) nodes |= node_bit(each.node);
+  }
+  EXPECT_EQ(nodes, 0x1ffu);
 }
 
 }  // namespace

@@ -15,6 +15,8 @@
 
 namespace ringroad::control {
 
+inline constexpr std::size_t kMessageHeadBytes = 10;
+
 // A number that is always the same.
 template <std::unsigned_integral T, typename C>
 void code_constant(C& c, T value) {
@@ -36,7 +38,7 @@ void code_node(C& c, Node& node) {
 
 // `from` is the sender, whom the receiver knows by the link.
 template <typename C>
-void code_letter_head(C& c, std::uint32_t magic, std::size_t bytes, NodeId from) {
+void code_message_head(C& c, std::uint32_t magic, std::size_t bytes, NodeId from) {
   code_constant(c, magic);
   code_constant<std::uint16_t>(c, 1);
   code_constant(c, static_cast<std::uint16_t>(bytes));

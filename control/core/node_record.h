@@ -1,0 +1,98 @@
+// All that a node tells the others about itself. On the wire it is a list of fields: a byte for the
+// number, a byte for the length, then the value. Numbers are little-endian.
+//
+// A new fact takes a member of NodeRecord, a Field, and a line in node_record.cc. A reader skips
+// fields that it does not know, or whose value is out of range. Gossip passes them on as they came.
+// An absent field is empty or 0.
+//
+// Pure. Records come from other nodes, which may be hostile.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "control/core/audit_mark.h"
+#include "control/core/balance_news.h"
+#include "control/core/consensus_trouble.h"
+#include "control/core/summary.h"
+#include "dataplane/net/address.h"
+
+namespace ringroad::control {
+
+// Earlier releases read these values too (earlier_releases.h), so their layouts stay.
+enum class Field : std::uint8_t {
+  kName = 1,
+  kZone,
+  kRegion,
+  kVersion,
+  kEndpoint,
+  kServices,
+  kLoad,
+  kHears,
+  kSummary,
+  kTrouble,
+  kBalance,
+  kAudit,
+  kSecondAddress,  // once for each
+  kHasLeft,
+};
+
+struct MemberEndpoint {
+  IpAddress address;
+  std::uint16_t port = 0;
+
+  bool operator==(const MemberEndpoint&) const = default;
+};
+
+// The part of a record that seldom changes.
+struct NodeIdentity {
+  std::string name, zone, region, version;  // labels: see is_label()
+  MemberEndpoint endpoint;
+
+  bool operator==(const NodeIdentity&) const = default;
+};
+
+// Where a second machine uses a node's id. Of the record's own node that is proven. Of another node
+// it means that frames in its name come from there.
+struct SecondAddress {
+  NodeId node;
+  IpAddress address;
+
+  bool operator==(const SecondAddress&) const = default;
+};
+inline constexpr std::size_t kSecondAddressesMax = 5;
+
+struct NodeRecord {
+  NodeIdentity identity;
+  std::uint16_t services = 0;  // registered there
+  std::uint16_t load = 0;      // of its busiest io lcore, in thousandths
+  std::uint64_t hears = 0;     // nodes whose frames reach it, with a link or without; node_bit()
+  std::optional<Summary> summary;
+  std::optional<ConsensusTrouble> trouble;  // while there is some, or a snapshot arrives
+  std::optional<BalanceNews> balance;
+  AuditMark audit;  // the last line of its audit log that is on the disk
+  std::vector<SecondAddress> second_addresses;
+  bool has_left = false;  // its control process has ended, and this is its last record
+};
+
+// Empty, or up to 63 letters, digits and "._-+~" that begin with a letter or digit.
+bool is_label(std::string_view text);
+
+// Invariant: the texts are labels, and the balance has at most kOrdersToldMax orders.
+std::vector<std::byte> encode(const NodeRecord& record);
+// Nothing if a field is cut off.
+std::optional<NodeRecord> decode_record(NodeId node, std::span<const std::byte> fields);
+
+// False if a field is cut off.
+bool for_each_field(std::span<const std::byte> fields,
+                    const std::function<void(Field, std::span<const std::byte> value)>& take);
+// Into the record of `node`. False, and nothing changes, if it is not known or out of range.
+bool read_field(NodeId node, Field field, std::span<const std::byte> value, NodeRecord& record);
+
+}  // namespace ringroad::control
