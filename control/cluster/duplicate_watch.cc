@@ -55,7 +55,8 @@ std::vector<DuplicateId> DuplicateWatch::find(const NodeModel& state, Nanos now)
   std::vector<DuplicateId> found = discovery_.duplicates(now);
   for (const NodeEntry& entry : state.table().entries()) {
     if (entry.duplicate) {
-      found.push_back({entry.node, entry.record.identity.endpoint.address, entry.duplicate->address});
+      found.push_back(
+          {entry.node, entry.record.identity.endpoint.address, entry.duplicate->address});
     }
     const PeerConfig* const peer = state.find_peer(entry.node);
     if (peer == nullptr || !entry.is_fresh(now)) continue;

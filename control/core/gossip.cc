@@ -151,8 +151,7 @@ Gossip::Survey Gossip::survey(Nanos now) const {
     if (entry.member == MemberState::kAlive && !entry.is_earlier_release) {
       survey.digest += peer.run.instance.value;
     }
-    // No other node has this digest. So the peers ask for both runs, as long as there are two.
-    if (entry.duplicate) survey.digest += peer.other.instance.value * table_.self().value;
+    if (entry.duplicate) survey.digest += peer.other.instance.value;
     if (entry.node == table_.self()) continue;
     const std::uint64_t bit = node_bit(entry.node);
     if (entry.lives()) survey.living |= bit;
@@ -245,10 +244,13 @@ void Gossip::maybe_begin_round(const Survey& survey, std::uint64_t links, Nanos 
   if (now - round_begun_ < (has_news_ ? interval_ / 2 : interval_ - tick_interval_ / 2)) return;
   round_begun_ = now;
   has_news_ = false;
+  const std::uint64_t duplicates =
+      table_.mask_of([](const NodeEntry& entry) { return entry.duplicate.has_value(); });
   std::vector<NodeId> differing;
   for_each_node(links, [&](NodeId node) {
     Peer& peer = peer_of(node);
     peer.owed |= own_bit;
+    peer.wanted |= duplicates;  // any peer may be the one that hears the second machine
     if (has_node(survey.askable, node) && peer.digest != survey.digest) differing.push_back(node);
   });
   if (!differing.empty()) peer_of(differing[prng_.below(differing.size())]).wanted = kEveryNode;

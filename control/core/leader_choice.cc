@@ -13,7 +13,8 @@ constexpr std::uint16_t kUnfitToLead = kProblemPortDown | kProblemBuffersLow | k
 
 NodeId better_leader(const NodeTable& table, std::uint64_t preferred, Nanos now) {
   const NodeEntry* self = table.find(table.self());
-  const bool leads = self->is_fresh(now) && self->record.summary->consensus == ConsensusPart::kLeader;
+  const bool leads =
+      self->is_fresh(now) && self->record.summary->consensus == ConsensusPart::kLeader;
   if (!leads || (preferred & node_bit(table.self())) != 0) return kNoNode;
   NodeId best = kNoNode;
   int most = 0;

@@ -1,7 +1,8 @@
 // Partitions of the cluster, as one node knows them: its own side of the network, the nodes beyond
 // it, and the links that are cut within it.
 //
-// Each node's record says whom it hears and to whom it has links. The DetectorKind says which count:
+// Each node's record says whom it hears and to whom it has links. The DetectorKind says which
+// count:
 //
 //   heartbeat  records that came from their nodes themselves
 //   gossip     all records, and a node whose control process has failed or left is not heard

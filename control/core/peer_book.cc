@@ -185,11 +185,11 @@ bool PeerBook::forget(Nanos silence_max, std::uint64_t links_up, Nanos now) {
 // The text does not depend on which of the two was known first.
 std::string describe(const DuplicateId& duplicate, NodeId self) {
   const auto [low, high] = std::minmax(duplicate.address, duplicate.other);
-  const std::string who = duplicate.node == self
-                              ? absl::StrCat("another live machine, at ", to_string(duplicate.other),
-                                             ", is node ", duplicate.node.value, " too")
-                              : absl::StrCat("two live machines are node ", duplicate.node.value,
-                                             ", at ", to_string(low), " and ", to_string(high));
+  const std::string who =
+      duplicate.node == self ? absl::StrCat("another live machine, at ", to_string(duplicate.other),
+                                            ", is node ", duplicate.node.value, " too")
+                             : absl::StrCat("two live machines are node ", duplicate.node.value,
+                                            ", at ", to_string(low), " and ", to_string(high));
   return absl::StrCat(who, "; mend: give one of them another /local_node/node_id");
 }
 
@@ -197,7 +197,8 @@ std::vector<DuplicateId> PeerBook::duplicates(Nanos now) const {
   std::vector<DuplicateId> found;
   for (const auto& [node, all] : instances_) {
     const auto other = std::ranges::find_if(all, [&](const Instance& instance) {
-      return instance.unexplained >= kBeaconsOfADuplicate && now - instance.heard <= kDuplicateLasts;
+      return instance.unexplained >= kBeaconsOfADuplicate &&
+             now - instance.heard <= kDuplicateLasts;
     });
     if (other == all.end() || now - all.front().heard > kDuplicateLasts) continue;
     found.push_back({.node = node, .address = all.front().address, .other = other->address});

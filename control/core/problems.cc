@@ -101,9 +101,10 @@ class Finder {
     }
     if (local_.drops_per_second >= 1) {
       const bool is_unknown_source = local_.drop_reason == "source";
-      drops(self, absl::StrFormat("%.0f packets a second are dropped, most as: %s%s",
-                                  local_.drops_per_second, local_.drop_reason,
-                                  is_unknown_source ? " (of a machine that is no peer, or of a second "
+      drops(self,
+            absl::StrFormat("%.0f packets a second are dropped, most as: %s%s",
+                            local_.drops_per_second, local_.drop_reason,
+                            is_unknown_source ? " (of a machine that is no peer, or of a second "
                                                 "one with the id of a peer)"
                                               : ""));
     }
@@ -317,8 +318,8 @@ class Finder {
                                 ? absl::StrCat("node ", silent.front().value, " tells nothing")
                                 : absl::StrCat(silent.size(), " others tell nothing");
     add(kWrong, kLink, node, kNoNode,
-        absl::StrCat("not heard by node ", table_.self().value, " for ", describe_age(age), ", and ",
-                     who, ": whether it is down, or only a link to it, is not known"),
+        absl::StrCat("not heard by node ", table_.self().value, " for ", describe_age(age),
+                     ", and ", who, ": whether it is down, or only a link to it, is not known"),
         {show_link(table_.self(), node), at_node("doctor", node)});
   }
 
@@ -364,7 +365,8 @@ class Finder {
   }
 
   void silent(const NodeEntry& node) {
-    const Nanos since = node.record.summary ? std::max(node.told, node.link_since) : node.link_since;
+    const Nanos since =
+        node.record.summary ? std::max(node.told, node.link_since) : node.link_since;
     if (now_ - since < NodeTable::kFresh) return;  // it may have begun only now
     add(kWrong, kNode, node.node, kNoNode,
         absl::StrCat("its link is up, but its control process has told nothing for ",

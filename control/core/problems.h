@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "control/core/certificate_facts.h"
-#include "control/core/node_table.h"
 #include "control/core/consensus_trouble.h"
+#include "control/core/node_table.h"
 #include "control/core/partition.h"
 #include "control/core/rates.h"
 #include "dataplane/base/ids.h"

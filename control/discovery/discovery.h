@@ -58,7 +58,8 @@ class Discovery {
   // Once a second while a dataplane runs, with all links that are up.
   void tick(Nanos now, std::span<const PeerLink> links);
   void on_datagram(const IpAddress& from, std::span<const std::byte> datagram, Nanos now);
-  // Asks whether a machine there runs as this same node. If so, duplicates() has it after two answers.
+  // Asks whether a machine there runs as this same node. If so, duplicates() has it after two
+  // answers.
   void greet(const IpAddress& address, bool wants_answer = true);
 
   bool is_on() const { return config_.discovery.is_on(); }

@@ -162,8 +162,8 @@ void add_trouble(const ConsensusTrouble& trouble, const NodeTable& table, Json& 
     const NodeId id{member["node_id"].get<std::uint16_t>()};
     const NodeEntry* node = table.find(id);
     const ConsensusTrouble its = id == table.self() ? trouble
-                                 : node == nullptr ? ConsensusTrouble{}
-                                                   : node->trouble_at(monotonic_now());
+                                 : node == nullptr  ? ConsensusTrouble{}
+                                                    : node->trouble_at(monotonic_now());
     member["snapshot_received_bytes"] = bytes_or_null(its.arriving_bytes, its);
     member["snapshot_expected_bytes"] = bytes_or_null(its.arriving_bytes_total, its);
   }

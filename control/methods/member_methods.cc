@@ -73,7 +73,8 @@ RpcResult members(MethodParts& parts, const Json&) {
     if (told != nullptr && node != parts.state.table().self()) seen_by.push_back("gossip");
     member["seen_by"] = std::move(seen_by);
     member["gossip"] = told == nullptr ? Json() : Json(member_state_name(*told->member));
-    member["gossip_seconds"] = told == nullptr ? Json() : Json(seconds_of(now - told->member_since));
+    member["gossip_seconds"] =
+        told == nullptr ? Json() : Json(seconds_of(now - told->member_since));
     add_own_word(told, member);
     member["known_seconds"] =
         heard == nullptr ? Json() : Json(seconds_of(now - heard->first_heard));

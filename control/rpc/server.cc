@@ -123,7 +123,7 @@ asio::awaitable<RpcResult> RpcServer::call(RpcRequest request, std::shared_ptr<R
 }
 
 asio::awaitable<RpcServer::LastWord> RpcServer::answer_unknown_source(std::string line,
-                                                                RpcError refusal) {
+                                                                      RpcError refusal) {
   RpcLine asked = parse_rpc_line(line);
   RpcRequest& request = asked.requests.front();
   const nlohmann::json id = request.id.value_or(nullptr);

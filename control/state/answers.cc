@@ -242,7 +242,8 @@ Json summary_json(const NodeModel& state, const NodeEntry& entry, Nanos now) {
                {"messages_received_per_second", nullptr},
                {"round_trip_p99_seconds", nullptr},
                {"links_up", nullptr},
-               {"links_total", entry.record.summary ? entry.record.summary->links_configured : links_total(state)},
+               {"links_total",
+                entry.record.summary ? entry.record.summary->links_configured : links_total(state)},
                {"cipher", link == nullptr ? Json(nullptr) : cipher_json(link->cipher)},
                {"sees", nullptr},
                {"since_seconds", seconds_of(now - entry.since)},
@@ -406,7 +407,8 @@ Json node_status(const NodeModel& state, const ProcessFacts& process,
 
 Json cluster_status(const NodeModel& state, const RestartCommands& restart_commands, Nanos now) {
   Json nodes = Json::array();
-  for (const NodeEntry& entry : state.table().nodes()) nodes.push_back(summary_json(state, entry, now));
+  for (const NodeEntry& entry : state.table().nodes())
+    nodes.push_back(summary_json(state, entry, now));
   return {{"schema_version", 1},
           {"cluster", state.config().cluster_name},
           {"plain", !state.config().security.tls_enabled},

@@ -137,7 +137,7 @@ void NodeModel::look_at_dataplane(Nanos now) {
   still_for_ = known_.attached && has_report_ ? std::max(now - report_->time, Nanos{}) : Nanos{};
   const std::vector<LinkTime> times = link_times(config_.local_node.node_id, *report_, links());
   table_.on_links(known_.attached && !is_still() ? std::optional(links_up()) : std::nullopt, times,
-                 now);
+                  now);
   table_.tick(now);
 }
 
@@ -435,7 +435,8 @@ bool NodeModel::has_unread() const {
 // gossip go between them. But each hears whom the other asks for its neighbours' MAC. Empty: there
 // is none.
 std::string NodeModel::duplicate_of_address() const {
-  if (!address_claimed_ || report_->time - *address_claimed_ >= PeerBook::kDuplicateLasts) return "";
+  if (!address_claimed_ || report_->time - *address_claimed_ >= PeerBook::kDuplicateLasts)
+    return "";
   const LocalNodeConfig& own = config_.local_node;
   return absl::StrCat("another live machine has this node's address, ", to_string(own.bind_address),
                       own.bind_address6 ? absl::StrCat(" or ", to_string(*own.bind_address6)) : "",

@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "control/core/node_table.h"
 #include "control/core/consensus_trouble.h"
+#include "control/core/node_table.h"
 #include "control/core/partition.h"
 #include "control/core/peer_book.h"
 #include "control/core/problems.h"

@@ -398,9 +398,10 @@ void check_gossip(const NodeConfig& config, ConfigFaults& faults) {
   const auto in_ms = [](Nanos time) { return time.count / milliseconds(1).count; };
   if (timers.ping_timeout >= timers.probe_interval) {
     faults.add("/discovery/gossip/ping_timeout_ms",
-               absl::StrCat(in_ms(timers.ping_timeout), " is not less than probe_interval_ms (",
-                            in_ms(timers.probe_interval),
-                            "); expected about half of it, so that a node is asked before it is suspected"));
+               absl::StrCat(
+                   in_ms(timers.ping_timeout), " is not less than probe_interval_ms (",
+                   in_ms(timers.probe_interval),
+                   "); expected about half of it, so that a node is asked before it is suspected"));
   }
   if (timers.suspicion_min > timers.suspicion_max) {
     faults.add("/discovery/gossip/suspicion_min_ms",

@@ -57,7 +57,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   gossip.publish();
   fuzz::Input input(data, size);
   while (input.size() >= 4) {
-    const NodeId from{static_cast<std::uint16_t>((input.take<std::uint8_t>() - 1u) % kNodesMax + 1)};
+    const NodeId from{
+        static_cast<std::uint16_t>((input.take<std::uint8_t>() - 1u) % kNodesMax + 1)};
     const Nanos until = now + milliseconds(20) * input.take<std::uint8_t>();
     for (; now < until; now = now + milliseconds(100)) {
       check_sent(gossip.tick(now, kLinks, earlier.vouched_for(kLinks)));

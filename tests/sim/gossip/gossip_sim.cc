@@ -101,11 +101,10 @@ int main(int argc, char** argv) {
   for (std::size_t i = 0; i < sizes.size(); ++i) {
     Deaths deaths;
     for (std::uint64_t seed = from; seed < from + seeds; ++seed) {
-      WorldOptions options{
-          .nodes = sizes[i],
-          .seed = seed,
-          .timers = is_wide ? kWideTimers : kLanTimers,
-          .loss_ppm = static_cast<std::uint32_t>(loss * 10'000)};
+      WorldOptions options{.nodes = sizes[i],
+                           .seed = seed,
+                           .timers = is_wide ? kWideTimers : kLanTimers,
+                           .loss_ppm = static_cast<std::uint32_t>(loss * 10'000)};
       if (is_wide) options.delay_min = milliseconds(20), options.delay_max = milliseconds(80);
       add_death(options, alive, limit, deaths);
     }

@@ -220,7 +220,8 @@ TEST(TroubleOfARecord, GivesTheProblemsOfAnotherNodeTheirFigures) {
   const auto texts = [&] {
     table.tick(kStart);
     std::vector<std::string> found;
-    for (const Problem& problem : find_problems(table, facts, kStart)) found.push_back(problem.text);
+    for (const Problem& problem : find_problems(table, facts, kStart))
+      found.push_back(problem.text);
     return found;
   };
   for (const NodeId node : {kOne, kTwo, kThree}) {

@@ -1,4 +1,5 @@
-// Node 1 beside a node 2 of an earlier release. The bytes are those that the release sends and reads.
+// Node 1 beside a node 2 of an earlier release. The bytes are those that the release sends and
+// reads.
 #include "control/core/earlier_releases.h"
 
 #include <gtest/gtest.h>
@@ -16,7 +17,8 @@ class Earlier : public testing::Test {
 
   // Of that node: links to the nodes 1 and 3, two applications, up for a minute.
   static std::string summary_of(const std::string& node) {
-    return "52524353 0100 5000" + node + "00 0000 02000000"
+    return "52524353 0100 5000" + node +
+           "00 0000 02000000"
            "0500000000000000 0000000000000000 0200 0000 00000000 40420f0000000000 d007000000000000"
            "2823000000000000 60ea000000000000 0100000000000000";
   }
@@ -42,9 +44,11 @@ TEST_F(Earlier, MessagesBecomeARecordAndPassingFactsEnd) {
   EXPECT_TRUE(hear(16, hearing_of("02")));
   EXPECT_TRUE(hear(16, "52524352 0100 2000 0200 0200 00000000 00000000000000000000ffff0a000109"));
   EXPECT_TRUE(hear(24, "1100000000000000" + std::string(64, 'a')));
-  EXPECT_TRUE(hear(26, "5252424e 0100 0000 07000000 f401 0000 0000 0000 00000000 0000000000000000"));
-  EXPECT_TRUE(hear(27, "5247 01 04 00000000 00 000000"  // news: its name and services
-                       "01 00 1c00 02 0700000000000000 0000000000000000 01000000 010162 06020300"));
+  EXPECT_TRUE(
+      hear(26, "5252424e 0100 0000 07000000 f401 0000 0000 0000 00000000 0000000000000000"));
+  EXPECT_TRUE(hear(27,
+                   "5247 01 04 00000000 00 000000"  // news: its name and services
+                   "01 00 1c00 02 0700000000000000 0000000000000000 01000000 010162 06020300"));
   EXPECT_FALSE(two.is_fresh(now)) << "a summary is the sign of life";
   EXPECT_TRUE(hear(16, summary_of("02")));
   ASSERT_TRUE(two.is_fresh(now) && two.is_direct() && two.record.balance);
@@ -84,11 +88,13 @@ TEST_F(Earlier, ANodeThatSendsRecordsIsNoneOfThem) {
 
 TEST_F(Earlier, PingsAreAnsweredSuspicionsDeniedAndTheEndIsTold) {
   // A ping with the claim that an earlier run of node 1 has left, in its fourth incarnation.
-  hear(27, "5247 01 00 2a000000 00 000000"
-           "02 00 1a00 01 03 0700000000000000 0400000000000000 0000000000000000");
-  EXPECT_EQ(sent(), std::vector{bytes_of("5247 01 01 2a000000 01 000000 01 00 1500"
-                                         "01 0900000000000000 0500000000000000 01000000")});
-  for (const auto& [state, kind] : {std::pair{MemberState::kAlive, 1}, {MemberState::kSuspect, 3}}) {
+  hear(27,
+       "5247 01 00 2a000000 00 000000"
+       "02 00 1a00 01 03 0700000000000000 0400000000000000 0000000000000000");
+  EXPECT_EQ(sent(), std::vector<Bytes>{bytes_of("5247 01 01 2a000000 01 000000 01 00 1500"
+                                                "01 0900000000000000 0500000000000000 01000000")});
+  for (const auto& [state, kind] :
+       {std::pair{MemberState::kAlive, 1}, {MemberState::kSuspect, 3}}) {
     table.at(kThree).member = state;
     hear(27, "5247 01 02 2b000000 03 000000");  // ping node 3 for me
     const Bytes answer = sent().at(0);
@@ -97,8 +103,8 @@ TEST_F(Earlier, PingsAreAnsweredSuspicionsDeniedAndTheEndIsTold) {
   }
   hear(16, summary_of("02"));
   earlier.leave(bits({kTwo, kThree}));
-  EXPECT_EQ(sent(),
-            std::vector{bytes_of("5247 01 04 00000000 00 000000 02 00 1a00"
+  EXPECT_EQ(sent(), std::vector<Bytes>{
+                        bytes_of("5247 01 04 00000000 00 000000 02 00 1a00"
                                  "01 03 0900000000000000 0500000000000000 0000000000000000")});
 }
 

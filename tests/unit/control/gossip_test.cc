@@ -22,9 +22,9 @@ NodeRecord full_record(const std::string& label) {
       .services = 3,
       .load = 250,
       .hears = bits({kOne, NodeId{64}}),
-      .summary = Summary{kTwo, kProblemsKnown, 3, bits({kOne, kThree}), bits({kOne}), 2,
-                         ConsensusPart::kLearner, 12, 412'000.5, 0.25, microseconds(9), seconds(77),
-                         4},
+      .summary =
+          Summary{kTwo, kProblemsKnown, 3, bits({kOne, kThree}), bits({kOne}), 2,
+                  ConsensusPart::kLearner, 12, 412'000.5, 0.25, microseconds(9), seconds(77), 4},
       .trouble = ConsensusTrouble{kProblemBehind, 3, 1'546'072, milliseconds(38'001), 49, 157,
                                   milliseconds(2), microseconds(310'007), seconds(12), 6},
       .balance = BalanceNews{.region = label},
@@ -87,7 +87,8 @@ TEST(GossipMessage, SpreadsRecordsOverMessagesAndIsRefusedWhole) {
   EXPECT_TRUE(decode_gossip(kTwo, good));
   EXPECT_FALSE(decode_gossip(kThree, good)) << "of another node";
   // Magic, version, length, node, instance, and fields that are not there.
-  for (const auto& [at, value] : {std::pair{0u, 0}, {4u, 2}, {6u, 1}, {26u, 65}, {27u, 0}, {45u, 1}}) {
+  for (const auto& [at, value] :
+       {std::pair{0u, 0}, {4u, 2}, {6u, 1}, {26u, 65}, {27u, 0}, {45u, 1}}) {
     std::vector<std::byte> bad = good;
     bad[at] = static_cast<std::byte>(value);
     EXPECT_FALSE(decode_gossip(kTwo, bad)) << "byte " << at;
@@ -98,7 +99,6 @@ TEST(GossipMessage, SpreadsRecordsOverMessagesAndIsRefusedWhole) {
 class OneGossip : public testing::Test {
  protected:
   using enum GossipEventKind;
-  using enum MemberState;
 
   struct Said {
     NodeId node;
@@ -164,11 +164,11 @@ TEST_F(OneGossip, AsksForAnOverdueRecordBeforeItsNodeIsSuspectedAndFails) {
   EXPECT_EQ(asked_for(kThree), bits({kThree}));
   pass(milliseconds(100), {kTwo});
   EXPECT_EQ(asked_for(kThree), bits({kTwo, kThree}));
-  EXPECT_EQ(state_of(kThree), kAlive);
+  EXPECT_EQ(state_of(kThree), MemberState::kAlive);
   pass(milliseconds(850), {kTwo});
-  EXPECT_EQ(state_of(kThree), kSuspect);
+  EXPECT_EQ(state_of(kThree), MemberState::kSuspect);
   pass(milliseconds(50), {kTwo});
-  EXPECT_EQ(state_of(kThree), kFailed);
+  EXPECT_EQ(state_of(kThree), MemberState::kFailed);
   pass(seconds(1), {kTwo, kThree});
   EXPECT_EQ(count(kFailed), 1);
   EXPECT_EQ(count(kReturned), 1);
@@ -203,7 +203,7 @@ TEST_F(OneGossip, NoMemberCanMakeAnotherOneFailOrLeave) {
   EXPECT_FALSE(table.at(kFour).record.has_left);
   hear(kThree, {.node = kThree, .fields = left});
   pass(milliseconds(50));
-  EXPECT_EQ(state_of(kThree), kLeft) << "its own word counts at once";
+  EXPECT_EQ(state_of(kThree), MemberState::kLeft) << "its own word counts at once";
 }
 
 TEST_F(OneGossip, TellsARestartAndANewName) {
@@ -262,7 +262,7 @@ TEST_F(OneGossip, ANodeThatIsVouchedForDoesNotFail) {
   pass(seconds(1), {kTwo, kThree});
   vouched_for = bits({kThree});
   pass(seconds(60), {kTwo});
-  EXPECT_EQ(state_of(kThree), kSuspect);
+  EXPECT_EQ(state_of(kThree), MemberState::kSuspect);
 }
 
 TEST_F(OneGossip, ForgetsWhoIsGoneForAnHourAndOldNewsBringsNobodyBack) {
@@ -273,7 +273,7 @@ TEST_F(OneGossip, ForgetsWhoIsGoneForAnHourAndOldNewsBringsNobodyBack) {
   hear(kThree, {.node = kTwo, .version = 1});
   pass(seconds(1), {kThree});
   EXPECT_FALSE(table.at(kTwo).is_listed(now));
-  EXPECT_EQ(table.members_in(kFailed), bits({kTwo})) << "so it gets no requests yet";
+  EXPECT_EQ(table.members_in(MemberState::kFailed), bits({kTwo})) << "so it gets no requests yet";
   pass(seconds(1), {kTwo, kThree});
   EXPECT_EQ(count(kJoined), 3);
 }
@@ -281,9 +281,8 @@ TEST_F(OneGossip, ForgetsWhoIsGoneForAnHourAndOldNewsBringsNobodyBack) {
 TEST_F(OneGossip, SendsBoundedMessagesAndOutlivesInventedMembers) {
   links = kEveryNode;
   const std::vector<std::byte> longest(kFieldsBytesMax - 1);
-  for_each_node(kEveryNode & ~bits({kOne}), [&](NodeId node) {
-    hear(node, {.node = node, .fields = longest}, kEveryNode);
-  });
+  for_each_node(kEveryNode & ~bits({kOne}),
+                [&](NodeId node) { hear(node, {.node = node, .fields = longest}, kEveryNode); });
   pass(gossip.tick_interval());
   EXPECT_LE(sent.size(), 2 * kNodesMax);
   EXPECT_EQ(passed_on(kOne).size(), kNodesMax - 1) << "the own record waits for no other";

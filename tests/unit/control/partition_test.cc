@@ -116,8 +116,8 @@ void tell_links(NodeTable& table, NodeId node, std::uint64_t links, std::uint64_
   table.at(node).record.hears |= heard;
 }
 
-// Lets a whole network become so, and asks every node, or every `stride`-th. A node gets the records
-// of its side, and keeps the last ones of the others. Returns the first error; empty: none.
+// Lets a whole network become so, and asks every node, or every `stride`-th. A node gets the
+// records of its side, and keeps the last ones of the others. Returns the first error; empty: none.
 std::string name_shape(const Hears& hears, std::uint16_t nodes, std::uint16_t stride) {
   for (std::uint16_t id = stride; id <= nodes; id = static_cast<std::uint16_t>(id + stride)) {
     NodeTable table = table_of(NodeId{id}, nodes);
