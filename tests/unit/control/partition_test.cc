@@ -271,8 +271,9 @@ TEST_F(Detector, NamesAPartitionOnceItHasHeldAndTellsItsBeginAndEnd) {
   EXPECT_EQ(shape().partition_since(), begun);
   EXPECT_TRUE(shape().is_likely());
   EXPECT_FALSE(shape().is_certain());
-  for (int i = 0; i < 3; ++i) EXPECT_EQ(look({whole}), Kinds{});
-  EXPECT_EQ(look({whole}), Kinds{kPartitionEnded});
+  const Told other_whole{.observer = kTwo, .links = bits({kOne, kThree, kFour, kFive})};
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(look({whole, other_whole}), Kinds{});
+  EXPECT_EQ(look({whole, other_whole}), Kinds{kPartitionEnded});
   EXPECT_FALSE(shape().has_partition());
 }
 
