@@ -123,7 +123,8 @@ void GossipDriver::wait() {
 void GossipDriver::tick() {
   const Nanos now = monotonic_now();
   const std::uint64_t links = state_.links_up();
-  const Gossip::Output output = gossip_.tick(now, links, earlier_.vouched_for(links));
+  const std::uint64_t vouched_for = earlier_.vouched_for(state_.report().dead_after, now);
+  const Gossip::Output output = gossip_.tick(now, links, vouched_for);
   for (const auto& message : output.messages) send(message.to, host::kSystemControl, message.bytes);
   if (!is_stopped_) earlier_.tick(now, links);
   for (const auto& message : earlier_.poll()) send(message.to, message.type, message.bytes);

@@ -216,14 +216,19 @@ std::vector<EarlierReleases::Outgoing> EarlierReleases::poll() {
   return std::exchange(outgoing_, {});
 }
 
-std::uint64_t EarlierReleases::vouched_for(std::uint64_t links) const {
-  std::uint64_t earlier = 0, linked_by_earlier = 0, linked = 0;
+// A link may be cut a second after the last record, and control looks at its links once a second.
+std::uint64_t EarlierReleases::vouched_for(Nanos dead_after, Nanos now) const {
+  constexpr Nanos kLag = milliseconds(2'500);
+  std::uint64_t earlier = 0, linked_by_earlier = 0, linked = 0, silent = 0;
   for (const NodeEntry& entry : table_.entries()) {
+    if (entry.link_up && now - std::max(entry.link_since, entry.told + dead_after) >= kLag) {
+      silent |= node_bit(entry.node);
+    }
     if (entry.is_earlier_release) earlier |= node_bit(entry.node);
     if (entry.member != MemberState::kAlive || !entry.record.summary) continue;
     (entry.is_earlier_release ? linked_by_earlier : linked) |= entry.record.summary->links_up;
   }
-  return (linked_by_earlier | (linked & earlier)) & ~links;
+  return (linked_by_earlier | (linked & earlier)) & ~silent & ~node_bit(table_.self());
 }
 
 }  // namespace ringroad::control

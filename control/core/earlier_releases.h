@@ -45,9 +45,10 @@ class EarlierReleases {
   // After each of the calls above.
   std::vector<Outgoing> poll();
 
-  // Nodes without a link from here that another node has a link to, if one of the two is of an
-  // earlier release. No record comes that way.
-  std::uint64_t vouched_for(std::uint64_t links) const;
+  // Nodes that another node has a link to, if one of the two is of an earlier release. No record
+  // comes that way. Left out are those that are silent on a link of ours which surely works.
+  // `dead_after`: how long the dataplane takes to give up a link.
+  std::uint64_t vouched_for(Nanos dead_after, Nanos now) const;
 
  private:
   struct Peer {

@@ -61,7 +61,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         static_cast<std::uint16_t>((input.take<std::uint8_t>() - 1u) % kNodesMax + 1)};
     const Nanos until = now + milliseconds(20) * input.take<std::uint8_t>();
     for (; now < until; now = now + milliseconds(100)) {
-      check_sent(gossip.tick(now, kLinks, earlier.vouched_for(kLinks)));
+      check_sent(gossip.tick(now, kLinks, earlier.vouched_for(seconds(1), now)));
     }
     const auto bytes = std::as_bytes(input.take_piece());
     gossip.on_message(from, bytes, now);

@@ -111,12 +111,19 @@ TEST_F(Earlier, PingsAreAnsweredSuspicionsDeniedAndTheEndIsTold) {
 TEST_F(Earlier, ALinkVouchesForANodeWhoseRecordCannotCome) {
   hear(16, summary_of("02"));
   table.at(kTwo).member = MemberState::kAlive;
-  EXPECT_EQ(earlier.vouched_for(bits({kTwo})) & ~bits({kOne}), bits({kThree}));
-  EXPECT_EQ(earlier.vouched_for(bits({kTwo, kThree})) & ~bits({kOne}), 0u);
+  const auto vouched_after = [&](int passed) {
+    return earlier.vouched_for(seconds(1), now + seconds(passed));
+  };
   tell(table, told(kThree, bits({kTwo, NodeId{4}})), now);
+  table.on_links(bits({kTwo, kThree}), {}, now);
+  EXPECT_EQ(vouched_after(3), bits({kThree})) << "our link to it may be cut";
+  EXPECT_EQ(vouched_after(4), 0u) << "our link works, so its control process is silent";
+  table.on_links(bits({kTwo}), {}, now);
+  EXPECT_EQ(vouched_after(60), bits({kThree}));
+  table.on_links(bits({kTwo, kThree}), {}, now + seconds(60));
+  EXPECT_EQ(vouched_after(62), bits({kThree})) << "its next record is still to come";
   table.at(kThree).member = MemberState::kAlive;
-  EXPECT_EQ(earlier.vouched_for(bits({kThree})) & ~bits({kOne}), bits({kTwo}))
-      << "node 3 passes on the records of node 4";
+  EXPECT_EQ(vouched_after(0), bits({kTwo, kThree})) << "node 3 passes on the records of node 4";
 }
 
 }  // namespace
