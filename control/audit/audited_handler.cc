@@ -64,12 +64,12 @@ std::optional<AuditFields> change_of(const RpcInterface& interface, const std::s
 
 asio::awaitable<RpcResult> AuditedHandler::call(std::string method, Json params,
                                                 std::shared_ptr<RpcClient> client) {
-  const bool is_unknown_source = client == nullptr;  // who has proved nothing
+  const bool is_stranger = client == nullptr;  // who has proved nothing
   std::optional<AuditFields> change =
-      change_of(interface_, method, params, is_unknown_source ? "stranger" : client->who());
+      change_of(interface_, method, params, is_stranger ? "stranger" : client->who());
   const auto note = [&](const std::string& result) {
-    // Unknown sources can be refused without end, and must not fill the disk with that.
-    if (!change || (is_unknown_source && result != "done")) return;
+    // Strangers can be refused without end, and must not fill the disk with that.
+    if (!change || (is_stranger && result != "done")) return;
     (*change)["result"] = result;
     log_.write("change", *change);
   };

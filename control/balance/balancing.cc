@@ -101,7 +101,7 @@ BalanceNews Balancing::measure(const Traffic& traffic) {
   return told;
 }
 
-void Balancing::read(const NodeTable& table, std::int64_t wall_clock_ms) {
+void Balancing::read(const NodeTable& table, Nanos now, std::int64_t wall_clock_ms) {
   balancer_.set_gossip(table.members_in(MemberState::kFailed),
                        table.members_in(MemberState::kSuspect));
   for (const NodeEntry& entry : table.entries()) {
@@ -111,7 +111,9 @@ void Balancing::read(const NodeTable& table, std::int64_t wall_clock_ms) {
       balancer_.set_load(entry.node, news->load);
       balancer_.set_region(entry.node, news->region);
     }
-    if (merge(news_.orders, news->orders, wall_clock_ms)) apply_orders();
+    // An order that was refused for its date must not come true when its sender is long gone.
+    const bool is_recent = now - entry.told < NodeTable::kFresh;
+    if (is_recent && merge(news_.orders, news->orders, wall_clock_ms)) apply_orders();
   }
 }
 

@@ -37,7 +37,7 @@ class Balancing {
   // The nodes on a side of the network with a quorum.
   void set_quorum(std::uint64_t nodes) { balancer_.set_quorum(nodes); }
   // Takes over the other nodes' loads and orders, and who has failed or is suspected.
-  void read(const NodeTable& table, std::int64_t wall_clock_ms);
+  void read(const NodeTable& table, Nanos now, std::int64_t wall_clock_ms);
 
   // The dataplane's knowledge of this machine.
   struct Traffic {

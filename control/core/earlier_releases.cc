@@ -225,7 +225,11 @@ std::uint64_t EarlierReleases::vouched_for(Nanos dead_after, Nanos now) const {
       silent |= node_bit(entry.node);
     }
     if (entry.is_earlier_release) earlier |= node_bit(entry.node);
-    if (entry.member != MemberState::kAlive || !entry.record.summary) continue;
+    // One late record does not end its word. Two nodes that are both cut off must not keep each
+    // other alive, though.
+    const bool is_believed =
+        entry.member == MemberState::kAlive || (entry.lives() && now - entry.told < kLag);
+    if (!is_believed || !entry.record.summary) continue;
     (entry.is_earlier_release ? linked_by_earlier : linked) |= entry.record.summary->links_up;
   }
   return (linked_by_earlier | (linked & earlier)) & ~silent & ~node_bit(table_.self());

@@ -24,6 +24,7 @@ constexpr Nanos kOverlapMin = seconds(1);
 constexpr Nanos kLastRecordLasts = seconds(60);
 // Messages with records of other nodes in one tick. The dataplane has room for 128 messages.
 constexpr std::size_t kPassedOnMax = 48;
+constexpr int kPassedOnToOneMax = 16;  // nodes whose records one peer gets in a tick
 
 }  // namespace
 
@@ -267,7 +268,9 @@ void Gossip::write_messages(const Survey& survey, std::uint64_t links, Nanos now
   std::size_t passed_on = 0;
   const auto write_to = [&](NodeId to) {
     Peer& peer = peer_of(to);
-    const std::uint64_t nodes = peer.owed & (passed_on < kPassedOnMax ? survey.recent : own_bit);
+    std::uint64_t others = passed_on < kPassedOnMax ? peer.owed & survey.recent & ~own_bit : 0;
+    while (std::popcount(others) > kPassedOnToOneMax) others &= others - 1;
+    const std::uint64_t nodes = others | (peer.owed & own_bit);
     if (nodes == 0 && peer.wanted == 0) return;
     peer.owed &= ~nodes;
     GossipMessage message{.wanted = std::exchange(peer.wanted, 0), .digest = survey.digest};
@@ -280,7 +283,7 @@ void Gossip::write_messages(const Survey& survey, std::uint64_t links, Nanos now
     });
     for (std::vector<std::byte>& bytes : encode(table_.self(), message)) {
       output.messages.push_back({to, std::move(bytes)});
-      if ((nodes & ~own_bit) != 0) ++passed_on;
+      if (others != 0) ++passed_on;
     }
   };
   const std::uint64_t first = kEveryNode << prng_.below(kNodesMax);

@@ -126,7 +126,7 @@ constexpr Metric<GossipTotals> kGossipMetrics[] = {
       {"changed", events_of<GossipEventKind::kChanged>},
       {"duplicate", events_of<GossipEventKind::kDuplicate>}}},
     {kGauge, "dist_gossip_health",
-     "0 while this node gets answers in time, up to 8 while it is slow or badly connected itself.",
+     "0 while this node is well, up to 8 while it runs late or hears nobody.",
      &GossipTotals::health},
     {kCounter,
      "dist_gossip_messages_total",

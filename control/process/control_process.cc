@@ -217,7 +217,7 @@ asio::awaitable<void> ControlProcess::feed_watchdog() {
 
 asio::awaitable<void> ControlProcess::keep_balance() {
   while (!is_stopping_) {
-    balancing_.read(state_.table(), wall_clock_now().count / 1'000'000);
+    balancing_.read(state_.table(), monotonic_now(), wall_clock_now().count / 1'000'000);
     balancing_.tick(monotonic_now());
     co_await wait_for(balance_, kBalancePause);
   }

@@ -85,8 +85,9 @@ def test_chance() -> None:
 
 def test_slow_figures() -> None:
     """A figure that is taken once beside a baseline is taken as often as a verdict needs."""
-    row = compared([1.0] * 10, [1.0] * 10, rounds_max=1)
-    assert row["samples"] == against.ROUNDS_MIN
+    slow = figure(lambda _: 1.0, lambda _: 1 / 0, rounds_max=1)
+    assert against.compare(slow, *contexts())["samples"] == against.ROUNDS_MIN
+    assert against.compare(slow, *contexts(), 20)["samples"] == 20, "or as often as asked for"
 
 
 def test_headline_offers_both_the_same() -> None:

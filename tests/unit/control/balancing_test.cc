@@ -403,7 +403,8 @@ TEST_F(BalancingTest, OrdersReachOtherNodes) {
   const auto tell_other = [&] {
     const auto fields = encode(NodeRecord{.balance = balancing_->measure({})});
     table.at(NodeId{1}).record = decode_record(NodeId{1}, fields).value();
-    other.read(table, 1'000);
+    table.at(NodeId{1}).told = now_;
+    other.read(table, now_, 1'000);
   };
   for_each_node(kEveryNode, [&](NodeId node) { balancing_->order(node, 0.25f, false, 1'000); });
   balancing_->order(NodeId{3}, 0.5f, false, 1'000);
@@ -411,6 +412,12 @@ TEST_F(BalancingTest, OrdersReachOtherNodes) {
   EXPECT_EQ(other.balancer().status(NodeId{3}).weight, 0.5f) << "the latest order goes first";
   for (std::size_t i = 0; i < kNodesMax / kOrdersToldMax; ++i) tell_other();
   for_each_node(kEveryNode, [&](NodeId node) { EXPECT_NE(other.order_of(node).when_ms, 0); });
+
+  constexpr std::int64_t kNextYearMs = std::int64_t{365} * 86'400'000;
+  balancing_->order(NodeId{3}, 0.75f, false, kNextYearMs);
+  tell_other();
+  other.read(table, now_ + NodeTable::kFresh, kNextYearMs);
+  EXPECT_EQ(other.balancer().status(NodeId{3}).weight, 0.5f) << "by a wrong clock, and long ago";
 }
 
 }  // namespace

@@ -124,6 +124,9 @@ TEST_F(Earlier, ALinkVouchesForANodeWhoseRecordCannotCome) {
   EXPECT_EQ(vouched_after(62), bits({kThree})) << "its next record is still to come";
   table.at(kThree).member = MemberState::kAlive;
   EXPECT_EQ(vouched_after(0), bits({kTwo, kThree})) << "node 3 passes on the records of node 4";
+  table.at(kTwo).member = MemberState::kSuspect;
+  EXPECT_EQ(vouched_after(2), bits({kTwo, kThree})) << "a record of node 2 is only late";
+  EXPECT_EQ(vouched_after(3), bits({kTwo}));
 }
 
 }  // namespace
