@@ -43,7 +43,7 @@ class Cluster:
     """`builds` names the build directory of each node, which is the scene's if not given."""
 
     def __init__(self, scene: harness.Scene, release: Release,
-                 builds: typing.Mapping[int, str] | None = None) -> None:
+                 builds: typing.Mapping[int, str] | None = None, io_lcores: int = 1) -> None:
         self.scene, self.release = scene, release
         self.builds = {1: scene.build, 2: scene.build, **(builds or {})}
         with tarfile.open(release.path_of("log.tar.xz")) as archive:
@@ -51,7 +51,7 @@ class Cluster:
         self.nodes: dict[int, Program] = {}
         scene.fabric(2)
         for node in self.builds:
-            self._write_config(node)
+            self._write_config(node, io_lcores)
             self.start(node)
         scene.start_ready("control", self._command(1, programs.CONTROL))
         self.await_leader()
@@ -59,9 +59,11 @@ class Cluster:
     def config(self, node: int) -> str:
         return self.scene.path(f"node-{node}.json")
 
-    def _write_config(self, node: int) -> None:
+    def _write_config(self, node: int, io_lcores: int) -> None:
         with open(self.release.path_of(f"node-{node}.json"), encoding="utf-8") as file:
             text = file.read().replace("FOLDER", self.scene.directory)
+        if io_lcores > 1:
+            text = json.dumps({**json.loads(text), "dataplane": {"io_lcores": io_lcores}})
         with open(self.config(node), "w", encoding="utf-8") as file:
             file.write(text)
 
