@@ -22,7 +22,9 @@ report_page_text = custom_target('report_page_text',
   input: 'report_page.py', output: 'report_page_text.cc',
   command: [find_program('python3'), files('../../dataplane/config/embed_text.py'), '@INPUT@',
             '@OUTPUT@', 'kReportPageText'])
-gen_exe = executable('ringroad-gen', report_page_text, 'main.cc', 'application_driver.cc',
-  'consensus_run.cc', 'inline_host.cc', 'node_choice.cc',
+# Apart, since clang-tidy reads the other sources also where nothing has made this one.
+report_page_lib = static_library('ringroad_gen_report_page', report_page_text)
+gen_exe = executable('ringroad-gen', 'main.cc', 'application_driver.cc',
+  'consensus_run.cc', 'inline_host.cc', 'node_choice.cc', link_with: report_page_lib,
   dependencies: [gen_dep, gen_consensus_dep, client_dep, consensus_threads_dep, heap_dep],
   install: true)
