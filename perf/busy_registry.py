@@ -104,7 +104,8 @@ def backup(context: Context) -> float:
     """The time of the whole command, in ns."""
     with started(context) as registry:
         registry.fill(BACKUP_MB, 1_000)
-        registry.load(2 * BACKUP_WRITES)  # a paced load falls behind while the backup takes CPU time
+        # A paced load falls behind while the backup takes CPU time.
+        registry.load(2 * BACKUP_WRITES)
         with registry.timed() as took:
             told = registry.ask("registry", "backup", registry.nodes.path("backup.json"))
         megabytes = os.path.getsize(registry.nodes.path("backup.json")) / 1e6
