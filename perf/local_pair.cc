@@ -37,7 +37,7 @@ constexpr std::uint32_t kFlags = DIST_NET_ACCEPT_LOCAL | DIST_NET_BY_REFERENCE;
 
 double tsc_hz() {
   const std::uint64_t ticks = __rdtsc();
-  const double took = perf::run_for(0.05, _mm_pause);
+  const double took = perf::run_for(0.05, [] { _mm_pause(); });
   return static_cast<double>(__rdtsc() - ticks) / took;
 }
 

@@ -22,8 +22,8 @@ using ::testing::Not;
 
 class TreeTest : public ::testing::Test {
  protected:
-  std::string fault(std::vector<std::string> words) const {
-    const auto parsed = parse(tree_, std::move(words));
+  std::string fault(const std::vector<std::string>& words) const {
+    const auto parsed = parse(tree_, words);
     return parsed.ok() ? "" : std::string(parsed.status().message());
   }
   std::vector<std::string> candidates(const std::vector<std::string>& words) const {
