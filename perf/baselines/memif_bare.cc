@@ -90,7 +90,8 @@ double receive(const Options& options, memif::Interface& port) {
     }
     bytes += count * (options.frame_bytes - 4);
   };
-  for (const Nanos begin = monotonic_now(); bytes == 0;) {
+  const Nanos begin = monotonic_now();
+  while (bytes == 0) {
     take();
     if (perf::seconds_since(begin) > 5) std::exit(perf::fail("nothing came in 5 s"));
   }

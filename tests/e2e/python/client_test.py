@@ -147,6 +147,8 @@ def test_work_goes_to_a_healthy_node(scene: harness.Scene) -> None:
     harness.wait(has_worked, 30, "the nodes to know each other's health")
     assert runs[-1].out[0] in [f"node {node}: word has 4" for node in (1, 2)], runs[-1].tail()
 
+    harness.wait(lambda: os.path.exists(scene.path("node-1-services")), 30, "the table of services")
+
     # Without room to send, a node is none the worse.
     def has_chosen() -> bool:
         runs.append(scene.run(sys.executable, "-c", HELD_BACK))
