@@ -18,7 +18,6 @@ MemifPort::MemifPort(memif::Config config, MacAddress mac, std::uint32_t mtu, rt
   capabilities_.mtu = mtu;
   capabilities_.has_descriptor = true;
   capabilities_.shared_memory = true;
-  capabilities_.leaves_rests = config_.checksum.head_bytes != 0;
 }
 
 MemifPort::~MemifPort() { stop(); }
@@ -71,7 +70,6 @@ std::size_t MemifPort::refill(std::size_t wanted) {
   std::size_t total = 0;
   const bool has_checksums =
       config_.checksum.kernels != nullptr && config_.checksum.is_taken && out.size() <= kSpareMax;
-  const bool has_rests = config_.checksum.head_bytes != 0;
   while (total < out.size()) {
     const std::size_t offered = refill(std::min(out.size() - total, kSpareMax));
     const std::size_t first = spare_first_;
@@ -84,15 +82,12 @@ std::size_t MemifPort::refill(std::size_t wanted) {
       packet->pkt_len = place.length;
       out[total + i] = packet;
       if (has_checksums) checksums_[total + i] = place.checksum;
-      if (has_rests) rests_[total + i] = place.rest;
     }
     spare_first_ += count;
     total += count;
-    // Another call would take the rests away.
-    if (count < offered || offered == 0 || has_rests) break;
+    if (count < offered || offered == 0) break;
   }
   checksum_count_ = has_checksums ? total : 0;
-  rest_count_ = has_rests ? total : 0;
   return static_cast<std::uint16_t>(total);
 }
 

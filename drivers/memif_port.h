@@ -26,9 +26,6 @@ class MemifPort final : public SingleQueuePort {
   std::span<const std::uint32_t> checksums() const override {
     return std::span{checksums_}.first(checksum_count_);
   }
-  std::span<const std::byte* const> rests() const override {
-    return std::span{rests_}.first(rest_count_);
-  }
   std::uint16_t transmit_burst(std::span<rte_mbuf*> packets) override;
   Claim claim(std::span<std::byte>& room) override;
   void commit(std::uint32_t bytes) override;
@@ -65,8 +62,6 @@ class MemifPort final : public SingleQueuePort {
   std::size_t spare_first_ = 0, spare_end_ = 0;  // those not yet used
   std::array<std::uint32_t, kSpareMax> checksums_{};
   std::size_t checksum_count_ = 0;
-  std::array<const std::byte*, kSpareMax> rests_{};
-  std::size_t rest_count_ = 0;
 };
 
 }  // namespace ringroad

@@ -28,7 +28,6 @@ struct PortCapabilities {
   bool fills_udp_checksum = false;    // where the configuration wants one: the node need not
   bool has_descriptor = false;        // its queues have a wait_descriptor()
   bool shared_memory = false;         // never leaves the machine
-  bool leaves_rests = false;          // of long packets: see PortQueue::rests()
   bool is_read_by_core = false;       // another core reads packets where they lie, and no card
   bool is_relayed = false;            // its packets pass another io lcore, which wakes this one
   std::uint64_t link_bits_per_s = 0;  // 0: not known or not meaningful
@@ -60,11 +59,6 @@ class PortQueue {
   // The PacketChecksum that make_port() was given, of each packet of the last receive_burst();
   // empty where the port copies nothing.
   virtual std::span<const std::uint32_t> checksums() const { return {}; }
-
-  // For each packet of the last receive_burst(), the shared memory that still has the bytes behind
-  // PacketChecksum::head_bytes, until the next call of receive_burst() or arm(). Null: they are in
-  // the packet. Empty if this is so for all.
-  virtual std::span<const std::byte* const> rests() const { return {}; }
 
   // Takes ownership of the first N packets and returns N; the caller keeps the rest.
   virtual std::uint16_t transmit_burst(std::span<rte_mbuf*> packets) = 0;

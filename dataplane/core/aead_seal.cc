@@ -220,21 +220,16 @@ AeadSeal::Key* AeadSeal::key_for(const FrameHeader& header) {
   return oldest;
 }
 
-// Memory that others can write is read only once: by the cipher, or by a copy.
-bool AeadSeal::decrypt(AeadKey& key, const AeadNonce& nonce, std::span<std::byte> frame,
-                       const std::byte* rest) const {
+bool AeadSeal::decrypt(AeadKey& key, const AeadNonce& nonce, std::span<std::byte> frame) const {
   const std::span<const std::byte> header = frame.first(kHeader);
   const std::span<std::byte> closed = frame.subspan(kHeader);
-  if (can_share_ && (rest != nullptr || closed.size() >= kAwayBytesMin)) {
-    const std::byte* const from = rest == nullptr ? closed.data() : rest;
-    return key.open_shared(nonce, header, {from, closed.size()}, closed.data());
+  if (can_share_ && closed.size() >= kAwayBytesMin) {
+    return key.open_shared(nonce, header, closed, closed.data());
   }
-  if (rest != nullptr) kernels_.copy(closed.data(), rest, closed.size());
   return key.open(nonce, header, closed);
 }
 
-FrameError AeadSeal::open(std::span<std::byte> frame, std::optional<std::uint32_t>,
-                          const std::byte* rest) {
+FrameError AeadSeal::open(std::span<std::byte> frame, std::optional<std::uint32_t>) {
   const auto header = load_record<FrameHeader>(frame.data());
   if (frame.size() < kHeader + kAeadTagBytes) return FrameError::kTruncated;
   const std::uint64_t number = header.packet_number;
@@ -243,7 +238,7 @@ FrameError AeadSeal::open(std::span<std::byte> frame, std::optional<std::uint32_
   if (is_current && !seen_.is_new(number)) return FrameError::kDuplicate;
   Key* const key = key_for(header);
   if (key == nullptr) return FrameError::kChecksum;
-  if (!decrypt(*key->key, nonce_of(*key, number), frame, rest)) {
+  if (!decrypt(*key->key, nonce_of(*key, number), frame)) {
     ++failures_;
     return FrameError::kChecksum;
   }

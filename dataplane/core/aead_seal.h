@@ -80,8 +80,7 @@ class AeadSeal final : public FrameSeal {
   void begin_session(SessionId own, SessionId peer);
 
   void close(std::span<std::byte> frame, const FramePayloads& payloads) override;
-  FrameError open(std::span<std::byte> frame, std::optional<std::uint32_t> checksum,
-                  const std::byte* rest = nullptr) override;
+  FrameError open(std::span<std::byte> frame, std::optional<std::uint32_t> checksum) override;
 
  private:
   // The use of a key, from which it is derived.
@@ -108,8 +107,7 @@ class AeadSeal final : public FrameSeal {
   void derive(Key& key, const KeyName& name, const LinkSecret& secret, bool is_ours);
   Key* key_for(const FrameHeader& header);
   bool can_come(const FrameHeader& header) const;
-  bool decrypt(AeadKey& key, const AeadNonce& nonce, std::span<std::byte> frame,
-               const std::byte* rest) const;
+  bool decrypt(AeadKey& key, const AeadNonce& nonce, std::span<std::byte> frame) const;
   static AeadNonce nonce_of(const Key& key, std::uint64_t packet_number);
 
   AeadLibrary& library_;

@@ -55,9 +55,7 @@ void copy_words(std::byte* to, const std::byte* from, std::size_t bytes) {
 }
 
 [[gnu::hot]] FrameError ChecksumSeal::open(std::span<std::byte> frame,
-                                           std::optional<std::uint32_t> checksum,
-                                           const std::byte* rest) {
-  RR_CHECK(rest == nullptr);
+                                           std::optional<std::uint32_t> checksum) {
   const std::size_t covered = frame.size() - kChecksumBytes;
   const std::uint32_t found = checksum ? *checksum : kernels_.crc32c(0, frame.data(), covered);
   const bool is_right = load_record<std::uint32_t>(frame.data() + covered) == found;

@@ -42,11 +42,9 @@ class FrameSeal {
 
   // Whether the frame arrived as it was closed: kNone, kChecksum or, where it came before,
   // kDuplicate. May write there. The frame has at least trailer_bytes(). `checksum` is the CRC32C
-  // of all bytes before a trailer of kChecksumBytes, where the port has taken it. `rest`: see
-  // ReceivedFrame.
+  // of all bytes before a trailer of kChecksumBytes, where the port has taken it.
   [[nodiscard]] virtual FrameError open(std::span<std::byte> frame,
-                                        std::optional<std::uint32_t> checksum,
-                                        const std::byte* rest = nullptr) = 0;
+                                        std::optional<std::uint32_t> checksum) = 0;
 
  protected:
   explicit FrameSeal(std::uint32_t trailer_bytes) : trailer_bytes_(trailer_bytes) {}
@@ -69,8 +67,7 @@ class ChecksumSeal final : public FrameSeal {
   }
 
   void close(std::span<std::byte> frame, const FramePayloads& payloads) override;
-  FrameError open(std::span<std::byte> frame, std::optional<std::uint32_t> checksum,
-                  const std::byte* rest = nullptr) override;
+  FrameError open(std::span<std::byte> frame, std::optional<std::uint32_t> checksum) override;
 
  private:
   const Kernels& kernels_;

@@ -113,9 +113,6 @@ struct ReceivedFrame {
   std::uintptr_t handle = 0;
   // CRC32C of all bytes before the trailer, if the port has computed it.
   std::optional<std::uint32_t> checksum = {};
-  // Where all behind the frame's header is still to be read: memory that another core can write. Of
-  // frames that name a secret only. Null: it is in `bytes`.
-  const std::byte* rest = nullptr;
   Nanos silence{};  // how long the port had nothing for anybody, just before this pass
   // How long it may have waited in the port, where the caller knows that better than `silence`
   // tells: since a pass last took all there was.

@@ -51,8 +51,6 @@ struct PacketChecksum {
   bool is_taken = true;              // false: packets are only copied
   std::uint32_t skip_front = 0;
   std::uint32_t skip_back = 0;
-  // Where no checksum is taken: of long packets, only so many bytes are copied at first. 0: all.
-  std::uint32_t head_bytes = 0;
 };
 
 // The crc32c of all sets: ISA-L chooses by the CPU, too, and is as fast as folding of our own.

@@ -189,9 +189,6 @@ class Stack {
   // Reads nothing outside `packet` (an Ethernet frame without FCS), keeps no reference to it.
   [[nodiscard]] Inbound on_packet(std::span<const std::byte> packet, Nanos now);
 
-  // Whether on_packet() will find a frame there, and read no more of it than kHeadroomBytes.
-  bool is_known(std::span<const std::byte> packet) const { return known_.find(packet) != nullptr; }
-
   // Writes the next packet of the stack's own to `out`, which has room for packet_bytes_max(), and
   // returns its size; 0 when there is none.
   std::size_t poll_packet(Nanos now, std::span<std::byte> out);

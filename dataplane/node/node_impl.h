@@ -113,9 +113,9 @@ struct Node::Impl final : Sender, LinkSink {
   void index_peers();
   std::unique_ptr<Link> make_link(const PeerConfig& peer, Prng prng, Nanos now);
   void on_inbound(rte_mbuf* packet, const Inbound& inbound, std::optional<std::uint32_t> checksum,
-                  const std::byte* rest, Nanos now);
+                  Nanos now);
   void on_frame(rte_mbuf* packet, const Inbound& inbound, std::optional<std::uint32_t> checksum,
-                const std::byte* rest, Nanos now);
+                Nanos now);
   void on_too_long(const Inbound& inbound, Nanos now);
   [[gnu::cold]] void on_unknown_source(NodeId named, const Inbound& inbound, Nanos now);
   Peer* find_peer(NodeId id) {

@@ -2,7 +2,6 @@
 #include "dataplane/node/node_wire.h"
 
 #include "dataplane/base/check.h"
-#include "dataplane/base/copy_bytes.h"
 #include "dataplane/base/stream_bytes.h"
 #include "dataplane/core/frame_codec.h"
 
@@ -40,8 +39,7 @@ StackConfig stack_config(const NodeConfig& config, const Port& port, std::size_t
 }
 
 std::uint16_t Wire::burst_limit(const PortCapabilities& port) {
-  const std::uint32_t bytes = port.leaves_rests ? kLeftBurstBytes : kBurstBytes;
-  return static_cast<std::uint16_t>(std::clamp<std::uint32_t>(bytes / port.mtu, 1, kBurst));
+  return static_cast<std::uint16_t>(std::clamp<std::uint32_t>(kBurstBytes / port.mtu, 1, kBurst));
 }
 
 Wire::Wire(const Port& port, PortQueue& queue, rte_mempool* pool, const StackConfig& stack)
@@ -55,22 +53,6 @@ Wire::Wire(const Port& port, PortQueue& queue, rte_mempool* pool, const StackCon
 Wire::~Wire() {
   for (std::uint16_t i = 0; i < burst_count_; ++i) rte_pktmbuf_free(burst_[i]);
   for (std::uint16_t i = 0; i < spares_; ++i) rte_pktmbuf_free(spare_[i]);
-}
-
-// The rest that only a link is to read, when it decrypts it. All that others may read is put into
-// the packet first: beacons and handshakes, whatever secret they name.
-const std::byte* Wire::left_out(rte_mbuf* packet, const std::byte* rest) const {
-  if (rest == nullptr) return nullptr;
-  const auto* const data = rte_pktmbuf_mtod(packet, std::byte*);
-  const auto header = load_record<FrameHeader>(data + Stack::kHeadroomBytes);
-  const bool is_data = header.kind == static_cast<std::uint8_t>(FrameKind::kData);
-  if (tap_ == nullptr && is_data && header.key_epoch != 0 && stack_.is_known(packet_bytes(packet)))
-      [[likely]] {
-    return rest;
-  }
-  copy_bytes(rte_pktmbuf_mtod_offset(packet, std::byte*, kSealedHeadBytes), rest,
-             rte_pktmbuf_data_len(packet) - kSealedHeadBytes);
-  return nullptr;
 }
 
 // Packets that the port refused go first, to keep the order of a link's frames.

@@ -26,9 +26,6 @@ struct rte_mempool;
 
 namespace ringroad {
 
-// Ports may copy so many bytes of an encrypted frame, all headers. Its link reads the rest.
-inline constexpr std::uint32_t kSealedHeadBytes = Stack::kHeadroomBytes + kFrameHeaderBytes;
-
 // `index`: of the port in the configuration.
 StackConfig stack_config(const NodeConfig& config, const Port& port, std::size_t index = 0);
 
@@ -58,9 +55,8 @@ class Wire {
   Wire& operator=(const Wire&) = delete;
 
   std::uint32_t retry_refused();
-  // Hands each packet of a burst to take(packet, inbound, checksum, rest), which owns it then.
-  // `checksum` is the port's, of the frame. `rest`: see ReceivedFrame. Returns how
-  // many packets there were.
+  // Hands each packet of a burst to take(packet, inbound, checksum), which owns it then.
+  // `checksum` is the port's, of the frame. Returns how many packets there were.
   template <typename Take>
   std::uint32_t receive(Nanos now, Take&& take);
   // How long the port had nothing, just before this pass.
@@ -102,11 +98,8 @@ class Wire {
   // of a link work in turns, and would push buffers out of the cache. Less would not spread the
   // fixed cost of a pass.
   static constexpr std::uint32_t kBurstBytes = 48 * 1024;
-  // Where links fetch one frame after the other, a burst does not have to fit the cache.
-  static constexpr std::uint32_t kLeftBurstBytes = 96 * 1024;
 
   static std::uint16_t burst_limit(const PortCapabilities& port);
-  const std::byte* left_out(rte_mbuf* packet, const std::byte* rest) const;
   void send_frames(Link& link, const Stack::Destination& to, Nanos now);
   bool fill_in_place(Link& link, const Stack::Destination& to, Nanos now);
   bool add_to_burst(rte_mbuf* packet, std::size_t bytes, Nanos now);
@@ -153,12 +146,10 @@ std::uint32_t Wire::receive(Nanos now, Take&& take) {
   silence_ = quiet_since_ == kNever ? Nanos{} : now - quiet_since_;
   quiet_since_ = kNever;
   const std::span<const std::uint32_t> checksums = queue_.checksums();
-  const std::span<const std::byte* const> rests = queue_.rests();
   for (std::uint16_t i = 0; i < count; ++i) {
     // The next packet's headers arrive while this one is worked on.
     if (i + 1 < count) rte_prefetch0(rte_pktmbuf_mtod(packets[i + 1], void*));
     const std::span<const std::byte> packet = packet_bytes(packets[i]);
-    const std::byte* const rest = rests.empty() ? nullptr : left_out(packets[i], rests[i]);
     if (tap_ != nullptr) [[unlikely]]
       tap_->on_packet(false, packet, now);
     const Inbound inbound = stack_.on_packet(packet, now);
@@ -166,7 +157,7 @@ std::uint32_t Wire::receive(Nanos now, Take&& take) {
     const bool is_checked = !checksums.empty() && inbound.kind == Inbound::Kind::kFrame &&
                             inbound.payload.data() == packet.data() + stack_.headroom_bytes() &&
                             inbound.payload.size() == packet.size() - stack_.headroom_bytes();
-    take(packets[i], inbound, is_checked ? std::optional{checksums[i]} : std::nullopt, rest);
+    take(packets[i], inbound, is_checked ? std::optional{checksums[i]} : std::nullopt);
   }
   return count;
 }

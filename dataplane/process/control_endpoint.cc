@@ -159,7 +159,7 @@ void ControlEndpoint::on_datagram(const IpAddress& from, std::uint16_t port,
 }
 
 // A machine that runs as this same node sends beacons so. For other nodes, the address is news. A
-// frame that names a secret is no beacon, and may not be here as a whole (ReceivedFrame::rest).
+// frame that names a secret is no beacon.
 void ControlEndpoint::on_unknown_source(NodeId named, const IpAddress& from, std::uint16_t port,
                                         std::span<const std::byte> frame) {
   if (named == node_.sender().self()) {

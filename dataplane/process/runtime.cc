@@ -93,8 +93,7 @@ struct Runtime::Impl {
   }
 
   // The port computes the checksum without the headers before a frame and without the checksum
-  // behind it. Encrypted frames have none, and links read them where they came. Packets that
-  // may change lanes have to be whole.
+  // behind it. Encrypted frames have none.
   absl::StatusOr<std::unique_ptr<Port>> start_port(const NodeConfig& config, std::uint32_t index,
                                                    std::uint32_t queues) {
     const PortConfig& port_config = config.ports[index];
@@ -105,8 +104,7 @@ struct Runtime::Impl {
         .skip_front = static_cast<std::uint32_t>(
             Stack::headroom_bytes(port_config.vlan.value_or(0),
                                   port_config.address.value_or(config.local_node.bind_address))),
-        .skip_back = kChecksumBytes,
-        .head_bytes = encrypts && io_lcores == 1 ? kSealedHeadBytes : 0};
+        .skip_back = kChecksumBytes};
     auto made = make_port(port_config, index, config.local_node.node_id, pool.get(), checksum,
                           static_cast<std::uint16_t>(queues));
     if (!made.ok()) return made.status();

@@ -221,12 +221,6 @@ void Rings::ask_for_expected() const {
                                  std::uint32_t length) const {
   packet.length = length;
   packet.checksum = 0;
-  packet.rest = nullptr;
-  if (length > whole_bytes_max_) {
-    copy_bytes(packet.data, data, checksum_.head_bytes);
-    packet.rest = data + checksum_.head_bytes;
-    return;
-  }
   const std::uint32_t skipped = checksum_.skip_front + checksum_.skip_back;
   if (!has_checksum_ || length <= skipped) {
     if (checksum_.kernels != nullptr && length > kCopyInlineBytesMax) {
@@ -270,7 +264,6 @@ std::size_t Rings::receive_as(std::span<ReceiveBuffer> packets, Statistics* stat
   const Index end = in_.limit;
   std::size_t filled = 0;
   std::uint64_t bytes = 0;
-  bool has_rest = false;
   while (filled < packets.size() && slot != end) {
     ReceiveBuffer& packet = packets[filled];
     if (distance(slot, end) > kAhead) {
@@ -289,7 +282,6 @@ std::size_t Rings::receive_as(std::span<ReceiveBuffer> packets, Statistics* stat
         continue;
       }
       copy_in(packet, data, length);
-      has_rest |= packet.rest != nullptr;
       const auto place = reinterpret_cast<std::uintptr_t>(data);
       expected_ = place + (place - received_);
       received_ = place;
@@ -301,8 +293,8 @@ std::size_t Rings::receive_as(std::span<ReceiveBuffer> packets, Statistics* stat
   in_.next = slot;
   prefetch_to_write(descriptor(out_, out_.next));
   // One buffer alone waits until the packet is answered: giving it back takes lines from the peer's
-  // cache, and the answer would wait behind that. So do those that are still read.
-  if (distance(given_back_, slot) > 1 && !has_rest) give_back<kRole>();
+  // cache, and the answer would wait behind that.
+  if (distance(given_back_, slot) > 1) give_back<kRole>();
   statistics->packets_received += filled;
   statistics->bytes_received += bytes;
   return filled;
@@ -343,7 +335,6 @@ Rings::Chain Rings::receive_chain(Index* slot, Index end, ReceiveBuffer* packet,
   }
   packet->length = static_cast<std::uint32_t>(length);
   packet->checksum = 0;
-  packet->rest = nullptr;
   const std::uint32_t skipped = checksum_.skip_front + checksum_.skip_back;
   if (has_checksum_ && length > skipped) {
     packet->checksum =

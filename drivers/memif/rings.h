@@ -13,7 +13,6 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <limits>
 #include <span>
 #include <vector>
 
@@ -41,9 +40,6 @@ struct ReceiveBuffer {
   std::uint32_t length = 0;
   // As Config::checksum asks; 0 of a packet that is no longer than what is skipped.
   std::uint32_t checksum = 0;
-  // Where all behind the packet's head lies, if only that was copied: shared memory, which the
-  // peer can still write. Until the next receive() or arm(). Null: the packet was copied whole.
-  const std::byte* rest = nullptr;
 };
 struct TransmitBuffer {
   const std::byte* data = nullptr;
@@ -82,11 +78,7 @@ struct SlaveLayout {
 class Rings {
  public:
   explicit Rings(const PacketChecksum& checksum)
-      : checksum_(checksum),
-        has_checksum_(checksum.kernels != nullptr && checksum.is_taken),
-        whole_bytes_max_(has_checksum_ || checksum.head_bytes == 0
-                             ? std::numeric_limits<std::uint32_t>::max()
-                             : std::max(checksum.head_bytes, kWholeBytesMin)) {}
+      : checksum_(checksum), has_checksum_(checksum.kernels != nullptr && checksum.is_taken) {}
 
   // Writes cookies and descriptors; packets flow once offer_buffers() was called.
   void attach_as_slave(const Region& region, const SlaveLayout& layout);
@@ -135,9 +127,6 @@ class Rings {
   };
   enum class Chain : std::uint8_t { kTaken, kDropped, kNoRoom };
 
-  // Packets up to here are always copied whole.
-  static constexpr std::uint32_t kWholeBytesMin = 1'024;
-
   static std::uint64_t* descriptor(const View& ring, std::uint16_t slot);
   static Words load(const View& ring, std::uint16_t slot);
   static void store(const View& ring, std::uint16_t slot, Words words);
@@ -176,7 +165,6 @@ class Rings {
 
   const PacketChecksum checksum_;
   const bool has_checksum_;
-  const std::uint32_t whole_bytes_max_;  // of longer packets only the head is copied
   Role role_ = Role::kSlave;
   bool broken_ = false;
   std::uint32_t buffer_bytes_ = 0;  // slave

@@ -1,5 +1,5 @@
 node_test_deps = [dataplane_dep, eal_main_dep]
-test('node', executable('node_test', 'node_test.cc', 'wire_test.cc',
+test('node', executable('node_test', 'node_test.cc',
     dependencies: node_test_deps),
   suite: 'pmd', protocol: 'gtest', timeout: 120)
 test('datagrams', executable('datagrams_test', 'datagrams_test.cc', dependencies: node_test_deps),

@@ -123,21 +123,6 @@ TEST_P(Sealed, WritesTheSameForEveryReader) {
   }
 }
 
-TEST_P(Sealed, OpensWhatStillLiesWhereAnotherCoreWroteIt) {
-  const std::string text(5'000, 'x');
-  const Frame there = closed(sender_, 1, text);
-  Frame frame(there.size());
-  std::copy_n(there.begin(), kFrameHeaderBytes, frame.begin());
-  ASSERT_EQ(receiver_.open(frame, std::nullopt, there.data() + kFrameHeaderBytes),
-            FrameError::kNone);
-  EXPECT_EQ(payload_of(frame), text);
-  Frame changed = closed(sender_, 2, text);
-  std::copy_n(changed.begin(), kFrameHeaderBytes, frame.begin());
-  changed.back() ^= std::byte{1};
-  EXPECT_EQ(receiver_.open(frame, std::nullopt, changed.data() + kFrameHeaderBytes),
-            FrameError::kChecksum);
-}
-
 // Has a way for shared memory on any CPU, and counts the frames that take it.
 class SharingKey final : public AeadKey {
  public:
@@ -198,11 +183,8 @@ TEST(SealedKernels, OnlyTheWidestHaveTheCipherReadAndWriteSharedMemory) {
     AeadSeal receiver(library, kernels, AeadSuite::kAes256Gcm, kFrameBytes);
     sender.install(secret_of(0x102), true);
     receiver.install(secret_of(0x102), false);
-    const Frame there = closed(sender, 0, text, 100, 7, 8, FrameReader::kOtherCore);
-    Frame frame(there.size());
-    std::copy_n(there.begin(), kFrameHeaderBytes, frame.begin());
-    ASSERT_EQ(receiver.open(frame, std::nullopt, there.data() + kFrameHeaderBytes),
-              FrameError::kNone);
+    Frame frame = closed(sender, 0, text, 100, 7, 8, FrameReader::kOtherCore);
+    ASSERT_EQ(receiver.open(frame, std::nullopt), FrameError::kNone);
     EXPECT_EQ(payload_of(frame), text);
     EXPECT_EQ(library.frames, set == KernelSet::kAvx512 ? 2 : 0);
   }

@@ -64,35 +64,6 @@ TEST_P(Transfer, ChecksumsAreOfTheBytesBetweenBothEndsWhereTheyAreAskedFor) {
   }
 }
 
-TEST_P(Transfer, OnlyTheHeadOfLongPacketsIsCopiedWhereThatIsAskedFor) {
-  constexpr std::uint32_t kHead = 74, kSize = 5'000;
-  constexpr std::byte kUntouched{0xa5};
-  Pair pair(/*log2_ring_size=*/2, /*buffer_bytes=*/9'088,
-            {.kernels = &best_kernels(), .is_taken = false, .head_bytes = kHead});
-  const Bytes sent = pattern(kSize, 1), brief = pattern(1'024, 2);
-  const auto receive = [&](const Bytes& wanted, bool is_long) {
-    Bytes received(kSize, kUntouched);
-    ReceiveBuffer buffer{received.data(), kSize};
-    ASSERT_EQ(receiver(pair).receive({&buffer, 1}), 1u);
-    ASSERT_EQ(buffer.length, wanted.size());
-    const std::size_t copied = is_long ? kHead : wanted.size();
-    EXPECT_TRUE(std::equal(wanted.begin(), wanted.begin() + copied, received.begin()));
-    ASSERT_EQ(buffer.rest != nullptr, is_long);
-    if (!is_long) return;
-    EXPECT_EQ(received[kHead], kUntouched);
-    EXPECT_TRUE(std::equal(wanted.begin() + kHead, wanted.end(), buffer.rest));
-  };
-  for (int i = 0; i < 3; ++i) ASSERT_TRUE(send_one(sender(pair), sent));
-  ASSERT_TRUE(send_one(sender(pair), brief));
-  receive(sent, true);
-  EXPECT_FALSE(send_one(sender(pair), sent)) << "its buffer is still read";
-  receive(sent, true);
-  EXPECT_TRUE(send_one(sender(pair), sent)) << "the first one's is free";
-  receive(sent, true);
-  receive(brief, false);
-  receive(sent, true);
-}
-
 TEST_P(Transfer, LargestBufferCarriesAJumboInOneSlot) {
   Pair pair(/*log2_ring_size=*/1, /*buffer_bytes=*/65'536);
   const Bytes one = pattern(65'536, 1), two = pattern(65'000, 2);
