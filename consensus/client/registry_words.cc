@@ -8,12 +8,13 @@ namespace ringroad {
 
 dist_registry_error_t error_of(host::RegistryOutcome outcome) {
   constexpr dist_registry_error_t kErrors[host::kRegistryOutcomes] = {
-      DIST_REGISTRY_OK,          DIST_REGISTRY_NO_LEADER,     DIST_REGISTRY_NO_QUORUM,
-      DIST_REGISTRY_LOG_FULL,    DIST_REGISTRY_TIMED_OUT,     DIST_REGISTRY_NOT_MEMBER,
-      DIST_REGISTRY_STOPPED,     DIST_REGISTRY_TOO_LARGE,     DIST_REGISTRY_BAD_REQUEST,
-      DIST_REGISTRY_BUSY,        DIST_REGISTRY_TRANSFERRING,  DIST_REGISTRY_DRAINING,
-      DIST_REGISTRY_NOT_VOTER,   DIST_REGISTRY_OTHER_VERSION, DIST_REGISTRY_OTHER_CHANGE,
-      DIST_REGISTRY_LOSES_QUORUM};
+      DIST_REGISTRY_OK,           DIST_REGISTRY_NO_LEADER,     DIST_REGISTRY_NO_QUORUM,
+      DIST_REGISTRY_LOG_FULL,     DIST_REGISTRY_TIMED_OUT,     DIST_REGISTRY_NOT_MEMBER,
+      DIST_REGISTRY_STOPPED,      DIST_REGISTRY_TOO_LARGE,     DIST_REGISTRY_BAD_REQUEST,
+      DIST_REGISTRY_BUSY,         DIST_REGISTRY_TRANSFERRING,  DIST_REGISTRY_DRAINING,
+      DIST_REGISTRY_NOT_VOTER,    DIST_REGISTRY_OTHER_VERSION, DIST_REGISTRY_OTHER_CHANGE,
+      DIST_REGISTRY_LOSES_QUORUM, DIST_REGISTRY_NEEDS_OTHERS,  DIST_REGISTRY_OTHER_MODE,
+      DIST_REGISTRY_UNKNOWN_KEY};
   const auto index = static_cast<std::size_t>(outcome);
   return index < std::size(kErrors) ? kErrors[index] : DIST_REGISTRY_OTHER_VERSION;
 }
@@ -72,6 +73,9 @@ const char* text_of(dist_registry_error_t error) {
        "this program and the node's dataplane speak different protocol versions"},
       {DIST_REGISTRY_OTHER_CHANGE, "another change of the members is under way"},
       {DIST_REGISTRY_LOSES_QUORUM, "the voters that answer would be no majority any more"},
+      {DIST_REGISTRY_NEEDS_OTHERS, "this node asks for the change, and more voters have to"},
+      {DIST_REGISTRY_OTHER_MODE, "the cluster's mode of consensus has no such thing"},
+      {DIST_REGISTRY_UNKNOWN_KEY, "that node has told no key of its own"},
   };
   const auto row = std::ranges::find(kTexts, error, [](const auto& one) { return one.first; });
   return row == std::end(kTexts) ? "unknown" : row->second;

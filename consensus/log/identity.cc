@@ -30,8 +30,9 @@ absl::StatusOr<Identity> read_identity(FileSystem& files) {
     return damaged("does not match its checksum");
   }
   const auto cluster_bytes = load_le<std::uint16_t>(bytes.data() + kClusterBytes);
+  const auto version = load_le<std::uint32_t>(bytes.data() + kVersion);
   if (load_le<std::uint32_t>(bytes.data() + kMagic) != kMagicValue ||
-      load_le<std::uint32_t>(bytes.data() + kVersion) != kLayoutVersion ||
+      (version != kLayoutVersion && version != kByzantineVersion) ||
       cluster_bytes > kClusterBytesMax) {
     return damaged("is of no version known here");
   }
@@ -39,6 +40,7 @@ absl::StatusOr<Identity> read_identity(FileSystem& files) {
   identity.cluster.assign(reinterpret_cast<const char*>(bytes.data()) + kCluster, cluster_bytes);
   identity.node = NodeId{load_le<std::uint16_t>(bytes.data() + kNode)};
   identity.incarnation = load_le<std::uint64_t>(bytes.data() + kIncarnation);
+  identity.is_byzantine = version == kByzantineVersion;
   return identity;
 }
 
@@ -52,7 +54,8 @@ absl::Status write_identity(FileSystem& files, const Identity& identity) {
   }
   std::vector<std::byte> bytes(identity::kBytes);
   store_le(bytes.data() + kMagic, kMagicValue);
-  store_le(bytes.data() + kVersion, std::uint32_t{kLayoutVersion});
+  store_le(bytes.data() + kVersion,
+           identity.is_byzantine ? kByzantineVersion : std::uint32_t{kLayoutVersion});
   store_le(bytes.data() + kNode, identity.node.value);
   store_le(bytes.data() + kClusterBytes, static_cast<std::uint16_t>(identity.cluster.size()));
   store_le(bytes.data() + kIncarnation, identity.incarnation);

@@ -19,6 +19,8 @@ struct Identity {
   // Lets people tell folders that had the same name; no code compares it. format() gets it as an
   // argument.
   std::uint64_t incarnation = 0;
+  // Its records are those of consensus/byzantine. Releases without that mode refuse the folder.
+  bool is_byzantine = false;
   bool operator==(const Identity&) const = default;
 };
 

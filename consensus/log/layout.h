@@ -8,6 +8,7 @@
 //   snapshot-IIIIIIIIIIIIIIII-TTTTTTTTTTTTTTTT.data       a state of the machine, by index and term
 //   snapshot-IIIIIIIIIIIIIIII-TTTTTTTTTTTTTTTT.manifest   what that data has to be like
 //                                    (behind its end may stand what it was written over)
+//   founding, signing-key            Byzantine mode only (consensus/replica/byzantine_folder.h)
 //   *.part                           unfinished, or room for the next; forgotten at start
 //
 // The log is one row of records without gaps, cut into segments of one size. Each record has a
@@ -75,7 +76,7 @@
 //
 //        0     4  crc              CRC32C of all that follows
 //        4     4  magic            "RRid"
-//        8     4  version          1
+//        8     4  version          1; in the Byzantine mode 2
 //       12     2  node
 //       14     2  cluster_bytes, up to 64
 //       16     8  incarnation
@@ -163,6 +164,7 @@ inline constexpr std::size_t kCluster = 24;
 inline constexpr std::size_t kClusterBytesMax = 64;
 inline constexpr std::size_t kBytes = kCluster + kClusterBytesMax;
 inline constexpr std::uint32_t kMagicValue = 0x64695252;  // "RRid"
+inline constexpr std::uint32_t kByzantineVersion = 2;
 }  // namespace identity
 
 inline constexpr char kSegmentPrefix[] = "segment-";

@@ -9,3 +9,7 @@ aead_lib = static_library('ringroad_aead', 'choose.cc', 'fips.cc', 'ipsec_mb.cc'
   objects: [shared_gcm_lib.extract_all_objects(recursive: false)],
   dependencies: [base_dep, system_dep, ipsec_mb_dep, crypto_dep])
 aead_dep = declare_dependency(link_with: aead_lib, dependencies: [base_dep])
+
+p256_lib = static_library('ringroad_p256', 'p256.cc',
+  dependencies: [base_dep, absl_status_dep, crypto_dep])
+p256_dep = declare_dependency(link_with: p256_lib, dependencies: [base_dep, absl_status_dep])

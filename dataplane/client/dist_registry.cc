@@ -417,6 +417,25 @@ dist_registry_error_t dist_consensus_status(dist_registry_t* registry, uint32_t 
   });
 }
 
+dist_registry_error_t dist_consensus_byzantine(dist_registry_t* registry, uint32_t timeout_ms,
+                                               dist_consensus_byzantine_t* status) {
+  return with_registry(registry, [&] {
+    if (status == nullptr) return DIST_REGISTRY_INVALID_ARGUMENT;
+    const RegistryEnd end = registry->ask({.verb = host::RegistryVerb::kStatus}, timeout_ms);
+    if (end.error != DIST_REGISTRY_OK) return end.error;
+    const auto report = ringroad::read_report(end.body);
+    if (!report) return DIST_REGISTRY_BAD_REQUEST;
+    if (report->byzantine.is_on == 0) return DIST_REGISTRY_OTHER_MODE;
+    *status = {.epoch = report->term,
+               .slot = report->byzantine.slot,
+               .finalized_slot = report->byzantine.finalized_slot,
+               .voters = report->voters,
+               .accused = report->byzantine.accused,
+               .liars_max = static_cast<std::uint32_t>(report->byzantine.liars_max)};
+    return DIST_REGISTRY_OK;
+  });
+}
+
 dist_registry_error_t dist_consensus_change(dist_registry_t* registry,
                                             dist_consensus_change_t change, raft_node_id_t node,
                                             uint32_t timeout_ms) {

@@ -54,7 +54,10 @@ typedef enum {
   DIST_REGISTRY_NOT_VOTER = -14,     /* the named node has no vote, so it cannot lead */
   DIST_REGISTRY_OTHER_VERSION = -15, /* library and dataplane have different protocol versions */
   DIST_REGISTRY_OTHER_CHANGE = -16,  /* another change of the members is under way */
-  DIST_REGISTRY_LOSES_QUORUM = -17   /* the voters that answer would be no majority any more */
+  DIST_REGISTRY_LOSES_QUORUM = -17,  /* the voters that answer would be no majority any more */
+  DIST_REGISTRY_NEEDS_OTHERS = -18,  /* Byzantine mode: more voters have to ask for this change */
+  DIST_REGISTRY_OTHER_MODE = -19,    /* the cluster's mode of consensus has no such thing */
+  DIST_REGISTRY_UNKNOWN_KEY = -20    /* Byzantine mode: the named node has told no key of its own */
 } dist_registry_error_t;
 
 typedef enum {
@@ -256,6 +259,18 @@ typedef struct {
 DIST_NET_API dist_registry_error_t dist_consensus_status(dist_registry_t* registry,
                                                          uint32_t timeout_ms,
                                                          dist_consensus_status_t* status);
+/* What the Byzantine mode adds to the status. There, `leader` leads the present slot only. */
+typedef struct {
+  uint64_t epoch;                /* how often the members have changed */
+  uint64_t slot, finalized_slot; /* within the epoch */
+  uint64_t voters;               /* bit n - 1: node n */
+  uint64_t accused;              /* members that are proven liars: ringroad audit evidence */
+  uint32_t liars_max;            /* so many voters may lie */
+} dist_consensus_byzantine_t;
+/* DIST_REGISTRY_OTHER_MODE in a cluster of Raft. */
+DIST_NET_API dist_registry_error_t dist_consensus_byzantine(dist_registry_t* registry,
+                                                            uint32_t timeout_ms,
+                                                            dist_consensus_byzantine_t* status);
 typedef enum {
   DIST_CONSENSUS_ADD = 0,         /* makes a voter of it */
   DIST_CONSENSUS_ADD_LEARNER = 1, /* it follows and does not vote */

@@ -329,7 +329,30 @@ void check_limits(const NodeConfig& config, ConfigFaults& faults) {
   }
 }
 
+// The Byzantine mode has no leader to place, and no single node may change its members.
+void check_byzantine(const NodeConfig& config, ConfigFaults& faults) {
+  constexpr std::uint32_t kMessageBytesLeast = 8192;  // a certificate or a header of 64 members
+  const ConsensusConfig& consensus = config.consensus;
+  if (consensus.mode != ConsensusMode::kByzantine) return;
+  const auto refuse = [&](bool is_set, const char* pointer, const std::string& value,
+                          const std::string& expected) {
+    if (!is_set) return;
+    faults.add(pointer, absl::StrCat(value, " does not go with /consensus/mode \"byzantine\"; ",
+                                     "expected ", expected));
+  };
+  refuse(config.limits.message_bytes_max < kMessageBytesLeast, "/limits/message_bytes_max",
+         absl::StrCat(config.limits.message_bytes_max),
+         absl::StrCat("at least ", kMessageBytesLeast));
+  refuse(consensus.membership != MembershipMode::kManual, "/consensus/membership", "\"automatic\"",
+         "\"manual\"");
+  refuse(!consensus.leader_zone.empty(), "/consensus/leader_zone",
+         absl::StrCat("\"", consensus.leader_zone, "\""), "none: all voters lead in turn");
+  refuse(consensus.quorum_zones > 1, "/consensus/quorum_zones",
+         absl::StrCat(consensus.quorum_zones), "1");
+}
+
 void check_consensus(const NodeConfig& config, ConfigFaults& faults) {
+  check_byzantine(config, faults);
   constexpr std::uint32_t kMessageBytesLeast = 4096;  // its status, and entries worth the sending
   const ConsensusConfig& consensus = config.consensus;
   if (!consensus.directory.empty() && config.limits.message_bytes_max < kMessageBytesLeast) {

@@ -29,6 +29,7 @@ struct Kernels;  // kernels/kernels.h
 enum class MemifRole : std::uint8_t { kSlave, kMaster };
 enum class MemoryMode : std::uint8_t { kAuto, kHuge, kNone };
 enum class IdlePolicy : std::uint8_t { kAdaptive, kPoll };
+enum class ConsensusMode : std::uint8_t { kRaft, kByzantine };
 enum class MembershipMode : std::uint8_t { kManual, kAutomatic };
 enum class GossipProfile : std::uint8_t { kLan, kWide };
 
@@ -219,6 +220,7 @@ struct DataplaneConfig {                // /dataplane
 
 struct ConsensusConfig {  // /consensus
   std::string directory;  // of the log; empty: this node takes no part
+  ConsensusMode mode = ConsensusMode::kRaft;
   std::uint32_t election_timeout_ms = 150;
   std::uint32_t heartbeat_interval_ms = 50;
   std::uint32_t compaction_entries = 10'000;
@@ -232,6 +234,7 @@ struct ConsensusConfig {  // /consensus
 
   static void for_each_key(auto&& key) {
     key("directory", &ConsensusConfig::directory);
+    key("mode", &ConsensusConfig::mode);
     key("election_timeout_ms", &ConsensusConfig::election_timeout_ms);
     key("heartbeat_interval_ms", &ConsensusConfig::heartbeat_interval_ms);
     key("compaction_entries", &ConsensusConfig::compaction_entries);

@@ -30,6 +30,9 @@ NLOHMANN_JSON_SERIALIZE_ENUM(LogLevel, {{LogLevel::kTrace, "trace"},
 NLOHMANN_JSON_SERIALIZE_ENUM(LogFormat,
                              {{LogFormat::kLogfmt, "logfmt"}, {LogFormat::kJson, "json"}})
 
+NLOHMANN_JSON_SERIALIZE_ENUM(ConsensusMode, {{ConsensusMode::kRaft, "raft"},
+                                             {ConsensusMode::kByzantine, "byzantine"}})
+
 NLOHMANN_JSON_SERIALIZE_ENUM(MembershipMode, {{MembershipMode::kManual, "manual"},
                                               {MembershipMode::kAutomatic, "automatic"}})
 

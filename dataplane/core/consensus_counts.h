@@ -57,6 +57,25 @@ struct ConsensusCounts {
   Nanos change_waits_for;            // the oldest change of members that was asked for here
   // Of the replicated state.
   Room keys, key_bytes, leases, sessions, program_log_bytes;
+  // Sets of nodes have bit n - 1 for node n. These have lately sent messages of the other mode.
+  std::uint64_t of_other_mode = 0;
+
+  // There, `leader` leads the present slot, `term` is the epoch, and nobody is elected. The indexes
+  // of the log count this node's records, `commit_index` and `applied_index` the cluster's commands
+  // and blocks, and `entries_behind` slots.
+  struct Byzantine {
+    bool is_on = false;
+    std::uint64_t epoch = 0;
+    std::uint64_t slot = 0, finalized_slot = 0, applied_slot = 0;  // numbers within the epoch
+    std::uint64_t voters = 0;
+    std::uint64_t heard = 0;    // voters that have spoken lately, and this node
+    std::uint64_t accused = 0;  // members against which there is evidence
+    std::uint64_t forgers = 0;  // peers that have sent a false signature in the last minute
+    std::uint64_t liars_max = 0, quorum = 0;  // counts of voters
+    std::uint64_t blocks_proposed = 0, blocks_committed = 0, windows_skipped = 0, timeouts = 0;
+    std::uint64_t signatures_checked = 0, signatures_bad = 0;
+    std::uint64_t repair_bytes = 0;  // sent to members that lack something
+  } byzantine;
 };
 static_assert(std::is_trivially_copyable_v<ConsensusCounts>);
 

@@ -13,11 +13,12 @@ namespace ringroad::host {
 inline constexpr std::uint8_t kRegistryVersion = 2;
 
 enum class RegistryVerb : std::uint8_t {
-  kAsk = 0,     // the rest is a request of the replicated state
-  kStatus = 1,  // answered by a ConsensusReport
-  kChange = 2,  // the rest is a MembershipRequest
-  kLog = 3,     // the rest is a LogRequest; answered by a LogPage and its rows
-  kNames = 4,   // answered by NameRows: of programs that this node has seen
+  kAsk = 0,       // the rest is a request of the replicated state
+  kStatus = 1,    // answered by a ConsensusReport
+  kChange = 2,    // the rest is a MembershipRequest
+  kLog = 3,       // the rest is a LogRequest; answered by a LogPage and its rows
+  kNames = 4,     // answered by NameRows: of programs that this node has seen
+  kEvidence = 5,  // the rest is a node's id in 2 bytes; answered by its EvidenceRow, or by nothing
 };
 
 // Bits of a request's flags. Nodes of earlier releases take any of them for kWaits, which means
@@ -57,13 +58,18 @@ enum class RegistryOutcome : std::uint8_t {
   kOtherVersion = 13,  // not done: the reply's header has this node's version
   kOtherChange = 14,   // not done: another change of the members is under way
   kLosesQuorum = 15,   // not done: the voters that answer would be no majority any more
+  // Of the Byzantine mode.
+  kNeedsOthers = 16,  // not done yet: this node wishes for the change, and more voters have to
+  kOtherMode = 17,    // not done: this mode of consensus has no such thing
+  kUnknownKey = 18,   // not done: the named node has told no key, or that of a member
 };
-inline constexpr std::uint8_t kRegistryOutcomes = 16;
+inline constexpr std::uint8_t kRegistryOutcomes = 19;
 constexpr const char* name_of(RegistryOutcome outcome) {
-  constexpr const char* kNames[] = {"answered",    "no leader",     "no quorum",    "log full",
-                                    "timed out",   "not a member",  "stopped",      "too large",
-                                    "malformed",   "busy",          "transferring", "draining",
-                                    "not a voter", "other version", "other change", "loses quorum"};
+  constexpr const char* kNames[] = {"answered",     "no leader",     "no quorum",    "log full",
+                                    "timed out",    "not a member",  "stopped",      "too large",
+                                    "malformed",    "busy",          "transferring", "draining",
+                                    "not a voter",  "other version", "other change", "loses quorum",
+                                    "needs others", "other mode",    "unknown key"};
   static_assert(std::size(kNames) == kRegistryOutcomes);
   return kNames[static_cast<std::size_t>(outcome)];
 }
@@ -164,8 +170,36 @@ struct ConsensusReport {
   Room keys_room, bytes_room, leases_room, sessions_room;
   Room log_bytes_room;      // of the ordered log; the oldest entries go first
   Room history_bytes_room;  // likewise, of the events that watches can go back to
+  // All zeros under Raft. Of `members`, `match` is the slot that one has applied, and `is_active`
+  // says that it was heard of lately. `term` is the epoch.
+  struct Byzantine {
+    std::uint64_t is_on;
+    std::uint64_t slot, finalized_slot, applied_slot;  // numbers within the epoch
+    std::uint64_t liars_max, quorum;                   // counts of voters
+    std::uint64_t accused;                             // members against which there is evidence
+    std::uint64_t with_evidence;                       // those, and former members
+    std::uint8_t cluster[32];                          // as signed texts name it
+    struct Node {
+      // Bytes 1 to 16 of its public key; of a node that is no member, the key that it offers.
+      // Zeros: none.
+      std::uint8_t key[16];
+      std::uint8_t wishes_for_node;  // 0: it wishes for no change
+      MembershipVerb wishes_to;      // kAdd, kAddLearner or kRemove
+    } nodes[64];
+  } byzantine;
 };
 inline constexpr std::size_t kConsensusReportBytesMin = offsetof(ConsensusReport, keys_room);
 static_assert(std::is_trivially_copyable_v<ConsensusReport>);
+static_assert(sizeof(RegistryReplyHeader) + sizeof(ConsensusReport) <= 4096);  // the least message
+
+// Two texts that one member has signed, and that contradict each other.
+// consensus/byzantine/statement.h has their layout.
+struct EvidenceRow {
+  std::uint8_t key[65];  // a point of P-256, uncompressed
+  struct Signed {
+    std::uint8_t text[107];
+    std::uint8_t signature[64];  // ECDSA over the text's SHA-256: r, then s
+  } both[2];
+};
 
 }  // namespace ringroad::host

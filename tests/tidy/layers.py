@@ -59,6 +59,7 @@ MAY_INCLUDE = {
     # Its main starts the node's consensus.
     "dataplane": ["drivers", "hugepages", "consensus/lcore", "consensus/log"],
     "consensus/core": BASE,
+    "consensus/byzantine": BASE + ["consensus/core/node_set.h"],
     # The log is written by a thread of its own, beside the lcores.
     "consensus/log": SYSTEM + ["dataplane/kernels", "consensus/core"],
     "consensus/machine": BASE + ["consensus/core/ids.h"],
@@ -66,7 +67,8 @@ MAY_INCLUDE = {
     "consensus/client": BASE + ["consensus/machine", "dataplane/client/dist_registry.h",
                                 "dataplane/host/registry_protocol.h"],
     # It ends requests with the protocol's outcomes, and counts them.
-    "consensus/replica": BASE + ["consensus/core", "consensus/log", "consensus/machine",
+    "consensus/replica": BASE + ["consensus/byzantine", "consensus/core", "consensus/log",
+                                 "consensus/machine",
                                  "dataplane/core/consensus_counts.h",
                                  "dataplane/host/registry_protocol.h"],
     "consensus": ["dataplane", "drivers", "hugepages"],
@@ -83,7 +85,7 @@ MAY_INCLUDE = {
 }
 
 PURE = ["dataplane/base", "dataplane/core", "dataplane/net", "consensus/core",
-        "consensus/client", "consensus/machine", "control/core"]
+        "consensus/byzantine", "consensus/client", "consensus/machine", "control/core"]
 
 # Kernels are pure but for intrinsics and ISA-L.
 WITHOUT_EAL = PURE + ["dataplane/aead", "dataplane/kernels", "dataplane/system", "dataplane/client",

@@ -153,6 +153,9 @@ ADVICE = {
     "DIST_REGISTRY_OTHER_VERSION": (NO, "Use library and node of one release."),
     "DIST_REGISTRY_OTHER_CHANGE": (YES, "Wait until that change is done."),
     "DIST_REGISTRY_LOSES_QUORUM": (NO, "Start the voters that are down first."),
+    "DIST_REGISTRY_NEEDS_OTHERS": (NO, "Ask for the same change at further voters."),
+    "DIST_REGISTRY_OTHER_MODE": (NO, "Leave the call out in this cluster."),
+    "DIST_REGISTRY_UNKNOWN_KEY": (NO, "Start that node with a folder and a key of its own."),
 }
 
 RESTARTS = {"": "no", "ringroad-dataplane": "dataplane", "ringroad-control": "control",

@@ -1,0 +1,155 @@
+// How commands reach a block. Their origin signs them as a batch, and sends it to all members. A
+// block names batches by their digests. So a leader can neither forge nor change a command, and
+// all members know that commands wait.
+#include <algorithm>
+#include <utility>
+
+#include "consensus/byzantine/simplex.h"
+
+namespace ringroad::byzantine {
+namespace {
+
+// The low bits of a run are random. Two starts that know the same differ in them.
+constexpr int kRunRandomBits = 24;
+
+}  // namespace
+
+// ---- this node's own ----
+
+// What the former run has not committed is lost, as after a restart.
+void Simplex::begin_run(std::uint64_t after_run) {
+  const std::uint64_t start = (after_run >> kRunRandomBits) + 1;
+  sealed_ = {.run = start << kRunRandomBits | prng_.below(1 << kRunRandomBits), .count = 0};
+  proposed_count_ = applied_count_ = read_round_ = 0;
+  commands_.clear();
+  for (auto& [count, context] : reads_) count = 1;
+}
+
+bool Simplex::has_room() const {
+  return sealed_.count - applied_count_ < Pool::kBatchesMax / 4 &&
+         pool_.bytes(config_.id) < Pool::kBytesMax / 2;
+}
+
+void Simplex::propose(Bytes command) {
+  const std::size_t bytes = BatchBody::kBytesMin + commands_.size() + kSizeBytes + command.size();
+  if (!commands_.empty() && bytes > config_.batch_bytes_max) seal();
+  append_sized(commands_, command);
+  has_news_ = true;
+}
+
+// The next batch is committed behind all that anybody has seen committed.
+void Simplex::read(std::uint64_t context) {
+  reads_.emplace_back(sealed_.count + 1, context);
+  has_news_ = true;
+}
+
+void Simplex::set_needs_clock(bool needs_clock) {
+  if (std::exchange(needs_clock_, needs_clock) != needs_clock) has_news_ = true;
+}
+
+// Each batch costs all members a signature. So one that is not full waits until the one before it
+// is in a block.
+void Simplex::maybe_seal() {
+  if (proposed_count_ < sealed_.count || !has_room()) return;
+  bool is_due = !commands_.empty() || (!reads_.empty() && reads_.back().first > sealed_.count) ||
+                (pushes_change() && applied_count_ == sealed_.count);
+  if (needs_clock_ && is_voter() && read_round_ != ledger_.clock_round) {
+    const Nanos due = round_began_at_ + config_.clock_interval;
+    if (now_ < due) wake_at(due);
+    is_due = is_due || now_ >= due;
+  }
+  if (is_due) seal();
+}
+
+void Simplex::seal() {
+  if (applied_count_ == sealed_.count) own_moved_at_ = now_;
+  ++sealed_.count;
+  BatchBody body{.origin = config_.id, .number = sealed_, .elapsed = {}, .commands = commands_};
+  if (needs_clock_ && read_round_ != ledger_.clock_round &&
+      now_ - round_began_at_ >= config_.clock_interval) {
+    body.clock_round = read_round_ = ledger_.clock_round;
+    body.elapsed = now_ - round_began_at_;
+  }
+  const auto bytes = std::make_shared<std::vector<std::byte>>(bytes_of(body));
+  commands_.clear();
+  const BatchPtr batch = Batch::of(bytes, signer_);
+  batch->body.signature = sign(batch->statement()).signature;
+  std::ranges::copy(batch->body.signature, bytes->begin() + 1);
+  pool_.add(batch);
+  send(members().all(), batch->item);
+}
+
+// A run of this node that it has forgotten may be committed late, or be in a snapshot.
+void Simplex::on_own_applied() {
+  const BatchNumber& applied = ledger_.numbers[config_.id.value];
+  if (applied.run > sealed_.run || !is_member()) return begin_run(std::max(applied, sealed_).run);
+  if (applied.run != sealed_.run || applied.count == applied_count_) return;
+  applied_count_ = std::min(applied.count, sealed_.count);
+  proposed_count_ = std::max(proposed_count_, applied_count_);
+  own_moved_at_ = now_;
+  for (; !reads_.empty() && reads_.front().first <= applied_count_; reads_.pop_front()) {
+    next_.reads.push_back(reads_.front().second);
+  }
+}
+
+void Simplex::send_batches_again() {
+  if (now_ - own_moved_at_ < config_.timeout) return;
+  BatchNumber last{sealed_.run, applied_count_};
+  while (const BatchPtr batch = pool_.following(config_.id, last)) {
+    send(members().all(), batch->item);
+    last = batch->id.number;
+  }
+}
+
+// ---- of others ----
+
+void Simplex::on_batch(NodeId from, Bytes item) {
+  const std::optional<BatchBody> body = decode<BatchBody>(item);
+  if (!body) {
+    ++counts_.undecodable;
+    return;
+  }
+  const NodeSet all = members().all();
+  if (!is_member() || !all.contains(body->origin) || !(all | former_members_).contains(from) ||
+      body->number <= ledger_.numbers[body->origin.value]) {
+    return;
+  }
+  const bool is_wanted = std::ranges::any_of(wanted_, [&](const BlockPtr& block) {
+    for (std::size_t i = 0; i < block->batches.size(); ++i) {
+      const BatchId& id = block->header.batches[i];
+      if (block->batches[i] == nullptr && id.origin == body->origin && id.number == body->number) {
+        return true;
+      }
+    }
+    return false;
+  });
+  if (!is_wanted && pool_.has(body->origin, body->number)) return;
+  const BatchPtr batch = Batch::of(copy_of(item), signer_);
+  if (is_wanted && from == server_) fetch_deadline_ = now_ + config_.timeout / 4;
+  check(from, {{batch->statement(), body->origin, body->signature}}, batch->item, batch);
+}
+
+void Simplex::take_batch(const BatchPtr& batch) {
+  for (const BlockPtr& block : wanted_) {
+    for (std::size_t i = 0; i < block->batches.size(); ++i) {
+      if (block->batches[i] == nullptr && block->header.batches[i] == batch->id) {
+        block->batches[i] = batch;
+      }
+    }
+  }
+  if (batch->id.number > ledger_.numbers[batch->id.origin.value]) pool_.add(batch);
+}
+
+// A liar may send its batch to all but the leader, to make the leader look slow.
+void Simplex::maybe_relay() {
+  if (has_relayed_ || waits_since_ == kNever) return;
+  const Nanos due = waits_since_ + timeout() / 3;
+  if (now_ < due) return wake_at(due);
+  has_relayed_ = true;
+  for (const NodeId id : members().all()) {
+    const BatchPtr batch = pool_.following(id, ledger_.numbers[id.value]);
+    if (batch != nullptr) send({leader()}, batch->item);
+  }
+}
+
+}  // namespace ringroad::byzantine

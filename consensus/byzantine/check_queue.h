@@ -1,0 +1,96 @@
+// What waits for its signatures to be checked. Each peer has a line of its own, and only a few
+// checks of each are under way. So a peer that sends much delays the others by little.
+// Owned by one Simplex.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "consensus/byzantine/blocks.h"
+#include "dataplane/base/check.h"
+
+namespace ringroad::byzantine {
+
+class CheckQueue {
+ public:
+  // So many checks are under way at most: a few of each peer, and the wishes of a header.
+  static constexpr std::size_t kUnderWayMax = 2'048;
+
+  struct Job {
+    NodeId sender;
+    std::uint64_t epoch = 0;  // whose keys it is checked with
+    std::vector<Signed> signatures;
+    Item item = nullptr;  // null: a vote of the tally
+    BatchPtr batch = nullptr;
+    // While it is under way.
+    std::size_t answered = 0;
+    bool is_good = true;
+
+    std::uint64_t bytes() const { return item == nullptr ? 0 : item->size(); }
+  };
+
+  // False: the sender's line is full.
+  [[nodiscard]] bool add(Job job) {
+    Line& line = lines_[job.sender];
+    if (line.jobs.size() >= kJobsMax || line.bytes >= kBytesMax) return false;
+    line.bytes += job.bytes();
+    line.jobs.push_back(std::move(job));
+    return true;
+  }
+
+  // Calls `check(signature)` for those whose turn has come.
+  template <typename F>
+  void begin(F check) {
+    for (auto& [sender, line] : lines_) {
+      while (!line.jobs.empty() && line.under_way < kUnderWayEach) {
+        const Job& job = under_way_.emplace_back(std::move(line.jobs.front()));
+        line.jobs.pop_front();
+        line.bytes -= job.bytes();
+        line.under_way += job.signatures.size();
+        std::ranges::for_each(job.signatures, check);
+      }
+    }
+  }
+
+  // Results come in the order of the checks. Returns a job when it has all of them.
+  std::optional<Job> on_result(bool is_good) {
+    RR_CHECK(!under_way_.empty());
+    Job& job = under_way_.front();
+    --lines_[job.sender].under_way;
+    job.is_good = job.is_good && is_good;
+    if (++job.answered < job.signatures.size()) return std::nullopt;
+    std::optional<Job> done = std::move(job);
+    under_way_.pop_front();
+    return done;
+  }
+
+  bool has(const BatchId& id) const {
+    const auto is_it = [&id](const Job& job) {
+      return job.batch != nullptr && job.batch->id == id;
+    };
+    return std::ranges::any_of(under_way_, is_it) ||
+           std::ranges::any_of(lines_, [&](const auto& line) {
+             return std::ranges::any_of(line.second.jobs, is_it);
+           });
+  }
+
+ private:
+  static constexpr std::size_t kJobsMax = 256, kUnderWayEach = 6;
+  static constexpr std::uint64_t kBytesMax = 16 << 20;
+  static_assert(kNodesMax * (kUnderWayEach + liars_of(kNodesMax) + 1) <= kUnderWayMax);
+
+  struct Line {
+    std::deque<Job> jobs;
+    std::uint64_t bytes = 0;
+    std::size_t under_way = 0;
+  };
+  std::map<NodeId, Line> lines_;
+  std::deque<Job> under_way_;
+};
+
+}  // namespace ringroad::byzantine

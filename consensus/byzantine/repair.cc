@@ -1,0 +1,162 @@
+// Rule 5. Pass each certificate on once, when you first have it. Once a timeout, tell all members
+// how far you are: they send the certificates that you lack. While your slot stands still, send
+// your votes again.
+//
+// Blocks and batches are fetched by their digests, from one member after the other. What a peer
+// gets has a limit of bytes for each timeout, so repair never fills the links.
+#include <algorithm>
+#include <bit>
+
+#include "consensus/byzantine/planted.h"
+#include "consensus/byzantine/simplex.h"
+
+namespace ringroad::byzantine {
+namespace {
+
+// With a finalization and a notarization, these fit a peer's share of the tally.
+constexpr std::size_t kSkipsAtOnce = 3;
+constexpr std::size_t kHeadersAtOnce = 512;
+// A member that sends just enough to seem alive serves no longer than so many timeouts.
+constexpr std::int64_t kTimeoutsPerServer = 4;
+
+}  // namespace
+
+void Simplex::pass_on(const Item& certificate) {
+  if (is_voter() && !planted(Bug::kCertificatesKept)) send(members().all(), certificate);
+}
+
+void Simplex::beat() {
+  if (now_ >= next_beat_at_) {
+    next_beat_at_ = now_ + config_.timeout;
+    for (auto& [id, peer] : peers_) peer.repair_bytes = 0;
+    send(members().all(), encode(status()));
+    if (!is_member()) send(members().voters, encode(OwnKey{signer_.key()}));
+    if (is_voter() && now_ - entered_at_ >= config_.timeout / 2) {
+      for (const Kind kind : {Kind::kNotarize, Kind::kFinalize, Kind::kSkip}) send_vote(kind);
+    }
+    if (is_member()) send_batches_again();
+    const Peer& self = peers_[config_.id];
+    if (self.wish && now_ < self.wish_ends_at) send(members().voters, encode(*self.wish));
+    trim_history();
+  }
+  wake_at(next_beat_at_);
+}
+
+// ---- to others ----
+
+bool Simplex::may_repair(NodeId peer, std::uint64_t bytes) {
+  if (!(members().all() | former_members_).contains(peer)) return false;
+  std::uint64_t& spent = peers_[peer].repair_bytes;
+  if (spent >= config_.repair_bytes_max) return false;
+  spent += bytes;
+  counts_.repair_bytes += bytes;
+  return true;
+}
+
+void Simplex::repair(NodeId to, const Item& item) {
+  if (item != nullptr && may_repair(to, item->size())) send({to}, item);
+}
+
+void Simplex::on_status(NodeId from, const Status& status) {
+  Peer& peer = peers_[from];
+  peer.status = status;
+  const std::uint64_t epoch = epoch_of(status.applied);
+  if (now_ < peer.next_repair_at || epoch > ledger_.epoch() || planted(Bug::kCertificatesKept)) {
+    return;
+  }
+  peer.next_repair_at = now_ + config_.timeout / 2;
+  const auto last = finalizations_.find(epoch);
+  if (last != finalizations_.end() && status.finalized < last->second.id.slot) {
+    repair(from, last->second.item);
+  }
+  if (epoch < ledger_.epoch() || status.applied < history_.base()) vouch(from, status.applied);
+  if (epoch < ledger_.epoch()) return;
+  const Slot highest = highest_notarized().slot;
+  if (const auto at = notarized_.find(highest);
+      at != notarized_.end() && status.notarized < highest) {
+    repair(from, at->second.item);
+  }
+  auto skipped = skipped_.lower_bound(std::max(status.slot, after(highest)));
+  for (std::size_t i = 0; i < kSkipsAtOnce && skipped != skipped_.end(); ++i, ++skipped) {
+    repair(from, skipped->second.item);
+  }
+  for (const NodeId id : accused() - status.accused) repair(from, encode(evidence_.at(id)));
+}
+
+void Simplex::on_want(NodeId from, const Want& want) {
+  const auto find = [this](const BlockId& id) {
+    const auto at = open_.find(id);
+    return at != open_.end() ? at->second : history_.find(id);
+  };
+  BlockPtr block = find(want.block);
+  if (block == nullptr || !may_repair(from, 0)) return;
+  for (std::size_t i = 0; i < block->batches.size(); ++i) {
+    if ((want.batches >> i & 1) == 0) continue;
+    const BatchPtr batch =
+        block->batches[i] != nullptr ? block->batches[i] : pool_.find(block->header.batches[i]);
+    if (batch != nullptr) repair(from, batch->item);
+  }
+  for (std::size_t i = 0; want.batches == 0 && i < kHeadersAtOnce; ++i) {
+    if (block == nullptr || block->id.slot <= want.applied) return;
+    repair(from, block->item);
+    block = find(block->header.parent);
+  }
+}
+
+// ---- from others ----
+
+// Invariant: the block is notarized, so its digest proves its header.
+BlockPtr Simplex::find_or_fetch(const BlockId& id) {
+  if (const auto at = open_.find(id); at != open_.end()) {
+    at->second->is_notarized = true;
+    return at->second;
+  }
+  if (std::exchange(wanted_header_, id) != id) missing_header_ = {};
+  ask(missing_header_, {.block = id, .applied = ledger_.tip.slot});
+  return nullptr;
+}
+
+// Finds the block's batches, and asks for those that are not here. Returns how many it lacks.
+std::uint32_t Simplex::resolve(const BlockPtr& block) {
+  std::uint32_t missing = 0;
+  std::uint64_t places = 0;
+  for (std::size_t i = 0; i < block->batches.size(); ++i) {
+    const BatchId& id = block->header.batches[i];
+    if (block->batches[i] == nullptr) block->batches[i] = pool_.find(id);
+    if (block->batches[i] != nullptr) continue;
+    ++missing;
+    if (!checks_.has(id)) places |= std::uint64_t{1} << i;
+  }
+  if (missing > 0) wanted_.push_back(block);
+  if (places != 0) ask(block->missing, {.block = block->id, .batches = places, .applied = {}});
+  return missing;
+}
+
+// What is missing is mostly on its way, by another link. So the first question waits a little. It
+// goes to the leader, who has all that its block rests on.
+void Simplex::ask(Missing& missing, const Want& want) {
+  missing.since = std::min(missing.since, now_);
+  const Nanos due = missing.since + config_.timeout / 32;
+  if (now_ < due) return wake_at(due);
+  if (missing.round != fetch_round_) {
+    const bool asks_leader = missing.round == 0 && !is_behind() && leader() != config_.id;
+    missing.round = fetch_round_;
+    if (const NodeId to = asks_leader ? leader() : server_; to != kNoNode) send({to}, encode(want));
+    fetch_deadline_ = std::min(fetch_deadline_, now_ + config_.timeout / 4);
+  }
+  wake_at(std::min(fetch_deadline_, next_server_at_));
+}
+
+void Simplex::maybe_ask_another() {
+  if (now_ < fetch_deadline_ && now_ < next_server_at_) return;
+  ++fetch_round_;
+  fetch_deadline_ = kNever;
+  next_server_at_ = now_ + config_.timeout * kTimeoutsPerServer;
+  const NodeSet others = members().voters - NodeSet{config_.id};
+  const NodeSet servers = (others & heard()).empty() ? others : others & heard();
+  const std::uint64_t later = server_.value >= kNodesMax ? 0 : ~std::uint64_t{0} << server_.value;
+  const NodeSet next = (servers & NodeSet{later}).empty() ? servers : servers & NodeSet{later};
+  server_ = next.empty() ? kNoNode : *next.begin();
+}
+
+}  // namespace ringroad::byzantine
