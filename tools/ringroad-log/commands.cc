@@ -7,6 +7,7 @@
 #include "consensus/log/posix_file_system.h"
 #include "consensus/log/recovery.h"
 #include "dataplane/system/typed_words.h"
+#include "tools/ringroad-log/founding_commands.h"
 #include "tools/ringroad-log/report.h"
 
 namespace ringroad::log_tool {
@@ -49,7 +50,26 @@ int fail(const absl::Status& status, std::ostream& err) {
   return absl::IsNotFound(status) ? kExitNotFound : kExitFailed;
 }
 
+int fail_to_format(const absl::Status& status, const std::string& folder, std::ostream& err) {
+  if (!absl::IsAlreadyExists(status)) return fail(status, err);
+  err << "ringroad-log: " << folder << ": there is a log already: ringroad-log inspect " << folder
+      << "\n";
+  return kExitFailed;
+}
+
 int format(const FormatOptions& options, std::ostream& out, std::ostream& err) {
+  if (options.mode == "byzantine") return format_from_founding(options, out, err);
+  if (!options.founding.empty() || !options.key.empty()) {
+    err << "ringroad-log: " << (options.founding.empty() ? "--key" : "--founding")
+        << ": is for the Byzantine mode\n  mend: add --mode byzantine\n";
+    return kExitUsage;
+  }
+  if (options.members.empty()) {
+    err << "ringroad-log: --members is required\n"
+           "  mend: name the cluster's first members, like --members 1,2,3\n";
+    return kExitUsage;
+  }
+  const std::string cluster = options.cluster.value_or(kDefaultCluster);
   ConfState members;
   for (const std::uint32_t member : options.members) {
     const NodeId id{static_cast<std::uint16_t>(member)};
@@ -62,15 +82,10 @@ int format(const FormatOptions& options, std::ostream& out, std::ostream& err) {
   auto files = PosixFileSystem::create(options.folder);
   if (!files.ok()) return fail(files.status(), err);
   const NodeId node{static_cast<std::uint16_t>(options.node)};
-  const absl::Status status = durable::format(
-      **files, {}, {.cluster = options.cluster, .node = node, .incarnation = 1}, members);
-  if (absl::IsAlreadyExists(status)) {
-    err << "ringroad-log: " << options.folder << ": there is a log already: ringroad-log inspect "
-        << options.folder << "\n";
-    return kExitFailed;
-  }
-  if (!status.ok()) return fail(status, err);
-  out << options.folder << ": node " << options.node << " of cluster \"" << options.cluster
+  const absl::Status status =
+      durable::format(**files, {}, {.cluster = cluster, .node = node, .incarnation = 1}, members);
+  if (!status.ok()) return fail_to_format(status, options.folder, err);
+  out << options.folder << ": node " << options.node << " of cluster \"" << cluster
       << "\", first members " << absl::StrJoin(options.members, ", ") << "\n";
   return kExitOk;
 }

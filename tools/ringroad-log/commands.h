@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <ostream>
 #include <string>
 #include <vector>
@@ -25,12 +26,16 @@ struct Options {
   std::uint64_t to = 0;
 };
 
+inline constexpr char kDefaultCluster[] = "ringroad";
+
 // Makes the log of a new node; changes nothing where there is one.
 struct FormatOptions {
   std::string folder;
-  std::string cluster = "ringroad";
+  std::string mode = "raft";  // or byzantine
+  std::optional<std::string> cluster;
   std::uint32_t node = 0;
-  std::vector<std::uint32_t> members;  // the first, the same for all nodes
+  std::vector<std::uint32_t> members;  // raft: the first, the same for all nodes
+  std::string founding, key;           // byzantine: paths
 };
 int format(const FormatOptions& options, std::ostream& out, std::ostream& err);
 
@@ -43,5 +48,6 @@ int export_entries(raft::durable::FileSystem& files, const Options& options, std
 
 // Says it and returns the code that goes with it.
 int fail(const absl::Status& status, std::ostream& err);
+int fail_to_format(const absl::Status& status, const std::string& folder, std::ostream& err);
 
 }  // namespace ringroad::log_tool

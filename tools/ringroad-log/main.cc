@@ -1,5 +1,5 @@
-// ringroad-log: makes the folder where a node keeps its log, and looks into it. All commands but
-// `format` only read.
+// ringroad-log: makes the folder where a node keeps its log, and looks into it. Only `format`
+// writes to a folder.
 #include <CLI/CLI.hpp>
 #include <csignal>
 #include <iostream>
@@ -7,6 +7,7 @@
 #include "consensus/log/posix_file_system.h"
 #include "dataplane/system/command_line.h"
 #include "tools/ringroad-log/commands.h"
+#include "tools/ringroad-log/founding_commands.h"
 
 namespace {
 
@@ -22,6 +23,7 @@ records may look torn.)";
 
 constexpr char kEnd[] = R"(Examples:
   ringroad-log format --node 1 --members 1,2,3 /var/lib/ringroad/node-1   a new cluster's
+  ringroad-log found --help                              the same for the Byzantine mode
   ringroad-log inspect /var/lib/ringroad/node-1          what is there
   ringroad-log inspect --records --json DIR              every record, for programs
   ringroad-log verify DIR && echo intact                 is any byte not as it was written?
@@ -30,12 +32,59 @@ constexpr char kEnd[] = R"(Examples:
 Exit codes:
   0 intact   1 failed   2 wrong usage   3 no such folder, or no log in it   5 damaged)";
 
+constexpr char kFoundEnd[] = R"(Found a cluster once, and copy the file to each node:
+  ringroad cert create --cluster ringroad --nodes 1-4 tls
+  ringroad-log found 1=tls/node-1/node.pem 2=tls/node-2/node.pem \
+    3=tls/node-3/node.pem 4=tls/node-4/node.pem > founding
+Then, on each node:
+  ringroad-log format --mode byzantine --node 1 --founding founding \
+    --key tls/node-1/node.key /var/lib/ringroad/node-1
+and in its configuration: "consensus": {"mode": "byzantine", "directory": ...})";
+
 using Command = int (*)(ringroad::raft::durable::FileSystem&, const Options&, std::ostream&,
                         std::ostream&);
 
 CLI::App* add(CLI::App& app, const char* name, const char* about, Options& options) {
   CLI::App* command = app.add_subcommand(name, about);
   command->add_option("FOLDER", options.folder, "of one node's log")->required();
+  return command;
+}
+
+CLI::App* add_found(CLI::App& app, FoundOptions& options) {
+  CLI::App* command = app.add_subcommand(
+      "found", "prints the founding of a Byzantine cluster: its first voters and their keys");
+  command->footer(kFoundEnd);
+  command->add_option("VOTER", options.voters, "NODE=FILE: its certificate or public key, in PEM")
+      ->required();
+  command->add_option("--cluster", options.cluster, "as /cluster/name says")->capture_default_str();
+  command->add_option("--id", options.id, "32 hexadecimal digits (default: random)");
+  command
+      ->add_option("--checkpoint-kb", options.checkpoint_kb,
+                   "the least that is written between two snapshots (default: 16384)")
+      ->check(CLI::Range(4u, 131'072u));
+  return command;
+}
+
+CLI::App* add_format(CLI::App& app, FormatOptions& options) {
+  CLI::App* command = app.add_subcommand(
+      "format", "creates the log of a new node; refuses a folder that already has one");
+  const CLI::Range node_ids(1u, 64u);
+  command->add_option("FOLDER", options.folder, "made if it is not there")->required();
+  command->add_option("--node", options.node, "whose log: 1 to 64")->required()->check(node_ids);
+  command->add_option("--mode", options.mode, "as /consensus/mode says")
+      ->capture_default_str()
+      ->check(CLI::IsMember({"raft", "byzantine"}));
+  command
+      ->add_option("--members", options.members,
+                   "raft: the cluster's first members, alike on all its nodes, like 1,2,3")
+      ->delimiter(',')
+      ->check(node_ids);
+  command->add_option("--cluster", options.cluster,
+                      "as /cluster/name says (default: ringroad, or that of the founding)");
+  command->add_option("--founding", options.founding,
+                      "byzantine: the file that ringroad-log found printed");
+  command->add_option("--key", options.key,
+                      "byzantine: the node's private key, node.key; the folder gets a copy");
   return command;
 }
 
@@ -69,24 +118,12 @@ int main(int argc, char** argv) {
   export_command->add_option("--from", options.from, "the first index");
   export_command->add_option("--to", options.to, "the last index");
   FormatOptions format_options;
-  CLI::App* format_command = app.add_subcommand(
-      "format", "creates the log of a new node; refuses a folder that already has one");
-  const CLI::Range node_ids(1u, 64u);
-  format_command->add_option("FOLDER", format_options.folder, "made if it is not there")
-      ->required();
-  format_command->add_option("--node", format_options.node, "whose log: 1 to 64")
-      ->required()
-      ->check(node_ids);
-  format_command
-      ->add_option("--members", format_options.members,
-                   "the cluster's first members, alike on all its nodes, like 1,2,3")
-      ->required()
-      ->delimiter(',')
-      ->check(node_ids);
-  format_command->add_option("--cluster", format_options.cluster, "as /cluster/name says")
-      ->capture_default_str();
+  const CLI::App* format_command = add_format(app, format_options);
+  FoundOptions found_options;
+  const CLI::App* found_command = add_found(app, found_options);
   if (const auto code = ringroad::parse_command_line(app, argc, argv)) return *code;
   if (format_command->parsed()) return format(format_options, std::cout, std::cerr);
+  if (found_command->parsed()) return found(found_options, std::cout, std::cerr);
   if (inspect_command->parsed()) return run(inspect, options);
   if (verify_command->parsed()) return run(verify, options);
   return run(export_entries, options);

@@ -1,6 +1,7 @@
-log_tool_lib = static_library('ringroad_log_tool', 'commands.cc', 'report.cc',
-  override_options: cold_options, dependencies: [consensus_log_dep, answer_text_dep])
-log_tool_dep = declare_dependency(link_with: log_tool_lib,
-  dependencies: [consensus_log_dep, answer_text_dep])
+log_tool_deps = [consensus_log_dep, byzantine_folder_dep, p256_dep, answer_text_dep]
+log_tool_lib = static_library('ringroad_log_tool',
+  'commands.cc', 'founding_commands.cc', 'report.cc',
+  override_options: cold_options, dependencies: log_tool_deps)
+log_tool_dep = declare_dependency(link_with: log_tool_lib, dependencies: log_tool_deps)
 log_tool_exe = executable('ringroad-log', 'main.cc', dependencies: [log_tool_dep, cli11_dep],
   override_options: cold_options, install: true)

@@ -189,7 +189,8 @@ json to_json(const Recovered& found) {
   if (!found.identity.cluster.empty()) {
     report["identity"] = {{"cluster", found.identity.cluster},
                           {"node", found.identity.node.value},
-                          {"incarnation", found.identity.incarnation}};
+                          {"incarnation", found.identity.incarnation},
+                          {"mode", found.identity.is_byzantine ? "byzantine" : "raft"}};
   }
   report["hard_state"] = nullptr;
   if (found.hard_state) report["hard_state"] = hard_state_json(*found.hard_state);
@@ -266,6 +267,9 @@ void print(const json& report, std::ostream& out) {
          absl::StrCat(number(identity["node"]), " of cluster ",
                       absl::CEscape(text_of(identity, "cluster")), ", incarnation ",
                       number(identity["incarnation"])));
+    if (identity["mode"] == "byzantine") {
+      line(out, "mode", "byzantine: entries are this node's own records, terms are slots");
+    }
   }
   if (standing == "known") print_state(report, out);
   if (!report["segments"].empty()) {
