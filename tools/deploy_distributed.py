@@ -21,7 +21,7 @@ from local_cluster.deploying import deploy
 from local_cluster.deploying_hosts import HostDeployment
 from local_cluster.deployment import Deployment
 from local_cluster.hosts import read_hosts
-from local_cluster.place import BUILD, RESERVE, ROOT, DEPLOY as ME
+from local_cluster.place import BUILD, IS_INSTALLED, RESERVE, ROOT, DEPLOY as ME
 from local_cluster.sockets import metrics_address_of
 from local_cluster.waiting import Failed
 
@@ -31,6 +31,9 @@ COLUMNS = "{:<7}{:<11}{:<9}{:<9}{:<9}{:<9}{:<9}{}"
 
 def deploy_hosts(options: Options) -> int:
     allowed = ("--hosts", "--certificates", "--ssh-config", "--build", "--patience", "--dry-run")
+    if "--byzantine" in options:
+        raise Failed("--byzantine: is not for --hosts, which founds no such cluster",
+                     "ringroad-log found --help shows how to make each node's folder", code=2)
     for option in options:
         if option not in allowed:
             raise wrong_usage(f"{option}: is not for --hosts; each node's configuration decides")
@@ -58,6 +61,7 @@ def run_deploy(deployment: Deployment, options: Options) -> int:
     if deployment.discovers and not deployment.with_control:
         raise wrong_usage("--discover: control processes find the nodes, so --without-control does "
                           "not go with it")
+    deployment.byzantine = "--byzantine" in options
     deployment.fabric = options.get("--fabric", "memif")
     if deployment.fabric == "vhost":
         check_cards(deployment)
@@ -86,6 +90,8 @@ def say_what_next(deployment: Deployment) -> None:
     say(f"look at  {ME} status{where}")
     if deployment.with_control and os.access(cli, os.X_OK):
         say(f"look at  {cli.removeprefix(ROOT + '/')} cluster status")
+    if deployment.byzantine and deployment.cluster_size >= 4 and not IS_INSTALLED:
+        say(f"try      {ME} lie 2{where}")
     say(f"stop     {ME} destroy{where}")
 
 
@@ -124,7 +130,7 @@ def run_change(deployment: Deployment, command: str, words: list[str]) -> int:
         ending.end(deployment, names[::-1])
     if command == "stop":
         return 0
-    programs.check(deployment.build, deployment.with_control, deployment.plain, deployment.fabric)
+    deployment.check_programs()
     for name in names:
         process = deployment.process(name)
         if process and process.state():
@@ -133,6 +139,38 @@ def run_change(deployment: Deployment, command: str, words: list[str]) -> int:
             starting.start(deployment, name)
     if not deployment.dry_run:
         starting.await_heard(deployment)
+    return 0
+
+
+def run_lie(deployment: Deployment, words: list[str]) -> int:
+    deployment.open_locked()
+    if len(words) != 1 or words[0] == "fabric":
+        raise wrong_usage("lie takes a node's number")
+    name, = read_target(deployment, "lie", [words[0], "dataplane"])
+    node = starting.node_of(name)
+    if not deployment.byzantine:
+        raise Failed("this deployment agrees by Raft, which survives no liar",
+                     f"destroy it, then {ME} deploy --byzantine --cluster-size 4", code=3)
+    if node > starting.VOTERS_MAX:
+        raise Failed(f"node {node} takes no part in consensus",
+                     f"voters are 1 to {starting.VOTERS_MAX}", code=3)
+    if IS_INSTALLED:
+        raise Failed("the dataplane that lies is never installed",
+                     "build the source tree, and use its tools/deploy_distributed.sh")
+    deployment.check_programs(programs.LIAR)
+    # The liar reads $RINGROAD_LIES before its options, so a wrong one ends no node.
+    programs.run([f"{deployment.build}/{programs.LIAR}", "--help"], f"node {node} stays as it is",
+                 "")
+    voters = deployment.nodes[:starting.VOTERS_MAX]
+    liars = {node, *filter(deployment.lies, voters)}
+    if len(liars) > (len(voters) - 1) // 3:
+        warn(f"{len(liars)} of {len(voters)} voters will lie, more than the cluster survives: it "
+             "may stand still, or its nodes may disagree for good")
+    ending.end(deployment, [name])
+    starting.start(deployment, name, programs.LIAR)
+    if not deployment.dry_run:
+        say(f"node {node} lies now\nlook at  ringroad audit evidence    (once something is "
+            f"written)\nend it   {ME} restart {node}{deployment.option}")
     return 0
 
 
@@ -153,11 +191,13 @@ def status_of(deployment: Deployment) -> Json:
             metrics = "" if control["process_id"] is None else metrics_address_of(
                 control["process_id"], deployment.control_socket_of(node))
         nodes.append({"node_id": node, "dataplane": facts_of(deployment, f"node-{node}-dataplane"),
-                      "control": control, "metrics_listen": metrics or None})
+                      "control": control, "metrics_listen": metrics or None,
+                      **({"lies": deployment.lies(node)} if deployment.byzantine else {})})
     unwell = [name for name in reversed(deployment.names())
               if deployment.state(name) in ("dead", "halted")]
     return {"schema_version": 1, "directory": deployment.directory, "sockets": deployment.sockets,
             "cluster": deployment.cluster, "plain": deployment.plain,
+            **({"byzantine": True} if deployment.byzantine else {}),
             "fabric": facts_of(deployment, "fabric"), "nodes": nodes,
             "problems": [problem_of(deployment, name) for name in unwell]}
 
@@ -178,13 +218,15 @@ def run_status(deployment: Deployment, as_json: bool) -> int:
 
     say(f"deployment {deployment.directory}")
     say(f"cluster    {deployment.cluster}, {count_nodes(deployment.cluster_size)}, "
-        f"{deployment.security}")
+        f"{deployment.security}{', Byzantine mode' if deployment.byzantine else ''}")
     say(f"fabric     process {', '.join(describe(status['fabric']))}")
     say(COLUMNS.format("NODE", "DATAPLANE", "STATE", "UPTIME", "CONTROL", "STATE", "UPTIME",
                        "METRICS"))
     for node in status["nodes"]:
         say(COLUMNS.format(node["node_id"], *describe(node["dataplane"]),
                            *describe(node["control"]), node["metrics_listen"] or "-"))
+    for node in filter(deployment.lies, deployment.nodes):
+        say(f"node {node} lies, until: {ME} restart {node}{deployment.option}")
     if all(deployment.state(name) == "dead" for name in deployment.names()):
         warn("nothing of it runs, as after a restart of the machine",
              f"{ME} start{deployment.option}    or {ME} destroy{deployment.option}")
@@ -253,6 +295,8 @@ def main() -> int:
         return 0
     if command in ("start", "stop", "restart"):
         return run_change(deployment, command, words)
+    if command == "lie":
+        return run_lie(deployment, words)
     if command == "logs":
         return run_logs(deployment, words, "--follow" in options)
     if words:

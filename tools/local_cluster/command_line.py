@@ -28,6 +28,8 @@ hugepages or root needed.
   start [NODE [WHICH]]       start it (again); without NODE all that should run and does not
   restart NODE [WHICH]       both
   restart --rolling          all nodes, one after the other, while the cluster goes on serving
+  lie NODE                   after deploy --byzantine: restart it as a member that lies, in the
+                             ways that $RINGROAD_LIES names (default: all); restart NODE ends that
   destroy                    end everything, remove everything deploy made
 
 NODE is a node's number, or "fabric"; WHICH is "dataplane" or "control", and both when not given.
@@ -38,6 +40,7 @@ Options of deploy
                       destroy gives back what this added
   --plain             frames are NOT encrypted: for benchmarks
   --enable-tls        frames are encrypted, as they are unless --plain is given
+  --byzantine         consensus survives members that lie: 1 of 4 nodes, 2 of 7
   --name NAME         the cluster's name (default: ringroad)
   --build DIR         where the programs are (default: {BUILD if IS_INSTALLED else "build"})
   --without-control   nodes without a control process: no CLI, no metrics, and plain frames
@@ -65,7 +68,7 @@ Examples
 Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no such deployment or node, 5 (status) something
 that should run does not.
 """
-COMMANDS = ("deploy", "status", "logs", "stop", "start", "restart", "destroy")
+COMMANDS = ("deploy", "status", "logs", "stop", "start", "restart", "destroy", "lie")
 A_NAME, A_DIRECTORY, A_FLAG = "name", "directory", ""
 Kind = range | str | tuple[str, ...]  # a tuple has the allowed words
 # By name: the only command that takes the option ("" for all), and the kind of its value.
@@ -75,6 +78,7 @@ OPTIONS: dict[str, tuple[str, Kind]] = {
     "--threads": ("deploy", range(1, 1025)),
     "--enable-tls": ("deploy", A_FLAG),
     "--plain": ("deploy", A_FLAG),
+    "--byzantine": ("deploy", A_FLAG),
     "--name": ("deploy", A_NAME),
     "--build": ("deploy", A_DIRECTORY),
     "--without-control": ("deploy", A_FLAG),

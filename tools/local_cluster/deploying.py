@@ -7,7 +7,7 @@ import contextlib
 import io
 import os
 
-from local_cluster import ending, machine, places, programs, starting, traces
+from local_cluster import ending, machine, places, starting, traces
 from local_cluster.console import count_nodes, report, say, warn
 from local_cluster.deployment import Deployment, is_own
 from local_cluster.place import DEPLOY
@@ -20,8 +20,7 @@ def deploy(deployment: Deployment, threads: int | None, pages: int | None, reser
     The program `reserve` reserves `pages` hugepages. With 0 the nodes use none, with None they use
     the free ones.
     """
-    programs.check(deployment.build, deployment.with_control, deployment.plain,
-                   deployment.fabric)
+    deployment.check_programs()
     _check_place(deployment)
     catch_signals()
     try:
@@ -30,8 +29,10 @@ def deploy(deployment: Deployment, threads: int | None, pages: int | None, reser
         machine.report_cpus(deployment.cluster_size, threads)
         _take_place(deployment)
         memory_mode = _prepare_pages(deployment, pages, reserve)
-        if not deployment.plain:
+        if deployment.has_keys:
             starting.make_certificates(deployment)
+        if deployment.byzantine:
+            starting.make_founding(deployment)
         for node in deployment.nodes:
             check_signals()
             starting.make_node(deployment, node, memory_mode)

@@ -16,14 +16,14 @@ import re
 import subprocess
 import typing
 
-from local_cluster import node_files, places, traces
+from local_cluster import node_files, places, programs, traces
 from local_cluster.place import DEPLOY
 from local_cluster.process import HALTED, TRACED, Process
 from local_cluster.waiting import Failed, TimedOut, until
 
 # The first lines of the marker. Reserved hugepages add further lines.
 KEPT = ("cluster", "cluster_size", "build", "sockets", "with_control", "plain", "fabric",
-        "made_directory", "made_sockets", "command")
+        "byzantine", "made_directory", "made_sockets", "command")
 
 
 def is_own(path: str) -> bool:
@@ -43,6 +43,7 @@ class Deployment:
     with_control: bool = True
     plain: bool = False  # frames are not encrypted
     fabric: str = "memif"  # or vhost: the nodes' ports are virtual cards
+    byzantine: bool = False  # the mode of consensus
     made_directory: bool = True
     made_sockets: bool = False
     command: str = DEPLOY  # control/state/restart_commands.cc reads it
@@ -81,6 +82,14 @@ class Deployment:
         is_found = Deployment.at(None).directory == self.directory
         return "" if is_found else f" --directory {self.directory}"
 
+    @property
+    def has_keys(self) -> bool:
+        """Members of the Byzantine mode sign with their keys, also where frames are plain."""
+        return self.byzantine or not self.plain
+
+    def check_programs(self, *more: str) -> None:
+        programs.check(self.build, self.with_control, not self.has_keys, self.fabric, *more)
+
     # ---- the marker ----
 
     @property
@@ -99,6 +108,7 @@ class Deployment:
                 flags[found[key]] for key in ("with_control", "made_directory", "made_sockets"))
             self.plain = flags[found.get("plain", "true")]  # as deployments of release 0.1.0 are
             self.fabric = found.get("fabric", "memif")
+            self.byzantine = flags[found.get("byzantine", "false")]
             self.pages_before, self.pages_after = (
                 found.get(key, "") for key in ("pages_before", "pages_after"))
             self.made_mount = flags[found.get("made_mount", "false")]
@@ -194,6 +204,15 @@ class Deployment:
 
     def runs(self, name: str) -> bool:
         return self.state(name) in ("running", "halted")
+
+    def lies(self, node: int) -> bool:
+        """Whether the node's dataplane is the one that lies."""
+        process = self.process(f"node-{node}-dataplane")
+        with contextlib.suppress(OSError):
+            if process and process.state():
+                with open(f"/proc/{process.pid}/cmdline", "rb") as file:
+                    return file.read().split(b"\0")[0].endswith(programs.LIAR.encode())
+        return False
 
     def launch(self, name: str, command: list[str]) -> None:
         """Starts a process in a session of its own. Its output is appended to its log."""

@@ -63,8 +63,30 @@ def write_config(folder: str, node: int, peers: typing.Iterable[int], *, sockets
 def make_log(build: str, folder: str, node: int, members: typing.Iterable[int],
              cluster: str = "") -> Json:
     """Makes the node's consensus log in `folder`. Returns the configuration's key for it."""
-    room = os.path.dirname(os.path.dirname(folder))
     options = ["--cluster", cluster] if cluster else []
-    programs.run(programs.format_log(build, folder, node, members, *options),
-                 f"{folder}: the log cannot be made", f"make room there (df {room}): 32 MB a node")
+    _format(programs.format_log(build, folder, node, members, *options), folder)
     return {"consensus": {"directory": folder}}
+
+
+def _format(command: list[str], folder: str) -> None:
+    room = os.path.dirname(os.path.dirname(folder))
+    programs.run(command, f"{folder}: the log cannot be made",
+                 f"make room there (df {room}): 32 MB a node")
+
+
+def make_founding(build: str, keys: str, members: typing.Iterable[int], *options: str) -> str:
+    """Founds a Byzantine cluster. `keys` has the nodes' certificates, and gets the founding.
+
+    Returns the sentence that says how many liars these members survive.
+    """
+    done = programs.run(programs.found(build, keys, members, *options),
+                        f"{keys}: the cluster cannot be founded", "")
+    with open(f"{keys}/founding", "w", encoding="utf-8") as file:
+        file.write(done.stdout)
+    return done.stderr.strip()
+
+
+def make_byzantine_log(build: str, folder: str, node: int, keys: str) -> Json:
+    """As make_log, after make_founding. A node that is no member can be added later."""
+    _format(programs.format_byzantine_log(build, folder, node, keys, f"{keys}/founding"), folder)
+    return {"consensus": {"directory": folder, "mode": "byzantine"}}

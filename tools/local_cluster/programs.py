@@ -14,6 +14,7 @@ FABRIC, VHOST_FABRIC, DATAPLANE, CONTROL, LOG_TOOL, CLI, GENERATOR = (
         "tools/ringroad-vhost-fabric/ringroad-vhost-fabric", "dataplane/ringroad-dataplane",
         "control/ringroad-control", "tools/ringroad-log/ringroad-log", "tools/ringroad/ringroad",
         "tools/ringroad-gen/ringroad-gen"))
+LIAR = "tools/ringroad-liar/ringroad-liar"  # a dataplane that lies; never installed
 CARDS_MAX = 32  # ports of VHOST_FABRIC
 
 
@@ -25,11 +26,11 @@ def search_path() -> str:
         f"{os.path.dirname(sys.executable)}:{path}")
 
 
-def check(build: str, with_control: bool, plain: bool, fabric_kind: str) -> None:
+def check(build: str, with_control: bool, plain: bool, fabric_kind: str, *more: str) -> None:
     """Fails when a program is not built. The mend is the command that builds it."""
     switch = FABRIC if fabric_kind == "memif" else VHOST_FABRIC
     wanted = [switch, DATAPLANE, LOG_TOOL] + [CONTROL] * with_control + [CLI] * (not plain)
-    missing = [name for name in wanted if not os.access(f"{build}/{name}", os.X_OK)]
+    missing = [name for name in (*wanted, *more) if not os.access(f"{build}/{name}", os.X_OK)]
     if not missing:
         return
     names = " ".join(missing)
@@ -39,12 +40,13 @@ def check(build: str, with_control: bool, plain: bool, fabric_kind: str) -> None
                  f"{setup}ninja -C {build} {names}{alone if missing == [CONTROL] else ''}")
 
 
-def run(command: list[str], failure: str, mend: str) -> None:
+def run(command: list[str], failure: str, mend: str) -> subprocess.CompletedProcess[str]:
     """Runs a program to its end. What it printed is the reason when it fails."""
-    done = subprocess.run(command, text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, check=False)
+    done = subprocess.run(command, text=True, stdin=subprocess.DEVNULL, capture_output=True,
+                          check=False)
     if done.returncode != 0:
-        raise Failed(f"{done.stdout.strip()}\n{failure}", mend)
+        raise Failed(f"{(done.stdout + done.stderr).strip()}\n{failure}", mend)
+    return done
 
 
 def fabric(build: str, ports: int, sockets: str, *options: str) -> list[str]:
@@ -59,7 +61,7 @@ def vhost_fabric(build: str, ports: int, sockets: str) -> list[str]:
 
 
 def node(build: str, program: str, config: str) -> list[str]:
-    """`program` is DATAPLANE or CONTROL."""
+    """`program` is DATAPLANE, LIAR or CONTROL."""
     return [f"{build}/{program}", "--config", config]
 
 
@@ -74,3 +76,15 @@ def format_log(build: str, folder: str, node_id: int, members: typing.Iterable[i
     """Makes the empty log of a node. All first members need the same list of members."""
     return [f"{build}/{LOG_TOOL}", "format", "--node", str(node_id), "--members",
             ",".join(map(str, members)), *options, folder]
+
+
+def found(build: str, keys: str, members: typing.Iterable[int], *options: str) -> list[str]:
+    """Prints the founding of a Byzantine cluster. `keys` is the folder of make_certificates."""
+    return [f"{build}/{LOG_TOOL}", "found", *options,
+            *(f"{member}={keys}/node-{member}/node.pem" for member in members)]
+
+
+def format_byzantine_log(build: str, folder: str, node_id: int, keys: str,
+                         founding: str) -> list[str]:
+    return [f"{build}/{LOG_TOOL}", "format", "--mode", "byzantine", "--node", str(node_id),
+            "--founding", founding, "--key", f"{keys}/node-{node_id}/node.key", folder]

@@ -15,7 +15,7 @@ NO_CONSENSUS = 4  # the CLI's exit code for a node that takes no part in consens
 
 def restart_all(deployment: Deployment) -> None:
     """Fails before it touches a node while another one is not well."""
-    programs.check(deployment.build, deployment.with_control, deployment.plain, deployment.fabric)
+    deployment.check_programs()
     kinds = ["dataplane"] + ["control"] * deployment.with_control
     for node in _with_leader_last(deployment):
         check_signals()
@@ -86,7 +86,9 @@ def _problems(deployment: Deployment) -> list[str]:
         if raft["leader_id"] is None:
             found.append(f"node {node} knows no leader")
         commit = max(commit, raft["commit_index"])
-        durable[node] = raft["durable_index"]
+        # In the Byzantine mode, durable_index counts the node's own records.
+        is_byzantine = raft.get("mode") == "byzantine"
+        durable[node] = raft["applied_index" if is_byzantine else "durable_index"]
     # The nodes are asked one after the other, and may commit entries meanwhile.
     found += [f"node {node} lacks {commit - index} entries of the log"
               for node, index in durable.items() if commit - index > 1000]

@@ -47,7 +47,25 @@ def make_certificates(deployment: Deployment) -> None:
         say(f"would run    {' '.join(command)}")
         return
     programs.run(command, f"{deployment.directory}/tls: the certificates cannot be made",
-                 f"make room there (df {deployment.directory}), or deploy --plain")
+                 f"make room there (df {deployment.directory})"
+                 f"{'' if deployment.byzantine else ', or deploy --plain'}")
+
+
+def make_founding(deployment: Deployment) -> None:
+    place = deployment.build, f"{deployment.directory}/tls", deployment.nodes[:VOTERS_MAX]
+    options = "--cluster", deployment.cluster
+    if deployment.dry_run:
+        say(f"would run    {' '.join(programs.found(*place, *options))}")
+    else:
+        say(f"agree    in the Byzantine mode: {node_files.make_founding(*place, *options)}")
+
+
+def _make_log(deployment: Deployment, folder: str, node: int) -> node_files.Json:
+    if deployment.byzantine:
+        return node_files.make_byzantine_log(deployment.build, folder, node,
+                                             f"{deployment.directory}/tls")
+    return node_files.make_log(deployment.build, folder, node, deployment.nodes[:VOTERS_MAX],
+                               deployment.cluster)
 
 
 def make_node(deployment: Deployment, node: int, memory_mode: str) -> None:
@@ -59,8 +77,7 @@ def make_node(deployment: Deployment, node: int, memory_mode: str) -> None:
             say(f"would make   {log}")
         say(f"would write  {deployment.config_of(node)}")
         return
-    consensus = node_files.make_log(
-        deployment.build, log, node, voters, deployment.cluster) if node in voters else {}
+    consensus = _make_log(deployment, log, node) if node in voters else {}
     security: dict[str, object] = {"enabled": False} if deployment.plain else {
         "directory": f"{deployment.directory}/tls/node-{node}"}
     port = {} if deployment.fabric == "memif" else node_files.vhost_end(
@@ -77,7 +94,7 @@ def make_node(deployment: Deployment, node: int, memory_mode: str) -> None:
 
 # ---- processes ----
 
-def launch(deployment: Deployment, name: str) -> None:
+def launch(deployment: Deployment, name: str, dataplane: str = programs.DATAPLANE) -> None:
     node = node_of(name)
     if name == "fabric":
         place = deployment.build, deployment.cluster_size, deployment.sockets
@@ -85,7 +102,7 @@ def launch(deployment: Deployment, name: str) -> None:
                    else programs.vhost_fabric(*place))
     elif name.endswith("-dataplane"):
         command = machine.on_numa_node(node) + programs.node(
-            deployment.build, programs.DATAPLANE, deployment.config_of(node))
+            deployment.build, dataplane, deployment.config_of(node))
     else:
         command = programs.node(deployment.build, programs.CONTROL, deployment.config_of(node))
     if deployment.dry_run:
@@ -105,9 +122,9 @@ def _can_link(deployment: Deployment, node: int) -> bool:
         deployment.plain or deployment.runs(f"node-{node}-control"))
 
 
-def start(deployment: Deployment, name: str) -> None:
-    """Starts one process, and says when it is ready."""
-    launch(deployment, name)
+def start(deployment: Deployment, name: str, program: str = programs.DATAPLANE) -> None:
+    """Starts one process, and says when it is ready. `program` is that of a dataplane."""
+    launch(deployment, name, program)
     node = node_of(name)
     dataplane, control = f"node-{node}-dataplane", f"node-{node}-control"
     if name == control:

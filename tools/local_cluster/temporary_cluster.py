@@ -64,6 +64,18 @@ class TemporaryCluster:
         """Makes a node's consensus log. Returns the key for its configuration."""
         return node_files.make_log(self.build, self.path(f"log-{node}"), node, members)
 
+    def make_byzantine_logs(self, nodes: typing.Iterable[int], members: typing.Iterable[int],
+                            checkpoint_kb: int | None = None) -> dict[int, node_files.Json]:
+        """Makes keys, a founding of the members, and a log for each of the nodes. Returns the key
+        for the configuration of each."""
+        ids, voters, keys = list(nodes), list(members), self.path("signing-keys")
+        programs.run(programs.make_certificates(self.build, keys, max(ids + voters), "ringroad"),
+                     f"{keys}: the keys cannot be made", "")
+        options = [] if checkpoint_kb is None else ["--checkpoint-kb", str(checkpoint_kb)]
+        node_files.make_founding(self.build, keys, voters, *options)
+        return {node: node_files.make_byzantine_log(self.build, self.path(f"log-{node}"), node,
+                                                    keys) for node in ids}
+
     def fabric(self, ports: int, *options: str) -> Program:
         return self.start_ready("fabric",
                                 programs.fabric(self.build, ports, self.directory, *options))
@@ -71,6 +83,11 @@ class TemporaryCluster:
     def dataplane(self, config: str, prefix: typing.Sequence[str] = ()) -> Program:
         return self.start_ready(
             "dataplane", programs.node(self.build, programs.DATAPLANE, config), prefix=prefix)
+
+    def liar(self, config: str, lies: str = "", prefix: typing.Sequence[str] = ()) -> Program:
+        """A dataplane that tells these lies, with commas between them. Without any it tells all."""
+        command = programs.node(self.build, programs.LIAR, config)
+        return self.start_ready("liar", command, prefix=[*prefix, "env", f"RINGROAD_LIES={lies}"])
 
     def control(self, config: str) -> Program:
         return self.start_ready(

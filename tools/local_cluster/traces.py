@@ -36,7 +36,7 @@ def running_deployments() -> dict[str, dict[Process, str]]:
                 command = os.fsdecode(file.read()).replace("\0", " ")
             with open(f"/proc/{entry}/environ", "rb") as file:
                 folder = re.search(rb"(?:^|\0)TMPDIR=(/[^\0]*)/tmp\0", file.read())
-            if folder and re.match(r"\S*/ringroad-(dataplane|control|\w*-?fabric) ", command):
+            if folder and re.match(r"\S*/ringroad-(dataplane|liar|control|\w*-?fabric) ", command):
                 found.setdefault(os.fsdecode(folder[1]), {})[Process.of(int(entry))] = command
     return found
 
