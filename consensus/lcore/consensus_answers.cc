@@ -106,7 +106,6 @@ RegistryOutcome ConsensusLcore::outcome_of(const host::MembershipRequest& asked)
   const NodeId node{asked.node};
   if (!raft::is_node(node)) return RegistryOutcome::kMalformed;
   if (replica_->is_stopped()) return RegistryOutcome::kStopped;
-  const raft::Raft& raft = replica_->raft();
   switch (asked.verb) {
     case host::MembershipVerb::kDrain:
     case host::MembershipVerb::kUndrain:
@@ -114,12 +113,13 @@ RegistryOutcome ConsensusLcore::outcome_of(const host::MembershipRequest& asked)
       replica_->drain(asked.verb == host::MembershipVerb::kDrain);
       return RegistryOutcome::kDone;
     case host::MembershipVerb::kTransfer:
+      if (raft_ == nullptr) return RegistryOutcome::kOtherMode;
       // Raft would drop the transfer without an answer.
-      if (!raft.tracker().configuration().all_voters().contains(node)) {
+      if (!raft_->raft().tracker().configuration().all_voters().contains(node)) {
         return RegistryOutcome::kNotVoter;
       }
-      if (raft.leader() == kNoNode) return RegistryOutcome::kNoLeader;
-      replica_->transfer_leader(node);
+      if (raft_->leader() == kNoNode) return RegistryOutcome::kNoLeader;
+      raft_->transfer_leader(node);
       return RegistryOutcome::kDone;
     default:
       return RegistryOutcome::kMalformed;
@@ -132,11 +132,35 @@ void ConsensusLcore::drain() {
 }
 
 bool ConsensusLcore::leads_others() const {
-  return leads() && !replica_->is_stopped() &&
-         replica_->raft().tracker().configuration().all_voters().count() > 1;
+  if (!leads() || replica_->is_stopped()) return false;
+  return raft_ != nullptr ? raft_->raft().tracker().configuration().all_voters().count() > 1
+                          : byzantine_->core().members().voters.count() > 1;
+}
+
+void ConsensusLcore::show_evidence(const ProgramRequest& request) {
+  if (byzantine_ == nullptr) {
+    const bool is_of_mode = config_.mode == ConsensusMode::kByzantine;
+    return answer_plainly(request,
+                          is_of_mode ? RegistryOutcome::kStopped : RegistryOutcome::kOtherMode);
+  }
+  NodeId node;
+  if (request.body.size() != sizeof node.value) {
+    return answer_plainly(request, RegistryOutcome::kMalformed);
+  }
+  std::memcpy(&node.value, request.body.data(), sizeof node.value);
+  const std::optional<host::EvidenceRow> row = byzantine_->evidence(node);
+  if (!row) return answer_plainly(request, RegistryOutcome::kDone);
+  const auto reply =
+      reply_header(request.header.token, request.header.verb, RegistryOutcome::kDone);
+  const std::span<std::byte> out = begin_answer(request.from, sizeof reply + sizeof *row);
+  if (out.empty()) return;
+  std::memcpy(out.data(), &reply, sizeof reply);
+  std::memcpy(out.data() + sizeof reply, &*row, sizeof *row);
+  finish_answer(request.from, sizeof reply + sizeof *row);
 }
 
 void ConsensusLcore::show_log(const ProgramRequest& request) {
+  if (raft_ == nullptr) return answer_plainly(request, RegistryOutcome::kOtherMode);
   host::LogRequest asked{};
   if (request.body.size() != sizeof asked) {
     return answer_plainly(request, RegistryOutcome::kMalformed);
@@ -144,7 +168,7 @@ void ConsensusLcore::show_log(const ProgramRequest& request) {
   std::memcpy(&asked, request.body.data(), sizeof asked);
   const auto reply =
       reply_header(request.header.token, host::RegistryVerb::kLog, RegistryOutcome::kDone);
-  const raft::Log& log = replica_->raft().log();
+  const raft::Log& log = raft_->raft().log();
   host::LogPage page{.first = log.first_index().value,
                      .last = log.last_index().value,
                      .commit = log.committed().value,
@@ -180,19 +204,14 @@ void ConsensusLcore::report(const ProgramRequest& request, Nanos now) {
       begin_answer(request.from, sizeof reply + sizeof(host::ConsensusReport));
   if (out.empty()) return;
   const ConsensusCounts counts = replica_->counts();
-  const raft::Status raft = replica_->raft().status();
   const machine::State& state = replica_->machine().state();
-  const raft::Tracker& tracker = *raft.tracker;
-  const raft::Configuration& configuration = tracker.configuration();
   host::ConsensusReport report{};
   report.time_ns = static_cast<std::uint64_t>(now.count);
-  report.node = raft.id.value;
+  replica_->fill_in(report);
+  report.node = config_.replica.raft.id.value;
   report.leader = counts.leader.value;
-  report.role = static_cast<std::uint8_t>(raft.soft_state.role);
   report.wants_room = counts.wants_room ? 1 : 0;
-  report.is_joint = configuration.joint() ? 1 : 0;
   report.is_drained = counts.is_drained ? 1 : 0;
-  report.zone_rule_degraded = raft.zone_rule_degraded ? 1 : 0;
   report.term = counts.term;
   report.commit = counts.commit_index;
   report.applied = counts.applied_index;
@@ -200,8 +219,6 @@ void ConsensusLcore::report(const ProgramRequest& request, Nanos now) {
   report.last = counts.last_index;
   report.stable = counts.stable_index;
   report.snapshot = counts.snapshot_index;
-  report.voters = configuration.all_voters().bits();
-  report.learners = configuration.learners.bits();
   report.elections_won = counts.elections_won;
   report.proposals = counts.proposals_sent;
   report.entries_applied = counts.entries_applied;
@@ -215,14 +232,6 @@ void ConsensusLcore::report(const ProgramRequest& request, Nanos now) {
   report.keys = state.registry.keys().map().size();
   report.leases = state.registry.leases().size();
   report.sessions = state.sessions.map().size();
-  for (const NodeId id : tracker.members()) {
-    const raft::Progress& progress = tracker.progress(id);
-    host::ConsensusReport::Member& member = report.members[id.value - 1];
-    member.match = progress.match.value;
-    member.next = progress.next.value;
-    member.state = static_cast<std::uint8_t>(progress.state);
-    member.is_active = progress.recent_active ? 1 : 0;
-  }
   const machine::Limits& limits = state.limits;
   report.keys_room = {report.keys, limits.keys_max};
   report.bytes_room = {state.registry.keys().bytes(), limits.registry_bytes_max};

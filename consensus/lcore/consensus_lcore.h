@@ -15,9 +15,11 @@
 
 #include "absl/status/statusor.h"
 #include "consensus/lcore/consensus_endpoint.h"
+#include "consensus/lcore/signatures.h"
 #include "consensus/log/posix_file_system.h"
 #include "consensus/log/writer_thread.h"
-#include "consensus/replica/replica.h"
+#include "consensus/replica/byzantine_replica.h"
+#include "consensus/replica/raft_replica.h"
 #include "dataplane/base/endpoint_set.h"
 #include "dataplane/config/config.h"
 #include "dataplane/host/registry_protocol.h"
@@ -26,9 +28,14 @@
 
 namespace ringroad::consensus {
 
+// Bytes of a message beside one entry's payload: headers and the envelope.
+inline constexpr std::uint32_t kMessageOverheadMax = 512;
+
 struct LcoreConfig {
   std::string cluster;
   std::string directory;  // of the log
+  ConsensusMode mode = ConsensusMode::kRaft;
+  std::vector<std::uint32_t> checker_cpus;  // of the thread that checks signatures
   ReplicaConfig replica;
   durable::LogConfig log;
 };
@@ -55,9 +62,11 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
 
   // From its loop's thread.
   ConsensusCounts counts() const;  // without the endpoint's own
-  bool leads() const { return replica_->raft().role() == raft::Role::kLeader; }
-  raft::Term term() const { return replica_->raft().term(); }
-  void transfer_leader(NodeId to) { replica_->transfer_leader(to); }
+  bool leads() const { return replica_->leader() == config_.replica.raft.id; }
+  // Under Raft only.
+  void transfer_leader(NodeId to) {
+    if (raft_ != nullptr) raft_->transfer_leader(to);
+  }
   // The node is about to end: refuses requests of programs from now on, and hands leadership over.
   void drain();
   // Whether it leads, and another node could.
@@ -76,9 +85,12 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
 
   void start(const durable::Recovered& recovered, durable::WriterThread& writer, Prng prng,
              Nanos now);
+  absl::Status start_raft(const durable::Recovered& recovered, Prng prng, Nanos now);
+  absl::Status start_byzantine(const durable::Recovered& recovered, Prng prng, Nanos now);
 
   // Outbox
   void send(const raft::Message& message) override;
+  bool send_bytes(NodeId to, std::span<const std::byte> message) override;
   bool is_connected(NodeId peer) const override;
   bool has_room(NodeId peer) const override;
   // RequestSink
@@ -113,6 +125,8 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
 
   // An empty buffer for the io lcore; nullptr when all are in use.
   LcoreBuffer* take_empty();
+  // One for a message of that size; nullptr also when the peer has its share of them.
+  LcoreBuffer* take_empty_for(NodeId peer, std::size_t bytes);
   // Takes back sent buffers and releases their payloads.
   void take_back();
   void let_go(LcoreBuffer& buffer);
@@ -130,6 +144,7 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
   void wait_for_replica(const ProgramRequest& request, Nanos now, Submit submit);
   void change(const ProgramRequest& request, Nanos now);
   void show_log(const ProgramRequest& request);
+  void show_evidence(const ProgramRequest& request);
   void show_names(const ProgramRequest& request);
   void report(const ProgramRequest& request, Nanos now);
   host::RegistryReplyHeader reply_header(std::uint64_t token, host::RegistryVerb verb,
@@ -147,6 +162,7 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
   LcoreConfig config_;
   Node& node_;
   Loop& io_;
+  Loop& loop_;
   class LogDone final : public durable::Waker {
    public:
     explicit LogDone(Loop& loop) : loop_(loop) {}
@@ -162,7 +178,14 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
   std::unique_ptr<durable::LogWriter> log_;
   durable::LogChannel channel_{Replica::kJobs};
   durable::WriterThread* writer_ = nullptr;
+  // Of the Byzantine mode.
+  std::unique_ptr<NodeSigner> signer_;
+  std::unique_ptr<CheckerThread> checker_;
+  std::unique_ptr<Outbox> between_;
   std::unique_ptr<Replica> replica_;
+  // One of them is that replica.
+  RaftReplica* raft_ = nullptr;
+  ByzantineReplica* byzantine_ = nullptr;
   std::vector<std::string> findings_;
   std::uint32_t buffers_per_peer_ = 0;    // most buffers on one link
   std::array<LcoreBuffer*, 64> taken_{};  // in this pass
@@ -174,6 +197,7 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
   std::vector<std::uint32_t> free_places_;
   // Messages to peers, and answers, that found no free buffer.
   std::uint64_t not_sent_ = 0, answers_lost_ = 0;
+  bool has_sent_ = false;  // in this pass, which may have had no other work
   Nanos published_at_;
   std::string stopped_;  // constant once why_stopped_ points to it
   std::atomic<const std::string*> why_stopped_{nullptr};

@@ -58,6 +58,7 @@ absl::StatusOr<ConsensusLcore*> ConsensusThreads::add(const NodeConfig& config, 
   member.writer = std::make_unique<durable::WriterThread>(writer);
   LcoreConfig lcore_config = consensus::lcore_config(config);
   lcore_config.log = log;
+  lcore_config.checker_cpus = runtime.plan().cpus_of(CpuRole::kBackground);
   auto lcore = ConsensusLcore::create(lcore_config, runtime.node(), runtime.loop(), loop_,
                                       *member.writer, seed, monotonic_now());
   if (!lcore.ok()) return lcore.status();

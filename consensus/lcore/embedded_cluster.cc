@@ -10,6 +10,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/log/log_writer.h"
+#include "consensus/replica/byzantine_folder.h"
+#include "dataplane/aead/p256.h"
 #include "dataplane/base/check.h"
 #include "hugepages/memory_plan.h"
 #include "hugepages/topology.h"
@@ -35,12 +37,28 @@ Loop::Options loop_options(IdlePolicy idle, const RuntimePlan& plan,
   return options;
 }
 
+// New keys, and their founding, for each node of a Byzantine cluster.
+std::vector<ByzantineFolder> found(const std::string& cluster, raft::NodeSet voters) {
+  byzantine::Founding founding{.cluster = cluster, .members = {}};
+  std::vector<ByzantineFolder> folders;
+  for (const NodeId id : voters) {
+    folders.push_back({.founding = {}, .key = p256::make_key()});
+    founding.members.apply(
+        {id, byzantine::Change::To::kVoter, *p256::read_public_key(folders.back().key)});
+  }
+  for (ByzantineFolder& folder : folders) folder.founding = founding;
+  return folders;
+}
+
 // The configurations of new nodes. Formats their logs, unless these exist.
 absl::StatusOr<std::vector<NodeConfig>> make_nodes(const EmbeddedOptions& options) {
   raft::ConfState first;
   for (std::size_t i = 0; i < options.nodes; ++i) {
     first.voters.insert(NodeId{static_cast<std::uint16_t>(i + 1)});
   }
+  const bool is_byzantine = options.config.consensus.mode == ConsensusMode::kByzantine;
+  const std::vector<ByzantineFolder> folders =
+      found(options.config.cluster_name, is_byzantine ? first.voters : raft::NodeSet{});
   std::vector<NodeConfig> configs(options.nodes, options.config);
   for (std::size_t i = 0; i < options.nodes; ++i) {
     const NodeId id{static_cast<std::uint16_t>(i + 1)};
@@ -61,7 +79,8 @@ absl::StatusOr<std::vector<NodeConfig>> make_nodes(const EmbeddedOptions& option
     auto files = durable::PosixFileSystem::create(config.consensus.directory);
     if (!files.ok()) return files.status();
     const absl::Status status =
-        durable::format(**files, options.log, {config.cluster_name, id, 1}, first);
+        is_byzantine ? format_byzantine(**files, options.log, id, folders[i])
+                     : durable::format(**files, options.log, {config.cluster_name, id, 1}, first);
     if (!status.ok() && !absl::IsAlreadyExists(status)) {
       return absl::Status(status.code(), absl::StrCat(config.consensus.directory, ": ",
                                                       std::string{status.message()}));
@@ -244,13 +263,14 @@ ConsensusCounts EmbeddedCluster::counts(NodeId node) {
 
 NodeId EmbeddedCluster::leader() {
   NodeId leader = kNoNode;
-  raft::Term term;
+  std::uint64_t term = 0;
   consensus_.loop().call([&] {
     for (const Member& member : members_) {
       if (member.lcore == nullptr || !member.lcore->leads()) continue;
-      if (leader != kNoNode && member.lcore->term() < term) continue;
+      const std::uint64_t its_term = member.lcore->counts().term;
+      if (leader != kNoNode && its_term < term) continue;
       leader = member.config.local_node.node_id;
-      term = member.lcore->term();
+      term = its_term;
     }
   });
   return leader;

@@ -1,10 +1,15 @@
-consensus_replica_sources = files('byzantine_folder.cc', 'programs.cc',
-  'replica.cc', 'replica_members.cc',
-  'replica_programs.cc', 'replica_ready.cc', 'replica_requests.cc', 'replica_snapshots.cc',
-  'request_table.cc', 'room.cc', 'vitals.cc', 'watches.cc')
-consensus_replica_deps = [consensus_byzantine_dep, consensus_core_dep, consensus_log_dep,
-  consensus_machine_dep]
+byzantine_folder_deps = [consensus_byzantine_dep, consensus_log_dep]
+byzantine_folder_dep = declare_dependency(dependencies: byzantine_folder_deps,
+  link_with: static_library('ringroad_byzantine_folder', 'byzantine_folder.cc',
+    dependencies: byzantine_folder_deps))
+
+# Without the Byzantine mode: the simulator compiles these once more, with planted bugs.
+consensus_replica_sources = files('programs.cc', 'replica.cc', 'replica_jobs.cc',
+  'replica_programs.cc', 'replica_requests.cc', 'request_table.cc', 'room.cc', 'vitals.cc',
+  'raft_members.cc', 'raft_ready.cc', 'raft_replica.cc', 'raft_snapshots.cc', 'watches.cc')
+consensus_replica_deps = [byzantine_folder_dep, consensus_core_dep, consensus_machine_dep]
 consensus_replica_lib = static_library('ringroad_consensus_replica', consensus_replica_sources,
+  'byzantine_ready.cc', 'byzantine_replica.cc', 'byzantine_snapshots.cc',
   override_options: hot_options, dependencies: consensus_replica_deps)
 consensus_replica_dep = declare_dependency(link_with: consensus_replica_lib,
   dependencies: consensus_replica_deps)

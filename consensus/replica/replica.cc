@@ -1,62 +1,16 @@
-// How a replica starts from its folder, takes inputs, and runs its passes.
+// What replicas of both modes do alike at their start and end, and what they count.
 #include "consensus/replica/replica.h"
 
 #include <algorithm>
-#include <stdexcept>
 
 #include "absl/strings/str_cat.h"
-#include "consensus/log/snapshot_store.h"
+#include "consensus/byzantine/items.h"
 
 namespace ringroad::consensus {
 
 namespace {
 
-constexpr std::uint32_t kReadysPerPass = 16;
-
-// The restored log owns the payloads until Raft has copied them.
-struct RestoredLog {
-  std::deque<std::vector<std::byte>> payloads;
-  std::vector<raft::Entry> entries;
-};
-
-absl::StatusOr<RestoredLog> read_entries(durable::FileSystem& files,
-                                         const durable::Recovered& recovered) {
-  RestoredLog log;
-  durable::EntryReader reader(files, recovered);
-  for (;;) {
-    const auto run = reader.next();
-    if (!run.ok()) return run.status();
-    if (run->empty()) return log;
-    for (raft::Entry e : *run) {
-      // Entries after a lost one are fetched again with it.
-      if (e.index > recovered.intact_last()) return log;
-      log.payloads.emplace_back(e.payload().begin(), e.payload().end());
-      e.data = log.payloads.back().data();
-      log.entries.push_back(e);
-    }
-  }
-}
-
-absl::StatusOr<std::unique_ptr<machine::Machine>> read_machine(durable::FileSystem& files,
-                                                               const raft::Snapshot& snapshot,
-                                                               const machine::Limits& limits) {
-  if (snapshot.empty()) return std::make_unique<machine::Machine>(limits);
-  auto source = durable::SnapshotReader::open(files, snapshot.last());
-  if (!source.ok()) return source.status();
-  machine::SnapshotReader reader;
-  for (std::size_t i = 0; i < (*source)->chunks(); ++i) {
-    const auto chunk = (*source)->chunk(i);
-    if (!chunk.ok()) return chunk.status();
-    if (!reader.feed(*chunk)) break;
-  }
-  std::unique_ptr<machine::State> state = reader.finish();
-  if (state == nullptr || state->applied != snapshot.index) {
-    return absl::DataLossError(absl::StrCat("the snapshot at ", snapshot.index.value,
-                                            " holds no state that this program understands"));
-  }
-  forget_sessions_if_planted(*state);
-  return std::make_unique<machine::Machine>(std::move(state));
-}
+constexpr Nanos kOtherModeTold = seconds(10);
 
 // The state after damage that leaves no usable log.
 std::string admit_anew(NodeId self) {
@@ -67,7 +21,20 @@ std::string admit_anew(NodeId self) {
                       node, " and, when it has caught up, ringroad cluster promote ", node);
 }
 
-absl::Status may_take_part(const durable::Recovered& recovered, NodeId self) {
+}  // namespace
+
+Replica::Replica(const ReplicaConfig& config, durable::LogChannel& channel, Outbox& outbox,
+                 RequestSink& requests, Nanos now)
+    : config_(config),
+      channel_(channel),
+      outbox_(outbox),
+      sink_(requests),
+      now_(now),
+      vitals_(now),
+      requests_(config.requests),
+      answer_buffer_(config.answer_bytes_max) {}
+
+absl::Status Replica::may_take_part(const durable::Recovered& recovered, NodeId self) {
   if (recovered.standing == durable::Standing::kFresh) {
     return absl::FailedPreconditionError("there is no log here yet");
   }
@@ -89,119 +56,9 @@ absl::Status may_take_part(const durable::Recovered& recovered, NodeId self) {
   return absl::OkStatus();
 }
 
-}  // namespace
-
-void forget_sessions_if_planted(machine::State& state) {
-  if (!durable::planted(durable::Bug::kSessionsLostInSnapshot)) return;
-  while (state.sessions.map().size() > 0) (void)state.sessions.close(state.sessions.last());
-}
-
-Replica::Replica(const ReplicaConfig& config, durable::LogChannel& channel, Outbox& outbox,
-                 RequestSink& requests, Nanos now)
-    : config_(config),
-      channel_(channel),
-      outbox_(outbox),
-      sink_(requests),
-      now_(now),
-      vitals_(now),
-      requests_(config.requests),
-      answer_buffer_(config.answer_bytes_max) {}
-
-absl::StatusOr<std::unique_ptr<Replica>> Replica::start(
-    const ReplicaConfig& config, durable::FileSystem& files, const durable::Recovered& recovered,
-    durable::LogChannel& channel, Outbox& outbox, RequestSink& requests, Prng prng, Nanos now) {
-  if (absl::Status status = may_take_part(recovered, config.raft.id); !status.ok()) return status;
-  auto log = read_entries(files, recovered);
-  if (!log.ok()) return log.status();
-  auto state = read_machine(files, recovered.snapshot, config.limits);
-  if (!state.ok()) return state.status();
-
-  std::unique_ptr<Replica> replica(new Replica(config, channel, outbox, requests, now));
-  replica->life_ = static_cast<std::uint32_t>(prng.next());
-  replica->last_context_ = std::uint64_t{replica->life_} << 32;
-  replica->machine_ = std::move(*state);
-  raft::Restored restored{.hard_state = recovered.hard_state.value_or(raft::HardState{}),
-                          .snapshot = recovered.snapshot,
-                          .entries = log->entries,
-                          .applied = recovered.snapshot.index,
-                          .awaited = recovered.state.awaited};
-  restored.hard_state.commit =
-      std::min(restored.hard_state.commit, std::max(recovered.intact_last(), restored.applied));
-  if (restored.snapshot.empty()) restored.snapshot.conf = recovered.state.first_members;
-  replica->conf_ = restored.snapshot.conf;
-  replica->snapshot_ = recovered.snapshot;
-  try {
-    replica->raft_ =
-        std::make_unique<raft::Raft>(replica->config_.raft, restored, prng.fork(), now);
-  } catch (const std::invalid_argument& e) {
-    return absl::DataLossError(e.what());
-  }
-  return replica;
-}
-
-std::unique_ptr<Replica> Replica::stopped(const ReplicaConfig& config, durable::LogChannel& channel,
-                                          Outbox& outbox, RequestSink& requests, Prng prng,
-                                          Nanos now, std::string why) {
-  std::unique_ptr<Replica> replica(new Replica(config, channel, outbox, requests, now));
-  replica->machine_ = std::make_unique<machine::Machine>(config.limits);
-  replica->raft_ =
-      std::make_unique<raft::Raft>(replica->config_.raft, raft::Restored{}, prng.fork(), now);
-  replica->stop(std::move(why));
-  return replica;
-}
-
-Replica::~Replica() {
-  for (std::size_t i = 0; i < jobs_; ++i) release(stored_[(first_job_ + i) % kJobs]);
-}
-
-// ---- inputs ----
-
-void Replica::tick(Nanos now) {
-  now_ = std::max(now_, now);
-  if (!is_stopped()) raft_->tick(now_);
-}
-
-void Replica::on_message(NodeId from, std::span<const std::byte> bytes) {
-  if (is_stopped()) return;
-  raft::Message message;
-  const raft::DecodeResult result = raft::decode(bytes, decoded_, message);
-  if (result != raft::DecodeResult::kOk) {
-    ++counts_.undecodable;
-    return;
-  }
-  // A request for a transfer names the successor as its sender.
-  if (message.to != config_.raft.id ||
-      (message.from != from && message.type != raft::MessageType::kTransferLeader)) {
-    ++counts_.misaddressed;
-    return;
-  }
-  if (message.type == raft::MessageType::kSnapshot && !take_arrival(message)) return;
-  if (is_refused(message)) return;
-  step(message);
-}
-
-// A full log drops new entries of other nodes, as if they were lost. They are sent again.
-bool Replica::is_refused(const raft::Message& message) const {
-  if (message.entries.empty() || !is_log_full()) return false;
-  return message.type == raft::MessageType::kPropose ||
-         message.entries.back().index > raft_->log().last_index();
-}
-
-void Replica::step(const raft::Message& message) {
-  const raft::StepResult result = raft_->step(message);
-  if (result == raft::StepResult::kOk) return;
-  ++counts_.refused;
-  if (result == raft::StepResult::kLostLog) {
-    stop("the leader knows of entries that this node has stored and no longer has");
-  }
-}
-
-void Replica::on_unreachable(NodeId peer) {
-  if (!is_stopped()) raft_->report_unreachable(peer);
-}
-
-void Replica::transfer_leader(NodeId to) {
-  if (!is_stopped()) raft_->transfer_leader(to);
+void Replica::draw_life(Prng& prng) {
+  life_ = static_cast<std::uint32_t>(prng.next());
+  last_context_ = std::uint64_t{life_} << 32;
 }
 
 // Stops for good. The content of the disk is unknown, so the node must not promise anything.
@@ -217,20 +74,8 @@ void Replica::stop(std::string why) {
     requests_.at(*slot).state = Request::State::kReading;  // `watches_` has let go of it
     answer(*slot, RegistryOutcome::kStopped, {});
   }
-  while (!changes_.empty()) end_change(0, RegistryOutcome::kStopped);
+  on_stop();
 }
-
-// The node has fetched all lost entries: it votes again, also after a restart.
-std::uint32_t Replica::maybe_readmit() {
-  if (!raft_->has_awaited() || !can_take_ready()) return 0;
-  raft_->readmit();
-  Stored* stored = nullptr;
-  claim(stored).readmits = true;
-  channel_.submit();
-  return 1;
-}
-
-// ---- passes ----
 
 // Time comes first, so that heartbeats are never late.
 std::uint32_t Replica::take_stored(Nanos now) {
@@ -238,79 +83,46 @@ std::uint32_t Replica::take_stored(Nanos now) {
   return finish_jobs();
 }
 
-std::uint32_t Replica::poll(Nanos now) {
-  std::uint32_t work = take_stored(now);
-  if (is_stopped()) return work;
-  maybe_give_way();
-  work += maybe_readmit();
-  propose_clock();  // before requests, which may fill the log
-  work += propose_requests();
-  work += start_reads(raft::ReadMode::kLease);
-  work += start_reads(raft::ReadMode::kSafe);
-  for (std::uint32_t i = 0; i < kReadysPerPass && may_take_ready() && raft_->has_ready(); ++i) {
-    take_ready();
-    ++work;
-    if (is_stopped()) return work;
-  }
-  work += answer_reads();
-  work += answer_watches();
-  work += close_sessions();
-  work += change_members_on();
-  work += update_readings();
-  work += write_snapshot();
-  work += expire();
-  const machine::State& state = machine_->state();
-  vitals_.look({.applied = machine_->applied(),
-                .committed_by_leader = raft_->committed_by_leader(),
-                .needs_clock = state.sessions.map().size() + state.registry.leases().size() > 0},
-               now_);
-  return work;
+raft::Reluctance Replica::reluctance() const {
+  if (is_leaving_) return raft::Reluctance::kLeaving;
+  if (wants_room()) return raft::Reluctance::kFullDisk;
+  if (is_drained_) return raft::Reluctance::kDrained;
+  return vitals_.is_disk_slow() ? raft::Reluctance::kSlowDisk : raft::Reluctance::kNone;
 }
 
-Nanos Replica::next_deadline() const {
-  if (is_stopped()) return kNever;
-  Nanos deadline = raft_->next_deadline();
-  if (writing_ != nullptr && jobs_ < kJobsOfABusyDisk)
-    deadline = std::min(deadline, next_piece_at_);
-  if (jobs_ >= kJobs / 2 && can_take_ready() && raft_->has_ready()) {
-    deadline = std::min(deadline, next_ready_at());
-  }
+bool Replica::needs_clock() const {
+  const machine::State& state = machine_->state();
+  return state.sessions.map().size() + state.registry.leases().size() > 0;
+}
+
+bool Replica::note_mode(NodeId from, std::span<const std::byte> message, bool is_byzantine) {
+  if (byzantine::is_byzantine(message) == is_byzantine) return false;
+  ++counts_.undecodable;
+  if (raft::is_node(from)) other_mode_until_[from.value] = now_ + kOtherModeTold;
+  return true;
+}
+
+Nanos Replica::own_deadline(bool has_change) const {
+  Nanos deadline = writing_ != nullptr && jobs_ < kJobsOfABusyDisk ? next_piece_at_ : kNever;
   if (may_propose()) deadline = std::min(deadline, programs_.next_due());
-  if (requests_.size() > 0 || !changes_.empty()) {
-    deadline = std::min(deadline, now_ + milliseconds(10));
-  }
+  if (requests_.size() > 0 || has_change) deadline = std::min(deadline, now_ + milliseconds(10));
   return deadline;
 }
 
-ConsensusCounts Replica::counts() const {
+ConsensusCounts Replica::shared_counts(bool is_member) const {
   ConsensusCounts counts = counts_;
-  const raft::Status raft = raft_->status();
-  counts.is_leader = raft.soft_state.role == raft::Role::kLeader;
-  counts.is_voter = raft.tracker->configuration().all_voters().contains(raft.id);
   counts.is_stopped = is_stopped();
   counts.wants_room = wants_room();
-  counts.leader = raft.soft_state.leader;
-  counts.term = raft.hard_state.term.value;
-  counts.first_index = raft.first.value;
-  counts.last_index = raft.last.value;
-  counts.stable_index = raft.stable.value;
-  counts.commit_index = raft.hard_state.commit.value;
+  counts.leader = leader();
   counts.applied_index = machine_->applied().value;
   counts.requests_waiting = requests_.size();
   counts.snapshot_index = snapshot_.index.value;
   counts.snapshot_bytes = snapshot_.size_bytes;
   counts.is_drained = is_drained_;
-  // A removed node gets no news, and lacks none.
-  const bool is_member = raft.tracker->contains(raft.id);
   counts.behind_for = is_member ? vitals_.behind_for(now_) : Nanos{};
-  const Index lacks = is_member ? raft_->committed_by_leader() : Index{};
-  counts.entries_behind = lacks.value - std::min(lacks, machine_->applied()).value;
-  counts.arriving_bytes = is_arriving() ? arrival_.bytes : 0;
-  counts.arriving_bytes_total = is_arriving() ? arrival_.size_bytes : 0;
   counts.clock_still_for = is_member ? vitals_.clock_still_for(now_) : Nanos{};
   counts.flush_time = vitals_.flush_time();
   counts.is_disk_slow = vitals_.is_disk_slow();
-  counts.change_waits_for = change_waits_for();
   const machine::State& state = machine_->state();
   const machine::KeyTable& keys = state.registry.keys();
   counts.keys = {keys.map().size(), state.limits.keys_max};
@@ -318,6 +130,9 @@ ConsensusCounts Replica::counts() const {
   counts.leases = {state.registry.leases().size(), state.limits.leases_max};
   counts.sessions = {state.sessions.size(), state.limits.sessions_max};
   counts.program_log_bytes = {state.log.bytes(), state.limits.log_bytes_max};
+  for (std::size_t id = 1; id <= kNodesMax; ++id) {
+    if (now_ < other_mode_until_[id]) counts.of_other_mode |= std::uint64_t{1} << (id - 1);
+  }
   return counts;
 }
 

@@ -160,7 +160,7 @@ std::uint32_t Replica::close_sessions() {
     machine::encode(request, entry.subspan(kEnvelopeBytes));
     proposal_.push_back({.data = entry.data(), .size_bytes = static_cast<std::uint32_t>(bytes)});
   }
-  (void)raft_->propose(proposal_);  // those that are lost come again
+  (void)propose(proposal_);  // those that are lost come again
   return static_cast<std::uint32_t>(to_close_.size());
 }
 

@@ -91,7 +91,7 @@ std::uint32_t Replica::propose_requests() {
     const bool is_full = leader_ == config_.raft.id && is_log_full();
     const raft::StepResult result = proposal_.empty() ? raft::StepResult::kOk
                                     : is_full         ? raft::StepResult::kUncommittedBound
-                                                      : raft_->propose(proposal_);
+                                                      : propose(proposal_);
     const bool is_refused = result == raft::StepResult::kNotMember;
     if (result != raft::StepResult::kOk && !is_refused) {
       const bool is_bound = result == raft::StepResult::kUncommittedBound;
@@ -133,6 +133,18 @@ void Replica::propose_again() {
   }
 }
 
+// May stop the replica.
+void Replica::apply_command(Index index, Term term, std::span<const std::byte> entry,
+                            bool may_be_own) {
+  const auto request = entry.subspan(std::min(entry.size(), kEnvelopeBytes));
+  const machine::Answer result = machine_->apply(index, term, request);
+  if (machine_->is_halted()) {
+    return stop("the cluster uses commands that this program does not know: upgrade it");
+  }
+  if (may_be_own) answer_command(entry, result);
+  vitals_.on_clock(machine_->cluster_time(), now_);
+}
+
 void Replica::answer_command(std::span<const std::byte> entry, const machine::Answer& result) {
   const auto envelope = read_envelope(entry);
   if (!envelope || envelope->node != config_.raft.id || envelope->life != life_) return;
@@ -160,7 +172,7 @@ void Replica::answer_command(std::span<const std::byte> entry, const machine::An
 std::uint32_t Replica::start_reads(raft::ReadMode mode) {
   if (to_read(mode).empty() || leader_ == kNoNode) return 0;
   const std::uint64_t context = last_context_ + 1;
-  if (raft_->read_index(context, mode) != raft::StepResult::kOk) return 0;
+  if (!ask_read(context, mode)) return 0;
   last_context_ = context;
   reads_.push_back(
       {.mode = mode, .context = context, .asked_at = now_, .index = {}, .members = {}});
@@ -169,17 +181,14 @@ std::uint32_t Replica::start_reads(raft::ReadMode mode) {
 }
 
 // Reads that the leader dropped are asked again.
-void Replica::on_reads(std::span<const raft::ReadState> reads) {
-  for (const raft::ReadState& read : reads) {
-    on_change_read(read);
-    const auto group = std::ranges::find(reads_, read.context, &ReadGroup::context);
-    if (group == reads_.end() || group->index) continue;
-    if (read.index != Index{}) {
-      group->index = read.index;
-    } else {
-      std::ranges::copy(group->members, std::back_inserter(to_read(group->mode)));
-      reads_.erase(group);
-    }
+void Replica::on_read(const raft::ReadState& read) {
+  const auto group = std::ranges::find(reads_, read.context, &ReadGroup::context);
+  if (group == reads_.end() || group->index) return;
+  if (read.index != Index{}) {
+    group->index = read.index;
+  } else {
+    std::ranges::copy(group->members, std::back_inserter(to_read(group->mode)));
+    reads_.erase(group);
   }
 }
 
@@ -249,13 +258,6 @@ void Replica::answer(RequestSlot slot, RegistryOutcome outcome, const machine::A
   sink_.on_answer(client, outcome, result, bytes);
 }
 
-bool Replica::hears_quorum() const {
-  const auto hears = [this](NodeId id) -> std::uint64_t {
-    return id == config_.raft.id || outbox_.is_connected(id) ? 1 : 0;
-  };
-  return raft::committed_index(raft_->tracker().configuration().quorum(), hears) > 0;
-}
-
 RegistryOutcome Replica::why_not_done(const Request& request) const {
   if (request.was_proposed) return RegistryOutcome::kTimedOut;
   if (request.met_full_log) return RegistryOutcome::kLogFull;
@@ -307,24 +309,14 @@ std::uint32_t Replica::expire() {
 
 // ---- the cluster's clock ----
 
-void Replica::propose_clock() {
-  if (raft_->role() != raft::Role::kLeader || clock_term_ != raft_->term() ||
-      now_ - clock_proposed_at_ < config_.clock_interval) {
-    return;
-  }
-  const machine::State& state = machine_->state();
-  if (state.sessions.map().size() == 0 && state.registry.leases().size() == 0) return;
-  const machine::Request request{.kind = machine::Kind::kAdvanceClock,
-                                 .time = clock_base_ + (now_ - clock_since_),
-                                 .term = clock_term_};
+// Valid until the next call.
+std::span<const std::byte> Replica::clock_entry(Nanos time, Term term) {
+  const machine::Request request{.kind = machine::Kind::kAdvanceClock, .time = time, .term = term};
   clock_entry_.resize(kEnvelopeBytes + machine::encoded_bytes(request));
   write_envelope({.node = config_.raft.id, .life = 0, .slot = {}},
                  std::span(clock_entry_).first<kEnvelopeBytes>());
   machine::encode(request, std::span(clock_entry_).subspan(kEnvelopeBytes));
-  const raft::Entry entry{.data = clock_entry_.data(),
-                          .size_bytes = static_cast<std::uint32_t>(clock_entry_.size())};
-  const bool is_taken = raft_->propose({&entry, 1}) == raft::StepResult::kOk;
-  if (is_taken || durable::planted(durable::Bug::kClockWaitsForWriters)) clock_proposed_at_ = now_;
+  return clock_entry_;
 }
 
 }  // namespace ringroad::consensus

@@ -128,7 +128,7 @@ bool Node::take_part(const durable::Recovered& recovered) {
   consensus::ReplicaConfig config = world_.scenario().replica;
   config.raft.id = id_;
   channel_ = std::make_unique<durable::LogChannel>(consensus::Replica::kJobs);
-  auto replica = consensus::Replica::start(config, files_, recovered, *channel_, *this, *this,
+  auto replica = consensus::RaftReplica::start(config, files_, recovered, *channel_, *this, *this,
                                            prng_.fork(), local_now());
   note_read_faults();
   if (replica.ok()) {

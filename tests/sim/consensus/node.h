@@ -16,7 +16,7 @@
 #include <string>
 
 #include "consensus/log/log_service.h"
-#include "consensus/replica/replica.h"
+#include "consensus/replica/raft_replica.h"
 #include "tests/sim/consensus/clock.h"
 #include "tests/sim/consensus/disk_files.h"
 #include "tests/sim/consensus/durable_log.h"
@@ -173,7 +173,7 @@ class Node final : private consensus::Outbox, private consensus::RequestSink {
   std::unique_ptr<durable::LogWriter> log_;
   std::unique_ptr<durable::LogChannel> channel_;
   std::unique_ptr<durable::LogService> service_;
-  std::unique_ptr<consensus::Replica> replica_;
+  std::unique_ptr<consensus::RaftReplica> replica_;
 
   std::uint32_t life_ = 0;  // events of an earlier life do nothing
   Nanos paused_until_{};

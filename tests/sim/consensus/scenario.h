@@ -7,7 +7,7 @@
 #include <string>
 
 #include "consensus/log/log_state.h"
-#include "consensus/replica/replica.h"
+#include "consensus/replica/raft_replica.h"
 #include "tests/sim/consensus/disk.h"
 #include "tests/sim/consensus/network.h"
 

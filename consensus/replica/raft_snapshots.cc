@@ -1,45 +1,37 @@
-// Snapshots of the machine. The replica writes its own one piece a pass, reads them from disk for
-// peers that are far behind, and checks received ones before it installs them.
+// Snapshots under Raft. The replica decides when its own are due, reads them from disk for peers
+// that are far behind, and checks received ones before it installs them.
 //
 // The log writer handles one snapshot at a time, and the leader's comes first: it ends one of our
 // own, and none is begun while it arrives. If no piece has come for a while, our own may begin.
 #include <algorithm>
 #include <utility>
 
-#include "consensus/replica/replica.h"
+#include "consensus/replica/raft_replica.h"
 #include "dataplane/base/check.h"
 
 namespace ringroad::consensus {
 
 namespace {
-// A piece is written after the same number of bytes of log, so that the log does not wait for the
-// disk. With few writes it is written after this time.
-constexpr Nanos kPieceInterval = milliseconds(8);
-constexpr Nanos kPieceIntervalMin = milliseconds(2);
 // So many election timeouts after its latest piece a snapshot does not arrive any more. A leader
 // sends a lost piece again after one.
 constexpr std::int64_t kElectionsUntilSilent = 10;
-// After a full disk the next try is this much later. The time doubles up to 32 times.
-constexpr Nanos kSnapshotRetry = seconds(1);
 }  // namespace
 
 // ---- to a peer ----
 
 // Without a free job the chunk is not sent; the peer asks again.
-void Replica::read_chunk(const raft::Message& message) {
+void RaftReplica::read_chunk(const raft::Message& message) {
   if (jobs_ >= kJobs - 1) return;
-  Stored* stored = nullptr;
-  durable::LogJob& job = claim(stored);
+  durable::LogJob& job = claim();
   job.must_sync = false;
-  take_buffer(*stored, message.chunk_bytes);
-  stored->chunk = message;
-  job.reading = durable::LogJob::Reading{
-      .id = message.snapshot.last(), .offset = message.chunk_offset, .to = stored->bytes};
+  sequels_[last_place()].chunk = message;
+  job.reading = durable::LogJob::Reading{.id = message.snapshot.last(),
+                                         .offset = message.chunk_offset,
+                                         .to = take_buffer(message.chunk_bytes)};
   channel_.submit();
 }
 
-void Replica::finish_chunk(Stored& stored, bool is_read) {
-  raft::Message message = *stored.chunk;
+void RaftReplica::finish_chunk(raft::Message message, const std::byte* bytes, bool is_read) {
   if (!is_read) {
     // An older one may be gone. The latest one is damaged, and another one has to take its place.
     if (message.snapshot.index == snapshot_.index && !std::exchange(is_damaged_, true)) {
@@ -49,7 +41,7 @@ void Replica::finish_chunk(Stored& stored, bool is_read) {
     raft_->report_snapshot(message.to, false);
     return;
   }
-  message.chunk = stored.bytes.data();
+  message.chunk = bytes;
   ++counts_.snapshot_chunks_sent;
   outbox_.send(message);
 }
@@ -57,7 +49,7 @@ void Replica::finish_chunk(Stored& stored, bool is_read) {
 // ---- from the leader ----
 
 // Until it is installed, or its leader has gone silent.
-bool Replica::is_arriving() const {
+bool RaftReplica::is_arriving() const {
   const bool comes =
       arrival_.reader != nullptr &&
       now_ - arrival_.latest_at < config_.raft.election_timeout * kElectionsUntilSilent;
@@ -66,7 +58,7 @@ bool Replica::is_arriving() const {
 
 // Reads the pieces that the core will take. With the last one the core takes the snapshot as whole,
 // so it is checked before. False: drop the message.
-bool Replica::take_arrival(const raft::Message& message) {
+bool RaftReplica::take_arrival(const raft::Message& message) {
   if (raft_->log().has_pending_snapshot()) return false;  // a checked one is being installed
   if (!raft_->takes_chunk(message)) return true;
   if (message.chunk_offset == 0) {
@@ -91,14 +83,14 @@ bool Replica::take_arrival(const raft::Message& message) {
   return false;
 }
 
-void Replica::take_chunks(const raft::Ready& ready, durable::LogJob& job, Stored& stored) {
+void RaftReplica::take_chunks(const raft::Ready& ready, durable::LogJob& job, Sequel& sequel) {
   for (const raft::SnapshotChunk& chunk : ready.chunks) {
     if (chunk.is_first) {
       writing_.reset();
       is_saving_ = false;
     }
     raft_->arena().reference(chunk.bytes.data());
-    stored.payloads.push_back(chunk.bytes.data());
+    sequel.payloads.push_back(chunk.bytes.data());
     job.pieces.push_back({.id = chunk.snapshot,
                           .is_first = chunk.is_first,
                           .is_last = chunk.is_last,
@@ -106,8 +98,8 @@ void Replica::take_chunks(const raft::Ready& ready, durable::LogJob& job, Stored
   }
   if (ready.snapshot == nullptr) return;
   RR_CHECK(arrival_.state != nullptr && arrival_.id == ready.snapshot->last());
-  stored.state = std::move(arrival_.state);
-  stored.installed = *ready.snapshot;
+  sequel.state = std::move(arrival_.state);
+  sequel.installed = *ready.snapshot;
   arrival_ = {};
   is_installing_ = true;
   job.snapshot = *ready.snapshot;
@@ -118,7 +110,7 @@ void Replica::take_chunks(const raft::Ready& ready, durable::LogJob& job, Stored
 
 // The last index that all connected followers have, or will have by the snapshot that is being sent
 // to them.
-Index Replica::needed_by_followers() const {
+Index RaftReplica::needed_by_followers() const {
   Index least = raft_->log().last_index();
   if (raft_->role() != raft::Role::kLeader) return least;
   for (const NodeId id : raft_->tracker().members()) {
@@ -131,15 +123,8 @@ Index Replica::needed_by_followers() const {
   return least;
 }
 
-// A full log takes no entries before there is a snapshot, so the time does not grow then.
-bool Replica::waits_for_room() const {
-  if (given_up_ == 0) return false;
-  const std::uint32_t doublings = is_log_full() ? 0 : std::min(given_up_ - 1, 5u);
-  return now_ - gave_up_at_ < kSnapshotRetry * (std::int64_t{1} << doublings);
-}
-
 // A snapshot is not replaced while a follower receives it.
-bool Replica::wants_snapshot() const {
+bool RaftReplica::wants_snapshot() const {
   const Index applied = machine_->applied();
   if (waits_for_room() || applied != raft_->log().applied()) return false;
   if (is_damaged_ && !durable::planted(durable::Bug::kDamagedSnapshotKept)) return true;
@@ -156,65 +141,23 @@ bool Replica::wants_snapshot() const {
 }
 
 // Begins a snapshot when one is due, and writes its next piece, slowly enough for the log.
-std::uint32_t Replica::write_snapshot() {
+std::uint32_t RaftReplica::write_snapshot() {
   if (jobs_ >= kJobsOfABusyDisk || is_installing_) return 0;
   const bool comes_first = durable::planted(durable::Bug::kOwnSnapshotFirst) || !is_arriving();
   if (!is_saving_ && comes_first && wants_snapshot()) {
     const Index applied = machine_->applied();
     arrival_ = {};
     raft_->forget_chunks();
-    writing_ = std::make_unique<machine::SnapshotWriter>(machine_->state());
-    to_write_ = {.index = applied, .term = *raft_->log().term(applied), .conf = conf_};
-    written_bytes_ = 0;
-    is_saving_ = true;
-    saving_since_ = next_piece_at_ = now_;
+    begin_snapshot({.index = applied, .term = *raft_->log().term(applied), .conf = conf_});
     bytes_in_snapshot_ = bytes_since_snapshot_;
   }
-  const Nanos due_at = bytes_since_piece_ < config_.snapshot_piece_bytes
-                           ? next_piece_at_
-                           : next_piece_at_ - (kPieceInterval - kPieceIntervalMin);
-  if (writing_ == nullptr || now_ < due_at) return 0;
   // A follower waits for one that replaces a damaged one, and a full log for any. So may writes.
-  const bool is_awaited = is_damaged_ || is_log_full();
-  next_piece_at_ = now_ + (is_awaited ? kPieceIntervalMin : kPieceInterval);
-  bytes_since_piece_ = 0;
-  Stored* stored = nullptr;
-  durable::LogJob& job = claim(stored);
-  take_buffer(*stored, config_.snapshot_piece_bytes);
-  const std::size_t bytes = writing_->write(stored->bytes);
-  const bool is_last = writing_->is_done();
-  job.pieces.push_back({.id = to_write_.last(),
-                        .is_first = written_bytes_ == 0,
-                        .is_last = is_last,
-                        .bytes = std::span(stored->bytes).first(bytes)});
-  job.may_give_up = true;
-  written_bytes_ += bytes;
-  job.must_sync = is_last;
-  if (is_last) {
-    to_write_.size_bytes = written_bytes_;
-    job.snapshot = to_write_;
-    stored->made = to_write_;
-    writing_.reset();
-  }
-  channel_.submit();
-  return 1;
+  return write_piece(is_damaged_ || is_log_full()) ? 1 : 0;
 }
 
-void Replica::give_up_snapshot() {
-  if (!is_saving_) return;  // an earlier piece has failed too
-  ++counts_.snapshots_given_up;
-  writing_.reset();
-  is_saving_ = false;
-  gave_up_at_ = now_;
-  ++given_up_;
-}
-
-void Replica::finish_snapshot(const raft::Snapshot& snapshot) {
-  is_saving_ = false;
-  given_up_ = 0;
+void RaftReplica::finish_snapshot(const raft::Snapshot& snapshot) {
+  count_snapshot();
   bytes_since_snapshot_ -= std::exchange(bytes_in_snapshot_, 0);
-  ++counts_.snapshots_made;
-  counts_.snapshot_time = counts_.snapshot_time + (now_ - saving_since_);
   const bool is_replaced = std::exchange(is_damaged_, false) && snapshot.index == snapshot_.index;
   if (snapshot.index <= snapshot_.index && !is_replaced) return;  // the leader has sent a newer one
   if (!is_replaced) previous_snapshot_ = snapshot_.index;

@@ -12,7 +12,7 @@
 #include <algorithm>
 
 #include "consensus/core/planted.h"
-#include "consensus/replica/replica.h"
+#include "consensus/replica/raft_replica.h"
 
 namespace ringroad::consensus {
 
@@ -32,14 +32,7 @@ constexpr Nanos kGiveWayCalm = seconds(30);
 
 // ---- leadership ----
 
-raft::Reluctance Replica::reluctance() const {
-  if (is_leaving_) return raft::Reluctance::kLeaving;
-  if (wants_room()) return raft::Reluctance::kFullDisk;
-  if (is_drained_) return raft::Reluctance::kDrained;
-  return vitals_.is_disk_slow() ? raft::Reluctance::kSlowDisk : raft::Reluctance::kNone;
-}
-
-void Replica::maybe_give_way() {
+void RaftReplica::maybe_give_way() {
   raft_->set_reluctance(reluctance());
   const bool is_planted = raft::planted(raft::Bug::kReluctanceIgnored);
   const Nanos pause = is_planted ? config_.raft.election_timeout : give_way_pause_;
@@ -52,7 +45,7 @@ void Replica::maybe_give_way() {
 
 // ---- changes of members ----
 
-bool Replica::change_members(const MemberChange& change, std::uint64_t client, Nanos deadline) {
+bool RaftReplica::change_members(const MemberChange& change, std::uint64_t client, Nanos deadline) {
   if (is_stopped()) {
     sink_.on_answer(client, RegistryOutcome::kStopped, {}, {});
     return true;
@@ -62,7 +55,7 @@ bool Replica::change_members(const MemberChange& change, std::uint64_t client, N
   return true;
 }
 
-bool Replica::shows(const MemberChange& change) const {
+bool RaftReplica::shows(const MemberChange& change) const {
   const raft::Configuration& now = raft_->tracker().configuration();
   if (now.joint()) return false;
   switch (change.type) {
@@ -75,7 +68,7 @@ bool Replica::shows(const MemberChange& change) const {
   }
 }
 
-raft::NodeSet Replica::voters_after(const MemberChange& change) const {
+raft::NodeSet RaftReplica::voters_after(const MemberChange& change) const {
   raft::NodeSet voters = raft_->tracker().configuration().voters;
   if (change.type == raft::ConfChangeType::kAddNode) {
     voters.insert(change.node);
@@ -86,7 +79,7 @@ raft::NodeSet Replica::voters_after(const MemberChange& change) const {
 }
 
 // False: not as far as is known yet. The next look tells more, unless the change ends here.
-bool Replica::keeps_quorum(WaitingChange& first) {
+bool RaftReplica::keeps_quorum(WaitingChange& first) {
   if (first.probe.term != raft_->term()) {
     first.probe = {raft_->term(), next(raft_->log().last_index())};
     first.storers = {};
@@ -116,14 +109,14 @@ bool Replica::keeps_quorum(WaitingChange& first) {
 }
 
 // A leader hears its followers at each heartbeat.
-bool Replica::answers(NodeId id) const {
+bool RaftReplica::answers(NodeId id) const {
   if (id == config_.raft.id) return true;
   if (!outbox_.is_connected(id)) return false;
   return raft_->role() != raft::Role::kLeader ||
          now_ - raft_->heard_at(id) < config_.raft.heartbeat_interval * kHeartbeatsUntilSilent;
 }
 
-std::uint32_t Replica::change_members_on() {
+std::uint32_t RaftReplica::change_members_on() {
   const bool is_pending = raft_->role() == raft::Role::kLeader && raft_->has_pending_change();
   if (!is_pending) change_pending_since_.reset();
   if (is_pending && !change_pending_since_) change_pending_since_ = now_;
@@ -148,7 +141,7 @@ std::uint32_t Replica::change_members_on() {
   return work + 1;
 }
 
-std::uint32_t Replica::make_change(WaitingChange& first) {
+std::uint32_t RaftReplica::make_change(WaitingChange& first) {
   const MemberChange& change = first.change;
   if (shows(change)) {
     end_change(0, RegistryOutcome::kDone);
@@ -170,14 +163,14 @@ std::uint32_t Replica::make_change(WaitingChange& first) {
 
 // The configuration has changed: the first one may be done, or may be made now. What changed after
 // a look needs no other look, and there may be no quorum for one any more.
-void Replica::on_members_changed() {
+void RaftReplica::on_members_changed() {
   if (changes_.empty()) return;
   WaitingChange& first = changes_.front();
   if (first.was_proposed && shows(first.change)) return end_change(0, RegistryOutcome::kDone);
   first.next_look_at = now_;
 }
 
-void Replica::on_change_read(const raft::ReadState& read) {
+void RaftReplica::on_change_read(const raft::ReadState& read) {
   if (changes_.empty() || changes_.front().read != read.context) return;
   WaitingChange& first = changes_.front();
   first.read.reset();
@@ -189,7 +182,7 @@ void Replica::on_change_read(const raft::ReadState& read) {
   first.storers = is_untold ? raft_->tracker().configuration().members() : read.storers;
 }
 
-RegistryOutcome Replica::why_not_changed(std::size_t place) const {
+RegistryOutcome RaftReplica::why_not_changed(std::size_t place) const {
   if (changes_[place].was_proposed) return RegistryOutcome::kTimedOut;
   if (!hears_quorum()) return RegistryOutcome::kNoQuorum;
   if (leader_ == kNoNode) return RegistryOutcome::kNoLeader;
@@ -198,12 +191,12 @@ RegistryOutcome Replica::why_not_changed(std::size_t place) const {
 }
 
 // Also one whose operator waits no longer.
-Nanos Replica::change_waits_for() const {
+Nanos RaftReplica::change_waits_for() const {
   const Nanos asked_at = changes_.empty() ? now_ : changes_.front().asked_at;
   return now_ - std::min(asked_at, change_pending_since_.value_or(now_));
 }
 
-void Replica::end_change(std::size_t place, RegistryOutcome outcome) {
+void RaftReplica::end_change(std::size_t place, RegistryOutcome outcome) {
   const std::uint64_t client = changes_[place].client;
   changes_.erase(changes_.begin() + static_cast<std::ptrdiff_t>(place));
   sink_.on_answer(client, outcome, {}, {});

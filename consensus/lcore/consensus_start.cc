@@ -1,0 +1,256 @@
+// How a ConsensusLcore starts from its configuration and its folder, in either mode, and ends.
+#include <algorithm>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "consensus/lcore/consensus_lcore.h"
+#include "consensus/lcore/outbox_between.h"
+#include "consensus/replica/byzantine_folder.h"
+
+namespace ringroad::consensus {
+
+namespace {
+
+constexpr std::uint32_t kBuffers = 256;
+// Half of the outbound buffers are for links, in equal parts. A dead peer holds its part until the
+// link is closed. The other half is for answers.
+constexpr std::uint32_t kBuffersOnLinks = kBuffers / 2;
+constexpr std::size_t kDiscoveredMembers = 6;
+constexpr std::uint64_t kUncommittedBytesMax = 64 << 20;
+constexpr std::uint64_t kHeldBytesMax = ConsensusConfig::kLogBytesMax / 2;
+constexpr std::uint64_t kInflightBytesMax = 4 << 20;
+constexpr std::uint32_t kSnapshotChunksInflightMax = 32;
+constexpr char kRestart[] = "; mend: make room there, then start this node again";
+
+absl::Status refuse(const LcoreConfig& config, absl::StatusCode code, absl::string_view why) {
+  return absl::Status(code, absl::StrCat("/consensus/directory: ", config.directory, ": ", why));
+}
+
+// A node that lost its log could vote twice in a term.
+absl::Status no_log(const LcoreConfig& config, absl::string_view why) {
+  const auto node = config.replica.raft.id.value;
+  return refuse(
+      config, absl::StatusCode::kNotFound,
+      absl::StrCat(why, "; mend: ringroad-log format makes the log of a new node. If node ", node,
+                   " was a member before: first ringroad cluster remove ", node,
+                   " at another node, afterwards ringroad cluster add ", node,
+                   " and ringroad cluster promote ", node));
+}
+
+// Checks that the folder belongs to this node, cluster and mode.
+absl::Status check_owner(const LcoreConfig& config, const durable::Recovered& recovered) {
+  if (recovered.standing == durable::Standing::kFresh) {
+    return no_log(config, "there is no log here yet");
+  }
+  if (recovered.standing == durable::Standing::kDamaged) return absl::OkStatus();
+  const durable::Identity& owner = recovered.identity;
+  if (owner.cluster != config.cluster) {
+    return refuse(
+        config, absl::StatusCode::kFailedPrecondition,
+        absl::StrCat("the log is of cluster \"", owner.cluster, "\", not of \"", config.cluster,
+                     "\"; mend: another directory, or the other cluster's /cluster/name"));
+  }
+  if (owner.node != config.replica.raft.id) {
+    return refuse(
+        config, absl::StatusCode::kFailedPrecondition,
+        absl::StrCat("the log is node ", owner.node.value, "'s, not node ",
+                     config.replica.raft.id.value, "'s; mend: each node its own directory"));
+  }
+  if (owner.is_byzantine != (config.mode == ConsensusMode::kByzantine)) {
+    const char* const mode = owner.is_byzantine ? "\"byzantine\"" : "\"raft\"";
+    return refuse(config, absl::StatusCode::kFailedPrecondition,
+                  absl::StrCat("the log is of mode ", mode,
+                               ", and a cluster keeps its mode; mend: ", "/consensus/mode ", mode,
+                               ", or a new cluster by ringroad-log "
+                               "format --mode, and a backup restored there"));
+  }
+  return absl::OkStatus();
+}
+
+// Zones get numbers in the order of the configuration. Only whether two are the same counts.
+void set_zones(const NodeConfig& config, raft::Config& raft) {
+  if (config.consensus.quorum_zones < 2) return;
+  raft.quorum_zones = config.consensus.quorum_zones;
+  std::map<std::string, raft::Zone> zones = {{"", raft::kNoZone}};
+  const auto place = [&](NodeId node, const std::string& zone) {
+    const raft::Zone next{static_cast<std::uint8_t>(zones.size())};
+    raft.zones[node.value] = zones.emplace(zone, next).first->second;
+  };
+  place(config.local_node.node_id, config.local_node.zone);
+  for (const PeerConfig& peer : config.cluster_nodes) place(peer.node_id, peer.zone);
+}
+
+}  // namespace
+
+LcoreConfig lcore_config(const NodeConfig& config) {
+  LcoreConfig lcore;
+  lcore.cluster = config.cluster_name;
+  lcore.directory = config.consensus.directory;
+  lcore.mode = config.consensus.mode;
+  ReplicaConfig& replica = lcore.replica;
+  replica.message_bytes_max = config.limits.message_bytes_max;
+  replica.compaction_entries = config.consensus.compaction_entries;
+  replica.kept_entries = replica.compaction_entries / 2;
+  replica.held_entries_max = replica.compaction_entries * 16;
+  replica.held_bytes_max = kHeldBytesMax;
+  replica.catch_up_bytes_max = replica.log_bytes_max = ConsensusConfig::kLogBytesMax;
+  // Flushing a snapshot delays the node's log for some milliseconds. The other nodes can commit
+  // meanwhile if they make their snapshots at other entries.
+  replica.compaction_percent = 300 + config.local_node.node_id.value % 4 * 25;
+  replica.batch_bytes_max = config.limits.message_bytes_max / 2;
+  replica.answer_bytes_max =
+      std::min(replica.answer_bytes_max,
+               config.limits.message_bytes_max - std::uint32_t{sizeof(host::RegistryReplyHeader)});
+  raft::Config& raft = replica.raft;
+  raft.id = config.local_node.node_id;
+  raft.election_timeout = milliseconds(config.consensus.election_timeout_ms);
+  raft.heartbeat_interval = milliseconds(config.consensus.heartbeat_interval_ms);
+  // For lease reads only; other reads take a round of heartbeats.
+  raft.read_mode = raft::ReadMode::kLease;
+  // The links' limit of one message.
+  raft.append_bytes_max = config.limits.message_bytes_max - kMessageOverheadMax;
+  raft.snapshot_chunk_bytes_max = config.limits.message_bytes_max / 2;
+  raft.snapshot_chunks_inflight_max = kSnapshotChunksInflightMax;
+  raft.uncommitted_bytes_max = kUncommittedBytesMax;
+  // As many small entries as fit before a snapshot is due. Memory is used only for entries that
+  // exist.
+  raft.log_entries_reserved = kHeldBytesMax / 64;
+  raft.inflight_bytes_max = kInflightBytesMax;
+  set_zones(config, raft);
+  return lcore;
+}
+
+ConsensusLcore::ConsensusLcore(const LcoreConfig& config, Node& node, Loop& io, Loop& loop)
+    : config_(config),
+      node_(node),
+      io_(io),
+      loop_(loop),
+      log_done_(loop),
+      waiting_(config.replica.requests.requests_max) {
+  free_places_.reserve(waiting_.size());
+  for (std::size_t i = waiting_.size(); i > 0; --i) {
+    free_places_.push_back(static_cast<std::uint32_t>(i - 1));
+  }
+}
+
+absl::StatusOr<std::unique_ptr<ConsensusLcore>> ConsensusLcore::create(
+    const LcoreConfig& config, Node& node, Loop& io, Loop& loop, durable::WriterThread& writer,
+    std::uint64_t seed, Nanos now) {
+  std::unique_ptr<ConsensusLcore> made(new ConsensusLcore(config, node, io, loop));
+  auto files = durable::PosixFileSystem::open_folder(config.directory);
+  if (absl::IsNotFound(files.status())) return no_log(config, files.status().message());
+  if (!files.ok()) return refuse(config, files.status().code(), files.status().message());
+  made->files_ = *std::move(files);
+  auto recovered = durable::recover(*made->files_);
+  if (!recovered.ok() && !absl::IsDataLoss(recovered.status())) {
+    return refuse(config, recovered.status().code(), recovered.status().message());
+  }
+  if (!recovered.ok()) {
+    durable::Recovered nothing;
+    nothing.standing = durable::Standing::kDamaged;
+    nothing.why = std::string{recovered.status().message()};
+    recovered = std::move(nothing);
+  }
+  if (auto status = check_owner(config, *recovered); !status.ok()) return status;
+  for (const durable::Damage& damage : recovered->damages) {
+    made->findings_.push_back(
+        absl::StrCat(damage.file, " at byte ", damage.offset, ": ", damage.what));
+  }
+
+  const std::string name = absl::StrCat("consensus-", config.replica.raft.id.value);
+  const std::uint32_t bytes = record_bytes(node.config().limits.message_bytes_max);
+  auto inbound = LcoreBuffers::create(absl::StrCat(name, "-in").c_str(), kBuffers, bytes);
+  if (!inbound.ok()) return inbound.status();
+  made->inbound_ = *std::move(inbound);
+  auto outbound = LcoreBuffers::create(absl::StrCat(name, "-out").c_str(), kBuffers, bytes);
+  if (!outbound.ok()) return outbound.status();
+  made->outbound_ = *std::move(outbound);
+  made->empty_.reserve(kBuffers);
+  for (LcoreBuffer& buffer : made->outbound_->all()) {
+    buffer.pieces.reserve(config.replica.raft.append_entries_max + 1);
+  }
+
+  // Few of the peers that are discovered later take part in consensus.
+  const std::size_t listed = node.config().cluster_nodes.size();
+  const auto peers = static_cast<std::uint32_t>(
+      std::max(listed, std::min(node.config().peers_planned(), kDiscoveredMembers)));
+  made->buffers_per_peer_ = std::max(2U, kBuffersOnLinks / std::max(1U, peers));
+  // Appends take half of them; the rest is for votes, heartbeats and responses.
+  made->config_.replica.raft.inflight_messages_max = std::min(
+      config.replica.raft.inflight_messages_max, std::max(1U, made->buffers_per_peer_ / 2));
+  made->config_.replica.raft.snapshot_chunks_inflight_max =
+      std::min(config.replica.raft.snapshot_chunks_inflight_max,
+               made->config_.replica.raft.inflight_messages_max);
+  made->channel_.set_owner(&made->log_done_);
+  made->start(*recovered, writer, Prng{seed}, now);
+  made->endpoint_ =
+      std::make_unique<ConsensusEndpoint>(node, *made->inbound_, *made->outbound_, loop);
+  return made;
+}
+
+// If the log cannot be opened, consensus stops on this node. Messaging continues.
+void ConsensusLcore::start(const durable::Recovered& recovered, durable::WriterThread& writer,
+                           Prng prng, Nanos now) {
+  const bool is_byzantine = recovered.identity.is_byzantine;
+  absl::Status status = is_byzantine ? start_byzantine(recovered, prng.fork(), now)
+                                     : start_raft(recovered, prng.fork(), now);
+  if (status.ok()) {
+    auto log = durable::LogWriter::open(*files_, config_.log, recovered);
+    status = log.status();
+    if (log.ok()) log_ = *std::move(log);
+  }
+  if (!status.ok()) {
+    const char* const mend = absl::IsResourceExhausted(status) ? kRestart : "";
+    auto stopped =
+        RaftReplica::stopped(config_.replica, channel_, *this, *this, prng.fork(), now,
+                             absl::StrCat(config_.directory, ": ", status.message(), mend));
+    raft_ = stopped.get();
+    byzantine_ = nullptr;
+    replica_ = std::move(stopped);
+    return;
+  }
+  writer.attach(*log_, *files_, channel_);
+  writer_ = &writer;
+}
+
+absl::Status ConsensusLcore::start_raft(const durable::Recovered& recovered, Prng prng, Nanos now) {
+  auto replica =
+      RaftReplica::start(config_.replica, *files_, recovered, channel_, *this, *this, prng, now);
+  if (!replica.ok()) return replica.status();
+  raft_ = replica->get();
+  replica_ = *std::move(replica);
+  return absl::OkStatus();
+}
+
+absl::Status ConsensusLcore::start_byzantine(const durable::Recovered& recovered, Prng prng,
+                                             Nanos now) {
+  const auto folder = read_byzantine_folder(*files_);
+  if (!folder.ok()) return folder.status();
+  auto key = p256::PrivateKey::read(folder->key);
+  if (!key.ok()) {
+    return absl::DataLossError(absl::StrCat("its file signing-key: ", key.status().message()));
+  }
+  signer_ = std::make_unique<NodeSigner>(*std::move(key));
+  checker_ = std::make_unique<CheckerThread>(loop_, config_.checker_cpus);
+  Outbox& links = *this;
+  between_ = outbox_between(links, *signer_, folder->founding, config_.replica.raft.id);
+  auto replica = ByzantineReplica::start(config_.replica, {folder->founding, *signer_, *checker_},
+                                         *files_, recovered, channel_,
+                                         between_ != nullptr ? *between_ : links, *this, prng, now);
+  if (!replica.ok()) return replica.status();
+  byzantine_ = replica->get();
+  replica_ = *std::move(replica);
+  return absl::OkStatus();
+}
+
+ConsensusLcore::~ConsensusLcore() {
+  if (writer_ != nullptr) writer_->detach(channel_);
+  if (replica_ == nullptr) return;
+  for (LcoreBuffer& buffer : outbound_->all()) let_go(buffer);
+  replica_.reset();
+}
+
+}  // namespace ringroad::consensus

@@ -1,0 +1,235 @@
+// Snapshots in the Byzantine mode. All members make theirs behind the same blocks, so they have the
+// same bytes, and one digest names them (consensus/byzantine/checkpoints.cc).
+//
+// A member that is far behind fetches one from a member that vouches for it, within a limit of
+// time. If that one is silent, slow or lies, the next one is asked. Nothing is installed, or
+// durable, before its digest is right. No block is committed meanwhile.
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "consensus/log/snapshot_store.h"
+#include "consensus/replica/byzantine_replica.h"
+
+namespace ringroad::consensus {
+
+namespace {
+
+// Between two checkpoints lie so many times the state's bytes, so that their cost stays in
+// proportion, but no more than the second. All members must agree on both.
+constexpr std::uint64_t kStatesBetween = 3;
+constexpr std::uint64_t kBytesBetweenMax = 128 << 20;
+constexpr std::size_t kSnapshotsOffered = 4;  // the log may still have older ones open
+constexpr std::uint64_t kPiecesUnderWay = 16;
+constexpr std::uint32_t kPieceBytesMax = 256 * 1024;
+// A source has so many timeouts for each piece, and for all of them a second for each so many
+// bytes. Both double each time that all sources have failed.
+constexpr std::int64_t kTimeoutsPerPiece = 8;
+constexpr std::uint64_t kBytesPerSecondMin = 4 << 20;
+constexpr std::uint32_t kPatienceDoublingsMax = 6;
+
+}  // namespace
+
+absl::StatusOr<byzantine::Ledger> ByzantineReplica::load_snapshot(
+    durable::FileSystem& files, byzantine::Statement& checkpoint) {
+  auto source = durable::SnapshotReader::open(files, snapshot_.last());
+  if (!source.ok()) return source.status();
+  SnapshotIntake intake(signer_);
+  for (std::size_t i = 0; i < (*source)->chunks(); ++i) {
+    const auto chunk = (*source)->chunk(i);
+    if (!chunk.ok()) return chunk.status();
+    if (!intake.feed(*chunk)) break;
+  }
+  std::optional<SnapshotIntake::Content> content = intake.finish();
+  if (!content) {
+    return absl::DataLossError(absl::StrCat("the snapshot at ", snapshot_.index.value,
+                                            " holds no state that this program understands"));
+  }
+  machine_ = std::make_unique<machine::Machine>(std::move(content->state));
+  checkpoint = content->checkpoint;
+  return content->ledger;
+}
+
+// Names a snapshot that outdates all records so far. What is still needed is written again.
+raft::Snapshot ByzantineReplica::cut_log() {
+  unwritten_.push_back(encode(core_->voted()));  // so that there is a last one
+  store(false);
+  raft::Snapshot snapshot{.index = last_.index, .term = last_.term, .conf = {}};
+  snapshot.conf.voters = core_->members().voters;
+  snapshot.conf.learners = core_->members().learners;
+  unwritten_ = core_->rewrite();
+  store(true);
+  return snapshot;
+}
+
+// ---- its own ----
+
+// A node that joins begins with a snapshot, so each epoch begins with one.
+void ByzantineReplica::on_block_applied(const byzantine::Block& block) {
+  committed_at_ = now_;
+  bytes_since_piece_ += block.bytes();
+  bytes_since_checkpoint_ += block.bytes();
+  const machine::State& state = machine_->state();
+  const std::uint64_t state_bytes =
+      state.registry.keys().bytes() + state.registry.history().bytes() + state.log.bytes();
+  const std::uint64_t due_bytes =
+      std::max(checkpoint_bytes_, std::min(kStatesBetween * state_bytes, kBytesBetweenMax));
+  if (bytes_since_checkpoint_ < due_bytes && !block.header.ends_epoch()) return;
+  bytes_since_checkpoint_ = 0;
+  is_checkpoint_due_ = true;
+  core_->hold_commits(true);  // until it has begun
+}
+
+std::uint32_t ByzantineReplica::write_snapshot() {
+  if (jobs_ >= kJobsOfABusyDisk) return 0;
+  if (is_checkpoint_due_ && !is_saving_) {
+    is_checkpoint_due_ = false;
+    saving_ = {.kind = byzantine::Kind::kCheckpoint, .slot = core_->ledger().tip.slot};
+    saving_hash_ = signer_.hasher();
+    begin_snapshot(cut_log(), core_->ledger().bytes());
+    core_->hold_commits(false);
+  }
+  const auto piece = write_piece(is_checkpoint_due_);
+  if (piece) saving_hash_->add(*piece);
+  return piece ? 1 : 0;
+}
+
+void ByzantineReplica::keep_snapshot(const raft::Snapshot& snapshot,
+                                     const byzantine::Statement& checkpoint) {
+  previous_snapshot_ = std::exchange(snapshot_, snapshot).index;
+  if (checkpoints_.size() == kSnapshotsOffered) checkpoints_.pop_front();
+  checkpoints_.push_back({checkpoint.slot, snapshot});
+  core_->on_checkpoint(checkpoint);
+}
+
+// ---- to a peer ----
+
+// Without a free job the piece is not sent; the peer asks again.
+void ByzantineReplica::on_want_piece(NodeId from, const byzantine::WantPiece& want) {
+  const auto checkpoint = std::ranges::find(checkpoints_, want.checkpoint, &Checkpoint::slot);
+  if (checkpoint == checkpoints_.end() || want.offset >= checkpoint->snapshot.size_bytes ||
+      want.size_bytes == 0 || jobs_ >= kJobsOfABusyDisk) {
+    return;
+  }
+  const auto size = std::min<std::uint64_t>({want.size_bytes, config_.message_bytes_max / 2,
+                                             checkpoint->snapshot.size_bytes - want.offset});
+  // The disk reads a whole chunk for a piece that does not follow the one before.
+  std::uint64_t& next_offset = queues_[from].piece_offset;
+  const bool follows = std::exchange(next_offset, want.offset + size) == want.offset;
+  if (!core_->may_repair(
+          from, follows ? std::max<std::uint64_t>(size, 4'096) : durable::kSnapshotChunkBytes)) {
+    return;
+  }
+  durable::LogJob& job = claim();
+  job.must_sync = false;
+  job.reading = durable::LogJob::Reading{
+      .id = checkpoint->snapshot.last(), .offset = want.offset, .to = take_buffer(size)};
+  sequels_[last_place()].piece_for = from;
+  sequels_[last_place()].piece = {
+      .checkpoint = want.checkpoint, .offset = want.offset, .bytes = {}};
+  channel_.submit();
+}
+
+// ---- from a peer ----
+
+void ByzantineReplica::fetch_snapshot() {
+  const Nanos timeout = config_.raft.election_timeout;
+  // While blocks are committed, somebody has them.
+  if (!arrival_ && now_ >= next_offer_at_ && now_ - committed_at_ >= timeout && !is_saving_ &&
+      !is_checkpoint_due_ && jobs_ < kJobsOfABusyDisk) {
+    next_offer_at_ = now_ + timeout / 8;
+    if (const std::optional<byzantine::Offer> offer = core_->offer()) begin_arrival(*offer);
+  }
+  core_->hold_commits(arrival_ || is_checkpoint_due_);
+  if (!arrival_ || arrival_->content) return;
+  Arrival& arrival = *arrival_;
+  if (jobs_ >= kJobsOfABusyDisk) {
+    arrival.latest_at = now_;  // it is this node's disk that is slow
+    return;
+  }
+  const Nanos patience = timeout * (kTimeoutsPerPiece << failed_rounds_);
+  if (now_ >= arrival.deadline || now_ - arrival.latest_at >= patience) return shun_source();
+  const std::uint64_t has = arrival.intake.bytes();
+  if (now_ - std::max(arrival.latest_at, arrival.asked_again_at) >= timeout) {
+    arrival.asked_bytes = has;
+    arrival.asked_again_at = now_;
+  }
+  const std::uint32_t size = std::min(config_.message_bytes_max / 2, kPieceBytesMax);
+  const std::uint64_t end = std::min(arrival.checkpoint.extent, has + kPiecesUnderWay * size);
+  for (; arrival.asked_bytes < end; arrival.asked_bytes += size) {
+    const byzantine::WantPiece want{arrival.checkpoint.slot, arrival.asked_bytes, size};
+    send({{arrival.source}, encode(want)});
+  }
+}
+
+void ByzantineReplica::begin_arrival(const byzantine::Offer& offer) {
+  if ((offer.vouchers - shunned_).empty()) {
+    shunned_ = {};
+    failed_rounds_ = std::min(failed_rounds_ + 1, kPatienceDoublingsMax);
+  }
+  const Nanos time =
+      config_.raft.election_timeout * kTimeoutsPerPiece +
+      seconds(static_cast<std::int64_t>(offer.checkpoint.extent / kBytesPerSecondMin));
+  arrival_.emplace(Arrival{.checkpoint = offer.checkpoint,
+                           .source = *(offer.vouchers - shunned_).begin(),
+                           .snapshot = cut_log(),
+                           .intake = SnapshotIntake(signer_),
+                           .latest_at = now_,
+                           .asked_again_at = now_,
+                           .deadline = now_ + time * (std::int64_t{2} << failed_rounds_)});
+}
+
+void ByzantineReplica::on_piece(NodeId from, const byzantine::Piece& piece) {
+  if (!arrival_ || arrival_->content || !may_take_ready()) return;
+  Arrival& arrival = *arrival_;
+  if (from != arrival.source || piece.checkpoint != arrival.checkpoint.slot ||
+      piece.offset != arrival.intake.bytes() || piece.bytes.empty()) {
+    return;
+  }
+  const std::uint64_t left = arrival.checkpoint.extent - piece.offset;
+  const bool is_last = piece.bytes.size() == left;
+  bool is_good = piece.bytes.size() <= left && arrival.intake.feed(piece.bytes);
+  if (is_good && is_last) {
+    arrival.content = arrival.intake.finish();
+    is_good = arrival.content && arrival.content->checkpoint == arrival.checkpoint;
+  }
+  if (!is_good) {
+    ++counts_.snapshots_refused;
+    return shun_source();
+  }
+  arrival.latest_at = now_;
+  durable::LogJob& job = claim();
+  const std::span<std::byte> bytes = take_buffer(piece.bytes.size());
+  std::ranges::copy(piece.bytes, bytes.begin());
+  job.pieces.push_back({.id = arrival.snapshot.last(),
+                        .is_first = piece.offset == 0,
+                        .is_last = is_last,
+                        .bytes = bytes});
+  job.may_give_up = true;
+  job.must_sync = is_last;
+  arrival.snapshot.size_bytes = arrival.checkpoint.extent;
+  if (is_last) job.snapshot = arrival.snapshot;
+  sequels_[last_place()].is_of_arrival = true;
+  channel_.submit();
+}
+
+void ByzantineReplica::shun_source() {
+  if (const auto arrival = std::exchange(arrival_, std::nullopt)) shunned_.insert(arrival->source);
+}
+
+// Commands of this node that the snapshot has get no answer. Those of sessions are proposed again.
+void ByzantineReplica::install() {
+  std::optional<Arrival> arrival = std::exchange(arrival_, std::nullopt);
+  if (!arrival || !arrival->content) return;
+  machine_ = std::make_unique<machine::Machine>(std::move(arrival->content->state));
+  vitals_.on_clock(machine_->cluster_time(), now_);
+  core_->restore(arrival->content->ledger);
+  keep_snapshot(arrival->snapshot, arrival->checkpoint);
+  ++counts_.snapshots_installed;
+  bytes_since_checkpoint_ = given_up_ = failed_rounds_ = 0;
+  committed_at_ = now_;
+  shunned_ = {};
+  propose_again();
+}
+
+}  // namespace ringroad::consensus

@@ -1,0 +1,271 @@
+// How Raft's replica starts from its folder, takes inputs, and runs its passes.
+#include "consensus/replica/raft_replica.h"
+
+#include <algorithm>
+#include <stdexcept>
+
+#include "absl/strings/str_cat.h"
+#include "consensus/log/snapshot_store.h"
+
+namespace ringroad::consensus {
+
+namespace {
+
+// The restored log owns the payloads until Raft has copied them.
+struct RestoredLog {
+  std::deque<std::vector<std::byte>> payloads;
+  std::vector<raft::Entry> entries;
+};
+
+absl::StatusOr<RestoredLog> read_entries(durable::FileSystem& files,
+                                         const durable::Recovered& recovered) {
+  RestoredLog log;
+  durable::EntryReader reader(files, recovered);
+  for (;;) {
+    const auto run = reader.next();
+    if (!run.ok()) return run.status();
+    if (run->empty()) return log;
+    for (raft::Entry e : *run) {
+      // Entries after a lost one are fetched again with it.
+      if (e.index > recovered.intact_last()) return log;
+      log.payloads.emplace_back(e.payload().begin(), e.payload().end());
+      e.data = log.payloads.back().data();
+      log.entries.push_back(e);
+    }
+  }
+}
+
+absl::StatusOr<std::unique_ptr<machine::Machine>> read_machine(durable::FileSystem& files,
+                                                               const raft::Snapshot& snapshot,
+                                                               const machine::Limits& limits) {
+  if (snapshot.empty()) return std::make_unique<machine::Machine>(limits);
+  auto source = durable::SnapshotReader::open(files, snapshot.last());
+  if (!source.ok()) return source.status();
+  machine::SnapshotReader reader;
+  for (std::size_t i = 0; i < (*source)->chunks(); ++i) {
+    const auto chunk = (*source)->chunk(i);
+    if (!chunk.ok()) return chunk.status();
+    if (!reader.feed(*chunk)) break;
+  }
+  std::unique_ptr<machine::State> state = reader.finish();
+  if (state == nullptr || state->applied != snapshot.index) {
+    return absl::DataLossError(absl::StrCat("the snapshot at ", snapshot.index.value,
+                                            " holds no state that this program understands"));
+  }
+  forget_sessions_if_planted(*state);
+  return std::make_unique<machine::Machine>(std::move(state));
+}
+
+}  // namespace
+
+void forget_sessions_if_planted(machine::State& state) {
+  if (!durable::planted(durable::Bug::kSessionsLostInSnapshot)) return;
+  while (state.sessions.map().size() > 0) (void)state.sessions.close(state.sessions.last());
+}
+
+absl::StatusOr<std::unique_ptr<RaftReplica>> RaftReplica::start(
+    const ReplicaConfig& config, durable::FileSystem& files, const durable::Recovered& recovered,
+    durable::LogChannel& channel, Outbox& outbox, RequestSink& requests, Prng prng, Nanos now) {
+  if (absl::Status status = may_take_part(recovered, config.raft.id); !status.ok()) return status;
+  auto log = read_entries(files, recovered);
+  if (!log.ok()) return log.status();
+  auto state = read_machine(files, recovered.snapshot, config.limits);
+  if (!state.ok()) return state.status();
+
+  std::unique_ptr<RaftReplica> replica(new RaftReplica(config, channel, outbox, requests, now));
+  replica->draw_life(prng);
+  replica->machine_ = std::move(*state);
+  raft::Restored restored{.hard_state = recovered.hard_state.value_or(raft::HardState{}),
+                          .snapshot = recovered.snapshot,
+                          .entries = log->entries,
+                          .applied = recovered.snapshot.index,
+                          .awaited = recovered.state.awaited};
+  restored.hard_state.commit =
+      std::min(restored.hard_state.commit, std::max(recovered.intact_last(), restored.applied));
+  if (restored.snapshot.empty()) restored.snapshot.conf = recovered.state.first_members;
+  replica->conf_ = restored.snapshot.conf;
+  replica->snapshot_ = recovered.snapshot;
+  try {
+    replica->raft_ =
+        std::make_unique<raft::Raft>(replica->config_.raft, restored, prng.fork(), now);
+  } catch (const std::invalid_argument& e) {
+    return absl::DataLossError(e.what());
+  }
+  return replica;
+}
+
+std::unique_ptr<RaftReplica> RaftReplica::stopped(const ReplicaConfig& config,
+                                                  durable::LogChannel& channel, Outbox& outbox,
+                                                  RequestSink& requests, Prng prng, Nanos now,
+                                                  std::string why) {
+  std::unique_ptr<RaftReplica> replica(new RaftReplica(config, channel, outbox, requests, now));
+  replica->machine_ = std::make_unique<machine::Machine>(config.limits);
+  replica->raft_ =
+      std::make_unique<raft::Raft>(replica->config_.raft, raft::Restored{}, prng.fork(), now);
+  replica->stop(std::move(why));
+  return replica;
+}
+
+RaftReplica::~RaftReplica() {
+  for (std::size_t i = 0; i < jobs_; ++i) RaftReplica::release((first_job_ + i) % kJobs);
+}
+
+// ---- inputs ----
+
+void RaftReplica::tick(Nanos now) {
+  now_ = std::max(now_, now);
+  if (!is_stopped()) raft_->tick(now_);
+}
+
+void RaftReplica::on_message(NodeId from, std::span<const std::byte> bytes) {
+  if (is_stopped() || note_mode(from, bytes, false)) return;
+  raft::Message message;
+  const raft::DecodeResult result = raft::decode(bytes, decoded_, message);
+  if (result != raft::DecodeResult::kOk) {
+    ++counts_.undecodable;
+    return;
+  }
+  // A request for a transfer names the successor as its sender.
+  if (message.to != config_.raft.id ||
+      (message.from != from && message.type != raft::MessageType::kTransferLeader)) {
+    ++counts_.misaddressed;
+    return;
+  }
+  if (message.type == raft::MessageType::kSnapshot && !take_arrival(message)) return;
+  if (is_refused(message)) return;
+  step(message);
+}
+
+// A full log drops new entries of other nodes, as if they were lost. They are sent again.
+bool RaftReplica::is_refused(const raft::Message& message) const {
+  if (message.entries.empty() || !is_log_full()) return false;
+  return message.type == raft::MessageType::kPropose ||
+         message.entries.back().index > raft_->log().last_index();
+}
+
+void RaftReplica::step(const raft::Message& message) {
+  const raft::StepResult result = raft_->step(message);
+  if (result == raft::StepResult::kOk) return;
+  ++counts_.refused;
+  if (result == raft::StepResult::kLostLog) {
+    stop("the leader knows of entries that this node has stored and no longer has");
+  }
+}
+
+void RaftReplica::on_unreachable(NodeId peer) {
+  if (!is_stopped()) raft_->report_unreachable(peer);
+}
+
+void RaftReplica::transfer_leader(NodeId to) {
+  if (!is_stopped()) raft_->transfer_leader(to);
+}
+
+void RaftReplica::on_stop() {
+  while (!changes_.empty()) end_change(0, RegistryOutcome::kStopped);
+}
+
+bool RaftReplica::hears_quorum() const {
+  const auto hears = [this](NodeId id) -> std::uint64_t {
+    return id == config_.raft.id || outbox_.is_connected(id) ? 1 : 0;
+  };
+  return raft::committed_index(raft_->tracker().configuration().quorum(), hears) > 0;
+}
+
+// The node has fetched all lost entries: it votes again, also after a restart.
+std::uint32_t RaftReplica::maybe_readmit() {
+  if (!raft_->has_awaited() || !can_take_ready()) return 0;
+  raft_->readmit();
+  claim().readmits = true;
+  channel_.submit();
+  return 1;
+}
+
+// ---- passes ----
+
+std::uint32_t RaftReplica::poll(Nanos now) {
+  std::uint32_t work = take_stored(now);
+  if (is_stopped()) return work;
+  maybe_give_way();
+  work += maybe_readmit();
+  propose_clock();  // before requests, which may fill the log
+  work += propose_requests();
+  work += start_reads(raft::ReadMode::kLease);
+  work += start_reads(raft::ReadMode::kSafe);
+  for (std::uint32_t i = 0; i < kReadysPerPass && may_take_ready() && raft_->has_ready(); ++i) {
+    take_ready();
+    ++work;
+    if (is_stopped()) return work;
+  }
+  work += answer_reads();
+  work += answer_watches();
+  work += close_sessions();
+  work += change_members_on();
+  work += update_readings();
+  work += write_snapshot();
+  work += expire();
+  vitals_.look({.applied = machine_->applied(),
+                .committed_by_leader = raft_->committed_by_leader(),
+                .needs_clock = needs_clock()},
+               now_);
+  return work;
+}
+
+void RaftReplica::propose_clock() {
+  if (raft_->role() != raft::Role::kLeader || clock_term_ != raft_->term() ||
+      now_ - clock_proposed_at_ < config_.clock_interval || !needs_clock()) {
+    return;
+  }
+  const auto bytes = clock_entry(clock_base_ + (now_ - clock_since_), clock_term_);
+  const raft::Entry entry{.data = bytes.data(),
+                          .size_bytes = static_cast<std::uint32_t>(bytes.size())};
+  const bool is_taken = raft_->propose({&entry, 1}) == raft::StepResult::kOk;
+  if (is_taken || durable::planted(durable::Bug::kClockWaitsForWriters)) clock_proposed_at_ = now_;
+}
+
+Nanos RaftReplica::next_deadline() const {
+  if (is_stopped()) return kNever;
+  const Nanos deadline = std::min(raft_->next_deadline(), own_deadline(!changes_.empty()));
+  const bool gathers = jobs_ >= kJobs / 2 && can_take_ready() && raft_->has_ready();
+  return gathers ? std::min(deadline, next_ready_at()) : deadline;
+}
+
+// ---- what it knows ----
+
+ConsensusCounts RaftReplica::counts() const {
+  const raft::Status raft = raft_->status();
+  const bool is_member = raft.tracker->contains(raft.id);
+  ConsensusCounts counts = shared_counts(is_member);
+  counts.is_leader = raft.soft_state.role == raft::Role::kLeader;
+  counts.is_voter = raft.tracker->configuration().all_voters().contains(raft.id);
+  counts.term = raft.hard_state.term.value;
+  counts.first_index = raft.first.value;
+  counts.last_index = raft.last.value;
+  counts.stable_index = raft.stable.value;
+  counts.commit_index = raft.hard_state.commit.value;
+  const Index lacks = is_member ? raft_->committed_by_leader() : Index{};
+  counts.entries_behind = lacks.value - std::min(lacks, machine_->applied()).value;
+  counts.arriving_bytes = is_arriving() ? arrival_.bytes : 0;
+  counts.arriving_bytes_total = is_arriving() ? arrival_.size_bytes : 0;
+  counts.change_waits_for = change_waits_for();
+  return counts;
+}
+
+void RaftReplica::fill_in(host::ConsensusReport& report) const {
+  const raft::Tracker& tracker = raft_->tracker();
+  const raft::Configuration& configuration = tracker.configuration();
+  report.role = static_cast<std::uint8_t>(raft_->role());
+  report.is_joint = configuration.joint() ? 1 : 0;
+  report.zone_rule_degraded = raft_->status().zone_rule_degraded ? 1 : 0;
+  report.voters = configuration.all_voters().bits();
+  report.learners = configuration.learners.bits();
+  for (const NodeId id : tracker.members()) {
+    const raft::Progress& progress = tracker.progress(id);
+    host::ConsensusReport::Member& member = report.members[id.value - 1];
+    member.match = progress.match.value;
+    member.next = progress.next.value;
+    member.state = static_cast<std::uint8_t>(progress.state);
+    member.is_active = progress.recent_active ? 1 : 0;
+  }
+}
+
+}  // namespace ringroad::consensus

@@ -1,0 +1,168 @@
+// The replica (replica.h) around a Raft.
+//
+// Files: raft_replica.cc (start, inputs, time), raft_ready.cc (the batch), raft_snapshots.cc,
+// raft_members.cc (members, and who should lead).
+#pragma once
+
+#include "consensus/core/codec.h"
+#include "consensus/core/raft.h"
+#include "consensus/replica/replica.h"
+
+namespace ringroad::consensus {
+
+class RaftReplica final : public Replica {
+ public:
+  // Starts from a formatted, recovered folder. An error says why this node cannot take part.
+  // `channel` has no open job; a LogService with the log of the same recovery serves it. All
+  // arguments but the config outlive the replica.
+  static absl::StatusOr<std::unique_ptr<RaftReplica>> start(
+      const ReplicaConfig& config, durable::FileSystem& files, const durable::Recovered& recovered,
+      durable::LogChannel& channel, Outbox& outbox, RequestSink& requests, Prng prng, Nanos now);
+  // For a folder of either mode that start() or the log refused: the replica behaves as after a
+  // failed write. Its channel needs no LogService.
+  static std::unique_ptr<RaftReplica> stopped(const ReplicaConfig& config,
+                                              durable::LogChannel& channel, Outbox& outbox,
+                                              RequestSink& requests, Prng prng, Nanos now,
+                                              std::string why);
+  ~RaftReplica() override;
+
+  void tick(Nanos now) override;
+  void on_message(NodeId from, std::span<const std::byte> bytes) override;
+  void on_unreachable(NodeId peer) override;
+  bool change_members(const MemberChange& change, std::uint64_t client, Nanos deadline) override;
+  std::uint32_t poll(Nanos now) override;
+  Nanos next_deadline() const override;
+  ConsensusCounts counts() const override;
+  void fill_in(host::ConsensusReport& report) const override;
+  NodeId leader() const override { return raft_->leader(); }
+
+  void transfer_leader(NodeId to);
+  void set_zone_loss(raft::ZoneLossPolicy policy) { raft_->set_zone_loss(policy); }
+  const raft::Raft& raft() const { return *raft_; }
+  // Holds the payloads of sent entries.
+  raft::PayloadArena& payloads() { return raft_->arena(); }
+  // Tests only: direct access to the core, to inject unexpected calls.
+  raft::Raft& raft_to_bother() { return *raft_; }
+
+ private:
+  // What follows when a job is done.
+  struct Sequel {
+    std::vector<raft::Message> responses;
+    std::vector<const std::byte*> payloads;  // in the arena, referenced
+    std::unique_ptr<machine::State> state;   // from a received snapshot
+    raft::Snapshot installed;
+    std::optional<raft::Message> chunk;  // to send, with the job's bytes
+  };
+
+  // A change of members that an operator waits for.
+  struct WaitingChange {
+    MemberChange change;
+    std::uint64_t client = 0;
+    Nanos asked_at, deadline;
+    Nanos next_look_at;
+    std::optional<std::uint64_t> read;  // the leader is asked how far to apply before a look
+    std::optional<Index> look_at;       // so far
+    bool was_proposed = false;          // at least once, so it may take effect
+    std::optional<Nanos> loses_quorum_since;
+    // An entry that was appended after the request came, and the members that have it.
+    raft::EntryId probe;
+    raft::NodeSet storers;
+  };
+
+  using Replica::Replica;
+
+  // raft_replica.cc
+  void step(const raft::Message& message);
+  bool is_refused(const raft::Message& message) const;
+  std::uint32_t maybe_readmit();
+  void on_stop() override;
+  // A follower passes proposals on.
+  bool may_propose() const override {
+    return leader_ == config_.raft.id || (leader_ != kNoNode && outbox_.has_room(leader_));
+  }
+  raft::StepResult propose(std::span<const raft::Entry> entries) override {
+    return raft_->propose(entries);
+  }
+  bool ask_read(std::uint64_t context, raft::ReadMode mode) override {
+    return raft_->read_index(context, mode) == raft::StepResult::kOk;
+  }
+  bool hears_quorum() const override;
+  void propose_clock();
+
+  // raft_members.cc
+  void maybe_give_way();
+  bool shows(const MemberChange& change) const;
+  bool keeps_quorum(WaitingChange& first);
+  raft::NodeSet voters_after(const MemberChange& change) const;
+  bool answers(NodeId id) const;
+  std::uint32_t change_members_on();
+  std::uint32_t make_change(WaitingChange& first);
+  void on_members_changed();
+  void on_change_read(const raft::ReadState& read);
+  RegistryOutcome why_not_changed(std::size_t place) const;
+  void end_change(std::size_t place, RegistryOutcome outcome);
+  Nanos change_waits_for() const;
+
+  // raft_ready.cc
+  bool may_take_ready() const;
+  Nanos next_ready_at() const { return ready_taken_at_ + config_.raft.heartbeat_interval / 2; }
+  void take_ready();
+  void store(const raft::Ready& ready);
+  void on_stored(std::size_t place, const durable::LogJob& job) override;
+  void release(std::size_t place) override;
+  void apply(std::span<const raft::Entry> entries);
+  void apply_conf_change(const raft::Entry& entry);
+  void send(const raft::Message& message);
+
+  // raft_snapshots.cc
+  void read_chunk(const raft::Message& message);
+  void finish_chunk(raft::Message message, const std::byte* bytes, bool is_read);
+  bool take_arrival(const raft::Message& message);
+  void take_chunks(const raft::Ready& ready, durable::LogJob& job, Sequel& sequel);
+  std::uint32_t write_snapshot();
+  void finish_snapshot(const raft::Snapshot& snapshot);
+  Index needed_by_followers() const;
+  bool wants_snapshot() const;
+  bool is_arriving() const;
+  bool is_log_full() const override {
+    return given_up_ > 0 && raft_->log().bytes() >= config_.log_bytes_max;
+  }
+
+  std::unique_ptr<raft::Raft> raft_;
+  raft::ConfState conf_;
+  std::optional<durable::AppliedConfiguration> conf_to_store_;
+  std::optional<raft::HardState> hard_state_to_store_;
+  std::vector<raft::Entry> decoded_;
+  std::vector<raft::Entry> committing_;
+  Term leader_term_;
+  Nanos gave_way_at_;
+  Nanos give_way_pause_;
+  std::deque<WaitingChange> changes_;
+  std::optional<Nanos> change_pending_since_;  // leader: one is proposed, or has to be ended
+  Nanos ready_taken_at_;
+  std::array<Sequel, kJobs> sequels_;
+
+  bool is_damaged_ = false;  // the latest snapshot: another one takes its place at once
+  std::uint64_t bytes_since_snapshot_ = 0;  // applied
+  std::uint64_t bytes_in_snapshot_ = 0;     // bytes_since_snapshot_ when the open one began
+  struct Arrival {
+    raft::EntryId id;
+    std::uint64_t bytes = 0, size_bytes = 0;
+    Nanos latest_at;  // when the latest piece came
+    std::unique_ptr<machine::SnapshotReader> reader;
+    std::unique_ptr<machine::State> state;  // when all of it is here
+  };
+  Arrival arrival_;
+  bool is_installing_ = false;
+
+  // The leader's readings of the clock (machine/machine.h).
+  Term clock_term_;
+  Nanos clock_base_;
+  Nanos clock_since_;
+  Nanos clock_proposed_at_;
+};
+
+// A planted bug for tests, on a state from a snapshot (consensus/log/planted.h).
+void forget_sessions_if_planted(machine::State& state);
+
+}  // namespace ringroad::consensus
