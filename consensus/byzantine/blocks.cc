@@ -88,8 +88,8 @@ void History::add(BlockPtr block) {
 }
 
 BlockPtr History::find(const BlockId& id) const {
-  const auto at = std::ranges::lower_bound(blocks_, id.slot, {},
-                                           [](const BlockPtr& block) { return block->id.slot; });
+  const auto at =
+      std::ranges::lower_bound(blocks_, id, {}, [](const BlockPtr& block) { return block->id; });
   return at != blocks_.end() && (*at)->id == id ? *at : nullptr;
 }
 

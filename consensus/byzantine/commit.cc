@@ -53,6 +53,16 @@ void Simplex::maybe_commit() {
   next_.committed = block;
   ++counts_.blocks_committed;
   history_.add(block);
+  if (block->header.ends_epoch()) {
+    // Another member, or this one after a restart, may have only a descendant's finalization.
+    const auto end = open_.lower_bound({ledger_.tip.slot});
+    for (auto at = open_.lower_bound({after(block->id.slot)}); at != end; ++at) {
+      Block& later = *at->second;
+      if (!later.batches.empty() || (later.kept_in == 0 && !later.is_notarized)) continue;
+      keep(later, next_.records);
+      history_.add(at->second);
+    }
+  }
   on_ledger(epoch, round);
 }
 

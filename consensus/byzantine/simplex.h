@@ -101,6 +101,7 @@ class Simplex {
   // When there is a Ready without another input.
   Nanos next_deadline() const { return has_news_ ? now_ : wake_at_; }
   // An item that came over the link of `from`. Only progress relies on that, never safety.
+  // But votes from this node itself count unchecked: its id is only for its own `responses`.
   void step(NodeId from, Bytes item);
   void on_checked(bool is_good);
   bool has_ready() const { return now_ >= next_deadline(); }

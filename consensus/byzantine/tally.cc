@@ -22,14 +22,12 @@ Tally::Ballot& Tally::hold(const Signed& vote, NodeId sender, std::size_t share)
   return ballot;
 }
 
+// The vote that came first goes, whatever its slot. If the lowest slot went, the votes of a late
+// certificate would displace each other.
 void Tally::make_room(NodeId sender, std::size_t share) {
-  std::size_t count = 0;
-  auto oldest = ballots_.end();
-  for (auto at = ballots_.begin(); at != ballots_.end(); ++at) {
-    if (!at->senders.contains(sender)) continue;
-    if (++count == 1 || at->vote.statement.last() < oldest->vote.statement.last()) oldest = at;
-  }
-  if (count < share) return;
+  const auto is_its = [sender](const Ballot& ballot) { return ballot.senders.contains(sender); };
+  if (static_cast<std::size_t>(std::ranges::count_if(ballots_, is_its)) < share) return;
+  const auto oldest = std::ranges::find_if(ballots_, is_its);
   oldest->senders.erase(sender);
   if (oldest->senders.empty()) ballots_.erase(oldest);
 }

@@ -53,11 +53,17 @@ bool Simplex::is_of_use(const Signed& vote) const {
   return has_form && statement.last() > finalized().slot;
 }
 
+// A liar may repeat the votes of others, and keep its own line full. So the signer's line is first.
 void Simplex::check_ballot(Tally::Ballot& ballot) {
-  if (ballot.state != State::kHeld) return;
-  const bool is_taken = checks_.add(
-      {.sender = *ballot.senders.begin(), .epoch = ledger_.epoch(), .signatures = {ballot.vote}});
-  if (is_taken) ballot.state = State::kChecking;
+  const NodeSet signer = ballot.senders & NodeSet{ballot.vote.signer};
+  for (const NodeSet senders : {signer, ballot.senders - signer}) {
+    for (const NodeId id : senders) {
+      if (ballot.state != State::kHeld) return;
+      if (checks_.add({.sender = id, .epoch = ledger_.epoch(), .signatures = {ballot.vote}})) {
+        ballot.state = State::kChecking;
+      }
+    }
+  }
 }
 
 // Checks as many held votes as a quorum lacks, once there are enough of them.
