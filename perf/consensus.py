@@ -9,14 +9,17 @@ import re
 import socket
 import subprocess
 import tempfile
+import typing
 
 import measure
 import node_pair
 import others
 
-from local_cluster.programs import DATAPLANE, FABRIC, GENERATOR, LOG_TOOL
+from local_cluster import programs
+from local_cluster.programs import CLI, DATAPLANE, FABRIC, GENERATOR, LIAR, LOG_TOOL
 
 NODES = (1, 2, 3)
+MEMBERS = (1, 2, 3, 4)  # in the Byzantine mode
 ETCD_LOADS = ("m", "l", "xl")  # 1,000, 8,000 and 15,000 writes a second offered
 CHECK_SECONDS = 60             # of one check by etcdctl, with its connection
 # DEPTH fills the batch of each flush. DEPTH_PROMPT allows 180,000 writes a second within 2.1 ms:
@@ -84,6 +87,24 @@ def cluster(context):
         result = generate(context, "--node", configs[0])
     context.notes["consensus.cluster.256B"] = describe(result, DEPTH)
     return measure.pick(result, "msgs_per_s")
+
+
+def byzantine(figure: str, lies: bool = False) -> typing.Callable[[measure.Context], float]:
+    """Writes a second of four dataplanes in the Byzantine mode, through one of them. If it `lies`,
+    the last one tells all lies that ringroad-liar knows."""
+    def sample(context: measure.Context) -> float:
+        needed = (LOG_TOOL, CLI, FABRIC, DATAPLANE, LIAR)
+        with node_pair.open_cluster(context, *needed) as nodes:
+            logs = nodes.make_byzantine_logs(MEMBERS, MEMBERS)
+            configs = [nodes.config(node, MEMBERS, **logs[node]) for node in MEMBERS]
+            nodes.fabric(len(configs))
+            nodes.dataplanes(configs[:-1])
+            nodes.start_ready("last", programs.node(nodes.build, LIAR if lies else DATAPLANE,
+                                                    configs[-1]))
+            result = generate(context, "--node", configs[0])
+        context.notes[figure] = describe(result, DEPTH)
+        return measure.pick(result, "msgs_per_s")
+    return sample
 
 
 def parse_check(text):

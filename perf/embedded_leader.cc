@@ -42,10 +42,12 @@ void await(Condition condition, const std::string& what, Nanos patience = second
 
 class Bench {
  public:
-  Bench(const gen::ConsensusLoad& load, const std::string& folder) : role_(load) {
+  Bench(const gen::ConsensusLoad& load, ConsensusMode mode, const std::string& folder)
+      : role_(load) {
     consensus::EmbeddedOptions options;
     options.nodes = load.nodes.size();
     options.directory = folder;
+    options.config.consensus.mode = mode;
     options.program = &role_;
     options.seed = load.seed;
     auto cluster = consensus::EmbeddedCluster::create(options);
@@ -56,7 +58,8 @@ class Bench {
 
   Nanos fail_over() {
     await([&] { return is_whole(); }, "that all nodes are there and caught up");
-    const NodeId leader = cluster_->leader();
+    NodeId leader;  // in the Byzantine mode there is none between two turns
+    await([&] { return (leader = cluster_->leader()) != kNoNode; }, "a leader");
     const Nanos at = watch();
     cluster_->kill(leader);
     cluster_->loop().call([&] { role_.on_node_gone(leader); });
@@ -127,7 +130,7 @@ class Bench {
     const ConsensusCounts there = cluster_->counts(leader);
     for (std::size_t i = 1; i <= cluster_->size(); ++i) {
       const ConsensusCounts here = cluster_->counts(NodeId{static_cast<std::uint16_t>(i)});
-      if (here.leader != leader) return false;
+      if (here.leader != leader || here.behind_for > Nanos{}) return false;
       if (here.applied_index + 1'000 < there.applied_index) return false;
     }
     return true;
@@ -137,19 +140,20 @@ class Bench {
   std::unique_ptr<consensus::EmbeddedCluster> cluster_;
 };
 
-int run(bool is_failover, std::uint32_t times, std::uint16_t nodes, const std::string& folder,
-        std::uint64_t seed) {
+int run(bool is_failover, ConsensusMode mode, std::uint32_t times, std::uint16_t nodes,
+        const std::string& folder, std::uint64_t seed) {
   gen::ConsensusLoad load;
   for (std::uint16_t i = 1; i <= nodes; ++i) load.nodes.emplace_back(i);
   load.clients = is_failover ? 8 : 4;
   load.depth = is_failover ? 256 : 32;
   load.rate_per_s = is_failover ? 2'000 : 0;
-  load.duration = seconds(3'600);  // until it is told to stop
+  load.duration = seconds(3'600);                    // until it is told to stop
+  load.spreads = mode == ConsensusMode::kByzantine;  // its leaders take turns
   load.clock = monotonic_now;
   load.seed = seed;
   std::vector<double> took;
   try {
-    Bench bench(load, folder);
+    Bench bench(load, mode, folder);
     if (!is_failover) bench.warm_up();
     for (std::uint32_t i = 0; i < times; ++i) {
       const Nanos gap = is_failover ? bench.fail_over() : bench.hand_over();
@@ -177,6 +181,8 @@ int main(int argc, char** argv) {
   app.require_subcommand(1);
   auto* failover = app.add_subcommand("failover", "kill the leader");
   auto* transfer = app.add_subcommand("transfer", "hand leadership over");
+  bool is_byzantine = false;
+  failover->add_flag("--byzantine", is_byzantine, "in that mode; it takes --nodes 4 or more");
   for (CLI::App* command : {failover, transfer}) {
     command->add_option("--times", times, "how often (default: 200 kills, 100 transfers)");
     command->add_option("--nodes", nodes, "of the cluster")
@@ -191,7 +197,9 @@ int main(int argc, char** argv) {
   if (!start_eal(argv[0], {"--no-huge", "-m", memory})) return 1;
   const TemporaryFolder own(folder);
   if (own.path().empty()) return perf::fail("no folder can be made in " + folder);
-  const int code = run(failover->parsed(), times, nodes, own.path(), seed);
+  const int code =
+      run(failover->parsed(), is_byzantine ? ConsensusMode::kByzantine : ConsensusMode::kRaft,
+          times, nodes, own.path(), seed);
   rte_eal_cleanup();
   return code;
 }

@@ -221,6 +221,9 @@ def raft_step(name, nodes):
     return sample
 
 
+FOUR = "four dataplanes and the fabric on two CPUs; each write flushed by each node"
+
+
 def leader(*options):
     return lambda context: measure.pick(
         measure.run(context, "embedded_leader", *options, timeout=600), "p99_ns")
@@ -363,6 +366,23 @@ FIGURES = [
         baseline_name="the longest election timeout, 300 ms", medium=EMBEDDED,
         limit="an election timeout of 150 to 300 ms", to_reach=0.75,
         note="p99 of 200 leaders killed: until the first commit of what was asked after"),
+    Figure(
+        name="byzantine.cluster.256B", unit="ops/s",
+        ours=consensus.byzantine("byzantine.cluster.256B"), baseline=consensus.cluster,
+        baseline_name="consensus.cluster.256B", medium=FOUR,
+        limit="two CPUs for all of them, and for their signatures", to_reach=0.33),
+    Figure(
+        name="byzantine.liar", unit="ops/s", ours=consensus.byzantine("byzantine.liar", lies=True),
+        baseline=consensus.byzantine("byzantine.cluster.256B"),
+        baseline_name="byzantine.cluster.256B", medium=FOUR, limit="all honest: {baseline}",
+        to_reach=0.5, note="one member of four is ringroad-liar"),
+    Figure(
+        name="byzantine.failover", unit="ns", higher_is_better=False, rounds_max=1,
+        ours=leader("failover", "--byzantine", "--nodes", 4, "--times", 100),
+        baseline=lambda context: ELECTION_TIMEOUT_MAX_NS, baseline_name="two timeouts, 300 ms",
+        medium="four nodes in one process, joined by rings; each write flushed by each node",
+        limit="a timeout of 150 ms", to_reach=1,
+        note="p99 of 100 leaders killed: until the first commit of what was asked after"),
     Figure(
         name="transfer", unit="ns", higher_is_better=False, rounds_max=3,
         ours=leader("transfer", "--times", 100), baseline=lambda context: TRANSFER_NS,

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "consensus/replica/byzantine_folder.h"
 #include "dataplane/base/check.h"
 
 namespace ringroad::consensus {
@@ -26,6 +27,24 @@ void ReplicaCluster::Node::send(const raft::Message& message) {
   cluster->flights_.push_back(std::move(flight));
 }
 
+bool ReplicaCluster::Node::send_bytes(NodeId to, std::span<const std::byte> message) {
+  Flight flight{cluster->now_ + kFlightTime, id, to, {message.begin(), message.end()}};
+  if (cluster->tamper_) cluster->tamper_(id, to, flight.bytes);
+  cluster->flights_.push_back(std::move(flight));
+  return true;
+}
+
+void ReplicaCluster::Node::submit(std::span<const byzantine::Check> checks) {
+  for (const byzantine::Check& check : checks) results.push_back(sim::holds(check));
+}
+
+std::optional<bool> ReplicaCluster::Node::poll() {
+  if (results.empty()) return std::nullopt;
+  const bool is_good = results.front();
+  results.pop_front();
+  return is_good;
+}
+
 bool ReplicaCluster::Node::is_connected(NodeId peer) const {
   return !cluster->is_cut(id, peer) && cluster->nodes_.contains(peer.value) &&
          cluster->runs(peer.value);
@@ -44,14 +63,36 @@ ReplicaCluster::ReplicaCluster(std::uint16_t nodes, const ReplicaConfig& config,
   raft::ConfState members;
   for (std::uint16_t i = 1; i <= nodes; ++i) members.voters.insert(NodeId{i});
   for (std::uint16_t i = 1; i <= nodes; ++i) {
-    auto node = std::make_unique<Node>();
-    node->cluster = this;
-    node->id = NodeId{i};
-    node->files = std::make_unique<durable::MemoryFileSystem>();
-    RR_CHECK(durable::format(*node->files, kLogConfig, {kCluster, node->id, 1}, members).ok());
-    nodes_[i] = std::move(node);
+    const Node& node = add_node(i);
+    RR_CHECK(durable::format(*node.files, kLogConfig, {kCluster, node.id, 1}, members).ok());
   }
   for (std::uint16_t i = 1; i <= nodes; ++i) start(i);
+}
+
+ReplicaCluster::ReplicaCluster(const Byzantine& mode, const ReplicaConfig& config,
+                               std::uint64_t seed)
+    : config_(config), prng_(seed) {
+  byzantine::Founding founding{
+      .cluster = kCluster, .checkpoint_bytes = mode.checkpoint_bytes, .members = {}};
+  for (std::uint16_t i = 1; i <= mode.nodes; ++i) {
+    const Node& node = add_node(i);
+    if (i > mode.voters) continue;
+    founding.members.apply({node.id, byzantine::Change::To::kVoter, node.signer->key()});
+  }
+  for (const auto& [id, node] : nodes_) {
+    RR_CHECK(format_byzantine(*node->files, kLogConfig, node->id, {founding, ""}).ok());
+  }
+  founding_ = founding;
+  for (std::uint16_t i = 1; i <= mode.nodes; ++i) start(i);
+}
+
+ReplicaCluster::Node& ReplicaCluster::add_node(std::uint16_t id) {
+  Node& node = *(nodes_[id] = std::make_unique<Node>());
+  node.cluster = this;
+  node.id = NodeId{id};
+  node.files = std::make_unique<durable::MemoryFileSystem>();
+  node.signer = std::make_unique<sim::FakeSigner>(node.id);
+  return node;
 }
 
 ReplicaCluster::~ReplicaCluster() = default;
@@ -69,8 +110,14 @@ bool ReplicaCluster::try_start(std::uint16_t id) {
   node.service = std::make_unique<durable::LogService>(*node.log, *node.files, *node.channel);
   ReplicaConfig config = config_;
   config.raft.id = node.id;
-  auto replica = Replica::start(config, *node.files, *recovered, *node.channel, node, node,
-                                prng_.fork(), now_);
+  absl::StatusOr<std::unique_ptr<Replica>> replica;
+  if (founding_) {
+    replica = ByzantineReplica::start(config, {*founding_, *node.signer, node}, *node.files,
+                                      *recovered, *node.channel, node, node, prng_.fork(), now_);
+  } else {
+    replica = RaftReplica::start(config, *node.files, *recovered, *node.channel, node, node,
+                                 prng_.fork(), now_);
+  }
   if (!replica.ok()) {
     kill(id);
     return false;
@@ -82,6 +129,7 @@ bool ReplicaCluster::try_start(std::uint16_t id) {
 void ReplicaCluster::kill(std::uint16_t id) {
   Node& node = *nodes_.at(id);
   node.replica.reset();
+  node.results.clear();
   node.service.reset();
   node.channel.reset();
   node.log.reset();
@@ -107,7 +155,7 @@ void ReplicaCluster::step() {
     const Flight flight = std::move(flights_.front());
     flights_.pop_front();
     if (!is_cut(flight.from, flight.to) && runs(flight.to.value)) {
-      replica(flight.to.value).on_message(flight.from, flight.bytes);
+      any(flight.to.value).on_message(flight.from, flight.bytes);
     }
   }
   for (const auto& [id, node] : nodes_) {
@@ -145,7 +193,7 @@ std::uint16_t ReplicaCluster::leader() {
         Term highest;
         for (const auto& [id, node] : nodes_) {
           if (node->replica == nullptr || node->replica->is_stopped()) continue;
-          const raft::Raft& raft = node->replica->raft();
+          const raft::Raft& raft = replica(id).raft();
           if (raft.role() == raft::Role::kLeader && raft.term() > highest) {
             leader = id;
             highest = raft.term();
@@ -170,15 +218,21 @@ std::uint64_t ReplicaCluster::ask(std::uint16_t node, const machine::Request& re
                                   Nanos patience, Consistency consistency, bool waits) {
   const std::uint64_t number = ++asked_;
   const auto bytes = machine::encoded(request);
-  const bool is_taken = replica(node).submit({.client = number,
-                                              .bytes = bytes,
-                                              .consistency = consistency,
-                                              .waits = waits,
-                                              .deadline = now_ + patience,
-                                              .program = program_,
-                                              .share = share_},
-                                             now_);
+  const bool is_taken = any(node).submit({.client = number,
+                                          .bytes = bytes,
+                                          .consistency = consistency,
+                                          .waits = waits,
+                                          .deadline = now_ + patience,
+                                          .program = program_,
+                                          .share = share_},
+                                         now_);
   EXPECT_TRUE(is_taken);
+  return number;
+}
+
+std::uint64_t ReplicaCluster::ask(std::uint16_t node, const MemberChange& change) {
+  const std::uint64_t number = ++asked_;
+  EXPECT_TRUE(any(node).change_members(change, number, now_ + seconds(5)));
   return number;
 }
 

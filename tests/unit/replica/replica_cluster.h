@@ -11,7 +11,9 @@
 #include <vector>
 
 #include "consensus/log/log_service.h"
-#include "consensus/replica/replica.h"
+#include "consensus/replica/byzantine_replica.h"
+#include "consensus/replica/raft_replica.h"
+#include "tests/sim/byzantine/fake_signer.h"
 #include "tests/unit/log/memory_file_system.h"
 #include "tests/unit/machine/driven.h"
 
@@ -36,6 +38,13 @@ class ReplicaCluster {
  public:
   explicit ReplicaCluster(std::uint16_t nodes, const ReplicaConfig& config = {},
                           std::uint64_t seed = 1);
+  // In the Byzantine mode. The first `voters` nodes are its founders.
+  struct Byzantine {
+    std::uint16_t nodes = 4, voters = 4;
+    std::uint64_t checkpoint_bytes = 16 << 20;
+  };
+  explicit ReplicaCluster(const Byzantine& mode, const ReplicaConfig& config = {},
+                          std::uint64_t seed = 1);
   ~ReplicaCluster();
   ReplicaCluster(const ReplicaCluster&) = delete;
   ReplicaCluster& operator=(const ReplicaCluster&) = delete;
@@ -49,7 +58,12 @@ class ReplicaCluster {
   // As kill -9: what was not yet flushed, but written, is still there.
   void kill(std::uint16_t node);
   bool runs(std::uint16_t node) const { return nodes_.at(node)->replica != nullptr; }
-  Replica& replica(std::uint16_t node) { return *nodes_.at(node)->replica; }
+  // The first two are of that mode.
+  RaftReplica& replica(std::uint16_t node) { return dynamic_cast<RaftReplica&>(any(node)); }
+  ByzantineReplica& member(std::uint16_t node) {
+    return dynamic_cast<ByzantineReplica&>(any(node));
+  }
+  Replica& any(std::uint16_t node) { return *nodes_.at(node)->replica; }
   durable::MemoryFileSystem& files(std::uint16_t node) { return *nodes_.at(node)->files; }
   // The node must not run.
   void replace_files(std::uint16_t node, const durable::Image& image) {
@@ -62,6 +76,9 @@ class ReplicaCluster {
   void cut(std::uint16_t a, std::uint16_t b);
   void isolate(std::uint16_t node);
   void heal() { cut_.clear(); }
+  // Sees each message of the Byzantine mode, and may change it.
+  using Tamper = std::function<void(NodeId from, NodeId to, std::vector<std::byte>& message)>;
+  void tamper(Tamper with) { tamper_ = std::move(with); }
 
   void run_for(Nanos duration);
   // Fails the test, and returns false, when that does not come to be within `limit`.
@@ -81,6 +98,8 @@ class ReplicaCluster {
   std::uint64_t ask(std::uint16_t node, const machine::Request& request,
                     Nanos patience = seconds(5),
                     Consistency consistency = Consistency::kLinearizable, bool waits = false);
+  // A change of members is asked for likewise.
+  std::uint64_t ask(std::uint16_t node, const MemberChange& change);
   const Told* answer(std::uint64_t number) const;
   // Waits for the answer, and fails the test when none comes within `limit`.
   Told await(std::uint64_t number, Nanos limit = seconds(10));
@@ -93,8 +112,11 @@ class ReplicaCluster {
   Nanos now() const { return now_; }
 
  private:
-  struct Node final : Outbox, RequestSink {
+  struct Node final : Outbox, RequestSink, Checker {
     void send(const raft::Message& message) override;
+    bool send_bytes(NodeId to, std::span<const std::byte> message) override;
+    void submit(std::span<const byzantine::Check> checks) override;
+    std::optional<bool> poll() override;
     bool is_connected(NodeId peer) const override;
     void on_answer(std::uint64_t client, RegistryOutcome outcome, const machine::Answer& answer,
                    std::span<const std::byte> bytes) override;
@@ -105,6 +127,8 @@ class ReplicaCluster {
     std::unique_ptr<durable::LogWriter> log;
     std::unique_ptr<durable::LogChannel> channel;
     std::unique_ptr<durable::LogService> service;
+    std::unique_ptr<sim::FakeSigner> signer;
+    std::deque<bool> results;
     std::unique_ptr<Replica> replica;
     bool is_stalled = false;
   };
@@ -114,10 +138,13 @@ class ReplicaCluster {
     std::vector<std::byte> bytes;
   };
 
+  Node& add_node(std::uint16_t id);
   bool is_cut(NodeId a, NodeId b) const;
   void step();
 
   ReplicaConfig config_;
+  std::optional<byzantine::Founding> founding_;
+  Tamper tamper_;
   Prng prng_;
   Nanos now_ = seconds(1);
   std::map<std::uint16_t, std::unique_ptr<Node>> nodes_;

@@ -1,5 +1,5 @@
 // The promises of replicas to their clients, tested on whole clusters.
-#include "consensus/replica/replica.h"
+#include "consensus/replica/raft_replica.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,0 +1,299 @@
+// The replica in the Byzantine mode: its promises to programs, its log, snapshots and members.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "consensus/log/segment_pool.h"
+#include "tests/unit/replica/replica_cluster.h"
+
+namespace ringroad::consensus {
+namespace {
+
+using Mode = ReplicaCluster::Byzantine;
+constexpr Mode kOftenCheckpoints{.checkpoint_bytes = 8 * 1024};
+
+// Keeps no blocks for others but those behind its snapshots.
+ReplicaConfig short_history() {
+  ReplicaConfig config;
+  config.held_bytes_max = 0;
+  config.message_bytes_max = 8 * 1024;
+  config.batch_bytes_max = 4 * 1024;
+  return config;
+}
+
+void put_many(ReplicaCluster& cluster, std::uint16_t node, int first, int count) {
+  for (int i = first; i < first + count; ++i) {
+    const std::string key = absl::StrCat("key-", i % 50),
+                      value = absl::StrCat(i, std::string(200, 'v'));
+    ASSERT_EQ(cluster.told(node, machine::put(key, value)).outcome, RegistryOutcome::kDone) << i;
+  }
+}
+
+bool are_alike(ReplicaCluster& cluster, const std::vector<std::uint16_t>& nodes) {
+  const auto has_state_of_first = [&](std::uint16_t node) {
+    const ByzantineReplica &one = cluster.member(node), &first = cluster.member(nodes.front());
+    return one.machine().applied() == first.machine().applied() &&
+           one.core().ledger() == first.core().ledger() &&
+           hash_of(one.machine().state()) == hash_of(first.machine().state());
+  };
+  return cluster.run_until([&] { return std::ranges::all_of(nodes, has_state_of_first); },
+                           "all to have the same", seconds(60));
+}
+
+// Calls `change` with each item of the message, in place.
+template <typename F>
+void for_each_item(std::vector<std::byte>& message, F change) {
+  byzantine::Bytes row = byzantine::Bytes(message).subspan(byzantine::kMessageFront.size());
+  while (const auto item = byzantine::take_sized(row)) {
+    change(std::span(message).subspan(item->data() - message.data(), item->size()));
+  }
+}
+
+// A message with a first batch of that node, as its own key signs it.
+std::vector<std::byte> batch_of(ReplicaCluster& cluster, NodeId origin, const Envelope& envelope,
+                                const machine::Request& request) {
+  std::vector<std::byte> command(kEnvelopeBytes), commands;
+  write_envelope(envelope, std::span(command).first<kEnvelopeBytes>());
+  std::ranges::copy(machine::encoded(request), std::back_inserter(command));
+  byzantine::append_sized(commands, command);
+  byzantine::BatchBody body{
+      .origin = origin, .number = {1, 1}, .elapsed = {}, .commands = commands};
+  sim::FakeSigner signer(origin);
+  body.signature =
+      signer.sign(text_of(cluster.member(1).core().cluster(),
+                          byzantine::Batch::of(encode(body), signer)->statement(), origin));
+  std::vector<std::byte> message(byzantine::kMessageFront.begin(), byzantine::kMessageFront.end());
+  byzantine::append_sized(message, bytes_of(body));
+  return message;
+}
+
+TEST(ByzantineReplica, WhatOneMemberWritesAllRead) {
+  ReplicaCluster cluster(Mode{});
+  EXPECT_EQ(cluster.value_of(3, "color"), "-");
+  EXPECT_EQ(cluster.told(1, machine::put("color", "blue")).outcome, RegistryOutcome::kDone);
+  for (std::uint16_t node = 1; node <= 4; ++node)
+    EXPECT_EQ(cluster.value_of(node, "color"), "blue");
+  EXPECT_EQ(cluster.value_of(2, "color", Consistency::kLease), "blue");
+}
+
+TEST(ByzantineReplica, ADeadLeaderCostsLessThanTwoTimeoutsAndOnlyOnce) {
+  ReplicaCluster cluster(Mode{});
+  put_many(cluster, 2, 0, 1);
+  ASSERT_EQ(cluster.any(2).leader(), NodeId{1});
+  cluster.kill(1);
+  const Nanos killed = cluster.now();
+  put_many(cluster, 2, 0, 1);
+  EXPECT_LT(cluster.now() - killed, milliseconds(300));
+  put_many(cluster, 2, 0, 1'000);
+  EXPECT_EQ(cluster.any(2).counts().byzantine.timeouts, 1U);
+  EXPECT_GT(cluster.any(2).counts().byzantine.windows_skipped, 3U);
+}
+
+TEST(ByzantineReplica, TwoOfFourWriteNothingAndSaySo) {
+  ReplicaCluster cluster(Mode{});
+  cluster.kill(3);
+  cluster.kill(4);
+  cluster.run_for(milliseconds(1));
+  EXPECT_EQ(cluster.told(1, machine::put("a", "b")).outcome, RegistryOutcome::kNoQuorum);
+  EXPECT_EQ(cluster.any(1).counts().leader, kNoNode);
+  cluster.start(3);
+  EXPECT_EQ(cluster.value_of(1, "a"), "-");
+}
+
+TEST(ByzantineReplica, ALeaseEndsAfterItsTimeAndNotBefore) {
+  ReplicaCluster cluster(Mode{});
+  cluster.run_for(seconds(2));
+  const Nanos asked = cluster.now();
+  const machine::LeaseId lease{cluster.told(1, machine::grant(seconds(2))).answer.value};
+  ASSERT_EQ(cluster.told(2, machine::put("lock", "mine", lease)).answer.status,
+            machine::Status::kOk);
+  cluster.kill(4);
+  const auto leases = [&] { return cluster.any(3).machine().state().registry.leases().size(); };
+  ASSERT_EQ(cluster.value_of(3, "lock"), "mine");
+  cluster.run_until([&] { return leases() == 0; }, "its end");
+  EXPECT_GE(cluster.now() - asked, seconds(2));
+  EXPECT_LT(cluster.now() - asked, seconds(3));
+  EXPECT_EQ(cluster.value_of(3, "lock"), "-");
+}
+
+TEST(ByzantineReplica, ALiarsCommandNeitherMovesTheClockNorHaltsTheOthers) {
+  for (const auto& request : {machine::raise_level(99), machine::clock_at(seconds(999), 1)}) {
+    ReplicaCluster cluster(Mode{});
+    cluster.kill(4);
+    for (std::uint16_t node = 1; node <= 3; ++node) {
+      cluster.any(node).on_message(NodeId{4}, batch_of(cluster, NodeId{4}, {}, request));
+    }
+    cluster.run_until([&] { return cluster.member(2).core().ledger().numbers[4].count == 1; },
+                      "it");
+    EXPECT_EQ(cluster.any(2).machine().cluster_time(), Nanos{});
+    put_many(cluster, 2, 0, 1);
+  }
+}
+
+TEST(ByzantineReplica, ALiarsCommandInAnothersEnvelopeAnswersNobody) {
+  ReplicaCluster cluster(Mode{});
+  cluster.kill(4);
+  std::optional<Envelope> seen;
+  cluster.tamper([&](NodeId from, NodeId, std::vector<std::byte>& message) {
+    for_each_item(message, [&](std::span<std::byte> item) {
+      auto batch = byzantine::decode<byzantine::BatchBody>(item);
+      if (!batch || from != NodeId{2}) return;
+      seen = read_envelope(byzantine::take_sized(batch->commands).value_or(byzantine::Bytes{}));
+      item.front() = std::byte{};  // it is lost
+    });
+  });
+  const std::uint64_t asked = cluster.ask(2, machine::put("true", "value"));
+  cluster.run_until([&] { return seen.has_value(); }, "the batch");
+  for (std::uint16_t node = 1; node <= 3; ++node) {
+    cluster.any(node).on_message(NodeId{4}, batch_of(cluster, NodeId{4}, seen.value_or(Envelope{}),
+                                                     machine::put("false", "value")));
+  }
+  cluster.run_until([&] { return cluster.any(2).machine().revision().value > 0; }, "the liar's");
+  EXPECT_EQ(cluster.answer(asked), nullptr);
+}
+
+TEST(ByzantineReplica, AMemberThatWasAwayFetchesBlocks) {
+  ReplicaCluster cluster(Mode{});
+  cluster.kill(2);
+  put_many(cluster, 1, 0, 700);
+  cluster.start(2);
+  EXPECT_TRUE(are_alike(cluster, {1, 2, 3, 4}));
+  EXPECT_EQ(cluster.any(2).counts().snapshots_installed, 0U);
+}
+
+TEST(ByzantineReplica, AMemberFarBehindRefusesALiarsSnapshotAndTakesAnothers) {
+  ReplicaCluster cluster(kOftenCheckpoints, short_history());
+  cluster.kill(4);
+  put_many(cluster, 2, 0, 400);
+  cluster.run_for(seconds(1));
+  // The snapshot still reads, with another clock.
+  cluster.tamper([](NodeId from, NodeId, std::vector<std::byte>& message) {
+    for_each_item(message, [from](std::span<std::byte> item) {
+      const auto piece = byzantine::decode<byzantine::Piece>(item);
+      if (!piece || from != NodeId{1} || piece->offset != 0) return;
+      item[item.size() - piece->bytes.size() + 56] ^= std::byte{1};
+    });
+  });
+  cluster.start(4);
+  EXPECT_TRUE(are_alike(cluster, {2, 3, 4}));
+  EXPECT_EQ(cluster.any(4).counts().snapshots_refused, 1U);
+  EXPECT_EQ(cluster.any(4).counts().snapshots_installed, 1U);
+  cluster.kill(4);
+  cluster.start(4);
+  cluster.kill(1);
+  put_many(cluster, 4, 0, 10);
+}
+
+TEST(ByzantineReplica, AMemberWithDamagedRecordsCastsNoVoteAgain) {
+  ReplicaCluster cluster(Mode{});
+  put_many(cluster, 1, 0, 20);
+  cluster.run_for(milliseconds(200));
+  const byzantine::Slot voted = cluster.member(3).core().voted().last();
+  cluster.kill(3);
+  durable::Image image = cluster.files(3).image();
+  image.at(durable::segment_name(1)).at(2'000) ^= std::byte{1};
+  cluster.replace_files(3, image);
+  cluster.start(3);
+  EXPECT_EQ(cluster.member(3).core().voted().lost_until, voted);
+  EXPECT_TRUE(are_alike(cluster, {1, 3}));
+  cluster.kill(4);
+  put_many(cluster, 3, 0, 5);
+}
+
+TEST(ByzantineReplica, MembersChangeOnlyWhenTwoOfFourAsk) {
+  using enum raft::ConfChangeType;
+  ReplicaCluster cluster(Mode{.nodes = 5});
+  const auto outcome = [&](std::uint16_t at, raft::ConfChangeType type, std::uint16_t node) {
+    return cluster.await(cluster.ask(at, {.type = type, .node = NodeId{node}})).outcome;
+  };
+  put_many(cluster, 1, 0, 3);
+  EXPECT_EQ(cluster.told(5, machine::put("a", "b")).outcome, RegistryOutcome::kNotMember);
+  EXPECT_EQ(outcome(1, kAddLearner, 6), RegistryOutcome::kUnknownKey);
+  EXPECT_EQ(outcome(1, kAddLearner, 5), RegistryOutcome::kNeedsOthers);
+  EXPECT_EQ(outcome(3, kRemoveNode, 1), RegistryOutcome::kNeedsOthers);
+  EXPECT_EQ(cluster.member(2).core().ledger().epoch(), 0U);
+  EXPECT_EQ(outcome(2, kAddLearner, 5), RegistryOutcome::kDone);
+  EXPECT_TRUE(are_alike(cluster, {1, 2, 3, 4, 5}));
+  put_many(cluster, 5, 0, 3);
+  EXPECT_EQ(outcome(5, kAddNode, 5), RegistryOutcome::kNotVoter);
+  EXPECT_EQ(outcome(1, kAddNode, 5), RegistryOutcome::kNeedsOthers);
+  EXPECT_EQ(outcome(4, kAddNode, 5), RegistryOutcome::kDone);
+  EXPECT_EQ(outcome(5, kRemoveNode, 1), RegistryOutcome::kNeedsOthers);
+  EXPECT_EQ(outcome(4, kRemoveNode, 1), RegistryOutcome::kDone);
+  cluster.kill(1);
+  cluster.kill(2);
+  put_many(cluster, 3, 0, 3);
+  EXPECT_EQ(cluster.member(3).core().members().voters.count(), 4U);
+}
+
+TEST(ByzantineReplica, ADrainedMemberLeadsOnlyWhileAllAreDrained) {
+  ReplicaCluster cluster(Mode{});
+  cluster.any(1).drain(true);
+  cluster.run_until([&] { return cluster.any(1).leader() == NodeId{2}; }, "the next leader");
+  put_many(cluster, 2, 0, 300);
+  EXPECT_EQ(cluster.any(1).counts().byzantine.blocks_proposed, 0U);
+  for (std::uint16_t node = 2; node <= 4; ++node) cluster.any(node).drain(true);
+  cluster.run_for(seconds(1));
+  const byzantine::Slot slot = cluster.member(1).core().slot();
+  cluster.run_for(seconds(1));
+  EXPECT_EQ(cluster.member(1).core().slot(), slot);
+}
+
+// Writes go on beside power cuts, cut links, lost messages, checkpoints and transfers.
+TEST(ByzantineReplica, NoAnsweredWriteIsLostAndNobodyIsAccused) {
+  std::uint64_t installed = 0;
+  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+    SCOPED_TRACE(seed);
+    Prng prng(seed);
+    ReplicaCluster cluster(kOftenCheckpoints, short_history(), seed);
+    cluster.tamper([&](NodeId, NodeId, std::vector<std::byte>& message) {
+      if (prng.below(300) == 0) message.resize(byzantine::kMessageFront.size());
+    });
+    std::map<std::uint16_t, durable::Image> before;  // each node's files, as it last started
+    const auto any_node = [&] { return static_cast<std::uint16_t>(1 + prng.below(4)); };
+    const auto cut_power = [&](std::uint16_t node) {
+      if (!cluster.runs(node)) return;
+      installed += cluster.any(node).counts().snapshots_installed;
+      cluster.kill(node);
+      const auto& operations = cluster.files(node).operations;
+      before[node] =
+          after_crash(before[node], operations, operations.size(), durable::Unflushed::kSome, prng);
+      cluster.replace_files(node, before[node]);
+    };
+    std::map<std::string, std::uint64_t> asked;
+    for (int round = 0; round < 16; ++round) {
+      cluster.heal();
+      for (std::uint16_t node = 1; node <= 4; ++node) {
+        if (round % 5 == 4) cut_power(node);
+        if (!cluster.runs(node)) cluster.start(node);
+      }
+      const int fault_at = static_cast<int>(prng.below(100));
+      for (int i = 0; i < 200; ++i) {
+        if (i == fault_at) round % 2 == 0 ? cut_power(any_node()) : cluster.isolate(any_node());
+        const std::string key = absl::StrCat(round, "/", i);
+        if (const auto node = any_node(); cluster.runs(node)) {
+          asked[key] = cluster.ask(node, machine::put(key, "x"));
+        }
+        cluster.run_for(microseconds(static_cast<std::int64_t>(prng.below(8'000))));
+      }
+    }
+    cluster.heal();
+    cluster.tamper(nullptr);
+    put_many(cluster, 1, 0, 1);
+    ASSERT_TRUE(are_alike(cluster, {1, 2, 3, 4}));
+    std::size_t answered = 0;
+    for (const auto& [key, number] : asked) {
+      const Told* const told = cluster.answer(number);
+      if (told == nullptr || told->outcome != RegistryOutcome::kDone) continue;
+      ++answered;
+      ASSERT_EQ(cluster.value_of(1, key, Consistency::kStale), "x") << key;
+    }
+    EXPECT_GT(answered, asked.size() / 2);
+    EXPECT_TRUE(cluster.member(1).core().accused().empty());
+  }
+  EXPECT_GT(installed, 0U);
+}
+
+}  // namespace
+}  // namespace ringroad::consensus
