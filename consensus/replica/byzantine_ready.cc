@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/machine/holder.h"
 #include "consensus/replica/byzantine_replica.h"
+#include "dataplane/base/byte_order.h"
 
 namespace ringroad::consensus {
 
@@ -14,10 +16,22 @@ constexpr std::uint64_t kUnwrittenBytesMax = 1 << 20;
 // For a peer whose link takes less than there is. What is dropped comes again by repair.
 constexpr std::uint64_t kQueueBytesMax = 32 << 20;
 
-// Only consensus itself moves the clock, or raises the level.
-bool is_of_a_program(std::span<const std::byte> command) {
-  return command.size() > kEnvelopeBytes + 1 &&
-         !machine::is_internal(static_cast<machine::Kind>(command[kEnvelopeBytes + 1]));
+// Why the machine does not get a command of that node. Only consensus itself moves the clock, or
+// raises the level. And a session is its node's alone: whoever used its next number would have the
+// true request answered as a repeat, with another one's result.
+machine::Status judge(std::span<const std::byte> command, NodeId origin,
+                      const machine::State& state) {
+  constexpr std::size_t kKindAt = kEnvelopeBytes + 1, kSessionAt = kEnvelopeBytes + 8;
+  if (command.size() < kSessionAt + sizeof(machine::ClientId) ||
+      machine::is_internal(static_cast<machine::Kind>(command[kKindAt]))) {
+    return machine::Status::kBadRequest;
+  }
+  const machine::ClientId id{load_le<std::uint64_t>(&command[kSessionAt])};
+  const machine::Session* const session = state.sessions.find(id);
+  const NodeId holder =
+      session == nullptr ? kNoNode : machine::holder_of(session->time_to_live).node;
+  const bool is_its_own = holder == kNoNode || holder == origin;
+  return is_its_own ? machine::Status::kOk : machine::Status::kSessionUnknown;
 }
 
 }  // namespace
@@ -166,14 +180,17 @@ void ByzantineReplica::apply(const byzantine::Block& block, bool has_clock_moved
   const Term term{block.id.slot.value};
   const Index before = machine_->applied();
   for (const byzantine::BatchPtr& batch : block.batches) {
+    const bool is_own = batch->id.origin == config_.raft.id;
     byzantine::Bytes commands = batch->body.commands;
     while (const auto command = byzantine::take_sized(commands)) {
       const Index index = next(machine_->applied());
-      if (is_of_a_program(*command)) {
-        apply_command(index, term, *command, batch->id.origin == config_.raft.id);
-      } else {
-        machine_->pass(index);
+      const machine::Status status = judge(*command, batch->id.origin, machine_->state());
+      if (status == machine::Status::kOk) {
+        apply_command(index, term, *command, is_own);
+        continue;
       }
+      machine_->pass(index);
+      if (is_own) answer_command(*command, {.status = status, .revision = machine_->revision()});
     }
   }
   if (has_clock_moved) {

@@ -17,6 +17,9 @@ using byzantine::Change;
 // Between a message's limit and the batch in it.
 constexpr std::uint32_t kBesideBatchBytes = 64;
 constexpr std::uint32_t kBatchBytesMax = 256 * 1024;
+// A compare-and-swap of two largest values fits, and the log takes it.
+constexpr std::uint32_t kItemBytesMax = 3 << 20;
+static_assert(kItemBytesMax > 2 * machine::kValueBytesMax + kBatchBytesMax);
 // A link that has no room does not say when it has.
 constexpr Nanos kLinkFullPause = microseconds(500);
 // Voters repeat their wishes once a timeout, so after two all are known here.
@@ -113,7 +116,8 @@ void ByzantineReplica::on_message(NodeId from, std::span<const std::byte> bytes)
       on_piece(from, *piece);
     } else if (const auto want = byzantine::decode<byzantine::WantPiece>(*item)) {
       on_want_piece(from, *want);
-    } else if (item->size() + kBesideBatchBytes / 2 <= config_.message_bytes_max) {
+    } else if (item->size() + kBesideBatchBytes / 2 <=
+               std::min(config_.message_bytes_max, kItemBytesMax)) {
       core_->step(from, *item);
     } else {
       ++counts_.refused;  // this node could not pass it on

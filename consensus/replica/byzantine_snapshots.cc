@@ -22,9 +22,9 @@ constexpr std::uint64_t kBytesBetweenMax = 128 << 20;
 constexpr std::size_t kSnapshotsOffered = 4;  // the log may still have older ones open
 constexpr std::uint64_t kPiecesUnderWay = 16;
 constexpr std::uint32_t kPieceBytesMax = 256 * 1024;
-// A source has so many timeouts for each piece, and for all of them a second for each so many
-// bytes. Both double each time that all sources have failed.
-constexpr std::int64_t kTimeoutsPerPiece = 8;
+// A source has so many timeouts to begin, and then has to keep this rate. Both give way by half
+// each time that all sources have failed.
+constexpr std::int64_t kTimeoutsToBegin = 8;
 constexpr std::uint64_t kBytesPerSecondMin = 4 << 20;
 constexpr std::uint32_t kPatienceDoublingsMax = 6;
 
@@ -143,13 +143,20 @@ void ByzantineReplica::fetch_snapshot() {
   core_->hold_commits(arrival_ || is_checkpoint_due_);
   if (!arrival_ || arrival_->content) return;
   Arrival& arrival = *arrival_;
-  if (jobs_ >= kJobsOfABusyDisk) {
-    arrival.latest_at = now_;  // it is this node's disk that is slow
+  const std::uint64_t has = arrival.intake.bytes();
+  if (jobs_ >= kJobsOfABusyDisk) {  // it is this node's disk that is slow
+    arrival.since = arrival.latest_at = now_;
+    arrival.bytes_before = has;
     return;
   }
-  const Nanos patience = timeout * (kTimeoutsPerPiece << failed_rounds_);
-  if (now_ >= arrival.deadline || now_ - arrival.latest_at >= patience) return shun_source();
-  const std::uint64_t has = arrival.intake.bytes();
+  const std::int64_t slack = std::int64_t{1} << failed_rounds_;
+  const Nanos patience = timeout * kTimeoutsToBegin * slack;
+  const auto earned_ms =
+      static_cast<std::int64_t>((has - arrival.bytes_before) * 1'000 / kBytesPerSecondMin);
+  if (now_ - arrival.since >= patience + milliseconds(earned_ms) * slack ||
+      now_ - arrival.latest_at >= patience) {
+    return shun_source();
+  }
   if (now_ - std::max(arrival.latest_at, arrival.asked_again_at) >= timeout) {
     arrival.asked_bytes = has;
     arrival.asked_again_at = now_;
@@ -167,16 +174,13 @@ void ByzantineReplica::begin_arrival(const byzantine::Offer& offer) {
     shunned_ = {};
     failed_rounds_ = std::min(failed_rounds_ + 1, kPatienceDoublingsMax);
   }
-  const Nanos time =
-      config_.raft.election_timeout * kTimeoutsPerPiece +
-      seconds(static_cast<std::int64_t>(offer.checkpoint.extent / kBytesPerSecondMin));
   arrival_.emplace(Arrival{.checkpoint = offer.checkpoint,
                            .source = *(offer.vouchers - shunned_).begin(),
                            .snapshot = cut_log(),
                            .intake = SnapshotIntake(signer_),
+                           .since = now_,
                            .latest_at = now_,
-                           .asked_again_at = now_,
-                           .deadline = now_ + time * (std::int64_t{2} << failed_rounds_)});
+                           .asked_again_at = now_});
 }
 
 void ByzantineReplica::on_piece(NodeId from, const byzantine::Piece& piece) {
@@ -228,7 +232,6 @@ void ByzantineReplica::install() {
   ++counts_.snapshots_installed;
   bytes_since_checkpoint_ = given_up_ = failed_rounds_ = 0;
   committed_at_ = now_;
-  shunned_ = {};
   propose_again();
 }
 

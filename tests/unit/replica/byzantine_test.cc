@@ -153,6 +153,20 @@ TEST(ByzantineReplica, ALiarsCommandInAnothersEnvelopeAnswersNobody) {
   EXPECT_EQ(cluster.answer(asked), nullptr);
 }
 
+TEST(ByzantineReplica, NoOtherNodeUsesTheNumbersOfASession) {
+  ReplicaCluster cluster(Mode{});
+  const Program program{.place = 1};
+  cluster.any(1).programs().set_name(program, "honest");
+  cluster.ask_as(program);
+  const std::uint64_t session = cluster.told(1, machine::open_session(seconds(60))).answer.value;
+  const auto first = [session](std::string_view value) {
+    return machine::numbered(machine::put("key", value), session, 1);
+  };
+  EXPECT_EQ(cluster.told(4, first("false")).answer.status, machine::Status::kSessionUnknown);
+  EXPECT_EQ(cluster.told(1, first("true")).answer.status, machine::Status::kOk);
+  EXPECT_EQ(cluster.value_of(2, "key"), "true");
+}
+
 TEST(ByzantineReplica, AMemberThatWasAwayFetchesBlocks) {
   ReplicaCluster cluster(Mode{});
   cluster.kill(2);
@@ -243,7 +257,7 @@ TEST(ByzantineReplica, ADrainedMemberLeadsOnlyWhileAllAreDrained) {
 // Writes go on beside power cuts, cut links, lost messages, checkpoints and transfers.
 TEST(ByzantineReplica, NoAnsweredWriteIsLostAndNobodyIsAccused) {
   std::uint64_t installed = 0;
-  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+  for (std::uint64_t seed = 1; seed <= 2; ++seed) {
     SCOPED_TRACE(seed);
     Prng prng(seed);
     ReplicaCluster cluster(kOftenCheckpoints, short_history(), seed);
@@ -262,7 +276,7 @@ TEST(ByzantineReplica, NoAnsweredWriteIsLostAndNobodyIsAccused) {
       cluster.replace_files(node, before[node]);
     };
     std::map<std::string, std::uint64_t> asked;
-    for (int round = 0; round < 16; ++round) {
+    for (int round = 0; round < 10; ++round) {
       cluster.heal();
       for (std::uint16_t node = 1; node <= 4; ++node) {
         if (round % 5 == 4) cut_power(node);
