@@ -65,7 +65,7 @@ void Simplex::maybe_notarize() {
   const BlockPtr block = proposal();
   if (block == nullptr || is_behind()) return;
   const BlockId& parent = block->header.parent;
-  if (!is_notarized(parent) && !planted(Bug::kSkipsBelieved)) return;
+  if (!is_notarized(parent)) return;
   if (!are_skipped(after(parent.slot), slot_) && !planted(Bug::kSkipsBelieved)) return;
   std::optional<Chain> chain = chain_to(parent);
   if (!chain) return;

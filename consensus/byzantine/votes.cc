@@ -26,6 +26,7 @@ void Simplex::on_votes(NodeId from, const Votes& item) {
       continue;
     }
     Tally::Ballot& ballot = tally_.hold(vote, from, share_of(members()));
+    if (ballot.state == State::kGood) continue;
     const Statement& statement = vote.statement;
     Tally::Ballot* const other = tally_.contradiction(vote, State::kHeld);
     if (other != nullptr && !accused().contains(vote.signer)) {

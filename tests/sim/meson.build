@@ -4,6 +4,7 @@ if get_option('sanitize') == 'none'
   slow_build = []
   sim_arguments = {
     'balance_sim': ['--servers', '5', '16', '64', '--seeds', '1'],
+    'byzantine_planted_bugs': [],
     'consensus_sim_direct': ['--mode', 'direct', '--from', '1001', '--seeds', '1000',
                              '--every-fault', '--every-pair'],
     'consensus_sim_links': ['--seeds', '300', '--every-pair'],
@@ -14,6 +15,8 @@ if get_option('sanitize') == 'none'
     'partition_sweep': ['--seeds', '1500'],
     'planted_bugs': [],
     'sealed_sim': ['--frames', '10000000'],
+    'twins': ['--nodes', '4', '7', '--scenarios', '2000', '400'],
+    'twins_enumerated': ['--nodes', '4', '--enumerate', '2'],
   }
 else
   slow_build = ['-DRINGROAD_SLOW_BUILD']
@@ -26,11 +29,14 @@ else
     'link_sim': ['--seeds', '40', '--messages', '8000'],
     'partition_sweep': ['--seeds', '50'],
     'sealed_sim': ['--frames', '50000'],
+    'twins': ['--nodes', '4', '7', '--scenarios', '150', '20'],
+    'twins_enumerated': ['--nodes', '4', '--enumerate', '1'],
   }
 endif
 
 subdir('history')
 subdir('link')
 subdir('consensus')
+subdir('byzantine')
 subdir('gossip')
 subdir('balance')

@@ -1,0 +1,94 @@
+// Four voters, of which the first ones run. Items, checks and flushes take no time. A test speaks
+// for the others.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "consensus/byzantine/simplex.h"
+#include "tests/sim/byzantine/fake_founding.h"
+
+namespace ringroad::byzantine::test {
+
+inline constexpr NodeId kOne{1}, kTwo{2}, kThree{3}, kFour{4};
+inline constexpr NodeSet kVoters{kOne, kTwo, kThree, kFour};
+
+class Cluster {
+ public:
+  struct Sent {
+    NodeId from, to;
+    Item item;
+  };
+
+  explicit Cluster(NodeSet running, Config config = {}, std::uint32_t window_slots = 4) {
+    const Founding founding = sim::fake_founding(kVoters, window_slots);
+    for (const NodeId id : running) {
+      config.id = id;
+      cores_[id] = std::make_unique<Simplex>(config, founding, Restored{},
+                                             signers_.emplace_back(id), Prng(id.value), now_);
+    }
+    settle();
+  }
+
+  Simplex& operator[](NodeId id) { return *cores_.at(id); }
+
+  // Until nothing is left to do at this time.
+  void settle() {
+    for (bool is_busy = true; is_busy;) {
+      is_busy = false;
+      for (const auto& [id, core] : cores_) {
+        if (!core->has_ready()) continue;
+        is_busy = true;
+        const Ready& ready = core->ready();
+        for (const Outgoing& message : ready.messages) deliver(id, message);
+        for (const Check& check : ready.checks) core->on_checked(sim::holds(check));
+        for (const Outgoing& response : ready.responses) deliver(id, response);
+        if (ready.committed != nullptr) committed[id].push_back(ready.committed);
+      }
+    }
+  }
+
+  void pass(Nanos time) {
+    for (const Nanos end = now_ + time; now_ < end; settle()) {
+      Nanos next = end;
+      for (const auto& [id, core] : cores_) next = std::min(next, core->next_deadline());
+      now_ = next;
+      for (const auto& [id, core] : cores_) core->tick(now_);
+    }
+  }
+
+  Signed sign(NodeId id, const Statement& statement) const {
+    const Digest& cluster = cores_.begin()->second->cluster();
+    return {statement, id, sim::FakeSigner(id).sign(text_of(cluster, statement, id))};
+  }
+
+  BatchPtr sign(BatchBody body) const {
+    sim::FakeSigner signer(body.origin);
+    body.signature = sign(body.origin, Batch::of(encode(body), signer)->statement()).signature;
+    return Batch::of(encode(body), signer);
+  }
+
+  // True: it does not arrive.
+  std::function<bool(const Sent&)> is_lost = [](const Sent&) { return false; };
+  std::vector<Sent> sent;
+  std::map<NodeId, std::vector<BlockPtr>> committed;
+
+ private:
+  void deliver(NodeId from, const Outgoing& message) {
+    for (const NodeId to : message.to) {
+      sent.push_back({from, to, message.item});
+      if (cores_.contains(to) && (from == to || !is_lost(sent.back()))) {
+        cores_[to]->step(from, *message.item);
+      }
+    }
+  }
+
+  Nanos now_ = seconds(1);
+  std::deque<sim::FakeSigner> signers_;
+  std::map<NodeId, std::unique_ptr<Simplex>> cores_;
+};
+
+}  // namespace ringroad::byzantine::test

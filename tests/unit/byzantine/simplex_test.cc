@@ -1,0 +1,136 @@
+// What single members do. tests/sim/byzantine has the proof of safety and progress.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "tests/unit/byzantine/cluster.h"
+
+namespace ringroad::byzantine::test {
+namespace {
+
+constexpr Nanos kTimeout = milliseconds(150);
+constexpr std::array<std::byte, 1'000> kCommand{};
+
+std::size_t count_sent(const Cluster& cluster, ItemType type) {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      cluster.sent, [type](const Cluster::Sent& one) { return type_of(*one.item) == type; }));
+}
+
+bool has_vote(const Cluster::Sent& one, Kind kind, std::uint64_t slot) {
+  const std::optional<Votes> votes = decode<Votes>(*one.item);
+  return votes && votes->votes[0].statement.kind == kind &&
+         votes->votes[0].statement.slot == Slot{slot};
+}
+
+TEST(Simplex, AnIdleClusterSendsNothingButItsStatus) {
+  Cluster cluster(kVoters);
+  cluster[kTwo].propose(kCommand);
+  cluster.settle();
+  for (const NodeId id : kVoters) EXPECT_EQ(cluster.committed[id].size(), 1U);
+  cluster.sent.clear();
+  cluster.pass(kTimeout * 20);
+  EXPECT_GT(cluster.sent.size(), 0U);
+  EXPECT_EQ(count_sent(cluster, ItemType::kStatus), cluster.sent.size());
+}
+
+TEST(Simplex, ALeaderThatHasJustDiedCostsOneTimeout) {
+  Cluster cluster({kTwo, kThree, kFour});
+  cluster[kTwo].propose(kCommand);
+  cluster.settle();
+  cluster.pass(kTimeout - Nanos{1});
+  EXPECT_TRUE(cluster.committed[kTwo].empty());
+  cluster.pass(Nanos{1});
+  EXPECT_EQ(cluster.committed[kTwo].size(), 1U);
+}
+
+TEST(Simplex, ALeaderThatIsSilentIsSkippedAtOnce) {
+  Cluster cluster({kTwo, kThree, kFour});
+  cluster.pass(kTimeout * 4);
+  for (int i = 0; i < 40; ++i) {
+    const std::size_t before = cluster.committed[kTwo].size();
+    cluster[kTwo].propose(kCommand);
+    cluster.settle();
+    ASSERT_GT(cluster.committed[kTwo].size(), before);
+  }
+  EXPECT_GE(cluster[kTwo].counts().windows_skipped, 3U);
+  EXPECT_EQ(cluster[kTwo].counts().timeouts, 0U);
+}
+
+TEST(Simplex, RepairHasALimitOfBytesForEachTimeout) {
+  Cluster cluster({kOne, kTwo, kThree}, {.repair_bytes_max = 5 * kCommand.size()});
+  cluster[kOne].propose(kCommand);
+  cluster.settle();
+  const Item want = encode(Want{.block = cluster[kOne].ledger().tip, .batches = 1});
+  for (int round = 0; round < 2; ++round) {
+    cluster.sent.clear();
+    for (int i = 0; i < 100; ++i) cluster[kOne].step(kFour, *want);
+    cluster[kOne].step(NodeId{9}, *want);
+    cluster.settle();
+    EXPECT_EQ(count_sent(cluster, ItemType::kBatch), 5U);
+    cluster.pass(kTimeout);
+  }
+}
+
+// A member serves each header that it keeps.
+TEST(Simplex, KeepsOnlyTwoHeadersOfANearSlotAndOnlyFromItsLeader) {
+  Cluster cluster({kTwo}, {.first_leaders = std::vector(100, kFour)}, 1);
+  sim::FakeSigner signer(kOne);
+  const auto kept = [&](NodeId from, std::uint64_t slot) {
+    cluster.sent.clear();
+    for (std::uint8_t i = 0; i < 10; ++i) {
+      const Item item = encode(Header{.slot = Slot{slot}, .parent = {Slot{}, {std::byte{i}}}});
+      cluster[kTwo].step(from, *item);
+      cluster[kTwo].step(kOne, *encode(Want{.block = Block::of(item, signer)->id}));
+    }
+    cluster.settle();
+    return count_sent(cluster, ItemType::kHeader);
+  };
+  EXPECT_EQ(kept(kThree, 1), 0U);
+  EXPECT_EQ(kept(kFour, 1), 2U);
+  EXPECT_EQ(kept(kFour, 50), 0U);
+}
+
+TEST(Simplex, ALiarWithAFullLineOfChecksHidesNoVoteThatItRepeats) {
+  Cluster cluster({kTwo});
+  for (std::uint64_t count = 1; count <= 300; ++count) {
+    cluster[kTwo].step(kOne, *cluster.sign({.origin = kOne, .number = {1, count + 1}})->item);
+  }
+  const Statement skip{.kind = Kind::kSkip, .slot = Slot{1}, .extent = 4};
+  for (const NodeId id : {kThree, kFour}) {
+    const Item vote = encode(Votes{{cluster.sign(id, skip)}});
+    cluster[kTwo].step(kOne, *vote);
+    cluster[kTwo].step(id, *vote);
+  }
+  cluster.settle();
+  EXPECT_EQ(cluster[kTwo].slot(), Slot{5});
+}
+
+TEST(Simplex, TwoVotesThatContradictEachOtherReachAllAsEvidence) {
+  Cluster cluster({kOne, kTwo, kThree});
+  const Signed finalize = cluster.sign(kFour, {.kind = Kind::kFinalize, .slot = Slot{2}});
+  const Signed skip = cluster.sign(kFour, {.kind = Kind::kSkip, .slot = Slot{1}, .extent = 4});
+  cluster[kOne].step(kFour, *encode(Votes{{finalize, skip}}));
+  cluster.settle();
+  EXPECT_EQ(cluster[kThree].accused(), NodeSet{kFour});
+}
+
+TEST(Simplex, AMemberCatchesUpWithAChangeThatOnlyALaterBlockHasFinalized) {
+  Cluster cluster(kVoters);
+  cluster.is_lost = [](const Cluster::Sent& one) {
+    return one.to == kFour || one.from == kFour || has_vote(one, Kind::kFinalize, 1);
+  };
+  const Change change{NodeId{5}, Change::To::kLearner, sim::FakeSigner(NodeId{5}).key()};
+  cluster[kOne].wish(change);
+  cluster[kTwo].wish(change);
+  cluster.settle();
+  cluster.pass(kTimeout);
+  ASSERT_EQ(cluster[kOne].ledger().epoch(), 1U);
+  ASSERT_TRUE(std::ranges::any_of(
+      cluster.sent, [](const Cluster::Sent& one) { return has_vote(one, Kind::kFinalize, 2); }));
+  cluster.is_lost = [](const Cluster::Sent&) { return false; };
+  cluster.pass(kTimeout * 8);
+  EXPECT_EQ(cluster[kFour].ledger().epoch(), 1U);
+}
+
+}  // namespace
+}  // namespace ringroad::byzantine::test
