@@ -62,8 +62,9 @@ subdir('metrics')
 # What consensus answers. Shared with the CLI, which asks it itself while control is away.
 control_consensus_deps = [control_core_dep, control_rpc_dep, core_dep, consensus_machine_dep]
 control_consensus_lib = static_library('ringroad_control_consensus',
-  'methods/consensus_methods.cc', 'methods/registry_methods.cc', 'registry/consensus_answer.cc',
-  'registry/registry_calls.cc', 'registry/registry_link.cc', 'base/worker.cc',
+  'methods/byzantine_answers.cc', 'methods/consensus_methods.cc', 'methods/registry_methods.cc',
+  'registry/consensus_answer.cc', 'registry/registry_calls.cc', 'registry/registry_link.cc',
+  'base/worker.cc',
   cpp_args: coroutine_args, override_options: cold_options, link_with: client_lib,
   dependencies: control_consensus_deps)
 control_consensus_dep = declare_dependency(link_with: control_consensus_lib,

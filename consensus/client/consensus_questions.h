@@ -11,12 +11,15 @@
 
 namespace ringroad {
 
-// The question points to `request`.
+// The question points to its argument.
 inline RegistryQuestion question_of(const host::MembershipRequest& request) {
   return {.verb = host::RegistryVerb::kChange, .body = std::as_bytes(std::span(&request, 1))};
 }
 inline RegistryQuestion question_of(const host::LogRequest& request) {
   return {.verb = host::RegistryVerb::kLog, .body = std::as_bytes(std::span(&request, 1))};
+}
+inline RegistryQuestion question_for_evidence(const std::uint16_t& node) {
+  return {.verb = host::RegistryVerb::kEvidence, .body = std::as_bytes(std::span(&node, 1))};
 }
 
 // What an earlier release of the dataplane does not report is zero.
@@ -26,6 +29,14 @@ inline std::optional<host::ConsensusReport> read_report(machine::Bytes body) {
   std::memcpy(&report, body.data(), std::min(body.size(), sizeof report));
   report.stopped[sizeof report.stopped - 1] = '\0';
   return report;
+}
+
+// Nothing also if the node has no evidence against that one.
+inline std::optional<host::EvidenceRow> read_evidence_row(machine::Bytes body) {
+  host::EvidenceRow row{};
+  if (body.size() < sizeof row) return std::nullopt;
+  std::memcpy(&row, body.data(), sizeof row);
+  return row;
 }
 
 struct LogRows {

@@ -12,8 +12,8 @@ constexpr Nanos kHeardLately = seconds(3);
 void PartitionWatch::tick(NodeModel& state, Nanos now) {
   if (!state.is_live()) return state.set_network({}, {}, now);
   state.table().own().record.hears = hears(state, now);
-  const std::vector<PartitionEvent> events =
-      detector_.look(state.table(), state.config().discovery.detector, now);
+  const std::vector<PartitionEvent> events = detector_.look(
+      state.table(), state.config().discovery.detector, now, state.report().consensus.byzantine);
   state.set_network(detector_.shape(), events, now);
   for (const PartitionEvent& event : events) tell(event, now);
 }

@@ -37,10 +37,10 @@ std::string disk_text(const ConsensusTrouble& trouble) {
                       "one of its own");
 }
 
-std::string change_text(const ConsensusTrouble& trouble) {
+std::string change_text(const ConsensusTrouble& trouble, bool is_byzantine) {
   std::string text =
       absl::StrCat("a change of the members of consensus waits", for_long(trouble.change_waits_for),
-                   ": it needs a majority of the voters");
+                   ": it needs a ", is_byzantine ? "quorum" : "majority", " of the voters");
   if (trouble.silent_voters != 0) {
     absl::StrAppend(&text, ", and no link leads to ", describe_nodes(trouble.silent_voters));
   }
@@ -63,16 +63,16 @@ std::string describe_lag(const ConsensusTrouble& trouble) {
   return text;
 }
 
-std::vector<TroubleText> describe(const ConsensusTrouble& trouble) {
+std::vector<TroubleText> describe(const ConsensusTrouble& trouble, bool is_byzantine) {
   std::vector<TroubleText> texts;
-  const auto tell = [&](std::uint16_t problem, bool is_grave,
-                        std::string (*text)(const ConsensusTrouble&)) {
+  const auto tell = [&](std::uint16_t problem, bool is_grave, const auto& text) {
     if ((trouble.problems & problem) != 0) texts.push_back({problem, is_grave, text(trouble)});
   };
   tell(kProblemBehind, true, describe_lag);
   tell(kProblemLeaderChanges, true, changes_text);
   tell(kProblemLeasesStill, true, clock_text);
-  tell(kProblemChangeWaits, false, change_text);
+  tell(kProblemChangeWaits, false,
+       [=](const ConsensusTrouble& own) { return change_text(own, is_byzantine); });
   tell(kProblemDiskSlow, false, disk_text);
   tell(kProblemSnapshotDamaged, false, [](const ConsensusTrouble&) -> std::string {
     return "a snapshot on its disk was damaged, and is made anew: the disk is suspect; mend: look "

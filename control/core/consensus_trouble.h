@@ -52,7 +52,7 @@ struct TroubleText {
   bool is_grave = false;
   std::string text;
 };
-std::vector<TroubleText> describe(const ConsensusTrouble& trouble);
+std::vector<TroubleText> describe(const ConsensusTrouble& trouble, bool is_byzantine = false);
 // "it lacks 1234 entries of consensus, and has lacked some for 38 s"
 std::string describe_lag(const ConsensusTrouble& trouble);
 

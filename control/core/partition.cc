@@ -11,8 +11,8 @@
 namespace ringroad::control {
 namespace {
 
-bool is_majority(std::uint64_t nodes, std::uint64_t voters) {
-  return std::popcount(nodes & voters) * 2 > std::popcount(voters);
+std::uint64_t node_count(std::uint64_t nodes) {
+  return static_cast<std::uint64_t>(std::popcount(nodes));
 }
 
 }  // namespace
@@ -76,7 +76,8 @@ void PartitionDetector::Settled<Value>::look(Value now_seen, Nanos now, Nanos se
 }
 
 std::vector<PartitionEvent> PartitionDetector::look(const NodeTable& table, DetectorKind kind,
-                                                    Nanos now) {
+                                                    Nanos now,
+                                                    const ConsensusCounts::Byzantine& byzantine) {
   using enum PartitionEvent::Kind;
   const std::uint64_t members = table.mask_of(&NodeEntry::is_configured);
   read_rows(table, kind, members, now);
@@ -85,7 +86,9 @@ std::vector<PartitionEvent> PartitionDetector::look(const NodeTable& table, Dete
   look_at_nodes(members, side, now);
   look_at_cuts(side, now);
 
-  const NetworkShape before = std::exchange(shape_, make_shape(members, table.voters()));
+  const std::uint64_t voters = byzantine.is_on ? byzantine.voters : table.voters();
+  const std::uint64_t quorum = byzantine.is_on ? byzantine.quorum : node_count(voters) / 2 + 1;
+  const NetworkShape before = std::exchange(shape_, make_shape(members, voters, quorum));
   std::vector<PartitionEvent> events;
   if (shape_.has_partition() != before.has_partition()) {
     events.push_back(shape_.has_partition()
@@ -187,7 +190,8 @@ std::uint64_t PartitionDetector::bridges_of(NodeId a, NodeId b, std::uint64_t si
   return bridges;
 }
 
-NetworkShape PartitionDetector::make_shape(std::uint64_t members, std::uint64_t voters) const {
+NetworkShape PartitionDetector::make_shape(std::uint64_t members, std::uint64_t voters,
+                                           std::uint64_t quorum) const {
   NetworkSide sides[] = {
       {.reach = Reach::kReached}, {.reach = Reach::kHeard}, {.reach = Reach::kSilent}};
   for_each_node(members, [&](NodeId node) {
@@ -203,11 +207,11 @@ NetworkShape PartitionDetector::make_shape(std::uint64_t members, std::uint64_t 
 
   NetworkShape shape;
   const std::uint64_t ours = sides[0].nodes;
-  const bool has_quorum = is_majority(ours, voters);
+  const bool has_quorum = node_count(ours & voters) >= quorum;
   for (NetworkSide& side : sides) {
     if (side.nodes == 0) continue;
-    // Lost nodes may have lost each other too, so a majority of them is no quorum for certain.
-    const bool may_have_quorum = !has_quorum && is_majority(side.nodes, voters);
+    // Lost nodes may have lost each other too, so enough of them are no quorum for certain.
+    const bool may_have_quorum = !has_quorum && node_count(side.nodes & voters) >= quorum;
     if (voters != 0) {
       side.quorum = side.reach == Reach::kReached ? (has_quorum ? Quorum::kYes : Quorum::kNo)
                     : may_have_quorum             ? Quorum::kUnknown

@@ -42,7 +42,7 @@ const char* quorum_name(Quorum quorum);  // "yes"
 struct NetworkSide {
   Reach reach = Reach::kReached;
   std::uint64_t nodes = 0;
-  Quorum quorum = Quorum::kUnknown;  // whether it has a majority of the voters
+  Quorum quorum = Quorum::kUnknown;  // whether it has enough voters to decide
   Nanos since;  // when the latest node joined this side; of others, when the first one was lost
 };
 
@@ -88,8 +88,10 @@ class PartitionDetector {
   // `settles`: how long a change has to hold.
   explicit PartitionDetector(Nanos settles) : settles_(settles) {}
 
-  // Once a second. Returns the partitions that began or ended since the last call.
-  std::vector<PartitionEvent> look(const NodeTable& table, DetectorKind kind, Nanos now);
+  // Once a second. Returns the partitions that began or ended since the last call. Unless
+  // `byzantine` is on, a majority of the table's voters is a quorum.
+  std::vector<PartitionEvent> look(const NodeTable& table, DetectorKind kind, Nanos now,
+                                   const ConsensusCounts::Byzantine& byzantine = {});
   const NetworkShape& shape() const { return shape_; }
 
  private:
@@ -119,7 +121,7 @@ class PartitionDetector {
   Hearing hearing_of(NodeId a, NodeId b) const;
   void look_at_nodes(std::uint64_t members, std::uint64_t side, Nanos now);
   void look_at_cuts(std::uint64_t side, Nanos now);
-  NetworkShape make_shape(std::uint64_t members, std::uint64_t voters) const;
+  NetworkShape make_shape(std::uint64_t members, std::uint64_t voters, std::uint64_t quorum) const;
   std::uint64_t bridges_of(NodeId a, NodeId b, std::uint64_t side) const;
 
   Nanos settles_;

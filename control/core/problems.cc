@@ -135,6 +135,7 @@ class Finder {
   // Reports that there is no leader only if no other problem explains it, such as a node that is
   // cut off.
   void find_consensus(NodeId self) {
+    find_other_mode(self);
     const bool is_explained = std::ranges::any_of(
         problems_, [](const Problem& problem) { return problem.severity == kWrong; });
     if (local_.consensus_stopped) {
@@ -143,22 +144,61 @@ class Finder {
       no_room(self);
     } else if (local_.leaderless_looks >= kLooksUntilLeaderless && !is_explained) {
       add(kWrong, kNode, self, kNoNode,
-          "nobody leads consensus: registry and log take nothing until somebody does",
+          local_.byzantine.is_on
+              ? "it reaches no quorum of the voters: registry and log take nothing until it does"
+              : "nobody leads consensus: registry and log take nothing until somebody does",
           {at_node("raft status", self), at_node("doctor", self)});
     }
     if (!local_.zone_fault.empty()) {
       add(kWarning, kConfig, self, kNoNode, local_.zone_fault,
           {at_node("raft status", self), at_node("config show", self)});
     }
+    if (local_.byzantine.is_on) find_liars(self);
     trouble(self, local_.consensus);
     find_members(self);
+  }
+
+  void find_other_mode(NodeId self) {
+    for_each_node(local_.of_other_mode, [&](NodeId peer) {
+      add(kWrong, kNode, self, peer,
+          absl::StrCat("node ", peer.value, " runs consensus ",
+                       local_.byzantine.is_on ? "with Raft, and this node in the Byzantine mode"
+                                              : "in the Byzantine mode, and this node with Raft",
+                       ": they ignore each other; all nodes need the same /consensus/mode, and "
+                       "folders made for it"),
+          {at_node("config show", peer), at_node("consensus status", self)});
+    });
+  }
+
+  // These are problems of the node that knows of them: the liar's own word is worth nothing.
+  void find_liars(NodeId self) {
+    const ConsensusCounts::Byzantine& mode = local_.byzantine;
+    for_each_node(mode.accused, [&](NodeId liar) {
+      add(kWrong, kNode, self, liar,
+          absl::StrCat("it has proof that node ", liar.value,
+                       " is a liar: that member signed two votes that contradict each other"),
+          {at_node("audit evidence", self), absl::StrCat("ringroad cluster remove ", liar.value)});
+    });
+    for_each_node(mode.forgers & ~mode.accused, [&](NodeId forger) {
+      add(kWrong, kNode, self, forger,
+          absl::StrCat("node ", forger.value,
+                       " sends false signatures: it has another founding file, or is a liar"),
+          {at_node("consensus status", forger), at_node("consensus status", self)});
+    });
+    if (mode.voters == 0 || mode.liars_max != 0) return;
+    const int voters = std::popcount(mode.voters);
+    add(kWarning, kNode, self, kNoNode,
+        absl::StrCat(
+            voters, voters == 1 ? " voter survives" : " voters survive",
+            " no liar: the Byzantine mode needs 4 for that; add and promote further nodes"),
+        {at_node("consensus status", self), "ringroad cluster add --help"});
   }
 
   // What all members of consensus may report alike is one problem.
   void trouble(NodeId node, const ConsensusTrouble& trouble) {
     constexpr std::uint16_t kOfAll =
         kProblemLeaderChanges | kProblemLeasesStill | kProblemChangeWaits;
-    for (const TroubleText& told : describe(trouble)) {
+    for (const TroubleText& told : describe(trouble, local_.byzantine.is_on)) {
       if ((told.problem & told_of_all_) != 0) continue;
       told_of_all_ |= told.problem & kOfAll;
       add(told.is_grave ? kWrong : kWarning, kNode, node, kNoNode, told.text,

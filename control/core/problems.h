@@ -91,6 +91,9 @@ struct LocalFacts {
   bool consensus_stopped = false, consensus_wants_room = false;
   int leaderless_looks = 0;  // in a row, a second apart, at which nobody led
   ConsensusTrouble consensus;
+  // Each member learns all evidence itself, so nobody tells of it.
+  ConsensusCounts::Byzantine byzantine;
+  std::uint64_t of_other_mode = 0;  // peers whose consensus runs in it
   bool unread = false;          // messages wait here for a program to read, over more than one look
   std::string unread_programs;  // which: "sink (process 4711)"; empty: not known
   std::string slow_programs;    // likewise, those that take fewer than come for them

@@ -1,4 +1,4 @@
-// The node's part in consensus: its state, its log, the members of the cluster, and draining.
+// The node's part in consensus: its state, its log, evidence, the cluster's members, and draining.
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
@@ -6,6 +6,7 @@
 #include "consensus/client/consensus_questions.h"
 #include "control/base/wait_for_call.h"
 #include "control/core/partition.h"
+#include "control/methods/byzantine_answers.h"
 #include "control/methods/method.h"
 #include "dataplane/system/clock.h"
 
@@ -51,20 +52,25 @@ asio::awaitable<RegistryReply> ask_for_change(RegistryCall& call, MembershipVerb
   co_return reply;
 }
 
-// Only the leader knows how far the others are.
+// Under Raft only the leader knows who answers.
+bool knows_who_answers(const ConsensusReport& report) {
+  return leads(report) || is_byzantine(report);
+}
+
+// Only Raft's leader knows how far the others' logs are.
 Json members_json(const ConsensusReport& status) {
+  const bool knows_logs = leads(status) && !is_byzantine(status);
   Json members = Json::array();
   for (std::size_t i = 0; i < kNodesMax; ++i) {
     const bool votes = (status.voters >> i & 1) != 0;
     if (!votes && (status.learners >> i & 1) == 0) continue;
     const bool is_active = i + 1 == status.node || status.members[i].is_active != 0;
-    members.push_back(
-        {{"node_id", i + 1},
-         {"votes", votes},
-         {"match_index", leads(status) ? Json(status.members[i].match) : Json(nullptr)},
-         {"active", leads(status) ? Json(is_active) : Json(nullptr)},
-         {"snapshot_received_bytes", nullptr},
-         {"snapshot_expected_bytes", nullptr}});
+    members.push_back({{"node_id", i + 1},
+                       {"votes", votes},
+                       {"match_index", knows_logs ? Json(status.members[i].match) : Json(nullptr)},
+                       {"active", knows_who_answers(status) ? Json(is_active) : Json(nullptr)},
+                       {"snapshot_received_bytes", nullptr},
+                       {"snapshot_expected_bytes", nullptr}});
   }
   return members;
 }
@@ -76,6 +82,8 @@ Json status_json(const ConsensusReport& s) {
   };
   return Json{{"schema_version", 1},
               {"node_id", s.node},
+              {"mode", mode_name(is_byzantine(s))},
+              {"byzantine", byzantine_json(s)},
               {"role", kRoles[s.role % std::size(kRoles)]},
               {"leader_id", node_or_null(s.leader)},
               {"term", s.term},
@@ -145,6 +153,23 @@ Result status(RegistryCall& call, const Json& /*params*/) {
   co_return result;
 }
 
+// The node does not judge it: whoever gets the result checks the signatures.
+Result evidence(RegistryCall& call, const Json& /*params*/) {
+  ConsensusReport report;
+  const std::optional<RpcError> error = co_await look(call, report);
+  if (error) co_return *error;
+  Json result = evidence_json(report);
+  for (std::uint16_t node = 1; node <= kNodesMax; ++node) {
+    if (!has_node(report.byzantine.with_evidence, NodeId{node})) continue;
+    const RegistryQuestion question = question_for_evidence(node);
+    const RegistryReply reply = co_await call.ask(question);
+    if (!reply.ok()) co_return error_of(reply);
+    const auto row = read_evidence_row(reply.body);
+    if (row) result["evidence"].push_back(piece_json(node, *row));
+  }
+  co_return result;
+}
+
 Json bytes_or_null(std::uint64_t bytes, const ConsensusTrouble& trouble) {
   return trouble.arriving_bytes_total == 0 ? Json(nullptr) : Json(bytes);
 }
@@ -196,6 +221,11 @@ Result log(RegistryCall& call, const Json& params) {
   do {
     const RegistryQuestion question = question_of(request);
     const RegistryReply reply = co_await call.ask(question);
+    if (reply.error == DIST_REGISTRY_OTHER_MODE) {
+      co_return RpcError::failed(
+          "the Byzantine mode orders blocks in slots, and has no list of entries to show; next: "
+          "ringroad consensus status");
+    }
     if (!reply.ok()) co_return error_of(reply);
     const auto read = read_log_rows(reply.body, request.count);
     if (!read) co_return malformed();
@@ -225,22 +255,24 @@ Json changed(const ConsensusReport& status, std::uint16_t node, MembershipVerb v
           {"change", kChanges[static_cast<std::size_t>(verb)]},
           {"voters", ids_of(status.voters)},
           {"learners", ids_of(status.learners)},
+          {"liars_max", is_byzantine(status) ? Json(status.byzantine.liars_max) : Json(nullptr)},
           {"leader_id", node_or_null(status.leader)}};
 }
 
-// The voters that would be left, and which of them the leader has not heard of lately.
+// The voters that would be left, and which of them were not heard of lately.
 RpcError loses_quorum(const ConsensusReport& status, std::uint16_t node, MembershipVerb verb) {
   const std::uint64_t bit = node_bit(NodeId{node});
   const std::uint64_t left =
       verb == MembershipVerb::kAdd ? status.voters | bit : status.voters & ~bit;
   std::uint64_t silent = 0;
   for (std::size_t i = 0; i < kNodesMax; ++i) {
-    const bool is_silent = leads(status) && status.members[i].is_active == 0;
+    const bool is_silent = knows_who_answers(status) && status.members[i].is_active == 0;
     if (is_silent && i + 1 != status.node) silent |= left & (std::uint64_t{1} << i);
   }
   if (left == 0) return RpcError::conflict("nothing is changed: it is the only voter");
-  std::string text = absl::StrCat("nothing is changed: the voters would be ", describe_nodes(left),
-                                  ", of which no majority answers and stores");
+  std::string text = absl::StrCat(
+      "nothing is changed: the voters would be ", describe_nodes(left), ", of which no ",
+      is_byzantine(status) ? "quorum answers" : "majority answers and stores");
   if (silent != 0) absl::StrAppend(&text, " (silent: ", describe_nodes(silent), ")");
   return RpcError::conflict(absl::StrCat(text,
                                          "; mend: start those that are down, or mend their disks; "
@@ -248,17 +280,37 @@ RpcError loses_quorum(const ConsensusReport& status, std::uint16_t node, Members
                                          "until they are back"));
 }
 
+bool is_explained_by_report(dist_registry_error_t error) {
+  return error == DIST_REGISTRY_LOSES_QUORUM || error == DIST_REGISTRY_NEEDS_OTHERS ||
+         error == DIST_REGISTRY_UNKNOWN_KEY || error == DIST_REGISTRY_NOT_VOTER ||
+         error == DIST_REGISTRY_NOT_MEMBER;
+}
+
+RpcError why_not_changed(const RegistryReply& reply, const ConsensusReport& report,
+                         const host::MembershipRequest& request) {
+  if (reply.error == DIST_REGISTRY_LOSES_QUORUM) {
+    return loses_quorum(report, request.node, request.verb);
+  }
+  if (!is_byzantine(report)) return error_of(reply);
+  if (reply.error == DIST_REGISTRY_UNKNOWN_KEY) return lacks_key(report, request.node);
+  if (!has_node(report.voters, NodeId{report.node})) return may_not_wish(report, request);
+  return reply.error == DIST_REGISTRY_NEEDS_OTHERS ? needs_others(report, request)
+                                                   : error_of(reply);
+}
+
 // Answers when the members are so.
 Result change(RegistryCall& call, const Json& params, MembershipVerb verb) {
   const auto node = params.at("node_id").get<std::uint16_t>();
   const bool may_lose_quorum = params.value("may_lose_quorum", false);
   const RegistryReply reply = co_await ask_for_change(call, verb, node, may_lose_quorum);
-  if (!reply.ok() && reply.error != DIST_REGISTRY_LOSES_QUORUM) co_return error_of(reply);
+  if (!reply.ok() && !is_explained_by_report(reply.error)) co_return error_of(reply);
   ConsensusReport report;
   const std::optional<RpcError> error = co_await look(call, report);
   if (error) co_return *error;
-  if (!reply.ok()) co_return loses_quorum(report, node, verb);
-  co_return changed(report, node, verb);
+  if (reply.ok()) co_return changed(report, node, verb);
+  const host::MembershipRequest request{
+      .verb = verb, .may_lose_quorum = static_cast<std::uint8_t>(may_lose_quorum), .node = node};
+  co_return why_not_changed(reply, report, request);
 }
 
 // Answers when the node leads. A leader gives a hand-over up after an election timeout, so it is
@@ -271,6 +323,10 @@ Result transfer(RegistryCall& call, const Json& params) {
   for (Nanos next_ask;;) {
     if (monotonic_now() >= next_ask) {
       const RegistryReply reply = co_await ask_for_change(call, MembershipVerb::kTransfer, node);
+      if (reply.error == DIST_REGISTRY_OTHER_MODE) {
+        co_return RpcError::failed(
+            "in the Byzantine mode voters lead in turn; node drain passes a node's turns on");
+      }
       if (!reply.ok() && reply.error != DIST_REGISTRY_TRANSFERRING) co_return error_of(reply);
       next_ask = monotonic_now() + kAskAgain;
     }
@@ -300,14 +356,15 @@ RpcError still_leads(const ConsensusReport& status) {
                    "; undo: ringroad node undrain ", status.node));
 }
 
-// Drains this node, or ends that. A node that led has handed over when another one leads.
+// Drains this node, or ends that. A node that led has handed over when another one leads. In the
+// Byzantine mode there is nothing to wait for: a drained node passes each of its turns on.
 Result drain(RegistryCall& call, const Json& /*params*/, MembershipVerb verb) {
   asio::steady_timer pause(co_await asio::this_coro::executor);
   const Nanos begun = monotonic_now();
   ConsensusReport report;
   std::optional<RpcError> error = co_await look(call, report);
   if (error) co_return *error;
-  const bool led = leads(report);
+  const bool led = leads(report) && !is_byzantine(report);
   const RegistryReply reply = co_await ask_for_change(call, verb, report.node);
   if (!reply.ok()) co_return error_of(reply);
   const bool hands_over = led && verb == MembershipVerb::kDrain;
@@ -349,8 +406,8 @@ std::string refuses_to_lead(const NodeTable& table, const Json& params) {
 template <bool kIsDrained>
 bool shows(const NodeReport& report, NodeId self) {
   const ConsensusCounts& consensus = report.consensus;
-  return !consensus.is_here ||
-         (consensus.is_drained == kIsDrained && !(kIsDrained && consensus.leader == self));
+  const bool still_has_lead = kIsDrained && consensus.leader == self && !consensus.byzantine.is_on;
+  return !consensus.is_here || (consensus.is_drained == kIsDrained && !still_has_lead);
 }
 
 }  // namespace
@@ -360,6 +417,7 @@ std::vector<Method> consensus_methods() {
   return {
       {.name = "raft.status", .ask = status, .adds = add_trouble},
       {.name = "raft.log", .ask = log},
+      {.name = "consensus.evidence", .ask = evidence},
       {.name = "cluster.add", .ask = with<change, kAddLearner>},
       {.name = "cluster.promote", .ask = with<change, kAdd>},
       {.name = "cluster.remove", .ask = with<change, kRemove>},

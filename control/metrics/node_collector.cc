@@ -16,6 +16,9 @@ std::vector<prometheus::MetricFamily> collect(const MetricsSnapshot& snapshot) {
     add_application_families(snapshot.applications, families);
     const ConsensusCounts& consensus = snapshot.report.consensus;
     if (consensus.is_here) families.add_metrics(consensus_metrics(), consensus);
+    if (consensus.is_here && consensus.byzantine.is_on) {
+      families.add_metrics(byzantine_metrics(), consensus.byzantine);
+    }
   }
   return families.take();
 }

@@ -11,6 +11,7 @@
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
+#include "control/methods/byzantine_answers.h"
 #include "control/state/cores.h"
 #include "control/state/counts_by_reason.h"
 #include "dataplane/config/names.h"
@@ -213,9 +214,16 @@ const char* own_role(const NodeModel& state) {
 const char* role_of(const NodeModel& state, const NodeEntry& node, Nanos now) {
   if (node.node == state.config().local_node.node_id) return own_role(state);
   const Json leader = leader_json(state);
-  if (leader == node.node.value) return consensus_part_name(ConsensusPart::kLeader);
   const bool is_told = state.is_live() && node.is_fresh(now) && node.state != NodeState::kDown;
   const ConsensusPart part = is_told ? node.record.summary->consensus : ConsensusPart::kNone;
+  if (state.report().consensus.byzantine.is_on) {
+    // The turn also comes to voters that are down or drained.
+    const bool takes_turns = part == ConsensusPart::kLeader || part == ConsensusPart::kFollower;
+    return consensus_part_name(!takes_turns                ? part
+                               : leader == node.node.value ? ConsensusPart::kLeader
+                                                           : ConsensusPart::kFollower);
+  }
+  if (leader == node.node.value) return consensus_part_name(ConsensusPart::kLeader);
   const bool is_outdated = part == ConsensusPart::kLeader && !leader.is_null();
   return consensus_part_name(is_outdated ? ConsensusPart::kNone : part);
 }
@@ -227,6 +235,23 @@ Json consensus_json(const NodeModel& state) {
           {"leader_id", leader_json(state)},
           {"term", consensus.term},
           {"drained", consensus.is_drained}};
+}
+
+Json mode_json(const NodeModel& state) {
+  const ConsensusCounts& consensus = state.report().consensus;
+  if (!state.is_live() || !consensus.is_here) return nullptr;
+  return mode_name(consensus.byzantine.is_on);
+}
+
+Json slots_json(const NodeModel& state) {
+  const ConsensusCounts::Byzantine& mode = state.report().consensus.byzantine;
+  if (!state.is_live() || !mode.is_on) return nullptr;
+  return {{"epoch", mode.epoch},
+          {"slot", mode.slot},
+          {"finalized_slot", mode.finalized_slot},
+          {"voters", ids_of(mode.voters)},
+          {"quorum", mode.quorum},
+          {"accused", ids_of(mode.accused)}};
 }
 
 Json summary_json(const NodeModel& state, const NodeEntry& entry, Nanos now) {
@@ -413,6 +438,8 @@ Json cluster_status(const NodeModel& state, const RestartCommands& restart_comma
           {"cluster", state.config().cluster_name},
           {"plain", !state.config().security.tls_enabled},
           {"leader", leader_json(state)},
+          {"mode", mode_json(state)},
+          {"byzantine", slots_json(state)},
           {"seen_by", state.config().local_node.node_id.value},
           {"nodes", std::move(nodes)},
           {"problems",
@@ -480,7 +507,8 @@ std::string unready_reason(const NodeModel& state) {
 std::vector<std::string> warnings(const NodeModel& state) {
   std::vector<std::string> texts;
   if (!state.is_live()) return texts;
-  for (const TroubleText& told : describe(state.trouble())) {
+  const bool is_on = state.report().consensus.byzantine.is_on;
+  for (const TroubleText& told : describe(state.trouble(), is_on)) {
     if (told.problem != kProblemBehind) texts.push_back(told.text);
   }
   return texts;

@@ -461,6 +461,8 @@ LocalFacts NodeModel::local_facts() const {
   facts.consensus_wants_room = report_->consensus.is_here && report_->consensus.wants_room;
   facts.leaderless_looks = consensus_.leaderless_looks();
   facts.consensus = trouble();
+  facts.byzantine = report_->consensus.byzantine;
+  facts.of_other_mode = report_->consensus.of_other_mode;
   facts.unread_programs = programs_that(&ProgramRates::is_unread);
   facts.slow_programs = programs_that(&ProgramRates::is_slow);
   facts.unread = has_unread();

@@ -1,6 +1,7 @@
 #include "dataplane/core/consensus_metrics.h"
 
 #include <algorithm>
+#include <bit>
 
 namespace ringroad {
 namespace {
@@ -35,8 +36,10 @@ constexpr Metric<ConsensusCounts> kConsensusMetrics[] = {
      &ConsensusCounts::commit_index},
     {kGauge, "dist_raft_applied_index", "Last entry applied to this node's registry.",
      &ConsensusCounts::applied_index},
-    {kGauge, "dist_raft_commit_lag_entries", "Entries of the log that are not committed yet.",
-     [](const ConsensusCounts& counts) {
+    {kGauge, "dist_raft_commit_lag_entries",
+     "Entries of the log that are not committed yet. 0 in the Byzantine mode.",
+     [](const ConsensusCounts& counts) -> std::uint64_t {
+       if (counts.byzantine.is_on) return 0;  // the two indexes count different things
        return counts.last_index - std::min(counts.last_index, counts.commit_index);
      }},
     {kGauge, "dist_raft_requests_waiting",
@@ -153,8 +156,54 @@ constexpr Metric<ConsensusCounts> kConsensusMetrics[] = {
      &ConsensusCounts::snapshot_chunks_sent},
 };
 
+using ByzantineCounts = ConsensusCounts::Byzantine;
+
+template <std::uint64_t ByzantineCounts::* kNodes>
+std::uint64_t nodes_among(const ByzantineCounts& counts) {
+  return static_cast<std::uint64_t>(std::popcount(counts.*kNodes));
+}
+
+constexpr Metric<ByzantineCounts> kByzantineMetrics[] = {
+    {kGauge, "dist_byzantine_epoch", "How often the members have changed.",
+     &ByzantineCounts::epoch},
+    {kGauge, "dist_byzantine_slot", "The present slot. Slots count within the epoch.",
+     &ByzantineCounts::slot},
+    {kGauge, "dist_byzantine_finalized_slot", "Last slot known to be finalized.",
+     &ByzantineCounts::finalized_slot},
+    {kGauge, "dist_byzantine_applied_slot", "Last slot applied to this node's registry.",
+     &ByzantineCounts::applied_slot},
+    {kGauge, "dist_byzantine_voters", "Members that vote.", nodes_among<&ByzantineCounts::voters>},
+    {kGauge, "dist_byzantine_heard_voters", "Voters that have spoken lately, and this node.",
+     nodes_among<&ByzantineCounts::heard>},
+    {kGauge, "dist_byzantine_quorum", "Voters that it takes to decide.", &ByzantineCounts::quorum},
+    {kGauge, "dist_byzantine_liars_max", "Voters that may lie without harm.",
+     &ByzantineCounts::liars_max},
+    {kGauge, "dist_byzantine_accused_members",
+     "Members that are proven liars. `ringroad audit evidence` shows the proof.",
+     nodes_among<&ByzantineCounts::accused>},
+    {kGauge, "dist_byzantine_forging_peers",
+     "Peers that have sent a false signature in the last minute.",
+     nodes_among<&ByzantineCounts::forgers>},
+    {kCounter, "dist_byzantine_blocks_proposed_total", "Blocks that this node proposed as leader.",
+     &ByzantineCounts::blocks_proposed},
+    {kCounter, "dist_byzantine_blocks_committed_total", "Blocks committed on this node.",
+     &ByzantineCounts::blocks_committed},
+    {kCounter, "dist_byzantine_windows_skipped_total",
+     "Turns of a leader that were skipped: it was down, slow or drained, or it lied.",
+     &ByzantineCounts::windows_skipped},
+    {kCounter, "dist_byzantine_timeouts_total", "Times that this node waited for a leader in vain.",
+     &ByzantineCounts::timeouts},
+    {kCounter, "dist_byzantine_signatures_checked_total", "Signatures that this node checked.",
+     &ByzantineCounts::signatures_checked},
+    {kCounter, "dist_byzantine_false_signatures_total", "Of them, signatures that did not hold.",
+     &ByzantineCounts::signatures_bad},
+    {kCounter, "dist_byzantine_repair_bytes_total", "Bytes sent to members that lacked something.",
+     &ByzantineCounts::repair_bytes},
+};
+
 }  // namespace
 
 std::span<const Metric<ConsensusCounts>> consensus_metrics() { return kConsensusMetrics; }
+std::span<const Metric<ByzantineCounts>> byzantine_metrics() { return kByzantineMetrics; }
 
 }  // namespace ringroad

@@ -9,5 +9,7 @@
 namespace ringroad {
 
 std::span<const Metric<ConsensusCounts>> consensus_metrics();
+// What the Byzantine mode adds.
+std::span<const Metric<ConsensusCounts::Byzantine>> byzantine_metrics();
 
 }  // namespace ringroad

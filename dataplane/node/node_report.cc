@@ -140,6 +140,10 @@ std::string describe(const NodeReport& report) {
     lines.heading("consensus");
     lines.metrics("dist_raft_", consensus_metrics(), report.consensus);
   }
+  if (report.consensus.is_here && report.consensus.byzantine.is_on) {
+    lines.heading("Byzantine mode");
+    lines.metrics("dist_byzantine_", byzantine_metrics(), report.consensus.byzantine);
+  }
   return lines.take();
 }
 

@@ -79,6 +79,18 @@ Table nodes_table(const json& answer) {
                           {{"SEES", false, 4, true}, sees_text}});
 }
 
+// A line in the Byzantine mode, and none under Raft.
+std::string mode_line(const json& answer, const Look& look) {
+  const json& mode = child_of(answer, "byzantine");
+  if (!mode.is_object()) return "";
+  return wrapped(cat("Byzantine mode: epoch ", count_of(mode, "epoch"), ", slot ",
+                     with_commas(count_of(mode, "slot")), "; voters ",
+                     ranges_text(ids_of(mode, "voters")), ", of which ", count_of(mode, "quorum"),
+                     " decide"),
+                 look.columns, "  ") +
+         "\n";
+}
+
 std::string next_lines(const json& problem, const Look& look) {
   constexpr std::string_view kFirst = "  next: ", kLater = "        ", kGap = "      ";
   std::string text, line;
@@ -196,7 +208,7 @@ std::string problems_text(const json& answer, const Look& look) {
 }
 
 std::string cluster_text(const json& answer, const Look& look) {
-  return cat(cluster_head(answer, look), nodes_table(answer).text(look),
+  return cat(cluster_head(answer, look), mode_line(answer, look), nodes_table(answer).text(look),
              look.is_wide ? "" : unseen_text(answer, look), problems_text(answer, look));
 }
 

@@ -14,6 +14,8 @@ std::string roff(std::string_view text) {
   for (const char c : text) {
     if (c == '\\') {
       escaped += "\\e";
+    } else if (c == '\n') {
+      escaped += "\n.br\n\\&";
     } else if (c == '-') {
       escaped += "\\-";
     } else if ((c == '.' || c == '\'') && escaped.empty()) {

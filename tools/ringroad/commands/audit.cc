@@ -1,12 +1,16 @@
 // audit show, verify: what a node's audit log says, and whether it is as the node wrote it. Both
-// work on files; no node has to run.
+// work on files; no node has to run. audit evidence: which members lied, by a node or by a file.
 #include <utility>
 #include <vector>
 
 #include "absl/strings/numbers.h"
 #include "control/audit/verify.h"
+#include "dataplane/config/strict_json.h"
+#include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
+#include "tools/ringroad/consensus.h"
+#include "tools/ringroad/evidence.h"
 #include "tools/ringroad/session.h"
 
 namespace ringroad::cli {
@@ -129,6 +133,49 @@ absl::StatusOr<ExitCode> verify_logs(Session& session, const Given& given) {
   return is_whole ? ExitCode::kOk : ExitCode::kUnhealthy;
 }
 
+absl::StatusOr<json> read_evidence_file(const std::string& path) {
+  const auto text = read_whole_file(path, kConfigBytesMax);
+  if (!text.ok()) return text.status();
+  ConfigFaults faults(path);
+  json document = parse_strict_json(*text, faults);
+  if (!faults.empty()) return absl::FailedPreconditionError(faults.status().message());
+  return document;
+}
+
+absl::StatusOr<ExitCode> show_evidence(Session& session, const Given& given) {
+  const bool has_file = given.has("FILE");
+  const auto document = has_file ? read_evidence_file(given.text("FILE"))
+                                 : ask_consensus(session, "consensus.evidence");
+  if (!document.ok()) return document.status();
+  const auto evidence =
+      check_evidence(*document, has_file ? printable(given.text("FILE")) : "the node's answer");
+  if (!evidence.ok()) return evidence.status();
+  session.print(json_of(*evidence), evidence_text(*evidence, session.look()));
+  return judge_evidence(*evidence);
+}
+
+Command evidence_command() {
+  return {
+      .path = "audit evidence",
+      .summary = "Shows and checks the proof that a member of a Byzantine cluster lied.",
+      .details =
+          "The proof is two votes that one member signed, and that contradict each other. This "
+          "command trusts neither node nor file: it checks the texts and both signatures itself. "
+          "Whose key it is, the cluster's founding file says. Ends with 0 without evidence, with 5 "
+          "if all of it holds, and with 1 if some does not.\n"
+          "OpenSSL checks a signature too. With e.json from -j, and for N of 0 and 1:\n"
+          "jq -r '.evidence[0].key_pem' e.json > key.pem\n"
+          "jq -r '.evidence[0].statements[N].text_hex' e.json | xxd -r -p > text\n"
+          "jq -r '.evidence[0].statements[N].signature_der_hex' e.json | xxd -r -p > sig\n"
+          "openssl dgst -sha256 -verify key.pem -signature sig text",
+      .arguments = {{"FILE", "what -j wrote; without it, the node is asked", Source::kFile,
+                     Count::kMaybe}},
+      .examples = {{"ringroad audit evidence", "what the node on this machine has"},
+                   {"ringroad audit evidence -j > e.json", "keeps it, for others to check"},
+                   {"ringroad audit evidence e.json", "checks it anywhere, without a node"}},
+      .run = show_evidence};
+}
+
 }  // namespace
 
 std::vector<Command> audit_commands() {
@@ -171,6 +218,7 @@ std::vector<Command> audit_commands() {
                     {"ringroad audit verify node-1-audit.log --from 5001",
                      "after it has deleted lines 1 to 5000"}},
        .run = verify_logs},
+      evidence_command(),
   };
 }
 

@@ -44,13 +44,15 @@ absl::StatusOr<ExitCode> drain(Session& session, const Given& given) {
   const std::uint64_t leader = count_of(*answer, "leader_id");
   const std::uint64_t waiting = count_of(*answer, "requests_waiting");
   const double seconds = number_of(*answer, "seconds").value_or(0);
+  const std::string leadership =
+      text_of(*before, "mode") == "byzantine" ? "it passes its turns as leader on"
+      : flag_of(*answer, "led")
+          ? cat("leadership went to node ", leader, " in ", latency_text(seconds))
+          : cat("it did not lead", leader == 0 ? "" : cat(" (node ", leader, " does)"));
   return session.print(
       *answer,
-      cat("node ", node, ": takes no new work from programs; ",
-          flag_of(*answer, "led")
-              ? cat("leadership went to node ", leader, " in ", latency_text(seconds))
-              : cat("it did not lead", leader == 0 ? "" : cat(" (node ", leader, " does)")),
-          "\n", waiting == 0 ? "" : cat(plural(waiting, "request"), " of before still waiting\n"),
+      cat("node ", node, ": takes no new work from programs; ", leadership, "\n",
+          waiting == 0 ? "" : cat(plural(waiting, "request"), " of before still waiting\n"),
           "undo: ringroad node undrain ", node, "\n"));
 }
 
@@ -80,7 +82,8 @@ std::vector<Command> drain_commands() {
            "until another node leads, and ends with 6 if none does within --timeout. The node goes "
            "on to answer reads and watches, to keep leases and services, to delete keys, to vote, "
            "and to carry messages. It stays so until node undrain, or until its dataplane is "
-           "restarted.",
+           "restarted. In the Byzantine mode it passes its turns as leader on, and the command "
+           "does not wait.",
        .arguments = {node},
        .examples = {{"ringroad node drain 2", "before node 2 is taken down"},
                     {"ringroad node drain 2 --timeout 30 -j", "with half a minute for it"}},

@@ -1,5 +1,5 @@
-// raft status, and the changes of the members of consensus: cluster add, promote, remove,
-// transfer-leader.
+// consensus status, or raft status, and the changes of the members of consensus: cluster add,
+// promote, remove, transfer-leader.
 #include <algorithm>
 
 #include "dataplane/system/text.h"
@@ -7,6 +7,7 @@
 #include "tools/ringroad/consensus.h"
 #include "tools/ringroad/draw.h"
 #include "tools/ringroad/fields.h"
+#include "tools/ringroad/slots.h"
 #include "tools/ringroad/units.h"
 #include "tools/ringroad/view.h"
 
@@ -60,20 +61,37 @@ std::string trouble_text(const json& answer, const Fact& fact) {
   return text;
 }
 
+bool has_slots(const json& answer) { return child_of(answer, "byzantine").is_object(); }
+
+// "node 1  follower, node 2 leads, term 4"
+std::string status_head(const json& answer, const Look& look) {
+  const std::uint64_t self = count_of(answer, "node_id"), leader = count_of(answer, "leader_id");
+  const bool is_stopped = !text_of(answer, "stopped").empty();
+  const auto head = [&](const std::string& role) {
+    return cat("node ", self, "  ",
+               toned(look, is_stopped || leader == 0 ? Tone::kBad : Tone::kGood,
+                     is_stopped ? "stopped" : role));
+  };
+  if (!has_slots(answer)) {
+    return cat(head(text_of(answer, "role")),
+               leader != 0 ? cat(", node ", leader, " leads") : ", no leader", ", term ",
+               with_commas(count_of(answer, "term")), "\n");
+  }
+  return cat(head(ids_of(answer, "voters").contains(self)     ? "voter"
+                  : ids_of(answer, "learners").contains(self) ? "learner"
+                                                              : "no member"),
+             ", Byzantine mode, ",
+             leader != 0 ? cat("node ", leader, " has the turn to lead") : "no quorum is linked",
+             "\n");
+}
+
 std::string draw_status(const json& answer, const Look& look) {
   const auto fact = [&](std::string_view label, std::string_view text) {
     return fact_line(look, label, text);
   };
   const auto number = [&](const char* key) { return with_commas(count_of(answer, key)); };
-  const std::string role = text_of(answer, "role");
-  const bool has_leader = child_of(answer, "leader_id").is_number();
   const std::string stopped = text_of(answer, "stopped");
-  std::string text =
-      cat("node ", count_of(answer, "node_id"), "  ",
-          toned(look, !stopped.empty() || !has_leader ? Tone::kBad : Tone::kGood,
-                stopped.empty() ? role : std::string("stopped")),
-          has_leader ? cat(", node ", count_of(answer, "leader_id"), " leads") : ", no leader",
-          ", term ", number("term"), "\n");
+  std::string text = status_head(answer, look);
   if (!stopped.empty()) text += fact("stopped", stopped);
   if (flag_of(answer, "drained")) {
     text += fact("drained", cat("takes no new work from programs; undo: ringroad node undrain ",
@@ -86,9 +104,11 @@ std::string draw_status(const json& answer, const Look& look) {
   text += fact("members", cat("voters ", ids_text(child_of(answer, "voters")), "; learners ",
                               ids_text(child_of(answer, "learners")),
                               flag_of(answer, "joint") ? "; a change is under way" : ""));
-  text += fact("log", cat("entries ", number("first_index"), " to ", number("last_index"),
-                          ", durable to ", number("durable_index"), ", committed to ",
-                          number("commit_index"), ", applied to ", number("applied_index")));
+  text += has_slots(answer)
+              ? slots_facts(answer, look)
+              : fact("log", cat("entries ", number("first_index"), " to ", number("last_index"),
+                                ", durable to ", number("durable_index"), ", committed to ",
+                                number("commit_index"), ", applied to ", number("applied_index")));
   text += fact("snapshot", count_of(answer, "snapshot_index") == 0
                                ? std::string("none yet")
                                : cat("at ", number("snapshot_index")));
@@ -110,7 +130,8 @@ std::string draw_status(const json& answer, const Look& look) {
   }
   text += fact("requests",
                cat(counts_text(answer, "requests"), "; ", number("requests_waiting"), " waiting"));
-  if (role != "leader") return text;
+  if (has_slots(answer)) return text + keys_table(answer, look);
+  if (text_of(answer, "role") != "leader") return text;
   const std::uint64_t last = count_of(answer, "last_index");
   const auto behind = [last](const json& member) {
     const std::uint64_t match = count_of(member, "match_index");
@@ -134,7 +155,8 @@ std::string draw_status(const json& answer, const Look& look) {
 
 ExitCode judge(const json& answer) {
   const bool is_well = child_of(answer, "leader_id").is_number() &&
-                       child_of(answer, "stopped").is_null() && !flag_of(answer, "wants_room");
+                       child_of(answer, "stopped").is_null() && !flag_of(answer, "wants_room") &&
+                       list_of(child_of(answer, "byzantine"), "accused").empty();
   return is_well ? ExitCode::kOk : ExitCode::kUnhealthy;
 }
 
@@ -145,8 +167,12 @@ std::string change_text(const json& answer) {
       cat("node ", count_of(answer, "node_id"), " ", text_of(answer, "change"));
   if (!child_of(answer, "voters").is_array()) return cat(text, "; next: ringroad raft status\n");
   const json& learners = list_of(answer, "learners");
+  const std::string survival =
+      child_of(answer, "liars_max").is_number()
+          ? survival_text(list_of(answer, "voters").size(), count_of(answer, "liars_max")) + "\n"
+          : "";
   return cat(text, "; voters: ", ids_text(list_of(answer, "voters")),
-             learners.empty() ? "" : cat("; without a vote: ", ids_text(learners)), "\n");
+             learners.empty() ? "" : cat("; without a vote: ", ids_text(learners)), "\n", survival);
 }
 
 Run changing(const char* method) {
@@ -159,6 +185,27 @@ Run changing(const char* method) {
   };
 }
 
+Command status_command(const char* noun) {
+  const std::string line = cat("ringroad ", noun, " status");
+  return {
+      .path = cat(noun, " status"),
+      .summary = "Shows this node's part in consensus: leader, members, log, registry.",
+      .details =
+          "Ends with 5 when there is no leader, consensus on this node has stopped, or its "
+          "disk has no room. HEARD and BEHIND are known to the leader only. Beyond their "
+          "limits, keys, leases and sessions are refused. The ordered log of programs drops "
+          "its oldest entries instead: it keeps 64 MiB of all programs together. In the "
+          "Byzantine mode it shows slots, each member's key, how many liars the voters survive, "
+          "and wishes for a change of the members. It then also ends with 5 when a member is a "
+          "proven liar.",
+      .examples = {{line, "of the node on this machine"},
+                   {cat(line, " --node 2 --watch"), "of node 2, each second"}},
+      .run = showing({.fetch = [](Session& asked) { return ask_consensus(asked, "raft.status"); },
+                      .draw = draw_status,
+                      .judge = judge}),
+      .is_view = true};
+}
+
 }  // namespace
 
 std::vector<Command> raft_commands() {
@@ -168,21 +215,13 @@ std::vector<Command> raft_commands() {
   const std::string waits =
       "Waits for another change that is under way, and until the members are so. Is refused with 1 "
       "if no majority of the new voters answers: until one does, nothing could be written, nor the "
-      "change undone. If the others are lost for good, so is the registry.";
+      "change undone. If the others are lost for good, so is the registry. "
+      "In the Byzantine mode no single voter changes the members. Give the same command to one "
+      "voter more than may lie, 2 of 4, within 10 minutes. Until the last one it ends with 1, and "
+      "names the next command. A quorum takes the place of the majority there.";
   return {
-      {.path = "raft status",
-       .summary = "Shows this node's part in consensus: leader, members, log, registry.",
-       .details =
-           "Ends with 5 when there is no leader, consensus on this node has stopped, or its "
-           "disk has no room. HEARD and BEHIND are known to the leader only. Beyond their "
-           "limits, keys, leases and sessions are refused. The ordered log of programs drops "
-           "its oldest entries instead: it keeps 64 MiB of all programs together.",
-       .examples = {{"ringroad raft status", "of the node on this machine"},
-                    {"ringroad raft status --node 2 --watch", "of node 2, each second"}},
-       .run = showing({.fetch = [](Session& asked) { return ask_consensus(asked, "raft.status"); },
-                       .draw = draw_status,
-                       .judge = judge}),
-       .is_view = true},
+      status_command("consensus"),
+      status_command("raft"),
       {.path = "cluster add",
        .summary = "Lets a node follow the cluster's log, without a vote.",
        .details = cat("Its folder is made by ringroad-log format. Once it has caught up: cluster "
@@ -209,7 +248,8 @@ std::vector<Command> raft_commands() {
        .run = changing("cluster.remove")},
       {.path = "cluster transfer-leader",
        .summary = "Makes another node the leader.",
-       .details = "Waits until it leads. A drained node is refused: it would hand over again.",
+       .details = "Waits until it leads. A drained node is refused: it would hand over again. In "
+                  "the Byzantine mode voters lead in turn, and this ends with 1.",
        .arguments = {node},
        .examples = {{"ringroad cluster transfer-leader 2", "before the present one is taken down"}},
        .run = changing("cluster.transfer_leader")},

@@ -1,4 +1,4 @@
-// raft log: the entries of the node's replicated log that its consensus holds in memory.
+// consensus log, or raft log: the entries of the replicated log that the node holds in memory.
 #include <algorithm>
 
 #include "dataplane/system/text.h"
@@ -112,24 +112,27 @@ absl::StatusOr<ExitCode> show_log(Session& session, const Given& given) {
   return ExitCode::kOk;
 }
 
+Command log_command(const char* noun) {
+  const std::string line = cat("ringroad ", noun, " log");
+  return {.path = cat(noun, " log"),
+          .summary = "Shows entries of the node's replicated log: term, kind, size, what they are.",
+          .details =
+              "NODE is where an entry was asked for. An entry is in memory, durable on this "
+              "node's disk, committed by a majority, or applied to the registry. What was "
+              "compacted into a snapshot is no longer there: ends with 3. The log on the "
+              "disk of a node that does not run is looked into by ringroad-log. The Byzantine "
+              "mode has no such list: ends with 1.",
+          .options = {{"--from", "the first one (as many as --count before the end)", "INDEX"},
+                      {"-c,--count", "so many at most, up to 100,000 (20)", "N"}},
+          .examples = {{line, "the last twenty"},
+                       {cat(line, " --from 100 -c 5"), "entries 100 to 104"},
+                       {cat(line, " -c 1000 -j | jq '.entries[] | select(.kind==\"members\")'"),
+                        "who was added and removed"}},
+          .run = show_log};
+}
+
 }  // namespace
 
-std::vector<Command> raft_log_commands() {
-  return {
-      {.path = "raft log",
-       .summary = "Shows entries of the node's replicated log: term, kind, size, what they are.",
-       .details = "NODE is where an entry was asked for. An entry is in memory, durable on this "
-                  "node's disk, committed by a majority, or applied to the registry. What was "
-                  "compacted into a snapshot is no longer there: ends with 3. The log on the "
-                  "disk of a node that does not run is looked into by ringroad-log.",
-       .options = {{"--from", "the first one (as many as --count before the end)", "INDEX"},
-                   {"-c,--count", "so many at most, up to 100,000 (20)", "N"}},
-       .examples = {{"ringroad raft log", "the last twenty"},
-                    {"ringroad raft log --from 100 -c 5", "entries 100 to 104"},
-                    {"ringroad raft log -c 100000 -j | jq '.entries[] | select(.kind == "
-                     "\"members\")'",
-                     "who was added and removed"}},
-       .run = show_log}};
-}
+std::vector<Command> raft_log_commands() { return {log_command("consensus"), log_command("raft")}; }
 
 }  // namespace ringroad::cli

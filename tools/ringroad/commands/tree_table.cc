@@ -40,19 +40,21 @@ std::vector<Option> global_options() {
 
 Tree ringroad_tree() {
   Tree tree;
-  tree.nouns = {{"cluster", "All the nodes."},
-                {"node", "The node that is asked, or one to be taken down."},
-                {"port", "The node's ports, and network cards for them."},
-                {"link", "The node's links to its peers."},
-                {"app", "The programs attached to the node."},
-                {"lb", "How programs' requests are spread over the nodes."},
-                {"config", "The node's configuration, in its file and in force."},
-                {"cert", "Certificates of nodes, in files."},
-                {"audit", "What a node's control process did and was told, in a file."},
-                {"registry", "The keys and values that the cluster agrees on."},
-                {"service", "The services that programs offer."},
-                {"raft", "The node's part in consensus."},
-                {"completion", "Completion for shells."}};
+  tree.nouns = {
+      {"cluster", "All the nodes."},
+      {"node", "The node that is asked, or one to be taken down."},
+      {"port", "The node's ports, and network cards for them."},
+      {"link", "The node's links to its peers."},
+      {"app", "The programs attached to the node."},
+      {"lb", "How programs' requests are spread over the nodes."},
+      {"config", "The node's configuration, in its file and in force."},
+      {"cert", "Certificates of nodes, in files."},
+      {"audit", "What a node's control process did and was told, and which members lied."},
+      {"registry", "The keys and values that the cluster agrees on."},
+      {"service", "The services that programs offer."},
+      {"consensus", "The node's part in consensus."},
+      {"raft", "The same as consensus."},
+      {"completion", "Completion for shells."}};
   tree.globals = global_options();
   for (const auto commands :
        {cluster_commands,     node_commands,       drain_commands,   port_commands,
