@@ -447,8 +447,9 @@ class World {
       const bool is_reached = (reach >> copy.place & 1) != 0;
       if (!is_reached && !scenario_.cuts_delay) continue;
       if (scenario_.loss_ppm > 0 && !is_healed() && prng_.chance_ppm(scenario_.loss_ppm)) continue;
-      const Nanos due = (is_reached ? now_ : round_ends_at_ + some_ticks(kTick * 2)) +
-                        scenario_.delay_min + some_ticks(scenario_.delay_max - scenario_.delay_min);
+      const Nanos leaves_at = is_reached ? now_ : round_ends_at_ + some_ticks(kTick * 2);
+      const Nanos due =
+          leaves_at + scenario_.delay_min + some_ticks(scenario_.delay_max - scenario_.delay_min);
       copy.inbox.push_back({due, from.id, item});
       copy.due = std::min(copy.due, due);
       if (traces_) receivers += " " + std::to_string(copy.id.value);
