@@ -10,13 +10,18 @@ raft_node_id_t find_leader(dist_registry_t* registry) {
   return status.leader;
 }
 
+bool is_final(dist_registry_error_t error) {
+  return error == DIST_REGISTRY_NO_CONSENSUS || error == DIST_REGISTRY_NOT_MEMBER ||
+         error == DIST_REGISTRY_STOPPED || error == DIST_REGISTRY_DISCONNECTED;
+}
+
 int tell_registry_error(const Demo* demo, const char* call, dist_registry_error_t error) {
   const char* const text = dist_registry_strerror(error);
   if (error == DIST_REGISTRY_NO_CONSENSUS) {
     return fail(kExitFailed,
                 "%s: %s\n"
-                "  mend: tools/deploy_distributed.sh deploy --cluster-size 3    whose nodes agree",
-                call, text);
+                "  mend: tools/deploy_distributed.sh deploy %s    whose nodes agree",
+                call, text, deploy_options(demo));
   }
   return fail(error == DIST_REGISTRY_DISCONNECTED ? kExitUnreachable : kExitFailed,
               "%s: %s\n"

@@ -52,6 +52,10 @@ static void print_peers(const dist_net_node_info_t* node) {
   printf("\n");
 }
 
+const char* deploy_options(const Demo* demo) {
+  return demo->options.scenario == 6 ? "--byzantine --cluster-size 4" : "--cluster-size 3";
+}
+
 int attach(Demo* demo) {
   const char* config = demo->options.config[0] != '\0' ? demo->options.config : NULL;
   dist_net_error_t error = dist_net_init(demo->options.node_id, config, NULL, NULL);
@@ -60,9 +64,9 @@ int attach(Demo* demo) {
   if (error != DIST_NET_SUCCESS) {
     return fail(error == DIST_NET_CONFIGURATION ? kExitUsage : kExitUnreachable,
                 "%s\n"
-                "  mend: tools/deploy_distributed.sh deploy --cluster-size 3    or name a running "
+                "  mend: tools/deploy_distributed.sh deploy %s    or name a running "
                 "node with --config FILE",
-                dist_net_last_error());
+                dist_net_last_error(), deploy_options(demo));
   }
   error = dist_net_get_node_info(NULL, &demo->node);
   if (error != DIST_NET_SUCCESS) return fail(kExitFailed, "%s", dist_net_last_error());

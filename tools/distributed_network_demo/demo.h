@@ -22,9 +22,10 @@ typedef struct {
 
 typedef struct {
   uint32_t node_id;  /* 1 to 64 */
-  uint32_t scenario; /* 1 to 5 */
+  uint32_t scenario; /* 1 to 6 */
   uint32_t duration_s;
-  char config[4096]; /* the node's configuration; empty: by the node's default socket */
+  char config[4096];    /* the node's configuration; empty: by the node's default socket */
+  char directory[4096]; /* of its deployment; empty: the default one */
 } Options;
 
 typedef enum { kExitOk = 0, kExitFailed = 1, kExitUsage = 2, kExitUnreachable = 4 } ExitCode;
@@ -46,6 +47,8 @@ int64_t now_ns(void);
 void block_signals(void);
 bool is_interrupted(Demo* demo);
 
+/* Those of deploy for a cluster on which the scenario can run. */
+const char* deploy_options(const Demo* demo);
 /* Attaches the default context and explains it. An exit code, or -1. */
 int attach(Demo* demo);
 /* Binds a type for this program alone. An exit code, or -1. */
@@ -61,5 +64,6 @@ int run_point_to_point(Demo* demo, bool balances);
 int run_broadcast(Demo* demo);
 int run_consensus(Demo* demo);
 int run_failover(Demo* demo);
+int run_byzantine(Demo* demo);
 
 #endif

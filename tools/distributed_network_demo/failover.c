@@ -54,11 +54,6 @@ static void tell_gap(Failover* run, int64_t gap_ns) {
   fflush(stdout);
 }
 
-static bool is_final(dist_registry_error_t error) {
-  return error == DIST_REGISTRY_NO_CONSENSUS || error == DIST_REGISTRY_NOT_MEMBER ||
-         error == DIST_REGISTRY_STOPPED || error == DIST_REGISTRY_DISCONNECTED;
-}
-
 static void write_one(Failover* run) {
   char key[32];
   const int size = snprintf(key, sizeof key, "demo/%u/failover", run->demo->node.node_id);

@@ -15,8 +15,10 @@ static int play(Demo* demo) {
       return run_consensus(demo);
     case 4:
       return run_point_to_point(demo, true);
-    default:
+    case 5:
       return run_failover(demo);
+    default:
+      return run_byzantine(demo);
   }
 }
 

@@ -2,11 +2,12 @@
 #include "tools/distributed_network_demo/demo.h"
 
 #include <getopt.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { kSecondsMax = 3600, kScenarios = 5 };
+enum { kSecondsMax = 3600, kScenarios = 6 };
 
 static void print_help(FILE* out) {
   fputs(
@@ -23,6 +24,8 @@ static void print_help(FILE* out) {
       "                      4  load balancing: as 1, to the nodes that the balancer chooses\n"
       "                      5  failover: writes while you end the leader, and how long none was\n"
       "                         acknowledged\n"
+      "                      6  a liar: writes and reads while another node is made to lie; needs\n"
+      "                         deploy --byzantine --cluster-size 4\n"
       "  --duration SECONDS  1 to 3600\n"
       "  --config FILE       the node's configuration, which names its socket\n"
       "  --directory DIR     a deployment's directory: short for --config DIR/node-N.json\n"
@@ -70,12 +73,17 @@ static int set_config(Options* options, const char* config, const char* director
   if (length < 0 || (size_t)length >= sizeof options->config) {
     return refuse(config != NULL ? "--config" : "--directory", "...", "is too long for a path");
   }
+  if (length > 0) { /* a deployment has its nodes' configurations in its directory */
+    char path[sizeof options->config];
+    memcpy(path, options->config, sizeof path);
+    snprintf(options->directory, sizeof options->directory, "%s", dirname(path));
+  }
   return -1;
 }
 
 static int check_complete(const Options* options) {
   const char* missing = options->node_id == 0      ? "--node-id N"
-                        : options->scenario == 0   ? "--scenario S (1 to 5)"
+                        : options->scenario == 0   ? "--scenario S (1 to 6)"
                         : options->duration_s == 0 ? "--duration SECONDS"
                                                    : NULL;
   if (missing == NULL) return -1;
@@ -105,7 +113,7 @@ int read_options(int argc, char** argv, Options* options) {
       case 's':
         options->scenario = read_number(optarg, kScenarios);
         if (options->scenario == 0)
-          return refuse("--scenario", optarg, "is not a scenario (1 to 5)");
+          return refuse("--scenario", optarg, "is not a scenario (1 to 6)");
         break;
       case 'd':
         options->duration_s = read_number(optarg, kSecondsMax);

@@ -21,10 +21,10 @@ def two_nodes(scene):
     return nodes
 
 
-def demo(scene, node, scenario, duration, *options):
+def demo(scene, node, scenario, duration, *options, prefix=()):
     return scene.start(
         f"demo-{node}", scene.program("tools/distributed_network_demo/distributed_network_demo"),
-        "--node-id", node, "--scenario", scenario, "--duration", duration, *options,
+        "--node-id", node, "--scenario", scenario, "--duration", duration, *options, prefix=prefix,
     )  # fmt: skip
 
 
@@ -173,14 +173,14 @@ def test_a_follower_that_plays_failover_tells_how_long_the_leaders_death_was_fel
 
 def test_without_consensus_or_control_it_says_what_to_do(scene):
     scene.start_nodes(1)
-    for scenario in (3, 4, 5):
+    for scenario in (3, 4, 5, 6):
         refused = demo(scene, 1, scenario, 1)
         assert refused.finish() == 1 and "mend: " in refused.text(), refused.tail()
 
 
 def test_what_is_wrong_at_the_command_line_is_told_with_its_mend(scene):
     for arguments, code, text in (
-        ((1, 6, 1), 2, '"6" is not a scenario'),
+        ((1, 7, 1), 2, '"7" is not a scenario'),
         ((65, 1, 1), 2, "1 to 64"),
         ((0, 1, 1), 2, "1 to 64"),
         ((1, 1, 0), 2, "1 to 3600"),
