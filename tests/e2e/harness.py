@@ -48,7 +48,8 @@ class Scene(TemporaryCluster):
         """Kills the dataplanes. When asked to end, each would first look for another leader."""
         for one in self.processes:
             # One that a tracer runs would outlive it.
-            if isinstance(one, Program) and one.child.args[0] == self.program(programs.DATAPLANE):
+            if isinstance(one, Program) and (
+                    one.name == "liar" or one.child.args[0] == self.program(programs.DATAPLANE)):
                 one.kill()
         super().stop()
 

@@ -1,5 +1,6 @@
 # Those that take longest begin first.
 subdir('package')
+subdir('services')  # consensus uses its program
 subdir('consensus')
 subdir('metrics')
 subdir('session')
@@ -8,7 +9,6 @@ subdir('sealed')
 subdir('discovery')
 subdir('field')
 subdir('demo')
-subdir('services')
 subdir('cluster')
 subdir('memif')
 subdir('qualify')

@@ -20,16 +20,20 @@ STEADY = {"election_timeout_ms": 1000}
 
 
 class Cluster:
-    """Nodes 1 to `count`. The first `members` of them are the first members of consensus."""
+    """Nodes 1 to `count`. The first `members` of them are the first members of consensus.
+    `checkpoint_kb` is for mode="byzantine"."""
 
-    def __init__(self, scene, count=3, members=None, changes=None, **consensus):
+    def __init__(self, scene, count=3, members=None, changes=None, checkpoint_kb=None, **consensus):
         self.scene = scene
         self.ids = list(range(1, count + 1))
         self.members = self.ids[: members or count]
         self.fabric = scene.fabric(count)
         self.configs = {}
-        for node in self.ids:
-            log = scene.make_log(node, self.members)
+        if consensus.get("mode") == "byzantine":
+            logs = scene.make_byzantine_logs(self.ids, self.members, checkpoint_kb)
+        else:
+            logs = {node: scene.make_log(node, self.members) for node in self.ids}
+        for node, log in logs.items():
             log["consensus"].update(consensus)
             self.configs[node] = scene.config(node, self.ids, **log, **(changes or {}))
         self.nodes = dict(zip(self.ids, scene.dataplanes(self.configs.values())))
@@ -213,7 +217,11 @@ def test_programs_propose_and_read_in_order_and_are_told_what_is_gone(scene):
 
 
 def test_compare_and_swap_ranges_watches_and_leases(scene):
-    cluster = Cluster(scene)
+    check_swaps_watches_and_leases(scene, Cluster(scene))
+
+
+def check_swaps_watches_and_leases(scene, cluster):
+    """Nothing has been written to the cluster yet."""
     cluster.ask(1, "registry", "cas", "lock", "one", "--if-absent")
     lost = cluster.ask(2, "registry", "cas", "lock", "two", "--if-absent", code=1)
     assert "its last change was at revision 1" in lost.err[-1], lost.tail()

@@ -30,15 +30,17 @@ def may_mount(scene):
 
 
 class FaultCluster:
-    """Nodes 1 to `count`, all members. It must be closed, which unmounts its disks."""
+    """Nodes 1 to `count`, all members. It must be closed, which unmounts its disks. `options` are
+    those of Cluster."""
 
-    def __init__(self, scene, count):
+    def __init__(self, scene, count, **options):
         self.scene = scene
         self.has_disks = may_mount(scene)
         self.disks = []
         for node in range(1, count + 1) if self.has_disks else ():
             self._mount(scene.path(f"log-{node}"))
-        self.cluster = Cluster(scene, count, changes={"limits": {"applications_max": 48}})
+        self.cluster = Cluster(scene, count, changes={"limits": {"applications_max": 48}},
+                               **options)
         self.ids = self.cluster.ids
         self.load = None
 
@@ -59,8 +61,8 @@ class FaultCluster:
             "history", self.scene.program("tests/e2e/consensus/registry-history"), *words
         )
 
-    def sockets(self):
-        return [self.scene.path(f"node-{node}.sock") for node in self.ids]
+    def sockets(self, nodes=None):
+        return [self.scene.path(f"node-{node}.sock") for node in nodes or self.ids]
 
     def hold(self, seconds):
         until = time.monotonic() + seconds

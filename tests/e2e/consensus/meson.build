@@ -24,3 +24,8 @@ test('faults', find_program('faults_test.py'),
   depends: [control_exe, dataplane_exe, fabric_exe, ringroad_exe, log_tool_exe,
             registry_history],
   suite: 'e2e', protocol: 'tap', timeout: 600)
+test('byzantine_cluster', find_program('byzantine_test.py'),
+  args: ['--build', meson.project_build_root()],
+  depends: [control_exe, dataplane_exe, fabric_exe, ringroad_exe, log_tool_exe, liar_exe, demo_exe,
+            registry_history, service],
+  suite: 'e2e', protocol: 'tap', timeout: 600)

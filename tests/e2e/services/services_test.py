@@ -19,11 +19,12 @@ LOOKUP_NS_MAX = 1000
 
 
 class Services:
-    """Three nodes, and the program that offers and finds services."""
+    """A cluster, of three nodes unless one is given, and the program that offers and finds
+    services."""
 
-    def __init__(self, scene):
+    def __init__(self, scene, cluster=None):
         self.scene = scene
-        self.cluster = Cluster(scene)
+        self.cluster = cluster or Cluster(scene)
         self.program = scene.program(SERVICE)
         self.cluster.leader()
         for node in self.cluster.ids:
