@@ -152,7 +152,7 @@ static void count_all(Counting* run) {
         tell_lie(run);
       }
       if (poll_command(&run->lie, false)) tell_lie(run);
-      look_for_proof(run);
+      if (run->lie.state != kRunning) look_for_proof(run);
     }
     const uint32_t second = take_second(&pace, now_ns());
     if (second != 0) {

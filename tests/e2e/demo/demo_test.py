@@ -138,6 +138,8 @@ def test_consensus_is_shown_call_by_call_and_timed(scene):
         assert re.search(line, shown.text()), f"no {line!r}\n" + "\n".join(shown.out)
     assert number(r"writes +([\d,]+);", shown) > 0
     assert not cluster.json(1, "registry", "range", "demo/")["keys"], "it left keys behind"
+    refused = demo(scene, 1, 6, 1)  # Raft survives no liar
+    assert refused.finish() == 1 and "deploy --byzantine" in refused.text(), refused.tail()
 
 
 def test_balancing_spreads_over_the_nodes_that_answer(scene: harness.Scene) -> None:
