@@ -27,7 +27,7 @@ void Simplex::begin_run(std::uint64_t after_run) {
 
 bool Simplex::has_room() const {
   return sealed_.count - applied_count_ < Pool::kBatchesMax / 4 &&
-         pool_.bytes(config_.id) < Pool::kBytesMax / 2;
+         pool_.bytes(config_.id, sealed_.run) < Pool::kBytesMax / 2;
 }
 
 void Simplex::propose(Bytes command) {
@@ -48,9 +48,9 @@ void Simplex::set_needs_clock(bool needs_clock) {
 }
 
 // Each batch costs all members a signature. So one that is not full waits until the one before it
-// is in a block.
+// is in a block, or until the last moment for the next block: this node has voted for the present.
 void Simplex::maybe_seal() {
-  if (proposed_count_ < sealed_.count || !has_room()) return;
+  if ((proposed_count_ < sealed_.count && !has_voted_since_seal_) || !has_room()) return;
   bool is_due = !commands_.empty() || (!reads_.empty() && reads_.back().first > sealed_.count) ||
                 (pushes_change() && applied_count_ == sealed_.count);
   if (needs_clock_ && is_voter() && read_round_ != ledger_.clock_round) {
@@ -75,7 +75,8 @@ void Simplex::seal() {
   const BatchPtr batch = Batch::of(bytes, signer_);
   batch->body.signature = sign(batch->statement()).signature;
   std::ranges::copy(batch->body.signature, bytes->begin() + 1);
-  pool_.add(batch);
+  pool_.add(batch, ledger_.numbers[config_.id.value]);
+  has_voted_since_seal_ = false;
   send(members().all(), batch->item);
 }
 
@@ -125,7 +126,7 @@ void Simplex::on_batch(NodeId from, Bytes item) {
   });
   if (!is_wanted && pool_.has(body->origin, body->number)) return;
   const BatchPtr batch = Batch::of(copy_of(item), signer_);
-  if (is_wanted && from == server_) fetch_deadline_ = now_ + config_.timeout / 4;
+  if (is_wanted && from != body->origin) peers_[body->origin].withheld_at = now_;
   check(from, {{batch->statement(), body->origin, body->signature}}, batch->item, batch);
 }
 
@@ -134,10 +135,12 @@ void Simplex::take_batch(const BatchPtr& batch) {
     for (std::size_t i = 0; i < block->batches.size(); ++i) {
       if (block->batches[i] == nullptr && block->header.batches[i] == batch->id) {
         block->batches[i] = batch;
+        if (is_far_behind()) fetch_deadline_ = now_ + config_.timeout / 4;
       }
     }
   }
-  if (batch->id.number > ledger_.numbers[batch->id.origin.value]) pool_.add(batch);
+  const BatchNumber& last = ledger_.numbers[batch->id.origin.value];
+  if (batch->id.number > last) pool_.add(batch, last);
 }
 
 // A liar may send its batch to all but the leader, to make the leader look slow.

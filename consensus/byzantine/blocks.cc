@@ -31,20 +31,19 @@ std::uint64_t Block::bytes() const {
   return sum;
 }
 
-void Pool::add(const BatchPtr& batch) {
-  Origin& origin = origins_[batch->id.origin];
-  const BatchNumber& number = batch->id.number;
-  if (origin.batches.contains(number)) return;
-  while (origin.batches.size() >= kBatchesMax || origin.bytes >= kBytesMax) {
-    // An earlier run first, then what would be applied last.
-    const auto first = origin.batches.begin();
-    const auto victim = first->first.run < number.run ? first : std::prev(origin.batches.end());
-    if (victim->first.run == number.run && victim->first < number) return;
-    origin.bytes -= victim->second->item->size();
-    origin.batches.erase(victim);
+void Pool::add(const BatchPtr& batch, const BatchNumber& last) {
+  auto& [batches, bytes] = origins_[batch->id.origin];
+  if (!batches.emplace(batch->id.number, batch).second) return;
+  bytes += batch->item->size();
+  while (batches.size() > kBatchesMax || (bytes > kBytesMax && batches.size() > 1)) {
+    const BatchPtr next = following(batch->id.origin, last);
+    const std::uint64_t run = (next != nullptr ? next : batch)->id.number.run;
+    // An earlier run is of no use once that one has begun.
+    const auto victim =
+        batches.begin()->first.run < run ? batches.begin() : std::prev(batches.end());
+    bytes -= victim->second->item->size();
+    batches.erase(victim);
   }
-  origin.batches.emplace(number, batch);
-  origin.bytes += batch->item->size();
 }
 
 bool Pool::has(NodeId origin, const BatchNumber& number) const {
@@ -77,9 +76,14 @@ void Pool::drop_up_to(NodeId origin, const BatchNumber& last) {
   }
 }
 
-std::uint64_t Pool::bytes(NodeId origin) const {
+std::uint64_t Pool::bytes(NodeId origin, std::uint64_t run) const {
   const auto at = origins_.find(origin);
-  return at == origins_.end() ? 0 : at->second.bytes;
+  if (at == origins_.end()) return 0;
+  std::uint64_t sum = 0;
+  for (const auto& [number, batch] : at->second.batches) {
+    if (number.run == run) sum += batch->item->size();
+  }
+  return sum;
 }
 
 void History::add(BlockPtr block) {

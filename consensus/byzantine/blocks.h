@@ -53,15 +53,16 @@ class Pool {
   static constexpr std::size_t kBatchesMax = 64;
   static constexpr std::uint64_t kBytesMax = 8 << 20;
 
-  // A full pool drops batches of the origin's other runs, or else this one.
-  void add(const BatchPtr& batch);
+  // A full pool drops the batch that would be applied last, and never the one that follows the
+  // origin's `last` applied one.
+  void add(const BatchPtr& batch, const BatchNumber& last);
   bool has(NodeId origin, const BatchNumber& number) const;
   // Null: none.
   BatchPtr find(const BatchId& id) const;
   BatchPtr following(NodeId origin, const BatchNumber& last) const;
   void drop_up_to(NodeId origin, const BatchNumber& last);
   void drop(NodeId origin) { origins_.erase(origin); }
-  std::uint64_t bytes(NodeId origin) const;
+  std::uint64_t bytes(NodeId origin, std::uint64_t run) const;
 
  private:
   struct Origin {

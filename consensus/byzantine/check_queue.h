@@ -69,6 +69,15 @@ class CheckQueue {
     return done;
   }
 
+  // The peers whose lines are long.
+  NodeSet slow() const {
+    NodeSet slow;
+    for (const auto& [sender, line] : lines_) {
+      if (line.jobs.size() > kJobsOfALongLine) slow.insert(sender);
+    }
+    return slow;
+  }
+
   bool has(const BatchId& id) const {
     const auto is_it = [&id](const Job& job) {
       return job.batch != nullptr && job.batch->id == id;
@@ -80,7 +89,7 @@ class CheckQueue {
   }
 
  private:
-  static constexpr std::size_t kJobsMax = 256, kUnderWayEach = 6;
+  static constexpr std::size_t kJobsMax = 256, kJobsOfALongLine = 16, kUnderWayEach = 6;
   static constexpr std::uint64_t kBytesMax = 16 << 20;
   static_assert(kNodesMax * (kUnderWayEach + liars_of(kNodesMax) + 1) <= kUnderWayMax);
 

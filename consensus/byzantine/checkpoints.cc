@@ -63,6 +63,11 @@ std::optional<Offer> Simplex::offer() const {
 void Simplex::restore(const Ledger& ledger) {
   RR_CHECK(ledger.tip.slot > ledger_.tip.slot);
   const std::uint64_t epoch = ledger_.epoch(), round = ledger_.clock_round;
+  for (auto& [id, peer] : peers_) {
+    if (ledger.members.keys[id.value] == members().keys[id.value]) continue;
+    pool_.drop(id);
+    peer.checkpoints.clear();
+  }
   ledger_ = ledger;
   path_.clear();
   path_lacks_.reset();

@@ -100,7 +100,7 @@ void Simplex::load(const Restored& restored) {
       block->batches[i] = at->second;
       if (batch.origin == config_.id) last_run = std::max(last_run, batch.number.run);
       if (id.slot > finalized().slot && batch.number > ledger_.numbers[batch.origin.value]) {
-        pool_.add(at->second);
+        pool_.add(at->second, ledger_.numbers[batch.origin.value]);
       }
     }
   }

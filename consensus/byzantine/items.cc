@@ -66,7 +66,7 @@ void code_item(C& c, T& item) {
   if constexpr (C::kReads) {
     Bytes row = item.commands;
     while (take_sized(row)) continue;
-    c.require(row.empty());
+    c.require(row.empty() && item.number.count > 0);
   }
 }
 

@@ -59,7 +59,11 @@ bool Ledger::apply(const Block& block) {
   }
   tip = block.id;
   if (block.header.ends_epoch()) {
-    members.apply(block.header.change);
+    // A new key has signed no batch yet, and a liar may have used up the old one's numbers.
+    const Change& change = block.header.change;
+    const PublicKey former = members.keys[change.node.value];
+    members.apply(change);
+    if (members.keys[change.node.value] != former) numbers[change.node.value] = {};
     forget_readings(*this);
     tip.slot = base_of(epoch() + 1);
   }

@@ -32,8 +32,8 @@ struct Change {
 
 struct Members {
   NodeSet voters;
-  NodeSet learners;  // they follow and write, and do not vote
-  std::array<PublicKey, kNodesMax + 1> keys{};
+  NodeSet learners;                             // they follow and write, and do not vote
+  std::array<PublicKey, kNodesMax + 1> keys{};  // also the last ones of former members
 
   bool operator==(const Members&) const = default;
   NodeSet all() const { return voters | learners; }
@@ -59,7 +59,7 @@ struct Members {
     learners.erase(change.node);
     if (change.to == Change::To::kVoter) voters.insert(change.node);
     if (change.to == Change::To::kLearner) learners.insert(change.node);
-    keys[change.node.value] = change.to == Change::To::kNothing ? PublicKey{} : change.key;
+    if (change.to != Change::To::kNothing) keys[change.node.value] = change.key;
   }
 };
 

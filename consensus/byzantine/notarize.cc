@@ -21,7 +21,7 @@ void Simplex::on_header(NodeId from, Bytes item) {
     open_.try_emplace(block->id, block).first->second->is_notarized = true;
     wanted_header_ = block->header.parent;  // it comes next
     missing_header_ = {};
-    fetch_deadline_ = now_ + config_.timeout / 4;
+    if (is_far_behind()) fetch_deadline_ = now_ + config_.timeout / 4;
     return;
   }
   const bool is_near = epoch_of(slot) == ledger_.epoch() && slot > ledger_.tip.slot &&

@@ -30,7 +30,8 @@ void Simplex::beat() {
     next_beat_at_ = now_ + config_.timeout;
     for (auto& [id, peer] : peers_) peer.repair_bytes = 0;
     send(members().all(), encode(status()));
-    if (!is_member()) send(members().voters, encode(OwnKey{signer_.key()}));
+    // A founder that was removed, and begins with an empty disk, takes itself for a member.
+    if (!is_member() || !hears_quorum()) send(members().voters, encode(OwnKey{signer_.key()}));
     if (is_voter() && now_ - entered_at_ >= config_.timeout / 2) {
       for (const Kind kind : {Kind::kNotarize, Kind::kFinalize, Kind::kSkip}) send_vote(kind);
     }
@@ -125,7 +126,11 @@ std::uint32_t Simplex::resolve(const BlockPtr& block) {
     if (block->batches[i] == nullptr) block->batches[i] = pool_.find(id);
     if (block->batches[i] != nullptr) continue;
     ++missing;
-    if (!checks_.has(id)) places |= std::uint64_t{1} << i;
+    if (checks_.has(id)) continue;
+    places |= std::uint64_t{1} << i;
+    // Who has withheld a batch lately is not waited for.
+    const Nanos withheld_at = peers_[id.origin].withheld_at;
+    if (withheld_at != kNever && now_ - withheld_at < config_.timeout) block->missing.since = {};
   }
   if (missing > 0) wanted_.push_back(block);
   if (places != 0) ask(block->missing, {.block = block->id, .batches = places, .applied = {}});
@@ -133,15 +138,16 @@ std::uint32_t Simplex::resolve(const BlockPtr& block) {
 }
 
 // What is missing is mostly on its way, by another link. So the first question waits a little. It
-// goes to the leader, who has all that its block rests on.
+// goes to a leader, who has all that its block rests on.
 void Simplex::ask(Missing& missing, const Want& want) {
   missing.since = std::min(missing.since, now_);
   const Nanos due = missing.since + config_.timeout / 32;
   if (now_ < due) return wake_at(due);
   if (missing.round != fetch_round_) {
-    const bool asks_leader = missing.round == 0 && !is_behind() && leader() != config_.id;
+    const NodeId lead = is_behind() ? leader_of(want.block.slot) : leader();
+    const bool asks_leader = missing.round == 0 && !is_far_behind() && lead != config_.id;
     missing.round = fetch_round_;
-    if (const NodeId to = asks_leader ? leader() : server_; to != kNoNode) send({to}, encode(want));
+    if (const NodeId to = asks_leader ? lead : server_; to != kNoNode) send({to}, encode(want));
     fetch_deadline_ = std::min(fetch_deadline_, now_ + config_.timeout / 4);
   }
   wake_at(std::min(fetch_deadline_, next_server_at_));

@@ -116,6 +116,7 @@ class Simplex {
   void propose(Bytes command);
   // Ready::reads names the context when all is committed that was before this call.
   void read(std::uint64_t context);
+  std::size_t reads_waiting() const { return reads_.size(); }
   // There are leases or sessions, so the clock shall move.
   void set_needs_clock(bool needs_clock);
 
@@ -195,6 +196,7 @@ class Simplex {
     Nanos next_repair_at;
     std::uint64_t repair_bytes = 0;  // within this timeout
     Nanos forged_at = kNever;
+    Nanos withheld_at = kNever;  // a batch of its own had to be fetched from another member
     // How often it has failed as a leader, and when last.
     std::uint32_t failures = 0;
     Nanos failed_at;
@@ -212,6 +214,7 @@ class Simplex {
   void check(NodeId from, std::vector<Signed> signatures, Item item, BatchPtr batch = nullptr);
   void take_checked(const CheckQueue::Job& job);
   bool is_ignored(const Peer& peer) const;
+  bool hears_quorum() const { return (heard() & members().voters).count() >= members().quorum(); }
   std::uint64_t window_of(Slot slot) const { return (number_of(slot) - 1) / window_slots_; }
   Slot window_end(Slot slot) const;
   NodeId leader_of(Slot slot) const;
@@ -246,7 +249,7 @@ class Simplex {
   // skip.cc
   Nanos timeout() const;
   std::uint64_t windows_since_finalized() const;
-  bool commands_wait() const;
+  bool watch_commands();
   void maybe_skip();
   bool is_hopeless() const;
   bool is_suspect(NodeId id) const;
@@ -255,6 +258,7 @@ class Simplex {
 
   // commit.cc
   bool is_behind() const { return ledger_.tip.slot < finalized().slot; }
+  bool is_far_behind() const { return finalized().slot.value > ledger_.tip.slot.value + 16; }
   bool trace_path();
   void maybe_commit();
   void on_ledger(std::uint64_t former_epoch, std::uint64_t former_round);
@@ -330,6 +334,11 @@ class Simplex {
   Nanos entered_at_;
   Nanos waits_since_ = kNever;  // commands, in this slot
   Nanos window_waited_;         // commands, in the earlier slots of this window
+  struct Watched {
+    NodeId origin = kNoNode;
+    BatchNumber last;
+    Nanos since;
+  } watched_;  // the batch behind `last` waits
   bool has_bad_block_ = false;
   bool has_relayed_ = false;
   Slot blamed_window_;  // the end of the last one whose leader has failed
@@ -359,6 +368,7 @@ class Simplex {
   BatchNumber sealed_;
   std::uint64_t proposed_count_ = 0, applied_count_ = 0;  // of this run
   Nanos own_moved_at_;
+  bool has_voted_since_seal_ = false;
   std::vector<std::byte> commands_;                            // of the next one
   std::deque<std::pair<std::uint64_t, std::uint64_t>> reads_;  // a batch's count, and a context
   bool needs_clock_ = false;

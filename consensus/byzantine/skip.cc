@@ -29,29 +29,38 @@ Nanos Simplex::timeout() const {
   return config_.timeout * (std::int64_t{1} << std::min(windows - liars, kDoublingsMax));
 }
 
-bool Simplex::commands_wait() const {
+// Follows the next batch of one origin until it is applied, and then that of the next origin.
+bool Simplex::watch_commands() {
+  const auto waits = [this](NodeId id) {
+    return members().all().contains(id) &&
+           pool_.following(id, ledger_.numbers[id.value]) != nullptr;
+  };
+  const NodeId before = watched_.origin;
+  if (waits(before) && ledger_.numbers[before.value] == watched_.last) return true;
+  NodeId next = kNoNode;
   for (const NodeId id : members().all()) {
-    if (pool_.following(id, ledger_.numbers[id.value]) != nullptr) return true;
+    if ((next == kNoNode || (next <= before && id > before)) && waits(id)) next = id;
   }
-  return false;
+  watched_ = {.origin = next, .last = ledger_.numbers[next.value], .since = now_};
+  return next != kNoNode;
 }
 
 void Simplex::maybe_skip() {
-  waits_since_ = commands_wait() ? std::min(waits_since_, now_) : kNever;
+  waits_since_ = watch_commands() ? std::min(waits_since_, now_) : kNever;
   const Statement skip{.kind = Kind::kSkip, .slot = slot_, .extent = window_end(slot_).value};
   if (!voted_.allows(skip)) return;
   const bool is_late = waits_since_ != kNever && now_ - waits_since_ >= timeout();
-  if (is_late || has_bad_block_) {
+  // A leader that is just in time in each slot would hold its window for long.
+  const bool is_slow = window_waited_ >= timeout() * 2;
+  const std::uint64_t slots_done = (number_of(slot_) - 1) % window_slots_;
+  if (is_late || has_bad_block_ || (is_slow && slots_done < window_slots_ / 4)) {
     counts_.timeouts += is_late ? 1 : 0;
     blamed_window_ = skip.last();
     return vote(skip);
   }
   // After a whole round without a finalized block, every leader gets its time.
-  const bool may_hurry = windows_since_finalized() < members().voters.count() &&
-                         (heard() & members().voters).count() >= members().quorum();
+  const bool may_hurry = windows_since_finalized() < members().voters.count() && hears_quorum();
   const bool is_of_no_use = leader() == config_.id ? gives_way() : is_suspect(leader());
-  // A leader that is just in time in each slot would hold its window for long.
-  const bool is_slow = window_waited_ >= timeout() * 2;
   if ((may_hurry && is_of_no_use) || is_slow || is_hopeless()) return vote(skip);
   if (waits_since_ != kNever) wake_at(waits_since_ + timeout());
 }
@@ -67,7 +76,9 @@ bool Simplex::is_hopeless() const {
 bool Simplex::is_suspect(NodeId id) const {
   if (!heard().contains(id) || accused().contains(id)) return true;
   const Peer& peer = peers_.at(id);
-  if (peer.failures == 0) return false;
+  // While a batch is left out for long, the leaders that remain may be the liars.
+  const bool is_starved = watched_.origin != kNoNode && now_ - watched_.since >= timeout() * 2;
+  if (peer.failures == 0 || is_starved) return false;
   const std::uint64_t doublings = std::min<std::uint64_t>(peer.failures - 1, kDoublingsMax);
   return now_ - peer.failed_at < config_.timeout * (kTimeoutsSuspect << doublings);
 }
@@ -75,7 +86,7 @@ bool Simplex::is_suspect(NodeId id) const {
 // Leadership moves only toward the willing, so reluctant members do not pass it round for ever. A
 // member that lacks many blocks cannot lead at all.
 bool Simplex::gives_way() const {
-  if (finalized().slot.value > ledger_.tip.slot.value + window_slots_) return true;
+  if (is_far_behind()) return true;
   for (const NodeId id : (members().voters & heard()) - NodeSet{config_.id}) {
     if (peers_.at(id).status.reluctance < reluctance_ && !is_suspect(id)) return true;
   }

@@ -22,6 +22,7 @@ void Simplex::on_votes(NodeId from, const Votes& item) {
   for (const Signed& vote : item.votes) {
     if (!is_of_use(vote)) continue;
     if (from == config_.id || planted(Bug::kActsBeforeCheck)) {
+      has_voted_since_seal_ = has_voted_since_seal_ || vote.statement.kind == Kind::kNotarize;
       count(vote, from);
       continue;
     }
@@ -60,6 +61,7 @@ void Simplex::check_ballot(Tally::Ballot& ballot) {
   for (const NodeSet senders : {signer, ballot.senders - signer}) {
     for (const NodeId id : senders) {
       if (ballot.state != State::kHeld) return;
+      if (id != ballot.vote.signer && checks_.slow().contains(id)) continue;
       if (checks_.add({.sender = id, .epoch = ledger_.epoch(), .signatures = {ballot.vote}})) {
         ballot.state = State::kChecking;
       }
@@ -67,19 +69,22 @@ void Simplex::check_ballot(Tally::Ballot& ballot) {
   }
 }
 
-// Checks as many held votes as a quorum lacks, once there are enough of them.
+// Checks as many held votes as a quorum lacks, once there are enough of them. It does not wait for
+// one that stands in a long line.
 void Simplex::check_for_quorum(const Statement& statement) {
   const std::uint32_t quorum = members().quorum();
   if (statement.kind == Kind::kSkip || has_certificate(statement) ||
       tally_.signers(statement, State::kHeld).count() < quorum) {
     return;
   }
-  NodeSet chosen = tally_.signers(statement, State::kChecking);
+  const NodeSet slow = checks_.slow();
+  NodeSet chosen = tally_.signers(statement, State::kGood) |
+                   (tally_.signers(statement, State::kChecking) - slow);
   for (Tally::Ballot& ballot : tally_.ballots()) {
     if (chosen.count() >= quorum) return;
     if (chosen.contains(ballot.vote.signer) || ballot.vote.statement != statement) continue;
     check_ballot(ballot);
-    if (ballot.state == State::kChecking) chosen.insert(ballot.vote.signer);
+    if (ballot.state == State::kChecking) chosen = chosen | (NodeSet{ballot.vote.signer} - slow);
   }
 }
 
@@ -148,7 +153,7 @@ NodeSet Simplex::accused() const {
   for (const auto& [id, evidence] : evidence_) {
     if (evidence.key == members().keys[id.value]) accused.insert(id);
   }
-  return accused;
+  return accused & members().all();
 }
 
 const Evidence* Simplex::evidence(NodeId id) const {

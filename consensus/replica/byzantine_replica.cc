@@ -147,7 +147,7 @@ raft::StepResult ByzantineReplica::propose(std::span<const raft::Entry> entries)
 
 // No clock is trusted, so a read by lease is a read like any other.
 bool ByzantineReplica::ask_read(std::uint64_t context, raft::ReadMode /*mode*/) {
-  if (!core_->is_member() || !core_->has_room()) return false;
+  if (!core_->is_member() || core_->reads_waiting() >= config_.requests.requests_max) return false;
   core_->read(context);
   return true;
 }

@@ -55,7 +55,8 @@ TEST(Items, OfAWrongFormAreRefused) {
   EXPECT_FALSE(decode<Votes>(bytes_of(Votes{{{skip_of(1, 1), NodeId{65}}}})));
   EXPECT_FALSE(decode<Header>(bytes_of(Header{.slot = Slot{3}, .parent = {Slot{3}}})));
   EXPECT_FALSE(decode<Header>(bytes_of(Header{.slot = after(base_of(1)), .parent = {Slot{3}}})));
-  EXPECT_FALSE(decode<BatchBody>(bytes_of(BatchBody{.origin = kOne, .commands = kSome})));
+  EXPECT_FALSE(
+      decode<BatchBody>(bytes_of(BatchBody{.origin = kOne, .number = {1, 1}, .commands = kSome})));
 }
 
 TEST(Quorums, ShareAnHonestVoterAndNeedNoLiar) {
@@ -85,7 +86,8 @@ TEST(Voted, AllowsNothingThatContradictsOrRepeatsAVote) {
 bool apply_reading(Ledger& ledger, NodeId origin, std::uint64_t round, Nanos elapsed) {
   sim::FakeSigner signer(origin);
   Block block{.id = {after(ledger.tip.slot), kSome}, .header = {.parent = ledger.tip}};
-  const BatchBody body{.origin = origin, .clock_round = round, .elapsed = elapsed};
+  const BatchBody body{
+      .origin = origin, .number = {1, 1}, .clock_round = round, .elapsed = elapsed};
   block.batches = {Batch::of(encode(body), signer)};
   return ledger.apply(block);
 }
@@ -126,15 +128,46 @@ TEST(Pool, KeepsSoManyBatchesAndBytesOfAnOrigin) {
   std::vector<std::byte> large;
   append_sized(large, std::vector<std::byte>(1 << 20));
   for (std::uint64_t count = 100; count > 0; --count) {
-    pool.add(Batch::of(encode(BatchBody{.origin = kOne, .number = {1, count}}), signer));
+    pool.add(Batch::of(encode(BatchBody{.origin = kOne, .number = {1, count}}), signer), {});
     if (count > 12) continue;
     const BatchBody body{.origin = kTwo, .number = {1, count}, .commands = large};
-    pool.add(Batch::of(encode(body), signer));
+    pool.add(Batch::of(encode(body), signer), {});
   }
   EXPECT_TRUE(pool.has(kOne, {1, Pool::kBatchesMax}));
   EXPECT_FALSE(pool.has(kOne, {1, Pool::kBatchesMax + 1}));
   EXPECT_TRUE(pool.has(kTwo, {1, 1}));
-  EXPECT_LT(pool.bytes(kTwo), Pool::kBytesMax + large.size());
+  EXPECT_LT(pool.bytes(kTwo, 1), Pool::kBytesMax + large.size());
+}
+
+TEST(Pool, KeepsTheBatchThatFollowsTheLedgerWhateverElseComes) {
+  sim::FakeSigner signer(kOne);
+  Pool pool;
+  const auto add = [&](const BatchNumber& number) {
+    pool.add(Batch::of(encode(BatchBody{.origin = kOne, .number = number}), signer), {5, 7});
+  };
+  for (std::uint64_t count = 2; count < 200; ++count) {
+    if (count == 100) add({5, 8});
+    add({6, count});
+  }
+  EXPECT_TRUE(pool.has(kOne, {5, 8}));
+}
+
+TEST(Ledger, ANodeThatComesBackBeginsItsNumbersAnewOnlyWithANewKey) {
+  Ledger ledger{.members = sim::fake_founding(kVoters, 1).members};
+  const auto change = [&ledger](Change::To to, const PublicKey& key) {
+    ledger.apply(
+        {.id = {after(ledger.tip.slot), kSome},
+         .header = {.parent = ledger.tip, .wishes = {Signed{}}, .change = {kFour, to, key}}});
+  };
+  constexpr BatchNumber kLast{~std::uint64_t{0}, 1};
+  const PublicKey former = ledger.members.keys[4];
+  ledger.numbers[4] = kLast;
+  change(Change::To::kNothing, {});
+  change(Change::To::kVoter, former);
+  EXPECT_EQ(ledger.numbers[4], kLast);
+  change(Change::To::kNothing, {});
+  change(Change::To::kVoter, sim::FakeSigner(NodeId{9}).key());
+  EXPECT_EQ(ledger.numbers[4], BatchNumber{});
 }
 
 TEST(CheckQueue, APeerThatFloodsItIsRefusedAndDelaysOthersByLittle) {
