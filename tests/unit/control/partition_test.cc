@@ -237,7 +237,7 @@ class Detector : public testing::Test {
       table_.at(each.observer).told_by = each.by;
     }
     std::vector<PartitionEvent::Kind> kinds;
-    for (const PartitionEvent& event : detector_.look(table_, kind, now_)) {
+    for (const PartitionEvent& event : detector_.look(table_, kind, now_, byzantine_)) {
       kinds.push_back(event.kind);
     }
     now_ = now_ + seconds(1);
@@ -248,10 +248,23 @@ class Detector : public testing::Test {
   Nanos now_ = kStart;
   NodeTable table_ = table_of(kOne, 5);
   PartitionDetector detector_{seconds(3)};
+  ConsensusCounts::Byzantine byzantine_;
 };
 
 using Kinds = std::vector<PartitionEvent::Kind>;
 using enum PartitionEvent::Kind;
+
+TEST_F(Detector, TakesAMajorityForNoQuorumInTheByzantineMode) {
+  const Told three{.observer = kOne, .links = bits({kTwo, kThree})};
+  for (int i = 0; i < 4; ++i) look({three});
+  EXPECT_EQ(shape().sides[0].quorum, Quorum::kYes);
+  byzantine_ = {.is_on = true, .voters = all_nodes(5), .liars_max = 1, .quorum = 4};
+  look({three});
+  EXPECT_EQ(shape().sides[0].quorum, Quorum::kNo);
+  EXPECT_EQ(shape().sides[1].quorum, Quorum::kNo);
+  for (int i = 0; i < 4; ++i) look({{.observer = kOne, .links = bits({kTwo, kThree, kFour})}});
+  EXPECT_EQ(shape().sides[0].quorum, Quorum::kYes);
+}
 
 TEST_F(Detector, NamesAPartitionOnceItHasHeldAndTellsItsBeginAndEnd) {
   const Told whole{.observer = kOne, .links = bits({kTwo, kThree, kFour, kFive})};

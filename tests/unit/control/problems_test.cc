@@ -44,6 +44,48 @@ class Problems : public testing::Test {
 
 TEST_F(Problems, AreNoneWhenAllIsWell) { EXPECT_TRUE(find().empty()); }
 
+constexpr ConsensusCounts::Byzantine kFourVoters{
+    .is_on = true, .voters = 0b1111, .liars_max = 1, .quorum = 3};
+
+TEST_F(Problems, NameAProvenLiarOnceAndToTheOperatorOfThisNode) {
+  facts_.byzantine = kFourVoters;
+  EXPECT_TRUE(find().empty());
+  facts_.byzantine.accused = facts_.byzantine.forgers = bits({kThree});
+  const Problem problem = only();
+  EXPECT_EQ(problem.severity, ProblemSeverity::kWrong);
+  EXPECT_EQ(problem.text,
+            "node 1: it has proof that node 3 is a liar: that member signed two votes that "
+            "contradict each other");
+  EXPECT_EQ(problem.next, (std::vector<std::string>{"ringroad audit evidence --node 1",
+                                                    "ringroad cluster remove 3"}));
+  EXPECT_TRUE(concerns(problem, kOne));
+}
+
+TEST_F(Problems, NameAPeerThatSendsFalseSignatures) {
+  facts_.byzantine = kFourVoters;
+  facts_.byzantine.forgers = bits({kTwo});
+  EXPECT_EQ(only().text,
+            "node 1: node 2 sends false signatures: it has another founding file, or is a liar");
+}
+
+TEST_F(Problems, NameAPeerOfTheOtherModeAsTheReasonWhyNobodyLeads) {
+  facts_.of_other_mode = bits({kTwo});
+  facts_.leaderless_looks = 10;
+  EXPECT_TRUE(only().text.starts_with(
+      "node 1: node 2 runs consensus in the Byzantine mode, and this node with Raft"));
+  facts_.byzantine = kFourVoters;
+  EXPECT_TRUE(only().text.starts_with(
+      "node 1: node 2 runs consensus with Raft, and this node in the Byzantine mode"));
+  facts_.of_other_mode = 0;
+  EXPECT_TRUE(only().text.starts_with("node 1: it reaches no quorum of the voters"));
+}
+
+TEST_F(Problems, WarnOfVotersThatSurviveNoLiar) {
+  facts_.byzantine = {.is_on = true, .voters = 0b111, .liars_max = 0, .quorum = 2};
+  EXPECT_EQ(only().severity, ProblemSeverity::kWarning);
+  EXPECT_TRUE(only().text.starts_with("node 1: 3 voters survive no liar"));
+}
+
 TEST_F(Problems, NameACertificateThatEndsWithItsDateAndMend) {
   facts_.certificate = {.directory = "/tls",
                         .fault = "",

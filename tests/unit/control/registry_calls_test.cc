@@ -120,6 +120,110 @@ std::string kind_of(const RpcResult& result) {
   return error == nullptr ? "none" : error->kind;
 }
 
+// Node 1 of seven voters. Node 2 is a proven liar, node 3 is silent, node 8 offers a key.
+host::ConsensusReport byzantine_report() {
+  host::ConsensusReport report{};
+  report.node = report.leader = 1;
+  report.role = DIST_CONSENSUS_LEADER;
+  report.voters = 0b111'1111;
+  for (const int i : {1, 3, 4, 5, 6}) report.members[i].is_active = 1;
+  report.members[1].match = 40;
+  report.byzantine.is_on = 1;
+  report.byzantine.liars_max = 2;
+  report.byzantine.quorum = 5;
+  report.byzantine.accused = report.byzantine.with_evidence = 0b10;
+  report.byzantine.nodes[7].key[0] = 0xab;
+  return report;
+}
+
+// Consensus has this report, and ends changes and questions for its log with `outcome`.
+auto byzantine_replies(const host::ConsensusReport& report,
+                       host::RegistryOutcome outcome = host::RegistryOutcome::kDone) {
+  return [report, outcome](std::string_view question) {
+    const auto verb =
+        static_cast<host::RegistryVerb>(question[offsetof(host::RegistryRequestHeader, verb)]);
+    if (verb == host::RegistryVerb::kStatus) {
+      return make_reply(question, std::as_bytes(std::span(&report, 1)));
+    }
+    if (verb != host::RegistryVerb::kEvidence) return make_reply(question, {}, outcome);
+    host::EvidenceRow row{};
+    row.key[0] = static_cast<std::uint8_t>(question[sizeof(host::RegistryRequestHeader)]);
+    row.both[1].signature[0] = 0xcd;
+    return make_reply(question, std::as_bytes(std::span(&row, 1)));
+  };
+}
+
+class ByzantineCalls : public RegistryCallsTest {
+ protected:
+  Json result_of(const std::string& method, const Json& params = Json::object()) {
+    const RpcResult result = ask(std::make_shared<Asker>(true), params, method).get();
+    if (const auto* error = std::get_if<RpcError>(&result)) return error->message;
+    EXPECT_EQ(RpcInterface().check_result(method, std::get<Json>(result)), "");
+    return std::get<Json>(result);
+  }
+  std::string refusal(host::RegistryOutcome outcome, const std::string& method, int node) {
+    reply_with(byzantine_replies(report_, outcome));
+    return result_of(method, {{"node_id", node}}).get<std::string>();
+  }
+  void wish(int wisher, host::MembershipVerb verb, std::uint8_t node) {
+    report_.byzantine.nodes[wisher - 1].wishes_to = verb;
+    report_.byzantine.nodes[wisher - 1].wishes_for_node = node;
+  }
+
+  host::ConsensusReport report_ = byzantine_report();
+};
+
+TEST_F(ByzantineCalls, TellMembersWishesOffersAndEvidence) {
+  wish(2, host::MembershipVerb::kAddLearner, 8);
+  reply_with(byzantine_replies(report_));
+  const Json status = result_of("raft.status");
+  EXPECT_EQ(status["mode"], "byzantine");
+  const Json& mode = status["byzantine"];
+  EXPECT_EQ(mode["accused"], Json::array({2}));
+  EXPECT_EQ(mode["members"][1]["applied_slot"], 40);
+  EXPECT_EQ(mode["members"][1]["wish"], (Json{{"change", "add"}, {"node_id", 8}}));
+  EXPECT_EQ(mode["members"][2]["heard"], false);
+  ASSERT_EQ(mode["offered_keys"].size(), 1u);
+  EXPECT_EQ(mode["offered_keys"][0]["key_begins_hex"], "04ab" + std::string(30, '0'));
+
+  const Json pieces = result_of("consensus.evidence")["evidence"];
+  ASSERT_EQ(pieces.size(), 1u);
+  EXPECT_EQ(pieces[0]["key_hex"], "02" + std::string(128, '0'));
+  EXPECT_EQ(pieces[0]["statements"][1]["signature_hex"], "cd" + std::string(126, '0'));
+}
+
+TEST_F(ByzantineCalls, SendTheOperatorOnToAVoterThatIsHeardHonestAndNotTheSubject) {
+  using enum host::RegistryOutcome;
+  wish(7, host::MembershipVerb::kRemove, 5);
+  EXPECT_EQ(refusal(kNeedsOthers, "cluster.remove", 4),
+            "not done yet: node 1 wishes to remove node 4; 2 more voters must ask for the same "
+            "within 10 minutes; next: ringroad cluster remove 4 --node 5");
+  wish(5, host::MembershipVerb::kRemove, 4);
+  EXPECT_EQ(refusal(kNeedsOthers, "cluster.remove", 4),
+            "not done yet: nodes 1 and 5 wish to remove node 4; 1 more voter must ask for the same "
+            "within 10 minutes; next: ringroad cluster remove 4 --node 6");
+}
+
+TEST_F(ByzantineCalls, SayWhyNothingIsChanged) {
+  using enum host::RegistryOutcome;
+  const auto has = [](const std::string& text, const char* part) {
+    EXPECT_NE(text.find(part), std::string::npos) << text;
+  };
+  has(refusal(kUnknownKey, "cluster.add", 9), "node 9 has offered no key");
+  has(refusal(kUnknownKey, "cluster.add", 8), "node 8 offers the key of another member");
+  has(refusal(kLosesQuorum, "cluster.remove", 4), "no quorum answers (silent: node 3)");
+  has(refusal(kOtherMode, "cluster.transfer_leader", 4), "voters lead in turn");
+  has(refusal(kOtherMode, "raft.log", 4), "no list of entries");
+  report_.node = 8;
+  has(refusal(kNotVoter, "cluster.add", 8),
+      "node 8 is none; next: ringroad cluster add 8 --node 4");
+}
+
+TEST_F(ByzantineCalls, DrainTheNodeThatHasTheTurnWithoutWaiting) {
+  reply_with(byzantine_replies(report_));
+  EXPECT_EQ(result_of("node.drain")["led"], false);
+}
+
 TEST_F(RegistryCallsTest, AnswersAsTheInterfaceSays) {
   reply_with(status_reply);
   const RpcResult result = ask(std::make_shared<Asker>(true), Json::object()).get();
@@ -127,6 +231,8 @@ TEST_F(RegistryCallsTest, AnswersAsTheInterfaceSays) {
   const Json& status = std::get<Json>(result);
   EXPECT_EQ(RpcInterface().check_result("raft.status", status), "") << status;
   EXPECT_EQ(status["leader_id"], 2);
+  EXPECT_EQ(status["mode"], "raft");
+  EXPECT_EQ(status.at("byzantine"), nullptr);
   EXPECT_EQ(status["voters"], (Json{1, 2, 3}));
 }
 

@@ -42,8 +42,18 @@ TEST(NodeCollector, HasNoConsensusFamiliesWithoutConsensus) {
   const auto snapshot = sample_snapshot();
   const std::set<std::string> with = family_names(*snapshot);
   snapshot->report.consensus.is_here = false;
-  EXPECT_EQ(family_names(*snapshot).size(), with.size() - consensus_metrics().size());
+  EXPECT_EQ(family_names(*snapshot).size(),
+            with.size() - consensus_metrics().size() - byzantine_metrics().size());
   EXPECT_FALSE(family_names(*snapshot).contains(consensus_metrics().front().name()));
+}
+
+TEST(NodeCollector, HasNoByzantineFamiliesUnderRaft) {
+  const auto snapshot = sample_snapshot();
+  const std::set<std::string> with = family_names(*snapshot);
+  snapshot->report.consensus.byzantine = {};
+  EXPECT_EQ(family_names(*snapshot).size(), with.size() - byzantine_metrics().size());
+  EXPECT_FALSE(family_names(*snapshot).contains("dist_byzantine_accused_members"));
+  EXPECT_TRUE(has_line(lines_of(*snapshot), R"(dist_raft_commit_lag_entries{node="1"} 10)"));
 }
 
 TEST(NodeCollector, ListsEveryReasonOfADropOnceEvenAtZero) {

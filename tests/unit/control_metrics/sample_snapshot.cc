@@ -107,6 +107,24 @@ void fill_consensus(ConsensusCounts& counts) {
             .sessions = {347, 348},
             .program_log_bytes = {349, 350}};
   counts.log_write.record(2'000'000, 4);
+  counts.byzantine = {.is_on = true,
+                      .epoch = 361,
+                      .slot = 364,
+                      .finalized_slot = 363,
+                      .applied_slot = 362,
+                      .voters = 0b111'1111,
+                      .heard = 0b011'1111,
+                      .accused = 0b100'0000,
+                      .forgers = 0b111'0000,
+                      .liars_max = 2,
+                      .quorum = 5,
+                      .blocks_proposed = 365,
+                      .blocks_committed = 366,
+                      .windows_skipped = 367,
+                      .timeouts = 368,
+                      .signatures_checked = 370,
+                      .signatures_bad = 369,
+                      .repair_bytes = 371};
 }
 
 NodeReport::LinkRow link_to(NodeId peer, std::uint64_t base) {
