@@ -78,7 +78,7 @@ void Simplex::restore(const Ledger& ledger) {
 
 // Blocks stay until a snapshot has them, and while a member that is heard lacks them.
 void Simplex::trim_history() {
-  Slot last = checkpoints_.empty() ? Slot{} : checkpoints_.front().statement.slot;
+  Slot last = checkpoints_.empty() ? Slot{} : checkpoints_.back().statement.slot;
   for (const NodeId id : members().all() & heard()) last = std::min(last, applied_by(id));
   history_.trim(last, config_.history_bytes);
   history_.trim(kSlotMax, config_.history_bytes_max);

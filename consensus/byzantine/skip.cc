@@ -75,12 +75,17 @@ bool Simplex::is_hopeless() const {
 
 bool Simplex::is_suspect(NodeId id) const {
   if (!heard().contains(id) || accused().contains(id)) return true;
-  const Peer& peer = peers_.at(id);
-  // While a batch is left out for long, the leaders that remain may be the liars.
+  const auto has_failed = [this](const auto& one) {
+    const Peer& peer = one.second;
+    if (peer.failures == 0) return false;
+    const std::uint64_t doublings = std::min<std::uint64_t>(peer.failures - 1, kDoublingsMax);
+    return now_ - peer.failed_at < config_.timeout * (kTimeoutsSuspect << doublings);
+  };
+  // While a batch is left out for long, the leaders that remain may be the liars. And if more than
+  // f have failed, the cause is a slow disk or network.
   const bool is_starved = watched_.origin != kNoNode && now_ - watched_.since >= timeout() * 2;
-  if (peer.failures == 0 || is_starved) return false;
-  const std::uint64_t doublings = std::min<std::uint64_t>(peer.failures - 1, kDoublingsMax);
-  return now_ - peer.failed_at < config_.timeout * (kTimeoutsSuspect << doublings);
+  return has_failed(*peers_.find(id)) && !is_starved &&
+         static_cast<std::uint32_t>(std::ranges::count_if(peers_, has_failed)) <= members().liars();
 }
 
 // Leadership moves only toward the willing, so reluctant members do not pass it round for ever. A

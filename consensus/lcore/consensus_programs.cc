@@ -16,6 +16,9 @@ Share ConsensusLcore::share_of(const ProgramRequest& request) {
     if (seat.generation == generation && seat.facts.name[0] != '\0') {
       program.is_owner = seat.facts.is_owner;
       replica_->programs().set_name({owner, generation}, seat.facts.name);
+    } else if (byzantine_ != nullptr && owner != kInlineEndpoint) {
+      // Only a session with a holder is kept from other nodes.
+      replica_->programs().set_name({owner, generation}, "unnamed");
     }
   }
   // A program of another user may claim what it likes.

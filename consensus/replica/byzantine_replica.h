@@ -95,8 +95,7 @@ class ByzantineReplica final : public Replica {
     raft::Snapshot snapshot;
     SnapshotIntake intake;
     std::uint64_t asked_bytes = 0;
-    Nanos since;  // its rate counts from then, and from so many bytes
-    std::uint64_t bytes_before = 0;
+    Nanos since, looked_at;  // its rate counts from then on
     Nanos latest_at, asked_again_at;
     std::optional<SnapshotIntake::Content> content = {};  // it is true, and goes to the disk
   };

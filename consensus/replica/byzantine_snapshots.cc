@@ -21,6 +21,7 @@ constexpr std::uint64_t kStatesBetween = 3;
 constexpr std::uint64_t kBytesBetweenMax = 128 << 20;
 constexpr std::size_t kSnapshotsOffered = 4;  // the log may still have older ones open
 constexpr std::uint64_t kPiecesUnderWay = 16;
+constexpr std::uint64_t kPieceBytesMin = 4'096;  // half of the least message
 constexpr std::uint32_t kPieceBytesMax = 256 * 1024;
 // A source has so many timeouts to begin, and then has to keep this rate. Both give way by half
 // each time that all sources have failed.
@@ -108,7 +109,7 @@ void ByzantineReplica::keep_snapshot(const raft::Snapshot& snapshot,
 void ByzantineReplica::on_want_piece(NodeId from, const byzantine::WantPiece& want) {
   const auto checkpoint = std::ranges::find(checkpoints_, want.checkpoint, &Checkpoint::slot);
   if (checkpoint == checkpoints_.end() || want.offset >= checkpoint->snapshot.size_bytes ||
-      want.size_bytes == 0 || jobs_ >= kJobsOfABusyDisk) {
+      want.size_bytes == 0 || arrival_ || jobs_ >= kJobsOfABusyDisk) {
     return;
   }
   const auto size = std::min<std::uint64_t>({want.size_bytes, config_.message_bytes_max / 2,
@@ -116,8 +117,8 @@ void ByzantineReplica::on_want_piece(NodeId from, const byzantine::WantPiece& wa
   // The disk reads a whole chunk for a piece that does not follow the one before.
   std::uint64_t& next_offset = queues_[from].piece_offset;
   const bool follows = std::exchange(next_offset, want.offset + size) == want.offset;
-  if (!core_->may_repair(
-          from, follows ? std::max<std::uint64_t>(size, 4'096) : durable::kSnapshotChunkBytes)) {
+  if (!core_->may_repair(from,
+                         follows ? std::max(size, kPieceBytesMin) : durable::kSnapshotChunkBytes)) {
     return;
   }
   durable::LogJob& job = claim();
@@ -144,15 +145,15 @@ void ByzantineReplica::fetch_snapshot() {
   if (!arrival_ || arrival_->content) return;
   Arrival& arrival = *arrival_;
   const std::uint64_t has = arrival.intake.bytes();
+  const Nanos passed = now_ - std::exchange(arrival.looked_at, now_);
   if (jobs_ >= kJobsOfABusyDisk) {  // it is this node's disk that is slow
-    arrival.since = arrival.latest_at = now_;
-    arrival.bytes_before = has;
+    arrival.since = arrival.since + passed;
+    arrival.latest_at = std::min(now_, arrival.latest_at + passed);
     return;
   }
   const std::int64_t slack = std::int64_t{1} << failed_rounds_;
   const Nanos patience = timeout * kTimeoutsToBegin * slack;
-  const auto earned_ms =
-      static_cast<std::int64_t>((has - arrival.bytes_before) * 1'000 / kBytesPerSecondMin);
+  const auto earned_ms = static_cast<std::int64_t>(has * 1'000 / kBytesPerSecondMin);
   if (now_ - arrival.since >= patience + milliseconds(earned_ms) * slack ||
       now_ - arrival.latest_at >= patience) {
     return shun_source();
@@ -179,6 +180,7 @@ void ByzantineReplica::begin_arrival(const byzantine::Offer& offer) {
                            .snapshot = cut_log(),
                            .intake = SnapshotIntake(signer_),
                            .since = now_,
+                           .looked_at = now_,
                            .latest_at = now_,
                            .asked_again_at = now_});
 }
@@ -192,7 +194,8 @@ void ByzantineReplica::on_piece(NodeId from, const byzantine::Piece& piece) {
   }
   const std::uint64_t left = arrival.checkpoint.extent - piece.offset;
   const bool is_last = piece.bytes.size() == left;
-  bool is_good = piece.bytes.size() <= left && arrival.intake.feed(piece.bytes);
+  bool is_good = piece.bytes.size() <= left && (is_last || piece.bytes.size() >= kPieceBytesMin) &&
+                 arrival.intake.feed(piece.bytes);
   if (is_good && is_last) {
     arrival.content = arrival.intake.finish();
     is_good = arrival.content && arrival.content->checkpoint == arrival.checkpoint;

@@ -13,7 +13,11 @@ namespace {
 constexpr Nanos kOtherModeTold = seconds(10);
 
 // The state after damage that leaves no usable log.
-std::string admit_anew(NodeId self) {
+std::string admit_anew(NodeId self, bool is_byzantine) {
+  if (is_byzantine) {
+    return "; mend: add a member with a new id and a new key, and remove this one, as the manual's "
+           "page on the Byzantine mode says";
+  }
   const std::string node = absl::StrCat(self.value);
   return absl::StrCat("; mend, while a majority of the others runs: ringroad cluster remove ", node,
                       ", an empty folder, ringroad-log format, a start of this node, then ringroad "
@@ -35,23 +39,24 @@ Replica::Replica(const ReplicaConfig& config, durable::LogChannel& channel, Outb
       answer_buffer_(config.answer_bytes_max) {}
 
 absl::Status Replica::may_take_part(const durable::Recovered& recovered, NodeId self) {
+  const std::string mend = admit_anew(self, recovered.identity.is_byzantine);
   if (recovered.standing == durable::Standing::kFresh) {
     return absl::FailedPreconditionError("there is no log here yet");
   }
   if (recovered.standing == durable::Standing::kDamaged) {
-    return absl::DataLossError(absl::StrCat(recovered.why, admit_anew(self)));
+    return absl::DataLossError(absl::StrCat(recovered.why, mend));
   }
   if (recovered.identity.node != self) {
     return absl::FailedPreconditionError(absl::StrCat(
         "the log is node ", recovered.identity.node.value, "'s, not node ", self.value, "'s"));
   }
   if (!recovered.hard_state) {
-    return absl::DataLossError(absl::StrCat(
-        "its latest term and vote cannot be read, so it might vote twice", admit_anew(self)));
+    return absl::DataLossError(
+        absl::StrCat("its latest term and vote cannot be read, so it might vote twice", mend));
   }
   if (recovered.snapshot.empty() && !recovered.first_members_are_known) {
-    return absl::DataLossError(absl::StrCat(
-        "neither the cluster's first members nor a snapshot can be read", admit_anew(self)));
+    return absl::DataLossError(
+        absl::StrCat("neither the cluster's first members nor a snapshot can be read", mend));
   }
   return absl::OkStatus();
 }
