@@ -103,7 +103,7 @@ def test_no_answer_commands_the_terminal(scene):
                   "app show", "config show", "config rollback", "lb show", "lb explain",
                   "service list", "registry get k", "registry range", "registry watch k -c 1",
                   "raft status", "raft log", "top --once", "version", "cluster join 10.0.0.1",
-                  "doctor"):  # fmt: skip
+                  "doctor", "audit evidence"):  # fmt: skip
         for form in ("wide", "json"):
             terminal = cli.terminal(*words.split(), "--no-color", "-o", form, "--timeout", "2")
             terminal.finish()

@@ -54,6 +54,9 @@ FAULTS = {
     "RingroadLeaderChanges": [('dist_raft_leader_elections_total{node="1"}', STAYS, "1+1x40")],
     "RingroadDiskSlow": _buckets("dist_raft_log_write_seconds", (
         ("0.001", GROWS, OFF), ("0.1", GROWS, GROWS), ("+Inf", GROWS, GROWS))),
+    "RingroadMemberLies": [('dist_byzantine_accused_members{node="1"}', OFF, ON)],
+    "RingroadFalseSignatures": [('dist_byzantine_forging_peers{node="1"}', OFF, ON)],
+    "RingroadTurnsSkipped": [('dist_byzantine_windows_skipped_total{node="1"}', STAYS, GROWS)],
     "RingroadCertificateEnds": [('dist_certificate_expiry_timestamp_seconds{node="1"}',
                                  f"{30 * DAYS}x40", f"{10 * DAYS}x40")],
     "RingroadFalseBeacons": [

@@ -15,5 +15,5 @@ garbage_program = executable('garbage-program', 'garbage_program.cc', dependenci
 test('watch', find_program('watch_test.py'),
   args: ['--build', meson.project_build_root()],
   depends: [control_exe, dataplane_exe, fabric_exe, gen_exe, log_tool_exe, ringroad_exe, bad_disk,
-            garbage_program],
+            garbage_program, liar_exe],
   suite: 'e2e', protocol: 'tap', timeout: 600)

@@ -20,13 +20,19 @@ from prometheus import installed  # noqa: E402  pylint: disable=wrong-import-pos
 from watched import CLUSTER, Watched  # noqa: E402  pylint: disable=wrong-import-position
 
 
+def write_at_node_3(cluster: Watched, rate: int) -> harness.Program:
+    return cluster.scene.generator("consensus", "--node", cluster.configs[3], "--clients", "1",
+                                   "--depth", "4", "--rate", rate, "--duration", "10m",
+                                   "--quiet")  # fmt: skip
+
+
 def ask_for_all_expressions(cluster):
-    writes = cluster.scene.generator("consensus", "--node", cluster.configs[3], "--clients", "1",
-                                     "--depth", "4", "--rate", "100", "--duration", "10m",
-                                     "--quiet")  # fmt: skip
+    """Those of the Byzantine mode have data when their alerts fire, in a test of their own."""
+    writes = write_at_node_3(cluster, 100)
     for expression in monitoring.expressions():
-        wait(lambda text=expression: cluster.prometheus.query(text), 30, f"data: {expression}",
-             cluster.prometheus.process)  # fmt: skip
+        if "dist_byzantine_" not in expression:
+            wait(lambda text=expression: cluster.prometheus.query(text), 30, f"data: {expression}",
+                 cluster.prometheus.process)  # fmt: skip
     writes.kill()
 
 
@@ -199,6 +205,16 @@ def test_a_damaged_snapshot_and_stuck_disks_fire_their_alerts(scene):
         pathlib.Path(scene.path("log-2.stuck")).touch()
         scene.start("remove", scene.program(programs.CLI), "cluster", "remove", 3, "--node", 1,
                     "--timeout", 600)  # fmt: skip
+
+
+def test_a_voter_that_is_down_and_then_lies_fires_its_alerts(scene: harness.Scene) -> None:
+    cluster = Watched(scene, ids=(1, 2, 3, 4), byzantine=True, cluster={"name": "ringroad"})
+    write_at_node_3(cluster, 300)
+    with cluster.fault("one of four voters is killed", "RingroadTurnsSkipped"):
+        cluster.dataplanes[4].kill()
+        cluster.dataplanes[4].finish()
+    with cluster.fault("a voter lies", "RingroadMemberLies", "RingroadFalseSignatures"):
+        scene.liar(cluster.configs[4], "equivocate,garbage")
 
 
 def fill(disk):

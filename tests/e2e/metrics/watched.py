@@ -13,24 +13,25 @@ from prometheus import Prometheus
 CLUSTER = "watched"
 FASTER = "20"  # by this all times of the rules are divided
 # These fire without the test's fault where a machine has much else to do.
-ALSO_BY_LOAD = {"RingroadSlowRoundTrips", "RingroadDiskSlow"}
+ALSO_BY_LOAD = {"RingroadSlowRoundTrips", "RingroadDiskSlow", "RingroadTurnsSkipped"}
 
 
 class Watched:
     """Nodes with consensus and control, and the Prometheus. `fired` has the alerts of all clusters
     whose faults were made.
 
-    `days` is how long the certificates last; without them frames are plain. `changes` replace keys
-    of the configurations.
+    `days` is how long the certificates last; without them frames are plain. `byzantine` chooses
+    that mode of consensus. `changes` replace keys of the configurations.
     """
 
     fired = set()
 
-    def __init__(self, scene, ids=(1, 2, 3), days=None, **changes):
+    def __init__(self, scene, ids=(1, 2, 3), days=None, byzantine=False, **changes):
         self.scene, self.ids, self.is_encrypted = scene, ids, bool(days)
         if days:
             self.certify("tls", "--days", days)
         scene.fabric(5)  # with room for two more nodes
+        self.byzantine_logs = scene.make_byzantine_logs(ids, ids) if byzantine else {}
         self.configs = {node: self.config(node, **changes) for node in ids}
         self.dataplanes = dict(zip(ids, scene.dataplanes(self.configs.values())))
         self.controls = dict(zip(ids, scene.controls(self.configs.values())))
@@ -51,7 +52,7 @@ class Watched:
         folder = self.scene.path(f"log-{node}")
         # A slow disk also gets to the first snapshot.
         log = {"consensus": {"directory": folder, "compaction_entries": 2000}}
-        log = log if node in self.ids else {}
+        log = self.byzantine_logs.get(node, log if node in self.ids else {})
         if log and not os.path.exists(f"{folder}/identity"):
             node_files.make_log(self.scene.build, folder, node, self.ids, CLUSTER)
         tls = {"directory": self.scene.path(f"tls/node-{node}")}
