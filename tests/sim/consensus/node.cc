@@ -129,7 +129,7 @@ bool Node::take_part(const durable::Recovered& recovered) {
   config.raft.id = id_;
   channel_ = std::make_unique<durable::LogChannel>(consensus::Replica::kJobs);
   auto replica = consensus::RaftReplica::start(config, files_, recovered, *channel_, *this, *this,
-                                           prng_.fork(), local_now());
+                                               prng_.fork(), local_now());
   note_read_faults();
   if (replica.ok()) {
     replica_ = *std::move(replica);
