@@ -50,7 +50,7 @@ class Node final : private consensus::Outbox, private consensus::RequestSink {
 
   // Formats its disk for a cluster that begins with `first_members`.
   Node(NodeId id, World& world, const ConfState& first_members, Prng prng);
-  ~Node();
+  ~Node() override;
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;
 
