@@ -159,7 +159,8 @@ void ByzantineReplica::send_queues() {
       do {
         byzantine::append_sized(message_, **end);
         bytes += (*end)->size();
-      } while (++end != queue.items.end() &&
+        ++end;
+      } while (end != queue.items.end() &&
                message_.size() + byzantine::kSizeBytes + (*end)->size() <=
                    config_.message_bytes_max);
       // One from the log may be too long for a limit that was lowered since.
