@@ -87,7 +87,7 @@ Json full() {
                "nodes_max": 12},
     "host": {"socket": "/tmp/host.sock", "group": "ring"},
     "dataplane": {"kernels": "portable", "io_lcores": 1},
-    "consensus": {"directory": "/tmp/log", "election_timeout_ms": 300,
+    "consensus": {"directory": "/tmp/log", "mode": "raft", "election_timeout_ms": 300,
                   "heartbeat_interval_ms": 40, "compaction_entries": 5000, "flush_interval_us": 800,
                   "leader_zone": "az-2", "quorum_zones": 2, "membership": "automatic",
                   "remove_missing_after_s": 60},
@@ -238,6 +238,7 @@ TEST(Config, PrintsEachWordAsItWasRead) {
                  if (pointer == "/ports/0/kind" || pointer.starts_with("/security")) return;
                  for (const Json& word : schema.value("enum", Json::array())) {
                    Json document = full();
+                   if (pointer == "/consensus/mode") document.erase("consensus");
                    document[Json::json_pointer(pointer)] = word;
                    const Json printed = Json::parse(print_config(config_of(document)));
                    EXPECT_EQ(printed[Json::json_pointer(pointer)], word) << pointer;
@@ -502,6 +503,23 @@ TEST(ConfigFaults, ZonesOfConsensusAreThoseOfNodes) {
   document["discovery"] = {{"answer", true}};
   EXPECT_EQ(error_with(document, "/consensus/leader_zone", "\"az-9\""), "no error")
       << "a node there may be discovered";
+}
+
+TEST(ConfigFaults, TheByzantineModeRefusesWhatTakesOneLeader) {
+  Json document = small();
+  document["local_node"]["zone"] = "az-1";
+  document["cluster_nodes"][0]["zone"] = "az-2";
+  document["consensus"] = {{"mode", "byzantine"}};
+  EXPECT_EQ(config_of(document).consensus.mode, ConsensusMode::kByzantine);
+  EXPECT_EQ(error_with(document, "/consensus/membership", "\"automatic\""),
+            "n.json: /consensus/membership: \"automatic\" does not go with /consensus/mode "
+            "\"byzantine\"; expected \"manual\"");
+  for (const auto& [pointer, value] :
+       {std::pair("/consensus/leader_zone", "\"az-2\""), std::pair("/consensus/quorum_zones", "2"),
+        std::pair("/limits/message_bytes_max", "4096")}) {
+    const std::string error = error_with(document, pointer, value);
+    EXPECT_TRUE(error.starts_with(std::string("n.json: ") + pointer)) << error;
+  }
 }
 
 TEST(ConfigFaults, ConsensusWantsMessagesOfSomeLength) {
