@@ -45,7 +45,7 @@ std::string make_reply(std::string_view question, std::span<const std::byte> bod
   header.outcome = outcome;
   std::string reply(sizeof header + body.size(), '\0');
   std::memcpy(reply.data(), &header, sizeof header);
-  std::memcpy(reply.data() + sizeof header, body.data(), body.size());
+  if (!body.empty()) std::memcpy(reply.data() + sizeof header, body.data(), body.size());
   return reply;
 }
 
