@@ -169,11 +169,12 @@ bool Simplex::is_ignored(const Peer& peer) const {
   return peer.forged_at != kNever && now_ - peer.forged_at < config_.timeout * kTimeoutsIgnored;
 }
 
-NodeSet Simplex::heard() const {
+NodeSet Simplex::heard() const { return heard_within(config_.timeout * kTimeoutsUntilSilent); }
+
+NodeSet Simplex::heard_within(Nanos time) const {
   NodeSet heard{config_.id};
   for (const auto& [id, peer] : peers_) {
-    const bool is_recent = now_ - peer.heard_at < config_.timeout * kTimeoutsUntilSilent;
-    if (is_recent && !is_ignored(peer)) heard.insert(id);
+    if (now_ - peer.heard_at < time && !is_ignored(peer)) heard.insert(id);
   }
   return heard;
 }

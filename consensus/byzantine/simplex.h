@@ -214,6 +214,7 @@ class Simplex {
   void check(NodeId from, std::vector<Signed> signatures, Item item, BatchPtr batch = nullptr);
   void take_checked(const CheckQueue::Job& job);
   bool is_ignored(const Peer& peer) const;
+  NodeSet heard_within(Nanos time) const;
   bool hears_quorum() const { return (heard() & members().voters).count() >= members().quorum(); }
   std::uint64_t window_of(Slot slot) const { return (number_of(slot) - 1) / window_slots_; }
   Slot window_end(Slot slot) const;

@@ -2,6 +2,7 @@
 // for the others.
 #pragma once
 
+#include <array>
 #include <deque>
 #include <functional>
 #include <map>
@@ -15,6 +16,8 @@ namespace ringroad::byzantine::test {
 
 inline constexpr NodeId kOne{1}, kTwo{2}, kThree{3}, kFour{4};
 inline constexpr NodeSet kVoters{kOne, kTwo, kThree, kFour};
+inline constexpr Nanos kTimeout = milliseconds(150);
+inline constexpr std::array<std::byte, 1'000> kCommand{};
 
 class Cluster {
  public:

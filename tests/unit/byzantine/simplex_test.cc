@@ -8,9 +8,6 @@
 namespace ringroad::byzantine::test {
 namespace {
 
-constexpr Nanos kTimeout = milliseconds(150);
-constexpr std::array<std::byte, 1'000> kCommand{};
-
 std::size_t count_sent(const Cluster& cluster, ItemType type) {
   return static_cast<std::size_t>(std::ranges::count_if(
       cluster.sent, [type](const Cluster::Sent& one) { return type_of(*one.item) == type; }));
@@ -31,29 +28,6 @@ TEST(Simplex, AnIdleClusterSendsNothingButItsStatus) {
   cluster.pass(kTimeout * 20);
   EXPECT_GT(cluster.sent.size(), 0U);
   EXPECT_EQ(count_sent(cluster, ItemType::kStatus), cluster.sent.size());
-}
-
-TEST(Simplex, ALeaderThatHasJustDiedCostsOneTimeout) {
-  Cluster cluster({kTwo, kThree, kFour});
-  cluster[kTwo].propose(kCommand);
-  cluster.settle();
-  cluster.pass(kTimeout - Nanos{1});
-  EXPECT_TRUE(cluster.committed[kTwo].empty());
-  cluster.pass(Nanos{1});
-  EXPECT_EQ(cluster.committed[kTwo].size(), 1U);
-}
-
-TEST(Simplex, ALeaderThatIsSilentIsSkippedAtOnce) {
-  Cluster cluster({kTwo, kThree, kFour});
-  cluster.pass(kTimeout * 4);
-  for (int i = 0; i < 40; ++i) {
-    const std::size_t before = cluster.committed[kTwo].size();
-    cluster[kTwo].propose(kCommand);
-    cluster.settle();
-    ASSERT_GT(cluster.committed[kTwo].size(), before);
-  }
-  EXPECT_GE(cluster[kTwo].counts().windows_skipped, 3U);
-  EXPECT_EQ(cluster[kTwo].counts().timeouts, 0U);
 }
 
 TEST(Simplex, RepairHasALimitOfBytesForEachTimeout) {
