@@ -34,6 +34,7 @@ using Wanted = std::pair<std::string, DnsType>;
 
 struct AnswerOrFault {
   bool is_done = false;
+  bool is_cut_off = false;
   int status = ARES_SUCCESS;
   std::optional<std::vector<DnsRecord>> records;
 };
@@ -42,7 +43,9 @@ void on_answer(void* to, int status, int, unsigned char* bytes, int size) {
   auto& answer = *static_cast<AnswerOrFault*>(to);
   answer.is_done = true;
   answer.status = status;
-  if (status != ARES_SUCCESS || bytes == nullptr || size < 0) return;
+  if (bytes == nullptr || size < 3) return;
+  answer.is_cut_off = (bytes[2] & 0x02) != 0;  // TC (RFC 1035, section 4.1.1)
+  if (status != ARES_SUCCESS) return;
   answer.records =
       parse_dns_answer(std::as_bytes(std::span(bytes, static_cast<std::size_t>(size))));
 }
@@ -139,11 +142,11 @@ class Lookup {
   // all only when it is asked again, for as much as UDP carries.
   std::string why_unreached() {
     if (!unreached_ || is_over()) return fault_;
-    const Wanted wanted = *std::exchange(unreached_, std::nullopt);
-    const std::string fault = std::exchange(fault_, "");
+    const Wanted wanted = *unreached_;
+    const std::string fault = fault_;
     if (!open(ARES_FLAG_IGNTC).ok()) return fault;
     ask({wanted});
-    if (unreached_ || is_over()) return fault;
+    if (!has_cut_off_answer_) return fault;
     return "the answer is too long for UDP, and TCP is refused; mend: let TCP through to port 53";
   }
 
@@ -167,6 +170,7 @@ class Lookup {
   }
 
   Records records_of(AnswerOrFault& answer, const Wanted& wanted) {
+    has_cut_off_answer_ = answer.is_cut_off;
     if (!answer.records) {
       const bool is_malformed = answer.status == ARES_SUCCESS;
       if (is_malformed) fault_ = "a resolver sent a malformed answer";
@@ -229,6 +233,7 @@ class Lookup {
   std::unique_ptr<ares_channeldata, Freed<ares_destroy>> channel_;
   std::uint32_t ttl_ = kTtlMost;
   bool is_whole_ = true;
+  bool has_cut_off_answer_ = false;  // to the last question
   std::string fault_;                // of the last question that failed
   std::optional<Wanted> unreached_;  // a question for which there was no connection
 };

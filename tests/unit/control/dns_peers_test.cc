@@ -42,13 +42,12 @@ enum class Fault {
 class FakeResolver {
  public:
   explicit FakeResolver(bool answers = true) : answers_(answers) {
-    sockaddr_in own{};
-    own.sin_family = AF_INET;
-    own.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t size = sizeof own;
-    RR_CHECK(::bind(socket_.get(), reinterpret_cast<sockaddr*>(&own), size) == 0);
-    RR_CHECK(::getsockname(socket_.get(), reinterpret_cast<sockaddr*>(&own), &size) == 0);
-    address_ = "127.0.0.1:" + std::to_string(ntohs(own.sin_port));
+    own_.sin_family = AF_INET;
+    own_.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    socklen_t size = sizeof own_;
+    RR_CHECK(::bind(socket_.get(), reinterpret_cast<sockaddr*>(&own_), size) == 0);
+    RR_CHECK(::getsockname(socket_.get(), reinterpret_cast<sockaddr*>(&own_), &size) == 0);
+    address_ = "127.0.0.1:" + std::to_string(ntohs(own_.sin_port));
     const timeval patience{.tv_sec = 0, .tv_usec = 20'000};
     RR_CHECK(::setsockopt(socket_.get(), SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience) == 0);
     thread_ = std::thread([this] { run(); });
@@ -72,6 +71,10 @@ class FakeResolver {
     records_.clear();
   }
   void set_fault(Fault fault) { fault_ = fault; }
+  // The kernel refuses all questions from now on. The port stays taken, so no other test gets it.
+  void refuse() {
+    RR_CHECK(::connect(socket_.get(), reinterpret_cast<sockaddr*>(&own_), sizeof own_) == 0);
+  }
   const std::string& address() const { return address_; }
   int questions() const { return questions_; }
 
@@ -116,6 +119,7 @@ class FakeResolver {
   std::atomic<Fault> fault_ = Fault::kNone;
   std::atomic<int> questions_ = 0;
   FileDescriptor socket_{::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)};
+  sockaddr_in own_{};
   std::string address_;
   std::mutex mutex_;
   std::map<std::pair<std::string, unsigned>, std::vector<std::string>> records_;
@@ -223,13 +227,9 @@ TEST_F(DnsTest, NamesTheResolversThatDoNotHelp) {
               HasSubstr(cat(asked, "the answer is too long for UDP, and TCP is refused")));
   resolver_.set_fault(Fault::kFailing);
   EXPECT_THAT(found_by(question())[0], HasSubstr(asked));
-  DnsQuestion nobody = question();
-  {
-    const FakeResolver gone;
-    nobody.resolvers = {gone.address()};
-  }
-  const std::string said = found_by(nobody)[0];
-  EXPECT_THAT(said, HasSubstr(nobody.resolvers[0]));
+  resolver_.refuse();
+  const std::string said = found_by(question())[0];
+  EXPECT_THAT(said, HasSubstr(asked));
   EXPECT_THAT(said, Not(HasSubstr("TCP")));
 }
 
