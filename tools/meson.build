@@ -1,6 +1,7 @@
 # JSON as text for people, in all programs that answer questions.
 answer_text_lib = static_library('ringroad_answer_text',
-  'ringroad/draw.cc', 'ringroad/fields.cc', 'ringroad/table.cc', 'ringroad/units.cc',
+  'ringroad/draw.cc', 'ringroad/fields.cc', 'ringroad/survival.cc', 'ringroad/table.cc',
+  'ringroad/units.cc',
   override_options: cold_options, dependencies: [system_dep, json_dep])
 answer_text_dep = declare_dependency(link_with: answer_text_lib,
   dependencies: [system_dep, json_dep])

@@ -6,10 +6,12 @@
 #include "consensus/log/posix_file_system.h"
 #include "consensus/replica/byzantine_folder.h"
 #include "dataplane/aead/p256.h"
+#include "dataplane/base/name.h"
 #include "dataplane/system/file.h"
 #include "dataplane/system/random_seed.h"
 #include "dataplane/system/text.h"
 #include "dataplane/system/utf16.h"
+#include "tools/ringroad/survival.h"
 
 namespace ringroad::log_tool {
 namespace {
@@ -32,14 +34,6 @@ absl::StatusOr<std::string> read_text(const std::string& path) {
     return absl::InvalidArgumentError(cat(path, ": it is UTF-16 text, and has to be UTF-8"));
   }
   return text;
-}
-
-// As /cluster/name of a configuration.
-bool is_cluster_name(std::string_view name) {
-  constexpr std::string_view kLetters =
-      "._-abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
-  return !name.empty() && name.size() <= 63 && kLetters.find(name.front()) >= 3 &&
-         name.find_first_not_of(kLetters) == std::string_view::npos;
 }
 
 NodeId owner_of(const byzantine::PublicKey& key, const Members& members) {
@@ -80,7 +74,7 @@ absl::Status add_voter(const std::string& word, Members& members) {
 }
 
 absl::StatusOr<Founding> founding_of(const FoundOptions& options) {
-  if (!is_cluster_name(options.cluster)) {
+  if (!is_name(options.cluster)) {
     return wrong("--cluster", cat("\"", options.cluster, "\" is no name of a cluster"),
                  "take that of /cluster/name: 1 to 63 letters, digits, dots and dashes");
   }
@@ -98,16 +92,6 @@ absl::StatusOr<Founding> founding_of(const FoundOptions& options) {
     if (absl::Status status = add_voter(word, founding.members); !status.ok()) return status;
   }
   return founding;
-}
-
-std::string survival_text(std::uint32_t voters) {
-  const std::uint32_t liars = byzantine::liars_of(voters), enough = 3 * liars + 1;
-  const std::string these = cat(plural(voters, "voter"), voters == 1 ? " survives " : " survive ");
-  if (liars == 0) return cat(these, "no liar: it takes 4 to survive one\n");
-  const std::string text = cat(these, plural(liars, "liar"));
-  if (voters == enough) return cat(text, "\n");
-  return cat(text, ", as ", enough, " do: a further voter adds nothing until there are ",
-             enough + 3, "\n");
 }
 
 absl::StatusOr<Founding> read_founding_file(const FormatOptions& options) {
@@ -158,7 +142,8 @@ int found(const FoundOptions& options, std::ostream& out, std::ostream& err) {
   if (!(out << text_of(*founding) << std::flush)) {
     return fail(absl::UnavailableError("the founding cannot be written to standard output"), err);
   }
-  err << survival_text(founding->members.voters.count());
+  const std::uint32_t voters = founding->members.voters.count();
+  err << cli::survival_text(voters, byzantine::liars_of(voters)) << "\n";
   return kExitOk;
 }
 

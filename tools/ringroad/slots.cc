@@ -7,6 +7,7 @@
 #include "dataplane/system/text.h"
 #include "tools/ringroad/draw.h"
 #include "tools/ringroad/fields.h"
+#include "tools/ringroad/survival.h"
 
 namespace ringroad::cli {
 namespace {
@@ -53,16 +54,6 @@ std::string evidence_fact(const json& mode, const Look& look) {
 }
 
 }  // namespace
-
-std::string survival_text(std::uint64_t voters, std::uint64_t liars_max) {
-  const std::string text = cat(plural(voters, "voter"), voters == 1 ? " survives " : " survive ");
-  if (liars_max == 0) return cat(text, "no liar: that takes 4");
-  const std::uint64_t enough = 3 * liars_max + 1;
-  if (voters <= enough) return cat(text, plural(liars_max, "liar"));
-  return cat(text, plural(liars_max, "liar"), ", as ", enough,
-             " do: ", voters == enough + 1 ? "one adds" : "two add", " nothing; ", enough + 3,
-             " would survive ", liars_max + 1);
-}
 
 std::string slots_facts(const json& answer, const Look& look) {
   const json& mode = child_of(answer, "byzantine");

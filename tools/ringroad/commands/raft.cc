@@ -8,6 +8,7 @@
 #include "tools/ringroad/draw.h"
 #include "tools/ringroad/fields.h"
 #include "tools/ringroad/slots.h"
+#include "tools/ringroad/survival.h"
 #include "tools/ringroad/units.h"
 #include "tools/ringroad/view.h"
 
@@ -30,6 +31,17 @@ std::string arriving_text(const json& member) {
                              bytes_text(expected));
 }
 
+bool has_slots(const json& answer) { return child_of(answer, "byzantine").is_object(); }
+
+// A node may know that it is behind, and not by how much.
+std::string lag_text(const json& answer) {
+  const std::uint64_t count = count_of(answer, "entries_behind");
+  const char* what = has_slots(answer) ? "slots" : "entries";
+  const std::string age = age_text(number_of(answer, "behind_seconds"));
+  return count == 0 ? cat("has lacked ", what, " for ", age)
+                    : cat("lacks ", with_commas(count), " ", what, ", and some for ", age);
+}
+
 // What this node has had of its own to wait for, for a second or more.
 template <typename Fact>
 std::string trouble_text(const json& answer, const Fact& fact) {
@@ -43,9 +55,7 @@ std::string trouble_text(const json& answer, const Fact& fact) {
         arriving = cat("; the leader's snapshot arrives: ", arriving_text(member));
       }
     }
-    text +=
-        fact("behind", cat("lacks ", with_commas(count_of(answer, "entries_behind")),
-                           " entries, and some for ", age_text(time("behind_seconds")), arriving));
+    text += fact("behind", lag_text(answer) + arriving);
   }
   if (time("change_waits_seconds") >= 1) {
     text +=
@@ -60,8 +70,6 @@ std::string trouble_text(const json& answer, const Fact& fact) {
   }
   return text;
 }
-
-bool has_slots(const json& answer) { return child_of(answer, "byzantine").is_object(); }
 
 // "node 1  follower, node 2 leads, term 4"
 std::string status_head(const json& answer, const Look& look) {

@@ -11,6 +11,7 @@
 #include "tools/ringroad/draw.h"
 #include "tools/ringroad/evidence.h"
 #include "tools/ringroad/slots.h"
+#include "tools/ringroad/survival.h"
 
 namespace ringroad::cli {
 namespace {

@@ -89,10 +89,9 @@ TEST_F(Founded, ItSaysHowManyLiarsAreSurvivedAndWhenAVoterAddsNothing) {
     EXPECT_EQ(run_found({.voters = voters(count)}), kExitOk);
     return err_.str();
   };
-  EXPECT_EQ(told(3), "3 voters survive no liar: it takes 4 to survive one\n");
+  EXPECT_EQ(told(3), "3 voters survive no liar: that takes 4\n");
   EXPECT_EQ(told(4), "4 voters survive 1 liar\n");
-  EXPECT_EQ(told(6),
-            "6 voters survive 1 liar, as 4 do: a further voter adds nothing until there are 7\n");
+  EXPECT_EQ(told(6), "6 voters survive 1 liar, as 4 do: two add nothing; 7 would survive 2\n");
   EXPECT_EQ(told(7), "7 voters survive 2 liars\n");
 }
 
