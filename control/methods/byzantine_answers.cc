@@ -4,10 +4,10 @@
 #include <bit>
 #include <span>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "control/core/partition.h"
 #include "control/state/answers.h"
+#include "dataplane/base/hex.h"
 
 namespace ringroad::control {
 namespace {
@@ -16,10 +16,6 @@ using Json = nlohmann::json;
 using host::ConsensusReport;
 using host::MembershipRequest;
 using host::MembershipVerb;
-
-std::string hex_digits(std::span<const std::uint8_t> bytes) {
-  return absl::BytesToHexString({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
-}
 
 // As `ringroad cluster` calls the change.
 const char* change_word(MembershipVerb verb) {
@@ -39,7 +35,7 @@ bool has_key(const ConsensusReport& report, NodeId node) {
 // The report leaves out the byte that all keys begin with. With it, this is a prefix of the key as
 // the founding file has it.
 std::string key_beginning(const ConsensusReport& report, NodeId node) {
-  return absl::StrCat("04", hex_digits(told_of(report, node).key));
+  return absl::StrCat("04", hex_of(told_of(report, node).key));
 }
 
 bool is_heard(const ConsensusReport& report, NodeId node) {
@@ -109,7 +105,7 @@ Json evidence_json(const ConsensusReport& report) {
   const bool is_on = is_byzantine(report);
   return {{"schema_version", 1},
           {"mode", mode_name(is_on)},
-          {"cluster_hex", is_on ? Json(hex_digits(report.byzantine.cluster)) : Json(nullptr)},
+          {"cluster_hex", is_on ? Json(hex_of(report.byzantine.cluster)) : Json(nullptr)},
           {"evidence", Json::array()}};
 }
 
@@ -117,9 +113,9 @@ Json piece_json(std::uint16_t node, const host::EvidenceRow& row) {
   Json statements = Json::array();
   for (const host::EvidenceRow::Signed& one : row.both) {
     statements.push_back(
-        {{"text_hex", hex_digits(one.text)}, {"signature_hex", hex_digits(one.signature)}});
+        {{"text_hex", hex_of(one.text)}, {"signature_hex", hex_of(one.signature)}});
   }
-  return {{"node_id", node}, {"key_hex", hex_digits(row.key)}, {"statements", statements}};
+  return {{"node_id", node}, {"key_hex", hex_of(row.key)}, {"statements", statements}};
 }
 
 RpcError needs_others(const ConsensusReport& report, const MembershipRequest& request) {

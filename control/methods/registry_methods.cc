@@ -7,11 +7,11 @@
 #include <iterator>
 #include <map>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "consensus/client/consensus_questions.h"
 #include "consensus/machine/holder.h"
 #include "control/methods/method.h"
+#include "dataplane/base/hex.h"
 #include "dataplane/system/clock.h"
 
 namespace ringroad::control {
@@ -32,10 +32,6 @@ constexpr std::size_t kRowsMax = 2'000;
 // A page takes less time than its way to the node and back.
 constexpr std::size_t kPagesAtOnce = 8;
 constexpr std::size_t kPutsAtOnce = 512;
-
-std::string hex(std::string_view bytes) {
-  return absl::BytesToHexString(absl::string_view(bytes.data(), bytes.size()));
-}
 
 std::string string_in(const Json& params, const char* key) {
   return params.value(key, std::string());
@@ -67,9 +63,9 @@ std::string next_key(std::string key) {
 Json item_json(const machine::KeyItem& item) {
   return {{"schema_version", 1},
           {"key", text_in(item.key)},
-          {"key_hex", hex(text_in(item.key))},
+          {"key_hex", hex_of(item.key)},
           {"value", text_in(item.value)},
-          {"value_hex", hex(text_in(item.value))},
+          {"value_hex", hex_of(item.value)},
           {"created_revision", item.created.value},
           {"modified_revision", item.modified.value},
           {"version", item.version},
@@ -174,7 +170,7 @@ Json range_json(machine::AnswerReader items) {
     last = text_in(item.key);
   }
   answer["more"] = taken > 0 && (items.answer().more || taken < items.answer().count);
-  if (answer["more"] == true) answer["next"] = {{"hex", hex(next_key(std::string(last)))}};
+  if (answer["more"] == true) answer["next"] = {{"hex", hex_of(next_key(std::string(last)))}};
   return answer;
 }
 
@@ -194,7 +190,7 @@ Result range(RegistryCall& call, const Json& params) {
 // As parameters are: a text, or two digits a byte.
 Json bytes_json(std::string_view bytes) {
   if (std::ranges::all_of(bytes, [](char c) { return c >= ' ' && c <= '~'; })) return bytes;
-  return {{"hex", hex(bytes)}};
+  return {{"hex", hex_of(bytes)}};
 }
 
 RpcError error_of_reading(const RegistryReply& reply) {

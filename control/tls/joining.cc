@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "control/tls/authority_folder.h"
 #include "control/tls/signing_request.h"
+#include "dataplane/base/hex.h"
 
 namespace ringroad::control {
 namespace {
@@ -53,8 +54,7 @@ absl::StatusOr<Joining::Invitation> Joining::invite(const Issuer& issuer, NodeId
   if (RAND_bytes(bytes.data(), static_cast<int>(bytes.size())) != 1) {
     return absl::InternalError(absl::StrCat("no random bytes: ", take_openssl_error()));
   }
-  const std::string secret = absl::BytesToHexString(
-      absl::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size()));
+  const std::string secret = hex_of(bytes);
   open_[node] = {.secret = secret, .ends = now + kInvitationLasts};
   return Invitation{.secret = secret, .authority = hex_hash(authority->certificate())};
 }
@@ -88,11 +88,7 @@ absl::StatusOr<Joining::Joined> Joining::join(const Issuer& issuer, const std::s
                 .above = authority->above_pem()};
 }
 
-std::string hex_hash(const X509* certificate) {
-  const CertificateHash hash = hash_of(certificate);
-  return absl::BytesToHexString(
-      absl::string_view(reinterpret_cast<const char*>(hash.data()), hash.size()));
-}
+std::string hex_hash(const X509* certificate) { return hex_of(hash_of(certificate)); }
 
 bool lead_up_from(const std::vector<Certificate>& authorities, const std::string& hash) {
   for (std::size_t i = 1; i < authorities.size(); ++i) {

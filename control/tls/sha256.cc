@@ -4,8 +4,8 @@
 
 #include <array>
 
-#include "absl/strings/escaping.h"
 #include "dataplane/base/check.h"
+#include "dataplane/base/hex.h"
 
 namespace ringroad::control {
 
@@ -13,8 +13,7 @@ std::string sha256_hex(std::string_view bytes) {
   std::array<unsigned char, 32> hash{};
   unsigned size = 0;
   RR_CHECK(EVP_Digest(bytes.data(), bytes.size(), hash.data(), &size, EVP_sha256(), nullptr) == 1);
-  return absl::BytesToHexString(
-      absl::string_view(reinterpret_cast<const char*>(hash.data()), hash.size()));
+  return hex_of(hash);
 }
 
 }  // namespace ringroad::control
