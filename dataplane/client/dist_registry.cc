@@ -39,6 +39,20 @@ dist_registry_error_t with_registry(dist_registry_t* registry, Function function
   }
 }
 
+// Asks the node for its report on consensus. `fill` lays it out in the caller's `status`.
+template <typename Fill>
+dist_registry_error_t with_report(dist_registry_t* registry, std::uint32_t timeout_ms,
+                                  const void* status, Fill fill) noexcept {
+  return with_registry(registry, [&] {
+    if (status == nullptr) return DIST_REGISTRY_INVALID_ARGUMENT;
+    const RegistryEnd end = registry->ask({.verb = host::RegistryVerb::kStatus}, timeout_ms);
+    if (end.error != DIST_REGISTRY_OK) return end.error;
+    const auto report = ringroad::read_report(end.body);
+    if (!report) return DIST_REGISTRY_BAD_REQUEST;
+    return fill(*report);
+  });
+}
+
 // The end of a request to the replicated state. The reader's items point into the handle.
 struct Reply {
   dist_registry_error_t error;
@@ -406,32 +420,22 @@ dist_registry_error_t dist_registry_read_log(dist_registry_t* registry, uint64_t
 
 dist_registry_error_t dist_consensus_status(dist_registry_t* registry, uint32_t timeout_ms,
                                             dist_consensus_status_t* status) {
-  return with_registry(registry, [&] {
-    if (status == nullptr) return DIST_REGISTRY_INVALID_ARGUMENT;
-    const RegistryEnd end = registry->ask({.verb = host::RegistryVerb::kStatus}, timeout_ms);
-    if (end.error != DIST_REGISTRY_OK) return end.error;
-    const auto report = ringroad::read_report(end.body);
-    if (!report) return DIST_REGISTRY_BAD_REQUEST;
-    *status = status_of(*report);
+  return with_report(registry, timeout_ms, status, [&](const host::ConsensusReport& report) {
+    *status = status_of(report);
     return DIST_REGISTRY_OK;
   });
 }
 
 dist_registry_error_t dist_consensus_byzantine(dist_registry_t* registry, uint32_t timeout_ms,
                                                dist_consensus_byzantine_t* status) {
-  return with_registry(registry, [&] {
-    if (status == nullptr) return DIST_REGISTRY_INVALID_ARGUMENT;
-    const RegistryEnd end = registry->ask({.verb = host::RegistryVerb::kStatus}, timeout_ms);
-    if (end.error != DIST_REGISTRY_OK) return end.error;
-    const auto report = ringroad::read_report(end.body);
-    if (!report) return DIST_REGISTRY_BAD_REQUEST;
-    if (report->byzantine.is_on == 0) return DIST_REGISTRY_OTHER_MODE;
-    *status = {.epoch = report->term,
-               .slot = report->byzantine.slot,
-               .finalized_slot = report->byzantine.finalized_slot,
-               .voters = report->voters,
-               .accused = report->byzantine.accused,
-               .liars_max = static_cast<std::uint32_t>(report->byzantine.liars_max)};
+  return with_report(registry, timeout_ms, status, [&](const host::ConsensusReport& report) {
+    if (report.byzantine.is_on == 0) return DIST_REGISTRY_OTHER_MODE;
+    *status = {.epoch = report.term,
+               .slot = report.byzantine.slot,
+               .finalized_slot = report.byzantine.finalized_slot,
+               .voters = report.voters,
+               .accused = report.byzantine.accused,
+               .liars_max = static_cast<std::uint32_t>(report.byzantine.liars_max)};
     return DIST_REGISTRY_OK;
   });
 }
