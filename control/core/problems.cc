@@ -180,6 +180,7 @@ class Finder {
           {at_node("audit evidence", self), absl::StrCat("ringroad cluster remove ", liar.value)});
     });
     for_each_node(mode.forgers & ~mode.accused, [&](NodeId forger) {
+      if (table_.find(forger) == nullptr) return;  // it was taken out, and nothing is left to do
       add(kWrong, kNode, self, forger,
           absl::StrCat("node ", forger.value,
                        " sends false signatures: it has another founding file, or is a liar"),

@@ -68,6 +68,12 @@ TEST_F(Problems, NameAPeerThatSendsFalseSignatures) {
             "node 1: node 2 sends false signatures: it has another founding file, or is a liar");
 }
 
+TEST_F(Problems, DoNotNameAForgerThatIsNoPeerAnyMore) {
+  facts_.byzantine = kFourVoters;
+  facts_.byzantine.forgers = bits({NodeId{4}});
+  EXPECT_TRUE(find().empty());
+}
+
 TEST_F(Problems, NameAPeerOfTheOtherModeAsTheReasonWhyNobodyLeads) {
   facts_.of_other_mode = bits({kTwo});
   facts_.leaderless_looks = 10;
