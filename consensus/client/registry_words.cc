@@ -53,7 +53,7 @@ const char* text_of(dist_registry_error_t error) {
       {DIST_REGISTRY_BAD_REQUEST, "the node's consensus does not take such a request"},
       {DIST_REGISTRY_UNSUPPORTED, "not all nodes of the cluster understand this yet"},
       {DIST_REGISTRY_NO_LEADER, "no leader was elected in time"},
-      {DIST_REGISTRY_NO_QUORUM, "this node does not reach a majority of the cluster"},
+      {DIST_REGISTRY_NO_QUORUM, "this node does not reach a quorum (with Raft, a majority)"},
       {DIST_REGISTRY_LOG_FULL, "too much waits to be committed"},
       {DIST_REGISTRY_TIMED_OUT, "no answer in time: it may have been done, or still be"},
       {DIST_REGISTRY_NOT_MEMBER, "this node is no member of the cluster"},

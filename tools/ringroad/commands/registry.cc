@@ -338,9 +338,8 @@ std::vector<Command> registry_commands() {
   return {
       {.path = "registry get",
        .summary = "Prints the value of a key.",
-       .details =
-           "Ends with 3 when there is no such key, 4 when this node does not reach a majority "
-           "of the cluster or there is no leader, 6 when nothing was answered in time.",
+       .details = "Ends with 3 when there is no such key, 4 when this node does not reach a quorum "
+                  "of the voters or there is no leader, 6 when nothing was answered in time.",
        .arguments = {kKey},
        .options = {kConsistency,
                    {"--raw", "exactly the value's bytes, without a line's end behind them"}},
