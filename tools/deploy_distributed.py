@@ -124,6 +124,8 @@ def run_change(deployment: Deployment, command: str, words: list[str]) -> int:
     deployment.open_locked()
     if command == "start" and not words:
         names = [name for name in reversed(deployment.names()) if deployment.state(name) == "dead"]
+        if not names:
+            say("nothing has died; what was stopped starts by name: start NODE")
     else:
         names = read_target(deployment, command, words)
     if command != "start":
