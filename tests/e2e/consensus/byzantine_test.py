@@ -51,6 +51,22 @@ def await_progress(faults: FaultCluster, nodes: typing.Iterable[int], slots: int
              faults.load)
 
 
+def start_load(faults: FaultCluster, nodes: typing.Iterable[int]) -> harness.Program:
+    faults.load = faults.history("load", "--output", faults.scene.path("history"), "--rate", 200,
+                                 *faults.sockets(nodes))
+    faults.load.wait_for("ready")
+    return faults.load
+
+
+def end_load_and_judge(faults: FaultCluster) -> None:
+    """The history must be linearizable, with a last read of each key."""
+    faults.load.kill(signal.SIGTERM)
+    assert faults.load.finish(120) == 0, faults.load.tail()
+    judged = judge(faults.scene, faults.scene.path("history"))
+    assert judged.code == 0 and judged.json()["ok"] > 100, judged.tail()
+    print("#", judged.json()["operations"], "operations,", judged.json()["ok"], "answered")
+
+
 def restart_as_liar(cluster: Cluster, lies: str) -> None:
     cluster.kill(LIAR)
     cluster.nodes[LIAR] = cluster.scene.liar(cluster.configs[LIAR], lies)
@@ -142,10 +158,7 @@ def check_evidence(scene: Scene, cluster: Cluster) -> None:
 def test_three_honest_members_agree_beside_a_liar_and_prove_who_it_is(scene: Scene) -> None:
     faults = FaultCluster(scene, 4, mode="byzantine", checkpoint_kb=4)
     scene.at_end.callback(faults.close)
-    cluster, path = faults.cluster, scene.path("history")
-    faults.load = load = faults.history("load", "--output", path, "--rate", 200,
-                                        *faults.sockets(HONEST))
-    load.wait_for("ready")
+    cluster, load = faults.cluster, start_load(faults, HONEST)
     come_back_behind_a_checkpoint(faults)
     for lie in ("withhold", "replay", "garbage"):
         restart_as_liar(cluster, lie)
@@ -161,11 +174,7 @@ def test_three_honest_members_agree_beside_a_liar_and_prove_who_it_is(scene: Sce
     await_lies(cluster, "equivocate", "withhold", "replay", "garbage")
     await_progress(faults, HONEST, ROUND_SLOTS)
 
-    load.kill(signal.SIGTERM)
-    assert load.finish(120) == 0, load.tail()
-    judged = judge(scene, path)
-    assert judged.code == 0 and judged.json()["ok"] > 100, judged.tail()
-    print("#", judged.json()["operations"], "operations,", judged.json()["ok"], "answered")
+    end_load_and_judge(faults)
     assert cluster.nodes[LIAR].alive()
     assert [byzantine_of(faults, node)["accused"] for node in HONEST] == [[LIAR]] * 3
     check_evidence(scene, cluster)
@@ -173,6 +182,31 @@ def test_three_honest_members_agree_beside_a_liar_and_prove_who_it_is(scene: Sce
     for words in (("cluster", "status"), ("doctor",)):
         wait(lambda words=words: "liar" in cluster.ask(2, *words, code=None).text(), 20,
              f"{words[0]} to name the liar")
+
+
+def test_halted_members_and_a_full_disk_lose_no_write(scene: Scene) -> None:
+    faults = FaultCluster(scene, 4, disk_bytes=256 << 20, mode="byzantine")
+    scene.at_end.callback(faults.close)
+    cluster, load = faults.cluster, start_load(faults, faults.ids)
+    with faults.halted(4):
+        await_progress(faults, (1, 2, 3), ROUND_SLOTS)
+        with faults.halted(3):
+            wait(lambda: faults.status(1)["leader_id"] is None, 60, "no quorum", load)
+            refused = cluster.ask(1, "registry", "put", "refused", "yes", "--timeout", 40, code=4)
+            assert "does not reach a quorum" in refused.err[-1], refused.tail()
+    await_progress(faults, faults.ids, 1)
+
+    if faults.has_disks:
+        with faults.full_disk(4, writers_per_node=4):
+            await_progress(faults, (1, 2, 3), 10)
+    else:
+        print("# no full disk: mounting file systems takes root")
+    with faults.halted(3):  # no quorum is without node 4 now
+        await_progress(faults, (1, 2, 4), 10)
+
+    end_load_and_judge(faults)
+    cluster.ask(1, "registry", "get", "refused", "--timeout", 40, code=3)
+    assert [byzantine_of(faults, node)["accused"] for node in faults.ids] == [[]] * 4
 
 
 def test_what_programs_use_works_and_survives_that_all_are_killed(scene: Scene) -> None:

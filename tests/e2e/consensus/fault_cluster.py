@@ -3,6 +3,7 @@
 Where mounting is allowed, each log has a small file system of its own in memory.
 """
 
+import contextlib
 import errno
 import json
 import os
@@ -33,21 +34,21 @@ class FaultCluster:
     """Nodes 1 to `count`, all members. It must be closed, which unmounts its disks. `options` are
     those of Cluster."""
 
-    def __init__(self, scene, count, **options):
+    def __init__(self, scene, count, disk_bytes=DISK_BYTES, **options):
         self.scene = scene
         self.has_disks = may_mount(scene)
         self.disks = []
         for node in range(1, count + 1) if self.has_disks else ():
-            self._mount(scene.path(f"log-{node}"))
+            self._mount(scene.path(f"log-{node}"), disk_bytes)
         self.cluster = Cluster(scene, count, changes={"limits": {"applications_max": 48}},
                                **options)
         self.ids = self.cluster.ids
         self.load = None
 
-    def _mount(self, folder):
+    def _mount(self, folder, disk_bytes):
         os.mkdir(folder)
         subprocess.run(
-            ["mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES}", "ringroad-e2e", folder], check=True
+            ["mount", "-t", "tmpfs", "-o", f"size={disk_bytes}", "ringroad-e2e", folder], check=True
         )
         self.disks.append(folder)
 
@@ -112,11 +113,18 @@ class FaultCluster:
     def _kill_all(self, fault):
         return self._kill(self.ids, fault.hold)
 
-    def _stop(self, node, hold):
+    @contextlib.contextmanager
+    def halted(self, node):
         process = self.cluster.nodes[node]
         process.kill(signal.SIGSTOP)
-        self.hold(hold)
-        process.kill(signal.SIGCONT)
+        try:
+            yield
+        finally:
+            process.kill(signal.SIGCONT)
+
+    def _stop(self, node, hold):
+        with self.halted(node):
+            self.hold(hold)
         return f"node {node}"
 
     def _stop_leader(self, fault):
@@ -170,18 +178,23 @@ class FaultCluster:
                 return False
         return True
 
-    def _disk_full(self, node, hold):
+    @contextlib.contextmanager
+    def full_disk(self, node, writers_per_node=1):
         """Fills the disk, writes until the node reports lack of room, and then frees the disk."""
         ballast = os.path.join(self.scene.path(f"log-{node}"), "ballast")
         wait(lambda: self._fill(ballast), PATIENCE, f"the disk of node {node} to be full")
-        bulk = self.history("bulk", *self.sockets())
+        bulk = self.history("bulk", *self.sockets() * writers_per_node)
         wants_room = lambda: self.status(node)["wants_room"]
         wait(wants_room, PATIENCE, f"node {node} to want room", self.cluster.nodes[node])
         bulk.kill(signal.SIGTERM)
-        self.hold(hold)
+        yield
         os.remove(ballast)
         assert bulk.finish() == 0, bulk.tail()
         wait(lambda: not wants_room(), PATIENCE, f"node {node} to have room")
+
+    def _disk_full(self, node, hold):
+        with self.full_disk(node):
+            self.hold(hold)
         return f"node {node}"
 
     def _disk_full_leader(self, fault):
