@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/log/segment_pool.h"
+#include "tests/sanitized.h"
 #include "tests/unit/replica/replica_cluster.h"
 
 namespace ringroad::consensus {
@@ -257,7 +258,7 @@ TEST(ByzantineReplica, ADrainedMemberLeadsOnlyWhileAllAreDrained) {
 // Writes go on beside power cuts, cut links, lost messages, checkpoints and transfers.
 TEST(ByzantineReplica, NoAnsweredWriteIsLostAndNobodyIsAccused) {
   std::uint64_t installed = 0;
-  for (std::uint64_t seed = 1; seed <= 2; ++seed) {
+  for (std::uint64_t seed = 1; seed <= std::max(sampled(2U), 1U); ++seed) {
     SCOPED_TRACE(seed);
     Prng prng(seed);
     ReplicaCluster cluster(kOftenCheckpoints, short_history(), seed);
