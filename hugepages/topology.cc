@@ -107,15 +107,10 @@ absl::StatusOr<Topology> flatten(hwloc_topology_t topology) {
   out.cpus = flatten_cpus(topology);
   if (out.cpus.empty()) return absl::NotFoundError("hwloc found no CPU");
 
-  for (hwloc_obj_t node = nullptr;
-       (node = hwloc_get_next_obj_by_type(topology, HWLOC_OBJ_NUMANODE, node)) != nullptr;) {
-    out.numa_nodes.push_back({node->os_index, node->attr->numanode.local_memory});
-  }
-  if (out.numa_nodes.empty()) out.numa_nodes.push_back({});
-  std::ranges::sort(out.numa_nodes, {}, &NumaNode::id);
-
+  const int numa_nodes = hwloc_get_nbobjs_by_type(topology, HWLOC_OBJ_NUMANODE);
   const int packages = hwloc_get_nbobjs_by_type(topology, HWLOC_OBJ_PACKAGE);
   const int cores = hwloc_get_nbobjs_by_type(topology, HWLOC_OBJ_CORE);
+  out.numa_nodes = static_cast<std::uint32_t>(std::max(numa_nodes, 1));
   out.packages = packages > 0 ? static_cast<std::uint32_t>(packages) : 1;
   out.cores =
       cores > 0 ? static_cast<std::uint32_t>(cores) : static_cast<std::uint32_t>(out.cpus.size());
@@ -222,7 +217,7 @@ std::string describe(const Topology& topology) {
   }
   absl::StrAppend(&text, ", ", plural(topology.cores, "core"), ", ",
                   plural(topology.packages, "package"), ", ",
-                  plural(topology.numa_nodes.size(), "NUMA node"));
+                  plural(topology.numa_nodes, "NUMA node"));
   if (topology.l2_bytes > 0) {
     absl::StrAppend(&text, ", L2 ", with_commas(topology.l2_bytes / 1'024), " KB");
   }

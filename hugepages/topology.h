@@ -30,14 +30,9 @@ struct Cpu {
   CoreKind kind = CoreKind::kPerformance;
 };
 
-struct NumaNode {
-  std::uint32_t id = 0;
-  std::uint64_t memory_bytes = 0;  // 0 when the source does not say
-};
-
 struct Topology {
-  std::vector<Cpu> cpus;             // ascending ids
-  std::vector<NumaNode> numa_nodes;  // ascending ids, at least one
+  std::vector<Cpu> cpus;  // ascending ids
+  std::uint32_t numa_nodes = 1;
   std::uint32_t packages = 1;
   std::uint32_t cores = 0;
   std::uint64_t l2_bytes = 0;  // of the first core; 0 when not known

@@ -65,8 +65,6 @@ class SegmentPool {
 
   std::uint64_t ahead() const { return epoch_made_ - epoch_taken_; }
   std::uint64_t epoch_taken() const { return epoch_taken_; }
-  // Left and not taken back yet.
-  std::size_t retired() const { return used_.size(); }
   // Why step() or ensure() failed.
   const absl::Status& failure() const { return failure_; }
 

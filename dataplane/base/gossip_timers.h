@@ -10,8 +10,6 @@ struct GossipTimers {
   Nanos ping_timeout;    // between two requests for that record; less than probe_interval
   Nanos suspicion_min;   // the node has failed after this time and ping_timeout
   Nanos suspicion_max;   // a node that hears nobody waits for five times this long
-  Nanos news_interval;   // no effect: configurations of earlier releases may have it
-  Nanos retry_interval;  // no effect, for the same reason
 };
 
 // A dead node is known everywhere within 3 seconds.
@@ -20,8 +18,6 @@ inline constexpr GossipTimers kLanTimers{
     .ping_timeout = milliseconds(150),
     .suspicion_min = milliseconds(1'000),
     .suspicion_max = milliseconds(2'200),
-    .news_interval = milliseconds(50),
-    .retry_interval = milliseconds(1'000),
 };
 
 // Within 6 seconds, for links between regions.
@@ -30,8 +26,6 @@ inline constexpr GossipTimers kWideTimers{
     .ping_timeout = milliseconds(500),
     .suspicion_min = milliseconds(4'000),
     .suspicion_max = milliseconds(10'000),
-    .news_interval = milliseconds(200),
-    .retry_interval = milliseconds(5'000),
 };
 
 }  // namespace ringroad

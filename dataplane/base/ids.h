@@ -26,9 +26,6 @@ using NodeId = StrongId<struct NodeIdTag, std::uint16_t>;
 inline constexpr NodeId kNoNode{0};
 inline constexpr NodeId kBroadcast{0xffff};
 
-// An application attached to this node. 0 is none. Given out by the dataplane, never by the wire.
-using ApplicationId = StrongId<struct ApplicationIdTag, std::uint16_t>;
-
 // Programs bind to types. The whole 32-bit range belongs to applications.
 using MessageType = StrongId<struct MessageTypeTag, std::uint32_t>;
 
@@ -37,9 +34,6 @@ using Priority = StrongId<struct PriorityTag, std::uint8_t>;
 
 // One incarnation of one end of a link; never 0 once chosen.
 using SessionId = StrongId<struct SessionIdTag, std::uint32_t>;
-
-// Counts frames under one session and lane; never repeats, never goes back.
-using PacketNumber = StrongId<struct PacketNumberTag, std::uint64_t>;
 
 // A point on, or a distance along, the monotonic clock. Cores are given it; they never read it.
 struct Nanos {

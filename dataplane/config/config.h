@@ -316,6 +316,7 @@ struct GossipConfig {  // /discovery/gossip
   // In place of the profile's.
   std::optional<std::uint32_t> probe_interval_ms, ping_timeout_ms;
   std::optional<std::uint32_t> suspicion_min_ms, suspicion_max_ms;
+  // No effect: configurations of earlier releases may have them.
   std::optional<std::uint32_t> news_interval_ms, retry_interval_ms;
 
   GossipTimers timers() const {
@@ -326,9 +327,7 @@ struct GossipConfig {  // /discovery/gossip
     return {.probe_interval = chosen(probe_interval_ms, base.probe_interval),
             .ping_timeout = chosen(ping_timeout_ms, base.ping_timeout),
             .suspicion_min = chosen(suspicion_min_ms, base.suspicion_min),
-            .suspicion_max = chosen(suspicion_max_ms, base.suspicion_max),
-            .news_interval = chosen(news_interval_ms, base.news_interval),
-            .retry_interval = chosen(retry_interval_ms, base.retry_interval)};
+            .suspicion_max = chosen(suspicion_max_ms, base.suspicion_max)};
   }
 
   static void for_each_key(auto&& key) {

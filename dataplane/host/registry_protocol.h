@@ -93,7 +93,6 @@ enum class MembershipVerb : std::uint8_t {
   kDrain,    // the node that gets the request: see dist_registry.h
   kUndrain,  // likewise
 };
-inline constexpr std::uint8_t kMembershipVerbs = 6;
 
 struct MembershipRequest {
   MembershipVerb verb;

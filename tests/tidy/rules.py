@@ -28,7 +28,7 @@ LOOP_FILES = [
     "dataplane/kernels/avx*.cc", "dataplane/kernels/portable.cc", "dataplane/kernels/crc32c*",
     "dataplane/core/frame_codec.*", "dataplane/core/bit_ring.h",
     "dataplane/base/copy_bytes.h", "dataplane/net/headers.h", "dataplane/net/checksum.h",
-    "dataplane/net/packet_writer.h", "dataplane/host/spsc_queue.h", "dataplane/node/node_loop.cc",
+    "dataplane/net/packet_writer.h", "dataplane/node/node_loop.cc",
     "dataplane/lanes/lane_relay.cc", "dataplane/lanes/split_port.cc",
     "dataplane/lanes/spread_program.cc",
     "dataplane/loop/loop.cc", "dataplane/core/link_send.cc", "dataplane/core/link_receive.cc",

@@ -14,11 +14,11 @@ namespace ringroad {
 namespace {
 
 TEST(Ids, AreTheSizeOfTheirIntegerAndDoNotMix) {
-  static_assert(sizeof(NodeId) == 2 && sizeof(PacketNumber) == 8 && sizeof(Priority) == 1);
+  static_assert(sizeof(NodeId) == 2 && sizeof(SessionId) == 4 && sizeof(Priority) == 1);
   static_assert(std::is_trivially_copyable_v<NodeId>);
   static_assert(!std::is_convertible_v<std::uint16_t, NodeId>, "a raw integer is no node");
-  static_assert(!std::is_convertible_v<NodeId, ApplicationId>);
-  static_assert(!std::is_constructible_v<ApplicationId, NodeId>);
+  static_assert(!std::is_convertible_v<NodeId, SessionId>);
+  static_assert(!std::is_constructible_v<SessionId, NodeId>);
   EXPECT_LT(NodeId{1}, NodeId{2});
   EXPECT_EQ(NodeId{}, kNoNode);
   EXPECT_NE(kBroadcast, kNoNode);

@@ -65,8 +65,6 @@ TEST(Config, EachTimerOfGossipCanBeSetByItself) {
       {"ping_timeout_ms", &GossipTimers::ping_timeout},
       {"suspicion_min_ms", &GossipTimers::suspicion_min},
       {"suspicion_max_ms", &GossipTimers::suspicion_max},
-      {"news_interval_ms", &GossipTimers::news_interval},
-      {"retry_interval_ms", &GossipTimers::retry_interval},
   };
   for (const auto& [changed, changed_timer] : keys) {
     const Nanos wanted = kLanTimers.*changed_timer + milliseconds(1);

@@ -207,7 +207,7 @@ TEST(Config, ReadsEveryKey) {
   EXPECT_EQ(config.consensus.quorum_zones, 2u);
   EXPECT_EQ(config.consensus.membership, MembershipMode::kAutomatic);
   EXPECT_EQ(config.discovery.detector, DetectorKind::kGossip);
-  EXPECT_EQ(config.discovery.gossip.timers().news_interval, milliseconds(60));
+  EXPECT_EQ(config.discovery.gossip.news_interval_ms, 60u);
   EXPECT_EQ(config.eal_extra, std::vector<std::string>{"--log-level=8"});
 }
 

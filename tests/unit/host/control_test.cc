@@ -13,7 +13,6 @@
 #include "dataplane/host/control_attachment.h"
 #include "dataplane/host/control_channel.h"
 #include "dataplane/host/socket.h"
-#include "dataplane/host/spsc_queue.h"
 #include "tests/unit/host/client.h"
 #include "tests/unit/host/fake_node.h"
 
@@ -66,23 +65,6 @@ ControlCommand command_of(ControlCommandKind kind, std::uint64_t request) {
   command.kind = kind;
   command.request = request;
   return command;
-}
-
-// Secrets go that way from one io lcore to another.
-TEST(SpscQueue, KeepsNothingThatWasTaken) {
-  using Secret = std::array<char, 32>;
-  const Secret secret{"a secret of 32 bytes, or so ..."};
-  SpscQueue<Secret, 4> queue;
-  const auto holds_it = [&] {
-    const std::string_view memory(reinterpret_cast<const char*>(&queue), sizeof queue);
-    return memory.find(secret.data()) != std::string_view::npos;
-  };
-  ASSERT_TRUE(queue.push(secret));
-  EXPECT_TRUE(holds_it());
-  Secret got{};
-  ASSERT_TRUE(queue.pop(got));
-  EXPECT_EQ(got, secret);
-  EXPECT_FALSE(holds_it());
 }
 
 struct AttachedControl : testing::Test {

@@ -15,8 +15,7 @@ TEST(Topology, DualSocketHasTwoPackagesNodesAndSiblings) {
   EXPECT_EQ(t.cpus.size(), 32u);
   EXPECT_EQ(t.cores, 16u);
   EXPECT_EQ(t.packages, 2u);
-  ASSERT_EQ(t.numa_nodes.size(), 2u);
-  EXPECT_GT(t.numa_nodes[1].memory_bytes, 0u);
+  EXPECT_EQ(t.numa_nodes, 2u);
 
   // hwloc numbers synthetic CPUs depth first: siblings are neighbours.
   const Cpu* sibling = t.find(1);
