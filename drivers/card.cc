@@ -41,20 +41,22 @@ bool is_network_controller(const std::string& folder) {
 }
 
 // The kernel lets a group's devices go together. Bridges and its own stand-ins do no harm there.
-std::vector<Card::Rival> rivals_of(const std::string& address, const std::string& root) {
-  std::vector<Card::Rival> rivals;
+std::vector<Card::GroupBlocker> group_blockers_of(const std::string& address,
+                                                  const std::string& root) {
+  std::vector<Card::GroupBlocker> group_blockers;
   for (const std::string& other : names_in(folder_of(address, root) + "/iommu_group/devices")) {
     const std::string folder = folder_of(other, root), driver = driver_of(folder);
     const bool is_harmless = driver.empty() || driver.find("vfio") != driver.npos ||
                              driver == "pci-stub" || driver == "pcieport" ||
                              read_attribute(folder + "/class").starts_with("0x0604");
     if (other == address || is_harmless) continue;
-    rivals.push_back({.name = cat(other, " (", driver, ")"),
-                      .mend = is_network_controller(folder)
-                                  ? cat("sudo ringroad port bind ", other)
-                                  : cat("sudo driverctl set-override ", other, " vfio-pci")});
+    group_blockers.push_back(
+        {.name = cat(other, " (", driver, ")"),
+         .mend = is_network_controller(folder)
+                     ? cat("sudo ringroad port bind ", other)
+                     : cat("sudo driverctl set-override ", other, " vfio-pci")});
   }
-  return rivals;
+  return group_blockers;
 }
 
 // "0000:3b:00.0@1" without its end, whose number becomes `port`. Any other text stays as it is.
@@ -88,11 +90,11 @@ bool Card::takes_physical_addresses() const {
   return !is_bifurcated() && (driver != kVfio || !has_iommu);
 }
 
-std::string Card::rivals_text() const {
-  if (rivals.empty() || is_bifurcated()) return "";
-  return cat(rivals.front().name,
+std::string Card::group_blockers_text() const {
+  if (group_blockers.empty() || is_bifurcated()) return "";
+  return cat(group_blockers.front().name,
              " is in its IOMMU group: DPDK gets the card once that is free, too; mend: ",
-             rivals.front().mend);
+             group_blockers.front().mend);
 }
 
 std::optional<std::string> parse_pci_address(std::string_view text) {
@@ -145,7 +147,7 @@ absl::StatusOr<Card> find_card(const std::string& device, const std::string& roo
       goes_without ||
       read_attribute(root + "/sys/module/vfio/parameters/enable_unsafe_noiommu_mode")
           .starts_with("Y");
-  if (card.has_iommu) card.rivals = rivals_of(card.address, root);
+  if (card.has_iommu) card.group_blockers = group_blockers_of(card.address, root);
   if (!address) {
     card.interface = device;
     const std::string port = read_attribute(root + "/sys/class/net/" + device + "/dev_port");

@@ -28,11 +28,11 @@ struct Card {
   bool may_lack_iommu = false;
   // Other devices of its IOMMU group that drivers of the kernel hold. DPDK gets the card when all
   // of them are free.
-  struct Rival {
+  struct GroupBlocker {
     std::string name;  // "0000:3b:00.1 (i40e)"
     std::string mend;  // the command that frees it
   };
-  std::vector<Rival> rivals;
+  std::vector<GroupBlocker> group_blockers;
 
   // DPDK works beside the kernel's driver (mlx5, mlx4, mana), which stays: nothing is to be bound.
   bool is_bifurcated() const;
@@ -40,7 +40,7 @@ struct Card {
   // Whether nobody translates its addresses: DPDK then needs hugepages, and root.
   bool takes_physical_addresses() const;
   // "0000:3b:00.1 (i40e) is in its IOMMU group, ...", with the mend; empty: nothing holds it back.
-  std::string rivals_text() const;
+  std::string group_blockers_text() const;
 };
 
 // "3b:00.0" and "0000:3B:00.0" as "0000:3b:00.0"; none when it is no address.

@@ -49,26 +49,26 @@ void spread(const rte_eth_dev_info& info, DevicePlan& plan) {
 
 }  // namespace
 
-DevicePlan plan_device(const rte_eth_dev_info& info, const DeviceWish& wish) {
+DevicePlan plan_device(const rte_eth_dev_info& info, const DeviceRequest& request) {
   DevicePlan plan;
-  plan.queues = std::min({wish.queues, info.max_rx_queues, info.max_tx_queues});
-  plan.mtu_max = largest_mtu(info, wish.is_card);
-  plan.mtu = std::min(wish.mtu, plan.mtu_max);
+  plan.queues = std::min({request.queues, info.max_rx_queues, info.max_tx_queues});
+  plan.mtu_max = largest_mtu(info, request.is_card);
+  plan.mtu = std::min(request.mtu, plan.mtu_max);
   plan.conf.rxmode.mtu = plan.mtu;
   plan.receive_descriptors =
-      descriptors_of(info.default_rxportconf, wish.is_card ? kCardReceive : kVirtualReceive);
+      descriptors_of(info.default_rxportconf, request.is_card ? kCardReceive : kVirtualReceive);
   plan.transmit_descriptors = descriptors_of(info.default_txportconf, kTransmit);
   plan.receive_burst = burst_of(info.default_rxportconf);
   plan.transmit_burst = burst_of(info.default_txportconf);
   plan.receive = info.default_rxconf;
   plan.transmit = info.default_txconf;
   // Check IPv4 headers only: our UDP packets have no checksum there, which some cards call wrong.
-  const std::uint64_t offloads = wish.is_card ? RTE_ETH_RX_OFFLOAD_IPV4_CKSUM : 0;
+  const std::uint64_t offloads = request.is_card ? RTE_ETH_RX_OFFLOAD_IPV4_CKSUM : 0;
   plan.conf.rxmode.offloads = info.rx_offload_capa & offloads;
-  const std::uint64_t filled = wish.fill_udp_checksum ? RTE_ETH_TX_OFFLOAD_UDP_CKSUM : 0;
+  const std::uint64_t filled = request.fill_udp_checksum ? RTE_ETH_TX_OFFLOAD_UDP_CKSUM : 0;
   plan.conf.txmode.offloads = info.tx_offload_capa & filled;
   // Interrupts that a driver does not have are an error to ask for.
-  const std::uint32_t flags = wish.is_card && info.dev_flags != nullptr ? *info.dev_flags : 0;
+  const std::uint32_t flags = request.is_card && info.dev_flags != nullptr ? *info.dev_flags : 0;
   plan.conf.intr_conf.lsc = (flags & RTE_ETH_DEV_INTR_LSC) != 0;
   plan.conf.intr_conf.rmv = (flags & RTE_ETH_DEV_INTR_RMV) != 0;
   spread(info, plan);

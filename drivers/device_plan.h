@@ -8,7 +8,7 @@
 
 namespace ringroad {
 
-struct DeviceWish {
+struct DeviceRequest {
   std::uint16_t queues = 1;        // in each direction
   std::uint32_t mtu = 1'500;       // the largest IP packet, bytes
   bool is_card = false;            // a NIC, or a virtual device that acts as one: it has offloads
@@ -19,7 +19,7 @@ struct DevicePlan {
   rte_eth_conf conf{};                // but for the address of rss_key
   std::vector<std::uint8_t> rss_key;  // of the length that the driver wants; empty: its own key
   std::uint16_t queues = 0;           // 0: the device has none
-  std::uint32_t mtu = 0;              // the wished one, or the driver's limit when that is lower
+  std::uint32_t mtu = 0;              // the requested one, or the driver's limit when that is lower
   std::uint32_t mtu_max = 0;          // the driver's limit
   std::uint16_t receive_descriptors = 0, transmit_descriptors = 0;  // still to be adjusted
   std::uint16_t receive_burst = 0, transmit_burst = 0;              // packets a call, at most
@@ -27,6 +27,6 @@ struct DevicePlan {
   rte_eth_txconf transmit{};
 };
 
-DevicePlan plan_device(const rte_eth_dev_info& info, const DeviceWish& wish);
+DevicePlan plan_device(const rte_eth_dev_info& info, const DeviceRequest& request);
 
 }  // namespace ringroad

@@ -130,7 +130,7 @@ absl::StatusOr<std::unique_ptr<Port>> make_nic(const PortConfig& config, MacAddr
   }
   auto device = Ethdev::find(name, {.interface = card.interface, .index = card.port});
   if (!device.ok()) {
-    const std::string held = card.takes_physical_addresses() ? "" : card.rivals_text();
+    const std::string held = card.takes_physical_addresses() ? "" : card.group_blockers_text();
     return absl::Status(device.status().code(),
                         absl::StrCat("port nic ", name, ": ", held, held.empty() ? "" : "; ",
                                      device.status().message()));

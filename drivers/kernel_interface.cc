@@ -73,10 +73,11 @@ absl::Status set_interface_mtu(const std::string& name, std::uint32_t mtu) {
 // The socket is of no protocol, so that it receives nothing itself.
 FileDescriptor let_multicast_in(const std::string& name) {
   FileDescriptor member{::socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0)};
-  packet_mreq wish{};
-  wish.mr_ifindex = static_cast<int>(::if_nametoindex(name.c_str()));
-  wish.mr_type = PACKET_MR_ALLMULTI;
-  if (::setsockopt(member.get(), SOL_PACKET, PACKET_ADD_MEMBERSHIP, &wish, sizeof wish) != 0) {
+  packet_mreq membership{};
+  membership.mr_ifindex = static_cast<int>(::if_nametoindex(name.c_str()));
+  membership.mr_type = PACKET_MR_ALLMULTI;
+  if (::setsockopt(member.get(), SOL_PACKET, PACKET_ADD_MEMBERSHIP, &membership,
+                   sizeof membership) != 0) {
     member.reset();
   }
   return member;

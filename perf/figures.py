@@ -58,7 +58,7 @@ def headline(context):
     are compared get the same, by the slower one: offered too much, all that is measured is a queue.
     """
     if "headline" not in context.memory:
-        builds = [build for build in (context, context.rival) if build]
+        builds = [build for build in (context, context.other_build) if build]
         offered = min(HEADLINE_OFFERED, *(HEADLINE_SHARE * capacity(build) for build in builds))
         for build in builds:
             build.memory["headline"] = offered

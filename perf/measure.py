@@ -55,7 +55,7 @@ class Context:
     notes: dict[str, str] = dataclasses.field(default_factory=dict)  # by figure
     baseline_notes: dict[str, str] = dataclasses.field(default_factory=dict)
     memory: Json = dataclasses.field(default_factory=dict)  # results that several figures share
-    rival: "Context | None" = None  # the other build of a comparison, under the same load
+    other_build: "Context | None" = None  # the other build of a comparison, under the same load
 
 
 def shown(path: str) -> str:

@@ -64,12 +64,12 @@ std::optional<AuditFields> change_of(const RpcInterface& interface, const std::s
 
 asio::awaitable<RpcResult> AuditedHandler::call(std::string method, Json params,
                                                 std::shared_ptr<RpcClient> client) {
-  const bool is_stranger = client == nullptr;  // who has proved nothing
+  const bool is_unauthenticated = client == nullptr;
   std::optional<AuditFields> change =
-      change_of(interface_, method, params, is_stranger ? "stranger" : client->who());
+      change_of(interface_, method, params, is_unauthenticated ? "stranger" : client->who());
   const auto note = [&](const std::string& result) {
-    // Strangers can be refused without end, and must not fill the disk with that.
-    if (!change || (is_stranger && result != "done")) return;
+    // Unauthenticated clients can be refused without end, and must not fill the disk with that.
+    if (!change || (is_unauthenticated && result != "done")) return;
     (*change)["result"] = result;
     log_.write("change", *change);
   };

@@ -46,14 +46,14 @@ asio::awaitable<DataplaneChannel::Outcome> Capture::ask_to_start(const CaptureRe
   if (outcome.answer == DataplaneChannel::Answer::kAnswered &&
       outcome.result == host::ControlResult::kExists) {
     // Left there by one of ours that is over, when there was no room to end it.
-    tell_to_stop();
+    send_stop();
     outcome = co_await channel_.request(command, kAnswerPatience);
   }
   co_return outcome;
 }
 
 // Without a dataplane there is nothing to stop; should there be no room, the next start does it.
-void Capture::tell_to_stop() {
+void Capture::send_stop() {
   (void)channel_.post(make_command(host::ControlCommandKind::kStopCapture));
 }
 
@@ -75,7 +75,7 @@ asio::awaitable<RpcResult> Capture::start(CaptureRequest request,
       outcome.result != host::ControlResult::kDone) {
     if (running_ == capture) {
       running_.reset();
-      tell_to_stop();  // it may start yet, late, and nobody would end it
+      send_stop();  // it may start yet, late, and nobody would end it
     }
     if (outcome.answer == DataplaneChannel::Answer::kTimedOut) {
       co_return RpcError::timed_out("the dataplane does not answer: it is stopped, or stuck");
@@ -83,7 +83,7 @@ asio::awaitable<RpcResult> Capture::start(CaptureRequest request,
     co_return RpcError::unreachable("the dataplane did not start the capture");
   }
   if (running_ != capture) {
-    if (running_ == nullptr) tell_to_stop();
+    if (running_ == nullptr) send_stop();
     co_return RpcError::unreachable("ended before it began");
   }
   capture->is_live = true;
@@ -143,7 +143,7 @@ void Capture::end(const char* reason) {
   const std::shared_ptr<Running> capture = std::move(running_);
   running_.reset();
   capture->timer.cancel();
-  tell_to_stop();
+  send_stop();
   const std::uint64_t ring_dropped = channel_.packets_dropped();
   const std::uint64_t lost =
       ring_dropped > capture->ring_dropped_before ? ring_dropped - capture->ring_dropped_before : 0;

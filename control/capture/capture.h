@@ -52,7 +52,7 @@ class Capture {
 
   // `request` outlives the answer.
   asio::awaitable<DataplaneChannel::Outcome> ask_to_start(const CaptureRequest& request);
-  void tell_to_stop();
+  void send_stop();
   void end(const char* reason);
 
   asio::io_context& loop_;

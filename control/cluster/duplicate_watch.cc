@@ -39,7 +39,7 @@ const DuplicateWatch::UnknownSource* DuplicateWatch::source_of(NodeId node, Nano
 std::vector<std::string> DuplicateWatch::tick(NodeModel& state, Nanos now) {
   const std::vector<DuplicateId> duplicates = find(state, now);
   log_new(duplicates);
-  state.table().own().record.second_addresses = to_tell(state, duplicates, now);
+  state.table().own().record.second_addresses = addresses_to_publish(state, duplicates, now);
   std::vector<std::string> problems = discovery_.problems(now);
   for (const DuplicateId& each : duplicates) {
     std::string text = describe(each, state.table().self());
@@ -91,9 +91,8 @@ void DuplicateWatch::log_new(const std::vector<DuplicateId>& duplicates) {
 }
 
 // Unknown sources take turns if there are more than a record holds.
-std::vector<SecondAddress> DuplicateWatch::to_tell(const NodeModel& state,
-                                                   const std::vector<DuplicateId>& duplicates,
-                                                   Nanos now) {
+std::vector<SecondAddress> DuplicateWatch::addresses_to_publish(
+    const NodeModel& state, const std::vector<DuplicateId>& duplicates, Nanos now) {
   std::vector<SecondAddress> told;
   const NodeId self = state.table().self();
   const auto own = std::ranges::find(duplicates, self, &DuplicateId::node);

@@ -50,8 +50,9 @@ class DuplicateWatch {
   const UnknownSource* source_of(NodeId node, Nanos now) const;
   std::vector<DuplicateId> find(const NodeModel& state, Nanos now);
   void log_new(const std::vector<DuplicateId>& duplicates);
-  std::vector<SecondAddress> to_tell(const NodeModel& state,
-                                     const std::vector<DuplicateId>& duplicates, Nanos now);
+  std::vector<SecondAddress> addresses_to_publish(const NodeModel& state,
+                                                  const std::vector<DuplicateId>& duplicates,
+                                                  Nanos now);
   std::vector<std::string> unproven(const NodeModel& state, Nanos now) const;
 
   Discovery& discovery_;

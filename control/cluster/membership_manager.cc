@@ -78,7 +78,7 @@ Nanos MembershipManager::pause() const {
   return (is_automatic && leads) || !state_.known().member_gaps.empty() ? kLookOften : kLookSeldom;
 }
 
-void MembershipManager::tell_zone_fault() {
+void MembershipManager::report_zone_fault() {
   std::string fault = zone_fault(state_.config(), state_.table());
   if (!fault.empty() && fault != zone_fault_) log_.warning(fault);
   zone_fault_ = std::move(fault);
@@ -89,7 +89,7 @@ void MembershipManager::tick(Nanos now) {
   const bool takes_part = state_.is_live() && consensus.is_here && !consensus.is_stopped;
   if (!takes_part || !consensus.is_leader) policy_.reset();
   if (!takes_part) state_.known().member_gaps = {};
-  if (takes_part) tell_zone_fault();
+  if (takes_part) report_zone_fault();
   if (!takes_part || is_busy_ || is_stopping_) return;
 
   const std::string& zone = state_.config().consensus.leader_zone;

@@ -37,7 +37,7 @@ class MembershipManager {
   void stop();
 
  private:
-  void tell_zone_fault();
+  void report_zone_fault();
   Nanos pause() const;
   asio::awaitable<void> hand_over(NodeId node);
   asio::awaitable<void> look_at_members();

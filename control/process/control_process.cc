@@ -240,14 +240,14 @@ void ControlProcess::tick() {
   maybe_reconcile(now);
   if (state_.is_live()) discovery_.tick(now, state_.peer_links());
   state_.known().discovery = duplicates_.tick(state_, now);
-  tell_others(now);
+  publish_own_record(now);
   note_changes();
-  tell_services();
+  update_services();
   page_.tick();
   service_.status(service_status());
 }
 
-void ControlProcess::tell_services() {
+void ControlProcess::update_services() {
   const NodeId self = state_.config().local_node.node_id;
   Receivers::Seen receivers{.dataplane = state_.report().started};
   const host::ApplicationsReport& programs = state_.applications();
@@ -318,7 +318,7 @@ void ControlProcess::snapshot(MetricsSnapshot& out) {
 }
 
 // Completes the own record. The model, the audit log and both watches have set their fields.
-void ControlProcess::tell_others(Nanos now) {
+void ControlProcess::publish_own_record(Nanos now) {
   NodeEntry& own = state_.table().own();
   const Balancing::Traffic traffic = traffic_of(state_, now);
   own.record.identity = own_identity(state_.config(), version_);

@@ -79,8 +79,8 @@ class ControlProcess final : public DataplaneListener, public SnapshotSource {
   asio::awaitable<void> keep_balance();
   asio::awaitable<void> read_file_again();
   void tick();
-  void tell_others(Nanos now);
-  void tell_services();
+  void publish_own_record(Nanos now);
+  void update_services();
   void refresh();
   std::string dataplane_fault();
   void note_changes();

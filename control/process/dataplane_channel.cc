@@ -243,7 +243,7 @@ const char* describe(host::ControlResult result) {
 
 // Whether there may be more.
 bool DataplaneChannel::drain(Session& session) {
-  tell_datagrams();
+  update_datagram_subscription();
   host::ControlEvent event;
   std::size_t events = 0;
   for (; events < kTurn && session.attachment->poll_event(event); ++events) on_event(event);
@@ -323,11 +323,11 @@ bool DataplaneChannel::send(NodeId peer, std::uint32_t type, std::span<const std
 
 void DataplaneChannel::receive_datagrams(bool on) {
   wants_datagrams_ = on;
-  tell_datagrams();
+  update_datagram_subscription();
 }
 
 // Again after the next event, if the ring is full.
-void DataplaneChannel::tell_datagrams() {
+void DataplaneChannel::update_datagram_subscription() {
   if (wants_datagrams_ == gets_datagrams_) return;
   host::ControlCommand command = make_command(host::ControlCommandKind::kReceiveDatagrams);
   command.value = wants_datagrams_ ? 1 : 0;

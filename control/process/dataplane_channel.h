@@ -110,7 +110,7 @@ class DataplaneChannel {
   asio::awaitable<bool> wait_greeting(std::shared_ptr<Session> session);
   asio::awaitable<void> serve(std::shared_ptr<Session> session);
   bool drain(Session& session);
-  void tell_datagrams();
+  void update_datagram_subscription();
   void on_event(const host::ControlEvent& event);
   void adopt(std::shared_ptr<Session> session);
   void detach(const std::string& reason);

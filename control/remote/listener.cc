@@ -239,7 +239,7 @@ asio::awaitable<void> RemoteListener::refuse(GuestPointer guest) {
   std::string line = chunk.substr(0, std::min(chunk.find('\n'), read));
   RpcError refusal = RpcError::denied(reason);
   const RpcServer::LastWord answer =
-      co_await server_.answer_stranger(std::move(line), std::move(refusal));
+      co_await server_.answer_unauthenticated(std::move(line), std::move(refusal));
   if (answer.is_refusal) note_refusal(*guest, reason);
   for (std::size_t written = 0; !error && written < answer.line.size();) {
     const std::size_t taken =

@@ -122,8 +122,8 @@ asio::awaitable<RpcResult> RpcServer::call(RpcRequest request, std::shared_ptr<R
   co_return result;
 }
 
-asio::awaitable<RpcServer::LastWord> RpcServer::answer_stranger(std::string line,
-                                                                RpcError refusal) {
+asio::awaitable<RpcServer::LastWord> RpcServer::answer_unauthenticated(std::string line,
+                                                                       RpcError refusal) {
   RpcLine asked = parse_rpc_line(line);
   RpcRequest& request = asked.requests.front();
   const nlohmann::json id = request.id.value_or(nullptr);

@@ -115,7 +115,7 @@ class RpcServer {
     std::string line;
     bool is_refusal = true;
   };
-  asio::awaitable<LastWord> answer_stranger(std::string line, RpcError refusal);
+  asio::awaitable<LastWord> answer_unauthenticated(std::string line, RpcError refusal);
   // Whether the user may connect to the socket. Once start() has returned.
   bool admits(uid_t user) const {
     return is_owner(user) || (group_ && may_ask(identity_of(user), group_));

@@ -36,7 +36,7 @@ void BalanceSource::maintain(Nanos now) {
   if (!lock.owns_lock()) return;
   results_.tick(now);
   look_for_newer_file(now);
-  if (connect_to_control(now)) tell_control();
+  if (connect_to_control(now)) report_to_control();
 }
 
 void BalanceSource::look_for_newer_file(Nanos now) {
@@ -67,7 +67,7 @@ bool BalanceSource::connect_to_control(Nanos now) {
   return socket_.valid();
 }
 
-void BalanceSource::tell_control() {
+void BalanceSource::report_to_control() {
   host::BalanceReport report;
   report.decisions = decisions_ended_;
   for (const BalanceThread* thread : threads_) {

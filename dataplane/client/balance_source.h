@@ -49,7 +49,7 @@ class BalanceSource final : private Forkable {
   void after_fork(bool is_child) override;
   void look_for_newer_file(Nanos now);
   bool connect_to_control(Nanos now);
-  void tell_control();
+  void report_to_control();
   // Requests of other threads at near nodes, as far as these threads have chosen lately. The caller
   // holds the mutex.
   std::uint32_t near_requests_besides(const BalanceThread& own, Nanos now) const;
@@ -75,19 +75,19 @@ class alignas(kCacheLineBytes) BalanceThread {
   BalanceThread& operator=(const BalanceThread&) = delete;
 
   // An id, or 0.
-  std::uint32_t choose(BalanceAlgorithm algorithm, const BalanceWish& wish, const void* key,
+  std::uint32_t choose(BalanceAlgorithm algorithm, const BalanceFilter& filter, const void* key,
                        std::size_t size) {
     keep_fresh();
     count(algorithm);
-    const std::uint32_t node = caller_.choose(algorithm, wish, *table_, key, size);
-    tell_threads();
+    const std::uint32_t node = caller_.choose(algorithm, filter, *table_, key, size);
+    publish_near_requests();
     return node;
   }
   std::uint32_t choose(BalanceAlgorithm algorithm, const void* key, std::size_t size) {
     keep_fresh();
     count(algorithm);
     const std::uint32_t node = choose_of_all(algorithm, key, size);
-    tell_threads();
+    publish_near_requests();
     return node;
   }
   void report(std::size_t node, bool success, std::uint64_t latency_ns);
@@ -124,10 +124,12 @@ class alignas(kCacheLineBytes) BalanceThread {
   }
   void end(std::size_t node) {
     if (!caller_.end(node)) source_.results().give_back(node);
-    tell_threads();
+    publish_near_requests();
   }
   // A store to the thread's own memory, which the others read when they refresh().
-  void tell_threads() { near_requests_.store(caller_.near_requests(), std::memory_order_relaxed); }
+  void publish_near_requests() {
+    near_requests_.store(caller_.near_requests(), std::memory_order_relaxed);
+  }
 
   void keep_fresh() {
     if (!caller_.is_fresh() || !caller_.has_version(table_->version()) || --choices_left_ == 0)

@@ -22,7 +22,7 @@
 using namespace ringroad::client;
 using ringroad::BalanceAlgorithm;
 using ringroad::BalanceCaller;
-using ringroad::BalanceWish;
+using ringroad::BalanceFilter;
 using ringroad::kBalanceAlgorithms;
 using ringroad::kNodesMax;
 using ringroad::kServiceNameMax;
@@ -71,16 +71,16 @@ dist_net_error_t no_algorithm(int algorithm) {
 }
 
 // Why there is no choice, when all arguments were right.
-dist_net_error_t no_node_left(const BalanceCaller& caller, const BalanceWish& wish) {
+dist_net_error_t no_node_left(const BalanceCaller& caller, const BalanceFilter& filter) {
   const std::uint64_t usable = caller.nodes().usable;
   if (usable == 0) {
     return fail(DIST_NET_NOT_CONNECTED, "no healthy node is left; next: ringroad lb show");
   }
-  if ((usable & wish.among) == 0) {
+  if ((usable & filter.among) == 0) {
     return fail(DIST_NET_NOT_CONNECTED,
                 "none of the nodes asked for is healthy; next: ringroad lb show");
   }
-  if (caller.candidates(wish.among) == 0) {
+  if (caller.candidates(filter.among) == 0) {
     return fail(DIST_NET_NOT_CONNECTED,
                 "requests of this program failed at each node; they are tried again in a moment");
   }
@@ -88,8 +88,8 @@ dist_net_error_t no_node_left(const BalanceCaller& caller, const BalanceWish& wi
 }
 
 // Leaves the nodes of sides without a quorum out.
-dist_net_error_t require_quorum(const ringroad::BalanceNodes& table, BalanceWish& wish) {
-  if ((table.with_quorum & table.usable & wish.among) == 0) {
+dist_net_error_t require_quorum(const ringroad::BalanceNodes& table, BalanceFilter& filter) {
+  if ((table.with_quorum & table.usable & filter.among) == 0) {
     return fail(
         DIST_NET_NO_CONSENSUS,
         table.with_quorum == 0
@@ -97,12 +97,12 @@ dist_net_error_t require_quorum(const ringroad::BalanceNodes& table, BalanceWish
             : "none of the nodes asked for is healthy and reaches a majority of the voters; next: "
               "ringroad lb show");
   }
-  wish.among &= table.with_quorum;
+  filter.among &= table.with_quorum;
   return DIST_NET_SUCCESS;
 }
 
 dist_net_error_t read_request(const load_balancer_request_t* request, BalanceThread& thread,
-                              BalanceWish& wish) {
+                              BalanceFilter& filter) {
   if (request == nullptr) return fail(DIST_NET_INVALID_ARGUMENT, "the request is NULL");
   if (request->algorithm < 0 || request->algorithm >= static_cast<int>(kBalanceAlgorithms)) {
     return no_algorithm(request->algorithm);
@@ -110,15 +110,15 @@ dist_net_error_t read_request(const load_balancer_request_t* request, BalanceThr
   if ((request->flags & ~LOAD_BALANCER_NEEDS_CONSENSUS) != 0) {
     return fail(DIST_NET_INVALID_ARGUMENT, "flags: unknown ones are set");
   }
-  wish.outstanding_max = request->outstanding_max;
-  if (request->among != 0) wish.among = request->among;
-  wish.among &= ~request->except;
+  filter.outstanding_max = request->outstanding_max;
+  if (request->among != 0) filter.among = request->among;
+  filter.among &= ~request->except;
   if (request->weights != nullptr) {
     const auto is_wrong = [](float weight) { return !(weight > 0 && weight < 1e9f); };
     if (std::any_of(request->weights, request->weights + kNodesMax, is_wrong)) {
       return fail(DIST_NET_INVALID_ARGUMENT, "weights: each of the 64 is above 0");
     }
-    wish.weights = request->weights;
+    filter.weights = request->weights;
   }
   if (request->service != nullptr) {
     const std::uint64_t nodes =
@@ -127,10 +127,10 @@ dist_net_error_t read_request(const load_balancer_request_t* request, BalanceThr
       return fail(DIST_NET_NO_SUCH_NODE,
                   "no node has the service " + std::string{request->service});
     }
-    wish.among &= nodes;
+    filter.among &= nodes;
   }
   const bool needs_quorum = (request->flags & LOAD_BALANCER_NEEDS_CONSENSUS) != 0;
-  return needs_quorum ? require_quorum(thread.caller().nodes(), wish) : DIST_NET_SUCCESS;
+  return needs_quorum ? require_quorum(thread.caller().nodes(), filter) : DIST_NET_SUCCESS;
 }
 
 // A service that this process sends to, with its nodes by the table of that version.
@@ -246,16 +246,16 @@ void load_balancer_take_back(raft_node_id_t node_id) {
 uint32_t load_balancer_select(const load_balancer_request_t* request, raft_node_id_t* nodes,
                               uint32_t count) {
   BalanceThread* thread = this_balance_thread();
-  BalanceWish wish;
-  if (thread == nullptr || read_request(request, *thread, wish) != DIST_NET_SUCCESS) return 0;
+  BalanceFilter filter;
+  if (thread == nullptr || read_request(request, *thread, filter) != DIST_NET_SUCCESS) return 0;
   const auto algorithm = static_cast<BalanceAlgorithm>(request->algorithm);
   const auto* key = static_cast<const std::byte*>(request->session_keys);
   const std::size_t size = key == nullptr ? 0 : request->key_len;
   for (std::uint32_t i = 0; i < count; ++i) {
     const std::uint32_t node =
-        thread->choose(algorithm, wish, size == 0 ? key : key + i * size, size);
+        thread->choose(algorithm, filter, size == 0 ? key : key + i * size, size);
     if (node == 0) {
-      no_node_left(thread->caller(), wish);
+      no_node_left(thread->caller(), filter);
       return i;
     }
     nodes[i] = node;
@@ -272,9 +272,9 @@ raft_node_id_t load_balancer_service(const char* service) {
 
 size_t load_balancer_explain(const load_balancer_request_t* request, char* text, size_t size) {
   BalanceThread* thread = this_balance_thread();
-  BalanceWish wish;
+  BalanceFilter filter;
   TextWriter explanation{text, text == nullptr ? 0 : size};
-  if (thread == nullptr || read_request(request, *thread, wish) != DIST_NET_SUCCESS) {
+  if (thread == nullptr || read_request(request, *thread, filter) != DIST_NET_SUCCESS) {
     explanation.add("%s\n", dist_net_last_error());
     return explanation.length();
   }
@@ -282,7 +282,7 @@ size_t load_balancer_explain(const load_balancer_request_t* request, char* text,
   const ringroad::BalanceNodes& table = caller.nodes();
   const bool is_hash = request->algorithm == LOAD_BALANCER_CONSISTENT_HASH;
   const std::uint64_t chosen_from =
-      is_hash ? caller.hash_candidates(wish.among) : caller.candidates(wish.among);
+      is_hash ? caller.hash_candidates(filter.among) : caller.candidates(filter.among);
   explanation.add("table %llu; among the nodes marked *\n",
                   static_cast<unsigned long long>(table.version));
   explanation.add("  NODE  SHARE  REQUESTS  LOAD  LATENCY ms  EXPECTED ms\n");

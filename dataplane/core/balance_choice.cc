@@ -245,23 +245,23 @@ std::uint64_t BalanceCaller::hash_candidates(std::uint64_t among) const {
   return without_avoided(nodes_.usable & among, results_.avoided());
 }
 
-std::uint32_t BalanceCaller::choose(BalanceAlgorithm algorithm, const BalanceWish& wish,
+std::uint32_t BalanceCaller::choose(BalanceAlgorithm algorithm, const BalanceFilter& filter,
                                     const BalanceTable& table, const void* key, std::size_t size) {
-  const bool is_any = wish.among == ~std::uint64_t{0};
+  const bool is_any = filter.among == ~std::uint64_t{0};
   std::uint64_t among;
   if (algorithm == BalanceAlgorithm::kConsistentHash) {
-    among = is_any ? hash_candidates_ : hash_candidates(wish.among);
+    among = is_any ? hash_candidates_ : hash_candidates(filter.among);
   } else {
-    among = is_any ? candidates_ : candidates(wish.among);
+    among = is_any ? candidates_ : candidates(filter.among);
   }
-  if (wish.outstanding_max != 0) {
+  if (filter.outstanding_max != 0) {
     for (std::uint64_t left = among; left != 0; left &= left - 1) {
       const auto node = static_cast<std::size_t>(std::countr_zero(left));
-      if (outstanding_[node] >= wish.outstanding_max) among &= ~balance_bit(node);
+      if (outstanding_[node] >= filter.outstanding_max) among &= ~balance_bit(node);
     }
   }
-  if (wish.weights != nullptr) {
-    return take(by_weights(algorithm, wish.weights, hash_key(key, size), among));
+  if (filter.weights != nullptr) {
+    return take(by_weights(algorithm, filter.weights, hash_key(key, size), among));
   }
   switch (algorithm) {
     case BalanceAlgorithm::kRoundRobin:
@@ -273,7 +273,7 @@ std::uint32_t BalanceCaller::choose(BalanceAlgorithm algorithm, const BalanceWis
     case BalanceAlgorithm::kAdaptive:
       return take_lowest(nodes_.uses_model != 0 ? kExpected : kLeast, among);
     case BalanceAlgorithm::kConsistentHash:
-      return take(hashed(table, hash_key(key, size), among, wish.among));
+      return take(hashed(table, hash_key(key, size), among, filter.among));
   }
   return 0;
 }
@@ -312,17 +312,17 @@ std::uint32_t BalanceCaller::by_weights(BalanceAlgorithm algorithm, const float*
 
 std::uint32_t BalanceCaller::hashed_otherwise(const BalanceTable& table, std::uint64_t key,
                                               std::uint32_t place, std::uint32_t id,
-                                              std::uint64_t among, std::uint64_t wished) {
+                                              std::uint64_t among, std::uint64_t allowed) {
   if (id == 0 && table.version() != nodes_.version) {
     // This thread slept, and the hash has been replaced since.
     BalanceNodes newer;
     if (table.read(newer) && newer.version != nodes_.version) {
       const bool is_any = among == hash_candidates_;
       adopt(newer);
-      return hashed(table, key, is_any ? hash_candidates_ : among & hash_candidates_, wished);
+      return hashed(table, key, is_any ? hash_candidates_ : among & hash_candidates_, allowed);
     }
   }
-  const std::uint64_t keeping = nodes_.draining & wished & ~results_.avoided();
+  const std::uint64_t keeping = nodes_.draining & allowed & ~results_.avoided();
   if (id != 0 && (keeping & balance_bit(id - 1)) != 0 && results_.has_session(place)) {
     results_.keep_session(place);
     return id;

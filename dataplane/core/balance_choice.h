@@ -125,7 +125,7 @@ class BalanceResults {
 };
 
 // Which nodes a choice may take. The defaults take any.
-struct BalanceWish {
+struct BalanceFilter {
   std::uint64_t among = ~std::uint64_t{0};
   // No node that has this many requests of this thread already; 0: no limit.
   std::uint32_t outstanding_max = 0;
@@ -157,7 +157,7 @@ class BalanceCaller {
   std::uint32_t consistent_hash(const BalanceTable& table, const void* key, std::size_t size) {
     return take(hashed(table, hash_key(key, size), hash_candidates_));
   }
-  std::uint32_t choose(BalanceAlgorithm algorithm, const BalanceWish& wish,
+  std::uint32_t choose(BalanceAlgorithm algorithm, const BalanceFilter& filter,
                        const BalanceTable& table, const void* key, std::size_t size);
 
   // The end of a request that choose() counted. False: this thread has none under way there.
@@ -193,7 +193,7 @@ class BalanceCaller {
 
   std::uint32_t outstanding(std::size_t node) const { return outstanding_[node]; }
   std::uint64_t candidates() const { return candidates_; }
-  // The nodes that a wish leaves, by the same rules: near nodes alone, until they have requests
+  // The nodes that a filter leaves, by the same rules: near nodes alone, until they have requests
   // enough. Nodes without room come last.
   std::uint64_t candidates(std::uint64_t among) const;
   // A key has one node, wherever its callers are.
@@ -251,14 +251,14 @@ class BalanceCaller {
   void mask(std::uint64_t among);
 
   std::uint32_t better_of_two(std::uint64_t among);
-  // `wished` may have draining nodes, which `among` has not.
+  // `allowed` may have draining nodes, which `among` has not.
   std::uint32_t hashed(const BalanceTable& table, std::uint64_t key, std::uint64_t among,
-                       std::uint64_t wished = ~std::uint64_t{0});
+                       std::uint64_t allowed = ~std::uint64_t{0});
   std::uint32_t by_weights(BalanceAlgorithm algorithm, const float* weights, std::uint64_t key,
                            std::uint64_t among);
-  // The key's node takes no new work, or is not wished for.
+  // The key's node takes no new work, or is not allowed.
   std::uint32_t hashed_otherwise(const BalanceTable& table, std::uint64_t key, std::uint32_t place,
-                                 std::uint32_t id, std::uint64_t among, std::uint64_t wished);
+                                 std::uint32_t id, std::uint64_t among, std::uint64_t allowed);
 
   std::uint32_t draw() {  // xorshift32 (Marsaglia, 2003)
     random_ ^= random_ << 13;
@@ -281,7 +281,7 @@ class BalanceCaller {
   std::uint32_t changes_ = 0;
   std::uint32_t cursor_ = 0;
   std::uint64_t candidates_ = 0, hash_candidates_ = 0;
-  std::uint64_t near_ = 0;  // the near nodes among which a choice without a wish begins
+  std::uint64_t near_ = 0;  // the near nodes among which a choice without a filter begins
   // This thread's requests there, their number from which on all nodes are candidates, and those of
   // the other threads.
   std::uint32_t near_requests_ = 0, near_full_ = ~0u, near_elsewhere_ = 0;
@@ -384,14 +384,14 @@ inline std::uint64_t BalanceCaller::hash_key(const void* key, std::size_t size) 
 }
 
 inline std::uint32_t BalanceCaller::hashed(const BalanceTable& table, std::uint64_t key,
-                                           std::uint64_t among, std::uint64_t wished) {
+                                           std::uint64_t among, std::uint64_t allowed) {
   const auto place = static_cast<std::uint32_t>((key >> 32) * kHashEntries >> 32);
   const std::uint32_t id = table.hashed(nodes_.hash_version, place);
   if (id != 0 && (among & balance_bit(id - 1)) != 0) {
     results_.keep_session(place);
     return id;
   }
-  return hashed_otherwise(table, key, place, id, among, wished);
+  return hashed_otherwise(table, key, place, id, among, allowed);
 }
 
 }  // namespace ringroad

@@ -159,7 +159,7 @@ void Link::run_retries(Nanos now) {
   }
 }
 
-void Link::tell_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) {
+void Link::report_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) {
   if (!is_returned(outcome)) statistics_.outcome(outcome) += messages.size();
   sink_.on_outcomes(messages, outcome);
 }
@@ -297,7 +297,7 @@ void Link::cancel(SendStream& stream, std::uint64_t sequence) {
     }
     stream.mark_lost(sequence);
   }
-  tell_outcomes({&message, 1}, was_sent ? Outcome::kUnknown : Outcome::kNotSent);
+  report_outcomes({&message, 1}, was_sent ? Outcome::kUnknown : Outcome::kNotSent);
 }
 
 void Link::end_session(LinkState next, bool is_told_all) {
@@ -308,7 +308,7 @@ void Link::end_session(LinkState next, bool is_told_all) {
       if (stream.is_resolved(at) || message.is_cancelled()) continue;
       const bool is_certain = is_told_all && message.priority.value != 0;
       const bool is_known = !stream.was_sent(at) || is_certain;
-      tell_outcomes({&message, 1}, is_known ? Outcome::kNotSent : Outcome::kUnknown);
+      report_outcomes({&message, 1}, is_known ? Outcome::kNotSent : Outcome::kUnknown);
     }
     stream.reset();
   }

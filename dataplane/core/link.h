@@ -236,7 +236,7 @@ class Link {
   void expect_word(Nanos now);  // the peer owes us a sign of life
   void forgive_pause(Nanos now);
   [[gnu::cold]] void end_session(LinkState next, bool is_told_all = false);
-  void tell_outcomes(std::span<const OutboundMessage> messages, Outcome outcome);
+  void report_outcomes(std::span<const OutboundMessage> messages, Outcome outcome);
   void refresh(std::uint8_t priority);
   [[gnu::cold]] void hold_back(std::uint8_t priority, Nanos now);
   void note_progress(std::uint8_t priority);

@@ -61,7 +61,9 @@ void Link::on_outcome_record(const OutcomeRecord& record) {
     at = run_end;
     const Outcome outcome =
         record.outcome == kOutcomeReturned && !returns_ ? Outcome::kNotSent : outcome_of(record);
-    const auto tell = [&](std::span<const OutboundMessage> flow) { tell_outcomes(flow, outcome); };
+    const auto tell = [&](std::span<const OutboundMessage> flow) {
+      report_outcomes(flow, outcome);
+    };
     const std::span<const OutboundMessage> ended = std::span(told.messages).first(copied.count);
     if (!copied.is_one_flow) {
       for_each_flow(ended, tell);

@@ -2,7 +2,7 @@
 // credit, and the outcomes to report to it. Owned by a link.
 //
 // Early messages sit in a ring of slots indexed by sequence, each naming a span of a held frame or
-// a list of pieces. Outcomes are three bits a message: `to_tell` (in no packet in flight),
+// a list of pieces. Outcomes are three bits a message: `to_report` (in no packet in flight),
 // `unconfirmed` (the peer may not know), `refused` (not delivered; `returns_` has those that were
 // returned). Invariant: every arrived sequence is below message_limit <= expected + window, and
 // below confirmed + outcome window. So no ring overwrites an entry that is still needed.
@@ -43,7 +43,7 @@ class ReceiveStream {
                 std::uint64_t window_bytes_max)
       : window_messages_(window_messages),
         present_(window_messages),
-        to_tell_(outcome_window()),
+        to_report_(outcome_window()),
         unconfirmed_(outcome_window()),
         refused_(outcome_window()),
         slots_(std::make_unique_for_overwrite<ReceiveSlot[]>(window_messages)),
@@ -111,11 +111,11 @@ class ReceiveStream {
   void add_outcomes(std::uint64_t first, std::uint32_t count, Outcome outcome) {
     const bool refused = outcome != Outcome::kDelivered;
     if (count == 1 && !refused) {  // as in a quick exchange
-      to_tell_.set(first);
+      to_report_.set(first);
       unconfirmed_.set(first);
       return refused_.clear(first);
     }
-    to_tell_.set_range(first, count);
+    to_report_.set_range(first, count);
     unconfirmed_.set_range(first, count);
     if (refused) {
       refused_.set_range(first, count);
@@ -127,11 +127,11 @@ class ReceiveStream {
   // Takes the oldest run of equal outcomes to report: {first, count}, count 0 when there is none.
   // `end` bounds it: no outcome at or above it has been added.
   std::uint32_t take_outcomes(std::uint64_t end, std::uint64_t& first, Outcome& outcome) {
-    tell_low_ = to_tell_.find_set(std::max(tell_low_, confirmed_), end);
-    if (tell_low_ == end) return 0;
-    first = tell_low_;
+    report_low_ = to_report_.find_set(std::max(report_low_, confirmed_), end);
+    if (report_low_ == end) return 0;
+    first = report_low_;
     outcome = refused_.test(first) ? ending(first) : Outcome::kDelivered;
-    std::uint64_t last = to_tell_.find_clear(first, end);
+    std::uint64_t last = to_report_.find_clear(first, end);
     if (outcome == Outcome::kDelivered) {
       last = refused_.find_set(first, last);
     } else {
@@ -140,8 +140,8 @@ class ReceiveStream {
         if (ending(at) != outcome) last = at;
       }
     }
-    to_tell_.clear_range(first, last - first);
-    tell_low_ = last;
+    to_report_.clear_range(first, last - first);
+    report_low_ = last;
     return static_cast<std::uint32_t>(last - first);
   }
   // The packet that reported [first, first + count) was acknowledged.
@@ -150,7 +150,7 @@ class ReceiveStream {
     if (count == 0) return;
     unconfirmed_.clear_range(first, count);
     // One confirmation is enough, also if they were reported twice.
-    to_tell_.clear_range(first, count);
+    to_report_.clear_range(first, count);
     confirmed_ = unconfirmed_.find_set(confirmed_, expected);
     forget_returned();
   }
@@ -162,21 +162,21 @@ class ReceiveStream {
     bool any = false;
     for (std::uint64_t i = first; i < first + count; ++i) {
       if (!unconfirmed_.test(i)) continue;
-      to_tell_.set(i);
+      to_report_.set(i);
       any = true;
     }
-    if (any) tell_low_ = std::min(tell_low_, first);
+    if (any) report_low_ = std::min(report_low_, first);
     return any;
   }
 
   void reset() {
     expected = bytes_consumed = message_limit = byte_limit = 0;
-    confirmed_ = tell_low_ = 0;
+    confirmed_ = report_low_ = 0;
     returns_head_ = returns_tail_ = 0;
     slot_count_ = 0;
     window_.reset();
     present_.clear_all();
-    to_tell_.clear_all();
+    to_report_.clear_all();
     unconfirmed_.clear_all();
     refused_.clear_all();
   }
@@ -234,16 +234,16 @@ class ReceiveStream {
 
   std::uint32_t window_messages_;
   BitRing present_;
-  BitRing to_tell_;
+  BitRing to_report_;
   BitRing unconfirmed_;
   BitRing refused_;
   std::array<Returned, kReturnsMax> returns_;  // that the peer may not know of
   std::uint32_t returns_head_ = 0, returns_tail_ = 0;
   std::unique_ptr<ReceiveSlot[]> slots_;
   std::uint32_t slot_count_ = 0;
-  std::uint64_t confirmed_ = 0;  // every outcome below it is known to the peer
-  std::uint64_t tell_low_ = 0;   // no to_tell bit is set below it
-  WindowSize window_;            // late: most of it is read once a grant
+  std::uint64_t confirmed_ = 0;   // every outcome below it is known to the peer
+  std::uint64_t report_low_ = 0;  // no to_report bit is set below it
+  WindowSize window_;             // late: most of it is read once a grant
   struct {
     std::uint64_t expected, bytes;
     bool is_whole;  // nothing was early or in pieces

@@ -87,7 +87,7 @@ class Application final : public Endpoint {
   bool is_broken() const { return broken_.load(std::memory_order_acquire); }
   // On the slow thread, once the io lcore no longer uses it: publishes the reason, and wakes the
   // application.
-  void tell_verdict(Verdict verdict);
+  void publish_verdict(Verdict verdict);
   // Any thread may read these.
   ChannelCounts counts();
   // For tests and invariants: nothing in flight, everything returned.

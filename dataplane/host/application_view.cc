@@ -172,7 +172,7 @@ void Application::violation(std::uint32_t weight) {
   violations_ += weight;
   if (violations_ < kViolationsMax || deaf_) return;
   deaf_ = true;
-  tell_verdict(Verdict::kGarbage);
+  publish_verdict(Verdict::kGarbage);
   broken_.store(true, std::memory_order_release);
   // An eventfd of ours alone: one write cannot block.
   ::eventfd_write(config_.notice, 1);
@@ -208,7 +208,7 @@ void Application::show_to_trace() const {
   }
 }
 
-void Application::tell_verdict(Verdict verdict) {
+void Application::publish_verdict(Verdict verdict) {
   control().verdict.value.store(verdict, std::memory_order_release);
   ring_bell(config_.bell);
 }

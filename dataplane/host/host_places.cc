@@ -150,12 +150,12 @@ void HostServer::displace_tool(const Client& newcomer) {
 }
 
 // A client that says nothing could otherwise keep all others out, also control and root.
-void HostServer::displace_stranger() {
-  std::vector<Client*> strangers;
+void HostServer::displace_attaching() {
+  std::vector<Client*> attaching;
   for (const auto& client : clients_) {
-    if (client->is_attaching()) strangers.push_back(client.get());
+    if (client->is_attaching()) attaching.push_back(client.get());
   }
-  displace(strangers);
+  displace(attaching);
 }
 
 // Each application's share of the node's table, so that none can keep the others from binding.

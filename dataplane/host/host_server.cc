@@ -13,7 +13,7 @@ namespace ringroad::host {
 namespace {
 
 // Connections that have not attached yet; for another one, one of them makes room.
-constexpr std::size_t kStrangersMax = 16;
+constexpr std::size_t kAttachingMax = 16;
 constexpr std::size_t kAcceptBurst = 32;
 constexpr Nanos kDeafFor = milliseconds(100);
 constexpr Nanos kApplicationsInterval = milliseconds(250);
@@ -44,7 +44,7 @@ absl::StatusOr<std::unique_ptr<HostServer>> HostServer::create(const HostServerC
 
 HostServer::~HostServer() {
   for (const auto& client : clients_) {
-    if (client->endpoint != nullptr) client->endpoint->tell_verdict(Verdict::kStopped);
+    if (client->endpoint != nullptr) client->endpoint->publish_verdict(Verdict::kStopped);
   }
 }
 
@@ -153,9 +153,9 @@ std::uint32_t HostServer::accept_all(Nanos now) {
 }
 
 void HostServer::take_in(FileDescriptor socket, Nanos now) {
-  const auto strangers =
+  const auto attaching =
       std::ranges::count_if(clients_, [](const auto& client) { return client->is_attaching(); });
-  if (static_cast<std::size_t>(strangers) >= kStrangersMax) displace_stranger();
+  if (static_cast<std::size_t>(attaching) >= kAttachingMax) displace_attaching();
   auto client = std::make_unique<Client>();
   const auto peer = peer_credentials(socket.get());
   if (!peer) return;

@@ -122,7 +122,7 @@ class HostServer final {
   void take_index(Client& client, std::size_t end);
   void displace(const std::vector<Client*>& candidates);
   void displace_tool(const Client& newcomer);
-  void displace_stranger();
+  void displace_attaching();
   std::size_t bindings_max(const Client& client) const;
   bool may_bind_more(Client& client);
   std::string places_text() const;

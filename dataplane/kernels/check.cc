@@ -119,8 +119,8 @@ class Checker {
     const std::uint64_t way = prng_.below(3);
     const std::size_t equal = prng_.below(2) == 0 ? 64 : 1 + prng_.below(200);
     for (std::size_t at = 0; at < length;) {
-      const std::size_t wish = way == 0 ? length : way == 1 ? equal : prng_.below(300);
-      const std::size_t bytes = std::min(wish, length - at);
+      const std::size_t wanted = way == 0 ? length : way == 1 ? equal : prng_.below(300);
+      const std::size_t bytes = std::min(wanted, length - at);
       end -= bytes;
       std::memcpy(&whole_[at], end, bytes);
       pieces_.push_back({end, bytes});

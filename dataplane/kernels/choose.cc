@@ -73,17 +73,17 @@ const Kernels& best_kernels() {
   return *best;
 }
 
-KernelsWish kernels_wish(const std::string& configured) {
+KernelsRequest kernels_request(const std::string& configured) {
   const char* variable = std::getenv(kKernelsVariable);
   if (variable != nullptr && *variable != '\0') return {variable, kKernelsVariable};
   return {configured, "/dataplane/kernels"};
 }
 
-std::string describe(const Kernels& chosen, const KernelsWish& wish) {
+std::string describe(const Kernels& chosen, const KernelsRequest& request) {
   const std::string name = kernel_set_name(chosen.set);
   const Kernels& best = best_kernels();
   if (&chosen == &best) return name + ", the widest set that runs here";
-  return absl::StrCat(name, ", as ", wish.source, " asks; ", kernel_set_name(best.set),
+  return absl::StrCat(name, ", as ", request.source, " asks; ", kernel_set_name(best.set),
                       " runs here too");
 }
 

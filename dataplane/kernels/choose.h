@@ -28,15 +28,15 @@ std::string missing_for(KernelSet set, const std::function<bool(const char* flag
 const Kernels& best_kernels();
 
 // The requested set, and where it was requested.
-struct KernelsWish {
+struct KernelsRequest {
   std::string wanted;  // "auto" or a set's name
   std::string source;  // the environment's variable or the configuration's key, for error texts
 };
-// The environment's wish when it has one, else `configured`, which stands at /dataplane/kernels.
-KernelsWish kernels_wish(const std::string& configured);
+// The environment's request when it has one, else `configured`, which stands at /dataplane/kernels.
+KernelsRequest kernels_request(const std::string& configured);
 
 // "portable, as RINGROAD_KERNELS asks; avx512 runs here too".
-std::string describe(const Kernels& chosen, const KernelsWish& wish);
+std::string describe(const Kernels& chosen, const KernelsRequest& request);
 
 // `wanted` is "auto" or a set's name. An error names `source` (the configuration's key or the
 // environment's variable), the value and what is possible here.

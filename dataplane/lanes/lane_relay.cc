@@ -33,7 +33,7 @@ LaneRelay::LaneRelay(Node& node, Loop& loop, Loop& first_loop, rte_mempool* pool
 
 LaneRelay::~LaneRelay() {
   (void)tapped_.publish();
-  (void)tell_packets(nullptr);
+  (void)pass_captured_packets(nullptr);
 }
 
 // ---- lcore 0 ----
@@ -58,7 +58,7 @@ std::uint32_t LaneRelay::exchange(std::span<Endpoint* const> programs, PacketTap
   if (sent_.publish()) loop_.wake();
   const std::uint64_t links_up = links_up_.load(std::memory_order_acquire);
   const bool has_changed = std::exchange(links_seen_up_, links_up) != links_up;
-  return (has_changed ? 1 : 0) + tell_outcomes(programs) + tell_packets(tap);
+  return (has_changed ? 1 : 0) + report_outcomes(programs) + pass_captured_packets(tap);
 }
 
 bool LaneRelay::has_news() const {
@@ -66,7 +66,7 @@ bool LaneRelay::has_news() const {
          links_up_.load(std::memory_order_relaxed) != links_seen_up_;
 }
 
-std::uint32_t LaneRelay::tell_outcomes(std::span<Endpoint* const> programs) {
+std::uint32_t LaneRelay::report_outcomes(std::span<Endpoint* const> programs) {
   std::uint32_t told = 0;
   for (auto ended = ended_.peek(); !ended.empty(); ended = ended_.peek()) {
     std::array<OutboundMessage, 64> burst;
@@ -86,7 +86,7 @@ std::uint32_t LaneRelay::tell_outcomes(std::span<Endpoint* const> programs) {
   return told;
 }
 
-std::uint32_t LaneRelay::tell_packets(PacketTap* tap) {
+std::uint32_t LaneRelay::pass_captured_packets(PacketTap* tap) {
   std::uint32_t told = 0;
   for (int part = 0; part < 2 && !tapped_.empty(); ++part) {  // of a ring that wraps
     const std::span<const Tapped> packets = tapped_.peek();

@@ -89,8 +89,8 @@ class LaneRelay final : public Endpoint, public PacketTap {
     std::atomic<std::uint64_t> queue_bytes{0};
   };
 
-  std::uint32_t tell_outcomes(std::span<Endpoint* const> programs);
-  std::uint32_t tell_packets(PacketTap* tap);
+  std::uint32_t report_outcomes(std::span<Endpoint* const> programs);
+  std::uint32_t pass_captured_packets(PacketTap* tap);
   void end(std::span<const OutboundMessage> messages, Outcome outcome);
   void show(NodeId peer);
 

@@ -43,8 +43,8 @@ class NeighbourCache {
     MacAddress mac;       // when kReady
     Nanos fresh_until{};  // when kReady: ask again then, or when generation() has changed
   };
-  // kStranger: somebody who only gets a datagram. Others may take the entry.
-  enum class Use : std::uint8_t { kPeer, kStranger };
+  // kTransient: a host that only gets a datagram. Others may take the entry.
+  enum class Use : std::uint8_t { kPeer, kTransient };
   // Looks `address` up. Asks the network if it is not known, and notes the use by a peer.
   Resolution resolve(const IpAddress& address, Nanos now, Use use = Use::kPeer);
 

@@ -263,7 +263,7 @@ Inbound Stack::on_icmp(Bytes message, Ipv4Address source, MacAddress from) {
 }
 
 // Answers an echo request of either family. The reply goes to the MAC that the request came from,
-// so strangers take no place among the neighbours.
+// so unknown hosts take no place among the neighbours.
 Inbound Stack::on_echo(Bytes message, const IpAddress& source, const IpAddress& destination,
                        MacAddress from) {
   const bool is_ipv4 = source.is_ipv4();

@@ -203,7 +203,7 @@ void Stack::find_way(Datagram& datagram, Nanos now) {
     build_header(datagram.to, mac_of_group(address));
     datagram.to.generation_ = neighbours_.generation();
   } else {
-    route = find_route(datagram.to, now, NeighbourCache::Use::kStranger);
+    route = find_route(datagram.to, now, NeighbourCache::Use::kTransient);
   }
   if (route == Route::kReady) {
     datagram.state = Datagram::State::kReady;

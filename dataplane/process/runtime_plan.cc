@@ -72,10 +72,10 @@ absl::Status plan_eal(const NodeConfig& config, std::span<const PortConfig> port
 }  // namespace
 
 absl::StatusOr<const Kernels*> kernels_for(const NodeConfig& config, const std::string& file) {
-  const KernelsWish wish = kernels_wish(config.dataplane.kernels);
-  const bool is_in_file = wish.source != kKernelsVariable && !file.empty();
-  return choose_kernels(wish.wanted,
-                        is_in_file ? absl::StrCat(file, ": ", wish.source) : wish.source);
+  const KernelsRequest request = kernels_request(config.dataplane.kernels);
+  const bool is_in_file = request.source != kKernelsVariable && !file.empty();
+  return choose_kernels(request.wanted,
+                        is_in_file ? absl::StrCat(file, ": ", request.source) : request.source);
 }
 
 absl::StatusOr<RuntimePlan> plan_runtime(const NodeConfig& given,
@@ -156,7 +156,7 @@ std::string describe(const RuntimePlan& plan, const NodeConfig& config) {
   absl::StrAppend(&text, "memory   ", plan.lack.ok() ? plan.mode.reason : "there is not enough",
                   "\n", describe(plan.memory));
   absl::StrAppend(&text, "kernels  ",
-                  describe(*plan.kernels, kernels_wish(config.dataplane.kernels)), "\n");
+                  describe(*plan.kernels, kernels_request(config.dataplane.kernels)), "\n");
   absl::StrAppend(&text, "idle     io ", describe(config.cpu.idle_of_io()), "\n");
   if (std::ranges::count(plan.cpus.placements, CpuRole::kConsensus, &Placement::role) > 0) {
     absl::StrAppend(&text, "         consensus ", describe(config.cpu.idle_of_consensus()), "\n");

@@ -157,15 +157,15 @@ std::uint32_t Interface::look(Nanos now) {
 // A connection that a slave opened and the listener left for us. One that comes while another is
 // up is refused; if the old peer has died, read_socket() has just dropped it.
 std::uint32_t Interface::read_letter(Nanos now) {
-  std::optional<Mailbox::Letter> letter = mailbox_->take();
-  if (!letter.has_value()) return 0;
+  std::optional<Mailbox::Connection> pending = mailbox_->take();
+  if (!pending.has_value()) return 0;
   if (session_) read_socket(now);
-  Session newcomer(config_, std::move(letter->socket));
+  Session newcomer(config_, std::move(pending->socket));
   if (session_) {
     newcomer.disconnect("Already connected");
     return 1;
   }
-  if (absl::Status status = newcomer.accept(letter->init); !status.ok()) {
+  if (absl::Status status = newcomer.accept(pending->init); !status.ok()) {
     last_error_ = std::string(status.message());
     ++statistics_.protocol_errors;
     newcomer.disconnect(status.message());
@@ -236,8 +236,8 @@ void Interface::on_connected() {
   }
 }
 
-void Interface::drop(const absl::Status& why, bool tell_peer, Nanos now) {
-  if (tell_peer && !absl::IsAborted(why)) session_->disconnect(why.message());
+void Interface::drop(const absl::Status& why, bool notify_peer, Nanos now) {
+  if (notify_peer && !absl::IsAborted(why)) session_->disconnect(why.message());
   last_error_ = std::string(why.message());
   statistics_.disconnects += is_connected_;
   statistics_.protocol_errors += absl::IsInvalidArgument(why);

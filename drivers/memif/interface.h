@@ -83,7 +83,7 @@ class Interface {
   std::uint32_t maybe_connect(Nanos now);
   void begin(Session session, Nanos now);
   void on_connected();
-  void drop(const absl::Status& why, bool tell_peer, Nanos now);
+  void drop(const absl::Status& why, bool notify_peer, Nanos now);
   void set_timer(Nanos delay) const;
 
   const Config config_;

@@ -38,19 +38,19 @@ bool watch(int epoll, int fd) {
 
 Mailbox::Mailbox(std::uint32_t id) : id_(id), event_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {}
 
-bool Mailbox::put(Letter& letter) {
+bool Mailbox::put(Connection& connection) {
   const std::lock_guard lock(mutex_);
-  if (letter_.has_value()) return false;
-  letter_ = std::move(letter);
+  if (connection_.has_value()) return false;
+  connection_ = std::move(connection);
   ::eventfd_write(event_.get(), 1);
   return true;
 }
 
-std::optional<Mailbox::Letter> Mailbox::take() {
+std::optional<Mailbox::Connection> Mailbox::take() {
   const std::lock_guard lock(mutex_);
   eventfd_t count = 0;
   ::eventfd_read(event_.get(), &count);
-  return std::exchange(letter_, std::nullopt);
+  return std::exchange(connection_, std::nullopt);
 }
 
 absl::StatusOr<std::shared_ptr<Listener>> Listener::open(const std::string& path) {
@@ -153,10 +153,10 @@ void Listener::hand_over(FileDescriptor peer, const Message& message) {
     send_message(peer.get(), make_disconnect("ID not found"));
     return;
   }
-  // A letter still in the box belongs to a connection that came first; the slave tries again.
-  Mailbox::Letter letter{std::move(peer), init};
-  if (!(*mailbox)->put(letter)) {
-    send_message(letter.socket.get(), make_disconnect("Already connected"));
+  // A connection that is still in the mailbox came first; the slave tries again.
+  Mailbox::Connection connection{std::move(peer), init};
+  if (!(*mailbox)->put(connection)) {
+    send_message(connection.socket.get(), make_disconnect("Already connected"));
   }
 }
 

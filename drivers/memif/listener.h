@@ -23,7 +23,7 @@ namespace ringroad::memif {
 // Where a listener leaves a connection for an interface; its descriptor wakes the owner.
 class Mailbox {
  public:
-  struct Letter {
+  struct Connection {
     FileDescriptor socket;
     Init init;
   };
@@ -31,14 +31,14 @@ class Mailbox {
   explicit Mailbox(std::uint32_t id);
   std::uint32_t id() const { return id_; }
   int descriptor() const { return event_.get(); }
-  bool put(Letter& letter);  // false, and untouched: the last one was not fetched yet
-  std::optional<Letter> take();
+  bool put(Connection& connection);  // false, and untouched: the last one was not fetched yet
+  std::optional<Connection> take();
 
  private:
   std::uint32_t id_;
   FileDescriptor event_;
   std::mutex mutex_;
-  std::optional<Letter> letter_;
+  std::optional<Connection> connection_;
 };
 
 class Listener {

@@ -22,7 +22,7 @@ from measure import Context
 
 def contexts() -> tuple[Context, Context]:
     this, other = Context("this", [0, 1]), Context("other", [0, 1])
-    this.rival, other.rival = other, this
+    this.other_build, other.other_build = other, this
     return this, other
 
 

@@ -15,7 +15,7 @@ bool is_final(dist_registry_error_t error) {
          error == DIST_REGISTRY_STOPPED || error == DIST_REGISTRY_DISCONNECTED;
 }
 
-int tell_registry_error(const Demo* demo, const char* call, dist_registry_error_t error) {
+int report_registry_error(const Demo* demo, const char* call, dist_registry_error_t error) {
   const char* const text = dist_registry_strerror(error);
   if (error == DIST_REGISTRY_NO_CONSENSUS) {
     return fail(kExitFailed,
@@ -53,7 +53,7 @@ int open_registry(const Demo* demo, dist_registry_t** registry) {
   if (error == DIST_REGISTRY_OK && status.leader == 0) error = DIST_REGISTRY_NO_LEADER;
   if (error != DIST_REGISTRY_OK) {
     dist_registry_close(*registry);
-    return tell_registry_error(demo, "dist_consensus_status", error);
+    return report_registry_error(demo, "dist_consensus_status", error);
   }
   printf("dist_consensus_status          node %u leads in term %llu; registry at revision %llu\n",
          status.leader, (unsigned long long)status.term, (unsigned long long)status.revision);

@@ -12,6 +12,6 @@ raft_node_id_t find_leader(dist_registry_t* registry);
 /* No later call would succeed. */
 bool is_final(dist_registry_error_t error);
 /* Says what is wrong and how to mend it; an exit code. */
-int tell_registry_error(const Demo* demo, const char* call, dist_registry_error_t error);
+int report_registry_error(const Demo* demo, const char* call, dist_registry_error_t error);
 
 #endif

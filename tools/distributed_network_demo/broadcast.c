@@ -59,7 +59,7 @@ static uint64_t sum(const uint64_t* counts) {
   return total;
 }
 
-static void tell_silent(const char* indentation, raft_node_id_t peer) {
+static void report_silent(const char* indentation, raft_node_id_t peer) {
   printf(dist_net_is_connected(NULL, peer)
              ? "%s! no receiver on node %u: start the demo there too\n"
              : "%s! no link to node %u: does that node run?\n",
@@ -77,7 +77,7 @@ static void print_line(Broadcast* run, uint32_t second) {
       const raft_node_id_t peer = run->demo->node.peers[i];
       if (run->receipts[peer] > 0) continue;
       run->told_silent = true;
-      tell_silent("", peer);
+      report_silent("", peer);
     }
   }
   fflush(stdout);
@@ -105,7 +105,7 @@ static void print_summary(const Broadcast* run) {
     const raft_node_id_t peer = node->peers[i];
     printf("node %-6u received %s (by its receipts), and sent %s\n", peer,
            grouped(run->receipts[peer], &a), grouped(run->received[peer], &b));
-    if (run->receipts[peer] == 0) tell_silent("            ", peer);
+    if (run->receipts[peer] == 0) report_silent("            ", peer);
   }
   if (dist_net_get_statistics(NULL, &statistics) == DIST_NET_SUCCESS) {
     printf("outcomes    %s delivered, %s no receiver, %s not sent or unknown (receipts included)\n",

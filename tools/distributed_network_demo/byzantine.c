@@ -46,7 +46,7 @@ static int choose_liar(Counting* run) {
     return refuse_cluster("this cluster agrees by Raft, which survives no liar");
   }
   if (error != DIST_REGISTRY_OK) {
-    return tell_registry_error(run->demo, "dist_consensus_byzantine", error);
+    return report_registry_error(run->demo, "dist_consensus_byzantine", error);
   }
   if (status.liars_max == 0) return refuse_cluster("fewer than 4 voters survive no liar");
   if ((status.accused & bit_of(own)) != 0) {
@@ -67,7 +67,7 @@ static int choose_liar(Counting* run) {
 
 static void on_error(Counting* run, const char* call, dist_registry_error_t error) {
   if (is_final(error)) {
-    run->code = tell_registry_error(run->demo, call, error);
+    run->code = report_registry_error(run->demo, call, error);
     return;
   }
   ++run->unanswered;
@@ -114,7 +114,7 @@ static void read_back(Counting* run) {
                    (unsigned long long)run->count);
 }
 
-static void tell_lie(Counting* run) {
+static void report_lie(Counting* run) {
   if (run->lie.state == kFailed) print_command("now, from another terminal", &run->lie);
   if (run->lie.state != kDone) return;
   run->count_at_lie = run->count;
@@ -149,9 +149,9 @@ static void count_all(Counting* run) {
       if (run->lie.state == kNotBegun) {
         print_command("the demo runs", &run->lie);
         begin_command(&run->lie);
-        tell_lie(run);
+        report_lie(run);
       }
-      if (poll_command(&run->lie, false)) tell_lie(run);
+      if (poll_command(&run->lie, false)) report_lie(run);
       if (run->lie.state != kRunning) look_for_proof(run);
     }
     const uint32_t second = take_second(&pace, now_ns());
@@ -169,7 +169,7 @@ static void count_all(Counting* run) {
 }
 
 static void make_honest(Counting* run) {
-  if (poll_command(&run->lie, true)) tell_lie(run);
+  if (poll_command(&run->lie, true)) report_lie(run);
   if (run->lie.state == kNotBegun) return;
   DeployCommand restart = run->lie;
   restart.verb = "restart";
@@ -207,7 +207,7 @@ static void play_with_liar(Counting* run) {
       dist_registry_put(run->registry, run->key, strlen(run->key), &run->count, sizeof run->count,
                         0, kTimeoutMs, NULL);
   if (error != DIST_REGISTRY_OK) {
-    run->code = tell_registry_error(run->demo, "dist_registry_put", error);
+    run->code = report_registry_error(run->demo, "dist_registry_put", error);
     return;
   }
   printf(

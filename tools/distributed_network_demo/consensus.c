@@ -30,7 +30,7 @@ __attribute__((format(printf, 4, 5))) static bool end_step(Agreement* run, const
                                                            const char* format, ...) {
   const int64_t took = now_ns() - run->began_ns;
   if (error != DIST_REGISTRY_OK) {
-    run->code = tell_registry_error(run->demo, call, error);
+    run->code = report_registry_error(run->demo, call, error);
     return false;
   }
   char text[160];
@@ -173,7 +173,7 @@ static bool measure_one(Agreement* run, MeasuredKind kind, RoundTrips* trips) {
                               kind == kReads ? DIST_REGISTRY_LINEARIZABLE : DIST_REGISTRY_STALE,
                               kTimeoutMs, &item);
   if (error == DIST_REGISTRY_OK) return note_answer(trips, number, now_ns());
-  run->code = tell_registry_error(
+  run->code = report_registry_error(
       run->demo, kind == kWrites ? "dist_registry_put" : "dist_registry_get", error);
   return false;
 }

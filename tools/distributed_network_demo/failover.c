@@ -39,7 +39,7 @@ static void print_how_to(const Failover* run) {
       run->leader, run->leader);
 }
 
-static void tell_gap(Failover* run, int64_t gap_ns) {
+static void report_gap(Failover* run, int64_t gap_ns) {
   const raft_node_id_t before = run->leader;
   const raft_node_id_t leader = find_leader(run->registry);
   ++run->gaps;
@@ -65,11 +65,11 @@ static void write_one(Failover* run) {
     ++run->written;
     run->last_ns = now;
     if (gap > kGapNs) {
-      tell_gap(run, gap);
+      report_gap(run, gap);
       run->last_ns = now_ns(); /* asking who leads took its time */
     }
   } else if (is_final(error)) {
-    run->code = tell_registry_error(run->demo, "dist_registry_put", error);
+    run->code = report_registry_error(run->demo, "dist_registry_put", error);
   } else {
     ++run->unanswered;
     printf("! a write failed: %s; the next one is tried\n", dist_registry_strerror(error));

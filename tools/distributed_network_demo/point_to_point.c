@@ -41,7 +41,7 @@ static raft_node_id_t next_node(const dist_net_node_info_t* node) {
   return higher != 0 ? higher : lowest != 0 ? lowest : node->node_id;
 }
 
-static void tell_no_receiver(PointToPoint* run, raft_node_id_t node) {
+static void report_no_receiver(PointToPoint* run, raft_node_id_t node) {
   if (run->told_no_receiver) return;
   run->told_no_receiver = true;
   printf(
@@ -51,7 +51,7 @@ static void tell_no_receiver(PointToPoint* run, raft_node_id_t node) {
       node, node, run->demo->options.scenario, run->demo->options.duration_s);
 }
 
-static void tell_refused(PointToPoint* run, raft_node_id_t node, dist_net_error_t error) {
+static void report_refused(PointToPoint* run, raft_node_id_t node, dist_net_error_t error) {
   if (run->told_refused) return;
   run->told_refused = true;
   printf("! not accepted: %s\n", dist_net_last_error());
@@ -81,7 +81,7 @@ static void send_question(PointToPoint* run, int64_t now) {
   const dist_net_error_t error = dist_net_error_details().error;
   ++run->skipped;
   if (error == DIST_NET_DISCONNECTED) run->failed = kExitUnreachable;
-  tell_refused(run, message.node, error);
+  report_refused(run, message.node, error);
   if (run->balances && message.node != 0) load_balancer_take_back(message.node);
 }
 
@@ -142,7 +142,7 @@ static void collect_outcomes(PointToPoint* run) {
           break;
         case DIST_NET_NO_RECEIVER:
           ++run->no_receiver;
-          tell_no_receiver(run, reports[i].node);
+          report_no_receiver(run, reports[i].node);
           break;
         case DIST_NET_NOT_SENT:
           ++run->not_sent;

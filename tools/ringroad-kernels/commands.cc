@@ -87,8 +87,8 @@ Speeds measure_speeds(std::span<const Kernels* const> sets, std::size_t length) 
 
 }  // namespace
 
-int list(const KernelsWish& wish, bool is_json, std::ostream& out, std::ostream& err) {
-  const auto chosen = choose_kernels(wish.wanted, wish.source);
+int list(const KernelsRequest& request, bool is_json, std::ostream& out, std::ostream& err) {
+  const auto chosen = choose_kernels(request.wanted, request.source);
   Json sets = Json::array();
   for (const Kernels* kernels : all_kernels()) {
     const std::string missing = missing_for(kernels->set);
@@ -104,12 +104,12 @@ int list(const KernelsWish& wish, bool is_json, std::ostream& out, std::ostream&
   }
   if (is_json) {
     print({{"schema_version", 1},
-           {"wanted", wish.wanted},
+           {"wanted", request.wanted},
            {"chosen", chosen.ok() ? Json(kernel_set_name((*chosen)->set)) : Json()},
            {"sets", std::move(sets)}},
           out);
   } else if (chosen.ok()) {
-    out << "a node started here uses " << describe(**chosen, wish) << "\n";
+    out << "a node started here uses " << describe(**chosen, request) << "\n";
   }
   if (chosen.ok()) return kExitOk;
   err << "ringroad-kernels: " << std::string(chosen.status().message()) << "\n";

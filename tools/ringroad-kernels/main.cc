@@ -45,5 +45,5 @@ int main(int argc, char** argv) {
   if (const auto code = parse_command_line(app, argc, argv)) return *code;
   if (checks) return check(all_kernels(), is_json, std::cout);
   if (measures) return measure(all_kernels(), is_json, std::cout);
-  return list(kernels_wish("auto"), is_json, std::cout, std::cerr);
+  return list(kernels_request("auto"), is_json, std::cout, std::cerr);
 }

@@ -199,8 +199,8 @@ absl::StatusOr<CardBinding> plan_bind(const std::string& device, bool may_cut_of
         {},
         cat("keeps its driver ", card->driver, ", which DPDK works beside: it is ready")};
   }
-  const std::string rivals = card->rivals_text();
-  const std::string but = rivals.empty() ? "" : cat("; but ", rivals);
+  const std::string group_blockers = card->group_blockers_text();
+  const std::string but = group_blockers.empty() ? "" : cat("; but ", group_blockers);
   // One of another driver for DPDK (uio_pci_generic) changes over: only vfio-pci uses an IOMMU.
   if (card->driver == kDpdkDriver) {
     return CardBinding{card->address, {}, cat("is bound to ", card->driver, " already", but)};

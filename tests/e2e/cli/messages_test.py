@@ -68,10 +68,10 @@ def test_what_could_not_be_sent_is_said_with_what_to_do(scene):
     nobody = one.run("send", "2", "12", "x", "--node", "1", code=1)
     assert ("no program on node 2 is bound to type 12; mend: ringroad listen 12 --node 2"
             in nobody.out[0]), nobody.tail()  # fmt: skip
-    stranger = one.run("send", "9", "7", "x", "--node", "1", code=3)
-    said = stranger.text()
-    assert "no such node is configured; the configured ones: 1, 2, 3; " in said, stranger.tail()
-    assert "next: ringroad cluster members" in said and "DIST_NET" not in said, stranger.tail()
+    unknown = one.run("send", "9", "7", "x", "--node", "1", code=3)
+    said = unknown.text()
+    assert "no such node is configured; the configured ones: 1, 2, 3; " in said, unknown.tail()
+    assert "next: ringroad cluster members" in said and "DIST_NET" not in said, unknown.tail()
     one.run("send", "2", "7", "x", "--priority", "0", "--node", "1", code=2)
     large = scene.run("/bin/bash", "-c",
                       f"head -c 1000000 /dev/zero | {one.program} send 2 7 - --node 1")  # fmt: skip

@@ -168,7 +168,7 @@ def test_a_new_node_joins_by_an_address_and_a_token(scene):
     seekers.wait_for_links((1, 2, 3))
 
 
-def rivals_of_three(twin):
+def duplicates_of_three(twin):
     """What the machines say of a second node 3 at 10.77.0.4."""
     return {3: "another live machine, at 10.77.0.4, is node 3 too",
             twin: "another live machine, at 10.77.0.3, is node 3 too",
@@ -178,7 +178,7 @@ def rivals_of_three(twin):
 def test_two_live_machines_with_one_id_are_named_on_both(scene):
     seekers = Seekers(scene, dict.fromkeys((1, 2, 3)), certified=(1, 2, 3), spare_ports=2)
     seekers.wait_for_links((1, 2, 3))
-    seekers.await_problems(rivals_of_three(seekers.start_twin(3, "10.77.0.4", 4)))
+    seekers.await_problems(duplicates_of_three(seekers.start_twin(3, "10.77.0.4", 4)))
     for program in seekers.twin:
         program.kill()
         program.finish()
@@ -191,7 +191,7 @@ def test_without_discovery_two_machines_with_one_id_are_named_on_both_too(scene)
     seekers = Seekers(scene, dict.fromkeys((1, 2, 3)), certified=(1, 2, 3), spare_ports=1,
                       listed=(1, 2, 3))  # fmt: skip
     seekers.wait_for_links((1, 2, 3))
-    seekers.await_problems(rivals_of_three(seekers.start_twin(3, "10.77.0.4", 4)))
+    seekers.await_problems(duplicates_of_three(seekers.start_twin(3, "10.77.0.4", 4)))
     event = "two live machines have one node id"
     for control in (*seekers.controls.values(), seekers.twin[1]):
         wait(lambda c=control: any(event in line for line in c.err), 20, f"the line {event!r}")

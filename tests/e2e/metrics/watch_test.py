@@ -84,7 +84,7 @@ def write_garbage(cluster):
         program.kill(signal.SIGUSR1)
 
 
-def add_a_stranger(cluster):
+def add_a_foreign_node(cluster):
     """Its certificate is of another authority, and it claims to be node 4 of this cluster."""
     cluster.certify("strange")
     tls = {"directory": cluster.scene.path("strange/node-4")}
@@ -126,7 +126,7 @@ def test_every_expression_has_data_under_load_and_faults_of_the_network_fire_ale
     cluster.await_alerts("certificates end in 7 days", "RingroadCertificateEnds")
     spoil_the_path(cluster)
     run_bad_programs(cluster, sink, sender)
-    add_a_stranger(cluster)
+    add_a_foreign_node(cluster)
     add_a_twin(cluster)
 
 

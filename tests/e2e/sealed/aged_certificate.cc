@@ -10,26 +10,26 @@ namespace {
 
 using namespace ringroad::control;
 
-struct Wish {
+struct Options {
   std::string authority, uri, folder;
   long seconds_old = 0, seconds_left = 0;
 };
 
-absl::StatusOr<std::string> make(const Wish& wish) {
-  auto certificates = read_certificates(wish.authority + "/ca.pem");
+absl::StatusOr<std::string> make(const Options& options) {
+  auto certificates = read_certificates(options.authority + "/ca.pem");
   if (!certificates.ok()) return certificates.status();
-  auto key = read_private_key(wish.authority + "/ca.key");
+  auto key = read_private_key(options.authority + "/ca.key");
   if (!key.ok()) return key.status();
   const Identity authority{std::move(certificates->front()), *std::move(key)};
-  const auto made = issue_certificate(authority, wish.uri);
+  const auto made = issue_certificate(authority, options.uri);
   if (!made.ok()) return made.status();
   X509* const certificate = made->certificate.get();
   const bool is_signed =
-      X509_gmtime_adj(X509_getm_notBefore(certificate), -wish.seconds_old) != nullptr &&
-      X509_gmtime_adj(X509_getm_notAfter(certificate), wish.seconds_left) != nullptr &&
+      X509_gmtime_adj(X509_getm_notBefore(certificate), -options.seconds_old) != nullptr &&
+      X509_gmtime_adj(X509_getm_notAfter(certificate), options.seconds_left) != nullptr &&
       X509_sign(certificate, authority.key.get(), EVP_sha256()) != 0;
   if (!is_signed) return absl::InternalError(take_openssl_error());
-  auto status = replace_identity(wish.folder, pem_of(certificate), made->key.get());
+  auto status = replace_identity(options.folder, pem_of(certificate), made->key.get());
   if (!status.ok()) return status;
   return serial_of(certificate);
 }
@@ -37,15 +37,15 @@ absl::StatusOr<std::string> make(const Wish& wish) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  Wish wish;
+  Options options;
   CLI::App app{"Makes a certificate that is old already"};
-  app.add_option("--ca", wish.authority, "the authority's folder")->required();
-  app.add_option("--seconds-old", wish.seconds_old)->required();
-  app.add_option("--seconds-left", wish.seconds_left)->required();
-  app.add_option("URI", wish.uri)->required();
-  app.add_option("FOLDER", wish.folder, "the node's")->required();
+  app.add_option("--ca", options.authority, "the authority's folder")->required();
+  app.add_option("--seconds-old", options.seconds_old)->required();
+  app.add_option("--seconds-left", options.seconds_left)->required();
+  app.add_option("URI", options.uri)->required();
+  app.add_option("FOLDER", options.folder, "the node's")->required();
   CLI11_PARSE(app, argc, argv);
-  const auto number = make(wish);
+  const auto number = make(options);
   if (!number.ok()) std::cerr << number.status().message() << "\n";
   if (number.ok()) std::cout << *number << "\n";
   return number.ok() ? 0 : 1;

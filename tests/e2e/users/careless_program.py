@@ -40,7 +40,7 @@ class Careless:
         for _ in range(self.chance.choice((1, 50, 3_000))):
             node.send(self.chance.randint(1, 3), kind, payload)
 
-    def tell_all(self) -> None:
+    def broadcast(self) -> None:
         self.chance.choice(self.nodes).broadcast(self.chance.choice(TYPES), b"news")
 
     def read(self) -> None:
@@ -104,7 +104,7 @@ class Careless:
 
     def run(self, seconds: float) -> None:
         acts: list[typing.Callable[[], None]] = [
-            self.bind, self.bind, self.flood, self.tell_all, self.read, self.read, self.attach,
+            self.bind, self.bind, self.flood, self.broadcast, self.read, self.read, self.attach,
             self.detach, self.write, self.watch, self.fork, self.leave_a_child, self.rest,
             self.halt]
         end = time.monotonic() + seconds

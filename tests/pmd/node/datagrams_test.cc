@@ -15,7 +15,7 @@
 namespace ringroad {
 namespace {
 
-constexpr Ipv4Address kFirst{0x0a4d0001}, kSecond{0x0a4d0002}, kStranger{0x0a4d0009};
+constexpr Ipv4Address kFirst{0x0a4d0001}, kSecond{0x0a4d0002}, kUnknownHost{0x0a4d0009};
 
 struct RecordingSink final : DatagramSink {
   void on_datagram(const IpAddress& from, std::uint16_t port,
@@ -53,11 +53,11 @@ class Datagrams : public NodePair {
 };
 
 // To the node at end 1 of the cable.
-test::Packet from_stranger(std::string_view payload, const IpAddress& to = kDiscoveryGroup,
-                           std::uint16_t port = kDiscoveryPort) {
+test::Packet from_unknown_host(std::string_view payload, const IpAddress& to = kDiscoveryGroup,
+                               std::uint16_t port = kDiscoveryPort) {
   const bool is_to_group = to == kDiscoveryGroup;
   return test::ipv4_packet({.to = is_to_group ? mac_of_group(to) : test::kPeerMac,
-                            .source = kStranger,
+                            .source = kUnknownHost,
                             .destination = to.ipv4()},
                            test::udp_body(payload, port));
 }
@@ -78,15 +78,16 @@ TEST_F(Datagrams, ReachTheOtherNodeByItsGroupAndByItsAddress) {
 }
 
 TEST_F(Datagrams, OfAWrongLengthOrGroupAreCounted) {
-  inject(1, from_stranger(std::string(kDatagramBytesMax + 1, 'x')));
-  inject(1, from_stranger(""));
-  test::Packet to_other_group = from_stranger("hello");
+  inject(1, from_unknown_host(std::string(kDatagramBytesMax + 1, 'x')));
+  inject(1, from_unknown_host(""));
+  test::Packet to_other_group = from_unknown_host("hello");
   to_other_group[30] = 224;  // its MAC is the same
   test::fix_ipv4_checksum(to_other_group);
   inject(1, to_other_group);
-  inject(1, from_stranger("hello", kSecond));
+  inject(1, from_unknown_host("hello", kSecond));
   ASSERT_TRUE(run_until([&] { return !sink_.received.empty(); }));
-  EXPECT_EQ(sink_.received, (std::vector<RecordingSink::Datagram>{{kStranger, 40'000, "hello"}}));
+  EXPECT_EQ(sink_.received,
+            (std::vector<RecordingSink::Datagram>{{kUnknownHost, 40'000, "hello"}}));
   EXPECT_EQ(drops(1, DropReason::kDatagramLength), 2u);
   EXPECT_EQ(drops(1, DropReason::kIpv4NotOurs), 1u);
 }
@@ -94,7 +95,7 @@ TEST_F(Datagrams, OfAWrongLengthOrGroupAreCounted) {
 TEST_F(Datagrams, AFloodOfThemHarmsNoMessage) {
   constexpr std::uint64_t kMessages = 2'000;
   constexpr std::size_t kFlood = 3;  // a pass, which takes 5 packets
-  const test::Packet datagram = from_stranger(std::string(200, 'x'));
+  const test::Packet datagram = from_unknown_host(std::string(200, 'x'));
   const std::uint64_t lost = nodes_[0]->link(NodeId{2})->statistics().frames_lost;
   for (std::uint64_t i = 0; i < kMessages; ++i) {
     ASSERT_EQ(send(0, std::to_string(i), i), SendResult::kAccepted);
@@ -114,15 +115,15 @@ TEST_F(Datagrams, AFloodOfThemHarmsNoMessage) {
 struct RecordingUnknownSources final : UnknownSourceSink {
   void on_unknown_source(NodeId named, const IpAddress& from, std::uint16_t,
                          std::span<const std::byte>) override {
-    EXPECT_EQ(from, kStranger);
+    EXPECT_EQ(from, kUnknownHost);
     told.push_back(named.value);
   }
   std::vector<int> told;
 };
 
 TEST_F(Datagrams, FramesInANodesNameThatComeFromElsewhereAreToldWithinLimits) {
-  RecordingUnknownSources strangers;
-  nodes_[1]->set_unknown_source_sink(&strangers);
+  RecordingUnknownSources sources;
+  nodes_[1]->set_unknown_source_sink(&sources);
   const auto frame_of = [](std::uint16_t source) {
     const FrameHeader header{.version = kFrameVersion,
                              .kind = static_cast<std::uint8_t>(FrameKind::kHello),
@@ -130,7 +131,7 @@ TEST_F(Datagrams, FramesInANodesNameThatComeFromElsewhereAreToldWithinLimits) {
                              .destination_node = 2};
     std::string bytes(kFrameBytesMin, '\0');
     std::memcpy(bytes.data(), &header, sizeof header);
-    return from_stranger(bytes, kSecond, kUdpPortDefault);
+    return from_unknown_host(bytes, kSecond, kUdpPortDefault);
   };
   const auto refused = [this] {
     return report_of(1).node.frame_errors[static_cast<std::size_t>(FrameError::kSource)];
@@ -138,12 +139,12 @@ TEST_F(Datagrams, FramesInANodesNameThatComeFromElsewhereAreToldWithinLimits) {
   for (std::uint16_t source = 1; source <= 3; ++source) inject(1, frame_of(source));
   ASSERT_EQ(send(0, "from where the peer is", 1), SendResult::kAccepted);
   ASSERT_TRUE(run_until([&] { return refused() == 3 && !endpoints_[1].received.empty(); }));
-  EXPECT_EQ(strangers.told, (std::vector{1, 2})) << "node 3 is not known";
+  EXPECT_EQ(sources.told, (std::vector{1, 2})) << "node 3 is not known";
 
   constexpr std::uint64_t kFlood = 500;
   for (std::uint64_t i = 0; i < kFlood; ++i) inject(1, frame_of(1));
   ASSERT_TRUE(run_until([&] { return refused() == 3 + kFlood; }));
-  EXPECT_EQ(strangers.told.size(), SourceShares::kOfOneSource);
+  EXPECT_EQ(sources.told.size(), SourceShares::kOfOneSource);
   EXPECT_EQ(nodes_[1]->link(NodeId{1})->state(), LinkState::kUp);
 }
 

@@ -23,7 +23,7 @@ constexpr Nanos kStandstill = kTimeout * 80;
 constexpr Nanos kRecoveryMax = kTimeout * 1'500;
 constexpr int kPassesAtOnceMax = 10'000;
 
-struct Letter {
+struct Envelope {
   Nanos due;
   NodeId from;
   Item item;
@@ -55,7 +55,7 @@ struct Copy {
 
   std::unique_ptr<Simplex> core;  // null: it is down
   Nanos due = kStart;             // of its next turn, or of its start
-  std::vector<Letter> inbox;
+  std::vector<Envelope> inbox;
   std::vector<std::pair<Nanos, bool>> results;  // of checks
   std::vector<Flush> flushes;
 
@@ -323,10 +323,10 @@ class World {
     Simplex& core = *copy.core;
     core.tick(now_);
     Nanos due = kNever;
-    std::erase_if(copy.inbox, [&](const Letter& letter) {
-      if (letter.due <= now_) core.step(letter.from, *letter.item);
-      if (letter.due > now_) due = std::min(due, letter.due);
-      return letter.due <= now_;
+    std::erase_if(copy.inbox, [&](const Envelope& envelope) {
+      if (envelope.due <= now_) core.step(envelope.from, *envelope.item);
+      if (envelope.due > now_) due = std::min(due, envelope.due);
+      return envelope.due <= now_;
     });
     for (int passes = 0; finish_work(copy), core.has_ready(); ++passes) {
       if (passes == kPassesAtOnceMax) return invariants_.fail("spin: a member is always ready");

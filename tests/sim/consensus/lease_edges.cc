@@ -57,7 +57,7 @@ void LeaseEdges::come_to_one() {
     case 2:
       // Two that do not hear the leader have to be a quorum.
       if (voters.count() == 3 && others.size() == 2) {
-        tell_of_a_term(leading, others[0], others[1]);
+        deliver_late_term(leading, others[0], others[1]);
         break;
       }
       [[fallthrough]];
@@ -107,7 +107,7 @@ void LeaseEdges::cut_one_off_first(NodeId leading, const std::vector<NodeId>& ot
 // term, and refuses the second one's pre-vote there. That answer is late. Before it arrives, the
 // second has heard of the old leader again and promised anew, so that the leader has a lease. The
 // term in that answer must not make the second forget its promise.
-void LeaseEdges::tell_of_a_term(NodeId leading, NodeId first, NodeId second) {
+void LeaseEdges::deliver_late_term(NodeId leading, NodeId first, NodeId second) {
   world_.note(leading, "is cut off, and heard again by node " + std::to_string(second.value) +
                            " before that is told of a new term");
   Network& network = world_.network();

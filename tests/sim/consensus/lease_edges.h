@@ -24,7 +24,7 @@ class LeaseEdges {
 
   void cut_off(NodeId leading, const std::vector<NodeId>& others);
   void cut_one_off_first(NodeId leading, const std::vector<NodeId>& others);
-  void tell_of_a_term(NodeId leading, NodeId first, NodeId second);
+  void deliver_late_term(NodeId leading, NodeId first, NodeId second);
   void mend_after(Nanos least);
   void campaign_often(NodeId candidate, Nanos first, Nanos span);
   void after(Nanos delay, std::function<void()> action);

@@ -108,7 +108,7 @@ class LinkNetwork final : public Network {
       if (running_.contains(to)) world_.node(to).receive(from, message);
     });
   }
-  void tell_unreachable(NodeId from, NodeId to) {
+  void notify_unreachable(NodeId from, NodeId to) {
     world_.scheduler().at(world_.scheduler().now(), [this, from, to] {
       if (running_.contains(from)) world_.node(from).peer_unreachable(to);
     });
@@ -218,7 +218,7 @@ void End::offer(Bytes message) {
   const auto [kept, is_new] = outgoing_.emplace(out.token, std::move(message));
   if (link_->offer(out) == SendResult::kAccepted) return;
   outgoing_.erase(kept);
-  network_.tell_unreachable(self_, peer_);
+  network_.notify_unreachable(self_, peer_);
 }
 
 void End::on_frame(std::unique_ptr<Buffer> frame, Nanos now) {
@@ -239,7 +239,7 @@ DeliverResult End::on_message(const InboundMessage& message) {
 
 void End::on_outcome(const OutboundMessage& message, ::ringroad::Outcome outcome) {
   outgoing_.erase(message.token);
-  if (outcome != ::ringroad::Outcome::kDelivered) network_.tell_unreachable(self_, peer_);
+  if (outcome != ::ringroad::Outcome::kDelivered) network_.notify_unreachable(self_, peer_);
 }
 
 void End::on_link_state(NodeId peer, LinkState state) {

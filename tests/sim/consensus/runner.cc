@@ -30,7 +30,7 @@ void tell(const std::string& line) {
   std::fflush(stdout);
 }
 
-void tell_timeline(const Timeline& timeline) {
+void print_timeline(const Timeline& timeline) {
   for (const Timeline::Line& line : timeline.lines()) {
     char head[64];
     std::snprintf(head, sizeof head, "L %10.3f ms  %2u  ", static_cast<double>(line.at.count) / 1e6,
@@ -40,16 +40,16 @@ void tell_timeline(const Timeline& timeline) {
 }
 
 void on_abort(int) {
-  if (dying_timeline != nullptr) tell_timeline(*dying_timeline);
+  if (dying_timeline != nullptr) print_timeline(*dying_timeline);
   _exit(134);
 }
 
-void run_and_tell(const Scenario& scenario, std::size_t lines_max) {
+void run_and_print(const Scenario& scenario, std::size_t lines_max) {
   tell("S " + std::to_string(scenario.seed));
   World world(scenario, lines_max);
   dying_timeline = &world.timeline();
   const Report r = world.run();
-  tell_timeline(world.timeline());
+  print_timeline(world.timeline());
   dying_timeline = nullptr;
   std::ostringstream line;
   line << "R " << r.hash << ' ' << r.events << ' ' << r.elections << ' ' << r.committed << ' '
@@ -143,7 +143,7 @@ bool is_about_progress(const std::string& kind) {
 Outcome run_apart(const Scenario& scenario, std::size_t lines_max) {
   Outcome outcome;
   outcome.report.failure = "died without a word";
-  Child child([&] { run_and_tell(scenario, lines_max); });
+  Child child([&] { run_and_print(scenario, lines_max); });
   while (child.read_lines([&outcome](const std::string& line) {
     if (line.starts_with("L ")) {
       outcome.lines.push_back(line.substr(2));
@@ -172,7 +172,7 @@ void run_seeds(std::uint64_t from, std::uint64_t count, unsigned processes,
     worker.last_words.clear();
     worker.child = worker.next >= end ? nullptr : std::make_unique<Child>([&] {
       for (std::uint64_t seed = worker.next; seed < end; seed += processes) {
-        run_and_tell(make(seed), 0);
+        run_and_print(make(seed), 0);
       }
     });
   };

@@ -60,8 +60,8 @@ class Forger {
  public:
   Forger(AeadLibrary& library, std::uint64_t seed)
       : prng_(seed),
-        stranger_(library, best_kernels(), AeadSuite::kAes256Gcm, kFrameBytesMaxLeast) {
-    stranger_.install({.bytes = {}, .id = 2}, true);
+        foreign_seal_(library, best_kernels(), AeadSuite::kAes256Gcm, kFrameBytesMaxLeast) {
+    foreign_seal_.install({.bytes = {}, .id = 2}, true);
   }
 
   // Stays until the next call.
@@ -74,7 +74,7 @@ class Forger {
       case 1:
         return frame_ = pick(taken_[1 - to]);
       case 2:
-        return frame_ = close_as_stranger(load_record<FrameHeader>(coming.data()));
+        return frame_ = close_with_foreign_key(load_record<FrameHeader>(coming.data()));
       case 3:
         return frame_ = close_plainly(load_record<FrameHeader>(coming.data()));
       default:
@@ -105,16 +105,16 @@ class Forger {
   const Frame& pick(const std::vector<Frame>& frames) { return frames[prng_.below(frames.size())]; }
 
   // Would end the session.
-  Frame close_as_stranger(FrameHeader header) {
+  Frame close_with_foreign_key(FrameHeader header) {
     Frame frame(kFrameHeaderBytes + kRecordSlotBytes + kAeadTagBytes);
     header.kind = static_cast<std::uint8_t>(FrameKind::kData);
     header.record_slots = 1;
     header.packet_number += 1 + prng_.below(100);
     header.frame_bytes = static_cast<std::uint32_t>(frame.size());
-    std::byte* const place = stranger_.place(frame.data());
+    std::byte* const place = foreign_seal_.place(frame.data());
     store_record(place, header);
     store_record(place + kFrameHeaderBytes, CloseRecord{});
-    stranger_.close(frame, {});
+    foreign_seal_.close(frame, {});
     return frame;
   }
   Frame close_plainly(FrameHeader header) {
@@ -133,7 +133,7 @@ class Forger {
   void change() { frame_[prng_.below(frame_.size())] ^= std::byte(1 + prng_.below(255)); }
 
   Prng prng_;
-  AeadSeal stranger_;
+  AeadSeal foreign_seal_;
   std::array<std::vector<Frame>, 2> taken_;  // by receiver
   Frame frame_;
   std::uint64_t kind_ = 0;

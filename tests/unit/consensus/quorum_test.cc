@@ -140,7 +140,7 @@ TEST(Vote, OfAJointConfigurationIsDecidedWhenTheRestCannotChangeIt) {
   }
 }
 
-TEST(Vote, OfStrangersCountsForNothing) {
+TEST(Vote, OfNonMembersCountsForNothing) {
   EXPECT_EQ(vote_result(nodes({1, 2, 3}), nodes({1, 4, 5}), {}), VoteResult::kPending);
   EXPECT_EQ(vote_result(nodes({1, 2, 3}), {}, nodes({3, 63, 64})), VoteResult::kPending);
 }

@@ -60,17 +60,17 @@ struct Fleet {
     table->write(*nodes);
     caller->adopt(*nodes);
   }
-  std::uint32_t choose(BalanceAlgorithm algorithm, const BalanceWish& wish = {},
+  std::uint32_t choose(BalanceAlgorithm algorithm, const BalanceFilter& filter = {},
                        std::uint64_t key = 0) {
     if (!caller->is_fresh()) caller->look();
-    return caller->choose(algorithm, wish, *table, &key, sizeof key);
+    return caller->choose(algorithm, filter, *table, &key, sizeof key);
   }
   // Each request ends before the next one, unless `is_busy`.
   Counts choose_often(BalanceAlgorithm algorithm, int times, bool is_busy = false,
-                      const BalanceWish& wish = {}) {
+                      const BalanceFilter& filter = {}) {
     Counts counts{};
     for (int i = 0; i < times; ++i) {
-      const std::uint32_t id = choose(algorithm, wish, static_cast<std::uint64_t>(i));
+      const std::uint32_t id = choose(algorithm, filter, static_cast<std::uint64_t>(i));
       ++counts[id];
       if (id != 0 && !is_busy) caller->end(id - 1);
     }
@@ -196,9 +196,9 @@ TEST(BalanceChoice, AdaptiveWorksAsLeastLoadedUntilTheModelIsGood) {
   EXPECT_EQ(fleet.choose_often(BalanceAlgorithm::kAdaptive, 30, true), (Counts{0, 10, 10, 10}));
 }
 
-// --- Wishes --------------------------------------------------------------------------------------
+// --- Filters -------------------------------------------------------------------------------------
 
-TEST(BalanceChoice, KeepsToTheNodesThatAreWishedFor) {
+TEST(BalanceChoice, KeepsToTheNodesThatTheFilterAllows) {
   Fleet fleet(8);
   for (const BalanceAlgorithm algorithm : kAll) {
     const Counts counts = fleet.choose_often(algorithm, 600, false, {.among = 0b1010'0100});

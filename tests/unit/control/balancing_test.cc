@@ -400,7 +400,7 @@ TEST_F(BalancingTest, OrdersReachOtherNodes) {
   config_.cluster_nodes = peers({1, 3});
   Balancing other(config_, services_, log_);
   NodeTable table(NodeId{2}, {}, now_);
-  const auto tell_other = [&] {
+  const auto send_to_other = [&] {
     const auto fields = encode(NodeRecord{.balance = balancing_->measure({})});
     table.at(NodeId{1}).record = decode_record(NodeId{1}, fields).value();
     table.at(NodeId{1}).told = now_;
@@ -408,14 +408,14 @@ TEST_F(BalancingTest, OrdersReachOtherNodes) {
   };
   for_each_node(kEveryNode, [&](NodeId node) { balancing_->order(node, 0.25f, false, 1'000); });
   balancing_->order(NodeId{3}, 0.5f, false, 1'000);
-  tell_other();
+  send_to_other();
   EXPECT_EQ(other.balancer().status(NodeId{3}).weight, 0.5f) << "the latest order goes first";
-  for (std::size_t i = 0; i < kNodesMax / kOrdersToldMax; ++i) tell_other();
+  for (std::size_t i = 0; i < kNodesMax / kOrdersToldMax; ++i) send_to_other();
   for_each_node(kEveryNode, [&](NodeId node) { EXPECT_NE(other.order_of(node).when_ms, 0); });
 
   constexpr std::int64_t kNextYearMs = std::int64_t{365} * 86'400'000;
   balancing_->order(NodeId{3}, 0.75f, false, kNextYearMs);
-  tell_other();
+  send_to_other();
   other.read(table, now_ + NodeTable::kFresh, kNextYearMs);
   EXPECT_EQ(other.balancer().status(NodeId{3}).weight, 0.5f) << "by a wrong clock, and long ago";
 }

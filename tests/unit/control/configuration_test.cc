@@ -385,7 +385,7 @@ TEST_F(ConfigurationTest, NamesAKeyThatOneSideAloneHas) {
 
 TEST_F(ConfigurationTest, LetsOnlyItsOwnerSayWhatRunsInTheDataplaneAndWhoMayComeIn) {
   const auto error = [](const RpcResult& result) { return std::get<RpcError>(result); };
-  const std::pair<const char*, Json> wishes[] = {
+  const std::pair<const char*, Json> edits[] = {
       {"/eal_extra", {"-d", "evil.so"}},
       {"/host/group", "staff"},
       {"/control/group", "staff"},
@@ -396,10 +396,10 @@ TEST_F(ConfigurationTest, LetsOnlyItsOwnerSayWhatRunsInTheDataplaneAndWhoMayCome
       // Who also captures would read along on another network of the machine.
       {"/ports/0/vlan", 7},
       {"/ports/1", {{"kind", "af_packet"}, {"address", "10.78.0.1"}, {"interface", "eth1"}}}};
-  for (const auto& [pointer, wish] : wishes) {
+  for (const auto& [pointer, edit] : edits) {
     Json next = small();
     next["limits"]["dead_after_ms"] = 250;
-    next[Json::json_pointer(pointer)] = wish;
+    next[Json::json_pointer(pointer)] = edit;
     for (const bool dry_run : {false, true}) {
       const RpcResult denied =
           wait_for(configuration_->apply({.document = next, .dry_run = dry_run}));

@@ -110,8 +110,8 @@ NodeTable table_of(NodeId self, std::uint16_t nodes) {
 }
 
 // The record of a voter.
-void tell_links(NodeTable& table, NodeId node, std::uint64_t links, std::uint64_t heard,
-                Nanos now) {
+void record_links(NodeTable& table, NodeId node, std::uint64_t links, std::uint64_t heard,
+                  Nanos now) {
   tell(table, {.node = node, .links_up = links, .consensus = ConsensusPart::kFollower}, now);
   table.at(node).record.hears |= heard;
 }
@@ -126,7 +126,8 @@ std::string name_shape(const Hears& hears, std::uint16_t nodes, std::uint16_t st
       const Hears now_hears = second == 0 ? all_hear(nodes) : hears;
       const Nanos now = kStart + seconds(second);
       for_each_node(side_of(now_hears, id, nodes), [&](NodeId node) {
-        tell_links(table, node, links_of(now_hears, node.value, nodes), now_hears[node.value], now);
+        record_links(table, node, links_of(now_hears, node.value, nodes), now_hears[node.value],
+                     now);
       });
       detector.look(table, DetectorKind::kHybrid, now);
     }
@@ -233,7 +234,7 @@ class Detector : public testing::Test {
   std::vector<PartitionEvent::Kind> look(std::initializer_list<Told> records,
                                          DetectorKind kind = DetectorKind::kHybrid) {
     for (const Told& each : records) {
-      tell_links(table_, each.observer, each.links, each.hears, now_);
+      record_links(table_, each.observer, each.links, each.hears, now_);
       table_.at(each.observer).told_by = each.by;
     }
     std::vector<PartitionEvent::Kind> kinds;
@@ -326,7 +327,7 @@ TEST_F(Detector, NamesBridgesByHeartbeatsAlone) {
 }
 
 TEST_F(Detector, BelievesNoRecordThatIsOld) {
-  tell_links(table_, kTwo, bits({kOne, kThree, kFour, kFive}), 0, now_);
+  record_links(table_, kTwo, bits({kOne, kThree, kFour, kFive}), 0, now_);
   for (int i = 0; i < 9; ++i) {
     look({{.observer = kOne, .links = bits({kTwo})}});
     EXPECT_EQ(shape().has_partition(), i == 8) << i;

@@ -18,7 +18,7 @@ class TraceTest : public ProcessTest {
     }
     return latest;
   }
-  void tell_from(NodeId node, const TraceMessage& message) {
+  void receive_from(NodeId node, const TraceMessage& message) {
     dataplane_->post_message(node, host::kSystemTrace, encode(message));
   }
   // As this node's dataplane hands it over.
@@ -72,10 +72,10 @@ TEST_F(TraceTest, PutsTheHalvesOfBothNodesTogether) {
                           .first = begin + Nanos{300},
                           .second = begin + Nanos{350},
                           .delivered = begin + Nanos{400}};
-  tell_from(kTwo, {.kind = TraceMessage::Kind::kRecords,
-                   .trace = ask->trace,
-                   .machine = ask->machine,
-                   .records = {there}});
+  receive_from(kTwo, {.kind = TraceMessage::Kind::kRecords,
+                      .trace = ask->trace,
+                      .machine = ask->machine,
+                      .records = {there}});
   const Json result = answer.get();
   ASSERT_EQ(result["messages"].size(), 1u) << result;
   const Json& message = result["messages"][0];
@@ -110,10 +110,10 @@ TEST_F(TraceTest, WatchesForOnePeerAtATime) {
   start_dataplane();
   const TraceMessage ask{
       .kind = TraceMessage::Kind::kAsk, .trace = 9, .every = 10, .time_ms = 60'000};
-  tell_from(kTwo, ask);
+  receive_from(kTwo, ask);
   ASSERT_TRUE(
       becomes_true([&] { return told_to(kTwo, TraceMessage::Kind::kWatches).has_value(); }));
-  tell_from(kThree, ask);
+  receive_from(kThree, ask);
   EXPECT_TRUE(becomes_true([&] { return told_to(kThree, TraceMessage::Kind::kBusy).has_value(); }));
   const Json refused = client_->call("trace");
   EXPECT_EQ(kind_of(refused), "conflict");
@@ -129,20 +129,20 @@ TEST_F(TraceTest, WatchesForOnePeerAtATime) {
   ASSERT_TRUE(
       becomes_true([&] { return told_to(kTwo, TraceMessage::Kind::kRecords).has_value(); }));
   EXPECT_EQ(told_to(kTwo, TraceMessage::Kind::kRecords)->records.size(), 1u);
-  tell_from(kTwo, {.kind = TraceMessage::Kind::kEnd, .trace = 9});
+  receive_from(kTwo, {.kind = TraceMessage::Kind::kEnd, .trace = 9});
   EXPECT_TRUE(becomes_true([&] { return count_of(ControlCommandKind::kStopTrace) == 1; }));
 }
 
 TEST_F(TraceTest, IsNotStoppedByTheLateEndOfAPeersTrace) {
   start_dataplane();
-  tell_from(kTwo, {.kind = TraceMessage::Kind::kAsk, .trace = 9, .time_ms = 1});
+  receive_from(kTwo, {.kind = TraceMessage::Kind::kAsk, .trace = 9, .time_ms = 1});
   ASSERT_TRUE(
       becomes_true([&] { return told_to(kTwo, TraceMessage::Kind::kWatches).has_value(); }));
   ASSERT_TRUE(becomes_true([&] {
     return client_->call("trace", {{"seconds_max", 0.01}}).contains("result");
   })) << "the peer's time is over";
-  tell_from(kTwo, {.kind = TraceMessage::Kind::kEnd, .trace = 9});
-  tell_from(kThree, {.kind = TraceMessage::Kind::kAsk, .trace = 10, .time_ms = 1});
+  receive_from(kTwo, {.kind = TraceMessage::Kind::kEnd, .trace = 9});
+  receive_from(kThree, {.kind = TraceMessage::Kind::kAsk, .trace = 10, .time_ms = 1});
   ASSERT_TRUE(
       becomes_true([&] { return told_to(kThree, TraceMessage::Kind::kWatches).has_value(); }));
   EXPECT_EQ(count_of(ControlCommandKind::kStopTrace), 1) << "its own end";

@@ -221,11 +221,11 @@ TEST_P(Sealed, RefusesWhatWasChangedCutOrIsForeignAndGoesOn) {
     EXPECT_NE(open(changed), FrameError::kNone) << "byte " << i;
   }
   EXPECT_NE(open(Frame(frame.begin(), frame.end() - 1)), FrameError::kNone);
-  AeadSeal stranger(library_, *GetParam().kernels, GetParam().suite, kFrameBytes);
+  AeadSeal foreign(library_, *GetParam().kernels, GetParam().suite, kFrameBytes);
   LinkSecret other = secret_of(0x102);
   other.bytes[0] ^= std::byte{1};
-  stranger.install(other, true);
-  EXPECT_EQ(open(closed(stranger, 1, "payload")), FrameError::kChecksum);
+  foreign.install(other, true);
+  EXPECT_EQ(open(closed(foreign, 1, "payload")), FrameError::kChecksum);
   EXPECT_EQ(open(frame), FrameError::kNone);
 }
 

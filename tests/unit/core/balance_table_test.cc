@@ -43,7 +43,7 @@ TEST(BalanceTable, NobodyUsesHalfATable) {
   const auto table = std::make_unique<BalanceTable>();
   publish(*table, 1);
   std::atomic<bool> is_over{false};
-  std::atomic<std::uint64_t> choices{0}, halves{0}, strangers{0};
+  std::atomic<std::uint64_t> choices{0}, halves{0}, unusable{0};
   const auto read = [&](std::uint64_t seed) {
     BalanceResults results;
     const auto caller = std::make_unique<BalanceCaller>(results, seed);
@@ -60,9 +60,9 @@ TEST(BalanceTable, NobodyUsesHalfATable) {
       const std::uint32_t turn = caller->round_robin();
       const std::uint32_t hashed = caller->consistent_hash(*table, &seed, sizeof seed);
       ++seed;
-      if (turn == 0 || (usable & balance_bit(turn - 1)) == 0) ++strangers;
+      if (turn == 0 || (usable & balance_bit(turn - 1)) == 0) ++unusable;
       // It may have taken over a later table meanwhile.
-      if (hashed == 0 || (caller->nodes().usable & balance_bit(hashed - 1)) == 0) ++strangers;
+      if (hashed == 0 || (caller->nodes().usable & balance_bit(hashed - 1)) == 0) ++unusable;
       caller->end(turn - 1);
       if (hashed != 0) caller->end(hashed - 1);
       ++choices;
@@ -76,7 +76,7 @@ TEST(BalanceTable, NobodyUsesHalfATable) {
   is_over = true;
   for (std::thread& reader : readers) reader.join();
   EXPECT_EQ(halves, 0u);
-  EXPECT_EQ(strangers, 0u);
+  EXPECT_EQ(unusable, 0u);
 }
 
 TEST(BalanceTable, AReaderThatSleptFindsAReplacedHashAgain) {

@@ -104,7 +104,7 @@ TEST(SealedLink, APlainEndRefusesEncryptedFrames) {
   EXPECT_EQ(pair.b->receive(frame, pair.now), FrameError::kVersion);
 }
 
-TEST(SealedLink, AnswersAStrangerByOneHelloThatIsNoLongerThanItsOwn) {
+TEST(SealedLink, AnswersAnUnknownSourceByOneHelloThatIsNoLongerThanItsOwn) {
   LinkPair pair(encrypting());
   (void)pair.a->poll(pair.now);  // its own first
   HelloRecord hello;

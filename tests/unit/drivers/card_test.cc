@@ -71,11 +71,11 @@ TEST_F(CardTest, IsHeldBackByDriversOfItsIommuGroup) {
   cards_.plant_card("0000:3b:00.3", "", "");
   cards_.plant_card("0000:3b:00.4", "snd_hda_intel", "");
   cards_.plant("/sys/devices/pci0000:00/0000:3b:00.4/class", "0x040300\n");
-  const std::vector<Card::Rival> rivals = card("3b:00.1").rivals;
-  ASSERT_EQ(rivals.size(), 2u);
-  EXPECT_EQ(rivals[0].name, "0000:3b:00.0 (i40e)");
-  EXPECT_EQ(rivals[0].mend, "sudo ringroad port bind 0000:3b:00.0");
-  EXPECT_EQ(rivals[1].mend, "sudo driverctl set-override 0000:3b:00.4 vfio-pci");
+  const std::vector<Card::GroupBlocker> group_blockers = card("3b:00.1").group_blockers;
+  ASSERT_EQ(group_blockers.size(), 2u);
+  EXPECT_EQ(group_blockers[0].name, "0000:3b:00.0 (i40e)");
+  EXPECT_EQ(group_blockers[0].mend, "sudo ringroad port bind 0000:3b:00.0");
+  EXPECT_EQ(group_blockers[1].mend, "sudo driverctl set-override 0000:3b:00.4 vfio-pci");
 }
 
 TEST_F(CardTest, IsFoundUnderADeviceOfItsOwn) {

@@ -136,8 +136,8 @@ TEST_F(RestartedNode, IsBoundToAgainByReconnecting) {
   restart();
   EXPECT_EQ(dist_net_wait(client, 60'000'000), DIST_NET_DISCONNECTED);
   {
-    Client rival{socket};
-    ASSERT_EQ(dist_net_bind(rival, 7, DIST_NET_BIND_EXCLUSIVE), DIST_NET_SUCCESS);
+    Client competitor{socket};
+    ASSERT_EQ(dist_net_bind(competitor, 7, DIST_NET_BIND_EXCLUSIVE), DIST_NET_SUCCESS);
     EXPECT_EQ(dist_net_reconnect(client), DIST_NET_TYPE_TAKEN);
   }
   // A try that failed has forgotten nothing.
@@ -149,10 +149,10 @@ TEST_F(RestartedNode, IsBoundToAgainByReconnecting) {
 
 TEST_F(RestartedNode, IsBoundToInTheModeThatTheTypeHadLast) {
   {
-    Client rival{socket};
+    Client competitor{socket};
     restart();
-    ASSERT_EQ(dist_net_reconnect(rival), DIST_NET_SUCCESS);
-    ASSERT_EQ(dist_net_bind(rival, 7, DIST_NET_BIND_SHARED), DIST_NET_SUCCESS);
+    ASSERT_EQ(dist_net_reconnect(competitor), DIST_NET_SUCCESS);
+    ASSERT_EQ(dist_net_bind(competitor, 7, DIST_NET_BIND_SHARED), DIST_NET_SUCCESS);
     ASSERT_EQ(dist_net_reconnect(client), DIST_NET_TYPE_TAKEN);
     ASSERT_EQ(dist_net_bind(client, 7, DIST_NET_BIND_SHARED), DIST_NET_SUCCESS);
   }

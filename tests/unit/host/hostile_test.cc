@@ -98,12 +98,12 @@ class RawProgram {
   }
   bool attach() { return connected && greet() && map(); }
   // Binds to the type, or ends that.
-  template <typename Wish = Bind>
+  template <typename Request = Bind>
   bool bind(std::uint32_t type) {
-    auto wish = make_message<Wish>();
-    wish.type = type;
-    wish.mode = static_cast<std::uint32_t>(BindMode::kExclusive);
-    return say(wish) && hear() && message.as<Answer>()->reply == Reply::kDone;
+    auto request = make_message<Request>();
+    request.type = type;
+    request.mode = static_cast<std::uint32_t>(BindMode::kExclusive);
+    return say(request) && hear() && message.as<Answer>()->reply == Reply::kDone;
   }
   bool unbind(std::uint32_t type) { return bind<Unbind>(type); }
 

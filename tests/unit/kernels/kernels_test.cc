@@ -81,15 +81,15 @@ TEST(DescribeKernels, NamesWhoAskedForASlowerSet) {
                 kernel_set_name(best_kernels().set) + " runs here too");
 }
 
-TEST(KernelsWish, IsTheEnvironmentsBeforeTheConfigurations) {
+TEST(KernelsRequest, IsTheEnvironmentsBeforeTheConfigurations) {
   unsetenv(kKernelsVariable);
-  EXPECT_EQ(kernels_wish("avx2").wanted, "avx2");
-  EXPECT_EQ(kernels_wish("avx2").source, "/dataplane/kernels");
+  EXPECT_EQ(kernels_request("avx2").wanted, "avx2");
+  EXPECT_EQ(kernels_request("avx2").source, "/dataplane/kernels");
   setenv(kKernelsVariable, "portable", 1);
-  EXPECT_EQ(kernels_wish("avx2").wanted, "portable");
-  EXPECT_EQ(kernels_wish("avx2").source, "RINGROAD_KERNELS");
+  EXPECT_EQ(kernels_request("avx2").wanted, "portable");
+  EXPECT_EQ(kernels_request("avx2").source, "RINGROAD_KERNELS");
   setenv(kKernelsVariable, "", 1);
-  EXPECT_EQ(kernels_wish("avx2").wanted, "avx2") << "an empty variable says nothing";
+  EXPECT_EQ(kernels_request("avx2").wanted, "avx2") << "an empty variable says nothing";
   unsetenv(kKernelsVariable);
 }
 

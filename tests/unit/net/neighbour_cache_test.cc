@@ -173,17 +173,17 @@ TEST(NeighbourCache, AFloodOfRequestsEvictsNoEntryInUse) {
   EXPECT_EQ(cache.resolve(Ipv4Address{0x0a0000fe}, kStart + seconds(1)).answer, Answer::kResolving);
 }
 
-TEST(NeighbourCache, StrangersTakeNoPlaceFromPeers) {
+TEST(NeighbourCache, TransientEntriesTakeNoPlaceFromPeers) {
   NeighbourCache cache;
   using Use = NeighbourCache::Use;
   for (std::uint32_t i = 0; i < 2 * NeighbourCache::kEntries; ++i) {
-    EXPECT_EQ(cache.resolve(Ipv4Address{0x0a010000 + i}, kStart, Use::kStranger).answer,
+    EXPECT_EQ(cache.resolve(Ipv4Address{0x0a010000 + i}, kStart, Use::kTransient).answer,
               Answer::kResolving);
   }
   for (std::uint32_t i = 0; i < NeighbourCache::kEntries; ++i) {
     EXPECT_EQ(cache.resolve(Ipv4Address{0x0a020000 + i}, kStart).answer, Answer::kResolving);
   }
-  EXPECT_EQ(cache.resolve(Ipv4Address{0x0a030000}, kStart, Use::kStranger).answer, Answer::kFull);
+  EXPECT_EQ(cache.resolve(Ipv4Address{0x0a030000}, kStart, Use::kTransient).answer, Answer::kFull);
 }
 
 TEST(NeighbourCache, SaysSoWhenEveryEntryIsInUse) {

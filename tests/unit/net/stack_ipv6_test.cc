@@ -380,7 +380,7 @@ TEST(StackIpv6, AnswersEchoRequestsUpToTheMtu) {
     expected.resize(std::max<std::size_t>(expected.size(), 60));
     EXPECT_EQ(poll(stack), expected) << data_bytes;
   }
-  EXPECT_EQ(stack.neighbours().size(), 0u) << "strangers' echoes take no entry";
+  EXPECT_EQ(stack.neighbours().size(), 0u) << "unknown hosts' echoes take no entry";
 }
 
 TEST(StackIpv6, HandsOutARoutersWordThatAPacketWasTooBig) {

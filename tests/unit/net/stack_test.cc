@@ -249,7 +249,7 @@ TEST(Stack, AnswersEchoRequestsUpToTheMtu) {
     EXPECT_EQ(take(stack, echo_packet(data_bytes)).kind, Inbound::Kind::kHandled);
     expect_echo_reply(poll(stack), data_bytes);
   }
-  EXPECT_EQ(stack.neighbours().size(), 0u) << "strangers' echoes take no ARP entry";
+  EXPECT_EQ(stack.neighbours().size(), 0u) << "unknown hosts' echoes take no ARP entry";
 }
 
 TEST(Stack, KeepsNoMoreEchoRepliesThanItsQueueHoldsInOrder) {

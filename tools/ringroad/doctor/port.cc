@@ -133,10 +133,10 @@ void check_card(const Machine& machine, const PortConfig& port, const std::strin
     return findings.wrong(cat(card->address, " is bound to ", driver),
                           cat("sudo ringroad port bind ", card->address));
   }
-  if (!card->rivals.empty() && card->driver == "vfio-pci") {
-    return findings.wrong(cat(card->rivals.front().name, " is in the IOMMU group of ",
+  if (!card->group_blockers.empty() && card->driver == "vfio-pci") {
+    return findings.wrong(cat(card->group_blockers.front().name, " is in the IOMMU group of ",
                               card->address, ": DPDK gets the card once that is free, too"),
-                          card->rivals.front().mend);
+                          card->group_blockers.front().mend);
   }
   if (card->takes_physical_addresses()) return check_untranslated(*card, findings);
   if (say_numa(machine, card->address, "/sys/bus/pci/devices/" + card->address, findings)) return;

@@ -82,7 +82,7 @@ class Loopback {
           }
         }
       }
-      for (std::size_t at = 0; at < ended.size();) at += tell_outcomes(ended, at);
+      for (std::size_t at = 0; at < ended.size();) at += report_outcomes(ended, at);
     }
     for (auto& n : nodes_) {
       n->accepted = 0;
@@ -158,8 +158,8 @@ class Loopback {
   }
 
   // Those from `first` on that ended alike. Returns how many.
-  std::size_t tell_outcomes(const std::vector<std::pair<CarriedMessage, Outcome>>& ended,
-                            std::size_t first) {
+  std::size_t report_outcomes(const std::vector<std::pair<CarriedMessage, Outcome>>& ended,
+                              std::size_t first) {
     const auto& [like, outcome] = ended[first];
     std::vector<OutboundMessage> messages;
     for (std::size_t at = first; at < ended.size(); ++at) {

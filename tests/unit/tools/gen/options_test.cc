@@ -251,10 +251,10 @@ TEST(TrafficPlanTest, SendingToOneselfReceivesToo) {
   EXPECT_EQ(plan->facts.medium, "within the node");
 }
 
-TEST(TrafficPlanTest, StrangersAndOversizedMessagesAreRefused) {
+TEST(TrafficPlanTest, UnknownNodesAndOversizedMessagesAreRefused) {
   const auto to_nine = std::get<Options>(read({"run", "--to", "9"}));
-  const auto strangers = plan_traffic(to_nine, {NodeId{2}, {NodeId{1}}, 65'536, ""});
-  EXPECT_THAT(std::string{strangers.status().message()}, HasSubstr("--to: \"9\" is not a peer"));
+  const auto unknown = plan_traffic(to_nine, {NodeId{2}, {NodeId{1}}, 65'536, ""});
+  EXPECT_THAT(std::string{unknown.status().message()}, HasSubstr("--to: \"9\" is not a peer"));
   const auto large = std::get<Options>(read({"run", "--to", "1", "--size", "8K"}));
   const auto too_large = plan_traffic(large, {NodeId{2}, {NodeId{1}}, 4'096, ""});
   EXPECT_THAT(std::string{too_large.status().message()}, HasSubstr("--size: \"8192\" is above"));

@@ -15,16 +15,16 @@ namespace {
 using nlohmann::json;
 using ::testing::HasSubstr;
 
-const KernelsWish kNone{"auto", "/dataplane/kernels"};
+const KernelsRequest kNone{"auto", "/dataplane/kernels"};
 
 struct Answer {
   int code = 0;
   std::string out, err;
 };
 
-Answer list_of(const KernelsWish& wish, bool is_json = false) {
+Answer list_of(const KernelsRequest& request, bool is_json = false) {
   std::ostringstream out, err;
-  const int code = list(wish, is_json, out, err);
+  const int code = list(request, is_json, out, err);
   return {code, out.str(), err.str()};
 }
 
@@ -43,7 +43,7 @@ TEST(KernelsTool, ListsEverySetWithWhatItLacksAndTheChosenOne) {
   }
 }
 
-TEST(KernelsTool, ExplainsAWishThatCannotBeMetBelowTheList) {
+TEST(KernelsTool, ExplainsARequestThatCannotBeMetBelowTheList) {
   const Answer answer = list_of({"sse9", "RINGROAD_KERNELS"});
   EXPECT_EQ(answer.code, kExitUsage);
   EXPECT_THAT(answer.out, HasSubstr("portable  runs here\n"));
