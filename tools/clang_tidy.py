@@ -102,7 +102,7 @@ def units_of(build_dir):
 
 
 def chosen(units: list[Unit], paths: list[str], changed: set[str] | None) -> list[Unit]:
-    """Those with a source below one of the paths and with a changed one. Nothing given: all."""
+    """The units with a source below one of the paths and a changed one. Nothing given: all."""
     folders = tuple(os.path.normpath(path) + "/" for path in paths) or ("",)
     return [unit for unit in units
             if any(f"{source}/".startswith(folders) for source in unit.sources)

@@ -18,7 +18,7 @@ enum class Status : std::uint8_t {
   kTooFarAhead = 7,      // more requests at once than the session's window; not applied
   kTooLarge = 8,         // a key, value or payload beyond its bound, or an answer beyond its buffer
   kNoRoom = 9,           // a limit of the state is reached
-  kBadRequest = 10,      // malformed, or it says what cannot be
+  kBadRequest = 10,      // malformed: a field is invalid, or two contradict each other
   kUnsupported = 11,     // a kind or version that the cluster does not understand, or not yet
   kStale = 12,           // a time from another term's leader
   kHalted = 13,          // this node cannot apply what the cluster understands; it needs an upgrade

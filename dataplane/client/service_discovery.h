@@ -8,7 +8,8 @@
  *
  * A lookup reads a copy in shared memory, in the caller's thread: without a message, a lock or a
  * system call. The node's control process keeps the copy from the registry that the cluster agrees
- * on. On a side without a majority of the nodes, lookups go on with what was known, marked stale.
+ * on. On a side of the network without a majority, lookups return the last known services, marked
+ * stale.
  *
  * Functions that return int return 0, or an error as a dist_net_error_t; dist_net_last_error() has
  * its text. Any thread may call any function. Registering and deregistering BLOCK, up to 10 s. The

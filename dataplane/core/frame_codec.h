@@ -1,7 +1,7 @@
 // Reads and writes frames: the record layouts of frame.h as structs, the check of received frames,
 // and the draft of a frame that is being filled. Knows nothing of sessions or streams. Invariant:
-// after check_frame returned kNone every record can be read without further bounds checks, and the
-// payload lengths add up exactly.
+// after check_records() returned kNone every record can be read without further bounds checks, and
+// the payload lengths add up exactly.
 #pragma once
 
 #include <array>
@@ -174,7 +174,7 @@ std::size_t write_ack(std::byte* to, std::span<const PacketRange> newest_first,
 // kAckRangesMax). Returns how many there are, 0 when the record is malformed.
 std::size_t read_ack(const std::byte* record, std::span<PacketRange> ranges);
 
-// The result of check_frame().
+// The result of check_header() and check_records().
 struct FrameShape {
   FrameHeader header{};
   std::uint32_t data_records = 0;  // messages and fragments

@@ -1,13 +1,13 @@
-// Which of two ways to a peer frames take. Each has a port of this node and an endpoint of the
+// Which of two paths to a peer frames take. Each has a port of this node and an endpoint of the
 // peer.
 //
-// A way is left when its port has no link, or when the peer owes an answer for kSilenceMax and a
-// round trip. Then the other one has its turn. Each turn without an answer doubles the time for the
-// next one, so that a peer that is away is asked on both ways, and rarely. A way that works is
-// kept: nothing goes back by itself.
+// A node changes the path when the port has no link, or when an answer is kSilenceMax and a round
+// trip late. Each change without an answer doubles the time until the next one. So a peer that is
+// away is asked on both paths, and rarely. A node keeps a path that works, and never changes back
+// by itself.
 //
 // Perhaps the peer does not hear us, and we hear it. So an end also follows the other one, whose
-// frames have come on the other way alone for a while. An end that has just changed does not
+// frames have come on the other path alone for a while. An end that has just changed does not
 // follow as long as frames from before may come. If both have changed, one of them waits longer:
 // else the two would change places, again and again. Pure; owned by an io lcore.
 #pragma once

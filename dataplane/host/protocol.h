@@ -89,7 +89,7 @@ struct Mapped {
 
 enum class Reply : std::uint32_t {
   kDone = 0,
-  kVersion,        // of protocol or layout: library and dataplane are of different releases
+  kVersion,        // library and dataplane have different protocol or layout versions
   kTooMany,        // applications, bindings or channels
   kNoMemory,       // for the arenas, or no open files
   kTaken,          // somebody else is bound to that type

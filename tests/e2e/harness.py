@@ -47,7 +47,7 @@ class Scene(TemporaryCluster):
     def stop(self) -> None:
         """Kills the dataplanes. When asked to end, each would first look for another leader."""
         for one in self.processes:
-            # One that a tracer runs would outlive it.
+            # A dataplane that a tracer runs would outlive it.
             if isinstance(one, Program) and (
                     one.name == "liar" or one.child.args[0] == self.program(programs.DATAPLANE)):
                 one.kill()

@@ -1,4 +1,4 @@
-# Those that take longest begin first.
+# The tests that take longest begin first.
 subdir('package')
 subdir('services')  # consensus uses its program
 subdir('consensus')

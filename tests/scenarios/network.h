@@ -14,7 +14,7 @@
 
 namespace ringroad::scenarios {
 
-// Those a node sends itself are no business of the network's.
+// Messages that a node sends to itself do not pass the network.
 bool is_local(const raft::Message& m);
 
 // Selects messages. Fields without a value match all.

@@ -37,7 +37,7 @@ static int refuse_cluster(const char* why) {
               why);
 }
 
-/* One that has lied before lies again, so the cluster has no more liars than it had. */
+/* A node that has lied before lies again, so the cluster has no more liars than it had. */
 static int choose_liar(Counting* run) {
   const uint32_t own = run->demo->node.node_id;
   dist_consensus_byzantine_t status;

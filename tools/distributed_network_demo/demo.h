@@ -47,7 +47,7 @@ int64_t now_ns(void);
 void block_signals(void);
 bool is_interrupted(Demo* demo);
 
-/* Those of deploy for a cluster on which the scenario can run. */
+/* The options of deploy for a cluster on which the scenario can run. */
 const char* deploy_options(const Demo* demo);
 /* Attaches the default context and explains it. An exit code, or -1. */
 int attach(Demo* demo);

@@ -87,7 +87,7 @@ def possible_directories() -> dict[str, int]:
 
 
 def known_directories() -> list[str]:
-    """Those that are there."""
+    """The runtime directories that exist."""
     if chosen := _from_environment("RINGROAD_RUNTIME_DIR"):
         return [chosen]
     return [path for path, user in possible_directories().items()

@@ -99,7 +99,7 @@ static int receive(const char* socket) {
   return 0;
 }
 
-/* Those to be sent again go before new ones. */
+/* Messages to be sent again go before new ones. */
 typedef struct {
   uint32_t next, again[kFlightMax], again_count, flight;
   uint32_t delivered, unknown, repeats;

@@ -27,7 +27,7 @@ def write_at_node_3(cluster: Watched, rate: int) -> harness.Program:
 
 
 def ask_for_all_expressions(cluster):
-    """Those of the Byzantine mode have data when their alerts fire, in a test of their own."""
+    """The Byzantine mode's expressions have data when their alerts fire, in their own test."""
     writes = write_at_node_3(cluster, 100)
     for expression in monitoring.expressions():
         if "dist_byzantine_" not in expression:

@@ -141,7 +141,7 @@ class Control : public NodePair {
       return sides_[0]->attachment->read_report(report) && condition();
     });
   }
-  // Likewise, and returns the result.
+  // Sends a command, waits for it, and returns its result.
   ControlResult run(int i, ControlCommandKind kind, std::uint16_t node = 0, std::uint64_t value = 0,
                     const std::string& payload = "", std::uint32_t type = 0) {
     const ControlEvent event = ask(i, kind, node, value, payload, type);

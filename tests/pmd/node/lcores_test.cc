@@ -51,7 +51,7 @@ class RunningHost : public LaneHost {
     lanes().close(monotonic_now());
   }
 
-  // Those of the port by which packets have come.
+  // The queues of the port by which packets have come.
   std::size_t queues_used() {
     return static_cast<std::size_t>(std::ranges::count_if(
         report().ports.front().present_queues(),

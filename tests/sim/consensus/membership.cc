@@ -62,7 +62,7 @@ void Membership::turn(bool makes_changes) {
   if (!(configuration.members() & world_.ruined()).empty()) return;
   if (!world_.is_healed() && makes_changes) {
     change_something(leader);
-    // One that has to wait, or to be refused.
+    // A second change has to wait, or to be refused.
     if (prng_.below(3) == 0) change_something(leader);
   }
 }
@@ -80,7 +80,7 @@ void Membership::replace(NodeId damaged) {
   propose(change);
 }
 
-// One that was a member before, with its log as it is, or a new one.
+// A node that was a member before, with its log as it is, or a new one.
 NodeId Membership::newcomer(const Configuration& configuration) {
   const NodeSet former = world_.nodes() - configuration.members() - world_.ruined();
   if (!former.empty() && prng_.below(2) == 0) return some_of(prng_, former);

@@ -41,7 +41,7 @@ class Network {
     cut(a, b);
     cut(b, a);
   }
-  // Likewise, but the messages arrive once the pair is mended. Links repeat lost frames, so for
+  // Like cut(), but the messages arrive once the pair is mended. Links repeat lost frames, so for
   // them a cut does the same.
   virtual void hold(NodeId from, NodeId to) { cut(from, to); }
   virtual void mend(NodeId from, NodeId to) { cut_[from.value].erase(to); }

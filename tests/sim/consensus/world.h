@@ -75,7 +75,7 @@ class World {
   const Node& node(NodeId id) const { return *node_[id.value]; }
   // The running leader of the highest term, or none.
   NodeId leader() const;
-  // Those that follow it in its term, including itself.
+  // The nodes that follow the leader in its term, and the leader.
   NodeSet following() const;
   NodeSet running() const;
   NodeId some_node();  // for a client to ask, running or not

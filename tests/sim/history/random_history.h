@@ -88,7 +88,7 @@ class RandomHistory {
     }
     return drawn;
   }
-  // One that was or may be written, or absent.
+  // A value that was or may be written, or absent.
   std::uint64_t some_value() {
     return prng_.below((workload_.values == 0 ? values_written_ : workload_.values) + 1);
   }

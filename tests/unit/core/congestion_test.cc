@@ -43,7 +43,7 @@ class Sender {
   Nanos now_ = seconds(1);
 };
 
-// One that knows the path, and has the first window still.
+// A sender that knows the path, and has the first window still.
 Sender settled_sender() {
   Sender sender;
   sender.rounds(1, kBase);

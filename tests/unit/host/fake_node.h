@@ -108,7 +108,7 @@ class FakeNode final : public Sender {
     delivery_.for_each_endpoint([this](Endpoint& endpoint) { endpoint.on_peers(*this); });
   }
 
-  // Likewise.
+  // Gives the trace to all endpoints, as a node does.
   void set_trace(MessageTrace* trace) {
     delivery_.for_each_endpoint([trace](Endpoint& endpoint) { endpoint.set_trace(trace); });
   }

@@ -142,7 +142,7 @@ void expect_alive(const NodeThread& node) {
 
 constexpr TransmitDescriptor kGood{0, 1, 7, 0, 1, 4};
 
-// One that has attached as others do.
+// A program that has attached as others do.
 struct HostileProgram : testing::Test {
   void SetUp() override { ASSERT_TRUE(program.attach()); }
 

@@ -8,7 +8,7 @@ host_tests = {
   # With the sources under test: the library hides all but dist_net.h.
   'registry': ['base64_test.cc', 'registry_test.cc'] + files(
     '../../../consensus/machine/answer.cc', '../../../dataplane/client/base64.cc'),
-  # Likewise.
+  # With the sources under test, too.
   'local-hostile': ['local_hostile_test.cc'] + files('../../../dataplane/client/error.cc',
     '../../../dataplane/client/fork.cc', '../../../dataplane/client/local_channel.cc'),
 }

@@ -51,7 +51,7 @@ class ReplicaCluster {
 
   // As after a start of its process: what is on its disk is all it has.
   void start(std::uint16_t node);
-  // Likewise; false, and nothing runs, when its folder is damaged beyond use.
+  // Like start(). Returns false, and nothing runs, when the node's folder is damaged beyond use.
   bool try_start(std::uint16_t node);
   // Of nodes that start from now on.
   void configure(const ReplicaConfig& config) { config_ = config; }

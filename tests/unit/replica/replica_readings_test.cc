@@ -83,7 +83,7 @@ TEST(ReplicaReadings, OfANodeWithoutAMajorityAreOfWhatItHas) {
   ReadingClient stale;
   while (read(cluster, asked, stale)) continue;
   EXPECT_EQ(stale.keys, writer.at(writer.latest()));
-  // One that has begun needs no majority.
+  // A reading that has begun needs no majority.
   while (read(cluster, asked, begun)) continue;
   EXPECT_EQ(begun.keys, stale.keys);
 }

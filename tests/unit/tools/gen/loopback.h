@@ -140,7 +140,7 @@ class Loopback {
            a.out.priority == b.out.priority;
   }
 
-  // Those from `first` on that differ in nothing but their payloads, as a link hands them over.
+  // Delivers the messages from `first` on that differ only in their payloads, as a link does.
   // Returns how many were taken.
   std::size_t deliver_burst(const std::deque<CarriedMessage>& wire, std::size_t first) {
     const CarriedMessage& like = wire[first];
@@ -157,7 +157,7 @@ class Loopback {
                                   .payloads = payloads});
   }
 
-  // Those from `first` on that ended alike. Returns how many.
+  // Reports the messages from `first` on that ended alike. Returns how many.
   std::size_t report_outcomes(const std::vector<std::pair<CarriedMessage, Outcome>>& ended,
                               std::size_t first) {
     const auto& [like, outcome] = ended[first];

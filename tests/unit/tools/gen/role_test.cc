@@ -42,7 +42,7 @@ class RoleTest : public testing::Test {
     net_.add(sink_on(kB));
     return a;
   }
-  // Likewise a pinger.
+  // Adds a pinger, and the node that answers it.
   TrafficRole& add_pinger(std::uint64_t pings) {
     RoleConfig pinger{.self = kA};
     pinger.ping = PingConfig{.to = kB, .messages_max = pings};
@@ -58,7 +58,7 @@ class RoleTest : public testing::Test {
     a.snapshot(sent_);
     b.snapshot(received_);
   }
-  // Likewise with a sink on node 3 as well. Each gets so many messages.
+  // Runs a source with sinks on nodes 2 and 3. Each gets so many messages.
   void run_to_two(SourceConfig source, std::uint64_t received_by_each) {
     source.to = {kB, kC};
     TrafficRole& a = net_.add(source_on(kA, std::move(source)));
