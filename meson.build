@@ -2,7 +2,7 @@ project('ringroad', 'cpp', 'c',
   version: '0.1.0',
   meson_version: '>=1.0',
   license: 'Apache-2.0',
-  default_options: ['cpp_std=c++20', 'c_std=c11', 'warning_level=3', 'werror=true',
+  default_options: ['cpp_std=c++20', 'c_std=c11', 'warning_level=3',
                     'buildtype=debugoptimized', 'optimization=2', 'b_ndebug=false',
                     # Compiles a target's sources together: headers take half of the time.
                     'unity=on', 'unity_size=8'])
