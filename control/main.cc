@@ -20,6 +20,7 @@
 #include "control/state/cores.h"
 #include "control/state/zones.h"
 #include "control/tls/certificate.h"
+#include "control/tls/tls_context.h"
 #include "dataplane/aead/fips.h"
 #include "dataplane/config/config.h"
 #include "dataplane/system/command_line.h"
@@ -124,6 +125,11 @@ int main(int argc, char** argv) {
   if (!config.ok()) return fail(kUsage, config.status());
   if (const std::string fault = config->security.fips ? use_fips_alone() : ""; !fault.empty()) {
     return fail(kUsage, absl::FailedPreconditionError("/security/tls/fips: " + fault));
+  }
+  if (config->security.post_quantum == PostQuantum::kRequired && !control::has_post_quantum()) {
+    return fail(kUsage, absl::FailedPreconditionError(
+                            "/security/tls/post_quantum: \"required\" takes ML-KEM, which OpenSSL "
+                            "lacks here; mend: OpenSSL 3.5, as in Debian 13, or \"preferred\""));
   }
   if (check) {
     std::cout << file << ": right: node " << config->local_node.node_id.value << " of cluster "

@@ -125,7 +125,9 @@ ControlProcess::ControlProcess(asio::io_context& loop, Options options, Log& log
   take_up_peers();
   keys_.on_handshake([this](NodeId peer, const std::string& failure) {
     AuditFields fields = {{"peer", peer.value}, {"result", failure.empty() ? "agreed" : "failed"}};
+    if (failure.empty()) fields["group"] = keys_.groups()[peer];
     if (!failure.empty()) fields["reason"] = failure;
+    state_.set_groups(keys_.groups());
     audit_.write("handshake", fields);
   });
   refresh();

@@ -131,6 +131,9 @@ Json link_json(const NodeModel& state, const NodeReport::LinkRow& link, const Pr
     if (!is_up || recent.count() == 0) return nullptr;
     return static_cast<double>(recent.quantile(fraction)) / 1e9;
   };
+  const auto group = state.groups().find(link.peer);
+  const bool has_group =
+      is_up && link.cipher != LinkCipher::kPlain && group != state.groups().end();
   return {{"peer_id", link.peer.value},
           {"name", peer == nullptr ? "" : peer->name},
           {"address", to_string(place.address)},
@@ -139,6 +142,7 @@ Json link_json(const NodeModel& state, const NodeReport::LinkRow& link, const Pr
           {"since_seconds", seconds_of(now - link.since)},
           {"sessions", counts.sessions},
           {"cipher", cipher_json(link.cipher)},
+          {"group", has_group ? Json(group->second) : Json(nullptr)},
           {"lanes", std::max<int>(link.lanes, is_up ? 1 : 0)},
           {"frame_bytes_max", bytes_or_null(link.frame_bytes_max)},
           {"peer_frame_bytes_max", bytes_or_null(link.peer_frame_bytes_max)},

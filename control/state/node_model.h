@@ -70,6 +70,9 @@ class NodeModel {
   void set_secret_problems(std::map<NodeId, std::string> problems) {
     no_secret_ = std::move(problems);
   }
+  // The key exchange behind each link's latest secret.
+  void set_groups(std::map<NodeId, std::string> groups) { groups_ = std::move(groups); }
+  const std::map<NodeId, std::string>& groups() const { return groups_; }
   bool lacks_secret(const NodeReport::LinkRow& link) const {
     return link.encrypts_otherwise || no_secret_.contains(link.peer);
   }
@@ -165,6 +168,7 @@ class NodeModel {
   ConsensusWatch consensus_;
   std::optional<Nanos> address_claimed_;  // when another machine last spoke from this node's
   std::map<NodeId, std::string> no_secret_;
+  std::map<NodeId, std::string> groups_;
   std::deque<NetworkEvent> network_events_;
 };
 

@@ -35,7 +35,8 @@ std::string protocols_of(AeadSuite suite) {
 
 TlsHandshake::TlsHandshake(std::shared_ptr<const Credentials> credentials, const Ends& ends)
     : credentials_(std::move(credentials)),
-      ends_{absl::AsciiStrToLower(ends.cluster), ends.self, ends.peer, ends.suite},
+      ends_{absl::AsciiStrToLower(ends.cluster), ends.self, ends.peer, ends.suite,
+            ends.requires_post_quantum},
       ssl_(make_ssl(credentials_->context())) {
   RR_CHECK(ssl_ != nullptr);
   protect_secret(&secret_, sizeof secret_);
@@ -120,6 +121,8 @@ int TlsHandshake::on_certificate(X509_STORE_CTX* chain, void*) {
       X509_STORE_CTX_get0_cert(chain), X509_STORE_CTX_get0_untrusted(chain),
       nodes_as_parties(ends.peer, ends.self, self->peer_clock_), node_uri(ends.cluster, ends.peer));
   X509_STORE_CTX_set_error(chain, verdict.error);
+  // Here both ends know the group, and this one has no secret yet.
+  if (verdict.fault.empty()) verdict.fault = self->fault_of_group();
   if (verdict.fault.empty()) return 1;
   self->has_refused_ = true;
   self->has_met_revoked_ = verdict.is_revoked();
@@ -128,6 +131,21 @@ int TlsHandshake::on_certificate(X509_STORE_CTX* chain, void*) {
 }
 
 // ---- how to encrypt ----
+
+std::string TlsHandshake::group() const {
+  const auto id = static_cast<int>(SSL_get_negotiated_group(ssl_.get()));
+  const char* const name = SSL_group_to_name(ssl_.get(), id);
+  return name == nullptr ? "" : name;
+}
+
+std::string TlsHandshake::fault_of_group() const {
+  const std::string name = group();
+  if (!ends_.requires_post_quantum || name.find("MLKEM") != std::string::npos) return {};
+  return cat("node ", ends_.self.value, " requires a post-quantum key exchange, and with node ",
+             ends_.peer.value, " it is ", name,
+             "; give both OpenSSL 3.5 and this release, or set /security/tls/post_quantum to "
+             "\"preferred\"");
+}
 
 // A server's, before it answers the client's first message.
 int TlsHandshake::on_protocols(SSL* ssl, const unsigned char** chosen, unsigned char* chosen_size,

@@ -24,6 +24,7 @@ class TlsHandshake {
     std::string cluster;
     NodeId self, peer;
     AeadSuite suite = AeadSuite::kAes256Gcm;  // of the link's frames; both ends need the same
+    bool requires_post_quantum = false;
     // The lower id is always the client, so that two ends that begin together make one handshake.
     bool is_client() const { return self < peer; }
   };
@@ -46,6 +47,8 @@ class TlsHandshake {
   bool has_met_revoked() const { return has_met_revoked_; }
   // Once done.
   PeerCertificate take_peer() { return std::move(peer_); }
+  // By which the ends agree on keys, in OpenSSL's words: "x25519", "X25519MLKEM768".
+  std::string group() const;
   // Both ends' secret, once done.
   const LinkSecret& secret() const { return secret_; }
 
@@ -58,6 +61,7 @@ class TlsHandshake {
   static int on_certificate(X509_STORE_CTX* chain, void*);
   static int on_protocols(SSL* ssl, const unsigned char** chosen, unsigned char* chosen_size,
                           const unsigned char* offered, unsigned offered_size, void*);
+  std::string fault_of_group() const;
   void finish();
 
   const std::shared_ptr<const Credentials> credentials_;

@@ -109,6 +109,7 @@ void KeyAgreement::advance(std::span<const std::byte> input, Nanos now) {
       return fail(std::move(fault), now);
     }
     agreed_ = Agreed{.secret = tls_->secret(), .sends = !ends_.is_client()};
+    group_ = tls_->group();
     is_wanted_ = false;
     if (ends_.is_client()) {
       likely_problem_.clear();

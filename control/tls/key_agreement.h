@@ -44,6 +44,8 @@ class KeyAgreement {
   // The peer's certificate at the latest handshake; without `own`: not known.
   const PeerCertificate& peer() const { return peer_; }
   void recall_peer(PeerCertificate peer) { peer_ = std::move(peer); }
+  // The key exchange behind the latest secret; empty: there was none in this process.
+  const std::string& group() const { return group_; }
 
   // The link's secrets have to end, since the peer is revoked.
   bool must_end_secrets() const { return must_end_secrets_; }
@@ -85,6 +87,7 @@ class KeyAgreement {
   std::unique_ptr<TlsHandshake> tls_;  // while it is under way
   std::optional<Agreed> agreed_;
   PeerCertificate peer_;
+  std::string group_;
   bool must_end_secrets_ = false;
   bool has_refused_ = false;  // the latest handshake: either end
   bool has_failed_ = false;   // likewise, and that is counted

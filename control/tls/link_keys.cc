@@ -42,9 +42,10 @@ void LinkKeys::set_config(const NodeConfig& config) {
   peers_file_ = peer_certificates_file(config.host.socket);
   bool has_new = false;
   for (const PeerConfig& peer : config.cluster_nodes) {
-    const auto [place, is_new] = agreements_.try_emplace(
-        peer.node_id, TlsHandshake::Ends{cluster_, self_, peer.node_id, config.security.suite},
-        renewal_, Prng{random_seed()});
+    const TlsHandshake::Ends ends{cluster_, self_, peer.node_id, config.security.suite,
+                                  config.security.post_quantum == PostQuantum::kRequired};
+    const auto [place, is_new] =
+        agreements_.try_emplace(peer.node_id, ends, renewal_, Prng{random_seed()});
     if (!is_new) continue;
     protect_secret(&place->second, sizeof place->second);
     place->second.set_credentials(credentials_);
@@ -251,6 +252,14 @@ bool LinkKeys::install(NodeId peer, const KeyAgreement::Agreed& agreed) {
   wipe(&parameters, sizeof parameters);
   if (is_posted) log_.debug("a secret for a link", {{"peer", peer.value}});
   return is_posted;
+}
+
+std::map<NodeId, std::string> LinkKeys::groups() const {
+  std::map<NodeId, std::string> all;
+  for (const auto& [peer, agreement] : agreements_) {
+    if (!agreement.group().empty()) all[peer] = agreement.group();
+  }
+  return all;
 }
 
 std::map<NodeId, std::string> LinkKeys::problems() const {

@@ -47,6 +47,8 @@ class LinkKeys {
 
   // Why the links to these peers have no secret, where that is known.
   std::map<NodeId, std::string> problems() const;
+  // The key exchange behind each link's latest secret, where this process agreed on it.
+  std::map<NodeId, std::string> groups() const;
   // Facts about the files in force. None where frames are plain.
   CertificateFacts certificate() const;
   const HandshakeCounts& counts() const { return counts_; }

@@ -12,6 +12,9 @@ namespace ringroad::control {
 
 using TlsContext = std::unique_ptr<SSL_CTX, Freed<SSL_CTX_free>>;
 
+// Whether handshakes can agree on keys by ML-KEM. It takes OpenSSL 3.5.
+bool has_post_quantum();
+
 // Without certificates, and believing nobody. Its callers judge the peer (judge.h).
 absl::StatusOr<TlsContext> make_tls_context();
 

@@ -32,6 +32,7 @@ enum class IdlePolicy : std::uint8_t { kAdaptive, kPoll };
 enum class ConsensusMode : std::uint8_t { kRaft, kByzantine };
 enum class MembershipMode : std::uint8_t { kManual, kAutomatic };
 enum class GossipProfile : std::uint8_t { kLan, kWide };
+enum class PostQuantum : std::uint8_t { kPreferred, kRequired };
 
 inline constexpr std::uint8_t kPrefixLength6Default = 64;
 
@@ -298,6 +299,7 @@ struct SecurityConfig {  // /security
   std::uint32_t keys_last_s = 86'400;
   AeadSuite suite = AeadSuite::kAes256Gcm;  // of frames
   bool fips = false;                        // by OpenSSL's FIPS provider alone: aead/fips.h
+  PostQuantum post_quantum = PostQuantum::kPreferred;  // of the links' key exchange
 
   static void for_each_key(auto&& key) {
     key("tls/enabled", &SecurityConfig::tls_enabled);
@@ -308,6 +310,7 @@ struct SecurityConfig {  // /security
     key("tls/keys_last_s", &SecurityConfig::keys_last_s);
     key("tls/suite", &SecurityConfig::suite);
     key("tls/fips", &SecurityConfig::fips);
+    key("tls/post_quantum", &SecurityConfig::post_quantum);
   }
 };
 

@@ -39,6 +39,9 @@ NLOHMANN_JSON_SERIALIZE_ENUM(MembershipMode, {{MembershipMode::kManual, "manual"
 NLOHMANN_JSON_SERIALIZE_ENUM(GossipProfile,
                              {{GossipProfile::kLan, "lan"}, {GossipProfile::kWide, "wide"}})
 
+NLOHMANN_JSON_SERIALIZE_ENUM(PostQuantum, {{PostQuantum::kPreferred, "preferred"},
+                                           {PostQuantum::kRequired, "required"}})
+
 NLOHMANN_JSON_SERIALIZE_ENUM(DetectorKind, {{DetectorKind::kHybrid, "hybrid"},
                                             {DetectorKind::kHeartbeat, "heartbeat"},
                                             {DetectorKind::kGossip, "gossip"}})

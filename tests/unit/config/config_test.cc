@@ -72,6 +72,7 @@ Json full() {
     "security": {"tls": {"enabled": false, "accept_plain": true, "directory": "/tmp/tls",
                          "issuer": "/tmp/ca", "renew_keys_s": 300, "keys_last_s": 7200,
                          "suite": "chacha20-poly1305", "fips": false, "protocol_version": "1.3",
+                         "post_quantum": "required",
                          "cipher_suites": ["TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"]}},
     "ports": [{"kind": "memif", "mac": "02:00:00:AA:00:01", "mtu": 4000, "prefix_length": 16,
                "gateway": "10.1.0.1", "prefix_length6": 60, "gateway6": "fe80::1",

@@ -20,8 +20,12 @@ struct Wire {
   Wire(std::shared_ptr<const Credentials> a, std::shared_ptr<const Credentials> b,
        AeadSuite client_suite = AeadSuite::kAes256Gcm,
        AeadSuite server_suite = AeadSuite::kAes256Gcm)
-      : client({kCluster, kOne, kTwo, client_suite}, seconds(600), Prng{1}),
-        server({kCluster, kTwo, kOne, server_suite}, seconds(600), Prng{2}) {
+      : Wire(std::move(a), std::move(b), {kCluster, kOne, kTwo, client_suite},
+             {kCluster, kTwo, kOne, server_suite}) {}
+  Wire(std::shared_ptr<const Credentials> a, std::shared_ptr<const Credentials> b,
+       TlsHandshake::Ends client_ends, TlsHandshake::Ends server_ends)
+      : client(std::move(client_ends), seconds(600), Prng{1}),
+        server(std::move(server_ends), seconds(600), Prng{2}) {
     client.set_credentials(std::move(a));
     server.set_credentials(std::move(b));
   }

@@ -89,6 +89,57 @@ TEST_F(Agreement, WantsTheSameCipherForFramesAtBothEnds) {
   EXPECT_THAT(other.client.problem(), HasSubstr(said));
 }
 
+// ---- the key exchange ----
+
+// As those of a node with an earlier OpenSSL, or of an earlier release.
+std::shared_ptr<const Credentials> classic(std::shared_ptr<const Credentials> credentials) {
+  EXPECT_EQ(SSL_CTX_set1_groups_list(credentials->context(), "X25519:P-256:P-384"), 1);
+  return credentials;
+}
+
+TlsHandshake::Ends ends_of(NodeId self, NodeId strict) {
+  return {.cluster = kCluster,
+          .self = self,
+          .peer = self == kOne ? kTwo : kOne,
+          .requires_post_quantum = self == strict};
+}
+
+TEST_F(Agreement, UsesMlKemWhereBothEndsHaveIt) {
+  if (!has_post_quantum()) GTEST_SKIP() << "this OpenSSL has no ML-KEM";
+  for (const NodeId strict : {kNoNode, kOne, kTwo}) {
+    Wire wire(one_, two_, ends_of(kOne, strict), ends_of(kTwo, strict));
+    wire.agree();
+    ASSERT_TRUE(wire.client_secret && wire.server_secret) << wire.client.problem();
+    EXPECT_EQ(wire.client.group(), "X25519MLKEM768");
+    EXPECT_EQ(wire.server.group(), "X25519MLKEM768");
+  }
+}
+
+TEST_F(Agreement, UsesACurveAloneWhereOneEndLacksMlKem) {
+  for (const bool is_client : {true, false}) {
+    Wire wire(is_client ? classic(good(kOne)) : one_, is_client ? two_ : classic(good(kTwo)));
+    wire.agree();
+    ASSERT_TRUE(wire.client_secret && wire.server_secret) << wire.client.problem();
+    EXPECT_EQ(wire.client.group(), "x25519");
+    EXPECT_EQ(wire.server.group(), "x25519");
+  }
+}
+
+TEST_F(Agreement, AnEndThatRequiresMlKemTakesNoOtherSecretAndBothSayWhy) {
+  for (const NodeId strict : {kOne, kTwo}) {
+    Wire wire(strict == kOne ? one_ : classic(good(kOne)),
+              strict == kTwo ? two_ : classic(good(kTwo)), ends_of(kOne, strict),
+              ends_of(kTwo, strict));
+    wire.agree();
+    EXPECT_FALSE(wire.server_secret);
+    EXPECT_FALSE(strict == kOne && wire.client_secret);
+    for (const KeyAgreement* end : {&wire.client, &wire.server}) {
+      EXPECT_THAT(end->problem(), HasSubstr("requires a post-quantum key exchange"));
+      EXPECT_THAT(end->problem(), HasSubstr("it is x25519"));
+    }
+  }
+}
+
 // ---- certificates that are wrong, at either end ----
 
 TEST_F(Agreement, WantsMoreOfACertificateThanTheRightUri) {

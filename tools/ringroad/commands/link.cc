@@ -75,6 +75,7 @@ std::string links_table(const json& answer, const Look& look) {
                 {{"QUEUED", true}, queued_text},
                 {{"SESSIONS", true, 0, true}, field("sessions", id_text)},
                 {{"CIPHER", false, 0, true}, field("cipher")},
+                {{"GROUP", false, 0, true}, field("group")},
                 {{"LOST", true, 0, true}, field("frames_lost_total", figure_text)},
                 {{"PROBES", true, 0, true}, field("probes_sent_total", figure_text)},
                 {{"WAITS", false, 5, true}, queues_text},
@@ -111,8 +112,9 @@ std::string lanes_text(const json& link) {
   return lanes > 1 ? cat("; ", lanes, " lanes") : "";
 }
 
-std::string cipher_text(const json& link) {
-  const std::string cipher = text_of(link, "cipher");
+std::string cipher_text(const json& link, const Look& look) {
+  const std::string cipher = text_of(link, "cipher"), group = text_of(link, "group");
+  if (look.is_wide && !group.empty()) return cat(cipher, "; keys agreed on by ", group);
   return cipher == "plain" ? std::string(kPlainText) : or_dash(cipher);
 }
 
@@ -142,7 +144,7 @@ std::string link_text(const json& answer, const json& link, const Look& look) {
                latency_text(number_of(link, "round_trip_p99_seconds")), ", smoothed ",
                latency_text(number_of(link, "round_trip_seconds")), ", smallest ",
                latency_text(number_of(link, "round_trip_smallest_seconds")))),
-      fact("frames", frames_text(link) + lanes_text(link)), fact("cipher", cipher_text(link)),
+      fact("frames", frames_text(link) + lanes_text(link)), fact("cipher", cipher_text(link, look)),
       fact("sent", traffic_text(link, "sent")), fact("received", traffic_text(link, "received")),
       fact("repaired",
            cat(plural(count_of(link, "frames_lost_total"), "frame"), " lost, ",
