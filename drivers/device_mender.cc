@@ -1,6 +1,8 @@
 #include "drivers/device_mender.h"
 
 #include <rte_lcore.h>
+#include <rte_thread.h>
+#include <rte_version.h>
 
 #include <chrono>
 
@@ -15,7 +17,17 @@ int DeviceMender::start() {
   stop();
   is_wanted_ = is_stopping_ = false;
   is_done_.store(false, std::memory_order_relaxed);
+#if RTE_VERSION < RTE_VERSION_NUM(23, 11, 0, 0)
   const int error = rte_ctrl_thread_create(&thread_, "rr-mender", nullptr, run_thread, this);
+#else
+  rte_thread_t thread{};
+  const auto run = [](void* self) {
+    run_thread(self);
+    return std::uint32_t{0};
+  };
+  const int error = rte_thread_create_control(&thread, "rr-mender", run, this);
+  thread_ = thread.opaque_id;
+#endif
   has_thread_ = error == 0;
   return error < 0 ? -error : error;
 }

@@ -1,5 +1,7 @@
 #include "control/discovery/dns_lookup.h"
 
+// The c-ares of Debian 12 has no successors of ares_query() and ares_getsock().
+#define CARES_NO_DEPRECATED
 #include <ares.h>
 #include <arpa/inet.h>
 #include <poll.h>
@@ -172,7 +174,7 @@ class Lookup {
   Records records_of(AnswerOrFault& answer, const Wanted& wanted) {
     has_cut_off_answer_ = answer.is_cut_off;
     if (!answer.records) {
-      const bool is_malformed = answer.status == ARES_SUCCESS;
+      const bool is_malformed = answer.status == ARES_SUCCESS || answer.status == ARES_EBADRESP;
       if (is_malformed) fault_ = "a resolver sent a malformed answer";
       if (!is_malformed && answer.status != ARES_ENODATA) fault_ = ares_strerror(answer.status);
       if (answer.status == ARES_ECONNREFUSED) unreached_ = wanted;

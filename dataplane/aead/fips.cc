@@ -43,8 +43,9 @@ std::string use_fips_alone() {
     (void)prctl(PR_SET_DUMPABLE, 0);
     return {};
   }
-  return "OpenSSL has no FIPS provider here (Debian 12 ships none); mend: install one and run "
-         "openssl fipsinstall, or set this to false";
+  return "OpenSSL has no FIPS provider here (Debian 12 ships none); mend: install "
+         "openssl-provider-fips, run openssl fipsinstall, and name its file and section in "
+         "openssl.cnf (man fips_module); or set this to false";
 }
 
 }  // namespace ringroad
