@@ -77,6 +77,17 @@ class RuntimeDirectory {
   std::optional<std::string> earlier_;
 };
 
+// For the failures whose cause EAL does not name.
+const char* mend_of(std::string_view log) {
+  if (log.find("failed to parse device") != log.npos) {
+    return "\nmend: check the device's name, and install its driver (apt install librte-meta-net)";
+  }
+  if (log.find("Cannot init VFIO") != log.npos) {
+    return "\nmend: in a container, bind /sys/module into it, read-only";
+  }
+  return "";
+}
+
 // Runs rte_eal_init with its log collected in `log`. Negative on failure.
 int start_logged(std::span<const std::string> arguments, std::string& log) {
   std::vector<std::string> copies{"ringroad"};  // EAL writes into its arguments
@@ -155,9 +166,9 @@ absl::StatusOr<std::unique_ptr<Eal>> Eal::start(std::span<const std::string> arg
   std::string log;
   if (start_logged(arguments, log) < 0) {
     const int error = rte_errno;
-    return absl::FailedPreconditionError(absl::StrCat("EAL does not start (", rte_strerror(error),
-                                                      ") with: ", print_eal_arguments(arguments),
-                                                      "\n", absl::StripAsciiWhitespace(log)));
+    return absl::FailedPreconditionError(absl::StrCat(
+        "EAL does not start (", rte_strerror(error), ") with: ", print_eal_arguments(arguments),
+        "\n", absl::StripAsciiWhitespace(log), mend_of(log)));
   }
   std::fputs(log.c_str(), stderr);  // warnings
   return std::unique_ptr<Eal>(new Eal(*cpus));

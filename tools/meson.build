@@ -6,6 +6,9 @@ answer_text_lib = static_library('ringroad_answer_text',
 answer_text_dep = declare_dependency(link_with: answer_text_lib,
   dependencies: [system_dep, json_dep])
 
+# Installed programs find libringroad below any prefix. The system knows its own folder.
+library_rpath = get_option('prefix') == '/usr' ? '' : '$ORIGIN/..' / get_option('libdir')
+
 subdir('distributed_network_demo')
 subdir('ringroad-fabric')
 subdir('ringroad-cluster')
@@ -28,4 +31,6 @@ foreach program, script : {'ringroad-deploy': 'deploy_distributed.py',
 endforeach
 install_subdir('local_cluster', install_dir: cluster_tools,
   exclude_directories: '__pycache__', exclude_files: 'launcher.in')
-install_data('../hugepages/reserve', install_dir: cluster_tools, install_mode: 'rwxr-xr-x')
+install_data('../hugepages/reserve', rename: 'ringroad-hugepages',
+  install_dir: get_option('prefix') / 'bin', install_mode: 'rwxr-xr-x')
+install_symlink('reserve', pointing_to: '../../bin/ringroad-hugepages', install_dir: cluster_tools)

@@ -7,6 +7,7 @@ import os
 _HERE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))  # tools, or share/ringroad
 IS_INSTALLED = not os.path.isfile(f"{_HERE}/meson.build")
 BUILD = os.path.normpath(f"{_HERE}/../../bin" if IS_INSTALLED else f"{_HERE}/../build")
-RESERVE = f"{_HERE}/reserve" if IS_INSTALLED else os.path.normpath(f"{_HERE}/../hugepages/reserve")
+RESERVE = os.path.normpath(
+    f"{_HERE}/../../bin/ringroad-hugepages" if IS_INSTALLED else f"{_HERE}/../hugepages/reserve")
 ROOT = BUILD if IS_INSTALLED else os.path.dirname(BUILD)  # where people are who run programs
 DEPLOY = "ringroad-deploy" if IS_INSTALLED else "tools/deploy_distributed.sh"

@@ -4,6 +4,7 @@
 #include "absl/strings/str_join.h"
 #include "dataplane/system/quantity.h"
 #include "dataplane/system/text.h"
+#include "dataplane/system/tool_names.h"
 #include "tools/ringroad-gen/measured_limits.h"
 
 namespace ringroad::gen {
@@ -55,7 +56,9 @@ Figures limit_figures(const Summary& total, const RunFacts& facts) {
        "used {}", Unit::kShare},
       {"limit/generator_limited", total.generator_limit != GeneratorLimit::kNone}};
   if (facts.mode != Mode::kRun || limit > 0) return figures;
-  if (facts.limit_unknown.empty()) {
+  if (facts.limit_unknown.empty() && is_installed()) {
+    figures.push_back({"", "--limit-msgs", "unknown for this medium and size; give it as {}"});
+  } else if (facts.limit_unknown.empty()) {
     figures.push_back({"", Limits::row_name(facts.sizes.largest()),
                        "unknown for this medium and size; measure with perf/run --json --only {} "
                        "> FILE, then give it as --limits FILE or --limit-msgs"});

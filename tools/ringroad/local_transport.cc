@@ -17,7 +17,7 @@ namespace ringroad::cli {
 namespace {
 
 // Names the users with a right to the socket, if it can be looked at. If its group is the owner's
-// own, no group is configured, as in a deployment.
+// own, no group is configured, as in a deployment. But the units' user has the default group.
 std::string who_may(const std::string& socket) {
   struct stat info{};
   const bool is_seen = ::stat(socket.c_str(), &info) == 0;
@@ -28,7 +28,8 @@ std::string who_may(const std::string& socket) {
   }
   const std::string user = printable(owner->pw_name);
   const std::string as_user = cat("sudo -u ", user, " ringroad ...");
-  const bool has_group = info.st_gid != owner->pw_gid && (info.st_mode & S_IWGRP) != 0;
+  const bool is_shared = info.st_gid != owner->pw_gid || user == "ringroad";
+  const bool has_group = is_shared && (info.st_mode & S_IWGRP) != 0;
   const group* const members = has_group ? ::getgrgid(info.st_gid) : nullptr;
   if (members == nullptr) {
     return cat("user ", user,

@@ -10,6 +10,7 @@
 #include "control/state/restart_commands.h"
 #include "dataplane/host/socket_path.h"
 #include "dataplane/system/text.h"
+#include "dataplane/system/tool_names.h"
 #include "tools/ringroad/remote_transport.h"
 #include "tools/ringroad/rpc_connection.h"
 #include "tools/ringroad/tree.h"
@@ -46,15 +47,15 @@ control::RestartCommands Target::restart_commands() const {
 std::string start_command(std::optional<std::uint32_t> node_id) {
   if (const auto command = deployed(node_id, false)) return *command;
   const std::string node = node_id ? std::to_string(*node_id) : "N";
-  return cat("systemctl start ringroad-control@", node, ", tools/deploy_distributed.sh start ",
-             node, " control, or ringroad-control --config FILE");
+  return cat("systemctl start ringroad-control@", node, ", ", deploy_tool(), " start ", node,
+             " control, or ringroad-control --config FILE");
 }
 
 std::string restart_command(std::optional<std::uint32_t> node_id) {
   if (const auto command = deployed(node_id, true)) return *command;
   const std::string node = node_id ? std::to_string(*node_id) : "N";
-  return cat("systemctl restart ringroad-control@", node,
-             ", or tools/deploy_distributed.sh restart ", node, " control");
+  return cat("systemctl restart ringroad-control@", node, ", or ", deploy_tool(), " restart ", node,
+             " control");
 }
 
 std::string with_node(std::string text, const std::string& node) {

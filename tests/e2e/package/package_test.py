@@ -3,6 +3,7 @@
 installed, run a cluster, and go. What is the user's stays until they are purged."""
 import glob
 import os
+import re
 import shutil
 import sys
 
@@ -46,7 +47,7 @@ def require_layers(scene: harness.Scene) -> None:
 
 
 def make_packages(scene: harness.Scene) -> None:
-    for program in ("dh", "lintian"):
+    for program in ("dh", "help2man", "lintian"):
         if not shutil.which(program):
             raise harness.Skip(f"{program} is missing: tools/setup --tests")
     if os.geteuid() != 0:
@@ -68,6 +69,11 @@ def test_packages_install_run_and_go(scene: harness.Scene) -> None:
     lintian = scene.start("lintian", "lintian", "--allow-root", "--fail-on", "error", *packages)
     for package in packages:
         assert "test" not in succeed(scene, "dpkg-deb", "--contents", package).text(), package
+    files = succeed(scene, "dpkg-deb", "--contents", nodes).text()
+    for name in [*(f"man1/{program}.1.gz" for program in re.findall(r"\./usr/bin/(\S+)", files)),
+                 "doc/ringroad/README.md", "examples/hello.py", "ringroad-alerts.yml"]:
+        assert name in files, name
+    assert re.search(r"_[\d.]+\+\d{8}\.\d{6}\.", nodes), "apt would not take a later build"
 
     in_root(scene, f"{APT} install ./*.deb; ringroad --help; id ringroad; "
                    "test -d /var/lib/ringroad; test -f /lib/systemd/system/ringroad.target; "
@@ -78,7 +84,9 @@ def test_packages_install_run_and_go(scene: harness.Scene) -> None:
     told = in_root(scene, "export RINGROAD_RUNTIME_DIR=/tmp/r; ringroad-quickstart --seconds 1; "
                           "ringroad-deploy status; ringroad-deploy destroy")
     assert "frames are encrypted" in told and "it caught up" in told, told
-    assert "tools/" not in told, told
+    assert "tools/" not in told and "perf/run" not in told, told
+    told = in_root(scene, "ringroad-hugepages --help; ringroad cluster status --node 9 2>&1 || :")
+    assert "usage: ringroad-hugepages" in told and "ringroad-deploy start 9" in told, told
 
     with open(scene.path("packages/main.c"), "w", encoding="ascii") as file:
         file.write(PROGRAM)
@@ -95,7 +103,9 @@ def test_packages_install_run_and_go(scene: harness.Scene) -> None:
                    "grep 'stop ringroad.target ringroad-control@' /opt/asked; "
                    "test ! -e /usr/bin/ringroad; test ! -e /usr/share/ringroad; "
                    "test ! -e /usr/lib/python3/dist-packages/ringroad")
-    in_root(scene, f"{APT} purge ringroad; test ! -e /etc/ringroad; test ! -e /var/lib/ringroad")
+    enabled = "/etc/systemd/system/ringroad.target.wants"
+    in_root(scene, f"mkdir -p {enabled}; {APT} purge ringroad; test ! -e {enabled}; "
+                   "test ! -e /etc/ringroad; test ! -e /var/lib/ringroad")
     assert lintian.finish(300) == 0, lintian.tail()
 
 
@@ -115,8 +125,7 @@ def test_an_installation_works_below_any_prefix(scene: harness.Scene) -> None:
     succeed(scene, "meson", "install", "-C", scene.build, "--no-rebuild", "--quiet", "--destdir",
             scene.path("moved"))
     deploy, = glob.glob(scene.path("moved/**/bin/ringroad-deploy"), recursive=True)
-    library, = glob.glob(scene.path("moved/**/libringroad.so.0"), recursive=True)
-    scene.environment["LD_LIBRARY_PATH"] = os.path.dirname(library)
+    succeed(scene, os.path.join(os.path.dirname(deploy), "ringroad-gen"), "--help")
     try:
         told = succeed(scene, deploy, "deploy", "--cluster-size", "2", "--patience", "60").text()
         assert "frames are encrypted" in told and "ringroad-deploy destroy" in told, told

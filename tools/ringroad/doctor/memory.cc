@@ -1,6 +1,7 @@
 // Checks memory: hugepages against the node's needs, and how much may be locked. The choice between
 // hugepages and plain memory is hugepages/memory.h's; here it is only judged.
 #include "hugepages/memory.h"
+#include "dataplane/system/tool_names.h"
 
 #include "tools/ringroad/doctor/checks.h"
 
@@ -20,7 +21,7 @@ bool is_running(const Machine& machine) {
 std::string reserve_mend(const std::vector<MemoryDemand>& demands) {
   std::uint64_t bytes = 0;
   for (const MemoryDemand& demand : demands) bytes = std::max(bytes, demand.bytes);
-  return cat("sudo hugepages/reserve --mb ", bytes >> 20);
+  return cat("sudo ", hugepages_tool(), " --mb ", bytes >> 20);
 }
 
 // The soft limit of /proc/PID/limits: "Max locked memory   8388608   8388608   bytes".
@@ -52,7 +53,7 @@ void check_hugepages(const Machine& machine, Findings& findings) {
   if (!plan) {
     if (total > 0) return findings.ok(pages_text);
     return findings.warning("no hugepages: no-huge mode, about 25 % fewer frames a second",
-                            "sudo hugepages/reserve --mb 512");
+                            cat("sudo ", hugepages_tool(), " --mb 512"));
   }
   if (is_running(machine)) return findings.ok("the node has its memory; ", pages_text);
   const auto demands = memory_demands(*plan);
