@@ -26,9 +26,12 @@ struct Sink final : LinkSink {
   void on_outcome(const OutboundMessage&, Outcome) override { ++ended; }
   void release_frame(std::uintptr_t) override {}
   void on_link_state(NodeId, LinkState) override {}
-  const Kernels& kernels() const override { return best_kernels(); }
+  const Kernels& kernels() const override { return chosen; }
   AeadLibrary* aead() override { return library.get(); }
-  const std::unique_ptr<AeadLibrary> library = make_ipsec_mb();
+  const char* const wanted = std::getenv(kKernelsVariable);
+  const Kernels& chosen =
+      *choose_kernels(wanted == nullptr ? "auto" : wanted, kKernelsVariable).value();
+  const std::unique_ptr<AeadLibrary> library = make_ipsec_mb(chosen.set);
   std::uint64_t ended = 0;
 };
 

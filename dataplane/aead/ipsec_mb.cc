@@ -19,14 +19,6 @@ struct FreeManager {
 };
 using Manager = std::unique_ptr<IMB_MGR, FreeManager>;
 
-// For shared_gcm.h. For AVX-512 it also checks that the operating system saves the registers.
-bool has_wide_ciphers() {
-  return __builtin_cpu_supports("aes") && __builtin_cpu_supports("pclmul") &&
-         __builtin_cpu_supports("vaes") && __builtin_cpu_supports("vpclmulqdq") &&
-         __builtin_cpu_supports("avx512bw") && __builtin_cpu_supports("avx512vl") &&
-         __builtin_cpu_supports("avx512vbmi") && __builtin_cpu_supports("bmi2");
-}
-
 // Without a branch on the bytes: how many are right must not show in the time it takes.
 bool is_equal(const std::byte* a, const std::byte* b) {
   std::uint64_t words[4];
@@ -37,7 +29,8 @@ bool is_equal(const std::byte* a, const std::byte* b) {
 
 class AesGcmKey final : public AeadKey {
  public:
-  explicit AesGcmKey(IMB_MGR* manager) : manager_(manager) {
+  AesGcmKey(IMB_MGR* manager, const shared_gcm::Cipher* shared)
+      : manager_(manager), shared_(shared) {
     protect_secret(&key_, sizeof key_);
     protect_secret(&shared_key_, sizeof shared_key_);
   }
@@ -84,40 +77,40 @@ class AesGcmKey final : public AeadKey {
     return is_equal(tag.data(), bytes.data() + covered);
   }
 
-  bool can_share() const override { return can_share_; }
+  bool can_share() const override { return shared_ != nullptr; }
 
   void seal_shared(const AeadNonce& nonce, std::span<const std::byte> header,
                    std::span<const Piece> pieces, std::size_t bytes, std::byte* to,
                    bool is_far) override {
-    RR_CHECK(can_share_ && header.size() <= shared_gcm::kHeaderBytesMax);
-    shared_gcm::seal(prepared(), nonce.data(), header.data(), header.size(), pieces.data(), bytes,
-                     to, is_far);
+    RR_CHECK(can_share() && header.size() <= shared_gcm::kHeaderBytesMax);
+    shared_->seal(prepared(), nonce.data(), header.data(), header.size(), pieces.data(), bytes, to,
+                  is_far);
   }
 
   bool open_shared(const AeadNonce& nonce, std::span<const std::byte> header,
                    std::span<const std::byte> from, std::byte* to) override {
-    RR_CHECK(can_share_ && header.size() <= shared_gcm::kHeaderBytesMax);
+    RR_CHECK(can_share() && header.size() <= shared_gcm::kHeaderBytesMax);
     if (from.size() < kAeadTagBytes) return false;
     std::array<std::byte, kAeadTagBytes> tag;
     const std::size_t covered = from.size() - kAeadTagBytes;
-    shared_gcm::open(prepared(), nonce.data(), header.data(), header.size(), from.data(), covered,
-                     to, tag.data());
+    shared_->open(prepared(), nonce.data(), header.data(), header.size(), from.data(), covered, to,
+                  tag.data());
     return is_equal(tag.data(), from.data() + covered);
   }
 
  private:
-  // Only a frame that needs it runs wide instructions. With narrow kernels none does.
+  // Only a frame that needs it runs wide instructions.
   const shared_gcm::Key& prepared() {
     if (!is_prepared_) [[unlikely]] {
-      shared_gcm::prepare(shared_key_, key_.expanded_keys);
+      shared_gcm::prepare(shared_key_, key_.expanded_keys, *shared_);
       is_prepared_ = true;
     }
     return shared_key_;
   }
 
   IMB_MGR* manager_;
-  const bool can_share_ = has_wide_ciphers();
-  bool is_prepared_ = false;  // shared_key_ belongs to the present key
+  const shared_gcm::Cipher* shared_;  // null: none runs here
+  bool is_prepared_ = false;          // shared_key_ belongs to the present key
   alignas(64) gcm_key_data key_{};
   shared_gcm::Key shared_key_{};
 };
@@ -168,7 +161,8 @@ class ChaChaKey final : public AeadKey {
 
 class IpsecMb final : public AeadLibrary {
  public:
-  IpsecMb() : manager_(alloc_mb_mgr(0)) {
+  explicit IpsecMb(KernelSet widest)
+      : manager_(alloc_mb_mgr(0)), shared_(shared_gcm::cipher_for(widest)) {
     RR_CHECK(manager_ != nullptr);
     init_mb_mgr_auto(manager_.get(), nullptr);
   }
@@ -176,7 +170,7 @@ class IpsecMb final : public AeadLibrary {
   const char* name() const override { return "ipsec-mb"; }
 
   std::unique_ptr<AeadKey> make_key(AeadSuite suite) override {
-    if (suite == AeadSuite::kAes256Gcm) return std::make_unique<AesGcmKey>(manager_.get());
+    if (suite == AeadSuite::kAes256Gcm) return std::make_unique<AesGcmKey>(manager_.get(), shared_);
     return std::make_unique<ChaChaKey>(manager_.get());
   }
 
@@ -214,10 +208,13 @@ class IpsecMb final : public AeadLibrary {
   }
 
   Manager manager_;
+  const shared_gcm::Cipher* shared_;
 };
 
 }  // namespace
 
-std::unique_ptr<AeadLibrary> make_ipsec_mb() { return std::make_unique<IpsecMb>(); }
+std::unique_ptr<AeadLibrary> make_ipsec_mb(KernelSet widest) {
+  return std::make_unique<IpsecMb>(widest);
+}
 
 }  // namespace ringroad

@@ -7,8 +7,8 @@
 // It also hides the way between two cores. While some lines are encrypted, others are on their way.
 //
 // `perf/run --only p2p.memif.1024B.sealed` shows what that gains. With memory of one core it is
-// ahead, too (`--only seal`), so that it serves all long frames. RINGROAD_KERNELS=avx2 turns it
-// off, and makes the other copies narrower, too. FIPS mode never uses it.
+// ahead, too (`--only seal`), so that it serves all long frames. Its width is that of the node's
+// kernels; RINGROAD_KERNELS=portable turns it off. FIPS mode never uses it.
 //
 // This header declares plain data only: see dataplane/kernels/kernels.h.
 #pragma once
@@ -20,7 +20,7 @@
 
 namespace ringroad::shared_gcm {
 
-inline constexpr std::size_t kBlocks = 32;  // of 16 bytes, encrypted together
+inline constexpr std::size_t kBlocks = 32;  // of 16 bytes, the most that are encrypted together
 inline constexpr std::size_t kHeaderBytesMax = 64;
 
 // Values derived from a key. Its owner wipes them.
@@ -29,24 +29,33 @@ struct Key {
   // Powers of the hash's key, from kBlocks + 1 down to 1, and zeros. Power kBlocks begins a line.
   alignas(64) std::uint8_t unused[48];
   std::uint8_t powers[kBlocks + 8][16];
-  // The sums of their halves, from kBlocks down: of four powers and the four after them in turn.
+  // The sums of their halves, from kBlocks down: of a vector's powers and the next one's in turn.
   alignas(64) std::uint8_t joined_powers[kBlocks / 2][16];
 };
 
-// All need VAES, VPCLMULQDQ and AVX-512 with VBMI. They leave no round key on the stack or in
-// registers. `bytes` is below 2^32, as in all frames, so that the counter's 32 bits last.
+// The cipher for one width of vectors. No function leaves a round key on the stack or in registers.
+// `bytes` is below 2^32, as in all frames, so that the counter's 32 bits last.
+struct Cipher {
+  std::size_t vector_blocks;
+  // Encrypts the pieces, one directly behind the other, and writes the tag behind them. `bytes` is
+  // the sum of their lengths. The nonce has 12 bytes. `is_far`: the core that reads what is
+  // written. Then lines may go past the caches, and a store fence comes before the store that tells
+  // it.
+  void (*seal)(const Key& key, const std::byte* nonce, const std::byte* header,
+               std::size_t header_bytes, const Piece* pieces, std::size_t bytes, std::byte* to,
+               bool is_far);
+  // Decrypts `bytes` bytes, and writes to `tag` what their tag should be.
+  void (*open)(const Key& key, const std::byte* nonce, const std::byte* header,
+               std::size_t header_bytes, const std::byte* from, std::size_t bytes, std::byte* to,
+               std::byte* tag);
+};
 
-// `rounds`: AES's 15 round keys, each 16 bytes.
-void prepare(Key& key, const std::uint8_t* rounds);
+// Both need VAES and VPCLMULQDQ: one with AVX2, the other with AVX-512 and VBMI.
+extern const Cipher kAvx2Cipher, kAvx512Cipher;
+// The widest that runs here, and is no wider than those kernels. Null: none.
+const Cipher* cipher_for(KernelSet widest);
 
-// Encrypts the pieces, one directly behind the other, and writes the tag behind them. `bytes` is
-// the sum of their lengths. The nonce has 12 bytes. `is_far`: the core that reads what is written.
-// Then lines go past the caches, and a store fence comes before the store that tells it.
-void seal(const Key& key, const std::byte* nonce, const std::byte* header, std::size_t header_bytes,
-          const Piece* pieces, std::size_t bytes, std::byte* to, bool is_far);
-
-// Decrypts `bytes` bytes, and writes to `tag` what their tag should be.
-void open(const Key& key, const std::byte* nonce, const std::byte* header, std::size_t header_bytes,
-          const std::byte* from, std::size_t bytes, std::byte* to, std::byte* tag);
+// Makes a key for that cipher. `rounds`: AES's 15 round keys, each 16 bytes.
+void prepare(Key& key, const std::uint8_t* rounds, const Cipher& cipher);
 
 }  // namespace ringroad::shared_gcm

@@ -31,8 +31,8 @@ AeadSeal::AeadSeal(AeadLibrary& library, const Kernels& kernels, AeadSuite suite
   stage_ = stage_bytes_.data();
   out_.key = library.make_key(suite);
   for (Key& key : in_) key.key = library.make_key(suite);
-  // It has wide instructions. Who asks for narrow kernels wants none.
-  can_share_ = kernels.set == KernelSet::kAvx512 && out_.key->can_share();
+  // It has wide instructions. Who asks for portable kernels wants none.
+  can_share_ = kernels.set != KernelSet::kPortable && out_.key->can_share();
   library.protect(this, sizeof *this);
 }
 

@@ -31,7 +31,9 @@ Node::Impl::Impl(const NodeConfig& node_config, Port& port, rte_mempool* mempool
       config(node_config),
       pool(mempool),
       spare_buffers(mempool, node_config),
-      library(node_config.security.tls_enabled ? make_aead(node_config.security.fips) : nullptr),
+      library(node_config.security.tls_enabled
+                  ? make_aead(node_config.security.fips, Impl::kernels().set)
+                  : nullptr),
       first_port(port, mempool, stack_config(node_config, port), now),
       delivery(node_config.local_node.node_id, node_config.limits.message_bytes_max) {
   RR_CHECK(rte_pktmbuf_data_room_size(pool) >=

@@ -78,7 +78,11 @@ void check(const json& document, const std::string& file, Counts& counts) {
   }
   const AeadSuite suite = is_gcm ? AeadSuite::kAes256Gcm : AeadSuite::kChaCha20Poly1305;
   const auto fast = make_ipsec_mb(), other = make_openssl();
-  const Way ways[] = {{fast->name(), *fast}, {other->name(), *other}, {"shared_gcm", *fast, true}};
+  const auto narrow = make_ipsec_mb(KernelSet::kAvx2);
+  const Way ways[] = {{fast->name(), *fast},
+                      {other->name(), *other},
+                      {"shared_gcm", *fast, true},
+                      {"shared_gcm with AVX2", *narrow, true}};
   for (const json& group : document.at("testGroups")) {
     const bool is_usual = group.at("keySize") == 8 * kAeadKeyBytes &&
                           group.at("ivSize") == 8 * kAeadNonceBytes &&

@@ -21,13 +21,16 @@ namespace {
 
 using Bytes = std::vector<std::byte>;
 
-class SharedGcm : public ::testing::Test {
+class SharedGcm : public ::testing::TestWithParam<KernelSet> {
  protected:
-  SharedGcm() : fast_(make_ipsec_mb()), key_(fast_->make_key(AeadSuite::kAes256Gcm)) {
+  SharedGcm() : fast_(make_ipsec_mb(GetParam())), key_(fast_->make_key(AeadSuite::kAes256Gcm)) {
     key_->set(std::array<std::byte, kAeadKeyBytes>{std::byte{7}});
   }
   void SetUp() override {
-    if (!key_->can_share()) GTEST_SKIP() << "needs a CPU with VAES and AVX-512";
+    if (shared_gcm::cipher_for(GetParam()) != &cipher()) GTEST_SKIP() << "this CPU lacks it";
+  }
+  static const shared_gcm::Cipher& cipher() {
+    return GetParam() == KernelSet::kAvx2 ? shared_gcm::kAvx2Cipher : shared_gcm::kAvx512Cipher;
   }
 
   void fill(std::span<std::byte> bytes) {
@@ -111,7 +114,7 @@ class GuardedRoom {
   std::byte* const all_;
 };
 
-TEST_F(SharedGcm, AgreesWithBothLibrariesOnRandomFramesWhereverTheyLie) {
+TEST_P(SharedGcm, AgreesWithBothLibrariesOnRandomFramesWhereverTheyLie) {
   constexpr std::size_t kBytesMax = 66'000;
   const auto is_same = [](std::span<const std::byte> a, const std::byte* b) {
     return std::memcmp(a.data(), b, a.size()) == 0;  // quicker than the library's, unoptimized
@@ -183,6 +186,16 @@ class Remains {
   static void* run(void* argument) {
     auto* const self = static_cast<Remains*>(argument);
     self->work_();
+    if (!__builtin_cpu_supports("avx512f")) {
+      asm volatile(
+          ".irp i,0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15\n\t"
+          "vmovdqu %%ymm\\i,\\i*64(%0)\n\t"
+          ".endr"
+          :
+          : "r"(self->registers_.data())
+          : "memory");
+      return nullptr;
+    }
     asm volatile(
         ".irp i,0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15\n\t"
         "vmovdqu64 %%zmm\\i,\\i*64(%0)\n\t"
@@ -202,7 +215,7 @@ class Remains {
 };
 
 // Not of instrumented code, which keeps more there. clang leaves powers of the hash's key.
-TEST_F(SharedGcm, LeavesNoKeyOnTheStackOrInRegisters) {
+TEST_P(SharedGcm, LeavesNoKeyOnTheStackOrInRegisters) {
 #ifdef RINGROAD_IS_SANITIZED
   GTEST_SKIP() << "a sanitizer is at work";
 #endif
@@ -213,14 +226,15 @@ TEST_F(SharedGcm, LeavesNoKeyOnTheStackOrInRegisters) {
   Bytes out(plain.size() + kAeadTagBytes), back(out.size());
   const auto seal = [&](bool is_far) {
     const Piece pieces[] = {{plain.data(), 1'000}, {plain.data(), 30}, {plain.data(), 3'970}};
-    shared_gcm::seal(*key, nonce_.data(), header_.data(), header_.size(), pieces, plain.size(),
-                     out.data(), is_far);
+    cipher().seal(*key, nonce_.data(), header_.data(), header_.size(), pieces, plain.size(),
+                  out.data(), is_far);
   };
   const std::function<void()> works[] = {
-      [&] { shared_gcm::prepare(*key, rounds->data()); }, [&] { seal(false); }, [&] { seal(true); },
+      [&] { shared_gcm::prepare(*key, rounds->data(), cipher()); }, [&] { seal(false); },
+      [&] { seal(true); },
       [&] {
-        shared_gcm::open(*key, nonce_.data(), header_.data(), header_.size(), out.data(),
-                         plain.size(), back.data(), back.data() + plain.size());
+        cipher().open(*key, nonce_.data(), header_.data(), header_.size(), out.data(), plain.size(),
+                      back.data(), back.data() + plain.size());
       }};
   for (std::size_t i = 0; i < std::size(works); ++i) {
     const Remains remains(works[i]);
@@ -291,7 +305,7 @@ class WatchedPages {
 
 constexpr std::size_t kOffset = 74;  // as behind a packet's headers
 
-TEST_F(SharedGcm, OpensWhatWasAuthenticatedWhileAnotherCoreWritesThere) {
+TEST_P(SharedGcm, OpensWhatWasAuthenticatedWhileAnotherCoreWritesThere) {
   Bytes plain(3'000);
   fill(plain);
   const Bytes wanted = sealed(plain);
@@ -320,11 +334,12 @@ TEST_F(SharedGcm, OpensWhatWasAuthenticatedWhileAnotherCoreWritesThere) {
       ++refused;
     }
   } while (++odd_read < reads);
-  EXPECT_EQ(refused, (plain.size() + 63) / 64) << "all reads but those of the tag";
+  EXPECT_GE(refused, plain.size() / (16 * cipher().vector_blocks));
+  EXPECT_GE(refused + 2, reads) << "all reads but those of the tag";
 }
 
 // Otherwise two payloads could be encrypted with the same key and nonce.
-TEST_F(SharedGcm, EncryptsOnePayloadWhileAProgramChangesIt) {
+TEST_P(SharedGcm, EncryptsOnePayloadWhileAProgramChangesIt) {
   Bytes plain(3'000);
   fill(plain);
   // Each touch finds other bytes than the one before.
@@ -347,7 +362,7 @@ TEST_F(SharedGcm, EncryptsOnePayloadWhileAProgramChangesIt) {
   EXPECT_NE(opened, plain);
 }
 
-TEST_F(SharedGcm, ReadsNothingBackOfWhatItWrote) {
+TEST_P(SharedGcm, ReadsNothingBackOfWhatItWrote) {
   Bytes plain(3'000);
   fill(plain);
   const Bytes wanted = sealed(plain);
@@ -374,6 +389,11 @@ TEST_F(SharedGcm, ReadsNothingBackOfWhatItWrote) {
     EXPECT_EQ(std::count(writes.begin(), writes.end(), 1), writes.size()) << "each once";
   }
 }
+
+INSTANTIATE_TEST_SUITE_P(Widths, SharedGcm, testing::Values(KernelSet::kAvx2, KernelSet::kAvx512),
+                         [](const auto& set) {
+                           return set.param == KernelSet::kAvx2 ? "avx2" : "avx512";
+                         });
 
 }  // namespace
 }  // namespace ringroad

@@ -173,7 +173,7 @@ class SharingLibrary final : public AeadLibrary {
   std::unique_ptr<AeadLibrary> library_ = make_ipsec_mb();
 };
 
-TEST(SealedKernels, OnlyTheWidestHaveTheCipherReadAndWriteSharedMemory) {
+TEST(SealedKernels, OnlyWideOnesHaveTheCipherReadAndWriteSharedMemory) {
   const std::string text(5'000, 'x');
   for (const KernelSet set : {KernelSet::kPortable, KernelSet::kAvx2, KernelSet::kAvx512}) {
     Kernels kernels = kPortableKernels;
@@ -186,7 +186,7 @@ TEST(SealedKernels, OnlyTheWidestHaveTheCipherReadAndWriteSharedMemory) {
     Frame frame = closed(sender, 0, text, 100, 7, 8, FrameReader::kOtherCore);
     ASSERT_EQ(receiver.open(frame, std::nullopt), FrameError::kNone);
     EXPECT_EQ(payload_of(frame), text);
-    EXPECT_EQ(library.frames, set == KernelSet::kAvx512 ? 2 : 0);
+    EXPECT_EQ(library.frames, set == KernelSet::kPortable ? 0 : 2);
   }
 }
 

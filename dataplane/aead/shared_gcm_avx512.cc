@@ -129,13 +129,6 @@ struct Pair {
   return _mm_xor_si128(_mm256_castsi256_si128(half), _mm256_extracti128_si256(half, 1));
 }
 
-[[gnu::always_inline]] inline __m128i product(__m128i a, __m128i b) {
-  Sum sum;
-  add_products(sum, {_mm512_zextsi128_si512(a), _mm512_setzero_si512()},
-               {_mm512_zextsi128_si512(b), _mm512_setzero_si512()});
-  return reduced(sum);
-}
-
 // ---- the cipher ----
 
 [[gnu::always_inline]] inline __m128i encrypted(const Key& whole, __m128i block) {
@@ -370,33 +363,6 @@ void crypt(const Key& key, const std::byte* nonce, const std::byte* header,
   clear_registers();
 }
 
-}  // namespace
-
-void prepare(Key& key, const std::uint8_t* rounds) {
-  for (std::size_t i = 0; i < 15; ++i) {
-    _mm_store_si128(reinterpret_cast<__m128i*>(key.rounds[i]), load(rounds + 16 * i));
-  }
-  const __m128i hashed = _mm_shuffle_epi8(encrypted(key, _mm_setzero_si128()), reversing());
-  // Times x^-1: shifted, and reduced where a bit fell out.
-  const __m128i carries = _mm_srli_epi64(hashed, 63);
-  const __m128i shifted = _mm_or_si128(_mm_slli_epi64(hashed, 1), _mm_slli_si128(carries, 8));
-  const __m128i fell_out = _mm_sub_epi64(_mm_setzero_si128(), _mm_unpackhi_epi64(carries, carries));
-  const __m128i one = _mm_xor_si128(shifted, _mm_and_si128(fell_out, polynomial()));
-  __m128i power = one;
-  for (std::size_t i = 0; i < kBlocks + 8; ++i) {
-    const std::size_t place = kBlocks - i;
-    const bool is_power = i <= kBlocks;
-    _mm_storeu_si128(reinterpret_cast<__m128i*>(key.powers[is_power ? place : i]),
-                     is_power ? power : _mm_setzero_si128());
-    power = product(power, one);
-  }
-  for (std::size_t i = 0; i < kBlocks; i += 8) {
-    const Pair powers{_mm512_load_si512(key.powers[1 + i]), _mm512_load_si512(key.powers[5 + i])};
-    _mm512_store_si512(key.joined_powers[i / 2], powers.joined());
-  }
-  clear_registers();
-}
-
 void seal(const Key& key, const std::byte* nonce, const std::byte* header, std::size_t header_bytes,
           const Piece* pieces, std::size_t bytes, std::byte* to, bool is_far) {
   const auto work = is_far ? crypt<Way::kSealFar> : crypt<Way::kSealNear>;
@@ -408,5 +374,9 @@ void open(const Key& key, const std::byte* nonce, const std::byte* header, std::
   const Piece whole{from, bytes};
   crypt<Way::kOpen>(key, nonce, header, header_bytes, &whole, bytes, to, tag);
 }
+
+}  // namespace
+
+const Cipher kAvx512Cipher{.vector_blocks = kVector / 16, .seal = seal, .open = open};
 
 }  // namespace ringroad::shared_gcm
