@@ -5,10 +5,10 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "dataplane/base/hex.h"
 
 namespace ringroad::byzantine {
 namespace {
@@ -59,14 +59,10 @@ std::string read_line(const std::vector<std::string>& words, Founding& founding)
 
 }  // namespace
 
-std::string hex_of(Bytes bytes) {
-  return absl::BytesToHexString({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
-}
-
 bool read_hex(std::string_view hex, std::span<std::byte> to) {
   const auto is_digit = [](char c) { return absl::ascii_isxdigit(static_cast<unsigned char>(c)); };
   if (hex.size() != 2 * to.size() || !std::ranges::all_of(hex, is_digit)) return false;
-  const std::string bytes = absl::HexStringToBytes({hex.data(), hex.size()});
+  const std::string bytes = bytes_of_hex(hex);
   std::ranges::copy(std::as_bytes(std::span(bytes)), to.begin());
   return true;
 }

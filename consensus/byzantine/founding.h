@@ -36,7 +36,6 @@ std::string text_of(const Founding& founding);
 // The error names the line. Takes any ends of lines and blanks, and comments that begin with '#'.
 absl::StatusOr<Founding> read_founding(std::string_view text);
 
-std::string hex_of(Bytes bytes);
 // False unless `hex` has exactly the bytes of `to`.
 [[nodiscard]] bool read_hex(std::string_view hex, std::span<std::byte> to);
 

@@ -284,7 +284,11 @@ ConsensusCounts ByzantineReplica::counts() const {
   counts.last_index = last_.index.value;
   counts.stable_index = stable_.value;
   counts.commit_index = counts.applied_index;
-  counts.entries_behind = status.finalized.value - status.applied.value;
+  // Slots of different epochs have no distance.
+  const byzantine::Slot latest = std::max(status.finalized, core_->applied_by_others());
+  if (latest > status.applied && epoch_of(latest) == epoch_of(status.applied)) {
+    counts.entries_behind = latest.value - status.applied.value;
+  }
   counts.undecodable += own.undecodable;
   counts.arriving_bytes = arrival_ ? arrival_->intake.bytes() : 0;
   counts.arriving_bytes_total = arrival_ ? arrival_->checkpoint.extent : 0;

@@ -8,6 +8,7 @@
 #include "absl/strings/escaping.h"
 #include "control/core/message_head.h"
 #include "dataplane/base/endpoint_set.h"
+#include "dataplane/base/hex.h"
 #include "dataplane/base/name.h"
 
 namespace ringroad::control {
@@ -132,7 +133,7 @@ void code(Reader& reader, BalanceNews& news) {
 }
 
 void code(Writer& writer, const AuditMark& mark) {
-  const std::string hash = absl::HexStringToBytes(mark.hash);
+  const std::string hash = bytes_of_hex(mark.hash);
   writer.number(mark.sequence);
   writer.bytes(std::as_bytes(std::span(hash)));
 }

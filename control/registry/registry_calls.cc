@@ -3,8 +3,8 @@
 #include <cerrno>
 #include <cstring>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "dataplane/base/hex.h"
 
 namespace ringroad::control {
 namespace {
@@ -87,7 +87,7 @@ std::optional<RpcError> read_bytes(nlohmann::json& params) {
                                                    digits.substr(0, 20),
                                                    "\" is not bytes; expected two digits a byte"));
     }
-    value = absl::HexStringToBytes(digits);
+    value = bytes_of_hex(digits);
   }
   return std::nullopt;
 }

@@ -39,7 +39,7 @@ typedef enum {
   DIST_REGISTRY_UNSUPPORTED = 11,    /* not all nodes understand it yet */
   /* Why there is no answer. But for TIMED_OUT, STOPPED and DISCONNECTED, nothing was done. */
   DIST_REGISTRY_NO_LEADER = -1,  /* none was elected in time */
-  DIST_REGISTRY_NO_QUORUM = -2,  /* this node does not reach a majority */
+  DIST_REGISTRY_NO_QUORUM = -2,  /* this node does not reach a quorum of the voters */
   DIST_REGISTRY_LOG_FULL = -3,   /* too much waits to be committed, or to be answered */
   DIST_REGISTRY_TIMED_OUT = -4,  /* it may have been done, or still be */
   DIST_REGISTRY_NOT_MEMBER = -5, /* this node is no member of the cluster */

@@ -6,6 +6,7 @@
 
 #include "consensus/byzantine/founding.h"
 #include "dataplane/aead/p256.h"
+#include "dataplane/base/hex.h"
 #include "dataplane/base/limits.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/fields.h"
@@ -13,7 +14,6 @@
 namespace ringroad::cli {
 namespace {
 
-using byzantine::hex_of;
 using nlohmann::json;
 
 constexpr const char* kOrdinals[] = {"first", "second"};

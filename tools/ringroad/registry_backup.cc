@@ -4,9 +4,9 @@
 #include <optional>
 #include <utility>
 
-#include "absl/strings/escaping.h"
 #include "consensus/machine/bounds.h"
 #include "control/tls/sha256.h"
+#include "dataplane/base/hex.h"
 #include "dataplane/system/text.h"
 #include "nlohmann/json.hpp"
 #include "tools/ringroad/fields.h"
@@ -33,7 +33,7 @@ std::optional<std::string> bytes_of_backup(const json& value, std::size_t bytes_
     const bool is_hex = digits.size() % 2 == 0 &&
                         digits.find_first_not_of("0123456789abcdefABCDEF") == std::string::npos;
     if (!is_hex) return std::nullopt;
-    bytes = absl::HexStringToBytes(digits);
+    bytes = bytes_of_hex(digits);
   }
   if (bytes.size() > bytes_max) return std::nullopt;
   return bytes;

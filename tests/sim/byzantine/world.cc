@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "dataplane/base/coder.h"
+#include "dataplane/base/hex.h"
 #include "tests/sim/byzantine/fake_founding.h"
 #include "tests/sim/byzantine/invariants.h"
 #include "tests/sim/byzantine/liar.h"

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "absl/strings/str_replace.h"
+#include "dataplane/base/hex.h"
 #include "tests/unit/byzantine/cluster.h"
 
 namespace ringroad::byzantine::test {

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "consensus/byzantine/founding.h"
+#include "dataplane/base/hex.h"
 
 namespace ringroad::p256 {
 namespace {
@@ -16,7 +17,7 @@ TEST(Sha256, GivesTheKnownDigestOfAbcAgainAndAgain) {
   for (int round = 0; round < 2; ++round) {
     hash.add(bytes_in("a"));
     hash.add(bytes_in("bc"));
-    EXPECT_EQ(byzantine::hex_of(hash.finish()),
+    EXPECT_EQ(hex_of(hash.finish()),
               "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
   }
 }

@@ -7,9 +7,9 @@
 #include <string_view>
 #include <vector>
 
-#include "absl/strings/escaping.h"
 #include "control/core/node_table.h"
 #include "control/core/summary.h"
+#include "dataplane/base/hex.h"
 
 namespace ringroad::control {
 
@@ -43,7 +43,7 @@ inline void tell(NodeTable& table, const Summary& summary, Nanos now) {
 inline std::vector<std::byte> bytes_of(std::string_view hex) {
   std::string digits(hex);
   std::erase(digits, ' ');
-  const std::string text = absl::HexStringToBytes(digits);
+  const std::string text = bytes_of_hex(digits);
   const auto bytes = std::as_bytes(std::span(text));
   return {bytes.begin(), bytes.end()};
 }

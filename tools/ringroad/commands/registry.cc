@@ -4,8 +4,8 @@
 #include <map>
 #include <utility>
 
-#include "absl/strings/escaping.h"
 #include "consensus/machine/bounds.h"
+#include "dataplane/base/hex.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
 #include "tools/ringroad/consensus.h"
@@ -25,7 +25,7 @@ constexpr double kPauseSeconds = 0.1;  // before a watch asks again that got no 
 constexpr double kQuietSeconds = 2;    // a node restarts in less
 
 std::string bytes_of(const json& object, const char* key) {
-  return absl::HexStringToBytes(text_of(object, key));
+  return bytes_of_hex(text_of(object, key));
 }
 
 // A key or event as it is printed: without characters that command a terminal.
@@ -268,7 +268,7 @@ absl::StatusOr<ExitCode> list_holds(Session& session, const std::string& what) {
   const auto first_key = [](const json& row) {
     const json& key = child_of(row, "first_key");
     const json& hex = child_of(key, "hex");
-    return or_dash(printable(hex.is_string()   ? absl::HexStringToBytes(hex.get<std::string>())
+    return or_dash(printable(hex.is_string()   ? bytes_of_hex(hex.get<std::string>())
                              : key.is_string() ? key.get<std::string>()
                                                : ""));
   };

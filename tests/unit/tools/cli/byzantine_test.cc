@@ -8,6 +8,7 @@
 
 #include "consensus/byzantine/founding.h"
 #include "dataplane/aead/p256.h"
+#include "dataplane/base/hex.h"
 #include "tools/ringroad/draw.h"
 #include "tools/ringroad/evidence.h"
 #include "tools/ringroad/slots.h"
@@ -32,8 +33,7 @@ class EvidenceTest : public ::testing::Test {
   json signed_json(const byzantine::Statement& statement, NodeId signer = NodeId{4},
                    const byzantine::Digest& cluster = kCluster) {
     const byzantine::SignedText text = byzantine::text_of(cluster, statement, signer);
-    return {{"text_hex", byzantine::hex_of(text)},
-            {"signature_hex", byzantine::hex_of(key_->sign(text))}};
+    return {{"text_hex", hex_of(text)}, {"signature_hex", hex_of(key_->sign(text))}};
   }
   // As a node answers: node 4 has notarized block 1 in slot 12, and signed `second`.
   json answer(const json& second) {
@@ -41,10 +41,10 @@ class EvidenceTest : public ::testing::Test {
   }
   json answer(const json& first, const json& second) {
     const json piece = {{"node_id", 4},
-                        {"key_hex", byzantine::hex_of(key_->public_key())},
+                        {"key_hex", hex_of(key_->public_key())},
                         {"statements", json::array({first, second})}};
     return {{"mode", "byzantine"},
-            {"cluster_hex", byzantine::hex_of(kCluster)},
+            {"cluster_hex", hex_of(kCluster)},
             {"evidence", json::array({piece})}};
   }
   // As -j writes it, of evidence that holds.

@@ -10,6 +10,7 @@
 #include "consensus/log/posix_file_system.h"
 #include "consensus/replica/byzantine_folder.h"
 #include "dataplane/aead/p256.h"
+#include "dataplane/base/hex.h"
 #include "dataplane/system/text.h"
 #include "tests/temporary_directory.h"
 
@@ -80,7 +81,7 @@ TEST_F(Founded, AFoundingNamesEachVotersKeyAndHasANewId) {
   EXPECT_EQ(founding->members.keys[3], *p256::read_public_key(keys_[3]));
   ASSERT_EQ(run_found({.voters = voters(4)}), kExitOk);
   EXPECT_NE(byzantine::read_founding(out_.str())->id, founding->id);
-  ASSERT_EQ(run_found({.id = byzantine::hex_of(founding->id), .voters = voters(4)}), kExitOk);
+  ASSERT_EQ(run_found({.id = hex_of(founding->id), .voters = voters(4)}), kExitOk);
   EXPECT_EQ(byzantine::read_founding(out_.str())->id, founding->id);
 }
 
