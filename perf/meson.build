@@ -1,3 +1,5 @@
+# A loop that reads payloads takes a third longer if the linker puts it across two cache lines.
+aligned_loops = ['-falign-loops=32']
 perf_programs = []
 perf_programs += executable('frame_build', 'frame_build.cc',
   dependencies: [core_dep, kernels_dep, aead_dep, cli11_dep])
@@ -20,7 +22,8 @@ perf_programs += executable('slow_receivers', 'slow_receivers.cc',
   dependencies: [client_dep, base_dep, cli11_dep])
 perf_programs += executable('quiet_watches', 'quiet_watches.cc',
   dependencies: [client_dep, consensus_machine_dep, cli11_dep])
-perf_programs += executable('local_pair', 'local_pair.cc', dependencies: [client_dep, cli11_dep])
+perf_programs += executable('local_pair', 'local_pair.cc', cpp_args: aligned_loops,
+  dependencies: [client_dep, cli11_dep])
 perf_programs += executable('log_append', 'log_append.cc',
   dependencies: [consensus_log_dep, cli11_dep])
 perf_programs += executable('machine_apply', 'machine_apply.cc', '../tests/sim/operator_new.cc',

@@ -2,7 +2,7 @@
 perf_programs += executable('frame_baseline', 'frame_baseline.cc',
   dependencies: [base_dep, cli11_dep, isal_dep, ipsec_mb_dep])
 perf_programs += executable('bounce', 'bounce.cc', dependencies: [base_dep, cli11_dep, threads_dep])
-perf_programs += executable('rte_ring_pair', 'rte_ring_pair.cc',
+perf_programs += executable('rte_ring_pair', 'rte_ring_pair.cc', cpp_args: aligned_loops,
   dependencies: [base_dep, cli11_dep, dpdk_dep])
 perf_programs += executable('memif_bare', 'memif_bare.cc',
   dependencies: [base_dep, cli11_dep, isal_dep, memif_dep])
