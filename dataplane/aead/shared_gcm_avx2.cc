@@ -21,6 +21,8 @@ constexpr std::size_t kLine = 64;
 // Lines of the other core are asked for this far ahead, which may be in the next frame.
 constexpr std::size_t kReadAhead = 4'096, kWriteAhead = 2'048;
 
+enum class Way { kOpen, kSealNear, kSealFar };
+
 [[gnu::always_inline]] inline __m128i load_block(const void* from) {
   return _mm_loadu_si128(static_cast<const __m128i*>(from));
 }
@@ -258,6 +260,26 @@ struct Room {
   }
 };
 
+// Writes whole cache lines, past the caches, of runs that begin elsewhere in a line.
+struct Lines {
+  alignas(kVector) std::byte bytes[kLine + kTogether];  // the end of the run before, and this one
+
+  [[gnu::always_inline]] std::byte* run() { return bytes + kLine; }
+  [[gnu::always_inline]] void put(std::byte* to, bool is_first) {
+    const std::size_t gap = reinterpret_cast<std::uintptr_t>(to) % kLine;
+    if (is_first) copy(to, run(), kLine - gap);
+    for (std::size_t at = is_first ? kLine : 0; at < kTogether; at += kVector) {
+      _mm256_stream_si256(reinterpret_cast<__m256i*>(to - gap + at), load(run() - gap + at));
+    }
+    copy(bytes, bytes + kTogether, kLine);
+  }
+  // The rest of the run that ends there.
+  [[gnu::always_inline]] void end(std::byte* to) {
+    const std::size_t gap = reinterpret_cast<std::uintptr_t>(to) % kLine;
+    copy(to - gap, run() - gap, gap);
+  }
+};
+
 // The hash with the last `left` bytes, which `state` has, and with the lengths.
 [[gnu::always_inline]] inline __m128i whole_hash(const Key& whole, const State& state,
                                                  std::size_t left, __m128i bits) {
@@ -277,10 +299,11 @@ struct Room {
   return sum.reduced();
 }
 
-template <bool kOpens>
+template <Way kWay>
 void crypt(const Key& key, const std::byte* nonce, const std::byte* header,
            std::size_t header_bytes, const Piece* pieces, std::size_t bytes, std::byte* to,
            std::byte* tag) {
+  constexpr bool kOpens = kWay == Way::kOpen;
   int words[3];
   __builtin_memcpy(words, nonce, sizeof words);
   const __m128i first = _mm_set_epi32(0x0100'0000, words[2], words[1], words[0]);
@@ -298,16 +321,25 @@ void crypt(const Key& key, const std::byte* nonce, const std::byte* header,
                        reversed(load(room.bytes + kVector * (i + 1))));
   }
 
+  if constexpr (!kOpens) {
+    // The last part is written through the caches.
+    for (std::size_t at = bytes / kTogether * kTogether; at < bytes + 2 * kLine; at += kLine) {
+      __builtin_prefetch(to + at, 1);
+    }
+  }
   Source source{pieces};
+  Lines lines;
   std::size_t left = bytes;
   for (; left >= kTogether; left -= kTogether, to += kTogether) {
-    if constexpr (!kOpens) {
+    if constexpr (kWay == Way::kSealNear) {
       for (std::size_t at = 0; at < kTogether; at += kLine) {
         __builtin_prefetch(to + kWriteAhead + at, 1);
       }
     }
-    run<kOpens>(key, state, source.take(room.bytes), to);
+    run<kOpens>(key, state, source.take(room.bytes), kWay == Way::kSealFar ? lines.run() : to);
+    if constexpr (kWay == Way::kSealFar) lines.put(to, left == bytes);
   }
+  if (kWay == Way::kSealFar && bytes >= kTogether) lines.end(to);
   source.gather(room.bytes, left);
   run<kOpens>(key, state, room.bytes, room.bytes);
   copy(to, room.bytes, left);
@@ -324,16 +356,16 @@ void crypt(const Key& key, const std::byte* nonce, const std::byte* header,
   _mm256_zeroall();  // a core dump holds registers, too
 }
 
-// Stores past the caches would need whole lines, and AVX2 can't shift bytes into them cheaply.
 void seal(const Key& key, const std::byte* nonce, const std::byte* header, std::size_t header_bytes,
-          const Piece* pieces, std::size_t bytes, std::byte* to, bool /*is_far*/) {
-  crypt<false>(key, nonce, header, header_bytes, pieces, bytes, to, to + bytes);
+          const Piece* pieces, std::size_t bytes, std::byte* to, bool is_far) {
+  const auto work = is_far ? crypt<Way::kSealFar> : crypt<Way::kSealNear>;
+  work(key, nonce, header, header_bytes, pieces, bytes, to, to + bytes);
 }
 
 void open(const Key& key, const std::byte* nonce, const std::byte* header, std::size_t header_bytes,
           const std::byte* from, std::size_t bytes, std::byte* to, std::byte* tag) {
   const Piece whole{from, bytes};
-  crypt<true>(key, nonce, header, header_bytes, &whole, bytes, to, tag);
+  crypt<Way::kOpen>(key, nonce, header, header_bytes, &whole, bytes, to, tag);
 }
 
 }  // namespace
