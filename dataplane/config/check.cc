@@ -395,6 +395,12 @@ void check_zones(const NodeConfig& config, ConfigFaults& faults) {
 }
 
 void check_security(const NodeConfig& config, ConfigFaults& faults) {
+  if (config.security.post_quantum == PostQuantum::kRequired &&
+      (!config.security.tls_enabled || config.security.accept_plain)) {
+    faults.add("/security/tls/post_quantum",
+               "\"required\" protects nothing while frames may be plain; expected \"preferred\", "
+               "or /security/tls/enabled without /security/tls/accept_plain");
+  }
   if (!config.security.fips || config.security.suite == AeadSuite::kAes256Gcm) return;
   faults.add(
       "/security/tls/suite",

@@ -72,7 +72,7 @@ Json full() {
     "security": {"tls": {"enabled": false, "accept_plain": true, "directory": "/tmp/tls",
                          "issuer": "/tmp/ca", "renew_keys_s": 300, "keys_last_s": 7200,
                          "suite": "chacha20-poly1305", "fips": false, "protocol_version": "1.3",
-                         "post_quantum": "required",
+                         "post_quantum": "preferred",
                          "cipher_suites": ["TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"]}},
     "ports": [{"kind": "memif", "mac": "02:00:00:AA:00:01", "mtu": 4000, "prefix_length": 16,
                "gateway": "10.1.0.1", "prefix_length6": 60, "gateway6": "fe80::1",
@@ -283,6 +283,17 @@ TEST(ConfigFaults, FipsHasOneCipherAlone) {
   EXPECT_EQ(error_of(document.dump()),
             R"(n.json: /security/tls/suite: "chacha20-poly1305" is no cipher of FIPS; expected )"
             R"("aes-256-gcm", or no /security/tls/fips)");
+}
+
+TEST(ConfigFaults, MlKemCannotBeRequiredWhileFramesMayBePlain) {
+  Json document = small();
+  document["security"]["tls"] = {{"post_quantum", "required"}};
+  EXPECT_EQ(config_of(document).security.post_quantum, PostQuantum::kRequired);
+  for (const Json& plain : {Json{{"enabled", false}}, Json{{"accept_plain", true}}}) {
+    Json wrong = document;
+    wrong["security"]["tls"].update(plain);
+    EXPECT_NE(error_of(wrong.dump()).find("/security/tls/post_quantum: "), std::string::npos);
+  }
 }
 
 struct Fault {
