@@ -66,12 +66,12 @@ void Simplex::maybe_skip() {
 }
 
 // The leader has given up, or too few are left to finalize. Liars alone cannot cause the second.
-// A member that was quiet for one timeout is not counted on: it may be the leader that just died.
+// A member whose status is overdue is not counted on: it may be the leader that just died.
 bool Simplex::is_hopeless() const {
   const NodeSet skippers = tally_.skippers(slot_, Tally::State::kGood);
   if (skippers.empty()) return false;
   return skippers.contains(leader()) ||
-         ((members().voters & heard_within(config_.timeout)) - skippers).count() <
+         ((members().voters & heard_within(config_.timeout * 5 / 4)) - skippers).count() <
              members().quorum();
 }
 

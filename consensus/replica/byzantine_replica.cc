@@ -284,10 +284,12 @@ ConsensusCounts ByzantineReplica::counts() const {
   counts.last_index = last_.index.value;
   counts.stable_index = stable_.value;
   counts.commit_index = counts.applied_index;
-  // Slots of different epochs have no distance.
+  // How many slots an earlier epoch still has is not known.
   const byzantine::Slot latest = std::max(status.finalized, core_->applied_by_others());
-  if (latest > status.applied && epoch_of(latest) == epoch_of(status.applied)) {
-    counts.entries_behind = latest.value - status.applied.value;
+  if (latest > status.applied) {
+    const bool is_same_epoch = epoch_of(latest) == epoch_of(status.applied);
+    counts.entries_behind =
+        is_same_epoch ? latest.value - status.applied.value : number_of(latest) + 1;
   }
   counts.undecodable += own.undecodable;
   counts.arriving_bytes = arrival_ ? arrival_->intake.bytes() : 0;
