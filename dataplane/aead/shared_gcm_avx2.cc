@@ -60,7 +60,13 @@ template <std::size_t kBytes>
 [[gnu::always_inline]] inline void copy_bit(std::byte*& to, const std::byte*& from,
                                             std::size_t bytes) {
   if ((bytes & kBytes) == 0) return;
-  __builtin_memcpy(to, from, kBytes);
+  if constexpr (kBytes == 16) {  // a sanitizer would call memcpy
+    __m128i block = load_block(from);
+    asm volatile("" : "+x"(block));
+    _mm_storeu_si128(reinterpret_cast<__m128i*>(to), block);
+  } else {
+    __builtin_memcpy(to, from, kBytes);
+  }
   to += kBytes;
   from += kBytes;
 }
