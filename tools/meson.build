@@ -33,4 +33,5 @@ install_subdir('local_cluster', install_dir: cluster_tools,
   exclude_directories: '__pycache__', exclude_files: 'launcher.in')
 install_data('../hugepages/reserve', rename: 'ringroad-hugepages',
   install_dir: get_option('prefix') / 'bin', install_mode: 'rwxr-xr-x')
-install_symlink('reserve', pointing_to: '../../bin/ringroad-hugepages', install_dir: cluster_tools)
+# Where the released commits have it.
+install_data('../hugepages/reserve', install_dir: cluster_tools, install_mode: 'rwxr-xr-x')

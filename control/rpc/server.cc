@@ -43,8 +43,10 @@ absl::Status RpcServer::start() {
   if (listener.status().code() == absl::StatusCode::kPermissionDenied && group_) {
     // The group exists, but we may not give it a file: then it cannot open the socket either.
     // That is usual where the packages have made the default group, and a user runs a node.
-    log_.info("the control socket stays our own user's",
-              {{"group", group}, {"reason", std::string(listener.status().message())}});
+    if (group != "ringroad") {
+      log_.warning("the control socket stays our own user's",
+                   {{"group", group}, {"reason", std::string(listener.status().message())}});
+    }
     group_.reset();
     listener = UnixListener::open(options_.socket, {.type = SOCK_STREAM});
   }

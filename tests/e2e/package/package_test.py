@@ -125,6 +125,9 @@ def test_an_installation_works_below_any_prefix(scene: harness.Scene) -> None:
     succeed(scene, "meson", "install", "-C", scene.build, "--no-rebuild", "--quiet", "--destdir",
             scene.path("moved"))
     deploy, = glob.glob(scene.path("moved/**/bin/ringroad-deploy"), recursive=True)
+    if "/moved/usr/bin/" in deploy:  # for this prefix the system finds the library
+        library, = glob.glob(scene.path("moved/**/libringroad.so.0"), recursive=True)
+        scene.environment["LD_LIBRARY_PATH"] = os.path.dirname(library)
     succeed(scene, os.path.join(os.path.dirname(deploy), "ringroad-gen"), "--help")
     try:
         told = succeed(scene, deploy, "deploy", "--cluster-size", "2", "--patience", "60").text()
