@@ -4,8 +4,9 @@ project('ringroad', 'cpp', 'c',
   license: 'Apache-2.0',
   default_options: ['cpp_std=c++20', 'c_std=c11', 'warning_level=3',
                     'buildtype=debugoptimized', 'optimization=2', 'b_ndebug=false',
-                    # Compiles a target's sources together: headers take half of the time.
-                    'unity=on', 'unity_size=8'])
+                    # Compiles a target's sources together. The templates of JSON, asio and CLI11
+                    # cost each unit 5 to 12 s, which is more than most sources do.
+                    'unity=on', 'unity_size=100'])
 
 cxx = meson.get_compiler('cpp')
 
@@ -19,6 +20,10 @@ add_project_arguments(cxx.get_supported_arguments(
 if get_option('debug')
   add_project_arguments('-g1', language: ['c', 'cpp'])
 endif
+# Sources compiled together are named by absolute paths. Without this, __FILE__ would keep two
+# checkouts from sharing a compiler cache.
+add_project_arguments('-fmacro-prefix-map=' + meson.global_build_root() + '/=',
+  language: ['c', 'cpp'])
 if cxx.get_id() == 'gcc'
   # Sources compiled together look to gcc like headers, which should not use unnamed namespaces.
   add_project_arguments('-Wno-subobject-linkage', language: 'cpp')
@@ -73,7 +78,12 @@ endif
 dpdk_dep = dependency('libdpdk', include_type: 'system')
 isal_dep = dependency('libisal', include_type: 'system')
 lz4_dep = dependency('liblz4', include_type: 'system')
-hwloc_dep = dependency('hwloc', include_type: 'system')
+# Static where it can be: Debian's shared library recommends its plug-ins, and those bring X11.
+hwloc_dep = [cxx.find_library('hwloc', static: true, required: false),
+             dependency('libudev', required: false)]
+if not hwloc_dep[0].found() or not hwloc_dep[1].found()
+  hwloc_dep = dependency('hwloc', include_type: 'system')
+endif
 numa_dep = dependency('numa', include_type: 'system')
 absl_status_dep = [dependency('absl_status', include_type: 'system'),
                    dependency('absl_statusor', include_type: 'system'),

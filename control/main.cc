@@ -23,6 +23,7 @@
 #include "control/tls/tls_context.h"
 #include "dataplane/aead/fips.h"
 #include "dataplane/config/config.h"
+#include "dataplane/system/advice.h"
 #include "dataplane/system/command_line.h"
 #include "dataplane/system/secret_memory.h"
 #include "dataplane/system/spare_descriptor.h"
@@ -86,8 +87,8 @@ int run(const std::string& file, const NodeConfig& config) {
   // A plain node may have a key, too, for those who ask from other machines.
   const bool are_keys_apart = control::keep_private_keys_apart();
   if (config.security.tls_enabled && !(are_keys_apart && can_protect_more())) {
-    log->warning(
-        "secrets may reach the swap disk, since no more memory can be locked; mend: ulimit -l");
+    log->warning("secrets may reach the swap disk, since no more memory can be locked; mend: " +
+                 Advice().raise(Advice::Limit::kLockedMemory));
   }
   control::ControlProcess process(
       loop, {.config_file = file, .config = config, .version = RINGROAD_VERSION}, *log);
@@ -127,9 +128,7 @@ int main(int argc, char** argv) {
     return fail(kUsage, absl::FailedPreconditionError("/security/tls/fips: " + fault));
   }
   if (config->security.post_quantum == PostQuantum::kRequired && !control::has_post_quantum()) {
-    return fail(kUsage, absl::FailedPreconditionError(
-                            "/security/tls/post_quantum: \"required\" takes ML-KEM, which OpenSSL "
-                            "lacks here; mend: OpenSSL 3.5, as in Debian 13, or \"preferred\""));
+    return fail(kUsage, absl::FailedPreconditionError(control::kNoPostQuantum));
   }
   if (check) {
     std::cout << file << ": right: node " << config->local_node.node_id.value << " of cluster "

@@ -22,23 +22,6 @@ control_core_dep = declare_dependency(link_with: control_core_lib,
 
 absl_time_dep = dependency('absl_time', include_type: 'system')
 
-# The interface to people and programs: text, its description, and the socket.
-control_rpc_lib = static_library('ringroad_control_rpc',
-  'base/log.cc', 'rpc/connection.cc', 'rpc/interface.cc', 'rpc/message.cc', 'rpc/peer_check.cc',
-  'rpc/server.cc', rpc_schema_text,
-  cpp_args: coroutine_args, override_options: cold_options,
-  dependencies: [base_dep, config_dep, host_dep, json_dep, asio_dep, spdlog_dep, absl_status_dep,
-                 absl_time_dep])
-control_rpc_dep = declare_dependency(link_with: control_rpc_lib,
-  dependencies: [config_dep, host_dep, json_dep, asio_dep, spdlog_dep, absl_status_dep])
-
-# Shared with the CLI, which tells how to start a control process that is not there to say so.
-control_restart_commands_lib = static_library('ringroad_control_restart_commands',
-  'state/restart_commands.cc',
-  dependencies: [control_core_dep, system_dep])
-control_restart_commands_dep = declare_dependency(link_with: control_restart_commands_lib,
-  dependencies: [control_core_dep, system_dep])
-
 # Certificates, and handshakes between control processes.
 ssl_dep = dependency('libssl', version: '>=3.0', include_type: 'system')
 control_tls_deps = [control_core_dep, core_dep, system_dep, ssl_dep, crypto_dep, absl_status_dep,
@@ -48,29 +31,30 @@ control_tls_lib = static_library('ringroad_control_tls',
   'tls/issuing.cc', 'tls/joining.cc', 'tls/judge.cc', 'tls/key_agreement.cc',
   'tls/peer_certificates.cc', 'tls/remote_peer.cc', 'tls/renewal.cc', 'tls/sha256.cc',
   'tls/signature.cc', 'tls/signing_request.cc', 'tls/tls_context.cc',
-  dependencies: control_tls_deps)
+  override_options: cold_options, dependencies: control_tls_deps)
 control_tls_dep = declare_dependency(link_with: control_tls_lib, dependencies: control_tls_deps)
 
-# Lines of the audit log. Shared with the CLI, which verifies them.
-control_audit_lib = static_library('ringroad_control_audit', 'audit/record.cc', 'audit/verify.cc',
-  dependencies: [control_tls_dep, json_dep])
-control_audit_dep = declare_dependency(link_with: control_audit_lib,
-  dependencies: [control_tls_dep, json_dep])
-
-subdir('metrics')
-
-# What consensus answers. Shared with the CLI, which asks it itself while control is away.
-control_consensus_deps = [control_core_dep, control_rpc_dep, core_dep, consensus_machine_dep]
-control_consensus_lib = static_library('ringroad_control_consensus',
+# Shared with the CLI: the interface, the lines of the audit log, how to start a control process,
+# and what consensus answers, which the CLI asks itself while control is away.
+control_shared_deps = [control_tls_dep, config_dep, host_dep, consensus_machine_dep, json_dep,
+  asio_dep, spdlog_dep]
+control_shared_lib = static_library('ringroad_control_shared',
+  'audit/record.cc', 'audit/verify.cc', 'base/log.cc', 'base/worker.cc',
   'methods/byzantine_answers.cc', 'methods/consensus_methods.cc', 'methods/registry_methods.cc',
   'registry/consensus_answer.cc', 'registry/registry_calls.cc', 'registry/registry_link.cc',
-  'base/worker.cc',
+  'rpc/connection.cc', 'rpc/interface.cc', 'rpc/message.cc', 'rpc/peer_check.cc', 'rpc/server.cc',
+  'state/restart_commands.cc', rpc_schema_text,
   cpp_args: coroutine_args, override_options: cold_options, link_with: client_lib,
-  dependencies: control_consensus_deps)
-control_consensus_dep = declare_dependency(link_with: control_consensus_lib,
-  dependencies: control_consensus_deps)
+  dependencies: control_shared_deps)
+control_shared_dep = declare_dependency(link_with: control_shared_lib,
+  dependencies: control_shared_deps)
+
+page_text = custom_target('page_text',
+  input: 'page/page.html', output: 'page_text.cc',
+  command: [find_program('python3'), files('page/embed_page.py'), '@INPUT@', '@OUTPUT@'])
 
 # Everything but main().
+control_deps = [control_shared_dep, report_dep, prometheus_dep, pcap_dep, service_notifier_dep]
 control_lib = static_library('ringroad_control',
   'audit/audit_log.cc', 'audit/audited_handler.cc', 'audit/peers.cc', 'balance/balancing.cc',
   'balance/machine_load.cc', 'balance/result_socket.cc', 'base/published_file.cc',
@@ -84,24 +68,20 @@ control_lib = static_library('ringroad_control',
   'methods/config_methods.cc', 'methods/link_methods.cc', 'methods/member_methods.cc',
   'methods/methods.cc', 'methods/network_methods.cc', 'methods/service_methods.cc',
   'methods/signature_methods.cc', 'methods/status_methods.cc', 'methods/trace_methods.cc',
+  'metrics/application_families.cc', 'metrics/control_families.cc', 'metrics/family_list.cc',
+  'metrics/link_families.cc', 'metrics/metrics_server.cc', 'metrics/node_collector.cc',
+  'metrics/node_families.cc', 'metrics/tcp_user.cc', 'page/http_answer.cc', 'page/http_visit.cc',
   'page/page_answers.cc', 'process/control_process.cc', 'process/dataplane_channel.cc',
   'remote/listener.cc', 'remote/page_visit.cc', 'services/program_life.cc', 'services/receivers.cc',
   'services/service_file.cc', 'services/service_registry.cc', 'services/service_text.cc',
   'services/services.cc', 'state/answers.cc', 'state/cores.cc', 'state/counts_by_reason.cc',
   'state/node_model.cc', 'state/zones.cc', 'tls/certificate_renewer.cc', 'tls/link_keys.cc',
-  'tls/tls_stream.cc',
+  'tls/tls_stream.cc', page_text,
   cpp_args: coroutine_args, override_options: cold_options,
-  dependencies: [control_core_dep, control_restart_commands_dep, control_consensus_dep,
-  control_metrics_dep,
-                 report_dep, control_audit_dep, control_tls_dep, pcap_dep,
-                 kernels_dep, service_notifier_dep, dependency('libcares', include_type: 'system')])
-control_dep = declare_dependency(link_with: control_lib,
-  dependencies: [control_core_dep, control_restart_commands_dep, control_consensus_dep,
-  control_metrics_dep,
-                 report_dep, control_audit_dep, control_tls_dep, pcap_dep,
-                 service_notifier_dep])
+  dependencies: [control_deps, kernels_dep, dependency('libcares', include_type: 'system')])
+control_dep = declare_dependency(link_with: control_lib, dependencies: control_deps)
 
 control_exe = executable('ringroad-control', 'main.cc',
   cpp_args: ['-DRINGROAD_VERSION="' + meson.project_version() + '"'],
   override_options: cold_options,
-  dependencies: [control_dep, aead_dep, cli11_dep], install: true)
+  dependencies: [control_dep, p256_dep, cli11_dep], install: true)

@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include "dataplane/system/advice.h"
 #include "dataplane/system/file.h"
 #include "dataplane/system/interface_speed.h"
 #include "dataplane/system/text.h"
@@ -53,8 +54,8 @@ std::vector<Card::GroupBlocker> group_blockers_of(const std::string& address,
     group_blockers.push_back(
         {.name = cat(other, " (", driver, ")"),
          .mend = is_network_controller(folder)
-                     ? cat("sudo ringroad port bind ", other)
-                     : cat("sudo driverctl set-override ", other, " vfio-pci")});
+                     ? Advice().bind_card(other)
+                     : Advice().on_host(cat("sudo driverctl set-override ", other, " vfio-pci"))});
   }
   return group_blockers;
 }
@@ -182,7 +183,7 @@ absl::Status check_binding(const Card& card) {
   return absl::FailedPreconditionError(
       cat(card.address, " is bound to ",
           card.driver.empty() ? "no driver" : cat("the kernel's driver ", card.driver),
-          ", and DPDK cannot drive it; mend: sudo ringroad port bind ", card.address));
+          ", and DPDK cannot drive it; mend: ", Advice().bind_card(card.address)));
 }
 
 bool is_virtual_device(std::string_view device) { return device.starts_with("net_"); }

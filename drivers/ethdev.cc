@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "dataplane/system/advice.h"
 #include "drivers/card.h"
 #include "drivers/device_calls.h"
 #include "drivers/vhost_socket.h"
@@ -129,9 +130,9 @@ absl::StatusOr<std::unique_ptr<Ethdev>> Ethdev::make_virtual(const std::string& 
                                                              const std::string& arguments) {
   std::string name = free_name(driver);
   if (!has_driver(name)) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("the installed DPDK has no driver ", driver,
-                     "; install it (apt install librte-meta-net), or choose another kind of port"));
+    return absl::FailedPreconditionError(absl::StrCat("the installed DPDK has no driver ", driver,
+                                                      "; install it (", Advice().install_drivers(),
+                                                      "), or choose another kind of port"));
   }
   const int error = rte_vdev_init(name.c_str(), arguments.c_str());
   std::uint16_t id = 0;
@@ -162,9 +163,10 @@ absl::StatusOr<std::unique_ptr<Ethdev>> Ethdev::find(const std::string& name, co
         "DPDK has made no such device; see the driver's message above, and --vdev in /eal_extra. "
         "A net_virtio_user is made once the other end listens: start that first");
   }
-  return absl::NotFoundError(
+  return absl::NotFoundError(absl::StrCat(
       "DPDK has no driver for it, or the driver refuses it; see the driver's message above, and "
-      "install all drivers (apt install librte-meta-net)");
+      "install all drivers (",
+      Advice().install_drivers(), ")"));
 }
 
 std::unique_ptr<Ethdev> Ethdev::stand_in(std::uint16_t id, const DeviceCalls& calls) {

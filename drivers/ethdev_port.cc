@@ -8,6 +8,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "dataplane/system/advice.h"
 #include "drivers/card.h"
 #include "drivers/device_calls.h"
 #include "drivers/kernel_interface.h"
@@ -245,7 +246,9 @@ absl::Status EthdevPort::watch_card() {
     return failed("watching for its events", error, "give the node more memory");
   }
   if (const int error = mender_.start(); error != 0) {
-    return failed("making its thread", error, "raise the limit on threads (ulimit -u)");
+    return failed(
+        "making its thread", error,
+        absl::StrCat("raise the limit on threads (", Advice().raise(Advice::Limit::kThreads), ")"));
   }
   return absl::OkStatus();
 }
@@ -265,7 +268,9 @@ absl::Status EthdevPort::open_queues() {
                                .is_read_by_core = capabilities_.is_read_by_core});
     const int error = options_.kind == "tap" ? queue.watch() : 0;
     if (error != 0) {
-      return failed("watching its queue", error, "raise the limit on open files (ulimit -n)");
+      return failed("watching its queue", error,
+                    absl::StrCat("raise the limit on open files (",
+                                 Advice().raise(Advice::Limit::kFiles), ")"));
     }
   }
   capabilities_.has_descriptor = queues_.front().wait_descriptor() >= 0;

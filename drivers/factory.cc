@@ -9,6 +9,7 @@
 #include <numeric>
 
 #include "absl/strings/str_cat.h"
+#include "dataplane/system/advice.h"
 #include "drivers/card.h"
 #include "drivers/ethdev.h"
 #include "drivers/ethdev_port.h"
@@ -21,8 +22,7 @@ namespace ringroad {
 namespace {
 
 absl::StatusOr<std::unique_ptr<Port>> make_memif(const PortConfig& config, MacAddress mac,
-                                                 rte_mempool* pool,
-                                                 const PacketChecksum& checksum) {
+                                                 rte_mempool* pool, const Kernels* kernels) {
   if (!std::has_single_bit(config.ring_slots) || config.ring_slots < 2) {
     return absl::InvalidArgumentError(absl::StrCat("port memif \"", config.socket,
                                                    "\": ring_slots is ", config.ring_slots,
@@ -36,24 +36,29 @@ absl::StatusOr<std::unique_ptr<Port>> make_memif(const PortConfig& config, MacAd
   memif.log2_ring_size = static_cast<std::uint16_t>(std::countr_zero(config.ring_slots));
   memif.buffer_bytes =
       config.buffer_bytes != 0 ? config.buffer_bytes : (frame_bytes(config.mtu) + 63) / 64 * 64;
-  memif.checksum = checksum;
+  memif.kernels = kernels;
   return std::make_unique<MemifPort>(std::move(memif), mac, config.mtu, pool);
 }
 
-constexpr char kRightsMend[] =
-    "run as root, or setcap cap_net_admin,cap_net_raw+ep on this program";
+const char* rights_mend() {
+  return Advice().is_in_container()
+             ? "start the container as root, with the capabilities NET_ADMIN and NET_RAW"
+             : "run as root, or setcap cap_net_admin,cap_net_raw+ep on this program";
+}
 
 absl::Status check_tun_device(const std::string& port, const std::string& name) {
   const auto refuse = [&port](absl::string_view why, absl::string_view mend) {
     return absl::FailedPreconditionError(absl::StrCat(port, why, "; ", mend));
   };
   if (::access("/dev/net/tun", R_OK | W_OK) != 0) {
-    return refuse(absl::StrCat("/dev/net/tun: ", std::strerror(errno)),
-                  errno == ENOENT ? "modprobe tun, or mknod /dev/net/tun c 10 200"
-                                  : "run as root or give this user access to it");
+    const int error = errno;
+    return refuse(absl::StrCat("/dev/net/tun: ", std::strerror(error)),
+                  Advice().is_in_container() ? "start the container with --device /dev/net/tun"
+                  : error == ENOENT          ? "modprobe tun, or mknod /dev/net/tun c 10 200"
+                                             : "run as root or give this user access to it");
   }
   if (!has_capability(kNetAdmin)) {
-    return refuse("making its interface needs CAP_NET_ADMIN", kRightsMend);
+    return refuse("making its interface needs CAP_NET_ADMIN", rights_mend());
   }
   if (interface_exists(name)) {
     return refuse("an interface of that name is there already",
@@ -66,7 +71,7 @@ absl::Status check_interface(const std::string& port, const std::string& name) {
   // DPDK's drivers set the interface's flags as they start, which takes CAP_NET_ADMIN.
   if (!has_capability(kNetRaw) || !has_capability(kNetAdmin)) {
     return absl::FailedPreconditionError(
-        absl::StrCat(port, "needs CAP_NET_RAW and CAP_NET_ADMIN; ", kRightsMend));
+        absl::StrCat(port, "needs CAP_NET_RAW and CAP_NET_ADMIN; ", rights_mend()));
   }
   if (!interface_exists(name)) {
     return absl::NotFoundError(
@@ -207,8 +212,7 @@ MacAddress default_mac(std::uint32_t index, NodeId node) {
 
 absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::uint32_t index,
                                                 NodeId node, rte_mempool* pool,
-                                                const PacketChecksum& checksum,
-                                                std::uint16_t queues) {
+                                                const Kernels* kernels, std::uint16_t queues) {
   const PortKindRow& row = row_of(config.kind);
   const std::string interface = row.has_key("interface") ? config.interface : "";
   if (absl::Status status = check_need(config, interface); !status.ok()) return status;
@@ -219,7 +223,7 @@ absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::u
   const auto buffers = check_buffers(name, config.mtu, pool);
   if (!buffers.ok()) return buffers;
   const MacAddress mac = config.mac.value_or(default_mac(index, node));
-  if (config.kind == PortKind::kMemif) return make_memif(config, mac, pool, checksum);
+  if (config.kind == PortKind::kMemif) return make_memif(config, mac, pool, kernels);
   if (config.kind == PortKind::kNic) return make_nic(config, mac, pool, queues);
 
   std::string arguments = absl::StrCat(row.arguments, interface);

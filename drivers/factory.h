@@ -19,11 +19,11 @@ namespace ringroad {
 // Not started yet. `index` counts this node's ports; `node` gives the port its MAC address unless
 // the configuration does or the device's own is taken (nic, af_packet, af_xdp). Errors name port,
 // value and mend.
-// `checksum` is taken of what is received, by ports that copy it. Cards have `queues`, or as many
-// as they can; other kinds have one.
+// `kernels` copy what memif receives, and outlive the port. Cards have `queues`, or as many as they
+// can; other kinds have one.
 absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::uint32_t index,
                                                 NodeId node, rte_mempool* pool,
-                                                const PacketChecksum& checksum = {},
+                                                const Kernels* kernels = nullptr,
                                                 std::uint16_t queues = 1);
 
 // An error that names `port` when the pool's buffers are too small for frames of that MTU.

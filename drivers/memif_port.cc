@@ -68,8 +68,6 @@ std::size_t MemifPort::refill(std::size_t wanted) {
 [[gnu::hot]] std::uint16_t MemifPort::receive_burst(std::span<rte_mbuf*> out) {
   if (interface_ == nullptr || !interface_->is_connected()) return 0;
   std::size_t total = 0;
-  const bool has_checksums =
-      config_.checksum.kernels != nullptr && config_.checksum.is_taken && out.size() <= kSpareMax;
   while (total < out.size()) {
     const std::size_t offered = refill(std::min(out.size() - total, kSpareMax));
     const std::size_t first = spare_first_;
@@ -81,13 +79,11 @@ std::size_t MemifPort::refill(std::size_t wanted) {
       packet->data_len = static_cast<std::uint16_t>(place.length);
       packet->pkt_len = place.length;
       out[total + i] = packet;
-      if (has_checksums) checksums_[total + i] = place.checksum;
     }
     spare_first_ += count;
     total += count;
     if (count < offered || offered == 0) break;
   }
-  checksum_count_ = has_checksums ? total : 0;
   return static_cast<std::uint16_t>(total);
 }
 

@@ -23,9 +23,6 @@ class MemifPort final : public SingleQueuePort {
   absl::Status start() override;
   void stop() override;
   std::uint16_t receive_burst(std::span<rte_mbuf*> out) override;
-  std::span<const std::uint32_t> checksums() const override {
-    return std::span{checksums_}.first(checksum_count_);
-  }
   std::uint16_t transmit_burst(std::span<rte_mbuf*> packets) override;
   Claim claim(std::span<std::byte>& room) override;
   void commit(std::uint32_t bytes) override;
@@ -60,8 +57,6 @@ class MemifPort final : public SingleQueuePort {
   std::array<memif::ReceiveBuffer, kSpareMax> places_{};
   std::array<memif::TransmitBuffer, kSpareMax> outgoing_{};
   std::size_t spare_first_ = 0, spare_end_ = 0;  // those not yet used
-  std::array<std::uint32_t, kSpareMax> checksums_{};
-  std::size_t checksum_count_ = 0;
 };
 
 }  // namespace ringroad

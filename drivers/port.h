@@ -56,10 +56,6 @@ class PortQueue {
   // Fills `out` from the front with up to out.size() packets, which the caller then owns.
   virtual std::uint16_t receive_burst(std::span<rte_mbuf*> out) = 0;
 
-  // The PacketChecksum that make_port() was given, of each packet of the last receive_burst();
-  // empty where the port copies nothing.
-  virtual std::span<const std::uint32_t> checksums() const { return {}; }
-
   // Takes ownership of the first N packets and returns N; the caller keeps the rest.
   virtual std::uint16_t transmit_burst(std::span<rte_mbuf*> packets) = 0;
 

@@ -13,6 +13,7 @@
 #include <rte_eal.h>
 #include <rte_errno.h>
 #include <rte_log.h>
+#include <rte_version.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -24,6 +25,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "dataplane/system/advice.h"
 #include "dataplane/system/temporary_folder.h"
 #include "dataplane/system/text.h"
 #include "hugepages/topology.h"
@@ -78,14 +80,28 @@ class RuntimeDirectory {
 };
 
 // For the failures whose cause EAL does not name.
-const char* mend_of(std::string_view log) {
+std::string mend_of(std::string_view log) {
   if (log.find("failed to parse device") != log.npos) {
-    return "\nmend: check the device's name, and install its driver (apt install librte-meta-net)";
+    return absl::StrCat("\nmend: check the device's name, and install its driver (",
+                        Advice().install_drivers(), ")");
   }
   if (log.find("Cannot init VFIO") != log.npos) {
     return "\nmend: in a container, bind /sys/module into it, read-only";
   }
   return "";
+}
+
+// Whether one of `words` is that option, under any of its names. From 25.11 on, EAL refuses an
+// option that is given twice.
+bool names_option(std::span<const std::string> words, std::string_view option) {
+  const auto usual_name = [](std::string_view word) -> std::string_view {
+    word = word.substr(0, word.starts_with("--") ? word.find('=') : 2);
+    if (word == "-l") return "--lcores";
+    if (word == "--memory-size") return "-m";
+    return word == "--numa-mem" ? "--socket-mem" : word;
+  };
+  return std::ranges::any_of(words,
+                             [&](const std::string& word) { return usual_name(word) == option; });
 }
 
 // Runs rte_eal_init with its log collected in `log`. Negative on failure.
@@ -99,7 +115,9 @@ int start_logged(std::span<const std::string> arguments, std::string& log) {
 
   char* text = nullptr;
   std::size_t text_bytes = 0;
-  FILE* stream = open_memstream(&text, &text_bytes);
+  // From 25.11 on, EAL ends the process at a wrong option: its words must not wait in memory.
+  constexpr bool kReturns = RTE_VERSION < RTE_VERSION_NUM(25, 11, 0, 0);
+  FILE* stream = kReturns ? open_memstream(&text, &text_bytes) : nullptr;
   if (stream != nullptr) rte_openlog_stream(stream);
   const int result = rte_eal_init(static_cast<int>(copies.size()), argv.data());
   if (stream != nullptr) {
@@ -118,31 +136,29 @@ std::vector<std::string> derive_eal_arguments(const CpuPlan& cpus, MemoryMode mo
                                               std::span<const std::string> eal_extra,
                                               std::span<const std::string> cards,
                                               bool by_physical_address) {
-  std::vector<std::string> arguments{"--lcores", lcore_map(cpus), "--main-lcore", "0"};
-  const auto append = [&](std::initializer_list<std::string> words) {
-    arguments.insert(arguments.end(), words);
+  std::vector<std::string> arguments;
+  const auto append = [&](std::initializer_list<std::string> option) {
+    if (!names_option(eal_extra, *option.begin())) arguments.insert(arguments.end(), option);
   };
+  append({"--lcores", lcore_map(cpus)});
+  append({"--main-lcore", "0"});
   if (cards.empty()) append({"--no-pci"});
-  for (const std::string& card : cards) append({"-a", card});
-  append({
-      // Its socket would be one more thing anyone may connect to.
-      "--no-telemetry",
-      // Physical addresses take root to learn. An IOMMU translates virtual ones for cards.
-      "--iova-mode",
-      by_physical_address ? "pa" : "va",
-      // EAL warns of every size of hugepage the machine could have and has not.
-      "--log-level",
-      "warning",
-      "--log-level",
-      "lib.eal:error",
-  });
+  for (const std::string& card : cards) arguments.insert(arguments.end(), {"-a", card});
+  append({"--no-telemetry"});  // its socket would be one more thing anyone may connect to
+  // Physical addresses take root to learn. An IOMMU translates virtual ones for cards.
+  append({"--iova-mode", by_physical_address ? "pa" : "va"});
+  // EAL warns of every size of hugepage the machine could have and has not.
+  arguments.insert(arguments.end(), {"--log-level", "warning", "--log-level", "lib.eal:error"});
   if (mode == MemoryMode::kHuge) {
-    append({"--in-memory", "--socket-mem", socket_memory(demands)});
+    append({"--in-memory"});
+    append({"--socket-mem", socket_memory(demands)});
     if (lends_memory(eal_extra)) append({"--single-file-segments"});
   } else {
     std::uint64_t mb = 0;
     for (const MemoryDemand& demand : demands) mb += whole_mb(demand.bytes);
-    append({"--no-huge", "--no-shconf", "-m", absl::StrCat(mb)});
+    append({"--no-huge"});
+    append({"--no-shconf"});
+    append({"-m", absl::StrCat(mb)});
   }
   arguments.insert(arguments.end(), eal_extra.begin(), eal_extra.end());
   return arguments;

@@ -20,9 +20,10 @@
 namespace ringroad {
 
 // The argument vector after the program's name. `mode` is kHuge or kNone. `eal_extra` comes last,
-// and so wins where EAL lets a later option win. `cards` are the PCI addresses of the network cards
-// that EAL may touch; without any it does not look at the bus. `by_physical_address` is for cards
-// whose addresses nobody translates; it takes hugepages and root.
+// and replaces the options that it names, except -a and --log-level. `cards` are the PCI addresses
+// of the network cards that EAL may touch; without any it does not look at the bus.
+// `by_physical_address` is for cards whose addresses nobody translates; it takes hugepages and
+// root.
 std::vector<std::string> derive_eal_arguments(const CpuPlan& cpus, MemoryMode mode,
                                               std::span<const MemoryDemand> demands,
                                               std::span<const std::string> eal_extra,

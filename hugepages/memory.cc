@@ -13,8 +13,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "dataplane/system/advice.h"
 #include "dataplane/system/text.h"
-#include "dataplane/system/tool_names.h"
 #include "hugepages/control_group.h"
 
 namespace ringroad {
@@ -109,7 +109,7 @@ std::optional<std::string> shortage(const MemoryDemand& demand, const MemoryOffe
 std::string reserve_command(const MemoryDemand& demand, const MemoryOffer& offer) {
   const std::uint64_t mb = (demand.bytes + kHugepageBytes - 1) / kHugepageBytes * 2;
   const std::string node = offer.pages.size() > 1 ? absl::StrCat(" --node ", demand.numa_node) : "";
-  return absl::StrCat(hugepages_tool(), " --mb ", mb, node);
+  return Advice().reserve_hugepages(mb, node);
 }
 
 absl::StatusOr<MemoryChoice> choose_plain(std::uint64_t total, const MemoryOffer& offer,

@@ -9,8 +9,8 @@
 #include <cerrno>
 
 #include "absl/strings/str_cat.h"
+#include "dataplane/system/advice.h"
 #include "dataplane/system/text.h"
-#include "dataplane/system/tool_names.h"
 
 namespace ringroad {
 namespace {
@@ -40,8 +40,9 @@ absl::Status creation_error(const std::string& name, const PoolPlan& plan, int e
   if (error != ENOMEM) return absl::ErrnoToStatus(error, what + rte_strerror(error));
   return absl::ResourceExhaustedError(
       absl::StrCat(what, "EAL has not that much memory there\n  mend: ",
-                   rte_eal_has_hugepages() != 0 ? cat("reserve more pages (", hugepages_tool(), ")")
-                                                : "give EAL more (\"-m\" in /eal_extra)",
+                   rte_eal_has_hugepages() != 0
+                       ? cat("reserve more pages (", Advice().reserve_hugepages(512), ")")
+                       : "give EAL more (\"-m\" in /eal_extra)",
                    ", or set /memory/buffers lower"));
 }
 

@@ -7,6 +7,7 @@ hugepages_lib = static_library('hugepages',
   'memory_plan.cc',
   'mempool.cc',
   'topology.cc',
+  override_options: cold_options,
   dependencies: [base_dep, system_dep, dpdk_dep, hwloc_dep, absl_status_dep],
 )
 hugepages_dep = declare_dependency(

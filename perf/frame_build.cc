@@ -28,9 +28,8 @@ struct Sink final : LinkSink {
   void on_link_state(NodeId, LinkState) override {}
   const Kernels& kernels() const override { return chosen; }
   AeadLibrary* aead() override { return library.get(); }
-  const char* const wanted = std::getenv(kKernelsVariable);
-  const Kernels& chosen =
-      *choose_kernels(wanted == nullptr ? "auto" : wanted, kKernelsVariable).value();
+  const KernelsRequest request = kernels_request("auto");
+  const Kernels& chosen = *choose_kernels(request.wanted, request.source).value();
   const std::unique_ptr<AeadLibrary> library = make_ipsec_mb(chosen.set);
   std::uint64_t ended = 0;
 };

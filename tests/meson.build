@@ -5,6 +5,9 @@ gtest_dep = declare_dependency(compile_args: ['-O0', '-g1'], dependencies: gtest
 gtest_sim_dep = declare_dependency(compile_args: ['-O1', '-g1'], dependencies: gtest_main_dep)
 gmock_dep = dependency('gmock', include_type: 'system')
 
+# Advice is worded as on a machine, also where the tests run in a container.
+add_test_setup('machine', env: {'container': ''}, is_default: true)
+
 subdir('scenarios')
 subdir('unit')
 subdir('sim')

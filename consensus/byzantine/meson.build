@@ -3,7 +3,7 @@ consensus_byzantine_sources = files(
   'finalize.cc', 'founding.cc', 'items.cc', 'ledger.cc', 'notarize.cc', 'propose.cc', 'repair.cc',
   'simplex.cc', 'skip.cc', 'statement.cc', 'tally.cc', 'votes.cc')
 consensus_byzantine_lib = static_library('ringroad_consensus_byzantine',
-  consensus_byzantine_sources, override_options: hot_options + ['unity_size=20'],
+  consensus_byzantine_sources, override_options: hot_options,
   dependencies: [base_dep, absl_status_dep])
 consensus_byzantine_dep = declare_dependency(link_with: consensus_byzantine_lib,
   dependencies: [base_dep, absl_status_dep])

@@ -15,7 +15,7 @@ std::uint64_t number_in(const AuditFields& fields, const char* key) {
   return found != fields.end() && found->is_number_unsigned() ? found->get<std::uint64_t>() : 0;
 }
 
-std::string text_in(const AuditFields& fields, const char* key) {
+std::string field_text(const AuditFields& fields, const char* key) {
   const auto found = fields.find(key);
   return found != fields.end() && found->is_string() ? found->get<std::string>() : "";
 }
@@ -135,7 +135,7 @@ bool Verifier::take_loose(const AuditRecord& record) {
   const bool is_behind_head = verdict_.first > 1 && record.mark.sequence == verdict_.first;
   if (!loose_ && (!names_torn || is_behind_head)) return true;
   if (!names_torn) return fail(unreadable(verdict_.last.sequence + 1));
-  if (!loose_ || sha256_hex(*loose_) != text_in(record.fields, "sha256")) {
+  if (!loose_ || sha256_hex(*loose_) != field_text(record.fields, "sha256")) {
     return fail(
         cat("the torn line that line ", record.mark.sequence, " names was changed or removed"));
   }
@@ -165,8 +165,8 @@ void Verifier::note(const AuditRecord& record) {
       .witness = record.node,
       .about = NodeId{static_cast<std::uint16_t>(std::min<std::uint64_t>(peer, kNodesMax + 1))},
       .mark = {.sequence = number_in(record.fields, "last"),
-               .hash = text_in(record.fields, "hash")},
-      .time = text_in(record.fields, "time")};
+               .hash = field_text(record.fields, "hash")},
+      .time = field_text(record.fields, "time")};
   verdict_.witnessed.push_back(std::move(heard));
 }
 

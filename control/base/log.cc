@@ -15,7 +15,7 @@ namespace {
 using Json = nlohmann::json;
 
 // By LogLevel. sd-daemon(3): a line that begins with <n> has syslog's priority n.
-constexpr const char* kPriorities[] = {"<7>", "<7>", "<6>", "<4>", "<3>"};
+constexpr const char* kJournalPriorities[] = {"<7>", "<7>", "<6>", "<4>", "<3>"};
 
 // On one line and valid UTF-8, for any value: JSON's escapes serve both formats.
 std::string dumped(const auto& value) {
@@ -59,7 +59,7 @@ void Log::write(LogLevel level, std::string_view message, Fields fields) {
   if (level >= LogLevel::kInfo) remember(now, level, message, fields);
   const std::string time = absl::FormatTime("%Y-%m-%dT%H:%M:%E3S%Ez",
                                             absl::FromUnixNanos(now.count), absl::LocalTimeZone());
-  std::string line = options_.journald_prefixes ? kPriorities[static_cast<int>(level)] : "";
+  std::string line = options_.journald_prefixes ? kJournalPriorities[static_cast<int>(level)] : "";
   if (options_.format == LogFormat::kJson) {
     nlohmann::ordered_json all = {{"time", time}, {"level", level}, {"msg", std::string(message)}};
     for (const LogField& field : fields) all[std::string(field.key)] = field.value;

@@ -9,6 +9,7 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "dataplane/system/advice.h"
 #include "dataplane/system/text.h"
 #include "dataplane/system/unix_listener.h"
 
@@ -36,7 +37,7 @@ absl::Status give_to_group(const FileDescriptor& file, const std::string& path,
   const auto id = find_group(group);
   if (!group.empty() && !id) {
     return absl::NotFoundError(cat(printable(path), ": no group is named \"", printable(group),
-                                   "\"; mend: sudo groupadd --system ", shell_word(group)));
+                                   "\"; mend: ", Advice().add_group(group)));
   }
   const bool is_done = (!id || ::fchown(file.get(), static_cast<uid_t>(-1), *id) == 0) &&
                        ::fchmod(file.get(), id ? 0640 : 0600) == 0;

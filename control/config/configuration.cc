@@ -8,6 +8,7 @@
 #include "absl/strings/str_split.h"
 #include "control/config/config_file.h"
 #include "control/tls/certificate.h"
+#include "control/tls/tls_context.h"
 #include "dataplane/config/schema.h"
 #include "dataplane/kernels/choose.h"
 
@@ -127,6 +128,9 @@ absl::StatusOr<NodeConfig> Configuration::read(const std::string& text,
     return absl::InvalidArgumentError(absl::StrCat(
         name, ": /local_node/node_id: ", config->local_node.node_id.value,
         " is another node; this one is node ", ours.value, ", and stays it while it runs"));
+  }
+  if (config->security.post_quantum == PostQuantum::kRequired && !has_post_quantum()) {
+    return absl::InvalidArgumentError(absl::StrCat(name, ": ", kNoPostQuantum));
   }
   if (config->cluster_name != applied_.cluster_name) {
     const std::string fault = fault_of_cluster_name(*config);

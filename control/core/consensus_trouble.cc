@@ -76,7 +76,7 @@ std::vector<TroubleText> describe(const ConsensusTrouble& trouble, bool is_byzan
   tell(kProblemDiskSlow, false, disk_text);
   tell(kProblemSnapshotDamaged, false, [](const ConsensusTrouble&) -> std::string {
     return "a snapshot on its disk was damaged, and is made anew: the disk is suspect; mend: look "
-           "for its errors with sudo dmesg, and replace it";
+           "for its errors in the kernel's log (dmesg), and replace it";
   });
   return texts;
 }

@@ -32,7 +32,7 @@ constexpr Metric<Events> kSocket[] = {
 };
 
 template <Outcome kOutcome>
-std::uint64_t outcomes(const Counts& counts) {
+std::uint64_t sum_of_outcomes(const Counts& counts) {
   return counts.outcomes[static_cast<std::size_t>(kOutcome)];
 }
 
@@ -61,10 +61,10 @@ constexpr Metric<Counts> kProgram[] = {
      "dist_application_outcomes_total",
      "How messages of the program ended.",
      "outcome",
-     {{"delivered", outcomes<Outcome::kDelivered>},
-      {"not_sent", outcomes<Outcome::kNotSent>},
-      {"no_receiver", outcomes<Outcome::kNoReceiver>},
-      {"unknown", outcomes<Outcome::kUnknown>}}},
+     {{"delivered", sum_of_outcomes<Outcome::kDelivered>},
+      {"not_sent", sum_of_outcomes<Outcome::kNotSent>},
+      {"no_receiver", sum_of_outcomes<Outcome::kNoReceiver>},
+      {"unknown", sum_of_outcomes<Outcome::kUnknown>}}},
 };
 
 }  // namespace

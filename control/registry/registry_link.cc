@@ -12,6 +12,7 @@
 #include "control/base/rethrow.h"
 #include "control/base/wait_for_call.h"
 #include "dataplane/client/registry_transport.h"
+#include "dataplane/system/advice.h"
 #include "dataplane/system/clock.h"
 
 namespace ringroad::control {
@@ -176,7 +177,10 @@ asio::awaitable<void> RegistryLink::attach() {
     context_ = *opened;
     asio::error_code error;
     events_.assign(::fcntl(dist_net_event_fd(context_), F_DUPFD_CLOEXEC, 0), error);
-    if (error) result = RpcError::busy("no descriptor is left to ask consensus; mend: ulimit -n");
+    if (error) {
+      result = RpcError::busy("no descriptor is left to ask consensus; mend: " +
+                              Advice().raise(Advice::Limit::kFiles));
+    }
     if (error || is_stopped_) detach();
   }
   const auto* const fault = std::get_if<RpcError>(&result);

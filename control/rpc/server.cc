@@ -12,6 +12,8 @@
 #include "control/base/rethrow.h"
 #include "control/rpc/connection.h"
 #include "control/rpc/socket_stream.h"
+#include "dataplane/config/config.h"
+#include "dataplane/system/advice.h"
 #include "dataplane/system/seats.h"
 #include "dataplane/system/unix_listener.h"
 
@@ -36,14 +38,14 @@ absl::Status RpcServer::start() {
   if (!group.empty()) group_ = find_group(group);
   if (!group.empty() && !group_) {
     log_.warning("no such group: only our own user and root may use the control socket",
-                 {{"group", group}, {"mend", absl::StrCat("sudo groupadd --system ", group)}});
+                 {{"group", group}, {"mend", Advice().add_group(group)}});
     group.clear();
   }
   auto listener = UnixListener::open(options_.socket, {.type = SOCK_STREAM, .group = group});
   if (listener.status().code() == absl::StatusCode::kPermissionDenied && group_) {
     // The group exists, but we may not give it a file: then it cannot open the socket either.
     // That is usual where the packages have made the default group, and a user runs a node.
-    if (group != "ringroad") {
+    if (group != ControlConfig::kDefaultGroup) {
       log_.warning("the control socket stays our own user's",
                    {{"group", group}, {"reason", std::string(listener.status().message())}});
     }

@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "absl/strings/str_cat.h"
+#include "dataplane/system/advice.h"
 #include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
 
@@ -72,6 +73,9 @@ std::string RestartCommands::command(const char* verb, NodeId node, Restart rest
     return absl::StrCat(script_of(marker), verb, " ", what, deployment->option);
   }
   if (is_network) return "";
+  if (Advice(root_).is_in_container()) {
+    return cat(verb, " the container of ringroad-", restart_name(restart));
+  }
   if (is_file(absl::StrCat(root_, host_directory(), kHostConfig))) {
     return absl::StrCat("sudo systemctl ", verb, " ringroad-node-", node.value, "-",
                         restart_name(restart));

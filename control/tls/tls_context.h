@@ -14,6 +14,10 @@ using TlsContext = std::unique_ptr<SSL_CTX, Freed<SSL_CTX_free>>;
 
 // Whether handshakes can agree on keys by ML-KEM. It takes OpenSSL 3.5.
 bool has_post_quantum();
+inline constexpr char kNoPostQuantum[] =
+    "/security/tls/post_quantum: \"required\" takes ML-KEM, which OpenSSL lacks here; mend: "
+    "OpenSSL "
+    "3.5, as in Debian 13, or \"preferred\"";
 
 // Without certificates, and believing nobody. Its callers judge the peer (judge.h).
 absl::StatusOr<TlsContext> make_tls_context();

@@ -5,8 +5,8 @@ namespace ringroad {
 
 bool has_aes() { return __builtin_cpu_supports("aes") && __builtin_cpu_supports("pclmul"); }
 
-std::unique_ptr<AeadLibrary> make_aead(bool is_fips, KernelSet widest, bool can_use_aes) {
-  return is_fips || !can_use_aes ? make_openssl() : make_ipsec_mb(widest);
+std::unique_ptr<AeadLibrary> make_aead(bool needs_openssl, KernelSet widest, bool can_use_aes) {
+  return needs_openssl || !can_use_aes ? make_openssl() : make_ipsec_mb(widest);
 }
 
 // The compiler's run time also checks that the operating system saves the registers.

@@ -45,7 +45,7 @@ std::string use_fips_alone() {
   }
   return "OpenSSL has no FIPS provider here (Debian 12 ships none); mend: install "
          "openssl-provider-fips, run openssl fipsinstall, and name its file and section in "
-         "openssl.cnf (man fips_module); or set this to false";
+         "openssl.cnf (man fips_module); or do without FIPS";
 }
 
 }  // namespace ringroad

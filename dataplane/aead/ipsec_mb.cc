@@ -170,22 +170,46 @@ class IpsecMb final : public AeadLibrary {
   const char* name() const override { return "ipsec-mb"; }
 
   std::unique_ptr<AeadKey> make_key(AeadSuite suite) override {
+    RR_CHECK(suite != AeadSuite::kAes256GcmRandomNonce);
     if (suite == AeadSuite::kAes256Gcm) return std::make_unique<AesGcmKey>(manager_.get(), shared_);
     return std::make_unique<ChaChaKey>(manager_.get());
   }
 
+  void expand(std::span<const std::byte, kAeadKeyBytes> secret, std::span<const std::byte> info,
+              std::span<std::byte> out) override {
+    RR_CHECK(info.size() <= kHkdfInfoBytesMax && out.size() <= 255 * kSha256Bytes);
+    std::array<std::byte, kHmacBytesMax> data;
+    Sha256 block{};
+    std::size_t before = 0;  // bytes of the block before: none for the first
+    for (std::uint8_t count = 1; !out.empty(); ++count) {
+      std::copy_n(block.begin(), before, data.begin());
+      std::ranges::copy(info, data.begin() + static_cast<std::ptrdiff_t>(before));
+      data[before + info.size()] = std::byte{count};
+      block = hmac_sha256(secret, std::span(data).first(before + info.size() + 1));
+      before = block.size();
+      const std::size_t taken = std::min(out.size(), block.size());
+      std::copy_n(block.begin(), taken, out.begin());
+      out = out.subspan(taken);
+    }
+    wipe(block.data(), block.size());
+    wipe(data.data(), data.size());
+  }
+
+  void protect(void* memory, std::size_t bytes) override { protect_secret(memory, bytes); }
+
+ private:
+  static constexpr std::size_t kSha256Bytes = 32;
+  static constexpr std::size_t kHmacBytesMax = kSha256Bytes + kHkdfInfoBytesMax + 1;
+  using Sha256 = std::array<std::byte, kSha256Bytes>;
+
   // RFC 2104. The library's own HMAC is for its jobs only.
-  Sha256 hmac_sha256(std::span<const std::byte> key, std::span<const std::byte> data) override {
+  Sha256 hmac_sha256(std::span<const std::byte, kAeadKeyBytes> key,
+                     std::span<const std::byte> data) {
     constexpr std::size_t kBlock = 64;
     std::array<std::byte, kBlock> block{};
-    if (key.size() > kBlock) {
-      hash(key, block.data());
-    } else {
-      std::ranges::copy(key, block.begin());
-    }
+    std::ranges::copy(key, block.begin());
     std::array<std::byte, kBlock + kHmacBytesMax> inner;
     std::array<std::byte, kBlock + kSha256Bytes> outer;
-    RR_CHECK(data.size() <= kHmacBytesMax);
     for (std::size_t i = 0; i < kBlock; ++i) {
       inner[i] = block[i] ^ std::byte{0x36};
       outer[i] = block[i] ^ std::byte{0x5c};
@@ -200,9 +224,6 @@ class IpsecMb final : public AeadLibrary {
     return out;
   }
 
-  void protect(void* memory, std::size_t bytes) override { protect_secret(memory, bytes); }
-
- private:
   void hash(std::span<const std::byte> data, std::byte* out) {
     IMB_SHA256(manager_, data.data(), data.size(), out);
   }

@@ -10,11 +10,12 @@ foreach set, arguments : {'avx2': wide_args, 'avx512': avx512_args + '-mavx512vb
     dependencies: [base_dep])
   shared_gcm_objects += shared_gcm_libs[-1].extract_all_objects(recursive: false)
 endforeach
-aead_lib = static_library('ringroad_aead', 'choose.cc', 'fips.cc', 'ipsec_mb.cc', 'openssl.cc',
-  objects: shared_gcm_objects,
-  dependencies: [base_dep, system_dep, ipsec_mb_dep, crypto_dep])
-aead_dep = declare_dependency(link_with: aead_lib, dependencies: [base_dep])
-
-p256_lib = static_library('ringroad_p256', 'p256.cc',
+# What needs OpenSSL alone.
+p256_lib = static_library('ringroad_p256', 'fips.cc', 'p256.cc',
   dependencies: [base_dep, absl_status_dep, crypto_dep])
 p256_dep = declare_dependency(link_with: p256_lib, dependencies: [base_dep, absl_status_dep])
+
+aead_lib = static_library('ringroad_aead', 'choose.cc', 'ipsec_mb.cc', 'openssl.cc',
+  objects: shared_gcm_objects,
+  dependencies: [base_dep, system_dep, ipsec_mb_dep, crypto_dep])
+aead_dep = declare_dependency(link_with: [aead_lib, p256_lib], dependencies: [base_dep])

@@ -1,13 +1,17 @@
+# What reads and writes JSON.
+client_json_lib = static_library('ringroad_client_json',
+  'config_file.cc', 'control_call.cc', 'service_discovery.cc', 'signature.cc',
+  override_options: cold_options, dependencies: [base_dep, json_dep], pic: true,
+  gnu_symbol_visibility: 'hidden')
 # The library for programs, without what it shares with the dataplane. Control links this one, since
 # the library itself hides registry_transport.h.
 client_lib = static_library('ringroad_client',
-  'attachment.cc', 'balance_source.cc', 'base64.cc', 'config_file.cc', 'context.cc',
-  'context_waits.cc', 'control_call.cc', 'dist_net.cc', 'dist_registry.cc', 'error.cc', 'fork.cc',
-  'lease_keeper.cc', 'load_balancer.cc', 'local_channel.cc', 'names.cc', 'registry.cc',
-  'registry_transport.cc', 'service_discovery.cc', 'signature.cc',
-  'transmit_admission.cc', 'transmit_half.cc', 'transmit_outcomes.cc',
-  link_with: registry_client_lib,
-  include_directories: root_inc, dependencies: [base_dep, json_dep, threads_dep], pic: true,
+  'attachment.cc', 'balance_source.cc', 'base64.cc', 'context.cc', 'context_waits.cc',
+  'dist_net.cc', 'dist_registry.cc', 'error.cc', 'fork.cc', 'lease_keeper.cc', 'load_balancer.cc',
+  'local_channel.cc', 'names.cc', 'registry.cc', 'registry_transport.cc', 'transmit_admission.cc',
+  'transmit_half.cc', 'transmit_outcomes.cc',
+  link_with: [client_json_lib, registry_client_lib],
+  include_directories: root_inc, dependencies: [base_dep, threads_dep], pic: true,
   gnu_symbol_visibility: 'hidden')
 
 # Hidden visibility, the functions of the installed headers and nothing else. What it shares with
@@ -15,7 +19,7 @@ client_lib = static_library('ringroad_client',
 client = shared_library('ringroad', '../core/balance_choice.cc', '../host/socket.cc',
   '../host/socket_path.cc', '../system/unix_socket.cc',
   '../../consensus/machine/answer.cc', '../../consensus/machine/request.cc',
-  link_whole: client_lib,
+  link_whole: [client_lib, client_json_lib],
   include_directories: root_inc, dependencies: [base_dep, threads_dep],
   # Sanitizers and coverage are found in the program that loads it.
   override_options: get_option('sanitize') != 'none' or get_option('fuzz')

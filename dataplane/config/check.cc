@@ -289,8 +289,8 @@ void check_held_frames(const NodeConfig& config, ConfigFaults& faults) {
       config.ipv6().has_address() ? Stack::kIpv6AndUdpBytes : Stack::kIpv4AndUdpBytes;
   const auto frame_bytes_max =
       static_cast<std::uint32_t>(std::min<std::size_t>(mtu - header_bytes, kFrameBytesMax));
-  const auto trailer =
-      static_cast<std::uint32_t>(config.security.tls_enabled ? kAeadTagBytes : kChecksumBytes);
+  const auto trailer = static_cast<std::uint32_t>(
+      config.security.tls_enabled ? trailer_bytes_of(config.security.suite) : kChecksumBytes);
   const std::uint64_t needed =
       held_frames_needed(limits.message_bytes_max, frame_bytes_max, trailer);
   if (limits.held_frames >= needed) return;
@@ -401,11 +401,11 @@ void check_security(const NodeConfig& config, ConfigFaults& faults) {
                "\"required\" protects nothing while frames may be plain; expected \"preferred\", "
                "or /security/tls/enabled without /security/tls/accept_plain");
   }
-  if (!config.security.fips || config.security.suite == AeadSuite::kAes256Gcm) return;
+  if (!config.security.fips || config.security.suite != AeadSuite::kChaCha20Poly1305) return;
   faults.add(
       "/security/tls/suite",
       absl::StrCat("\"", word_of(config.security.suite), "\" is no cipher of FIPS; expected \"",
-                   word_of(AeadSuite::kAes256Gcm), "\", or no /security/tls/fips"));
+                   word_of(AeadSuite::kAes256GcmRandomNonce), "\", or no /security/tls/fips"));
 }
 
 void check_lcores(const NodeConfig& config, ConfigFaults& faults) {

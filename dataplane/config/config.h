@@ -250,9 +250,11 @@ struct ConsensusConfig {  // /consensus
 enum class LogLevel : std::uint8_t { kTrace, kDebug, kInfo, kWarning, kError };
 enum class LogFormat : std::uint8_t { kLogfmt, kJson };
 
-struct ControlConfig {             // /control
-  std::string socket;              // of JSON-RPC; default <runtime>/node-<id>-control.sock
-  std::string group = "ringroad";  // may ask and tell besides our own user; empty: nobody else
+struct ControlConfig {  // /control
+  std::string socket;   // of JSON-RPC; default <runtime>/node-<id>-control.sock
+  // The packages make it, and a user of that name who runs their nodes.
+  static constexpr char kDefaultGroup[] = "ringroad";
+  std::string group = kDefaultGroup;  // may ask and tell besides our own user; empty: nobody else
   LogLevel log_level = LogLevel::kInfo;
   LogFormat log_format = LogFormat::kLogfmt;
   // Empty: there is none. Default: control::audit_file_of().

@@ -14,6 +14,7 @@ ringroad_config = static_library('ringroad_config',
   'schema.cc',
   'strict_json.cc',
   config_schema_text,
+  override_options: cold_options,
   dependencies: [base_dep, system_dep, net_dep, json_dep, absl_status_dep])
 config_dep = declare_dependency(link_with: ringroad_config,
   dependencies: [base_dep, system_dep, net_dep, absl_status_dep])

@@ -2,7 +2,8 @@
 //
 // A library object is made at start and may be used by one thread. Its keys are made at start, too:
 // a new secret is put into a key that exists, which allocates nothing (OpenSSL's own allocations
-// aside). Nonces are the caller's care: one that repeats under a key gives both messages away.
+// aside). Nonces are the caller's care: one that repeats under a key gives both messages away. A
+// key of a suite with random nonces ignores the caller's.
 #pragma once
 
 #include <array>
@@ -18,14 +19,9 @@
 namespace ringroad {
 
 inline constexpr std::size_t kAeadKeyBytes = 32;
-inline constexpr std::size_t kAeadNonceBytes = 12;
-inline constexpr std::size_t kAeadTagBytes = 16;
-inline constexpr std::size_t kSha256Bytes = 32;
 inline constexpr std::size_t kHkdfInfoBytesMax = 128;
-inline constexpr std::size_t kHmacBytesMax = kSha256Bytes + kHkdfInfoBytesMax + 1;
 
 using AeadNonce = std::array<std::byte, kAeadNonceBytes>;
-using Sha256 = std::array<std::byte, kSha256Bytes>;
 
 // A key and what its cipher derives from it; wiped when it is replaced and at its end.
 class AeadKey {
@@ -34,12 +30,12 @@ class AeadKey {
 
   virtual void set(std::span<const std::byte, kAeadKeyBytes> key) = 0;
 
-  // Encrypts the pieces to `to`, one directly behind the other, and writes the tag behind them.
+  // Encrypts the pieces to `to`, one directly behind the other, and writes the trailer behind them.
   // `bytes` is the sum of their lengths. A piece may lie where its encrypted bytes go.
   virtual void seal(const AeadNonce& nonce, std::span<const std::byte> header,
                     std::span<const Piece> pieces, std::size_t bytes, std::byte* to) = 0;
 
-  // Decrypts `bytes`, whose last kAeadTagBytes are the tag, in place. When it returns false, what
+  // Decrypts `bytes`, which end with the trailer, in place. When it returns false, what
   // stands there is not to be read.
   [[nodiscard]] virtual bool open(const AeadNonce& nonce, std::span<const std::byte> header,
                                   std::span<std::byte> bytes) = 0;
@@ -70,8 +66,10 @@ class AeadLibrary {
   virtual const char* name() const = 0;
   // Not to be used before set(). The library outlives it.
   virtual std::unique_ptr<AeadKey> make_key(AeadSuite suite) = 0;
-  // `data` has at most kHmacBytesMax.
-  virtual Sha256 hmac_sha256(std::span<const std::byte> key, std::span<const std::byte> data) = 0;
+  // HKDF-Expand with SHA-256 (RFC 5869, 2.3). Fills `out`, at most 255 hashes long. `info` has at
+  // most kHkdfInfoBytesMax.
+  virtual void expand(std::span<const std::byte, kAeadKeyBytes> secret,
+                      std::span<const std::byte> info, std::span<std::byte> out) = 0;
   // At start, for memory of the caller's in which secrets will stand: locks it where it can, and
   // leaves it out of core dumps.
   virtual void protect(void* /*memory*/, std::size_t /*bytes*/) {}

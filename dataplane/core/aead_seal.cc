@@ -7,7 +7,6 @@
 #include "dataplane/base/copy_bytes.h"
 #include "dataplane/base/wipe.h"
 #include "dataplane/core/frame_codec.h"
-#include "dataplane/core/hkdf.h"
 
 namespace ringroad {
 namespace {
@@ -22,7 +21,7 @@ constexpr std::size_t kPiecesMax = 64;
 
 AeadSeal::AeadSeal(AeadLibrary& library, const Kernels& kernels, AeadSuite suite,
                    std::uint32_t frame_bytes_max, const HelloTerms& own)
-    : FrameSeal(kAeadTagBytes),
+    : FrameSeal(trailer_bytes_of(suite)),
       library_(library),
       kernels_(kernels),
       stage_bytes_(frame_bytes_max),
@@ -113,7 +112,7 @@ void AeadSeal::derive(Key& key, const KeyName& name, const LinkSecret& secret, b
   std::memcpy(info.data() + 40, is_ours ? &own_terms_ : &name.peer, sizeof(HelloTerms));
   std::memcpy(info.data() + 56, is_ours ? &name.peer : &own_terms_, sizeof(HelloTerms));
   std::array<std::byte, kAeadKeyBytes + kAeadNonceBytes> out;
-  hkdf_expand(library_, secret.bytes, info, out);
+  library_.expand(secret.bytes, info, out);
   key.key->set(std::span(out).first<kAeadKeyBytes>());
   std::copy_n(out.begin() + kAeadKeyBytes, kAeadNonceBytes, key.iv.begin());
   key.name = name;
@@ -146,7 +145,7 @@ void AeadSeal::close(std::span<std::byte> frame, const FramePayloads& payloads) 
     prefetch_to_write(frame.data());
     prefetch_to_write(frame.data() + frame.size() - 1);
   }
-  const std::size_t covered = frame.size() - kHeader - kAeadTagBytes;
+  const std::size_t covered = frame.size() - kHeader - trailer_bytes();
   const std::size_t records = covered - payloads.bytes;
   // For short frames the library is quicker, with a copy besides.
   const bool is_shared = can_share_ && payloads.bytes >= kAwayBytesMin;
@@ -229,9 +228,9 @@ bool AeadSeal::decrypt(AeadKey& key, const AeadNonce& nonce, std::span<std::byte
   return key.open(nonce, header, closed);
 }
 
-FrameError AeadSeal::open(std::span<std::byte> frame, std::optional<std::uint32_t>) {
+FrameError AeadSeal::open(std::span<std::byte> frame) {
   const auto header = load_record<FrameHeader>(frame.data());
-  if (frame.size() < kHeader + kAeadTagBytes) return FrameError::kTruncated;
+  if (frame.size() < kHeader + trailer_bytes()) return FrameError::kTruncated;
   const std::uint64_t number = header.packet_number;
   const bool is_current =
       header.source_session == peer_session_ && header.destination_session == own_session_;

@@ -1,11 +1,11 @@
 // Frames closed by encryption. Header in clear and authenticated; records and payloads encrypted;
-// behind them a tag of 16 bytes.
+// behind them a tag of 16 bytes. A suite with random nonces puts the nonce behind that.
 //
 // Control gives both ends of a link the same secret. All keys follow from it by HKDF over the
 // nodes, both session numbers, the lane and the high bits of the packet number. So no update has to
-// be agreed, and no key closes more frames than its cipher allows. The nonce is the packet number
-// (RFC 8446, 5.3). Invariant: no two frames have the same key and nonce, since an end never gives a
-// session number twice under one secret, nor a packet number twice in a session.
+// be agreed, and no key closes more frames than its cipher allows. Other nonces are the packet
+// number (RFC 8446, 5.3). Invariant: no two frames have the same key and nonce, since an end never
+// gives a session number twice under one secret, nor a packet number twice in a session.
 //
 // Keys depend on what both ends said in their hellos, too, so that nobody can change that on the
 // way.
@@ -80,7 +80,7 @@ class AeadSeal final : public FrameSeal {
   void begin_session(SessionId own, SessionId peer);
 
   void close(std::span<std::byte> frame, const FramePayloads& payloads) override;
-  FrameError open(std::span<std::byte> frame, std::optional<std::uint32_t> checksum) override;
+  FrameError open(std::span<std::byte> frame) override;
 
  private:
   // The use of a key, from which it is derived.

@@ -41,10 +41,8 @@ class FrameSeal {
   virtual void close(std::span<std::byte> frame, const FramePayloads& payloads) = 0;
 
   // Whether the frame arrived as it was closed: kNone, kChecksum or, where it came before,
-  // kDuplicate. May write there. The frame has at least trailer_bytes(). `checksum` is the CRC32C
-  // of all bytes before a trailer of kChecksumBytes, where the port has taken it.
-  [[nodiscard]] virtual FrameError open(std::span<std::byte> frame,
-                                        std::optional<std::uint32_t> checksum) = 0;
+  // kDuplicate. May write there. The frame has at least trailer_bytes().
+  [[nodiscard]] virtual FrameError open(std::span<std::byte> frame) = 0;
 
  protected:
   explicit FrameSeal(std::uint32_t trailer_bytes) : trailer_bytes_(trailer_bytes) {}
@@ -67,7 +65,7 @@ class ChecksumSeal final : public FrameSeal {
   }
 
   void close(std::span<std::byte> frame, const FramePayloads& payloads) override;
-  FrameError open(std::span<std::byte> frame, std::optional<std::uint32_t> checksum) override;
+  FrameError open(std::span<std::byte> frame) override;
 
  private:
   const Kernels& kernels_;

@@ -111,8 +111,6 @@ struct LinkStatistics {
 struct ReceivedFrame {
   std::span<std::byte> bytes;  // in memory that nobody else writes; decrypted there
   std::uintptr_t handle = 0;
-  // CRC32C of all bytes before the trailer, if the port has computed it.
-  std::optional<std::uint32_t> checksum = {};
   Nanos silence{};  // how long the port had nothing for anybody, just before this pass
   // How long it may have waited in the port, where the caller knows that better than `silence`
   // tells: since a pass last took all there was.

@@ -19,6 +19,7 @@
 
 #include "dataplane/base/check.h"
 #include "dataplane/host/host_server.h"
+#include "dataplane/system/advice.h"
 #include "dataplane/system/seats.h"
 #include "dataplane/system/text.h"
 
@@ -233,9 +234,12 @@ std::string HostServer::missing_text(int error) {
   if (error != EMFILE || ::getrlimit(RLIMIT_NOFILE, &files) != 0) {
     return cat("the dataplane has no room for it: ", std::strerror(error));
   }
+  const Advice advice;
   return cat("the dataplane has ", with_commas(files.rlim_cur),
-             " open files, and may have no more; mend: a higher LimitNOFILE= (systemd) or ulimit "
-             "-n, and a restart");
+             " open files, and may have no more; mend: ",
+             advice.is_in_container()
+                 ? advice.raise(Advice::Limit::kFiles)
+                 : "a higher LimitNOFILE= (systemd) or ulimit -n, and a restart");
 }
 
 void HostServer::send_reason(int socket, const std::string& reason) {

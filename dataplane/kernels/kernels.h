@@ -45,14 +45,6 @@ struct Kernels {
   void (*pack)(std::byte* to, const Piece* pieces, std::size_t count);
 };
 
-// A checksum to take of each packet while it is copied: of all its bytes but some at either end.
-struct PacketChecksum {
-  const Kernels* kernels = nullptr;  // they copy; null: plain copies, and no checksum
-  bool is_taken = true;              // false: packets are only copied
-  std::uint32_t skip_front = 0;
-  std::uint32_t skip_back = 0;
-};
-
 // The crc32c of all sets: ISA-L chooses by the CPU, too, and is as fast as folding of our own.
 std::uint32_t crc32c_by_isal(std::uint32_t crc, const std::byte* from, std::size_t bytes);
 // The kernels of CPUs without AVX-512.

@@ -21,7 +21,7 @@ namespace ringroad {
 class SplitPort {
  public:
   // Frames come to `udp_port`. There is a lane for each of `loops`, which outlive this, as the port
-  // does. The port takes no checksums.
+  // does.
   SplitPort(Port& port, std::uint16_t udp_port, std::span<Loop* const> loops);
   ~SplitPort();  // gives the packets between lanes back to their pool
 

@@ -17,8 +17,9 @@ namespace {
 LinkCipher cipher_of(const Link& link) {
   if (link.state() != LinkState::kUp) return LinkCipher::kUnknown;
   if (!link.is_sealed()) return LinkCipher::kPlain;
-  return link.config().suite == AeadSuite::kAes256Gcm ? LinkCipher::kAes256Gcm
-                                                      : LinkCipher::kChaCha20Poly1305;
+  const AeadSuite suite = link.config().suite;
+  if (suite == AeadSuite::kAes256GcmRandomNonce) return LinkCipher::kAes256GcmRandomNonce;
+  return suite == AeadSuite::kAes256Gcm ? LinkCipher::kAes256Gcm : LinkCipher::kChaCha20Poly1305;
 }
 
 constexpr std::uint32_t kOrdinaryMtu = 1'500;  // which most paths carry
@@ -32,7 +33,9 @@ Node::Impl::Impl(const NodeConfig& node_config, Port& port, rte_mempool* mempool
       pool(mempool),
       spare_buffers(mempool, node_config),
       library(node_config.security.tls_enabled
-                  ? make_aead(node_config.security.fips, Impl::kernels().set)
+                  ? make_aead(node_config.security.fips ||
+                                  node_config.security.suite == AeadSuite::kAes256GcmRandomNonce,
+                              Impl::kernels().set)
                   : nullptr),
       first_port(port, mempool, stack_config(node_config, port), now),
       delivery(node_config.local_node.node_id, node_config.limits.message_bytes_max) {

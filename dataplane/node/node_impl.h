@@ -112,10 +112,8 @@ struct Node::Impl final : Sender, LinkSink {
   void insert_peer(const PeerConfig& peer, std::unique_ptr<Link> link, Nanos now);
   void index_peers();
   std::unique_ptr<Link> make_link(const PeerConfig& peer, Prng prng, Nanos now);
-  void on_inbound(rte_mbuf* packet, const Inbound& inbound, std::optional<std::uint32_t> checksum,
-                  Nanos now);
-  void on_frame(rte_mbuf* packet, const Inbound& inbound, std::optional<std::uint32_t> checksum,
-                Nanos now);
+  void on_inbound(rte_mbuf* packet, const Inbound& inbound, Nanos now);
+  void on_frame(rte_mbuf* packet, const Inbound& inbound, Nanos now);
   void on_too_long(const Inbound& inbound, Nanos now);
   [[gnu::cold]] void on_unknown_source(NodeId named, const Inbound& inbound, Nanos now);
   Peer* find_peer(NodeId id) {

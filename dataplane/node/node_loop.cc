@@ -66,16 +66,14 @@ std::uint32_t Node::Impl::service_ports(Nanos now) {
 
 [[gnu::hot]] std::uint32_t Node::Impl::receive(NodePort& from, Nanos now) {
   receiving = &from;
-  return from.wire.receive(now, [this, now](rte_mbuf* packet, const Inbound& inbound,
-                                            std::optional<std::uint32_t> checksum) {
-    on_inbound(packet, inbound, checksum, now);
+  return from.wire.receive(now, [this, now](rte_mbuf* packet, const Inbound& inbound) {
+    on_inbound(packet, inbound, now);
   });
 }
 
-void Node::Impl::on_inbound(rte_mbuf* packet, const Inbound& inbound,
-                            std::optional<std::uint32_t> checksum, Nanos now) {
+void Node::Impl::on_inbound(rte_mbuf* packet, const Inbound& inbound, Nanos now) {
   if (inbound.kind == Inbound::Kind::kFrame) [[likely]]
-    return on_frame(packet, inbound, checksum, now);
+    return on_frame(packet, inbound, now);
   if (inbound.kind == Inbound::Kind::kTooLong) on_too_long(inbound, now);
   if (inbound.kind == Inbound::Kind::kDatagram && datagram_sink != nullptr) {
     datagram_sink->on_datagram(inbound.source, inbound.source_port, inbound.payload);
@@ -109,8 +107,7 @@ void Node::Impl::on_unknown_source(NodeId named, const Inbound& inbound, Nanos n
 
 // Finds the link a frame belongs to by its header; the link believes nothing of it until it has
 // checked the whole frame.
-[[gnu::hot]] void Node::Impl::on_frame(rte_mbuf* packet, const Inbound& inbound,
-                                       std::optional<std::uint32_t> checksum, Nanos now) {
+[[gnu::hot]] void Node::Impl::on_frame(rte_mbuf* packet, const Inbound& inbound, Nanos now) {
   FrameError error = FrameError::kNone;
   FrameDisposition disposition = FrameDisposition::kDone;
   const std::span<const std::byte> bytes = inbound.payload;
@@ -131,7 +128,6 @@ void Node::Impl::on_unknown_source(NodeId named, const Inbound& inbound, Nanos n
       std::byte* const start = rte_pktmbuf_mtod(packet, std::byte*);
       disposition = peer->link->on_frame({.bytes = {start + (header - start), bytes.size()},
                                           .handle = reinterpret_cast<std::uintptr_t>(packet),
-                                          .checksum = checksum,
                                           .silence = receiving->wire.silence(),
                                           .waited_max = receiving->wire.waited_max()},
                                          now, error);

@@ -99,6 +99,8 @@ std::string_view cipher_name(LinkCipher cipher) {
       return suite_name(AeadSuite::kAes256Gcm);
     case LinkCipher::kChaCha20Poly1305:
       return suite_name(AeadSuite::kChaCha20Poly1305);
+    case LinkCipher::kAes256GcmRandomNonce:
+      return suite_name(AeadSuite::kAes256GcmRandomNonce);
   }
   return "";
 }

@@ -39,7 +39,13 @@ struct ControlStatistics {
 };
 
 // How the frames of a link's session are closed. Releases that don't report it leave 0.
-enum class LinkCipher : std::uint8_t { kUnknown, kPlain, kAes256Gcm, kChaCha20Poly1305 };
+enum class LinkCipher : std::uint8_t {
+  kUnknown,
+  kPlain,
+  kAes256Gcm,
+  kChaCha20Poly1305,
+  kAes256GcmRandomNonce
+};
 
 struct NodeReport {
   static constexpr std::size_t kPortsMax = 4, kQueuesMax = 16, kLoopsMax = 16;

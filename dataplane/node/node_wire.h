@@ -55,8 +55,7 @@ class Wire {
   Wire& operator=(const Wire&) = delete;
 
   std::uint32_t retry_refused();
-  // Hands each packet of a burst to take(packet, inbound, checksum), which owns it then.
-  // `checksum` is the port's, of the frame. Returns how many packets there were.
+  // Hands each packet of a burst to take(packet, inbound), which owns it then. Returns their count.
   template <typename Take>
   std::uint32_t receive(Nanos now, Take&& take);
   // How long the port had nothing, just before this pass.
@@ -145,19 +144,13 @@ std::uint32_t Wire::receive(Nanos now, Take&& take) {
   }
   silence_ = quiet_since_ == kNever ? Nanos{} : now - quiet_since_;
   quiet_since_ = kNever;
-  const std::span<const std::uint32_t> checksums = queue_.checksums();
   for (std::uint16_t i = 0; i < count; ++i) {
     // The next packet's headers arrive while this one is worked on.
     if (i + 1 < count) rte_prefetch0(rte_pktmbuf_mtod(packets[i + 1], void*));
     const std::span<const std::byte> packet = packet_bytes(packets[i]);
     if (tap_ != nullptr) [[unlikely]]
       tap_->on_packet(false, packet, now);
-    const Inbound inbound = stack_.on_packet(packet, now);
-    // The port's checksum is of the frame if that fills the packet behind the usual headers.
-    const bool is_checked = !checksums.empty() && inbound.kind == Inbound::Kind::kFrame &&
-                            inbound.payload.data() == packet.data() + stack_.headroom_bytes() &&
-                            inbound.payload.size() == packet.size() - stack_.headroom_bytes();
-    take(packets[i], inbound, is_checked ? std::optional{checksums[i]} : std::nullopt);
+    take(packets[i], stack_.on_packet(packet, now));
   }
   return count;
 }

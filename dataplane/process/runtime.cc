@@ -92,21 +92,10 @@ struct Runtime::Impl {
     eal.reset();
   }
 
-  // The port computes the checksum without the headers before a frame and without the checksum
-  // behind it. Encrypted frames have none.
   absl::StatusOr<std::unique_ptr<Port>> start_port(const NodeConfig& config, std::uint32_t index,
                                                    std::uint32_t queues) {
-    const PortConfig& port_config = config.ports[index];
-    const bool encrypts = config.security.tls_enabled;
-    const PacketChecksum checksum{
-        .kernels = plan.kernels,
-        .is_taken = !encrypts && io_lcores == 1,
-        .skip_front = static_cast<std::uint32_t>(
-            Stack::headroom_bytes(port_config.vlan.value_or(0),
-                                  port_config.address.value_or(config.local_node.bind_address))),
-        .skip_back = kChecksumBytes};
-    auto made = make_port(port_config, index, config.local_node.node_id, pool.get(), checksum,
-                          static_cast<std::uint16_t>(queues));
+    auto made = make_port(config.ports[index], index, config.local_node.node_id, pool.get(),
+                          plan.kernels, static_cast<std::uint16_t>(queues));
     if (!made.ok()) return made.status();
     if (auto status = (*made)->start(); !status.ok()) return status;
     return made;

@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "dataplane/aead/fips.h"
 #include "dataplane/kernels/choose.h"
+#include "dataplane/system/advice.h"
 #include "dataplane/system/interface_speed.h"
 #include "dataplane/system/secret_memory.h"
 #include "drivers/card.h"
@@ -54,8 +55,10 @@ absl::Status plan_eal(const NodeConfig& config, std::span<const PortConfig> port
       return absl::PermissionDeniedError(absl::StrCat(
           "port nic: no IOMMU translates for ", card.address,
           ", which therefore needs root's rights (CAP_SYS_ADMIN); mend: ",
-          card.has_iommu ? absl::StrCat("sudo ringroad port bind ", card.address)
-                         : "run it as root; under systemd, add the drop-in of drivers/README.md"));
+          card.has_iommu ? Advice().bind_card(card.address)
+          : Advice().is_in_container()
+              ? "start the container as root, with the capability SYS_ADMIN"
+              : "run it as root; under systemd, add the drop-in of drivers/README.md"));
     }
     by_physical_address = true;
     if (plan.mode.mode == MemoryMode::kHuge) continue;
@@ -175,9 +178,16 @@ std::string describe_security(const NodeConfig& config) {
     return "WARNING  plain: frames are NOT encrypted (/security/tls/enabled is false)\n";
   }
   std::string text = "security frames are encrypted, once control processes have agreed on keys\n";
+  if (config.security.fips && config.security.suite != AeadSuite::kAes256GcmRandomNonce) {
+    absl::StrAppend(&text,
+                    "WARNING  nonces are counted outside the FIPS provider; mend: set "
+                    "/security/tls/suite to \"",
+                    std::string(suite_name(AeadSuite::kAes256GcmRandomNonce)), "\" on all nodes\n");
+  }
   if (!can_protect_more()) {
-    text +=
-        "WARNING  secrets may reach the swap disk: no more memory can be locked; mend: ulimit -l\n";
+    absl::StrAppend(
+        &text, "WARNING  secrets may reach the swap disk: no more memory can be locked; mend: ",
+        Advice().raise(Advice::Limit::kLockedMemory), "\n");
   }
   return text;
 }

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "dataplane/system/advice.h"
 #include "dataplane/system/text.h"
 #include "dataplane/system/unix_socket.h"
 
@@ -108,7 +109,7 @@ absl::StatusOr<UnixListener> UnixListener::open(const std::string& path,
   const auto group = find_group(options.group);
   if (!options.group.empty() && !group) {
     return absl::NotFoundError(cat("no group is named \"", printable(options.group),
-                                   "\"; mend: sudo groupadd --system ", shell_word(options.group)));
+                                   "\"; mend: ", Advice().add_group(options.group)));
   }
   const std::string parent = std::filesystem::path{path}.parent_path().string();
   const std::string directory = parent.empty() ? "." : parent;

@@ -215,34 +215,14 @@ void Rings::ask_for_expected() const {
   }
 }
 
-// The checksum is taken of the bytes as they were read, once, by the copy: the peer can still write
-// there.
 [[gnu::hot]] void Rings::copy_in(ReceiveBuffer& packet, const std::byte* data,
                                  std::uint32_t length) const {
   packet.length = length;
-  packet.checksum = 0;
-  const std::uint32_t skipped = checksum_.skip_front + checksum_.skip_back;
-  if (!has_checksum_ || length <= skipped) {
-    if (checksum_.kernels != nullptr && length > kCopyInlineBytesMax) {
-      const Piece whole{data, length};
-      checksum_.kernels->pack(packet.data, &whole, 1);
-    } else {
-      copy_bytes(packet.data, data, length);
-    }
-    return;
+  if (kernels_ == nullptr || length <= kCopyInlineBytesMax) {
+    return copy_bytes(packet.data, data, length);
   }
-  if (length <= kCopyInlineBytesMax) {
-    copy_bytes(packet.data, data, length);
-    packet.checksum =
-        checksum_.kernels->crc32c(0, packet.data + checksum_.skip_front, length - skipped);
-    return;
-  }
-  const Piece covered{data + checksum_.skip_front, length - skipped};
-  copy_bytes(packet.data, data, checksum_.skip_front);
-  packet.checksum =
-      checksum_.kernels->gather(0, packet.data + checksum_.skip_front, &covered, 1, covered.bytes);
-  copy_bytes(packet.data + length - checksum_.skip_back, data + length - checksum_.skip_back,
-             checksum_.skip_back);
+  const Piece whole{data, length};
+  kernels_->pack(packet.data, &whole, 1);
 }
 
 std::size_t Rings::receive(std::span<ReceiveBuffer> packets, Statistics* statistics) {
@@ -334,12 +314,6 @@ Rings::Chain Rings::receive_chain(Index* slot, Index end, ReceiveBuffer* packet,
     return Chain::kDropped;
   }
   packet->length = static_cast<std::uint32_t>(length);
-  packet->checksum = 0;
-  const std::uint32_t skipped = checksum_.skip_front + checksum_.skip_back;
-  if (has_checksum_ && length > skipped) {
-    packet->checksum =
-        checksum_.kernels->crc32c(0, packet->data + checksum_.skip_front, length - skipped);
-  }
   return Chain::kTaken;
 }
 

@@ -38,8 +38,6 @@ struct ReceiveBuffer {
   std::byte* data = nullptr;
   std::uint32_t capacity = 0;
   std::uint32_t length = 0;
-  // As Config::checksum asks; 0 of a packet that is no longer than what is skipped.
-  std::uint32_t checksum = 0;
 };
 struct TransmitBuffer {
   const std::byte* data = nullptr;
@@ -77,8 +75,8 @@ struct SlaveLayout {
 
 class Rings {
  public:
-  explicit Rings(const PacketChecksum& checksum)
-      : checksum_(checksum), has_checksum_(checksum.kernels != nullptr && checksum.is_taken) {}
+  // `kernels` copy what is received; null: plain copies.
+  explicit Rings(const Kernels* kernels) : kernels_(kernels) {}
 
   // Writes cookies and descriptors; packets flow once offer_buffers() was called.
   void attach_as_slave(const Region& region, const SlaveLayout& layout);
@@ -163,8 +161,7 @@ class Rings {
   template <Role kRole>
   std::uint16_t refresh_outbound();
 
-  const PacketChecksum checksum_;
-  const bool has_checksum_;
+  const Kernels* const kernels_;
   Role role_ = Role::kSlave;
   bool broken_ = false;
   std::uint32_t buffer_bytes_ = 0;  // slave

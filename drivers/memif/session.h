@@ -31,7 +31,7 @@ struct Config {
   std::uint16_t log2_ring_size = 10;             // slots a ring; the slave's choice counts
   std::uint32_t buffer_bytes = 2'048;            // up to 65,536; the slave's choice counts
   Nanos reconnect_interval = milliseconds(100);  // a slave whose master is away tries this often
-  PacketChecksum checksum;                       // of what is received
+  const Kernels* kernels = nullptr;              // copy what is received; null: plain copies
 };
 
 class Session {
@@ -82,7 +82,7 @@ class Session {
   std::vector<Region> regions_;
   std::optional<AddRing> s2m_, m2s_;  // master: as announced
   FileDescriptor inbound_bell_, outbound_bell_;
-  Rings rings_{config_.checksum};
+  Rings rings_{config_.kernels};
 };
 
 }  // namespace ringroad::memif

@@ -151,7 +151,7 @@ absl::Status tick_for(Environment& env, const Command& c, Nanos duration) {
 }
 
 // Sorted by name.
-constexpr auto kCommands = std::to_array<KnownCommand>({
+constexpr auto kRaftCommands = std::to_array<KnownCommand>({
     {"_breakpoint", [](Environment&, const Command&) { return absl::OkStatus(); }},
     {"add-nodes", add_nodes},
     {"campaign",
@@ -257,12 +257,13 @@ std::string names_of(std::span<const KnownCommand> commands) {
 
 // Returns what went wrong; errors are printed even when the log level is none.
 absl::Status run_one(Environment& env, const Command& c) {
-  for (const auto commands : {std::span<const KnownCommand>(kCommands), fault_commands()}) {
+  for (const auto commands : {std::span<const KnownCommand>(kRaftCommands), fault_commands()}) {
     const auto known = std::ranges::find(commands, c.name, &KnownCommand::name);
     if (known != commands.end()) return known->run(env, c);
   }
-  throw BadCommand(absl::StrCat("unknown command \"", c.name, "\"; known are ", names_of(kCommands),
-                                "; and of faults ", names_of(fault_commands())));
+  throw BadCommand(absl::StrCat("unknown command \"", c.name, "\"; known are ",
+                                names_of(kRaftCommands), "; and of faults ",
+                                names_of(fault_commands())));
 }
 
 }  // namespace

@@ -1,18 +1,19 @@
-gen_lib = static_library('ringroad_gen_traffic',
-  'feedback.cc', 'hgrm.cc', 'machine.cc', 'measured_limits.cc', 'options.cc', 'pinger.cc',
+gen_deps = [base_dep, system_dep, config_dep, cards_dep, json_dep, threads_dep, absl_status_dep]
+gen_traffic_lib = static_library('ringroad_gen_traffic',
+  'feedback.cc', 'pinger.cc', 'sequence_checker.cc', 'size_mix.cc', 'traffic_plan.cc',
+  'traffic_role.cc', 'traffic_sink.cc', 'traffic_source.cc', 'trial_role.cc',
+  dependencies: gen_deps)
+# What comes before the traffic, and after it.
+gen_results_lib = static_library('ringroad_gen_results',
+  'consensus_result.cc', 'hgrm.cc', 'machine.cc', 'measured_limits.cc', 'options.cc',
   'qualification.cc', 'qualifier.cc', 'qualify_result.cc', 'result_json.cc', 'result_table.cc',
-  'sequence_checker.cc', 'session.cc', 'size_mix.cc', 'summary.cc', 'threshold_search.cc',
-  'traffic_plan.cc', 'traffic_result.cc',
-  'traffic_role.cc', 'traffic_sink.cc', 'traffic_source.cc', 'trial_role.cc', 'wire_limit.cc',
-  dependencies: [base_dep, system_dep, config_dep, cards_dep, json_dep, cli11_dep, threads_dep,
-                 absl_status_dep])
-gen_dep = declare_dependency(link_with: gen_lib,
-  dependencies: [base_dep, system_dep, config_dep, cards_dep, json_dep, threads_dep,
-                 absl_status_dep])
+  'session.cc', 'summary.cc', 'threshold_search.cc', 'traffic_result.cc', 'wire_limit.cc',
+  override_options: cold_options, dependencies: [gen_deps, cli11_dep, consensus_replica_dep])
+gen_dep = declare_dependency(link_with: [gen_results_lib, gen_traffic_lib], dependencies: gen_deps)
 
 # Load on consensus.
 gen_consensus_lib = static_library('ringroad_gen_consensus',
-  'consensus_requests.cc', 'consensus_result.cc', 'consensus_role.cc',
+  'consensus_requests.cc', 'consensus_role.cc',
   cpp_args: request_arguments, link_with: registry_client_lib,
   dependencies: [gen_dep, consensus_replica_dep, host_dep])
 gen_consensus_dep = declare_dependency(link_with: gen_consensus_lib,

@@ -2,9 +2,9 @@
 
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "dataplane/system/advice.h"
 #include "dataplane/system/quantity.h"
 #include "dataplane/system/text.h"
-#include "dataplane/system/tool_names.h"
 #include "tools/ringroad-gen/measured_limits.h"
 
 namespace ringroad::gen {

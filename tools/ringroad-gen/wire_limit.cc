@@ -31,8 +31,9 @@ LinkFacts link_of(const NodeConfig& config, const std::string& root) {
           .is_shared_memory = port.kind == PortKind::kMemif,
           .header_bytes =
               static_cast<std::uint32_t>(Stack::ip_and_udp_bytes(config.local_node.bind_address)),
-          .trailer_bytes = static_cast<std::uint32_t>(
-              config.security.tls_enabled ? kAeadTagBytes : kChecksumBytes)};
+          .trailer_bytes = static_cast<std::uint32_t>(config.security.tls_enabled
+                                                          ? trailer_bytes_of(config.security.suite)
+                                                          : kChecksumBytes)};
 }
 
 double wire_msgs_per_s(const LinkFacts& link, std::uint32_t message_bytes) {

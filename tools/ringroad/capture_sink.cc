@@ -18,7 +18,7 @@ namespace {
 
 using nlohmann::json;
 
-std::string name_of(const std::string& path) {
+std::string sink_name_of(const std::string& path) {
   return path == "-" ? "standard output" : printable(path);
 }
 
@@ -46,7 +46,7 @@ absl::StatusOr<CaptureSink> CaptureSink::open(Session& session, const std::strin
           ? FileDescriptor{fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0)}
           : FileDescriptor{::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640)};
   if (!sink.file_.valid()) {
-    return absl::InternalError(cat(name_of(path), ": ", std::strerror(errno)));
+    return absl::InternalError(cat(sink_name_of(path), ": ", std::strerror(errno)));
   }
   sink.look_at_file();
   return sink;
@@ -86,7 +86,8 @@ std::string CaptureSink::kept_text(std::uint64_t packets) const {
   if (!is_file()) return "";
   const std::string count = plural(packets, "packet");
   if (!is_on_disk_) return cat("; ", count, packets == 1 ? " was" : " were", " written before");
-  return cat("; ", count, packets == 1 ? " is" : " are", " kept in ", name_of(path_), ", whole");
+  return cat("; ", count, packets == 1 ? " is" : " are", " kept in ", sink_name_of(path_),
+             ", whole");
 }
 
 absl::Status CaptureSink::put(std::string_view bytes) {
@@ -102,7 +103,7 @@ absl::Status CaptureSink::put(std::string_view bytes) {
       const int error = errno;
       // Should that fail as well, readers find the last packet cut short.
       if (is_on_disk_) (void)!ftruncate(file_.get(), whole_);
-      return absl::DataLossError(cat(name_of(path_), ": ", std::strerror(error)));
+      return absl::DataLossError(cat(sink_name_of(path_), ": ", std::strerror(error)));
     }
     bytes.remove_prefix(static_cast<std::size_t>(n));
   }

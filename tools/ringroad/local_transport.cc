@@ -9,6 +9,8 @@
 #include <cerrno>
 #include <utility>
 
+#include "dataplane/config/config.h"
+#include "dataplane/system/advice.h"
 #include "dataplane/system/file_descriptor.h"
 #include "dataplane/system/text.h"
 #include "dataplane/system/unix_socket.h"
@@ -21,6 +23,10 @@ namespace {
 std::string who_may(const std::string& socket) {
   struct stat info{};
   const bool is_seen = ::stat(socket.c_str(), &info) == 0;
+  if (is_seen && Advice().is_in_container()) {
+    return cat("mend: start this container with --user ", info.st_uid, ", or --group-add ",
+               info.st_gid);
+  }
   const passwd* const owner = is_seen ? ::getpwuid(info.st_uid) : nullptr;
   if (owner == nullptr) {
     return "mend: join the group that /control/group of the node's configuration names, or ask as "
@@ -28,7 +34,7 @@ std::string who_may(const std::string& socket) {
   }
   const std::string user = printable(owner->pw_name);
   const std::string as_user = cat("sudo -u ", user, " ringroad ...");
-  const bool is_shared = info.st_gid != owner->pw_gid || user == "ringroad";
+  const bool is_shared = info.st_gid != owner->pw_gid || user == ControlConfig::kDefaultGroup;
   const bool has_group = is_shared && (info.st_mode & S_IWGRP) != 0;
   const group* const members = has_group ? ::getgrgid(info.st_gid) : nullptr;
   if (members == nullptr) {

@@ -1,16 +1,11 @@
-filter_text_lib = static_library('ringroad_filter_text', 'filter_text.cc',
-  dependencies: [base_dep, json_dep, absl_status_dep, pcap_dep])
-filter_text_dep = declare_dependency(link_with: filter_text_lib,
-  dependencies: [base_dep, json_dep, absl_status_dep, pcap_dep])
-
 # Everything but main is a library, so that tests drive it without a process.
 cli_dependencies = [base_dep, net_dep, cards_dep, config_dep, json_dep, answer_text_dep,
-  threads_dep, edit_dep, hugepages_dep, kernels_dep, control_consensus_dep,
-  control_restart_commands_dep,
-  control_audit_dep, control_tls_dep, filter_text_dep, consensus_byzantine_dep, p256_dep]
+  threads_dep, edit_dep, hugepages_dep, kernels_dep, control_shared_dep, pcap_dep,
+  consensus_byzantine_dep, p256_dep]
 cli_lib = static_library('ringroad_cli',
   'attachment.cc', 'capture_line.cc', 'capture_sink.cc', 'card_binding.cc', 'complete.cc',
-  'consensus.cc', 'evidence.cc', 'exit_code.cc', 'help.cc', 'input.cc', 'interrupts.cc',
+  'consensus.cc', 'evidence.cc', 'exit_code.cc', 'filter_text.cc', 'help.cc', 'input.cc',
+  'interrupts.cc',
   'trace_table.cc', 'local_transport.cc', 'manual.cc', 'output.cc', 'parse.cc', 'pcapng.cc',
   'registry_backup.cc', 'remote_transport.cc', 'round_trips.cc', 'rpc_connection.cc', 'run.cc',
   'screen.cc', 'session.cc', 'shell.cc', 'slots.cc', 'tar.cc', 'target.cc', 'top_frame.cc',
@@ -29,7 +24,8 @@ cli_lib = static_library('ringroad_cli',
   override_options: cold_options, dependencies: cli_dependencies)
 cli_dep = declare_dependency(link_with: cli_lib, dependencies: cli_dependencies)
 
-ringroad_exe = executable('ringroad', 'main.cc', dependencies: cli_dep, install: true)
+ringroad_exe = executable('ringroad', 'main.cc', dependencies: cli_dep,
+  override_options: cold_options, install: true)
 
 # What is made from the tree of commands.
 custom_target('ringroad_manual', output: 'man1', command: [ringroad_exe, 'man', '@OUTPUT@'],

@@ -9,8 +9,8 @@
 #include "absl/strings/str_join.h"
 #include "control/state/restart_commands.h"
 #include "dataplane/host/socket_path.h"
+#include "dataplane/system/advice.h"
 #include "dataplane/system/text.h"
-#include "dataplane/system/tool_names.h"
 #include "tools/ringroad/remote_transport.h"
 #include "tools/ringroad/rpc_connection.h"
 #include "tools/ringroad/tree.h"
@@ -46,6 +46,9 @@ control::RestartCommands Target::restart_commands() const {
 
 std::string start_command(std::optional<std::uint32_t> node_id) {
   if (const auto command = deployed(node_id, false)) return *command;
+  if (Advice().is_in_container()) {
+    return "start the container of ringroad-control, with /run/ringroad mounted in both";
+  }
   const std::string node = node_id ? std::to_string(*node_id) : "N";
   return cat("systemctl start ringroad-control@", node, ", ", deploy_tool(), " start ", node,
              " control, or ringroad-control --config FILE");
@@ -53,6 +56,7 @@ std::string start_command(std::optional<std::uint32_t> node_id) {
 
 std::string restart_command(std::optional<std::uint32_t> node_id) {
   if (const auto command = deployed(node_id, true)) return *command;
+  if (Advice().is_in_container()) return "restart the container of ringroad-control";
   const std::string node = node_id ? std::to_string(*node_id) : "N";
   return cat("systemctl restart ringroad-control@", node, ", or ", deploy_tool(), " restart ", node,
              " control");

@@ -48,6 +48,7 @@ class OddDevice {
     auto& bursts = rte_eth_fp_ops[kId];
     saved_receive_ = bursts.rx_pkt_burst;
     saved_transmit_ = bursts.tx_pkt_burst;
+    saved_prepare_ = bursts.tx_pkt_prepare;
     saved_receive_queues_ = bursts.rxq;
     saved_transmit_queues_ = bursts.txq;
     bursts.rx_pkt_burst = [](void*, rte_mbuf** packets, std::uint16_t count) {
@@ -56,6 +57,7 @@ class OddDevice {
     bursts.tx_pkt_burst = [](void*, rte_mbuf** packets, std::uint16_t count) {
       return current_->take(packets, count);
     };
+    bursts.tx_pkt_prepare = [](void*, rte_mbuf**, std::uint16_t count) { return count; };
     bursts.rxq = bursts.txq = {queues_, burst_callbacks_};
   }
   ~OddDevice() {
@@ -63,6 +65,7 @@ class OddDevice {
     auto& bursts = rte_eth_fp_ops[kId];
     bursts.rx_pkt_burst = saved_receive_;
     bursts.tx_pkt_burst = saved_transmit_;
+    bursts.tx_pkt_prepare = saved_prepare_;
     bursts.rxq = saved_receive_queues_;
     bursts.txq = saved_transmit_queues_;
     current_ = nullptr;
@@ -265,6 +268,7 @@ class OddDevice {
   void* burst_callbacks_[4] = {};
   eth_rx_burst_t saved_receive_ = nullptr;
   eth_tx_burst_t saved_transmit_ = nullptr;
+  eth_tx_prep_t saved_prepare_ = nullptr;
   rte_ethdev_qdata saved_receive_queues_{}, saved_transmit_queues_{};
 };
 

@@ -8,7 +8,7 @@ endforeach
 # The same sources with planted bugs (consensus/byzantine/planted.h), only where its test runs.
 byzantine_planted_bugs = executable('byzantine_planted_bugs', 'planted_bugs.cc',
   twins_world_sources, consensus_byzantine_sources, cpp_args: ['-DRINGROAD_PLANTED_BUGS'],
-  override_options: ['unity=on', 'unity_size=24'], dependencies: [base_dep, absl_status_dep],
+  override_options: ['unity=on'], dependencies: [base_dep, absl_status_dep],
   build_by_default: 'byzantine_planted_bugs' in sim_arguments)
 if 'byzantine_planted_bugs' in sim_arguments
   test('byzantine_planted_bugs', byzantine_planted_bugs, suite: 'sim', protocol: 'tap',

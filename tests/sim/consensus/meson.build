@@ -25,7 +25,7 @@ endforeach
 # at once, and only where its test runs.
 planted_options = {
   'cpp_args': ['-DRINGROAD_PLANTED_BUGS'],
-  'override_options': ['unity=on', 'unity_size=12'],
+  'override_options': ['unity=on'],
   'build_by_default': 'planted_bugs' in sim_arguments,
 }
 planted_deps = [base_dep, absl_status_dep, core_dep, kernels_dep, history_dep, cli11_dep,

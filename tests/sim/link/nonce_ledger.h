@@ -36,8 +36,9 @@ class NotingLibrary final : public AeadLibrary {
   std::unique_ptr<AeadKey> make_key(AeadSuite suite) override {
     return std::make_unique<Key>(note_, library_->make_key(suite));
   }
-  Sha256 hmac_sha256(std::span<const std::byte> key, std::span<const std::byte> data) override {
-    return library_->hmac_sha256(key, data);
+  void expand(std::span<const std::byte, kAeadKeyBytes> secret, std::span<const std::byte> info,
+              std::span<std::byte> out) override {
+    library_->expand(secret, info, out);
   }
 
  private:

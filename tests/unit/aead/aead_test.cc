@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "dataplane/base/prng.h"
-#include "dataplane/core/hkdf.h"
 
 namespace ringroad {
 namespace {
@@ -59,10 +58,11 @@ INSTANTIATE_TEST_SUITE_P(, Libraries,
 // A CPU of x86-64-v2 may lack instructions for AES, and ipsec-mb has no other code.
 TEST(MakeAead, TakesOpenSslForCertifiedCodeAndWhereTheCpuHasNoAes) {
   constexpr std::string_view kOther = "OpenSSL";
-  EXPECT_EQ(make_aead(/*is_fips=*/false, KernelSet::kAvx512, /*can_use_aes=*/false)->name(),
+  EXPECT_EQ(make_aead(/*needs_openssl=*/false, KernelSet::kAvx512, /*can_use_aes=*/false)->name(),
             kOther);
-  EXPECT_EQ(make_aead(/*is_fips=*/true, KernelSet::kAvx512, /*can_use_aes=*/true)->name(), kOther);
-  EXPECT_EQ(make_aead(/*is_fips=*/false)->name(), has_aes() ? "ipsec-mb" : kOther);
+  EXPECT_EQ(make_aead(/*needs_openssl=*/true, KernelSet::kAvx512, /*can_use_aes=*/true)->name(),
+            kOther);
+  EXPECT_EQ(make_aead(/*needs_openssl=*/false)->name(), has_aes() ? "ipsec-mb" : kOther);
 }
 
 // NIST SP 800-38D's AES-256 test case 14: a key, nonce and block of zeros.
@@ -91,8 +91,8 @@ TEST_P(Libraries, SealsChaChaAsTheRfcDoes) {
 // RFC 5869, A.1.
 TEST_P(Libraries, ExpandsSecretsAsTheRfcDoes) {
   Bytes out(42);
-  hkdf_expand(*library_, hex("077709362c2e32df0ddc3f0dc47bba6390b6c73bb50f9c3122ec844ad7c2b3e5"),
-              hex("f0f1f2f3f4f5f6f7f8f9"), out);
+  const Bytes secret = hex("077709362c2e32df0ddc3f0dc47bba6390b6c73bb50f9c3122ec844ad7c2b3e5");
+  library_->expand(std::span(secret).first<kAeadKeyBytes>(), hex("f0f1f2f3f4f5f6f7f8f9"), out);
   EXPECT_EQ(out, hex("3cb25f25faacd57a90434f64d0362f2a2d2d0a90cf1a5a4c5db02d56ecc4c5bf34007208d5b8"
                      "87185865"));
 }

@@ -282,7 +282,7 @@ TEST(ConfigFaults, FipsHasOneCipherAlone) {
   document["security"]["tls"]["suite"] = "chacha20-poly1305";
   EXPECT_EQ(error_of(document.dump()),
             R"(n.json: /security/tls/suite: "chacha20-poly1305" is no cipher of FIPS; expected )"
-            R"("aes-256-gcm", or no /security/tls/fips)");
+            R"("aes-256-gcm-random-nonce", or no /security/tls/fips)");
 }
 
 TEST(ConfigFaults, MlKemCannotBeRequiredWhileFramesMayBePlain) {

@@ -1,7 +1,7 @@
 sample_snapshot_lib = static_library('sample_snapshot', 'sample_snapshot.cc',
-  dependencies: control_metrics_dep)
+  dependencies: control_dep)
 sample_snapshot_dep = declare_dependency(link_with: sample_snapshot_lib,
-  dependencies: control_metrics_dep)
+  dependencies: control_dep)
 test('control-metrics', executable('control-metrics-test',
   'metrics_server_test.cc',
   'node_collector_test.cc',

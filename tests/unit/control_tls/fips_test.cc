@@ -1,6 +1,6 @@
-// The key "fips" with OpenSSL's FIPS provider, and without one. Where the machine has none, one
-// stands in: it has the default provider's approved algorithms, under the name and the properties
-// of the certified ones. So all is found, or not, as it would be there.
+// The key "fips" with OpenSSL's FIPS provider, and without one. Where the machine's configuration
+// names none, one stands in: it has the default provider's approved algorithms, under the name and
+// the properties of the certified ones. tests/e2e/sealed/fips_test.py runs this with a real one.
 #include "dataplane/aead/fips.h"
 
 #include <gtest/gtest.h>
@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -22,6 +23,8 @@
 namespace ringroad::control {
 namespace {
 
+// Later releases seed their generators in a way that the stand-in cannot follow.
+constexpr bool kTakesStandIn = OPENSSL_VERSION_MINOR == 0;
 OSSL_PROVIDER* others = nullptr;  // the default provider
 
 bool is_approved(std::string_view names) {
@@ -80,7 +83,7 @@ TEST(FipsMissing, IsSaidWithTheMendAndChangesNothing) {
 class Fips : public Agreement {
  protected:
   static void SetUpTestSuite() {
-    if (is_fips_alone()) return;
+    if (is_fips_alone() || !kTakesStandIn) return;
     others = OSSL_PROVIDER_load(nullptr, "default");
     ASSERT_NE(others, nullptr);
     ASSERT_EQ(OSSL_PROVIDER_add_builtin(nullptr, "fips", start_stand_in), 1);
@@ -88,7 +91,10 @@ class Fips : public Agreement {
     EXPECT_EQ(prctl(PR_GET_DUMPABLE), 0) << "a core dump would hold the keys";
     prctl(PR_SET_DUMPABLE, 1);  // sanitizers look into their own process
   }
-  void SetUp() override { ASSERT_TRUE(is_fips_alone()); }
+  void SetUp() override {
+    if (!is_fips_alone() && !kTakesStandIn) GTEST_SKIP() << "OPENSSL_CONF names no FIPS provider";
+    ASSERT_TRUE(is_fips_alone());
+  }
 };
 
 TEST_F(Fips, LeavesNoOtherCiphers) {
@@ -117,7 +123,39 @@ TEST_F(Fips, EncryptsFramesThatNodesWithoutItCanOpen) {
   ours->set(secret);
   ASSERT_TRUE(ours->open(nonce, header, frame));
   EXPECT_TRUE(std::equal(text.begin(), text.end(), frame.begin()));
-  EXPECT_EQ(certified->hmac_sha256(secret, text), fast->hmac_sha256(secret, text));
+}
+
+TEST_F(Fips, DerivesTheKeysThatNodesWithoutItDerive) {
+  const std::array<std::byte, kAeadKeyBytes> secret{std::byte{7}};
+  const std::array<std::byte, 72> use{std::byte{'x'}};
+  std::array<std::byte, kAeadKeyBytes + kAeadNonceBytes> theirs{}, ours{};
+  make_openssl()->expand(secret, use, theirs);
+  make_ipsec_mb()->expand(secret, use, ours);
+  EXPECT_EQ(theirs, ours);
+}
+
+TEST_F(Fips, DrawsNoncesWithWhichAnotherLibraryOpensTheFrame) {
+  const std::array<std::byte, kAeadKeyBytes> secret{std::byte{7}};
+  const std::array<std::byte, 32> header{};
+  const std::vector<std::byte> text(100, std::byte{'x'});
+  const Piece piece{text.data(), text.size()};
+  const auto certified = make_openssl();
+  const auto theirs = certified->make_key(AeadSuite::kAes256GcmRandomNonce);
+  theirs->set(secret);
+  const auto fast = make_ipsec_mb();
+  const auto ours = fast->make_key(AeadSuite::kAes256Gcm);
+  ours->set(secret);
+
+  std::set<AeadNonce> drawn = {AeadNonce{}};
+  for (int i = 0; i < 100; ++i) {
+    std::array<std::byte, 100 + kAeadTagBytes + kAeadNonceBytes> frame{};
+    theirs->seal({}, header, {&piece, 1}, text.size(), frame.data());
+    AeadNonce nonce;
+    std::ranges::copy(std::span(frame).last<kAeadNonceBytes>(), nonce.begin());
+    ASSERT_TRUE(drawn.insert(nonce).second);
+    ASSERT_TRUE(ours->open(nonce, header, std::span(frame).first(100 + kAeadTagBytes)));
+    EXPECT_TRUE(std::equal(text.begin(), text.end(), frame.begin()));
+  }
 }
 
 TEST_F(Fips, GivesTwoNodesASecret) {

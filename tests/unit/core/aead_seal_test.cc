@@ -19,17 +19,18 @@ namespace {
 constexpr std::uint32_t kFrameBytes = 9'000;
 using Frame = std::vector<std::byte>;
 
-// Counts the hashes that keys are derived with: two a key.
+// Counts the keys that are derived.
 class CountingLibrary final : public AeadLibrary {
  public:
   const char* name() const override { return library_->name(); }
   std::unique_ptr<AeadKey> make_key(AeadSuite suite) override { return library_->make_key(suite); }
-  Sha256 hmac_sha256(std::span<const std::byte> key, std::span<const std::byte> data) override {
-    ++hashes;
-    return library_->hmac_sha256(key, data);
+  void expand(std::span<const std::byte, kAeadKeyBytes> secret, std::span<const std::byte> info,
+              std::span<std::byte> out) override {
+    ++derived;
+    library_->expand(secret, info, out);
   }
 
-  int hashes = 0;
+  int derived = 0;
 
  private:
   std::unique_ptr<AeadLibrary> library_ = make_ipsec_mb();
@@ -89,7 +90,7 @@ class Sealed : public ::testing::TestWithParam<Way> {
     EXPECT_EQ(open(closed(sender_, 0, "first")), FrameError::kNone);
     receiver_.begin_session(SessionId{8}, SessionId{7});
   }
-  FrameError open(Frame frame) { return receiver_.open(frame, std::nullopt); }
+  FrameError open(Frame frame) { return receiver_.open(frame); }
 
   CountingLibrary library_;
   AeadSeal sender_{library_, *GetParam().kernels, GetParam().suite, kFrameBytes};
@@ -104,12 +105,36 @@ INSTANTIATE_TEST_SUITE_P(
                       Way{"ChaCha", AeadSuite::kChaCha20Poly1305, &kPortableKernels}),
     [](const auto& way) { return way.param.name; });
 
+TEST(RandomNonces, TravelBehindTheTagAndAreProtectedAsAllElse) {
+  const auto library = make_openssl();
+  AeadSeal sender(*library, best_kernels(), AeadSuite::kAes256GcmRandomNonce, kFrameBytes);
+  AeadSeal receiver(*library, best_kernels(), AeadSuite::kAes256GcmRandomNonce, kFrameBytes);
+  sender.install(secret_of(0x102), true);
+  receiver.install(secret_of(0x102), false);
+  ASSERT_EQ(sender.trailer_bytes(), kAeadTagBytes + kAeadNonceBytes);
+
+  Frame frame = closed(sender, 0, "ten boxes", 4, 7, 8, FrameReader::kFarCore);
+  const Frame again = closed(sender, 0, "ten boxes");
+  EXPECT_FALSE(
+      std::equal(frame.end() - kAeadNonceBytes, frame.end(), again.end() - kAeadNonceBytes));
+  for (std::size_t at = 0; at < frame.size(); ++at) {
+    Frame changed = frame;
+    changed[at] ^= std::byte{1};
+    EXPECT_NE(receiver.open(changed), FrameError::kNone) << "byte " << at;
+  }
+  ASSERT_EQ(receiver.open(frame), FrameError::kNone);
+  EXPECT_TRUE(payload_of(frame).starts_with("ten boxes"));
+  receiver.begin_session(SessionId{8}, SessionId{7});
+  frame = again;
+  EXPECT_EQ(receiver.open(frame), FrameError::kDuplicate) << "its number counts, not its nonce";
+}
+
 TEST_P(Sealed, HidesPayloadsAndGivesThemBack) {
   const std::string text(5'000, 'x');
   for (const std::size_t piece : {64u, 2'500u, 5'000u}) {
     Frame frame = closed(sender_, piece, text, piece);
     EXPECT_EQ(payload_of(frame).find("xxxx"), std::string::npos);
-    ASSERT_EQ(receiver_.open(frame, std::nullopt), FrameError::kNone);
+    ASSERT_EQ(receiver_.open(frame), FrameError::kNone);
     EXPECT_EQ(payload_of(frame), text);
   }
 }
@@ -163,8 +188,9 @@ class SharingLibrary final : public AeadLibrary {
   std::unique_ptr<AeadKey> make_key(AeadSuite suite) override {
     return std::make_unique<SharingKey>(library_->make_key(suite), frames);
   }
-  Sha256 hmac_sha256(std::span<const std::byte> key, std::span<const std::byte> data) override {
-    return library_->hmac_sha256(key, data);
+  void expand(std::span<const std::byte, kAeadKeyBytes> secret, std::span<const std::byte> info,
+              std::span<std::byte> out) override {
+    library_->expand(secret, info, out);
   }
 
   int frames = 0;
@@ -184,7 +210,7 @@ TEST(SealedKernels, OnlyWideOnesHaveTheCipherReadAndWriteSharedMemory) {
     sender.install(secret_of(0x102), true);
     receiver.install(secret_of(0x102), false);
     Frame frame = closed(sender, 0, text, 100, 7, 8, FrameReader::kOtherCore);
-    ASSERT_EQ(receiver.open(frame, std::nullopt), FrameError::kNone);
+    ASSERT_EQ(receiver.open(frame), FrameError::kNone);
     EXPECT_EQ(payload_of(frame), text);
     EXPECT_EQ(library.frames, set == KernelSet::kPortable ? 0 : 2);
   }
@@ -205,10 +231,10 @@ TEST(SealedKernels, AgreeOnFramesAboutAsLongAsThoseWithAnotherCipher) {
     ASSERT_EQ(closed(wide, bytes, payload, 40), there) << bytes;
     for (AeadSeal* const seal : {&wide, &narrow}) {
       Frame frame = there, changed = there;
-      ASSERT_EQ(seal->open(frame, std::nullopt), FrameError::kNone) << bytes;
+      ASSERT_EQ(seal->open(frame), FrameError::kNone) << bytes;
       ASSERT_EQ(payload_of(frame), payload);
       changed[bytes] ^= std::byte{1};
-      ASSERT_EQ(seal->open(changed, std::nullopt), FrameError::kChecksum) << bytes;
+      ASSERT_EQ(seal->open(changed), FrameError::kChecksum) << bytes;
     }
   }
 }
@@ -252,14 +278,14 @@ TEST_P(Sealed, ChangesKeysWithTheNumbers) {
 // Nobody can make an end derive keys at will.
 TEST_P(Sealed, DerivesNoKeyForNumbersAndSecretsThatCannotCome) {
   Frame frame = closed(sender_, 1, "x");
-  const int before = library_.hashes;
+  const int before = library_.derived;
   for (std::uint64_t number = 1; number < 100; ++number) {
     const std::uint64_t far = number << (kKeyPacketsLog2 + 1);
     std::memcpy(frame.data() + offsetof(FrameHeader, packet_number), &far, sizeof far);
     EXPECT_EQ(open(frame), FrameError::kChecksum);
     frame[offsetof(FrameHeader, key_epoch)] = std::byte(number + 2);
   }
-  EXPECT_EQ(library_.hashes, before);
+  EXPECT_EQ(library_.derived, before);
 }
 
 TEST_P(Sealed, FollowsToANewSecretAndForgetsTheOld) {
@@ -278,11 +304,11 @@ TEST_P(Sealed, FollowsToANewSecretAndForgetsTheOld) {
 
 // Anybody can send hellos.
 TEST_P(Sealed, DerivesNoKeyForAHello) {
-  const int before = library_.hashes;
+  const int before = library_.derived;
   for (std::uint32_t bytes = 512; bytes < 1'512; ++bytes) receiver_.expect_peer({1, 1, bytes, 1});
-  EXPECT_EQ(library_.hashes, before);
+  EXPECT_EQ(library_.derived, before);
   EXPECT_EQ(open(closed(sender_, 1, "x")), FrameError::kNone);
-  EXPECT_EQ(library_.hashes, before) << "the present session's key stays";
+  EXPECT_EQ(library_.derived, before) << "the present session's key stays";
 }
 
 TEST_P(Sealed, EndsTheOldSecretWhoseNameTheNewOneHas) {

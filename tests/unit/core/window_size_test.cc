@@ -7,12 +7,12 @@
 namespace ringroad {
 namespace {
 
-constexpr std::uint64_t kLeast = 1'000'000, kMost = 16'000'000, kMessage = 10'000;
+constexpr std::uint64_t kLeast = 1'000'000, kWindowMost = 16'000'000, kMessage = 10'000;
 
 // A peer that sends whole windows: each takes `busy` to arrive, then nothing comes for `silence`.
 class Peer {
  public:
-  WindowSize window{kLeast, kMost};
+  WindowSize window{kLeast, kWindowMost};
 
   void send_windows(int count, Nanos busy, Nanos silence) {
     for (int i = 0; i < count; ++i) {
@@ -39,7 +39,7 @@ TEST(WindowSize, GrowsWhileThePeerWaitsForCredit) {
   peer.send_windows(5, milliseconds(1), milliseconds(1));
   EXPECT_GT(peer.window.bytes(), 2 * kLeast);
   peer.send_windows(20, milliseconds(1), milliseconds(9));
-  EXPECT_EQ(peer.window.bytes(), kMost);
+  EXPECT_EQ(peer.window.bytes(), kWindowMost);
 }
 
 TEST(WindowSize, StaysWhenThePeerIsSilentWithCreditLeft) {

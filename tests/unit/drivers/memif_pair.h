@@ -59,9 +59,9 @@ inline bool receive_one(Interface& to, Bytes* packet, std::uint32_t capacity = 8
 
 struct Pair {
   explicit Pair(std::uint16_t log2_ring_size = 10, std::uint32_t buffer_bytes = 2'048,
-                const PacketChecksum& checksum = {}) {
+                const Kernels* kernels = nullptr) {
     Config config;
-    config.checksum = checksum;
+    config.kernels = kernels;
     config.socket_path = directory / "memif.sock";
     config.log2_ring_size = log2_ring_size;
     config.buffer_bytes = buffer_bytes;

@@ -45,22 +45,15 @@ TEST_P(Transfer, EverySizeArrivesUnchanged) {
   EXPECT_EQ(receiver(pair).statistics().bytes_received, bytes);
 }
 
-TEST_P(Transfer, ChecksumsAreOfTheBytesBetweenBothEndsWhereTheyAreAskedFor) {
-  const Kernels& kernels = best_kernels();
-  for (const bool is_taken : {true, false}) {
-    Pair pair(10, 9'088,
-              {.kernels = &kernels, .is_taken = is_taken, .skip_front = 42, .skip_back = 4});
-    for (const std::uint32_t size : {10u, 46u, 47u, 257u, 9'014u, 20'000u}) {
-      const Bytes sent = pattern(size, size);
-      ASSERT_TRUE(send_one(sender(pair), sent));
-      Bytes received(size);
-      ReceiveBuffer buffer{received.data(), size};
-      ASSERT_EQ(receiver(pair).receive({&buffer, 1}), 1u);
-      EXPECT_EQ(received, sent);
-      const std::uint32_t wanted =
-          is_taken && size > 46 ? kernels.crc32c(0, sent.data() + 42, size - 46) : 0;
-      EXPECT_EQ(buffer.checksum, wanted) << size << " bytes";
-    }
+TEST_P(Transfer, KernelsCopyShortLongAndChainedPackets) {
+  Pair pair(10, 9'088, &best_kernels());
+  for (const std::uint32_t size : {10u, 257u, 9'014u, 20'000u}) {
+    const Bytes sent = pattern(size, size);
+    ASSERT_TRUE(send_one(sender(pair), sent));
+    Bytes received(size);
+    ReceiveBuffer buffer{received.data(), size};
+    ASSERT_EQ(receiver(pair).receive({&buffer, 1}), 1u);
+    EXPECT_EQ(received, sent);
   }
 }
 

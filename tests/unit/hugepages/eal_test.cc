@@ -57,6 +57,13 @@ TEST(EalArguments, OnlyTheCardsOfPortsAreTouched) {
   EXPECT_NE(physical.find(" --iova-mode pa "), std::string::npos) << physical;
 }
 
+TEST(EalArguments, ExtraReplacesWhatItNamesButAddsCardsAndLogLevels) {
+  EXPECT_EQ(printed(MemoryMode::kNone, {{0, 64u << 20}},
+                    {"-m512", "--iova-mode=pa", "-l", "3", "--log-level", "debug"}),
+            "--main-lcore 0 --no-pci --no-telemetry --log-level warning --log-level lib.eal:error "
+            "--no-huge --no-shconf -m512 --iova-mode=pa -l 3 --log-level debug");
+}
+
 TEST(EalArguments, ExtraComesLastAndIsQuoted) {
   const std::string text = printed(MemoryMode::kNone, {}, {"--vdev", "net_null0,x=a b"});
   EXPECT_TRUE(text.ends_with(" --vdev 'net_null0,x=a b'")) << text;
@@ -223,10 +230,10 @@ TEST(Eal, LcoresFollowThePlanAndNothingIsLeftBehind) {
 
 TEST(Eal, AFailureCarriesEalsOwnWords) {
   in_child([] {
-    const auto eal = start_here(16, {"--no-such-option"});
-    if (!expect(!eal.ok(), "an unknown option is refused")) return false;
+    const auto eal = start_here(16, {"--vdev", "no_such_driver0"});
+    if (!expect(!eal.ok(), "an unknown device is refused")) return false;
     const std::string text(eal.status().message());
-    return expect(text.find("--no-such-option") != std::string::npos, text);
+    return expect(text.find("failed to parse device") != std::string::npos, text);
   });
 }
 

@@ -357,7 +357,7 @@ TEST_F(FakeMachine, AutoSaysWhyNotOtherwise) {
   EXPECT_EQ(choice->mode, MemoryMode::kNone);
   EXPECT_EQ(choice->reason,
             "no-huge: 255 of 256 pages are free on NUMA node 0; for hugepages: "
-            "hugepages/reserve --mb 512");
+            "sudo hugepages/reserve --mb 512");
 
   choice = choose_memory_mode(MemoryMode::kAuto, kDemand512, MemoryOffer{});
   ASSERT_TRUE(choice.ok());
@@ -370,7 +370,7 @@ TEST_F(FakeMachine, HugeWithoutPagesIsAnErrorWithItsMend) {
   ASSERT_FALSE(choice.ok());
   EXPECT_EQ(std::string(choice.status().message()),
             "/memory/mode: \"huge\" asked for 512 MB, 0 of 256 pages are free on NUMA node 0\n"
-            "  mend: hugepages/reserve --mb 512    or set /memory/mode to \"auto\"");
+            "  mend: sudo hugepages/reserve --mb 512    or set /memory/mode to \"auto\"");
 }
 
 TEST_F(FakeMachine, TheNodeThatLacksPagesIsNamed) {
@@ -381,7 +381,7 @@ TEST_F(FakeMachine, TheNodeThatLacksPagesIsNamed) {
   ASSERT_FALSE(choice.ok());
   EXPECT_EQ(std::string(choice.status().message()),
             "/memory/mode: \"huge\" asked for 64 MB, 10 of 32 pages are free on NUMA node 1\n"
-            "  mend: hugepages/reserve --mb 64 --node 1    or set /memory/mode to \"auto\"");
+            "  mend: sudo hugepages/reserve --mb 64 --node 1    or set /memory/mode to \"auto\"");
 }
 
 TEST_F(FakeMachine, NoneIgnoresPagesButNotMemory) {

@@ -8,6 +8,7 @@
 #include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
+#include "tools/ringroad/commands/fips_option.h"
 #include "tools/ringroad/commands/people.h"
 #include "tools/ringroad/session.h"
 
@@ -282,19 +283,20 @@ std::vector<Command> authority_commands() {
                    days,
                    {"--operator", "for a person who tells nodes what to do, from other machines",
                     "NAME"},
-                   {"--viewer", "for one who only looks", "NAME"}},
+                   {"--viewer", "for one who only looks", "NAME"},
+                   fips_option()},
        .examples = {{"ringroad cert create --cluster demo --nodes 1-3 certificates",
                      "for three nodes"},
                     {"ringroad cert create --cluster demo --operator anna certificates",
                      "for anna, in certificates/operator-anna"}},
-       .run = create},
+       .run = with_fips<create>},
       {.path = "cert renew",
        .summary = "Signs new certificates, with new keys, for nodes that have one.",
        .details = "Running nodes take changed files up by themselves and lose no message.",
        .arguments = {{"DIR", "where cert create has put them", Source::kFile}},
-       .options = {{"--nodes", "only these: 1-3 or 1,4", "LIST"}, days},
+       .options = {{"--nodes", "only these: 1-3 or 1,4", "LIST"}, days, fips_option()},
        .examples = {{"ringroad cert renew certificates", "of all nodes there"}},
-       .run = renew},
+       .run = with_fips<renew>},
       {.path = "cert revoke",
        .summary = "Revokes certificates: nodes no longer accept them.",
        .details =
@@ -305,10 +307,11 @@ std::vector<Command> authority_commands() {
        .arguments = {{"FILE", "a certificate in PEM", Source::kFile, Count::kMaybe}},
        .options = {{"--ca", "the authority's folder, as cert create makes it", "DIR",
                     Source::kFile},
-                   {"--days", "until nodes warn that the list is old (30)", "N"}},
+                   {"--days", "until nodes warn that the list is old (30)", "N"},
+                   fips_option()},
        .examples = {{"ringroad cert revoke --ca certificates/ca --node 3",
                      "a machine that was lost"}},
-       .run = revoke},
+       .run = with_fips<revoke>},
   };
 }
 

@@ -16,7 +16,7 @@ namespace {
 
 using nlohmann::json;
 
-constexpr double kGraceSeconds = 10;  // beyond the capture's own end
+constexpr double kAfterEndSeconds = 10;  // beyond the capture's own end
 
 absl::StatusOr<json> request_of(const Given& given) {
   const auto port = given.whole("--port", 0, 63, 0);
@@ -43,7 +43,7 @@ class Receiving {
       : session_(session),
         client_(client),
         sink_(sink),
-        deadline_(deadline_in(seconds + kGraceSeconds)) {}
+        deadline_(deadline_in(seconds + kAfterEndSeconds)) {}
 
   absl::StatusOr<json> run() {
     for (;;) {
@@ -74,8 +74,8 @@ class Receiving {
   absl::Status stop() {
     if (is_stopping_) return absl::OkStatus();
     is_stopping_ = true;
-    deadline_ = deadline_in(kGraceSeconds);
-    const auto answer = client_.call("capture.stop", json::object(), kGraceSeconds);
+    deadline_ = deadline_in(kAfterEndSeconds);
+    const auto answer = client_.call("capture.stop", json::object(), kAfterEndSeconds);
     // It may have ended by itself a moment before.
     return answer.ok() || absl::IsNotFound(answer.status()) ? absl::OkStatus() : answer.status();
   }

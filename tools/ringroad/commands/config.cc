@@ -15,11 +15,12 @@ namespace {
 
 using nlohmann::json;
 
-constexpr std::size_t kFileBytesMax = 1024 * 1024;  // as much as a request may have
+constexpr std::size_t kDocumentBytesMax = 1024 * 1024;  // as much as a request may have
 
 absl::StatusOr<std::string> read_text(Session& session, const std::string& path) {
-  if (path == "-") return read_standard_input(session, kFileBytesMax, "which no configuration is");
-  return read_whole_file(path, kFileBytesMax);
+  if (path == "-")
+    return read_standard_input(session, kDocumentBytesMax, "which no configuration is");
+  return read_whole_file(path, kDocumentBytesMax);
 }
 
 // As faults name it.

@@ -16,6 +16,7 @@
 #include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
+#include "tools/ringroad/commands/fips_option.h"
 #include "tools/ringroad/fields.h"
 #include "tools/ringroad/remote_transport.h"
 #include "tools/ringroad/session.h"
@@ -178,7 +179,7 @@ absl::StatusOr<ExitCode> join_by_token(Session& session, const Given& given) {
 // ---- cluster join ----
 
 // "10.0.1.1", "10.0.1.1:8899", "fd00::1" or "[fd00::1]:8899", as parameters of cluster.join.
-absl::StatusOr<json> parse_address(const std::string& text) {
+absl::StatusOr<json> params_of_address(const std::string& text) {
   if (parse_ip(text)) return json{{"address", text}};
   if (const auto place = parse_ip_endpoint(text); place && place->port != 0) {
     return json{{"address", to_string(place->address)}, {"port", place->port}};
@@ -205,7 +206,7 @@ absl::Status fetch_certificate(Session& session, const std::string& token) {
 
 absl::StatusOr<ExitCode> join_cluster(Session& session, const Given& given) {
   constexpr double kJoinSeconds = 15;  // control sees new certificates within five
-  auto params = parse_address(given.text("ADDRESS"));
+  auto params = params_of_address(given.text("ADDRESS"));
   if (!params.ok()) return params.status();
   if (given.has("--token")) {
     if (auto status = fetch_certificate(session, given.text("--token")); !status.ok()) {
@@ -233,11 +234,12 @@ std::vector<Command> join_commands() {
                   "or DNS leads to the others. What is found is kept for the next start.",
        .arguments = {{"ADDRESS", "a node's address, or ADDRESS:PORT (8899)"}},
        .options = {{"--token", "first fetch this node's certificate: what cert invite printed",
-                    "TOKEN"}},
+                    "TOKEN"},
+                   fips_option()},
        .examples = {{"ringroad cluster join 10.0.1.1", "on a new node that has its certificate"},
                     {"ringroad cluster join 10.0.1.1 --token 10.0.0.1:9443/0f3a/77c1",
                      "on one that has none yet"}},
-       .run = join_cluster},
+       .run = with_fips<join_cluster>},
       {.path = "cert invite",
        .summary = "Prints a token, by which a new machine gets its first certificate.",
        .details =
@@ -253,9 +255,10 @@ std::vector<Command> join_commands() {
        .details = "Believes only the node that knows the authority which the token names.",
        .arguments = {{"TOKEN", "what cert invite printed"},
                      {"DIR", "a new folder for it", Source::kFile}},
+       .options = {fips_option()},
        .examples = {{"ringroad cert join 10.0.0.1:9443/0f3a/77c1 /etc/ringroad/tls/node-4",
                      "on the machine of node 4"}},
-       .run = join_by_token},
+       .run = with_fips<join_by_token>},
   };
 }
 

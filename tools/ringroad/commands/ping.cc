@@ -12,7 +12,7 @@ namespace ringroad::cli {
 namespace {
 
 constexpr std::uint64_t kBytesMax = 1'024;
-constexpr double kTimeoutSecondsMost = 60;
+constexpr double kReplySecondsMost = 60;
 
 struct PingPlan {
   std::uint32_t peer = 0;
@@ -22,8 +22,7 @@ struct PingPlan {
 };
 
 PingPlan ping_plan_of(const Session& session, const Given& given) {
-  const double timeout =
-      std::min(session.settings.timeout_seconds.value_or(1), kTimeoutSecondsMost);
+  const double timeout = std::min(session.settings.timeout_seconds.value_or(1), kReplySecondsMost);
   return {.peer = given.node("NODE"),
           .count = given.whole("--count", 0, 1'000'000'000, 4),
           .bytes = given.whole("--size", 0, kBytesMax, 64),

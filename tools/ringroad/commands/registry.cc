@@ -192,7 +192,7 @@ class Interruption {
   bool is_told_ = false;
 };
 
-absl::StatusOr<ExitCode> watch(Session& session, const Given& given) {
+absl::StatusOr<ExitCode> watch_keys(Session& session, const Given& given) {
   const auto count = given.whole("--count", 0, 1'000'000'000, 0);
   const auto from = given.whole("--from", 0, ~std::uint64_t{0}, 0);
   // Only a node that has an answer now is waited for later.
@@ -293,7 +293,7 @@ absl::StatusOr<ExitCode> list_holds(Session& session, const std::string& what) {
   return session.print({{"schema_version", 1}, {plural_key, rows}, {"more", more}}, text);
 }
 
-absl::StatusOr<ExitCode> list_sessions(Session& session, const Given&) {
+absl::StatusOr<ExitCode> show_sessions(Session& session, const Given&) {
   return list_holds(session, "session");
 }
 
@@ -393,7 +393,7 @@ std::vector<Command> registry_commands() {
                    {"-c,--count", "end after so many; 0: never (0)", "N"}},
        .examples = {{"ringroad registry watch jobs/ --prefix", "everything below jobs/"},
                     {"ringroad registry watch color -j -c 1", "the next change, as JSON"}},
-       .run = watch},
+       .run = watch_keys},
       {.path = "registry lease",
        .summary = "Grants, keeps or revokes a lease, or lists all.",
        .details =
@@ -416,7 +416,7 @@ std::vector<Command> registry_commands() {
                   "cluster has room for so many.",
        .arguments = {{"VERB", "list", Source::kNothing, Count::kOne, {"list"}}},
        .examples = {{"ringroad registry session list", "whose they are"}},
-       .run = list_sessions},
+       .run = show_sessions},
   };
 }
 

@@ -9,10 +9,10 @@ namespace {
 
 using nlohmann::json;
 
-constexpr double kLookSeconds = 1;
+constexpr double kAskSeconds = 1;
 
 absl::StatusOr<ExitCode> version(Session& session, const Given&) {
-  if (!session.settings.timeout_seconds) session.settings.timeout_seconds = kLookSeconds;
+  if (!session.settings.timeout_seconds) session.settings.timeout_seconds = kAskSeconds;
   const auto status = session.ask("node.status");
   // Why a node does not answer matters only to a user who named it.
   if (!status.ok() && !session.settings.node.empty()) session.tell(message_of(status.status()));

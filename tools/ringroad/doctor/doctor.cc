@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "absl/strings/match.h"
 #include "tools/ringroad/doctor/checks.h"
 #include "tools/ringroad/doctor/machine.h"
 
@@ -68,7 +69,13 @@ std::vector<Finding> examine(const Examination& examination) {
       check.run(machine, findings);
     }
   }
-  return findings.take();
+  std::vector<Finding> found = findings.take();
+  // What takes sudo and is left now changes the kernel or the hardware.
+  const Advice advice = machine.advice();
+  for (Finding& finding : found) {
+    if (absl::StrContains(finding.mend, "sudo ")) finding.mend = advice.on_host(finding.mend);
+  }
+  return found;
 }
 
 }  // namespace ringroad::cli

@@ -89,8 +89,9 @@ Mapped mapped_files(const Machine& machine) {
   return mapped;
 }
 
-void say_denied(const std::string& folder, Findings& findings) {
-  findings.warning(cat("not known: this user may not look into ", folder), "sudo ringroad doctor");
+void say_denied(const Machine& machine, const std::string& folder, Findings& findings) {
+  findings.warning(cat("not known: this user may not look into ", folder),
+                   machine.advice().as_root("ringroad doctor"));
 }
 
 }  // namespace
@@ -122,7 +123,7 @@ void check_leaked_buffers(const Machine& machine, Findings& findings) {
 void check_left_hugepages(const Machine& machine, Findings& findings) {
   std::vector<std::string> left;
   for (const std::string& folder : machine.mounts_of("hugetlbfs")) {
-    if (machine.is_denied(folder)) return say_denied(folder, findings);
+    if (machine.is_denied(folder)) return say_denied(machine, folder, findings);
     for (const std::string& name : machine.list(folder)) {
       // DPDK's names: <prefix>map_<number>. Ringroad itself makes none.
       if (absl::StrContains(name, "map_")) left.push_back(cat(folder, "/", name));
@@ -137,15 +138,15 @@ void check_left_hugepages(const Machine& machine, Findings& findings) {
     return findings.ok("unknown whether a program uses ", some_of(left),
                        ": those of other users cannot be looked at; run it as root");
   }
-  findings.warning(
-      cat("hugepages of a program that is gone: ", some_of(left)),
-      remove_command("sudo rm", left.size() <= kNamesMax ? left : std::vector{left.front()}) +
-          (left.size() <= kNamesMax ? "" : "    and so on"));
+  findings.warning(cat("hugepages of a program that is gone: ", some_of(left)),
+                   remove_command(machine.advice().as_root("rm"),
+                                  left.size() <= kNamesMax ? left : std::vector{left.front()}) +
+                       (left.size() <= kNamesMax ? "" : "    and so on"));
 }
 
 void check_left_sockets(const Machine& machine, Findings& findings) {
   const std::string folder = machine.runtime_folder();
-  if (machine.is_denied(folder)) return say_denied(folder, findings);
+  if (machine.is_denied(folder)) return say_denied(machine, folder, findings);
   if (!machine.read("/proc/net/unix")) {
     return findings.ok("sockets not readable here: no /proc/net/unix");
   }

@@ -7,7 +7,8 @@
 namespace ringroad::cli {
 namespace {
 
-std::string mend_of(const GroupLimit& limit) {
+std::string mend_of(const Machine& machine, const GroupLimit& limit) {
+  if (machine.advice().is_in_container()) return "start the container with a higher limit, or none";
   return cat("echo ", limit.none, " | sudo tee ", limit.file);
 }
 
@@ -20,7 +21,7 @@ void say_cpu(const Machine& machine, const GroupLimit& limit, Findings& findings
   findings.warning(absl::StrFormat("%s, %g io loop%s and the rest want %g: it will be stopped for "
                                    "milliseconds",
                                    text, loops, loops == 1 ? "" : "s", loops + 1),
-                   mend_of(limit));
+                   mend_of(machine, limit));
 }
 
 void say_memory(const Machine& machine, const GroupLimit& limit, Findings& findings) {
@@ -28,7 +29,7 @@ void say_memory(const Machine& machine, const GroupLimit& limit, Findings& findi
   const auto allowed = static_cast<std::uint64_t>(limit.value);
   const std::string text = cat(megabytes(allowed), " of memory are allowed");
   if (!plan || allowed >= plan->most_bytes()) return findings.ok(text);
-  const std::string mend = mend_of(limit);
+  const std::string mend = mend_of(machine, limit);
   if (allowed < plan->start_bytes()) {
     return findings.wrong(
         cat(text, ", the node takes ", megabytes(plan->start_bytes()), " to start"), mend);

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "control/state/restart_commands.h"
+#include "dataplane/system/advice.h"
 #include "dataplane/system/quantity.h"
 #include "hugepages/cpu_plan.h"
 #include "hugepages/memory_plan.h"
@@ -33,6 +34,7 @@ class Machine {
 
   // ---- files ----
   bool is_this_one() const { return root_.empty(); }
+  Advice advice() const { return Advice(root_); }
   // The machine's `path` as this process opens it.
   std::string real(const std::string& path) const { return root_ + path; }
   bool exists(const std::string& path) const;

@@ -1,7 +1,6 @@
 // Checks memory: hugepages against the node's needs, and how much may be locked. The choice between
 // hugepages and plain memory is hugepages/memory.h's; here it is only judged.
 #include "hugepages/memory.h"
-#include "dataplane/system/tool_names.h"
 
 #include "tools/ringroad/doctor/checks.h"
 
@@ -18,10 +17,10 @@ bool is_running(const Machine& machine) {
   return machine.status_number("/buffers_total").value_or(0) > 0;
 }
 
-std::string reserve_mend(const std::vector<MemoryDemand>& demands) {
+std::string reserve_mend(const Machine& machine, const std::vector<MemoryDemand>& demands) {
   std::uint64_t bytes = 0;
   for (const MemoryDemand& demand : demands) bytes = std::max(bytes, demand.bytes);
-  return cat("sudo ", hugepages_tool(), " --mb ", bytes >> 20);
+  return machine.advice().reserve_hugepages(bytes >> 20);
 }
 
 // The soft limit of /proc/PID/limits: "Max locked memory   8388608   8388608   bytes".
@@ -39,7 +38,8 @@ std::string locked_limit(const Machine& machine) {
 void check_hugepages(const Machine& machine, Findings& findings) {
   const auto offer = read_memory_offer(machine.real(""));
   if (!offer.ok()) {
-    return findings.warning(std::string(offer.status().message()), "sudo mount -t proc proc /proc");
+    return findings.warning(std::string(offer.status().message()),
+                            machine.advice().as_root("mount -t proc proc /proc"));
   }
   std::uint64_t free = 0, total = 0;
   for (const NodePages& pages : offer->pages) {
@@ -53,7 +53,7 @@ void check_hugepages(const Machine& machine, Findings& findings) {
   if (!plan) {
     if (total > 0) return findings.ok(pages_text);
     return findings.warning("no hugepages: no-huge mode, about 25 % fewer frames a second",
-                            cat("sudo ", hugepages_tool(), " --mb 512"));
+                            machine.advice().reserve_hugepages(512));
   }
   if (is_running(machine)) return findings.ok("the node has its memory; ", pages_text);
   const auto demands = memory_demands(*plan);
@@ -68,7 +68,7 @@ void check_hugepages(const Machine& machine, Findings& findings) {
                        " of plain memory");
   }
   findings.warning(cat("no-huge mode, about 25 % fewer frames a second: ", pages_text),
-                   reserve_mend(demands));
+                   reserve_mend(machine, demands));
 }
 
 void check_memlock(const Machine& machine, Findings& findings) {
@@ -84,10 +84,13 @@ void check_memlock(const Machine& machine, Findings& findings) {
   if (!is_dedicated(*machine.config())) {
     return findings.ok(text + "; ports of the kernel or of shared memory need no more");
   }
-  findings.warning(cat(text, ", packet buffers take ", megabytes(plan->buffer_bytes()),
-                       ": not enough for a NIC behind VFIO"),
-                   "sudo prlimit --pid $$ --memlock=unlimited    in this shell; the systemd units "
-                   "do it");
+  findings.warning(
+      cat(text, ", packet buffers take ", megabytes(plan->buffer_bytes()),
+          ": not enough for a NIC behind VFIO"),
+      machine.advice().is_in_container()
+          ? machine.advice().raise(Advice::Limit::kLockedMemory)
+          : "sudo prlimit --pid $$ --memlock=unlimited    in this shell; the systemd units "
+            "do it");
 }
 
 }  // namespace ringroad::cli

@@ -51,7 +51,7 @@ void check_interface(const Machine& machine, const PortConfig& port, const std::
   const auto bits = parse_number(flags.rfind("0x", 0) == 0 ? flags.substr(2) : flags, 16);
   if ((bits.value_or(0) & kInterfaceUp) == 0) {
     return findings.wrong(cat(port.interface, " is down"),
-                          cat("sudo ip link set dev ", quoted, " up"));
+                          cat(machine.advice().as_root("ip link set dev "), quoted, " up"));
   }
   // "carrier" is an error to read while an interface is down.
   if (machine.read(interface_file(port, "carrier")) == "0") {
@@ -90,7 +90,9 @@ void check_memif(const Machine& machine, const PortConfig& port, Findings& findi
 void check_tap(const Machine& machine, const PortConfig& port, Findings& findings) {
   if (!machine.exists("/dev/net/tun")) {
     return findings.wrong("/dev/net/tun is not there: no tap interface can be made",
-                          "sudo modprobe tun");
+                          machine.advice().is_in_container()
+                              ? "start the container with --device /dev/net/tun"
+                              : "sudo modprobe tun");
   }
   if (machine.exists(cat("/sys/class/net/", port.interface))) {
     return findings.ok("tap ", port.interface, " is there");
@@ -99,13 +101,13 @@ void check_tap(const Machine& machine, const PortConfig& port, Findings& finding
 }
 
 // A card that DPDK drives without an IOMMU.
-void check_untranslated(const Card& card, Findings& findings) {
+void check_untranslated(const Machine& machine, const Card& card, Findings& findings) {
   const std::string bound = cat(card.address, " is bound to ", card.driver);
   if (card.has_iommu) {
     return findings.warning(cat(bound,
                                 ", past the IOMMU: the card can reach all memory, and the "
                                 "node needs hugepages and root"),
-                            cat("sudo ringroad port bind ", card.address));
+                            machine.advice().bind_card(card.address));
   }
   if (!card.may_lack_iommu && card.driver == "vfio-pci") {
     return findings.wrong(
@@ -115,7 +117,7 @@ void check_untranslated(const Card& card, Findings& findings) {
   findings.warning(cat(bound,
                        " without an IOMMU: the card can reach all memory, and the node needs "
                        "hugepages and root"),
-                   cat(kIommuMend, ", if the machine has one"));
+                   machine.advice().on_host(cat(kIommuMend, ", if the machine has one")));
 }
 
 void check_card(const Machine& machine, const PortConfig& port, const std::string& at,
@@ -131,14 +133,14 @@ void check_card(const Machine& machine, const PortConfig& port, const std::strin
   const std::string driver = card->driver.empty() ? "no driver" : card->driver;
   if (!card->is_free_for_dpdk()) {
     return findings.wrong(cat(card->address, " is bound to ", driver),
-                          cat("sudo ringroad port bind ", card->address));
+                          machine.advice().bind_card(card->address));
   }
   if (!card->group_blockers.empty() && card->driver == "vfio-pci") {
     return findings.wrong(cat(card->group_blockers.front().name, " is in the IOMMU group of ",
                               card->address, ": DPDK gets the card once that is free, too"),
                           card->group_blockers.front().mend);
   }
-  if (card->takes_physical_addresses()) return check_untranslated(*card, findings);
+  if (card->takes_physical_addresses()) return check_untranslated(machine, *card, findings);
   if (say_numa(machine, card->address, "/sys/bus/pci/devices/" + card->address, findings)) return;
   findings.ok(card->address, " is bound to ", driver,
               card->is_bifurcated() ? ", which DPDK works beside" : "");
@@ -175,8 +177,8 @@ void check_interface_mtu(const Machine& machine, const PortConfig& port, const s
     if (*mtu < port.mtu) {
       return findings.wrong(
           cat(text, " is configured, ", name, " carries ", *mtu, ": full packets are lost"),
-          cat("sudo ip link set dev ", shell_word(name), " mtu ", port.mtu, "    or set ", at,
-              "/mtu to ", *mtu));
+          cat(machine.advice().as_root("ip link set dev "), shell_word(name), " mtu ", port.mtu,
+              "    or set ", at, "/mtu to ", *mtu));
     }
     carried.push_back(cat(name, " carries ", *mtu));
   }

@@ -30,9 +30,10 @@ constexpr std::size_t kFlushBytes = 4'096;
 constexpr std::chrono::milliseconds kFlushSlow{10};
 constexpr std::chrono::seconds kMeasureMax{2};
 
-std::string look_mend(const std::string& folder) {
-  return cat("df -h ", shell_word(folder), "; make room: sudo du -xh --max-depth=2 ",
-             shell_word(folder), " | sort -h | tail");
+std::string look_mend(const Machine& machine, const std::string& folder) {
+  return cat("df -h ", shell_word(folder),
+             "; make room: ", machine.advice().as_root("du -xh --max-depth=2 "), shell_word(folder),
+             " | sort -h | tail");
 }
 
 void say_space(const Machine& machine, const std::string& folder, Findings& findings) {
@@ -40,7 +41,7 @@ void say_space(const Machine& machine, const std::string& folder, Findings& find
   if (statvfs(machine.real(folder).c_str(), &space) != 0) {
     return findings.warning(
         cat("not known: room in ", folder, " is not readable: ", std::strerror(errno)),
-        "sudo ringroad doctor");
+        machine.advice().as_root("ringroad doctor"));
   }
   const std::uint64_t free = space.f_bavail * space.f_frsize;
   const std::string text = cat(megabytes(free), " free in ", folder);
@@ -49,9 +50,9 @@ void say_space(const Machine& machine, const std::string& folder, Findings& find
                           cat("df -i ", shell_word(folder), "; remove files there"));
   }
   if (free < kFreeBytesFull) {
-    return findings.wrong(cat(folder, " is full: ", text), look_mend(folder));
+    return findings.wrong(cat(folder, " is full: ", text), look_mend(machine, folder));
   }
-  if (free < kFreeBytesLittle) return findings.warning(text, look_mend(folder));
+  if (free < kFreeBytesLittle) return findings.warning(text, look_mend(machine, folder));
   findings.ok(text);
 }
 
@@ -113,11 +114,12 @@ void check_flush_latency(const Machine& machine, Findings& findings) {
   if (!machine.is_writable(folder)) folder = machine.closest_folder(machine.runtime_folder());
   Flushes flushes = measure_flushes(machine.real(folder));
   if (flushes.error == ENOSPC || flushes.error == EDQUOT) {
-    return findings.wrong(cat(folder, " is full: nothing can be written"), look_mend(folder));
+    return findings.wrong(cat(folder, " is full: nothing can be written"),
+                          look_mend(machine, folder));
   }
   if (flushes.error == EACCES || flushes.error == EPERM || flushes.error == EROFS) {
     return findings.warning(cat("not known: this user may not write to ", folder),
-                            "sudo ringroad doctor");
+                            machine.advice().as_root("ringroad doctor"));
   }
   if (flushes.error != 0) {
     return findings.wrong(cat("a flush in ", folder, " failed: ", std::strerror(flushes.error)),

@@ -146,6 +146,23 @@ TEST_F(Doctor, WarnsOfTimeTheHostTook) {
   expect("steal time", kWarning, "its host took 10.0 %", "pin the VM's CPUs");
 }
 
+TEST_F(Doctor, TellsAContainerWhatItsHostOrItsEngineMustDo) {
+  plant("/run/.containerenv", "");
+  plant(std::string(kCpuFolder) + "/cpu3/cpufreq/scaling_governor", "powersave");
+  expect("governor", kWarning, "powersave", "on the host: echo performance | sudo tee");
+  for (const std::string node : {"0", "1"}) {
+    plant("/sys/devices/system/node/node" + node + "/hugepages/hugepages-2048kB/free_hugepages",
+          "0");
+  }
+  expect("memory", kWarning, "no-huge mode", "on the host: raise vm.nr_hugepages by ");
+  config().ports[0].kind = PortKind::kTap;
+  remove("/dev/net/tun");
+  expect("port 0", kWrong, "/dev/net/tun", "start the container with --device /dev/net/tun");
+
+  plant("/run/systemd/system/a.service", "");  // it has booted, as a machine does
+  expect("memory", kWarning, "no-huge mode", "sudo hugepages/reserve");
+}
+
 TEST_F(Doctor, WantsHugepagesWhereTheNodeDoes) {
   expect("memory", kOk, "huge: ");
   for (const std::string node : {"0", "1"}) {
