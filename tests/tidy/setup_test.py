@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Which packages tools/setup would install for whom, on a stand-in for dpkg that has none."""
+"""Which packages tools/setup would install for whom, on a stand-in for dpkg."""
 import os
+import platform
 import subprocess
 import sys
 import tempfile
@@ -11,14 +12,18 @@ from perf_stand_ins import script
 SETUP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "tools", "setup")
 
 
-def missing(*options: str) -> set[str]:
+def plan(*options: str, repacked_on: str = "") -> str:
     with tempfile.TemporaryDirectory() as folder:
-        for name in ("dpkg-query", "apt-get"):
-            script(folder, name, "exit 0\n")
+        script(folder, "dpkg-query", f"echo ' {repacked_on}: libdpdk-dev'\n" * bool(repacked_on))
+        script(folder, "apt-get", "exit 0\n")
         run = subprocess.run([SETUP, "--dry-run", *options], stdout=subprocess.PIPE, text=True,
                              env=dict(os.environ, PATH=f"{folder}:{os.environ['PATH']}"),
                              check=True)
-    return set(run.stdout.splitlines()[0].split(": ")[-1].split())
+    return run.stdout
+
+
+def missing(*options: str, repacked_on: str = "") -> set[str]:
+    return set(plan(*options, repacked_on=repacked_on).splitlines()[0].split(": ")[-1].split())
 
 
 def test_packages_of_each_use():
@@ -28,6 +33,18 @@ def test_packages_of_each_use():
     assert cards - build == {"driverctl"}, cards
     assert build < tests and "libgtest-dev" in tests and "driverctl" not in tests, tests
     assert missing("--tests", "--cards") == cards | tests
+
+
+def test_a_build_alone_gets_only_the_headers_of_dpdk() -> None:
+    lean, command = plan().splitlines()[1:]
+    assert "only the headers of libdpdk-dev" in lean and "libdpdk-dev" not in command, command
+    release = platform.freedesktop_os_release()["VERSION_CODENAME"]
+    assert "libdpdk-dev" not in missing(repacked_on=release)
+    assert "libhwloc-dev" in missing(repacked_on=release)
+    assert "libdpdk-dev" in missing(repacked_on="earlier")
+    for option in ("--cards", "--tests"):
+        command = plan(option, repacked_on=release).splitlines()[1]
+        assert "would run" in command and " libdpdk-dev " in command, command
 
 
 if __name__ == "__main__":
