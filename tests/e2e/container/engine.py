@@ -1,0 +1,58 @@
+"""Podman with a store of its own, which has the image of the tested build."""
+import os
+import shutil
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import harness  # noqa: E402
+from local_cluster.program import Program  # noqa: E402
+
+IMAGE = "localhost/ringroad:latest"
+USER = 8899
+LEAST_RIGHTS = ("--cap-drop=all", "--security-opt=no-new-privileges", "--read-only",
+                "--network=none")
+# crun refuses a machine that has both versions of control groups. Containers get none here.
+WITHOUT_GROUPS = ('umount --lazy /sys/fs/cgroup; mount -t cgroup2 -o ro none /sys/fs/cgroup; '
+                  'exec "$@"')
+
+
+class Engine:
+    def __init__(self, scene: harness.Scene) -> None:
+        if os.geteuid() != 0 or not all(map(shutil.which, ("podman", "crun", "mmdebstrap", "dh"))):
+            raise harness.Skip("it takes root, and tools/setup --tests")
+        self.scene, scene.is_kept = scene, True
+        self.words = ["unshare", "--mount", "sh", "-c", WITHOUT_GROUPS, "sh", "podman",
+                      "--root", scene.path("store"), "--runroot", scene.path("state"),
+                      "--tmpdir", scene.path("podman"), "--runtime=crun", "--storage-driver=vfs",
+                      "--cgroup-manager=cgroupfs", "--events-backend=none"]
+        if not os.path.exists(scene.path("store")):
+            self.load()
+
+    def succeed(self, *command: object) -> Program:
+        program = self.scene.run(*command, seconds=900)
+        assert program.code == 0, program.tail()
+        return program
+
+    def load(self) -> None:
+        packages, image = self.scene.path("packages"), self.scene.path("image.tar")
+        self.succeed(f"{harness.TREE}/tools/package", "--build-dir", self.scene.build,
+                     "--no-rebuild", "--output", packages)
+        made = self.succeed(f"{harness.TREE}/tools/container", "--packages", packages, "--output",
+                            image)
+        print(f"# {made.out[-1]}", flush=True)
+        self.succeed(*self.words, "load", "--input", image)
+        self.scene.at_end.callback(self.scene.run, *self.words, "rm", "--all", "--force",
+                                   "--time=0")
+
+    def start(self, name: str, options: list[str], *command: str) -> Program:
+        return self.scene.start(name, *self.words, "run", "--rm", f"--name={name}",
+                                "--cgroups=disabled", *LEAST_RIGHTS, *options, IMAGE, *command)
+
+    def run(self, options: list[str], *command: str) -> Program:
+        program = self.start(f"once-{len(self.scene.processes)}", options, *command)
+        program.finish(120)
+        return program
+
+    def inside(self, name: str, *command: str) -> Program:
+        """Runs the command in a container that runs."""
+        return self.scene.run(*self.words, "exec", name, *command)

@@ -1,0 +1,187 @@
+#!/usr/bin/env python3
+"""The image of tools/container under Podman, with the least of rights. It takes minutes, and
+fetches Debian's packages: so it is no part of tools/test.
+
+The pods of the manifests run here, too. This file stands in for the kubelet, and memif for a card.
+"""
+import json
+import os
+import re
+import shutil
+import sys
+import typing
+
+import yaml
+from engine import USER, Engine, harness
+from local_cluster.program import Program
+
+Json = dict[str, typing.Any]
+NODES = (1, 2, 3)
+CARD = '{"kind": "nic", "device": "@CARD@"}'
+MEMIF = '{"kind": "memif", "role": "slave", "socket": "/fabric/fabric.sock", "id": @CARD@}'
+
+
+def folder(scene: harness.Scene, name: str, owner: int = 0, mode: int = 0o2777) -> str:
+    """By default as the kubelet makes a volume for a pod with a group."""
+    path = scene.path(name)
+    os.makedirs(path, exist_ok=True)
+    os.chown(path, owner, USER)
+    os.chmod(path, mode)
+    return path
+
+
+def write(path: str, text: str) -> None:
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(text)
+
+
+def manifest(name: str) -> dict[str, Json]:
+    with open(f"{harness.TREE}/tools/kubernetes/{name}.yaml", encoding="utf-8") as file:
+        return {document["kind"]: document for document in yaml.safe_load_all(file)}
+
+
+def has_hugepages(mb: int) -> bool:
+    with open("/sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages", encoding="ascii") as file:
+        return 2 * int(file.read()) >= mb
+
+
+class Pods:
+    """Three pods of one template, around a fabric on the host."""
+
+    def __init__(self, scene: harness.Scene, name: str, template: Json) -> None:
+        self.engine, self.scene, self.name = Engine(scene), scene, name
+        self.spec, self.running = template["spec"], dict[int, list[Program]]()
+        self.fabric = folder(scene, f"{name}-fabric", mode=0o755)
+        scene.start_ready("fabric", harness.programs.fabric(scene.build, len(NODES), self.fabric))
+        os.chown(f"{self.fabric}/fabric.sock", USER, USER)
+        self.certificates = folder(scene, f"{name}-certificates", USER, 0o700)
+        made = self.engine.run([f"--volume={self.certificates}:/out"], "ringroad", "cert", "create",
+                               "--nodes", "1-3", "/out")
+        assert made.code == 0, made.tail()
+
+    def volume(self, node: int, name: str) -> str:
+        return self.scene.path(f"{self.name}-{node}/{name}")
+
+    def start(self, node: int) -> None:
+        self.running[node] = []
+        for container in self.spec["containers"]:
+            options = [f"--volume={self.fabric}:/fabric", f"--env=POD=ringroad-{node}",
+                       f"--env=PCIDEVICE_EXAMPLE_COM_RINGROAD={node}", "--read-only-tmpfs=false"]
+            options += [f"--env={one['name']}={one['value']}" for one in container["env"]
+                        if "value" in one]
+            for mount in container["volumeMounts"]:
+                path = self.volume(node, mount["name"])
+                if not os.path.exists(path):
+                    folder(self.scene, path)
+                access = "ro" if mount.get("readOnly") else "rw"
+                options.append(f"--volume={path}:{mount['mountPath']}:{access}")
+            self.running[node].append(self.engine.start(
+                f"{self.name}-{node}-{container['name']}", options, *container["command"]))
+
+    def end(self, node: int) -> None:
+        for program in self.running.pop(node):
+            program.end()
+            assert program.code == 0, program.tail()
+
+    def ask(self, node: int, *words: str) -> Program:
+        return self.engine.inside(f"{self.name}-{node}-control", *words)
+
+    def await_ready(self) -> None:
+        control = self.spec["containers"][1]
+        port = control["ports"][0]["containerPort"]
+        for node in NODES:
+            for program in self.running[node]:
+                program.wait_for("ready")
+            for probe in ("livenessProbe", "readinessProbe"):
+                fetch = ("import urllib.request; urllib.request.urlopen("
+                         f"'http://127.0.0.1:{port}{control[probe]['httpGet']['path']}')")
+                harness.wait(lambda node=node, fetch=fetch: self.ask(
+                    node, "python3", "-c", fetch).code == 0, 60, f"{probe} of pod {node}")
+
+
+def node_text(config: str) -> str:
+    """With hugepages, where the machine has them."""
+    assert CARD in config
+    mode = '"huge"' if has_hugepages(512) else '"none"'
+    return config.replace(CARD, MEMIF).replace('"huge"', mode)
+
+
+def test_the_quickstart_ends_with_three_nodes(scene: harness.Scene) -> None:
+    done = Engine(scene).run([], "ringroad-quickstart", "--seconds", "1")
+    assert done.code == 0 and "it caught up" in done.text(), done.tail()
+    assert "frames are encrypted" in done.text(), done.tail()
+
+
+def test_the_pods_of_the_stateful_set_keep_what_was_written(scene: harness.Scene) -> None:
+    documents = manifest("statefulset")
+    pods = Pods(scene, "set", documents["StatefulSet"]["spec"]["template"])
+    files = documents["ConfigMap"]["data"]
+    files["node.json"] = node_text(files["node.json"])
+    for node in NODES:
+        template = folder(scene, pods.volume(node, "template"), mode=0o755)
+        for name, text in files.items():
+            write(f"{template}/{name}", text)
+        shutil.copytree(f"{pods.certificates}/node-{node}", pods.volume(node, "certificates"))
+        for name in [".", *os.listdir(pods.volume(node, "certificates"))]:
+            os.chown(f"{pods.volume(node, 'certificates')}/{name}", 0, USER)
+            os.chmod(f"{pods.volume(node, 'certificates')}/{name}", 0o550 if name == "." else 0o440)
+        pods.start(node)
+    pods.await_ready()
+    print(f"# {re.findall(r'(?m)^memory.*', pods.running[1][0].text())[0]}", flush=True)
+    assert pods.ask(1, "ringroad", "registry", "put", "color", "red").code == 0
+
+    for node in NODES:
+        write(pods.volume(node, "template/new-logs"), "")
+        pods.end(node)
+        for name in ("settings", "sockets", "tmp"):
+            shutil.rmtree(pods.volume(node, name))
+    for node in NODES:
+        pods.start(node)
+    pods.await_ready()
+    assert pods.ask(3, "ringroad", "registry", "get", "color").out == ["red"]
+
+    pods.end(3)
+    shutil.rmtree(pods.volume(3, "data"))
+    pods.start(3)
+    pods.running[3][0].wait_for("ringroad-log format")
+    assert not os.path.exists(pods.volume(3, "data/log/identity")), "it would vote again"
+
+
+def test_programs_of_other_pods_use_the_nodes_of_the_daemon_set(scene: harness.Scene) -> None:
+    pods = Pods(scene, "daemon", manifest("daemonset")["DaemonSet"]["spec"]["template"])
+    text = node_text(manifest("statefulset")["ConfigMap"]["data"]["node.json"])
+    for node in NODES:
+        settings = folder(scene, pods.volume(node, "settings"), USER, 0o750)
+        folder(scene, pods.volume(node, "sockets"), USER, 0o755)
+        shutil.copytree(f"{pods.certificates}/node-{node}", f"{settings}/tls")
+        pods.engine.succeed("chown", "-R", f"{USER}:{USER}", settings)
+        write(f"{settings}/node.json",
+              re.sub(r'.*"consensus".*', "", text).replace("@NODE@", str(node)))
+        pods.start(node)
+    pods.await_ready()
+
+    def beside(node: int) -> list[str]:
+        return [f"--volume={pods.volume(node, 'sockets')}:/run/ringroad",
+                "--env=RINGROAD_RUNTIME_DIR=/run/ringroad"]
+
+    listener = pods.engine.start("listener", beside(2), "ringroad", "listen", "7", "-c", "1")
+    send = ["ringroad", "send", "2", "7", "hello"]
+    harness.wait(lambda: pods.engine.run(beside(1), *send).code == 0, 60, "a delivery", listener)
+    listener.wait_for("hello")
+
+    findings = json.loads("\n".join(pods.ask(1, "ringroad", "doctor", "--json").out))["findings"]
+    advice = [finding["mend"] or "" for finding in findings]
+    for line in advice + [line for program in pods.running[1] for line in program.err]:
+        assert "on the host: " in line or not re.search("sudo|systemctl|ulimit -", line), line
+
+
+def test_a_node_without_hugepages_says_what_the_host_must_do(scene: harness.Scene) -> None:
+    config = scene.config(1, [], host=None, memory={"mode": "huge", "buffers": 4_000_000})
+    os.chmod(config, 0o644)
+    refused = Engine(scene).run([f"--volume={config}:/node.json"], "ringroad-dataplane", "--config",
+                                "/node.json", "--plan")
+    assert "on the host: raise vm.nr_hugepages" in refused.text(), refused.tail()
+
+
+if __name__ == "__main__":
+    harness.main(sys.modules[__name__])

@@ -1,0 +1,76 @@
+# A node on each host with the label ringroad=node, for the programs of that host's other pods.
+# tools/manual/containers.md says what to prepare and to change.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: ringroad-node
+spec:
+  selector:
+    matchLabels: {app: ringroad-node}
+  # While one node is down, no other is ready. A rolling update would then replace all at once.
+  updateStrategy: {type: OnDelete}
+  template:
+    metadata:
+      labels: {app: ringroad-node}
+      annotations:
+        k8s.v1.cni.cncf.io/networks: ringroad
+    spec:
+      nodeSelector: {ringroad: node}
+      automountServiceAccountToken: false
+      enableServiceLinks: false  # their variables would begin with RINGROAD_
+      shareProcessNamespace: true
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 8899
+        runAsGroup: 8899
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: dataplane
+          image: localhost/ringroad:latest
+          imagePullPolicy: IfNotPresent
+          command:
+            - sh
+            - -euc
+            - sed "s/@CARD@/$PCIDEVICE_EXAMPLE_COM_RINGROAD/" /etc/ringroad/node.json >/tmp/new.json;
+              mv /tmp/new.json /tmp/node.json;
+              exec ringroad-dataplane --config /tmp/node.json
+          env: &env
+            - {name: RINGROAD_RUNTIME_DIR, value: /run/ringroad}
+          # Whole CPUs, and requests like the limits: the CPU manager then gives them to it alone.
+          resources:
+            limits: {cpu: 2, memory: 1Gi, hugepages-2Mi: 512Mi, example.com/ringroad: 1}
+          securityContext: &least
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - &settings {name: settings, mountPath: /etc/ringroad, readOnly: true}
+            - &sockets {name: sockets, mountPath: /run/ringroad}
+            - &tmp {name: tmp, mountPath: /tmp}
+            - {name: hugepages, mountPath: /dev/hugepages}
+        - name: control
+          image: localhost/ringroad:latest
+          imagePullPolicy: IfNotPresent
+          command:
+            - sh
+            - -c
+            - until [ -e /tmp/node.json ]; do sleep 1; done;
+              exec ringroad-control --config /tmp/node.json
+          env: *env
+          ports:
+            - {name: metrics, containerPort: 9090}
+          livenessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            initialDelaySeconds: 10
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            periodSeconds: 2
+          resources:
+            limits: {cpu: 500m, memory: 256Mi}
+          securityContext: *least
+          volumeMounts: [*settings, *sockets, *tmp]
+      volumes:
+        - {name: settings, hostPath: {path: /etc/ringroad, type: Directory}}
+        - {name: sockets, hostPath: {path: /run/ringroad, type: Directory}}
+        - {name: hugepages, emptyDir: {medium: HugePages}}
+        - {name: tmp, emptyDir: {}}

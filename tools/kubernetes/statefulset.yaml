@@ -1,0 +1,156 @@
+# Three nodes with one consensus. tools/manual/containers.md says what to prepare and to change.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: ringroad
+data:
+  # The nodes that may make a log where they have none. Empty this after the first start: a member
+  # that has lost its volume must not vote with a new log.
+  new-logs: "1 2 3"
+  # Each pod puts in its @NODE@, and the @CARD@ that the device plugin has given it.
+  node.json: |
+    {
+      "local_node": {"node_id": @NODE@, "bind_address": "10.77.0.@NODE@"},
+      "cluster_nodes": [
+        {"node_id": 1, "endpoints": [{"address": "10.77.0.1"}]},
+        {"node_id": 2, "endpoints": [{"address": "10.77.0.2"}]},
+        {"node_id": 3, "endpoints": [{"address": "10.77.0.3"}]}
+      ],
+      "ports": [{"kind": "nic", "device": "@CARD@"}],
+      "memory": {"mode": "huge"},
+      "security": {"tls": {"directory": "/etc/ringroad/tls"}},
+      "consensus": {"directory": "/var/lib/ringroad/log"},
+      "metrics": {"listen": "0.0.0.0:9090"}
+    }
+  dataplane.sh: |
+    set -eu
+    node=${POD##*-}
+    install -d -m 700 /etc/ringroad/tls
+    install -m 600 /certificates/* /etc/ringroad/tls
+    if [ ! -e /var/lib/ringroad/log ] && grep -qw "$node" /template/new-logs; then
+      ringroad-log format --node "$node" --members 1,2,3 /var/lib/ringroad/log
+    fi
+    sed "s/@NODE@/$node/g; s/@CARD@/$PCIDEVICE_EXAMPLE_COM_RINGROAD/" /template/node.json \
+      >/etc/ringroad/new.json
+    mv /etc/ringroad/new.json /etc/ringroad/node.json
+    exec ringroad-dataplane --config /etc/ringroad/node.json
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: ringroad
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true  # metrics matter most then
+  selector: {app: ringroad}
+  ports:
+    - {name: metrics, port: 9090}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: ringroad
+spec:
+  serviceName: ringroad
+  replicas: 3
+  ordinals: {start: 1}  # ringroad-1 is node 1
+  podManagementPolicy: Parallel  # a node is ready only with its links to the others
+  selector:
+    matchLabels: {app: ringroad}
+  template:
+    metadata:
+      labels: {app: ringroad}
+      annotations:
+        k8s.v1.cni.cncf.io/networks: ringroad
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false  # their variables would begin with RINGROAD_
+      shareProcessNamespace: true  # control watches the programs that offer services
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 8899
+        runAsGroup: 8899
+        fsGroup: 8899
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app: ringroad}
+      containers:
+        - name: dataplane
+          image: localhost/ringroad:latest
+          imagePullPolicy: IfNotPresent
+          command: [sh, /template/dataplane.sh]
+          env:
+            - {name: RINGROAD_RUNTIME_DIR, value: /run/ringroad}
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+          # Whole CPUs, and requests like the limits: the CPU manager then gives them to it alone.
+          resources:
+            limits: {cpu: 3, memory: 2Gi, hugepages-2Mi: 512Mi, example.com/ringroad: 1}
+          securityContext: &least
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: template, mountPath: /template}
+            - {name: certificates, mountPath: /certificates, subPathExpr: $(POD)}
+            - {name: settings, mountPath: /etc/ringroad}
+            - {name: sockets, mountPath: /run/ringroad}
+            - {name: data, mountPath: /var/lib/ringroad}
+            - {name: hugepages, mountPath: /dev/hugepages}
+            - {name: tmp, mountPath: /tmp}
+        - name: control
+          image: localhost/ringroad:latest
+          imagePullPolicy: IfNotPresent
+          command:
+            - sh
+            - -c
+            - until [ -e /etc/ringroad/node.json ]; do sleep 1; done;
+              exec ringroad-control --config /etc/ringroad/node.json
+          env:
+            - {name: RINGROAD_RUNTIME_DIR, value: /run/ringroad}
+            - {name: STATE_DIRECTORY, value: /var/lib/ringroad}  # of the audit log
+          ports:
+            - {name: metrics, containerPort: 9090}
+          livenessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            initialDelaySeconds: 10
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            periodSeconds: 2
+          resources:
+            limits: {cpu: 500m, memory: 256Mi}
+          securityContext: *least
+          volumeMounts:
+            - {name: settings, mountPath: /etc/ringroad}
+            - {name: sockets, mountPath: /run/ringroad}
+            - {name: data, mountPath: /var/lib/ringroad}
+      volumes:
+        - {name: template, configMap: {name: ringroad}}
+        - name: certificates
+          secret:
+            secretName: ringroad
+            defaultMode: 0440
+            items:
+              - {key: ca.pem, path: ringroad-1/ca.pem}
+              - {key: 1.pem, path: ringroad-1/node.pem}
+              - {key: 1.key, path: ringroad-1/node.key}
+              - {key: ca.pem, path: ringroad-2/ca.pem}
+              - {key: 2.pem, path: ringroad-2/node.pem}
+              - {key: 2.key, path: ringroad-2/node.key}
+              - {key: ca.pem, path: ringroad-3/ca.pem}
+              - {key: 3.pem, path: ringroad-3/node.pem}
+              - {key: 3.key, path: ringroad-3/node.key}
+        - {name: settings, emptyDir: {medium: Memory}}
+        - {name: sockets, emptyDir: {medium: Memory}}
+        - {name: hugepages, emptyDir: {medium: HugePages}}
+        - {name: tmp, emptyDir: {}}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 4Gi}
