@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
-"""Runs the suites of a build directory one after the other and counts test cases.
+"""Runs the suites of a build directory and counts test cases.
 
 meson counts executables; people count cases. So each suite is run by `meson test` with a log of its
 own, and the cases are read from the JUnit file meson writes. A program that crashed or ran out of
 time leaves no cases behind, or only those that passed: it counts as one failure of its own.
 
 The tests with EAL in their own process run one at a time: they poll. Those of real processes mostly
-wait, so there are more at a time than CPUs. The last line printed is `N passed, N failed[, N
-skipped]`. Used by tools/test, which builds first.
+wait, so there are more at a time than CPUs. Simulations read no clock: they run beside the other
+suites, in the time that those leave. The last line printed is `N passed, N failed[, N skipped]`.
+Used by tools/test, which builds first.
 """
 import argparse
+import concurrent.futures
 import dataclasses
 import glob
 import json
@@ -24,6 +26,10 @@ from local_cluster.programs import search_path
 ORDER = ["tidy", "unit", "scenarios", "sim", "model", "fuzz", "pmd", "e2e"]
 ONE_AT_A_TIME = {"pmd"}
 JOBS_PER_CPU = {"e2e": 1.5}  # a test with three nodes keeps two thirds of a CPU busy
+BESIDE = {"sim", "model"}
+BESIDE_PATIENCE = 20  # times their usual limit
+# meson gives each test a session, which Linux may schedule as a group.
+WHEN_IDLE = """sh -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec chrt --idle 0 "$@"' sh"""
 BAD = {"FAIL", "TIMEOUT", "ERROR", "INTERRUPT", "UNEXPECTEDPASS"}
 REASON_LINES = 60  # told again at the end for each test that failed
 # GoogleTest's lines about cases that began or passed.
@@ -123,23 +129,25 @@ def cpu_ticks() -> tuple[int, int]:
     return sum(ticks), ticks[3] + ticks[4]
 
 
-def run_suite(build_dir, suite, selection, arguments):
-    """One `meson test` of `selection`, reported under the suite's name."""
+def run_suite(build_dir, suite, selection, arguments, is_beside=False):
+    """One `meson test` of `selection`, reported under the suite's name. One that runs beside others
+    prints nothing until it has ended."""
     base = f"testlog-{suite}"
     logs = os.path.join(build_dir, "meson-logs")
-    paths = [os.path.join(logs, base + end) for end in (".json", ".junit.xml")]
-    # Otherwise, if a program crashes now, the results of an earlier run would count as its own.
-    for stale in paths + glob.glob(os.path.join(build_dir, "*.xml")):
-        if os.path.exists(stale):
-            os.remove(stale)
+    wrapped = "-sh" * is_beside  # meson adds the name of a wrapper
+    paths = [os.path.join(logs, base + wrapped + end) for end in (".json", ".junit.xml")]
     jobs = 1 if suite in ONE_AT_A_TIME else int(arguments.jobs * JOBS_PER_CPU.get(suite, 1))
     command = ["meson", "test", "-C", build_dir, "--no-rebuild", "--logbase", base,
                "--print-errorlogs", "--num-processes", str(jobs),
-               "--timeout-multiplier", str(arguments.timeout_multiplier)] + selection
+               "--timeout-multiplier",
+               str(arguments.timeout_multiplier * (BESIDE_PATIENCE if is_beside else 1)),
+               *["--wrapper", WHEN_IDLE] * is_beside, *selection]
     started = time.monotonic()
     ticks_before, idle_before = cpu_ticks()
-    code = subprocess.run(command, stdin=subprocess.DEVNULL, check=False,
-                          env={**os.environ, "PATH": search_path()}).returncode
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, check=False, text=True,
+                          errors="replace", stdout=subprocess.PIPE if is_beside else None,
+                          env={**os.environ, "PATH": search_path()})
+    code = done.returncode
     ticks, idle = cpu_ticks()
     busy = 1 - (idle - idle_before) / max(ticks - ticks_before, 1)
     if not os.path.exists(paths[0]):
@@ -150,9 +158,29 @@ def run_suite(build_dir, suite, selection, arguments):
         if code != 0 and not failed:
             count.failed += 1
             failed.append((f"meson test --suite {suite} (exit code {code})", []))
-    print(f"suite {suite}: {count} in {time.monotonic() - started:.1f} s, CPUs {busy:.0%} busy\n",
-          flush=True)
+    print(f"{done.stdout or ''}suite {suite}: {count} in {time.monotonic() - started:.1f} s, "
+          f"CPUs {busy:.0%} busy\n", flush=True)
     return count, failed
+
+
+def run_all(runs: list[tuple[str, list[str]]], arguments: argparse.Namespace) -> list:
+    """Returns what run_suite() does, for each suite and its selection."""
+    # Otherwise, if a program crashes now, the results of an earlier run would count as its own.
+    for pattern in ("*.xml", "meson-logs/testlog-*"):
+        for stale in glob.glob(os.path.join(glob.escape(arguments.build_dir), pattern)):
+            os.remove(stale)
+    ahead = [run for run in runs if run[0] not in BESIDE] or runs
+    background = concurrent.futures.ThreadPoolExecutor(1)
+    try:
+        beside = [background.submit(run_suite, arguments.build_dir, *run, arguments, True)
+                  for run in runs if run not in ahead]
+        results = []
+        for number, run in enumerate(ahead, 1):
+            print(f"suite {run[0]} ({number} of {len(ahead)})", flush=True)
+            results.append(run_suite(arguments.build_dir, *run, arguments))
+        return results + [future.result() for future in beside]
+    finally:
+        background.shutdown(cancel_futures=True)  # ctrl-C has reached the one that runs
 
 
 def main():
@@ -189,9 +217,7 @@ def main():
 
     total = Count()
     failed = []
-    for number, (suite, selection) in enumerate(runs, 1):
-        print(f"suite {suite} ({number} of {len(runs)})", flush=True)
-        count, bad = run_suite(arguments.build_dir, suite, selection, arguments)
+    for count, bad in run_all(runs, arguments):
         total.add(count)
         failed += bad
     for name, reason in failed:
