@@ -29,6 +29,12 @@ if cxx.get_id() == 'gcc'
   add_project_arguments('-Wno-subobject-linkage', language: 'cpp')
 endif
 
+if get_option('werror') and cxx.get_id() == 'gcc' and cxx.version().version_compare('>=13')
+  # It finds these in inlined code of libstdc++, where they are false.
+  add_project_arguments('-Wno-error=maybe-uninitialized', '-Wno-error=stringop-overflow',
+    '-Wno-error=free-nonheap-object', language: 'cpp')
+endif
+
 if get_option('sanitize') == 'address'
   sanitize_args = ['-fsanitize=address,undefined', '-fno-sanitize-recover=all',
                    '-fno-omit-frame-pointer']

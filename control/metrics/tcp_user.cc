@@ -17,7 +17,7 @@ namespace {
 
 constexpr std::size_t kTableBytesMax = 4 * 1024 * 1024;
 // Columns: the own end, the other one, the state and the user.
-constexpr std::size_t kLocal = 1, kRemote = 2, kState = 3, kUser = 7;
+constexpr std::size_t kLocal = 1, kRemote = 2, kTcpState = 3, kUser = 7;
 constexpr const char* kEstablished = "01";
 
 }  // namespace
@@ -34,7 +34,7 @@ std::optional<uid_t> user_in_table(std::string_view table, const TcpClient& clie
       continue;
     }
     std::uint32_t number = 0;
-    if (words[kState] != kEstablished || !absl::SimpleAtoi(words[kUser], &number)) {
+    if (words[kTcpState] != kEstablished || !absl::SimpleAtoi(words[kUser], &number)) {
       return std::nullopt;
     }
     if (user && *user != number) return std::nullopt;

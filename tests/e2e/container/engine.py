@@ -1,4 +1,4 @@
-"""Podman with a store of its own, which has the image of the tested build."""
+"""Podman with a store of its own, with the image of the tested build or the file RINGROAD_IMAGE."""
 import os
 import shutil
 import sys
@@ -11,6 +11,8 @@ IMAGE = "localhost/ringroad:latest"
 USER = 8899
 LEAST_RIGHTS = ("--cap-drop=all", "--security-opt=no-new-privileges", "--read-only",
                 "--network=none")
+# Podman would raise them, which root in a container may not.
+OWN_LIMITS = ("--ulimit=nofile=4096", "--ulimit=nproc=4096")
 # crun refuses a machine that has both versions of control groups. Containers get none here.
 WITHOUT_GROUPS = ('umount --lazy /sys/fs/cgroup; mount -t cgroup2 -o ro none /sys/fs/cgroup; '
                   'exec "$@"')
@@ -33,20 +35,25 @@ class Engine:
         assert program.code == 0, program.tail()
         return program
 
-    def load(self) -> None:
+    def make_image(self) -> str:
         packages, image = self.scene.path("packages"), self.scene.path("image.tar")
         self.succeed(f"{harness.TREE}/tools/package", "--build-dir", self.scene.build,
                      "--no-rebuild", "--output", packages)
         made = self.succeed(f"{harness.TREE}/tools/container", "--packages", packages, "--output",
                             image)
         print(f"# {made.out[-1]}", flush=True)
+        return image
+
+    def load(self) -> None:
+        image = os.environ.get("RINGROAD_IMAGE") or self.make_image()
         self.succeed(*self.words, "load", "--input", image)
         self.scene.at_end.callback(self.scene.run, *self.words, "rm", "--all", "--force",
                                    "--time=0")
 
     def start(self, name: str, options: list[str], *command: str) -> Program:
         return self.scene.start(name, *self.words, "run", "--rm", f"--name={name}",
-                                "--cgroups=disabled", *LEAST_RIGHTS, *options, IMAGE, *command)
+                                "--cgroups=disabled", *OWN_LIMITS, *LEAST_RIGHTS, *options, IMAGE,
+                                *command)
 
     def run(self, options: list[str], *command: str) -> Program:
         program = self.start(f"once-{len(self.scene.processes)}", options, *command)
