@@ -7,15 +7,11 @@ data:
   # The nodes that may make a log where they have none. Empty this after the first start: a member
   # that has lost its volume must not vote with a new log.
   new-logs: "1 2 3"
-  # Each pod puts in its @NODE@, and the @CARD@ that the device plugin has given it.
+  # Each pod puts in its @NODE@, the @OTHERS@, and the @CARD@ that the device plugin has given it.
   node.json: |
     {
       "local_node": {"node_id": @NODE@, "bind_address": "10.77.0.@NODE@"},
-      "cluster_nodes": [
-        {"node_id": 1, "endpoints": [{"address": "10.77.0.1"}]},
-        {"node_id": 2, "endpoints": [{"address": "10.77.0.2"}]},
-        {"node_id": 3, "endpoints": [{"address": "10.77.0.3"}]}
-      ],
+      "cluster_nodes": [@OTHERS@],
       "ports": [{"kind": "nic", "device": "@CARD@"}],
       "memory": {"mode": "huge"},
       "security": {"tls": {"directory": "/etc/ringroad/tls"}},
@@ -30,8 +26,10 @@ data:
     if [ ! -e /var/lib/ringroad/log ] && grep -qw "$node" /template/new-logs; then
       ringroad-log format --node "$node" --members 1,2,3 /var/lib/ringroad/log
     fi
-    sed "s/@NODE@/$node/g; s/@CARD@/$PCIDEVICE_EXAMPLE_COM_RINGROAD/" /template/node.json \
-      >/etc/ringroad/new.json
+    others=$(seq 3 | grep -vx "$node" |
+      sed 's/.*/{"node_id": &, "endpoints": [{"address": "10.77.0.&"}]}/' | paste -sd,)
+    sed "s/@NODE@/$node/g; s/@OTHERS@/$others/; s/@CARD@/$PCIDEVICE_EXAMPLE_COM_RINGROAD/" \
+      /template/node.json >/etc/ringroad/new.json
     mv /etc/ringroad/new.json /etc/ringroad/node.json
     exec ringroad-dataplane --config /etc/ringroad/node.json
 ---

@@ -155,8 +155,10 @@ def test_programs_of_other_pods_use_the_nodes_of_the_daemon_set(scene: harness.S
         folder(scene, pods.volume(node, "sockets"), USER, 0o755)
         shutil.copytree(f"{pods.certificates}/node-{node}", f"{settings}/tls")
         pods.engine.succeed("chown", "-R", f"{USER}:{USER}", settings)
-        write(f"{settings}/node.json",
-              re.sub(r'.*"consensus".*', "", text).replace("@NODE@", str(node)))
+        others = [{"node_id": other, "endpoints": [{"address": f"10.77.0.{other}"}]}
+                  for other in NODES if other != node]
+        own = text.replace("@NODE@", str(node)).replace("[@OTHERS@]", json.dumps(others))
+        write(f"{settings}/node.json", re.sub(r'.*"consensus".*', "", own))
         pods.start(node)
     pods.await_ready()
 
