@@ -80,8 +80,9 @@ class Pods:
 
     def end(self, node: int) -> None:
         for program in self.running.pop(node):
-            program.end()
-            assert program.code == 0, program.tail()
+            self.scene.run(*self.engine.words, "stop", program.name)
+            program.finish()
+            assert "stopped" in program.text(), program.tail()
 
     def ask(self, node: int, *words: str) -> Program:
         return self.engine.inside(f"{self.name}-{node}-control", *words)
