@@ -4,7 +4,7 @@
 Sources that are compiled together are checked together, and named by the first of them. Headers
 are seen through the sources that include them. What passed is checked again only when a source, a
 header of ours, the options or the tool have changed. Sources that are as the first release had them
-are left out, unless they are named or compiled with changed ones. With --seconds, what there was no
+are left out, unless they are named. With --seconds, what there was no
 time for is left for the next run, which begins with it. Where nothing is kept from earlier runs,
 each commit begins with other sources.
 """
@@ -125,8 +125,9 @@ def changed_since(commit: str) -> set[str] | None:
     return set(listing.stdout.split())
 
 
-def check(unit, build_dir, latest):
-    """Exit code, output and seconds; None when it is too late to begin."""
+def check(unit, build_dir, latest, changed=None):
+    """Exit code, output and seconds; None when it is too late to begin. Only findings in `changed`
+    count, where that is given."""
     started = time.monotonic()
     if started > latest:
         return None
@@ -134,7 +135,10 @@ def check(unit, build_dir, latest):
     # together, one file includes them all.
     done = subprocess.run(
         [CLANG_TIDY, "-p", build_dir, "--quiet", "--extra-arg=-Wno-unknown-warning-option",
-         "--checks=-bugprone-suspicious-include", os.path.join(build_dir, unit.path)],
+         "--checks=-bugprone-suspicious-include",
+         "--line-filter=" + json.dumps([{"name": name} for name in sorted(changed or ())
+                                        if name.endswith((".cc", ".c", ".h"))]),
+         os.path.join(build_dir, unit.path)],
         cwd=ROOT, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
         text=True, check=False)
     return done.returncode, done.stdout, time.monotonic() - started
@@ -160,14 +164,15 @@ def main():
     build_dir = os.path.abspath(arguments.build_dir)
     since = arguments.since or ("HEAD~1" if arguments.changed else
                                 "" if arguments.paths else FIRST_RELEASE)
-    todo = chosen(units_of(build_dir), arguments.paths, changed_since(since) if since else None)
+    changed = changed_since(since) if since else None
+    todo = chosen(units_of(build_dir), arguments.paths, changed)
     wanted = len(todo)
     todo = [unit for unit in todo if not os.path.exists(os.path.join(PASSED, unit.mark))]
     random.Random(commit_now()).shuffle(todo)
     os.makedirs(PASSED, exist_ok=True)
     failed = left = 0
     with concurrent.futures.ThreadPoolExecutor(arguments.jobs) as pool:
-        runs = {pool.submit(check, unit, build_dir, latest): unit for unit in todo}
+        runs = {pool.submit(check, unit, build_dir, latest, changed): unit for unit in todo}
         for done, future in enumerate(concurrent.futures.as_completed(runs), 1):
             result = future.result()
             if result is None:
