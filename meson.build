@@ -27,6 +27,8 @@ add_project_arguments('-fmacro-prefix-map=' + meson.global_build_root() + '/=',
 if cxx.get_id() == 'gcc'
   # Sources compiled together look to gcc like headers, which should not use unnamed namespaces.
   add_project_arguments('-Wno-subobject-linkage', language: 'cpp')
+  # gcc collects its garbage from 128 MB on, which costs a unit a tenth of its time. In KB:
+  add_project_arguments('--param=ggc-min-heapsize=1048576', language: 'cpp')
 endif
 
 if get_option('werror') and cxx.get_id() == 'gcc' and cxx.version().version_compare('>=13')
@@ -98,6 +100,12 @@ absl_status_dep = [dependency('absl_status', include_type: 'system'),
 absl_container_dep = [dependency('absl_flat_hash_map', include_type: 'system')]
 absl_btree_dep = dependency('absl_btree', include_type: 'system')
 cli11_dep = dependency('CLI11', include_type: 'system')
+if cli11_dep.version().version_compare('>=2.3')  # its parser can be compiled once for all programs
+  cli11_dep = declare_dependency(compile_args: '-DCLI11_COMPILE', dependencies: cli11_dep)
+  cli11_dep = declare_dependency(dependencies: cli11_dep,
+    link_with: static_library('cli11', 'dataplane/system/cli11_parser.cc',
+      override_options: cold_options, dependencies: cli11_dep))
+endif
 # asio 1.22 knows of clang's coroutines only by their experimental name. clang-tidy reads the
 # options of gcc's build, too.
 asio_dep = declare_dependency(

@@ -16,7 +16,8 @@ control_core_lib = static_library('ringroad_control_core',
   'core/node_record.cc', 'core/node_table.cc', 'core/partition.cc', 'core/peer_book.cc',
   'core/phi_accrual.cc', 'core/problems.cc', 'core/rates.cc', 'core/trace_book.cc',
   'core/trace_message.cc',
-  override_options: hot_options, dependencies: [base_dep, net_dep, absl_status_dep])
+  override_options: hot_options + cold_options,
+  dependencies: [base_dep, net_dep, absl_status_dep])
 control_core_dep = declare_dependency(link_with: control_core_lib,
   dependencies: [base_dep, net_dep, absl_status_dep])
 

@@ -29,7 +29,7 @@ perf_programs += executable('log_append', 'log_append.cc',
 perf_programs += executable('machine_apply', 'machine_apply.cc', '../tests/sim/operator_new.cc',
   dependencies: [consensus_machine_dep, cli11_dep])
 perf_programs += executable('embedded_leader', 'embedded_leader.cc',
-  dependencies: [consensus_threads_dep, gen_consensus_dep, heap_dep, cli11_dep])
+  dependencies: [consensus_lcore_dep, gen_consensus_dep, heap_dep, cli11_dep])
 perf_programs += executable('raft_step', 'raft_step.cc', '../tests/sim/operator_new.cc',
   dependencies: [consensus_core_dep, cli11_dep])
 perf_programs += executable('balance_choice', 'balance_choice.cc',

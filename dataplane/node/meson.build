@@ -1,6 +1,6 @@
 # The counters of a node, as metrics and in words. For programs that have no node, too.
 report_lib = static_library('ringroad_report', 'drops.cc', 'node_metrics.cc', 'node_report.cc',
-  dependencies: [base_dep, core_dep, net_dep, absl_status_dep])
+  override_options: cold_options, dependencies: [base_dep, core_dep, net_dep, absl_status_dep])
 report_dep = declare_dependency(link_with: report_lib,
   dependencies: [base_dep, core_dep, net_dep, absl_status_dep])
 

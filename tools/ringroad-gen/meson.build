@@ -27,5 +27,5 @@ report_page_text = custom_target('report_page_text',
 report_page_lib = static_library('ringroad_gen_report_page', report_page_text)
 gen_exe = executable('ringroad-gen', 'main.cc', 'application_driver.cc',
   'consensus_run.cc', 'inline_host.cc', 'node_choice.cc', link_with: report_page_lib,
-  dependencies: [gen_dep, gen_consensus_dep, client_dep, consensus_threads_dep, heap_dep],
+  dependencies: [gen_dep, gen_consensus_dep, client_dep, consensus_lcore_dep, heap_dep],
   install: true, install_rpath: library_rpath)
