@@ -183,12 +183,12 @@ def main():
             others = f" and {len(unit.sources) - 1} more" if len(unit.sources) > 1 else ""
             print(f"[{done}/{len(todo)}] {unit.sources[0]}{others} {seconds:.1f} s"
                   f"{'' if code == 0 else '  FAILED'}", flush=True)
-            if code == 0:
-                with open(os.path.join(PASSED, unit.mark), "wb"):
-                    pass
-            else:
+            if code != 0:
                 failed += 1
                 print(output, flush=True)
+            elif since in ("", FIRST_RELEASE):  # a later commit hides findings in other files
+                with open(os.path.join(PASSED, unit.mark), "wb"):
+                    pass
     print(f"{wanted - len(todo)} had passed before and are unchanged")
     if left:
         print(f"{left} left for the next run: no time")

@@ -1,8 +1,9 @@
-// AVX2 with VPCLMULQDQ, for CPUs without AVX-512: long pieces are loaded once, stored, and folded
-// into the checksum. Short ones are all copied first.
+// AVX2 with VPCLMULQDQ, for CPUs without AVX-512: long pieces are loaded once, stored, and added to
+// the checksum. Short ones are all copied first.
 //
-// Four accumulators take the blocks of 32 bytes in turn, so that a block does not wait for the one
-// before.
+// Such CPUs fold 8 bytes a cycle, and their CRC32C instruction takes as many. Here both work at the
+// same time. Of each 64 bytes, the instruction takes the first half. Its remainder is added to the
+// second half, and that is folded. Four accumulators take turns, so that none waits.
 //
 // Compiled for wide instructions: nothing here may call an inline function of another header but
 // intrinsics. See kernels.h.
@@ -14,111 +15,183 @@
 namespace ringroad {
 namespace {
 
-constexpr std::size_t kBlock = 32;
-constexpr std::size_t kStride = 4 * kBlock;
-constexpr std::size_t kAhead = 512;
+constexpr std::size_t kVector = 32;
+constexpr std::size_t kLine = 2 * kVector;
+constexpr std::size_t kStride = 4 * kLine;
+// Lines are asked for this far ahead; avx512.cc says why.
+constexpr std::size_t kAhead = 512, kPackAhead = 2'048;
 // The average size of a piece. For smaller ones a second pass over the copies is cheaper than the
 // two ends of each checksum.
 constexpr std::size_t kLong = 512;
 
-[[gnu::always_inline]] inline __m256i multiplied(__m256i value, __m256i by, __m256i plus) {
-  return _mm256_xor_si256(_mm256_xor_si256(_mm256_clmulepi64_epi128(value, by, 0x00), plus),
-                          _mm256_clmulepi64_epi128(value, by, 0x11));
+[[gnu::always_inline]] inline __m256i load(const std::byte* from) {
+  return _mm256_loadu_si256(reinterpret_cast<const __m256i*>(from));
 }
+
+[[gnu::always_inline]] inline void store(std::byte* to, __m256i vector) {
+  _mm256_storeu_si256(reinterpret_cast<__m256i*>(to), vector);
+}
+
+// ---- checksums ----
 
 template <int kDistance>
 [[gnu::always_inline]] inline __m256i carried(__m256i value, __m256i plus) {
   constexpr auto kFirst = static_cast<long long>(folding::first_half(kDistance));
   constexpr auto kSecond = static_cast<long long>(folding::second_half(kDistance));
-  return multiplied(value, _mm256_set_epi64x(kSecond, kFirst, kSecond, kFirst), plus);
+  const __m256i by = _mm256_set_epi64x(kSecond, kFirst, kSecond, kFirst);
+  return _mm256_clmulepi64_epi128(value, by, 0x00) ^ plus ^
+         _mm256_clmulepi64_epi128(value, by, 0x11);
 }
 
-template <typename Word>
-[[gnu::always_inline]] inline Word load(const std::byte* from) {
-  Word word;
-  __builtin_memcpy(&word, from, sizeof word);
-  return word;
-}
-
-// The last bytes, and all of what is too short to fold.
-[[gnu::always_inline]] inline std::uint32_t tail(std::uint32_t state, std::byte* to,
-                                                 const std::byte* from, std::size_t left) {
-  std::uint64_t wide = state;
-  for (; left >= 8; left -= 8, from += 8, to += 8) {
-    const auto word = load<std::uint64_t>(from);
-    wide = _mm_crc32_u64(wide, word);
-    __builtin_memcpy(to, &word, sizeof word);
-  }
-  state = static_cast<std::uint32_t>(wide);
-  for (; left > 0; --left, ++from, ++to) {
-    const auto byte = load<std::uint8_t>(from);
-    state = _mm_crc32_u8(state, byte);
-    __builtin_memcpy(to, &byte, sizeof byte);
-  }
-  return state;
-}
-
-[[gnu::always_inline]] inline __m256i moved(std::byte* to, const std::byte* from) {
-  const __m256i block = _mm256_loadu_si256(reinterpret_cast<const __m256i*>(from));
-  _mm256_storeu_si256(reinterpret_cast<__m256i*>(to), block);
-  return block;
-}
-
-std::uint32_t run(std::uint32_t state, std::byte* to, const std::byte* from, std::size_t left) {
-  if (left < 2 * kStride) return tail(state, to, from, left);
-  __m256i a = _mm256_xor_si256(moved(to, from),
-                               _mm256_zextsi128_si256(_mm_cvtsi32_si128(static_cast<int>(state))));
-  __m256i b = moved(to + kBlock, from + kBlock);
-  __m256i c = moved(to + 2 * kBlock, from + 2 * kBlock);
-  __m256i d = moved(to + 3 * kBlock, from + 3 * kBlock);
-  from += kStride, to += kStride, left -= kStride;
-  for (; left >= kStride; from += kStride, to += kStride, left -= kStride) {
-    for (std::size_t line = kAhead; line < kAhead + kStride; line += 64) {
-      _mm_prefetch(reinterpret_cast<const char*>(from + line), _MM_HINT_T0);
-      __builtin_prefetch(to + line, 1);
-    }
-    a = carried<kStride>(a, moved(to, from));
-    b = carried<kStride>(b, moved(to + kBlock, from + kBlock));
-    c = carried<kStride>(c, moved(to + 2 * kBlock, from + 2 * kBlock));
-    d = carried<kStride>(d, moved(to + 3 * kBlock, from + 3 * kBlock));
-  }
-  __m256i sum = carried<kBlock>(c, d);
-  sum = carried<2 * kBlock>(b, sum);
-  sum = carried<3 * kBlock>(a, sum);
+[[gnu::always_inline]] inline std::uint64_t remainder_of(__m256i sum) {
   const __m128i first = _mm256_castsi256_si128(sum);
   const __m128i by = _mm_set_epi64x(static_cast<long long>(folding::second_half(16)),
                                     static_cast<long long>(folding::first_half(16)));
-  const __m128i lane = _mm_xor_si128(
-      _mm_xor_si128(_mm_clmulepi64_si128(first, by, 0x00), _mm_clmulepi64_si128(first, by, 0x11)),
-      _mm256_extracti128_si256(sum, 1));
+  const __m128i lane = _mm_clmulepi64_si128(first, by, 0x00) ^
+                       _mm_clmulepi64_si128(first, by, 0x11) ^ _mm256_extracti128_si256(sum, 1);
   const std::uint64_t half = _mm_crc32_u64(0, static_cast<std::uint64_t>(_mm_cvtsi128_si64(lane)));
-  state = static_cast<std::uint32_t>(
-      _mm_crc32_u64(half, static_cast<std::uint64_t>(_mm_extract_epi64(lane, 1))));
-  return tail(state, to, from, left);
+  return _mm_crc32_u64(half, static_cast<std::uint64_t>(_mm_extract_epi64(lane, 1)));
 }
+
+// Reads bytes in order, each once, and copies them if kCopies.
+template <bool kCopies>
+struct Reader {
+  std::byte* to;
+  const std::byte* from;
+  std::size_t left;
+
+  template <typename Word>
+  [[gnu::always_inline]] Word take() {
+    Word word;
+    __builtin_memcpy(&word, from, sizeof word);
+    if constexpr (kCopies) {
+      if constexpr (sizeof word == 8) asm("" : "+r"(word));  // or words become a vector, read again
+      __builtin_memcpy(to, &word, sizeof word);
+      to += sizeof word;
+    }
+    from += sizeof word;
+    left -= sizeof word;
+    return word;
+  }
+
+  // The second half of the next line, with the remainder of the first.
+  [[gnu::always_inline]] __m256i line(std::uint64_t state = 0) {
+#pragma GCC unroll 4
+    for (std::size_t at = 0; at < kVector; at += 8) {
+      state = _mm_crc32_u64(state, take<std::uint64_t>());
+    }
+    return take<__m256i>() ^ _mm256_zextsi128_si256(_mm_cvtsi32_si128(static_cast<int>(state)));
+  }
+
+  [[gnu::always_inline]] __m256i strides(__m256i a) {
+    __m256i b = line(), c = line(), d = line();
+    while (left >= kStride) {
+      for (std::size_t at = kAhead; kCopies && at < kAhead + kStride; at += kLine) {
+        __builtin_prefetch(from + at);
+        __builtin_prefetch(to + at, 1);
+      }
+      a = carried<kStride>(a, line());
+      b = carried<kStride>(b, line());
+      c = carried<kStride>(c, line());
+      d = carried<kStride>(d, line());
+    }
+    return carried<3 * kLine>(a, carried<2 * kLine>(b, carried<kLine>(c, d)));
+  }
+
+  // Continues `crc` over all bytes.
+  [[gnu::always_inline]] std::uint32_t add_to(std::uint32_t crc) {
+    std::uint64_t wide = ~crc;
+    if (left >= 2 * kLine) {
+      __m256i sum = line(wide);
+      if (left >= kStride - kLine) sum = strides(sum);
+      while (left >= kLine) sum = carried<kLine>(sum, line());
+      wide = remainder_of(sum);
+    }
+    while (left >= 8) wide = _mm_crc32_u64(wide, take<std::uint64_t>());
+    auto state = static_cast<std::uint32_t>(wide);
+    if (left >= 4) state = _mm_crc32_u32(state, take<std::uint32_t>());
+    while (left > 0) state = _mm_crc32_u8(state, take<std::uint8_t>());
+    return ~state;
+  }
+};
+
+std::uint32_t crc32c(std::uint32_t crc, const std::byte* from, std::size_t bytes) {
+  return Reader<false>{nullptr, from, bytes}.add_to(crc);
+}
+
+// ---- copies ----
+
+// At least a vector. The last one overlaps those before it.
+template <std::size_t kReadAhead, bool kTakesOver>
+[[gnu::always_inline]] inline void copy_vectors(std::byte* to, const std::byte* from,
+                                                std::size_t left) {
+  for (; left > kLine; left -= kLine, from += kLine, to += kLine) {
+    __builtin_prefetch(from + kReadAhead);
+    if constexpr (kTakesOver) __builtin_prefetch(to + kAhead, 1);
+    store(to, load(from));
+    store(to + kVector, load(from + kVector));
+  }
+  if (left > kVector) store(to, load(from));
+  store(to + left - kVector, load(from + left - kVector));
+}
+
+void copy(std::byte* to, const std::byte* from, std::size_t bytes) {
+  if (bytes < kVector) return copy_by_words(to, from, bytes);
+  copy_vectors<kAhead, true>(to, from, bytes);
+}
+
+// Whole lines are streamed.
+void copy_away(std::byte* to, const std::byte* from, std::size_t bytes) {
+  const std::size_t gap = (kLine - reinterpret_cast<std::uintptr_t>(to) % kLine) % kLine;
+  std::size_t at = gap < bytes ? gap : bytes;
+  if (at != 0) copy(to, from, at);
+  for (; at + kLine <= bytes; at += kLine) {
+    _mm256_stream_si256(reinterpret_cast<__m256i*>(to + at), load(from + at));
+    _mm256_stream_si256(reinterpret_cast<__m256i*>(to + at + kVector), load(from + at + kVector));
+  }
+  if (at != bytes) copy(to + at, from + at, bytes - at);
+}
+
+void pack(std::byte* to, const Piece* pieces, std::size_t count) {
+  for (const Piece* piece = pieces; piece != pieces + count; ++piece) {
+    const auto [from, bytes] = *piece;
+    if (bytes - kVector <= kVector) [[likely]] {
+      store(to, load(from));
+      store(to + bytes - kVector, load(from + bytes - kVector));
+    } else if (bytes < kVector) {
+      copy_by_words(to, from, bytes);
+    } else {
+      copy_vectors<kPackAhead, false>(to, from, bytes);
+    }
+    to += bytes;
+  }
+}
+
+// ---- both ----
 
 std::uint32_t gather(std::uint32_t crc, std::byte* to, const Piece* pieces, std::size_t count,
                      std::size_t bytes) {
-  std::uint32_t state = ~crc;
+  if (bytes <= folding::kUnfoldedBytesMax)
+    return kPortableKernels.gather(crc, to, pieces, count, bytes);
   if (bytes < kLong * count) {
-    std::byte* out = to;
-    for (const Piece* piece = pieces; piece != pieces + count; ++piece) {
-      __builtin_memcpy(out, piece->data, piece->bytes);
-      out += piece->bytes;
-    }
-    return crc32c_by_isal(crc, to, bytes);
+    pack(to, pieces, count);
+    return crc32c(crc, to, bytes);
   }
   for (const Piece* piece = pieces; piece != pieces + count; ++piece) {
-    state = run(state, to, piece->data, piece->bytes);
+    crc = Reader<true>{to, piece->data, piece->bytes}.add_to(crc);
     to += piece->bytes;
   }
-  return ~state;
+  return crc;
+}
+
+std::uint32_t gather_away(std::uint32_t crc, std::byte* to, const Piece* pieces, std::size_t count,
+                          std::size_t /*bytes*/) {
+  return gather_away_staged(kAvx2Kernels, crc, to, pieces, count);
 }
 
 }  // namespace
 
-constexpr Kernels kAvx2Kernels{KernelSet::kAvx2,   crc32c_by_isal, gather,
-                               gather_away_staged, copy_by_words,  copy_away_by_words,
-                               pack_by_words};
+constexpr Kernels kAvx2Kernels{KernelSet::kAvx2, crc32c, gather, gather_away, copy,
+                               copy_away,        pack};
 
 }  // namespace ringroad

@@ -239,13 +239,11 @@ template <Store kStore>
   copy_part(to, from, left);
 }
 
-// Up to here the CRC32C instruction alone is ahead of folding.
-constexpr std::size_t kShort = 192;
-
 std::uint32_t gather(std::uint32_t crc, std::byte* to, const Piece* pieces, std::size_t count,
                      std::size_t bytes) {
-  return bytes > kShort ? run<Store::kNear>(crc, to, pieces, count)
-                        : kPortableKernels.gather(crc, to, pieces, count, bytes);
+  return bytes > folding::kUnfoldedBytesMax
+             ? run<Store::kNear>(crc, to, pieces, count)
+             : kPortableKernels.gather(crc, to, pieces, count, bytes);
 }
 
 std::uint32_t gather_away(std::uint32_t crc, std::byte* to, const Piece* pieces, std::size_t count,

@@ -10,9 +10,13 @@
 // Evaluated by the compiler only, so that no function of it exists in any object.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 
 namespace ringroad::folding {
+
+// Up to here a copy with the CRC32C instruction alone is ahead of folding.
+inline constexpr std::size_t kUnfoldedBytesMax = 192;
 
 consteval std::uint64_t power_of_x(int exponent) {
   constexpr std::uint32_t kPolynomial = 0x82f6'3b78;

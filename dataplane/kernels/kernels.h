@@ -45,14 +45,12 @@ struct Kernels {
   void (*pack)(std::byte* to, const Piece* pieces, std::size_t count);
 };
 
-// The crc32c of all sets: ISA-L chooses by the CPU, too, and is as fast as folding of our own.
+// What several sets share. With AVX-512, ISA-L is as fast as folding of our own.
 std::uint32_t crc32c_by_isal(std::uint32_t crc, const std::byte* from, std::size_t bytes);
-// The kernels of CPUs without AVX-512.
-std::uint32_t gather_away_staged(std::uint32_t crc, std::byte* to, const Piece* pieces,
-                                 std::size_t count, std::size_t bytes);
 void copy_by_words(std::byte* to, const std::byte* from, std::size_t bytes);
-void copy_away_by_words(std::byte* to, const std::byte* from, std::size_t bytes);
-void pack_by_words(std::byte* to, const Piece* pieces, std::size_t count);
+// gather_away() by the set's gather() and copy_away(), over a stage that stays in the first cache.
+std::uint32_t gather_away_staged(const Kernels& set, std::uint32_t crc, std::byte* to,
+                                 const Piece* pieces, std::size_t count);
 
 extern const Kernels kPortableKernels;
 extern const Kernels kAvx2Kernels;

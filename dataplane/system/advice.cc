@@ -16,13 +16,20 @@ constexpr std::string_view kOnHost = "on the host: ";
 
 bool is_there(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
 
-// Podman and our image set the variable, Kubernetes its own, and Docker leaves a file. A privileged
-// container of Docker's may change the kernel's settings, as a machine may.
+bool finds_pod(const std::string& root) {
+  return is_there(root + "/var/run/secrets/kubernetes.io") ||
+         (root.empty() && std::getenv("KUBERNETES_SERVICE_HOST") != nullptr);
+}
+
+// Podman and our image set the variable, and Docker leaves a file. A privileged container of
+// Docker's may change the kernel's settings, as a machine may.
 bool finds_container(const std::string& root) {
   if (is_there(root + "/run/systemd/system")) return false;
   if (root.empty()) {
     if (const char* const kind = std::getenv("container")) return *kind != '\0';
-    if (std::getenv("KUBERNETES_SERVICE_HOST") != nullptr) return true;
+  }
+  if (finds_pod(root)) return true;
+  if (root.empty()) {
     struct statvfs settings{};
     if (::statvfs("/proc/sys", &settings) == 0 && (settings.f_flag & ST_RDONLY) == 0) return false;
   }
@@ -41,7 +48,8 @@ const char* deploy_tool() {
   return is_installed() ? "ringroad-deploy" : "tools/deploy_distributed.sh";
 }
 
-Advice::Advice(const std::string& root) : is_in_container_(finds_container(root)) {}
+Advice::Advice(const std::string& root)
+    : is_in_container_(finds_container(root)), is_in_pod_(finds_pod(root)) {}
 
 std::string Advice::on_host(std::string_view advice) const {
   return cat(is_in_container_ && !advice.starts_with(kOnHost) ? kOnHost : "", advice);
@@ -55,13 +63,16 @@ std::string Advice::raise(Limit limit) const {
   struct Ways {
     const char* shell;
     const char* engine;
+    const char* pod;  // which has no say over its limits
   };
   constexpr std::array<Ways, 3> kWays = {
-      {{"ulimit -n", "--ulimit nofile=65536"},
-       {"ulimit -l", "--ulimit memlock=-1, or the capability IPC_LOCK"},
-       {"ulimit -u", "a higher --pids-limit"}}};
+      {{"ulimit -n", "--ulimit nofile=65536", "LimitNOFILE in the container runtime's unit"},
+       {"ulimit -l", "--ulimit memlock=-1", "LimitMEMLOCK in the container runtime's unit"},
+       {"ulimit -u", "a higher --pids-limit", "the kubelet's podPidsLimit"}}};
   const Ways& ways = kWays[static_cast<std::size_t>(limit)];
-  return is_in_container_ ? cat("start the container with ", ways.engine) : ways.shell;
+  if (!is_in_container_) return ways.shell;
+  return is_in_pod_ ? cat(kOnHost, "raise ", ways.pod)
+                    : cat("start the container with ", ways.engine);
 }
 
 std::string Advice::reserve_hugepages(std::uint64_t mb, std::string_view options) const {

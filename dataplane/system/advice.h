@@ -36,6 +36,7 @@ class Advice {
 
  private:
   bool is_in_container_;
+  bool is_in_pod_;  // of Kubernetes
 };
 
 }  // namespace ringroad

@@ -8,7 +8,6 @@
 
 #include <CLI/CLI.hpp>
 #include <cstdlib>
-#include <string_view>
 #include <vector>
 
 #include "perf/baselines/frame_filler.h"
@@ -36,10 +35,7 @@ class Sealer {
   static constexpr std::size_t kTagBytes = 16;
 
   explicit Sealer(std::size_t frame_bytes) : payload_(frame_bytes - kTagBytes) {
-    // As on a CPU without AVX-512, where our kernels are told to do without, too.
-    const char* const kernels = std::getenv("RINGROAD_KERNELS");
-    const bool is_narrow = kernels != nullptr && std::string_view(kernels) == "avx2";
-    is_narrow ? init_mb_mgr_avx2(manager_) : init_mb_mgr_auto(manager_, nullptr);
+    perf::is_without_avx512() ? init_mb_mgr_avx2(manager_) : init_mb_mgr_auto(manager_, nullptr);
     const unsigned char key[32] = {1, 2, 3};
     IMB_AES256_GCM_PRE(manager_, key, &key_);
   }

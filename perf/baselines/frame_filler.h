@@ -7,14 +7,26 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <cstdlib>
 #include <cstring>
+#include <string_view>
 #include <vector>
+
+// What ISA-L chooses on a CPU without AVX-512. Its header does not name it.
+extern "C" unsigned crc32_iscsi_01(unsigned char* bytes, int count, unsigned state);
 
 namespace ringroad::perf {
 
+// Where our kernels are told to do without AVX-512, the libraries beside them do, too.
+inline bool is_without_avx512() {
+  const char* const kernels = std::getenv("RINGROAD_KERNELS");
+  return kernels != nullptr && std::string_view(kernels) == "avx2";
+}
+
 inline std::uint32_t frame_checksum(const unsigned char* frame, std::size_t bytes) {
+  static const auto checksum = is_without_avx512() ? crc32_iscsi_01 : crc32_iscsi;
   // ISA-L takes the bytes as mutable and does not change them.
-  return crc32_iscsi(const_cast<unsigned char*>(frame), static_cast<int>(bytes), ~0U);
+  return checksum(const_cast<unsigned char*>(frame), static_cast<int>(bytes), ~0U);
 }
 
 // Puts the checksum behind the payload.
