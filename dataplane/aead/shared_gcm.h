@@ -44,10 +44,11 @@ struct Cipher {
   void (*seal)(const Key& key, const std::byte* nonce, const std::byte* header,
                std::size_t header_bytes, const Piece* pieces, std::size_t bytes, std::byte* to,
                bool is_far);
-  // Decrypts `bytes` bytes, and writes to `tag` what their tag should be.
+  // Decrypts `bytes` bytes, and writes to `tag` what their tag should be. As many bytes at
+  // `upcoming` are prefetched.
   void (*open)(const Key& key, const std::byte* nonce, const std::byte* header,
                std::size_t header_bytes, const std::byte* from, std::size_t bytes, std::byte* to,
-               std::byte* tag);
+               std::byte* tag, const std::byte* upcoming);
 };
 
 // Both need VAES and VPCLMULQDQ: one with AVX2, the other with AVX-512 and VBMI.

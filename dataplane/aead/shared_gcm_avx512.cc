@@ -188,6 +188,7 @@ struct State {
 // Reads pieces as if they were one, each byte once.
 struct Source {
   const Piece* next;
+  std::ptrdiff_t ahead;  // from what is read to what is prefetched
   const std::byte* from = nullptr;
   std::size_t left = 0;  // from there
 
@@ -195,7 +196,7 @@ struct Source {
   [[gnu::always_inline]] __m512i take(std::size_t wanted) {
     if (left >= kVector) [[likely]] {
       const __m512i read = _mm512_loadu_si512(from);
-      __builtin_prefetch(from + kReadAhead);
+      __builtin_prefetch(from + ahead);
       from += kVector;
       left -= kVector;
       return read;
@@ -316,7 +317,7 @@ template <Way kWay, bool kIsLast>
 template <Way kWay>
 void crypt(const Key& key, const std::byte* nonce, const std::byte* header,
            std::size_t header_bytes, const Piece* pieces, std::size_t bytes, std::byte* to,
-           std::byte* tag) {
+           std::byte* tag, std::ptrdiff_t ahead) {
   const __m128i block = _mm_maskz_loadu_epi8(0xfff, nonce);
   Counters counters{_mm512_broadcast_i32x4(block)};
   State state;
@@ -328,7 +329,7 @@ void crypt(const Key& key, const std::byte* nonce, const std::byte* header,
       reversed(_mm512_maskz_loadu_epi8(low_bytes(header_bytes) << free, header - free));
 
   std::size_t left = bytes;
-  Source source{pieces};
+  Source source{pieces, ahead};
   Lines lines(to);
   if constexpr (kWay != Way::kOpen) {
     // The last part is written through the caches.
@@ -366,13 +367,16 @@ void crypt(const Key& key, const std::byte* nonce, const std::byte* header,
 void seal(const Key& key, const std::byte* nonce, const std::byte* header, std::size_t header_bytes,
           const Piece* pieces, std::size_t bytes, std::byte* to, bool is_far) {
   const auto work = is_far ? crypt<Way::kSealFar> : crypt<Way::kSealNear>;
-  work(key, nonce, header, header_bytes, pieces, bytes, to, to + bytes);
+  work(key, nonce, header, header_bytes, pieces, bytes, to, to + bytes, kReadAhead);
 }
 
 void open(const Key& key, const std::byte* nonce, const std::byte* header, std::size_t header_bytes,
-          const std::byte* from, std::size_t bytes, std::byte* to, std::byte* tag) {
+          const std::byte* from, std::size_t bytes, std::byte* to, std::byte* tag,
+          const std::byte* upcoming) {
   const Piece whole{from, bytes};
-  crypt<Way::kOpen>(key, nonce, header, header_bytes, &whole, bytes, to, tag);
+  crypt<Way::kOpen>(
+      key, nonce, header, header_bytes, &whole, bytes, to, tag,
+      reinterpret_cast<std::intptr_t>(upcoming) - reinterpret_cast<std::intptr_t>(from));
 }
 
 }  // namespace
