@@ -87,10 +87,6 @@ std::size_t MemifPort::refill(std::size_t wanted) {
   return static_cast<std::uint16_t>(total);
 }
 
-const std::byte* MemifPort::upcoming() {
-  return interface_ == nullptr ? nullptr : interface_->upcoming();
-}
-
 std::uint16_t MemifPort::transmit_burst(std::span<rte_mbuf*> packets) {
   if (interface_ == nullptr || packets.empty()) return 0;
   std::size_t total = 0;

@@ -28,7 +28,6 @@ class MemifPort final : public SingleQueuePort {
   void commit(std::uint32_t bytes) override;
   void publish() override;
   bool is_reader_far() const override;
-  const std::byte* upcoming() override;
   std::uint32_t service(Nanos now) override;
   bool is_link_up() const override;
   int wait_descriptor() const override;

@@ -56,10 +56,6 @@ class PortQueue {
   // Fills `out` from the front with up to out.size() packets, which the caller then owns.
   virtual std::uint16_t receive_burst(std::span<rte_mbuf*> out) = 0;
 
-  // Where a packet lies that waits in another core's cache, for a later burst to copy it. Each call
-  // names the next one; null: none. It is only to be prefetched.
-  virtual const std::byte* upcoming() { return nullptr; }
-
   // Takes ownership of the first N packets and returns N; the caller keeps the rest.
   virtual std::uint16_t transmit_burst(std::span<rte_mbuf*> packets) = 0;
 

@@ -16,7 +16,6 @@ import dataclasses
 import glob
 import json
 import os
-import signal
 import subprocess
 import sys
 import time
@@ -172,14 +171,7 @@ def run_all(runs: list[tuple[str, list[str]]], arguments: argparse.Namespace) ->
             os.remove(stale)
     ahead = [run for run in runs if run[0] not in BESIDE] or runs
     background = concurrent.futures.ThreadPoolExecutor(1)
-
-    def interrupt(*_: object) -> None:
-        background.shutdown(wait=False, cancel_futures=True)  # ctrl-C has reached the one that runs
-        raise KeyboardInterrupt
-
-    if signal.getsignal(signal.SIGINT) != signal.SIG_IGN:
-        signal.signal(signal.SIGINT, interrupt)
-    with background:
+    try:
         beside = [background.submit(run_suite, arguments.build_dir, *run, arguments, True)
                   for run in runs if run not in ahead]
         results = []
@@ -187,6 +179,8 @@ def run_all(runs: list[tuple[str, list[str]]], arguments: argparse.Namespace) ->
             print(f"suite {run[0]} ({number} of {len(ahead)})", flush=True)
             results.append(run_suite(arguments.build_dir, *run, arguments))
         return results + [future.result() for future in beside]
+    finally:
+        background.shutdown(cancel_futures=True)  # ctrl-C has reached the one that runs
 
 
 def main():

@@ -88,14 +88,13 @@ class AesGcmKey final : public AeadKey {
   }
 
   bool open_shared(const AeadNonce& nonce, std::span<const std::byte> header,
-                   std::span<const std::byte> from, std::byte* to,
-                   const std::byte* upcoming) override {
+                   std::span<const std::byte> from, std::byte* to) override {
     RR_CHECK(can_share() && header.size() <= shared_gcm::kHeaderBytesMax);
     if (from.size() < kAeadTagBytes) return false;
     std::array<std::byte, kAeadTagBytes> tag;
     const std::size_t covered = from.size() - kAeadTagBytes;
     shared_->open(prepared(), nonce.data(), header.data(), header.size(), from.data(), covered, to,
-                  tag.data(), upcoming == nullptr ? from.data() : upcoming);
+                  tag.data());
     return is_equal(tag.data(), from.data() + covered);
   }
 

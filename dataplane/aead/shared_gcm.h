@@ -44,11 +44,10 @@ struct Cipher {
   void (*seal)(const Key& key, const std::byte* nonce, const std::byte* header,
                std::size_t header_bytes, const Piece* pieces, std::size_t bytes, std::byte* to,
                bool is_far);
-  // Decrypts `bytes` bytes, and writes to `tag` what their tag should be. As many bytes at
-  // `upcoming` are prefetched.
+  // Decrypts `bytes` bytes, and writes to `tag` what their tag should be.
   void (*open)(const Key& key, const std::byte* nonce, const std::byte* header,
                std::size_t header_bytes, const std::byte* from, std::size_t bytes, std::byte* to,
-               std::byte* tag, const std::byte* upcoming);
+               std::byte* tag);
 };
 
 // Both need VAES and VPCLMULQDQ: one with AVX2, the other with AVX-512 and VBMI.

@@ -221,7 +221,6 @@ template <bool kOpens>
 // Reads pieces as if they were one, each byte once.
 struct Source {
   const Piece* next;
-  std::ptrdiff_t ahead;  // from what is read to what is prefetched
   const std::byte* from = nullptr;
   std::size_t left = 0;  // from there
 
@@ -231,7 +230,8 @@ struct Source {
       gather(room, kTogether);
       return room;
     }
-    for (std::size_t at = 0; at < kTogether; at += kLine) __builtin_prefetch(from + ahead + at);
+    for (std::size_t at = 0; at < kTogether; at += kLine)
+      __builtin_prefetch(from + kReadAhead + at);
     from += kTogether;
     left -= kTogether;
     return from - kTogether;
@@ -308,7 +308,7 @@ struct Lines {
 template <Way kWay>
 void crypt(const Key& key, const std::byte* nonce, const std::byte* header,
            std::size_t header_bytes, const Piece* pieces, std::size_t bytes, std::byte* to,
-           std::byte* tag, std::ptrdiff_t ahead) {
+           std::byte* tag) {
   constexpr bool kOpens = kWay == Way::kOpen;
   int words[3];
   __builtin_memcpy(words, nonce, sizeof words);
@@ -333,7 +333,7 @@ void crypt(const Key& key, const std::byte* nonce, const std::byte* header,
       __builtin_prefetch(to + at, 1);
     }
   }
-  Source source{pieces, ahead};
+  Source source{pieces};
   Lines lines;
   std::size_t left = bytes;
   for (; left >= kTogether; left -= kTogether, to += kTogether) {
@@ -365,16 +365,13 @@ void crypt(const Key& key, const std::byte* nonce, const std::byte* header,
 void seal(const Key& key, const std::byte* nonce, const std::byte* header, std::size_t header_bytes,
           const Piece* pieces, std::size_t bytes, std::byte* to, bool is_far) {
   const auto work = is_far ? crypt<Way::kSealFar> : crypt<Way::kSealNear>;
-  work(key, nonce, header, header_bytes, pieces, bytes, to, to + bytes, kReadAhead);
+  work(key, nonce, header, header_bytes, pieces, bytes, to, to + bytes);
 }
 
 void open(const Key& key, const std::byte* nonce, const std::byte* header, std::size_t header_bytes,
-          const std::byte* from, std::size_t bytes, std::byte* to, std::byte* tag,
-          const std::byte* upcoming) {
+          const std::byte* from, std::size_t bytes, std::byte* to, std::byte* tag) {
   const Piece whole{from, bytes};
-  crypt<Way::kOpen>(
-      key, nonce, header, header_bytes, &whole, bytes, to, tag,
-      reinterpret_cast<std::intptr_t>(upcoming) - reinterpret_cast<std::intptr_t>(from));
+  crypt<Way::kOpen>(key, nonce, header, header_bytes, &whole, bytes, to, tag);
 }
 
 }  // namespace

@@ -188,7 +188,6 @@ struct State {
 // Reads pieces as if they were one, each byte once.
 struct Source {
   const Piece* next;
-  std::ptrdiff_t ahead;  // from what is read to what is prefetched
   const std::byte* from = nullptr;
   std::size_t left = 0;  // from there
 
@@ -196,7 +195,7 @@ struct Source {
   [[gnu::always_inline]] __m512i take(std::size_t wanted) {
     if (left >= kVector) [[likely]] {
       const __m512i read = _mm512_loadu_si512(from);
-      __builtin_prefetch(from + ahead);
+      __builtin_prefetch(from + kReadAhead);
       from += kVector;
       left -= kVector;
       return read;
@@ -317,7 +316,7 @@ template <Way kWay, bool kIsLast>
 template <Way kWay>
 void crypt(const Key& key, const std::byte* nonce, const std::byte* header,
            std::size_t header_bytes, const Piece* pieces, std::size_t bytes, std::byte* to,
-           std::byte* tag, std::ptrdiff_t ahead) {
+           std::byte* tag) {
   const __m128i block = _mm_maskz_loadu_epi8(0xfff, nonce);
   Counters counters{_mm512_broadcast_i32x4(block)};
   State state;
@@ -329,7 +328,7 @@ void crypt(const Key& key, const std::byte* nonce, const std::byte* header,
       reversed(_mm512_maskz_loadu_epi8(low_bytes(header_bytes) << free, header - free));
 
   std::size_t left = bytes;
-  Source source{pieces, ahead};
+  Source source{pieces};
   Lines lines(to);
   if constexpr (kWay != Way::kOpen) {
     // The last part is written through the caches.
@@ -367,16 +366,13 @@ void crypt(const Key& key, const std::byte* nonce, const std::byte* header,
 void seal(const Key& key, const std::byte* nonce, const std::byte* header, std::size_t header_bytes,
           const Piece* pieces, std::size_t bytes, std::byte* to, bool is_far) {
   const auto work = is_far ? crypt<Way::kSealFar> : crypt<Way::kSealNear>;
-  work(key, nonce, header, header_bytes, pieces, bytes, to, to + bytes, kReadAhead);
+  work(key, nonce, header, header_bytes, pieces, bytes, to, to + bytes);
 }
 
 void open(const Key& key, const std::byte* nonce, const std::byte* header, std::size_t header_bytes,
-          const std::byte* from, std::size_t bytes, std::byte* to, std::byte* tag,
-          const std::byte* upcoming) {
+          const std::byte* from, std::size_t bytes, std::byte* to, std::byte* tag) {
   const Piece whole{from, bytes};
-  crypt<Way::kOpen>(
-      key, nonce, header, header_bytes, &whole, bytes, to, tag,
-      reinterpret_cast<std::intptr_t>(upcoming) - reinterpret_cast<std::intptr_t>(from));
+  crypt<Way::kOpen>(key, nonce, header, header_bytes, &whole, bytes, to, tag);
 }
 
 }  // namespace

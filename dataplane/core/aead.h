@@ -52,12 +52,10 @@ class AeadKey {
                            std::byte* /*to*/, bool /*is_far*/) {
     RR_CHECK(false);  // a frame must not leave as it is
   }
-  // `to`: memory of this core's, with room for all but the tag. `from` may be the same. As many
-  // bytes at `upcoming` are prefetched meanwhile, if that is not null.
+  // `to`: memory of this core's, with room for all but the tag. `from` may be the same.
   [[nodiscard]] virtual bool open_shared(const AeadNonce& /*nonce*/,
                                          std::span<const std::byte> /*header*/,
-                                         std::span<const std::byte> /*from*/, std::byte* /*to*/,
-                                         const std::byte* /*upcoming*/) {
+                                         std::span<const std::byte> /*from*/, std::byte* /*to*/) {
     return false;
   }
 };

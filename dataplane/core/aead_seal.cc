@@ -219,17 +219,16 @@ AeadSeal::Key* AeadSeal::key_for(const FrameHeader& header) {
   return oldest;
 }
 
-bool AeadSeal::decrypt(AeadKey& key, const AeadNonce& nonce, std::span<std::byte> frame,
-                       const std::byte* upcoming) const {
+bool AeadSeal::decrypt(AeadKey& key, const AeadNonce& nonce, std::span<std::byte> frame) const {
   const std::span<const std::byte> header = frame.first(kHeader);
   const std::span<std::byte> closed = frame.subspan(kHeader);
   if (can_share_ && closed.size() >= kAwayBytesMin) {
-    return key.open_shared(nonce, header, closed, closed.data(), upcoming);
+    return key.open_shared(nonce, header, closed, closed.data());
   }
   return key.open(nonce, header, closed);
 }
 
-FrameError AeadSeal::open(std::span<std::byte> frame, const std::byte* upcoming) {
+FrameError AeadSeal::open(std::span<std::byte> frame) {
   const auto header = load_record<FrameHeader>(frame.data());
   if (frame.size() < kHeader + trailer_bytes()) return FrameError::kTruncated;
   const std::uint64_t number = header.packet_number;
@@ -238,7 +237,7 @@ FrameError AeadSeal::open(std::span<std::byte> frame, const std::byte* upcoming)
   if (is_current && !seen_.is_new(number)) return FrameError::kDuplicate;
   Key* const key = key_for(header);
   if (key == nullptr) return FrameError::kChecksum;
-  if (!decrypt(*key->key, nonce_of(*key, number), frame, upcoming)) {
+  if (!decrypt(*key->key, nonce_of(*key, number), frame)) {
     ++failures_;
     return FrameError::kChecksum;
   }

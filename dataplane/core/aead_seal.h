@@ -80,7 +80,7 @@ class AeadSeal final : public FrameSeal {
   void begin_session(SessionId own, SessionId peer);
 
   void close(std::span<std::byte> frame, const FramePayloads& payloads) override;
-  FrameError open(std::span<std::byte> frame, const std::byte* upcoming) override;
+  FrameError open(std::span<std::byte> frame) override;
 
  private:
   // The use of a key, from which it is derived.
@@ -107,8 +107,7 @@ class AeadSeal final : public FrameSeal {
   void derive(Key& key, const KeyName& name, const LinkSecret& secret, bool is_ours);
   Key* key_for(const FrameHeader& header);
   bool can_come(const FrameHeader& header) const;
-  bool decrypt(AeadKey& key, const AeadNonce& nonce, std::span<std::byte> frame,
-               const std::byte* upcoming) const;
+  bool decrypt(AeadKey& key, const AeadNonce& nonce, std::span<std::byte> frame) const;
   static AeadNonce nonce_of(const Key& key, std::uint64_t packet_number);
 
   AeadLibrary& library_;

@@ -54,8 +54,7 @@ void copy_words(std::byte* to, const std::byte* from, std::size_t bytes) {
   store_record(trailer, checksum);
 }
 
-[[gnu::hot]] FrameError ChecksumSeal::open(std::span<std::byte> frame,
-                                           const std::byte* /*upcoming*/) {
+[[gnu::hot]] FrameError ChecksumSeal::open(std::span<std::byte> frame) {
   const std::size_t covered = frame.size() - kChecksumBytes;
   const std::uint32_t found = kernels_.crc32c(0, frame.data(), covered);
   const bool is_right = load_record<std::uint32_t>(frame.data() + covered) == found;

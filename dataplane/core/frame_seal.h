@@ -41,9 +41,8 @@ class FrameSeal {
   virtual void close(std::span<std::byte> frame, const FramePayloads& payloads) = 0;
 
   // Whether the frame arrived as it was closed: kNone, kChecksum or, where it came before,
-  // kDuplicate. May write there. The frame has at least trailer_bytes(). `upcoming`: see
-  // ReceivedFrame.
-  [[nodiscard]] virtual FrameError open(std::span<std::byte> frame, const std::byte* upcoming) = 0;
+  // kDuplicate. May write there. The frame has at least trailer_bytes().
+  [[nodiscard]] virtual FrameError open(std::span<std::byte> frame) = 0;
 
  protected:
   explicit FrameSeal(std::uint32_t trailer_bytes) : trailer_bytes_(trailer_bytes) {}
@@ -66,7 +65,7 @@ class ChecksumSeal final : public FrameSeal {
   }
 
   void close(std::span<std::byte> frame, const FramePayloads& payloads) override;
-  FrameError open(std::span<std::byte> frame, const std::byte* upcoming) override;
+  FrameError open(std::span<std::byte> frame) override;
 
  private:
   const Kernels& kernels_;

@@ -63,7 +63,7 @@ struct Link::Incoming {
   if ((header.key_epoch != 0) != (seal != &checksum_)) return FrameError::kVersion;
   if (kLooksForTrace && trace_ != nullptr) [[unlikely]]
     trace_->on_arrived();
-  error = seal->open(frame.bytes, frame.upcoming);
+  error = seal->open(frame.bytes);
   if (error != FrameError::kNone) return error;
   if (seal != &checksum_ && retire_time_ == kNever && aead_->may_retire()) [[unlikely]]
     retire_time_ = now + kSecretRetires;

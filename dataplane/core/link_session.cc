@@ -377,7 +377,7 @@ FrameError Link::on_handshake(const FrameHeader& header, const ReceivedFrame& fr
   const SessionId destination{header.destination_session};
   const bool is_ours = destination == own_session_ || destination == candidate_own_;
   if (!is_ours || now < handshake_time_) return FrameError::kSession;
-  const FrameError error = checksum_.open(frame.bytes, nullptr);
+  const FrameError error = checksum_.open(frame.bytes);
   if (error != FrameError::kNone) return error;
   const Nanos earliest = now - kHandshakeInterval * kHandshakesMax;
   handshake_time_ = std::max(handshake_time_, earliest) + kHandshakeInterval;

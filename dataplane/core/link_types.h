@@ -115,8 +115,6 @@ struct ReceivedFrame {
   // How long it may have waited in the port, where the caller knows that better than `silence`
   // tells: since a pass last took all there was.
   Nanos waited_max = kNever;
-  // A later frame in another core's cache, or null. Its lines come while this one is decrypted.
-  const std::byte* upcoming = nullptr;
 };
 
 enum class FrameDisposition : std::uint8_t {

@@ -1,9 +1,9 @@
 // AVX2 with VPCLMULQDQ, for CPUs without AVX-512: long pieces are loaded once, stored, and added to
 // the checksum. Short ones are all copied first.
 //
-// Such CPUs fold 8 bytes a cycle, and their CRC32C instruction takes as many. Here both work at the
-// same time. Of each 64 bytes, the instruction takes the first half. Its remainder is added to the
-// second half, and that is folded. Four accumulators take turns, so that none waits.
+// The CRC32C instruction and folding work at the same time. Of each 64 bytes, the instruction takes
+// the first half. Its remainder is added to the second half, and that is folded. Four accumulators
+// take turns, so that none waits.
 //
 // Compiled for wide instructions: nothing here may call an inline function of another header but
 // intrinsics. See kernels.h.
@@ -65,7 +65,12 @@ struct Reader {
     Word word;
     __builtin_memcpy(&word, from, sizeof word);
     if constexpr (kCopies) {
-      if constexpr (sizeof word == 8) asm("" : "+r"(word));  // or words become a vector, read again
+      // Or the compiler may read it again, after its owner has changed it.
+      if constexpr (sizeof word == kVector) {
+        asm("" : "+x"(word));
+      } else {
+        asm("" : "+r"(word));
+      }
       __builtin_memcpy(to, &word, sizeof word);
       to += sizeof word;
     }

@@ -126,13 +126,10 @@ void Node::Impl::on_unknown_source(NodeId named, const Inbound& inbound, Nanos n
       on_unknown_source(source, inbound, now);
     } else {
       std::byte* const start = rte_pktmbuf_mtod(packet, std::byte*);
-      const Wire& wire = receiving->wire;
-      const std::byte* upcoming = bytes.size() < kAwayBytesMin ? nullptr : wire.queue().upcoming();
       disposition = peer->link->on_frame({.bytes = {start + (header - start), bytes.size()},
                                           .handle = reinterpret_cast<std::uintptr_t>(packet),
-                                          .silence = wire.silence(),
-                                          .waited_max = wire.waited_max(),
-                                          .upcoming = upcoming},
+                                          .silence = receiving->wire.silence(),
+                                          .waited_max = receiving->wire.waited_max()},
                                          now, error);
       if (has_ways && error == FrameError::kNone) [[unlikely]]
         note_way(*peer, inbound, now);

@@ -15,9 +15,7 @@ namespace ringroad {
 class CoreDistance {
  public:
   static constexpr std::uint64_t kNearTicks = 200;  // of the time stamp counter: some 70 to 100 ns
-  static constexpr int kEnough = 16;                // quick readings in a row
-  // A slow reading counts as that many: to take a far core for near costs more than the reverse.
-  static constexpr int kFarWeight = 4;
+  static constexpr int kEnough = 16;                // readings that agree
 
   // Returns what `load` reads from the line, which nothing else has read meanwhile. Some readings
   // are timed, of which those count that find a change.
@@ -45,12 +43,12 @@ class CoreDistance {
   // A reading that found a change took so many ticks. An interruption takes long, too, so that one
   // says little.
   void note(std::uint64_t taken) {
-    far_ = taken > kNearTicks ? std::min(far_ + kFarWeight, kEnough) : std::max(far_ - 1, 0);
+    far_ = taken > kNearTicks ? std::min(far_ + 1, kEnough) : std::max(far_ - 1, 0);
     if (far_ == 0) is_far_ = false;
     if (far_ == kEnough) is_far_ = true;
   }
 
-  // As the latest readings say. At first: yes.
+  // As most of the latest readings say. At first: yes.
   bool is_far() const { return is_far_; }
 
  private:

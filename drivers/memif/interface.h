@@ -58,8 +58,6 @@ class Interface {
   }
   void commit(std::uint32_t length) { session_->rings().commit(length, &statistics_); }
   void publish();
-  // See PortQueue.
-  const std::byte* upcoming() { return is_connected_ ? session_->rings().upcoming() : nullptr; }
   // See CoreDistance.
   bool is_peer_far() const { return is_connected_ && session_->rings().is_peer_far(); }
 

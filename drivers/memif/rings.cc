@@ -271,7 +271,6 @@ std::size_t Rings::receive_as(std::span<ReceiveBuffer> packets, Statistics* stat
     ++filled;
   }
   in_.next = slot;
-  named_ = 0;
   prefetch_to_write(descriptor(out_, out_.next));
   // One buffer alone waits until the packet is answered: giving it back takes lines from the peer's
   // cache, and the answer would wait behind that.
@@ -279,13 +278,6 @@ std::size_t Rings::receive_as(std::span<ReceiveBuffer> packets, Statistics* stat
   statistics->packets_received += filled;
   statistics->bytes_received += bytes;
   return filled;
-}
-
-const std::byte* Rings::upcoming() {
-  if (broken_ || named_ >= distance(in_.next, in_.limit)) return nullptr;
-  const Index slot = add(in_.next, named_++);
-  return role_ == Role::kSlave ? received_at<Role::kSlave>(slot, load(in_, slot))
-                               : received_at<Role::kMaster>(slot, load(in_, slot));
 }
 
 // Joins the buffers of one packet. A chain is published whole. So one that continues after the last

@@ -86,8 +86,6 @@ class Rings {
   bool attach_as_master(std::span<const Region> regions, const AddRing& s2m, const AddRing& m2s);
 
   std::size_t receive(std::span<ReceiveBuffer> packets, Statistics* statistics);
-  // Where the packets lie that receive() has left: each call names the next one, or null.
-  const std::byte* upcoming();
   // Copies packets into the ring. publish() is to follow.
   std::size_t transmit(std::span<const TransmitBuffer> packets, Statistics* statistics);
   // A packet built in place; see Interface.
@@ -171,7 +169,6 @@ class Rings {
   View in_, out_;
   std::uint16_t published_ = 0;   // out_.next as the peer knows it
   std::uint16_t given_back_ = 0;  // in_.next likewise
-  std::uint16_t named_ = 0;       // slots behind in_.next that upcoming() has named
   bool is_streamed_ = false;      // one committed since may have gone past the cache
   CoreDistance distance_;         // of the peer's
   // Where the last packet lay, and where the next one does if buffers lie evenly.

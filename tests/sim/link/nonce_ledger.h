@@ -66,9 +66,8 @@ class NotingLibrary final : public AeadLibrary {
       key_->seal_shared(nonce, header, pieces, bytes, to, is_far);
     }
     bool open_shared(const AeadNonce& nonce, std::span<const std::byte> header,
-                     std::span<const std::byte> from, std::byte* to,
-                     const std::byte* upcoming) override {
-      return key_->open_shared(nonce, header, from, to, upcoming);
+                     std::span<const std::byte> from, std::byte* to) override {
+      return key_->open_shared(nonce, header, from, to);
     }
 
    private:

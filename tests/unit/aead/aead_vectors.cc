@@ -64,9 +64,8 @@ bool is_right(const Way& way, AeadSuite suite, const json& vector) {
   }
   if ((made == sealed) != is_valid) return false;
   const Bytes there = sealed;
-  const bool is_open = way.is_shared
-                           ? cipher->open_shared(nonce, header, there, sealed.data(), nullptr)
-                           : cipher->open(nonce, header, sealed);
+  const bool is_open = way.is_shared ? cipher->open_shared(nonce, header, there, sealed.data())
+                                     : cipher->open(nonce, header, sealed);
   if (is_open != is_valid) return false;
   return !is_valid || std::equal(plain.begin(), plain.end(), sealed.begin());
 }

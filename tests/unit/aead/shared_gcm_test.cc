@@ -151,14 +151,14 @@ TEST_P(SharedGcm, AgreesWithBothLibrariesOnRandomFramesWhereverTheyLie) {
 
     const std::span<std::byte> here = opened.take(bytes, prng_);
     opened.mark_beside(here);
-    ASSERT_TRUE(key_->open_shared(nonce_, header, there, here.data(), nullptr));
+    ASSERT_TRUE(key_->open_shared(nonce_, header, there, here.data()));
     ASSERT_TRUE(is_same(here, plain.data())) << bytes << " bytes";
     ASSERT_TRUE(opened.is_marked_beside(here)) << bytes << " bytes";
     Bytes in_place(there.begin(), there.end());
-    ASSERT_TRUE(key_->open_shared(nonce_, header, in_place, in_place.data(), nullptr));
+    ASSERT_TRUE(key_->open_shared(nonce_, header, in_place, in_place.data()));
     ASSERT_TRUE(is_same(plain, in_place.data())) << bytes << " bytes";
     there[prng_.below(there.size())] ^= std::byte{1};
-    ASSERT_FALSE(key_->open_shared(nonce_, header, there, here.data(), nullptr));
+    ASSERT_FALSE(key_->open_shared(nonce_, header, there, here.data()));
   }
 }
 
@@ -234,7 +234,7 @@ TEST_P(SharedGcm, LeavesNoKeyOnTheStackOrInRegisters) {
       [&] { seal(true); },
       [&] {
         cipher().open(*key, nonce_.data(), header_.data(), header_.size(), out.data(), plain.size(),
-                      back.data(), back.data() + plain.size(), nullptr);
+                      back.data(), back.data() + plain.size());
       }};
   for (std::size_t i = 0; i < std::size(works); ++i) {
     const Remains remains(works[i]);
@@ -328,7 +328,7 @@ TEST_P(SharedGcm, OpensWhatWasAuthenticatedWhileAnotherCoreWritesThere) {
     pages.allow(false);
     reads = 0;
     Bytes opened(plain.size());
-    if (key_->open_shared(nonce_, header_, {place, wanted.size()}, opened.data(), nullptr)) {
+    if (key_->open_shared(nonce_, header_, {place, wanted.size()}, opened.data())) {
       ASSERT_EQ(opened, plain) << "read " << odd_read;
     } else {
       ++refused;
@@ -355,7 +355,7 @@ TEST_P(SharedGcm, EncryptsOnePayloadWhileAProgramChangesIt) {
   const Piece pieces[] = {{place, cut}, {place + cut, plain.size() - cut}};
   key_->seal_shared(nonce_, header_, pieces, plain.size(), closed.data(), true);
   pages.allow(true);
-  ASSERT_TRUE(key_->open_shared(nonce_, header_, closed, opened.data(), nullptr));
+  ASSERT_TRUE(key_->open_shared(nonce_, header_, closed, opened.data()));
   for (std::size_t i = 0; i < plain.size(); ++i) {
     ASSERT_TRUE(opened[i] == plain[i] || opened[i] == ~plain[i]) << "byte " << i;
   }

@@ -90,7 +90,7 @@ class Sealed : public ::testing::TestWithParam<Way> {
     EXPECT_EQ(open(closed(sender_, 0, "first")), FrameError::kNone);
     receiver_.begin_session(SessionId{8}, SessionId{7});
   }
-  FrameError open(Frame frame) { return receiver_.open(frame, nullptr); }
+  FrameError open(Frame frame) { return receiver_.open(frame); }
 
   CountingLibrary library_;
   AeadSeal sender_{library_, *GetParam().kernels, GetParam().suite, kFrameBytes};
@@ -120,14 +120,13 @@ TEST(RandomNonces, TravelBehindTheTagAndAreProtectedAsAllElse) {
   for (std::size_t at = 0; at < frame.size(); ++at) {
     Frame changed = frame;
     changed[at] ^= std::byte{1};
-    EXPECT_NE(receiver.open(changed, nullptr), FrameError::kNone) << "byte " << at;
+    EXPECT_NE(receiver.open(changed), FrameError::kNone) << "byte " << at;
   }
-  ASSERT_EQ(receiver.open(frame, nullptr), FrameError::kNone);
+  ASSERT_EQ(receiver.open(frame), FrameError::kNone);
   EXPECT_TRUE(payload_of(frame).starts_with("ten boxes"));
   receiver.begin_session(SessionId{8}, SessionId{7});
   frame = again;
-  EXPECT_EQ(receiver.open(frame, nullptr), FrameError::kDuplicate)
-      << "its number counts, not its nonce";
+  EXPECT_EQ(receiver.open(frame), FrameError::kDuplicate) << "its number counts, not its nonce";
 }
 
 TEST_P(Sealed, HidesPayloadsAndGivesThemBack) {
@@ -135,7 +134,7 @@ TEST_P(Sealed, HidesPayloadsAndGivesThemBack) {
   for (const std::size_t piece : {64u, 2'500u, 5'000u}) {
     Frame frame = closed(sender_, piece, text, piece);
     EXPECT_EQ(payload_of(frame).find("xxxx"), std::string::npos);
-    ASSERT_EQ(receiver_.open(frame, nullptr), FrameError::kNone);
+    ASSERT_EQ(receiver_.open(frame), FrameError::kNone);
     EXPECT_EQ(payload_of(frame), text);
   }
 }
@@ -170,8 +169,7 @@ class SharingKey final : public AeadKey {
     key_->seal(nonce, header, pieces, bytes, to);
   }
   bool open_shared(const AeadNonce& nonce, std::span<const std::byte> header,
-                   std::span<const std::byte> from, std::byte* to,
-                   const std::byte* /*upcoming*/) override {
+                   std::span<const std::byte> from, std::byte* to) override {
     ++frames_;
     Frame copy(from.begin(), from.end());
     const bool is_right = key_->open(nonce, header, copy);
@@ -212,7 +210,7 @@ TEST(SealedKernels, OnlyWideOnesHaveTheCipherReadAndWriteSharedMemory) {
     sender.install(secret_of(0x102), true);
     receiver.install(secret_of(0x102), false);
     Frame frame = closed(sender, 0, text, 100, 7, 8, FrameReader::kOtherCore);
-    ASSERT_EQ(receiver.open(frame, nullptr), FrameError::kNone);
+    ASSERT_EQ(receiver.open(frame), FrameError::kNone);
     EXPECT_EQ(payload_of(frame), text);
     EXPECT_EQ(library.frames, set == KernelSet::kPortable ? 0 : 2);
   }
@@ -233,10 +231,10 @@ TEST(SealedKernels, AgreeOnFramesAboutAsLongAsThoseWithAnotherCipher) {
     ASSERT_EQ(closed(wide, bytes, payload, 40), there) << bytes;
     for (AeadSeal* const seal : {&wide, &narrow}) {
       Frame frame = there, changed = there;
-      ASSERT_EQ(seal->open(frame, nullptr), FrameError::kNone) << bytes;
+      ASSERT_EQ(seal->open(frame), FrameError::kNone) << bytes;
       ASSERT_EQ(payload_of(frame), payload);
       changed[bytes] ^= std::byte{1};
-      ASSERT_EQ(seal->open(changed, nullptr), FrameError::kChecksum) << bytes;
+      ASSERT_EQ(seal->open(changed), FrameError::kChecksum) << bytes;
     }
   }
 }

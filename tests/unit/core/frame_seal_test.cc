@@ -50,7 +50,7 @@ TEST(ChecksumSeal, ClosesAlikeForEveryReaderAndOpensAgain) {
       EXPECT_EQ(frame, closed(seal, payloads, bytes, FrameReader::kFarCore));
       const std::span covered = std::span(frame).first(frame.size() - kChecksumBytes);
       EXPECT_EQ(load_record<std::uint32_t>(covered.data() + covered.size()), crc32c(covered));
-      EXPECT_EQ(seal.open(frame, nullptr), FrameError::kNone);
+      EXPECT_EQ(seal.open(frame), FrameError::kNone);
     }
   }
 }
@@ -60,10 +60,10 @@ TEST(ChecksumSeal, FindsEachDamagedByte) {
   auto frame = closed(seal, Payloads(100), 100, FrameReader::kThisCore);
   for (std::byte& byte : frame) {
     byte ^= std::byte{0x40};
-    EXPECT_EQ(seal.open(frame, nullptr), FrameError::kChecksum) << "byte " << &byte - frame.data();
+    EXPECT_EQ(seal.open(frame), FrameError::kChecksum) << "byte " << &byte - frame.data();
     byte ^= std::byte{0x40};
   }
-  EXPECT_EQ(seal.open(frame, nullptr), FrameError::kNone);
+  EXPECT_EQ(seal.open(frame), FrameError::kNone);
 }
 
 }  // namespace

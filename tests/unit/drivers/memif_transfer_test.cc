@@ -57,22 +57,6 @@ TEST_P(Transfer, KernelsCopyShortLongAndChainedPackets) {
   }
 }
 
-TEST_P(Transfer, NamesThePacketsThatWaitAndNoOthers) {
-  Pair pair;
-  EXPECT_EQ(receiver(pair).upcoming(), nullptr);
-  for (std::uint32_t i = 0; i < 3; ++i) ASSERT_TRUE(send_one(sender(pair), pattern(64, i)));
-  for (std::uint32_t taken = 1; taken <= 3; ++taken) {
-    Bytes received;
-    ASSERT_TRUE(receive_one(receiver(pair), &received));
-    for (std::uint32_t i = taken; i < 3; ++i) {
-      const std::byte* const place = receiver(pair).upcoming();
-      ASSERT_NE(place, nullptr);
-      EXPECT_EQ(Bytes(place, place + 64), pattern(64, i));
-    }
-    EXPECT_EQ(receiver(pair).upcoming(), nullptr);
-  }
-}
-
 TEST_P(Transfer, LargestBufferCarriesAJumboInOneSlot) {
   Pair pair(/*log2_ring_size=*/1, /*buffer_bytes=*/65'536);
   const Bytes one = pattern(65'536, 1), two = pattern(65'000, 2);
@@ -209,7 +193,7 @@ TEST(TransferBothWays, DirectionsDoNotDisturbEachOther) {
   }
 }
 
-TEST(CoreDistance, IsFarSoonerThanNear) {
+TEST(CoreDistance, IsWhatMostReadingsSay) {
   CoreDistance distance;
   EXPECT_EQ(distance.read([] { return 7; }), 7);
   EXPECT_TRUE(distance.is_far());
@@ -220,7 +204,7 @@ TEST(CoreDistance, IsFarSoonerThanNear) {
   EXPECT_FALSE(distance.is_far());
   distance.note(1'000'000);
   EXPECT_FALSE(distance.is_far()) << "an interruption";
-  for (int i = 0; i < CoreDistance::kEnough / CoreDistance::kFarWeight; ++i) distance.note(kFar);
+  for (int i = 0; i < CoreDistance::kEnough; ++i) distance.note(kFar);
   EXPECT_TRUE(distance.is_far());
 }
 

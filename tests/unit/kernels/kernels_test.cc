@@ -2,10 +2,14 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdlib>
+#include <vector>
 
+#include "dataplane/base/prng.h"
 #include "dataplane/kernels/check.h"
 #include "dataplane/kernels/choose.h"
+#include "dataplane/kernels/crc32c.h"
 
 namespace ringroad {
 namespace {
@@ -18,6 +22,28 @@ TEST_P(EachSet, AgreesWithTheSimplestCodeAtEveryLengthAndAlignment) {
   const KernelCheck check = check_kernels(*GetParam(), 4'096, 1);
   EXPECT_EQ(check.problem, "");
   EXPECT_EQ(check.cases, 4'097u * 64u);
+}
+
+// The check above ends where gather_away_staged() fills its stage for the first time.
+TEST_P(EachSet, GathersPiecesAwayThatSpanSeveralStages) {
+  const std::string missing = missing_for(GetParam()->set);
+  if (!missing.empty()) GTEST_SKIP() << "this machine lacks " << missing;
+  Prng prng{1};
+  std::vector<std::byte> source(20'000);
+  for (std::byte& byte : source) byte = static_cast<std::byte>(prng.next());
+  for (std::size_t round = 0; round < 192; ++round) {
+    const std::size_t longest = round % 3 == 0 ? 100 : round % 3 == 1 ? 2'000 : source.size();
+    std::vector<Piece> pieces;
+    for (std::size_t at = 0; at < source.size(); at += pieces.back().bytes) {
+      const std::size_t bytes = std::min<std::size_t>(prng.below(longest), source.size() - at);
+      pieces.push_back({source.data() + at, bytes});
+    }
+    std::vector<std::byte> target(source.size() + 64);
+    std::byte* const to = target.data() + round % 64;
+    ASSERT_EQ(GetParam()->gather_away(0, to, pieces.data(), pieces.size(), source.size()),
+              crc32c_portable(source));
+    ASSERT_TRUE(std::equal(source.begin(), source.end(), to)) << round;
+  }
 }
 
 INSTANTIATE_TEST_SUITE_P(Kernels, EachSet, testing::ValuesIn(all_kernels()),
