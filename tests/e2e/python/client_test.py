@@ -272,6 +272,13 @@ ENDINGS = {
         gc.collect()
         gc.collect()
         print("got", bytes(saved[0].payload).decode(), flush=True)""",
+    "with ctrl-C at the start of a collection": """
+        cycle = [node, node.receive(60)]
+        cycle.append(cycle)
+        print("got", bytes(cycle[1].payload).decode(), flush=True)
+        gc.callbacks.clear()  # KeyboardInterrupt ends them before their first line
+        del node, cycle
+        gc.collect()""",
     "with a message that outlives its node": """
         message = node.receive(60)
         node.close()

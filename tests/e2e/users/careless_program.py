@@ -7,6 +7,7 @@ Exit code 70: one of its threads met an error that is no refusal of the client's
 from __future__ import annotations
 
 import contextlib
+import faulthandler
 import os
 import random
 import signal
@@ -126,6 +127,7 @@ def on_error(error: BaseException | None) -> None:
 
 
 def main() -> None:
+    faulthandler.enable()
     sys.excepthook = lambda _kind, error, _trace: on_error(error)
     threading.excepthook = lambda told: on_error(told.exc_value)
     careless = Careless(int(sys.argv[1]), int(sys.argv[2]))

@@ -129,7 +129,7 @@ class Misuse:
     def fill_up(self) -> None:
         for ended in [program for program in self.programs if not program.alive()]:
             if ended.finish() in CRASHES:
-                self.crashes.append(ended.tail())
+                self.crashes.append(f"{ended.child.args!r} ended with {ended.code}\n{ended.text()}")
                 print(f"# {ended.name} has crashed: {ended.err[-1:]}", flush=True)
             self.programs.remove(ended)
         while len(self.programs) < CARELESS:

@@ -68,8 +68,9 @@ class Attachment(Owned):
             raise last_error(self.library)
 
     def give_back(self) -> None:
-        if self.pointer:
-            self.library.dist_net_close(self.pointer)
+        pointer, self.pointer = self.pointer, ctypes.c_void_p()
+        if pointer:
+            self.library.dist_net_close(pointer)
 
 
 class Lent(Owned):
@@ -80,7 +81,9 @@ class Lent(Owned):
         self.attachment, self.received = attachment, received
 
     def give_back(self) -> None:
-        self.attachment.library.dist_net_release(self.attachment.pointer, self.received, 1)
+        # The attachment goes first where ctrl-C has kept Collection from seeing a start.
+        if pointer := self.attachment.pointer:
+            self.attachment.library.dist_net_release(pointer, self.received, 1)
 
 
 class Claim:
