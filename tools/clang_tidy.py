@@ -4,9 +4,8 @@
 Sources that are compiled together are checked together, and named by the first of them. Headers
 are seen through the sources that include them. What passed is checked again only when a source, a
 header of ours, the options or the tool have changed. Sources that are as the first release had them
-are left out, unless they are named. With --seconds, what there was no
-time for is left for the next run, which begins with it. Where nothing is kept from earlier runs,
-each commit begins with other sources.
+are left out, unless they are named. The latest changes come first. With --seconds, what there was
+no time for is left for the next run.
 """
 import argparse
 import collections
@@ -14,7 +13,6 @@ import concurrent.futures
 import hashlib
 import json
 import os
-import random
 import re
 import shutil
 import subprocess
@@ -62,6 +60,7 @@ class Unit(typing.NamedTuple):
     path: str  # as the build directory names it
     sources: list[str]  # as the repository does
     mark: str  # a hash of all that decides the result
+    files: frozenset[str] = frozenset()  # its sources and headers in the repository
 
 
 def sources_of(path, build_dir):
@@ -84,6 +83,7 @@ def units_of(build_dir):
     version = subprocess.run([CLANG_TIDY, "--version"], check=True, stdout=subprocess.PIPE).stdout
     common = version + digest(os.path.join(ROOT, ".clang-tidy")).encode()
     seen = {}  # what a path adds to the hash
+    owns = {}  # its name in the repository
     found = {}
     for entry in entries:
         sources = sources_of(entry["file"], build_dir)
@@ -94,10 +94,11 @@ def units_of(build_dir):
         read = headers[entry["output"]] or [os.path.join(ROOT, name) for name in sources]
         for path in [entry["file"], *read]:
             if path not in seen:
-                own = in_tree(path, build_dir)
+                own = owns[path] = in_tree(path, build_dir)
                 seen[path] = (path if own is None else digest(os.path.join(ROOT, own))).encode()
             result.update(seen[path])
-        found.setdefault(sources[0], Unit(entry["file"], sources, result.hexdigest()))
+        files = frozenset(owns[path] for path in read if owns[path])
+        found.setdefault(sources[0], Unit(entry["file"], sources, result.hexdigest(), files))
     return [found[name] for name in sorted(found)]
 
 
@@ -109,9 +110,24 @@ def chosen(units: list[Unit], paths: list[str], changed: set[str] | None) -> lis
             and (changed is None or changed.intersection(unit.sources))]
 
 
-def commit_now() -> str:
-    return subprocess.run(["git", "rev-parse", "HEAD"], cwd=ROOT, check=False,
-                          stdout=subprocess.PIPE, text=True).stdout
+def history() -> list[str]:
+    """The files of what is not committed, and then those of each commit, the latest first."""
+    return [name for words in (["diff", "HEAD"], ["log", "--format=", "--no-renames"])
+            for name in subprocess.run(["git", *words, "--name-only"], cwd=ROOT, check=False,
+                                       stdout=subprocess.PIPE, text=True).stdout.split()]
+
+
+def latest_first(units: list[Unit], files: list[str]) -> list[Unit]:
+    """For each of the files in turn, the smallest unit that reads it; then the other units."""
+    left = {unit.path: unit for unit in sorted(units, key=lambda unit: len(unit.files))}
+    ordered: list[Unit] = []
+    seen: set[str] = set()
+    for name in dict.fromkeys(files):
+        unit = next((unit for unit in left.values() if name in unit.files), None)
+        if unit is not None and name not in seen:
+            ordered.append(left.pop(unit.path))
+            seen |= unit.files
+    return ordered + list(left.values())
 
 
 def changed_since(commit: str) -> set[str] | None:
@@ -165,10 +181,9 @@ def main():
     since = arguments.since or ("HEAD~1" if arguments.changed else
                                 "" if arguments.paths else FIRST_RELEASE)
     changed = changed_since(since) if since else None
-    todo = chosen(units_of(build_dir), arguments.paths, changed)
+    todo = latest_first(chosen(units_of(build_dir), arguments.paths, changed), history())
     wanted = len(todo)
     todo = [unit for unit in todo if not os.path.exists(os.path.join(PASSED, unit.mark))]
-    random.Random(commit_now()).shuffle(todo)
     os.makedirs(PASSED, exist_ok=True)
     failed = left = 0
     with concurrent.futures.ThreadPoolExecutor(arguments.jobs) as pool:

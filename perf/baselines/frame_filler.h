@@ -24,9 +24,9 @@ inline bool is_without_avx512() {
 }
 
 inline std::uint32_t frame_checksum(const unsigned char* frame, std::size_t bytes) {
-  static const auto checksum = is_without_avx512() ? crc32_iscsi_01 : crc32_iscsi;
+  static const auto kChecksum = is_without_avx512() ? crc32_iscsi_01 : crc32_iscsi;
   // ISA-L takes the bytes as mutable and does not change them.
-  return checksum(const_cast<unsigned char*>(frame), static_cast<int>(bytes), ~0U);
+  return kChecksum(const_cast<unsigned char*>(frame), static_cast<int>(bytes), ~0U);
 }
 
 // Puts the checksum behind the payload.

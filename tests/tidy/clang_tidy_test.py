@@ -31,6 +31,15 @@ def test_named_sources():
     assert clang_tidy.chosen([old, new, longer], ["a/"], {"a/new.cc"}) == [new]
 
 
+def test_latest_first():
+    """The latest changes are checked first; a header only once, through the smallest unit."""
+    old, large, small, new = units = [
+        clang_tidy.Unit(files[0], files[:1], "", frozenset(files))
+        for files in (["old.cc"], ["large.cc", "a.h", "b.h"], ["small.cc", "a.h"], ["new.cc"])]
+    files = ["README.md", "new.cc", "a.h", "small.cc", "new.cc", "old.cc"]
+    assert clang_tidy.latest_first(units, files) == [new, small, old, large]
+
+
 def test_clone_without_history():
     """A commit that the clone does not hold leaves nothing out."""
     assert clang_tidy.changed_since("0" * 40) is None
