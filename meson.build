@@ -31,10 +31,10 @@ if cxx.get_id() == 'gcc'
   add_project_arguments('--param=ggc-min-heapsize=1048576', language: 'cpp')
 endif
 
-if get_option('werror') and cxx.get_id() == 'gcc' and cxx.version().version_compare('>=13')
-  # It finds these in inlined code of libstdc++, where they are false.
-  add_project_arguments('-Wno-error=maybe-uninitialized', '-Wno-error=stringop-overflow',
-    '-Wno-error=free-nonheap-object', language: 'cpp')
+if cxx.get_id() == 'gcc' and cxx.version().version_compare('>=13')
+  # It finds these in inlined code of libstdc++, where they are false. gcc 12 still looks for them.
+  add_project_arguments('-Wno-maybe-uninitialized', '-Wno-stringop-overflow',
+    '-Wno-free-nonheap-object', language: 'cpp')
 endif
 
 if get_option('sanitize') == 'address'

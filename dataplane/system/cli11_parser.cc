@@ -11,3 +11,6 @@
 #include <CLI/impl/Argv_inl.hpp>
 #include <CLI/impl/Encoding_inl.hpp>
 #endif
+#if __has_include(<CLI/impl/ExtraValidators_inl.hpp>)  // from 2.6 on
+#include <CLI/impl/ExtraValidators_inl.hpp>
+#endif
