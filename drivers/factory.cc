@@ -53,7 +53,7 @@ absl::Status check_tun_device(const std::string& port, const std::string& name) 
   if (::access("/dev/net/tun", R_OK | W_OK) != 0) {
     const int error = errno;
     return refuse(absl::StrCat("/dev/net/tun: ", std::strerror(error)),
-                  Advice().is_in_container() ? "start the container with --device /dev/net/tun"
+                  Advice().is_in_container() ? Advice().add_tun_device()
                   : error == ENOENT          ? "modprobe tun, or mknod /dev/net/tun c 10 200"
                                              : "run as root or give this user access to it");
   }

@@ -99,4 +99,16 @@ std::string Advice::add_group(const std::string& name) const {
   return cat("sudo groupadd --system ", shell_word(name));
 }
 
+std::string Advice::add_tun_device() const {
+  if (!is_in_container_) return "sudo modprobe tun";
+  return is_in_pod_ ? "give the pod /dev/net/tun, by a device plugin"
+                    : "start the container with --device /dev/net/tun";
+}
+
+std::string Advice::run_as(std::uint32_t user, std::uint32_t group) const {
+  return is_in_pod_
+             ? cat("give this pod runAsUser: ", user, ", or supplementalGroups: [", group, "]")
+             : cat("start this container with --user ", user, ", or --group-add ", group);
+}
+
 }  // namespace ringroad

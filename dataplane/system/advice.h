@@ -33,6 +33,9 @@ class Advice {
   std::string bind_card(std::string_view address) const;
   std::string install_drivers() const;
   std::string add_group(const std::string& name) const;
+  std::string add_tun_device() const;
+  // Only for a container: how it gets the rights of a file's owner, or of its group.
+  std::string run_as(std::uint32_t user, std::uint32_t group) const;
 
  private:
   bool is_in_container_;

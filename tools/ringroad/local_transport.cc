@@ -24,8 +24,7 @@ std::string who_may(const std::string& socket) {
   struct stat info{};
   const bool is_seen = ::stat(socket.c_str(), &info) == 0;
   if (is_seen && Advice().is_in_container()) {
-    return cat("mend: start this container with --user ", info.st_uid, ", or --group-add ",
-               info.st_gid);
+    return cat("mend: ", Advice().run_as(info.st_uid, info.st_gid));
   }
   const passwd* const owner = is_seen ? ::getpwuid(info.st_uid) : nullptr;
   if (owner == nullptr) {

@@ -26,6 +26,15 @@ TEST(Advice, SaysWhoCanRaiseALimit) {
             "on the host: raise LimitMEMLOCK in the container runtime's unit");
 }
 
+TEST(Advice, NamesNoOptionOfAnEngineInAPod) {
+  const Advice engine = advice_with({".dockerenv"});
+  const Advice pod = advice_with({"var/run/secrets/kubernetes.io"});
+  EXPECT_EQ(engine.add_tun_device(), "start the container with --device /dev/net/tun");
+  EXPECT_EQ(pod.add_tun_device(), "give the pod /dev/net/tun, by a device plugin");
+  EXPECT_EQ(engine.run_as(7, 8), "start this container with --user 7, or --group-add 8");
+  EXPECT_EQ(pod.run_as(7, 8), "give this pod runAsUser: 7, or supplementalGroups: [8]");
+}
+
 TEST(Advice, NamesSudoAndAptInAContainerOnlyForItsHost) {
   const Advice advice = advice_with({"run/.containerenv"});
   for (const std::string& text :

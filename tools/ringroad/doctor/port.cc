@@ -90,9 +90,7 @@ void check_memif(const Machine& machine, const PortConfig& port, Findings& findi
 void check_tap(const Machine& machine, const PortConfig& port, Findings& findings) {
   if (!machine.exists("/dev/net/tun")) {
     return findings.wrong("/dev/net/tun is not there: no tap interface can be made",
-                          machine.advice().is_in_container()
-                              ? "start the container with --device /dev/net/tun"
-                              : "sudo modprobe tun");
+                          machine.advice().add_tun_device());
   }
   if (machine.exists(cat("/sys/class/net/", port.interface))) {
     return findings.ok("tap ", port.interface, " is there");
