@@ -3,6 +3,7 @@
 #include "dataplane/net/stack.h"
 
 #include <algorithm>
+#include <cstring>
 
 #include "dataplane/base/check.h"
 #include "dataplane/net/checksum.h"
@@ -278,7 +279,7 @@ Inbound Stack::on_echo(Bytes message, const IpAddress& source, const IpAddress& 
       out, from, config_.mac, is_ipv4 ? ethernet::kTypeIpv4 : ethernet::kTypeIpv6, config_.vlan_id);
   const std::size_t packet_bytes = ip_at + ip_bytes;
   const auto reply = out.subspan(packet_bytes - message.size(), message.size());
-  std::ranges::copy(message, reply.begin());
+  std::memcpy(reply.data(), message.data(), message.size());
   if (is_ipv4) {
     write_ipv4(out.subspan(ip_at), destination.ipv4(), source.ipv4(), ipv4::kProtocolIcmp,
                ip_bytes);
