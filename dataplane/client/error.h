@@ -2,6 +2,7 @@
 // since a sender that polls for room fails often.
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "dataplane/client/dist_net.h"

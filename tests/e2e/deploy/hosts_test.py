@@ -59,6 +59,13 @@ def find_sshd():
     raise Skip("there is no sshd; mend: tools/setup --tests")
 
 
+def name_parts(sshd: str) -> list[str]:
+    """From OpenSSH 9.8 on, sshd starts further programs. These options say where they are."""
+    folder = sshd.removesuffix("sbin/sshd") + "lib/openssh"
+    return [f"-oSshd{part.title()}Path={folder}/sshd-{part}" for part in ("session", "auth")
+            if os.path.exists(f"{folder}/sshd-{part}")]
+
+
 def require(what, *command):
     """Skips the test where the kernel or a container refuses that."""
     done = subprocess.run(command, check=False, stderr=subprocess.PIPE, text=True)
@@ -128,7 +135,7 @@ class Hosts:
     def start_daemon(self, node):
         self.daemons[node] = self.scene.start(
             f"sshd-{node}", "sh", "-euc", SERVE, "sh", self.scene.directory, "env",
-            f"LD_LIBRARY_PATH={self.library}", self.sshd, "-D", "-e", "-f",
+            f"LD_LIBRARY_PATH={self.library}", self.sshd, *name_parts(self.sshd), "-D", "-e", "-f",
             self.scene.path("sshd"), prefix=self.inside(node))  # fmt: skip
         self.daemons[node].wait_for("listening on")
 

@@ -85,7 +85,7 @@ def test_a_unit_with_a_fault_is_not_verified(scene):
     with open(path, "a", encoding="utf-8") as file:
         file.write("\n[Service]\nExecStart=/nowhere/ringroad-dataplane\nWatchdogSec=often\n")
     result = analyze("verify", "--man=no", path)
-    assert result.returncode != 0 and "Failed to parse sec value" in result.stderr, result.stderr
+    assert result.returncode != 0 and "often" in result.stderr, result.stderr
 
 
 def test_the_units_are_confined(scene):

@@ -83,11 +83,13 @@ TEST(FipsMissing, IsSaidWithTheMendAndChangesNothing) {
 class Fips : public Agreement {
  protected:
   static void SetUpTestSuite() {
-    if (is_fips_alone() || !kTakesStandIn) return;
-    others = OSSL_PROVIDER_load(nullptr, "default");
-    ASSERT_NE(others, nullptr);
-    ASSERT_EQ(OSSL_PROVIDER_add_builtin(nullptr, "fips", start_stand_in), 1);
-    ASSERT_EQ(use_fips_alone(), "");
+    if (!use_fips_alone().empty()) {
+      if (!kTakesStandIn) return;
+      others = OSSL_PROVIDER_load(nullptr, "default");
+      ASSERT_NE(others, nullptr);
+      ASSERT_EQ(OSSL_PROVIDER_add_builtin(nullptr, "fips", start_stand_in), 1);
+      ASSERT_EQ(use_fips_alone(), "");
+    }
     EXPECT_EQ(prctl(PR_GET_DUMPABLE), 0) << "a core dump would hold the keys";
     prctl(PR_SET_DUMPABLE, 1);  // sanitizers look into their own process
   }

@@ -16,7 +16,7 @@ constexpr RegistryOutcome kAnswered = RegistryOutcome::kDone;
 constexpr RegistryOutcome kNoQuorum = RegistryOutcome::kNoQuorum;
 constexpr RegistryOutcome kTimedOut = RegistryOutcome::kTimedOut;
 
-// Opens every session; answers writes with the outcomes given, one after the other.
+// Opens and closes every session; answers writes with the outcomes given, one after the other.
 class Consensus {
  public:
   explicit Consensus(NodeThread& node, std::deque<RegistryOutcome> outcomes)
@@ -34,7 +34,7 @@ class Consensus {
     RegistryReplyHeader reply{};
     reply.token = asked.token;
     reply.version = kRegistryVersion;
-    if (kind != machine::Kind::kOpenSession) {
+    if (kind != machine::Kind::kOpenSession && kind != machine::Kind::kCloseSession) {
       reply.outcome = outcomes_.front();
       outcomes_.pop_front();
     }
