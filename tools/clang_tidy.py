@@ -5,7 +5,7 @@ Sources that are compiled together are checked together, and named by the first 
 are seen through the sources that include them. What passed is checked again only when a source, a
 header of ours, the options or the tool have changed. Sources that are as the first release had them
 are left out, unless they are named. The latest changes come first. With --seconds, what there was
-no time for is left for the next run.
+no time for is left for the next run on this machine.
 """
 import argparse
 import collections

@@ -45,14 +45,16 @@ absl::StatusOr<Limits> Limits::read(const std::string& path) {
 absl::StatusOr<Limits> Limits::parse(std::string_view text, const std::string& path) {
   const json rows = json::parse(text, nullptr, false);
   if (!rows.is_array()) {
-    return refuse(path, "is no JSON array of rows; write one with: perf/run --only p2p --json");
+    return refuse(
+        path, "is no JSON array of rows; the source tree writes one: perf/run --only p2p --json");
   }
   Limits limits;
   limits.path_ = path;
   for (const json& row : rows) {
     const auto name = row.is_object() ? row.find("name") : row.end();
     if (!row.is_object() || name == row.end() || !name->is_string()) {
-      return refuse(path, "has a row without a name; perf/run --json writes one in each");
+      return refuse(
+          path, "has a row without a name; the source tree's perf/run --json writes one in each");
     }
     const auto bytes = size_in(name->get_ref<const std::string&>());
     if (!bytes) continue;  // another figure

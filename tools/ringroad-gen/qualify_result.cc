@@ -85,7 +85,8 @@ std::string QualifyFacts::limit_text() const {
     return absl::StrCat("what perf/run measured of shared memory, in ", measured.path());
   }
   if (link.is_shared_memory) {
-    return "unknown: shared memory has no link speed; --limits FILE takes what perf/run measured";
+    return "unknown: shared memory has no link speed; --limits FILE takes what the source tree's "
+           "perf/run measured";
   }
   return "unknown: the link's speed was not found; name it, like --link-speed 25G";
 }

@@ -14,7 +14,7 @@ from local_cluster.program import Program  # noqa: E402  pylint: disable=wrong-i
 
 # Nothing is downloaded: the packages were built here, so that their dependencies are installed.
 APT = ("apt-get -qq -y --no-install-recommends -o Dpkg::Use-Pty=0 "
-       "-o Dpkg::Options::=--force-unsafe-io")
+       "-o Dpkg::Options::=--force-unsafe-io -o Dpkg::Options::=--path-include=/usr/share/doc/*")
 PROGRAM = """#include <dist_net.h>
 #include <stdio.h>
 int main(void) { return puts(dist_net_strerror(DIST_NET_SUCCESS)) < 0; }
@@ -71,7 +71,8 @@ def test_packages_install_run_and_go(scene: harness.Scene) -> None:
         assert "test" not in succeed(scene, "dpkg-deb", "--contents", package).text(), package
     files = succeed(scene, "dpkg-deb", "--contents", nodes).text()
     for name in [*(f"man1/{program}.1.gz" for program in re.findall(r"\./usr/bin/(\S+)", files)),
-                 "doc/ringroad/README.md", "examples/hello.py", "ringroad-alerts.yml"]:
+                 "doc/ringroad/README.md", "examples/hello.py", "ringroad-alerts.yml",
+                 "ringroad.schema.json"]:
         assert name in files, name
     assert re.search(r"_[\d.]+\+\d{8}\.\d{6}\.", nodes), "apt would not take a later build"
 
@@ -93,6 +94,10 @@ def test_packages_install_run_and_go(scene: harness.Scene) -> None:
     told = in_root(scene, "cc main.c -o /tmp/main $(pkg-config --cflags --libs ringroad); "
                           "/tmp/main; /usr/bin/python3 -c 'import ringroad; ringroad.Node(9)' || :")
     assert "DIST_NET_SUCCESS" in told and "DIST_NET_UNAVAILABLE" in told, told
+
+    in_root(scene, "cd /usr/share/doc/ringroad/examples; "
+                   "cc -fsyntax-only *.c $(pkg-config --cflags ringroad); "
+                   "ringroad-dataplane --config node1.json --plan")
 
     own = "/etc/ringroad/node-1.json /var/lib/ringroad/data"
     in_root(scene, f"touch {own}; {APT} install --reinstall ./*.deb; ls {own}")
