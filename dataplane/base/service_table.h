@@ -97,7 +97,7 @@ class ServiceTable {
   bool is_partitioned() const { return is_partitioned_.load(std::memory_order_relaxed) != 0; }
 
   // Calls visit(slot, facts) for each service of the type, or for all when it is empty, until that
-  // returns false.
+  // returns false. While the table changes, a service may be visited twice.
   template <typename Visit>
   void for_each(std::string_view type, Visit visit) const {
     const std::size_t first = type.empty() ? 0 : bucket_of(type);
@@ -113,6 +113,10 @@ class ServiceTable {
             read(at - 1, facts) && facts.type[0] != '\0' && (type.empty() || type == facts.type);
         if (is_one && !visit(at - 1, facts)) return;
         at = slot.next.load(std::memory_order_acquire);
+        // A slot that got another type meanwhile has led into another list.
+        if (at > kServiceSlots && at != end_of(bucket)) {
+          at = heads_[bucket].load(std::memory_order_acquire);
+        }
       }
     }
   }
@@ -157,8 +161,8 @@ class ServiceTable {
     if (place.bucket != 0 && place.bucket != bucket) unlink(slot);
     place.record.write(record);
     if (place.bucket == 0) {
-      place.next.store(heads_[bucket - 1].load(std::memory_order_relaxed),
-                       std::memory_order_release);
+      const std::uint32_t first = heads_[bucket - 1].load(std::memory_order_relaxed);
+      place.next.store(first != 0 ? first : end_of(bucket - 1), std::memory_order_release);
       heads_[bucket - 1].store(slot + 1, std::memory_order_release);
       place.bucket = bucket;
     }
@@ -183,7 +187,7 @@ class ServiceTable {
 
   struct Slot {
     SequenceLocked<ServiceRecord> record;
-    std::atomic<std::uint32_t> next;  // a slot's number and 1; 0: none
+    std::atomic<std::uint32_t> next;  // a slot's number and 1, or end_of() its list
     std::uint32_t bucket;             // the writer's: likewise, of the list that it is in
   };
 
@@ -202,6 +206,10 @@ class ServiceTable {
     if constexpr (std::is_same_v<ServiceRecord, Front>) out.metadata[kServiceMetadataMax] = '\0';
   }
 
+  // Each list has an end of its own, as Linux's hlist_nulls have. Earlier releases write 0.
+  static constexpr std::uint32_t end_of(std::size_t bucket) {
+    return kServiceSlots + 1 + static_cast<std::uint32_t>(bucket);
+  }
   // FNV-1a
   static constexpr std::size_t bucket_of(std::string_view type) {
     std::uint64_t hash = 0xcbf2'9ce4'8422'2325;

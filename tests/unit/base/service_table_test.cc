@@ -114,6 +114,18 @@ TEST_F(ServiceTableTest, TellsWhereTheBytesOfASlotAre) {
             sizeof(ServiceTable));
 }
 
+TEST_F(ServiceTableTest, AReaderFindsItsWayBackFromASlotThatGetsAnotherType) {
+  table_->put(100, service("inference", "stays", 100));
+  table_->put(1, service("inference", "moves", 1));
+  std::vector<std::uint32_t> visited;
+  table_->for_each("inference", [&](std::uint32_t slot, const ServiceFacts&) {
+    if (slot == 1) table_->put(1, service("storage", "moves", 1));
+    visited.push_back(slot);
+    return true;
+  });
+  EXPECT_EQ(visited, (std::vector<std::uint32_t>{1, 100}));
+}
+
 // While others come and go around it, a service is found at each look, and never half of one.
 TEST_F(ServiceTableTest, ReadersNeverMissAServiceThatStays) {
   table_->put(100, service("inference", "stays", 100));
