@@ -221,7 +221,10 @@ void TrafficSink::on_report_sent(const DueReport& report, Nanos now) {
   Run& run = runs_[report.record];
   run.messages_told = run.messages;
   run.finished = false;
-  run.report_due = now + config_.report_interval;
+  // A report costs as much as hundreds of messages.
+  const auto busy = std::ranges::count_if(
+      runs_, [](const Run& each) { return each.messages != each.messages_told; });
+  run.report_due = now + config_.report_interval * std::max<std::int64_t>(1, (busy + 1) / 8);
 }
 
 ReceiveCounters TrafficSink::counters() const {

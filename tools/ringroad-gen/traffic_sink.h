@@ -29,14 +29,14 @@ struct SinkConfig {
   Verify verify = Verify::kStamp;
   std::uint64_t clock_id = 0;  // see Report
   LatencyRecorder::Clock clock = nullptr;
-  Nanos report_interval = milliseconds(200);
+  Nanos report_interval = milliseconds(200);  // longer from 16 busy runs on
 };
 
 enum class Verdict : std::uint8_t { kGood, kUnchecked, kDuplicate, kCorrupt };
 
 class TrafficSink {
  public:
-  static constexpr std::size_t kRunsMax = 16;
+  static constexpr std::size_t kRunsMax = kNodesMax + 16;
 
   explicit TrafficSink(const SinkConfig& config);
 

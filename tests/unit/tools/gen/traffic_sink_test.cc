@@ -184,5 +184,14 @@ TEST(TrafficSink, CountsABurstAsItsMessagesOneByOneUnderRandomFaults) {
   }
 }
 
+TEST(TrafficSink, TellsARunOfEachNodeApart) {
+  std::vector<Payload> payloads;
+  for (std::uint32_t i = 0; i < 3 * kNodesMax; ++i) {
+    payloads.push_back(
+        make({.sequence = i / kNodesMax, .run = static_cast<std::uint32_t>(1 + i % kNodesMax)}));
+  }
+  EXPECT_EQ(take(payloads, 1).counters.lost, 0u);
+}
+
 }  // namespace
 }  // namespace ringroad::gen
