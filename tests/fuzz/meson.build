@@ -13,9 +13,11 @@ fuzz_targets = {
   'control_gossip': ['control/fuzz_gossip.cc', 2000, [control_core_dep]],
   'control_events': ['control/fuzz_events.cc', 2000, [control_dep, rpc_deps]],
   'control_handshake': ['control/fuzz_handshake.cc', 50, [control_tls_dep]],
+  'signature': ['control/fuzz_signature.cc', 500, [control_tls_dep]],
   'beacon': ['control/fuzz_beacon.cc', 2000, [control_core_dep]],
   'dns_answer': ['control/fuzz_dns_answer.cc', 5000, [control_core_dep]],
   'control_names': ['control/fuzz_names.cc', 5000, [control_tls_dep]],
+  'control_texts': ['control/fuzz_texts.cc', 2000, [control_dep, rpc_deps]],
   'service': ['control/fuzz_service.cc', 5000, [control_dep, rpc_deps]],
   'message_codec': ['raft/fuzz_message_codec.cc', 5000, [consensus_core_dep]],
   'step': ['raft/fuzz_step.cc', 5000, [consensus_core_dep]],
@@ -27,6 +29,8 @@ fuzz_targets = {
   'machine_requests': ['machine/fuzz_machine_requests.cc', 2000, [consensus_machine_dep]],
   'subscription': ['machine/fuzz_subscription.cc', 2000, [consensus_machine_dep]],
   'snapshot_reader': ['snapshot/fuzz_snapshot_reader.cc', 5000, [consensus_machine_dep]],
+  'tool_files': ['tools/fuzz_files.cc', 300, [cli_dep, consensus_replica_dep]],
+  'tool_words': ['tools/fuzz_words.cc', 2000, [gen_dep, fabric_dep, cards_dep]],
   'scenario': ['scenarios/fuzz_scenario.cc', 5000, [scenarios_dep]],
 }
 fs = import('fs')

@@ -326,6 +326,33 @@ def headings(text):
     return {re.sub(r"[^\w -]", "", title).lower().replace(" ", "-") for title in titles}
 
 
+def parsers_of(tree: Tree) -> set[tuple[str, str]]:
+    """(header, function) of all that take bytes or text, and whose names say that they read it."""
+    declaration = re.compile(
+        r"[\w>] +((?:parse|decode|read|check)(?:_\w+)?)\([^(){};]*"
+        r"(?:span<const std::byte>|string_view|\bBytes |const std::byte\*)")
+    return {(path, name) for path in tree.paths
+            if path.endswith(".h") and not path.startswith(("tests/", "perf/"))
+            for name in declaration.findall(strip_code(tree.text(path)))}
+
+
+def parsers_are_fuzzed(tree: Tree) -> Iterator[str]:
+    """The list of parsers has each of them, and names only functions and targets that exist."""
+    listing, unlisted = "tests/fuzz/parsers.txt", parsers_of(tree)
+    for number, line in enumerate(tree.lines(listing) if listing in tree.paths else (), 1):
+        if not line or line.startswith("#"):
+            continue
+        header, target, *names = line.split()
+        if target != "-" and f"'{target}': [" not in tree.text("tests/fuzz/meson.build"):
+            yield f"{listing}:{number}: there is no target {target}"
+        for name in names:
+            unlisted.discard((header, name))
+            if header not in tree.paths or not re.search(rf"\b{name}\(", tree.text(header)):
+                yield f"{listing}:{number}: {header} has no {name}"
+    for header, name in sorted(unlisted):
+        yield f"{header}: {name} parses input: fuzz it, and add it to {listing}"
+
+
 def scripts_run(tree):
     """Scripts with an interpreter line are executable."""
     for path in tree.paths:
@@ -335,4 +362,5 @@ def scripts_run(tree):
 
 RULES = [include_directions, includes_from_root, file_openings, line_length, whitespace, chance,
          clocks_in_cores, hash_containers_in_cores, allocation_in_loops, sleeps_in_tests,
-         unfinished, paths_of_one_machine, top_level, loose_files, links_in_pages, scripts_run]
+         unfinished, paths_of_one_machine, top_level, loose_files, links_in_pages, scripts_run,
+         parsers_are_fuzzed]

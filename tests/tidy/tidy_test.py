@@ -76,6 +76,8 @@ PLANTS = [
      "auto* a = new int[3];  // at start\n"),
     (rules.allocation_in_loops, "dataplane/kernels/avx9.cc", "a.push_back(1);\n",
      "new (&storage) Slot();\n"),
+    (rules.parsers_are_fuzzed, "control/a.h", "int parse_a(int b,\n std::string_view c);\n",
+     "int print_a(std::string_view c);\n"),
     (rules.sleeps_in_tests, "tests/unit/slow.cc", "usleep(1000);\n",
      "// usleep(1000);\n"),
     (rules.sleeps_in_tests, "tests/e2e/slow.py", "time.sleep(1)\n",

@@ -14,31 +14,13 @@
 #include "control/tls/key_agreement.h"
 #include "dataplane/base/byte_order.h"
 #include "dataplane/base/check.h"
+#include "tests/fuzz/control/two_credentials.h"
 #include "tests/fuzz/input.h"
-#include "tests/temporary_directory.h"
-#include "tests/unit/control_tls/identity_files.h"
 
 namespace {
 
 using namespace ringroad;
 using namespace ringroad::control;
-
-using Both = std::array<std::shared_ptr<const Credentials>, 2>;
-
-Both make_credentials() {
-  const TemporaryDirectory directory;
-  const auto authority = make_authority("demo");
-  RR_CHECK(authority.ok());
-  Both made;
-  for (std::uint16_t node = 1; node <= 2; ++node) {
-    const auto own = issue_certificate(*authority, node_uri("demo", NodeId{node}));
-    RR_CHECK(own.ok());
-    auto read = test::read_credentials(directory.path(), NodeId{node}, *own, *authority);
-    RR_CHECK(read.ok());
-    made[node - 1u] = *std::move(read);
-  }
-  return made;
-}
 
 class Conversation {
  public:

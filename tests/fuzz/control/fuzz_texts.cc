@@ -1,0 +1,29 @@
+// Control's small parsers, each with the whole input: a browser's request, a client's name, a line
+// of an audit log, a peer's trace and load, and the answers of consensus.
+#include "consensus/client/consensus_questions.h"
+#include "control/audit/record.h"
+#include "control/core/balance_news.h"
+#include "control/core/trace_message.h"
+#include "control/page/http_visit.h"
+#include "control/tls/remote_peer.h"
+#include "dataplane/base/check.h"
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  using namespace ringroad;
+  using namespace ringroad::control;
+  const std::string_view text{reinterpret_cast<const char*>(data), size};
+  const std::span<const std::byte> bytes = std::as_bytes(std::span(text));
+  (void)parse_http_request(text);
+  RR_CHECK(!parse_uri(text) || text.starts_with("spiffe://"));
+  (void)read_audit_record(text);
+  if (const auto trace = decode_trace_message(bytes)) {
+    const auto again = decode_trace_message(encode(*trace));
+    RR_CHECK(again && encode(*again) == encode(*trace));
+  }
+  (void)decode_balance_news(bytes);
+  (void)read_report(bytes);
+  (void)read_evidence_row(bytes);
+  (void)read_log_rows(bytes, 16);
+  RR_CHECK(read_names(bytes).size() * sizeof(host::NameRow) <= size);
+  return 0;
+}
