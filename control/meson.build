@@ -9,13 +9,16 @@ rpc_schema_text = custom_target('rpc_schema_text',
 coroutine_args = cxx.get_id() == 'gcc' ? ['-Wno-mismatched-new-delete'] : []
 
 control_core_lib = static_library('ringroad_control_core',
-  'core/balance_model.cc', 'core/balance_news.cc', 'core/balance_tables.cc', 'core/balancer.cc',
+  'core/balance_model.cc', 'core/balance_news.cc', 'core/balancer.cc',
   'core/beacon.cc', 'core/certificate_facts.cc', 'core/consensus_trouble.cc', 'core/dns_answer.cc',
   'core/earlier_releases.cc', 'core/gossip.cc', 'core/gossip_message.cc',
   'core/handshake_stream.cc', 'core/leader_choice.cc', 'core/membership_policy.cc',
   'core/node_record.cc', 'core/node_table.cc', 'core/partition.cc', 'core/peer_book.cc',
   'core/phi_accrual.cc', 'core/problems.cc', 'core/rates.cc', 'core/trace_book.cc',
   'core/trace_message.cc',
+  # Apart, to be fully optimized: the tables of 64 nodes take a tenth of a second even so.
+  link_with: static_library('ringroad_balance_tables', 'core/balance_tables.cc',
+    override_options: hot_options, dependencies: base_dep),
   override_options: hot_options + cold_options,
   dependencies: [base_dep, net_dep, absl_status_dep])
 control_core_dep = declare_dependency(link_with: control_core_lib,

@@ -22,6 +22,7 @@
 #include "dataplane/system/stop_signals.h"
 #include "drivers/factory.h"
 #include "hugepages/eal.h"
+#include "hugepages/heap.h"
 
 namespace {
 
@@ -108,6 +109,7 @@ int run(const NodeConfig& config) {
   if (!started.ok()) return fail(kFailed, started.status());
   const std::unique_ptr<consensus::ConsensusThreads> consensus = *std::move(started);
   if (consensus != nullptr) tell(consensus->take_events());
+  return_free_pages();  // recovery has read the log into memory of this thread
   std::cerr << describe((*runtime)->plan(), config);
   std::cerr << print_capabilities((*runtime)->node().port()) << describe_security(config)
             << "ready    node " << config.local_node.node_id.value << " at "

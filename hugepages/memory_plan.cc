@@ -27,6 +27,10 @@ constexpr std::uint32_t kPoolCacheMost = kPoolCache + kPoolCache / 2;
 // kernels that store whole vectors.
 constexpr std::uint32_t kPacketSlack = 64;
 
+// Links keep frames only after a loss, or for a program that does not read. So many links share
+// this much, unless that is less than a quarter of what they may keep.
+constexpr std::uint64_t kHeldBytesOfAll = 96 << 20;
+
 std::uint32_t largest_buffer(const NodeConfig& config) {
   std::uint32_t bytes = 2'048;
   for (const PortConfig& port : config.ports) {
@@ -52,9 +56,12 @@ std::uint32_t derive_buffers(const NodeConfig& config, std::uint32_t loops) {
   const std::uint64_t links = config.cluster_nodes.size();
   // Peers that come while the node runs need a quarter: has_buffers_for().
   const std::uint64_t links_to_come = (config.peers_planned() + 3) / 4;
-  count += config.limits.held_frames * std::max(links, links_to_come);
-  // A quarter of that for each further lane: they seldom all keep many.
-  count += config.limits.held_frames * links * (config.lanes() - 1) / 4;
+  const std::uint64_t held = config.limits.held_frames;
+  // A quarter for each further lane: they seldom all keep many.
+  const std::uint64_t held_by_all =
+      held * std::max(links, links_to_come) + held * links * (config.lanes() - 1) / 4;
+  count += std::min(held_by_all,
+                    std::max(kHeldBytesOfAll / largest_buffer(config), held * links_to_come));
   // Packets handed from lcore to lcore: a full ring to each one and another from it. More are full
   // only while several lcores stand still. And packets in the inboxes of programs that do not read
   // (dataplane/lanes/program_inbox.h).
@@ -106,6 +113,7 @@ MemoryPlan plan_memory(const NodeConfig& config, const CpuPlan& cpus, const Memo
   MemoryPlan plan;
   plan.base = sizes.base;
   plan.per_link = link_bytes(config.limits, sizes);
+  plan.per_quiet_link = std::min(sizes.quiet_link, plan.per_link);
   plan.links = static_cast<std::uint32_t>(config.cluster_nodes.size());
   plan.lanes = config.lanes();
   if (!config.consensus.directory.empty()) {
@@ -154,8 +162,10 @@ std::string describe(const MemoryPlan& plan) {
     absl::StrAppendFormat(&text, "%-14s%-44s%10s\n", what, derivation, megabytes(bytes));
   };
   line("base", "program, stacks, tables", plan.base);
-  line("links", absl::StrFormat("%s x %s", plural(plan.links, "link"), megabytes(plan.per_link)),
-       plan.per_link * plan.links);
+  line("links",
+       absl::StrFormat("%s x %u KB while quiet", plural(plan.links, "link"),
+                       plan.per_quiet_link >> 10),
+       plan.per_quiet_link * plan.links);
   if (plan.lanes > 1) {
     line("lanes", absl::StrFormat("%u more a link", plan.lanes - 1), plan.lane_bytes());
   }
@@ -167,6 +177,8 @@ std::string describe(const MemoryPlan& plan) {
          pool.bytes + plan.eal_bytes_per_pool_node);
   }
   line("at start", "", plan.start_bytes());
+  line("busy links", absl::StrFormat("%s each, with all queues full", megabytes(plan.per_link)),
+       plan.busy_bytes());
   line("applications",
        absl::StrFormat("%s each, at most %u", megabytes(plan.per_application),
                        plan.applications_max),

@@ -35,6 +35,8 @@ struct MemorySizes {
   std::uint64_t held_slot = 72;
   // A link's counters, timers and cursors, and notes of what it has returned.
   std::uint64_t link = 28ull << 10;
+  // The pages of all this that a link writes while only control processes talk (core/table.h).
+  std::uint64_t quiet_link = 64ull << 10;
 
   // Consensus: messages of the largest size between its lcore and the io lcore (two pools of 256,
   // consensus/lcore/consensus_lcore.cc), and memory of the log's writer and of recovery.
@@ -64,7 +66,8 @@ struct PoolPlan {
 
 struct MemoryPlan {
   std::uint64_t base = 0;
-  std::uint64_t per_link = 0;
+  std::uint64_t per_link = 0;  // at most
+  std::uint64_t per_quiet_link = 0;
   std::uint32_t links = 0;
   std::uint32_t lanes = 1;                    // of each link
   std::uint64_t consensus = 0;                // without log and keys; 0: none here
@@ -76,13 +79,18 @@ struct MemoryPlan {
   std::uint32_t applications_max = 0;
 
   // Memory of all further lanes. Each takes as much as a link.
-  std::uint64_t lane_bytes() const { return per_link * links * (lanes - 1); }
+  std::uint64_t lane_bytes() const { return per_quiet_link * links * (lanes - 1); }
+  // What traffic can add to all links and lanes.
+  std::uint64_t busy_bytes() const { return (per_link - per_quiet_link) * links * lanes; }
   // From the start on, without applications.
-  std::uint64_t node_bytes() const { return base + per_link * links + lane_bytes() + consensus; }
+  std::uint64_t node_bytes() const {
+    return base + per_quiet_link * links + lane_bytes() + consensus;
+  }
   std::uint64_t buffer_bytes() const;
   std::uint64_t start_bytes() const { return node_bytes() + buffer_bytes(); }
   std::uint64_t most_bytes() const {
-    return start_bytes() + consensus_log + consensus_state + per_application * applications_max;
+    return start_bytes() + busy_bytes() + consensus_log + consensus_state +
+           per_application * applications_max;
   }
 };
 
@@ -93,9 +101,8 @@ MemoryPlan plan_memory(const NodeConfig& config, const CpuPlan& cpus,
 // for the allocator's rounding.
 std::uint64_t packet_pool_bytes(std::uint32_t count, std::uint32_t buffer_bytes);
 
-// Whether a pool of `buffers` carries `peers` links. Sizes allow every link to keep as many frames
-// as it may at once. An empty pool only delays frames. So a node takes further peers while a
-// quarter of that is there for each.
+// Whether a pool of `buffers` carries `peers` links. An empty pool only delays frames. So a node
+// takes further peers while each has a quarter of the frames that it may keep.
 bool has_buffers_for(const NodeConfig& config, std::uint32_t buffers, std::size_t peers);
 
 // A table: base, links, buffers, applications, totals.

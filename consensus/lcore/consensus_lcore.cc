@@ -47,7 +47,8 @@ bool begins_work(std::span<const std::byte> bytes) {
 std::uint32_t ConsensusLcore::poll(Nanos) {
   const std::size_t taken = take_buffers();
   const Nanos now = monotonic_now();
-  if (now - published_at_ >= kPublishEvery) publish(now);
+  // Rather early than by a wake-up of its own.
+  if (now - published_at_ >= kPublishEvery * 2 / 5) publish(now);
   return pass(taken, now);
 }
 

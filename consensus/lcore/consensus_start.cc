@@ -106,8 +106,8 @@ LcoreConfig lcore_config(const NodeConfig& config) {
                config.limits.message_bytes_max - std::uint32_t{sizeof(host::RegistryReplyHeader)});
   raft::Config& raft = replica.raft;
   raft.id = config.local_node.node_id;
-  raft.election_timeout = milliseconds(config.consensus.election_timeout_ms);
-  raft.heartbeat_interval = milliseconds(config.consensus.heartbeat_interval_ms);
+  raft.election_timeout = config.consensus.election_timeout();
+  raft.heartbeat_interval = config.consensus.heartbeat_interval();
   // For lease reads only; other reads take a round of heartbeats.
   raft.read_mode = raft::ReadMode::kLease;
   // The links' limit of one message.

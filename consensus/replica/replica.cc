@@ -110,8 +110,10 @@ bool Replica::note_mode(NodeId from, std::span<const std::byte> message, bool is
 Nanos Replica::own_deadline(bool has_change) const {
   Nanos deadline = writing_ != nullptr && jobs_ < kJobsOfABusyDisk ? next_piece_at_ : kNever;
   if (may_propose()) deadline = std::min(deadline, programs_.next_due());
-  if (requests_.size() > 0 || has_change) deadline = std::min(deadline, now_ + milliseconds(10));
-  return deadline;
+  const Nanos soon = now_ + milliseconds(10);
+  if (requests_.size() > watches_.size() || has_change) return std::min(deadline, soon);
+  // A watch needs no look before its deadline, and control always has one.
+  return requests_.size() > 0 ? std::min(deadline, std::max(soon, first_deadline_)) : deadline;
 }
 
 ConsensusCounts Replica::shared_counts(bool is_member) const {

@@ -308,6 +308,7 @@ class Replica {
 
   std::vector<std::byte> clock_entry_;
   Nanos expired_at_;
+  Nanos first_deadline_ = kNever;  // no request has an earlier one
 
   ConsensusCounts counts_;  // without its gauges
   Nanos latest_flush_;

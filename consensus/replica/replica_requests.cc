@@ -44,6 +44,7 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
   }
   if (is_refused_for_room(request, decoded)) return true;
   if (request.waits && watches_.size() >= config_.requests.waiting_max) return false;
+  first_deadline_ = std::min(first_deadline_, request.deadline);
   const auto slot = requests_.add(request, config_.raft.id, life_);
   if (!slot) return false;
   Request& waiting = requests_.at(*slot);
@@ -272,6 +273,7 @@ std::uint32_t Replica::expire() {
   const auto thousands = static_cast<std::int64_t>(watches_.size() / 1'000);
   if (requests_.size() == 0 || now_ - expired_at_ < kExpireInterval * (1 + thousands)) return 0;
   expired_at_ = now_;
+  first_deadline_ = kNever;
   const Nanos again = config_.raft.election_timeout * kElectionsUntilAgain;
   const bool is_cut_off = leader_ == kNoNode && !hears_quorum();
   std::uint32_t ended = 0;
@@ -284,6 +286,7 @@ std::uint32_t Replica::expire() {
     Request& request = requests_.at(*slot);
     const bool is_proposed = request.state == Request::State::kProposed;
     const bool is_waiting = request.state == Request::State::kWaiting;
+    if (now_ < request.deadline) first_deadline_ = std::min(first_deadline_, request.deadline);
     if (now_ >= request.deadline) {
       // A watch without a change gets an empty answer.
       if (is_waiting) {

@@ -1,6 +1,7 @@
 #include "control/balance/balancing.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "dataplane/host/balance_protocol.h"
 
@@ -45,6 +46,7 @@ void Balancing::set_config(const NodeConfig& config) {
   std::vector<BalanceMember> members = {{config.local_node.node_id, config.local_node.zone}};
   for (const PeerConfig& peer : config.cluster_nodes) members.push_back({peer.node_id, peer.zone});
   balancer_.set_members(members);
+  read_ = {};
   balancer_.set_region(config.local_node.node_id, config.local_node.region);
   news_.region = config.local_node.region;
   balancer_.set_options(balance_options(config.balance));
@@ -107,6 +109,8 @@ void Balancing::read(const NodeTable& table, Nanos now, std::int64_t wall_clock_
   for (const NodeEntry& entry : table.entries()) {
     const std::optional<BalanceNews>& news = entry.record.balance;
     if (!news || entry.node == table.self()) continue;
+    const bool was_read = std::exchange(read_[entry.node.value - 1u], entry.told) == entry.told;
+    if (was_read && !entry.is_earlier_release) continue;
     if (balancer_.is_member(entry.node)) {
       balancer_.set_load(entry.node, news->load);
       balancer_.set_region(entry.node, news->region);

@@ -68,6 +68,7 @@ class Balancing {
   const ServiceNodes& services_;
   Log& log_;
   Balancer balancer_;
+  std::array<Nanos, kNodesMax> read_{};  // when the records were told that read() has seen
   BalanceNews news_;
   std::size_t next_order_ = 0;  // the index of the first one that is told next
   MachineLoadReader machine_;

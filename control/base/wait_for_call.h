@@ -23,6 +23,9 @@ inline asio::awaitable<void> wait_for(asio::steady_timer& timer, Nanos time) {
                     asio::steady_timer::clock_type::now() + std::chrono::nanoseconds(time.count));
 }
 
+// The time to the next multiple of `beat` on the clock. Timers that end together cost one wake-up.
+inline Nanos until_beat(Nanos beat, Nanos now) { return beat - Nanos{now.count % beat.count}; }
+
 inline asio::awaitable<void> wait_for_call(asio::steady_timer& timer) {
   return wait_until(timer, asio::steady_timer::time_point::max());
 }

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "control/base/wait_for_call.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/random_seed.h"
 
@@ -110,7 +111,8 @@ bool GossipDriver::can_hear(Nanos now) const {
 
 // Messages that wait are read before: the loop serves descriptors first, and then timers.
 void GossipDriver::wait() {
-  timer_.expires_after(std::chrono::nanoseconds(gossip_.tick_interval().count));
+  const Nanos pause = until_beat(gossip_.tick_interval(), monotonic_now());
+  timer_.expires_after(std::chrono::nanoseconds(pause.count));
   timer_.async_wait([this](asio::error_code error) {
     if (error) return;
     is_running_ = is_running_ && can_hear(monotonic_now());
@@ -125,7 +127,9 @@ void GossipDriver::tick() {
   const std::uint64_t links = state_.links_up();
   const std::uint64_t vouched_for = earlier_.vouched_for(state_.report().dead_after, now);
   const Gossip::Output output = gossip_.tick(now, links, vouched_for);
-  for (const auto& message : output.messages) send(message.to, host::kSystemControl, message.bytes);
+  channel_.together([&] {
+    for (const auto& each : output.messages) send(each.to, host::kSystemControl, each.bytes);
+  });
   if (!is_stopped_) earlier_.tick(now, links);
   for (const auto& message : earlier_.poll()) send(message.to, message.type, message.bytes);
   for (const GossipEvent& event : output.events) tell(event);

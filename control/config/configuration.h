@@ -75,7 +75,8 @@ class Configuration {
   // is as it should be. Nothing happens while another change is under way.
   asio::awaitable<void> reconcile(std::vector<ConfigStep> differences);
   bool is_changing() const { return is_changing_; }
-  ConfigGaps gaps() const;
+  bool has_unmet() const { return !unmet_.empty(); }
+  ConfigGaps gaps() const;  // takes milliseconds with many peers
 
   nlohmann::json get() const;
   nlohmann::json check(const nlohmann::json& document) const;

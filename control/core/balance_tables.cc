@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <numeric>
+#include <span>
 
 #include "dataplane/base/prng.h"
 
@@ -23,8 +24,12 @@ std::vector<std::uint8_t> build_schedule(const NodeWeights& weights) {
   std::array<std::int32_t, kNodesMax> credit{};
   std::vector<std::uint8_t> schedule;
   for (std::int32_t turn = 0; turn < sum; ++turn) {
-    for (std::size_t i = 0; i < kNodesMax; ++i) credit[i] += steps[i];
-    const auto next = std::max_element(credit.begin(), credit.end());
+    std::int32_t most = 0;  // in a loop that compilers vectorize
+    for (std::size_t i = 0; i < kNodesMax; ++i) {
+      credit[i] += steps[i];
+      most = credit[i] > most ? credit[i] : most;
+    }
+    const auto next = std::ranges::find(credit, most);
     *next -= sum;
     schedule.push_back(static_cast<std::uint8_t>(next - credit.begin() + 1));
   }
@@ -39,7 +44,11 @@ class HashBuilder {
  public:
   explicit HashBuilder(const NodeWeights& weights) : weights_(weights) {
     for (const float weight : weights) sum_ += weight > 0 ? double{weight} : 0.0;
-    for (std::size_t place = 0; place < kHashEntries; ++place) rank(place);
+    for (std::size_t place = 0; place < kHashEntries; ++place) {
+      // About twice as many nodes as needed cost less than this. Seldom are there too few.
+      const auto likely = static_cast<float>(2 * kChoices / sum_);
+      if (!rank(place, likely)) rank(place, Choice{}.cost);
+    }
   }
 
   std::vector<std::uint8_t> build() {
@@ -61,27 +70,42 @@ class HashBuilder {
     std::uint8_t node = 0;
   };
 
-  void rank(std::size_t place) {
-    std::array<Choice, kChoices>& choices = choices_[place];
+  // Leaves out nodes that surely cost more than `cost_max`. False: one of them may be a choice.
+  bool rank(std::size_t place, float cost_max) {
+    std::array<Choice, kNodesMax> draws;
+    std::size_t count = 0, all = 0;
     for (std::size_t node = 0; node < kNodesMax; ++node) {
       if (weights_[node] <= 0) continue;
       const std::uint64_t drawn = Prng{place * kNodesMax + node}.next();
       const float uniform = (static_cast<float>(drawn >> 41) + 0.5f) * 0x1p-23f;
-      const Choice mine{-std::log(uniform) / weights_[node], static_cast<std::uint8_t>(node)};
+      draws[count] = {uniform, static_cast<std::uint8_t>(node)};
+      count += (1 - uniform) * 0.999f < cost_max * weights_[node];  // 1 - x <= -log(x)
+      ++all;
+    }
+    std::array<Choice, kChoices>& choices = choices_[place] = {};
+    for (const auto& [uniform, node] : std::span(draws).first(count)) {
+      const Choice mine{-std::log(uniform) / weights_[node], node};
       if (mine.cost >= choices.back().cost) continue;
       std::size_t at = kChoices - 1;
       for (; at > 0 && choices[at - 1].cost > mine.cost; --at) choices[at] = choices[at - 1];
       choices[at] = mine;
     }
+    return count == all || choices.back().cost < cost_max;
   }
 
   // Returns the largest deviation of a node from its weight, and corrects the factors by half.
   double assign(std::vector<std::uint8_t>& places) {
     std::array<std::uint32_t, kNodesMax> counts{};
+    const float factor_min = std::ranges::min(factors_);
+    const auto cost_of = [this](const Choice& choice) {
+      return choice.cost * factors_[choice.node];
+    };
     for (std::size_t place = 0; place < kHashEntries; ++place) {
-      const auto best = std::ranges::min_element(choices_[place], {}, [this](const Choice& choice) {
-        return choice.cost * factors_[choice.node];
-      });
+      const Choice* best = choices_[place].data();
+      for (const Choice& choice : std::span(choices_[place]).subspan(1)) {
+        if (choice.cost * factor_min >= cost_of(*best)) break;  // and so do all behind it
+        if (cost_of(choice) < cost_of(*best)) best = &choice;
+      }
       places[place] = static_cast<std::uint8_t>(best->node + 1);
       ++counts[best->node];
     }

@@ -25,6 +25,10 @@ constexpr Nanos kLastRecordLasts = seconds(60);
 // Messages with records of other nodes in one tick. The dataplane has room for 128 messages.
 constexpr std::size_t kPassedOnMax = 48;
 constexpr int kPassedOnToOneMax = 16;  // nodes whose records one peer gets in a tick
+// 64 needless records a second are fine, and 128 at once. A flood of them is remembered for 10 s.
+constexpr Nanos kSurplusEach = seconds(1) / 64, kSurplusFine = seconds(2),
+                kSurplusMax = seconds(12);
+constexpr int kHelpersFew = 2;
 
 }  // namespace
 
@@ -82,6 +86,8 @@ bool Gossip::take(NodeId from, const GossipRecord& record, Nanos now) {
   const bool is_overdue = now - entry.told >= interval_of(entry) + timers_.ping_timeout / 2;
   const bool is_lacking = entry.told_by == kNoNode || (is_overdue && sent > entry.told);
   const bool counts = is_direct || (is_lacking && record.node != table_.self());
+  if (!counts)
+    surplus_until_ = std::min(std::max(surplus_until_, now) + kSurplusEach, now + kSurplusMax);
   const bool is_held = record.instance == peer.run.instance;
   if ((is_held && !counts) || !is_news(record, is_direct)) return true;
 
@@ -132,6 +138,7 @@ Gossip::Output Gossip::tick(Nanos now, std::uint64_t links, std::uint64_t vouche
   own.latest = now;
   const Survey seen = survey(now);
   excuse(seen, now);
+  choose_helpers(seen, now);
   Output output;
   update(table_.own(), MemberState::kAlive, now, output);
   for (NodeEntry& entry : table_.entries()) {
@@ -224,6 +231,13 @@ void Gossip::update(NodeEntry& entry, std::optional<MemberState> state, Nanos no
   entry.duplicate = is_duplicate ? std::optional(peer.other.endpoint) : std::nullopt;
 }
 
+void Gossip::choose_helpers(const Survey& survey, Nanos now) {
+  helpers_ = survey.askable;
+  if (surplus_until_ - now <= kSurplusFine) return;
+  while (std::popcount(helpers_) > kHelpersFew)
+    helpers_ &= ~(std::uint64_t{1} << prng_.below(kNodesMax));
+}
+
 void Gossip::maybe_ask_for(const NodeEntry& entry, const Survey& survey, Nanos now) {
   Nanos& asked = peer_of(entry.node).asked;
   const Nanos overdue = entry.told + interval_ + timers_.ping_timeout / 2;
@@ -231,7 +245,9 @@ void Gossip::maybe_ask_for(const NodeEntry& entry, const Survey& survey, Nanos n
   if (!entry.lives() || entry.is_earlier_release || now < overdue) return;
   if (!is_first && now - asked < timers_.ping_timeout) return;
   asked = now;
-  for_each_node(is_first ? node_bit(entry.told_by) : survey.askable | node_bit(entry.node),
+  const std::uint64_t again =
+      helpers_ == survey.askable ? helpers_ | node_bit(entry.node) : helpers_;
+  for_each_node(is_first ? node_bit(entry.told_by) : again,
                 [&](NodeId peer) { peer_of(peer).wanted |= node_bit(entry.node); });
 }
 

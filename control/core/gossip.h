@@ -3,6 +3,7 @@
 //   1. Each node sends its own record to all peers once a second.
 //   2. If a record is overdue, the node asks the peer that the last one came from, then all peers.
 //      A peer passes the record on as soon as it has a recent one, and says how old it is.
+//      After many needless answers it asks only two peers: else late records would make more late.
 //   3. A node whose record stays overdue is suspected, and then has failed. Nobody accuses anybody,
 //      so no member can make another one fail.
 //   4. Each message has a digest of the runs that its sender knows. Once a second a node asks one
@@ -111,6 +112,7 @@ class Gossip {
   std::optional<MemberState> judge(const NodeEntry& entry, const Survey& survey,
                                    std::uint64_t vouched_for, Nanos now) const;
   void update(NodeEntry& entry, std::optional<MemberState> state, Nanos now, Output& output);
+  void choose_helpers(const Survey& survey, Nanos now);
   void maybe_ask_for(const NodeEntry& entry, const Survey& survey, Nanos now);
   void maybe_begin_round(const Survey& survey, std::uint64_t links, Nanos now);
   void write_messages(const Survey& survey, std::uint64_t links, Nanos now, Output& output);
@@ -121,8 +123,10 @@ class Gossip {
   Prng prng_;
   std::array<Peer, kNodesMax> peers_;
   Nanos ticked_, round_begun_, heard_;
-  std::uint64_t links_ = 0;  // at the last tick
-  bool has_news_ = false;    // since the last round, like the next
+  Nanos surplus_until_;        // grows with each record that was passed on needlessly
+  std::uint64_t helpers_ = 0;  // the peers to ask in this tick
+  std::uint64_t links_ = 0;    // at the last tick
+  bool has_news_ = false;      // since the last round, like the next
   bool has_slept_ = false;
   unsigned health_ = 0;
 };

@@ -58,6 +58,7 @@ class HandshakeStream {
   // The next frame to send now; empty: none.
   std::vector<std::byte> poll_frame(Nanos now);
   Nanos next_deadline() const;  // kNever: all is confirmed, and nothing is to be said
+  bool has_unconfirmed() const { return confirmed_ < out_.size(); }
 
  private:
   static constexpr std::size_t kPayload = kHandshakeFrameMax - kHandshakeHeader;

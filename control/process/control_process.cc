@@ -205,7 +205,10 @@ asio::awaitable<void> ControlProcess::keep_time() {
     // From the one before, so that ticks do not drift; after a stall it begins anew.
     const Nanos now = monotonic_now();
     next = std::max(next + look_interval_, now);
-    co_await wait_for(second_, next - now);
+    // Just before a tick of gossip, which would else send the old record, and the new one later.
+    co_await wait_for(
+        second_,
+        next - now + until_beat(std::min(look_interval_, kBalancePause), next) - microseconds(100));
   }
 }
 
@@ -221,7 +224,7 @@ asio::awaitable<void> ControlProcess::keep_balance() {
   while (!is_stopping_) {
     balancing_.read(state_.table(), monotonic_now(), wall_clock_now().count / 1'000'000);
     balancing_.tick(monotonic_now());
-    co_await wait_for(balance_, kBalancePause);
+    co_await wait_for(balance_, until_beat(kBalancePause, monotonic_now()));
   }
 }
 
@@ -445,7 +448,7 @@ void ControlProcess::maybe_reconcile(Nanos now) {
     std::erase_if(
         steps, [](const ConfigStep& step) { return step.kind == ConfigStep::Kind::kRemovePeer; });
   }
-  if (steps.empty() && configuration_.gaps().unmet.empty()) return;
+  if (steps.empty() && !configuration_.has_unmet()) return;
   asio::co_spawn(loop_, reconcile(std::move(steps)), rethrow);
 }
 

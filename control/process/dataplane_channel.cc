@@ -311,7 +311,16 @@ asio::awaitable<DataplaneChannel::Outcome> DataplaneChannel::request(host::Contr
 bool DataplaneChannel::post(host::ControlCommand& command) {
   if (session_ == nullptr) return false;
   command.request = next_request_++;
-  return session_->attachment->post_command(command);
+  host::ControlAttachment& attachment = *session_->attachment;
+  return is_gathering_ ? attachment.queue_command(command) : attachment.post_command(command);
+}
+
+void DataplaneChannel::together(absl::FunctionRef<void()> posts) {
+  const std::uint64_t first = next_request_;
+  const bool was_gathering = std::exchange(is_gathering_, true);
+  posts();
+  is_gathering_ = was_gathering;
+  if (session_ != nullptr && next_request_ != first) session_->attachment->ring();
 }
 
 bool DataplaneChannel::send(NodeId peer, std::uint32_t type, std::span<const std::byte> message) {

@@ -12,6 +12,7 @@
 #include <span>
 #include <string>
 
+#include "absl/functional/function_ref.h"
 #include "asio/awaitable.hpp"
 #include "asio/io_context.hpp"
 #include "asio/steady_timer.hpp"
@@ -81,6 +82,8 @@ class DataplaneChannel {
   // A message to the control process of another node, which may be lost. `type` is kSystemControl
   // or above. False as above, or when it has more than host::kControlPayloadMax bytes.
   bool send(NodeId peer, std::uint32_t type, std::span<const std::byte> message);
+  // The dataplane is woken once for all that `posts` posts or sends, not for each.
+  void together(absl::FunctionRef<void()> posts);
 
   // Whether datagrams are wanted: now, and whenever it attaches again.
   void receive_datagrams(bool on);
@@ -125,6 +128,7 @@ class DataplaneChannel {
   std::shared_ptr<Session> greeting_;  // while its greeting is waited for
   std::shared_ptr<Session> session_;   // while attached
   std::string away_reason_ = "not tried yet";
+  bool is_gathering_ = false;  // in together()
   std::uint64_t next_request_ = 1;
   bool wants_datagrams_ = false;
   bool gets_datagrams_ = false;  // the dataplane was told to pass them on

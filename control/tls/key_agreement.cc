@@ -15,13 +15,14 @@ constexpr Nanos kWordFollows = milliseconds(400);
 constexpr Nanos kRenewalRetry = seconds(30);
 constexpr Nanos kLinger = seconds(3);  // after a handshake, to answer what is sent again
 constexpr Nanos kYoung = seconds(1);   // another handshake does not push out one of that age
+constexpr Nanos kShortTurn = milliseconds(500);
 constexpr std::size_t kRefusalBytesMax = kHandshakeFrameMax - kHandshakeHeader;
 
 }  // namespace
 
 void KeyAgreement::want(Nanos now) {
   is_wanted_ = true;
-  start(now);
+  start(Need::kLink, now);
 }
 
 // Not all links of a node at the same time.
@@ -40,14 +41,27 @@ std::string KeyAgreement::revocation() const {
   return is_known ? credentials_->revocation_of(peer_, ends_.peer) : std::string();
 }
 
-void KeyAgreement::start(Nanos now) {
+void KeyAgreement::start(Need need, Nanos now) {
   if (tls_ != nullptr || agreed_ || now < not_before_) return;
+  if (need != Need::kRenewal && awaits_confirmation()) return;
   if (credentials_ == nullptr) return;
   if (!ends_.is_client()) {
     asks_ = true;
     not_before_ = now + kPauseAfterSecret;
     return;
   }
+  need_ = std::max(need_, need);
+  if (!waits_for_turns_) take_turn(now);
+}
+
+// A client is done before its server, and their link wants a secret until both are.
+bool KeyAgreement::awaits_confirmation() const {
+  return ends_.is_client() && tls_ == nullptr && stream_ && stream_->has_unconfirmed();
+}
+
+void KeyAgreement::take_turn(Nanos now) {
+  turn_end_ = now + (need_ == Need::kPeerAsks && !has_timed_out_ ? kPatience : kShortTurn);
+  need_ = Need::kNone;
   std::uint32_t handshake = 0;
   while (handshake == 0) handshake = static_cast<std::uint32_t>(prng_.next());
   begin(handshake, now);
@@ -68,7 +82,7 @@ void KeyAgreement::on_frame(std::span<const std::byte> frame, Nanos now) {
   if (!header) return;
   const std::span<const std::byte> payload = frame.subspan(kHandshakeHeader);
   if (header->kind == HandshakeFrame::kBegin) {
-    if (ends_.is_client()) start(now);
+    if (ends_.is_client()) start(Need::kPeerAsks, now);
     return;
   }
   const bool is_present = stream_ && header->handshake == stream_->handshake();
@@ -89,6 +103,7 @@ void KeyAgreement::on_frame(std::span<const std::byte> frame, Nanos now) {
     if (!begins || (tls_ != nullptr && now - begun_ < kYoung)) return;
     begin(header->handshake, now);
   }
+  if (awaits_confirmation()) not_before_ = std::max(not_before_, now + kPauseAfterSecret);
   stream_->on_frame(*header, payload, now);
   const std::vector<std::byte> input = stream_->read();
   if (!input.empty() && tls_ != nullptr) advance(input, now);
@@ -110,7 +125,7 @@ void KeyAgreement::advance(std::span<const std::byte> input, Nanos now) {
     }
     agreed_ = Agreed{.secret = tls_->secret(), .sends = !ends_.is_client()};
     group_ = tls_->group();
-    is_wanted_ = false;
+    is_wanted_ = has_timed_out_ = false;
     if (ends_.is_client()) {
       likely_problem_.clear();
       end_known_ = now + kWordFollows;
@@ -166,13 +181,14 @@ std::vector<std::byte> KeyAgreement::poll_frame(Nanos now) {
         problem_ = cat("node ", ends_.peer.value, "'s control process did not answer");
       }
     }
+    has_timed_out_ = true;
     end(now, Nanos{});
     stream_.reset();
   }
   if (now >= renewal_time_) {
     // Tries again until it succeeds, also while the peer is away.
     renewal_time_ = std::max(now, not_before_) + std::min(renewal_, kRenewalRetry);
-    start(now);
+    start(Need::kRenewal, now);
   }
   if (asks_) {
     asks_ = false;

@@ -15,6 +15,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -47,6 +48,15 @@ class KeyAgreement {
   // The key exchange behind the latest secret; empty: there was none in this process.
   const std::string& group() const { return group_; }
 
+  // From now on a client begins a handshake only at take_turn(), which needs wants_turn().
+  void wait_for_turns() { waits_for_turns_ = true; }
+  bool wants_turn() const { return need_ != Need::kNone; }
+  void take_turn(Nanos now);
+  // The greatest goes first. A peer that has let a handshake time out cannot starve the others.
+  auto urgency() const { return std::tuple(wants_turn(), !has_timed_out_, need_, -begun_.count); }
+  // Until when others should wait for its handshake. That is soon over if the peer may be away.
+  Nanos turn_end() const { return tls_ != nullptr ? turn_end_ : Nanos{}; }
+
   // The link's secrets have to end, since the peer is revoked.
   bool must_end_secrets() const { return must_end_secrets_; }
   void on_secrets_ended() { must_end_secrets_ = false; }
@@ -70,7 +80,11 @@ class KeyAgreement {
   std::uint64_t take_failed_count() { return std::exchange(failed_count_, 0); }
 
  private:
-  void start(Nanos now);
+  // Why a client would begin a handshake. The later, the surer is the peer there.
+  enum class Need : std::uint8_t { kNone, kRenewal, kLink, kPeerAsks };
+
+  bool awaits_confirmation() const;
+  void start(Need need, Nanos now);
   void begin(std::uint32_t handshake, Nanos now);
   void advance(std::span<const std::byte> input, Nanos now);
   void fail(std::string why, Nanos now);
@@ -93,10 +107,14 @@ class KeyAgreement {
   bool has_failed_ = false;   // likewise, and that is counted
   std::string refusal_;       // to be sent
   bool asks_ = false;         // the peer shall begin
-  bool is_wanted_ = false;    // the link is down without a secret
-  Nanos begun_{};             // the latest handshake
-  Nanos not_before_{};        // the next
-  Nanos stream_ends_{};       // once there is no handshake
+  Need need_ = Need::kNone;
+  bool waits_for_turns_ = false;
+  bool has_timed_out_ = false;  // since the latest secret
+  Nanos turn_end_;
+  bool is_wanted_ = false;  // the link is down without a secret
+  Nanos begun_{};           // the latest handshake
+  Nanos not_before_{};      // the next
+  Nanos stream_ends_{};     // once there is no handshake
   Nanos renewal_time_ = kNever;
   std::string problem_;
   // The latest handshake's problem, unless the peer reports another before then.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstring>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "control/tls/judge.h"
@@ -19,6 +20,7 @@ namespace ringroad::control {
 namespace {
 
 constexpr Nanos kLookInterval = seconds(5);
+constexpr int kTurnsMax = 2;
 
 }  // namespace
 
@@ -30,6 +32,7 @@ void LinkKeys::set_config(const NodeConfig& config) {
     agreements_.clear();
     credentials_.reset();
     files_seen_.clear();
+    in_file_.clear();
   }
   cluster_ = config.cluster_name;
   self_ = config.local_node.node_id;
@@ -40,7 +43,7 @@ void LinkKeys::set_config(const NodeConfig& config) {
         config.cluster_nodes, [&](const PeerConfig& peer) { return peer.node_id == entry.first; });
   });
   peers_file_ = peer_certificates_file(config.host.socket);
-  bool has_new = false;
+  bool must_read = in_file_.empty();  // reading costs half a millisecond a certificate
   for (const PeerConfig& peer : config.cluster_nodes) {
     const TlsHandshake::Ends ends{cluster_, self_, peer.node_id, config.security.suite,
                                   config.security.post_quantum == PostQuantum::kRequired};
@@ -48,10 +51,11 @@ void LinkKeys::set_config(const NodeConfig& config) {
         agreements_.try_emplace(peer.node_id, ends, renewal_, Prng{random_seed()});
     if (!is_new) continue;
     protect_secret(&place->second, sizeof place->second);
+    place->second.wait_for_turns();
     place->second.set_credentials(credentials_);
-    has_new = true;
+    must_read = must_read || in_file_.contains(peer.node_id);
   }
-  if (has_new) recall_peers();
+  if (must_read) recall_peers();
   renewer_.set_config(config);
   next_look_ = {};
 }
@@ -60,6 +64,7 @@ void LinkKeys::set_config(const NodeConfig& config) {
 
 void LinkKeys::recall_peers() {
   for (auto& [node, certificate] : read_peer_certificates(peers_file_, cluster_)) {
+    in_file_.try_emplace(node, pem_of(certificate));
     const auto found = agreements_.find(node);
     if (found == agreements_.end() || found->second.peer().own != nullptr) continue;
     found->second.recall_peer(std::move(certificate));
@@ -69,18 +74,9 @@ void LinkKeys::recall_peers() {
 }
 
 void LinkKeys::remember_peer(NodeId peer, const KeyAgreement& agreement) {
-  const CertificateHash hash = hash_of(agreement.peer().own.get());
-  const auto [place, is_new] = in_file_.try_emplace(peer, hash);
-  if (!is_new && place->second == hash) return;
-  place->second = hash;
-  // Peers that discovery has not found again since the start are in the file only.
-  const std::map<NodeId, PeerCertificate> before = read_peer_certificates(peers_file_, cluster_);
-  std::map<NodeId, const PeerCertificate*> known;
-  for (const auto& [node, certificate] : before) known[node] = &certificate;
-  for (const auto& [node, each] : agreements_) {
-    if (each.peer().own != nullptr) known[node] = &each.peer();
-  }
-  const absl::Status status = write_peer_certificates(peers_file_, known);
+  const std::string part = pem_of(agreement.peer());
+  if (std::exchange(in_file_[peer], part) == part) return;
+  const absl::Status status = write_peer_certificates(peers_file_, in_file_);
   if (status.ok()) return;
   log_.warning(
       cat("peers' certificates are not kept for the next control process: ", message_of(status)));
@@ -169,7 +165,7 @@ bool LinkKeys::on_message(NodeId from, std::uint32_t type, std::span<const std::
   } else {
     found->second.want(now);
   }
-  pump();
+  channel_.together([&] { pump(from); });
   return true;
 }
 
@@ -195,39 +191,66 @@ void LinkKeys::stop() {
   timer_.cancel();
 }
 
-void LinkKeys::pump() {
+// Returns its next deadline.
+Nanos LinkKeys::pump_one(NodeId peer, KeyAgreement& agreement, Nanos now) {
+  if (agreement.must_end_secrets()) {
+    // Before it gets another.
+    if (!channel_.post(make_command(host::ControlCommandKind::kEndSecrets, peer))) return kNever;
+    agreement.on_secrets_ended();
+  }
+  if (agreement.agreed()) {
+    remember_peer(peer, agreement);
+    if (install(peer, *agreement.agreed())) (void)agreement.take_agreed();
+  }
+  for (auto frame = agreement.poll_frame(now); !frame.empty(); frame = agreement.poll_frame(now)) {
+    // If it finds no room, a frame with bytes is sent again later.
+    if (!channel_.post(make_command(host::ControlCommandKind::kHandshake, peer, frame))) break;
+  }
+  const Nanos next = agreement.next_deadline();
+  counts_.failed += agreement.take_failed_count();
+  for (auto agreed = agreement.take_agreed_count(); agreed > 0; --agreed) {
+    ++counts_.agreed;
+    on_handshake_(peer, "");
+  }
+  std::string& told = told_[peer];
+  std::string problem = without_clocks(agreement.problem());
+  if (problem == told) return next;
+  told = std::move(problem);
+  if (told.empty()) return next;
+  log_.warning(agreement.problem(), {{"peer", peer.value}});
+  on_handshake_(peer, agreement.problem());
+  return next;
+}
+
+// Begins handshakes, a few at a time. Where many nodes share CPUs, thousands at once would all take
+// too long, and begin again. Returns the next deadline.
+Nanos LinkKeys::give_turns(Nanos now) {
+  for (Nanos next = kNever;;) {
+    const auto first = std::ranges::max_element(
+        agreements_, {}, [](const auto& entry) { return entry.second.urgency(); });
+    if (first == agreements_.end() || !first->second.wants_turn()) return next;
+    int turns = 0;
+    for (const auto& [peer, agreement] : agreements_) {
+      if (agreement.turn_end() <= now) continue;
+      ++turns;
+      next = std::min(next, agreement.turn_end());
+    }
+    if (turns >= kTurnsMax) return next;
+    first->second.take_turn(now);
+    next = std::min(next, pump_one(first->first, first->second, now));
+  }
+}
+
+void LinkKeys::pump(NodeId only) {
   if (!channel_.is_attached()) return;  // on_attached() goes on
   const Nanos now = monotonic_now();
   Nanos next = kNever;
   for (auto& [peer, agreement] : agreements_) {
-    if (agreement.must_end_secrets()) {
-      // Before it gets another.
-      if (!channel_.post(make_command(host::ControlCommandKind::kEndSecrets, peer))) continue;
-      agreement.on_secrets_ended();
-    }
-    if (agreement.agreed()) {
-      remember_peer(peer, agreement);
-      if (install(peer, *agreement.agreed())) (void)agreement.take_agreed();
-    }
-    for (auto frame = agreement.poll_frame(now); !frame.empty();
-         frame = agreement.poll_frame(now)) {
-      // If it finds no room, a frame with bytes is sent again later.
-      if (!channel_.post(make_command(host::ControlCommandKind::kHandshake, peer, frame))) break;
-    }
-    next = std::min(next, agreement.next_deadline());
-    counts_.failed += agreement.take_failed_count();
-    for (auto agreed = agreement.take_agreed_count(); agreed > 0; --agreed) {
-      ++counts_.agreed;
-      on_handshake_(peer, "");
-    }
-    std::string& told = told_[peer];
-    std::string problem = without_clocks(agreement.problem());
-    if (problem == told) continue;
-    told = std::move(problem);
-    if (told.empty()) continue;
-    log_.warning(agreement.problem(), {{"peer", peer.value}});
-    on_handshake_(peer, agreement.problem());
+    if (only == kNoNode || peer == only) next = std::min(next, pump_one(peer, agreement, now));
   }
+  next = std::min(next, give_turns(now));
+  if (only != kNoNode && next >= next_pump_) return;
+  next_pump_ = next;
   if (next == kNever || is_stopped_) return;
   const Nanos wait = std::max(next - now, milliseconds(1));
   timer_.expires_after(std::chrono::nanoseconds(wait.count));

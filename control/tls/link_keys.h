@@ -61,7 +61,9 @@ class LinkKeys {
   void read_files();
   void warn_of_files();
   std::string files_seen() const;
-  void pump();
+  Nanos pump_one(NodeId peer, KeyAgreement& agreement, Nanos now);
+  Nanos give_turns(Nanos now);
+  void pump(NodeId only = kNoNode);
   bool install(NodeId peer, const KeyAgreement::Agreed& agreed);
 
   asio::steady_timer timer_;
@@ -77,11 +79,12 @@ class LinkKeys {
   std::string files_seen_;  // when they were read last
   std::vector<std::string> warned_of_;
   Nanos next_look_{};
+  Nanos next_pump_ = kNever;  // of the timer
   CertificateRenewer renewer_;
   std::map<NodeId, KeyAgreement> agreements_;
-  std::string peers_file_;                     // see peer_certificates.h
-  std::map<NodeId, CertificateHash> in_file_;  // as this process wrote them
-  std::map<NodeId, std::string> told_;         // problems in the log, without clocks
+  std::string peers_file_;                 // see peer_certificates.h
+  std::map<NodeId, std::string> in_file_;  // also of peers that discovery has not found again
+  std::map<NodeId, std::string> told_;     // problems in the log, without clocks
   HandshakeCounts counts_;
   std::function<void(NodeId, const std::string&)> on_handshake_ = [](NodeId, const std::string&) {};
 };

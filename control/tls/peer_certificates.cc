@@ -31,15 +31,18 @@ std::map<NodeId, PeerCertificate> read_peer_certificates(const std::string& path
   return peers;
 }
 
-absl::Status write_peer_certificates(const std::string& path,
-                                     const std::map<NodeId, const PeerCertificate*>& peers) {
-  std::string text;
-  for (const auto& [node, peer] : peers) {
-    text += pem_of(peer->own.get());
-    for (int i = 0; i < sk_X509_num(peer->others.get()); ++i) {  // -1 of none
-      text += pem_of(sk_X509_value(peer->others.get(), i));
-    }
+std::string pem_of(const PeerCertificate& peer) {
+  std::string text = pem_of(peer.own.get());
+  for (int i = 0; i < sk_X509_num(peer.others.get()); ++i) {  // -1 of none
+    text += pem_of(sk_X509_value(peer.others.get(), i));
   }
+  return text;
+}
+
+absl::Status write_peer_certificates(const std::string& path,
+                                     const std::map<NodeId, std::string>& parts) {
+  std::string text;
+  for (const auto& [node, part] : parts) text += part;
   return replace_files({{.path = path, .text = std::move(text), .mode = 0600}});
 }
 

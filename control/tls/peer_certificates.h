@@ -17,8 +17,9 @@ std::string peer_certificates_file(std::string_view host_socket);
 // The certificates of the cluster's nodes. None: the file is missing, or is not one of these.
 std::map<NodeId, PeerCertificate> read_peer_certificates(const std::string& path,
                                                          const std::string& cluster);
-// Each has its own certificate.
+// A peer's part of that file. It has its own certificate.
+std::string pem_of(const PeerCertificate& peer);
 absl::Status write_peer_certificates(const std::string& path,
-                                     const std::map<NodeId, const PeerCertificate*>& peers);
+                                     const std::map<NodeId, std::string>& parts);
 
 }  // namespace ringroad::control

@@ -31,6 +31,7 @@ enum class MemoryMode : std::uint8_t { kAuto, kHuge, kNone };
 enum class IdlePolicy : std::uint8_t { kAdaptive, kPoll };
 enum class ConsensusMode : std::uint8_t { kRaft, kByzantine };
 enum class MembershipMode : std::uint8_t { kManual, kAutomatic };
+enum class Failover : std::uint8_t { kNormal, kFast };
 enum class GossipProfile : std::uint8_t { kLan, kWide };
 enum class PostQuantum : std::uint8_t { kPreferred, kRequired };
 
@@ -224,6 +225,7 @@ struct ConsensusConfig {  // /consensus
   ConsensusMode mode = ConsensusMode::kRaft;
   std::uint32_t election_timeout_ms = 150;
   std::uint32_t heartbeat_interval_ms = 50;
+  Failover failover = Failover::kNormal;
   std::uint32_t compaction_entries = 10'000;
   std::uint32_t flush_interval_us = 0;
   std::string leader_zone;         // where the leader should be; empty: anywhere
@@ -233,11 +235,18 @@ struct ConsensusConfig {  // /consensus
   // The longest log in memory. Not a key: the memory plan counts with it too.
   static constexpr std::uint64_t kLogBytesMax = 256 << 20;
 
+  Nanos election_timeout() const { return in_force(election_timeout_ms); }
+  Nanos heartbeat_interval() const { return in_force(heartbeat_interval_ms); }
+  Nanos in_force(std::uint32_t time_ms) const {
+    return milliseconds(time_ms) / (failover == Failover::kFast ? 3 : 1);
+  }
+
   static void for_each_key(auto&& key) {
     key("directory", &ConsensusConfig::directory);
     key("mode", &ConsensusConfig::mode);
     key("election_timeout_ms", &ConsensusConfig::election_timeout_ms);
     key("heartbeat_interval_ms", &ConsensusConfig::heartbeat_interval_ms);
+    key("failover", &ConsensusConfig::failover);
     key("compaction_entries", &ConsensusConfig::compaction_entries);
     key("flush_interval_us", &ConsensusConfig::flush_interval_us);
     key("leader_zone", &ConsensusConfig::leader_zone);

@@ -36,6 +36,7 @@ NLOHMANN_JSON_SERIALIZE_ENUM(ConsensusMode, {{ConsensusMode::kRaft, "raft"},
 NLOHMANN_JSON_SERIALIZE_ENUM(MembershipMode, {{MembershipMode::kManual, "manual"},
                                               {MembershipMode::kAutomatic, "automatic"}})
 
+NLOHMANN_JSON_SERIALIZE_ENUM(Failover, {{Failover::kNormal, "normal"}, {Failover::kFast, "fast"}})
 NLOHMANN_JSON_SERIALIZE_ENUM(GossipProfile,
                              {{GossipProfile::kLan, "lan"}, {GossipProfile::kWide, "wide"}})
 

@@ -20,11 +20,11 @@ constexpr std::size_t kPiecesMax = 64;
 }  // namespace
 
 AeadSeal::AeadSeal(AeadLibrary& library, const Kernels& kernels, AeadSuite suite,
-                   std::uint32_t frame_bytes_max, const HelloTerms& own)
+                   std::uint32_t frame_bytes_max, const HelloTerms& own, TableMemory* memory)
     : FrameSeal(trailer_bytes_of(suite)),
       library_(library),
       kernels_(kernels),
-      stage_bytes_(frame_bytes_max),
+      stage_bytes_(frame_bytes_max, memory),
       pieces_(kPiecesMax + 1),
       own_terms_(own) {
   stage_ = stage_bytes_.data();

@@ -54,7 +54,8 @@ class AeadSeal final : public FrameSeal {
  public:
   // `library` and `kernels` outlive it. Frames have at most `frame_bytes_max`.
   AeadSeal(AeadLibrary& library, const Kernels& kernels, AeadSuite suite,
-           std::uint32_t frame_bytes_max, const HelloTerms& own = {});
+           std::uint32_t frame_bytes_max, const HelloTerms& own = {},
+           TableMemory* memory = nullptr);
   ~AeadSeal();
 
   // `sends`: close the next frames with it, too, whether or not the peer has shown that it has it.
@@ -113,7 +114,7 @@ class AeadSeal final : public FrameSeal {
   AeadLibrary& library_;
   const Kernels& kernels_;
   bool can_share_ = false;  // the cipher itself reads and writes what another core can write
-  std::vector<std::byte> stage_bytes_;
+  Table<std::byte> stage_bytes_;
   std::vector<Piece> pieces_;
   std::array<LinkSecret, 2> secrets_;  // the latest and the one before
   std::size_t newest_ = 0, sending_ = 0;

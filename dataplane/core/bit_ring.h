@@ -5,17 +5,17 @@
 
 #include <bit>
 #include <cstdint>
-#include <vector>
 
 #include "dataplane/base/check.h"
+#include "dataplane/core/table.h"
 
 namespace ringroad {
 
 class BitRing {
  public:
   // `bits` is a power of two; fewer than a word's worth are rounded up to one.
-  explicit BitRing(std::uint32_t bits)
-      : words_(bits <= 64 ? 1 : bits / 64), mask_((bits <= 64 ? 64 : bits) - 1) {
+  explicit BitRing(std::uint32_t bits, TableMemory* memory = nullptr)
+      : words_(bits <= 64 ? 1 : bits / 64, memory), mask_((bits <= 64 ? 64 : bits) - 1) {
     RR_CHECK(std::has_single_bit(bits));
   }
 
@@ -30,7 +30,11 @@ class BitRing {
   void clear_range(std::uint64_t first, std::uint64_t count) {
     each_word(first, count, [](std::uint64_t& word, std::uint64_t bits) { word &= ~bits; });
   }
-  void clear_all() { words_.assign(words_.size(), 0); }
+  void clear_all() {
+    for (std::size_t i = 0; i < words_.size(); ++i) {
+      if (words_[i] != 0) words_[i] = 0;  // a page that was not written stays so
+    }
+  }
 
   // The last set index up to `i`. One of the same word is set.
   std::uint64_t last_set(std::uint64_t i) const {
@@ -74,7 +78,7 @@ class BitRing {
     return end;
   }
 
-  std::vector<std::uint64_t> words_;
+  Table<std::uint64_t> words_;
   std::uint64_t mask_;
 };
 

@@ -8,9 +8,9 @@
 #include <cstdint>
 #include <optional>
 #include <span>
-#include <vector>
 
 #include "dataplane/core/frame.h"
+#include "dataplane/core/table.h"
 #include "dataplane/kernels/kernels.h"
 
 namespace ringroad {
@@ -59,9 +59,10 @@ class FrameSeal {
 class ChecksumSeal final : public FrameSeal {
  public:
   // Closes frames of up to `frame_bytes_max`; with 0 only such whose header and records lie there.
-  explicit ChecksumSeal(const Kernels& kernels, std::size_t frame_bytes_max = 0)
-      : FrameSeal(kChecksumBytes), kernels_(kernels), stage_bytes_(frame_bytes_max) {
-    if (frame_bytes_max != 0) stage_ = stage_bytes_.data();
+  explicit ChecksumSeal(const Kernels& kernels, std::size_t frame_bytes_max = 0,
+                        TableMemory* memory = nullptr)
+      : FrameSeal(kChecksumBytes), kernels_(kernels), stage_bytes_(frame_bytes_max, memory) {
+    stage_ = stage_bytes_.data();
   }
 
   void close(std::span<std::byte> frame, const FramePayloads& payloads) override;
@@ -71,7 +72,7 @@ class ChecksumSeal final : public FrameSeal {
   const Kernels& kernels_;
   // Header and records are read again for the checksum. In the port's memory such a read may wait
   // until all that was written before has reached the cache.
-  std::vector<std::byte> stage_bytes_;
+  Table<std::byte> stage_bytes_;
 };
 
 }  // namespace ringroad

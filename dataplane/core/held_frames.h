@@ -17,6 +17,7 @@
 #include "dataplane/base/check.h"
 #include "dataplane/base/limits.h"
 #include "dataplane/core/frame_sizes.h"
+#include "dataplane/core/table.h"
 
 namespace ringroad {
 
@@ -26,7 +27,8 @@ class HeldFrames {
   // The part of the shared frames that a priority may take.
   enum class Share : std::uint8_t { kAll, kHalf, kNone };
 
-  explicit HeldFrames(std::uint32_t frames_max) : shared_max_(frames_max), entries_(frames_max) {
+  explicit HeldFrames(std::uint32_t frames_max, TableMemory* memory = nullptr)
+      : shared_max_(frames_max), entries_(frames_max, memory) {
     free_.reserve(frames_max);                                        // at start
     for (std::uint32_t i = frames_max; i-- > 0;) free_.push_back(i);  // at start
   }
@@ -118,7 +120,7 @@ class HeldFrames {
   std::uint32_t shared_total_ = 0;
   std::array<std::uint32_t, kPriorities> shared_{};
   std::array<std::uint32_t, kPriorities> reserved_{};
-  std::vector<Entry> entries_;
+  Table<Entry> entries_;
   std::vector<std::uint32_t> free_;
 };
 

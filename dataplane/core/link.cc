@@ -1,7 +1,7 @@
 // Offers, timers and the ends of sessions.
 //
 // Timers, all run by on_time():
-//   hello       while connecting: hello_interval, doubling to 16 times
+//   hello       while connecting: hello_interval, doubling to 16 times or to the keepalive's
 //   ack delay   kAckDelay after an outcome arrived alone, unless a frame leaves before
 //   loss        SentPackets::loss_time
 //   probe       probe timeout after the last frame that asks for an acknowledgement, doubling
@@ -15,6 +15,7 @@
 #include "dataplane/core/link.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace ringroad {
 namespace {
@@ -34,26 +35,29 @@ std::uint64_t window_bytes(const LinkConfig& config) {
 
 }  // namespace
 
-Link::Link(const LinkConfig& config, LinkSink& sink, Prng prng, Nanos now)
+Link::Link(const LinkConfig& config, LinkSink& sink, Prng prng, Nanos now,
+           std::unique_ptr<TableMemory> memory)
     : config_(config),
       sink_(sink),
-      checksum_(sink.kernels(), config.frame_bytes_max),
+      memory_(std::move(memory)),
+      checksum_(sink.kernels(), config.frame_bytes_max, memory_.get()),
       aead_(config.encrypts
-                ? std::make_unique<AeadSeal>(*sink.aead(), sink.kernels(), config.suite,
-                                             config.frame_bytes_max,
-                                             terms_of(hello_of(config), config.features))
+                ? std::make_unique<AeadSeal>(
+                      *sink.aead(), sink.kernels(), config.suite, config.frame_bytes_max,
+                      terms_of(hello_of(config), config.features), memory_.get())
                 : nullptr),
       prng_(prng),
       frame_limits_{config.self, config.peer, config.message_bytes_max, config.lane},
       dead_after_(config.dead_after),
-      sent_(config.flight_frames_max),
-      round_trip_(config.initial_rtt, config.probe_timeout_min),
+      keepalive_interval_(config.keepalive_interval),
       repeats_left_(config.flight_frames_max),
+      sent_(config.flight_frames_max, memory_.get()),
+      round_trip_(config.initial_rtt, config.probe_timeout_min),
       queue_limit_(std::uint64_t{4} * config.message_bytes_max),
-      held_(config.held_frames_max),
-      pieces_(config.held_frames_max),
-      gathered_(config.held_frames_max),
-      gathered_frames_(config.names_frames ? config.held_frames_max : 0) {
+      held_(config.held_frames_max, memory_.get()),
+      pieces_(config.held_frames_max, memory_.get()),
+      gathered_(config.held_frames_max, memory_.get()),
+      gathered_frames_(config.names_frames ? config.held_frames_max : 0, memory_.get()) {
   RR_CHECK(config_.frame_bytes_max >= kFrameBytesMaxLeast &&
            config_.frame_bytes_max <= kFrameBytesMax);
   RR_CHECK(config_.lane < kLanesMax);
@@ -62,8 +66,9 @@ Link::Link(const LinkConfig& config, LinkSink& sink, Prng prng, Nanos now)
   send_.reserve(kPriorities);
   receive_.reserve(kPriorities);
   for (std::size_t p = 0; p < kPriorities; ++p) {
-    send_.emplace_back(config_.queue_messages_max, config_.flight_frames_max * 2);
-    receive_.emplace_back(config_.window_messages, window_bytes(config_), config_.window_bytes_max);
+    send_.emplace_back(config_.queue_messages_max, config_.flight_frames_max * 2, memory_.get());
+    receive_.emplace_back(config_.window_messages, window_bytes(config_), config_.window_bytes_max,
+                          memory_.get());
   }
   start_connecting(now);
 }
@@ -209,7 +214,9 @@ void Link::on_time(Nanos now) {
   if (state_ == LinkState::kConnecting && now >= hello_time_) {
     hello_due_ = true;
     hello_time_ = now + hello_interval_;
-    hello_interval_ = std::min(hello_interval_ * 2, config_.hello_interval * kHelloIntervalsMax);
+    hello_interval_ =
+        std::min(hello_interval_ * 2,
+                 std::max(config_.hello_interval * kHelloIntervalsMax, keepalive_interval_));
   }
   if (now >= retire_time_) {
     aead_->retire();
@@ -243,7 +250,7 @@ void Link::on_time(Nanos now) {
   if (now >= retry_time_) run_retries(now);
   if (now >= probe_deadline()) send_probe();
   open_window(now);
-  if (sent_.count() == 0 && now - last_received_ >= config_.keepalive_interval) {
+  if (sent_.count() == 0 && now - last_received_ >= keepalive_interval_) {
     // From now on, and not from when it leaves: a port that cannot send is silence like any other.
     ping_due_ = true;
     expect_word(now);
@@ -274,7 +281,7 @@ Nanos Link::find_deadline() const {
   deadline = std::min({deadline, retry_time_, repair_time_, open_time_});
   if (is_owed_) deadline = std::min(deadline, owed_since_ + dead_after_);
   if (sent_.count() == 0 && !(ping_due_ && is_owed_)) {
-    deadline = std::min(deadline, last_received_ + config_.keepalive_interval);
+    deadline = std::min(deadline, last_received_ + keepalive_interval_);
   }
   return deadline;
 }
@@ -368,6 +375,11 @@ void Link::reset(Nanos now, bool is_told_all) {
 void Link::set_dead_after(Nanos dead_after) {
   begin_change();
   dead_after_ = dead_after;
+}
+
+void Link::set_keepalive_interval(Nanos interval) {
+  deadline_stale_ = true;
+  keepalive_interval_ = std::max(interval, config_.keepalive_interval);
 }
 
 void Link::set_frame_messages_max(std::uint16_t messages) {

@@ -65,8 +65,9 @@ struct LinkLead {
 class Link {
  public:
   // `sink` outlives the link, and its methods may call offer() on this link, and nothing else of
-  // it that changes it.
-  Link(const LinkConfig& config, LinkSink& sink, Prng prng, Nanos now);
+  // it that changes it. `memory` is for its tables; null: the heap.
+  Link(const LinkConfig& config, LinkSink& sink, Prng prng, Nanos now,
+       std::unique_ptr<TableMemory> memory = nullptr);
   ~Link();
   Link(const Link&) = delete;
   Link& operator=(const Link&) = delete;
@@ -125,6 +126,8 @@ class Link {
   [[gnu::cold]] void reset(Nanos now, bool is_told_all = false);
   // In place of LinkConfig::dead_after, from now on.
   void set_dead_after(Nanos dead_after);
+  // The silence before a ping, from now on. LinkConfig::keepalive_interval is the least.
+  void set_keepalive_interval(Nanos interval);
   // Frames take no more messages than this from now on, from 1 to kBatchMessagesMax. With 1, a
   // measurement decides how long frames are.
   void set_frame_messages_max(std::uint16_t messages);
@@ -367,14 +370,38 @@ class Link {
   // Fixed by the configuration.
   const LinkConfig config_;
   LinkSink& sink_;
+  const std::unique_ptr<TableMemory> memory_;
   ChecksumSeal checksum_;
   const std::unique_ptr<AeadSeal> aead_;  // null: does not encrypt
   Prng prng_;
   const FrameLimits frame_limits_;
-  Nanos dead_after_;
+  Nanos dead_after_, keepalive_interval_;
+
+  // One cache line has all that a pass asks of each of 63 links.
+  // The result of next_deadline(), until a call may change it. Offers do not.
+  alignas(kCacheLineBytes) mutable Nanos deadline_{};
+  mutable bool deadline_stale_ = true;
+  LinkState state_ = LinkState::kConnecting;
+  bool hello_due_ = false;
+  bool proof_due_ = false;  // connecting: the peer shall see that we have the secret
+  bool close_due_ = false;
+  bool ping_due_ = false;
+  bool ack_due_ = false;                // ack_wanted_, and now
+  std::uint8_t open_mask_ = 0xff;       // priorities for which the window has room
+  std::uint8_t lost_mask_ = 0;          // a bit a priority that has something to send again
+  std::uint8_t new_mask_ = 0;           // likewise something new, within its credits
+  std::uint8_t held_back_mask_ = 0;     // priorities waiting for their retry_time
+  std::uint8_t outcome_mask_ = 0;       // priorities with outcomes to tell
+  std::uint8_t window_mask_ = 0;        // priorities whose grant is to be told
+  std::uint32_t path_probe_bytes_ = 0;  // of a probe to be sent; 0: none
+  // Priorities whose next message is whole, and its endpoint was busy.
+  std::uint8_t waiting_mask_ = 0;
+  // Frames that may repeat what was lost: see kRepeatsAllowed.
+  std::uint32_t repeats_left_;
+  SessionId reply_source_, reply_destination_;  // a hello to answer with; 0: none
+  std::size_t handshake_first_ = 0, handshake_count_ = 0;
 
   // The session.
-  LinkState state_ = LinkState::kConnecting;
   SessionId own_session_;
   std::uint32_t last_session_ = 0;  // drawn
   SessionId peer_session_;          // kUp only
@@ -384,15 +411,12 @@ class Link {
   bool candidate_hears_ = false;  // it named a number of ours
   HelloRecord candidate_hello_;
   std::uint64_t candidate_features_ = 0;
-  bool hello_due_ = false;
-  SessionId reply_source_, reply_destination_;  // a hello to answer with; 0: none
   Nanos hello_interval_;
   Nanos hello_time_;
   FrameSeal* seal_ = &checksum_;  // of this session's frames; hellos have checksum_
   MessageTrace* trace_ = nullptr;
   bool wants_secret_ = false;
   bool encrypts_otherwise_ = false;  // the peer, by its latest hello
-  bool proof_due_ = false;           // connecting: the peer shall see that we have the secret
   Nanos proof_time_;                 // not before
   Nanos answer_time_;                // when a hello of a peer that hears us is answered again
   Nanos secret_end_ = kNever;
@@ -409,7 +433,6 @@ class Link {
   };
   // To be sent, from the oldest on; none where frames are plain.
   std::vector<Handshake> handshakes_;
-  std::size_t handshake_first_ = 0, handshake_count_ = 0;
   bool handshake_turn_ = false;  // the oldest has left for the present session's peer
   Nanos handshake_time_;         // when one more may come in
   // Limits of this session; set by begin_session() from both ends' limits.
@@ -422,7 +445,6 @@ class Link {
   std::uint32_t whole_bytes_max_ = 0;   // the largest message that goes as one record
   std::uint32_t fragment_bytes_ = 0;    // payload of every fragment but a message's last
   std::uint32_t sure_frame_bytes_ = 0;  // that message_bytes_max_ was computed with
-  std::uint32_t path_probe_bytes_ = 0;  // of a probe to be sent; 0: none
   bool is_cautious_ = false;            // see may_begin()
   bool pings_alone_ = false;            // the next frame has no messages
   // See is_stuck(): the next look, how many in a row found no progress, the first message of each
@@ -434,13 +456,8 @@ class Link {
   bool may_send_runs_ = false;
   bool tells_waits_ = false;  // so does the peer
   bool returns_ = false;      // both ends take messages back
-  bool close_due_ = false;
   std::uint64_t close_number_ = 0;
   std::uint16_t close_reason_ = 0;
-
-  // The result of next_deadline(), until a call may change it. Offers do not.
-  mutable Nanos deadline_{};
-  mutable bool deadline_stale_ = true;
 
   // Out.
   std::vector<SendStream> send_;
@@ -449,24 +466,17 @@ class Link {
   SentPackets sent_;
   RoundTrip round_trip_;
   CongestionWindow congestion_;
-  Nanos pace_time_;                // no message leaves before
-  Nanos open_time_ = kNever;       // when that is all they wait for
-  std::uint8_t open_mask_ = 0xff;  // priorities for which the window has room
+  Nanos pace_time_;           // no message leaves before
+  Nanos open_time_ = kNever;  // when that is all they wait for
   // Bytes in flight that the peer has no place for: its receiver does not read, which is not the
   // path's doing. Until a packet from `excused_end_` on is acknowledged.
   std::uint64_t excused_bytes_ = 0;
   std::uint64_t excused_end_ = 0;
-  // Frames that may repeat what was lost: see kRepeatsAllowed.
-  std::uint32_t repeats_left_;
   QueueLimit queue_limit_;
-  std::uint64_t left_before_ = 0;    // messages that had left when the limit was last set
-  Nanos looked_;                     // and when that was
-  std::uint8_t lost_mask_ = 0;       // a bit a priority that has something to send again
-  std::uint8_t new_mask_ = 0;        // likewise something new, within its credits
-  std::uint8_t changed_mask_ = 0;    // those whose controls came since the masks were computed
-  std::uint8_t held_back_mask_ = 0;  // priorities waiting for their retry_time
-  Nanos retry_time_ = kNever;        // the earliest of them
-  bool ping_due_ = false;
+  std::uint64_t left_before_ = 0;  // messages that had left when the limit was last set
+  Nanos looked_;                   // and when that was
+  std::uint8_t changed_mask_ = 0;  // priorities whose controls came since the masks were computed
+  Nanos retry_time_ = kNever;      // the earliest of them
   std::uint32_t probe_count_ = 0;
   bool is_owed_ = false;  // the peer owes us a sign of life, since:
   Nanos owed_since_;
@@ -481,22 +491,17 @@ class Link {
   ReceivedPackets received_;
   HeldFrames held_;
   PiecePool pieces_;
-  std::vector<std::span<const std::byte>> gathered_;
-  std::vector<std::uintptr_t> gathered_frames_;  // of those; empty: the sink is not told
+  Table<std::span<const std::byte>> gathered_;
+  Table<std::uintptr_t> gathered_frames_;  // of those; empty: the sink is not told
   std::array<std::span<const std::byte>, kDeliverBurst> burst_;  // scratch of on_message_records
   // Controls of the latest frame that still wait, and since when.
   std::array<std::byte, kPostponedSlots * kRecordSlotBytes> postponed_;
   std::size_t postponed_bytes_ = 0;
   Nanos postponed_time_;
-  std::uint8_t outcome_mask_ = 0;  // priorities with outcomes to tell
-  std::uint8_t window_mask_ = 0;   // priorities whose grant is to be told
-  // Priorities whose next message is whole, and its endpoint was busy.
-  std::uint8_t waiting_mask_ = 0;
   // Priorities whose receiver does not read, and of which a frame was refused. Acknowledgements
   // report them.
   std::uint8_t stalled_mask_ = 0;
   bool ack_wanted_ = false;  // some frame that asked is not yet acknowledged
-  bool ack_due_ = false;     // ... and shall be now
   std::uint32_t ack_delayed_frames_ = 0;
   Nanos ack_time_ = kNever;
   struct {  // outcomes of the messages just delivered, not yet in their stream

@@ -97,7 +97,8 @@ void Link::on_ack_record(const std::byte* record, Nanos now) {
     if (has(static_cast<std::uint8_t>(ack.stalled), p) && !send_[p].is_held_back) hold_back(p, now);
   }
   if (sent_.has_given_up()) [[unlikely]] {
-    const std::uint32_t needless = sent_.judge_given_up(std::span(ranges).first(count));
+    const std::uint32_t needless =
+        sent_.judge_given_up(std::span(ranges).first(count), now, round_trip_);
     statistics_.messages_resent_needlessly += needless;
     if (needless > 0) path_.on_late_ack();
   }

@@ -484,8 +484,8 @@ std::uint32_t Link::drain(std::uint8_t priority, ReceiveStream& stream) {
           gathered_frames_[count] = held_.handle(frame);
         gathered_[count++] = payload;
       });
-      result = deliver(priority, slot.type, slot.flags, slot.length,
-                       std::span(gathered_).first(count), gathered_frames_.data());
+      result = deliver(priority, slot.type, slot.flags, slot.length, {gathered_.data(), count},
+                       gathered_frames_.data());
     }
     if (result == DeliverResult::kBusy) {
       put(waiting_mask_, priority, true);

@@ -4,6 +4,8 @@
 // a message takes 16 bytes: a burst is written and read again, and shares the first cache with the
 // frames that it goes to.
 //
+// An empty ring begins at its front again, so a trickle of messages uses few of its pages.
+//
 // A run ends where the ring does, and after 64 messages at most.
 // Invariant: the oldest message begins a run. So no newer one overwrites what an older one needs.
 #pragma once
@@ -12,7 +14,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
-#include <memory>
 #include <span>
 
 #include "dataplane/core/bit_ring.h"
@@ -78,30 +79,30 @@ static_assert(sizeof(Likeness) == sizeof(MessageTraits));
 class MessageQueue {
  public:
   // `capacity` is a power of two.
-  explicit MessageQueue(std::uint32_t capacity)
-      : begins_(capacity),
+  explicit MessageQueue(std::uint32_t capacity, TableMemory* memory = nullptr)
+      : begins_(capacity, memory),
         mask_(capacity - 1),
         run_mask_(std::min(capacity, 64u) - 1),
-        bodies_(std::make_unique_for_overwrite<MessageBody[]>(capacity)),
-        traits_(std::make_unique_for_overwrite<MessageTraits[]>(capacity)) {}
+        bodies_(capacity, memory),
+        traits_(capacity, memory) {}
 
   const MessageTraits& traits(std::uint64_t sequence) const {
     const bool begins = begins_.test(sequence);  // mostly, where messages differ
-    return traits_[(begins ? sequence : begins_.last_set(sequence)) & mask_];
+    return traits_[place(begins ? sequence : begins_.last_set(sequence))];
   }
-  const MessageBody& body(std::uint64_t sequence) const { return bodies_[sequence & mask_]; }
+  const MessageBody& body(std::uint64_t sequence) const { return bodies_[place(sequence)]; }
   // Whether a message may go in one record with the one before it, whose likeness is given.
   bool shares_record(std::uint64_t sequence, const Likeness& before) const {
-    return !begins_.test(sequence) || before.shares_record(Likeness::of(traits_[sequence & mask_]));
+    return !begins_.test(sequence) || before.shares_record(Likeness::of(traits_[place(sequence)]));
   }
   OutboundMessage at(std::uint64_t sequence) const {
     OutboundMessage message;
-    join(traits(sequence), bodies_[sequence & mask_], message);
+    join(traits(sequence), bodies_[place(sequence)], message);
     return message;
   }
   // Message `first` and those behind it in its run, up to `end`.
   std::span<const MessageBody> run(std::uint64_t first, std::uint64_t end) const {
-    return {&bodies_[first & mask_], std::min(begins_.next_set(first), end) - first};
+    return {&bodies_[place(first)], std::min(begins_.next_set(first), end) - first};
   }
   struct Copied {
     std::size_t count = 0;
@@ -129,7 +130,7 @@ class MessageQueue {
       newest_ = likeness;
       open_run(sequence, likeness);
     }
-    bodies_[sequence & mask_] = {message.payload, message.token};
+    bodies_[place(sequence)] = {message.payload, message.token};
   }
   // Adds the first of `messages`, for which there is room, that were written long enough ago.
   // Messages that are unlike the one before are added if accepts(message). Returns how many.
@@ -138,11 +139,11 @@ class MessageQueue {
                          Accepts accepts) {
     const OutboundMessage* next = messages.data();
     const OutboundMessage* const end = next + messages.size();
-    MessageBody* const bodies = bodies_.get();
-    const std::uint64_t mask = mask_, run_mask = run_mask_;
+    MessageBody* const bodies = bodies_.data();
+    const std::uint64_t origin = origin_, mask = mask_, run_mask = run_mask_;
     Likeness newest = newest_;
     while (next != end) {
-      MessageBody* to = &bodies[sequence & mask];
+      MessageBody* to = &bodies[(sequence - origin) & mask];
       const OutboundMessage* const run = next;
       const OutboundMessage* const run_end =
           next + std::min(static_cast<std::uint64_t>(end - next), -sequence & run_mask);
@@ -153,7 +154,7 @@ class MessageQueue {
       if (next == end || next->is_cancelled() || !accepts(*next)) break;
       newest = Likeness::of(*next);
       open_run(sequence, newest);
-      bodies[sequence++ & mask] = {next->payload, next->token};
+      bodies[(sequence++ - origin) & mask] = {next->payload, next->token};
       ++next;
     }
     newest_ = newest;
@@ -166,6 +167,7 @@ class MessageQueue {
       begin_run(base);
     } else {
       newest_ = kNone;
+      origin_ = base & ~run_mask_;
     }
     begins_.clear_range(from, base - from);
   }
@@ -177,20 +179,22 @@ class MessageQueue {
       newest_ = kNone;
     }
     begin_run(sequence);
-    MessageTraits& own = traits_[sequence & mask_];
+    MessageTraits& own = traits_[place(sequence)];
     own.marks = kMarkCancelled;
     own.piece_count = 0;
     own.length = length;
-    bodies_[sequence & mask_] = {};
+    bodies_[place(sequence)] = {};
   }
   void reset() {
     begins_.clear_all();
+    origin_ = 0;
     newest_ = kNone;
   }
 
  private:
   static constexpr Likeness kNone{0, 0xff};  // of no message: its priority is too high
 
+  std::size_t place(std::uint64_t sequence) const { return (sequence - origin_) & mask_; }
   // Half by half, as both have long been in the cache.
   static void join(const MessageTraits& traits, const MessageBody& body, OutboundMessage& message) {
     auto* const to = reinterpret_cast<std::byte*>(&message);
@@ -198,21 +202,22 @@ class MessageQueue {
     std::memcpy(to + sizeof traits, &body, sizeof body);
   }
   void open_run(std::uint64_t sequence, const Likeness& likeness) {
-    std::memcpy(static_cast<void*>(&traits_[sequence & mask_]), &likeness, sizeof likeness);
+    std::memcpy(static_cast<void*>(&traits_[place(sequence)]), &likeness, sizeof likeness);
     begins_.set(sequence);
   }
   void begin_run(std::uint64_t sequence) {
     if (begins_.test(sequence)) return;
-    traits_[sequence & mask_] = traits(sequence);
+    traits_[place(sequence)] = traits(sequence);
     begins_.set(sequence);
   }
 
   BitRing begins_;  // messages that begin a run, with its traits in their place
   const std::uint64_t mask_;
   const std::uint64_t run_mask_;
-  Likeness newest_ = kNone;  // that the next message may join
-  std::unique_ptr<MessageBody[]> bodies_;
-  std::unique_ptr<MessageTraits[]> traits_;
+  std::uint64_t origin_ = 0;  // a sequence that has the first place
+  Likeness newest_ = kNone;   // that the next message may join
+  Table<MessageBody> bodies_;
+  Table<MessageTraits> traits_;
 };
 
 }  // namespace ringroad

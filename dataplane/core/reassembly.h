@@ -8,11 +8,11 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <span>
 #include <vector>
 
 #include "dataplane/base/check.h"
+#include "dataplane/core/table.h"
 
 namespace ringroad {
 
@@ -32,8 +32,8 @@ struct PieceList {
 
 class PiecePool {
  public:
-  explicit PiecePool(std::uint32_t pieces_max)
-      : pieces_(std::make_unique_for_overwrite<Piece[]>(pieces_max)) {
+  explicit PiecePool(std::uint32_t pieces_max, TableMemory* memory = nullptr)
+      : pieces_(pieces_max, memory) {
     free_.reserve(pieces_max);  // at start
     reset(pieces_max);
   }
@@ -115,7 +115,7 @@ class PiecePool {
     return pieces_[index].offset + pieces_[index].length;
   }
 
-  std::unique_ptr<Piece[]> pieces_;
+  Table<Piece> pieces_;
   std::vector<std::uint32_t> free_;
 };
 

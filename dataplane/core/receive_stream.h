@@ -9,9 +9,7 @@
 #pragma once
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
-#include <memory>
 #include <variant>
 
 #include "dataplane/core/bit_ring.h"
@@ -40,13 +38,14 @@ class ReceiveStream {
  public:
   // The window in bytes is between the two given here.
   ReceiveStream(std::uint32_t window_messages, std::uint64_t window_bytes,
-                std::uint64_t window_bytes_max)
+                std::uint64_t window_bytes_max, TableMemory* memory = nullptr)
       : window_messages_(window_messages),
-        present_(window_messages),
-        to_report_(outcome_window()),
-        unconfirmed_(outcome_window()),
-        refused_(outcome_window()),
-        slots_(std::make_unique_for_overwrite<ReceiveSlot[]>(window_messages)),
+        present_(window_messages, memory),
+        to_report_(outcome_window(), memory),
+        unconfirmed_(outcome_window(), memory),
+        refused_(outcome_window(), memory),
+        returns_(kReturnsMax, memory),
+        slots_(window_messages, memory),
         window_(window_bytes, window_bytes_max) {}
 
   std::uint64_t expected = 0;        // the next to deliver
@@ -237,9 +236,9 @@ class ReceiveStream {
   BitRing to_report_;
   BitRing unconfirmed_;
   BitRing refused_;
-  std::array<Returned, kReturnsMax> returns_;  // that the peer may not know of
+  Table<Returned> returns_;  // that the peer may not know of
   std::uint32_t returns_head_ = 0, returns_tail_ = 0;
-  std::unique_ptr<ReceiveSlot[]> slots_;
+  Table<ReceiveSlot> slots_;
   std::uint32_t slot_count_ = 0;
   std::uint64_t confirmed_ = 0;   // every outcome below it is known to the peer
   std::uint64_t report_low_ = 0;  // no to_report bit is set below it

@@ -16,7 +16,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <memory>
 #include <span>
 
 #include "dataplane/base/ids.h"
@@ -35,13 +34,14 @@ class SendStream {
   // `lost_fragments_max`: twice the packets in flight. Each kept packet holds at most one fragment,
   // and new ones are sent only when none waits to be repeated. What adds to them otherwise asks
   // may_add_fragment(): so they never overflow.
-  SendStream(std::uint32_t capacity, std::uint32_t lost_fragments_max)
-      : resolved_(capacity),
-        lost_(capacity),
+  SendStream(std::uint32_t capacity, std::uint32_t lost_fragments_max,
+             TableMemory* memory = nullptr)
+      : resolved_(capacity, memory),
+        lost_(capacity, memory),
         mask_(capacity - 1),
         fragments_mask_(lost_fragments_max - 1),
-        messages_(capacity),
-        fragments_(std::make_unique_for_overwrite<LostFragment[]>(lost_fragments_max)) {
+        messages_(capacity, memory),
+        fragments_(lost_fragments_max, memory) {
     RR_CHECK(std::has_single_bit(lost_fragments_max));
   }
 
@@ -202,7 +202,7 @@ class SendStream {
   std::uint64_t mask_;
   std::uint64_t fragments_mask_;
   MessageQueue messages_;
-  std::unique_ptr<LostFragment[]> fragments_;
+  Table<LostFragment> fragments_;
   std::uint64_t lost_low_ = 0;
   std::uint32_t lost_count_ = 0;
   std::uint64_t fragments_head_ = 0;

@@ -16,7 +16,6 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
-#include <memory>
 #include <span>
 #include <utility>
 
@@ -106,11 +105,11 @@ class RoundTrip {
 
 class SentPackets {
  public:
-  explicit SentPackets(std::uint32_t flight_frames_max)
-      : in_flight_(flight_frames_max),
+  explicit SentPackets(std::uint32_t flight_frames_max, TableMemory* memory = nullptr)
+      : in_flight_(flight_frames_max, memory),
         mask_(flight_frames_max - 1),
         places_mask_(std::min(mask_, kPlacesLeast - 1)),
-        packets_(std::make_unique_for_overwrite<SentPacket[]>(flight_frames_max)) {}
+        packets_(flight_frames_max, memory) {}
 
   std::uint64_t next_number() const { return next_; }
   std::uint32_t count() const { return count_; }
@@ -220,7 +219,9 @@ class SentPackets {
       std::shift_left(given_up_.begin(), given_up_.end(), 1);
       --given_up_count_;
     }
-    given_up_[given_up_count_++] = {number, next_, send_again(place(number))};
+    given_up_[given_up_count_++] = {number, next_,
+                                    place(number).asks_ack_soon ? place(number).sent : kNever,
+                                    send_again(place(number))};
     advance_oldest();
   }
 
@@ -228,7 +229,8 @@ class SentPackets {
   bool has_given_up() const { return given_up_count_ > 0; }
   // Returns how many messages were sent again though their first copy is acknowledged here. A
   // packet that is missing while its probe is acknowledged was lost.
-  std::uint32_t judge_given_up(std::span<const PacketRange> ranges) {
+  std::uint32_t judge_given_up(std::span<const PacketRange> ranges, Nanos now,
+                               RoundTrip& round_trip) {
     const std::uint64_t largest = ranges.front().last;
     if (largest >= next_) return 0;  // of what was never sent
     std::uint32_t needless = 0;
@@ -237,6 +239,8 @@ class SentPackets {
         return range.first <= packet.number && packet.number <= range.last;
       });
       if (has_arrived && packet.probe < next_) needless += packet.messages;
+      // A round trip that has grown beyond the probes' interval shows in no other packet.
+      if (packet.number == largest && packet.sent != kNever) round_trip.sample(now - packet.sent);
       return has_arrived || largest >= packet.probe;
     };
     const auto end = given_up_.begin() + given_up_count_;
@@ -266,6 +270,7 @@ class SentPackets {
   struct GivenUp {
     std::uint64_t number = 0;
     std::uint64_t probe = 0;  // the number of the packet that followed
+    Nanos sent = kNever;      // kNever: its answer may be delayed
     std::uint32_t messages = 0;
   };
 
@@ -305,7 +310,7 @@ class SentPackets {
   const std::uint64_t mask_;
   std::uint64_t places_mask_;
   std::uint32_t spreads_kept_ = 0;
-  std::unique_ptr<SentPacket[]> packets_;
+  Table<SentPacket> packets_;
   SentPacket roomless_;  // the draft of a frame that nothing will be kept of
   std::uint64_t next_ = 0;
   std::uint64_t oldest_ = 0;  // of those kept

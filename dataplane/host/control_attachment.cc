@@ -94,14 +94,22 @@ bool ControlAttachment::is_alive() const {
 ControlSegment& ControlAttachment::shared() const { return *segment_.at<ControlSegment>(0); }
 
 bool ControlAttachment::post_command(const ControlCommand& command) {
+  if (!queue_command(command)) return false;
+  ring();
+  return true;
+}
+
+bool ControlAttachment::queue_command(const ControlCommand& command) {
   // The ring only reads it. A copy might leave a secret behind.
   auto* const readable = const_cast<ControlCommand*>(&command);
-  if (rte_ring_sp_enqueue_elem(commands_, readable, sizeof command) != 0) return false;
+  return rte_ring_sp_enqueue_elem(commands_, readable, sizeof command) == 0;
+}
+
+void ControlAttachment::ring() {
   full_fence();  // the command comes before the look at the flag
   if (shared().dataplane_asleep.load(std::memory_order_relaxed) != 0) {
     ::eventfd_write(ringer_.get(), 1);
   }
-  return true;
 }
 
 bool ControlAttachment::poll_event(ControlEvent& event) {

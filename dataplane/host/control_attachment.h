@@ -52,6 +52,9 @@ class ControlAttachment {
 
   // False when the ring is full: the io lcore is busy or stuck.
   [[nodiscard]] bool post_command(const ControlCommand& command);
+  // The two halves of that, for many commands at once.
+  [[nodiscard]] bool queue_command(const ControlCommand& command);
+  void ring();
   [[nodiscard]] bool poll_event(ControlEvent& event);
   // The latest counters. False when there are none yet.
   [[nodiscard]] bool read_report(NodeReport& out) const;

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <utility>
 
 #include "dataplane/system/loop_clock.h"
 #include "dataplane/system/prompt_thread.h"
@@ -16,6 +17,7 @@ namespace {
 void fence() { __sync_synchronize(); }
 
 constexpr std::int64_t kCrowdedSleeps = 20;  // as many sleeps without a signal in one
+constexpr Nanos kPassCredit = milliseconds(1), kLivelyCredit = milliseconds(100);
 
 // One writer: a load and a store, not a locked instruction.
 void count(std::atomic<std::uint64_t>& counter, std::uint64_t n = 1) {
@@ -31,11 +33,11 @@ absl::Status Loop::open() {
   epoll_.reset(epoll_create1(EPOLL_CLOEXEC));
   bell_.reset(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   if (!epoll_.valid() || !bell_.valid()) return absl::ErrnoToStatus(errno, "epoll for an lcore");
-  return watch(bell_.get());
+  return watch(bell_.get(), nullptr);
 }
 
-absl::Status Loop::watch(int descriptor) {
-  epoll_event event{.events = EPOLLIN, .data = {.fd = descriptor}};
+absl::Status Loop::watch(int descriptor, Pollable* member) {
+  epoll_event event{.events = EPOLLIN, .data = {.ptr = member}};
   if (epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, descriptor, &event) != 0) {
     return absl::ErrnoToStatus(errno, "epoll_ctl for an lcore");
   }
@@ -51,7 +53,7 @@ absl::Status Loop::add(Pollable& member) {
 
 absl::Status Loop::admit(Pollable& member) {
   if (const int descriptor = member.wait_descriptor(); descriptor >= 0) {
-    if (auto status = watch(descriptor); !status.ok()) return status;
+    if (auto status = watch(descriptor, &member); !status.ok()) return status;
   }
   members_.push_back(&member);  // at start
   return absl::OkStatus();
@@ -93,11 +95,8 @@ void Loop::set_idle(IdlePolicy idle) {
       last_work = now;
       count(counters_.busy_passes);
     } else if (options_.idle == IdlePolicy::kAdaptive) {
-      if (!options_.spin.is_over(now - last_work, now)) {
-        options_.spin.pause();
-      } else if (sleep(now)) {
-        last_work = clock.now();
-      }
+      const bool spins = is_lively(now) && !options_.spin.is_over(now - last_work, now);
+      if (spins || !sleep(now)) options_.spin.pause();
     }
     // kPoll looks again at once: its CPU is its own, and a pause is 40 to 140 cycles of every
     // message's way (perf/run --only pingpong.memif).
@@ -112,7 +111,16 @@ void Loop::count_time(Nanos run, Nanos busy) {
 
 // ---- sleep ----
 
-// False when the next deadline is too near for a sleep.
+// Whether more than a thousand passes a second had work lately. Each earns credit, which runs out.
+bool Loop::is_lively(Nanos now) {
+  const std::uint64_t passes = counters_.busy_passes.load(std::memory_order_relaxed);
+  const auto earned = static_cast<std::int64_t>(passes - std::exchange(passes_credited_, passes));
+  credit_until_ =
+      std::min(std::max(credit_until_, now) + kPassCredit * earned, now + kLivelyCredit * 2);
+  return credit_until_ - now > kLivelyCredit;
+}
+
+// False when the next deadline is too near for a sleep, or work has come.
 bool Loop::sleep(Nanos now) {
   const Nanos duration = wake_time(now) - now;
   if (duration <= options_.sleep_min) return false;
@@ -124,7 +132,7 @@ bool Loop::sleep(Nanos now) {
   if (is_idle) block(duration);
   is_asleep_.store(false, std::memory_order_relaxed);
   for (Pollable* member : members_) member->disarm();
-  return true;
+  return is_idle;
 }
 
 Nanos Loop::wake_time(Nanos now) const {
@@ -149,8 +157,14 @@ void Loop::block(Nanos duration) {
     const timespec moment{0, options_.sleep_without_signal.count};
     nanosleep(&moment, nullptr);
   }
-  eventfd_t rung = 0;
-  (void)eventfd_read(bell_.get(), &rung);
+  for (int i = 0; i < ready; ++i) {
+    if (auto* const member = static_cast<Pollable*>(events[i].data.ptr)) {
+      member->on_signal();
+    } else {
+      eventfd_t rung = 0;
+      (void)eventfd_read(bell_.get(), &rung);
+    }
+  }
   count(counters_.sleeps);
   const Nanos slept = std::max(monotonic_now() - before, Nanos{});
   count(counters_.sleep_ns, static_cast<std::uint64_t>(slept.count));

@@ -3,7 +3,7 @@
 //
 // Idle policy. `poll` never sleeps: for dedicated cores. `adaptive` spins a little after the last
 // work (host/spin.h), then arms every member and blocks in epoll until a signal or the next
-// deadline.
+// deadline. A loop that seldom has work does not spin: heartbeats are not worth it.
 #pragma once
 
 #include <atomic>
@@ -69,7 +69,8 @@ class Loop {
 
   absl::Status open();
   absl::Status admit(Pollable& member);
-  absl::Status watch(int descriptor);
+  absl::Status watch(int descriptor, Pollable* member);
+  bool is_lively(Nanos now);
   bool sleep(Nanos now);
   Nanos wake_time(Nanos now) const;
   void block(Nanos duration);
@@ -77,6 +78,8 @@ class Loop {
 
   Options options_;
   std::vector<Pollable*> members_;
+  Nanos credit_until_;  // see is_lively()
+  std::uint64_t passes_credited_ = 0;
   LoopCalls calls_;
   std::atomic<bool> is_stopping_{false};
   std::atomic<bool> is_asleep_{false};

@@ -26,6 +26,8 @@ class Pollable {
 
   // The same while the loop polls it; -1: none.
   virtual int wait_descriptor() const { return -1; }
+  // A sleep has ended, and that descriptor was readable. disarm() follows.
+  virtual void on_signal() {}
   // False when new work causes no signal: the loop then sleeps only for a moment.
   virtual bool has_signal() const { return true; }
   // The loop's policy changed.

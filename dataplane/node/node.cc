@@ -8,6 +8,7 @@
 #include "dataplane/aead/libraries.h"
 #include "dataplane/base/add_counters.h"
 #include "dataplane/base/check.h"
+#include "dataplane/node/mapped_tables.h"
 #include "dataplane/node/node_impl.h"
 #include "drivers/frame_bytes.h"
 
@@ -23,6 +24,7 @@ LinkCipher cipher_of(const Link& link) {
 }
 
 constexpr std::uint32_t kOrdinaryMtu = 1'500;  // which most paths carry
+constexpr Nanos kKeepaliveTurn = milliseconds(20);
 
 }  // namespace
 
@@ -87,7 +89,8 @@ std::unique_ptr<Link> Node::Impl::make_link(const PeerConfig& peer, Prng prng, N
   link.suite = config.security.suite;
   link.secret_lifetime = seconds(config.security.keys_last_s);
   link.features |= lanes_feature(config.lanes());
-  return std::make_unique<Link>(link, static_cast<LinkSink&>(*this), prng, now);
+  return std::make_unique<Link>(link, static_cast<LinkSink&>(*this), prng, now,
+                                std::make_unique<MappedTables>());
 }
 
 // Within the reserved memory: there are at most kNodesMax peers.
@@ -111,6 +114,14 @@ void Node::Impl::index_peers() {
     peer_index[peers_[i].config.node_id.value] = static_cast<std::int8_t>(i);
     peer_ids.push_back(peers_[i].config.node_id);
   }
+  pace_keepalives();
+}
+
+// An idle node pings no more often with 63 peers than with five. In a large cluster the records of
+// gossip come before a ping is due. A link with messages under way does not depend on pings.
+void Node::Impl::pace_keepalives() {
+  const Nanos round = kKeepaliveTurn * static_cast<std::int64_t>(peers_.size());
+  for (Peer& peer : peers_) peer.link->set_keepalive_interval(std::min(round, dead_after * 5 / 4));
 }
 
 Node::Impl::~Impl() {
@@ -240,6 +251,7 @@ bool Node::send_datagram(const IpAddress& to, std::uint16_t port,
 void Node::set_dead_after(Nanos dead_after) {
   impl_->dead_after = dead_after;
   for (Impl::Peer& peer : impl_->peers_) peer.link->set_dead_after(dead_after);
+  impl_->pace_keepalives();
   ++impl_->changes;
 }
 Nanos Node::dead_after() const { return impl_->dead_after; }

@@ -111,6 +111,7 @@ struct Node::Impl final : Sender, LinkSink {
   }
   void insert_peer(const PeerConfig& peer, std::unique_ptr<Link> link, Nanos now);
   void index_peers();
+  void pace_keepalives();
   std::unique_ptr<Link> make_link(const PeerConfig& peer, Prng prng, Nanos now);
   void on_inbound(rte_mbuf* packet, const Inbound& inbound, Nanos now);
   void on_frame(rte_mbuf* packet, const Inbound& inbound, Nanos now);
@@ -165,6 +166,7 @@ struct Node::Impl final : Sender, LinkSink {
   bool has_ways = false;                    // some peer may be reached on two
   const NodePort* receiving = &first_port;  // the packet that is looked at
 
+  Nanos sent_at;  // the latest pass in which a port took packets
   Nanos dead_after;
   bool is_leaving = false;
   std::uint64_t changes = 0;

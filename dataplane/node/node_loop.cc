@@ -16,7 +16,7 @@
 namespace ringroad {
 namespace {
 
-constexpr Nanos kRefusedRetry = microseconds(20);
+constexpr Nanos kRefusedRetry = microseconds(20), kRefusedRetryMax = milliseconds(20);
 
 }  // namespace
 
@@ -25,7 +25,10 @@ constexpr Nanos kRefusedRetry = microseconds(20);
   impl_->delivery.begin_pass(now);
   std::uint32_t work = 0;
   impl_->for_each_port([this, now, &work](Impl::NodePort& from) {
-    work += from.wire.retry_refused();
+    if (const std::uint32_t sent = from.wire.retry_refused(); sent != 0) {
+      work += sent;
+      impl_->sent_at = now;
+    }
     work += impl_->receive(from, now);
   });
   work += impl_->poll_endpoints(now);
@@ -201,6 +204,7 @@ bool Node::Impl::run_timers(Nanos now) {
   if (++first_link >= links) first_link = 0;
   std::uint32_t sent = 0;
   for_each_port([&sent](NodePort& to) { sent += to.wire.end_send(); });
+  if (sent != 0) sent_at = now;
   return sent;
 }
 
@@ -256,9 +260,12 @@ Nanos Node::next_deadline() const {
   Nanos deadline = impl_->has_ways ? impl_->ways_due() : kNever;
   impl_->for_each_port([&](const Impl::NodePort& one) {
     deadline = std::min(deadline, one.wire.stack().next_deadline());
-    // Room in a port's ring rings no bell: look again soon.
+    // Room in a port's ring rings no bell: look again soon, and then ever more seldom. Many nodes
+    // that kept looking would take the CPUs from the fabric that they wait for.
+    const Nanos pause =
+        std::clamp(impl_->pass_time - impl_->sent_at, kRefusedRetry, kRefusedRetryMax);
     const bool is_held_up = one.wire.waits_for_room() && one.port.is_link_up();
-    if (is_held_up) deadline = std::min(deadline, impl_->pass_time + kRefusedRetry);
+    if (is_held_up) deadline = std::min(deadline, impl_->pass_time + pause);
   });
   for (const Impl::Peer& peer : impl_->peers_) {
     deadline = std::min(deadline, peer.link->next_deadline());

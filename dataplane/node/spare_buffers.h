@@ -1,5 +1,6 @@
 // Which packet buffers links may keep. A node whose programs do not read must still receive, or all
-// of its links would go down. So links leave it the buffers that its ports need.
+// of its links would go down. So links leave it the buffers that its ports need. Where they could
+// fill the pool, they leave a quarter of it: each must be able to complete its next messages.
 #pragma once
 
 #include <rte_lcore.h>
@@ -15,7 +16,11 @@ namespace ringroad {
 class SpareBuffers {
  public:
   SpareBuffers(const rte_mempool* pool, const NodeConfig& config)
-      : pool_(pool), needed_(std::min(needed_by_ports(config), pool->size / 4)) {}
+      : pool_(pool), needed_(pool->size / 4) {
+    const bool fits_all =
+        std::uint64_t{config.limits.held_frames} * config.peers_planned() < pool->size;
+    if (fits_all) needed_ = std::min(needed_, needed_by_ports(config));
+  }
 
   // On the lcore that takes and frees them. Buffers in another lcore's cache are not at hand.
   bool has_any() const {
@@ -38,7 +43,7 @@ class SpareBuffers {
   std::uint32_t uncached() const { return rte_mempool_get_ops(pool_->ops_index)->get_count(pool_); }
 
   const rte_mempool* const pool_;
-  const std::uint32_t needed_;
+  std::uint32_t needed_;
 };
 
 }  // namespace ringroad

@@ -13,6 +13,7 @@ namespace ringroad {
 namespace {
 
 constexpr Nanos kReportInterval = milliseconds(100);
+constexpr Nanos kReportRowTime = milliseconds(5);  // long reports are rarer
 // Longer than anybody waits for an echo: its slot is free again.
 constexpr Nanos kEchoPatience = seconds(60);
 constexpr Priority kSystemPriority{0};
@@ -265,7 +266,8 @@ std::uint32_t ControlEndpoint::poll(Nanos now, Sender& sender) {
     lanes_.report(report_);
     report_.control = statistics_;
     channel_->write_report(report_);
-    report_time_ = now + kReportInterval;
+    report_time_ = now + std::max(kReportInterval,
+                                  kReportRowTime * static_cast<std::int64_t>(report_.link_count));
     ask_for_secrets(sender);
     trace_.update(now);
   }

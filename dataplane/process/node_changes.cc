@@ -29,7 +29,7 @@ int NodeChanges::wait_descriptor() const {
   return parts_.server == nullptr ? -1 : parts_.server->wake_descriptor();
 }
 
-void NodeChanges::disarm() {
+void NodeChanges::on_signal() {
   if (parts_.server != nullptr) parts_.server->clear_wake();
 }
 

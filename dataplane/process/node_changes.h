@@ -43,7 +43,8 @@ class NodeChanges final : public host::HostedNode, public Pollable {
 
   std::uint32_t poll(Nanos now) override;
   bool arm() override { return parts_.lanes.is_idle(); }
-  void disarm() override;
+  void disarm() override {}
+  void on_signal() override;
   Nanos next_deadline() const override { return kNever; }
   int wait_descriptor() const override;
   void on_idle(IdlePolicy idle) override;

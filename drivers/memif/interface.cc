@@ -80,12 +80,13 @@ absl::Status Interface::open() {
   if (absl::Status status = watch(mailbox_->descriptor(), Source::kMailbox); !status.ok()) {
     return status;
   }
-  return watch(listener_->descriptor(), Source::kListener);
+  return config_.accepts ? watch(listener_->descriptor(), Source::kListener) : absl::OkStatus();
 }
 
 absl::Status Interface::watch(int fd, Source source) const {
   epoll_event event{};
   event.events = EPOLLIN | EPOLLRDHUP;
+  if (source == Source::kBell) event.events |= EPOLLET;  // so it need not be read
   event.data.u64 = static_cast<std::uint64_t>(source);
   if (::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, fd, &event) == 0) return absl::OkStatus();
   return absl::ResourceExhaustedError(absl::StrCat("memif socket \"", config_.socket_path,
@@ -267,8 +268,7 @@ void Interface::set_timer(Nanos delay) const {
 }
 
 std::size_t Interface::transmit(std::span<const TransmitBuffer> packets) {
-  if (!is_connected_) return 0;
-  const std::size_t sent = session_->rings().transmit(packets, &statistics_);
+  const std::size_t sent = put(packets);
   if (sent != 0) publish();
   return sent;
 }
@@ -286,10 +286,7 @@ bool Interface::arm() {
 }
 
 void Interface::disarm() {
-  if (!is_connected_) return;
-  session_->rings().disarm();
-  eventfd_t count = 0;
-  [[maybe_unused]] const int drained = ::eventfd_read(session_->inbound_bell(), &count);
+  if (is_connected_) session_->rings().disarm();
 }
 
 }  // namespace ringroad::memif

@@ -47,6 +47,10 @@ class Interface {
   std::size_t receive(std::span<ReceiveBuffer> packets);
   // Returns how many from the front were put in the ring; rings the peer's bell if it asked for it.
   std::size_t transmit(std::span<const TransmitBuffer> packets);
+  // The same, but the peer sees them only after publish().
+  std::size_t put(std::span<const TransmitBuffer> packets) {
+    return is_connected_ ? session_->rings().transmit(packets, &statistics_) : 0;
+  }
 
   // The next outbound buffer, to build a packet of up to `bytes` in. It is shared memory, so do not
   // trust values read back from it. commit() makes a packet of its first `length` bytes. Without
@@ -62,6 +66,7 @@ class Interface {
   bool is_peer_far() const { return is_connected_ && session_->rings().is_peer_far(); }
 
   // An epoll descriptor: readable when service() or, once armed, receive() has something to do.
+  // It stays so until service() has run.
   int wait_descriptor() const { return epoll_.get(); }
   bool arm();  // false: packets are waiting already
   void disarm();

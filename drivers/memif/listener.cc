@@ -48,6 +48,7 @@ bool Mailbox::put(Connection& connection) {
 
 std::optional<Mailbox::Connection> Mailbox::take() {
   const std::lock_guard lock(mutex_);
+  if (!connection_.has_value()) return std::nullopt;
   eventfd_t count = 0;
   ::eventfd_read(event_.get(), &count);
   return std::exchange(connection_, std::nullopt);

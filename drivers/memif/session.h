@@ -32,6 +32,9 @@ struct Config {
   std::uint32_t buffer_bytes = 2'048;            // up to 65,536; the slave's choice counts
   Nanos reconnect_interval = milliseconds(100);  // a slave whose master is away tries this often
   const Kernels* kernels = nullptr;              // copy what is received; null: plain copies
+  // False: another master on this path accepts for it. Linux lets one epoll descriptor reach a
+  // socket on 50 deeply nested paths at most.
+  bool accepts = true;
 };
 
 class Session {

@@ -54,7 +54,8 @@ Options of deploy --hosts, besides --build
 Options of all
   --directory DIR     the deployment's directory (default: deployment in
                       $RINGROAD_RUNTIME_DIR, else in {places.user_directory(os.getuid())})
-  --patience SECONDS  how long a process may take to be ready, or to end (default: 20)
+  --patience SECONDS  how long a process may take to be ready, or to end (default: 20); to be ready
+                      it has as long for each 16 nodes
   --dry-run           say each step, change nothing
   --follow            logs: go on until ctrl-C
   --json              status: one JSON object, for scripts

@@ -125,6 +125,26 @@ def _prepare_pages(deployment: Deployment, pages: int | None, reserve: str) -> s
     return mode
 
 
+def _launch_nodes(deployment: Deployment) -> None:
+    """Control processes start one after the other, so that the metrics' ports are in the order of
+    the nodes. In a large cluster they go first: linked nodes would leave the last ones no CPU."""
+    def launch_control(node: int) -> None:
+        starting.launch(deployment, f"node-{node}-control")
+        starting.await_listening(deployment, node)
+
+    controlled = deployment.nodes if deployment.with_control else ()
+    is_large = deployment.cluster_size > starting.SMALL
+    for node in controlled if is_large else ():
+        launch_control(node)
+        if node % starting.SMALL == 0 and not deployment.dry_run:
+            say(f"         started {node} of {deployment.cluster_size} control processes")
+    for node in deployment.nodes:
+        starting.launch(deployment, f"node-{node}-dataplane")
+    for node in () if is_large else controlled:
+        starting.await_ready(deployment, f"node-{node}-dataplane")
+        launch_control(node)
+
+
 def _start(deployment: Deployment) -> None:
     nodes = deployment.nodes
     if len(nodes) > starting.VOTERS_MAX:
@@ -134,13 +154,7 @@ def _start(deployment: Deployment) -> None:
     starting.await_ready(deployment, "fabric")
     if not deployment.dry_run:
         say(f"fabric   ready   a switch, a {deployment.fabric} port a node")
-    for node in nodes:
-        starting.launch(deployment, f"node-{node}-dataplane")
-    for node in nodes if deployment.with_control else ():
-        starting.await_ready(deployment, f"node-{node}-dataplane")
-        starting.launch(deployment, f"node-{node}-control")
-        # One after the other, so that the metrics' ports are in the order of the nodes.
-        starting.await_listening(deployment, node)
+    _launch_nodes(deployment)
     if deployment.dry_run:
         say("nothing was changed: --dry-run")
         return

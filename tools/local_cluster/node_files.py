@@ -22,6 +22,12 @@ def _identity(node: int, with_zones: bool) -> Json:
     return {"node_id": node, **zone}
 
 
+def fabric_end(sockets: str, node: int) -> Json:
+    """The key for a node's port at the fabric."""
+    return {"ports": [{"kind": "memif", "role": "slave", "socket": f"{sockets}/fabric.sock",
+                       "id": node}]}
+
+
 def vhost_end(socket: str, listens: bool, options: str = "", **port: object) -> Json:
     """The keys for an end of a pair of DPDK's virtual cards, which joins two nodes.
 
@@ -47,8 +53,7 @@ def write_config(folder: str, node: int, peers: typing.Iterable[int], *, sockets
              "endpoints": [{"address": f"10.77.0.{peer}", "port": 8801}]}
             for peer in peers if peer != node],
         "security": {"tls": {"enabled": False}},
-        "ports": [{"kind": "memif", "role": "slave", "socket": f"{sockets}/fabric.sock",
-                   "id": node}],
+        **fabric_end(sockets, node),
         "host": {"socket": f"{sockets}/node-{node}.sock"},
         **changes,
     }

@@ -52,6 +52,19 @@ class Process:
         ticks = int(fields[11]) + int(fields[12]) if fields else 0
         return ticks / os.sysconf("SC_CLK_TCK")
 
+    def renice_session(self, nice: int) -> None:
+        """Linux may share the CPUs among sessions first: see autogroup in sched(7)."""
+        def is_done() -> bool:
+            try:
+                with open(f"/proc/{self.pid}/autogroup", "w", encoding="ascii") as file:
+                    file.write(str(nice))
+            except OSError as reason:  # users may do it ten times a second
+                return not isinstance(reason, BlockingIOError)
+            return True
+
+        with contextlib.suppress(TimedOut):
+            until(is_done, 1, "a turn")
+
     def signal(self, number: int) -> None:
         if self.state():
             with contextlib.suppress(ProcessLookupError):

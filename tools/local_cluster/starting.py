@@ -4,6 +4,7 @@ The fabric and the dataplanes print when they are ready, and when a link is up. 
 asked by HTTP.
 """
 import json
+import math
 import os
 import re
 import subprocess
@@ -16,6 +17,8 @@ from local_cluster.deployment import Deployment
 from local_cluster.waiting import Failed, TimedOut, until
 
 VOTERS_MAX = 7  # more members would make consensus slower
+SMALL = 8  # nodes; more of them get less memory each
+BUFFERS, RING_SLOTS = 4095, 256  # of such a node
 HEARD_SECONDS = 6  # control processes exchange their states once a second
 
 
@@ -24,11 +27,10 @@ HEARD_SECONDS = 6  # control processes exchange their states once a second
 def limits_of(cluster_size: int) -> node_files.Json:
     """Each link needs buffers. Beyond 8 nodes a link gets fewer, so that 64 nodes fit a small
     machine."""
-    if cluster_size <= 8:
+    if cluster_size <= SMALL:
         return {}
-    held = 1 << (4096 // cluster_size).bit_length() - 1  # about 4,096 for all links together
-    return {"limits": {"queue_messages": 256, "window_messages": 256,
-                       "held_frames": max(held, 72)}}  # nine times a longest message's frames
+    held = 1 << (BUFFERS // cluster_size).bit_length() - 1
+    return {"limits": {"held_frames": max(held, 72)}}  # nine times a longest message's frames
 
 
 def discovery_of(deployment: Deployment) -> dict[str, object]:
@@ -80,12 +82,17 @@ def make_node(deployment: Deployment, node: int, memory_mode: str) -> None:
     consensus = _make_log(deployment, log, node) if node in voters else {}
     security: dict[str, object] = {"enabled": False} if deployment.plain else {
         "directory": f"{deployment.directory}/tls/node-{node}"}
-    port = {} if deployment.fabric == "memif" else node_files.vhost_end(
-        f"{deployment.sockets}/port-{node}.sock", listens=False)
+    port = node_files.fabric_end(deployment.sockets, node)
+    memory: node_files.Json = {"mode": memory_mode}
+    if deployment.cluster_size > SMALL:
+        port["ports"][0]["ring_slots"] = RING_SLOTS
+        memory["buffers"] = BUFFERS
+    if deployment.fabric != "memif":
+        port = node_files.vhost_end(f"{deployment.sockets}/port-{node}.sock", listens=False)
     node_files.write_config(
         deployment.directory, node, deployment.nodes, sockets=deployment.sockets, with_zones=True,
         cluster={"name": deployment.cluster}, security={"tls": security},
-        cpu={"io_lcores": machine.IO_LCORES_MAX}, memory={"mode": memory_mode},
+        cpu={"io_lcores": machine.IO_LCORES_MAX}, memory=memory,
         **{**limits_of(deployment.cluster_size), **discovery_of(deployment)}, **consensus, **port,
         control={"socket": deployment.control_socket_of(node), "group": "",
                  "audit": {"file": deployment.log_of(f"node-{node}-audit")}},
@@ -105,10 +112,20 @@ def launch(deployment: Deployment, name: str, dataplane: str = programs.DATAPLAN
             deployment.build, dataplane, deployment.config_of(node))
     else:
         command = programs.node(deployment.build, programs.CONTROL, deployment.config_of(node))
+    nice = nice_of(deployment.cluster_size) if node else 0
+    if nice:
+        command = ["nice", "-n", str(nice), *command]
     if deployment.dry_run:
         say(f"would start  {' '.join(command)}")
-    else:
-        deployment.launch(name, command)
+        return
+    deployment.launch(name, command)
+    if nice and (process := deployment.process(name)):
+        process.renice_session(nice)
+
+
+def nice_of(cluster_size: int) -> int:
+    """Makes many nodes weigh as much as eight. Else they starve the fabric, and links go down."""
+    return max(0, int(math.log(cluster_size / SMALL, 1.25)))  # the weight of a step
 
 
 def node_of(name: str) -> int:
@@ -145,6 +162,7 @@ def _await(deployment: Deployment, name: str, what: str,
     """Waits for the condition. Fails with the process's log when the process ends before. A dry run
     does not wait."""
     log, patience = deployment.log_of(name), deployment.patience
+    patience *= max(1, deployment.cluster_size // 16)  # all of them share the CPUs
     if deployment.dry_run:
         return
 

@@ -52,12 +52,14 @@ std::uint32_t Fabric::poll(Nanos now) {
   std::uint32_t work = release_due(now);
   if (waiting_ != 0) work += flush_queues(now);
   for_each_port(connected_, [&](PortId id) { work += receive_from(id, now); });
+  for_each_port(std::exchange(fed_, 0), [&](PortId id) { state(id).port->publish(); });
   return work;
 }
 
-std::uint32_t Fabric::service(Nanos now) {
+std::uint32_t Fabric::service(Nanos now, PortSet ports) {
   std::uint32_t work = 0;
   for (std::size_t i = 0; i < ports_.size(); ++i) {
+    if ((ports & set_of(port_at(i))) == 0) continue;
     work += ports_[i].port->service(now);
     apply_connection(port_at(i));
   }
@@ -242,6 +244,7 @@ std::size_t Fabric::flush(PortId to, Nanos now) {
     total += sent;
     if (sent < offered) break;
   }
+  if (total != 0) fed_ |= set_of(to);
   if (s.queue.is_empty()) waiting_ &= ~set_of(to);
   return total;
 }

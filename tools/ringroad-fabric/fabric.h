@@ -9,7 +9,8 @@
 //
 // A poll releases the delayed frames that are due. For each port it then receives a burst, places
 // every frame (learn, look up, judge, queue), and flushes the queues that it touched. So without
-// faults, a frame is copied out while its buffer is still in the cache.
+// faults, a frame is copied out while its buffer is still in the cache. Peers are woken at the end,
+// each once.
 #pragma once
 
 #include <array>
@@ -55,7 +56,7 @@ class Fabric {
   // One turn; returns how much was done, 0 when there was nothing to do.
   std::uint32_t poll(Nanos now);
   // Connections and the capture's buffered frames: now and then, and before sleeping.
-  std::uint32_t service(Nanos now);
+  std::uint32_t service(Nanos now, PortSet ports = ~PortSet{0});
   // When poll must be called though no descriptor is readable.
   [[nodiscard]] Nanos next_deadline() const;
   // Asks all ports for wake-ups; false, with nothing armed, when one has frames already.
@@ -108,6 +109,7 @@ class Fabric {
 
   PortSet connected_ = 0;              // as of the last service()
   PortSet waiting_ = 0;                // ports whose queue is not empty
+  PortSet fed_ = 0;                    // ports that took frames in this poll
   std::array<BufferId, kBurst> hand_;  // taken from the pool, ready to receive into
   std::array<memif::ReceiveBuffer, kBurst> receive_buffers_;
 

@@ -15,6 +15,7 @@ absl::StatusOr<std::vector<std::unique_ptr<Port>>> open_ports(const MemifPorts& 
                              ? options.socket
                              : cat(options.socket_directory, "/port-", number, ".sock");
     config.id = number;
+    config.accepts = number == 1 || !options.socket_directory.empty();
     config.name = "ringroad-fabric";
     config.log2_ring_size = static_cast<std::uint16_t>(std::countr_zero(options.ring_slots));
     config.buffer_bytes = options.buffer_bytes;

@@ -23,8 +23,9 @@ class MemifPort final : public Port {
     return interface_->receive(frames);
   }
   std::size_t transmit(std::span<const memif::TransmitBuffer> frames) override {
-    return interface_->transmit(frames);
+    return interface_->put(frames);
   }
+  void publish() override { interface_->publish(); }
   Refused refused() const override {
     const memif::Statistics& s = interface_->statistics();
     return {s.received_too_long, s.received_malformed};

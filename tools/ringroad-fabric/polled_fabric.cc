@@ -16,8 +16,8 @@
 namespace ringroad::fabric {
 namespace {
 
-bool add_to(int epoll, int descriptor) {
-  epoll_event event{.events = EPOLLIN, .data = {.fd = descriptor}};
+bool add_to(int epoll, int descriptor, PortSet port = 0) {
+  epoll_event event{.events = EPOLLIN, .data = {.u64 = port}};
   return epoll_ctl(epoll, EPOLL_CTL_ADD, descriptor, &event) == 0;
 }
 
@@ -40,7 +40,7 @@ absl::Status PolledFabric::open_descriptors() {
   for (std::size_t i = 0; watched && i < fabric_.ports(); ++i) {
     const int descriptor = fabric_.port(port_at(i)).wait_descriptor();
     has_signal_ = has_signal_ && descriptor >= 0;
-    watched = descriptor < 0 || add_to(epoll_.get(), descriptor);
+    watched = descriptor < 0 || add_to(epoll_.get(), descriptor, set_of(port_at(i)));
   }
   if (!watched) return absl::ErrnoToStatus(errno, "cannot wait on ports and sockets");
   if (options_.duration) stop_at_ = monotonic_now() + *options_.duration;
@@ -49,16 +49,30 @@ absl::Status PolledFabric::open_descriptors() {
 
 std::uint32_t PolledFabric::poll(Nanos now) {
   std::uint32_t work = fabric_.poll(now);
-  // Frames first; what woke us was something else when there are none.
-  if (now >= service_at_ || (just_woken_ && work == 0)) {
+  if (now >= service_at_ || (is_signalled_ && work == 0)) {
     work += service(now);
     service_at_ = now + kServiceInterval;
+    is_signalled_ = false;
   }
-  just_woken_ = false;
   return work;
 }
 
 std::uint32_t PolledFabric::service(Nanos now) {
+  const bool sweeps = now >= sweep_at_ || !has_signal_;
+  if (sweeps) sweep_at_ = now + kSweepInterval;
+  PortSet ports = sweeps ? ~PortSet{0} : 0;
+  bool has_commands = sweeps || now >= std::min(control_.next_deadline(), stop_at_);
+  epoll_event events[kPortsMax + 2];
+  const int ready = epoll_wait(epoll_.get(), events, static_cast<int>(std::size(events)), 0);
+  for (int i = 0; i < ready; ++i) {
+    ports |= events[i].data.u64;
+    has_commands = has_commands || events[i].data.u64 == 0;
+  }
+  const std::uint32_t work = fabric_.service(now, ports);
+  return work + (has_commands ? serve_commands(now) : 0);
+}
+
+std::uint32_t PolledFabric::serve_commands(Nanos now) {
   signalfd_siginfo signal;
   if (!is_over_ && (read(signals_.get(), &signal, sizeof signal) > 0 || now >= stop_at_)) {
     is_over_ = true;
@@ -67,7 +81,7 @@ std::uint32_t PolledFabric::service(Nanos now) {
   const auto handler = [this](std::string_view line, Nanos at) {
     return execute(line, fabric_, at, wall_clock_now() - at);
   };
-  const std::uint32_t work = fabric_.service(now) + control_.service(now, handler);
+  const std::uint32_t work = control_.service(now, handler);
   print_capture_failure();
   return work;
 }
@@ -86,11 +100,6 @@ bool PolledFabric::arm() {
   fabric_.capture().flush();
   print_capture_failure();
   return fabric_.arm();
-}
-
-void PolledFabric::disarm() {
-  fabric_.disarm();
-  just_woken_ = true;
 }
 
 }  // namespace ringroad::fabric

@@ -2,7 +2,8 @@
 // the loop's.
 //
 // A busy loop looks at connections, control socket and signals only every kServiceInterval; after a
-// sleep it looks at once when no frame came.
+// signal it looks as soon as no frame waits. Ports without news wait for kSweepInterval, so the
+// system calls do not grow with the number of ports.
 #pragma once
 
 #include <functional>
@@ -21,6 +22,7 @@ namespace ringroad::fabric {
 class PolledFabric final : public Pollable {
  public:
   static constexpr Nanos kServiceInterval = microseconds(200);
+  static constexpr Nanos kSweepInterval = milliseconds(100);
 
   struct Options {
     std::optional<Nanos> duration;  // none: until a signal
@@ -34,7 +36,8 @@ class PolledFabric final : public Pollable {
 
   std::uint32_t poll(Nanos now) override;
   bool arm() override;
-  void disarm() override;
+  void disarm() override { fabric_.disarm(); }
+  void on_signal() override { is_signalled_ = true; }
   Nanos next_deadline() const override;
   int wait_descriptor() const override { return epoll_.get(); }
   bool has_signal() const override { return has_signal_; }
@@ -47,6 +50,7 @@ class PolledFabric final : public Pollable {
       : fabric_(fabric), control_(control), options_(options) {}
   absl::Status open_descriptors();
   std::uint32_t service(Nanos now);
+  std::uint32_t serve_commands(Nanos now);
 
   Fabric& fabric_;
   ControlServer& control_;
@@ -55,8 +59,8 @@ class PolledFabric final : public Pollable {
   bool has_signal_ = true;  // of each port
   bool is_over_ = false;
   Nanos stop_at_ = kNever;
-  Nanos service_at_;
-  bool just_woken_ = false;
+  Nanos service_at_, sweep_at_;
+  bool is_signalled_ = false;
 };
 
 }  // namespace ringroad::fabric

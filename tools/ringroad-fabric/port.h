@@ -25,6 +25,8 @@ class Port {
   [[nodiscard]] virtual std::size_t receive(std::span<memif::ReceiveBuffer> frames) = 0;
   // Takes from the front; returns how many.
   [[nodiscard]] virtual std::size_t transmit(std::span<const memif::TransmitBuffer> frames) = 0;
+  // Ends a pass in which it took frames. A port may keep them from its peer until then.
+  virtual void publish() {}
 
   // Frames that never reached the switch: longer than its buffers, or malformed in the ring.
   struct Refused {

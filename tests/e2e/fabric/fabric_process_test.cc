@@ -111,6 +111,17 @@ TEST_F(FabricProcessTest, FloodsAndThenLearns) {
   EXPECT_NE(shown.output.find("station-2"), std::string::npos) << shown.output;
 }
 
+TEST_F(FabricProcessTest, ServesAsManyPortsAsAClusterHasNodes) {
+  start(64);
+  for (const std::uint32_t id : {2u, 64u}) {
+    stations_.push_back(std::make_unique<Station>(fabric_->socket(), id));
+  }
+  wait_for_connections();
+  station(1).send(64, "to the last");
+  ASSERT_TRUE(wait([&] { return !station(2).heard().empty(); }));
+  EXPECT_EQ(station(2).heard(), Texts{"to the last"});
+}
+
 TEST_F(FabricProcessTest, WakesForEveryFrameThoughItSleepsInBetween) {
   start(2);
   attach(2);

@@ -230,5 +230,15 @@ TEST(GossipWorld, ASeedGivesTheSameRunTwice) {
   EXPECT_EQ(bytes(), bytes());
 }
 
+// As on a machine that is too small for its nodes, where each further message makes all later.
+TEST(GossipWorld, LateRecordsEverywhereCauseNoStorm) {
+  World world({.nodes = 64, .delay_max = milliseconds(700)});
+  begin(world);
+  const std::uint64_t before = world.messages_sent();
+  world.run(seconds(5));
+  EXPECT_LT((world.messages_sent() - before) / 5 / 64, 4u * 63) << "a node, a second";
+  EXPECT_EQ(world.count(GossipEventKind::kFailed), 0u);
+}
+
 }  // namespace
 }  // namespace ringroad::control::sim

@@ -89,6 +89,7 @@ Json full() {
     "host": {"socket": "/tmp/host.sock", "group": "ring"},
     "dataplane": {"kernels": "portable", "io_lcores": 1},
     "consensus": {"directory": "/tmp/log", "mode": "raft", "election_timeout_ms": 300,
+      "failover": "fast",
                   "heartbeat_interval_ms": 40, "compaction_entries": 5000, "flush_interval_us": 800,
                   "leader_zone": "az-2", "quorum_zones": 2, "membership": "automatic",
                   "remove_missing_after_s": 60},

@@ -44,6 +44,28 @@ TEST_F(Agreement, MakesOneHandshakeWhenBothEndsStartTogether) {
   EXPECT_EQ(wire.server.take_agreed_count(), 1u);
 }
 
+TEST_F(Agreement, WaitsForItsTurnAndGoesLastAfterATimeout) {
+  Wire silent(one_, two_), other(one_, two_);
+  for (Wire* wire : {&silent, &other}) {
+    wire->client.wait_for_turns();
+    wire->client.want(wire->now);
+    EXPECT_TRUE(wire->client.poll_frame(wire->now).empty());
+  }
+  silent.server.want(silent.now);
+  const std::vector<std::byte> asks = silent.server.poll_frame(silent.now);
+  silent.client.on_frame(asks, silent.now);
+  EXPECT_TRUE(silent.client.urgency() > other.client.urgency());
+  silent.client.take_turn(silent.now);
+  const Nanos later = silent.client.turn_end();
+  (void)silent.client.poll_frame(later);
+  silent.client.on_frame(asks, later);
+  EXPECT_TRUE(silent.client.wants_turn());
+  EXPECT_TRUE(silent.client.urgency() < other.client.urgency());
+  other.client.take_turn(other.now);
+  other.run();
+  EXPECT_TRUE(other.client_secret && other.server_secret);
+}
+
 TEST_F(Agreement, ComesToItOverABadWire) {
   for (int i = 0; i < 20; ++i) {
     Wire wire(one_, two_);

@@ -65,7 +65,7 @@ TEST_F(Revocation, EndsTheSecretsOfAnEarlierControlProcessWhosePeerIsRecalled) {
   Wire wire(*read(kOne, own, authority_), *read(kTwo, theirs, authority_));
   wire.agree();
   const std::string path = directory_ / "node-1-peers.pem";
-  ASSERT_TRUE(write_peer_certificates(path, {{kTwo, &wire.client.peer()}}).ok());
+  ASSERT_TRUE(write_peer_certificates(path, {{kTwo, pem_of(wire.client.peer())}}).ok());
   EXPECT_TRUE(read_peer_certificates(path, "other").empty()) << "it is another cluster's";
 
   const auto next_process = [&](const Identity& revoked) {
@@ -90,7 +90,7 @@ TEST_F(Revocation, KnowsAPeerByWhatLeadsToItsAuthorityToo) {
                        .others = CertificateStack(sk_X509_new_null())};
   ASSERT_GT(sk_X509_push(peer.others.get(), X509_dup(authority_.certificate.get())), 0);
   const std::string path = directory_ / "node-1-peers.pem";
-  ASSERT_TRUE(write_peer_certificates(path, {{kTwo, &peer}}).ok());
+  ASSERT_TRUE(write_peer_certificates(path, {{kTwo, pem_of(peer)}}).ok());
   const auto known = read_peer_certificates(path, kCluster);
   ASSERT_TRUE(known.size() == 1 && known.contains(kTwo));
   const PeerCertificate& found = known.at(kTwo);

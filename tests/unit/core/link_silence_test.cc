@@ -45,6 +45,36 @@ TEST(LinkSilence, AnIdleLinkPingsAndStaysUp) {
   EXPECT_EQ(pair.a->link->statistics().sessions, 1u);
 }
 
+TEST(LinkSilence, ALongerKeepaliveIntervalPutsThePingOff) {
+  ConnectedPair pair;
+  Link& link = *pair.a->link;
+  link.set_keepalive_interval(seconds(1));
+  EXPECT_EQ(link.next_deadline(), link.last_received() + seconds(1));
+  link.set_keepalive_interval(milliseconds(1));
+  EXPECT_EQ(link.next_deadline(), link.last_received() + link.config().keepalive_interval);
+}
+
+// Each answer comes after the next probe has left.
+TEST(LinkSilence, AQuietLinkLearnsThatItsRoundTripHasGrownAndStopsProbing) {
+  ConnectedPair pair;
+  std::deque<std::vector<Frame>> under_way(300);  // a place for each millisecond
+  const auto probes_within = [&](Nanos duration) {
+    const std::uint64_t before = pair.a->link->statistics().probes_sent;
+    for (const Nanos end = pair.now + duration; pair.now < end;) {
+      pair.now = pair.now + milliseconds(1);
+      for (End* side : {pair.a.get(), pair.b.get()}) side->link->on_time(pair.now);
+      under_way.push_back(pair.a->poll(pair.now));
+      for (const Frame& frame : under_way.front()) pair.b->receive(frame, pair.now);
+      under_way.pop_front();
+      for (const Frame& frame : pair.b->poll(pair.now)) pair.a->receive(frame, pair.now);
+    }
+    return pair.a->link->statistics().probes_sent - before;
+  };
+  EXPECT_GT(probes_within(seconds(3)), 0u);
+  EXPECT_EQ(probes_within(seconds(3)), 0u);
+  EXPECT_EQ(pair.a->link->statistics().sessions, 1u);
+}
+
 // The time of a loop whose port takes no frame of `a`, until that one's link is down or for 4 s.
 void run_unsent(LinkPair& pair, bool is_heard) {
   const Nanos end = pair.now + seconds(4);

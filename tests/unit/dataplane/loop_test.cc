@@ -26,10 +26,10 @@ class Member final : public Pollable {
     return work.exchange(0);
   }
   bool arm() override { return is_armed = work == 0; }
-  void disarm() override {
-    is_armed = false;
+  void disarm() override { is_armed = false; }
+  void on_signal() override {
     eventfd_t count = 0;
-    if (bell.get() >= 0) (void)eventfd_read(bell.get(), &count);
+    (void)eventfd_read(bell.get(), &count);
   }
   Nanos next_deadline() const override { return deadline; }
   int wait_descriptor() const override { return bell.get(); }
@@ -118,6 +118,18 @@ TEST_F(LoopTest, WakesForADescriptorAndForWake) {
     EXPECT_TRUE(becomes([&] { return member_.work == 0; })) << by_descriptor;
   }
   EXPECT_GE(loop_.report().sleeps, 4u);
+}
+
+TEST_F(LoopTest, DoesNotSpinAfterRareWork) {
+  ASSERT_TRUE(loop_.add(member_).ok());
+  start();
+  ASSERT_TRUE(falls_asleep());
+  const std::uint64_t before = member_.polls;
+  member_.work = 1;
+  loop_.wake();
+  ASSERT_TRUE(becomes([&] { return member_.work == 0; }));
+  ASSERT_TRUE(falls_asleep());
+  EXPECT_LE(member_.polls - before, 4u);
 }
 
 TEST_F(LoopTest, LooksAgainAtADeadlineAndWithoutASignalSoon) {

@@ -39,6 +39,7 @@ TEST(Doorbell, RingsOnlyWhenAskedTo) {
     ASSERT_TRUE(send_one(other, pattern(64, 2)));
     EXPECT_TRUE(is_readable(sleeper->wait_descriptor(), 0));
     sleeper->disarm();
+    sleeper->service(pair.now);
     EXPECT_FALSE(is_readable(sleeper->wait_descriptor(), 0)) << "a bell is answered once";
     ASSERT_TRUE(receive_one(*sleeper, &received));
   }

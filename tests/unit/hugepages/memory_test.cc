@@ -11,10 +11,16 @@
 #include <filesystem>
 #include <fstream>
 
+#include <fcntl.h>
+#include <unistd.h>
+#include <set>
 #include "dataplane/core/link.h"
+#include "dataplane/node/mapped_tables.h"
+#include "dataplane/system/file_descriptor.h"
 #include "hugepages/control_group.h"
 #include "hugepages/mempool.h"
 #include "tests/temporary_directory.h"
+#include "tests/unit/core/link_pair.h"
 
 namespace ringroad {
 namespace {
@@ -42,12 +48,14 @@ CpuPlan cpus_on(std::initializer_list<std::uint32_t> numa_nodes) {
   return plan;
 }
 
-TEST(MemoryPlan, DefaultLimitsTakeAtMost128MbBesideBuffers) {
+TEST(MemoryPlan, DefaultLimitsTakeAtMost64MbAnd256MbOfBuffers) {
   // Buffers are configured apart, and applications bring their arenas when they come.
   for (const std::uint16_t peers : std::initializer_list<std::uint16_t>{1, 2, 5, 63}) {
     const MemoryPlan plan = plan_memory(node_with_peers(peers), cpus_on({0}));
     EXPECT_EQ(plan.links, peers);
-    EXPECT_LE(plan.node_bytes(), 128 * kMegabyte) << peers << " peers";
+    EXPECT_LE(plan.node_bytes(), 64 * kMegabyte) << peers << " peers";
+    EXPECT_LE(plan.buffer_bytes(), 256 * kMegabyte) << peers << " peers";
+    EXPECT_TRUE(has_buffers_for(node_with_peers(peers), plan.pools[0].buffers, peers));
   }
 }
 
@@ -91,7 +99,7 @@ TEST(MemoryPlan, FurtherLanesAreCountedWhereLinksMayHaveThem) {
   EXPECT_EQ(describe(without).find("lanes"), std::string::npos);
   config.cpu.io_lcores = 9;
   const MemoryPlan with = plan_memory(config, cpus_on({0}));
-  EXPECT_EQ(with.lane_bytes(), 8 * 2 * with.per_link);
+  EXPECT_EQ(with.lane_bytes(), 8 * 2 * with.per_quiet_link);
   EXPECT_EQ(with.node_bytes(), without.node_bytes() + with.lane_bytes());
   // 1,536 buffers without them, and a quarter of 512 for each of 16.
   EXPECT_EQ(with.pools[0].buffers, 4'095u);
@@ -164,6 +172,53 @@ TEST(MemoryPlan, ALinkTakesWhatThePlanSays) {
       EXPECT_GE(taken, planned * 95 / 100) << "the plan asks for more than a link takes";
     }
   }
+}
+
+// Counts the pages that a link has written, as the kernel tells (proc_pid_pagemap(5)).
+class WatchedTables final : public TableMemory {
+ public:
+  void* take(std::size_t bytes) override {
+    void* const table = memory_.take(bytes);
+    const auto at = reinterpret_cast<std::uintptr_t>(table);
+    for (auto page = at / kPage; page * kPage < at + bytes; ++page) pages_.insert(page);
+    return table;
+  }
+  std::uint64_t written_bytes() {
+    const FileDescriptor map{::open("/proc/self/pagemap", O_RDONLY | O_CLOEXEC)};
+    std::uint64_t written = 0;
+    for (const std::uintptr_t page : std::exchange(pages_, {})) {
+      std::uint64_t entry = 0;
+      if (::pread(map.get(), &entry, 8, static_cast<off_t>(page * 8)) != 8) return 0;
+      written += (entry >> 56 & 1) * kPage;  // mapped here alone
+    }
+    return written;
+  }
+
+ private:
+  static constexpr std::uintptr_t kPage = 4'096;
+  MappedTables memory_;
+  std::set<std::uintptr_t> pages_;
+};
+
+TEST(MemoryPlan, AQuietLinkTakesWhatThePlanSaysAfterAnHourAndANewSession) {
+  if (allocated_bytes() == 0) GTEST_SKIP() << "a sanitizer's allocator does not tell";
+  test::ConnectedPair pair({.frame_bytes_max = 8'972});
+  auto owned = std::make_unique<WatchedTables>();
+  WatchedTables& tables = *owned;
+  pair.a->link =
+      std::make_unique<Link>(pair.a->link->config(), *pair.a, Prng{3}, pair.now, std::move(owned));
+  pair.settle();
+  for (int second = 0; second < 3'600; ++second) {
+    for (test::End* side : {pair.a.get(), pair.b.get()}) {
+      ASSERT_EQ(side->send(std::string(300, 'r'), 0), SendResult::kAccepted);
+    }
+    pair.settle(3);
+  }
+  pair.a->link->reset(pair.now);
+  const std::uint64_t written = tables.written_bytes(), with_link = allocated_bytes();
+  if (written == 0) GTEST_SKIP() << "the kernel does not tell";
+  pair.a->link.reset();
+  EXPECT_LE(written + with_link - allocated_bytes(), MemorySizes{}.quiet_link) << written;
 }
 
 TEST(MemoryPlan, BuffersHoldWhatLinksAndLoopsKeep) {

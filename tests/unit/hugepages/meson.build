@@ -1,7 +1,7 @@
 test('hugepages', executable('hugepages_test',
     'cpu_plan_test.cc', 'disk_interrupts_test.cc', 'memory_test.cc', 'topology_test.cc',
     cpp_args: '-DHYBRID_XML="@0@"'.format(meson.current_source_dir() / 'hybrid.xml'),
-    dependencies: [hugepages_dep, core_dep, kernels_dep, gtest_dep]),
+    dependencies: [hugepages_dep, core_dep, kernels_dep, aead_dep, gtest_dep]),
   suite: 'unit', protocol: 'gtest', timeout: 30)
 
 test('eal', executable('eal_test', 'eal_test.cc', dependencies: [hugepages_dep, gtest_dep]),
