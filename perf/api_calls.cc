@@ -1,5 +1,6 @@
 // api_calls: what a message costs a program that makes a call of the C API for each. The program
-// sends to its own node, whose socket it is given. api_calls.py does the same in Python.
+// sends to its own node, whose socket it is given. api_calls.py does the same in Python. With
+// `broadcast` and `each` it sends to nodes 2 to 5 instead, and counts the copies.
 //
 // Prints one JSON object. `value` is the median round trip in ns, or messages a second.
 #include <CLI/CLI.hpp>
@@ -54,6 +55,19 @@ double send_rate(dist_net_context_t* context, dist_net_outgoing_t& message, doub
   return count / took;
 }
 
+double copy_rate(dist_net_context_t* context, dist_net_outgoing_t& message, double seconds) {
+  const bool is_broadcast = message.node == DIST_NET_BROADCAST;
+  double count = 0;
+  const double took = perf::run_for(seconds, [&] {
+    for (std::uint32_t i = 0; i < 100; ++i) {
+      if (!is_broadcast) message.node = 2 + i % 4;
+      send(context, message);
+      count += is_broadcast ? message.accepted : 1;
+    }
+  });
+  return count / took;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -61,9 +75,9 @@ int main(int argc, char** argv) {
   std::size_t size = 64;
   double seconds = 1;
   CLI::App app{"What a message costs with a call for each"};
-  app.add_option("mode", mode, "roundtrip or send")
+  app.add_option("mode", mode, "roundtrip, send, broadcast or each")
       ->required()
-      ->check(CLI::IsMember({"roundtrip", "send"}));
+      ->check(CLI::IsMember({"roundtrip", "send", "broadcast", "each"}));
   app.add_option("--socket", socket, "the node's socket")->required();
   app.add_option("--size", size, "message bytes")->capture_default_str();
   app.add_option("--seconds", seconds, "how long to run")->capture_default_str();
@@ -72,13 +86,13 @@ int main(int argc, char** argv) {
   dist_net_context_t* const context = perf::attach(socket);
   const std::vector<char> payload(size);
   dist_net_outgoing_t message{};
-  message.node = 1;
+  message.node = mode == "broadcast" ? DIST_NET_BROADCAST : 1;
   message.type = kType;
   message.priority = DIST_NET_PRIORITY_NORMAL;
   message.payload = payload.data();
   message.size = size;
-  perf::print_result(
-      {{"value", (mode == "send" ? send_rate : round_trip)(context, message, seconds)}});
+  const auto measure = mode == "roundtrip" ? round_trip : mode == "send" ? send_rate : copy_rate;
+  perf::print_result({{"value", measure(context, message, seconds)}});
   dist_net_close(context);
   return 0;
 }

@@ -2,6 +2,7 @@
 // it. The table is written here, for a node that is not there. Turns of a few milliseconds follow
 // each other: in one all threads choose, and then each is alone. Prints one JSON object: the median
 // nanoseconds a choice, of the thread that the others slow most, and what it takes alone.
+// `busiest` is from busiest_share().
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -70,6 +71,22 @@ double choose_until(Nanos end, int algorithm) {
   return static_cast<double>(took.count) / static_cast<double>(choices);
 }
 
+// The requests of the node that gets most, in even shares. Eight a node are under way at a time.
+double busiest_share(int algorithm, std::size_t nodes) {
+  constexpr std::uint64_t kTurns = 2'000;
+  std::vector<double> counts(nodes + 1);
+  std::vector<raft_node_id_t> chosen(8 * nodes);
+  for (std::uint64_t turn = 0, key = 0; turn < kTurns; ++turn) {
+    for (raft_node_id_t& node : chosen) {
+      node = load_balancer_select_node(algorithm, &++key, sizeof key);
+      ++counts.at(node);
+    }
+    for (const raft_node_id_t node : chosen)
+      load_balancer_report_request_result(node, true, 1'000'000);
+  }
+  return std::ranges::max(counts) / (8 * kTurns);
+}
+
 struct Times {
   double with_others = 0, alone = 0;
 };
@@ -119,6 +136,7 @@ int main(int argc, char** argv) {
   for (raft_node_id_t node = 1; node <= nodes; ++node) {
     load_balancer_report_request_result(node, true, 1'000'000);
   }
+  const double busiest = busiest_share(algorithm, nodes);
   std::vector<Times> times(cpus.size());
   std::vector<std::thread> threads;
   const Nanos begin = monotonic_now();
@@ -131,6 +149,7 @@ int main(int argc, char** argv) {
   for (std::thread& thread : threads) thread.join();
   const Times slowed = *std::ranges::max_element(
       times, {}, [](const Times& time) { return time.with_others / time.alone; });
-  perf::print_result({{"value", slowed.with_others}, {"alone", slowed.alone}});
+  perf::print_result(
+      {{"busiest", busiest}, {"value", slowed.with_others}, {"alone", slowed.alone}});
   return 0;
 }

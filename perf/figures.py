@@ -12,6 +12,7 @@ import lone_node
 import measure
 import node_pair
 import others
+import scale
 from measure import Figure, program
 
 
@@ -33,9 +34,9 @@ ELECTION_TIMEOUT_MAX_NS, TRANSFER_NS = 300e6, 10e6
 GOAL_P99_NS, GOAL_P95_NS = 250_000.0, 150_000.0
 
 
-def bounce(scale):
-    """Round trip of a cache line between two threads, p50 times `scale`, in ns."""
-    return program("bounce", *PAIR_CPUS, key="p50_ns", scale=scale)
+def bounce(factor):
+    """Round trip of a cache line between two threads, p50 times `factor`, in ns."""
+    return program("bounce", *PAIR_CPUS, key="p50_ns", scale=factor)
 
 
 def goal_p99(context):
@@ -290,6 +291,20 @@ FIGURES = [
         baseline=lambda context: node_pair.BUSY_OFFERED, baseline_name="what is offered",
         medium="three nodes and the fabric, all adaptive, on two CPUs with four CPU-bound programs",
         limit="offered: {baseline}", to_reach=0.9),
+    Figure(
+        name="broadcast.1024B", unit="copies/s", rounds_max=3, ours=scale.to_four("broadcast"),
+        baseline=scale.to_four("each"), baseline_name="a send to each of the four nodes",
+        medium=scale.MEDIUM, limit="four sends: {baseline}", to_reach=1),
+    Figure(
+        name="scale.64nodes.64B", unit="messages/s", rounds_max=1, ours=scale.of(64, "msgs_per_s"),
+        baseline=scale.of(3, "msgs_per_s"), baseline_name="the same with 3 nodes",
+        medium=scale.MEDIUM, limit="3 nodes: {baseline}", to_reach=0.8,
+        note="of all nodes together; each sends to the next one"),
+    Figure(
+        name="scale.64nodes.idle", unit="% of a CPU", higher_is_better=False, rounds_max=1,
+        ours=scale.of(64, "idle_percent"), baseline=scale.of(1, "idle_percent", 64),
+        baseline_name="64 times a node alone", medium=scale.MEDIUM, limit="no peers: {baseline}",
+        to_reach=0.667, note="all control processes and dataplanes; the goal is 1.5 times at most"),
     Figure(
         name="local.1024B.latency", unit="ns", higher_is_better=False,
         ours=program("local_pair", "latency", "--size", 1024, *LOCAL_CPUS, key="p99_ns"),
