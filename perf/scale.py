@@ -5,7 +5,6 @@ Frames are encrypted, and each node has its control process. All processes share
 import contextlib
 import glob
 import os
-import re
 import signal
 import statistics
 import time
@@ -16,6 +15,7 @@ import node_pair
 from measure import Context, Json
 
 from local_cluster.deployment import Deployment
+from local_cluster.process import Process
 from local_cluster.program import Program
 from local_cluster.programs import CLI, CONTROL, DATAPLANE, FABRIC, GENERATOR, LOG_TOOL
 from local_cluster.temporary_cluster import TemporaryCluster
@@ -72,8 +72,8 @@ def _at_rest(cluster: TemporaryCluster, nodes: int) -> Json:
     begun, before = time.monotonic_ns(), cpu_ns()
     time.sleep(SAMPLES)
     took, used = time.monotonic_ns() - begun, cpu_ns() - before
-    kilobytes = re.findall(r"^Rss(?:Anon|File):\s+(\d+)", _read(f"/proc/{pids[-1]}/status"), re.M)
-    return {"idle_percent": 100 * used / took, "resident_bytes": 1024 * sum(map(int, kilobytes))}
+    kilobytes = sum(map(Process.of(pids[-1]).status, ("RssAnon", "RssFile")))
+    return {"idle_percent": 100 * used / took, "resident_bytes": 1024 * kilobytes}
 
 
 def _under_load(cluster: TemporaryCluster, nodes: int) -> Json:

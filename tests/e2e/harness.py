@@ -25,7 +25,8 @@ from local_cluster.program import Program  # noqa: E402
 from local_cluster.temporary_cluster import TemporaryCluster  # noqa: E402
 from local_cluster.waiting import TimedOut, until  # noqa: E402
 
-__all__ = ["TREE", "Scene", "Skip", "TimedOut", "hold_port", "main", "programs", "until", "wait"]
+__all__ = ["TREE", "Program", "Scene", "Skip", "TimedOut", "hold_port", "main", "programs",
+           "until", "wait"]
 
 SECONDS_LEAST = 60  # that a test waits for something before it fails
 
@@ -43,6 +44,12 @@ class Scene(TemporaryCluster):
         self.is_kept = False
         self.at_end = contextlib.ExitStack()
         self.environment["PATH"] = programs.search_path()
+
+    def offer_python_client(self) -> None:
+        """To the programs that start from now on."""
+        self.environment.update(
+            PYTHONPATH=os.path.join(TREE, "tools", "python"), PYTHONDONTWRITEBYTECODE="1",
+            LD_LIBRARY_PATH=self.program("dataplane/client"))
 
     def stop(self) -> None:
         """Kills the dataplanes. When asked to end, each would first look for another leader."""

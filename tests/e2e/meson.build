@@ -8,6 +8,7 @@ subdir('deploy')
 subdir('sealed')
 subdir('discovery')
 subdir('field')
+subdir('endurance')  # uses programs of consensus and field
 subdir('demo')
 subdir('cluster')
 subdir('memif')

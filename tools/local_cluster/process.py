@@ -52,6 +52,14 @@ class Process:
         ticks = int(fields[11]) + int(fields[12]) if fields else 0
         return ticks / os.sysconf("SC_CLK_TCK")
 
+    def descriptors(self) -> int:
+        return len(os.listdir(f"/proc/{self.pid}/fd"))
+
+    def status(self, name: str) -> int:
+        """A number of /proc/PID/status, such as Threads. Sizes are in KB."""
+        with open(f"/proc/{self.pid}/status", encoding="utf-8", errors="replace") as file:
+            return int(dict(line.split(":", 1) for line in file)[name].split()[0])
+
     def renice_session(self, nice: int) -> None:
         """Linux may share the CPUs among sessions first: see autogroup in sched(7)."""
         def is_done() -> bool:

@@ -240,7 +240,7 @@ def test_what_programs_use_works_and_survives_that_all_are_killed(scene: Scene) 
     assert cluster.status(1)["snapshots_made_total"] > 0
     for node in cluster.ids:
         cluster.kill(node)
-    cluster.nodes.update(zip(cluster.ids, scene.dataplanes(cluster.configs.values())))
+    cluster.start(*cluster.ids)
     for node in cluster.ids:
         assert keys_of(cluster, node) == keys
         assert cluster.status(node)["byzantine"]["accused"] == []

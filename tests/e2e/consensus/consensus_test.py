@@ -21,10 +21,11 @@ STEADY = {"election_timeout_ms": 1000}
 
 class Cluster:
     """Nodes 1 to `count`. The first `members` of them are the first members of consensus.
-    `checkpoint_kb` is for mode="byzantine"."""
+    `checkpoint_kb` is for mode="byzantine". `prefix(node)` is a command that runs its programs."""
 
-    def __init__(self, scene, count=3, members=None, changes=None, checkpoint_kb=None, **consensus):
-        self.scene = scene
+    def __init__(self, scene, count=3, members=None, changes=None, checkpoint_kb=None,
+                 is_sealed=False, prefix=lambda node: (), **consensus):
+        self.scene, self.prefix = scene, prefix
         self.ids = list(range(1, count + 1))
         self.members = self.ids[: members or count]
         self.fabric = scene.fabric(count)
@@ -33,14 +34,33 @@ class Cluster:
             logs = scene.make_byzantine_logs(self.ids, self.members, checkpoint_kb)
         else:
             logs = {node: scene.make_log(node, self.members) for node in self.ids}
-        for node, log in logs.items():
-            log["consensus"].update(consensus)
-            self.configs[node] = scene.config(node, self.ids, **log, **(changes or {}))
-        self.nodes = dict(zip(self.ids, scene.dataplanes(self.configs.values())))
-        scene.controls(self.configs.values())
+        if is_sealed:
+            programs.run(programs.make_certificates(scene.build, scene.path("tls"), count,
+                                                    "ringroad"), "no certificates", "")
+        for node, keys in logs.items():
+            keys["consensus"].update(consensus)
+            if is_sealed:
+                keys["security"] = {"tls": {"directory": scene.path(f"tls/node-{node}")}}
+            self.configs[node] = scene.config(node, self.ids, **keys, **(changes or {}))
+        self.builds = dict.fromkeys(self.ids, scene.build)
+        self.nodes, self.controls = {}, {}
+        self.start(*self.ids)
+        self.start_controls(*self.ids)
 
-    def start(self, node):
-        self.nodes[node] = self.scene.dataplane(self.configs[node])
+    def _start_all(self, name: str, program: str,
+                   nodes: tuple[int, ...]) -> dict[int, harness.Program]:
+        started = {node: self.scene.start(
+            name, *programs.node(self.builds[node], program, self.configs[node]),
+            prefix=self.prefix(node)) for node in nodes}
+        for one in started.values():
+            one.wait_for("ready")
+        return started
+
+    def start(self, *nodes):
+        self.nodes.update(self._start_all("dataplane", programs.DATAPLANE, nodes))
+
+    def start_controls(self, *nodes: int) -> None:
+        self.controls.update(self._start_all("control", programs.CONTROL, nodes))
 
     def kill(self, node):
         self.nodes[node].kill(signal.SIGKILL)

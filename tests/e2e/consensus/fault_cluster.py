@@ -1,4 +1,4 @@
-"""A cluster and its faults. One method for each fault causes it, keeps it for a time and heals it.
+"""A cluster whose disks, clocks and network can fail. faults.py has what may befall it.
 
 Where mounting is allowed, each log has a small file system of its own in memory.
 """
@@ -7,17 +7,21 @@ import contextlib
 import errno
 import json
 import os
+import re
 import signal
+import struct
 import subprocess
 import time
+import typing
 
 from consensus_test import Cluster
-from harness import wait
+from harness import Program, TimedOut, programs, wait
 
 # Holds the log of more than ten thousand entries, before which none is compacted.
 DISK_BYTES = 768 << 20
 SPARE_BYTES = 1 << 20  # less than a segment
 PATIENCE = 30  # seconds for a cluster to recover after its faults were healed
+PRELOADED = ("tests/e2e/consensus/libbad_disk.so", "tests/e2e/field/libwall_clock.so")
 
 
 def may_mount(scene):
@@ -40,10 +44,20 @@ class FaultCluster:
         self.disks = []
         for node in range(1, count + 1) if self.has_disks else ():
             self._mount(scene.path(f"log-{node}"), disk_bytes)
+        for node in range(1, count + 1):
+            self.set_clock(node, 0)
         self.cluster = Cluster(scene, count, changes={"limits": {"applications_max": 48}},
-                               **options)
+                               prefix=self._preloading, **options)
         self.ids = self.cluster.ids
         self.load = None
+        self.troubled: set[int] = set()  # nodes that have a fault now
+        self.spared: set[int] = set()  # nodes whose programs no fault ends
+        self.other_build = scene.build  # an upgrade swaps it with that of the nodes
+        self.bytes_lost = 0  # by power cuts
+
+    def _preloading(self, node: int) -> list[str]:
+        return ["env", f"TEST_CLOCK={self.scene.path(f'clock-{node}')}",
+                f"LD_PRELOAD={' '.join(map(self.scene.program, PRELOADED))}"]
 
     def _mount(self, folder, disk_bytes):
         os.mkdir(folder)
@@ -54,6 +68,8 @@ class FaultCluster:
 
     def close(self):
         """The kernel frees a disk when the last process with files on it has ended."""
+        for dataplane in self.cluster.nodes.values():
+            dataplane.kill()
         for folder in self.disks:
             subprocess.run(["umount", "-l", folder], check=True)
 
@@ -76,94 +92,47 @@ class FaultCluster:
         answer = lambda: self.cluster.ask(node, "raft", "status", "-j", code=None).out
         return json.loads("\n".join(wait(answer, PATIENCE, f"node {node} to answer")))
 
-    def followers(self):
-        leader = self.cluster.leader()
-        return [node for node in self.ids if node != leader]
+    def free(self) -> list[int]:
+        """The nodes without a fault."""
+        return [node for node in self.ids if node not in self.troubled]
 
-    def follower(self, draw):
-        followers = self.followers()
-        return followers[int(draw * len(followers))]
+    def leader(self) -> int:
+        """The leader. A node without a fault stands in for one that has a fault, or for none."""
+        leader = self.status(self.free()[0])["leader_id"]
+        return leader if leader in self.free() else self.free()[0]
 
-    # ---- faults: each says whom it befell ----
+    def insist(self, node: int, *words: object) -> None:
+        """Repeats a command until it succeeds, as an operator would."""
+        done = []
 
-    def befall(self, fault):
-        return getattr(self, "_" + fault.kind.replace("-", "_"))(fault)
+        def succeeds() -> bool:
+            done[:] = [self.cluster.ask(node, *words, "--timeout", 5, code=None)]
+            return done[0].code == 0
 
-    def _kill(self, nodes, hold):
-        for node in nodes:
-            self.cluster.nodes[node].kill(signal.SIGKILL)
-        for node in nodes:
-            self.cluster.nodes[node].finish()
-        self.hold(hold)
-        for node in nodes:
-            self.cluster.start(node)
-        return f"nodes {nodes}"
+        try:
+            wait(succeeds, PATIENCE, f"{' '.join(map(str, words))} at node {node}")
+        except TimedOut as reason:
+            raise AssertionError(f"{reason}\n{done[0].tail()}") from None
 
-    def _kill_leader(self, fault):
-        return self._kill([self.cluster.leader()], fault.hold)
+    def fabric_control(self, *words: object) -> None:
+        done = self.scene.run(self.scene.program(programs.FABRIC), "ctl", "--socket",
+                              self.scene.path("fabric-control.sock"), *words)
+        assert done.code == 0, done.tail()
 
-    def _kill_follower(self, fault):
-        return self._kill([self.follower(fault.draw)], fault.hold)
-
-    def _kill_minority(self, fault):
-        followers = self.followers()
-        leader = [node for node in self.ids if node not in followers]
-        return self._kill(leader + followers[: (len(self.ids) - 1) // 2 - 1], fault.hold)
-
-    def _kill_all(self, fault):
-        return self._kill(self.ids, fault.hold)
+    def set_clock(self, node: int, seconds: int) -> None:
+        """Sets how far the node's wall clock is ahead."""
+        with open(os.open(self.scene.path(f"clock-{node}"), os.O_WRONLY | os.O_CREAT), "wb") as file:
+            file.write(struct.pack("=q", seconds))
 
     @contextlib.contextmanager
-    def halted(self, node):
-        process = self.cluster.nodes[node]
+    def halted(self, node: int, program: Program | None = None) -> typing.Iterator[None]:
+        """The node's dataplane, unless another program is given."""
+        process = program or self.cluster.nodes[node]
         process.kill(signal.SIGSTOP)
         try:
             yield
         finally:
             process.kill(signal.SIGCONT)
-
-    def _stop(self, node, hold):
-        with self.halted(node):
-            self.hold(hold)
-        return f"node {node}"
-
-    def _stop_leader(self, fault):
-        return self._stop(self.cluster.leader(), fault.hold)
-
-    def _stop_follower(self, fault):
-        return self._stop(self.follower(fault.draw), fault.hold)
-
-    def _fabric_control(self, *words):
-        done = self.scene.run(
-            self.scene.program("tools/ringroad-fabric/ringroad-fabric"), "ctl",
-            "--socket", self.scene.path("fabric-control.sock"), *words,
-        )  # fmt: skip
-        assert done.code == 0, done.tail()
-
-    def _cut(self, direction, hold):
-        self._fabric_control("partition", direction)
-        self.hold(hold)
-        self._fabric_control("heal")
-        return direction
-
-    def _leader_unheard(self, fault):
-        return self._cut(f"{self.cluster.leader()}->*", fault.hold)
-
-    def _leader_deaf(self, fault):
-        return self._cut(f"*->{self.cluster.leader()}", fault.hold)
-
-    def _cut_one_way(self, fault):
-        sender = self.ids[int(fault.draw * len(self.ids))]
-        receivers = [node for node in self.ids if node != sender]
-        return self._cut(f"{sender}->{receivers[int(fault.other_draw * len(receivers))]}",
-                         fault.hold)  # fmt: skip
-
-    def _fabric_restart(self, fault):
-        self.cluster.fabric.kill(signal.SIGKILL)
-        self.cluster.fabric.finish()
-        self.hold(fault.hold)
-        self.cluster.fabric = self.scene.fabric(len(self.ids))
-        return "the fabric"
 
     @staticmethod
     def _fill(ballast):
@@ -192,18 +161,26 @@ class FaultCluster:
         assert bulk.finish() == 0, bulk.tail()
         wait(lambda: not wants_room(), PATIENCE, f"node {node} to have room")
 
-    def _disk_full(self, node, hold):
-        with self.full_disk(node):
-            self.hold(hold)
-        return f"node {node}"
-
-    def _disk_full_leader(self, fault):
-        return self._disk_full(self.cluster.leader(), fault.hold)
-
-    def _disk_full_follower(self, fault):
-        return self._disk_full(self.follower(fault.draw), fault.hold)
-
     # ---- afterwards ----
+
+    def check_alive(self) -> None:
+        """No program of a node without a fault has ended."""
+        for node in self.free():
+            for one in self.cluster.nodes[node], self.cluster.controls[node]:
+                assert one.alive(), (
+                    f"the {one.name} of node {node} ended with {one.finish()}\n{one.tail()}")
+
+    def wait_until_back(self, nodes: typing.Iterable[int]) -> None:
+        """Returns when these nodes have caught up, and have links to all without a fault."""
+        def has_links(node: int) -> bool:
+            told = re.findall(r"^link +node (\d+) is (up|down)", self.cluster.nodes[node].text(),
+                              re.M)
+            return all(dict(told).get(str(peer)) == "up" for peer in self.free() if peer != node)
+
+        for node in nodes:
+            wait(lambda node=node: self.check_alive() or has_links(node), PATIENCE,
+                 f"the links of node {node}", self.cluster.nodes[node])
+            self.insist(node, "registry", "range", "no such key")
 
     def wait_until_alike(self):
         """Returns when all nodes have applied the entries that are committed now. Open sessions add

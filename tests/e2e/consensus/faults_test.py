@@ -17,9 +17,13 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import harness  # noqa: E402  pylint: disable=wrong-import-position
 # pylint: disable-next=wrong-import-position
 from fault_cluster import PATIENCE, FaultCluster  # noqa: E402
-from fault_schedule import KINDS, schedule  # noqa: E402  pylint: disable=wrong-import-position
+from fault_schedule import schedule  # noqa: E402  pylint: disable=wrong-import-position
+from faults import befall, possible  # noqa: E402  pylint: disable=wrong-import-position
 
 OPTIONS = argparse.Namespace(nodes=None, seconds=None, seed=1)
+KINDS = ("kill-leader", "kill-follower", "kill-minority", "kill-all", "stop-leader",
+         "stop-follower", "leader-unheard", "leader-deaf", "cut-one-way", "fabric-restart",
+         "disk-full-leader", "disk-full-follower")
 FAULT_SECONDS = 1.5  # on average, in a short run
 PROBES_PER_SECOND, PROBES_PER_SECOND_BRIEFLY = 1000, 200  # the second beside other tests
 # A short run has these on three nodes only: they mean the same to five.
@@ -59,7 +63,7 @@ def tell(befallen, gaps):
         own = [(until - since) / 1e9 for since, until in gaps
                if began <= (since + until) / 2 < following]  # fmt: skip
         text = f"{sum(own):.2f} s, the longest {max(own):.2f} s" if own else "0 s"
-        say(f"{(began - begun[0]) / 1e9:6.1f} s  {fault.kind:18}  {whom:16}"
+        say(f"{(began - begun[0]) / 1e9:6.1f} s  {fault.kind:18}  {whom:22}"
             f"  for {fault.hold:.1f} s: unavailable {text}")  # fmt: skip
 
 
@@ -74,9 +78,7 @@ def endure(scene, count):
 
 
 def endure_faults(scene, cluster):
-    kinds = [kind for kind in KINDS if cluster.has_disks or not kind.startswith("disk-full")]
-    if not cluster.has_disks:
-        say("no full disks: mounting file systems takes root")
+    kinds = possible(cluster, KINDS)
     if OPTIONS.seconds is None and len(cluster.ids) > 3:
         kinds = [kind for kind in kinds if kind not in SAME_FOR_ANY_SIZE]
     faults = schedule(OPTIONS.seed, OPTIONS.seconds or FAULT_SECONDS * len(kinds), kinds)
@@ -92,7 +94,9 @@ def endure_faults(scene, cluster):
     for fault in faults:
         cluster.hold(fault.after)
         began = time.monotonic_ns()
-        befallen.append((began, fault, cluster.befall(fault)))
+        with befall(cluster, fault) as nodes:
+            befallen.append((began, fault, f"nodes {nodes}"))
+            cluster.hold(fault.hold)
         cluster.cluster.leader()
     cluster.hold(1.0)
     cluster.load = None

@@ -2,7 +2,7 @@
 // checked when it is over, kept, and checked again:
 //
 //   CLIENT INVOKED RETURNED KEY KIND ARGUMENT EXPECTED RESULT OUTCOME
-//   3 81200450 81350022 key/0/1 cas 12884901892 0 1 ok
+//   3 81200450 81350022 key/1/0/1 cas 12884901892 0 1 ok
 //
 // Times are nanoseconds of CLOCK_MONOTONIC, one clock for all processes of a machine. KIND is get,
 // put or cas; values are numbers, 0 means absent. OUTCOME is ok (RESULT is the answer), refused

@@ -1,6 +1,7 @@
 // Load on the registry of real nodes, recorded and judged:
 //
-//   registry-history load --output FILE [--seed N] [--rate N] SOCKET...
+//   registry-history load --output FILE [--seed N] [--rate N] [--handles N] [--pause-us N]
+//   SOCKET...
 //     runs until SIGTERM; says "ready" once the probe was answered; then reads every key again and
 //     writes the history (recorded_history.h). 1 when a key could not be read.
 //   registry-history bulk SOCKET...
@@ -56,6 +57,10 @@ Arguments read_arguments(std::span<char*> words) {
       arguments.load.seed = number_of(words[i]);
     } else if (word == "--rate") {
       arguments.load.probe_rate = static_cast<std::uint32_t>(number_of(words[i]));
+    } else if (word == "--handles") {
+      arguments.load.probe_handles = static_cast<std::uint32_t>(number_of(words[i]));
+    } else if (word == "--pause-us") {
+      arguments.load.work_pause = microseconds(static_cast<std::int64_t>(number_of(words[i])));
     } else {
       throw std::runtime_error(word + " is no option");
     }
@@ -125,9 +130,10 @@ std::vector<RecordedOperation> read_history(const std::string& path) {
 
 int judge(const std::string& path) {
   const std::vector<RecordedOperation> operations = read_history(path);
-  std::uint64_t counts[3] = {};
+  std::uint64_t counts[3] = {}, probes = 0;
   for (const RecordedOperation& operation : operations) {
     ++counts[static_cast<std::size_t>(operation.outcome)];
+    probes += operation.key.starts_with(kProbePrefix);
   }
   const NumberedHistory numbered = history_of(operations);
   const auto violation = sim::check(numbered.history, {.steps_max_per_key = kStepsMaxPerKey});
@@ -136,8 +142,8 @@ int judge(const std::string& path) {
   }
   std::cout << "{\"linearizable\": " << (violation ? "false" : "true")
             << ", \"operations\": " << operations.size() << ", \"keys\": " << numbered.keys.size()
-            << ", \"ok\": " << counts[0] << ", \"refused\": " << counts[1]
-            << ", \"unknown\": " << counts[2] << ", \"gaps\": [";
+            << ", \"probes\": " << probes << ", \"ok\": " << counts[0]
+            << ", \"refused\": " << counts[1] << ", \"unknown\": " << counts[2] << ", \"gaps\": [";
   const std::vector<Gap> gaps = gaps_of(operations, kUnavailable);
   for (std::size_t i = 0; i < gaps.size(); ++i) {
     std::cout << (i == 0 ? "[" : ", [") << gaps[i].from.count << ", " << gaps[i].until.count << "]";
@@ -152,8 +158,8 @@ int run(std::span<char*> words) {
   const bool loads = mode == "load" || mode == "bulk";
   const Arguments arguments = read_arguments(loads ? words.subspan(1) : std::span<char*>{});
   if (!loads || arguments.load.sockets.empty() || (mode == "load" && arguments.output.empty())) {
-    std::cerr << "usage: registry-history load --output FILE [--seed N] [--rate N] SOCKET... |\n"
-                 "       bulk SOCKET... | check FILE\n";
+    std::cerr << "usage: registry-history load --output FILE [--seed N] [--rate N] [--handles N]\n"
+                 "       [--pause-us N] SOCKET... | bulk SOCKET... | check FILE\n";
     return 2;
   }
   // Blocked before there are threads, all of which inherit it.

@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::uint32_t kWorkersPerNode = 2, kKeys = 3;
 constexpr std::uint32_t kWorkTimeoutMs = 1'500, kProbeTimeoutMs = 100, kLastReadTimeoutMs = 20'000;
-constexpr Nanos kKeysLast = seconds(5), kWorkPause = milliseconds(15), kLate = milliseconds(10);
+constexpr Nanos kKeysLast = seconds(5), kLate = milliseconds(10);
 constexpr std::size_t kWorkBytes = 128, kProbeBytes = 64;
 
 }  // namespace
@@ -33,8 +33,9 @@ void RegistryLoad::start() {
     threads_.emplace_back([this, i] { work(*workers_[i], options_.seed * 1'000 + i); });
   }
   for (std::size_t i = 0; i < probes_.size(); ++i) {
-    threads_.emplace_back(
-        [this, i] { probe(*probes_[i], absl::StrCat(std::string(kProbePrefix), i)); });
+    threads_.emplace_back([this, i] {
+      probe(*probes_[i], absl::StrCat(std::string(kProbePrefix), options_.seed, "/", i));
+    });
   }
 }
 
@@ -72,7 +73,8 @@ void RegistryLoad::work(RegistryClient& client, std::uint64_t seed) {
   Nanos next = monotonic_now();
   while (wait_until(next)) {
     const std::int64_t period = (monotonic_now() - started_).count / kKeysLast.count;
-    const std::string key = absl::StrCat("key/", period, "/", random.below(kKeys));
+    const std::string key =
+        absl::StrCat("key/", options_.seed, "/", period, "/", random.below(kKeys));
     const std::uint64_t choice = random.below(10);
     if (choice < 4) {
       client.get(key, kWorkTimeoutMs);
@@ -84,7 +86,7 @@ void RegistryLoad::work(RegistryClient& client, std::uint64_t seed) {
     const RecordedOperation& last = client.records().back();
     const bool is_get = last.kind == sim::Invocation::Kind::kGet;
     if (last.outcome == Outcome::kOk) seen[key] = is_get ? last.result : last.argument;
-    next = monotonic_now() + kWorkPause;
+    next = monotonic_now() + options_.work_pause;
   }
 }
 

@@ -1,8 +1,7 @@
 // Load on a registry's nodes while a test does things to them, everything recorded:
 //
 //   workers  two a node, each with a handle of its own: get, put and compare-and-swap at random on
-//   a
-//            few keys that all share, other keys every few seconds (so that each is judged
+//            a few keys that all share, other keys every few seconds (so that each is judged
 //            quickly);
 //   probe    writes due by a schedule that waits for nobody, so many a second, spread over handles
 //            of all nodes. A write that is not answered in 100 ms is given up; one that no handle
@@ -27,7 +26,8 @@ namespace ringroad::e2e {
 
 struct LoadOptions {
   std::vector<std::string> sockets;  // a node each
-  std::uint64_t seed = 1;
+  std::uint64_t seed = 1;            // also a part of all keys
+  Nanos work_pause = milliseconds(15);
   std::uint32_t probe_rate = 1000;
   std::uint32_t probe_handles = 96;  // in all
 };

@@ -41,9 +41,8 @@ def send_between_all_pairs(scene: Scene) -> None:
 
 
 def chosen_nodes(scene: Scene) -> list[int]:
-    done = scene.run("env", f"PYTHONPATH={harness.TREE}/tools/python",
-                     f"LD_LIBRARY_PATH={scene.program('dataplane/client')}",
-                     sys.executable, "-B", "-c", CHOOSE, NODES[-1])
+    scene.offer_python_client()
+    done = scene.run(sys.executable, "-c", CHOOSE, NODES[-1])
     return done.json() if done.code == 0 else []
 
 

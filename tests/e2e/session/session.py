@@ -46,12 +46,6 @@ class Session(Deployment):
     def __exit__(self, kind, *_):
         self.scene.is_kept = kind is None and not self.is_last
 
-    def offer_python_client(self) -> None:
-        """To the programs that start from now on."""
-        self.scene.environment.update(
-            PYTHONPATH=os.path.join(harness.TREE, "tools", "python"), PYTHONDONTWRITEBYTECODE="1",
-            LD_LIBRARY_PATH=os.path.join(self.scene.build, "dataplane/client"))
-
     def said(self, name):
         """What a process has logged since the test began."""
         with open(self.path(f"logs/{name}.log"), "rb") as log:

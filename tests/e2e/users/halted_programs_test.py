@@ -147,7 +147,7 @@ def test_a_halted_subscriber_delays_only_what_it_shares(scene: harness.Scene) ->
 
 def test_a_slow_program_is_named_at_its_node_and_at_its_senders(scene: harness.Scene) -> None:
     with Session(scene, is_last=True) as session:
-        session.offer_python_client()
+        session.scene.offer_python_client()
         slow = python(scene, "slow", READER, 2, 7, 0.02)
         slow.wait_for("reads")
         reader(scene, 2, 8)

@@ -180,14 +180,12 @@ class Misuse:
 
 
 def descriptors(session: Session) -> dict[str, int]:
-    return {name: len(os.listdir(f"/proc/{session.pid(name)}/fd")) for name in PROCESSES}
+    return {name: Process.of(session.pid(name)).descriptors() for name in PROCESSES}
 
 
 def resident_mb(session: Session, name: str) -> int:
     """What the process has to itself, without memory that it shares with programs."""
-    with open(f"/proc/{session.pid(name)}/status", encoding="ascii") as file:
-        sizes = dict(line.split(":", 1) for line in file)
-    return int(sizes["RssAnon"].split()[0]) // 1024
+    return Process.of(session.pid(name)).status("RssAnon") // 1024
 
 
 def held(session: Session, what: str) -> int:
@@ -225,7 +223,7 @@ def check_nothing_left(session: Session, programs: dict[int, list[str]], files: 
 def test_careless_programs_harm_nobody(scene: harness.Scene) -> None:
     ctypes.CDLL(os.path.join(scene.build, "dataplane/client/libringroad.so.0"))
     with Session(scene) as session:
-        session.offer_python_client()
+        session.scene.offer_python_client()
         before = ({node: attached(session, node) for node in (1, 2, 3)}, descriptors(session),
                   {name: resident_mb(session, name) for name in PROCESSES})
         watcher = careful(scene, "watcher", WATCHER, RESTARTED)

@@ -27,7 +27,7 @@ SESSIONS_AT_REST = 8
 
 
 def run_short(session: Session, count: int, *how: str) -> None:
-    session.offer_python_client()
+    session.scene.offer_python_client()
     program = session.scene.run(sys.executable, os.path.join(HERE, "short.py"), 2, count, *how,
                                 seconds=200 + count / 10)
     assert program.out == [f"{count} of {count}"], program.tail()
@@ -75,7 +75,7 @@ def test_shell_loops_write_and_watch_all_they_say(scene: harness.Scene) -> None:
 
 def test_sessions_are_listed_with_who_has_them(scene: harness.Scene) -> None:
     with Session(scene) as session:
-        session.offer_python_client()
+        session.scene.offer_python_client()
         holder = scene.start("hold", sys.executable, os.path.join(HERE, "program.py"), "hold",
                              "lock", 60)
         wait(lambda: session.cli("registry", "get", "lock", code=None).code == 0, 60, "the key")

@@ -34,7 +34,7 @@ class Users:
         self.session = session
         scene = session.scene
         compile_examples(scene, "jobs")
-        session.offer_python_client()
+        session.scene.offer_python_client()
         self.number, self.changes = 1, list[str]()
         session.cli("registry", "put", "jobs/1", "of jobs/1", "--node", "1")
         self.watchers = [self.start("watch", "jobs/"),
@@ -116,7 +116,7 @@ def test_programs_go_on_while_their_node_is_drained_restarted_and_upgraded(
 def test_a_halted_program_loses_its_lock(scene: harness.Scene) -> None:
     """That is why its library renews the lease, and not its node."""
     with Session(scene) as session:
-        session.offer_python_client()
+        session.scene.offer_python_client()
         holder = scene.start("hold", sys.executable, os.path.join(HERE, "program.py"), "hold",
                              "halted", SHORT)
         holder.wait_until(lambda: len(holder.out) >= QUARTERS, "to keep its lease beyond its time")
