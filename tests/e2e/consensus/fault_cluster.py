@@ -121,7 +121,8 @@ class FaultCluster:
 
     def set_clock(self, node: int, seconds: int) -> None:
         """Sets how far the node's wall clock is ahead."""
-        with open(os.open(self.scene.path(f"clock-{node}"), os.O_WRONLY | os.O_CREAT), "wb") as file:
+        path = self.scene.path(f"clock-{node}")
+        with open(os.open(path, os.O_WRONLY | os.O_CREAT), "wb") as file:  # it stays mapped
             file.write(struct.pack("=q", seconds))
 
     @contextlib.contextmanager

@@ -1,1 +1,100 @@
 #!/usr/bin/env python3
+"""tests/soak and tests/availability, briefly, and that their tools notice what they are for."""
+
+import os
+import pathlib
+import random
+import re
+import signal
+import sys
+
+sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+import long_run  # it leads to the folders of those below
+
+import harness
+import power_cut
+import uptime
+from consensus_test import Cluster
+from fault_cluster import PRELOADED
+from harness import TREE, Scene, wait
+
+SECOND = 1_000_000_000
+WRITER = """import os, sys
+file = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT)
+os.pwrite(file, b"f" * 8192, 0)
+os.fdatasync(file)
+os.pwrite(file, b"u" * 8192, 4096)
+os.pwrite(file, b"v" * 512, 4096)"""
+
+
+def test_gaps_count_once_and_only_within_their_window(_: Scene) -> None:
+    gaps = [(since * SECOND, until * SECOND) for since, until in ((5, 7), (0, 2), (6, 12), (6, 7))]
+    assert uptime.covered(gaps, (1 * SECOND, 10 * SECOND)) == 1 + 5
+    assert uptime.covered(gaps, (2 * SECOND, 5 * SECOND)) == 0
+    assert [uptime.percentile(range(1, 201), percent) for percent in (5, 99, 100)] == [10, 198, 200]
+
+
+def test_the_bound_lies_below_the_share_by_the_spread_of_the_costs(_: Scene) -> None:
+    rate = uptime.YEAR_SECONDS / 1000
+    share, bound = uptime.in_service([(rate, [1.0] * 100)])
+    assert abs(share - 0.999) < 1e-12 and bound == share
+    share, bound = uptime.in_service([(rate, [0.0, 2.0] * 50)])  # 1.645 standard errors are 0.165
+    assert abs(share - 0.999) < 1e-12 and 0.00014 < share - bound < 0.00019, (share, bound)
+
+
+def test_a_power_cut_loses_only_what_was_not_flushed(scene: Scene) -> None:
+    left = set()
+    for seed in range(6):
+        folder = pathlib.Path(scene.path(f"log-{seed}"))
+        folder.mkdir()
+        power_cut.watch(str(folder))
+        wrote = scene.run("env", f"LD_PRELOAD={scene.program(PRELOADED[0])}", sys.executable, "-c",
+                          WRITER, folder / "segment")
+        assert wrote.code == 0, wrote.tail()
+        assert power_cut.lose_writes(str(folder), random.Random(seed)) > 0
+        left.add((folder / "segment").read_bytes())
+    assert b"f" * 8192 in left and any(b"u" in content for content in left)
+    whole_sectors = rb"f{4096}(f{512}|v{512})(f{512}|u{512}){7}(\0{512}|u{512})*"
+    assert all(re.fullmatch(whole_sectors, content) for content in left)
+
+
+def test_the_load_of_messages_tells_gaps_and_a_message_that_it_has_not_sent(scene: Scene) -> None:
+    cluster = Cluster(scene, 2)
+    load = scene.start("messages", scene.program(long_run.MESSAGE_LOAD), 1, 1000, 4096,
+                       scene.path("node-1.sock"), scene.path("node-2.sock"))
+    load.wait_for("ready")
+    wait(lambda: cluster.ask(1, "send", 2, 3200, "forged", code=None).code == 0, 60, "a link")
+    cluster.fabric.kill()
+    for node in cluster.ids:
+        cluster.nodes[node].wait_for("is down")
+    load.kill(signal.SIGTERM)
+    assert load.finish() == 1, load.tail()
+    assert load.err[1:] == ["node 2 got 6 bytes that node 1 has not sent"], load.tail()
+    assert {tuple(gap[:2]) for gap in load.json()["gaps"]} == {(1, 2), (2, 1)}, load.tail()
+
+
+def test_a_round_of_the_soak_holds(scene: Scene) -> None:
+    kinds = "power-cut-all", "stop-leader", "lossy-both-ways"
+    soak = scene.run(f"{TREE}/tests/soak", "--build", scene.build, "--hours", 0, "--mode", "raft",
+                     "--kinds", ",".join(kinds), "--json", seconds=500)
+    assert soak.code == 0, soak.text()
+    result = soak.json()["raft"]
+    assert set(result["faults"]) == set(kinds) and result["histories"] == 1, result
+
+
+def test_availability_counts_gaps_and_repairs_at_the_rates_of_its_page(scene: Scene) -> None:
+    done = scene.run(f"{TREE}/tests/availability", "--build", scene.build, "--times", 1, "--kinds",
+                     "kill-leader,fabric-restart", "--json", seconds=300)
+    assert done.code == 0, done.text()
+    classes, page = done.json()["classes"], pathlib.Path(TREE, "tools/manual/availability.md")
+    for service, row in done.json()["in_service"].items():
+        assert classes["fabric-restart"][service]["mean_ms"] > 0, classes
+        assert row["by_faults_alone"] < 1 - 2 * 120 / uptime.YEAR_SECONDS, row
+    rates = re.findall(r'^    "([a-z-]+)": \((\d+),',
+                       pathlib.Path(TREE, "tests/availability").read_text("utf-8"), re.M)
+    stated = re.findall(r"^\| `([a-z-]+)` \|[^|]*\| (\d+) \|", page.read_text("utf-8"), re.M)
+    assert stated == rates and len(rates) == 12, (stated, rates)
+
+
+if __name__ == "__main__":
+    harness.main(sys.modules[__name__])

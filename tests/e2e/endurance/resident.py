@@ -42,7 +42,8 @@ def count(registry: ringroad.Registry) -> int:
     number, is_repeated = 0, False
     while is_repeated or not signal.sigtimedwait([signal.SIGTERM], 0.25):
         try:
-            is_done = registry.swap(COUNT, str(number + 1), expected=str(number) if number else None)
+            is_done = registry.swap(COUNT, str(number + 1),
+                                    expected=str(number) if number else None)
             assert is_done or is_repeated, f"{COUNT} is not {number}"
             number, is_repeated = number + 1, False
         except ringroad.RegistryError:

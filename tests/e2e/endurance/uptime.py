@@ -5,6 +5,7 @@ import statistics
 import typing
 
 Span = tuple[int, int]  # from, until; in ns
+Costs = typing.Sequence[float]
 YEAR_SECONDS = 365.25 * 86_400
 RESAMPLES = 2_000
 
@@ -24,13 +25,13 @@ def percentile(values: typing.Sequence[float], percent: int) -> float:
     return sorted(values)[-(-len(values) * percent // 100) - 1]
 
 
-def in_service(classes: typing.Sequence[tuple[float, typing.Sequence[float]]]) -> tuple[float, float]:
+def in_service(classes: typing.Sequence[tuple[float, Costs]]) -> tuple[float, float]:
     """The share of a year, and a bound that it exceeds with 95 % certainty.
 
     A class is how often it happens in a year, and the seconds that it cost each time in the run.
     The bound is from resampling these (Efron's bootstrap). So it knows only costs that were seen.
     """
-    def share(of: typing.Callable[[typing.Sequence[float]], typing.Sequence[float]]) -> float:
+    def share(of: typing.Callable[[Costs], Costs]) -> float:
         return 1 - sum(rate * statistics.fmean(of(costs)) for rate, costs in classes) / YEAR_SECONDS
 
     chance = random.Random(1)

@@ -1,0 +1,71 @@
+// What control gets from other processes: a program's results of balanced requests, the file of
+// discovered peers, and a peer's request for a certificate or answer to one. The first byte
+// chooses.
+#include <sys/socket.h>
+
+#include <cmath>
+
+#include "control/balance/result_socket.h"
+#include "control/discovery/peer_file.h"
+#include "control/tls/authority_folder.h"
+#include "control/tls/renewal.h"
+#include "dataplane/base/check.h"
+#include "dataplane/system/unix_socket.h"
+#include "tests/temporary_directory.h"
+
+namespace {
+
+using namespace ringroad;
+using namespace ringroad::control;
+using Bytes = std::span<const std::byte>;
+
+void report(const std::string& path, Bytes bytes) {
+  ResultSocket results;
+  std::string warning;
+  RR_CHECK(results.listen(path, "", warning).ok());
+  const FileDescriptor program = connect_to(*unix_address(path), SOCK_SEQPACKET | SOCK_NONBLOCK);
+  for (int count = 0; count < 4 && !bytes.empty(); ++count) {
+    const Bytes one = bytes.first(std::min(bytes.size(), sizeof(host::BalanceReport)));
+    bytes = bytes.subspan(one.size());
+    (void)send_bytes(program.get(), one, {});
+    for (const UserResults& user : results.poll()) {
+      for (const RequestResults& node : user.nodes) {
+        RR_CHECK(std::isfinite(node.latency_ns) && node.latency_ns >= 0 && node.line >= 0);
+      }
+    }
+  }
+}
+
+void read_peers(const std::string& path, Bytes bytes) {
+  std::ofstream(path) << std::string_view(reinterpret_cast<const char*>(bytes.data()),
+                                          bytes.size());
+  const std::vector<Beacon> peers = read_peer_file(path, {"demo", true});
+  RR_CHECK(peers.size() <= kNodesMax);
+  for (const Beacon& peer : peers) RR_CHECK(peer.node != kNoNode && peer.node.value <= kNodesMax);
+}
+
+// No input can have the key that the requester draws.
+void renew(const std::string& folder, Bytes bytes) {
+  static const bool kIsMade = AuthorityFolder::open_or_make(folder, "demo").ok();
+  RR_CHECK(kIsMade);
+  if (is_renewal_request(bytes)) {
+    const auto answer = RenewalIssuer(folder, "demo").answer(NodeId{2}, bytes, seconds(1));
+    RR_CHECK(answer.size() <= kRenewalBytesMax);
+    return;
+  }
+  RenewalRequester requester;
+  RR_CHECK(!requester.poll_request(NodeId{1}, node_uri("demo", NodeId{2}), seconds(1)).empty());
+  RR_CHECK(!requester.take_answer(NodeId{1}, bytes).ok());
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  static const TemporaryDirectory directory;
+  if (size == 0) return 0;
+  const Bytes bytes = std::as_bytes(std::span(data, size)).subspan(1);
+  if (data[0] == 'b') report(directory / "balance.sock", bytes);
+  if (data[0] == 'p') read_peers(directory / "peers", bytes);
+  if (data[0] == 'r') renew(directory / "ca", bytes);
+  return 0;
+}
