@@ -345,8 +345,9 @@ void Node::report(NodeReport& out) const {
   });
   out.consensus = {};
   if (const auto service = impl_->delivery.service()) service->report(out.consensus);
-  out.buffers = impl_->pool->size;
-  out.buffers_free = rte_mempool_avail_count(impl_->pool);
+  const std::uint32_t reserve = impl_->spare_buffers.reserve();
+  out.buffers = impl_->pool->size - reserve;
+  out.buffers_free = std::max(rte_mempool_avail_count(impl_->pool), reserve) - reserve;
   out.dead_after = impl_->dead_after;
   out.link_count = impl_->peers_.size();
   for (std::size_t i = 0; i < out.link_count; ++i) {

@@ -16,11 +16,16 @@ namespace ringroad {
 class SpareBuffers {
  public:
   SpareBuffers(const rte_mempool* pool, const NodeConfig& config)
-      : pool_(pool), needed_(pool->size / 4) {
-    const bool fits_all =
-        std::uint64_t{config.limits.held_frames} * config.peers_planned() < pool->size;
-    if (fits_all) needed_ = std::min(needed_, needed_by_ports(config));
+      : pool_(pool), needed_(std::min(needed_by_ports(config), pool->size / 4)) {
+    if (std::uint64_t{config.limits.held_frames} * config.peers_planned() >= pool->size) {
+      reserve_ = pool->size / 4 - needed_;
+      needed_ += reserve_;
+    }
   }
+
+  // What links leave beyond the ports' need. Reports leave it out, so that they show few free
+  // buffers when links can keep no more.
+  std::uint32_t reserve() const { return reserve_; }
 
   // On the lcore that takes and frees them. Buffers in another lcore's cache are not at hand.
   bool has_any() const {
@@ -44,6 +49,7 @@ class SpareBuffers {
 
   const rte_mempool* const pool_;
   std::uint32_t needed_;
+  std::uint32_t reserve_ = 0;
 };
 
 }  // namespace ringroad

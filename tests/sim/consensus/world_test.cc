@@ -29,7 +29,7 @@ TEST(World, ASeedGivesTheSameRunTwice) {
 // The hashes change with the nodes' code and with the simulator; the test then prints the new ones.
 // It fails when two compilers disagree.
 TEST(World, SixSeedsRunAsEveryCompilerRunsThem) {
-  constexpr std::array<std::uint64_t, 3> kLinks = {0x2015d2696ac31157, 0xf0793f12e97a91e4,
+  constexpr std::array<std::uint64_t, 3> kLinks = {0xcbd0743e03f1dc7e, 0xf0793f12e97a91e4,
                                                    0xa8e8ac4c04764d99};
   constexpr std::array<std::uint64_t, 3> kDirect = {0x0ee5b85800d736d5, 0x5fb8bd64c12beeef,
                                                     0x005f12d7e9fec6c4};

@@ -403,6 +403,7 @@ TEST_F(BalancingTest, OrdersReachOtherNodes) {
   const auto send_to_other = [&] {
     const auto fields = encode(NodeRecord{.balance = balancing_->measure({})});
     table.at(NodeId{1}).record = decode_record(NodeId{1}, fields).value();
+    now_ = now_ + milliseconds(1);
     table.at(NodeId{1}).told = now_;
     other.read(table, now_, 1'000);
   };
