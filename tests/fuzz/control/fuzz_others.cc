@@ -61,11 +61,11 @@ void renew(const std::string& folder, Bytes bytes) {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  static const TemporaryDirectory directory;
+  static const TemporaryDirectory kDirectory;
   if (size == 0) return 0;
   const Bytes bytes = std::as_bytes(std::span(data, size)).subspan(1);
-  if (data[0] == 'b') report(directory / "balance.sock", bytes);
-  if (data[0] == 'p') read_peers(directory / "peers", bytes);
-  if (data[0] == 'r') renew(directory / "ca", bytes);
+  if (data[0] == 'b') report(kDirectory / "balance.sock", bytes);
+  if (data[0] == 'p') read_peers(kDirectory / "peers", bytes);
+  if (data[0] == 'r') renew(kDirectory / "ca", bytes);
   return 0;
 }

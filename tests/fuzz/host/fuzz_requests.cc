@@ -42,8 +42,8 @@ class CheckingNode final : public HostedNode {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  static const TemporaryDirectory directory;
-  HostServerConfig config{.socket = directory / "node.sock", .self = NodeId{1}};
+  static const TemporaryDirectory kDirectory;
+  HostServerConfig config{.socket = kDirectory / "node.sock", .self = NodeId{1}};
   config.limits.applications_max = 3;
   config.limits.message_bytes_max = 1'024;
   config.limits.application_arena_bytes = 64 * 1'024;
