@@ -6,14 +6,14 @@
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace ringroad;
   using namespace ringroad::control;
-  static const Both both = make_credentials();
-  static const std::string honest = *make_signature(*both[1], "data");
+  static const Both kBoth = make_credentials();
+  static const std::string kHonest = *make_signature(*kBoth[1], "data");
   const std::string input(reinterpret_cast<const char*>(data), size);
-  std::string changed = honest;
+  std::string changed = kHonest;
   for (std::size_t i = 0; i < size && i < changed.size(); ++i) changed[i] ^= input[i];
   for (const std::string& signature : {input, changed}) {
-    const auto signer = check_signature(*both[0], "demo", NodeId{1}, "data", signature);
-    RR_CHECK(signer.ok() ? *signer == NodeId{2} : signature != honest);
+    const auto signer = check_signature(*kBoth[0], "demo", NodeId{1}, "data", signature);
+    RR_CHECK(signer.ok() ? *signer == NodeId{2} : signature != kHonest);
   }
   return 0;
 }
