@@ -34,6 +34,12 @@ def test_gaps_count_once_and_only_within_their_window(_: Scene) -> None:
     assert [uptime.percentile(range(1, 201), percent) for percent in (5, 99, 100)] == [10, 198, 200]
 
 
+def test_the_beginning_of_a_faults_gap_does_not_count_for_the_time_before(_: Scene) -> None:
+    fault = 10 * SECOND
+    earlier, lasting, its_own = (0, SECOND), (9 * SECOND, 11 * SECOND), (fault - 1000, 12 * SECOND)
+    assert uptime.before_fault([earlier, lasting, its_own], fault) == [earlier, lasting]
+
+
 def test_the_bound_lies_below_the_share_by_the_spread_of_the_costs(_: Scene) -> None:
     rate = uptime.YEAR_SECONDS / 1000
     share, bound = uptime.in_service([(rate, [1.0] * 100)])

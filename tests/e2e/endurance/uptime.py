@@ -8,6 +8,7 @@ Span = tuple[int, int]  # from, until; in ns
 Costs = typing.Sequence[float]
 YEAR_SECONDS = 365.25 * 86_400
 RESAMPLES = 2_000
+GAP_MIN_NS = 100_000_000
 
 
 def covered(gaps: typing.Iterable[Span], window: Span) -> float:
@@ -18,6 +19,14 @@ def covered(gaps: typing.Iterable[Span], window: Span) -> float:
         if until > since:
             total, at = total + until - since, until
     return total / 1e9
+
+
+def before_fault(gaps: typing.Iterable[Span], begun: int) -> list[Span]:
+    """The gaps that were gaps already when a fault began.
+
+    A fault's own gap begins with the last answer before it, so a little earlier than the fault.
+    """
+    return [(since, until) for since, until in gaps if min(until, begun) - since > GAP_MIN_NS]
 
 
 def percentile(values: typing.Sequence[float], percent: int) -> float:
