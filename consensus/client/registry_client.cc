@@ -56,7 +56,7 @@ bool needs_number(Kind kind) {
 // Of one attempt only. An earlier one may have succeeded. The session remembers all other answers.
 bool says_not_done(dist_registry_error_t error, machine::Bytes body) {
   if (error == DIST_REGISTRY_OK || is_doubtful(error)) return false;
-  return body.empty() || error == DIST_REGISTRY_NO_ROOM;
+  return body.empty() || error == DIST_REGISTRY_NO_ROOM || error == DIST_REGISTRY_UNSUPPORTED;
 }
 
 // The request was lost with a leader, or waited for one.

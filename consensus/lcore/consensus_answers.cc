@@ -43,6 +43,20 @@ std::string describe(const machine::Request& request) {
       return absl::StrCat("close session ", request.session.value);
     case machine::Kind::kAppend:
       return absl::StrCat("append", value);
+    case machine::Kind::kDeclare:
+      return absl::StrCat("declare stream ", key);
+    case machine::Kind::kRemoveStream:
+      return absl::StrCat(request.end.empty() ? "remove stream " : "remove a follower of ", key);
+    case machine::Kind::kPublish:
+      return absl::StrCat("publish in ", key, value);
+    case machine::Kind::kTake:
+      return absl::StrCat("take jobs of ", key);
+    case machine::Kind::kSettle:
+      return absl::StrCat("settle jobs of ", key);
+    case machine::Kind::kSeek:
+      return absl::StrCat("move a follower of ", key);
+    case machine::Kind::kPutWhile:
+      return absl::StrCat("put ", key, " as a leader", value);
     case machine::Kind::kAdvanceClock:
       return "the leader's clock";
     case machine::Kind::kRaiseLevel:

@@ -15,6 +15,7 @@ void LogJob::clear() {
   release = {};
   readmits = false;
   reading.reset();
+  errand = nullptr;
   outcome = Outcome::kOk;
 }
 

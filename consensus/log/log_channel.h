@@ -17,6 +17,16 @@
 
 namespace ringroad::raft::durable {
 
+// Work on other files of the log's folder. The writer's thread runs it once, in its job's turn. It
+// keeps its own results and errors.
+class Errand {
+ public:
+  virtual void run(FileSystem& files) = 0;
+
+ protected:
+  ~Errand() = default;
+};
+
 // The writes of one Ready, or work on snapshots, in this order. Payloads and pieces stay valid
 // until the job is polled. A job's vector keeps its capacity.
 struct LogJob {
@@ -53,6 +63,8 @@ struct LogJob {
     bool is_done = false;     // when polled: whether `to` holds them
   };
   std::optional<Reading> reading;
+
+  Errand* errand = nullptr;  // the job's only work
 
   Outcome outcome = Outcome::kOk;  // when polled
 

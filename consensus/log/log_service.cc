@@ -46,6 +46,10 @@ bool LogService::serve() {
 Outcome LogService::take(LogJob& job) {
   if (job.reading) read(*job.reading);
   if (has_failed_) return Outcome::kFailed;
+  if (job.errand != nullptr) {
+    job.errand->run(*files_);
+    return Outcome::kOk;
+  }
   Outcome outcome = write_pieces(job);
   if (outcome == Outcome::kOk) {
     if (job.release.value > 0) log_->release(job.release);

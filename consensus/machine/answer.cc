@@ -1,5 +1,7 @@
 #include "consensus/machine/answer.h"
 
+#include "consensus/machine/stream_items.h"
+
 namespace ringroad::machine {
 
 namespace {
@@ -56,6 +58,7 @@ template bool AnswerWriter::add(const KeyItem&);
 template bool AnswerWriter::add(const EventItem&);
 template bool AnswerWriter::add(const LogItem&);
 template bool AnswerWriter::add(const HoldItem&);
+template bool AnswerWriter::add(const StreamItem&);
 
 // Flattened, as the coders of requests are.
 [[gnu::flatten]] std::size_t AnswerWriter::finish(Kind kind, const Answer& answer, Next next) {
@@ -102,5 +105,6 @@ template bool AnswerReader::take(KeyItem&);
 template bool AnswerReader::take(EventItem&);
 template bool AnswerReader::take(LogItem&);
 template bool AnswerReader::take(HoldItem&);
+template bool AnswerReader::take(StreamItem&);
 
 }  // namespace ringroad::machine

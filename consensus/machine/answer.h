@@ -24,6 +24,8 @@
 //   read log       position 8, payload size 4, zero 4, payload
 //   list leases,   id 8, time to live 8 (ns), what is left of it 8, keys 4, first key's
 //   list sessions  size 2, zero 2, first key; a session has no keys
+//   read stream    as read log; `next` is the position to go on from
+//   list streams   streams (stream_items.h)
 #pragma once
 
 #include "consensus/machine/request.h"
@@ -46,6 +48,9 @@ struct Answer {
   // append: the position; advance clock: the clock; raise level: the level
   // lease left: what is left of it at least, in ns
   // read all: the reading's number
+  // declare: the stream's last position; take: see Taken; seek: the follower's position
+  // publish: the first new position, with `count` entries taken; kNoRoom: the stream's WhenFull
+  // read stream: the stream's id, 0 if there is none
   // kCompacted: the last revision or position that is gone; the registry's own revision, when a
   //   watch is to begin further ahead
   // kTooLarge: the bytes an answer needs
@@ -134,7 +139,7 @@ class AnswerWriter {
  public:
   // Invariant: room for a header.
   explicit AnswerWriter(std::span<std::byte> to);
-  // A KeyItem, EventItem, LogItem or HoldItem. False, and nothing is written, when it does not fit.
+  // One of the items above, or a StreamItem. False, and nothing is written, when it does not fit.
   template <typename Item>
   [[nodiscard]] bool add(const Item& item);
   std::uint32_t items() const { return items_; }

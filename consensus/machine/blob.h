@@ -30,7 +30,7 @@ class Blob {
     return *this;
   }
   ~Blob() {
-    if (head_ != nullptr && --head_->references == 0) ::operator delete(head_);
+    if (head_ != nullptr && --head_->references == 0) release(head_);
   }
 
   Bytes bytes() const {
@@ -49,6 +49,9 @@ class Blob {
     return new (::operator new(sizeof(Head) + bytes))
         Head{.size_bytes = static_cast<std::uint32_t>(bytes)};
   }
+
+  // Not inlined: gcc 12 would warn of a use after free where two holders end together.
+  [[gnu::noinline]] static void release(Head* head) { ::operator delete(head); }
 
   Head* head_ = nullptr;
 };

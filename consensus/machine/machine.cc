@@ -13,6 +13,7 @@ void Machine::pass(Index index) {
 Answer Machine::apply(Index index, Term term, Bytes payload) {
   if (is_halted_) return {.status = Status::kHalted};
   RR_CHECK(index == next(state_->applied));
+  state_->streams.forget_news();
   Answer answer;
   if (!payload.empty()) {
     Request request;
@@ -66,8 +67,13 @@ Answer Machine::execute_once(const Request& request, Index index) {
       return registry.revoke(request.lease);
     case Kind::kAppend:
       return {.value = state_->log.append(request.value, state_->limits).value};
-    default:
-      RR_CHECK(false);  // execute() has dealt with the others
+    case Kind::kPutWhile: {
+      const KeyRecord* const guard = registry.keys().find(request.end);
+      const bool holds = guard != nullptr && guard->created == request.revision;
+      return holds ? registry.put(request) : Answer{.status = Status::kCompareFailed};
+    }
+    default:  // execute() has dealt with all but those of streams
+      return state_->streams.execute(request, index, state_->clock, registry.leases());
   }
 }
 
@@ -76,6 +82,7 @@ Answer Machine::advance_clock(const Request& request, Term term) {
   state_->clock = std::max(state_->clock, request.time);
   state_->registry.on_clock(state_->clock);
   state_->sessions.on_clock(state_->clock);
+  state_->streams.on_clock(state_->clock, state_->registry.leases());
   return {.value = static_cast<std::uint64_t>(state_->clock.count)};
 }
 

@@ -10,8 +10,8 @@
 // Levels. A node may run an older program than the others. What programs understand is numbered:
 // every kind of command, and every rule about one, belongs to a level. The state has a level of its
 // own, and a command above it, or of a kind that the level does not have, is refused by every node,
-// however new. So a new kind is used only after a command raised the level, which an operator does
-// when all nodes can follow. A node that can't is halted by it: it applies nothing from there on,
+// however new. So a new kind is used only after a command raised the level, which a node proposes
+// when all members can follow. A node that can't is halted by it: it applies nothing from there on,
 // and catches up from where it was when it runs a newer program. Refusing is a matter of the bytes
 // and the state's level, never of what the program happens to know.
 //
@@ -52,7 +52,8 @@ class Machine {
   // Frees memory that readings and snapshots no longer need, a little at a time. Returns how much
   // work that was.
   std::size_t tidy() {
-    return state_->registry.tidy(kTidyMax) + state_->sessions.map().tidy(kTidyMax);
+    return state_->registry.tidy(kTidyMax) + state_->sessions.map().tidy(kTidyMax) +
+           state_->streams.map().tidy(kTidyMax);
   }
 
   bool is_halted() const { return is_halted_; }

@@ -1,6 +1,6 @@
 consensus_machine_lib = static_library('ringroad_consensus_machine', 'answer.cc', 'history.cc',
   'machine.cc', 'queries.cc', 'readings.cc', 'registry.cc', 'request.cc',
-  'sessions.cc', 'snapshot.cc', 'snapshot_reader.cc',
+  'sessions.cc', 'snapshot.cc', 'snapshot_reader.cc', 'streams.cc',
   cpp_args: request_arguments, override_options: hot_options,
   dependencies: [base_dep, absl_btree_dep])
 consensus_machine_dep = declare_dependency(link_with: consensus_machine_lib,

@@ -146,6 +146,52 @@ Answer list_leases(const State& state, const Request& request, AnswerWriter& out
   });
 }
 
+// Without items: they are on the disk. It says where they begin, and how many to read.
+Result read_stream(const Streams& streams, const Request& request) {
+  const Stream* const stream = streams.find(request.key);
+  if (stream == nullptr) return {.answer = {}, .next = {request.position.value}};
+  const bool is_other = request.after != 0 && request.after != stream->id.value;
+  const std::uint64_t from = std::max(is_other ? 0 : request.position.value, stream->first);
+  const std::uint64_t kept = stream->last + 1 - std::min(from, stream->last + 1);
+  const auto count = std::min<std::uint64_t>(kept, bounded(request.limit));
+  return {.answer = {.count = static_cast<std::uint32_t>(count), .value = stream->id.value},
+          .next = {from}};
+}
+
+Answer await_jobs(const Streams& streams, const Request& request) {
+  const Stream* const stream = streams.find(request.key);
+  return {.count = stream != nullptr && streams.jobs_to_take(*stream) > 0 ? 1U : 0U};
+}
+
+StreamItem item_of(Bytes name, const Stream& stream, Nanos now) {
+  StreamItem item{.keep = stream.keep,
+                  .first = stream.first,
+                  .last = stream.last,
+                  .bytes = stream.bytes,
+                  .in_work = stream.held.size(),
+                  .oldest_age = stream.spans.empty() ? Nanos{} : now - stream.spans.front().begun,
+                  .followers = static_cast<std::uint32_t>(stream.followers.size()),
+                  .name = name,
+                  .slowest = {}};
+  if (stream.keep.is_queue) item.waiting = stream.last + 1 - stream.next + stream.returned.size();
+  if (const auto slowest = stream.slowest(); slowest != stream.followers.end()) {
+    item.slowest = slowest->first.bytes();
+    item.waiting = stream.last + 1 - std::clamp(slowest->second, stream.first, stream.last + 1);
+  }
+  return item;
+}
+
+Answer list_streams(const State& state, const Request& request, AnswerWriter& out) {
+  const Streams::Map& map = state.streams.map();
+  for (auto at = map.lower_bound(request.key); at != map.end(); ++at) {
+    const Bytes name = at->first.bytes();
+    if (!request.end.empty() && compare_bytes(name, request.end) >= 0) break;
+    if (out.items() == bounded(request.limit)) return {.more = true};
+    if (!out.add(item_of(name, at->second, state.clock))) return cut(out);
+  }
+  return {};
+}
+
 Result answer_to(const State& state, const Request& request, AnswerWriter& out) {
   switch (request.kind) {
     case Kind::kGet:
@@ -163,6 +209,12 @@ Result answer_to(const State& state, const Request& request, AnswerWriter& out) 
     case Kind::kListSessions:
       return {.answer = list<ClientId>(state, state.sessions.map(), request, out,
                                        [](HoldItem&, const Session&) {})};
+    case Kind::kReadStream:
+      return read_stream(state.streams, request);
+    case Kind::kAwaitJobs:
+      return {.answer = await_jobs(state.streams, request)};
+    case Kind::kListStreams:
+      return {.answer = list_streams(state, request, out)};
     default:
       return {.answer = {.status = Status::kBadRequest}};
   }
@@ -174,7 +226,7 @@ std::size_t Machine::query(Bytes bytes, std::span<std::byte> to) {
   AnswerWriter out(to);
   Request request;
   Result result;
-  result.answer.status = decode(bytes, state_->level, request);
+  result.answer.status = decode(bytes, known_, request);  // a query changes nothing
   if (result.answer.status == Status::kOk) {
     if (request.kind == Kind::kReadAll) return readings_.answer(*state_, request, to);
     result = answer_to(*state_, request, out);

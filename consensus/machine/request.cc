@@ -2,6 +2,7 @@
 
 #include <bit>
 
+#include "consensus/machine/stream_items.h"
 #include "dataplane/base/coder.h"
 
 namespace ringroad::machine {
@@ -20,18 +21,21 @@ std::uint16_t flags_of(Kind kind) {
       return kKeysOnly;
     case Kind::kReadAll:
       return kNextPage;
+    case Kind::kDeclare:
+    case Kind::kSeek:
+      return kIfAbsent;
     default:
       return 0;
   }
 }
 
 bool is_kind(std::uint8_t kind) {
-  return (kind >= 1 && kind <= 10) || kind == 32 || kind == 33 || (kind >= 64 && kind <= 71);
+  return (kind >= 1 && kind <= 17) || kind == 32 || kind == 33 || (kind >= 64 && kind <= 74);
 }
 
 template <typename C, typename R>
 void code_head(C& c, R& r) {
-  auto version = static_cast<std::uint8_t>(r.version.value);
+  auto version = static_cast<std::uint8_t>(std::max(r.version, level_of(r.kind)).value);
   auto kind = static_cast<std::uint8_t>(r.kind);
   c.number(version);
   c.number(kind);
@@ -53,6 +57,23 @@ void code_span(C& c, R& r) {
   c.number(r.limit);
   c.bytes(r.key);
   c.bytes(r.end);
+}
+
+template <typename C, typename R>
+void code_of_streams(C& c, R& r) {
+  code_id(c, r.position);
+  c.number(r.after);
+  code_id(c, r.lease);
+  code_nanos(c, r.time);
+  code_id(c, r.revision);
+  c.number(r.limit);
+  c.template size<std::uint16_t>(r.key, kKeyBytesMax);
+  c.template size<std::uint16_t>(r.end, kKeyBytesMax);
+  c.template size<std::uint32_t>(r.value, kValueBytesMax);
+  c.zeros(4);
+  c.bytes(r.key);
+  c.bytes(r.end);
+  c.bytes(r.value);
 }
 
 template <typename C, typename R>
@@ -136,6 +157,8 @@ void code_body(C& c, R& r) {
     case Kind::kCloseSession:
     case Kind::kNone:
       break;
+    default:
+      code_of_streams(c, r);
   }
 }
 
@@ -164,6 +187,48 @@ bool condition_makes_sense(const Request& r) {
   return !r.has(kThenDelete) || (!r.has(kIfAbsent) && r.value.empty() && r.lease == kNoLease);
 }
 
+template <typename Item>
+bool is_row(Bytes value, std::size_t items_max) {
+  std::size_t items = 0;
+  return for_each_item<Item>(value, [&](const Item&) { return ++items <= items_max; }) &&
+         items >= 1 && items <= items_max;
+}
+
+// Not inlined, so that the other kinds do not pay for it.
+[[gnu::noinline]] bool stream_body_makes_sense(const Request& r) {
+  enum Field : unsigned { kAt = 1, kId = 2, kLease = 4, kTime = 8, kRevision = 16, kLimit = 32 };
+  constexpr unsigned kEnd = 64, kValue = 128;
+  const auto bit = [](bool is_set, unsigned field) { return is_set ? field : 0; };
+  const unsigned used = bit(r.position.value != 0, kAt) | bit(r.after != 0, kId) |
+                        bit(r.lease != kNoLease, kLease) | bit(r.time != Nanos{}, kTime) |
+                        bit(r.revision.value != 0, kRevision) | bit(r.limit != 0, kLimit) |
+                        bit(!r.end.empty(), kEnd) | bit(!r.value.empty(), kValue);
+  const auto uses = [used](unsigned must, unsigned may) { return (used & ~may) == must; };
+  if (r.kind == Kind::kListStreams) return uses(0, kEnd | kLimit);
+  if (r.kind == Kind::kPutWhile) return !r.key.empty() && uses(kEnd | kRevision, kValue);
+  if (r.key.empty() || r.key.size() > kStreamNameBytesMax || r.end.size() > kFollowerNameBytesMax) {
+    return false;
+  }
+  switch (r.kind) {
+    case Kind::kDeclare:
+      return uses(kValue, 0) && is_row<Keep>(r.value, 1);
+    case Kind::kRemoveStream:
+      return uses(0, kEnd);
+    case Kind::kPublish:
+      return uses(kValue, 0) && is_row<EntryItem>(r.value, kScanMax);
+    case Kind::kTake:
+      return uses(kLease | kLimit, 0) && r.limit <= kTakenMax;
+    case Kind::kSettle:
+      return uses(kId | kValue, kLease) && is_row<Settlement>(r.value, kTakenMax);
+    case Kind::kSeek:
+      return uses(kAt | kEnd, kId);
+    case Kind::kReadStream:
+      return uses(kAt, kId | kLimit | kTime) && r.time >= Nanos{};
+    default:
+      return uses(0, 0);
+  }
+}
+
 bool body_makes_sense(const Request& r) {
   const bool of_one_key = !r.has(kOfRange);
   switch (r.kind) {
@@ -185,7 +250,7 @@ bool body_makes_sense(const Request& r) {
     case Kind::kAdvanceClock:
       return r.time >= Nanos{0} && r.time <= kClockMax;
     default:
-      return true;
+      return level_of(r.kind) == kLevelFirst || stream_body_makes_sense(r);
   }
 }
 
@@ -213,7 +278,9 @@ bool body_makes_sense(const Request& r) {
   code_head(reader, r);
   if (reader.wrong() == Wrong::kShort) return Status::kBadRequest;
   if (r.version.value == 0) return Status::kBadRequest;
-  if (r.version > level || r.kind == Kind::kNone) return Status::kUnsupported;
+  if (r.version > level || r.kind == Kind::kNone || r.version != level_of(r.kind)) {
+    return Status::kUnsupported;
+  }
   code_body(reader, r);
   if (reader.wrong() == Wrong::kTooLarge) return Status::kTooLarge;
   const bool is_good = reader.wrong() == Wrong::kNothing && reader.rest().empty() &&

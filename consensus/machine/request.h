@@ -35,6 +35,22 @@
 //   list leases,      after 8, limit 4, zero 4
 //   list sessions
 //
+// Level 2 adds streams (streams.h; stream_items.h has the parts of values). Its requests share one
+// layout: position 8, after 8, lease 8, time 8, revision 8, limit 4, key size 2, end size 2, value
+// size 4, zero 4, key, end, value. `key` names the stream, and `after` is its id.
+//
+//   declare           value: a keep. With kIfAbsent an existing stream keeps its own
+//   remove stream     with `end`: only that follower
+//   publish           value: entries
+//   take              up to `limit` jobs, for the holder of `lease`
+//   settle            after, lease, value: settlements
+//   seek              after, end: the follower, position. With kIfAbsent it enters a follower
+//   put while         as put, if the key `end` was created at `revision`
+//   read stream       position, limit. It reads from the beginning if `after` is another stream's.
+//                     With `time`, in ns since 1970, it only tells the first position since then
+//   await jobs        whether take would get any
+//   list streams      those of [key, end), limit
+//
 // `delete` and `watch` mean one key, or with kRange all of [key, end), where an empty end is the
 // end of everything; `range` always does. A limit of 0 is the most there is.
 //
@@ -58,8 +74,9 @@
 namespace ringroad::machine {
 
 inline constexpr Level kLevelFirst{1};
+inline constexpr Level kLevelStreams{2};
 // The highest that this program understands.
-inline constexpr Level kLevelKnown{1};
+inline constexpr Level kLevelKnown = kLevelStreams;
 
 enum class Kind : std::uint8_t {
   kNone = 0,
@@ -73,6 +90,13 @@ enum class Kind : std::uint8_t {
   kKeepSession = 8,
   kCloseSession = 9,
   kAppend = 10,
+  kDeclare = 11,
+  kRemoveStream = 12,
+  kPublish = 13,
+  kTake = 14,
+  kSettle = 15,
+  kSeek = 16,
+  kPutWhile = 17,
   kAdvanceClock = 32,
   kRaiseLevel = 33,
   kGet = 64,
@@ -83,7 +107,15 @@ enum class Kind : std::uint8_t {
   kReadAll = 69,
   kListLeases = 70,
   kListSessions = 71,
+  kReadStream = 72,
+  kAwaitJobs = 73,
+  kListStreams = 74,
 };
+constexpr Level level_of(Kind kind) {
+  const bool is_later =
+      (kind >= Kind::kDeclare && kind <= Kind::kPutWhile) || kind >= Kind::kReadStream;
+  return is_later ? kLevelStreams : kLevelFirst;
+}
 constexpr bool is_query(Kind kind) { return kind >= Kind::kGet; }
 // Proposed by the leader and the operator, never on a client's behalf: the node that takes requests
 // from clients lets none of these in.
@@ -103,7 +135,7 @@ enum Flag : std::uint16_t {
 };
 
 struct Request {
-  Level version = kLevelFirst;
+  Level version = kLevelFirst;  // is written as the kind's level at least
   Kind kind = Kind::kNone;
   std::uint16_t flags = 0;
   ClientId session;
@@ -131,7 +163,8 @@ struct Request {
 // What a drained node refuses. It goes on to answer questions, to keep leases, and to delete.
 constexpr bool begins_work(const Request& request) {
   return request.kind == Kind::kPut || request.kind == Kind::kGrantLease ||
-         request.kind == Kind::kAppend ||
+         request.kind == Kind::kAppend || request.kind == Kind::kPublish ||
+         request.kind == Kind::kTake || request.kind == Kind::kPutWhile ||
          (request.kind == Kind::kCompareAndSwap && !request.has(kThenDelete));
 }
 

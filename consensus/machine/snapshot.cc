@@ -28,7 +28,7 @@ SnapshotHeader header_of(const State& s) {
           .log_first = s.log.first(),
           .counts = {s.registry.leases().size(), s.sessions.map().size(),
                      s.registry.keys().map().size(), s.registry.history().events().size(),
-                     s.log.entries().size()}};
+                     s.log.entries().size(), s.streams.map().size()}};
 }
 
 }  // namespace
@@ -49,6 +49,7 @@ std::uint64_t hash_of(const State& state) {
   for (LogPosition at = state.log.first(); at <= state.log.last(); at = next(at)) {
     add(state.log.item(at));
   }
+  for (const auto& [name, stream] : state.streams.map()) add(StreamRecord{name, stream});
   return hash.value();
 }
 
@@ -59,6 +60,7 @@ SnapshotWriter::SnapshotWriter(State& state)
   state.registry.keys_.map().freeze(kSnapshotReading);
   state.registry.history_.events().freeze();
   state.log.entries().freeze();
+  state.streams.map().freeze(kSnapshotReading);
 }
 
 SnapshotWriter::~SnapshotWriter() {
@@ -67,6 +69,7 @@ SnapshotWriter::~SnapshotWriter() {
   state_->registry.keys_.map().thaw(kSnapshotReading);
   state_->registry.history_.events().thaw();
   state_->log.entries().thaw();
+  state_->streams.map().thaw(kSnapshotReading);
 }
 
 std::size_t SnapshotWriter::write(std::span<std::byte> to) {
@@ -128,6 +131,11 @@ bool SnapshotWriter::read_out() {
     const auto event = registry.history_.events().next();
     if (event) set_record(event->item());
     return event.has_value();
+  }
+  if (section_ == Section::kStreams) {
+    auto entry = state_->streams.map().next(kSnapshotReading);
+    if (entry) set_record(StreamRecord{entry->first, std::move(entry->second)});
+    return entry.has_value();
   }
   auto& entries = state_->log.entries();
   const LogPosition position{entries.cursor()};

@@ -11,17 +11,22 @@
 //
 //   header         magic 8, level 4, zero 4, limits 10 x 8 (in the order of Limits), applied 8,
 //                  clock 8, revision 8, compacted revision 8, first position of the log 8, then how
-//                  many records follow: leases 8, sessions 8, keys 8, events 8, log entries 8
+//                  many records follow: leases 8, sessions 8, keys 8, events 8, log entries 8,
+//                  and from level 2 on: streams 8
 //   leases         id 8, time to live 8, expires at 8
 //   sessions       id 8, time to live 8, expires at 8, answered 8, highest 8, count 4, zero 4, and
 //                  for each answer: number 8, status 1, more 1, zero 2, count 4, revision 8, value
 //                  8
 //   keys, events,  as in answers (answer.h)
 //   log entries
+//   streams        name size 2, name, id 8, keep (stream_items.h), first 8, last 8, next 8, used at
+//                  8, then four rows, each behind its count 4. Spans: last 8, bytes 8, begun 8,
+//                  ended 8. Held: position 8, attempt 4, lease 8, due 8. Returned: position 8,
+//                  attempts 4. Followers: name size 2, name, position 8
 //   trailer        the state's hash 8
 //
-// Leases, sessions and keys stand in ascending order, all once. A time of 2^63 - 1 is none: the
-// next reading of the clock decides.
+// Leases, sessions, keys and streams stand in ascending order, all once. A time of 2^63 - 1 is
+// none: the next reading of the clock decides.
 #pragma once
 
 #include <array>
@@ -44,13 +49,14 @@ enum class Section : std::uint8_t {
   kKeys,
   kEvents,
   kLog,
+  kStreams,
   kTrailer,
   kEnd,
 };
 constexpr Section next(Section s) { return static_cast<Section>(static_cast<int>(s) + 1); }
 
 struct SnapshotHeader {
-  static constexpr std::size_t kCounts = 5;
+  static constexpr std::size_t kCounts = 6;
 
   std::uint64_t magic = 0;
   Level level;

@@ -85,6 +85,11 @@ SnapshotReader::Taken SnapshotReader::take_record(Bytes& rest) {
       return take<EventItem>(rest, [this](auto& item) { return load_event(item); });
     case Section::kLog:
       return take<LogItem>(rest, [this](auto& item) { return load_log(item); });
+    case Section::kStreams:
+      return take<StreamRecord>(rest, [this](StreamRecord& item) {
+        return state_->streams.load(item.name.bytes(), std::move(item.stream), header_.applied,
+                                    header_.clock);
+      });
     default:
       return take_trailer(rest);
   }
@@ -98,9 +103,10 @@ SnapshotReader::Taken SnapshotReader::take_header(Bytes& rest) {
     // Each revision and each position of the log took an entry that was applied, or a lease's end.
     if (h.log_first.value == 0 || h.log_first.value > h.applied.value + 1) return false;
     const Limits& l = h.limits;
-    const std::array maximum = {l.leases_max, l.sessions_max, l.keys_max,
-                                l.history_events_max + 2 * std::uint64_t{kDeletesMax},
-                                l.log_entries_max};
+    const std::array maximum = {
+        l.leases_max,      l.sessions_max,
+        l.keys_max,        l.history_events_max + 2 * std::uint64_t{kDeletesMax},
+        l.log_entries_max, kStreamsMax};
     for (std::size_t i = 0; i < maximum.size(); ++i) {
       if (h.counts[i] > maximum[i]) return false;
     }

@@ -12,6 +12,8 @@ inline constexpr std::uint64_t kSnapshotMagic = 0x31'48'43'4d'52'52;  // "RRMCH1
 inline constexpr std::size_t kRecordBytesMax = kValueBytesMax + kKeyBytesMax + 128;
 static_assert(kLimitsCeiling.session_window * 32 + 64 <= kRecordBytesMax);
 static_assert(kPayloadBytesMax + 16 <= kRecordBytesMax);
+static_assert(kQueueOpenJobsMax * 28 + kStreamFollowersMax * (kFollowerNameBytesMax + 10) + 4096 <=
+              kRecordBytesMax);
 
 struct LeaseItem {
   LeaseId id;
@@ -20,6 +22,10 @@ struct LeaseItem {
 struct SessionItem {
   ClientId id;
   Session session;
+};
+struct StreamRecord {
+  Blob name;
+  Stream stream;
 };
 struct TrailerItem {
   std::uint64_t hash = 0;
@@ -36,7 +42,8 @@ void code(C& c, H& h) {
   code_id(c, h.revision);
   code_id(c, h.compacted);
   code_id(c, h.log_first);
-  for (auto& count : h.counts) c.number(count);
+  const std::size_t counts = SnapshotHeader::kCounts - (h.level < kLevelStreams ? 1 : 0);
+  for (auto& count : std::span(h.counts).first(counts)) c.number(count);
 }
 
 template <typename C, Coded<LeaseItem> L>
@@ -98,6 +105,72 @@ void code(C& c, S& s) {
       code_remembered(c, number, answer);
     });
   }
+}
+
+template <typename C, Coded<Blob> B>
+void code_name(C& c, B& name, std::size_t bytes_max) {
+  auto size = static_cast<std::uint16_t>(name.size());
+  c.number(size);
+  if constexpr (C::kReads) {
+    c.require(size >= 1 && size <= bytes_max);
+    name = Blob(c.take(size));
+  } else {
+    c.bytes(name.bytes());
+  }
+}
+
+// A map whose keys ascend. `code_one` is given a key and its value.
+template <typename C, typename Map, typename CodeOne>
+void code_map(C& c, Map& map, std::size_t count_max, CodeOne code_one) {
+  auto count = static_cast<std::uint32_t>(map.size());
+  c.number(count);
+  if constexpr (C::kReads) {
+    c.require(count <= count_max);
+    for (std::uint32_t i = 0; i < count && c.wrong() == Wrong::kNothing; ++i) {
+      std::pair<typename Map::key_type, typename Map::mapped_type> one;
+      code_one(one.first, one.second);
+      c.require(map.empty() || map.key_comp()(map.rbegin()->first, one.first));
+      map.insert(map.end(), std::move(one));
+    }
+  } else {
+    for (const auto& [key, value] : map) code_one(key, value);
+  }
+}
+
+template <typename C, Coded<StreamRecord> R>
+void code(C& c, R& r) {
+  auto& s = r.stream;
+  code_name(c, r.name, kStreamNameBytesMax);
+  code_id(c, s.id);
+  code(c, s.keep);
+  for (auto* field : {&s.first, &s.last, &s.next}) c.number(*field);
+  code_nanos(c, s.used_at);
+  auto spans = static_cast<std::uint32_t>(s.spans.size());
+  c.number(spans);
+  if constexpr (C::kReads) {
+    c.require(spans <= kSpansMax);
+    s.spans.resize(std::min<std::size_t>(spans, kSpansMax));
+  }
+  for (auto& span : s.spans) {
+    c.number(span.last);
+    c.number(span.bytes);
+    code_nanos(c, span.begun);
+    code_nanos(c, span.ended);
+  }
+  code_map(c, s.held, kQueueOpenJobsMax, [&c](auto& position, auto& hold) {
+    c.number(position);
+    c.number(hold.attempt);
+    code_id(c, hold.lease);
+    code_nanos(c, hold.due);
+  });
+  code_map(c, s.returned, kQueueOpenJobsMax, [&c](auto& position, auto& attempts) {
+    c.number(position);
+    c.number(attempts);
+  });
+  code_map(c, s.followers, kStreamFollowersMax, [&c](auto& name, auto& position) {
+    code_name(c, name, kFollowerNameBytesMax);
+    c.number(position);
+  });
 }
 
 template <typename C, Coded<TrailerItem> T>

@@ -6,6 +6,7 @@
 #include "consensus/machine/application_log.h"
 #include "consensus/machine/registry.h"
 #include "consensus/machine/sessions.h"
+#include "consensus/machine/streams.h"
 
 namespace ringroad::machine {
 
@@ -21,6 +22,7 @@ struct State {
   Registry registry{limits};
   Sessions sessions{limits};
   ApplicationLog log;
+  Streams streams;
 };
 
 }  // namespace ringroad::machine

@@ -98,6 +98,7 @@ void RaftReplica::on_stored(std::size_t place, const durable::LogJob& job) {
     forget_sessions_if_planted(*sequel.state);
     machine_ = std::make_unique<machine::Machine>(std::move(sequel.state));
     vitals_.on_clock(machine_->cluster_time(), now_);
+    on_new_streams();
     is_installing_ = false;
     given_up_ = 0;
     bytes_since_snapshot_ = bytes_in_snapshot_ = 0;

@@ -75,6 +75,7 @@ absl::StatusOr<std::unique_ptr<RaftReplica>> RaftReplica::start(
   std::unique_ptr<RaftReplica> replica(new RaftReplica(config, channel, outbox, requests, now));
   replica->draw_life(prng);
   replica->machine_ = std::move(*state);
+  replica->on_new_streams();
   raft::Restored restored{.hard_state = recovered.hard_state.value_or(raft::HardState{}),
                           .snapshot = recovered.snapshot,
                           .entries = log->entries,
@@ -119,6 +120,7 @@ void RaftReplica::tick(Nanos now) {
 
 void RaftReplica::on_message(NodeId from, std::span<const std::byte> bytes) {
   if (is_stopped() || note_mode(from, bytes, false)) return;
+  if (const auto of_streams = stream::decode(bytes)) return on_stream_message(from, *of_streams);
   raft::Message message;
   const raft::DecodeResult result = raft::decode(bytes, decoded_, message);
   if (result != raft::DecodeResult::kOk) {
@@ -188,6 +190,7 @@ std::uint32_t RaftReplica::poll(Nanos now) {
   maybe_give_way();
   work += maybe_readmit();
   propose_clock();  // before requests, which may fill the log
+  maybe_raise_level();
   work += propose_requests();
   work += start_reads(raft::ReadMode::kLease);
   work += start_reads(raft::ReadMode::kSafe);
@@ -203,6 +206,7 @@ std::uint32_t RaftReplica::poll(Nanos now) {
   work += update_readings();
   work += write_snapshot();
   work += expire();
+  work += serve_streams();
   vitals_.look({.applied = machine_->applied(),
                 .committed_by_leader = raft_->committed_by_leader(),
                 .needs_clock = needs_clock()},

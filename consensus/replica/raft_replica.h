@@ -1,7 +1,7 @@
 // The replica (replica.h) around a Raft.
 //
 // Files: raft_replica.cc (start, inputs, time), raft_ready.cc (the batch), raft_snapshots.cc,
-// raft_members.cc (members, and who should lead).
+// raft_members.cc (members, and who should lead), raft_levels.cc (when streams begin).
 #pragma once
 
 #include "consensus/core/codec.h"
@@ -89,6 +89,14 @@ class RaftReplica final : public Replica {
   bool hears_quorum() const override;
   void propose_clock();
 
+  // raft_levels.cc
+  bool may_raise_level() const override { return true; }
+  raft::NodeSet linked_members() const override;
+  void on_stream_message(NodeId from, const stream::PeerMessage& message);
+  void greet_members();
+  void maybe_raise_level();
+  void refuse_for_level(NodeId member);
+
   // raft_members.cc
   void maybe_give_way();
   bool shows(const MemberChange& change) const;
@@ -154,6 +162,9 @@ class RaftReplica final : public Replica {
   };
   Arrival arrival_;
   bool is_installing_ = false;
+
+  raft::NodeSet greeted_, know_streams_;
+  Nanos level_look_at_;
 
   // The leader's readings of the clock (machine/machine.h).
   Term clock_term_;

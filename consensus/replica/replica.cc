@@ -36,7 +36,9 @@ Replica::Replica(const ReplicaConfig& config, durable::LogChannel& channel, Outb
       now_(now),
       vitals_(now),
       requests_(config.requests),
-      answer_buffer_(config.answer_bytes_max) {}
+      answer_buffer_(config.answer_bytes_max),
+      keeper_(keeper_host_, std::min(config.answer_bytes_max, config.message_bytes_max) -
+                                machine::kAnswerHeaderBytes) {}
 
 absl::Status Replica::may_take_part(const durable::Recovered& recovered, NodeId self) {
   const std::string mend = admit_anew(self, recovered.identity.is_byzantine);
@@ -97,7 +99,8 @@ raft::Reluctance Replica::reluctance() const {
 
 bool Replica::needs_clock() const {
   const machine::State& state = machine_->state();
-  return state.sessions.map().size() + state.registry.leases().size() > 0;
+  return state.sessions.map().size() + state.registry.leases().size() > 0 ||
+         state.streams.needs_clock();
 }
 
 bool Replica::note_mode(NodeId from, std::span<const std::byte> message, bool is_byzantine) {
@@ -110,6 +113,7 @@ bool Replica::note_mode(NodeId from, std::span<const std::byte> message, bool is
 Nanos Replica::own_deadline(bool has_change) const {
   Nanos deadline = writing_ != nullptr && jobs_ < kJobsOfABusyDisk ? next_piece_at_ : kNever;
   if (may_propose()) deadline = std::min(deadline, programs_.next_due());
+  if (can_take_ready()) deadline = std::min({deadline, keeper_.next_deadline(), read_gaps_at_});
   const Nanos soon = now_ + milliseconds(10);
   if (requests_.size() > watches_.size() || has_change) return std::min(deadline, soon);
   // A watch needs no look before its deadline, and control always has one.

@@ -17,7 +17,8 @@
 // - after a failed write the replica sends and stores nothing, and answers kStopped.
 //
 // Files: replica.cc (start and end, counts), replica_jobs.cc (the log's jobs, its own snapshots),
-// replica_requests.cc (requests of programs), replica_programs.cc (watches, what programs hold).
+// replica_requests.cc (requests of programs), replica_programs.cc (watches, what programs hold),
+// replica_streams.cc (requests that need the disk).
 #pragma once
 
 #include <array>
@@ -42,6 +43,7 @@
 #include "consensus/replica/room.h"
 #include "consensus/replica/vitals.h"
 #include "consensus/replica/watches.h"
+#include "consensus/stream/keeper.h"
 #include "dataplane/base/ids.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/core/consensus_counts.h"
@@ -149,6 +151,7 @@ class Replica {
   // kNoNode: none is known here.
   virtual NodeId leader() const = 0;
   const machine::Machine& machine() const { return *machine_; }
+  const stream::Keeper& keeper() const { return keeper_; }
   bool is_stopped() const { return !stopped_.empty(); }
   // Why consensus stopped on this node; empty while it runs.
   const std::string& why_stopped() const { return stopped_; }
@@ -187,6 +190,9 @@ class Replica {
   // A quorum of the voters has links to this node.
   virtual bool hears_quorum() const = 0;
   virtual bool is_log_full() const { return false; }
+  // Of streams: whether the core takes care of `to_raise_`; the other members with a link.
+  virtual bool may_raise_level() const { return false; }
+  virtual raft::NodeSet linked_members() const { return {}; }
 
   // replica.cc
   static absl::Status may_take_part(const durable::Recovered& recovered, NodeId self);
@@ -240,7 +246,20 @@ class Replica {
               std::span<const std::byte> bytes = {});
   RegistryOutcome why_not_done(const Request& request) const;
   void propose_again();
+  std::span<const std::byte> own_entry(const machine::Request& request);
   std::span<const std::byte> clock_entry(Nanos time, Term term);
+
+  // replica_streams.cc
+  void on_new_streams();
+  void take_stream_news();
+  void wake_from(std::size_t first);
+  std::uint32_t serve_streams();
+  void finish_errand();
+  void read_stream(RequestSlot slot, const machine::AnswerReader& index);
+  void on_stream_read(const stream::Read& read);
+  bool is_refused_for_disk(const machine::Request& request) const;
+  void submit_of_streams(RequestSlot slot, const machine::Request& request);
+  void refuse(RequestSlot slot, machine::Answer result, const std::string& reason);
 
   ReplicaConfig config_;
   durable::LogChannel& channel_;
@@ -300,13 +319,30 @@ class Replica {
     Nanos told_at;
   };
   std::array<Reason, kLimits> reasons_;
-  std::vector<std::byte> reason_;  // an answer with one
+  std::vector<std::byte> reason_;  // an answer with one, or with entries of a stream
   std::uint64_t last_context_ = 0;
   Nanos next_idle_readings_at_;
   std::vector<std::byte> answer_buffer_;
   std::vector<raft::Entry> proposal_;
 
-  std::vector<std::byte> clock_entry_;
+  class KeeperHost final : public stream::Keeper::Host {
+   public:
+    explicit KeeperHost(Replica& replica) : replica_(replica) {}
+    raft::NodeSet peers() const override { return replica_.linked_members(); }
+    void send(NodeId peer, const stream::PeerMessage& message) override {
+      (void)replica_.outbox_.send_bytes(peer, stream::encode(message));  // it is asked for again
+    }
+    void on_read(const stream::Read& read) override { replica_.on_stream_read(read); }
+
+   private:
+    Replica& replica_;
+  } keeper_host_{*this};
+  stream::Keeper keeper_;
+  std::vector<RequestSlot> to_raise_;  // commands that wait for a higher level
+  std::vector<RequestSlot> streams_woken_, at_gaps_;
+  Nanos read_gaps_at_ = kNever;
+
+  std::vector<std::byte> own_entry_;
   Nanos expired_at_;
   Nanos first_deadline_ = kNever;  // no request has an earlier one
 

@@ -41,6 +41,7 @@ std::uint32_t Replica::finish_jobs() {
     if (job->outcome != durable::Outcome::kOk) {
       stop(channel_.why() + "; mend: a disk that takes writes, then a restart of this node");
     }
+    if (!is_stopped() && job->errand != nullptr) finish_errand();
     if (!is_stopped()) on_stored(place, *job);
     release(place);
     if (!stored.bytes.empty()) buffers_.push_back(std::exchange(stored.bytes, {}));
@@ -74,6 +75,7 @@ void Replica::begin_snapshot(const raft::Snapshot& snapshot, std::vector<std::by
   written_bytes_ = 0;
   is_saving_ = true;
   saving_since_ = next_piece_at_ = now_;
+  if (machine_->level() >= machine::kLevelStreams) keeper_.begin_flush();
 }
 
 // Writes the next piece if it is due, slowly enough for the log, and returns it.
@@ -82,6 +84,12 @@ std::optional<std::span<const std::byte>> Replica::write_piece(bool is_awaited) 
                            ? next_piece_at_
                            : next_piece_at_ - (kPieceInterval - kPieceIntervalMin);
   if (writing_ == nullptr || now_ < due_at) return std::nullopt;
+  // The snapshot takes the place of entries, so their payloads must be durable before.
+  if (!keeper_.is_flushed()) {
+    next_piece_at_ = now_ + kPieceInterval;
+    if (keeper_.has_unwritten()) give_up_snapshot();
+    return std::nullopt;
+  }
   next_piece_at_ = now_ + (is_awaited ? kPieceIntervalMin : kPieceInterval);
   bytes_since_piece_ = 0;
   durable::LogJob& job = claim();

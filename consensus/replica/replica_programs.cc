@@ -6,7 +6,6 @@
 
 #include "consensus/machine/holder.h"
 #include "consensus/replica/replica.h"
-#include "dataplane/base/check.h"
 
 namespace ringroad::consensus {
 
@@ -19,12 +18,6 @@ constexpr std::size_t kClosingsMax = 256;
 constexpr Nanos kReasonLasts = seconds(1);
 constexpr std::size_t kReasonBytesMax = 512;
 
-machine::Request read_again(const Request& request, machine::Level level) {
-  machine::Request read;
-  RR_CHECK(machine::decode(request.bytes(), level, read) == machine::Status::kOk);
-  return read;
-}
-
 }  // namespace
 
 // ---- reads that wait for a change ----
@@ -32,7 +25,7 @@ machine::Request read_again(const Request& request, machine::Level level) {
 // Nothing up to the present is for it. So a read "from now on" gets its position here.
 void Replica::wait_for_change(RequestSlot slot) {
   Request& request = requests_.at(slot);
-  machine::Request read = read_again(request, machine_->level());
+  machine::Request read = request.decoded();
   if (read.kind == machine::Kind::kReadLog && read.position.value == 0) {
     read.position = next(machine_->log_last());
     machine::encode(read, request.bytes());
@@ -46,14 +39,14 @@ void Replica::wait_for_change(RequestSlot slot) {
 
 void Replica::stop_waiting(RequestSlot slot) {
   Request& request = requests_.at(slot);
-  watches_.remove(slot, read_again(request, machine_->level()));
+  watches_.remove(slot, request.decoded());
   request.state = Request::State::kReading;
 }
 
 // No event before `from` is for this watch, so it need not look at them again.
 void Replica::move_on(Request& request, machine::Revision from) {
   if (request.kind != machine::Kind::kWatch) return;
-  machine::Request watch = read_again(request, machine_->level());
+  machine::Request watch = request.decoded();
   if (watch.revision >= from) return;
   watch.revision = from;
   watch.skip = 0;

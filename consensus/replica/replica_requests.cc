@@ -26,7 +26,7 @@ static_assert(ConsensusCounts::kOutcomes == static_cast<int>(RegistryOutcome::kT
 bool Replica::submit(const ClientRequest& request, Nanos now) {
   now_ = std::max(now_, now);
   machine::Request decoded;
-  machine::Status status = machine::decode(request.bytes, machine_->level(), decoded);
+  machine::Status status = machine::decode(request.bytes, machine::kLevelKnown, decoded);
   if (status == machine::Status::kOk && machine::is_internal(decoded.kind)) {
     status = machine::Status::kBadRequest;
   }
@@ -64,7 +64,11 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
     }
   } else {
     hold(waiting, decoded);
-    to_propose_.push_back(*slot);
+    if (decoded.version == machine::kLevelFirst) {
+      to_propose_.push_back(*slot);
+    } else {
+      submit_of_streams(*slot, decoded);
+    }
   }
   return true;
 }
@@ -138,10 +142,13 @@ void Replica::propose_again() {
 void Replica::apply_command(Index index, Term term, std::span<const std::byte> entry,
                             bool may_be_own) {
   const auto request = entry.subspan(std::min(entry.size(), kEnvelopeBytes));
+  const machine::Level level = machine_->level();
   const machine::Answer result = machine_->apply(index, term, request);
   if (machine_->is_halted()) {
     return stop("the cluster uses commands that this program does not know: upgrade it");
   }
+  if (machine_->level() != level) on_new_streams();
+  take_stream_news();
   if (may_be_own) answer_command(entry, result);
   vitals_.on_clock(machine_->cluster_time(), now_);
 }
@@ -161,6 +168,9 @@ void Replica::answer_command(std::span<const std::byte> entry, const machine::An
   machine::Request decoded;
   if (result.status == machine::Status::kNoRoom &&
       machine::decode(bytes, machine_->level(), decoded) == machine::Status::kOk) {
+    if (decoded.version != machine::kLevelFirst && decoded.kind != machine::Kind::kPutWhile) {
+      return refuse(envelope->slot, result, describe_full(machine_->state().streams, decoded));
+    }
     const Limit limit = limit_met(machine_->state(), decoded, Share::kServices, 0);
     reason = answer_with_reason(limit, decoded);
   }
@@ -233,7 +243,11 @@ bool Replica::answer_query(RequestSlot slot) {
       reader.answer().count == 0 && !reader.answer().more) {
     return false;
   }
-  answer(slot, RegistryOutcome::kDone, reader.answer(), answer_bytes);
+  if (request.kind == machine::Kind::kReadStream && reader.answer().count > 0) {
+    read_stream(slot, reader);
+  } else {
+    answer(slot, RegistryOutcome::kDone, reader.answer(), answer_bytes);
+  }
   return true;
 }
 
@@ -310,16 +324,19 @@ std::uint32_t Replica::expire() {
   return ended;
 }
 
-// ---- the cluster's clock ----
+// ---- entries of the node itself ----
 
 // Valid until the next call.
-std::span<const std::byte> Replica::clock_entry(Nanos time, Term term) {
-  const machine::Request request{.kind = machine::Kind::kAdvanceClock, .time = time, .term = term};
-  clock_entry_.resize(kEnvelopeBytes + machine::encoded_bytes(request));
+std::span<const std::byte> Replica::own_entry(const machine::Request& request) {
+  own_entry_.resize(kEnvelopeBytes + machine::encoded_bytes(request));
   write_envelope({.node = config_.raft.id, .life = 0, .slot = {}},
-                 std::span(clock_entry_).first<kEnvelopeBytes>());
-  machine::encode(request, std::span(clock_entry_).subspan(kEnvelopeBytes));
-  return clock_entry_;
+                 std::span(own_entry_).first<kEnvelopeBytes>());
+  machine::encode(request, std::span(own_entry_).subspan(kEnvelopeBytes));
+  return own_entry_;
+}
+
+std::span<const std::byte> Replica::clock_entry(Nanos time, Term term) {
+  return own_entry({.kind = machine::Kind::kAdvanceClock, .time = time, .term = term});
 }
 
 }  // namespace ringroad::consensus

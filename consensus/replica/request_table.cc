@@ -23,6 +23,12 @@ std::optional<Envelope> read_envelope(std::span<const std::byte> entry) {
                            load_le<std::uint32_t>(entry.data() + 12)}};
 }
 
+machine::Request Request::decoded() const {
+  machine::Request request;
+  RR_CHECK(machine::decode(bytes(), machine::kLevelKnown, request) == machine::Status::kOk);
+  return request;
+}
+
 RequestTable::RequestTable(const RequestLimits& limits)
     : slots_(limits.requests_max), bytes_max_(limits.bytes_max) {
   free_.reserve(slots_.size());

@@ -106,6 +106,8 @@ struct Request {
     return std::span<const std::byte>(entry).subspan(kEnvelopeBytes);
   }
   std::span<std::byte> bytes() { return std::span<std::byte>(entry).subspan(kEnvelopeBytes); }
+  // Points into `entry`. Invariant: it was decoded before it came here.
+  machine::Request decoded() const;
 };
 
 class RequestTable {

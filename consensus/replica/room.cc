@@ -23,7 +23,7 @@ constexpr std::uint64_t kKeysPart = 64;
 constexpr std::uint64_t kBytesPart = 32;
 
 bool writes_value(const machine::Request& request) {
-  return request.kind == Kind::kPut ||
+  return request.kind == Kind::kPut || request.kind == Kind::kPutWhile ||
          (request.kind == Kind::kCompareAndSwap && !request.has(machine::kThenDelete));
 }
 
@@ -125,6 +125,36 @@ std::string describe(Limit limit, const machine::State& state, machine::LeaseId 
       break;
   }
   return "a limit of the cluster's state was reached just now; mend: try again";
+}
+
+std::string describe_full(const machine::Streams& streams, const machine::Request& request) {
+  const machine::Stream* const stream = streams.find(request.key);
+  if (stream == nullptr) {
+    return absl::StrCat("the cluster has ", streams.map().size(), " streams of at most ",
+                        machine::kStreamsMax, "; mend: remove some of them");
+  }
+  if (request.kind == Kind::kSeek) {
+    return absl::StrCat("it has ", stream->followers.size(), " named followers of at most ",
+                        machine::kStreamFollowersMax, ", and the cluster ", streams.followers(),
+                        " of ", machine::kFollowersMax, "; mend: remove some of them");
+  }
+  const std::string kept =
+      absl::StrCat("it keeps ", stream->bytes, " bytes of at most ", stream->keep.bytes_max);
+  if (stream->keep.is_queue) {
+    return absl::StrCat(kept, ", from job ", stream->first, " on, which ",
+                        stream->held.contains(stream->first) ? "is in work" : "no worker has",
+                        "; mend: more workers, or a higher limit");
+  }
+  const auto slowest = stream->slowest();
+  if (slowest == stream->followers.end()) {
+    return absl::StrCat(kept, ", and has no named follower that would read them",
+                        "; mend: such a follower, or a higher limit");
+  }
+  const machine::Bytes name = slowest->first.bytes();
+  return absl::StrCat(kept, ", and follower ",
+                      std::string(reinterpret_cast<const char*>(name.data()), name.size()),
+                      " has yet to read position ", slowest->second, " of ", stream->last,
+                      "; mend: let it read, or remove it");
 }
 
 }  // namespace ringroad::consensus

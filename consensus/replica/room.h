@@ -27,5 +27,7 @@ Limit limit_met(const machine::State& state, const machine::Request& request, Sh
 // How much of it there is, who has most of it, and what helps. `lease` is the request's.
 std::string describe(Limit limit, const machine::State& state, machine::LeaseId lease,
                      const Programs& programs);
+// Likewise, of a command about a stream that found no room.
+std::string describe_full(const machine::Streams& streams, const machine::Request& request);
 
 }  // namespace ringroad::consensus

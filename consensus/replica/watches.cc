@@ -26,6 +26,10 @@ Bytes common_of_range(Bytes first, Bytes end) {
   return is_prefix ? first : first.first(common);
 }
 
+bool is_of_stream(const machine::Request& request) {
+  return request.kind == machine::Kind::kReadStream || request.kind == machine::Kind::kAwaitJobs;
+}
+
 }  // namespace
 
 bool Watches::Watch::has(Bytes key) const {
@@ -45,16 +49,18 @@ Watches::Watch Watches::watch_of(RequestSlot slot, const machine::Request& reque
 }
 
 void Watches::add(RequestSlot slot, const machine::Request& request) {
+  auto& by_key = is_of_stream(request) ? streams_ : watches_;
   const bool is_new = request.kind == machine::Kind::kReadLog
                           ? readers_.insert({request.position, slot}).second
-                          : watches_.insert(watch_of(slot, request)).second;
+                          : by_key.insert(watch_of(slot, request)).second;
   RR_CHECK(is_new);
 }
 
 void Watches::remove(RequestSlot slot, const machine::Request& request) {
+  auto& by_key = is_of_stream(request) ? streams_ : watches_;
   const std::size_t removed = request.kind == machine::Kind::kReadLog
                                   ? readers_.erase({request.position, slot})
-                                  : watches_.erase(watch_of(slot, request));
+                                  : by_key.erase(watch_of(slot, request));
   RR_CHECK(removed == 1);
 }
 
@@ -84,6 +90,16 @@ void Watches::take_of_log(machine::LogPosition last, std::vector<RequestSlot>& o
     out.push_back(readers_.begin()->slot);
     readers_.erase(readers_.begin());
   }
+}
+
+void Watches::take_of_stream(Bytes name, std::vector<RequestSlot>& out) {
+  auto at = streams_.lower_bound(Watch{.common = name});
+  for (; at != streams_.end() && at->has(name); at = streams_.erase(at)) out.push_back(at->slot);
+}
+
+void Watches::take_of_streams(std::vector<RequestSlot>& out) {
+  for (const Watch& watch : streams_) out.push_back(watch.slot);
+  streams_.clear();
 }
 
 void Watches::take_all(std::vector<RequestSlot>& out) {

@@ -1,5 +1,5 @@
-// Reads that wait for a change: watches of keys, and readers of the ordered log. Finds those that a
-// change is for, without a look at the others.
+// Reads that wait for a change: watches of keys, and readers of the ordered log or of a stream.
+// Finds those that a change is for, without a look at the others.
 //
 // A watch stands under the longest text that all its keys begin with. An event finds its watches
 // under the beginnings of its key. So its cost does not grow with the number of quiet watches.
@@ -20,7 +20,7 @@ namespace ringroad::consensus {
 
 class Watches {
  public:
-  // `request` is a watch or a read of the log.
+  // `request` is a query.
   void add(RequestSlot slot, const machine::Request& request);
   // Invariant: it was added, and not taken out since.
   void remove(RequestSlot slot, const machine::Request& request);
@@ -30,8 +30,11 @@ class Watches {
   void take_of_key(machine::Bytes key, std::vector<RequestSlot>& out);
   void take_of_log(machine::LogPosition last, std::vector<RequestSlot>& out);
   void take_all(std::vector<RequestSlot>& out);
+  // Likewise for one stream, and for all. take_all() leaves these.
+  void take_of_stream(machine::Bytes name, std::vector<RequestSlot>& out);
+  void take_of_streams(std::vector<RequestSlot>& out);
 
-  std::size_t size() const { return watches_.size() + readers_.size(); }
+  std::size_t size() const { return watches_.size() + readers_.size() + streams_.size(); }
 
  private:
   struct Watch {
@@ -58,7 +61,7 @@ class Watches {
 
   static Watch watch_of(RequestSlot slot, const machine::Request& request);
 
-  absl::btree_set<Watch, WatchLess> watches_;
+  absl::btree_set<Watch, WatchLess> watches_, streams_;
   absl::btree_set<Reader> readers_;
 };
 

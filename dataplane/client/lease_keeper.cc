@@ -1,11 +1,10 @@
 #include "dataplane/client/lease_keeper.h"
 
-#include <signal.h>
-
 #include <algorithm>
 #include <chrono>
 
 #include "dataplane/client/registry.h"
+#include "dataplane/client/signals_blocked.h"
 #include "dataplane/system/clock.h"
 
 namespace ringroad::client {
@@ -16,22 +15,6 @@ constexpr std::int64_t kRenewalsInTime = 4;
 // A renewal may be lost with a leader. So it is waited for until the next one is due, within these.
 constexpr Nanos kRenewalPatienceLeast = milliseconds(100), kRenewalPatienceMost = seconds(1);
 constexpr Nanos kRenewalPause = milliseconds(20);  // after one that failed
-
-// A thread that begins meanwhile takes none of the program's signals.
-class SignalsBlocked {
- public:
-  SignalsBlocked() {
-    sigset_t all;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before_);
-  }
-  ~SignalsBlocked() { pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
-  SignalsBlocked(const SignalsBlocked&) = delete;
-  SignalsBlocked& operator=(const SignalsBlocked&) = delete;
-
- private:
-  sigset_t before_{};
-};
 
 dist_registry_error_t renew_lease(dist_registry_t& registry, std::uint64_t lease,
                                   Nanos interval) noexcept {

@@ -14,12 +14,20 @@ client_lib = static_library('ringroad_client',
   include_directories: root_inc, dependencies: [base_dep, threads_dep], pic: true,
   gnu_symbol_visibility: 'hidden')
 
+agent_formats_lib = static_library('ringroad_agent_formats', 'agent/formats.cc',
+  include_directories: root_inc, dependencies: base_dep, pic: true, gnu_symbol_visibility: 'hidden')
+agent_lib = static_library('ringroad_agent',
+  'agent/agent.cc', 'agent/calls.cc', 'agent/directory.cc', 'agent/follower.cc',
+  'agent/line.cc', 'agent/terms.cc', 'agent/worker.cc', 'agent/writing.cc', 'dist_agent.cc',
+  link_with: agent_formats_lib, override_options: cold_options, include_directories: root_inc,
+  dependencies: [base_dep, threads_dep], pic: true, gnu_symbol_visibility: 'hidden')
+
 # Hidden visibility, the functions of the installed headers and nothing else. What it shares with
 # the dataplane is compiled in, so that it needs no Abseil.
 client = shared_library('ringroad', '../core/balance_choice.cc', '../host/socket.cc',
   '../host/socket_path.cc', '../system/unix_socket.cc',
   '../../consensus/machine/answer.cc', '../../consensus/machine/request.cc',
-  link_whole: [client_lib, client_json_lib],
+  link_whole: [agent_lib, client_lib, client_json_lib],
   include_directories: root_inc, dependencies: [base_dep, threads_dep],
   # Sanitizers and coverage are found in the program that loads it.
   override_options: get_option('sanitize') != 'none' or get_option('fuzz')
@@ -29,7 +37,7 @@ client = shared_library('ringroad', '../core/balance_choice.cc', '../host/socket
   link_depends: 'exports.map', version: meson.project_version(), soversion: '0', install: true)
 client_dep = declare_dependency(link_with: client, include_directories: root_inc)
 install_headers('dist_net.h', 'dist_registry.h', 'load_balancer.h', 'service_discovery.h',
-  subdir: 'ringroad')
+  'dist_agent.h', 'ringroad.hpp', subdir: 'ringroad')
 
 import('pkgconfig').generate(client, name: 'ringroad', filebase: 'ringroad', subdirs: ['ringroad'],
   description: 'Messages between the programs of a Ringroad cluster')

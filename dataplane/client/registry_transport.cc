@@ -11,6 +11,8 @@ namespace {
 static_assert(DIST_NET_TYPE_MAX + 1 == kServiceTypeFirst);
 
 constexpr Nanos kLeavePatience = milliseconds(100);
+// Of one look for replies. So a flood of other messages leaves time for the rest.
+constexpr std::size_t kBurstsMax = 256;
 
 dist_registry_error_t why_not_sent(dist_net_error_t error) {
   switch (error) {
@@ -63,39 +65,45 @@ bool send_requests(dist_net_context_t* context, RegistryClient& client, Nanos no
   return true;
 }
 
-void take_outcomes(dist_net_context_t* context, RegistryClient& client) {
+void take_outcomes(dist_net_context_t* context, RegistryClient& client, const TakeOthers& others) {
   dist_net_outcome_report_t report;
   while (dist_net_poll_outcomes(context, &report, 1) == 1) {
     if (report.outcome == DIST_NET_NO_RECEIVER) client.on_no_consensus(report.token);
+    if (others.outcome) others.outcome(report);
   }
 }
 
 // `now` is from before the look for replies. So a program that was halted does not miss one.
 bool take_replies(dist_net_context_t* context, RegistryClient& client, Nanos now,
-                  const TakeEnd& take) {
+                  const TakeEnd& take, const TakeOthers& others = {}) {
   std::array<dist_net_message_t, 16> messages;
-  for (;;) {
+  for (std::size_t burst = 0; burst < kBurstsMax; ++burst) {
     const std::int32_t count = dist_net_receive(context, messages.data(), messages.size());
     if (count <= 0) return count == 0;
     const auto received = std::span(messages).first(static_cast<std::size_t>(count));
     for (const dist_net_message_t& message : received) {
-      if (message.type != kRegistryReply.value) continue;
-      client.on_reply({static_cast<const std::byte*>(message.payload), message.size}, now);
+      if (message.type == kRegistryReply.value) {
+        client.on_reply({static_cast<const std::byte*>(message.payload), message.size}, now);
+      } else if (others.message) {
+        others.message(message);
+      }
     }
     while (const auto end = client.poll_end()) take(*end);
     dist_net_release(context, received.data(), static_cast<std::uint32_t>(count));
   }
+  return true;
 }
 
 }  // namespace
 
-bool exchange(dist_net_context_t* context, RegistryClient& client, const TakeEnd& take) {
+bool exchange(dist_net_context_t* context, RegistryClient& client, const TakeEnd& take,
+              const TakeOthers& others) {
   const Nanos now = monotonic_now();
   bool is_there = context != nullptr;
   if (is_there) {
     is_there = send_requests(context, client, now);
-    take_outcomes(context, client);
-    is_there = take_replies(context, client, now, take) && is_there;
+    take_outcomes(context, client, others);
+    is_there = take_replies(context, client, now, take, others) && is_there;
   }
   if (!is_there) {
     client.on_lost();

@@ -14,7 +14,8 @@ TREE = os.path.normpath(os.path.join(HERE, "..", ".."))
 sys.path.insert(0, os.path.join(HERE, "..", "tidy"))
 from tap import Tap
 
-HEADERS = ("dist_net.h", "dist_registry.h", "load_balancer.h", "service_discovery.h")
+HEADERS = ("dist_net.h", "dist_registry.h", "load_balancer.h", "service_discovery.h",
+           "dist_agent.h")
 WARNINGS = ["-Wall", "-Wextra", "-Wpedantic", "-Werror"]
 
 

@@ -32,6 +32,8 @@ fuzz_targets = {
   'machine_requests': ['machine/fuzz_machine_requests.cc', 2000, [consensus_machine_dep]],
   'subscription': ['machine/fuzz_subscription.cc', 2000, [consensus_machine_dep]],
   'snapshot_reader': ['snapshot/fuzz_snapshot_reader.cc', 5000, [consensus_machine_dep]],
+  'streams': ['stream/fuzz_streams.cc', 500,
+    [consensus_stream_dep, memory_files_dep, declare_dependency(link_with: agent_formats_lib)]],
   'tool_files': ['tools/fuzz_files.cc', 300, [cli_dep, consensus_replica_dep]],
   'tool_words': ['tools/fuzz_words.cc', 2000, [gen_dep, fabric_dep, cards_dep]],
   'scenario': ['scenarios/fuzz_scenario.cc', 5000, [scenarios_dep]],

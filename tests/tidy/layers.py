@@ -66,9 +66,13 @@ MAY_INCLUDE = {
     # It speaks the programs' protocol, and ends questions with the errors of their header.
     "consensus/client": BASE + ["consensus/machine", "dataplane/client/dist_registry.h",
                                 "dataplane/host/registry_protocol.h"],
+    # It reaches the disk by the log's writer.
+    "consensus/stream": BASE + ["consensus/core/node_set.h", "consensus/log/file_system.h",
+                                "consensus/log/log_channel.h", "consensus/machine",
+                                "dataplane/kernels/crc32c.h"],
     # It ends requests with the protocol's outcomes, and counts them.
     "consensus/replica": BASE + ["consensus/byzantine", "consensus/core", "consensus/log",
-                                 "consensus/machine",
+                                 "consensus/machine", "consensus/stream",
                                  "dataplane/core/consensus_counts.h",
                                  "dataplane/host/registry_protocol.h"],
     "consensus": ["dataplane", "drivers", "hugepages"],
@@ -89,8 +93,9 @@ PURE = ["dataplane/base", "dataplane/core", "dataplane/net", "consensus/core",
 
 # Kernels are pure but for intrinsics and ISA-L.
 WITHOUT_EAL = PURE + ["dataplane/aead", "dataplane/kernels", "dataplane/system", "dataplane/client",
-                      "drivers/memif", "consensus/log", "consensus/replica", "control",
-                      "tools/ringroad-fabric", "tools/ringroad-kernels", "tools/ringroad-log"]
+                      "drivers/memif", "consensus/log", "consensus/replica", "consensus/stream",
+                      "control", "tools/ringroad-fabric", "tools/ringroad-kernels",
+                      "tools/ringroad-log"]
 
 # The folders that may call cryptographic libraries.
 WITH_CRYPTOGRAPHY = ["dataplane/aead", "control/tls", "tools", "tests", "perf"]

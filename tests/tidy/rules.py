@@ -19,7 +19,7 @@ PROJECT_TOPS = {"dataplane", "consensus", "control", "drivers", "tools", "hugepa
                 "perf"}
 LINE_LENGTH_MAX = 100
 TRIVIAL_LINES = 25  # up to which a file explains itself
-SOURCE = (".h", ".cc", ".c")
+SOURCE = (".h", ".hpp", ".cc", ".c")
 TEXT = SOURCE + (".py", ".sh", ".md", ".build", ".txt", ".json", ".lua", ".yml", ".options")
 
 # The files that an lcore runs through on every pass. They allocate nothing, except on lines that
@@ -124,7 +124,8 @@ def include_directions(tree):
 
 # Programs find these side by side wherever they are installed.
 INSTALLED = ("dataplane/client/dist_net.h", "dataplane/client/dist_registry.h",
-             "dataplane/client/load_balancer.h", "dataplane/client/service_discovery.h")
+             "dataplane/client/load_balancer.h", "dataplane/client/service_discovery.h",
+             "dataplane/client/dist_agent.h", "dataplane/client/ringroad.hpp")
 
 
 def includes_from_root(tree):

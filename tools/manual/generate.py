@@ -2,7 +2,7 @@
 """Writes the manual's two reference pages from their sources.
 
   configuration-keys.md   from dataplane/config/ringroad.schema.json
-  errors.md               from dist_net.h and dist_registry.h, and ADVICE in this script
+  errors.md               from the headers of the C API, and ADVICE in this script
 """
 import argparse
 import json
@@ -31,8 +31,9 @@ KEYS_OPENING = f"""# Configuration keys
 
 ERRORS_OPENING = f"""# Errors of the C API
 
-`{SCRIPT}` writes this page from [dist_net.h](../../dataplane/client/dist_net.h) and
-[dist_registry.h](../../dataplane/client/dist_registry.h). Later releases can add values, so expect
+`{SCRIPT}` writes this page from [dist_net.h](../../dataplane/client/dist_net.h),
+[dist_registry.h](../../dataplane/client/dist_registry.h) and
+[dist_agent.h](../../dataplane/client/dist_agent.h). Later releases can add values, so expect
 unknown ones.
 
 | retry | means |
@@ -54,11 +55,27 @@ ENUMERATIONS = [
     ("Errors of the registry", "dist_registry.h", "dist_registry_error_t",
      "`dist_registry_strerror()` has the text. Within a call's timeout, the library itself\n"
      "waits for a leader, reconnects, and repeats the request. You can always repeat a read."),
+    ("Errors of agents", "dist_agent.h", "dist_agent_error_t",
+     "`dist_agent_last_error()` has a sentence with the names and a mend."),
 ]
 
 YES, NO, CARE = "yes", "no", "with care"
 # Whether a retry helps, and what to do. It has every constant of ENUMERATIONS whose value is not 0.
 ADVICE = {
+    "DIST_AGENT_TIMEOUT": (CARE, "Of several entries, `written` says how many are surely kept."),
+    "DIST_AGENT_NO_RECEIVER": (YES, "`ringroad agent list` shows who is there. A job would wait."),
+    "DIST_AGENT_FAILED": (CARE, "The last error has the other agent's words."),
+    "DIST_AGENT_NAME_TAKEN": (YES, "Use another name, or wait until the other's lease ends."),
+    "DIST_AGENT_FULL": (YES, "The last error names the limit, or the follower that is behind."),
+    "DIST_AGENT_TOO_LARGE": (NO, "Split the data, or raise `/limits/message_bytes_max`."),
+    "DIST_AGENT_INVALID_ARGUMENT": (NO, "Correct the call."),
+    "DIST_AGENT_NOT_FOUND": (NO, "`ringroad topic list` and `queue list` show what there is."),
+    "DIST_AGENT_LOST": (NO, "Resign, and lead again."),
+    "DIST_AGENT_UNAVAILABLE": (CARE, "`ringroad doctor` says what the node lacks."),
+    "DIST_AGENT_UNSUPPORTED": (YES, "Start or upgrade the member that the last error names."),
+    "DIST_AGENT_INTERRUPTED": (NO, "Close the agent."),
+    "DIST_AGENT_DISCONNECTED": (NO, "Open an agent in this process."),
+    "DIST_AGENT_NO_MEMORY": (CARE, "Free memory."),
     "DIST_NET_WOULD_BLOCK": (YES, "For a message, call `dist_net_wait()` first, or use "
                                   "`dist_net_send_within()`. For a proposal, a service or a "
                                   "signature, pause."),

@@ -1,0 +1,169 @@
+// What requests and answers about streams hold (request.h, answer.h), little-endian:
+//
+//   keep        is queue 1, is temporary 1, when full 1, zero 1, attempts 4, bytes 8, age 8 (ns),
+//               patience 8 (ns)
+//   entry       size 4, payload. A payload begins with its time 8 (ns since 1970)
+//   settlement  position 8, attempt 4, verdict 1, zero 1, name size 2, result size 4, name, result
+//   stream      keep, first 8, last 8, bytes 8, waiting 8, in work 8, oldest age 8 (ns),
+//               followers 4, name size 2, slowest's size 2, name, slowest
+#pragma once
+
+#include "consensus/machine/answer.h"
+
+namespace ringroad::machine {
+
+// The index of the entry that made it.
+using StreamId = StrongId<struct StreamIdTag, std::uint64_t>;
+
+inline constexpr std::size_t kStreamNameBytesMax = 255 + 2;  // with its kind in front
+inline constexpr std::size_t kFollowerNameBytesMax = 255;
+inline constexpr std::size_t kEntryBytesMin = 8;
+inline constexpr std::uint64_t kStreamsMax = 100'000;
+inline constexpr std::uint64_t kFollowersMax = 1'000'000;
+inline constexpr std::uint64_t kStreamFollowersMax = 1024;
+inline constexpr std::uint32_t kAttemptsMax = 1000;
+inline constexpr std::uint32_t kTakenMax = 1024;  // jobs of one request
+// Jobs that were given out and are not done: of a queue, and of all. Each queue may have one.
+inline constexpr std::uint64_t kQueueOpenJobsMax = 16'384;
+inline constexpr std::uint64_t kOpenJobsMax = 65'536;
+inline constexpr std::uint64_t kKeptBytesMax = std::uint64_t{1} << 60;
+inline constexpr Nanos kKeptTimeMax = kClockMax / 2;
+
+// Only a publisher tells kWait from kRefuse.
+enum class WhenFull : std::uint8_t { kDropOldest, kWait, kRefuse };
+
+struct Keep {
+  bool is_queue = false;      // entries stay until they are acknowledged
+  bool is_temporary = false;  // the stream itself goes `age_max` after its last use
+  WhenFull when_full = WhenFull::kDropOldest;
+  std::uint32_t attempts_max = 5;
+  std::uint64_t bytes_max = 1 << 30;
+  Nanos age_max;  // 0: none
+  Nanos patience = seconds(30);
+};
+
+constexpr bool is_valid(const Keep& k) {
+  if (k.is_queue && (k.when_full == WhenFull::kDropOldest || k.age_max != Nanos{})) return false;
+  return k.attempts_max >= 1 && k.attempts_max <= kAttemptsMax && k.bytes_max >= 1 &&
+         k.bytes_max <= kKeptBytesMax && k.age_max >= Nanos{k.is_temporary ? 1 : 0} &&
+         k.age_max <= kKeptTimeMax && k.patience > Nanos{} && k.patience <= kKeptTimeMax;
+}
+
+template <typename C, Coded<Keep> K>
+void code(C& c, K& k) {
+  code_flag(c, k.is_queue);
+  code_flag(c, k.is_temporary);
+  code_enum(c, k.when_full, 3);
+  c.zeros(1);
+  c.number(k.attempts_max);
+  c.number(k.bytes_max);
+  code_nanos(c, k.age_max);
+  code_nanos(c, k.patience);
+  if constexpr (C::kReads) c.require(is_valid(k));
+}
+
+struct EntryItem {
+  Bytes payload;
+};
+
+template <typename C, Coded<EntryItem> E>
+void code(C& c, E& e) {
+  c.template size<std::uint32_t>(e.payload, kPayloadBytesMax);
+  c.bytes(e.payload);
+  if constexpr (C::kReads) c.require(e.payload.size() >= kEntryBytesMin);
+}
+
+enum class Verdict : std::uint8_t {
+  kDone,
+  kFailed,   // it is given out again
+  kUntried,  // likewise, and this attempt does not count
+};
+
+// What became of a job. With the first kDone, `result` is appended to the stream `results`.
+struct Settlement {
+  std::uint64_t position = 0;
+  std::uint32_t attempt = 0;
+  Verdict verdict = Verdict::kDone;
+  Bytes results = {};
+  Bytes result = {};
+};
+
+template <typename C, Coded<Settlement> S>
+void code(C& c, S& s) {
+  c.number(s.position);
+  c.number(s.attempt);
+  code_enum(c, s.verdict, 3);
+  c.zeros(1);
+  c.template size<std::uint16_t>(s.results, kStreamNameBytesMax);
+  c.template size<std::uint32_t>(s.result, kPayloadBytesMax);
+  c.bytes(s.results);
+  c.bytes(s.result);
+  if constexpr (C::kReads) {
+    c.require(s.results.empty() ? s.result.empty() : s.result.size() >= kEntryBytesMin);
+  }
+}
+
+struct StreamItem {
+  Keep keep;
+  std::uint64_t first = 0, last = 0, bytes = 0, waiting = 0, in_work = 0;
+  Nanos oldest_age;
+  std::uint32_t followers = 0;
+  Bytes name, slowest;
+};
+
+template <typename C, Coded<StreamItem> S>
+void code(C& c, S& s) {
+  code(c, s.keep);
+  for (auto* field : {&s.first, &s.last, &s.bytes, &s.waiting, &s.in_work}) c.number(*field);
+  code_nanos(c, s.oldest_age);
+  c.number(s.followers);
+  c.template size<std::uint16_t>(s.name, kStreamNameBytesMax);
+  c.template size<std::uint16_t>(s.slowest, kFollowerNameBytesMax);
+  c.bytes(s.name);
+  c.bytes(s.slowest);
+}
+
+// Jobs in a row, of one attempt. It fits into an Answer, so that a session remembers it. An attempt
+// above `attempts_max` asks the taker to move the job to the dead letters.
+struct Taken {
+  std::uint64_t first = 0;
+  std::uint32_t count = 0, attempt = 0, attempts_max = 0;
+
+  // It may be what kills its workers. So it comes alone, and its worker takes no others meanwhile:
+  // they would lose their attempts with it.
+  constexpr bool is_suspect() const { return attempt >= std::clamp(attempts_max, 2U, 3U); }
+  constexpr Answer answer() const {
+    return {.count = count | attempt << 11 | attempts_max << 21, .value = first};
+  }
+  static constexpr Taken of(const Answer& a) {
+    return {a.value, a.count & 0x7ff, a.count >> 11 & 0x3ff, a.count >> 21};
+  }
+};
+static_assert(kTakenMax <= 0x7ff && kAttemptsMax + 1 <= 0x3ff);
+
+// Calls `with` for each item of a row, until it returns false. Returns false if one is malformed.
+template <typename Item, typename With>
+bool for_each_item(Bytes row, With with) {
+  while (!row.empty()) {
+    Reader reader(row);
+    Item item;
+    code(reader, item);
+    if (reader.wrong() != Wrong::kNothing) return false;
+    if (!with(item)) break;
+    row = reader.rest();
+  }
+  return true;
+}
+
+// Appends the item to a vector of bytes.
+template <typename Item, typename Row>
+void append_item(const Item& item, Row& row) {
+  Counter counter;
+  code(counter, item);
+  const std::size_t before = row.size();
+  row.resize(before + counter.counted());
+  Writer writer{std::span(row).subspan(before)};
+  code(writer, item);
+}
+
+}  // namespace ringroad::machine

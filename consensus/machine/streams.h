@@ -1,0 +1,124 @@
+// The index of streams: which positions each keeps, which jobs are given out, and how far named
+// followers have read. Payloads are no part of the state. A command hands them on (news()), and
+// each node keeps them on its disk (consensus/stream).
+//
+// A stream's record does not grow with its entries. It knows their sizes and ages only in spans, at
+// most kSpansMax. A span holds about a sixteenth of the limit, and is dropped as a whole.
+//
+// Invariants of a queue: each position from `first` to before `next` is held, returned or done.
+// `first` is the lowest that is not done.
+#pragma once
+
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
+#include "consensus/machine/leases.h"
+#include "consensus/machine/stream_items.h"
+
+namespace ringroad::machine {
+
+inline constexpr std::size_t kSpansMax = 64;
+
+// A job that a worker has.
+struct JobHold {
+  std::uint32_t attempt = 0;
+  LeaseId lease;
+  Nanos due;
+};
+
+struct Stream {
+  struct Span {
+    std::uint64_t last = 0, bytes = 0;
+    Nanos begun, ended;
+  };
+
+  StreamId id;
+  Keep keep;
+  std::uint64_t first = 1, last = 0;
+  std::uint64_t next = 1;  // of a queue: the first that was never given out
+  Nanos used_at;
+  std::vector<Span> spans;
+  absl::btree_map<std::uint64_t, JobHold> held;
+  absl::btree_map<std::uint64_t, std::uint32_t> returned;   // with the attempts so far
+  absl::btree_map<Blob, std::uint64_t, KeyLess> followers;  // with the position they read next
+  std::uint64_t bytes = 0;                                  // follows from the spans
+
+  std::uint64_t open_jobs() const { return held.size() + returned.size(); }
+  // The end of `followers` if there is none.
+  decltype(followers)::const_iterator slowest() const;
+};
+
+// What the latest entry did. Payloads point into it.
+struct StreamNews {
+  struct Appended {
+    StreamId stream;
+    std::uint64_t position = 0;
+    Bytes payload;
+  };
+  struct Changed {
+    Blob name;
+    StreamId stream;
+    std::uint64_t first = 0;  // kAllGone: the stream was removed
+  };
+  static constexpr std::uint64_t kAllGone = ~std::uint64_t{0};
+
+  std::vector<Appended> appended;
+  std::vector<Changed> changed;
+};
+
+class Streams {
+ public:
+  using Map = SnapshotMap<Blob, Stream, KeyLess>;
+
+  // A command about streams, as Request describes it.
+  Answer execute(const Request& request, Index index, Nanos now, const Leases& leases);
+  // A reading of the clock. Takes jobs back from workers that are late or gone, and drops by age.
+  void on_clock(Nanos now, const Leases& leases);
+  bool needs_clock() const { return !due_.empty(); }
+
+  const Stream* find(Bytes name) const;
+  // How many jobs a worker would get now.
+  std::uint64_t jobs_to_take(const Stream& stream) const;
+  std::uint64_t followers() const { return followers_; }
+  const Map& map() const { return map_; }
+  Map& map() { return map_; }
+
+  const StreamNews& news() const { return news_; }
+  void forget_news() {
+    news_.appended.clear();
+    news_.changed.clear();
+  }
+
+  // A stream of a snapshot. False if it contradicts itself or those before it.
+  [[nodiscard]] bool load(Bytes name, Stream stream, Index applied, Nanos clock);
+
+ private:
+  struct DueLess {
+    bool operator()(const std::pair<Nanos, Blob>& a, const std::pair<Nanos, Blob>& b) const {
+      return a.first != b.first ? a.first < b.first : KeyLess{}(a.second, b.second);
+    }
+  };
+
+  // Calls `with` for the stream, and keeps up all that follows from it.
+  template <typename With>
+  Answer change(Map::Iterator at, With with);
+  void enter(const Blob& name, const Stream& stream);
+  void leave(const Blob& name, const Stream& stream);
+  void erase(Map::Iterator at);
+
+  Answer declare(const Request& request, Index index, Nanos now);
+  Answer publish(Stream& stream, Bytes entries, Nanos now);
+  bool append(Stream& stream, Bytes payload, Nanos now);
+  Answer take(Stream& stream, const Request& request, Nanos now, std::uint64_t most);
+  Answer settle(Map::Iterator at, const Request& request, Nanos now);
+  Answer seek(Stream& stream, const Request& request, bool has_room);
+
+  Map map_;
+  // These follow from the map.
+  absl::btree_set<std::pair<Nanos, Blob>, DueLess> due_;  // when a stream needs the clock
+  std::uint64_t open_jobs_ = 0, followers_ = 0;
+  StreamNews news_;
+};
+
+}  // namespace ringroad::machine

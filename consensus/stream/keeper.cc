@@ -1,0 +1,238 @@
+#include "consensus/stream/keeper.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+namespace ringroad::stream {
+
+namespace {
+
+// Files are removed this rarely, so that a queue that is often empty keeps its file. A disk without
+// room is tried as often.
+constexpr Nanos kTidyInterval = seconds(1);
+constexpr Nanos kFetchPatience = milliseconds(500);
+// The log waits while a file is read whole. So the walk rests after each.
+constexpr Nanos kScanPause = milliseconds(10);
+constexpr Nanos kWalkPause = seconds(1);
+constexpr std::size_t kReadsAtOnce = 64;
+// Of peers. Each has one under way, and repeats it.
+constexpr std::size_t kFetchesWaitingMax = 16'384;
+constexpr std::size_t kKeptBytesMax = 1 << 20;  // of a buffer, for the next errand
+
+}  // namespace
+
+void Keeper::Appends::add(StreamId stream, std::uint64_t position, Bytes payload) {
+  all.push_back({stream, position, payload.size()});
+  payloads.insert(payloads.end(), payload.begin(), payload.end());
+}
+
+// ---- in the log writer's thread ----
+
+void Keeper::Work::run(FileSystem& files) {
+  if (store == nullptr) store = std::make_unique<Store>(files);
+  Bytes payloads = appends.payloads;
+  for (const Appends::One& one : appends.all) {
+    store->append(one.stream, one.position, payloads.first(one.size));
+    payloads = payloads.subspan(one.size);
+  }
+  for (const auto& [stream, first] : drops) store->drop(stream, first);
+  if (retained) store->drop_others(retained->streams, retained->last);
+  is_written = store->write();
+  for (Read& read : reads) {
+    if (read.since_ns == 0) {
+      read.count = store->read(read.stream, read.first, read.last, items_bytes_max, read.items);
+      read.is_lacking = read.count == 0;
+    } else {
+      read.first = store->first_since(read.stream, read.first, read.last, read.since_ns);
+      read.is_lacking =
+          read.first <= read.last && store->held_until(read.stream, read.first) == read.first;
+    }
+  }
+  const std::uint64_t scanned = store->files_scanned();
+  if (check) held_until = store->held_until(check->first, check->second);
+  has_scanned = store->files_scanned() > scanned;
+  if (flush == Flush::kBegin) store->begin_flush();
+  is_flushed = flush != Flush::kNone && is_written && store->flush_some();
+  free_bytes = files.free_bytes().value_or(kReserveBytes);
+}
+
+// ---- inputs ----
+
+void Keeper::on_index(const machine::Streams& streams, raft::Index applied) {
+  retained_ = {.streams = {}, .last = StreamId{applied.value}};
+  for (const auto& [name, stream] : streams.map()) {
+    retained_->streams.push_back(stream.id);
+    if (stream.first > 1) drops_[stream.id] = stream.first;
+  }
+  std::ranges::sort(retained_->streams);
+  walk_ = {};
+  walk_.is_on = true;
+}
+
+void Keeper::on_news(const machine::StreamNews& news) {
+  for (const auto& one : news.appended) appends_.add(one.stream, one.position, one.payload);
+  for (const auto& one : news.changed) {
+    if (one.first > 1) drops_[one.stream] = one.first;
+  }
+}
+
+void Keeper::on_message(NodeId from, const PeerMessage& message, const machine::Streams& streams) {
+  if (message.type == PeerMessage::Type::kFetch) {
+    if (reads_.size() >= kFetchesWaitingMax) return;
+    read({.peer = from, .stream = message.stream, .first = message.first, .last = message.last});
+  } else if (from == walk_.asked && message.stream == walk_.stream &&
+             message.first == walk_.position) {
+    take_entries(message, streams);
+  }
+}
+
+void Keeper::hurry(Bytes name, std::uint64_t position) {
+  hurried_ = {machine::Blob(name), position};
+}
+
+// ---- errands ----
+
+raft::durable::Errand* Keeper::poll_errand(const machine::Streams& streams, Nanos now) {
+  if (is_out_) return nullptr;
+  errand_.check.reset();
+  walk_on(streams, now);
+  const bool tidies = (now >= tidy_at_ && (!drops_.empty() || lacks_room())) || retained_;
+  const bool flushes = flush_ == Flush::kBegin || (flush_ == Flush::kGoOn && !has_unwritten_);
+  if (appends_.all.empty() && reads_.empty() && !errand_.check && !tidies && !flushes) {
+    return nullptr;
+  }
+  std::swap(errand_.appends, appends_);
+  errand_.retained = std::exchange(retained_, std::nullopt);
+  if (tidies) {
+    errand_.drops.swap(drops_);
+    tidy_at_ = now + kTidyInterval;
+  }
+  for (; !reads_.empty() && errand_.reads.size() < kReadsAtOnce; reads_.pop_front()) {
+    errand_.reads.push_back(std::move(reads_.front()));
+  }
+  errand_.flush = flush_;
+  if (flush_ == Flush::kBegin) flush_ = Flush::kGoOn;
+  is_out_ = true;
+  return &errand_;
+}
+
+absl::Status Keeper::on_errand_done(Nanos now) {
+  if (!errand_.store->failure().ok()) return errand_.store->failure();
+  is_out_ = false;
+  has_unwritten_ = !errand_.is_written;
+  free_bytes_ = errand_.free_bytes;
+  if (errand_.is_flushed && flush_ == Flush::kGoOn) flush_ = Flush::kNone;
+  if (errand_.check == std::pair(walk_.stream, walk_.position)) {
+    walk_.is_at_gap = errand_.held_until == walk_.position;
+    walk_.position = errand_.held_until;
+    walk_.goes_on_at = errand_.has_scanned ? now + kScanPause : now;
+  }
+  for (const Read& read : errand_.reads) {
+    if (read.peer == kNoNode) {
+      host_.on_read(read);
+    } else {
+      host_.send(read.peer, {.type = PeerMessage::Type::kEntries,
+                             .stream = read.stream,
+                             .first = read.first,
+                             .items = read.items});
+    }
+  }
+  errand_.reads.clear();
+  errand_.drops.clear();
+  errand_.appends.all.clear();
+  errand_.appends.payloads.clear();
+  if (errand_.appends.payloads.capacity() > kKeptBytesMax) errand_.appends = {};
+  return absl::OkStatus();
+}
+
+Nanos Keeper::next_deadline() const {
+  if (is_out_) return kNever;
+  const Nanos tidy = !drops_.empty() || lacks_room() ? tidy_at_ : kNever;
+  return is_whole() ? tidy : std::min(tidy, walk_.goes_on_at);
+}
+
+// ---- the walk ----
+
+void Keeper::walk_on(const machine::Streams& streams, Nanos now) {
+  if (hurried_ && !walk_.is_at_gap) {
+    walk_ = {};
+    walk_.is_on = walk_.must_repeat = true;
+    std::tie(walk_.name, walk_.position) = *std::exchange(hurried_, std::nullopt);
+    if (const auto* const stream = streams.find(walk_.name.bytes())) walk_.stream = stream->id;
+  }
+  if (is_whole() || now < walk_.goes_on_at) return;
+  if (!walk_.is_on) {
+    walk_ = {};
+    walk_.is_on = true;
+  }
+  if (!find_place(streams)) {
+    walk_.is_on = walk_.is_at_gap = false;
+    walk_.goes_on_at = now + kWalkPause;
+  } else if (walk_.is_at_gap) {
+    fetch(now);
+  } else {
+    errand_.check = {walk_.stream, walk_.position};
+  }
+}
+
+// Moves on to the next position that the index keeps. False: there is none.
+bool Keeper::find_place(const machine::Streams& streams) {
+  for (auto at = streams.map().lower_bound(walk_.name); at != streams.map().end(); ++at) {
+    const machine::Stream& stream = at->second;
+    const std::uint64_t position =
+        std::max(stream.id == walk_.stream ? walk_.position : 0, stream.first);
+    if (position > stream.last) continue;
+    if (stream.id != walk_.stream || position != walk_.position) {
+      walk_.is_at_gap = false;
+      walk_.asked = kNoNode;
+      walk_.tried = {};
+    }
+    walk_.name = at->first;
+    walk_.stream = stream.id;
+    walk_.position = position;
+    walk_.last = stream.last;
+    return true;
+  }
+  return false;
+}
+
+// Without a peer that has the entry, the rest of its stream waits for the next walk.
+void Keeper::fetch(Nanos now) {
+  for (const NodeId peer : host_.peers()) {
+    if (walk_.tried.contains(peer)) continue;
+    walk_.tried.insert(peer);
+    walk_.asked = peer;
+    walk_.goes_on_at = now + kFetchPatience;
+    return host_.send(peer, {.type = PeerMessage::Type::kFetch,
+                             .stream = walk_.stream,
+                             .first = walk_.position,
+                             .last = walk_.last});
+  }
+  walk_.must_repeat = true;
+  walk_.is_at_gap = false;
+  walk_.asked = kNoNode;
+  walk_.tried = {};
+  walk_.position = machine::StreamNews::kAllGone;
+}
+
+void Keeper::take_entries(const PeerMessage& message, const machine::Streams& streams) {
+  walk_.asked = kNoNode;
+  walk_.goes_on_at = {};
+  const machine::Stream* const stream = streams.find(walk_.name.bytes());
+  if (stream == nullptr || stream->id != walk_.stream) return;
+  if (has_unwritten_) return;  // they would only fill the memory
+  machine::for_each_item<machine::LogItem>(message.items, [&](const machine::LogItem& item) {
+    if (item.position.value != walk_.position || walk_.position > stream->last ||
+        item.payload.size() < machine::kEntryBytesMin) {
+      return false;
+    }
+    if (walk_.position >= stream->first) appends_.add(stream->id, walk_.position, item.payload);
+    ++walk_.position;
+    walk_.is_at_gap = false;
+    walk_.tried = {};
+    return true;
+  });
+}
+
+}  // namespace ringroad::stream

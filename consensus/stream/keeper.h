@@ -1,0 +1,155 @@
+// Keeps a node's store equal to its index of streams. It hands applied payloads to the store, reads
+// for programs and peers, and fetches what the store lacks.
+//
+// A snapshot has no payloads. So a node that installs one lacks entries, as does one with a damaged
+// file. One walk finds both: after each start, snapshot and failed read it checks all streams, and
+// asks one peer after the other for each gap.
+//
+// All calls are the replica's thread's. The store is the log writer's: work gathers here, and goes
+// there as one errand at a time.
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "consensus/core/node_set.h"
+#include "consensus/log/log_channel.h"
+#include "consensus/machine/streams.h"
+#include "consensus/stream/peer_message.h"
+#include "consensus/stream/store.h"
+
+namespace ringroad::stream {
+
+// Publishers are refused while the disk has less room, so that the log can go on.
+inline constexpr std::uint64_t kReserveBytes = 128 << 20;
+
+struct Read {
+  std::uint64_t token = 0;  // the asker's
+  NodeId peer = kNoNode;    // that asks; else a program does
+  StreamId stream = {};
+  std::uint64_t first = 0, last = 0;
+  std::uint64_t since_ns = 0;  // not 0: only moves `first` to the first entry since then
+  // What it came to.
+  bool is_lacking = false;
+  std::uint32_t count = 0;
+  std::vector<std::byte> items = {};
+};
+
+class Keeper {
+ public:
+  class Host {
+   public:
+    // The members that have a link to this node.
+    virtual raft::NodeSet peers() const = 0;
+    virtual void send(NodeId peer, const PeerMessage& message) = 0;
+    virtual void on_read(const Read& read) = 0;
+
+   protected:
+    ~Host() = default;
+  };
+
+  // `items_bytes_max` limits the items of a read.
+  Keeper(Host& host, std::size_t items_bytes_max) : host_(host), errand_(items_bytes_max) {}
+
+  // The index is new: after a start, or from a snapshot of the entries up to `applied`.
+  void on_index(const machine::Streams& streams, raft::Index applied);
+  void on_news(const machine::StreamNews& news);
+  // A kFetch or a kEntries.
+  void on_message(NodeId from, const PeerMessage& message, const machine::Streams& streams);
+  // Host::on_read() gets it later.
+  void read(Read read) { reads_.push_back(std::move(read)); }
+  // A reader has met a gap there, so the walk comes to it next.
+  void hurry(Bytes name, std::uint64_t position);
+
+  // What was applied until now becomes durable, unless has_unwritten().
+  void begin_flush() { flush_ = Flush::kBegin; }
+  bool is_flushed() const { return flush_ == Flush::kNone; }
+  bool has_unwritten() const { return has_unwritten_; }
+
+  // The next errand for the log's writer; null while one is out, or there is no work.
+  raft::durable::Errand* poll_errand(const machine::Streams& streams, Nanos now);
+  // An error is the store's failure: the node must stop.
+  [[nodiscard]] absl::Status on_errand_done(Nanos now);
+  // When poll_errand() has work without any other event.
+  Nanos next_deadline() const;
+
+  bool lacks_room() const { return has_unwritten_ || free_bytes_ < kReserveBytes; }
+  std::uint64_t free_bytes() const { return free_bytes_; }
+  // The last walk has found every entry, or fetched it.
+  bool is_whole() const { return !walk_.is_on && !walk_.must_repeat; }
+
+ private:
+  enum class Flush : std::uint8_t { kNone, kBegin, kGoOn };
+
+  struct Appends {
+    struct One {
+      StreamId stream;
+      std::uint64_t position;
+      std::size_t size;
+    };
+    std::vector<One> all;
+    std::vector<std::byte> payloads;
+
+    void add(StreamId stream, std::uint64_t position, Bytes payload);
+  };
+  struct Retained {
+    std::vector<StreamId> streams;
+    StreamId last;
+  };
+
+  struct Work final : raft::durable::Errand {
+    explicit Work(std::size_t bytes_max) : items_bytes_max(bytes_max) {}
+    void run(FileSystem& files) override;
+
+    const std::size_t items_bytes_max;
+    std::unique_ptr<Store> store;
+    Appends appends;
+    absl::btree_map<StreamId, std::uint64_t> drops;
+    std::optional<Retained> retained;
+    std::vector<Read> reads;
+    Flush flush = Flush::kNone;
+    std::optional<std::pair<StreamId, std::uint64_t>> check;
+    // What it came to.
+    std::uint64_t held_until = 0;
+    bool has_scanned = false, is_written = false, is_flushed = false;
+    std::uint64_t free_bytes = 0;
+  };
+
+  struct Walk {
+    bool is_on = false;
+    bool must_repeat = false;  // it has left something out
+    machine::Blob name;        // where it is
+    StreamId stream;
+    std::uint64_t position = 0, last = 0;
+    bool is_at_gap = false;
+    NodeId asked = kNoNode;  // for the gap, and has not answered
+    raft::NodeSet tried;
+    Nanos goes_on_at;
+  };
+
+  void walk_on(const machine::Streams& streams, Nanos now);
+  bool find_place(const machine::Streams& streams);
+  void fetch(Nanos now);
+  void take_entries(const PeerMessage& message, const machine::Streams& streams);
+
+  Host& host_;
+  Work errand_;
+  bool is_out_ = false;
+
+  // For the next errand.
+  Appends appends_;
+  absl::btree_map<StreamId, std::uint64_t> drops_;
+  std::optional<Retained> retained_;
+  std::deque<Read> reads_;
+  Flush flush_ = Flush::kNone;
+
+  Walk walk_;
+  std::optional<std::pair<machine::Blob, std::uint64_t>> hurried_;
+  Nanos tidy_at_;
+  bool has_unwritten_ = false;
+  std::uint64_t free_bytes_ = kReserveBytes;
+};
+
+}  // namespace ringroad::stream

@@ -1,0 +1,332 @@
+// A follower of topics, of dead letters, or of results. It has a cursor in each stream that
+// matches, and reads there while its queue has room. Events of live topics come as notes.
+#include <algorithm>
+#include <utility>
+
+#include "dataplane/client/agent/agent.h"
+#include "dataplane/system/clock.h"
+#include "dataplane/system/random_seed.h"
+
+namespace ringroad::agent {
+
+namespace {
+
+constexpr std::size_t kReadAheadBytes = 1 << 20;
+constexpr std::size_t kLiveBytesMax = 64 << 20;  // beyond it, live events are missed
+constexpr std::size_t kCursorsMax = 1024;
+constexpr std::size_t kPublishersMax = 65'536;  // whose events are counted
+constexpr Nanos kListInterval = milliseconds(250);
+constexpr Nanos kResultsAge = seconds(3600);
+
+class Follower : public Source {
+ public:
+  // `pattern` has the kind of stream in front. `name` is empty, or that of a kept position.
+  Follower(std::shared_ptr<Agent> agent, std::string pattern, std::string name)
+      : Source(std::move(agent)),
+        pattern_(std::move(pattern)),
+        name_(std::move(name)),
+        prefix_(pattern_.substr(0, pattern_.find_first_of("*>"))) {}
+
+  dist_agent_error_t begin(Lock& lock, const dist_agent_follow_t& how, Nanos deadline) {
+    if (how.kind == DIST_AGENT_TOPIC) {
+      const std::string key = join(kFollows, pattern_.substr(2), " ", agent().name());
+      const auto error = agent().presence().announce(lock, key, deadline);
+      if (error != DIST_AGENT_OK) return error;
+      key_ = key;
+    }
+    std::map<std::string, std::uint64_t> found;
+    auto error = list_streams(agent(), lock, prefix_, list_end(), deadline, [&](const auto& item) {
+      if (is_wanted(text_in(item.name))) found.emplace(text_in(item.name), item.last);
+    });
+    if (error == DIST_AGENT_UNSUPPORTED) error = DIST_AGENT_OK;  // live topics need no streams
+    if (found.size() > kCursorsMax) return fail(DIST_AGENT_FULL, too_many());
+    for (auto at = found.begin(); error == DIST_AGENT_OK && at != found.end(); ++at) {
+      error = place(lock, at->first, at->second, how, deadline);
+    }
+    if (error != DIST_AGENT_OK) return error;
+    if (prefix_ != pattern_) list_later();
+    read_from_here();
+    return DIST_AGENT_OK;
+  }
+
+  void on_event(const Address& from, const Note& note) override {
+    const std::string_view topic = text_in(note.name);
+    if (key_.empty() || !matches(std::string_view(pattern_).substr(2), topic)) return;
+    if (published_.size() > kPublishersMax) published_.clear();
+    auto& expected = published_.try_emplace({from, std::string(topic)}, note.number).first->second;
+    if (queued_bytes() > kLiveBytesMax) return;
+    auto event =
+        std::make_unique<Message>(DIST_AGENT_EVENT, topic, text_in(note.sender), note.data);
+    event->missed = note.number - std::min(expected, note.number);
+    expected = note.number + 1;
+    push(std::move(event));
+  }
+
+  void on_release(Lock&, const Message& message) override {
+    if (name_.empty() || message.position == 0 || is_closed()) return;
+    const auto at = cursors_.find(pattern_.substr(0, 2) + message.name_text);
+    if (at == cursors_.end() || at->second.stream != message.stream) return;
+    at->second.unread.erase(message.position);
+    save(at);
+  }
+
+ protected:
+  Line& line() { return agent().line(); }
+  const std::string& pattern() const { return pattern_; }
+  // A stream that comes later is read from its beginning.
+  void read_from_here() {
+    if (prefix_ == pattern_) cursors_.try_emplace(pattern_);
+    for (auto at = cursors_.begin(); at != cursors_.end(); ++at) read(at);
+  }
+  void on_close() override {
+    if (!key_.empty()) agent().presence().withdraw(key_);
+    for (const auto& [stream, cursor] : cursors_) line().forget(cursor.reading);
+  }
+
+ private:
+  struct Cursor {
+    machine::StreamId stream;  // 0: not known yet
+    std::uint64_t next = 1;
+    std::uint64_t reading = 0;  // the question's tag
+    // Of a named follower.
+    bool is_entered = false, is_saving = false;
+    std::uint64_t saved = 0;
+    std::set<std::uint64_t> unread;  // positions that the program has not released
+  };
+  using At = std::map<std::string, Cursor>::iterator;
+
+  std::string list_end() const { return prefix_ == pattern_ ? prefix_ + '\0' : end_of(prefix_); }
+  bool is_wanted(std::string_view stream) const {
+    return fault_of_name(stream.substr(2)).empty() &&
+           matches(std::string_view(pattern_).substr(2), stream.substr(2));
+  }
+  std::string too_many() const {
+    return "more than 1024 kept topics match " + pattern_.substr(2) + "; mend: a narrower pattern";
+  }
+  RegistryQuestion entering(const std::string& stream, std::uint64_t position) const {
+    return {.request = {.kind = Kind::kSeek,
+                        .flags = machine::kIfAbsent,
+                        .key = bytes_in(stream),
+                        .end = bytes_in(name_),
+                        .position = machine::LogPosition{position}}};
+  }
+
+  // Finds where to begin in a stream that exists.
+  dist_agent_error_t place(Lock& lock, const std::string& stream, std::uint64_t last,
+                           const dist_agent_follow_t& how, Nanos deadline) {
+    Cursor& cursor = cursors_[stream];
+    if (how.from == DIST_AGENT_FROM_NOW) cursor.next = last + 1;
+    if (how.from == DIST_AGENT_FROM_POSITION) cursor.next = std::max<std::uint64_t>(how.at, 1);
+    if (how.from == DIST_AGENT_FROM_TIME) {
+      const Nanos since{static_cast<std::int64_t>(std::clamp<std::uint64_t>(how.at, 1, INT64_MAX))};
+      const Reply reply = line().ask(lock,
+                                     {.request = {.kind = Kind::kReadStream,
+                                                  .key = bytes_in(stream),
+                                                  .position = machine::LogPosition{1},
+                                                  .time = since}},
+                                     deadline);
+      if (!reply.ok()) return reply.fail(stream_words(stream));
+      cursor.next = reply.reader().next().number;
+    }
+    if (name_.empty()) return DIST_AGENT_OK;
+    const Reply reply = line().ask(lock, entering(stream, cursor.next), deadline);
+    if (!reply.ok()) return reply.fail(stream_words(stream));
+    cursor.next = cursor.saved = reply.answer().value;
+    cursor.is_entered = true;
+    return DIST_AGENT_OK;
+  }
+
+  // ---- streams that come later ----
+
+  void list_later() {
+    line().later(kListInterval,
+                 [follower = self<Follower>()] { follower->list(follower->prefix_); });
+  }
+
+  void list(const std::string& from) {
+    if (has_ended()) return;
+    const std::string to = list_end();
+    line().ask({.request = {.kind = Kind::kListStreams, .key = bytes_in(from), .end = bytes_in(to)},
+                .consistency = DIST_REGISTRY_STALE},
+               [follower = self<Follower>()](const RegistryEnd& end) { follower->on_list(end); });
+  }
+
+  void on_list(const RegistryEnd& ended) {
+    machine::AnswerReader reader = ended.reader();
+    Bytes last;
+    for (machine::StreamItem item; reader.take(item); last = item.name) {
+      const std::string stream(text_in(item.name));
+      if (!is_wanted(stream) || cursors_.contains(stream)) continue;
+      if (cursors_.size() == kCursorsMax) return end(DIST_AGENT_FULL, too_many());
+      read(cursors_.try_emplace(stream).first);
+    }
+    if (reader.answer().more) return list(machine::successor(last));
+    list_later();
+  }
+
+  // ---- reading ----
+
+  void on_taken() override {
+    for (; !resting_.empty() && queued_bytes() < kReadAheadBytes / 2; resting_.pop_front()) {
+      read(resting_.front());
+    }
+  }
+
+  void read(At at) {
+    if (has_ended()) return;
+    if (queued_bytes() >= kReadAheadBytes) return resting_.push_back(at);
+    at->second.reading = line().ask(
+        {.request = {.kind = Kind::kReadStream,
+                     .key = bytes_in(at->first),
+                     .position = machine::LogPosition{at->second.next},
+                     .after = at->second.stream.value},
+         .consistency = DIST_REGISTRY_STALE,
+         .flags = host::kWaits},
+        [follower = self<Follower>(), at](const auto& end) { follower->on_entries(at, end); });
+  }
+
+  void read_later(At at) {
+    line().later(Line::kRetryPause, [follower = self<Follower>(), at] { follower->read(at); });
+  }
+
+  void on_entries(At at, const RegistryEnd& ended) {
+    if (ended.error == DIST_REGISTRY_TOO_LARGE) {
+      return end(DIST_AGENT_TOO_LARGE,
+                 stream_words(at->first) + " has an entry above this node's " +
+                     "/limits/message_bytes_max; mend: the same limit on all nodes");
+    }
+    Cursor& cursor = at->second;
+    machine::AnswerReader reader = ended.reader();
+    const machine::StreamId stream{reader.answer().value};
+    // A node that replays its log may show an earlier stream of that name.
+    if (ended.error != DIST_REGISTRY_OK || stream < cursor.stream) return read_later(at);
+    if (reader.answer().count == 0) return read(at);
+    if (cursor.stream.value != 0 && cursor.stream != stream) cursor = {};
+    cursor.stream = stream;
+    if (!name_.empty() && !cursor.is_entered) return enter(at);
+    for (machine::LogItem item; reader.take(item);) {
+      const Entry entry = decode_entry(item.payload).value_or(Entry{.data = item.payload});
+      const dist_agent_kind_t kind = results() == 0     ? DIST_AGENT_EVENT
+                                     : entry.is_failure ? DIST_AGENT_FAILURE
+                                                        : DIST_AGENT_REPLY;
+      auto event = std::make_unique<Message>(kind, results() == 0 ? at->first.substr(2) : "",
+                                             text_in(entry.sender), entry.data);
+      event->stream = stream;
+      event->position = item.position.value;
+      event->missed = event->position - std::min(cursor.next, event->position);
+      event->id = entry.id;
+      event->time_ns = entry.time_ns;
+      event->attempt = entry.attempt;
+      cursor.next = event->position + 1;
+      if (!name_.empty()) cursor.unread.insert(cursor.unread.end(), event->position);
+      push(std::move(event));
+    }
+    read(at);
+  }
+
+  // ---- a named follower's position ----
+
+  void enter(At at) {
+    line().ask(entering(at->first, at->second.next),
+               [follower = self<Follower>(), at](const RegistryEnd& ended) {
+                 if (ended.error == DIST_REGISTRY_NO_ROOM) {
+                   return follower->end(DIST_AGENT_FULL,
+                                        join(stream_words(at->first), ": ", reason_of(ended)));
+                 }
+                 if (ended.error != DIST_REGISTRY_OK) return follower->read_later(at);
+                 at->second.next = at->second.saved = ended.reader().answer().value;
+                 at->second.is_entered = true;
+                 follower->read(at);
+               });
+  }
+
+  void save(At at) {
+    Cursor& cursor = at->second;
+    const std::uint64_t position = cursor.unread.empty() ? cursor.next : *cursor.unread.begin();
+    if (cursor.is_saving || !cursor.is_entered || position <= cursor.saved) return;
+    cursor.is_saving = true;
+    line().ask({.request = {.kind = Kind::kSeek,
+                            .key = bytes_in(at->first),
+                            .end = bytes_in(name_),
+                            .position = machine::LogPosition{position},
+                            .after = cursor.stream.value}},
+               [follower = self<Follower>(), at, position,
+                stream = cursor.stream](const RegistryEnd& ended) {
+                 if (at->second.stream != stream) return;
+                 at->second.is_saving = false;
+                 if (ended.error < 0) {
+                   return follower->line().later(Line::kRetryPause, [=] { follower->save(at); });
+                 }
+                 at->second.saved = position;
+                 follower->save(at);
+               });
+  }
+
+  const std::string pattern_, name_;
+  const std::string prefix_;  // of all streams that match
+  std::string key_;           // in the directory
+  std::map<std::string, Cursor> cursors_;
+  std::deque<At> resting_;                                              // until the queue has room
+  std::map<std::pair<Address, std::string>, std::uint64_t> published_;  // the next event's number
+};
+
+// Its stream goes with it, or by its age if the program is killed.
+class Results final : public Follower {
+ public:
+  Results(std::shared_ptr<Agent> agent, std::uint64_t number)
+      : Follower(std::move(agent), results_name(number), ""), number_(number) {}
+
+  std::uint64_t results() const override { return number_; }
+
+  dist_agent_error_t make(Lock& lock, Nanos deadline) {
+    Buffer value;
+    const Reply reply = line().ask(lock, declaration(pattern(), kKeep, true, value), deadline);
+    if (!reply.ok()) return reply.fail("a stream for results");
+    is_made_ = true;
+    keep_alive();
+    read_from_here();
+    return DIST_AGENT_OK;
+  }
+
+ private:
+  static constexpr machine::Keep kKeep{.is_temporary = true, .age_max = kResultsAge};
+
+  void keep_alive() {
+    line().later(kResultsAge / 8, [weak = std::weak_ptr(self<Results>())] {
+      const auto own = weak.lock();
+      if (own == nullptr || own->is_closed()) return;
+      Buffer value;
+      own->line().ask(declaration(own->pattern(), kKeep, true, value), [](const RegistryEnd&) {});
+      own->keep_alive();
+    });
+  }
+
+  void on_close() override {
+    Follower::on_close();
+    if (!is_made_) return;
+    line().ask({.request = {.kind = Kind::kRemoveStream, .key = bytes_in(pattern())}},
+               [](const RegistryEnd&) {});
+  }
+
+  const std::uint64_t number_;
+  bool is_made_ = false;
+};
+
+}  // namespace
+
+dist_agent_error_t follow(Agent& agent, Lock& lock, const std::string& pattern,
+                          const dist_agent_follow_t& how, Nanos deadline, SourceOut source) {
+  const auto follower =
+      std::make_shared<Follower>(agent.shared_from_this(), stream_name(how.kind, pattern),
+                                 how.follower == nullptr ? "" : how.follower);
+  agent.sources.insert(source = follower);
+  return follower->begin(lock, how, deadline);
+}
+
+dist_agent_error_t await_results(Agent& agent, Lock& lock, Nanos deadline, SourceOut source) {
+  const auto results = std::make_shared<Results>(agent.shared_from_this(), random_seed() | 1);
+  agent.sources.insert(source = results);
+  return results->make(lock, deadline);
+}
+
+}  // namespace ringroad::agent

@@ -1,0 +1,167 @@
+#include "dataplane/client/agent/formats.h"
+
+#include <array>
+
+namespace ringroad::agent {
+
+namespace {
+
+constexpr std::uint8_t kFormatVersion = 1;
+constexpr std::string_view kStreamLetters = "tqidr";  // by dist_agent_stream_t, then results
+
+template <typename C>
+void code_version(C& c) {
+  std::uint8_t version = kFormatVersion;
+  c.number(version);
+  if constexpr (C::kReads) c.require(version == kFormatVersion);
+}
+
+template <typename C, typename B>
+void code_rest(C& c, B& data) {
+  if constexpr (C::kReads) {
+    data = c.rest();
+  } else {
+    c.bytes(data);
+  }
+}
+
+std::string_view as_text(Bytes bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+// Of the character at the front; 0 if it is no UTF-8 (RFC 3629, section 4), or a control character.
+std::size_t character_bytes(std::string_view text) {
+  const auto lead = static_cast<unsigned char>(text[0]);
+  if (lead < 0x80) return lead < 0x20 || lead == 0x7f ? 0 : 1;
+  const std::size_t size = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
+  if (lead < 0xc2 || lead > 0xf4 || text.size() < size) return 0;
+  std::uint32_t point = lead & (0x7fU >> size);
+  for (const char next : text.substr(1, size - 1)) {
+    if ((static_cast<unsigned char>(next) & 0xc0) != 0x80) return 0;
+    point = point << 6 | (static_cast<unsigned char>(next) & 0x3fU);
+  }
+  constexpr std::array<std::uint32_t, 5> kLeast = {0, 0, 0xa0, 0x800, 0x10000};
+  const bool is_surrogate = point >= 0xd800 && point <= 0xdfff;
+  return point < kLeast[size] || point > 0x10ffff || is_surrogate ? 0 : size;
+}
+
+// Takes the first part off the name.
+std::string_view take_part(std::string_view& name) {
+  const std::string_view part = name.substr(0, name.find('.'));
+  name.remove_prefix(std::min(name.size(), part.size() + 1));
+  return part;
+}
+
+}  // namespace
+
+template <typename C, Coded<Note> N>
+void code(C& c, N& n) {
+  code_version(c);
+  code_enum(c, n.type, 6);
+  c.template size<std::uint8_t>(n.name, kNameBytesMax);
+  c.template size<std::uint8_t>(n.sender, kNameBytesMax);
+  c.number(n.reply_type);
+  c.number(n.number);
+  code_nanos(c, n.time_left);
+  c.number(n.part);
+  c.bytes(n.name);
+  c.bytes(n.sender);
+  code_rest(c, n.data);
+  if constexpr (C::kReads) {
+    c.require(n.time_left >= Nanos{} && n.time_left <= machine::kKeptTimeMax &&
+              n.reply_type <= DIST_NET_TYPE_MAX && fault_of_name(as_text(n.name)).empty());
+  }
+}
+
+template <typename C, Coded<Entry> E>
+void code(C& c, E& e) {
+  c.number(e.time_ns);
+  c.number(e.id);
+  c.number(e.results);
+  c.number(e.attempt);
+  code_version(c);
+  code_flag(c, e.is_failure);
+  c.zeros(1);
+  c.template size<std::uint8_t>(e.sender, kNameBytesMax);
+  c.bytes(e.sender);
+  code_rest(c, e.data);
+}
+
+namespace {
+
+template <typename Item>
+std::optional<Item> decode_as(Bytes bytes) {
+  Reader reader(bytes);
+  Item item;
+  code(reader, item);
+  const bool is_good =
+      reader.wrong() == Wrong::kNothing && fault_of_name(as_text(item.sender)).empty();
+  return is_good ? std::optional(item) : std::nullopt;
+}
+
+}  // namespace
+
+Buffer encode(const Note& note) {
+  Buffer bytes;
+  machine::append_item(note, bytes);
+  return bytes;
+}
+
+Buffer encode(const Entry& entry) {
+  Buffer bytes;
+  machine::append_item(entry, bytes);
+  return bytes;
+}
+
+std::optional<Note> decode_note(Bytes bytes) { return decode_as<Note>(bytes); }
+std::optional<Entry> decode_entry(Bytes bytes) { return decode_as<Entry>(bytes); }
+
+std::string_view fault_of_name(std::string_view name, bool is_pattern) {
+  if (name.empty() || name.size() > kNameBytesMax) return "a name has 1 to 255 bytes";
+  for (std::string_view rest = name; !rest.empty();) {
+    const std::size_t size = character_bytes(rest);
+    if (size == 0 || rest[0] == ' ') return "a name is UTF-8 without spaces and control characters";
+    rest.remove_prefix(size);
+  }
+  if (name.back() == '.') return "a dot stands between two parts of a name";
+  while (!name.empty()) {
+    const std::string_view part = take_part(name);
+    if (part.empty()) return "a dot stands between two parts of a name";
+    if (part.find_first_of("*>") == std::string_view::npos) continue;
+    if (!is_pattern) return "only a follower's pattern may have * or >";
+    if (part.size() > 1 || (part == ">" && !name.empty())) {
+      return "* stands for a whole part, and > for all parts at the end";
+    }
+  }
+  return {};
+}
+
+bool matches(std::string_view pattern, std::string_view name) {
+  while (!pattern.empty() && !name.empty()) {
+    const std::string_view wanted = take_part(pattern);
+    if (wanted == ">") return true;
+    if (take_part(name) != wanted && wanted != "*") return false;
+  }
+  return pattern.empty() && name.empty();
+}
+
+std::string stream_name(dist_agent_stream_t kind, std::string_view name) {
+  return std::string{kStreamLetters[kind], '/'}.append(name);
+}
+
+std::string results_name(std::uint64_t results) {
+  return std::string{kStreamLetters.back(), '/'}.append(std::to_string(results));
+}
+
+std::string stream_words(std::string_view stream) {
+  constexpr std::array<const char*, 5> kWords = {"topic ", "queue ", "the inbox of ",
+                                                 "the dead letters of ", "the results "};
+  return std::string(kWords.at(kStreamLetters.find(stream[0]))).append(stream.substr(2));
+}
+
+std::string end_of(std::string prefix) {
+  ++prefix.back();
+  return prefix;
+}
+
+}  // namespace ringroad::agent

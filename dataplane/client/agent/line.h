@@ -1,0 +1,131 @@
+// An agent's line to its node: the attachment, the registry's client, and the one thread that
+// drives both. All else of an agent runs under this object's mutex: in the program's threads, which
+// may wait, or in callbacks, which the line's thread calls and which never wait.
+#pragma once
+
+#include <condition_variable>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <set>
+#include <string>
+#include <thread>
+
+#include "consensus/client/registry_client.h"
+#include "dataplane/client/agent/formats.h"
+#include "dataplane/system/file_descriptor.h"
+
+namespace ringroad::agent {
+
+using Lock = std::unique_lock<std::mutex>;
+using machine::Kind;
+
+// Records the error for this thread, and returns it.
+dist_agent_error_t fail(dist_agent_error_t error, std::string text);
+const std::string& last_error();
+
+// Of a timeout in dist_agent.h.
+Nanos deadline_in(std::int64_t timeout_ms);
+
+// Where an agent gets its notes.
+struct Address {
+  raft_node_id_t node = 0;
+  std::uint32_t type = 0;
+  auto operator<=>(const Address&) const = default;
+};
+
+// How a question ended, with a copy of its bytes.
+struct Reply {
+  dist_registry_error_t error = DIST_REGISTRY_TIMED_OUT;
+  bool is_interrupted = false;
+  Buffer body;
+
+  bool ok() const { return error == DIST_REGISTRY_OK; }
+  machine::AnswerReader reader() const { return machine::AnswerReader(body); }
+  machine::Answer answer() const { return reader().answer(); }
+  // As an error of `what`, which is a topic or the like.
+  dist_agent_error_t fail(const std::string& what) const;
+};
+
+class Line {
+ public:
+  using OnEnd = std::function<void(const RegistryEnd&)>;
+  class Listener {
+   public:
+    virtual void on_note(raft_node_id_t from, const Note& note) = 0;
+    // Of a note that was sent with a token.
+    virtual void on_outcome(std::uint64_t token, dist_net_outcome_t outcome) = 0;
+
+   protected:
+    ~Listener() = default;
+  };
+  // Of questions that nobody waits for, and that are asked again afterwards.
+  static constexpr Nanos kPatience = seconds(30);
+  static constexpr Nanos kRetryPause = milliseconds(100);
+
+  Line() = default;
+  ~Line() { dist_net_close(context_); }
+  Line(const Line&) = delete;
+  Line& operator=(const Line&) = delete;
+
+  // Attaches, and starts the thread. Without the mutex, as is stop().
+  dist_agent_error_t start(const dist_net_options_t* where, Listener& listener);
+  // Waits until `deadline` for the questions under way but those for news. Then no callback is
+  // called any more, and the attachment is closed.
+  void finish_questions(Lock& lock, Nanos deadline);
+  void stop();
+
+  Lock lock() { return Lock(mutex_); }
+  const Address& address() const { return address_; }
+  std::size_t data_bytes_max() const { return data_bytes_max_; }
+  // Of the value of one request.
+  std::size_t value_bytes_max() const { return data_bytes_max_ + 1024; }
+
+  // Returns a tag for forget().
+  std::uint64_t ask(const RegistryQuestion& question, OnEnd on_end, Nanos patience = kPatience);
+  void forget(std::uint64_t tag);
+  void later(Nanos pause, std::function<void()> action);
+
+  Reply ask(Lock& lock, const RegistryQuestion& question, Nanos deadline,
+            bool is_interruptible = true);
+  // DIST_AGENT_OK once `is_done()`, which whoever changes it signals; _TIMEOUT; or _INTERRUPTED.
+  dist_agent_error_t wait(Lock& lock, std::condition_variable& changed, Nanos deadline,
+                          const std::function<bool()>& is_done);
+  dist_agent_error_t pause(Lock& lock, Nanos time);
+  void interrupt();
+
+  // With a token, the listener gets the outcome.
+  dist_net_error_t send(const Address& to, Bytes note, std::uint64_t token = 0);
+  // Waits for room until `deadline`.
+  dist_net_error_t send(Lock& lock, const Address& to, Bytes note, Nanos deadline);
+
+ private:
+  struct Asked {
+    OnEnd on_end;
+    bool waits = false;
+  };
+
+  void run();
+  Nanos pass();
+  void on_end(const RegistryEnd& end);
+  void sleep_until(Lock& lock, Nanos deadline);
+  void wake();
+
+  std::mutex mutex_;
+  dist_net_context_t* context_ = nullptr;
+  Listener* listener_ = nullptr;
+  Address address_;
+  std::size_t data_bytes_max_ = 0;
+  RegistryClient client_{{.insists = true}};
+  std::map<std::uint64_t, Asked> asked_;
+  std::uint64_t last_tag_ = 0;
+  std::multimap<Nanos, std::function<void()>> timers_;
+  std::multiset<std::condition_variable*> waiting_;
+  std::condition_variable answered_;
+  FileDescriptor bell_;
+  bool is_attached_ = true, is_asleep_ = false, is_interrupted_ = false, is_stopped_ = false;
+  Nanos attach_at_;
+  std::thread thread_;
+};
+
+}  // namespace ringroad::agent

@@ -1,0 +1,290 @@
+/* Agents: programs with a name that call each other, share jobs and follow topics.
+ * tools/manual/agents.md explains the words.
+ *
+ * An agent is one attachment to its node, and one thread of the library. That thread renews the
+ * agent's lease. After a restart or an upgrade of the node it attaches again, and the agent serves
+ * and follows what it did before. The node must take part in consensus.
+ *
+ * Threads. Any thread may call any function, also several at once on one handle. A function that
+ * closes a handle must not run beside or before another call on it. Close all handles of an agent
+ * before the agent. dist_agent_interrupt() ends the calls that wait.
+ *
+ * Processes. In a child after fork() calls return DIST_AGENT_DISCONNECTED, and closing does
+ * nothing.
+ *
+ * Names are UTF-8 of 1 to 255 bytes, with dots between parts that are not empty. They have no
+ * space, control character, `*` or `>`. A pattern may have `*` for one part, and `>` for all
+ * further ones.
+ *
+ * Times are in milliseconds. A negative timeout waits for ever. Sizes are in bytes. The data of a
+ * call, job or event is at most dist_agent_data_bytes_max(). Errors are per thread, like errno. */
+#ifndef RINGROAD_DIST_AGENT_H
+#define RINGROAD_DIST_AGENT_H
+
+#include "dist_net.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+typedef enum {
+  DIST_AGENT_OK = 0,
+  DIST_AGENT_TIMEOUT = -1,          /* nothing came in time; a write may have been done */
+  DIST_AGENT_NO_RECEIVER = -2,      /* no agent has or serves that name */
+  DIST_AGENT_FAILED = -3,           /* the other agent reports an error, or is gone */
+  DIST_AGENT_NAME_TAKEN = -4,       /* by another agent */
+  DIST_AGENT_FULL = -5,             /* a topic, queue or disk, or a limit of the cluster */
+  DIST_AGENT_TOO_LARGE = -6,        /* more than dist_agent_data_bytes_max() */
+  DIST_AGENT_INVALID_ARGUMENT = -7, /* a null pointer, a bad name, a number out of range */
+  DIST_AGENT_NOT_FOUND = -8,        /* no such topic or queue */
+  DIST_AGENT_LOST = -9,             /* the agent does not lead any more */
+  DIST_AGENT_UNAVAILABLE = -10,     /* no node, or no leader, quorum or consensus there */
+  DIST_AGENT_UNSUPPORTED = -11,     /* the cluster keeps no streams yet */
+  DIST_AGENT_INTERRUPTED = -12,     /* by dist_agent_interrupt() */
+  DIST_AGENT_DISCONNECTED = -13,    /* the agent belongs to the process that forked this one */
+  DIST_AGENT_NO_MEMORY = -14
+} dist_agent_error_t;
+/* The constant's name. */
+DIST_NET_API const char* dist_agent_strerror(dist_agent_error_t error);
+/* This thread's last error, as a sentence with names and a mend. Valid until its next one. */
+DIST_NET_API const char* dist_agent_last_error(void);
+
+typedef struct dist_agent dist_agent_t;
+/* Where messages come from: a service, the inbox, topics, a call, results, or presence. */
+typedef struct dist_agent_source dist_agent_source_t;
+typedef struct dist_agent_term dist_agent_term_t;
+
+typedef struct {
+  const void* data;
+  size_t size;
+} dist_agent_bytes_t;
+
+/* ---- The agent ------------------------------------------------------------------------------ */
+
+/* `name` NULL: a random one. Of `where` it reads `config_file`, `socket`, `node_id` and the flag
+ * DIST_NET_TOOL. The cluster takes the agent for gone when it has not heard of it for `lease_ms`
+ * (0: 3,000; at least 100). A name that another agent has is waited for, as long as `timeout_ms`
+ * lasts. So a program that was killed can start again at once. */
+DIST_NET_API dist_agent_error_t dist_agent_open(const char* name, const dist_net_options_t* where,
+                                                uint32_t lease_ms, int64_t timeout_ms,
+                                                dist_agent_t** agent);
+/* Sends what waits, for two seconds at most. Gives up the name, and the jobs that are not done. */
+DIST_NET_API void dist_agent_close(dist_agent_t* agent);
+/* Calls that wait on the agent or its handles return DIST_AGENT_INTERRUPTED, now and from now on.
+ * Jobs and calls can still be finished. */
+DIST_NET_API void dist_agent_interrupt(dist_agent_t* agent);
+DIST_NET_API const char* dist_agent_name(const dist_agent_t* agent);
+/* The node's /limits/message_bytes_max less 2,048, and at most a MiB less 2,048. */
+DIST_NET_API size_t dist_agent_data_bytes_max(const dist_agent_t* agent);
+
+/* ---- Messages ------------------------------------------------------------------------------- */
+
+typedef enum {
+  DIST_AGENT_CALL = 1,    /* of a service: answer it with dist_agent_finish() or _fail() */
+  DIST_AGENT_JOB = 2,     /* of a service or the inbox: likewise */
+  DIST_AGENT_EVENT = 3,   /* of a topic */
+  DIST_AGENT_PART = 4,    /* of a reply; more follows */
+  DIST_AGENT_REPLY = 5,   /* the last of a call, or the result of a job */
+  DIST_AGENT_FAILURE = 6, /* in place of a reply; `data` says why, as text */
+  DIST_AGENT_CAME = 7,    /* of presence: `sender` is there */
+  DIST_AGENT_WENT = 8     /* ... or no longer */
+} dist_agent_kind_t;
+
+/* The library makes it. It lives until dist_agent_release(), also beyond its source. Later releases
+ * may add members at the end. */
+typedef struct {
+  dist_agent_kind_t kind;
+  const void* data;
+  size_t size;
+  const char* name;    /* of the service, queue or topic */
+  const char* sender;  /* the agent that called, submitted, published or replied */
+  uint64_t position;   /* in its queue or kept topic, from 1 on; else 0 */
+  uint64_t missed;     /* events of its topic that this follower did not get, just before it */
+  uint64_t id;         /* of a job and its result: as dist_agent_submit() told it */
+  uint64_t time_ns;    /* since 1970, on the sender's clock; of kept entries */
+  uint32_t attempt;    /* of a job and its result, from 1 on. Above 1 it was perhaps done before */
+  raft_node_id_t node; /* of presence: the agent's */
+} dist_agent_message_t;
+
+/* Waits for the source's next message. Several threads share a source's messages. */
+DIST_NET_API dist_agent_error_t dist_agent_next(dist_agent_source_t* source, int64_t timeout_ms,
+                                                const dist_agent_message_t** message);
+/* Before the agent is closed. A call or job without an answer fails, as by dist_agent_fail(). An
+ * event counts as read: a named follower's position moves behind it, unless its source is closed.
+ */
+DIST_NET_API void dist_agent_release(const dist_agent_message_t* message);
+/* A service is no longer served, and a topic no longer followed. */
+DIST_NET_API void dist_agent_source_close(dist_agent_source_t* source);
+
+/* ---- Serving -------------------------------------------------------------------------------- */
+
+/* Serves a name: its calls, and the jobs of the queue with that name. Each goes to one agent. The
+ * agent holds at most `window` jobs without an answer (0: 1; at most 1,024). From a job's third
+ * attempt on it takes no others beside it. `name` NULL: the calls to the agent's own name. */
+DIST_NET_API dist_agent_error_t dist_agent_serve(dist_agent_t* agent, const char* name,
+                                                 uint32_t window, int64_t timeout_ms,
+                                                 dist_agent_source_t** source);
+/* As dist_agent_serve(), for the jobs that dist_agent_send() has put into the agent's inbox. */
+DIST_NET_API dist_agent_error_t dist_agent_inbox(dist_agent_t* agent, uint32_t window,
+                                                 dist_agent_source_t** source);
+
+/* Replies to a call, or acknowledges a job with its result. It does not wait for the cluster: a job
+ * whose acknowledgement is lost comes again. */
+DIST_NET_API dist_agent_error_t dist_agent_finish(const dist_agent_message_t* message,
+                                                  const void* data, size_t size);
+/* A part of the reply to a call, before dist_agent_finish(). */
+DIST_NET_API dist_agent_error_t dist_agent_reply_part(const dist_agent_message_t* message,
+                                                      const void* data, size_t size);
+/* The caller gets `why`. A job is given out again. After its last attempt it goes to the dead
+ * letters, and its submitter gets `why`. */
+DIST_NET_API dist_agent_error_t dist_agent_fail(const dist_agent_message_t* message,
+                                                const char* why);
+
+/* ---- Calls ---------------------------------------------------------------------------------- */
+
+/* Calls the agent with that name, or else one that serves it. It is sent once: after an error other
+ * than DIST_AGENT_NO_RECEIVER it may have been done. `replies` gives the parts, and then one
+ * DIST_AGENT_REPLY or _FAILURE. After `timeout_ms` it gives DIST_AGENT_TIMEOUT instead, and
+ * DIST_AGENT_NO_RECEIVER if the agent had gone or does not serve. */
+DIST_NET_API dist_agent_error_t dist_agent_begin_call(dist_agent_t* agent, const char* name,
+                                                      const void* data, size_t size,
+                                                      int64_t timeout_ms,
+                                                      dist_agent_source_t** replies);
+/* As above, and waits for the whole reply, with its parts joined. DIST_AGENT_FAILED:
+ * dist_agent_last_error() has the other agent's words. */
+DIST_NET_API dist_agent_error_t dist_agent_call(dist_agent_t* agent, const char* name,
+                                                const void* data, size_t size, int64_t timeout_ms,
+                                                const dist_agent_message_t** reply);
+
+/* ---- Streams: kept topics, queues and inboxes ----------------------------------------------- */
+
+typedef enum {
+  DIST_AGENT_TOPIC = 0,
+  DIST_AGENT_QUEUE = 1,
+  DIST_AGENT_INBOX = 2,       /* named as its agent */
+  DIST_AGENT_DEAD_LETTERS = 3 /* named as their queue or inbox; read as a topic is */
+} dist_agent_stream_t;
+
+typedef enum {
+  DIST_AGENT_FULL_DEFAULT = 0, /* topics drop; queues and inboxes wait */
+  DIST_AGENT_DROP_OLDEST = 1,  /* not for queues and inboxes */
+  DIST_AGENT_WAIT = 2,         /* for acknowledgements, or for all named followers */
+  DIST_AGENT_REFUSE = 3        /* as WAIT, but DIST_AGENT_FULL comes at once */
+} dist_agent_full_t;
+
+/* 0 is the default of each. */
+typedef struct {
+  uint64_t bytes_max;  /* default 1 GiB. Each entry counts 32 more, and its sender's name */
+  uint64_t age_max_ms; /* of topics; default: none */
+  dist_agent_full_t when_full;
+  uint32_t attempts_max; /* of a job; default 5, at most 1,000 */
+  uint32_t patience_ms;  /* a job without an answer is given out again after it; default 30,000 */
+} dist_agent_keep_t;
+
+/* Makes a stream, or gives it new limits. A topic keeps nothing until it is declared. Queues,
+ * inboxes and dead letters are also made by their first entry, with the defaults. */
+DIST_NET_API dist_agent_error_t dist_agent_declare(dist_agent_t* agent, dist_agent_stream_t kind,
+                                                   const char* name, const dist_agent_keep_t* keep,
+                                                   int64_t timeout_ms);
+/* Removes a stream with all that it keeps. With `follower`, only that follower's position. */
+DIST_NET_API dist_agent_error_t dist_agent_remove(dist_agent_t* agent, dist_agent_stream_t kind,
+                                                  const char* name, const char* follower,
+                                                  int64_t timeout_ms);
+
+/* What a write of several entries came to. Also filled in after an error. */
+typedef struct {
+  uint64_t count; /* so many are done, from the first on */
+  uint64_t first; /* publish: the first one's position, 0 if the topic keeps nothing.
+                     submit: the first one's id; the others count on from it */
+} dist_agent_written_t;
+
+/* Publishes events, in order. In a kept topic they are on the disks of a majority when this
+ * returns; many in one call share a round of consensus. A topic that keeps nothing sends them to
+ * those who follow now. A follower that does not read misses them. `written` may be NULL. */
+DIST_NET_API dist_agent_error_t dist_agent_publish(dist_agent_t* agent, const char* topic,
+                                                   const dist_agent_bytes_t* events, size_t count,
+                                                   int64_t timeout_ms,
+                                                   dist_agent_written_t* written);
+
+typedef enum {
+  DIST_AGENT_FROM_NOW = 0,
+  DIST_AGENT_FROM_BEGINNING = 1,
+  DIST_AGENT_FROM_POSITION = 2, /* `at` */
+  DIST_AGENT_FROM_TIME = 3      /* `at`, in ns since 1970 */
+} dist_agent_from_t;
+typedef struct {
+  dist_agent_stream_t kind; /* DIST_AGENT_TOPIC or _DEAD_LETTERS */
+  dist_agent_from_t from;
+  uint64_t at;
+  const char* follower; /* NULL, or a name whose position is kept. That comes before `from` */
+} dist_agent_follow_t;
+/* Follows the topics that match, also those that come later. `how` NULL: topics, from now on. */
+DIST_NET_API dist_agent_error_t dist_agent_follow(dist_agent_t* agent, const char* pattern,
+                                                  const dist_agent_follow_t* how,
+                                                  int64_t timeout_ms, dist_agent_source_t** source);
+
+/* A source for the results of jobs. Each job that is submitted with it gives one DIST_AGENT_REPLY,
+ * or one DIST_AGENT_FAILURE after its last attempt. Up to 1 GiB of results waits for an hour. */
+DIST_NET_API dist_agent_error_t dist_agent_results(dist_agent_t* agent, int64_t timeout_ms,
+                                                   dist_agent_source_t** results);
+/* Puts jobs into a queue, as dist_agent_publish() does with events. Nobody has to serve it yet.
+ * `results` may be NULL. */
+DIST_NET_API dist_agent_error_t dist_agent_submit(dist_agent_t* agent, const char* queue,
+                                                  const dist_agent_bytes_t* jobs, size_t count,
+                                                  dist_agent_source_t* results, int64_t timeout_ms,
+                                                  dist_agent_written_t* written);
+/* Puts data into the inbox of the agent `to`, which may be away. */
+DIST_NET_API dist_agent_error_t dist_agent_send(dist_agent_t* agent, const char* to,
+                                                const void* data, size_t size, int64_t timeout_ms);
+
+/* Lives during the visit. Later releases may add members at the end. */
+typedef struct {
+  const char* name;
+  dist_agent_keep_t keep;
+  uint64_t first, last; /* positions that are kept; none if `first` is above `last` */
+  uint64_t bytes;
+  uint64_t waiting;       /* jobs that no agent has; of a topic: what `slowest` has not read */
+  uint64_t in_work;       /* jobs that an agent has */
+  uint64_t oldest_age_ms; /* of the oldest kept entry; it may be a little too high */
+  uint32_t followers;     /* named ones */
+  const char* slowest;    /* of them; "" without any */
+} dist_agent_stream_info_t;
+/* Calls `visit` for each stream of the kind, by name, in the caller's thread. */
+DIST_NET_API dist_agent_error_t dist_agent_list_streams(
+    dist_agent_t* agent, dist_agent_stream_t kind, int64_t timeout_ms,
+    void (*visit)(void* context, const dist_agent_stream_info_t* stream), void* context);
+
+/* ---- Who is there --------------------------------------------------------------------------- */
+
+/* First DIST_AGENT_CAME for each agent that serves `service` (NULL: for each agent), then who comes
+ * and goes. */
+DIST_NET_API dist_agent_error_t dist_agent_presence(dist_agent_t* agent, const char* service,
+                                                    int64_t timeout_ms,
+                                                    dist_agent_source_t** source);
+/* Calls `visit` for each agent with `service` "", and then for each service that it serves. */
+DIST_NET_API dist_agent_error_t dist_agent_list_agents(
+    dist_agent_t* agent, int64_t timeout_ms,
+    void (*visit)(void* context, const char* name, raft_node_id_t node, const char* service),
+    void* context);
+
+/* ---- Leaders -------------------------------------------------------------------------------- */
+
+/* Waits until the agent holds the name. It does so until it resigns or its lease ends. */
+DIST_NET_API dist_agent_error_t dist_agent_lead(dist_agent_t* agent, const char* name,
+                                                int64_t timeout_ms, dist_agent_term_t** term);
+/* True from the moment when another agent could lead, and then for good. */
+DIST_NET_API bool dist_agent_term_lost(dist_agent_term_t* term);
+/* Higher than that of each earlier term of the name. */
+DIST_NET_API uint64_t dist_agent_term_number(const dist_agent_term_t* term);
+/* Puts a key of the registry (dist_registry.h) if the term lasts; else DIST_AGENT_LOST. The cluster
+ * decides that, so a leader that was halted cannot overwrite what its successor wrote. */
+DIST_NET_API dist_agent_error_t dist_agent_term_put(dist_agent_term_t* term, const void* key,
+                                                    size_t key_size, const void* value,
+                                                    size_t value_size, int64_t timeout_ms);
+DIST_NET_API void dist_agent_resign(dist_agent_term_t* term);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

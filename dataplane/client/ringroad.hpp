@@ -1,0 +1,721 @@
+// Agents in C++20. This header stands on dist_agent.h, which has the contract of each verb.
+//
+//   ringroad::Agent me("alice");
+//   const auto server = me.serve("greet", [](const ringroad::Message& call) {
+//     return "hello, " + std::string(call.text());
+//   });
+//   std::cout << me.call("greet", "world").text();
+//
+// Errors. Whatever fails throws ringroad::Error.
+//
+// Ownership. Each object releases what it holds, and they may end in any order. The agent leaves
+// the cluster when the Agent and all that it has given out are gone.
+//
+// Threads. Any thread may use any object. No thread may use one while it is moved, closed or ended.
+//
+// The file is long because programs shall need only one header.
+#ifndef RINGROAD_HPP
+#define RINGROAD_HPP
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <exception>
+#include <iterator>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include "dist_agent.h"
+
+// The inline namespace keeps these symbols apart from the library's own.
+namespace ringroad::inline agents_v1 {
+
+using Duration = std::chrono::milliseconds;  // as a timeout, a negative one counts as zero
+using Time = std::chrono::sys_time<std::chrono::nanoseconds>;
+inline constexpr Duration kForever = Duration::max();
+inline constexpr Duration kDefaultTimeout = std::chrono::seconds(10);
+
+using Written = dist_agent_written_t;
+
+class Error : public std::runtime_error {
+ public:
+  Error(dist_agent_error_t code, const std::string& text, Written written = {})
+      : std::runtime_error(text), code_(code), written_(written) {}
+
+  dist_agent_error_t code() const noexcept { return code_; }
+  // What a write of several entries had done before it failed.
+  Written written() const noexcept { return written_; }
+
+ private:
+  dist_agent_error_t code_;
+  Written written_;
+};
+
+// Bytes to send: a view of a text, or of a contiguous range of bytes. It owns nothing.
+class Data {
+ public:
+  Data() = default;
+  template <typename Text>
+    requires std::is_convertible_v<const Text&, std::string_view>
+  Data(const Text& text) : text_(text) {}
+  template <typename Range>
+    requires(!std::is_convertible_v<const Range&, std::string_view> &&
+             sizeof(*std::data(std::declval<const Range&>())) == 1)
+  Data(const Range& bytes)
+      : text_(reinterpret_cast<const char*>(std::data(bytes)), std::size(bytes)) {}
+
+  const char* data() const { return text_.data(); }
+  std::size_t size() const { return text_.size(); }
+
+ private:
+  std::string_view text_;
+};
+
+namespace internal {
+
+using SharedAgent = std::shared_ptr<dist_agent_t>;
+
+// Keeps the agent open for as long as one of its handles is.
+template <typename T, void (*kClose)(T*)>
+struct Closer {
+  SharedAgent agent;
+  void operator()(T* handle) {
+    kClose(handle);
+    agent.reset();
+  }
+};
+template <typename T, void (*kClose)(T*)>
+using Handle = std::unique_ptr<T, Closer<T, kClose>>;
+
+inline void check(dist_agent_error_t error, Written written = {}) {
+  if (error != DIST_AGENT_OK) throw Error(error, dist_agent_last_error(), written);
+}
+
+inline std::int64_t to_ms(Duration timeout) {
+  return timeout == kForever ? -1 : std::max<std::int64_t>(timeout.count(), 0);
+}
+
+inline std::uint32_t to_short_ms(Duration time) {
+  return static_cast<std::uint32_t>(std::clamp<std::int64_t>(time.count(), 0, UINT32_MAX));
+}
+
+// A name for C, where a zero byte would cut it short.
+class Name {
+ public:
+  explicit Name(std::string_view name) : name_(name) {
+    if (name_.find('\0') != std::string::npos) {
+      throw Error(DIST_AGENT_INVALID_ARGUMENT, "a name has a zero byte");
+    }
+  }
+  const char* get() const { return name_.c_str(); }
+  const char* or_null() const { return name_.empty() ? nullptr : get(); }
+
+ private:
+  std::string name_;
+};
+
+// The entries of one write. It views a range's elements, and copies those that the range computes.
+class Batch {
+ public:
+  template <typename Range>
+  explicit Batch(Range& entries) {
+    using At = decltype(std::begin(entries));
+    if constexpr (std::forward_iterator<At> && std::is_reference_v<std::iter_reference_t<At>>) {
+      for (const auto& entry : entries) view(entry);
+    } else {
+      for (const auto& entry : entries)
+        copies_.emplace_back(Data(entry).data(), Data(entry).size());
+      for (const std::string& copy : copies_) view(copy);
+    }
+  }
+  Batch(const Batch&) = delete;
+
+  const dist_agent_bytes_t* data() const { return views_.data(); }
+  std::size_t size() const { return views_.size(); }
+
+ private:
+  void view(Data entry) { views_.push_back({entry.data(), entry.size()}); }
+
+  std::vector<std::string> copies_;
+  std::vector<dist_agent_bytes_t> views_;
+};
+
+// Collects what the library visits. An exception must not pass through C, so it waits here.
+template <typename T>
+struct Collector {
+  std::vector<T> items;
+  std::exception_ptr failure;
+
+  template <typename Add>
+  static void visit(void* context, Add add) noexcept {
+    auto& self = *static_cast<Collector*>(context);
+    try {
+      add(self.items);
+    } catch (...) {
+      self.failure = std::current_exception();
+    }
+  }
+  std::vector<T> take() {
+    if (failure) std::rethrow_exception(failure);
+    return std::move(items);
+  }
+};
+
+}  // namespace internal
+
+// ---- Messages ----------------------------------------------------------------------------------
+
+// A call, job, event, reply or change of presence. Its views live as long as it does. When it ends,
+// an event counts as read, and a call or job without an answer fails.
+class Message {
+ public:
+  Message(internal::SharedAgent agent, const dist_agent_message_t* message)
+      : message_(message, {std::move(agent)}) {}
+
+  dist_agent_kind_t kind() const { return message_->kind; }
+  std::string_view text() const { return {static_cast<const char*>(message_->data), size()}; }
+  std::span<const std::byte> bytes() const { return std::as_bytes(std::span(text())); }
+  const void* data() const { return message_->data; }
+  std::size_t size() const { return message_->size; }
+  std::string_view name() const { return message_->name; }  // of the service, queue or topic
+  std::string_view sender() const { return message_->sender; }
+  std::uint64_t position() const { return message_->position; }
+  std::uint64_t missed() const { return message_->missed; }
+  std::uint64_t id() const { return message_->id; }
+  Time time() const { return Time(std::chrono::nanoseconds(message_->time_ns)); }
+  std::uint32_t attempt() const { return message_->attempt; }  // above 1: perhaps done before
+  raft_node_id_t node() const { return message_->node; }
+
+  // Replies to a call, or acknowledges a job.
+  void finish(Data result = {}) const {
+    internal::check(dist_agent_finish(message_.get(), result.data(), result.size()));
+  }
+  void reply_part(Data part) const {
+    internal::check(dist_agent_reply_part(message_.get(), part.data(), part.size()));
+  }
+  // Fails a call, or gives a job back.
+  void fail(std::string_view why) const {
+    internal::check(dist_agent_fail(message_.get(), std::string(why).c_str()));
+  }
+
+ private:
+  internal::Handle<const dist_agent_message_t, dist_agent_release> message_;
+};
+
+// Where messages come from. A `for` loop over it waits for each. The loop over a call's replies
+// ends behind the last one. Other loops end by `break` or an Error.
+class Source {
+ public:
+  enum class Of { kMany, kCall };
+  Source(internal::SharedAgent agent, dist_agent_source_t* source, Of of = Of::kMany)
+      : source_(source, {std::move(agent)}), of_(of) {}
+
+  Message next(Duration timeout = kForever) const {
+    const dist_agent_message_t* message = nullptr;
+    internal::check(dist_agent_next(source_.get(), internal::to_ms(timeout), &message));
+    return {source_.get_deleter().agent, message};
+  }
+  // As next(), but a timeout is no error.
+  std::optional<Message> poll(Duration timeout = Duration::zero()) const {
+    const dist_agent_message_t* message = nullptr;
+    const auto error = dist_agent_next(source_.get(), internal::to_ms(timeout), &message);
+    if (error == DIST_AGENT_TIMEOUT) return std::nullopt;
+    internal::check(error);
+    return Message(source_.get_deleter().agent, message);
+  }
+  // Stops serving or following. Its messages live on.
+  void close() { source_.reset(); }
+  dist_agent_source_t* handle() const { return source_.get(); }
+
+  class Iterator {
+   public:
+    using value_type = Message;
+    using difference_type = std::ptrdiff_t;
+
+    explicit Iterator(const Source& source) : source_(&source), message_(source.next()) {}
+    Message& operator*() const { return *message_; }
+    Iterator& operator++() {
+      const bool is_last = source_->of_ == Of::kCall && message_->kind() != DIST_AGENT_PART;
+      message_.reset();  // before the wait, so that it counts as read
+      if (!is_last) message_ = source_->next();
+      return *this;
+    }
+    void operator++(int) { ++*this; }
+    bool operator==(std::default_sentinel_t) const { return !message_; }
+
+   private:
+    const Source* source_;
+    mutable std::optional<Message> message_;
+  };
+  Iterator begin() const { return Iterator(*this); }
+  std::default_sentinel_t end() const { return {}; }
+
+ private:
+  internal::Handle<dist_agent_source_t, dist_agent_source_close> source_;
+  Of of_;
+};
+
+// ---- Serving -----------------------------------------------------------------------------------
+
+struct ServeOptions {
+  std::uint32_t workers = 1;  // threads that call the handler, also at the same time
+  std::uint32_t window = 0;   // jobs that the agent holds at most; 0: one for each worker
+  Duration timeout = kDefaultTimeout;
+};
+
+// Threads that hand a source's calls and jobs to a handler, which takes a `const Message&`. It
+// returns the result, as anything that makes Data, or nothing. To return replies or acknowledges.
+// To throw fails the call, or gives the job back. A Server that ends waits for running handlers.
+class [[nodiscard]] Server {
+ public:
+  template <typename Handler>
+  Server(Source source, Handler handler, std::uint32_t workers)
+      : state_(std::make_unique<State>(std::move(source))) {
+    const auto shared = std::make_shared<Handler>(std::move(handler));
+    for (std::uint32_t i = 0; i < std::max(workers, 1U); ++i) {
+      state_->threads.emplace_back([state = state_.get(), shared] { work(*state, *shared); });
+    }
+  }
+
+  // Serves until Agent::interrupt(). Throws if an error has ended the workers. For one thread only.
+  void wait() const {
+    state_->join();
+    if (state_->failure) std::rethrow_exception(state_->failure);
+  }
+
+ private:
+  static constexpr Duration kTurn{50};  // between two looks whether the server ends
+
+  struct State {
+    explicit State(Source served) : source(std::move(served)) {}
+    ~State() {
+      is_ending = true;
+      join();
+    }
+    void join() {
+      for (std::thread& thread : threads) {
+        if (thread.joinable()) thread.join();
+      }
+    }
+    void end_by_exception() {
+      if (!is_ending.exchange(true)) failure = std::current_exception();
+    }
+
+    Source source;
+    std::atomic<bool> is_ending = false;
+    std::exception_ptr failure;
+    std::vector<std::thread> threads;
+  };
+
+  template <typename Handler>
+  static void work(State& state, Handler& handler) try {
+    while (!state.is_ending) {
+      if (const auto message = state.source.poll(kTurn)) answer(*message, handler);
+    }
+  } catch (const Error& error) {
+    if (error.code() != DIST_AGENT_INTERRUPTED) state.end_by_exception();
+  } catch (const std::exception&) {
+    state.end_by_exception();
+  }
+
+  template <typename Handler>
+  static void answer(const Message& message, Handler& handler) {
+    std::string why = "the handler has thrown";
+    try {
+      if constexpr (std::is_void_v<decltype(handler(message))>) {
+        handler(message);
+        return message.finish();
+      } else {
+        return message.finish(handler(message));
+      }
+    } catch (const std::exception& thrown) {
+      why = thrown.what();
+    } catch (...) {
+      // It has no words of its own.
+    }
+    try {
+      message.fail(why);
+    } catch (const Error&) {
+      // The handler has answered by itself, or the release of the message fails it.
+    }
+  }
+
+  std::unique_ptr<State> state_;
+};
+
+// ---- Streams -----------------------------------------------------------------------------------
+
+// The limits of a stream, as dist_agent_keep_t has them. Zero is the default of each.
+struct Keep {
+  std::uint64_t bytes_max = 0;
+  Duration age_max{};
+  dist_agent_full_t when_full = DIST_AGENT_FULL_DEFAULT;
+  std::uint32_t attempts_max = 0;
+  Duration patience{};
+};
+
+// As dist_agent_stream_info_t.
+struct StreamInfo {
+  std::string name;
+  Keep keep;
+  std::uint64_t first = 1, last = 0;
+  std::uint64_t bytes = 0;
+  std::uint64_t waiting = 0;
+  std::uint64_t in_work = 0;
+  Duration oldest_age{};
+  std::uint32_t followers = 0;
+  std::string slowest;
+};
+
+// Where a follower begins.
+struct Since {
+  dist_agent_from_t from = DIST_AGENT_FROM_NOW;
+  std::uint64_t at = 0;
+
+  static Since now() { return {}; }
+  static Since beginning() { return {DIST_AGENT_FROM_BEGINNING}; }
+  static Since position(std::uint64_t first) { return {DIST_AGENT_FROM_POSITION, first}; }
+  static Since time(Time first) {
+    const auto ns = std::max<std::int64_t>(first.time_since_epoch().count(), 0);
+    return {DIST_AGENT_FROM_TIME, static_cast<std::uint64_t>(ns)};
+  }
+};
+
+struct FollowOptions {
+  Since since = {};
+  std::string follower = {};  // a name whose position is kept; that comes before `since`
+  dist_agent_stream_t kind = DIST_AGENT_TOPIC;  // or DIST_AGENT_DEAD_LETTERS
+  Duration timeout = kDefaultTimeout;
+};
+
+// A topic by its name. To follow, the name may be a pattern.
+class Topic {
+ public:
+  Topic(internal::SharedAgent agent, std::string_view name)
+      : agent_(std::move(agent)), name_(name) {}
+
+  // Returns the event's position, or 0 if the topic keeps nothing.
+  std::uint64_t publish(Data event, Duration timeout = kDefaultTimeout) const {
+    return publish_all(std::span(&event, 1), timeout).first;
+  }
+  // A range of whatever makes Data. It is much faster than a publish() for each.
+  template <typename Range>
+  Written publish_all(Range&& events, Duration timeout = kDefaultTimeout) const {
+    const internal::Batch batch(events);
+    Written written{};
+    if (batch.size() == 0) return written;
+    const auto error = dist_agent_publish(agent_.get(), name_.get(), batch.data(), batch.size(),
+                                          internal::to_ms(timeout), &written);
+    internal::check(error, written);
+    return written;
+  }
+
+  [[nodiscard]] Source follow(const FollowOptions& options = {}) const {
+    const internal::Name follower(options.follower);
+    const dist_agent_follow_t how{options.kind, options.since.from, options.since.at,
+                                  follower.or_null()};
+    dist_agent_source_t* source = nullptr;
+    internal::check(dist_agent_follow(agent_.get(), name_.get(), &how,
+                                      internal::to_ms(options.timeout), &source));
+    return {agent_, source};
+  }
+
+ private:
+  internal::SharedAgent agent_;
+  internal::Name name_;
+};
+
+struct MapOptions {
+  std::size_t window = 64;       // jobs that are submitted and have no result yet
+  Duration deadline = kForever;  // for all of them, from the call on
+};
+
+// The end of one job of Agent::map().
+struct Done {
+  std::size_t index;  // of its payload
+  Message message;
+
+  bool ok() const { return message.kind() == DIST_AGENT_REPLY; }
+  // Why its last attempt has failed; empty if it is ok().
+  std::string_view error() const { return ok() ? std::string_view() : message.text(); }
+  // Throws unless it is ok().
+  std::string_view result() const {
+    if (!ok()) throw Error(DIST_AGENT_FAILED, std::string(error()));
+    return message.text();
+  }
+  std::uint32_t attempts() const { return message.attempt(); }
+};
+
+// ---- Leaders -----------------------------------------------------------------------------------
+
+// The agent leads until this ends, or until it is lost().
+class [[nodiscard]] Term {
+ public:
+  Term(internal::SharedAgent agent, dist_agent_term_t* term) : term_(term, {std::move(agent)}) {}
+
+  bool lost() const { return dist_agent_term_lost(term_.get()); }
+  std::uint64_t number() const { return dist_agent_term_number(term_.get()); }
+  // Puts a key of the registry. Throws DIST_AGENT_LOST if the term is over.
+  void put(Data key, Data value, Duration timeout = kDefaultTimeout) const {
+    internal::check(dist_agent_term_put(term_.get(), key.data(), key.size(), value.data(),
+                                        value.size(), internal::to_ms(timeout)));
+  }
+
+ private:
+  internal::Handle<dist_agent_term_t, dist_agent_resign> term_;
+};
+
+// ---- The agent ---------------------------------------------------------------------------------
+
+// The first four are as in dist_net_options_t. Empty texts and zeros are the defaults.
+struct AgentOptions {
+  raft_node_id_t node = DIST_NET_ANY_NODE;
+  std::string socket = {};
+  std::string config_file = {};
+  bool is_tool = false;
+  Duration lease{};
+  Duration timeout = kDefaultTimeout;  // for the node, and for a name that is taken
+};
+
+struct AgentInfo {
+  std::string name;
+  raft_node_id_t node = 0;
+  std::vector<std::string> services;
+};
+
+class Agent {
+ public:
+  // An empty name: a random one.
+  explicit Agent(std::string_view own_name = {}, const AgentOptions& options = {}) {
+    const internal::Name socket(options.socket), config_file(options.config_file);
+    dist_net_options_t where{};
+    where.config_file = config_file.or_null();
+    where.socket = socket.or_null();
+    where.node_id = options.node;
+    where.flags = options.is_tool ? DIST_NET_TOOL : 0;
+    dist_agent_t* agent = nullptr;
+    internal::check(dist_agent_open(internal::Name(own_name).or_null(), &where,
+                                    internal::to_short_ms(options.lease),
+                                    internal::to_ms(options.timeout), &agent));
+    agent_.reset(agent, dist_agent_close);
+  }
+
+  std::string_view name() const { return dist_agent_name(handle()); }
+  std::size_t data_bytes_max() const { return dist_agent_data_bytes_max(handle()); }
+  // What waits throws DIST_AGENT_INTERRUPTED, now and from now on. Servers take no more work.
+  void interrupt() const { dist_agent_interrupt(handle()); }
+  dist_agent_t* handle() const { return agent_.get(); }
+
+  // Serves the calls and jobs of a name. An empty one: the calls to the agent's own name.
+  template <typename Handler>
+  Server serve(std::string_view service, Handler handler, const ServeOptions& options = {}) const {
+    return {take(service, window_of(options), options.timeout), std::move(handler),
+            options.workers};
+  }
+  template <typename Handler>
+  Server serve_inbox(Handler handler, const ServeOptions& options = {}) const {
+    return {inbox(window_of(options)), std::move(handler), options.workers};
+  }
+  // As the two above, without threads: the caller finishes each message.
+  [[nodiscard]] Source take(std::string_view service, std::uint32_t window = 1,
+                            Duration timeout = kDefaultTimeout) const {
+    dist_agent_source_t* source = nullptr;
+    internal::check(dist_agent_serve(handle(), internal::Name(service).or_null(), window,
+                                     internal::to_ms(timeout), &source));
+    return {agent_, source};
+  }
+  [[nodiscard]] Source inbox(std::uint32_t window = 1) const {
+    dist_agent_source_t* source = nullptr;
+    internal::check(dist_agent_inbox(handle(), window, &source));
+    return {agent_, source};
+  }
+
+  // Calls an agent or a service, and returns the whole reply.
+  Message call(std::string_view whom, Data request = {}, Duration timeout = kDefaultTimeout) const {
+    const dist_agent_message_t* reply = nullptr;
+    internal::check(dist_agent_call(handle(), internal::Name(whom).get(), request.data(),
+                                    request.size(), internal::to_ms(timeout), &reply));
+    return {agent_, reply};
+  }
+  // Gives the parts as they come, and then a DIST_AGENT_REPLY or a DIST_AGENT_FAILURE.
+  [[nodiscard]] Source begin_call(std::string_view whom, Data request = {},
+                                  Duration timeout = kDefaultTimeout) const {
+    dist_agent_source_t* replies = nullptr;
+    internal::check(dist_agent_begin_call(handle(), internal::Name(whom).get(), request.data(),
+                                          request.size(), internal::to_ms(timeout), &replies));
+    return {agent_, replies, Source::Of::kCall};
+  }
+  // Puts data into the inbox of an agent, which may be away.
+  void send(std::string_view to, Data data, Duration timeout = kDefaultTimeout) const {
+    internal::check(dist_agent_send(handle(), internal::Name(to).get(), data.data(), data.size(),
+                                    internal::to_ms(timeout)));
+  }
+
+  // Puts a job into a queue, and returns its id. Its result goes to `results_to`, if that is given.
+  std::uint64_t submit(std::string_view queue, Data job, const Source* results_to = nullptr,
+                       Duration timeout = kDefaultTimeout) const {
+    return submit_all(queue, std::span(&job, 1), results_to, timeout).first;
+  }
+  template <typename Range>
+  Written submit_all(std::string_view queue, Range&& jobs, const Source* results_to = nullptr,
+                     Duration timeout = kDefaultTimeout) const {
+    const internal::Batch batch(jobs);
+    Written written{};
+    if (batch.size() == 0) return written;
+    const auto error = dist_agent_submit(
+        handle(), internal::Name(queue).get(), batch.data(), batch.size(),
+        results_to != nullptr ? results_to->handle() : nullptr, internal::to_ms(timeout), &written);
+    internal::check(error, written);
+    return written;
+  }
+  [[nodiscard]] Source results(Duration timeout = kDefaultTimeout) const {
+    dist_agent_source_t* source = nullptr;
+    internal::check(dist_agent_results(handle(), internal::to_ms(timeout), &source));
+    return {agent_, source};
+  }
+
+  // Submits a job for each payload, and calls `on_done(Done)` once for each, as they end. It reads
+  // the range only as far as the window has room. After an Error the submitted jobs still run.
+  template <typename Range, typename OnDone>
+  void map(std::string_view queue, Range&& payloads, OnDone on_done,
+           const MapOptions& options = {}) const {
+    const auto left = [&options, begun = std::chrono::steady_clock::now()] {
+      const auto spent = std::chrono::floor<Duration>(std::chrono::steady_clock::now() - begun);
+      return options.deadline == kForever ? kForever : options.deadline - spent;
+    };
+    const Source source = results(left());
+    const std::size_t window = std::max<std::size_t>(options.window, 1);
+    std::map<std::uint64_t, std::size_t> open;  // a job's id, and the index of its payload
+    std::size_t submitted = 0;
+    for (auto at = std::begin(payloads); at != std::end(payloads) || !open.empty();) {
+      std::vector<std::string> jobs;
+      for (; at != std::end(payloads) && open.size() + jobs.size() < window; ++at) {
+        const auto& payload = *at;
+        jobs.emplace_back(Data(payload).data(), Data(payload).size());
+      }
+      const Written written = submit_all(queue, jobs, &source, left());
+      for (std::uint64_t i = 0; i < written.count; ++i)
+        open.emplace(written.first + i, submitted++);
+      std::optional<Message> result = source.poll(left());
+      if (!result) {
+        throw Error(DIST_AGENT_TIMEOUT, std::string(queue) + ": the deadline has passed; jobs " +
+                                            "without a result: " + std::to_string(open.size()));
+      }
+      for (; result; result = source.poll()) {
+        const auto job = open.extract(result->id());
+        if (job) on_done(Done{job.mapped(), *std::move(result)});
+      }
+    }
+  }
+
+  Topic topic(std::string_view topic_name) const { return {agent_, topic_name}; }
+  // Also declares what it keeps.
+  Topic topic(std::string_view topic_name, const Keep& keep,
+              Duration timeout = kDefaultTimeout) const {
+    declare(DIST_AGENT_TOPIC, topic_name, keep, timeout);
+    return topic(topic_name);
+  }
+  // Makes a stream, or gives it new limits.
+  void declare(dist_agent_stream_t kind, std::string_view stream, const Keep& keep = {},
+               Duration timeout = kDefaultTimeout) const {
+    const auto age_ms = std::max<std::int64_t>(internal::to_ms(keep.age_max), 0);
+    const dist_agent_keep_t limits{keep.bytes_max, static_cast<std::uint64_t>(age_ms),
+                                   keep.when_full, keep.attempts_max,
+                                   internal::to_short_ms(keep.patience)};
+    internal::check(dist_agent_declare(handle(), kind, internal::Name(stream).get(), &limits,
+                                       internal::to_ms(timeout)));
+  }
+  // Removes a stream with all that it keeps.
+  void remove(dist_agent_stream_t kind, std::string_view stream,
+              Duration timeout = kDefaultTimeout) const {
+    internal::check(dist_agent_remove(handle(), kind, internal::Name(stream).get(), nullptr,
+                                      internal::to_ms(timeout)));
+  }
+  void remove_follower(dist_agent_stream_t kind, std::string_view stream, std::string_view follower,
+                       Duration timeout = kDefaultTimeout) const {
+    // The library might take an empty name for none, and remove the stream.
+    if (follower.empty()) throw Error(DIST_AGENT_INVALID_ARGUMENT, "the follower's name is empty");
+    internal::check(dist_agent_remove(handle(), kind, internal::Name(stream).get(),
+                                      internal::Name(follower).get(), internal::to_ms(timeout)));
+  }
+  std::vector<StreamInfo> streams(dist_agent_stream_t kind,
+                                  Duration timeout = kDefaultTimeout) const {
+    internal::Collector<StreamInfo> found;
+    const auto visit = [](void* context, const dist_agent_stream_info_t* stream) {
+      internal::Collector<StreamInfo>::visit(context,
+                                             [&](auto& all) { all.push_back(info_of(*stream)); });
+    };
+    internal::check(
+        dist_agent_list_streams(handle(), kind, internal::to_ms(timeout), visit, &found));
+    return found.take();
+  }
+
+  // First who serves the name, then who comes and goes. An empty name: all agents.
+  [[nodiscard]] Source presence(std::string_view service = {},
+                                Duration timeout = kDefaultTimeout) const {
+    dist_agent_source_t* source = nullptr;
+    internal::check(dist_agent_presence(handle(), internal::Name(service).or_null(),
+                                        internal::to_ms(timeout), &source));
+    return {agent_, source};
+  }
+  // By name.
+  std::vector<AgentInfo> agents(Duration timeout = kDefaultTimeout) const {
+    internal::Collector<AgentInfo> found;
+    const auto visit = [](void* context, const char* agent, raft_node_id_t node,
+                          const char* service) {
+      internal::Collector<AgentInfo>::visit(context, [&](auto& all) {
+        if (all.empty() || all.back().name != agent) all.push_back({agent, node, {}});
+        if (*service != '\0') all.back().services.emplace_back(service);
+      });
+    };
+    internal::check(dist_agent_list_agents(handle(), internal::to_ms(timeout), visit, &found));
+    std::vector<AgentInfo> all = found.take();
+    std::ranges::sort(all, {}, &AgentInfo::name);
+    return all;
+  }
+
+  // Waits until the agent holds the name.
+  Term lead(std::string_view role, Duration timeout = kForever) const {
+    dist_agent_term_t* term = nullptr;
+    internal::check(
+        dist_agent_lead(handle(), internal::Name(role).get(), internal::to_ms(timeout), &term));
+    return {agent_, term};
+  }
+
+ private:
+  static std::uint32_t window_of(const ServeOptions& options) {
+    return options.window != 0 ? options.window : options.workers;
+  }
+
+  static StreamInfo info_of(const dist_agent_stream_info_t& stream) {
+    const dist_agent_keep_t& keep = stream.keep;
+    return {.name = stream.name,
+            .keep = {keep.bytes_max, Duration(keep.age_max_ms), keep.when_full, keep.attempts_max,
+                     Duration(keep.patience_ms)},
+            .first = stream.first,
+            .last = stream.last,
+            .bytes = stream.bytes,
+            .waiting = stream.waiting,
+            .in_work = stream.in_work,
+            .oldest_age = Duration(stream.oldest_age_ms),
+            .followers = stream.followers,
+            .slowest = stream.slowest};
+  }
+
+  internal::SharedAgent agent_;
+};
+
+}  // namespace ringroad::inline agents_v1
+
+#endif

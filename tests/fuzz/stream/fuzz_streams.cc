@@ -1,0 +1,118 @@
+// Fuzzes all that streams read. The input is a row of steps, each with a letter in front: commands
+// made from a few numbers, any bytes as a command, a peer's message, a note, an entry or a file.
+//
+// Invariants: a snapshot gives the state back, and a changed one is refused; what decodes has this
+// one encoding; a file gives only intact entries.
+#include "consensus/stream/peer_message.h"
+#include "consensus/stream/store.h"
+#include "dataplane/client/agent/formats.h"
+#include "tests/fuzz/input.h"
+#include "tests/unit/log/memory_file_system.h"
+#include "tests/unit/stream/requests.h"
+
+namespace {
+
+using namespace ringroad;
+using namespace ringroad::machine;
+
+void command(Driven& driven, fuzz::Input& input) {
+  const auto small = [&input](unsigned count) { return input.take<std::uint8_t>() % count; };
+  const std::string name(1, static_cast<char>('a' + small(3)));
+  const Stream* const stream = driven.machine().state().streams.find(bytes_of(name));
+  const std::uint64_t id = stream == nullptr ? 1 : stream->id.value, lease = 2 + small(2);
+  const std::uint64_t near = (stream == nullptr ? 1 : stream->first) + small(4);
+  const std::string payload = entry_of(std::string(small(50), 'x'));
+  switch (small(9)) {
+    case 0:
+      driven.apply(declare(name, {.is_queue = small(2) == 0,
+                                  .is_temporary = small(8) == 0,
+                                  .when_full = static_cast<WhenFull>(small(3)),
+                                  .attempts_max = 1 + small(3),
+                                  .bytes_max = std::uint64_t{1} << small(12),
+                                  .age_max = seconds(std::int64_t{small(2)} * 20)}));
+      break;
+    case 1:
+    case 2:
+      driven.apply(publish(name, std::vector(1 + small(5), payload)));
+      break;
+    case 3:
+      driven.apply(take(name, lease, 1 + small(4)));
+      break;
+    case 4:
+    case 5:
+      driven.apply(settle(
+          name, id, lease,
+          {near, 1 + small(2), static_cast<Verdict>(small(3)), bytes_of("c"), bytes_of(payload)}));
+      break;
+    case 6:
+      driven.apply(seek(name, small(2) == 0 ? "x" : "y", near, small(2) == 0 ? 0 : id));
+      break;
+    case 7:
+      driven.apply(clock_at(driven.machine().cluster_time() + seconds(small(32))));
+      break;
+    default:
+      if (small(4) == 0) driven.apply(remove_stream(name));
+  }
+}
+
+void check_formats(Bytes bytes) {
+  if (const auto message = stream::decode(bytes)) {
+    RR_CHECK(std::ranges::equal(stream::encode(*message), bytes));
+  }
+  if (const auto note = agent::decode_note(bytes)) {
+    RR_CHECK(std::ranges::equal(agent::encode(*note), bytes));
+  }
+  if (const auto entry = agent::decode_entry(bytes)) {
+    RR_CHECK(std::ranges::equal(agent::encode(*entry), bytes));
+  }
+  const std::string text = text_of(bytes);
+  const bool is_name = agent::fault_of_name(text).empty();
+  RR_CHECK(!is_name || (agent::matches(text, text) && agent::matches(">", text)));
+}
+
+void check_file(Bytes damage, std::size_t offset) {
+  raft::durable::MemoryFileSystem files;
+  const StreamId id{1};
+  const auto payload_at = [](std::uint64_t at) { return entry_of(std::string(at, 'x'), at); };
+  stream::Store first(files);
+  for (std::uint64_t at = 1; at <= 9; ++at) first.append(id, at, bytes_of(payload_at(at)));
+  RR_CHECK(first.write());
+  auto& file = files.bytes_of(files.list()->front());
+  file.resize(std::max(file.size(), offset + damage.size()));
+  std::ranges::copy(damage, file.begin() + static_cast<std::ptrdiff_t>(offset));
+  stream::Store second(files);
+  for (stream::Store* const store : {&first, &second}) {
+    std::vector<std::byte> items;
+    store->read(id, 1 + offset % 9, 9, 1000, items);
+    RR_CHECK(for_each_item<LogItem>(items, [&](const LogItem& item) {
+      RR_CHECK(text_of(item.payload) == payload_at(item.position.value));
+      return true;
+    }));
+  }
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  fuzz::Input input(data, size);
+  Driven driven;
+  for (const Request& first : {raise_level(2), grant(seconds(100)), grant(seconds(9999))}) {
+    driven.apply(first);
+  }
+  while (!input.empty() && !driven.machine().is_halted()) {
+    const auto step = input.take<std::uint8_t>();
+    if (step == 'c') driven.apply(std::as_bytes(input.take_piece()));
+    if (step == 'm') check_formats(std::as_bytes(input.take_piece()));
+    if (step == 'f') {
+      const std::size_t offset = input.take<std::uint8_t>();
+      check_file(std::as_bytes(input.take_bytes(4)), offset);
+    }
+    if (step >= 0x80) command(driven, input);
+  }
+  auto snapshot = snapshot_of(driven.machine(), 100);
+  const auto again = restored(snapshot, 100);
+  RR_CHECK(again != nullptr && hash_of(*again) == driven.hash());
+  snapshot[snapshot.size() - 1 - size % snapshot.size()] ^= std::byte{1};
+  RR_CHECK(restored(snapshot, 100) == nullptr);
+  return 0;
+}

@@ -1,0 +1,296 @@
+// Streams on three replicas under virtual time: payloads outlast snapshots, power cuts, damage and
+// a full disk. The last test draws faults and checks what workers and readers saw.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "tests/unit/replica/replica_cluster.h"
+#include "tests/unit/stream/requests.h"
+
+namespace ringroad::consensus {
+namespace {
+
+using machine::Status;
+using machine::Verdict;
+using testing::HasSubstr;
+using Entries = std::map<std::uint64_t, std::string>;
+constexpr std::array<std::uint16_t, 3> kNodes = {1, 2, 3};
+
+bool is_ok(const Told& told) {
+  return told.outcome == RegistryOutcome::kDone && told.answer.status == Status::kOk;
+}
+std::string reason_in(const Told& told) {
+  return machine::text_of(machine::AnswerReader(told.bytes).rest());
+}
+Entries entries_in(const Told& told) {
+  Entries entries;
+  machine::AnswerReader reader(told.bytes);
+  for (machine::LogItem item; reader.take(item);) {
+    entries[item.position.value] = machine::text_of(item.payload);
+  }
+  return entries;
+}
+
+class StreamCluster : public ReplicaCluster {
+ public:
+  explicit StreamCluster(std::uint64_t seed = 1)
+      : ReplicaCluster(3, short_log(), seed), chance_(seed) {}
+
+  // Each in a request of its own.
+  void add(std::uint16_t node, std::size_t count, std::size_t bytes = 200) {
+    for (std::size_t i = 0; i < count; ++i) {
+      const std::string text = std::to_string(kept.size()) + std::string(bytes, '.');
+      const std::string payload = machine::entry_of(text, 10 * (kept.size() + 1));
+      const Told said = told(node, machine::publish("t", {payload}));
+      ASSERT_TRUE(is_ok(said));
+      kept[said.answer.value] = payload;
+    }
+  }
+  Entries read(std::uint16_t node, std::string_view name = "t") {
+    Entries all;
+    for (std::uint64_t at = 1;; at = all.rbegin()->first + 1) {
+      const Told said = told(node, machine::read_stream(name, at));
+      EXPECT_TRUE(is_ok(said)) << "node " << node << " at " << at << ": " << name_of(said.outcome);
+      if (said.answer.count == 0) return all;
+      all.merge(entries_in(said));
+    }
+  }
+  void cut_power(std::uint16_t node, durable::Unflushed unflushed) {
+    kill(node);
+    const auto& operations = files(node).operations;
+    before_[node] = after_crash(before_[node], operations, operations.size(), unflushed, chance_);
+    replace_files(node, before_[node]);
+  }
+  std::vector<std::string> stream_files(std::uint16_t node) {
+    std::vector<std::string> names = *files(node).list();
+    std::erase_if(names, [](const std::string& name) { return !name.starts_with("stream-"); });
+    return names;
+  }
+
+  Entries kept;
+
+ private:
+  Prng chance_;
+  std::map<std::uint16_t, durable::Image> before_;
+};
+
+class Streams : public testing::Test {
+ protected:
+  Streams() { EXPECT_TRUE(is_ok(cluster_.told(1, machine::declare("t")))); }
+  StreamCluster cluster_;
+};
+
+TEST(FirstStream, WaitsForAWordOfEachMemberAndNamesWhoIsAway) {
+  StreamCluster cluster;
+  cluster.kill(3);
+  cluster.leader();
+  const Told refused = cluster.told(1, machine::declare("t"));
+  EXPECT_EQ(refused.answer.status, Status::kUnsupported);
+  EXPECT_THAT(reason_in(refused), HasSubstr("node 3 is away"));
+  cluster.start(3);
+  cluster.run_for(seconds(1));
+  EXPECT_EQ(cluster.any(1).machine().level(), machine::kLevelFirst) << "nobody asks for more";
+  cluster.kill(3);
+  EXPECT_TRUE(is_ok(cluster.told(1, machine::declare("t"))));
+}
+
+TEST_F(Streams, AWaitingReaderGetsTheNextEntry) {
+  const auto asked =
+      cluster_.ask(2, machine::read_stream("t", 1), seconds(5), Consistency::kStale, true);
+  cluster_.run_for(seconds(1));
+  EXPECT_EQ(cluster_.answer(asked), nullptr);
+  cluster_.add(1, 1);
+  EXPECT_EQ(entries_in(cluster_.await(asked, milliseconds(100))), cluster_.kept);
+}
+
+TEST_F(Streams, AReaderFindsTheFirstEntrySinceATime) {
+  cluster_.add(1, 300);
+  for (const auto& [time, position] :
+       {std::pair{1, 1U}, {1235, 124U}, {3000, 300U}, {3001, 301U}}) {
+    const Told said = cluster_.told(2, machine::read_stream("t", 1, Nanos{time}));
+    EXPECT_EQ(machine::AnswerReader(said.bytes).next().number, position);
+  }
+}
+
+TEST_F(Streams, ANodeThatInstallsASnapshotFetchesThePayloadsUnasked) {
+  cluster_.kill(3);
+  cluster_.add(1, 500, 20'000);
+  cluster_.start(3);
+  const Replica& late = cluster_.any(3);
+  cluster_.run_until([&] { return late.counts().snapshots_installed > 0; }, "a snapshot");
+  cluster_.run_until([&] { return late.keeper().is_whole(); }, "all payloads");
+  cluster_.run_for(milliseconds(100));
+  for (const std::uint16_t node : {kNodes[0], kNodes[1]}) {
+    for (const std::string& name : cluster_.stream_files(node)) {
+      cluster_.files(node).bytes_of(name).clear();
+    }
+  }
+  EXPECT_TRUE(cluster_.read(3) == cluster_.kept);
+  EXPECT_TRUE(cluster_.read(1) == cluster_.kept) << "and gives them back";
+}
+
+TEST_F(Streams, APowerCutOfAllNodesLosesNothingThatASnapshotHasReplaced) {
+  cluster_.add(1, 450);
+  ASSERT_GT(cluster_.any(1).counts().first_index, 200U);
+  for (const auto node : kNodes) cluster_.cut_power(node, durable::Unflushed::kNothing);
+  for (const auto node : kNodes) cluster_.start(node);
+  for (const auto node : kNodes) EXPECT_TRUE(cluster_.read(node) == cluster_.kept);
+}
+
+TEST_F(Streams, ADamagedEntryComesFromAPeer) {
+  cluster_.add(1, 300);
+  cluster_.run_for(milliseconds(100));
+  cluster_.files(2).bytes_of(cluster_.stream_files(2).at(0)).at(5000) ^= std::byte{1};
+  EXPECT_TRUE(cluster_.read(2) == cluster_.kept);
+}
+
+TEST_F(Streams, WhatIsDroppedOrRemovedLeavesTheDisk) {
+  cluster_.told(1, machine::declare("t", {.bytes_max = 1 << 20}));
+  cluster_.add(1, 400, 50'000);
+  cluster_.run_for(seconds(2));
+  EXPECT_LE(cluster_.stream_files(2).size(), 2U);
+  EXPECT_GT(cluster_.read(2).begin()->first, 370U);
+  cluster_.kill(3);
+  cluster_.told(1, machine::remove_stream("t"));
+  for (int i = 0; i < 600; ++i) cluster_.told(1, machine::put("key", std::string(1000, 'v')));
+  cluster_.start(3);
+  cluster_.run_for(seconds(3));
+  for (const auto node : kNodes) EXPECT_THAT(cluster_.stream_files(node), testing::IsEmpty());
+}
+
+TEST_F(Streams, AFullDiskRefusesPublishersWithTheReasonAndReadersGoOn) {
+  cluster_.add(1, 20);
+  auto& disk = cluster_.files(1);
+  const std::uint64_t room = std::exchange(disk.room_bytes, disk.used_bytes());
+  cluster_.add(2, 20);
+  EXPECT_TRUE(cluster_.read(1) == cluster_.kept) << "also what found no room";
+  const Told refused = cluster_.told(1, machine::publish("t", {machine::entry_of("")}));
+  EXPECT_EQ(refused.answer.status, Status::kNoRoom);
+  EXPECT_THAT(reason_in(refused), HasSubstr("the disk of node 1 has 0 MiB free"));
+  disk.room_bytes = room;
+  cluster_.run_for(seconds(2));
+  cluster_.add(1, 20);
+  EXPECT_TRUE(cluster_.read(1) == cluster_.kept);
+}
+
+// Publishers and workers ask any node, while nodes die, lose power and are cut off.
+class Troubled {
+ public:
+  explicit Troubled(std::uint64_t seed) : cluster_(seed), chance_(seed + 1) {
+    machine::Keep keep = machine::kQueue;
+    keep.patience = milliseconds(300);
+    keep.attempts_max = machine::kAttemptsMax;
+    cluster_.told(1, machine::declare("t"));
+    cluster_.told(1, machine::declare("r"));
+    cluster_.told(1, machine::declare("q", keep));
+    lease_ = cluster_.told(1, machine::grant(seconds(3600))).answer.value;
+  }
+
+  void run() {
+    for (int step = 0; step < 300; ++step) {
+      const std::uint16_t node = kNodes.at(chance_.below(3));
+      if (chance_.below(25) == 0) disturb(node);
+      if (!cluster_.runs(node)) continue;
+      if (const std::uint64_t what = chance_.below(3); what < 2) {
+        publish(node, what == 0 ? "t" : "q", what == 0 ? events_ : jobs_);
+      } else {
+        work(node, chance_.below(4));
+      }
+    }
+    mend();
+    const auto is_done = [&] {
+      const auto* const queue = cluster_.any(1).machine().state().streams.find(kQueueName);
+      return cluster_.value_of(1, "none") == "-" && queue->first > queue->last;
+    };
+    cluster_.run_for(seconds(2));
+    for (int round = 0; round < 2000 && !is_done(); ++round) work(1, 3);
+    check();
+  }
+
+ private:
+  static inline const machine::Bytes kQueueName = machine::bytes_of("q");
+
+  Told ask(std::uint16_t node, const machine::Request& request) {
+    return cluster_.told(node, request, milliseconds(60));
+  }
+
+  void mend() {
+    cluster_.heal();
+    for (const auto node : kNodes) {
+      if (!cluster_.runs(node)) cluster_.start(node);
+    }
+  }
+
+  void disturb(std::uint16_t node) {
+    mend();
+    const std::uint64_t what = chance_.below(5);
+    if (what == 0) cluster_.isolate(node);
+    if (what == 1) cluster_.kill(node);
+    if (what == 2) cluster_.cut_power(node, durable::Unflushed::kSome);
+    if (what != 3) return;
+    for (const auto each : kNodes) cluster_.cut_power(each, durable::Unflushed::kSome);
+    mend();
+  }
+
+  void publish(std::uint16_t node, std::string_view name, Entries& kept) {
+    std::vector<std::string> payloads(1 + chance_.below(3));
+    for (std::string& one : payloads) {
+      one = machine::entry_of(std::to_string(++published_) + std::string(chance_.below(700), '.'));
+    }
+    const Told said = ask(node, machine::publish(name, payloads));
+    if (!is_ok(said)) return;
+    EXPECT_TRUE(kept.empty() || said.answer.value > kept.rbegin()->first) << "order";
+    for (std::size_t i = 0; i < payloads.size(); ++i) kept[said.answer.value + i] = payloads[i];
+  }
+
+  // Fate 0: the worker forgets its jobs. 1: it gives them back. Else it does them.
+  void work(std::uint16_t node, std::uint64_t fate) {
+    const Told said = ask(node, machine::take("q", lease_, 8));
+    const auto taken = machine::Taken::of(said.answer);
+    if (!is_ok(said) || taken.count == 0) return cluster_.run_for(milliseconds(5));
+    const Told read = ask(node, machine::read_stream("q", taken.first));
+    const Entries entries = entries_in(read);
+    for (std::uint64_t at = taken.first; at < taken.first + taken.count; ++at) {
+      EXPECT_GT(taken.attempt, std::exchange(attempts_[at], taken.attempt)) << "repeats are marked";
+      EXPECT_FALSE(done_.contains(at)) << "job " << at << " came after its acknowledgement";
+      if (fate == 0 || !entries.contains(at)) continue;
+      const machine::Settlement job{at, taken.attempt,
+                                    fate == 1 ? Verdict::kFailed : Verdict::kDone,
+                                    machine::bytes_of("r"), machine::bytes_of(entries.at(at))};
+      if (is_ok(ask(node, machine::settle("q", read.answer.value, lease_, job))) && fate != 1) {
+        done_.insert(at);
+      }
+    }
+  }
+
+  void check() {
+    const Entries events = cluster_.read(1), results = cluster_.read(1, "r");
+    EXPECT_TRUE(std::ranges::includes(events, events_)) << "an event was lost or changed";
+    std::multiset<std::string> echoed;
+    for (const auto& [at, payload] : results) echoed.insert(payload);
+    for (const auto& [at, payload] : jobs_) EXPECT_EQ(echoed.count(payload), 1U) << "job " << at;
+    for (const auto node : kNodes) {
+      EXPECT_TRUE(cluster_.read(node) == events && cluster_.read(node, "r") == results) << node;
+    }
+    EXPECT_FALSE(jobs_.empty());
+  }
+
+  StreamCluster cluster_;
+  Prng chance_;
+  std::uint64_t lease_ = 0, published_ = 0;
+  Entries events_, jobs_;  // that were said to be kept
+  std::map<std::uint64_t, std::uint32_t> attempts_;
+  std::set<std::uint64_t> done_;
+};
+
+// RINGROAD_SEEDS asks for more of them.
+TEST(StreamsInTrouble, NothingKeptIsLostAndEachJobHasOneResult) {
+  const char* const asked = std::getenv("RINGROAD_SEEDS");
+  const std::uint64_t seeds = asked == nullptr ? 12 : std::strtoull(asked, nullptr, 10);
+  for (std::uint64_t seed = 1; seed <= seeds && !HasFailure(); ++seed) {
+    SCOPED_TRACE(testing::Message() << "seed " << seed);
+    Troubled(seed).run();
+  }
+}
+
+}  // namespace
+}  // namespace ringroad::consensus

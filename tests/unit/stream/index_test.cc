@@ -1,0 +1,170 @@
+// The rules of streams in the replicated state: what is kept, and who gets a job.
+#include <gtest/gtest.h>
+
+#include "tests/unit/stream/requests.h"
+
+namespace ringroad::machine {
+namespace {
+
+class StreamIndex : public testing::Test {
+ protected:
+  StreamIndex() { EXPECT_EQ(driven_.apply(raise_level(2)).status, Status::kOk); }
+  void TearDown() override {
+    const auto again = restored(snapshot_of(driven_.machine(), 100), 100);
+    ASSERT_NE(again, nullptr);
+    EXPECT_EQ(hash_of(*again), driven_.hash());
+  }
+
+  Answer apply(const Request& request) { return driven_.apply(request); }
+  Answer add(std::string_view name, std::size_t count, std::size_t bytes = 100) {
+    return apply(publish(name, std::vector(count, std::string(bytes, 'x'))));
+  }
+  const Stream* find(std::string_view name) {
+    return driven_.machine().state().streams.find(bytes_of(name));
+  }
+  std::uint64_t worker() { return apply(grant(seconds(1000))).value; }
+  Taken taken(std::uint64_t lease, std::uint32_t limit = 1) {
+    return Taken::of(apply(take("q", lease, limit)));
+  }
+  std::uint32_t settled(std::uint64_t lease, const Settlement& job) {
+    return apply(settle("q", find("q")->id.value, lease, job)).count;
+  }
+
+  Driven driven_;
+};
+
+TEST(Levels, TheFirstLevelRefusesStreamsAndKeepsItsSnapshot) {
+  Driven first;
+  const std::size_t bytes = snapshot_of(first.machine()).size();
+  EXPECT_EQ(first.apply(declare("t")).status, Status::kUnsupported);
+  EXPECT_EQ(bytes, 184U) << "header and trailer of the first release";
+  first.apply(raise_level(2));
+  EXPECT_EQ(first.apply(declare("t")).status, Status::kOk);
+}
+
+TEST_F(StreamIndex, ATopicKeepsNearlyItsLimitAndNoMore) {
+  apply(declare("t", {.bytes_max = 16'000}));
+  for (int i = 0; i < 100; ++i) {
+    EXPECT_EQ(add("t", 7).value, 7U * static_cast<unsigned>(i) + 1);
+    EXPECT_LE(find("t")->bytes, 16'000U);
+    EXPECT_EQ(find("t")->bytes, (find("t")->last + 1 - find("t")->first) * 100);
+  }
+  EXPECT_GE(find("t")->bytes, 15'000U);
+  EXPECT_LE(find("t")->spans.size(), 17U);
+}
+
+TEST_F(StreamIndex, EntriesGoByAgeNotBeforeAndATemporaryStreamWithThem) {
+  apply(declare("t", {.age_max = seconds(16)}));
+  apply(declare("r", {.is_temporary = true, .age_max = seconds(16)}));
+  add("t", 3);
+  apply(clock_at(seconds(10)));
+  add("t", 2);
+  apply(clock_at(seconds(15)));
+  EXPECT_EQ(find("t")->first, 1U);
+  EXPECT_NE(find("r"), nullptr);
+  apply(clock_at(seconds(16)));
+  EXPECT_EQ(find("t")->first, 4U);
+  EXPECT_EQ(find("r"), nullptr);
+  apply(clock_at(seconds(26)));
+  EXPECT_EQ(find("t")->first, 6U);
+  EXPECT_FALSE(driven_.machine().state().streams.needs_clock());
+}
+
+TEST_F(StreamIndex, ATopicThatWaitsDropsOnlyWhatAllNamedFollowersHaveRead) {
+  apply(declare("t", {.when_full = WhenFull::kWait, .bytes_max = 1600}));
+  const Answer some = add("t", 20);
+  EXPECT_EQ(some.count, 16U);
+  EXPECT_TRUE(some.more);
+  EXPECT_EQ(add("t", 1).status, Status::kNoRoom);
+  apply(seek("t", "quick", 17));
+  apply(seek("t", "slow", 1));
+  EXPECT_EQ(add("t", 1).status, Status::kNoRoom);
+  apply(seek("t", "slow", 4, find("t")->id.value));
+  EXPECT_EQ(add("t", 20).count, 3U);
+  EXPECT_EQ(apply(seek("t", "slow", 1)).value, 4U) << "its position comes before the wish";
+}
+
+TEST_F(StreamIndex, AJobComesAgainWhenItsWorkerIsGoneRefusesOrIsLate) {
+  apply(declare("q", kQueue));
+  add("q", 1);
+  const std::uint64_t first = worker(), second = worker();
+  EXPECT_EQ(taken(first).attempt, 1U);
+  EXPECT_EQ(taken(second).count, 0U);
+  apply(of_lease(Kind::kRevokeLease, first));
+  apply(clock_at(seconds(1)));
+  EXPECT_EQ(taken(second).attempt, 2U);
+  EXPECT_EQ(settled(first, {1, 1, Verdict::kFailed}), 0U) << "only its holder gives it back";
+  EXPECT_EQ(settled(second, {1, 2, Verdict::kFailed}), 1U);
+  EXPECT_EQ(taken(second).attempt, 3U);
+  EXPECT_EQ(settled(second, {1, 3, Verdict::kUntried}), 1U);
+  EXPECT_EQ(taken(second).attempt, 3U);
+  apply(clock_at(seconds(30)));
+  EXPECT_EQ(taken(second).count, 0U);
+  apply(clock_at(seconds(31)));
+  EXPECT_EQ(taken(second).attempt, 4U);
+}
+
+TEST_F(StreamIndex, AJobHasOneResultAndFreesItsRoom) {
+  apply(declare("q", kQueue));
+  apply(declare("r"));
+  add("q", 2);
+  const std::uint64_t lease = worker();
+  EXPECT_EQ(taken(lease, 5).count, 2U);
+  const std::string result = entry_of("done");
+  for (const std::uint64_t position : {2U, 2U, 1U, 1U}) {
+    settled(lease, {position, 1, Verdict::kDone, bytes_of("r"), bytes_of(result)});
+  }
+  EXPECT_EQ(find("r")->last, 2U);
+  EXPECT_EQ(find("q")->first, 3U);
+  EXPECT_EQ(find("q")->bytes, 0U);
+}
+
+TEST_F(StreamIndex, TheLastAttemptIsTakenAloneAndTheNextIsForTheDeadLetters) {
+  Keep keep = kQueue;
+  keep.attempts_max = 2;
+  apply(declare("q", keep));
+  add("q", 3);
+  const std::uint64_t lease = worker();
+  EXPECT_EQ(taken(lease, 3).count, 3U);
+  for (const std::uint32_t attempt : {2U, 3U, 3U}) {
+    apply(clock_at(driven_.machine().cluster_time() + seconds(30)));
+    const Taken again = taken(lease, 3);
+    EXPECT_EQ(std::tuple(again.first, again.count, again.attempt), std::tuple(1U, 1U, attempt));
+  }
+}
+
+TEST_F(StreamIndex, AWorkerOfARemovedQueueSettlesNothingInItsSuccessor) {
+  apply(declare("q", kQueue));
+  const std::uint64_t lease = worker(), old = find("q")->id.value;
+  apply(remove_stream("q"));
+  apply(declare("q", kQueue));
+  add("q", 1);
+  taken(lease);
+  EXPECT_EQ(apply(settle("q", old, lease, {1, 1, Verdict::kDone})).status, Status::kNotFound);
+}
+
+TEST_F(StreamIndex, ALeadersPutFailsOnceItsKeyWasMadeAnew) {
+  Request guarded = put("plan", "a");
+  guarded.kind = Kind::kPutWhile;
+  guarded.end = bytes_of("leader");
+  guarded.revision = apply(put("leader", "me")).revision;
+  EXPECT_EQ(apply(guarded).status, Status::kOk);
+  apply(erase("leader"));
+  apply(put("leader", "me"));
+  EXPECT_EQ(apply(guarded).status, Status::kCompareFailed);
+}
+
+TEST_F(StreamIndex, ASnapshotHasNoPayloadsAndIsOfItsBeginning) {
+  apply(declare("t"));
+  for (int i = 0; i < 50; ++i) add("t", 50, 1000);
+  const std::uint64_t hash = driven_.hash();
+  SnapshotWriter writer(driven_.machine().state());
+  add("t", 1);
+  apply(declare("u"));
+  const auto bytes = written(writer);
+  EXPECT_LT(bytes.size(), 1000U);
+  EXPECT_EQ(hash_of(*restored(bytes)), hash);
+}
+
+}  // namespace
+}  // namespace ringroad::machine
