@@ -19,18 +19,9 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..")]
 import harness
 from local_cluster.program import Program
+from python_scene import CLIENT, ends_with, example, refuses, use_client
 
-CLIENT = os.path.join(harness.TREE, "tools", "python")
-sys.path.insert(0, CLIENT)
 TYPE = 77
-
-
-def use_client(scene: harness.Scene) -> None:
-    """For programs that the scene starts, and for the test itself."""
-    # The loader finds a library again by its name.
-    ctypes.CDLL(os.path.join(scene.build, "dataplane/client/libringroad.so.0"))
-    scene.environment.update(PYTHONPATH=CLIENT, PYTHONDONTWRITEBYTECODE="1",
-                             LD_LIBRARY_PATH=os.path.join(scene.build, "dataplane/client"))
 
 
 def start_nodes(scene: harness.Scene, **changes: typing.Any) -> list[str]:
@@ -41,15 +32,6 @@ def start_nodes(scene: harness.Scene, **changes: typing.Any) -> list[str]:
                for node in (1, 2)]
     scene.dataplanes(configs)
     return configs
-
-
-def example(scene: harness.Scene, name: str, *words: object) -> Program:
-    return scene.start(name, sys.executable, os.path.join(CLIENT, "examples", f"{name}.py"), *words)
-
-
-def ends_with(program: Program, *lines: str, code: int = 0) -> None:
-    assert program.finish() == code, program.tail()
-    assert program.out[-len(lines):] == list(lines), program.tail()
 
 
 def test_examples_exchange_messages(scene: harness.Scene) -> None:
@@ -166,6 +148,11 @@ def test_structs_have_the_fields_of_the_headers(_: harness.Scene) -> None:
     for header, name, layout in (
             ("dist_net", "dist_net_outgoing_t", library.Outgoing),
             ("dist_registry", "dist_registry_item_t", library.RegistryItem),
+            ("dist_agent", "dist_agent_message_t", library.AgentMessage),
+            ("dist_agent", "dist_agent_keep_t", library.AgentKeep),
+            ("dist_agent", "dist_agent_written_t", library.AgentWritten),
+            ("dist_agent", "dist_agent_follow_t", library.AgentFollow),
+            ("dist_agent", "dist_agent_stream_info_t", library.AgentStreamInfo),
             ("load_balancer", "load_balancer_request_t", library.BalancerRequest),
             ("service_discovery", "service_discovery_query_t", library.ServiceQuery),
             ("service_discovery", "service_discovery_service_t", library.FoundService)):
@@ -192,16 +179,6 @@ def test_pip_installs_what_is_committed(scene: harness.Scene) -> None:
     with os.scandir(os.path.join(CLIENT, "ringroad")) as files:
         missing = {file.name for file in files if file.is_file()} - set(os.listdir(found.out[0]))
     assert not missing, missing
-
-
-def refuses(call: typing.Callable[[], object], kind: type[Exception], text: str) -> typing.Any:
-    """Returns the error."""
-    try:
-        call()
-    except kind as error:
-        assert text in str(error), error
-        return error
-    raise AssertionError(f"no {kind.__name__}: {text}")
 
 
 def open_pair(scene: harness.Scene) -> tuple[typing.Any, typing.Any]:

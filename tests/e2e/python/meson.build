@@ -4,4 +4,8 @@ if get_option('sanitize') == 'none' and not get_option('fuzz')
     args: ['--build', meson.project_build_root()],
     depends: [client, fabric_exe, dataplane_exe, control_exe, log_tool_exe],
     suite: 'e2e', protocol: 'tap', timeout: 300)
+  test('python-agents', find_program('agents_test.py'),
+    args: ['--build', meson.project_build_root()],
+    depends: [client, fabric_exe, dataplane_exe, log_tool_exe],
+    suite: 'e2e', protocol: 'tap', timeout: 600)
 endif

@@ -1,18 +1,31 @@
-"""Messages, a registry, services and balancing for the programs of a Ringroad cluster.
+"""Agents, messages, a registry, services and balancing for the programs of a Ringroad cluster.
 
-node.py       the attachment to a node: send, broadcast, receive, request and reply, asyncio
-arrivals.py   what comes from there: messages, replies and outcomes
-registry.py   keys and values that the cluster agrees on, with leases and watches
-balancing.py  chooses a node for a piece of work
-services.py   which services run in the cluster, and where
-errors.py     the exceptions
-library.py    libringroad by ctypes, for the others
+agent.py        a program with a name: calls, jobs, topics, inboxes, leaders and presence
+async_agent.py  the same for asyncio
+sources.py      what an agent reads: events, letters, parts of replies, results and presence
+serving.py      the threads that answer an agent's calls and jobs
+node.py         the attachment to a node: send, broadcast, receive, request and reply, asyncio
+arrivals.py     what comes from there: messages, replies and outcomes
+registry.py     keys and values that the cluster agrees on, with leases and watches
+balancing.py    chooses a node for a piece of work
+services.py     which services run in the cluster, and where
+errors.py       the exceptions
+library.py      libringroad by ctypes, for the others
 """
-from ringroad.errors import (Disconnected, HistoryLost, NotConnected, RegistryError, RingroadError,
-                             TimedOut, Undelivered, Unsupported, WouldBlock)
+from ringroad.agent import Agent, AgentInfo, StreamInfo, Term, Topic
+from ringroad.async_agent import AsyncAgent
+from ringroad.errors import (AgentError, Closed, Disconnected, Failed, Full, HistoryLost,
+                             InvalidArgument, Lost, NameTaken, NoReceiver, NotConnected, NotFound,
+                             RegistryError, RingroadError, TimedOut, TooLarge, Unavailable,
+                             Undelivered, Unsupported, WouldBlock)
 from ringroad.node import HIGH, LOW, NORMAL, Claim, Message, Node, Outcome
 from ringroad.registry import Event, Item, Lease, Registry
+from ringroad.serving import Request, Service
+from ringroad.sources import Change, Done, Entry, Source
 
-__all__ = ["HIGH", "LOW", "NORMAL", "Claim", "Disconnected", "Event", "HistoryLost", "Item",
-           "Lease", "Message", "Node", "NotConnected", "Outcome", "Registry", "RegistryError",
-           "RingroadError", "TimedOut", "Undelivered", "Unsupported", "WouldBlock"]
+__all__ = ["HIGH", "LOW", "NORMAL", "Agent", "AgentError", "AgentInfo", "AsyncAgent", "Change",
+           "Claim", "Closed", "Disconnected", "Done", "Entry", "Event", "Failed", "Full",
+           "HistoryLost", "InvalidArgument", "Item", "Lease", "Lost", "Message", "NameTaken",
+           "NoReceiver", "Node", "NotConnected", "NotFound", "Outcome", "Registry", "RegistryError",
+           "Request", "RingroadError", "Service", "Source", "StreamInfo", "Term", "TimedOut",
+           "TooLarge", "Topic", "Unavailable", "Undelivered", "Unsupported", "WouldBlock"]

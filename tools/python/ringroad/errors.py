@@ -10,16 +10,18 @@ if typing.TYPE_CHECKING:
 # Of dist_net_error_t.
 WOULD_BLOCK, DISCONNECTED, NOT_CONNECTED, UNAVAILABLE, TIMEOUT = -1, -5, -7, -14, -16
 REGISTRY_TIMED_OUT, REGISTRY_COMPACTED = -4, 3  # of dist_registry_error_t
+AGENT_TIMEOUT, AGENT_FAILED, AGENT_INVALID, AGENT_CLOSED = -1, -3, -7, -12  # of dist_agent_error_t
 
 
 class RingroadError(Exception):
     """An error of the library.
 
-    code    a dist_net_error_t, or a dist_registry_error_t of a RegistryError
+    code    a dist_net_error_t; a dist_registry_error_t of a RegistryError; a dist_agent_error_t of
+            an AgentError
     peer    the node that it is about; 0: of no one node
     queue   the priority whose queue it is about; 0: of none
     reason  what is full, like "MESSAGE_CREDIT" for DIST_NET_REASON_MESSAGE_CREDIT; "NONE": nothing.
-            Of a RegistryError the reason in words.
+            Of a RegistryError the reason in words. Of an AgentError its code's name, like "FULL".
     used, limit   of what is full, where that is known; otherwise 0
     """
 
@@ -68,7 +70,64 @@ class HistoryLost(RegistryError):
 
 
 class Unsupported(RingroadError):
-    """The installed libringroad lacks a function."""
+    """The installed libringroad lacks a function, or the cluster keeps no streams."""
+
+
+class AgentError(RingroadError):
+    """An error of an agent. After publish() and submit(), `written` says how many are done."""
+    written = 0
+
+
+class AgentTimedOut(AgentError, TimedOut):
+    """Nothing came in time. A write or a call may have been done."""
+
+
+class NoReceiver(AgentError):
+    """No agent has or serves that name. Nobody got the call."""
+
+
+class Failed(AgentError):
+    """The other agent reports an error, or is gone. A handler raises it to refuse a request."""
+
+
+class NameTaken(AgentError):
+    """Another agent has the name."""
+
+
+class Full(AgentError):
+    """A topic, queue or disk is full, or a limit of the cluster is reached. The text says which."""
+
+
+class TooLarge(AgentError, ValueError):
+    """The data is larger than Agent.data_bytes_max."""
+
+
+class InvalidArgument(AgentError, ValueError):
+    """A bad name, or a number out of range."""
+
+
+class NotFound(AgentError):
+    """There is no such topic or queue."""
+
+
+class Lost(AgentError):
+    """The agent does not lead any more."""
+
+
+class Unavailable(AgentError):
+    """There is no node, or it has no leader, quorum or consensus."""
+
+
+class Closed(AgentError, ValueError):
+    """The agent was closed, or what the call is about."""
+
+
+class AgentUnsupported(AgentError, Unsupported):
+    """The cluster keeps no streams."""
+
+
+class AgentDisconnected(AgentError, Disconnected):
+    """The agent belongs to the process that forked this one."""
 
 
 _CLASSES: dict[int, type[RingroadError]] = {
@@ -77,6 +136,11 @@ _CLASSES: dict[int, type[RingroadError]] = {
 
 _REGISTRY_CLASSES: dict[int, type[RegistryError]] = {
     REGISTRY_TIMED_OUT: RegistryTimedOut, REGISTRY_COMPACTED: HistoryLost}
+
+_AGENT_CLASSES: dict[int, type[AgentError]] = {
+    AGENT_TIMEOUT: AgentTimedOut, -2: NoReceiver, AGENT_FAILED: Failed, -4: NameTaken, -5: Full,
+    -6: TooLarge, AGENT_INVALID: InvalidArgument, -8: NotFound, -9: Lost, -10: Unavailable,
+    -11: AgentUnsupported, AGENT_CLOSED: Closed, -13: AgentDisconnected}
 
 
 def last_error(library: Library) -> RingroadError:
@@ -94,3 +158,11 @@ def registry_error(library: Library, code: int, registry: ctypes.c_void_p) -> Re
     text = library.dist_registry_strerror(code).decode() + (f": {reason}" if reason else "")
     kind = _REGISTRY_CLASSES.get(code, RegistryError)
     return kind(text, code, reason=text)
+
+
+def agent_error(library: Library, code: int, text: str | None = None) -> AgentError:
+    """With that text, or else with that of this thread's last error."""
+    if text is None:
+        text = library.dist_agent_last_error().decode(errors="replace")
+    reason = library.dist_agent_strerror(code).decode().removeprefix("DIST_AGENT_")
+    return _AGENT_CLASSES.get(code, AgentError)(text, code, reason=reason)

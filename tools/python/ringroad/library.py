@@ -1,5 +1,5 @@
-"""libringroad by ctypes: structs and functions as dist_net.h, dist_registry.h, load_balancer.h
-and service_discovery.h declare them.
+"""libringroad by ctypes: structs and functions as dist_net.h, dist_registry.h, dist_agent.h,
+load_balancer.h and service_discovery.h declare them.
 
 ctypes releases the interpreter lock during each call.
 """
@@ -102,6 +102,38 @@ class FoundService(ctypes.Structure):
                 ("endpoints", Endpoint * 16)]
 
 
+class AgentBytes(ctypes.Structure):
+    _fields_ = [("data", c_char_p), ("size", c_size_t)]
+
+
+class AgentMessage(ctypes.Structure):
+    _fields_ = [("kind", c_int), ("data", c_void_p), ("size", c_size_t), ("name", c_char_p),
+                ("sender", c_char_p), ("position", c_uint64), ("missed", c_uint64),
+                ("id", c_uint64), ("time_ns", c_uint64), ("attempt", c_uint32), ("node", c_uint32)]
+
+
+class AgentKeep(ctypes.Structure):
+    _fields_ = [("bytes_max", c_uint64), ("age_max_ms", c_uint64), ("when_full", c_int),
+                ("attempts_max", c_uint32), ("patience_ms", c_uint32)]
+
+
+class AgentWritten(ctypes.Structure):
+    _fields_ = [("count", c_uint64), ("first", c_uint64)]
+
+
+class AgentFollow(ctypes.Structure):
+    _fields_ = [("kind", c_int), ("from", c_int), ("at", c_uint64), ("follower", c_char_p)]
+
+
+class AgentStreamInfo(ctypes.Structure):
+    _fields_ = [("name", c_char_p), ("keep", AgentKeep), ("first", c_uint64), ("last", c_uint64),
+                ("bytes", c_uint64), ("waiting", c_uint64), ("in_work", c_uint64),
+                ("oldest_age_ms", c_uint64), ("followers", c_uint32), ("slowest", c_char_p)]
+
+
+VisitStream = ctypes.CFUNCTYPE(None, c_void_p, POINTER(AgentStreamInfo))
+VisitAgent = ctypes.CFUNCTYPE(None, c_void_p, c_char_p, c_uint32, c_char_p)
+
 _ITEM, _KEY = POINTER(RegistryItem), (c_char_p, c_size_t)
 _RESULT = POINTER(RegistryResult)
 Functions = dict[str, tuple[typing.Any, ...]]
@@ -174,6 +206,43 @@ SERVICES: Functions = {
     "service_discovery_watch": (c_int, POINTER(c_uint64), c_uint32),
 }
 
+_MADE, _WRITTEN = POINTER(c_void_p), POINTER(AgentWritten)
+_ENTRIES = (POINTER(AgentBytes), c_size_t)
+AGENTS: Functions = {
+    "dist_agent_open": (c_int, c_char_p, POINTER(Options), c_uint32, c_int64, _MADE),
+    "dist_agent_close": (None, c_void_p),
+    "dist_agent_interrupt": (None, c_void_p),
+    "dist_agent_strerror": (c_char_p, c_int),
+    "dist_agent_last_error": (c_char_p,),
+    "dist_agent_name": (c_char_p, c_void_p),
+    "dist_agent_data_bytes_max": (c_size_t, c_void_p),
+    "dist_agent_next": (c_int, c_void_p, c_int64, _MADE),
+    "dist_agent_release": (None, c_void_p),
+    "dist_agent_source_close": (None, c_void_p),
+    "dist_agent_serve": (c_int, c_void_p, c_char_p, c_uint32, c_int64, _MADE),
+    "dist_agent_inbox": (c_int, c_void_p, c_uint32, _MADE),
+    "dist_agent_finish": (c_int, c_void_p, *_KEY),
+    "dist_agent_reply_part": (c_int, c_void_p, *_KEY),
+    "dist_agent_fail": (c_int, c_void_p, c_char_p),
+    "dist_agent_begin_call": (c_int, c_void_p, c_char_p, *_KEY, c_int64, _MADE),
+    "dist_agent_call": (c_int, c_void_p, c_char_p, *_KEY, c_int64, _MADE),
+    "dist_agent_declare": (c_int, c_void_p, c_int, c_char_p, POINTER(AgentKeep), c_int64),
+    "dist_agent_remove": (c_int, c_void_p, c_int, c_char_p, c_char_p, c_int64),
+    "dist_agent_publish": (c_int, c_void_p, c_char_p, *_ENTRIES, c_int64, _WRITTEN),
+    "dist_agent_follow": (c_int, c_void_p, c_char_p, POINTER(AgentFollow), c_int64, _MADE),
+    "dist_agent_results": (c_int, c_void_p, c_int64, _MADE),
+    "dist_agent_submit": (c_int, c_void_p, c_char_p, *_ENTRIES, c_void_p, c_int64, _WRITTEN),
+    "dist_agent_send": (c_int, c_void_p, c_char_p, *_KEY, c_int64),
+    "dist_agent_list_streams": (c_int, c_void_p, c_int, c_int64, VisitStream, c_void_p),
+    "dist_agent_presence": (c_int, c_void_p, c_char_p, c_int64, _MADE),
+    "dist_agent_list_agents": (c_int, c_void_p, c_int64, VisitAgent, c_void_p),
+    "dist_agent_lead": (c_int, c_void_p, c_char_p, c_int64, _MADE),
+    "dist_agent_term_lost": (c_bool, c_void_p),
+    "dist_agent_term_number": (c_uint64, c_void_p),
+    "dist_agent_term_put": (c_int, c_void_p, *_KEY, *_KEY, c_int64),
+    "dist_agent_resign": (None, c_void_p),
+}
+
 
 # Each is declared when it is first used.
 LATER: Functions = {
@@ -218,6 +287,11 @@ def load_revisions() -> Library:
 @functools.cache
 def load_services() -> Library:
     return declare(load(), SERVICES)
+
+
+@functools.cache
+def load_agents() -> Library:
+    return declare(load(), AGENTS)
 
 
 @functools.cache

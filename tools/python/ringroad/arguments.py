@@ -1,0 +1,112 @@
+"""Turns the arguments of an agent's methods into those of dist_agent.h.
+
+It refuses what ctypes would cut or wrap in silence. The library checks the rest.
+"""
+import datetime
+import math
+import re
+import time
+import typing
+
+from ringroad.errors import AGENT_INVALID, AgentError, agent_error
+from ringroad.library import AgentFollow, AgentKeep, Buffer, load_agents
+
+Data = Buffer  # or a str, which is sent as UTF-8
+Kind = typing.Literal["topic", "queue", "inbox", "dead letters"]
+WhenFull = typing.Literal["drop", "wait", "refuse"]
+Since = typing.Literal["now", "beginning"] | int | datetime.datetime
+
+KINDS = ("topic", "queue", "inbox", "dead letters")  # as dist_agent_stream_t
+WHEN_FULL = (None, "drop", "wait", "refuse")  # as dist_agent_full_t
+_FROM_NOW, _FROM_BEGINNING, _FROM_POSITION, _FROM_TIME = range(4)
+_BYTES = {"B": 1, "kB": 10**3, "KB": 10**3, "MB": 10**6, "GB": 10**9, "TB": 10**12,
+          "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40}
+_MILLISECONDS = {"ms": 1, "s": 1000, "min": 60_000, "h": 3_600_000, "d": 86_400_000}
+_FOR_EVER = 1e9  # seconds
+
+
+def invalid(text: str) -> AgentError:
+    return agent_error(load_agents(), AGENT_INVALID, text)
+
+
+def bytes_of(data: Data) -> bytes:
+    """A copy, unless it cannot change. A write may outlast its call, after ctrl-C."""
+    if isinstance(data, bytes):
+        return data
+    return data.encode() if isinstance(data, str) else memoryview(data).tobytes()
+
+
+def sized(data: Data) -> tuple[bytes, int]:
+    whole = bytes_of(data)
+    return whole, len(whole)
+
+
+def name_of(name: str) -> bytes:
+    if not isinstance(name, str):
+        raise TypeError(f"a name is a str, not {type(name).__name__}")
+    if "\0" in name:
+        raise invalid(f"the name {name!r} has a control character")
+    return name.encode(errors="surrogatepass")  # the library refuses those
+
+
+def maybe_name_of(name: str | None) -> bytes | None:
+    return None if name is None else name_of(name)
+
+
+def text_of(text: bytes | None) -> str:
+    return (text or b"").decode(errors="replace")
+
+
+def count_of(number: float, what: str, most: int = 0xffffffff, least: int = 1) -> int:
+    if not least <= number <= most:
+        raise invalid(f"{what} is {least:,} to {most:,}, not {number:,}")
+    return math.ceil(number)
+
+
+def choice_of(word: object, what: str, words: tuple[object, ...]) -> int:
+    if word not in words:
+        raise invalid(f"{what} is one of {', '.join(map(repr, words))}, not {word!r}")
+    return words.index(word)
+
+
+def timeout_ms(seconds: float | None) -> int:
+    """None waits for ever. A time that is over does not wait."""
+    return -1 if seconds is None or seconds > _FOR_EVER else math.ceil(max(0, seconds) * 1000)
+
+
+def deadline_in(seconds: float | None) -> float:
+    """On the clock of time.monotonic()."""
+    return math.inf if seconds is None else time.monotonic() + seconds
+
+
+def keep_of(keep: str | None, when_full: WhenFull | None, attempts: int | None,
+            patience: float | None) -> AgentKeep:
+    """`keep` is a size, a time, or both with a comma between them."""
+    limits = AgentKeep(when_full=choice_of(when_full, "when_full", WHEN_FULL))
+    for part in [] if keep is None else str(keep).split(","):
+        match = re.fullmatch(r"\s*([0-9]+(?:\.[0-9]+)?)\s*(\w+)\s*", part)
+        number, unit = (float(match[1]), match[2]) if match else (0, "")
+        if unit in _BYTES and not limits.bytes_max:
+            limits.bytes_max = count_of(number * _BYTES[unit], "keep, in bytes,", 1 << 62)
+        elif unit in _MILLISECONDS and not limits.age_max_ms:
+            limits.age_max_ms = count_of(number * _MILLISECONDS[unit], "keep, in ms,", 1 << 42)
+        else:
+            raise invalid(f'keep is like "1 GiB", "10 min" or "1 GiB, 10 min", not {keep!r}; '
+                          f"the units are {', '.join([*_BYTES, *_MILLISECONDS])}")
+    if attempts is not None:
+        limits.attempts_max = count_of(attempts, "attempts", 1000)
+    if patience is not None:
+        limits.patience_ms = count_of(patience * 1000, "patience, in ms,")
+    return limits
+
+
+def follow_of(kind: Kind, since: Since, name: str | None) -> AgentFollow:
+    if isinstance(since, datetime.datetime):
+        start, at = _FROM_TIME, min(max(0, round(since.timestamp() * 1e6) * 1000), 1 << 63)
+    elif isinstance(since, int):
+        start, at = _FROM_POSITION, count_of(since, "a position", 1 << 63, least=0)
+    elif since in ("now", "beginning"):
+        start, at = _FROM_NOW if since == "now" else _FROM_BEGINNING, 0
+    else:
+        raise invalid(f'since is "now", "beginning", a position or a datetime, not {since!r}')
+    return AgentFollow(KINDS.index(kind), start, at, maybe_name_of(name))

@@ -1,0 +1,105 @@
+"""Owns the handles of dist_agent.h: an agent, and its sources, terms and messages.
+
+The library forbids closing a handle while a call uses it, and an agent before its handles. So each
+handle counts its users, and the last one frees it. A handle is a user of its agent.
+"""
+from __future__ import annotations
+
+import ctypes
+import threading
+import typing
+
+from ringroad.errors import AGENT_CLOSED, agent_error
+from ringroad.helpers import interruptibly
+from ringroad.library import AgentMessage, load_agents
+from ringroad.waiting import Renewed
+
+Function = typing.Callable[..., typing.Any]  # of the library
+
+
+class _Counting(Renewed):
+    """Guards the counts of one agent. A garbage collection may close a source under the lock."""
+
+    def renew(self) -> None:
+        self.lock = threading.RLock()
+
+
+def check(code: int) -> None:
+    """In the thread that made the call."""
+    if code:
+        raise agent_error(load_agents(), code)
+
+
+class Handle:
+    """`with handle as pointer` keeps it from being freed. That raises Closed after close()."""
+
+    def __init__(self, what: str, free: Function, agent: Handle | None = None) -> None:
+        self.what, self.pointer, self.is_closed = what, ctypes.c_void_p(), False
+        self._free, self._agent, self._users = free, agent, 1
+        self._counting: _Counting = agent._counting if agent else _Counting()
+        self._handles: dict[Handle, None] = {}  # of an agent, the oldest first
+        if agent:
+            with self._counting.lock:
+                agent.__enter__()
+                agent._handles[self] = None
+
+    def __enter__(self) -> ctypes.c_void_p:
+        with self._counting.lock:
+            if self.is_closed:
+                what = self._agent.what if self._agent and self._agent.is_closed else self.what
+                raise agent_error(load_agents(), AGENT_CLOSED, f"this {what} is closed")
+            self._users += 1
+        return self.pointer
+
+    def __exit__(self, *_: object) -> None:
+        with self._counting.lock:
+            self._users -= 1
+            if self._users:
+                return
+            if self._agent:
+                del self._agent._handles[self]
+        try:
+            if self.pointer:
+                self._free(self.pointer)
+        finally:
+            if self._agent:
+                self._agent.__exit__()
+
+    def close(self) -> None:
+        """It does not wait for the users. An agent closes its handles, too."""
+        with self._counting.lock:
+            if self.is_closed:
+                return
+            self.is_closed = True
+            handles = self._handles.copy()
+        for handle in handles:
+            handle.close()
+        self.__exit__()
+
+    def call(self, function: Function, *arguments: object) -> None:
+        """Calls a function on this handle that may wait."""
+        def call() -> None:
+            with self as pointer:
+                check(function(pointer, *arguments))
+        interruptibly(call)
+
+    def fill(self, function: Function, *arguments: object) -> Handle:
+        """Gets the pointer from a function, as its last argument. An error closes the handle."""
+        try:
+            with self as pointer:
+                check(function(*arguments, pointer))
+        except BaseException:
+            self.close()
+            raise
+        return self
+
+    def make(self, what: str, free: Function, function: Function, *arguments: object) -> Handle:
+        """A new handle of this agent, from a function that may wait."""
+        return interruptibly(
+            lambda: Handle(what, free, self).fill(function, self.pointer, *arguments), Handle.close)
+
+
+def message_at(pointer: ctypes.c_void_p) -> tuple[AgentMessage, bytes]:
+    """The message, valid while its handle is in use, and a copy of its data."""
+    message = AgentMessage.from_address(pointer.value or 0)
+    return message, ctypes.string_at(message.data, message.size) if message.size else b""
