@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "consensus/client/registry_words.h"
+#include "consensus/machine/stream_items.h"
 #include "dataplane/base/check.h"
 
 namespace ringroad {
@@ -56,6 +57,12 @@ bool needs_number(Kind kind) {
 // Of one attempt only. An earlier one may have succeeded. The session remembers all other answers.
 bool says_not_done(dist_registry_error_t error, machine::Bytes body) {
   if (error == DIST_REGISTRY_OK || is_doubtful(error)) return false;
+  // Only the state tells a publisher to wait.
+  const machine::AnswerReader reader(body);
+  if (reader.kind() == Kind::kPublish &&
+      reader.answer().value == static_cast<std::uint64_t>(machine::WhenFull::kWait)) {
+    return false;
+  }
   return body.empty() || error == DIST_REGISTRY_NO_ROOM || error == DIST_REGISTRY_UNSUPPORTED;
 }
 

@@ -36,7 +36,7 @@ void RaftReplica::on_stream_message(NodeId from, const stream::PeerMessage& mess
       (void)outbox_.send_bytes(from, stream::encode({.type = Type::kWelcome}));
     }
   } else if (machine_->level() >= machine::kLevelStreams && raft_->tracker().contains(from)) {
-    keeper_.on_message(from, message, machine_->state().streams);
+    keeper_.on_message(from, message, machine_->state().streams, now_);
   }
 }
 

@@ -257,7 +257,6 @@ class Replica {
   void finish_errand();
   void read_stream(RequestSlot slot, const machine::AnswerReader& index);
   void on_stream_read(const stream::Read& read);
-  bool is_refused_for_disk(const machine::Request& request) const;
   void submit_of_streams(RequestSlot slot, const machine::Request& request);
   void refuse(RequestSlot slot, machine::Answer result, const std::string& reason);
 

@@ -113,22 +113,18 @@ void Replica::on_stream_read(const stream::Read& read) {
 
 // ---- commands ----
 
-// A command that a session has done before gets its answer from the state.
-bool Replica::is_refused_for_disk(const machine::Request& request) const {
-  if (request.kind != Kind::kPublish || !keeper_.lacks_room()) return false;
-  const machine::Session* const session = machine_->state().sessions.find(request.session);
-  return session == nullptr || session->find(request.number) == nullptr;
-}
-
-// Queues a command of level 2, or refuses it.
+// Queues a command of level 2, or refuses it. One that a session has done before gets its answer
+// from the state, also while a disk is full.
 void Replica::submit_of_streams(RequestSlot slot, const machine::Request& request) {
-  if (is_refused_for_disk(request)) {
+  const auto full = request.kind == Kind::kPublish ? keeper_.full_disk(now_) : std::nullopt;
+  const machine::Session* const session = machine_->state().sessions.find(request.session);
+  if (full && (session == nullptr || session->find(request.number) == nullptr)) {
+    const NodeId node = full->peer == kNoNode ? config_.raft.id : full->peer;
     return refuse(slot,
                   {.status = machine::Status::kNoRoom,
                    .value = static_cast<std::uint64_t>(machine::WhenFull::kRefuse)},
-                  absl::StrCat("the disk of node ", config_.raft.id.value, " has ",
-                               keeper_.free_bytes() >> 20, " MiB free, and streams leave ",
-                               stream::kReserveBytes >> 20,
+                  absl::StrCat("the disk of node ", node.value, " has ", full->free_bytes >> 20,
+                               " MiB free, and streams leave ", stream::kReserveBytes >> 20,
                                " to the log; mend: make room, or let streams keep less"));
   }
   if (machine_->level() >= machine::kLevelStreams) return to_propose_.push_back(slot);

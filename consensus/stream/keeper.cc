@@ -1,7 +1,6 @@
 #include "consensus/stream/keeper.h"
 
 #include <algorithm>
-#include <tuple>
 #include <utility>
 
 namespace ringroad::stream {
@@ -14,6 +13,8 @@ constexpr Nanos kTidyInterval = seconds(1);
 constexpr Nanos kFetchPatience = milliseconds(500);
 // The log waits while a file is read whole. So the walk rests after each.
 constexpr Nanos kScanPause = milliseconds(10);
+// The walk has so long for the other streams, before a reader interrupts it again.
+constexpr Nanos kHurryPause = milliseconds(100);
 constexpr Nanos kWalkPause = seconds(1);
 constexpr std::size_t kReadsAtOnce = 64;
 // Of peers. Each has one under way, and repeats it.
@@ -66,6 +67,7 @@ void Keeper::on_index(const machine::Streams& streams, raft::Index applied) {
     if (stream.first > 1) drops_[stream.id] = stream.first;
   }
   std::ranges::sort(retained_->streams);
+  interrupted_.reset();
   walk_ = {};
   walk_.is_on = true;
 }
@@ -77,8 +79,12 @@ void Keeper::on_news(const machine::StreamNews& news) {
   }
 }
 
-void Keeper::on_message(NodeId from, const PeerMessage& message, const machine::Streams& streams) {
-  if (message.type == PeerMessage::Type::kFetch) {
+void Keeper::on_message(NodeId from, const PeerMessage& message, const machine::Streams& streams,
+                        Nanos now) {
+  if (message.type == PeerMessage::Type::kNoRoom) {
+    full_peer_ = {from, message.first};
+    full_peer_until_ = now + kTidyInterval * 2;
+  } else if (message.type == PeerMessage::Type::kFetch) {
     if (reads_.size() >= kFetchesWaitingMax) return;
     read({.peer = from, .stream = message.stream, .first = message.first, .last = message.last});
   } else if (from == walk_.asked && message.stream == walk_.stream &&
@@ -89,6 +95,11 @@ void Keeper::on_message(NodeId from, const PeerMessage& message, const machine::
 
 void Keeper::hurry(Bytes name, std::uint64_t position) {
   hurried_ = {machine::Blob(name), position};
+}
+
+std::optional<Keeper::FullDisk> Keeper::full_disk(Nanos now) const {
+  if (lacks_room()) return FullDisk{kNoNode, free_bytes_};
+  return now < full_peer_until_ ? std::optional(full_peer_) : std::nullopt;
 }
 
 // ---- errands ----
@@ -122,6 +133,12 @@ absl::Status Keeper::on_errand_done(Nanos now) {
   is_out_ = false;
   has_unwritten_ = !errand_.is_written;
   free_bytes_ = errand_.free_bytes;
+  if (lacks_room() && now >= tell_room_at_) {
+    tell_room_at_ = now + kTidyInterval / 2;
+    for (const NodeId peer : host_.peers()) {
+      host_.send(peer, {.type = PeerMessage::Type::kNoRoom, .first = free_bytes_});
+    }
+  }
   if (errand_.is_flushed && flush_ == Flush::kGoOn) flush_ = Flush::kNone;
   if (errand_.check == std::pair(walk_.stream, walk_.position)) {
     walk_.is_at_gap = errand_.held_until == walk_.position;
@@ -155,35 +172,46 @@ Nanos Keeper::next_deadline() const {
 // ---- the walk ----
 
 void Keeper::walk_on(const machine::Streams& streams, Nanos now) {
-  if (hurried_ && !walk_.is_at_gap) {
-    walk_ = {};
-    walk_.is_on = walk_.must_repeat = true;
-    std::tie(walk_.name, walk_.position) = *std::exchange(hurried_, std::nullopt);
-    if (const auto* const stream = streams.find(walk_.name.bytes())) walk_.stream = stream->id;
+  if (hurried_ && !interrupted_ && !walk_.is_at_gap && now >= hurry_at_) {
+    const auto [name, position] = *std::exchange(hurried_, std::nullopt);
+    if (const machine::Stream* const stream = streams.find(name.bytes())) {
+      interrupted_ = std::exchange(walk_, {});
+      walk_.is_on = true;
+      walk_.name = name;
+      walk_.stream = stream->id;
+      walk_.position = position;
+      walk_.last = stream->last;
+    }
   }
   if (is_whole() || now < walk_.goes_on_at) return;
   if (!walk_.is_on) {
     walk_ = {};
     walk_.is_on = true;
   }
-  if (!find_place(streams)) {
+  if (find_place(streams)) {
+    if (walk_.is_at_gap) return fetch(now);
+    errand_.check = {walk_.stream, walk_.position};
+  } else if (interrupted_) {
+    walk_ = *std::exchange(interrupted_, std::nullopt);
+    walk_.must_repeat = true;  // what one reader has met may be elsewhere, too
+    hurry_at_ = now + kHurryPause;
+  } else {
     walk_.is_on = walk_.is_at_gap = false;
     walk_.goes_on_at = now + kWalkPause;
-  } else if (walk_.is_at_gap) {
-    fetch(now);
-  } else {
-    errand_.check = {walk_.stream, walk_.position};
   }
 }
 
-// Moves on to the next position that the index keeps. False: there is none.
+// Moves on to the next position that the index keeps. False: there is none. For a reader it stays
+// in one stream.
 bool Keeper::find_place(const machine::Streams& streams) {
   for (auto at = streams.map().lower_bound(walk_.name); at != streams.map().end(); ++at) {
     const machine::Stream& stream = at->second;
-    const std::uint64_t position =
-        std::max(stream.id == walk_.stream ? walk_.position : 0, stream.first);
-    if (position > stream.last) continue;
-    if (stream.id != walk_.stream || position != walk_.position) {
+    const bool is_same = stream.id == walk_.stream;
+    if (!is_same && interrupted_) break;
+    const std::uint64_t position = std::max(is_same ? walk_.position : 0, stream.first);
+    const std::uint64_t last = is_same ? walk_.last : stream.last;
+    if (position > last) continue;
+    if (!is_same || position != walk_.position) {
       walk_.is_at_gap = false;
       walk_.asked = kNoNode;
       walk_.tried = {};
@@ -191,7 +219,7 @@ bool Keeper::find_place(const machine::Streams& streams) {
     walk_.name = at->first;
     walk_.stream = stream.id;
     walk_.position = position;
-    walk_.last = stream.last;
+    walk_.last = last;
     return true;
   }
   return false;

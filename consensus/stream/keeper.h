@@ -22,7 +22,7 @@
 
 namespace ringroad::stream {
 
-// Publishers are refused while the disk has less room, so that the log can go on.
+// Publishers are refused while a member's disk has less room, so that the log can go on.
 inline constexpr std::uint64_t kReserveBytes = 128 << 20;
 
 struct Read {
@@ -56,8 +56,9 @@ class Keeper {
   // The index is new: after a start, or from a snapshot of the entries up to `applied`.
   void on_index(const machine::Streams& streams, raft::Index applied);
   void on_news(const machine::StreamNews& news);
-  // A kFetch or a kEntries.
-  void on_message(NodeId from, const PeerMessage& message, const machine::Streams& streams);
+  // Any but a greeting.
+  void on_message(NodeId from, const PeerMessage& message, const machine::Streams& streams,
+                  Nanos now);
   // Host::on_read() gets it later.
   void read(Read read) { reads_.push_back(std::move(read)); }
   // A reader has met a gap there, so the walk comes to it next.
@@ -75,8 +76,12 @@ class Keeper {
   // When poll_errand() has work without any other event.
   Nanos next_deadline() const;
 
-  bool lacks_room() const { return has_unwritten_ || free_bytes_ < kReserveBytes; }
-  std::uint64_t free_bytes() const { return free_bytes_; }
+  struct FullDisk {
+    NodeId peer = kNoNode;  // kNoNode: this node's
+    std::uint64_t free_bytes = 0;
+  };
+  // One that has less room than the reserve.
+  std::optional<FullDisk> full_disk(Nanos now) const;
   // The last walk has found every entry, or fetched it.
   bool is_whole() const { return !walk_.is_on && !walk_.must_repeat; }
 
@@ -122,13 +127,15 @@ class Keeper {
     bool must_repeat = false;  // it has left something out
     machine::Blob name;        // where it is
     StreamId stream;
-    std::uint64_t position = 0, last = 0;
+    std::uint64_t position = 0;
+    std::uint64_t last = 0;  // when it came to the stream; later entries came by the log
     bool is_at_gap = false;
     NodeId asked = kNoNode;  // for the gap, and has not answered
     raft::NodeSet tried;
     Nanos goes_on_at;
   };
 
+  bool lacks_room() const { return has_unwritten_ || free_bytes_ < kReserveBytes; }
   void walk_on(const machine::Streams& streams, Nanos now);
   bool find_place(const machine::Streams& streams);
   void fetch(Nanos now);
@@ -146,10 +153,14 @@ class Keeper {
   Flush flush_ = Flush::kNone;
 
   Walk walk_;
+  std::optional<Walk> interrupted_;  // for a reader's stream
+  Nanos hurry_at_;
   std::optional<std::pair<machine::Blob, std::uint64_t>> hurried_;
   Nanos tidy_at_;
   bool has_unwritten_ = false;
   std::uint64_t free_bytes_ = kReserveBytes;
+  FullDisk full_peer_;
+  Nanos full_peer_until_, tell_room_at_;
 };
 
 }  // namespace ringroad::stream

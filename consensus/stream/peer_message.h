@@ -19,6 +19,7 @@ struct PeerMessage {
     kWelcome,  // likewise
     kFetch,    // the sender lacks entries from `first` to `last`
     kEntries,  // those from `first` on; none if the sender lacks them too
+    kNoRoom,   // the sender's disk has only `first` bytes free
   };
   static constexpr std::uint16_t kFront = 0x0200;
   static constexpr std::size_t kHeadBytes = 32;
@@ -34,7 +35,7 @@ template <typename C, Coded<PeerMessage> M>
 void code(C& c, M& m) {
   std::uint16_t front = PeerMessage::kFront;
   c.number(front);
-  code_enum(c, m.type, 4);
+  code_enum(c, m.type, 5);
   c.zeros(1);
   code_id(c, m.level);
   code_id(c, m.stream);

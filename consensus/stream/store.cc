@@ -103,14 +103,17 @@ Bytes Store::load(Place place, std::uint32_t offset, std::size_t bytes) {
   const std::size_t written =
       segment.is_scanned ? segment.bytes - segment.unwritten.size() : kFileBytesMax;
   const std::size_t end = std::min(offset + bytes, written + segment.unwritten.size());
+  has_load_failed_ = false;
   if (end <= offset) return {};
   if (buffer_.size() < end - offset) buffer_.resize(end - offset);
   std::size_t at = offset;
   if (at < written) {
-    absl::Status ignored;
-    raft::durable::File* const file = open(place->first, false, ignored);
+    absl::Status why;
+    raft::durable::File* const file = open(place->first, false, why);
+    has_load_failed_ = file == nullptr && !absl::IsNotFound(why);
     if (file == nullptr) return {};
     const auto count = file->read(at, std::span(buffer_).first(std::min(end, written) - at));
+    has_load_failed_ = !count.ok();
     at += count.value_or(0);
   }
   if (at >= written && at < end) {
@@ -123,7 +126,7 @@ Bytes Store::load(Place place, std::uint32_t offset, std::size_t bytes) {
 // A killed process may have left the file unflushed.
 void Store::scan(Place place) {
   const auto [stream, first] = place->first;
-  Segment& segment = place->second;
+  Segment& segment = place->second = {};
   for (Bytes rest = load(place, 0, kFileBytesMax);;) {
     const std::size_t size = size_of_first(rest);
     if (size > rest.size() || !is_intact(stream, first + segment.entries, rest.first(size))) break;
@@ -131,6 +134,7 @@ void Store::scan(Place place) {
     rest = rest.subspan(size);
   }
   segment.is_scanned = true;
+  segment.is_doubtful = has_load_failed_;
   if (segment.entries > 0) unflushed_.insert(place->first);
   ++files_scanned_;
 }
@@ -138,7 +142,7 @@ void Store::scan(Place place) {
 Store::Place Store::place_of(StreamId stream, std::uint64_t position) {
   auto place = segments_.upper_bound({stream, position});
   if (place == segments_.begin() || (--place)->first.first != stream) return segments_.end();
-  if (!place->second.is_scanned) scan(place);
+  if (!place->second.is_scanned || place->second.is_doubtful) scan(place);
   return place;
 }
 
@@ -210,6 +214,7 @@ void Store::drop(StreamId stream, std::uint64_t first) {
   for (Place place = segments_.lower_bound({stream, 0}); is_before(place);) {
     if (first <= machine::kKeptBytesMax && !is_before(std::next(place))) {
       if (place->first.second == first || held_until(stream, first) > first) return;
+      if (place->second.is_doubtful) return;
     }
     place = remove(place);
   }
@@ -231,13 +236,19 @@ std::uint64_t Store::held_until(StreamId stream, std::uint64_t position) {
 
 std::uint32_t Store::read(StreamId stream, std::uint64_t first, std::uint64_t last,
                           std::size_t bytes_max, std::vector<std::byte>& items) {
-  if (held_until(stream, first) == first) return 0;
   const Place place = place_of(stream, first);
+  if (place == segments_.end() || first > last ||
+      first >= place->first.second + place->second.entries) {
+    return 0;
+  }
   Segment& segment = place->second;
   const std::uint64_t base = place->first.second;
   auto [entry, offset] = *std::prev(
       std::ranges::upper_bound(segment.landmarks, first - base, {}, &Segment::Landmark::entry));
-  Bytes rest = load(place, offset, kLandmarkBytes + bytes_max);
+  const auto behind =
+      std::ranges::upper_bound(segment.landmarks, last - base, {}, &Segment::Landmark::entry);
+  const std::uint32_t end = behind == segment.landmarks.end() ? segment.bytes : behind->offset;
+  Bytes rest = load(place, offset, std::min<std::size_t>(end - offset, kLandmarkBytes + bytes_max));
   std::uint32_t count = 0;
   for (std::size_t used = 0; entry < segment.entries && base + entry <= last; ++entry) {
     const std::size_t size = size_of_first(rest);
@@ -246,9 +257,9 @@ std::uint32_t Store::read(StreamId stream, std::uint64_t first, std::uint64_t la
     if (size > rest.size()) rest = load(place, offset, size + kLandmarkBytes);
     const bool is_wanted = base + entry >= first;
     if (size > rest.size() || (is_wanted && !is_intact(stream, base + entry, rest.first(size)))) {
+      if (has_load_failed_ && !segment.unwritten.empty()) break;
       // The damage may lie further ahead. What is only in memory has to come from peers, too.
       to_write_.erase(place->first);
-      segment = {};
       scan(place);
       break;
     }

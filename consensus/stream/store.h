@@ -74,6 +74,7 @@ class Store {
       std::uint32_t entry = 0, offset = 0;
     };
     bool is_scanned = false;
+    bool is_doubtful = false;  // a read failed, so it may hold more
     bool grows = false;
     std::uint32_t entries = 0;
     std::uint32_t bytes = 0;           // of those, with `unwritten`
@@ -100,6 +101,7 @@ class Store {
   // The one used last is the first.
   std::list<std::pair<Key, std::unique_ptr<raft::durable::File>>> open_;
   std::vector<std::byte> buffer_;
+  bool has_load_failed_ = false;  // the latest one
   std::uint64_t files_scanned_ = 0;
   absl::Status failure_;
 };

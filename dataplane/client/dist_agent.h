@@ -62,9 +62,10 @@ typedef struct {
 /* ---- The agent ------------------------------------------------------------------------------ */
 
 /* `name` NULL: a random one. Of `where` it reads `config_file`, `socket`, `node_id` and the flag
- * DIST_NET_TOOL. The cluster takes the agent for gone when it has not heard of it for `lease_ms`
- * (0: 3,000; at least 100). A name that another agent has is waited for, as long as `timeout_ms`
- * lasts. So a program that was killed can start again at once. */
+ * DIST_NET_TOOL. If they name no node, it is that of dist_net_init(), else the only one here. The
+ * cluster takes the agent for gone when it has not heard of it for `lease_ms` (0: 3,000; at least
+ * 100). A name that another agent has is waited for, as long as `timeout_ms` lasts. So a program
+ * that was killed can start again at once. */
 DIST_NET_API dist_agent_error_t dist_agent_open(const char* name, const dist_net_options_t* where,
                                                 uint32_t lease_ms, int64_t timeout_ms,
                                                 dist_agent_t** agent);
@@ -200,7 +201,8 @@ typedef struct {
 
 /* Publishes events, in order. In a kept topic they are on the disks of a majority when this
  * returns; many in one call share a round of consensus. A topic that keeps nothing sends them to
- * those who follow now. A follower that does not read misses them. `written` may be NULL. */
+ * those who follow now. A follower that does not read misses them. Where another agent declares the
+ * topic meanwhile, events may go live for a second more: `written` tells. It may be NULL. */
 DIST_NET_API dist_agent_error_t dist_agent_publish(dist_agent_t* agent, const char* topic,
                                                    const dist_agent_bytes_t* events, size_t count,
                                                    int64_t timeout_ms,

@@ -162,6 +162,8 @@ machine::Keep default_keep(const std::string& stream);
 // The question points into `value`.
 RegistryQuestion declaration(const std::string& stream, const machine::Keep& keep,
                              bool is_only_if_absent, Buffer& value);
+// Its answer's value is the stream's id, or 0.
+RegistryQuestion look_at(const std::string& stream, bool may_be_stale);
 // Appends an entry for each of `data`, like `model` and with ids from its own on.
 dist_agent_error_t append(Agent& agent, Lock& lock, const std::string& stream, Entry model,
                           std::span<const dist_agent_bytes_t> data, Nanos deadline,

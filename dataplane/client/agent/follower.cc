@@ -114,7 +114,10 @@ class Follower : public Source {
   // Finds where to begin in a stream that exists.
   dist_agent_error_t place(Lock& lock, const std::string& stream, std::uint64_t last,
                            const dist_agent_follow_t& how, Nanos deadline) {
+    const Reply look = line().ask(lock, look_at(stream, false), deadline);
+    if (!look.ok()) return look.fail(stream_words(stream));
     Cursor& cursor = cursors_[stream];
+    cursor.stream = machine::StreamId{look.answer().value};
     if (how.from == DIST_AGENT_FROM_NOW) cursor.next = last + 1;
     if (how.from == DIST_AGENT_FROM_POSITION) cursor.next = std::max<std::uint64_t>(how.at, 1);
     if (how.from == DIST_AGENT_FROM_TIME) {

@@ -84,10 +84,14 @@ dist_agent_error_t Line::start(const dist_net_options_t* where, Listener& listen
     options.socket = where->socket;
     options.node_id = where->node_id;
     options.flags = where->flags & DIST_NET_TOOL;
-  } else if (const auto* const named = client::default_node()) {
-    options.socket = named->socket.c_str();
   }
-  dist_net_error_t error = dist_net_open(&options, &context_);
+  dist_net_error_t error = DIST_NET_SUCCESS;
+  client::ConfigFile here;
+  if (!options.config_file && !options.socket && options.node_id == DIST_NET_ANY_NODE) {
+    error = client::find_node_here(DIST_NET_ANY_NODE, here);
+    options.socket = here.socket.c_str();
+  }
+  if (error == DIST_NET_SUCCESS) error = dist_net_open(&options, &context_);
   if (error != DIST_NET_SUCCESS) return fail(DIST_AGENT_UNAVAILABLE, dist_net_last_error());
   do {
     address_.type = kAgentTypeFirst + static_cast<std::uint32_t>(random_seed() >> 40);

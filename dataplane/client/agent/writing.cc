@@ -11,8 +11,6 @@ namespace {
 
 // A publisher takes a topic for live this long, before it looks whether it was declared since.
 constexpr Nanos kLiveFor = seconds(1);
-// Without an answer to that look, live events go on.
-constexpr Nanos kLookPatience = milliseconds(100);
 // A follower without room is waited for once.
 constexpr Nanos kFollowerPatience = milliseconds(50);
 constexpr std::size_t kLiveTopicsMax = 65'536;
@@ -39,10 +37,8 @@ Buffer row_of(Agent& agent, Entry entry, std::span<const dist_agent_bytes_t> dat
 
 const std::vector<Address>& followers_of(Agent& agent, const std::string& topic) {
   Agent::LiveTopic& live = agent.live_topics[topic];
-  if (std::exchange(live.directory_version, agent.directory().version()) ==
-      live.directory_version) {
-    return live.followers;
-  }
+  const std::uint64_t version = agent.directory().version();
+  if (std::exchange(live.directory_version, version) == version) return live.followers;
   live.followers.clear();
   agent.directory().for_each(kFollows, [&](std::string_view rest, const Address& address) {
     if (matches(rest.substr(0, rest.find(' ')), topic)) live.followers.push_back(address);
@@ -97,6 +93,14 @@ RegistryQuestion declaration(const std::string& stream, const machine::Keep& kee
                   .value = value}};
 }
 
+RegistryQuestion look_at(const std::string& stream, bool may_be_stale) {
+  RegistryQuestion question{.request = {.kind = Kind::kReadStream,
+                                        .key = bytes_in(stream),
+                                        .position = machine::LogPosition{machine::kKeptBytesMax}}};
+  if (may_be_stale) question.consistency = DIST_REGISTRY_STALE;
+  return question;
+}
+
 // One request is under way at a time, so entries keep their order when a leader changes.
 dist_agent_error_t append(Agent& agent, Lock& lock, const std::string& stream, Entry model,
                           std::span<const dist_agent_bytes_t> data, Nanos deadline,
@@ -144,14 +148,9 @@ dist_agent_error_t publish(Agent& agent, Lock& lock, const std::string& topic,
   }
   const std::string stream = stream_name(DIST_AGENT_TOPIC, topic);
   if (!agent.kept_topics.contains(topic)) {
-    // A write would raise the cluster's level.
-    const Reply look =
-        agent.line().ask(lock,
-                         {.request = {.kind = Kind::kReadStream,
-                                      .key = bytes_in(stream),
-                                      .position = machine::LogPosition{machine::kKeptBytesMax}}},
-                         was_live ? std::min(deadline, monotonic_now() + kLookPatience) : deadline);
-    if (!look.ok() && !was_live && look.error != DIST_REGISTRY_UNSUPPORTED) {
+    // A write would raise the cluster's level. Later looks need no leader, as live events do not.
+    const Reply look = agent.line().ask(lock, look_at(stream, was_live), deadline);
+    if (!look.ok() && look.error != DIST_REGISTRY_UNSUPPORTED) {
       return look.fail(stream_words(stream));
     }
     if (agent.kept_topics.size() == kLiveTopicsMax) agent.kept_topics.clear();

@@ -31,8 +31,8 @@ planted_options = {
 planted_deps = [base_dep, absl_status_dep, core_dep, kernels_dep, history_dep, cli11_dep,
   consensus_machine_dep, lz4_dep, isal_dep, threads_dep]
 planted_lib = static_library('planted_consensus', consensus_core_sources, consensus_log_sources,
-  consensus_replica_sources, consensus_world_sources, dependencies: planted_deps,
-  kwargs: planted_options)
+  consensus_stream_sources, consensus_replica_sources, consensus_world_sources,
+  dependencies: planted_deps, kwargs: planted_options)
 planted_bugs = executable('planted_bugs', 'planted_bugs.cc', link_with: planted_lib,
   dependencies: planted_deps, kwargs: planted_options)
 if 'planted_bugs' in sim_arguments

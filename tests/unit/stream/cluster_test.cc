@@ -143,6 +143,36 @@ TEST_F(Streams, ADamagedEntryComesFromAPeer) {
   EXPECT_TRUE(cluster_.read(2) == cluster_.kept);
 }
 
+TEST(StreamStore, AFileThatCannotBeReadForAWhileIsNotDropped) {
+  durable::MemoryFileSystem files;
+  const machine::StreamId id{7};
+  stream::Store before(files);
+  for (std::uint64_t at = 1; at <= 9; ++at) before.append(id, at, machine::bytes_of("a payload"));
+  ASSERT_TRUE(before.write());
+  files.unreadable[files.list()->front()] = {30};
+  stream::Store after(files);
+  after.drop(id, 5);
+  EXPECT_EQ(after.held_until(id, 5), 5U);
+  files.unreadable.clear();
+  EXPECT_EQ(after.held_until(id, 5), 10U);
+}
+
+TEST_F(Streams, AGapThatNobodyCanFillDoesNotKeepOtherStreamsFromTheirRepair) {
+  cluster_.told(1, machine::declare("z"));
+  cluster_.told(1, machine::publish("z", {machine::entry_of("lost")}));
+  cluster_.add(1, 300);
+  cluster_.run_for(milliseconds(100));
+  for (const auto node : kNodes) cluster_.files(node).bytes_of(cluster_.stream_files(node)[1]) = {};
+  const std::string file = cluster_.stream_files(2)[0];
+  const std::size_t bytes = std::exchange(cluster_.files(2).bytes_of(file), {}).size();
+  cluster_.kill(2);
+  cluster_.start(2);
+  const auto asked = cluster_.ask(2, machine::read_stream("z", 1), seconds(9), Consistency::kStale);
+  cluster_.run_until([&] { return cluster_.files(2).bytes_of(file).size() > bytes / 4; },
+                     "a repair");
+  EXPECT_EQ(cluster_.await(asked).outcome, RegistryOutcome::kTimedOut);
+}
+
 TEST_F(Streams, WhatIsDroppedOrRemovedLeavesTheDisk) {
   cluster_.told(1, machine::declare("t", {.bytes_max = 1 << 20}));
   cluster_.add(1, 400, 50'000);
@@ -161,14 +191,17 @@ TEST_F(Streams, AFullDiskRefusesPublishersWithTheReasonAndReadersGoOn) {
   cluster_.add(1, 20);
   auto& disk = cluster_.files(1);
   const std::uint64_t room = std::exchange(disk.room_bytes, disk.used_bytes());
-  cluster_.add(2, 20);
+  cluster_.add(2, 1);
   EXPECT_TRUE(cluster_.read(1) == cluster_.kept) << "also what found no room";
-  const Told refused = cluster_.told(1, machine::publish("t", {machine::entry_of("")}));
-  EXPECT_EQ(refused.answer.status, Status::kNoRoom);
-  EXPECT_THAT(reason_in(refused), HasSubstr("the disk of node 1 has 0 MiB free"));
+  for (const auto node : kNodes) {
+    cluster_.run_for(seconds(3));
+    const Told refused = cluster_.told(node, machine::publish("t", {machine::entry_of("")}));
+    EXPECT_EQ(refused.answer.status, Status::kNoRoom);
+    EXPECT_THAT(reason_in(refused), HasSubstr("the disk of node 1 has 0 MiB free"));
+  }
   disk.room_bytes = room;
-  cluster_.run_for(seconds(2));
-  cluster_.add(1, 20);
+  cluster_.run_for(seconds(3));
+  cluster_.add(3, 20);
   EXPECT_TRUE(cluster_.read(1) == cluster_.kept);
 }
 
