@@ -97,17 +97,19 @@ std::string known_nodes(Session& session) {
   return ids.empty() ? "" : cat("; the configured ones: ", ids);
 }
 
+// By its group, or its user alone where no group is configured.
+absl::Status socket_denied(const std::string& what) {
+  return absl::PermissionDeniedError(
+      cat("the dataplane's socket may not be opened: ", what,
+          "; mend: ask as the user that runs the node, or join the group that /host/group of its "
+          "configuration names"));
+}
+
 absl::Status status_of(dist_net_error_t error) {
   if (error == DIST_NET_SUCCESS) return absl::OkStatus();
   const ErrorWords& words = words_of(error);
   const std::string said = dist_net_last_error();  // begins with the error's name
-  // By its group, or its user alone where no group is configured.
-  if (said.find(std::strerror(EACCES)) != std::string::npos) {
-    return absl::PermissionDeniedError(
-        cat("the dataplane's socket may not be opened: ", said,
-            "; mend: ask as the user that runs the node, or join the group that /host/group of its "
-            "configuration names"));
-  }
+  if (said.find(std::strerror(EACCES)) != std::string::npos) return socket_denied(said);
   return absl::Status(words.code, cat(words.what, " (", said, "); ", words.mend));
 }
 

@@ -31,6 +31,9 @@ const ErrorWords& words_of(dist_net_error_t error);
 // "; the configured ones: 1, 2, 3", or empty where the control process does not say.
 std::string known_nodes(Session& session);
 
+// This user may not open the dataplane's socket. `what` names it.
+absl::Status socket_denied(const std::string& what);
+
 // The error of this thread's last failing call of libringroad, in these words.
 absl::Status status_of(dist_net_error_t error);
 

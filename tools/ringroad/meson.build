@@ -9,7 +9,8 @@ cli_lib = static_library('ringroad_cli',
   'trace_table.cc', 'local_transport.cc', 'manual.cc', 'output.cc', 'parse.cc', 'pcapng.cc',
   'registry_backup.cc', 'remote_transport.cc', 'round_trips.cc', 'rpc_connection.cc', 'run.cc',
   'screen.cc', 'session.cc', 'shell.cc', 'slots.cc', 'tar.cc', 'target.cc', 'top_frame.cc',
-  'transport.cc', 'tree.cc', 'view.cc',
+  'transport.cc', 'tree.cc', 'view.cc', 'agent_run.cc', 'entries.cc', 'streams.cc',
+  'commands/agent.cc', 'commands/queue.cc', 'commands/topic.cc',
   'commands/app.cc', 'commands/audit.cc', 'commands/authority.cc', 'commands/backup.cc',
   'commands/balance.cc', 'commands/capture.cc', 'commands/certificate.cc', 'commands/cluster.cc',
   'commands/completion.cc', 'commands/config.cc', 'commands/doctor.cc', 'commands/drain.cc',
@@ -22,7 +23,7 @@ cli_lib = static_library('ringroad_cli',
   'doctor/memory.cc', 'doctor/node.cc', 'doctor/port.cc', 'doctor/sockets.cc', 'doctor/storage.cc',
   cpp_args: '-DRINGROAD_VERSION="' + meson.project_version() + '"',
   override_options: cold_options, dependencies: cli_dependencies)
-cli_dep = declare_dependency(link_with: cli_lib, dependencies: cli_dependencies)
+cli_dep = declare_dependency(link_with: [cli_lib, agent_lib], dependencies: cli_dependencies)
 
 ringroad_exe = executable('ringroad', 'main.cc', dependencies: cli_dep,
   override_options: cold_options, install: true)

@@ -26,7 +26,7 @@ ON_A_CLUSTER = {
     "tools/manual/clusters.md": ["On this machine"],
     "tools/manual/operations.md": ["Look at consensus", "Take a node down for maintenance",
                                    "Back up the registry"],
-    "tools/ringroad/README.md": ["First commands"],
+    "tools/ringroad/README.md": ["First commands", "Topics, queues and agents"],
     "tools/distributed_network_demo/README.md": ["Run it"],
 }  # fmt: skip
 ON_THEIR_OWN = {

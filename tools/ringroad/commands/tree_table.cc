@@ -2,6 +2,7 @@
 // Each command is described in its noun's file.
 #include <iterator>
 
+#include "tools/ringroad/commands/agents.h"
 #include "tools/ringroad/commands/commands.h"
 
 namespace ringroad::cli {
@@ -52,6 +53,9 @@ Tree ringroad_tree() {
       {"audit", "What a node's control process did and was told, and which members lied."},
       {"registry", "The keys and values that the cluster agrees on."},
       {"service", "The services that programs offer."},
+      {"topic", "Events for all who follow them."},
+      {"queue", "Jobs that are kept until an agent acknowledges them."},
+      {"agent", "The programs with a name, on all nodes."},
       {"consensus", "The node's part in consensus."},
       {"raft", "The same as consensus."},
       {"completion", "Completion for shells."}};
@@ -63,7 +67,8 @@ Tree ringroad_tree() {
         message_commands,     registry_commands,   raft_commands,    raft_log_commands,
         capture_commands,     trace_commands,      top_commands,     doctor_commands,
         version_commands,     completion_commands, balance_commands, service_commands,
-        backup_commands,      support_commands}) {
+        topic_commands,       queue_commands,      agent_commands,   backup_commands,
+        support_commands}) {
     auto noun = commands();
     std::move(noun.begin(), noun.end(), std::back_inserter(tree.commands));
   }

@@ -1,0 +1,14 @@
+// The commands that run as agents: those of agent.cc, topic.cc and queue.cc.
+#pragma once
+
+#include <vector>
+
+#include "tools/ringroad/tree.h"
+
+namespace ringroad::cli {
+
+std::vector<Command> agent_commands();
+std::vector<Command> topic_commands();
+std::vector<Command> queue_commands();
+
+}  // namespace ringroad::cli

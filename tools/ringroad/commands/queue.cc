@@ -1,0 +1,357 @@
+// queue list, submit, take, dead, declare, remove: jobs that are kept until they are acknowledged.
+// An agent's inbox is a queue too, which --inbox chooses.
+#include <map>
+
+#include "dataplane/system/text.h"
+#include "tools/ringroad/commands/agents.h"
+#include "tools/ringroad/draw.h"
+#include "tools/ringroad/fields.h"
+#include "tools/ringroad/streams.h"
+#include "tools/ringroad/units.h"
+
+namespace ringroad::cli {
+namespace {
+
+using nlohmann::json;
+
+constexpr std::size_t kOpenJobsMax = 1'024;  // beyond them, submit --wait reads no more input
+constexpr Duration kInputTurn{20};           // between two looks at the input, while jobs are open
+
+dist_agent_stream_t queue_kind_of(const Given& given) {
+  return given.has("--inbox") ? DIST_AGENT_INBOX : DIST_AGENT_QUEUE;
+}
+
+std::string queue_text(const Given& given) {
+  return cat(given.has("--inbox") ? "the inbox of " : "queue ", printable(given.text("QUEUE")));
+}
+
+// ---- list --------------------------------------------------------------------------------------
+
+json fetch_queues(const Session& session, const Agent& agent, dist_agent_stream_t kind) {
+  const Duration timeout = timeout_of(session);
+  std::map<std::string, std::uint64_t> dead, takers;
+  for (const StreamInfo& letters : agent.streams(DIST_AGENT_DEAD_LETTERS, timeout)) {
+    if (letters.first <= letters.last) dead[letters.name] = letters.last - letters.first + 1;
+  }
+  for (const AgentInfo& other : agent.agents(timeout)) {
+    if (kind == DIST_AGENT_INBOX) {
+      takers[other.name] = 1;
+    } else {
+      for (const std::string& service : other.services) ++takers[service];
+    }
+  }
+  json queues = json::array();
+  for (const StreamInfo& queue : agent.streams(kind, timeout)) {
+    queues.push_back(stream_json(queue, kind));
+    queues.back().update({{"waiting", queue.waiting},
+                          {"in_work", queue.in_work},
+                          {"dead", dead[queue.name]},
+                          {"agents", takers[queue.name]}});
+  }
+  return {{"schema_version", 1}, {"queues", queues}};
+}
+
+std::string draw_queues(const json& answer, const Look& look, bool is_inbox) {
+  const auto agents = [](const json& queue) {
+    const bool is_left = count_of(queue, "agents") == 0 && count_of(queue, "waiting") != 0;
+    return Cell{figure_text(queue, "agents"), is_left ? Tone::kWarning : Tone::kPlain};
+  };
+  const Table table =
+      table_of(list_of(answer, "queues"),
+               {{{is_inbox ? "INBOX" : "QUEUE", false, 12}, field("name")},
+                {{"WAITING", true}, field("waiting", figure_text)},
+                {{"IN-WORK", true}, field("in_work", figure_text)},
+                {{"DEAD", true}, field("dead", figure_text)},
+                {{"AGENTS", true}, agents},
+                {{"OLDEST", true}, field("oldest_age_seconds", age_text)},
+                {{"SIZE", true}, field("bytes", bytes_text)},
+                {{"LIMIT", true, 0, true}, field("bytes_max", bytes_text)},
+                {{"FULL", false, 0, true}, field("when_full")},
+                {{"ATTEMPTS", true, 0, true}, field("attempts_max", figure_text)},
+                {{"PATIENCE", true, 0, true}, field("patience_seconds", age_text)}});
+  if (!table.is_empty()) return table.text(look);
+  return cat("there is no ", is_inbox ? "inbox" : "queue",
+             "; next: ringroad queue submit --help\n");
+}
+
+absl::StatusOr<ExitCode> list_queues(Session& session, const Given& given) {
+  return show_as_agent(
+      session,
+      [&](const Agent& agent) { return fetch_queues(session, agent, queue_kind_of(given)); },
+      [&](const json& answer, const Look& look) {
+        return draw_queues(answer, look, given.has("--inbox"));
+      });
+}
+
+// ---- submit ------------------------------------------------------------------------------------
+
+// The results of jobs, printed in the order of the jobs.
+class Results {
+ public:
+  Results(Session& session, const Given& given, ringroad::Source source)
+      : session_(session), printer_(session, given), source_(std::move(source)) {}
+
+  const ringroad::Source& source() const { return source_; }
+  std::size_t open_count() const { return open_.size(); }
+  bool has_failed() const { return has_failed_; }
+
+  void expect(Written written) {
+    for (std::uint64_t i = 0; i < written.count; ++i) open_[written.first + i];
+  }
+
+  // Waits for one result, and prints those whose turn it is.
+  void await(Duration timeout) {
+    std::optional<Message> result = source_.poll(timeout);
+    const auto job = result ? open_.find(result->id()) : open_.end();
+    if (job != open_.end()) job->second = std::move(result);
+    for (; !open_.empty() && open_.begin()->second; open_.erase(open_.begin())) {
+      print(*open_.begin()->second);
+    }
+  }
+
+ private:
+  void print(const Message& result) {
+    ++printed_;
+    const bool is_failure = result.kind() == DIST_AGENT_FAILURE;
+    if (!is_failure || session_.is_json()) printer_.print(result);
+    if (!is_failure) return;
+    has_failed_ = true;
+    session_.tell(cat("job ", with_commas(printed_), " failed after ",
+                      plural(result.attempt(), "attempt"), ": ", printable(result.text())));
+  }
+
+  Session& session_;
+  EntryPrinter printer_;
+  ringroad::Source source_;
+  std::map<std::uint64_t, std::optional<Message>> open_;  // by id, which rises with each job
+  std::uint64_t printed_ = 0;
+  bool has_failed_ = false;
+};
+
+absl::StatusOr<ExitCode> submit_and_wait(Session& session, const Given& given, const Agent& agent,
+                                         EntryReader& reader, Deadline deadline) {
+  Results results(session, given, agent.results(timeout_of(session)));
+  const auto write = [&](const std::vector<std::string>& jobs) {
+    const Written written =
+        agent.submit_all(given.text("QUEUE"), jobs, &results.source(), timeout_of(session));
+    results.expect(written);
+    return written;
+  };
+  Written total{};
+  absl::Status status;  // after wrong input, the results of the jobs before it are still printed
+  const auto has_input = [&] { return status.ok() && !reader.is_at_end(); };
+  while ((has_input() || results.open_count() != 0) && !session.out.is_closed()) {
+    if (session.interrupts.stop_signal() != 0) return interrupted();
+    if (results.open_count() != 0 && Clock::now() >= deadline) {
+      return absl::DeadlineExceededError(
+          cat("no result in time for ", plural(results.open_count(), "job"),
+              "; the queue keeps what is not done; next: ringroad queue list"));
+    }
+    const bool may_read = has_input() && results.open_count() < kOpenJobsMax;
+    if (may_read && (results.open_count() == 0 || !reader.would_wait())) {
+      status = write_batch(agent, reader, total, write);
+    } else {
+      results.await(may_read ? kInputTurn : time_until(deadline));
+    }
+  }
+  if (!status.ok()) return with_count(status, total.count, "job", "submitted");
+  return results.has_failed() ? ExitCode::kFailed : ExitCode::kOk;
+}
+
+Written send_all(const Session& session, const Agent& agent, const std::string& to,
+                 const std::vector<std::string>& jobs) {
+  Written written{};
+  try {
+    for (; written.count < jobs.size(); ++written.count) {
+      agent.send(to, jobs[written.count], timeout_of(session));
+    }
+  } catch (const Error& error) {
+    throw Error(error.code(), error.what(), written);
+  }
+  return written;
+}
+
+absl::StatusOr<ExitCode> submit_jobs(Session& session, const Given& given) {
+  const std::string& name = typed_name(given, "QUEUE");
+  const bool waits = given.has("--wait"), is_inbox = given.has("--inbox");
+  if (waits && is_inbox) throw WrongValue{"--wait: an inbox gives no results; use agent call"};
+  if (!waits && given.has("--for")) throw WrongValue{"--for says how long --wait waits; add that"};
+  const Until until(given);
+  EntryReader reader(session, given);
+  const AgentPlan plan{.name = typed_name(given, "--name"),
+                       .is_tool = !waits && !reader.reads_lines(),
+                       .ends_with_reader = waits};
+  return run_agent(session, plan, [&](const Agent& agent) -> absl::StatusOr<ExitCode> {
+    reader.tell_terminal();
+    if (waits) return submit_and_wait(session, given, agent, reader, until.deadline);
+    Written total{};
+    while (!reader.is_at_end()) {
+      const auto status = write_batch(agent, reader, total, [&](const auto& jobs) {
+        return is_inbox ? send_all(session, agent, name, jobs)
+                        : agent.submit_all(name, jobs, nullptr, timeout_of(session));
+      });
+      if (!status.ok()) return with_count(status, total.count, "job", "submitted");
+    }
+    return session.print(
+        {{"schema_version", 1}, {"name", name}, {"count", total.count}},
+        cat("submitted ", plural(total.count, "job"), " to ", queue_text(given), "\n"));
+  });
+}
+
+// ---- take --------------------------------------------------------------------------------------
+
+absl::StatusOr<ExitCode> take_jobs(Session& session, const Given& given) {
+  const std::string& name = typed_name(given, "QUEUE");
+  const bool is_inbox = given.has("--inbox");
+  if (is_inbox && given.has("--name")) {
+    throw WrongValue{"--name: with --inbox the agent has the inbox's name; leave it out"};
+  }
+  const EntryPrinter printer(session, given);
+  Until until(given);
+  const auto window = static_cast<std::uint32_t>(given.whole("--window", 1, 1'024, 1));
+  const AgentPlan plan{.name = is_inbox ? name : typed_name(given, "--name"),
+                       .is_tool = false,
+                       .ends_with_reader = true,
+                       .is_endless = true};
+  return run_agent(session, plan, [&](const Agent& agent) {
+    // It outlives the source, so that a job which is given back goes to another agent.
+    std::optional<Message> job;
+    ringroad::Source source =
+        is_inbox ? agent.inbox(window) : agent.take(name, window, timeout_of(session));
+    session.tell(cat("takes jobs from ", queue_text(given), "; ctrl-C ends it"));
+    while ((job = until.next(session, source))) {
+      if (job->kind() == DIST_AGENT_CALL) {
+        job->fail("ringroad queue take serves this name, and answers no calls");
+        continue;
+      }
+      if (!printer.hand_over(*job, until.deadline)) break;
+      // The acknowledgement would bring one more job, and that would lose an attempt.
+      if (++until.count == until.count_max) source.close();
+      job->finish();
+    }
+    return until.exit_code();
+  });
+}
+
+// ---- dead, declare, remove ---------------------------------------------------------------------
+
+absl::StatusOr<ExitCode> print_dead_letters(Session& session, const Given& given) {
+  const std::string& name = typed_name(given, "QUEUE");
+  const bool follows = given.has("--follow");
+  const EntryPrinter printer(session, given);
+  Until until(given);
+  const FollowOptions options{
+      .since = Since::beginning(), .kind = DIST_AGENT_DEAD_LETTERS, .timeout = timeout_of(session)};
+  const AgentPlan plan{.is_tool = !follows, .ends_with_reader = true, .is_endless = follows};
+  return run_agent(session, plan, [&](const Agent& agent) -> absl::StatusOr<ExitCode> {
+    const auto kept = follows ? std::nullopt : find_stream(session, agent, options.kind, name);
+    if (follows || kept) return print_events(session, agent, name, options, printer, until, kept);
+    if (find_stream(session, agent, DIST_AGENT_QUEUE, name) ||
+        find_stream(session, agent, DIST_AGENT_INBOX, name)) {
+      return ExitCode::kOk;
+    }
+    return absl::NotFoundError(
+        cat(printable(name), ": no such queue or inbox; next: ringroad queue list"));
+  });
+}
+
+absl::StatusOr<ExitCode> declare_queue(Session& session, const Given& given) {
+  return declare_stream(session, given, queue_kind_of(given), typed_name(given, "QUEUE"));
+}
+
+absl::StatusOr<ExitCode> remove_queue(Session& session, const Given& given) {
+  const std::string& name = typed_name(given, "QUEUE");
+  const bool is_dead = given.has("--dead");
+  return run_agent(session, {}, [&](const Agent& agent) {
+    agent.remove(is_dead ? DIST_AGENT_DEAD_LETTERS : queue_kind_of(given), name,
+                 timeout_of(session));
+    return session.print(
+        {{"schema_version", 1}, {"name", name}},
+        cat("removed ", is_dead ? "the dead letters of " : "", queue_text(given), "\n"));
+  });
+}
+
+}  // namespace
+
+std::vector<Command> queue_commands() {
+  const Argument queue{"QUEUE", "its name, which is also that of the service that takes its jobs"};
+  const Option inbox{"--inbox", "QUEUE is an agent's name, and means its inbox"};
+  return {
+      {.path = "queue list",
+       .summary = "Shows the queues, their jobs, and how many agents take them.",
+       .details = "WAITING jobs are with no agent. IN-WORK ones are with an agent that has not "
+                  "answered yet. DEAD ones have failed their last attempt: queue dead prints them.",
+       .options = {{"--inbox", "the inboxes of agents instead"}},
+       .examples = {{"ringroad queue list", "all of them"},
+                    {"ringroad queue list -o wide --watch", "with their limits, live"}},
+       .run = list_queues,
+       .is_view = true},
+      {.path = "queue submit",
+       .summary = "Submits jobs: words, files, or the lines of standard input.",
+       .details = "They are on the disks of a majority when the command ends. Nobody has to serve "
+                  "the queue yet, and the first job makes it. With --wait the results are printed "
+                  "in the order of the jobs. A job that fails its last attempt is then told on "
+                  "stderr, and the command ends with 1.",
+       .arguments = {queue, text_argument("job")},
+       .options = joined({input_options("job"),
+                          {{"--wait", "print each job's result, in the form of --as"},
+                           {"--for", "with --wait: end with 6 after so long", "SECONDS"},
+                           inbox}}),
+       .examples = {{"ls *.png | ringroad queue submit resize", "a job for each line"},
+                    {"ringroad queue submit digest --wait -f report.pdf", "a file, and its result"},
+                    {"ringroad queue submit --inbox bob 'call me'", "kept until bob is back"}},
+       .run = submit_jobs},
+      {.path = "queue take",
+       .summary = "Takes jobs, prints a line for each, and acknowledges it.",
+       .details =
+           "A job is acknowledged when its line is written, and a pipe's reader has taken it. "
+           "Otherwise it is given out again, as after a kill or the queue's patience. With -j, an "
+           "attempt above 1 marks such a job. Results are empty, and calls to the name fail. Ends "
+           "with 6 when --for is over and nothing, or less than --count, has come.",
+       .arguments = {queue},
+       .options = joined({until_options(),
+                          output_options(),
+                          {{"--window", "jobs that it holds at once; more are faster (1)", "N"},
+                           name_option(),
+                           inbox}}),
+       .examples = {{"ringroad queue take resize | xargs -n 1 ./resize", "a command for each job"},
+                    {"ringroad queue take digest -c 1 --raw > job.bin", "one job, byte for byte"},
+                    {"ringroad queue take --inbox bob -j --for 2", "what was sent to bob"}},
+       .run = take_jobs},
+      {.path = "queue dead",
+       .summary = "Prints the jobs that have failed their last attempt.",
+       .details = "They stay until queue remove --dead removes them. To try them again, pipe them "
+                  "into queue submit. Give both commands --as hex if jobs have several lines.",
+       .arguments = {{"QUEUE", "the name of a queue, or of an agent with an inbox"}},
+       .options = joined(
+           {{{"--follow", "go on with those that come later"}}, until_options(), output_options()}),
+       .examples = {{"ringroad queue dead resize", "a line each"},
+                    {"ringroad queue dead resize -j --follow", "as JSON, and wait for more"}},
+       .run = print_dead_letters},
+      {.path = "queue declare",
+       .summary = "Makes a queue, or changes its limits.",
+       .details = "A limit that is left out stays as it is. A queue drops no job: when it is full, "
+                  "submitters wait, or fail at once.",
+       .arguments = {queue},
+       .options =
+           {{"--size", "bytes that it keeps at most: 500K, 64M, 2G (1 GiB)", "BYTES"},
+            {"--attempts", "of a job, before it goes to the dead letters (5)", "N"},
+            {"--patience", "a job without an answer is given out again after it (30)", "SECONDS"},
+            {"--when-full", "wait or refuse (wait)", "WHAT", Source::kNothing, {"wait", "refuse"}},
+            inbox},
+       .examples = {{"ringroad queue declare resize --attempts 3 --patience 10m",
+                     "three attempts, of ten minutes each"}},
+       .run = declare_queue},
+      {.path = "queue remove",
+       .summary = "Removes a queue with its jobs, or its dead letters.",
+       .details = "The jobs are gone for good. The next job makes the queue again, with the "
+                  "default limits.",
+       .arguments = {queue},
+       .options = {{"--dead", "remove only its dead letters"}, inbox},
+       .examples = {{"ringroad queue remove resize", "the queue and its jobs"},
+                    {"ringroad queue remove resize --dead", "only the jobs that have failed"}},
+       .run = remove_queue},
+  };
+}
+
+}  // namespace ringroad::cli

@@ -1,0 +1,217 @@
+// topic list, publish, follow, declare, remove: events for all who follow them.
+#include "dataplane/system/quantity.h"
+#include "dataplane/system/text.h"
+#include "tools/ringroad/commands/agents.h"
+#include "tools/ringroad/draw.h"
+#include "tools/ringroad/fields.h"
+#include "tools/ringroad/streams.h"
+#include "tools/ringroad/units.h"
+
+namespace ringroad::cli {
+namespace {
+
+using nlohmann::json;
+
+json fetch_topics(const Session& session, const Agent& agent) {
+  json topics = json::array();
+  for (const StreamInfo& topic : agent.streams(DIST_AGENT_TOPIC, timeout_of(session))) {
+    const bool has_events = topic.first <= topic.last, has_followers = topic.followers != 0;
+    topics.push_back(stream_json(topic, DIST_AGENT_TOPIC));
+    topics.back().update({{"events", has_events ? topic.last - topic.first + 1 : 0},
+                          {"first", has_events ? json(topic.first) : json()},
+                          {"last", has_events ? json(topic.last) : json()},
+                          {"followers", topic.followers},
+                          {"slowest", has_followers ? json(topic.slowest) : json()},
+                          {"behind", has_followers ? json(topic.waiting) : json()}});
+  }
+  return {{"schema_version", 1}, {"topics", topics}};
+}
+
+std::string draw_topics(const json& answer, const Look& look) {
+  const Table table = table_of(list_of(answer, "topics"),
+                               {{{"TOPIC", false, 12}, field("name")},
+                                {{"EVENTS", true}, field("events", figure_text)},
+                                {{"FIRST", true, 0, true}, field("first", figure_text)},
+                                {{"LAST", true, 0, true}, field("last", figure_text)},
+                                {{"SIZE", true}, field("bytes", bytes_text)},
+                                {{"LIMIT", true}, field("bytes_max", bytes_text)},
+                                {{"OLDEST", true}, field("oldest_age_seconds", age_text)},
+                                {{"AGE-MAX", true, 0, true}, field("age_max_seconds", age_text)},
+                                {{"FULL", false, 0, true}, field("when_full")},
+                                {{"FOLLOWERS", true, 0, true}, field("followers", figure_text)},
+                                {{"SLOWEST", false, 7}, field("slowest")},
+                                {{"BEHIND", true}, field("behind", figure_text)}});
+  return table.is_empty() ? "no topic keeps events; next: ringroad topic declare --help\n"
+                          : table.text(look);
+}
+
+absl::StatusOr<ExitCode> list_topics(Session& session, const Given&) {
+  return show_as_agent(
+      session, [&](const Agent& agent) { return fetch_topics(session, agent); }, draw_topics);
+}
+
+absl::StatusOr<ExitCode> publish_events(Session& session, const Given& given) {
+  const std::string& name = typed_name(given, "TOPIC");
+  EntryReader reader(session, given);
+  const AgentPlan plan{.name = typed_name(given, "--name"), .is_tool = !reader.reads_lines()};
+  return run_agent(session, plan, [&](const Agent& agent) -> absl::StatusOr<ExitCode> {
+    reader.tell_terminal();
+    Written total{};
+    while (!reader.is_at_end()) {
+      const auto status = write_batch(agent, reader, total, [&](const auto& events) {
+        return agent.topic(name).publish_all(events, timeout_of(session));
+      });
+      if (!status.ok()) return with_count(status, total.count, "event", "published");
+    }
+    const bool is_kept = total.first != 0;
+    const std::string where = total.count == 0 ? ""
+                              : is_kept        ? cat(", from position ", with_commas(total.first))
+                                               : ", which keeps nothing: for those who follow now";
+    return session.print(
+        {{"schema_version", 1},
+         {"name", name},
+         {"count", total.count},
+         {"first", is_kept ? json(total.first) : json()}},
+        cat("published ", plural(total.count, "event"), " to ", printable(name), where, "\n"));
+  });
+}
+
+Since since_of(const Given& given) {
+  if (given.has("--since")) {
+    if (given.has("--from")) throw WrongValue{"--from and --since: leave out one of the two"};
+    const Duration ago = duration_of(given.seconds("--since", 0, 1e8, 0));
+    return Since::time(std::chrono::system_clock::now() - ago);
+  }
+  const std::string& from = given.text("--from");
+  if (!given.has("--from")) return given.has("--kept") ? Since::beginning() : Since::now();
+  if (from == "beginning") return Since::beginning();
+  if (from == "now") return Since::now();
+  if (const auto position = parse_number(from); position && *position != 0) {
+    return Since::position(*position);
+  }
+  throw WrongValue{
+      cat("--from: \"", printable(from), "\" is not beginning, now, or a position from 1 on")};
+}
+
+absl::StatusOr<ExitCode> follow_topic(Session& session, const Given& given) {
+  const std::string& pattern = typed_name(given, "TOPIC");
+  const FollowOptions options{.since = since_of(given),
+                              .follower = typed_name(given, "--follower"),
+                              .timeout = timeout_of(session)};
+  const bool is_copy = given.has("--kept");
+  if (is_copy && (given.has("--follower") || given.has("--since") ||
+                  given.text("--from") == "now" || pattern.find_first_of("*>") != pattern.npos)) {
+    throw WrongValue{
+        "--kept reads one topic, from its beginning or a position; use --for SECONDS with a "
+        "pattern, --since or --follower"};
+  }
+  const EntryPrinter printer(session, given);
+  Until until(given);
+  const AgentPlan plan{.is_tool = is_copy, .ends_with_reader = true, .is_endless = !is_copy};
+  return run_agent(session, plan, [&](const Agent& agent) -> absl::StatusOr<ExitCode> {
+    const auto kept =
+        is_copy ? find_stream(session, agent, DIST_AGENT_TOPIC, pattern) : std::nullopt;
+    if (is_copy && !kept) {
+      return absl::NotFoundError(
+          cat(printable(pattern), ": no such topic keeps events; next: ringroad topic list"));
+    }
+    return print_events(session, agent, pattern, options, printer, until, kept);
+  });
+}
+
+absl::StatusOr<ExitCode> declare_topic(Session& session, const Given& given) {
+  return declare_stream(session, given, DIST_AGENT_TOPIC, typed_name(given, "TOPIC"));
+}
+
+absl::StatusOr<ExitCode> remove_topic(Session& session, const Given& given) {
+  const std::string& name = typed_name(given, "TOPIC");
+  const std::string& follower = typed_name(given, "--follower");
+  return run_agent(session, {}, [&](const Agent& agent) {
+    if (follower.empty()) {
+      agent.remove(DIST_AGENT_TOPIC, name, timeout_of(session));
+    } else {
+      agent.remove_follower(DIST_AGENT_TOPIC, name, follower, timeout_of(session));
+    }
+    const std::string what = follower.empty() ? "" : cat("follower ", printable(follower), " of ");
+    return session.print({{"schema_version", 1},
+                          {"name", name},
+                          {"follower", follower.empty() ? json() : json(follower)}},
+                         cat("removed ", what, "topic ", printable(name), "\n"));
+  });
+}
+
+}  // namespace
+
+std::vector<Command> topic_commands() {
+  const Argument topic{"TOPIC", "its name, with dots between parts: news.sport"};
+  return {
+      {.path = "topic list",
+       .summary = "Shows the topics that keep events, and their slowest followers.",
+       .details = "SLOWEST is the named follower that has most left to read, and BEHIND is how "
+                  "many events that are. A topic that was never declared keeps nothing, and is "
+                  "not listed.",
+       .examples = {{"ringroad topic list", "all of them"},
+                    {"ringroad topic list -o wide --watch", "with positions and limits, live"}},
+       .run = list_topics,
+       .is_view = true},
+      {.path = "topic publish",
+       .summary = "Publishes events: words, files, or the lines of standard input.",
+       .details = "A declared topic has them on the disks of a majority when the command ends. Any "
+                  "other topic sends them to those who follow now, and keeps nothing. The command "
+                  "stops at an event that is too large, and says how many it has published.",
+       .arguments = {topic, text_argument("event")},
+       .options = input_options("event"),
+       .examples = {{"ringroad topic publish news 'it rains'", "one event"},
+                    {"tail -f app.log | ringroad topic publish logs.app", "each line, as it comes"},
+                    {"ringroad topic publish pictures -f a.png -f b.png", "two files"}},
+       .run = publish_events},
+      {.path = "topic follow",
+       .summary = "Prints the events of topics as they come, a line each.",
+       .details =
+           "With -o wide a line begins with topic, position and sender. Missed events are told on "
+           "stderr. A named follower goes on where it was; --from and --since count only the "
+           "first time. Its position moves when the line is written, and a pipe's reader has "
+           "taken it. Ends with 6 when --for is over and nothing, or less than --count, has come.",
+       .arguments = {{"TOPIC", "a name or pattern; * is one part, > all further ones"}},
+       .options = joined({{{"--from", "beginning, now, or a position (now)", "WHERE"},
+                           {"--since", "begin so long ago: 90, 10m, 24h", "SECONDS"},
+                           {"--follower", "the cluster keeps the position of this name", "NAME"},
+                           {"--kept", "print what one topic keeps now, and end"}},
+                          until_options(),
+                          output_options()}),
+       .examples = {{"ringroad topic follow 'news.>' -o wide", "all news from now on"},
+                    {"ringroad topic follow news --kept > news.txt", "a copy of what is kept"},
+                    {"ringroad topic follow news --follower mail --from beginning -j",
+                     "as JSON, and next time from where it ended"}},
+       .run = follow_topic},
+      {.path = "topic declare",
+       .summary = "Makes a topic keep its events, or changes its limits.",
+       .details = "A limit that is left out stays as it is. A full topic drops its oldest events. "
+                  "With wait or refuse it keeps what a named follower has not read: publishers "
+                  "then wait, or fail at once.",
+       .arguments = {topic},
+       .options = {{"--size", "bytes that it keeps at most: 500K, 64M, 2G (1 GiB)", "BYTES"},
+                   {"--age", "how long it keeps an event: 90, 10m, 24h; 0: for ever (0)",
+                    "SECONDS"},
+                   {"--when-full",
+                    "drop, wait or refuse (drop)",
+                    "WHAT",
+                    Source::kNothing,
+                    {"drop", "wait", "refuse"}}},
+       .examples = {{"ringroad topic declare news", "keeps the last GiB"},
+                    {"ringroad topic declare logs.app --size 64M --age 24h", "a day, up to 64 MB"}},
+       .run = declare_topic},
+      {.path = "topic remove",
+       .summary = "Removes a topic with its events, or one follower's position.",
+       .details = "The events are gone for good. Afterwards the topic keeps nothing, until it is "
+                  "declared again.",
+       .arguments = {topic},
+       .options = {{"--follower", "remove only the position of this name", "NAME"}},
+       .examples = {{"ringroad topic remove news", "the topic and all that it keeps"},
+                    {"ringroad topic remove news --follower mail",
+                     "a follower that holds the publishers up"}},
+       .run = remove_topic},
+  };
+}
+
+}  // namespace ringroad::cli
