@@ -6,6 +6,7 @@ differs says so in its medium.
 """
 import statistics
 
+import agents
 import busy_registry
 import consensus
 import lone_node
@@ -30,6 +31,8 @@ HEADLINE_OFFERED = 4.2e6
 HEADLINE_SHARE = 0.7
 EMBEDDED = "three whole nodes in one process, rings between them, a log each on this disk"
 WHOLE = "three dataplanes, their control processes and the fabric on two CPUs, one disk"
+KEPT = "three dataplanes and the fabric on two CPUs; each entry flushed by each node"
+NATS = "nats-server with JetStream, three copies in files, which it does not flush for an entry"
 ELECTION_TIMEOUT_MAX_NS, TRANSFER_NS = 300e6, 10e6
 GOAL_P99_NS, GOAL_P95_NS = 250_000.0, 150_000.0
 
@@ -359,6 +362,26 @@ FIGURES = [
         baseline=consensus.embedded("consensus.read.writes"),
         baseline_name="consensus.embedded.256B", medium=EMBEDDED,
         limit="linearizable, a round of heartbeats for each pass", to_reach=3),
+    Figure(
+        name="stream.publish.256B", unit="ops/s", rounds_max=3, ours=agents.ours("publish", 256),
+        baseline=agents.nats_publish, baseline_name=NATS, medium=KEPT,
+        limit="two CPUs for all of them", to_reach=10),
+    Figure(
+        name="stream.beside.keys", unit="ops/s", rounds_max=3, ours=agents.ours("publish", 256),
+        baseline=consensus.cluster, baseline_name="consensus.cluster.256B", medium=KEPT,
+        limit="two CPUs for all of them", to_reach=0.8),
+    Figure(
+        name="stream.replay.1024B", unit="ops/s", rounds_max=3, ours=agents.ours("replay", 1024),
+        baseline=agents.files_of_replay, baseline_name="reading the same files",
+        medium="one follower; the files are in the page cache", limit="the files: {baseline}",
+        to_reach=0.5),
+    Figure(
+        name="agent.jobs.1024B", unit="ops/s", rounds_max=3, ours=agents.ours("jobs", 1024),
+        baseline=agents.nats_jobs, baseline_name=NATS, medium=KEPT,
+        limit="two CPUs for all of them", to_reach=10, note="submitted, taken and acknowledged"),
+    pingpong("agent.call.64B", agents.ours("call", 64),
+             "two agents, three nodes and the fabric, all adaptive on two CPUs",
+             node_pair.fabric_round_trip, "pingpong.fabric.64B", 0.8),
     Figure(
         name="registry.watches", unit="ops/s", ours=busy_registry.writes(busy_registry.WATCHES),
         baseline=busy_registry.writes(0), baseline_name="the same without watches", medium=WHOLE,

@@ -18,6 +18,8 @@ perf_programs += executable('untraced_pair',
   link_whole: [untraced_core_lib, untraced_dataplane_lib], dependencies: [runtime_dep, cli11_dep])
 perf_programs += executable('api_loop', 'api_loop.cc', dependencies: [client_dep, cli11_dep])
 perf_programs += executable('api_calls', 'api_calls.cc', dependencies: [client_dep, cli11_dep])
+perf_programs += executable('agent_load', 'agent_load.cc',
+  dependencies: [client_dep, threads_dep, cli11_dep])
 perf_programs += executable('slow_receivers', 'slow_receivers.cc',
   dependencies: [client_dep, base_dep, cli11_dep])
 perf_programs += executable('quiet_watches', 'quiet_watches.cc',

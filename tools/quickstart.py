@@ -6,6 +6,7 @@ fails or is interrupted leaves nothing running.
 import argparse
 import json
 import os
+import select
 import signal
 import subprocess
 import sys
@@ -26,7 +27,7 @@ ME = "ringroad-quickstart" if IS_INSTALLED else "tools/quickstart"
 DEPLOY = f"{BUILD}/ringroad-deploy" if IS_INSTALLED else "tools/deploy_distributed.sh"
 CLUSTER = "quickstart"  # the name by which the next run finds the cluster
 DEMO = "tools/distributed_network_demo/distributed_network_demo"
-STEPS = 4 if IS_INSTALLED else 7
+STEPS = 5 if IS_INSTALLED else 8
 LONGEST_SECONDS = 24 * 3600  # for a build on a slow machine
 TRAFFIC = {
     "64 B, one way": "run --size 64 --rate 100k --verify full",
@@ -174,6 +175,21 @@ class Quickstart:
             raise Failed(f"node {leader} lacks the write")
         return f"node {leader} led and was killed; {failover} ms to the next write; it caught up"
 
+    def lose_worker(self) -> str:
+        """A taker acknowledges its job only when its line is read. Nobody reads the first one's."""
+        self.ask(1, "queue", "submit", "quickstart", "a job")
+        take = ["queue", "take", "quickstart", "-c", "1"]
+        with subprocess.Popen([f"{self.build}/{programs.CLI}", *take, "--node", "2"],
+                              stdout=subprocess.PIPE, start_new_session=True) as worker:
+            try:
+                until(lambda: select.select([worker.stdout], [], [], 0)[0], 30, "a worker")
+            finally:
+                worker.kill()
+        job = json.loads(self.ask(3, *take, "--for", "30", "-j") or "{}")
+        if job.get("text") != "a job":
+            raise Failed("the job did not come again")
+        return f"its worker on node 2 was killed; node 3 got it as attempt {job['attempt']}"
+
     def show(self) -> None:
         """Shows the CLI's view of the cluster, while the receiver still runs."""
         leader = self.consensus(1, "leader_id")
@@ -230,6 +246,7 @@ def run(quickstart: Quickstart, with_setup: bool) -> int:
     quickstart.run_step("a receiver on node 2", quickstart.receive)
     quickstart.run_step("messages from node 1 to node 2", lambda: quickstart.measure(results))
     quickstart.run_step("a write that outlives its leader", quickstart.lose_leader)
+    quickstart.run_step("a job that outlives its worker", quickstart.lose_worker)
     quickstart.show()
     if not print_table(results, nodes):
         return 1

@@ -142,6 +142,10 @@ dist_agent_error_t Presence::await_name(Lock& lock, Nanos deadline) {
   });
   if (error == DIST_AGENT_INTERRUPTED) return error;
   if (is_named_) return DIST_AGENT_OK;
+  if (trouble_.error == DIST_REGISTRY_TIMED_OUT) {
+    return fail(DIST_AGENT_TIMEOUT, "agent " + name_ + ": the cluster did not give it its name " +
+                                        "in time; next: ringroad raft status");
+  }
   if (trouble_.error != DIST_REGISTRY_COMPARE_FAILED) return trouble_.fail("agent " + name_);
   return fail(DIST_AGENT_NAME_TAKEN, "another agent has the name " + name_ +
                                          "; mend: another name; next: ringroad agent list");

@@ -28,6 +28,7 @@ FAKE_CLI = """case "$1 $2 $4" in
   "registry put "*) echo "$4" >"$0.value" ;;
   "registry get "*) cat "$0.value" ;;
   "raft status --node") echo '{"leader_id": 1, "commit_index": 5, "applied_index": 5}' ;;
+  "queue take -c") echo '{"text": "a job", "attempt": 2}' ;;
   *) echo "the CLI says $*" ;;
 esac
 """
@@ -61,7 +62,8 @@ def assert_ends(scene: Scene, code: int, *texts: str) -> Program:
 def test_a_run_prints_a_line_a_step_and_a_table_and_leaves_its_cluster(scene: Scene) -> None:
     with deployment_of(scene) as deployment:
         run = assert_ends(
-            scene, 0, *(f"[{step}/7]" for step in range(1, 8)), "node 1 led and was killed",
+            scene, 0, *(f"[{step}/8]" for step in range(1, 9)), "node 1 led and was killed",
+            "node 3 got it as attempt 2",
             "the CLI says cluster status", "the CLI says link show", "running    three nodes",
             "checksummed by the avx2 kernels", "deploy_distributed.sh destroy")  # fmt: skip
         assert run.text().count("2.5 ms") == 4, run.text()
@@ -113,7 +115,7 @@ def test_interrupted_at_any_point_it_stops_what_it_started(scene: Scene) -> None
         for number, count in ((signal.SIGTERM, 1), (signal.SIGHUP, 3), (signal.SIGINT, CLUSTER - 1),
                               (signal.SIGTERM, CLUSTER + 1), (signal.SIGHUP, CLUSTER + 2)):
             run = start(scene)
-            run.wait_for("[1/7]")
+            run.wait_for("[1/8]")
             wait_for_processes(scene, count)
             run.kill(number)
             assert run.finish() == 130 and "interrupted" in run.text(), run.text()

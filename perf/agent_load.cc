@@ -1,0 +1,145 @@
+// Loads a cluster through dist_agent.h: events into a kept topic, their replay, jobs, or calls.
+// Prints {"value": entries a second}, or for calls the median round trip in ns.
+#include <CLI/CLI.hpp>
+#include <memory>
+#include <thread>
+
+#include "dataplane/base/prng.h"
+#include "dataplane/client/dist_agent.h"
+#include "perf/program.h"
+
+namespace ringroad::perf {
+namespace {
+
+constexpr std::int64_t kTimeoutMs = 20'000;
+using Agent = std::unique_ptr<dist_agent_t, decltype(&dist_agent_close)>;
+using Source = std::unique_ptr<dist_agent_source_t, decltype(&dist_agent_source_close)>;
+
+struct Load {
+  std::string what, node, other;
+  std::size_t size = 256, window = 768, count = 50'000;
+  double seconds = 1;
+};
+
+void must(dist_agent_error_t error) {
+  if (error != DIST_AGENT_OK) std::exit(fail(dist_agent_last_error()));
+}
+
+Agent open_agent(const std::string& config) {
+  dist_net_options_t where{};
+  where.config_file = config.c_str();
+  dist_agent_t* agent = nullptr;
+  must(dist_agent_open(nullptr, &where, 0, kTimeoutMs, &agent));
+  return {agent, dist_agent_close};
+}
+
+Source serve(const Agent& agent, std::size_t window) {
+  dist_agent_source_t* source = nullptr;
+  must(dist_agent_serve(agent.get(), "load", static_cast<std::uint32_t>(window), kTimeoutMs,
+                        &source));
+  return {source, dist_agent_source_close};
+}
+
+// False: the agent was interrupted.
+bool take_one(const Source& source, std::size_t size, std::size_t reply_bytes = 0) {
+  const dist_agent_message_t* message = nullptr;
+  const dist_agent_error_t error = dist_agent_next(source.get(), kTimeoutMs, &message);
+  if (error == DIST_AGENT_INTERRUPTED) return false;
+  must(error);
+  if (message->size != size || message->missed != 0) std::exit(fail("an entry is wrong or lost"));
+  if (message->kind != DIST_AGENT_EVENT)
+    must(dist_agent_finish(message, message->data, reply_bytes));
+  dist_agent_release(message);
+  return true;
+}
+
+double topic(const Load& load, const std::vector<dist_agent_bytes_t>& batch) {
+  const Agent agent = open_agent(load.node);
+  must(dist_agent_declare(agent.get(), DIST_AGENT_TOPIC, "load", nullptr, kTimeoutMs));
+  std::size_t count = 0;
+  const auto publish = [&] {
+    must(dist_agent_publish(agent.get(), "load", batch.data(), batch.size(), kTimeoutMs, nullptr));
+    count += batch.size();
+  };
+  if (load.what == "publish") {
+    const double took = run_for(load.seconds, publish);
+    return static_cast<double>(count) / took;
+  }
+  while (count < load.count) publish();
+  const Nanos begin = monotonic_now();
+  const dist_agent_follow_t how{DIST_AGENT_TOPIC, DIST_AGENT_FROM_BEGINNING, 0, nullptr};
+  dist_agent_source_t* made = nullptr;
+  must(dist_agent_follow(agent.get(), "load", &how, kTimeoutMs, &made));
+  const Source source(made, dist_agent_source_close);
+  for (std::size_t i = 0; i < count; ++i) take_one(source, load.size);
+  return static_cast<double>(count) / seconds_since(begin);
+}
+
+// All are submitted, then all are taken, until the queue is empty.
+double jobs(const Load& load, const std::vector<dist_agent_bytes_t>& batch) {
+  const Agent agent = open_agent(load.node);
+  must(dist_agent_declare(agent.get(), DIST_AGENT_QUEUE, "load", nullptr, kTimeoutMs));
+  const Nanos begin = monotonic_now();
+  std::size_t count = 0;
+  for (; count < load.count; count += batch.size()) {
+    must(dist_agent_submit(agent.get(), "load", batch.data(), batch.size(), nullptr, kTimeoutMs,
+                           nullptr));
+  }
+  const Source source = serve(agent, load.window);
+  for (std::size_t i = 0; i < count; ++i) take_one(source, load.size);
+  const auto note = [](void* bytes, const dist_agent_stream_info_t* queue) {
+    *static_cast<std::uint64_t*>(bytes) = queue->bytes;
+  };
+  for (std::uint64_t bytes = 1; bytes > 0;) {
+    must(dist_agent_list_streams(agent.get(), DIST_AGENT_QUEUE, kTimeoutMs, note, &bytes));
+  }
+  return static_cast<double>(count) / seconds_since(begin);
+}
+
+double calls(const Load& load, const dist_agent_bytes_t& data) {
+  const Agent caller = open_agent(load.node), callee = open_agent(load.other);
+  const Source source = serve(callee, 1);
+  const std::jthread serving([&] {
+    while (take_one(source, data.size, data.size)) continue;
+  });
+  std::vector<double> trips;
+  run_for(load.seconds, [&] {
+    const Nanos begin = monotonic_now();
+    const dist_agent_message_t* reply = nullptr;
+    must(dist_agent_call(caller.get(), "load", data.data, data.size, kTimeoutMs, &reply));
+    dist_agent_release(reply);
+    trips.push_back(static_cast<double>((monotonic_now() - begin).count));
+  });
+  dist_agent_interrupt(callee.get());
+  return quantile(trips, 0.5);
+}
+
+}  // namespace
+}  // namespace ringroad::perf
+
+int main(int argc, char** argv) {
+  using namespace ringroad::perf;
+  Load load;
+  CLI::App app{"Loads a cluster through dist_agent.h."};
+  app.add_option("what", load.what)
+      ->required()
+      ->check(CLI::IsMember({"publish", "replay", "jobs", "call"}));
+  app.add_option("--node", load.node, "its configuration")->required();
+  app.add_option("--other", load.other, "that of the node which is called");
+  app.add_option("--size", load.size, "bytes of an entry");
+  app.add_option("--window", load.window, "entries at once")->check(CLI::Range(1, 1024));
+  app.add_option("--count", load.count, "entries of replay and jobs");
+  app.add_option("--seconds", load.seconds, "of publish and call");
+  CLI11_PARSE(app, argc, argv);
+  // Random bytes, so that the log cannot compress them.
+  std::vector<std::uint64_t> words(load.size * load.window / 8 + 1);
+  ringroad::Prng prng(1);
+  for (std::uint64_t& word : words) word = prng.next();
+  std::vector<dist_agent_bytes_t> batch;
+  for (std::size_t i = 0; i < load.window; ++i) {
+    batch.push_back({reinterpret_cast<const char*>(words.data()) + i * load.size, load.size});
+  }
+  print_result({{"value", load.what == "call"   ? calls(load, batch.front())
+                          : load.what == "jobs" ? jobs(load, batch)
+                                                : topic(load, batch)}});
+}
