@@ -26,7 +26,8 @@ def changed(path: str, old: str, new: str) -> typing.Iterator[pathlib.Path]:
     """A copy of sources and pages, with one text replaced."""
     with tempfile.TemporaryDirectory() as folder:
         tree = pathlib.Path(folder)
-        for name in (SCHEMA, HEADER, "dataplane/client/dist_registry.h", KEYS, ERRORS):
+        for name in (SCHEMA, HEADER, "dataplane/client/dist_registry.h",
+                     "dataplane/client/dist_agent.h", KEYS, ERRORS):
             (tree / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(TREE / name, tree / name)
         text = (tree / path).read_text("utf-8")
