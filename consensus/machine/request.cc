@@ -190,8 +190,11 @@ bool condition_makes_sense(const Request& r) {
 template <typename Item>
 bool is_row(Bytes value, std::size_t items_max) {
   std::size_t items = 0;
-  return for_each_item<Item>(value, [&](const Item&) { return ++items <= items_max; }) &&
-         items >= 1 && items <= items_max;
+  const bool is_good = for_each_item<Item>(value, [&](const Item&) {
+    ++items;
+    return items <= items_max;
+  });
+  return is_good && items >= 1 && items <= items_max;
 }
 
 // Not inlined, so that the other kinds do not pay for it.

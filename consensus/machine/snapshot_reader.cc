@@ -1,6 +1,7 @@
 // Reading a snapshot, and all that must hold of one. The parts of the state take the records in, so
 // that room, deadlines and the keys of leases are counted in one place. Mistakes that only a
 // snapshot can have are checked here first.
+#include <algorithm>
 #include <utility>
 
 #include "consensus/machine/snapshot_records.h"
@@ -22,7 +23,10 @@ bool SnapshotReader::feed(Bytes bytes) {
   if (is_bad_) return false;
   // A record that came in pieces is put together; one that is whole is read where it is.
   const bool is_pieced = !pending_.empty();
-  if (is_pieced) pending_.insert(pending_.end(), bytes.begin(), bytes.end());
+  if (is_pieced) {  // gcc 14 warns of insert() here, wrongly
+    pending_.resize(pending_.size() + bytes.size());
+    std::ranges::copy(bytes, std::span(pending_).last(bytes.size()).begin());
+  }
   Bytes rest = is_pieced ? Bytes(pending_) : bytes;
   for (;;) {
     const Taken taken = section_ == Section::kEnd ? (rest.empty() ? Taken::kNeedsMore : Taken::kBad)
