@@ -1,5 +1,5 @@
 // The C functions of dist_agent.h: they check their arguments, take the agent's mutex, and call its
-// verbs (agent/agent.h). No exception leaves them.
+// verbs (agent/agent.h). No exception leaves them. The file is long since it has all of them.
 #include "dataplane/client/dist_agent.h"
 
 #include <algorithm>

@@ -296,6 +296,20 @@ def test_a_halted_follower_holds_up_only_topics_that_wait_for_it(scene: harness.
         assert len(read) + missed == info.last and bool(missed) == (name == "full.drop"), name
 
 
+def test_a_halted_follower_of_a_live_topic_takes_nothing_from_the_others(
+        scene: harness.Scene) -> None:
+    cluster = Cluster(scene)
+    writer, reader = cluster.agent("writer", 1), cluster.agent("reader", 2)
+    sleepy = cluster.script("sleepy", 2, FOLLOWER)
+    awake, kilobytes = reader.follow("full.live"), [bytes(1000)] * 100
+    sleepy.kill(signal.SIGSTOP)
+    scene.at_end.callback(sleepy.kill)
+    topic = writer.topic("full.live")
+    for _ in range(200):  # far more than the halted one's rings and credit hold
+        topic.publish(*kilobytes)
+        assert [event.missed for event in take(awake, 100)] == [0] * 100
+
+
 def test_a_halted_leader_cannot_overwrite_its_successor(scene: harness.Scene) -> None:
     cluster = Cluster(scene)
     me = cluster.agent("next", 2)
