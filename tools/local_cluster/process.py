@@ -55,6 +55,14 @@ class Process:
     def descriptors(self) -> int:
         return len(os.listdir(f"/proc/{self.pid}/fd"))
 
+    def open_files(self) -> list[str]:
+        """What its descriptors name, as "socket:[7]" or a path."""
+        names = []
+        for number in os.listdir(f"/proc/{self.pid}/fd"):
+            with contextlib.suppress(FileNotFoundError):
+                names.append(os.readlink(f"/proc/{self.pid}/fd/{number}"))
+        return names
+
     def status(self, name: str) -> int:
         """A number of /proc/PID/status, such as Threads. Sizes are in KB."""
         with open(f"/proc/{self.pid}/status", encoding="utf-8", errors="replace") as file:

@@ -179,8 +179,18 @@ class Misuse:
             program.kill()
 
 
-def descriptors(session: Session) -> dict[str, int]:
-    return {name: Process.of(session.pid(name)).descriptors() for name in PROCESSES}
+def descriptors(session: Session) -> dict[str, list[str]]:
+    return {name: sorted(Process.of(session.pid(name)).open_files()) for name in PROCESSES}
+
+
+class Leaks:
+    def __init__(self, session: Session, before: dict[str, list[str]]) -> None:
+        self.session, self.before = session, before
+
+    def tail(self) -> str:
+        return "".join(f"{name} had {self.before[name]}\nand has {files}\n"
+                       for name, files in descriptors(self.session).items()
+                       if len(files) > len(self.before[name]) + 2)
 
 
 def resident_mb(session: Session, name: str) -> int:
@@ -205,14 +215,14 @@ def end_careful(program: Program) -> None:
     print(f"# {program.name}: {program.out[-1]}")
 
 
-def check_nothing_left(session: Session, programs: dict[int, list[str]], files: dict[str, int],
-                       memory: dict[str, int]) -> None:
+def check_nothing_left(session: Session, programs: dict[int, list[str]],
+                       files: dict[str, list[str]], memory: dict[str, int]) -> None:
     """The arguments say what there was before."""
     for node, before in programs.items():
         wait(lambda n=node, b=before: attached(session, n) == b, 30,
              f"node {node} to have only the programs of before")
-    wait(lambda: all(count <= files[name] + 2 for name, count in descriptors(session).items()), 30,
-         "the nodes to close what programs had opened")
+    leaks = Leaks(session, files)
+    wait(lambda: not leaks.tail(), 30, "the nodes to close what programs had opened", leaks)
     for what in ("session", "lease"):
         wait(lambda w=what: held(session, w) == 0, 90, f"no {what} to be left")
     grown = {name: resident_mb(session, name) - before for name, before in memory.items()}
@@ -224,6 +234,9 @@ def test_careless_programs_harm_nobody(scene: harness.Scene) -> None:
     ctypes.CDLL(os.path.join(scene.build, "dataplane/client/libringroad.so.0"))
     with Session(scene) as session:
         session.scene.offer_python_client()
+        # A node can be healthy before its control process has attached to the registry.
+        wait(lambda: sum(path.endswith("-services") for files in descriptors(session).values()
+                         for path in files) == 3, 30, "each node's table of services")
         before = ({node: attached(session, node) for node in (1, 2, 3)}, descriptors(session),
                   {name: resident_mb(session, name) for name in PROCESSES})
         watcher = careful(scene, "watcher", WATCHER, RESTARTED)
