@@ -47,5 +47,19 @@ def test_a_build_alone_gets_only_the_headers_of_dpdk() -> None:
         assert "would run" in command and " libdpdk-dev " in command, command
 
 
+def test_npm_installs_once_and_may_fail() -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        script(folder, "dpkg-query", 'shift 3; printf "ii %s\\n" "$@"\n')  # nothing is missing
+        script(folder, "apt-get", "exit 1\n")
+        environment = dict(os.environ, PATH=f"{folder}:{os.environ['PATH']}", XDG_CACHE_HOME=folder)
+        for npm, is_tried, is_installed in (("exit 1", True, False), ("exit 0", True, True),
+                                            ("exit 1", False, True)):
+            script(folder, "npm", npm + "\n")
+            run = subprocess.run([SETUP, "--tests"], capture_output=True, text=True,
+                                 env=environment, check=True)
+            assert ("installing the packages of npm" in run.stdout) == is_tried, run
+            assert os.path.exists(f"{folder}/ringroad/npm/package.json") == is_installed, run
+
+
 if __name__ == "__main__":
     sys.exit(tap.run_functions(dict(globals())))
