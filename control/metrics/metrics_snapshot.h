@@ -13,6 +13,7 @@
 #include "control/core/balancer.h"
 #include "control/core/discovery_counts.h"
 #include "control/core/gossip_totals.h"
+#include "control/streams/stream_figures.h"
 #include "dataplane/base/ids.h"
 #include "dataplane/host/control_protocol.h"
 #include "dataplane/node/node_report.h"
@@ -47,6 +48,7 @@ struct MetricsSnapshot {
   DiscoveryCounts discovery;
   GossipTotals gossip;
   BalanceCounts balance;
+  StreamFigures streams;
 };
 
 // Asked on the server's event loop.

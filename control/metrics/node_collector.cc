@@ -19,6 +19,7 @@ std::vector<prometheus::MetricFamily> collect(const MetricsSnapshot& snapshot) {
     if (consensus.is_here && consensus.byzantine.is_on) {
       families.add_metrics(byzantine_metrics(), consensus.byzantine);
     }
+    if (snapshot.streams.count() > 0) add_stream_families(snapshot.streams, families);
   }
   return families.take();
 }

@@ -25,5 +25,6 @@ void add_control_families(const MetricsSnapshot& snapshot, FamilyList& families)
 void add_node_families(const NodeReport& report, FamilyList& families);
 void add_link_families(const NodeReport& report, FamilyList& families);
 void add_application_families(const host::ApplicationsReport& report, FamilyList& families);
+void add_stream_families(const StreamFigures& figures, FamilyList& families);
 
 }  // namespace ringroad::control

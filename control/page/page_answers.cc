@@ -8,6 +8,7 @@
 
 #include "asio/co_spawn.hpp"
 #include "control/base/rethrow.h"
+#include "control/metrics/family_list.h"
 #include "control/rpc/inner_client.h"
 
 namespace ringroad::control {
@@ -24,9 +25,9 @@ constexpr std::pair<const char*, const char*> kParts[] = {{"cluster", "cluster.s
                                                           {"balance", "lb.status"}};
 
 // Texts that everybody may read: names, and words of a few.
-constexpr std::array<std::string_view, 12> kPublicTexts = {
-    "cluster", "name",   "zone",  "state",    "role",   "version",
-    "cipher",  "health", "reach", "severity", "quorum", "algorithm"};
+constexpr std::array<std::string_view, 14> kPublicTexts = {
+    "cluster", "name",  "zone",     "state",  "role",      "version", "cipher",
+    "health",  "reach", "severity", "quorum", "algorithm", "kind",    "slowest"};
 
 // An array of texts has no names for them, so it ends empty.
 void leave_out_texts(nlohmann::json& value) {
@@ -45,15 +46,37 @@ void leave_out_texts(nlohmann::json& value) {
   }
 }
 
+nlohmann::json json_of_streams(const StreamFigures& figures) {
+  nlohmann::json listed = nlohmann::json::array();
+  for (const ListedStream& stream : figures.listed) {
+    nlohmann::json row = {
+        {"kind", name_of(stream.kind)}, {"name", stream.name},
+        {"entries", stream.entries},    {"bytes", stream.bytes},
+        {"waiting", stream.waiting},    {"appended_per_second", stream.appended_per_second}};
+    if (stream.entries > 0) row["oldest_age_seconds"] = in_seconds(stream.oldest_age);
+    if (!stream.slowest.empty()) row["slowest"] = stream.slowest;
+    if (stream.has_jobs()) {
+      row["in_work"] = stream.in_work;
+      row["done_per_second"] = stream.done_per_second;
+      row["untaken_seconds"] = in_seconds(stream.untaken_for);
+    }
+    listed.push_back(std::move(row));
+  }
+  const auto& others = figures.kinds[static_cast<std::size_t>(StreamKind::kOther)];
+  return {{"count", figures.count() - others.streams}, {"listed", std::move(listed)}};
+}
+
 std::string text_of_page(const nlohmann::json& page) {
   return page.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
 }  // namespace
 
-PageAnswers::PageAnswers(asio::io_context& loop, RpcHandler& methods, const Log& log)
+PageAnswers::PageAnswers(asio::io_context& loop, RpcHandler& methods, const StreamFigures& streams,
+                         const Log& log)
     : loop_(loop),
       methods_(methods),
+      streams_(streams),
       log_(log),
       self_(std::make_shared<InnerClient>(RpcRole::kViewer, "page")) {}
 
@@ -110,6 +133,7 @@ asio::awaitable<void> PageAnswers::make() {
     asio::co_spawn(loop_, look_at_raft(), rethrow);
   }
   page["raft"] = raft_;
+  page["streams"] = json_of_streams(streams_);
   page["events"] = log_.recent();
   text_ = text_of_page(page);
   page["events"] = nullptr;

@@ -4,6 +4,7 @@
 //   cluster, node, links, partitions, balance   results of cluster.status, node.status, link.list,
 //                                               cluster.partitions and lb.status
 //   raft      the result of raft.status, up to 5 seconds old; null without consensus
+//   streams   their `count`, and the `listed` ones (stream_figures.h)
 //   events    the log's lines: time in seconds since 1970, level, message, fields
 //
 // Users without a right to the control socket get figures and names, as in /metrics: `events` is
@@ -19,6 +20,7 @@
 #include "asio/io_context.hpp"
 #include "control/base/log.h"
 #include "control/rpc/server.h"
+#include "control/streams/stream_figures.h"
 #include "nlohmann/json.hpp"
 
 namespace ringroad::control {
@@ -26,7 +28,8 @@ namespace ringroad::control {
 class PageAnswers {
  public:
   // All outlive it.
-  PageAnswers(asio::io_context& loop, RpcHandler& methods, const Log& log);
+  PageAnswers(asio::io_context& loop, RpcHandler& methods, const StreamFigures& streams,
+              const Log& log);
 
   // Once a second.
   void tick();
@@ -42,6 +45,7 @@ class PageAnswers {
 
   asio::io_context& loop_;
   RpcHandler& methods_;
+  const StreamFigures& streams_;
   const Log& log_;
   const std::shared_ptr<RpcClient> self_;
   nlohmann::json raft_;

@@ -90,6 +90,7 @@ ControlProcess::ControlProcess(asio::io_context& loop, Options options, Log& log
       registry_(registry_link_),
       services_(loop, registry_link_, options.config.local_node.node_id, log,
                 options.config.host.group),
+      streams_(loop, registry_link_),
       balancing_(options.config, services_, log),
       methods_({.interface = interface_,
                 .state = state_,
@@ -120,7 +121,7 @@ ControlProcess::ControlProcess(asio::io_context& loop, Options options, Log& log
       told_version_(configuration_.version()),
       partitions_(look_interval_ * 3, log),
       membership_manager_(loop, audited_methods_, state_, log, started_),
-      page_(loop, methods_, log) {
+      page_(loop, methods_, streams_.figures(), log) {
   discovery_.set_config(options.config);
   take_up_peers();
   keys_.on_handshake([this](NodeId peer, const std::string& failure) {
@@ -248,6 +249,7 @@ void ControlProcess::tick() {
   publish_own_record(now);
   note_changes();
   update_services();
+  streams_.tick(state_.is_live() ? &state_.report().consensus : nullptr, now);
   page_.tick();
   service_.status(service_status());
 }
@@ -316,6 +318,7 @@ void ControlProcess::snapshot(MetricsSnapshot& out) {
   out.report = state_.report();
   out.applications = state_.applications();
   out.balance = balancing_.counts();
+  out.streams = streams_.figures();
   out.control_uptime_seconds = static_cast<double>((monotonic_now() - started_).count) / 1e9;
   out.channel = channel_.counts();
   out.rpc = server_.counts();

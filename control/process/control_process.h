@@ -34,6 +34,7 @@
 #include "control/rpc/server.h"
 #include "control/state/node_model.h"
 #include "control/state/restart_commands.h"
+#include "control/streams/stream_watch.h"
 #include "control/tls/link_keys.h"
 #include "dataplane/system/service_notifier.h"
 
@@ -113,6 +114,7 @@ class ControlProcess final : public DataplaneListener, public SnapshotSource {
   RegistryLink registry_link_;
   RegistryCalls registry_;
   Services services_;
+  StreamWatch streams_;
   Worker worker_;
   Joining joining_;
   Balancing balancing_;

@@ -21,6 +21,9 @@ TARGETS = ('up{job=~".*ringroad.*"} or '
 # have a label "cluster" of their own.
 LEADERS = ('max by (cluster, exported_cluster) (dist_raft_has_leader * on (job, instance, node) '
            'group_left (cluster, exported_cluster) dist_node_info)')
+# Each member tells the same streams, and one alert is enough.
+UNTAKEN = ('max by (cluster, exported_cluster, stream) (dist_stream_untaken_seconds{kind="queue"} '
+           '* on (job, instance, node) group_left (cluster, exported_cluster) dist_node_info)')
 
 ALERTS = (
     Alert("RingroadControlDown", f"({TARGETS}) == 0", "1m",
@@ -105,6 +108,10 @@ ALERTS = (
           "histogram_quantile(0.99, rate(dist_raft_log_write_seconds_bucket[5m])) > 0.05", "1m",
           "The consensus log is written slowly, and so is everything that is agreed on.",
           "iostat -x 1", "a disk of its own for /consensus/directory"),
+    Alert("RingroadWorkNotTaken", f"{UNTAKEN} > 0", "2m",
+          "Jobs wait in a queue, and no agent takes any.",
+          "ringroad queue list; ringroad agent list",
+          "start an agent that serves the queue, or restart the ones that hang"),
     Alert("RingroadMemberLies", "dist_byzantine_accused_members > 0", "0s",
           "A member signed two votes that contradict each other: it was taken over, or is broken.",
           "ringroad audit evidence",

@@ -1,4 +1,4 @@
-"""The four Grafana dashboards: a row a panel. `dashboard` makes Grafana's JSON of them.
+"""The Grafana dashboards: a row a panel. `dashboard` makes Grafana's JSON of them.
 
 A panel has a title, a unit of Grafana's, and curves: the legend, and the expression. In expressions
 `[~]` stands for the time that Grafana chooses for the width of the graph.
@@ -11,6 +11,8 @@ Panel = tuple[str, str, dict[str, str]]
 
 ROUND_TRIP = "sum by (le, node) (rate(dist_link_round_trip_seconds_bucket[~]))"
 LOG_WRITE = "sum by (le, node) (rate(dist_raft_log_write_seconds_bucket[~]))"
+# Each member tells the same streams.
+STREAM, OF_STREAM = "{{kind}} {{stream}}", "max by (kind, stream)"
 
 DASHBOARDS: dict[str, list[Panel]] = {
     "Cluster Overview": [
@@ -54,6 +56,20 @@ DASHBOARDS: dict[str, list[Panel]] = {
                              "rate(dist_raft_log_batches_total[~])"}),
         ("Stopped, or out of room", "none", {"node {{node}} stopped": "dist_raft_stopped",
                                              "node {{node}} wants room": "dist_raft_wants_room"}),
+    ],
+    "Streams": [
+        ("Waiting", "none", {STREAM: f"{OF_STREAM} (dist_stream_waiting_entries)"}),
+        ("Jobs not taken for", "s", {STREAM: f"{OF_STREAM} (dist_stream_untaken_seconds)"}),
+        ("Entries appended", "ops", {
+            STREAM: f"{OF_STREAM} (rate(dist_stream_appended_total[~]))"}),
+        ("Jobs done", "ops", {STREAM: f"{OF_STREAM} (rate(dist_stream_jobs_done_total[~]))"}),
+        ("Oldest entry", "s", {STREAM: f"{OF_STREAM} (dist_stream_oldest_age_seconds)"}),
+        ("Slowest follower: events behind", "none", {
+            "{{follower}} of {{stream}}":
+                "max by (stream, follower) (dist_stream_slowest_follower_info * ignoring(follower) "
+                "group_left dist_stream_waiting_entries)"}),
+        ("Streams", "none", {"{{kind}}": "max by (kind) (dist_streams)"}),
+        ("Kept", "bytes", {"{{kind}}": "max by (kind) (dist_streams_bytes)"}),
     ],
     "Performance Metrics": [
         ("Payload sent", "Bps", {

@@ -54,6 +54,14 @@ FAULTS = {
     "RingroadLeaderChanges": [('dist_raft_leader_elections_total{node="1"}', STAYS, "1+1x40")],
     "RingroadDiskSlow": _buckets("dist_raft_log_write_seconds", (
         ("0.001", GROWS, OFF), ("0.1", GROWS, GROWS), ("+Inf", GROWS, GROWS))),
+    "RingroadWorkNotTaken": [  # one alert for two members, and none for letters that wait
+        ('dist_stream_untaken_seconds{node="1",instance="a:1",kind="queue",stream="jobs"}',
+         "0 1 0 2 0x36", "0+15x40"),
+        ('dist_stream_untaken_seconds{node="2",instance="a:2",kind="queue",stream="jobs"}',
+         OFF, "0+15x40"),
+        ('dist_stream_untaken_seconds{node="1",instance="a:1",kind="inbox",stream="ann"}',
+         "0+15x40", "0+15x40"),
+        ('dist_node_info{node="2",instance="a:2",cluster="a"}', ON, ON)],
     "RingroadMemberLies": [('dist_byzantine_accused_members{node="1"}', OFF, ON)],
     "RingroadFalseSignatures": [('dist_byzantine_forging_peers{node="1"}', OFF, ON)],
     "RingroadTurnsSkipped": [('dist_byzantine_windows_skipped_total{node="1"}', STAYS, GROWS)],

@@ -1,5 +1,5 @@
 """What a node tells its live page, for a cluster of any size: node 3 is cut off, and node 4 has a
-name that is HTML."""
+name that is HTML. So has a follower."""
 
 HOSTILE = "<img src=x onerror=alert(1)>"
 
@@ -36,6 +36,23 @@ def _summary(node, nodes):
             "since_seconds": 724.2 if up else 38.5}  # fmt: skip
 
 
+def _streams() -> dict[str, object]:
+    jobs = {"in_work": 0, "done_per_second": 0, "untaken_seconds": 412, "appended_per_second": 0}
+    return {"count": 1_204, "listed": [
+        {"kind": "topic", "name": "news.europe", "entries": 1_822_401, "bytes": 733_000_000,
+         "waiting": 5_210, "appended_per_second": 1_240.5, "oldest_age_seconds": 5_400,
+         "slowest": HOSTILE},
+        {"kind": "queue", "name": "jobs", "entries": 96, "bytes": 98_304, "waiting": 32,
+         "in_work": 64, "appended_per_second": 8_100, "done_per_second": 8_050,
+         "oldest_age_seconds": 0.3, "untaken_seconds": 0},
+        {"kind": "queue", "name": "thumbnails", "entries": 340, "bytes": 21_000, "waiting": 340,
+         "oldest_age_seconds": 415, **jobs},
+        {"kind": "inbox", "name": "ann", "entries": 2, "bytes": 90, "waiting": 2,
+         "oldest_age_seconds": 415, **jobs},
+        {"kind": "dead_letters", "name": "jobs", "entries": 0, "bytes": 0, "waiting": 0,
+         "appended_per_second": 0}]}  # fmt: skip
+
+
 def sample(nodes=5):
     others = [node for node in range(1, nodes + 1) if node != 3]
     return {
@@ -60,6 +77,7 @@ def sample(nodes=5):
                  "applied_index": 18_231, "durable_index": 18_233, "stopped": None,
                  "members": [{"node_id": node, "votes": True, "active": None, "match_index": None}
                              for node in range(1, min(nodes, 5) + 1)]},
+        "streams": _streams(),
         "events": [{"time": 1_800_000_000 + second, "level": level, "message": message,
                     "fields": fields} for second, level, message, fields in (
                         (0, "info", "link up", {"node": 3, "name": "node-3"}),

@@ -20,6 +20,8 @@ from prometheus import installed, metrics_node, metrics_program  # noqa: E402
 from session import Session  # noqa: E402  pylint: disable=wrong-import-position
 
 BUTTONS = "[...document.querySelectorAll('#map button')]"
+STREAM_ROWS = ("[...document.querySelectorAll('#streams tbody tr')]"
+               ".map(row => [...row.cells].map(cell => cell.textContent))")
 
 
 def start_page(scene, nodes=5):
@@ -90,6 +92,11 @@ def test_the_page_in_a_browser(scene):
         assert sorted(labels)[:2] == ["1 node-1", "2 node-2"] and len(labels) == 5, labels
         assert f"4 {HOSTILE}" in labels, labels
         assert browser.value("document.images.length") == 0, "a name became HTML"
+        rows = browser.value(STREAM_ROWS)
+        assert rows[0] == ["thumbnails", "queue", "340", "21 KiB", "6.9 min", "0/s", "0/s", "0",
+                           "340", "none taken for 6.9 min"], rows  # fmt: skip
+        assert [row[-1] for row in rows[1:]] == [f"slowest: {HOSTILE}", "", "", ""], rows
+        assert "5 of 1,204" in browser.value("document.getElementById('unlisted').innerText")
 
         assert not is_dark(browser)
         browser.save_picture(f"{folder}/light.png")
@@ -133,6 +140,10 @@ def test_a_phone_shows_a_running_cluster(scene):
                               ("partitions", "None: all nodes reach each other."),
                               ("events", "link up")):
             wait(lambda name=section, words=text: words in shown(name), 20, f"{text!r} on the page")
+        assert browser.value("document.getElementById('streams-part').hidden")
+        session.cli("queue", "submit", "chores", "sweep", "--node", 2)
+        wait(lambda: [row[:3] for row in browser.value(STREAM_ROWS)] == [["chores", "queue", "1"]],
+             60, "the queue on the page")  # fmt: skip
         assert browser.value("document.documentElement.scrollWidth") <= 360, "wider than a phone"
         for index in range(3):  # a finger finds each node
             button = f"{BUTTONS}[{index}]"

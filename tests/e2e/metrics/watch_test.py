@@ -26,6 +26,14 @@ def write_at_node_3(cluster: Watched, rate: int) -> harness.Program:
                                    "--quiet")  # fmt: skip
 
 
+def leave_work_undone(cluster: Watched) -> None:
+    """A job that nobody takes, and an event that a named follower has not read."""
+    cluster.ask("queue", "submit", "chores", "sweep", "--node", 1, "--timeout", 60)
+    for words in (("declare", "news"), ("publish", "news", "one", "two"),
+                  ("follow", "news", "--follower", "ann", "--from", "beginning", "--count", 1)):
+        cluster.ask("topic", *words, "--node", 2, "--timeout", 60)
+
+
 def ask_for_all_expressions(cluster):
     """The Byzantine mode's expressions have data when their alerts fire, in their own test."""
     writes = write_at_node_3(cluster, 100)
@@ -122,9 +130,16 @@ def test_every_expression_has_data_under_load_and_faults_of_the_network_fire_ale
                       limits={"held_frames": 1024})  # fmt: skip
     sink = cluster.sink(2)
     sender = cluster.send(2, "--rate", "2k")
+    leave_work_undone(cluster)
     ask_for_all_expressions(cluster)
+    cluster.prometheus.wait_for(
+        'dist_stream_slowest_follower_info{stream="news",follower="ann"}', [1, 1, 1])
     cluster.await_alerts("certificates end in 7 days", "RingroadCertificateEnds")
     spoil_the_path(cluster)
+    cluster.await_alerts("nobody serves a queue", "RingroadWorkNotTaken")
+    cluster.ask("queue", "take", "chores", "--count", 1, "--node", 3, "--timeout", 60)
+    cluster.prometheus.wait_for('dist_stream_jobs_done_total{stream="chores"}', [1, 1, 1])
+    wait(lambda: not cluster.prometheus.is_firing("RingroadWorkNotTaken"), 60, "the alert to end")
     run_bad_programs(cluster, sink, sender)
     add_a_foreign_node(cluster)
     add_a_twin(cluster)

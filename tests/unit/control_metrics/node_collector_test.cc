@@ -146,12 +146,12 @@ TEST(NodeCollector, ReadsNoFurtherThanItsTablesWhateverTheCounts) {
   EXPECT_TRUE(has_line(lines, R"(dist_dataplane_uptime_seconds{node="1"} 0)"));
 }
 
-TEST(NodeCollector, StaysBelowTenThousandSeriesWithAsManyLinksAndProgramsAsThereMayBe) {
+TEST(NodeCollector, StaysBelowElevenThousandSeriesWithAllLinksProgramsAndStreams) {
   const auto lines = lines_of(*full_snapshot());
   const auto series =
       std::ranges::count_if(lines, [](const std::string& line) { return line[0] != '#'; });
   EXPECT_GT(series, 4'000);
-  EXPECT_LT(series, 10'000);
+  EXPECT_LT(series, 11'000);
   EXPECT_EQ(std::set<std::string>(lines.begin(), lines.end()).size(), lines.size());
 }
 

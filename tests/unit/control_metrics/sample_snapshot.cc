@@ -177,6 +177,26 @@ host::ApplicationsReport::Row program(std::uint32_t id, std::uint64_t base) {
   return row;
 }
 
+void add_stream(StreamKind kind, const std::string& name, StreamFigures& figures) {
+  ListedStream stream{.kind = kind,
+                      .name = name,
+                      .slowest = "",
+                      .entries = 701,
+                      .bytes = 702,
+                      .bytes_max = 703,
+                      .waiting = 704,
+                      .in_work = 705,
+                      .followers = 706,
+                      .appended = 707,
+                      .done = 708,
+                      .oldest_age = seconds(709),
+                      .untaken_for = seconds(710)};
+  if (!stream.has_jobs()) stream.slowest = "reader-of-" + name;
+  figures.listed.push_back(stream);
+  figures.kinds[static_cast<std::size_t>(kind)] = {
+      .streams = 711, .bytes = 712, .waiting = 713, .appended = 714};
+}
+
 std::unique_ptr<MetricsSnapshot> attached_node() {
   auto snapshot = std::make_unique<MetricsSnapshot>();
   snapshot->node = NodeId{1};
@@ -257,6 +277,8 @@ std::unique_ptr<MetricsSnapshot> sample_snapshot() {
   down.since = seconds(4'900);
   snapshot->applications.count = 1;
   snapshot->applications.rows[0] = program(1, 300);
+  add_stream(StreamKind::kTopic, "news", snapshot->streams);
+  add_stream(StreamKind::kQueue, "jobs", snapshot->streams);
   return snapshot;
 }
 
@@ -273,6 +295,12 @@ std::unique_ptr<MetricsSnapshot> full_snapshot() {
   snapshot->applications.count = kEndpointsMax;
   for (std::uint32_t i = 0; i < kEndpointsMax; ++i) {
     snapshot->applications.rows[i] = program(i + 1, 1'000 * i);
+  }
+  using enum StreamKind;
+  for (const StreamKind kind : {kTopic, kQueue, kInbox, kDeadLetters}) {
+    for (std::size_t i = 0; i < kListedOfKindMax; ++i) {
+      add_stream(kind, std::to_string(i), snapshot->streams);
+    }
   }
   return snapshot;
 }

@@ -9,9 +9,10 @@
 namespace ringroad::control {
 
 // Node 1, attached and not ready: its link to node 2 is up, that to node 3 is not. One program.
+// One topic and one queue.
 std::unique_ptr<MetricsSnapshot> sample_snapshot();
 
-// As many links, programs and filled counters as a node can have.
+// As many links, programs, streams and filled counters as a node can have.
 std::unique_ptr<MetricsSnapshot> full_snapshot();
 
 }  // namespace ringroad::control

@@ -83,12 +83,13 @@ TEST(MetricsTexts, ThePageHasARowForEachMetric) {
   const auto snapshot = full_snapshot();
   const NodeReport& report = snapshot->report;
   FamilyList control(NodeId{1}), node(NodeId{1}), links(NodeId{1}), programs(NodeId{1}),
-      consensus(NodeId{1}), byzantine(NodeId{1});
+      consensus(NodeId{1}), streams(NodeId{1}), byzantine(NodeId{1});
   add_control_families(*snapshot, control);
   add_node_families(report, node);
   add_link_families(report, links);
   add_application_families(snapshot->applications, programs);
   consensus.add_metrics(consensus_metrics(), report.consensus);
+  add_stream_families(snapshot->streams, streams);
   byzantine.add_metrics(byzantine_metrics(), report.consensus.byzantine);
 
   const std::string path = "control/metrics/README.md";
@@ -99,6 +100,7 @@ TEST(MetricsTexts, ThePageHasARowForEachMetric) {
                                           {"Links", links.take()},
                                           {"Programs", programs.take()},
                                           {"Consensus", consensus.take()},
+                                          {"Streams", streams.take()},
                                           {"The Byzantine mode", byzantine.take()}}) {
     const std::size_t section = page.find(absl::StrCat("\n## ", heading, "\n"));
     ASSERT_NE(section, std::string::npos) << heading;

@@ -1,0 +1,61 @@
+#include "control/streams/stream_watch.h"
+
+#include <string>
+
+#include "asio/co_spawn.hpp"
+#include "control/base/rethrow.h"
+
+namespace ringroad::control {
+namespace {
+
+constexpr Nanos kPauseWithoutStreams = seconds(5);
+constexpr Nanos kPauseForEachStream = microseconds(200);  // 20 seconds for the most there may be
+constexpr Nanos kListPatience = seconds(5);
+constexpr Nanos kBehindTolerated = seconds(5);
+// The consensus lcore does nothing else while it makes an answer.
+constexpr std::uint32_t kStreamsAtOnce = 256;
+
+}  // namespace
+
+void StreamWatch::tick(const ConsensusCounts* consensus, Nanos now) {
+  is_current_ = consensus != nullptr && consensus->is_here && !consensus->byzantine.is_on &&
+                !consensus->is_stopped && consensus->leader != kNoNode &&
+                consensus->behind_for < kBehindTolerated;
+  if (!is_current_) {
+    figures_ = {};
+    next_look_ = now;
+    return;
+  }
+  if (is_looking_ || now < next_look_ || consensus->applied_index == empty_at_) return;
+  is_looking_ = true;
+  asio::co_spawn(loop_, look(consensus->applied_index, now), rethrow);
+}
+
+asio::awaitable<void> StreamWatch::look(std::uint64_t applied, Nanos now) {
+  table_.begin(now);
+  std::string from;
+  RegistryReply reply;
+  for (bool has_more = true; has_more;) {
+    const RegistryQuestion question{.request = {.kind = machine::Kind::kListStreams,
+                                                .key = bytes_in(from),
+                                                .limit = kStreamsAtOnce},
+                                    .consistency = DIST_REGISTRY_STALE};
+    reply = co_await link_.ask(question, kListPatience);
+    if (!reply.ok()) break;
+    machine::AnswerReader page = reply.reader();
+    for (machine::StreamItem item; page.take(item);) {
+      table_.add(item);
+      from = machine::successor(item.name);
+    }
+    has_more = page.answer().more;
+  }
+  is_looking_ = false;
+  figures_ = {};
+  if (!is_current_) co_return;
+  if (reply.ok()) figures_ = table_.finish();
+  const auto count = static_cast<std::int64_t>(figures_.count());
+  empty_at_ = reply.ok() && count == 0 ? applied : 0;
+  next_look_ = now + (count == 0 ? kPauseWithoutStreams : kPauseForEachStream * count);
+}
+
+}  // namespace ringroad::control
