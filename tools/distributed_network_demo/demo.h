@@ -22,7 +22,7 @@ typedef struct {
 
 typedef struct {
   uint32_t node_id;  /* 1 to 64 */
-  uint32_t scenario; /* 1 to 6 */
+  uint32_t scenario; /* 1 to 7 */
   uint32_t duration_s;
   char config[4096];    /* the node's configuration; empty: by the node's default socket */
   char directory[4096]; /* of its deployment; empty: the default one */
@@ -65,5 +65,6 @@ int run_broadcast(Demo* demo);
 int run_consensus(Demo* demo);
 int run_failover(Demo* demo);
 int run_byzantine(Demo* demo);
+int run_agents(Demo* demo);
 
 #endif

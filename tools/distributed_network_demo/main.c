@@ -17,8 +17,10 @@ static int play(Demo* demo) {
       return run_point_to_point(demo, true);
     case 5:
       return run_failover(demo);
-    default:
+    case 6:
       return run_byzantine(demo);
+    default:
+      return run_agents(demo);
   }
 }
 

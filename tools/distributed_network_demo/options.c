@@ -7,15 +7,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { kSecondsMax = 3600, kScenarios = 6 };
+enum { kSecondsMax = 3600, kScenarios = 7 };
 
 static void print_help(FILE* out) {
   fputs(
       "usage: distributed_network_demo --node-id N --scenario S --duration SECONDS [options]\n"
       "\n"
       "Attaches to a running node as any program does, exchanges messages through Ringroad's C\n"
-      "API (dataplane/client/dist_net.h, dist_registry.h, load_balancer.h), and says what it does\n"
-      "and why as it goes.\n"
+      "API (dataplane/client/dist_net.h, dist_registry.h, load_balancer.h, dist_agent.h), and "
+      "says\n"
+      "what it does and why as it goes.\n"
       "\n"
       "  --node-id N         the node on this machine to attach to, 1 to 64\n"
       "  --scenario S        1  point to point: numbered messages to the next node, and answers\n"
@@ -26,6 +27,7 @@ static void print_help(FILE* out) {
       "                         acknowledged\n"
       "                      6  a liar: writes and reads while another node is made to lie; needs\n"
       "                         deploy --byzantine --cluster-size 4\n"
+      "                      7  agents: three share the jobs of a queue, and one is killed\n"
       "  --duration SECONDS  1 to 3600\n"
       "  --config FILE       the node's configuration, which names its socket\n"
       "  --directory DIR     a deployment's directory: short for --config DIR/node-N.json\n"
@@ -83,7 +85,7 @@ static int set_config(Options* options, const char* config, const char* director
 
 static int check_complete(const Options* options) {
   const char* missing = options->node_id == 0      ? "--node-id N"
-                        : options->scenario == 0   ? "--scenario S (1 to 6)"
+                        : options->scenario == 0   ? "--scenario S (1 to 7)"
                         : options->duration_s == 0 ? "--duration SECONDS"
                                                    : NULL;
   if (missing == NULL) return -1;
@@ -113,7 +115,7 @@ int read_options(int argc, char** argv, Options* options) {
       case 's':
         options->scenario = read_number(optarg, kScenarios);
         if (options->scenario == 0)
-          return refuse("--scenario", optarg, "is not a scenario (1 to 6)");
+          return refuse("--scenario", optarg, "is not a scenario (1 to 7)");
         break;
       case 'd':
         options->duration_s = read_number(optarg, kSecondsMax);

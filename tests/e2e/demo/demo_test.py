@@ -173,16 +173,28 @@ def test_a_follower_that_plays_failover_tells_how_long_the_leaders_death_was_fel
     assert number(longest, watching) > 100
 
 
+def test_agents_do_each_job_though_one_of_them_is_killed(scene: harness.Scene) -> None:
+    cluster = Cluster(scene, **STEADY)
+    shown = demo(scene, cluster.leader(), 7, 1)
+    assert shown.finish(120) == 0 and "! ben is killed" in shown.text(), shown.tail()
+    submitted = number(r"jobs +([\d,]+) submitted", shown)
+    shares = [number(rf"\n{name} +([\d,]+)", shown) for name in ("ann", "ben", "cy")]
+    assert sum(shares) == number(r"([\d,]+) done, 0 wrong", shown) == submitted, shown.tail()
+    assert re.search(r"came again: (ann|cy) did it in attempt [2-5]", shown.text()), shown.tail()
+    assert number(r"repeats +([\d,]+)", shown) > 0
+    assert not cluster.json(1, "queue", "list")["queues"], "it left its queue behind"
+
+
 def test_without_consensus_or_control_it_says_what_to_do(scene):
     scene.start_nodes(1)
-    for scenario in (3, 4, 5, 6):
+    for scenario in (3, 4, 5, 6, 7):
         refused = demo(scene, 1, scenario, 1)
         assert refused.finish() == 1 and "mend: " in refused.text(), refused.tail()
 
 
 def test_what_is_wrong_at_the_command_line_is_told_with_its_mend(scene):
     for arguments, code, text in (
-        ((1, 7, 1), 2, '"7" is not a scenario'),
+        ((1, 8, 1), 2, '"8" is not a scenario'),
         ((65, 1, 1), 2, "1 to 64"),
         ((0, 1, 1), 2, "1 to 64"),
         ((1, 1, 0), 2, "1 to 3600"),
