@@ -11,6 +11,7 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import long_run  # it leads to the folders of those below
 
+import agent_record
 import harness
 import power_cut
 import uptime
@@ -79,6 +80,40 @@ def test_the_load_of_messages_tells_gaps_and_a_message_that_it_has_not_sent(scen
     assert {tuple(gap[:2]) for gap in load.json()["gaps"]} == {(1, 2), (2, 1)}, load.tail()
 
 
+def test_each_broken_promise_to_agents_is_noticed(_: Scene) -> None:
+    one, two = ("ann", 1), ("ann", 2)
+    both, events = {one, two}, {1: one, 2: two}
+
+    def queue(*given: tuple[agent_record.Mark, int]) -> agent_record.Faults:
+        return agent_record.Queue(both, both, list(given), {mark for mark, _ in given}).faults(True)
+
+    def topic(kept: dict[int, agent_record.Mark],
+              *visits: list[tuple[int, agent_record.Mark]]) -> agent_record.Faults:
+        return agent_record.Topic(kept, {"ben": list(visits)}).faults(first=1)
+
+    assert not [*queue((two, 1), (one, 2), (two, 2)),
+                *topic(events, [(1, one)], [], [(1, one), (2, two)]),
+                *agent_record.Calls([one], {one}, {two}).faults(),
+                *agent_record.Leaders([4, 7], [(4, 0), (7, 4), (7, 7)]).faults()]
+    for faults, words in (
+            (queue((one, 1)), "never done"),
+            (queue((one, 1), (two, 1), (two, 1)), "again as a first attempt"),
+            (queue((two, 1), (one, 1)), "came after"),
+            (queue((one, 1), (two, 1), (("ben", 1), 1)), "never written"),
+            (topic(events, [(1, one)]), "has not read 2"),
+            (topic(events, [(2, two)]), "was at 1"),
+            (topic(events, [(1, one), (1, one), (2, two)]), "was at 1"),
+            (topic(events, [(1, one), (2, one)]), "at 2, not"),
+            (topic({1: one}, [(1, one), (2, one)]), "two positions"),
+            (topic({1: two, 2: one}, [(1, two), (2, one)]), "came after"),
+            (agent_record.Calls([one, one]).faults(), "served twice"),
+            (agent_record.Calls([one], without_receiver={one}).faults(), "had no receiver"),
+            (agent_record.Leaders([4, 4]).faults(), "held twice"),
+            (agent_record.Leaders([4, 7], [(4, 7)]).faults(), "wrote after")):
+        found = list(faults)
+        assert len(found) == 1 and words in found[0], (words, found)
+
+
 def test_a_round_of_the_soak_holds(scene: Scene) -> None:
     kinds = "power-cut-all", "stop-leader", "lossy-both-ways"
     soak = scene.run(f"{TREE}/tests/soak", "--build", scene.build, "--hours", 0, "--mode", "raft",
@@ -86,6 +121,7 @@ def test_a_round_of_the_soak_holds(scene: Scene) -> None:
     assert soak.code == 0, soak.text()
     result = soak.json()["raft"]
     assert set(result["faults"]) == set(kinds) and result["histories"] == 1, result
+    assert result["jobs"] > 0 and result["events"] > 0, result
 
 
 def test_availability_counts_gaps_and_repairs_at_the_rates_of_its_page(scene: Scene) -> None:

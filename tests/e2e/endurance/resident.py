@@ -7,14 +7,13 @@ It ends at SIGTERM, with 0 if all of that held.
 """
 
 import contextlib
-import os
 import signal
 import sys
 import threading
-import traceback
 
 import ringroad
 from ringroad import services
+from thread_failures import end_at_failures
 
 LEASE_SECONDS = 120  # no fault lasts so long
 NODE = int(sys.argv[1])
@@ -52,14 +51,9 @@ def count(registry: ringroad.Registry) -> int:
     return number
 
 
-def fail(told: threading.ExceptHookArgs) -> None:
-    traceback.print_exception(told.exc_value)
-    os._exit(1)
-
-
 def main() -> None:
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
-    threading.excepthook = fail
+    end_at_failures()
     services.start(NODE)
     with ringroad.Registry(NODE) as registry, services.registered("resident", str(NODE)):
         with registry.lease(LEASE_SECONDS, hold=True, timeout=30) as lease:

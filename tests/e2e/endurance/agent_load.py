@@ -1,0 +1,248 @@
+"""An agent on each node. All of them publish, follow, submit, work, write letters, call and lead.
+
+usage: agent_load.py ROUND FILE NODE...
+
+At SIGTERM they stop writing, and wait until all that is kept has come. Then it prints its counts,
+and ends with 0 if all promises of agent_record.py held. The topic and its followers outlast a run.
+FILE takes the events to the next run, which reads them again as far as they are still kept.
+"""
+import contextlib
+import itertools
+import json
+import os
+import pathlib
+import random
+import signal
+import sys
+import threading
+import time
+import typing
+
+import agent_record
+import ringroad
+from agent_record import Mark
+from thread_failures import end_at_failures
+
+TOPIC, QUEUE, LEADER = "soak.news", "soak.jobs", "soak.leader"
+PATIENCE = 90  # seconds, while no node has a fault
+# What a fault may cause. Such a write may be done or not.
+MAY_FAIL = ringroad.TimedOut, ringroad.Unavailable, ringroad.Full
+
+
+def text_of(mark: Mark) -> str:
+    """Its filling follows from the mark, and shows damage."""
+    return f"{mark[0]} {mark[1]} " + str(mark[1]) * (mark[1] % 50)
+
+
+def mark_of(data: bytes) -> Mark:
+    writer, number, _ = data.decode().split(" ")
+    assert data.decode() == text_of((writer, int(number))), data
+    return writer, int(number)
+
+
+class Run:
+    """The record is written by many threads, with operations that are atomic in Python."""
+
+    def __init__(self, number: int, nodes: list[int], earlier: dict[int, Mark]) -> None:
+        self.number = number
+        self.agents = [ringroad.Agent(f"soak.{node}", node, timeout=PATIENCE) for node in nodes]
+        self.topic, self.jobs = agent_record.Topic(earlier), agent_record.Queue()
+        self.letters = {me.name: agent_record.Queue() for me in self.agents}
+        self.calls, self.leaders = agent_record.Calls(), agent_record.Leaders()
+        self.results: list[Mark] = []
+        self.damaged: list[bytes] = []
+        self.numbers = itertools.count(1)
+        self.ends_writing, self.ends_reading = threading.Event(), threading.Event()
+        self.writers: list[threading.Thread] = []
+        self.readers: list[threading.Thread] = []
+        me = self.agents[0]
+        me.declare("topic", TOPIC, keep="2 MiB", when_full="wait", timeout=PATIENCE)
+        me.declare("queue", QUEUE, attempts=1000, patience=5, timeout=PATIENCE)
+        self.first = me.streams("topic", PATIENCE)[TOPIC].last + 1
+
+    def begin(self) -> None:
+        for me in self.agents:
+            me.declare("inbox", me.name, attempts=1000, patience=5, timeout=PATIENCE)
+            me.serve(QUEUE, workers=2, window=8, timeout=PATIENCE)(self.work)
+            me.serve(timeout=PATIENCE)(self.answer)
+            self.topic.read[me.name] = []
+            self.readers += [repeat(step, me, self.ends_reading)
+                             for step in (self.follow, self.read_letters)]
+        for me in self.agents:
+            self.writers += [repeat(step, me, self.ends_writing) for step in (
+                self.publish, self.submit, self.map, self.send, self.call, self.lead)]
+
+    def marks(self, me: ringroad.Agent, count: int) -> list[Mark]:
+        return [(f"{me.name}/{self.number}", next(self.numbers)) for _ in range(count)]
+
+    # ---- writers ----
+
+    def publish(self, me: ringroad.Agent) -> None:
+        marks = self.marks(me, random.randint(1, 5))
+        first = me.publish(TOPIC, *map(text_of, marks))
+        assert first >= self.first, f"{marks} went to {first}"
+        for position, mark in enumerate(marks, first):
+            assert self.topic.kept.setdefault(position, mark) == mark, f"two have {position}"
+
+    def submit(self, me: ringroad.Agent) -> None:
+        self.jobs.tried.update(marks := self.marks(me, random.randint(1, 3)))
+        me.submit(QUEUE, *map(text_of, marks))
+        self.jobs.kept.update(marks)
+
+    def map(self, me: ringroad.Agent) -> None:
+        """It has no deadline: a result that never comes keeps the run from its end."""
+        self.jobs.tried.update(marks := self.marks(me, 8))
+        for done in me.map(QUEUE, map(text_of, marks), window=4):
+            assert done.result == done.data[::-1], done
+            self.jobs.kept.add(marks[done.number])
+            self.results.append(marks[done.number])
+
+    def send(self, me: ringroad.Agent) -> None:
+        to, (mark,) = random.choice(self.agents).name, self.marks(me, 1)
+        self.letters[to].tried.add(mark)
+        me.send(to, text_of(mark))
+        self.letters[to].kept.add(mark)
+
+    def call(self, me: ringroad.Agent) -> None:
+        mark, = self.marks(me, 1)
+        try:
+            reply = me.call(random.choice(self.agents).name, text_of(mark), timeout=2)
+            assert mark_of(reply) == mark, (mark, reply)
+            self.calls.answered.add(mark)
+        except ringroad.NoReceiver:
+            self.calls.without_receiver.add(mark)
+        except ringroad.Failed:
+            pass  # its receiver is gone
+
+    def lead(self, me: ringroad.Agent) -> None:
+        """It never looks at `lost`: the cluster has to refuse it."""
+        with contextlib.suppress(ringroad.Lost), me.lead(LEADER, timeout=1) as term:
+            self.leaders.terms.append(term.number)
+            for _ in range(10):
+                highest = max((number for number, _ in self.leaders.puts[-20:]), default=0)
+                term.put("soak/leader", me.name)
+                self.leaders.puts.append((term.number, highest))
+                self.ends_writing.wait(0.1)
+
+    # ---- readers ----
+
+    def mark_in(self, request: ringroad.Request) -> Mark:
+        """A handler's exception would only give the request back."""
+        try:
+            return mark_of(request.data)
+        except (AssertionError, ValueError):
+            self.damaged.append(request.data)
+            raise
+
+    def work(self, job: ringroad.Request) -> bytes:
+        mark = self.mark_in(job)
+        self.jobs.given.append((mark, job.attempt))
+        if (mark[1] % 20, job.attempt) == (0, 1):
+            raise ringroad.Failed("not at once")
+        self.jobs.done.add(mark)
+        return job.data[::-1]
+
+    def answer(self, call: ringroad.Request) -> bytes:
+        self.calls.served.append(self.mark_in(call))
+        return call.data
+
+    def follow(self, me: ringroad.Agent) -> None:
+        """For a while. The next time it goes on by its name."""
+        visit: list[tuple[int, Mark]] = []
+        self.topic.read[me.name].append(visit)
+        with me.follow(TOPIC, since=self.first, name=me.name) as events:
+            while len(visit) < 500 and not self.ends_reading.is_set():
+                if event := events.next(0.2):
+                    visit.append((event.position, mark_of(event.data)))
+
+    def read_letters(self, me: ringroad.Agent) -> None:
+        with me.inbox() as letters:
+            while not self.ends_reading.is_set():
+                if letter := letters.next(0.2):
+                    self.letters[me.name].given.append((mark_of(letter.data), letter.attempt))
+                    self.letters[me.name].done.add(mark_of(letter.data))
+
+    # ---- the end ----
+
+    def is_drained(self) -> bool:
+        me = self.agents[0]
+        streams = [me.streams("topic", PATIENCE)[TOPIC], me.streams("queue", PATIENCE)[QUEUE],
+                   *me.streams("inbox", PATIENCE).values()]
+        return streams[0].followers == len(self.agents) and not any(
+            one.waiting or one.in_work for one in streams)
+
+    def read_all_again(self) -> int:
+        """At another node in each run. Returns the first position that is still kept."""
+        me = self.agents[self.number % len(self.agents)]
+        info = me.streams("topic", PATIENCE)[TOPIC]
+        with me.follow(TOPIC, since=info.first, timeout=PATIENCE) as events:
+            for position in range(info.first, info.last + 1):
+                event = events.next(PATIENCE)
+                assert event and event.position == position, f"{event}, not {position}"
+                mark = mark_of(event.data)
+                assert self.topic.kept.get(position, mark) == mark, f"{event} has changed"
+        return info.first
+
+    def finish(self) -> list[str]:
+        """Returns what has not held."""
+        self.ends_writing.set()
+        deadline = time.monotonic() + PATIENCE
+        for writer in self.writers:
+            writer.join(deadline - time.monotonic())
+        while not self.is_drained() and time.monotonic() < deadline:
+            time.sleep(0.1)
+        found = [f"{one.name} does not end" for one in self.writers if one.is_alive()]
+        found += [] if self.is_drained() else ["events, jobs or letters still wait"]
+        self.ends_reading.set()
+        for reader in self.readers:
+            reader.join()
+        first_kept = self.read_all_again()
+        found += [*self.topic.faults(self.first), *self.jobs.faults(), *self.calls.faults(),
+                  *self.leaders.faults(), *(f"{data!r} is damaged" for data in self.damaged),
+                  *(f"{mark} has two results" for mark in agent_record.repeated(self.results))]
+        for letters in self.letters.values():
+            found += letters.faults(has_one_reader=True)
+        self.topic.kept = {at: mark for at, mark in self.topic.kept.items() if at >= first_kept}
+        return found
+
+    def counts(self) -> dict[str, int]:
+        return {"events": sum(at >= self.first for at in self.topic.kept),
+                "jobs": len(self.jobs.kept), "results": len(self.results),
+                "letters": sum(len(letters.kept) for letters in self.letters.values()),
+                "calls": len(self.calls.answered), "terms": len(self.leaders.terms)}
+
+
+def repeat(step: typing.Callable[[ringroad.Agent], None], me: ringroad.Agent,
+           ends: threading.Event) -> threading.Thread:
+    def run() -> None:
+        while not ends.is_set():
+            with contextlib.suppress(*MAY_FAIL):
+                step(me)
+            ends.wait(random.uniform(0, 0.4))
+
+    thread = threading.Thread(target=run, name=f"{step.__name__} of {me.name}", daemon=True)
+    thread.start()
+    return thread
+
+
+def main() -> None:
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+    end_at_failures()
+    file = pathlib.Path(sys.argv[2])
+    earlier = json.loads(file.read_text("utf-8")) if file.exists() else {}
+    run = Run(int(sys.argv[1]), [int(node) for node in sys.argv[3:]],
+              {int(position): (writer, number) for position, (writer, number) in earlier.items()})
+    run.begin()
+    print("ready", file=sys.stderr, flush=True)
+    signal.sigwait([signal.SIGTERM])
+    if found := run.finish():
+        print(*found[:40], sep="\n", file=sys.stderr, flush=True)
+        os._exit(1)  # a writer may hang
+    file.write_text(json.dumps(run.topic.kept), "utf-8")
+    print(json.dumps(run.counts()))
+    for me in run.agents:
+        me.close()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,89 @@
+"""What the agents of agent_load.py were told, and the promises that it has to fit.
+
+Each event, job, letter and call has a text of its own: its writer, and a number that counts up.
+"""
+import collections
+import dataclasses
+import typing
+
+Mark = tuple[str, int]  # the writer, and its number
+Faults = typing.Iterator[str]
+
+
+@dataclasses.dataclass
+class Queue:
+    """Of jobs, or of the letters to one agent."""
+    tried: set[Mark] = dataclasses.field(default_factory=set)
+    kept: set[Mark] = dataclasses.field(default_factory=set)  # as their writers were told
+    given: list[tuple[Mark, int]] = dataclasses.field(default_factory=list)  # with the attempt
+    done: set[Mark] = dataclasses.field(default_factory=set)
+
+    def faults(self, has_one_reader: bool = False) -> Faults:
+        yield from (f"{mark} was kept, and never done" for mark in self.kept - self.done)
+        yield from (f"{mark} was never written" for mark, _ in self.given if mark not in self.tried)
+        firsts = [mark for mark, attempt in self.given if attempt == 1]
+        yield from (f"{mark} came again as a first attempt" for mark in repeated(firsts))
+        if has_one_reader:
+            yield from disorder(mark for mark in firsts if mark in self.kept)
+
+
+@dataclasses.dataclass
+class Topic:
+    """Events by their positions."""
+    kept: dict[int, Mark] = dataclasses.field(default_factory=dict)  # as publishers were told
+    # By follower: what it read each time that it followed.
+    read: dict[str, list[list[tuple[int, Mark]]]] = dataclasses.field(default_factory=dict)
+
+    def faults(self, first: int) -> Faults:
+        """Each follower has to read from `first` on."""
+        events = dict(self.kept)
+        for follower, visits in self.read.items():
+            due = first
+            for visit in filter(None, visits):
+                positions = [position for position, _ in visit]
+                if positions[0] > due or positions != list(range(positions[0], positions[-1] + 1)):
+                    yield f"{follower} was at {due}, and then read {positions}"
+                due = max(due, positions[-1] + 1)
+                for position, mark in visit:
+                    if events.setdefault(position, mark) != mark:
+                        yield f"{follower} read {mark} at {position}, not {events[position]}"
+            if due <= max(self.kept, default=0):
+                yield f"{follower} has not read {due}"
+        yield from (f"{mark} has two positions" for mark in repeated(events.values()))
+        yield from disorder(self.kept[position] for position in sorted(self.kept))
+
+
+@dataclasses.dataclass
+class Calls:
+    served: list[Mark] = dataclasses.field(default_factory=list)
+    answered: set[Mark] = dataclasses.field(default_factory=set)
+    without_receiver: set[Mark] = dataclasses.field(default_factory=set)
+
+    def faults(self) -> Faults:
+        yield from (f"{mark} was served twice" for mark in repeated(self.served))
+        yield from (f"{mark} had no receiver, and was served"
+                    for mark in self.without_receiver.intersection(self.served))
+
+
+@dataclasses.dataclass
+class Leaders:
+    terms: list[int] = dataclasses.field(default_factory=list)
+    # Puts that succeeded: the term, and the highest one that had put before this began.
+    puts: list[tuple[int, int]] = dataclasses.field(default_factory=list)
+
+    def faults(self) -> Faults:
+        yield from (f"term {term} was held twice" for term in repeated(self.terms))
+        yield from (f"term {term} wrote after term {later}" for term, later in self.puts
+                    if term < later)
+
+
+def repeated(things: typing.Iterable[typing.Hashable]) -> list[typing.Hashable]:
+    return [thing for thing, count in collections.Counter(things).items() if count > 1]
+
+
+def disorder(marks: typing.Iterable[Mark]) -> Faults:
+    latest: dict[str, int] = {}
+    for writer, number in marks:
+        if number < latest.get(writer, 0):
+            yield f"{(writer, number)} came after its writer's {latest[writer]}"
+        latest[writer] = number
