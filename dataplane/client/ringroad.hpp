@@ -587,6 +587,7 @@ class Agent {
 
   // Submits a job for each payload, and calls `on_done(Done)` once for each, as they end. It reads
   // the range only as far as the window has room. After an Error the submitted jobs still run.
+  // If results were dropped unread, it does all other jobs, and then throws DIST_AGENT_FULL.
   template <typename Range, typename OnDone>
   void map(std::string_view queue, Range&& payloads, OnDone on_done,
            const MapOptions& options = {}) const {
@@ -597,10 +598,10 @@ class Agent {
     const Source source = results(left());
     const std::size_t window = std::max<std::size_t>(options.window, 1);
     std::map<std::uint64_t, std::size_t> open;  // a job's id, and the index of its payload
-    std::size_t submitted = 0;
-    for (auto at = std::begin(payloads); at != std::end(payloads) || !open.empty();) {
+    std::size_t submitted = 0, missed = 0;      // the missed ones stay in `open`
+    for (auto at = std::begin(payloads); at != std::end(payloads) || open.size() > missed;) {
       std::vector<std::string> jobs;
-      for (; at != std::end(payloads) && open.size() + jobs.size() < window; ++at) {
+      for (; at != std::end(payloads) && open.size() + jobs.size() < window + missed; ++at) {
         const auto& payload = *at;
         jobs.emplace_back(Data(payload).data(), Data(payload).size());
       }
@@ -613,9 +614,15 @@ class Agent {
                                             "without a result: " + std::to_string(open.size()));
       }
       for (; result; result = source.poll()) {
+        missed += result->missed();
         const auto job = open.extract(result->id());
         if (job) on_done(Done{job.mapped(), *std::move(result)});
       }
+    }
+    if (!open.empty()) {
+      throw Error(DIST_AGENT_FULL,
+                  std::string(queue) +
+                      ": jobs whose results were dropped unread: " + std::to_string(open.size()));
     }
   }
 

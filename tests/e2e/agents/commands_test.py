@@ -17,8 +17,9 @@ import harness  # noqa: E402
 from cli_scene import Terminal  # noqa: E402
 from consensus_test import STEADY, Cluster  # noqa: E402
 from harness import Program, programs, wait  # noqa: E402
-from team_test import start_worker  # noqa: E402
+from team_test import TEAM, start_worker  # noqa: E402
 
+SHRINK = "tests/e2e/agents/shrink-results"
 BYTES = bytes(range(256)) + b"\n\n"
 HOSTILE = "a\x1b]0;b\x07\x1b[2Jc\x7f\u009b1m"
 
@@ -209,6 +210,29 @@ def results_come_in_order_and_failures_go_to_the_dead_letters(sh: Shell) -> None
     worker.kill()
 
 
+def results_that_were_dropped_are_not_waited_for(sh: Shell) -> None:
+    """By the command, and by the map() of ringroad.hpp."""
+    workers = [start_worker(sh.scene, name, 2) for name in ("bob", "dave")]
+    sh.run("ringroad queue declare jobs; mkfifo words")
+    alice = sh.start(f"exec {sh.scene.program(TEAM)} alice 1 < words")
+    with open(sh.scene.path("words"), "w", encoding="utf-8") as words:
+        alice.wait_for("bob says")
+        command = sh.start("exec ringroad queue submit dropped --wait $(seq 40)")
+        sh.await_row("queue", "dropped", waiting=40)
+        wait(lambda: sh.out(f"{sh.scene.program(SHRINK)} 3") == ["shrunk"] * 2, 60, "results")
+        print(*range(400), file=words)
+    command.kill(signal.SIGSTOP)
+    sh.scene.at_end.callback(command.kill)
+    sh.run("ringroad queue take dropped --window 40 -c 40 > /dev/null")
+    sh.await_row("queue", "dropped", waiting=0, in_work=0)
+    command.kill(signal.SIGCONT)
+    assert alice.finish() == 1 and "dropped unread" in alice.text(), alice.tail()
+    assert command.finish() == 1 and len(command.out) + len(command.err) == 40, command.tail()
+    assert all("its result was dropped" in line for line in command.err), command.tail()
+    for worker in workers:
+        worker.kill()
+
+
 def agents_are_listed_and_called(sh: Shell) -> None:
     bob = start_worker(sh.scene, "bob", 3)
     sh.await_row("agent", "bob", node_id=3, services=["jobs"])
@@ -256,7 +280,8 @@ CASES = (events_are_kept_and_followed, live_events_come_as_they_are_typed, any_b
          a_named_follower_goes_on_behind_what_was_read, a_job_is_acknowledged_only_when_it_was_read,
          the_job_of_a_killed_taker_comes_again, two_takers_share_many_jobs,
          results_come_in_order_and_failures_go_to_the_dead_letters, agents_are_listed_and_called,
-         an_inbox_keeps_what_comes_for_an_absent_agent, ctrl_c_ends_each_wait)
+         an_inbox_keeps_what_comes_for_an_absent_agent, ctrl_c_ends_each_wait,
+         results_that_were_dropped_are_not_waited_for)
 
 
 def test_the_commands_on_three_nodes(scene: harness.Scene) -> None:

@@ -1,11 +1,12 @@
 // Agents that work together, in C++: jobs, calls, a topic, an inbox, presence and a leader.
 //
 //   team worker NAME NODE    serves "jobs", calls to its name, and its inbox, until it is killed
-//   team alice NODE COUNT    waits for two workers, leads, and hands out COUNT jobs
-//   team reader NODE         reads the news from their beginning, until "the end"
-#include <algorithm>
+//   team alice NODE          waits for two workers, leads, and makes a job of each word of input
+//   team reader NAME NODE    reads the news from their beginning, until "the end"
 #include <chrono>
 #include <cstdio>
+#include <iostream>
+#include <ranges>
 #include <set>
 #include <stdexcept>
 #include <string>
@@ -72,9 +73,10 @@ void greet(const Agent& me) {
   }
 }
 
-void hand_out(const Agent& me, const ringroad::Topic& news, std::size_t count) {
-  std::vector<std::string> payloads = {"hard", "poison"};
-  while (payloads.size() < count) payloads.push_back("job " + std::to_string(payloads.size()));
+// Returns how many jobs have ended.
+std::size_t hand_out(const Agent& me, const ringroad::Topic& news) {
+  std::vector<std::string> payloads;
+  const auto remember = [&](const std::string& word) { return payloads.emplace_back(word); };
   std::set<std::size_t> ended;
   const auto on_done = [&](const ringroad::Done& done) {
     const std::string& payload = payloads[done.index];
@@ -86,21 +88,23 @@ void hand_out(const Agent& me, const ringroad::Topic& news, std::size_t count) {
     } else if (done.attempts() > 1) {
       say(payload + " was given out again");
     }
-    if (ended.size() % (count / 10) == 0) news.publish(std::to_string(ended.size()) + " done");
+    if (ended.size() % 500 == 0) news.publish(std::to_string(ended.size()) + " done", 60s);
   };
-  me.map("jobs", payloads, on_done, {.window = 64, .deadline = 120s});
-  say(std::to_string(ended.size()) + " jobs have ended");
+  me.map("jobs", std::views::istream<std::string>(std::cin) | std::views::transform(remember),
+         on_done, {.window = 64, .deadline = 300s});
+  return ended.size();
 }
 
-void dispatch(const Agent& me, std::size_t count) {
+void dispatch(const Agent& me) {
   const ringroad::Topic news = me.topic("news", {.bytes_max = 1 << 30});
   const ringroad::Term term = me.lead("dispatcher");
   say("leads");
   await_workers(me, 2);
   greet(me);
-  hand_out(me, news, count);
-  term.put("dispatched", std::to_string(count));  // only while it leads
-  news.publish("the end");
+  const std::string count = std::to_string(hand_out(me, news));
+  say(count + " jobs have ended");
+  term.put("dispatched", count, 60s);  // only while it leads
+  news.publish("the end", 60s);
 }
 
 void read_news(const Agent& me) {
@@ -110,8 +114,9 @@ void read_news(const Agent& me) {
   }
 }
 
-Agent join(const std::string& name, const std::string& node) {
-  return Agent(name, {.node = static_cast<raft_node_id_t>(std::stoul(node)), .timeout = 60s});
+Agent join(const std::string& name, const std::string& node, ringroad::Duration lease = 3s) {
+  const auto id = static_cast<raft_node_id_t>(std::stoul(node));
+  return Agent(name, {.node = id, .lease = lease, .timeout = 60s});
 }
 
 }  // namespace
@@ -120,12 +125,12 @@ int main(int argc, char** argv) try {
   const std::vector<std::string> words(argv + 1, argv + argc);
   if (words.size() == 3 && words[0] == "worker") {
     work(join(words[1], words[2]));
-  } else if (words.size() == 3 && words[0] == "alice") {
-    dispatch(join("alice", words[1]), std::max(std::stoul(words[2]), 10UL));
-  } else if (words.size() == 2 && words[0] == "reader") {
-    read_news(join("reader", words[1]));
+  } else if (words.size() == 2 && words[0] == "alice") {
+    dispatch(join("alice", words[1], 30s));  // her term outlasts a restart of her node
+  } else if (words.size() == 3 && words[0] == "reader") {
+    read_news(join(words[1], words[2]));
   } else {
-    throw std::invalid_argument("expected: worker NAME NODE, alice NODE COUNT, or reader NODE");
+    throw std::invalid_argument("expected: worker NAME NODE, alice NODE, or reader NAME NODE");
   }
   return 0;
 } catch (const std::exception& error) {

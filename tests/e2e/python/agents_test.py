@@ -16,48 +16,9 @@ import typing
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..")]
 import harness
-from local_cluster.program import Program
+from agent_scene import LONG, Cluster, take
 from python_scene import ends_with, example, refuses, use_client
 import ringroad
-
-NODES = (1, 2, 3)
-LONG = 60  # seconds, for what must come
-T = typing.TypeVar("T")
-
-
-class Cluster:
-    """Three nodes that agree, and the agents of the test."""
-
-    def __init__(self, scene: harness.Scene) -> None:
-        self.scene = scene
-        use_client(scene)
-        scene.fabric(len(NODES))
-        self.configs = {node: scene.config(node, NODES, **scene.make_log(node, NODES))
-                        for node in NODES}
-        self.dataplanes = dict(zip(NODES, scene.dataplanes(self.configs.values())))
-
-    def socket(self, node: int) -> str:
-        return self.scene.path(f"node-{node}.sock")
-
-    def agent(self, name: str | None, node: int, timeout: float = LONG) -> ringroad.Agent:
-        return self.scene.at_end.enter_context(
-            ringroad.Agent(name, socket=self.socket(node), timeout=timeout))
-
-    def script(self, name: str, node: int, text: str, lease: float = 3) -> Program:
-        """A program whose agent is `me`. Returns when it has said "ready"."""
-        whole = ("import os, ringroad, signal, sys, threading\n"
-                 f"with ringroad.Agent({name!r}, {node}, lease={lease}, timeout={LONG}) as me:\n"
-                 + textwrap.indent(textwrap.dedent(text), "    "))
-        return self.scene.start_ready(name, [sys.executable, "-u", "-c", whole])
-
-    def team(self, node: int, name: str, *words: object) -> Program:
-        return example(self.scene, "team", node, name, *words)
-
-
-def take(source: ringroad.Source[T], count: int) -> list[T]:
-    found = [one for _ in range(count) if (one := source.next(LONG)) is not None]
-    assert len(found) == count, found
-    return found
 
 
 def test_the_manuals_first_program_finds_the_only_node(scene: harness.Scene) -> None:
@@ -82,70 +43,6 @@ def test_the_examples_use_the_main_verbs(scene: harness.Scene) -> None:
         ends_with(program, "b'fine, alice'", *digests, "1 b'it works' 0", "leading",
                   "alice is there")
         assert not program.err, program.tail()
-
-
-def test_ten_thousand_jobs_outlive_a_worker_and_a_node(scene: harness.Scene) -> None:
-    cluster = Cluster(scene)
-    me, late = cluster.agent("test", 1), cluster.agent("late", 1)
-    workers = {name: cluster.team(node, name, "work") for node, name in ((2, "ann"), (3, "ben"))}
-    for worker in workers.values():
-        worker.wait_for("working")
-    # It takes a job and never answers, so the others cannot finish before it is killed.
-    doomed = cluster.script("doomed", 1, """
-        @me.serve("digests")
-        def keep(job):
-            print("has a job")
-            threading.Event().wait()
-        print("ready")
-        me.wait()""", lease=1)
-    slow = cluster.team(2, "slow", "follow", 0.1)
-    cut_off = cluster.team(3, "cut.off", "follow")
-    harness.wait(lambda: {"slow", "cut.off"} <= set(me.agents()), LONG, "the followers")
-    dispatcher = cluster.team(1, "boss", "dispatch", 10_000)
-    progress = me.follow("team.progress", since="beginning")
-    take(progress, 1)
-    doomed.wait_for("has a job")
-    doomed.kill()
-    # A new program might take longer to start than the jobs do.
-    late.serve("digests", window=32)(lambda job: hashlib.sha256(job.data).digest())
-    cluster.dataplanes[3].kill()
-    assert me.streams("topic", LONG)["team.progress"].last < 20, "the jobs were done too soon"
-    take(progress, 2)
-    cluster.dataplanes[3] = scene.dataplane(cluster.configs[3])
-
-    assert dispatcher.finish(300) == 0, dispatcher.tail()
-    *shares, total = dispatcher.out
-    assert total.startswith("10000 jobs done, ") and "done, 0 of" not in total, total
-    assert [line.split()[0] for line in shares] == ["ann", "ben", "late"], shares
-    told = [f"{line}: {500 * line} of 10000" for line in range(1, 21)] + ["21: all done"]
-    for follower in (slow, cut_off, cluster.team(3, "late.follower", "follow")):
-        assert follower.finish() == 0 and follower.out == told, follower.tail()
-    # The worker of the restarted node serves again, without help of its program.
-    harness.wait(lambda: cluster.team(1, "asker", "ask", "ben").finish() == 0, LONG, "ben")
-    harness.wait(lambda: me.agents()["ben"].services == ["digests"], LONG, "ben to serve")
-    queue = me.streams("queue")["digests"]
-    assert (queue.waiting, queue.in_work, queue.attempts, queue.patience) == (0, 0, 10, 5), queue
-
-
-def test_agents_chat_by_names(scene: harness.Scene) -> None:
-    cluster = Cluster(scene)
-    nobody = cluster.team(1, "ann", "ask", "ben")
-    assert nobody.finish() == 1 and "NoReceiver" in nobody.text(), nobody.tail()
-    assert cluster.team(1, "ann", "tell", "ben", "you", "were", "away").finish() == 0
-    listener = cluster.team(2, "ben", "listen")
-    listener.wait_for("away")
-    assert cluster.team(3, "zoë", "tell", "ben", "bye").finish() == 0
-    ends_with(listener, "ann: you were away", "zoë: bye")
-
-    ann, ben = cluster.agent("ann", 1), cluster.agent("ben", 3)
-    ann.send("ben", "again")
-    with ben.inbox() as letters:
-        letter, = take(letters, 1)
-        assert (letter.data, letter.attempt) == (b"again", 1), "the others were acknowledged"
-        letters.give_back()  # as an exception does
-    with ben.inbox() as letters:
-        letter, = take(letters, 1)
-        assert (letter.data, letter.sender, letter.attempt) == (b"again", "ann", 2), letter
 
 
 def test_calls_bring_replies_parts_and_errors(scene: harness.Scene) -> None:
@@ -213,6 +110,26 @@ def test_jobs_that_fail_or_are_late_come_again(scene: harness.Scene) -> None:
     numbers = itertools.count()
     take(boss.map("jobs", map(str, numbers), window=8), 20)
     assert next(numbers) <= 28
+
+
+def test_jobs_whose_results_were_dropped_end_too(scene: harness.Scene) -> None:
+    cluster = Cluster(scene)
+    boss = cluster.script("boss", 1, """
+        jobs = me.map("jobs", map(str, range(12)), window=8)
+        print("ready", jobs.next(0), flush=True)
+        os.kill(os.getpid(), signal.SIGSTOP)
+        for done in sorted(jobs):
+            print(done.number, done.attempts, done.error or done.result.decode())""", lease=LONG)
+    scene.at_end.callback(boss.kill)
+    assert scene.run(scene.program("tests/e2e/agents/shrink-results"), 2).out == ["shrunk"]
+    worker = cluster.agent("worker", 2)
+    worker.serve("jobs", window=8)(lambda job: job.data)
+    harness.wait(lambda: worker.streams("queue")["jobs"].first == 9, LONG, "8 jobs to be done")
+    harness.wait(lambda: boss.kill(signal.SIGCONT) or not boss.alive(), LONG, "map() to end")
+    ends = [line.split(" ", 2) for line in boss.out[1:]]
+    assert boss.finish() == 0 and [int(end[0]) for end in ends] == list(range(12)), boss.tail()
+    dropped = [end for end in ends if end[1] == "0" and "result was dropped" in end[2]]
+    assert len(dropped) >= 6 and all(end in dropped or end[0] == end[2] for end in ends), ends
 
 
 def test_followers_begin_where_they_ask(scene: harness.Scene) -> None:

@@ -6,6 +6,10 @@ if get_option('sanitize') == 'none' and not get_option('fuzz')
     suite: 'e2e', protocol: 'tap', timeout: 300)
   test('python-agents', find_program('agents_test.py'),
     args: ['--build', meson.project_build_root()],
+    depends: [client, fabric_exe, dataplane_exe, log_tool_exe, shrink_results_exe],
+    suite: 'e2e', protocol: 'tap', timeout: 600)
+  test('python-team', find_program('team_test.py'),
+    args: ['--build', meson.project_build_root()],
     depends: [client, fabric_exe, dataplane_exe, log_tool_exe],
     suite: 'e2e', protocol: 'tap', timeout: 600)
 endif

@@ -18,8 +18,10 @@ def use_client(scene: harness.Scene) -> None:
     scene.offer_python_client()
 
 
-def example(scene: harness.Scene, name: str, *words: object) -> Program:
-    return scene.start(name, sys.executable, os.path.join(CLIENT, "examples", f"{name}.py"), *words)
+def example(scene: harness.Scene, name: str, *words: object,
+            prefix: typing.Sequence[str] = ()) -> Program:
+    return scene.start(name, sys.executable, os.path.join(CLIENT, "examples", f"{name}.py"), *words,
+                       prefix=prefix)
 
 
 def ends_with(program: Program, *lines: str, code: int = 0) -> None:

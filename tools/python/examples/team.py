@@ -2,7 +2,7 @@
 """A team on several nodes: workers share jobs, followers read the progress, and all can chat.
 
 usage: team.py NODE NAME work                  does jobs, and answers calls
-       team.py NODE NAME dispatch COUNT        hands out jobs, and publishes the progress
+       team.py NODE NAME dispatch              makes jobs of input lines, and tells the progress
        team.py NODE NAME follow [SECONDS]      prints the progress, with a pause after each line
        team.py NODE NAME ask WHOM              calls an agent
        team.py NODE NAME tell WHOM WORD...     writes to an agent, which may be away
@@ -37,21 +37,20 @@ def work(me: ringroad.Agent) -> None:
     me.wait()
 
 
-def dispatch(me: ringroad.Agent, count: str) -> None:
+def dispatch(me: ringroad.Agent) -> None:
     me.declare("queue", "digests", attempts=10, patience=5)
     progress = me.topic("team.progress", keep="10 MiB, 1 h")
     workers: collections.Counter[str] = collections.Counter()
     repeats = 0
     with me.lead("dispatcher") as term:  # a second dispatcher waits here
-        jobs = (f"job {number}" for number in range(int(count)))
-        for done in me.map("digests", jobs, deadline=600, window=256):
+        for done in me.map("digests", sys.stdin, deadline=600, window=256):
             if done.result != digest(done.data):
                 sys.exit(f"job {done.number}: {done.error or 'a wrong result'}")
             workers[done.worker] += 1
             repeats += done.attempts > 1
             if workers.total() % 500 == 0:
-                progress.publish(f"{workers.total()} of {count}", timeout=60)
-        term.put("team/done", count, timeout=60)
+                progress.publish(f"{workers.total()} done", timeout=60)
+        term.put("team/done", str(workers.total()), timeout=60)
     progress.publish("all done", timeout=60)
     for name, share in sorted(workers.items()):
         print(f"{name} did {share}")
@@ -88,8 +87,11 @@ def listen(me: ringroad.Agent) -> None:
 ROLES = {role.__name__: role for role in (work, dispatch, follow, ask, tell, listen)}
 if len(sys.argv) < 4 or not sys.argv[1].isdecimal() or sys.argv[3] not in ROLES:
     sys.exit(__doc__)
+# A leader's lease has to outlast a restart of its node. A worker's is short, so that its jobs are
+# soon given out again.
+LEASE = 30 if sys.argv[3] == "dispatch" else 3
 try:
-    with ringroad.Agent(sys.argv[2], int(sys.argv[1])) as agent:
+    with ringroad.Agent(sys.argv[2], int(sys.argv[1]), lease=LEASE, timeout=60) as agent:
         ROLES[sys.argv[3]](agent, *sys.argv[4:])  # type: ignore[operator]
 except ringroad.RingroadError as error:
     sys.exit(f"{type(error).__name__}: {error}")

@@ -21,6 +21,7 @@ from ringroad.waiting import SLICE
 
 T = typing.TypeVar("T")
 _PART, _FAILURE, _CAME = 4, 6, 7  # of dist_agent_kind_t
+_DROPPED = "it has ended, but its result was dropped: up to 1 GiB of them waits for an hour"
 
 
 class Entry(typing.NamedTuple):
@@ -39,8 +40,8 @@ class Done(typing.NamedTuple):
     number: int  # which of the payloads it is, from 0 on
     data: bytes  # that payload
     result: bytes | None
-    error: str | None  # why its last attempt failed
-    attempts: int
+    error: str | None  # why its last attempt failed, or that its result was dropped
+    attempts: int  # 0 if its result was dropped
     worker: str  # the agent that answered
 
 
@@ -236,22 +237,33 @@ class Results(Bounded[Done]):
         self._queue, self._payloads = queue, enumerate(payloads)
         self._window, self._deadline = window, deadline
         self._open: dict[int, tuple[int, bytes]] = {}  # number and payload, by the job's id
+        self._missed = 0  # so many of them have ended, and their results were dropped
 
     def next(self, timeout: float | None = None) -> Done | None:
         deadline = min(deadline_in(timeout), self._deadline)
         while not self.is_over:
+            if done := self._dropped():
+                return done
             # Results that are here come first, so that several jobs share a round of consensus.
             if len(self._open) > self._window // 2 and (done := self._result(-math.inf)):
                 return done
             self._submit()
             if not self._open:
                 self._end()
-            elif done := self._result(deadline):
+            elif done := self._result(deadline) or self._dropped():
                 return done
             else:
                 self._check_deadline()
                 break
         return None
+
+    def _dropped(self) -> Done | None:
+        """Which results were dropped is known only when all others have come."""
+        if not 0 < len(self._open) <= self._missed:
+            return None
+        self._missed -= 1
+        number, payload = self._open.pop(next(iter(self._open)))
+        return Done(number, payload, None, _DROPPED, 0, "")
 
     def _check_deadline(self) -> None:
         if time.monotonic() >= self._deadline:
@@ -286,6 +298,7 @@ class Results(Bounded[Done]):
 
     def _read(self, message: AgentMessage, data: bytes) -> Done:
         """A result that was told before has the number -1."""
+        self._missed += message.missed
         number, payload = self._open.pop(message.id, (-1, b""))
         result, error = (None, text_of(data)) if message.kind == _FAILURE else (data, None)
         return Done(number, payload, result, error, message.attempt, text_of(message.sender))

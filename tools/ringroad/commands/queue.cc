@@ -97,19 +97,39 @@ class Results {
 
   void expect(Written written) {
     for (std::uint64_t i = 0; i < written.count; ++i) open_[written.first + i];
+    unanswered_ += written.count;
   }
 
   // Waits for one result, and prints those whose turn it is.
   void await(Duration timeout) {
     std::optional<Message> result = source_.poll(timeout);
+    if (result) missed_ += result->missed();
     const auto job = result ? open_.find(result->id()) : open_.end();
-    if (job != open_.end()) job->second = std::move(result);
-    for (; !open_.empty() && open_.begin()->second; open_.erase(open_.begin())) {
-      print(*open_.begin()->second);
+    if (job != open_.end() && !job->second) {
+      job->second = std::move(result);
+      --unanswered_;
+    }
+    for (; !open_.empty(); open_.erase(open_.begin())) {
+      if (open_.begin()->second) {
+        print(*open_.begin()->second);
+      } else if (unanswered_ <= missed_) {  // only now is it known which ones were dropped
+        tell_dropped();
+      } else {
+        break;
+      }
     }
   }
 
  private:
+  void tell_dropped() {
+    --unanswered_;
+    --missed_;
+    has_failed_ = true;
+    session_.tell(cat("job ", with_commas(++printed_),
+                      " has ended, but its result was dropped: up to 1 GiB of them waits for an "
+                      "hour; mend: read the output sooner"));
+  }
+
   void print(const Message& result) {
     ++printed_;
     const bool is_failure = result.kind() == DIST_AGENT_FAILURE;
@@ -124,6 +144,8 @@ class Results {
   EntryPrinter printer_;
   ringroad::Source source_;
   std::map<std::uint64_t, std::optional<Message>> open_;  // by id, which rises with each job
+  std::uint64_t unanswered_ = 0;                          // of these
+  std::uint64_t missed_ = 0;  // of those: they have ended, and their results were dropped
   std::uint64_t printed_ = 0;
   bool has_failed_ = false;
 };
@@ -288,10 +310,11 @@ std::vector<Command> queue_commands() {
        .is_view = true},
       {.path = "queue submit",
        .summary = "Submits jobs: words, files, or the lines of standard input.",
-       .details = "They are on the disks of a majority when the command ends. Nobody has to serve "
-                  "the queue yet, and the first job makes it. With --wait the results are printed "
-                  "in the order of the jobs. A job that fails its last attempt is then told on "
-                  "stderr, and the command ends with 1.",
+       .details =
+           "They are on the disks of a majority when the command ends. Nobody has to serve "
+           "the queue yet, and the first job makes it. With --wait the results are printed "
+           "in the order of the jobs. A job that fails its last attempt, or whose result was "
+           "dropped unread, is then told on stderr, and the command ends with 1.",
        .arguments = {queue, text_argument("job")},
        .options = joined({input_options("job"),
                           {{"--wait", "print each job's result, in the form of --as"},
