@@ -153,7 +153,7 @@ class FaultCluster:
         """Fills the disk, writes until the node reports lack of room, and then frees the disk."""
         ballast = os.path.join(self.scene.path(f"log-{node}"), "ballast")
         wait(lambda: self._fill(ballast), PATIENCE, f"the disk of node {node} to be full")
-        bulk = self.history("bulk", *self.sockets() * writers_per_node)
+        bulk = self.history("bulk", *self.sockets(self.free()) * writers_per_node)
         wants_room = lambda: self.status(node)["wants_room"]
         wait(wants_room, PATIENCE, f"node {node} to want room", self.cluster.nodes[node])
         bulk.kill(signal.SIGTERM)
