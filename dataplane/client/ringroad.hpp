@@ -196,6 +196,7 @@ class Message {
   Time time() const { return Time(std::chrono::nanoseconds(message_->time_ns)); }
   std::uint32_t attempt() const { return message_->attempt; }  // above 1: perhaps done before
   raft_node_id_t node() const { return message_->node; }
+  const dist_agent_message_t* handle() const { return message_.get(); }
 
   // Replies to a call, or acknowledges a job.
   void finish(Data result = {}) const {
