@@ -388,7 +388,8 @@ void RegistryClient::on_reply(machine::Bytes bytes, Nanos now) {
 
 void RegistryClient::on_refusal(Place place, dist_registry_error_t error, Nanos now) {
   Call& call = calls_[place];
-  const bool may_pass = options_.insists || ran_out_of_time(error);
+  const bool may_pass =
+      (options_.insists && error != DIST_REGISTRY_BAD_REQUEST) || ran_out_of_time(error);
   if (!may_pass || now + kPause >= call.deadline) return end(place, error);
   call.may_be_done |= is_doubtful(error);
   enter(place, State::kPaused, now + kPause);

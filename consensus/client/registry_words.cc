@@ -34,7 +34,8 @@ dist_registry_error_t error_of(machine::Status status) {
                                                DIST_REGISTRY_BAD_REQUEST,
                                                DIST_REGISTRY_UNSUPPORTED,
                                                DIST_REGISTRY_BAD_REQUEST,
-                                               DIST_REGISTRY_STOPPED};
+                                               DIST_REGISTRY_STOPPED,
+                                               DIST_REGISTRY_DENIED};
   const auto index = static_cast<std::size_t>(status);
   return index < std::size(kErrors) ? kErrors[index] : DIST_REGISTRY_BAD_REQUEST;
 }
@@ -52,6 +53,7 @@ const char* text_of(dist_registry_error_t error) {
       {DIST_REGISTRY_NO_ROOM, "a limit of the cluster's state is reached"},
       {DIST_REGISTRY_BAD_REQUEST, "the node's consensus does not take such a request"},
       {DIST_REGISTRY_UNSUPPORTED, "not all nodes of the cluster understand this yet"},
+      {DIST_REGISTRY_DENIED, "/rights of the node does not let this user do that"},
       {DIST_REGISTRY_NO_LEADER, "no leader was elected in time"},
       {DIST_REGISTRY_NO_QUORUM, "this node does not reach a quorum (with Raft, a majority)"},
       {DIST_REGISTRY_LOG_FULL, "too much waits to be committed"},

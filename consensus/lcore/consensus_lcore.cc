@@ -210,6 +210,8 @@ void ConsensusLcore::take_request(const BufferItem& item, Nanos now) {
       return show_names(request);
     case host::RegistryVerb::kEvidence:
       return show_evidence(request);
+    case host::RegistryVerb::kRights:
+      return show_rights(request);
   }
   answer_plainly(request, RegistryOutcome::kMalformed);
 }
@@ -278,6 +280,7 @@ void ConsensusLcore::submit(const ProgramRequest& request, Nanos now) {
     return answer_plainly(request, RegistryOutcome::kTooLarge);
   }
   const Share share = share_of(request);
+  if (is_denied(request)) return;
   wait_for_replica(request, now, [&](std::uint64_t client, Nanos deadline) {
     return replica_->submit({.client = client,
                              .bytes = request.body,

@@ -107,6 +107,7 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
     bool is_known = false;
     std::uint32_t generation = 0;
     bool is_owner = false;
+    Rights::Grant grant = 0;
   };
   struct ProgramRequest {
     ProgramName from;
@@ -145,13 +146,17 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
   void change(const ProgramRequest& request, Nanos now);
   void show_log(const ProgramRequest& request);
   void show_evidence(const ProgramRequest& request);
+  // Answers a request that /rights does not allow. Follows share_of().
+  bool is_denied(const ProgramRequest& request);
+  void show_rights(const ProgramRequest& request);
   void show_names(const ProgramRequest& request);
   void report(const ProgramRequest& request, Nanos now);
   host::RegistryReplyHeader reply_header(std::uint64_t token, host::RegistryVerb verb,
                                          RegistryOutcome outcome) const;
   RegistryOutcome outcome_of(const host::MembershipRequest& asked);
   // A reply without a body.
-  void answer_plainly(const ProgramRequest& request, RegistryOutcome outcome);
+  void answer_plainly(const ProgramRequest& request, RegistryOutcome outcome,
+                      std::span<const std::byte> body = {});
   // Room for an answer of at most `bytes_max`; empty without a free buffer. finish_answer() sends
   // the first `length` bytes of it.
   std::span<std::byte> begin_answer(const ProgramName& to, std::size_t bytes_max);

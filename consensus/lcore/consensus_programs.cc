@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "consensus/lcore/consensus_lcore.h"
+#include "consensus/replica/needed_right.h"
 
 namespace ringroad::consensus {
 
@@ -13,6 +14,11 @@ Share ConsensusLcore::share_of(const ProgramRequest& request) {
   if (!program.is_known || program.generation != generation) {
     const ConsensusEndpoint::Seat seat = endpoint_->seat(owner);
     program = {.is_known = true, .generation = generation, .is_owner = false};
+    // A program that is gone has left no facts, if another one has its place already.
+    const bool is_open = node_.config().rights.rules.empty() || owner == kInlineEndpoint;
+    program.grant = is_open                         ? Rights::kEverything
+                    : seat.generation == generation ? seat.facts.grant
+                                                    : 0;
     if (seat.generation == generation && seat.facts.name[0] != '\0') {
       program.is_owner = seat.facts.is_owner;
       replica_->programs().set_name({owner, generation}, seat.facts.name);
@@ -26,6 +32,29 @@ Share ConsensusLcore::share_of(const ProgramRequest& request) {
   const std::uint8_t flags = request.header.flags;
   if ((flags & host::kOfService) != 0) return Share::kServices;
   return (flags & host::kOfOperator) != 0 ? Share::kOperators : Share::kPrograms;
+}
+
+bool ConsensusLcore::is_denied(const ProgramRequest& request) {
+  const Rights::Grant grant = programs_[request.from.owner].grant;
+  machine::Request asked;
+  if (grant == Rights::kEverything ||
+      machine::decode(request.body, machine::kLevelKnown, asked) != machine::Status::kOk ||
+      is_allowed(node_.config().rights, grant, asked)) {
+    return false;
+  }
+  std::array<std::byte, machine::kAnswerHeaderBytes> answer{};
+  machine::AnswerWriter(answer).finish(asked.kind, {.status = machine::Status::kDenied});
+  answer_plainly(request, RegistryOutcome::kDone, answer);
+  return true;
+}
+
+void ConsensusLcore::show_rights(const ProgramRequest& request) {
+  (void)share_of(request);
+  const std::string text = rights_text(node_.config().rights, programs_[request.from.owner].grant);
+  const std::size_t room =
+      node_.config().limits.message_bytes_max - sizeof(host::RegistryReplyHeader);
+  answer_plainly(request, RegistryOutcome::kDone,
+                 std::as_bytes(std::span(text)).first(std::min(text.size(), room)));
 }
 
 void ConsensusLcore::end_programs(Nanos now) {

@@ -148,9 +148,10 @@ Answer list_leases(const State& state, const Request& request, AnswerWriter& out
 
 // Without items: they are on the disk. It says where they begin, and how many to read.
 Result read_stream(const Streams& streams, const Request& request) {
-  const Stream* const stream = streams.find(request.key);
+  const Stream* const stream = streams.find_for(request);
   if (stream == nullptr) return {.answer = {}, .next = {request.position.value}};
-  const bool is_other = request.after != 0 && request.after != stream->id.value;
+  const bool is_other =
+      request.revision.value == 0 && request.after != 0 && request.after != stream->id.value;
   const std::uint64_t from = std::max(is_other ? 0 : request.position.value, stream->first);
   const std::uint64_t kept = stream->last + 1 - std::min(from, stream->last + 1);
   const auto count = std::min<std::uint64_t>(kept, bounded(request.limit));

@@ -2,6 +2,7 @@
 
 #include <bit>
 
+#include "consensus/machine/blob.h"
 #include "consensus/machine/stream_items.h"
 #include "dataplane/base/coder.h"
 
@@ -212,21 +213,26 @@ bool is_row(Bytes value, std::size_t items_max) {
   if (r.key.empty() || r.key.size() > kStreamNameBytesMax || r.end.size() > kFollowerNameBytesMax) {
     return false;
   }
+  const std::string_view end(reinterpret_cast<const char*>(r.end.data()), r.end.size());
+  const auto items_max = [&](std::size_t most) -> std::size_t {
+    return end.empty() ? most : end.starts_with(kStagedPrefix) && !same_bytes(r.key, r.end) ? 1 : 0;
+  };
   switch (r.kind) {
     case Kind::kDeclare:
       return uses(kValue, 0) && is_row<Keep>(r.value, 1);
     case Kind::kRemoveStream:
       return uses(0, kEnd);
     case Kind::kPublish:
-      return uses(kValue, 0) && is_row<EntryItem>(r.value, kScanMax);
+      return uses(kValue, kId | kEnd | kRevision | (r.after == 0 ? 0U : unsigned{kAt})) &&
+             is_row<EntryItem>(r.value, items_max(kScanMax));
     case Kind::kTake:
       return uses(kLease | kLimit, 0) && r.limit <= kTakenMax;
     case Kind::kSettle:
-      return uses(kId | kValue, kLease) && is_row<Settlement>(r.value, kTakenMax);
+      return uses(kId | kValue, kLease | kEnd) && is_row<Settlement>(r.value, items_max(kTakenMax));
     case Kind::kSeek:
       return uses(kAt | kEnd, kId);
     case Kind::kReadStream:
-      return uses(kAt, kId | kLimit | kTime) && r.time >= Nanos{};
+      return uses(kAt, kId | kLimit | kTime | kRevision) && r.time >= Nanos{};
     default:
       return uses(0, 0);
   }

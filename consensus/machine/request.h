@@ -41,13 +41,17 @@
 //
 //   declare           value: a keep. With kIfAbsent an existing stream keeps its own
 //   remove stream     with `end`: only that follower
-//   publish           value: entries
+//   publish           value: entries. With `revision` only if the first gets that position. With
+//                     `after`, which names a row of requests, only if that row has appended
+//                     `position` entries so far. With `end` one entry, which takes over those
+//                     pieces
 //   take              up to `limit` jobs, for the holder of `lease`
-//   settle            after, lease, value: settlements
+//   settle            after, lease, value: settlements. With `end` one, as for publish
 //   seek              after, end: the follower, position. With kIfAbsent it enters a follower
 //   put while         as put, if the key `end` was created at `revision`
 //   read stream       position, limit. It reads from the beginning if `after` is another stream's.
-//                     With `time`, in ns since 1970, it only tells the first position since then
+//                     With `time`, in ns since 1970, it only tells the first position since then.
+//                     With `revision` it reads the pieces of the entry at that position
 //   await jobs        whether take would get any
 //   list streams      those of [key, end), limit
 //

@@ -157,6 +157,10 @@ void code(C& c, R& r) {
     code_nanos(c, span.begun);
     code_nanos(c, span.ended);
   }
+  for (auto& row : s.rows) {
+    c.number(row.name);
+    c.number(row.entries);
+  }
   code_map(c, s.held, kQueueOpenJobsMax, [&c](auto& position, auto& hold) {
     c.number(position);
     c.number(hold.attempt);

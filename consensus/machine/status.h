@@ -20,10 +20,11 @@ enum class Status : std::uint8_t {
   kNoRoom = 9,           // a limit of the state is reached
   kBadRequest = 10,      // malformed: a field is invalid, or two contradict each other
   kUnsupported = 11,     // a kind or version that the cluster does not understand, or not yet
-  kStale = 12,           // a time from another term's leader
+  kStale = 12,           // a time from another term's leader, or entries out of their row
   kHalted = 13,          // this node cannot apply what the cluster understands; it needs an upgrade
+  kDenied = 14,          // by the rights of the node that was asked; the state never says so
 };
-inline constexpr std::size_t kStatuses = 14;
+inline constexpr std::size_t kStatuses = 15;
 
 constexpr std::string_view name_of(Status status) {
   constexpr std::array<std::string_view, kStatuses> kNames = {"ok",
@@ -39,7 +40,8 @@ constexpr std::string_view name_of(Status status) {
                                                               "bad request",
                                                               "unsupported",
                                                               "stale",
-                                                              "halted"};
+                                                              "halted",
+                                                              "denied"};
   return kNames[static_cast<std::size_t>(status)];
 }
 

@@ -1,12 +1,14 @@
 // What requests and answers about streams hold (request.h, answer.h), little-endian:
 //
-//   keep        is queue 1, is temporary 1, when full 1, zero 1, attempts 4, bytes 8, age 8 (ns),
+//   keep        is queue 1, is temporary 1, when full 1, copies 1, attempts 4, bytes 8, age 8 (ns),
 //               patience 8 (ns)
 //   entry       size 4, payload. A payload begins with its time 8 (ns since 1970)
 //   settlement  position 8, attempt 4, verdict 1, zero 1, name size 2, result size 4, name, result
 //   stream      keep, first 8, last 8, bytes 8, waiting 8, in work 8, oldest age 8 (ns),
 //               followers 4, name size 2, slowest's size 2, name, slowest
 #pragma once
+
+#include <string_view>
 
 #include "consensus/machine/answer.h"
 
@@ -29,6 +31,12 @@ inline constexpr std::uint64_t kOpenJobsMax = 65'536;
 inline constexpr std::uint64_t kKeptBytesMax = std::uint64_t{1} << 60;
 inline constexpr Nanos kKeptTimeMax = kClockMax / 2;
 
+// An entry that no message holds has its bytes in a stream of their own: its pieces. The writer
+// fills a temporary stream with the first prefix. The entry takes it over, under the second.
+inline constexpr std::string_view kStagedPrefix = "s/", kPiecesPrefix = "p/";
+// Publishers of a stream that can have several requests under way at a time.
+inline constexpr std::size_t kRowsMax = 8;
+
 // Only a publisher tells kWait from kRefuse.
 enum class WhenFull : std::uint8_t { kDropOldest, kWait, kRefuse };
 
@@ -36,6 +44,7 @@ struct Keep {
   bool is_queue = false;      // entries stay until they are acknowledged
   bool is_temporary = false;  // the stream itself goes `age_max` after its last use
   WhenFull when_full = WhenFull::kDropOldest;
+  std::uint8_t copies = 0;  // members that keep the payloads: 1, 3 or 5; 0: all
   std::uint32_t attempts_max = 5;
   std::uint64_t bytes_max = 1 << 30;
   Nanos age_max;  // 0: none
@@ -44,6 +53,7 @@ struct Keep {
 
 constexpr bool is_valid(const Keep& k) {
   if (k.is_queue && (k.when_full == WhenFull::kDropOldest || k.age_max != Nanos{})) return false;
+  if (k.copies != 0 && k.copies != 1 && k.copies != 3 && k.copies != 5) return false;
   return k.attempts_max >= 1 && k.attempts_max <= kAttemptsMax && k.bytes_max >= 1 &&
          k.bytes_max <= kKeptBytesMax && k.age_max >= Nanos{k.is_temporary ? 1 : 0} &&
          k.age_max <= kKeptTimeMax && k.patience > Nanos{} && k.patience <= kKeptTimeMax;
@@ -54,7 +64,7 @@ void code(C& c, K& k) {
   code_flag(c, k.is_queue);
   code_flag(c, k.is_temporary);
   code_enum(c, k.when_full, 3);
-  c.zeros(1);
+  c.number(k.copies);
   c.number(k.attempts_max);
   c.number(k.bytes_max);
   code_nanos(c, k.age_max);
@@ -77,6 +87,7 @@ enum class Verdict : std::uint8_t {
   kDone,
   kFailed,   // it is given out again
   kUntried,  // likewise, and this attempt does not count
+  kWorking,  // the worker needs more time
 };
 
 // What became of a job. With the first kDone, `result` is appended to the stream `results`.
@@ -92,7 +103,7 @@ template <typename C, Coded<Settlement> S>
 void code(C& c, S& s) {
   c.number(s.position);
   c.number(s.attempt);
-  code_enum(c, s.verdict, 3);
+  code_enum(c, s.verdict, 4);
   c.zeros(1);
   c.template size<std::uint16_t>(s.results, kStreamNameBytesMax);
   c.template size<std::uint32_t>(s.result, kPayloadBytesMax);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "consensus/machine/planted.h"
+
 namespace ringroad::machine {
 
 namespace {
@@ -19,6 +21,28 @@ Nanos due_of(const Stream& stream) {
   return stream.keep.is_temporary ? stream.used_at + stream.keep.age_max : kNever;
 }
 
+// The names of one owner sort by position.
+Blob pieces_name(StreamId owner, std::uint64_t position) {
+  std::string name(kPiecesPrefix);
+  for (const std::uint64_t number : {owner.value, position}) {
+    for (int shift = 60; shift >= 0; shift -= 4) name += "0123456789abcdef"[number >> shift & 15];
+  }
+  return Blob(std::as_bytes(std::span(name)));
+}
+
+// A row that begins takes the place of the one that has rested longest. Null: an earlier request of
+// the row is missing, or the row is forgotten.
+Stream::Row* find_row(Stream& stream, const Request& request) {
+  auto row = std::ranges::find(stream.rows, request.after, &Stream::Row::name);
+  if (row == stream.rows.end()) {
+    if (request.position.value != 0) return nullptr;
+    *--row = {.name = request.after};
+  }
+  if (row->entries != request.position.value && !planted(Bug::kRowPassed)) return nullptr;
+  std::rotate(stream.rows.begin(), row, row + 1);
+  return &stream.rows.front();
+}
+
 void drop_span(Stream& stream) {
   stream.first = std::max(stream.first, stream.spans.front().last + 1);
   stream.bytes -= stream.spans.front().bytes;
@@ -28,16 +52,18 @@ void drop_span(Stream& stream) {
 void drop_done_jobs(Stream& queue) {
   queue.first = queue.next;
   if (!queue.held.empty()) queue.first = std::min(queue.first, queue.held.begin()->first);
-  if (!queue.returned.empty()) queue.first = std::min(queue.first, queue.returned.begin()->first);
+  if (!queue.returned.empty() && !planted(Bug::kReturnedJobDropped))
+    queue.first = std::min(queue.first, queue.returned.begin()->first);
   while (!queue.spans.empty() && queue.spans.front().last < queue.first) drop_span(queue);
 }
 
 // An empty stream takes an entry of any size.
 bool make_room(Stream& stream, std::uint64_t bytes) {
   while (!stream.spans.empty() && stream.bytes + bytes > stream.keep.bytes_max) {
-    const bool may_drop =
-        stream.keep.when_full == WhenFull::kDropOldest ||
-        (!stream.followers.empty() && stream.slowest()->second > stream.spans.front().last);
+    const bool may_drop = stream.keep.when_full == WhenFull::kDropOldest ||
+                          (!stream.followers.empty() &&
+                           stream.slowest()->second + (planted(Bug::kUnreadDropped) ? 1 : 0) >
+                               stream.spans.front().last);
     if (!may_drop) return false;
     drop_span(stream);
   }
@@ -114,6 +140,13 @@ const Stream* Streams::find(Bytes name) const {
   return at == map_.end() ? nullptr : &at->second;
 }
 
+const Stream* Streams::find_for(const Request& read) const {
+  const Stream* const stream = find(read.key);
+  if (stream == nullptr || read.revision.value == 0) return stream;
+  if (read.after != stream->id.value) return nullptr;
+  return find(pieces_name(stream->id, read.revision.value).bytes());
+}
+
 std::uint64_t Streams::jobs_to_take(const Stream& stream) const {
   if (!stream.keep.is_queue) return 0;
   if (!stream.returned.empty()) return stream.returned.size();
@@ -128,21 +161,25 @@ void Streams::enter(const Blob& name, const Stream& stream) {
   if (const Nanos due = due_of(stream); due != kNever) due_.insert({due, name});
   open_jobs_ += stream.open_jobs();
   followers_ += stream.followers.size();
+  few_copies_ += stream.keep.copies == 0 ? 0 : 1;
 }
 
 void Streams::leave(const Blob& name, const Stream& stream) {
   if (const Nanos due = due_of(stream); due != kNever) RR_CHECK(due_.erase({due, name}) == 1);
   open_jobs_ -= stream.open_jobs();
   followers_ -= stream.followers.size();
+  few_copies_ -= stream.keep.copies == 0 ? 0 : 1;
 }
 
 template <typename With>
 Answer Streams::change(Map::Iterator at, With with) {
   leave(at->first, at->second);
   Stream& stream = map_.change(at);
+  const std::uint64_t first = stream.first;
   const Answer answer = with(stream);
   enter(at->first, stream);
   news_.changed.push_back({at->first, stream.id, stream.first});
+  if (stream.first != first) drop_pieces(stream.id, stream.first);
   return answer;
 }
 
@@ -150,6 +187,40 @@ void Streams::erase(Map::Iterator at) {
   leave(at->first, at->second);
   news_.changed.push_back({at->first, at->second.id, StreamNews::kAllGone});
   map_.erase(at);
+}
+
+// ---- pieces ----
+
+std::optional<std::uint64_t> Streams::bytes_staged(const Request& request) const {
+  if (request.end.empty()) return 0;
+  const Stream* const staged = find(request.end);
+  const bool is_whole = staged != nullptr && staged->first == 1 && !staged->keep.is_queue;
+  return is_whole ? std::optional(staged->bytes) : std::nullopt;
+}
+
+// For the owner's last entry.
+void Streams::take_over(Bytes staged, Bytes owner) {
+  const Stream* const stream = find(owner);
+  const auto from = map_.find(staged);
+  if (stream == nullptr || from == map_.end()) return;
+  Blob name = pieces_name(stream->id, stream->last);
+  if (map_.find(name) != map_.end()) return;
+  Stream pieces = from->second;
+  pieces.keep = {.copies = stream->keep.copies, .age_max = {}};
+  leave(from->first, from->second);
+  map_.erase(from);
+  enter(name, pieces);
+  const auto place = map_.lower_bound(name);
+  map_.insert(place, std::move(name), std::move(pieces));
+}
+
+// Those of the entries before `first`.
+void Streams::drop_pieces(StreamId owner, std::uint64_t first) {
+  const Blob from = pieces_name(owner, 0), end = pieces_name(owner, first);
+  for (auto at = map_.lower_bound(from); at != map_.end() && KeyLess{}(at->first, end);
+       at = map_.lower_bound(from)) {
+    erase(at);
+  }
 }
 
 bool Streams::load(Bytes name, Stream stream, Index applied, Nanos clock) {
@@ -175,7 +246,7 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
   if (at == map_.end()) return {.status = Status::kNotFound};
   switch (request.kind) {
     case Kind::kPublish:
-      return change(at, [&](Stream& stream) { return publish(stream, request.value, now); });
+      return publish(at, request, now);
     case Kind::kTake: {
       if (leases.find(request.lease) == nullptr) return {.status = Status::kLeaseUnknown};
       const std::uint64_t most = std::min<std::uint64_t>(jobs_to_take(at->second), request.limit);
@@ -192,7 +263,9 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
       RR_CHECK(request.kind == Kind::kRemoveStream);
   }
   if (request.end.empty()) {
+    const StreamId id = at->second.id;
     erase(at);
+    drop_pieces(id, StreamNews::kAllGone);
     return {};
   }
   return change(at, [&](Stream& stream) {
@@ -215,6 +288,17 @@ Answer Streams::declare(const Request& request, Index index, Nanos now) {
     enter(at->first, at->second);
   }
   if (at->second.keep.is_queue != keep.is_queue) return {.status = Status::kCompareFailed};
+  if (!request.has(kIfAbsent) && at->second.keep.copies != keep.copies) {
+    news_.has_other_copies = true;
+    const Blob end = pieces_name(at->second.id, StreamNews::kAllGone);
+    for (auto pieces = map_.lower_bound(pieces_name(at->second.id, 0));
+         pieces != map_.end() && KeyLess{}(pieces->first, end); ++pieces) {
+      change(pieces, [&](Stream& stream) {
+        stream.keep.copies = keep.copies;
+        return Answer{};
+      });
+    }
+  }
   return change(at, [&](Stream& stream) {
     if (!request.has(kIfAbsent)) stream.keep = keep;
     stream.used_at = now;
@@ -224,28 +308,42 @@ Answer Streams::declare(const Request& request, Index index, Nanos now) {
 }
 
 // Takes the entries up to the first one without room.
-Answer Streams::publish(Stream& stream, Bytes entries, Nanos now) {
-  Answer answer{.value = stream.last + 1};
-  for_each_item<EntryItem>(entries, [&](const EntryItem& entry) {
-    answer.more = !append(stream, entry.payload, now);
-    answer.count += answer.more ? 0 : 1;
-    return !answer.more;
+Answer Streams::publish(Map::Iterator at, const Request& request, Nanos now) {
+  const auto pieces_bytes = bytes_staged(request);
+  if (!pieces_bytes) return {.status = Status::kCompacted};
+  const Answer result = change(at, [&](Stream& stream) -> Answer {
+    Stream::Row alone;
+    Stream::Row* const row = request.after == 0 ? &alone : find_row(stream, request);
+    if (row == nullptr) return {.status = Status::kStale};
+    if (request.revision.value != 0 && request.revision.value != stream.last + 1) {
+      return {.status = Status::kCompareFailed, .value = stream.last};
+    }
+    Answer answer{.value = stream.last + 1};
+    for_each_item<EntryItem>(request.value, [&](const EntryItem& entry) {
+      answer.more = !append(stream, entry.payload, *pieces_bytes, now);
+      answer.count += answer.more ? 0 : 1;
+      return !answer.more;
+    });
+    row->entries += answer.count;
+    if (answer.count > 0) return answer;
+    return {.status = Status::kNoRoom, .value = static_cast<std::uint64_t>(stream.keep.when_full)};
   });
-  if (answer.count > 0) return answer;
-  return {.status = Status::kNoRoom, .value = static_cast<std::uint64_t>(stream.keep.when_full)};
+  if (result.count > 0 && !request.end.empty()) take_over(request.end, request.key);
+  return result;
 }
 
-bool Streams::append(Stream& stream, Bytes payload, Nanos now) {
-  if (!make_room(stream, payload.size())) return false;
+bool Streams::append(Stream& stream, Bytes payload, std::uint64_t pieces_bytes, Nanos now) {
+  const std::uint64_t bytes = payload.size() + pieces_bytes;
+  if (!make_room(stream, bytes)) return false;
   if (needs_span(stream, now)) {
     if (stream.spans.size() == kSpansMax) join_smallest_spans(stream.spans);
     stream.spans.push_back({.begun = now, .ended = now});
   }
   Stream::Span& span = stream.spans.back();
   span.last = ++stream.last;
-  span.bytes += payload.size();
+  span.bytes += bytes;
   span.ended = stream.used_at = now;
-  stream.bytes += payload.size();
+  stream.bytes += bytes;
   news_.appended.push_back({stream.id, stream.last, payload});
   return true;
 }
@@ -260,7 +358,7 @@ Answer Streams::take(Stream& stream, const Request& request, Nanos now, std::uin
     auto at = stream.returned.begin();
     const auto [first, attempts] = *at;
     taken.first = first;
-    taken.attempt = std::min(attempts, taken.attempts_max) + 1;
+    taken.attempt = planted(Bug::kRepeatUnmarked) ? 1 : std::min(attempts, taken.attempts_max) + 1;
     const std::uint64_t row = taken.is_suspect() ? 1 : most;
     while (taken.count < row && at != stream.returned.end() && at->first == first + taken.count &&
            at->second == attempts) {
@@ -280,20 +378,30 @@ Answer Streams::settle(Map::Iterator at, const Request& request, Nanos now) {
   if (at->second.id.value != request.after || !at->second.keep.is_queue) {
     return {.status = Status::kNotFound};
   }
+  const auto pieces_bytes = bytes_staged(request);
+  if (!pieces_bytes) return {.status = Status::kCompacted};
   Answer answer;
   std::vector<Settlement> with_results;
   change(at, [&](Stream& queue) {
     for_each_item<Settlement>(request.value, [&](const Settlement& job) {
       const auto held = queue.held.find(job.position);
       if (job.verdict == Verdict::kDone) {
-        if (queue.held.erase(job.position) + queue.returned.erase(job.position) == 0) return true;
+        const std::size_t open =
+            queue.held.erase(job.position) + queue.returned.erase(job.position);
+        if (open == 0 && !planted(Bug::kResultRepeated)) return true;
         if (!job.results.empty()) with_results.push_back(job);
         ++answer.count;
-      } else if (held != queue.held.end() && held->second.lease == request.lease &&
-                 held->second.attempt == job.attempt) {
+        return true;
+      }
+      if (held == queue.held.end()) return true;
+      const bool holds = held->second.lease == request.lease && held->second.attempt == job.attempt;
+      if (!holds && !planted(Bug::kGivenBackByAnother)) return true;
+      ++answer.count;
+      if (job.verdict == Verdict::kWorking) {
+        held->second.due = now + queue.keep.patience;
+      } else {
         queue.returned[job.position] = job.attempt - (job.verdict == Verdict::kUntried ? 1 : 0);
         queue.held.erase(held);
-        ++answer.count;
       }
       return true;
     });
@@ -302,9 +410,11 @@ Answer Streams::settle(Map::Iterator at, const Request& request, Nanos now) {
   });
   for (const Settlement& job : with_results) {
     const auto results = map_.find(job.results);
-    if (results == map_.end()) continue;
-    change(results,
-           [&](Stream& stream) { return Answer{.more = append(stream, job.result, now)}; });
+    if (results == map_.end() || same_bytes(job.results, request.end)) continue;
+    const Answer kept = change(results, [&](Stream& stream) {
+      return Answer{.more = append(stream, job.result, *pieces_bytes, now)};
+    });
+    if (kept.more && !request.end.empty()) take_over(request.end, job.results);
   }
   return answer;
 }
@@ -337,6 +447,7 @@ void Streams::on_clock(Nanos now, const Leases& leases) {
   LostJobs is_lost(leases, now);
   for (const Blob& name : names) {
     const auto at = map_.find(name);
+    if (at == map_.end()) continue;  // it has gone with its owner's entry
     const Stream& old = at->second;
     if (old.keep.is_queue && std::ranges::none_of(old.held, is_lost)) continue;
     if (old.spans.empty()) {
@@ -346,7 +457,8 @@ void Streams::on_clock(Nanos now, const Leases& leases) {
     change(at, [&](Stream& stream) {
       for (auto job = stream.held.begin(); job != stream.held.end();) {
         const bool goes_back = is_lost(*job);
-        if (goes_back) stream.returned[job->first] = job->second.attempt;
+        if (goes_back && !planted(Bug::kLostJobForgotten))
+          stream.returned[job->first] = job->second.attempt;
         job = goes_back ? stream.held.erase(job) : std::next(job);
       }
       while (!stream.keep.is_queue && !stream.spans.empty() && due_of(stream) <= now) {

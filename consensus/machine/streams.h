@@ -9,6 +9,7 @@
 // `first` is the lowest that is not done.
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "absl/container/btree_map.h"
@@ -32,6 +33,10 @@ struct Stream {
     std::uint64_t last = 0, bytes = 0;
     Nanos begun, ended;
   };
+  // Requests of one publisher that keep their order, though several are under way.
+  struct Row {
+    std::uint64_t name = 0, entries = 0;
+  };
 
   StreamId id;
   Keep keep;
@@ -39,6 +44,7 @@ struct Stream {
   std::uint64_t next = 1;  // of a queue: the first that was never given out
   Nanos used_at;
   std::vector<Span> spans;
+  std::array<Row, kRowsMax> rows{};  // the one used last is the first
   absl::btree_map<std::uint64_t, JobHold> held;
   absl::btree_map<std::uint64_t, std::uint32_t> returned;   // with the attempts so far
   absl::btree_map<Blob, std::uint64_t, KeyLess> followers;  // with the position they read next
@@ -65,6 +71,7 @@ struct StreamNews {
 
   std::vector<Appended> appended;
   std::vector<Changed> changed;
+  bool has_other_copies = false;  // a stream is kept by another number of members now
 };
 
 class Streams {
@@ -78,6 +85,10 @@ class Streams {
   bool needs_clock() const { return !due_.empty(); }
 
   const Stream* find(Bytes name) const;
+  // The one that `read stream` means.
+  const Stream* find_for(const Request& read) const;
+  // Whether some stream is not kept by all members.
+  bool has_few_copies() const { return few_copies_ > 0; }
   // How many jobs a worker would get now.
   std::uint64_t jobs_to_take(const Stream& stream) const;
   std::uint64_t followers() const { return followers_; }
@@ -88,6 +99,7 @@ class Streams {
   void forget_news() {
     news_.appended.clear();
     news_.changed.clear();
+    news_.has_other_copies = false;
   }
 
   // A stream of a snapshot. False if it contradicts itself or those before it.
@@ -108,8 +120,13 @@ class Streams {
   void erase(Map::Iterator at);
 
   Answer declare(const Request& request, Index index, Nanos now);
-  Answer publish(Stream& stream, Bytes entries, Nanos now);
-  bool append(Stream& stream, Bytes payload, Nanos now);
+  Answer publish(Map::Iterator at, const Request& request, Nanos now);
+  // `pieces_bytes` count towards the stream's limit, too.
+  bool append(Stream& stream, Bytes payload, std::uint64_t pieces_bytes, Nanos now);
+  // Of the staged stream that the request names, if any. Nothing: it is not there, or not whole.
+  std::optional<std::uint64_t> bytes_staged(const Request& request) const;
+  void take_over(Bytes staged, Bytes owner);
+  void drop_pieces(StreamId owner, std::uint64_t first);
   Answer take(Stream& stream, const Request& request, Nanos now, std::uint64_t most);
   Answer settle(Map::Iterator at, const Request& request, Nanos now);
   Answer seek(Stream& stream, const Request& request, bool has_room);
@@ -117,7 +134,7 @@ class Streams {
   Map map_;
   // These follow from the map.
   absl::btree_set<std::pair<Nanos, Blob>, DueLess> due_;  // when a stream needs the clock
-  std::uint64_t open_jobs_ = 0, followers_ = 0;
+  std::uint64_t open_jobs_ = 0, followers_ = 0, few_copies_ = 0;
   StreamNews news_;
 };
 

@@ -4,7 +4,7 @@ byzantine_folder_dep = declare_dependency(dependencies: byzantine_folder_deps,
     dependencies: byzantine_folder_deps))
 
 # Without the Byzantine mode: the simulator compiles these once more, with planted bugs.
-consensus_replica_sources = files('programs.cc', 'replica.cc', 'replica_jobs.cc',
+consensus_replica_sources = files('needed_right.cc', 'programs.cc', 'replica.cc', 'replica_jobs.cc',
   'replica_programs.cc', 'replica_requests.cc', 'replica_streams.cc', 'request_table.cc',
   'room.cc', 'vitals.cc', 'raft_levels.cc', 'raft_members.cc', 'raft_ready.cc', 'raft_replica.cc',
   'raft_snapshots.cc', 'watches.cc')

@@ -92,6 +92,7 @@ class RaftReplica final : public Replica {
   // raft_levels.cc
   bool may_raise_level() const override { return true; }
   raft::NodeSet linked_members() const override;
+  raft::NodeSet all_members() const override { return raft_->tracker().members(); }
   void on_stream_message(NodeId from, const stream::PeerMessage& message);
   void greet_members();
   void maybe_raise_level();

@@ -37,8 +37,10 @@ Replica::Replica(const ReplicaConfig& config, durable::LogChannel& channel, Outb
       vitals_(now),
       requests_(config.requests),
       answer_buffer_(config.answer_bytes_max),
-      keeper_(keeper_host_, std::min(config.answer_bytes_max, config.message_bytes_max) -
-                                machine::kAnswerHeaderBytes) {}
+      keeper_(keeper_host_,
+              std::min(config.answer_bytes_max, config.message_bytes_max) -
+                  std::max(machine::kAnswerHeaderBytes, stream::PeerMessage::kHeadBytes),
+              config.raft.id) {}
 
 absl::Status Replica::may_take_part(const durable::Recovered& recovered, NodeId self) {
   const std::string mend = admit_anew(self, recovered.identity.is_byzantine);

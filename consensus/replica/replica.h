@@ -193,6 +193,8 @@ class Replica {
   // Of streams: whether the core takes care of `to_raise_`; the other members with a link.
   virtual bool may_raise_level() const { return false; }
   virtual raft::NodeSet linked_members() const { return {}; }
+  // Those that keep streams.
+  virtual raft::NodeSet all_members() const { return {}; }
 
   // replica.cc
   static absl::Status may_take_part(const durable::Recovered& recovered, NodeId self);
@@ -328,6 +330,7 @@ class Replica {
    public:
     explicit KeeperHost(Replica& replica) : replica_(replica) {}
     raft::NodeSet peers() const override { return replica_.linked_members(); }
+    raft::NodeSet members() const override { return replica_.all_members(); }
     void send(NodeId peer, const stream::PeerMessage& message) override {
       (void)replica_.outbox_.send_bytes(peer, stream::encode(message));  // it is asked for again
     }

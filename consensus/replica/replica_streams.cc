@@ -58,7 +58,8 @@ std::uint32_t Replica::serve_streams() {
   }
   streams_woken_.clear();
   if (!can_take_ready()) return work;
-  if (durable::Errand* const errand = keeper_.poll_errand(machine_->state().streams, now_)) {
+  if (durable::Errand* const errand =
+          keeper_.poll_errand(machine_->state().streams, machine_->applied(), now_)) {
     durable::LogJob& job = claim();
     job.must_sync = false;
     job.errand = errand;
@@ -82,21 +83,20 @@ void Replica::read_stream(RequestSlot slot, const machine::AnswerReader& index) 
   const machine::Request request = requests_.at(slot).decoded();
   const bool by_time = request.time != Nanos{};
   const std::uint64_t first = index.next().number;
+  const machine::Stream& stream = *machine_->state().streams.find_for(request);
   keeper_.read({.token = std::uint64_t{slot.generation} << 32 | slot.index,
-                .stream = machine::StreamId{index.answer().value},
+                .stream = stream.id,
+                .copies = stream.keep.copies,
                 .first = first,
-                .last = by_time ? machine_->state().streams.find(request.key)->last
-                                : first + index.answer().count - 1,
+                .last = by_time ? stream.last : first + index.answer().count - 1,
                 .since_ns = static_cast<std::uint64_t>(request.time.count)});
 }
 
 void Replica::on_stream_read(const stream::Read& read) {
   const RequestSlot slot{static_cast<std::uint32_t>(read.token),
                          static_cast<std::uint32_t>(read.token >> 32)};
-  const Request* const request = requests_.find(slot);
-  if (request == nullptr) return;
+  if (requests_.find(slot) == nullptr) return;
   if (read.is_lacking) {
-    keeper_.hurry(request->decoded().key, read.first);
     at_gaps_.push_back(slot);
     read_gaps_at_ = std::min(read_gaps_at_, now_ + kGapPause);
     return;

@@ -10,11 +10,9 @@ namespace {
 // Files are removed this rarely, so that a queue that is often empty keeps its file. A disk without
 // room is tried as often.
 constexpr Nanos kTidyInterval = seconds(1);
-constexpr Nanos kFetchPatience = milliseconds(500);
+constexpr Nanos kCopiesInterval = seconds(2);
 // The log waits while a file is read whole. So the walk rests after each.
 constexpr Nanos kScanPause = milliseconds(10);
-// The walk has so long for the other streams, before a reader interrupts it again.
-constexpr Nanos kHurryPause = milliseconds(100);
 constexpr Nanos kWalkPause = seconds(1);
 constexpr std::size_t kReadsAtOnce = 64;
 // Of peers. Each has one under way, and repeats it.
@@ -38,6 +36,7 @@ void Keeper::Work::run(FileSystem& files) {
     payloads = payloads.subspan(one.size);
   }
   for (const auto& [stream, first] : drops) store->drop(stream, first);
+  for (const auto& [stream, last] : sheds) store->drop(stream, last + 1);
   if (retained) store->drop_others(retained->streams, retained->last);
   is_written = store->write();
   for (Read& read : reads) {
@@ -67,9 +66,7 @@ void Keeper::on_index(const machine::Streams& streams, raft::Index applied) {
     if (stream.first > 1) drops_[stream.id] = stream.first;
   }
   std::ranges::sort(retained_->streams);
-  interrupted_.reset();
-  walk_ = {};
-  walk_.is_on = true;
+  begin_walk();
 }
 
 void Keeper::on_news(const machine::StreamNews& news) {
@@ -77,6 +74,7 @@ void Keeper::on_news(const machine::StreamNews& news) {
   for (const auto& one : news.changed) {
     if (one.first > 1) drops_[one.stream] = one.first;
   }
+  if (news.has_other_copies) begin_walk();
 }
 
 void Keeper::on_message(NodeId from, const PeerMessage& message, const machine::Streams& streams,
@@ -86,15 +84,20 @@ void Keeper::on_message(NodeId from, const PeerMessage& message, const machine::
     full_peer_until_ = now + kTidyInterval * 2;
   } else if (message.type == PeerMessage::Type::kFetch) {
     if (reads_.size() >= kFetchesWaitingMax) return;
-    read({.peer = from, .stream = message.stream, .first = message.first, .last = message.last});
+    read({.token = message.token,
+          .peer = from,
+          .stream = message.stream,
+          .first = message.first,
+          .last = message.last,
+          .since_ns = message.since_ns});
+  } else if (message.type == PeerMessage::Type::kKept) {
+    placement_.on_kept(from, raft::Index{message.first}, raft::NodeSet{message.last});
+  } else if (message.token != 0) {
+    remote_.on_entries(from, message, now);
   } else if (from == walk_.asked && message.stream == walk_.stream &&
              message.first == walk_.position) {
     take_entries(message, streams);
   }
-}
-
-void Keeper::hurry(Bytes name, std::uint64_t position) {
-  hurried_ = {machine::Blob(name), position};
 }
 
 std::optional<Keeper::FullDisk> Keeper::full_disk(Nanos now) const {
@@ -104,13 +107,17 @@ std::optional<Keeper::FullDisk> Keeper::full_disk(Nanos now) const {
 
 // ---- errands ----
 
-raft::durable::Errand* Keeper::poll_errand(const machine::Streams& streams, Nanos now) {
+raft::durable::Errand* Keeper::poll_errand(const machine::Streams& streams, raft::Index applied,
+                                           Nanos now) {
+  remote_.on_time(now);
   if (is_out_) return nullptr;
   errand_.check.reset();
+  tend_copies(streams, applied, now);
   walk_on(streams, now);
   const bool tidies = (now >= tidy_at_ && (!drops_.empty() || lacks_room())) || retained_;
   const bool flushes = flush_ == Flush::kBegin || (flush_ == Flush::kGoOn && !has_unwritten_);
-  if (appends_.all.empty() && reads_.empty() && !errand_.check && !tidies && !flushes) {
+  if (appends_.all.empty() && reads_.empty() && !errand_.check && errand_.sheds.empty() &&
+      !tidies && !flushes) {
     return nullptr;
   }
   std::swap(errand_.appends, appends_);
@@ -140,21 +147,32 @@ absl::Status Keeper::on_errand_done(Nanos now) {
     }
   }
   if (errand_.is_flushed && flush_ == Flush::kGoOn) flush_ = Flush::kNone;
+  if (to_tell_ && is_flushed()) {
+    for (const NodeId peer : host_.peers()) host_.send(peer, *to_tell_);
+    to_tell_.reset();
+  }
   if (errand_.check == std::pair(walk_.stream, walk_.position)) {
     walk_.is_at_gap = errand_.held_until == walk_.position;
     walk_.position = errand_.held_until;
     walk_.goes_on_at = errand_.has_scanned ? now + kScanPause : now;
   }
-  for (const Read& read : errand_.reads) {
-    if (read.peer == kNoNode) {
+  for (Read& read : errand_.reads) {
+    if (read.is_lacking && read.peer == kNoNode) {
+      walk_.must_repeat |= placement_.keeps(read.stream, read.copies);
+      const raft::NodeSet keepers = placement_.keepers(read.stream, read.copies);
+      remote_.begin(std::move(read), keepers, now);
+    } else if (read.peer == kNoNode) {
       host_.on_read(read);
     } else {
       host_.send(read.peer, {.type = PeerMessage::Type::kEntries,
                              .stream = read.stream,
                              .first = read.first,
+                             .last = read.is_lacking ? 0U : 1U,
+                             .token = read.token,
                              .items = read.items});
     }
   }
+  errand_.sheds.clear();
   errand_.reads.clear();
   errand_.drops.clear();
   errand_.appends.all.clear();
@@ -164,25 +182,39 @@ absl::Status Keeper::on_errand_done(Nanos now) {
 }
 
 Nanos Keeper::next_deadline() const {
-  if (is_out_) return kNever;
-  const Nanos tidy = !drops_.empty() || lacks_room() ? tidy_at_ : kNever;
-  return is_whole() ? tidy : std::min(tidy, walk_.goes_on_at);
+  if (is_out_) return remote_.next_deadline();
+  return std::min({remote_.next_deadline(), copies_at_,
+                   !drops_.empty() || lacks_room() ? tidy_at_ : kNever,
+                   is_whole() ? kNever : walk_.goes_on_at});
+}
+
+// ---- streams that not all members keep ----
+
+void Keeper::tend_copies(const machine::Streams& streams, raft::Index applied, Nanos now) {
+  if (placement_.set_members(host_.members()) && streams.has_few_copies()) begin_walk();
+  if (!streams.has_few_copies()) {
+    copies_at_ = kNever;
+    return;
+  }
+  if (copies_at_ != kNever && now < copies_at_) return;
+  copies_at_ = now + kCopiesInterval;
+  errand_.sheds = placement_.take_sheddable(streams, applied);
+  if (!is_whole() || to_tell_) return;
+  to_tell_ = {
+      .type = PeerMessage::Type::kKept, .first = applied.value, .last = host_.members().bits()};
+  begin_flush();
 }
 
 // ---- the walk ----
 
+void Keeper::begin_walk() {
+  to_tell_.reset();
+  placement_.forget();
+  walk_ = {};
+  walk_.is_on = true;
+}
+
 void Keeper::walk_on(const machine::Streams& streams, Nanos now) {
-  if (hurried_ && !interrupted_ && !walk_.is_at_gap && now >= hurry_at_) {
-    const auto [name, position] = *std::exchange(hurried_, std::nullopt);
-    if (const machine::Stream* const stream = streams.find(name.bytes())) {
-      interrupted_ = std::exchange(walk_, {});
-      walk_.is_on = true;
-      walk_.name = name;
-      walk_.stream = stream->id;
-      walk_.position = position;
-      walk_.last = stream->last;
-    }
-  }
   if (is_whole() || now < walk_.goes_on_at) return;
   if (!walk_.is_on) {
     walk_ = {};
@@ -191,23 +223,18 @@ void Keeper::walk_on(const machine::Streams& streams, Nanos now) {
   if (find_place(streams)) {
     if (walk_.is_at_gap) return fetch(now);
     errand_.check = {walk_.stream, walk_.position};
-  } else if (interrupted_) {
-    walk_ = *std::exchange(interrupted_, std::nullopt);
-    walk_.must_repeat = true;  // what one reader has met may be elsewhere, too
-    hurry_at_ = now + kHurryPause;
   } else {
     walk_.is_on = walk_.is_at_gap = false;
     walk_.goes_on_at = now + kWalkPause;
   }
 }
 
-// Moves on to the next position that the index keeps. False: there is none. For a reader it stays
-// in one stream.
+// Moves on to the next position that this member has to keep. False: there is none.
 bool Keeper::find_place(const machine::Streams& streams) {
   for (auto at = streams.map().lower_bound(walk_.name); at != streams.map().end(); ++at) {
     const machine::Stream& stream = at->second;
     const bool is_same = stream.id == walk_.stream;
-    if (!is_same && interrupted_) break;
+    if (!placement_.keeps(stream.id, stream.keep.copies)) continue;
     const std::uint64_t position = std::max(is_same ? walk_.position : 0, stream.first);
     const std::uint64_t last = is_same ? walk_.last : stream.last;
     if (position > last) continue;

@@ -3,7 +3,7 @@
 //
 // A snapshot has no payloads. So a node that installs one lacks entries, as does one with a damaged
 // file. One walk finds both: after each start, snapshot and failed read it checks all streams, and
-// asks one peer after the other for each gap.
+// asks one peer after the other for each gap. A reader does not wait for it (remote_reads.h).
 //
 // All calls are the replica's thread's. The store is the log writer's: work gathers here, and goes
 // there as one errand at a time.
@@ -17,7 +17,8 @@
 #include "consensus/core/node_set.h"
 #include "consensus/log/log_channel.h"
 #include "consensus/machine/streams.h"
-#include "consensus/stream/peer_message.h"
+#include "consensus/stream/placement.h"
+#include "consensus/stream/remote_reads.h"
 #include "consensus/stream/store.h"
 
 namespace ringroad::stream {
@@ -25,33 +26,13 @@ namespace ringroad::stream {
 // Publishers are refused while a member's disk has less room, so that the log can go on.
 inline constexpr std::uint64_t kReserveBytes = 128 << 20;
 
-struct Read {
-  std::uint64_t token = 0;  // the asker's
-  NodeId peer = kNoNode;    // that asks; else a program does
-  StreamId stream = {};
-  std::uint64_t first = 0, last = 0;
-  std::uint64_t since_ns = 0;  // not 0: only moves `first` to the first entry since then
-  // What it came to.
-  bool is_lacking = false;
-  std::uint32_t count = 0;
-  std::vector<std::byte> items = {};
-};
-
 class Keeper {
  public:
-  class Host {
-   public:
-    // The members that have a link to this node.
-    virtual raft::NodeSet peers() const = 0;
-    virtual void send(NodeId peer, const PeerMessage& message) = 0;
-    virtual void on_read(const Read& read) = 0;
-
-   protected:
-    ~Host() = default;
-  };
+  using Host = stream::Host;
 
   // `items_bytes_max` limits the items of a read.
-  Keeper(Host& host, std::size_t items_bytes_max) : host_(host), errand_(items_bytes_max) {}
+  Keeper(Host& host, std::size_t items_bytes_max, NodeId self)
+      : host_(host), errand_(items_bytes_max), remote_(host, items_bytes_max), placement_(self) {}
 
   // The index is new: after a start, or from a snapshot of the entries up to `applied`.
   void on_index(const machine::Streams& streams, raft::Index applied);
@@ -61,8 +42,6 @@ class Keeper {
                   Nanos now);
   // Host::on_read() gets it later.
   void read(Read read) { reads_.push_back(std::move(read)); }
-  // A reader has met a gap there, so the walk comes to it next.
-  void hurry(Bytes name, std::uint64_t position);
 
   // What was applied until now becomes durable, unless has_unwritten().
   void begin_flush() { flush_ = Flush::kBegin; }
@@ -70,7 +49,8 @@ class Keeper {
   bool has_unwritten() const { return has_unwritten_; }
 
   // The next errand for the log's writer; null while one is out, or there is no work.
-  raft::durable::Errand* poll_errand(const machine::Streams& streams, Nanos now);
+  raft::durable::Errand* poll_errand(const machine::Streams& streams, raft::Index applied,
+                                     Nanos now);
   // An error is the store's failure: the node must stop.
   [[nodiscard]] absl::Status on_errand_done(Nanos now);
   // When poll_errand() has work without any other event.
@@ -112,6 +92,7 @@ class Keeper {
     std::unique_ptr<Store> store;
     Appends appends;
     absl::btree_map<StreamId, std::uint64_t> drops;
+    Placement::Ends sheds;
     std::optional<Retained> retained;
     std::vector<Read> reads;
     Flush flush = Flush::kNone;
@@ -136,6 +117,8 @@ class Keeper {
   };
 
   bool lacks_room() const { return has_unwritten_ || free_bytes_ < kReserveBytes; }
+  void begin_walk();
+  void tend_copies(const machine::Streams& streams, raft::Index applied, Nanos now);
   void walk_on(const machine::Streams& streams, Nanos now);
   bool find_place(const machine::Streams& streams);
   void fetch(Nanos now);
@@ -144,6 +127,10 @@ class Keeper {
   Host& host_;
   Work errand_;
   bool is_out_ = false;
+  RemoteReads remote_;
+  Placement placement_;
+  Nanos copies_at_ = kNever;            // kNever: all members keep all streams
+  std::optional<PeerMessage> to_tell_;  // after the flush
 
   // For the next errand.
   Appends appends_;
@@ -153,9 +140,6 @@ class Keeper {
   Flush flush_ = Flush::kNone;
 
   Walk walk_;
-  std::optional<Walk> interrupted_;  // for a reader's stream
-  Nanos hurry_at_;
-  std::optional<std::pair<machine::Blob, std::uint64_t>> hurried_;
   Nanos tidy_at_;
   bool has_unwritten_ = false;
   std::uint64_t free_bytes_ = kReserveBytes;

@@ -1,7 +1,8 @@
 // What replicas tell each other beside Raft's messages. Little-endian:
 //
 //   0 and 2, 2: no message of Raft or of the Byzantine mode begins so
-//   type 1, zero 1, level 4, stream 8, first 8, last 8, then items as in an answer to `read log`
+//   type 1, zero 1, level 4, stream 8, first 8, last 8, token 8, since 8, then items as in an
+//   answer to `read log`
 //
 // A node of an earlier release drops it, and counts it as undecodable.
 #pragma once
@@ -17,17 +18,20 @@ struct PeerMessage {
   enum class Type : std::uint8_t {
     kHello,    // `level` is the highest that the sender knows. It wants a kWelcome
     kWelcome,  // likewise
-    kFetch,    // the sender lacks entries from `first` to `last`
-    kEntries,  // those from `first` on; none if the sender lacks them too
+    kFetch,    // the sender lacks entries from `first` to `last`, or seeks the first since a time
+    kEntries,  // those from `first` on. `last` is 0 if the sender lacks them too
     kNoRoom,   // the sender's disk has only `first` bytes free
+    kKept,  // it has flushed its share of the entries up to index `first`, among the members `last`
   };
   static constexpr std::uint16_t kFront = 0x0200;
-  static constexpr std::size_t kHeadBytes = 32;
+  static constexpr std::size_t kHeadBytes = 48;
 
   Type type = Type::kHello;
   machine::Level level = machine::kLevelKnown;
   machine::StreamId stream = {};
   std::uint64_t first = 0, last = 0;
+  std::uint64_t token = 0;  // of a fetch for a reader, and of its reply
+  std::uint64_t since_ns = 0;
   machine::Bytes items = {};
 };
 
@@ -35,15 +39,17 @@ template <typename C, Coded<PeerMessage> M>
 void code(C& c, M& m) {
   std::uint16_t front = PeerMessage::kFront;
   c.number(front);
-  code_enum(c, m.type, 5);
+  code_enum(c, m.type, 6);
   c.zeros(1);
   code_id(c, m.level);
   code_id(c, m.stream);
   c.number(m.first);
   c.number(m.last);
+  c.number(m.token);
+  c.number(m.since_ns);
   if constexpr (C::kReads) {
     c.require(front == PeerMessage::kFront && m.first <= machine::kKeptBytesMax &&
-              m.last <= machine::kKeptBytesMax);
+              (m.last <= machine::kKeptBytesMax || m.type == PeerMessage::Type::kKept));
     m.items = c.rest();
   } else {
     c.bytes(m.items);

@@ -16,20 +16,6 @@
 namespace ringroad::control {
 namespace {
 
-// False when the kernel does not tell.
-bool read_groups(int socket, std::vector<gid_t>& groups) {
-  groups.resize(64);
-  while (true) {
-    auto bytes = static_cast<socklen_t>(groups.size() * sizeof(gid_t));
-    const bool is_read =
-        ::getsockopt(socket, SOL_SOCKET, SO_PEERGROUPS, groups.data(), &bytes) == 0;
-    const std::size_t count = bytes / sizeof(gid_t);
-    if (!is_read && (errno != ERANGE || count <= groups.size())) return false;
-    groups.resize(count);
-    if (is_read) return true;
-  }
-}
-
 bool is_member(const PeerIdentity& peer, gid_t group) {
   return peer.group == group || std::ranges::find(peer.groups, group) != peer.groups.end();
 }
@@ -47,13 +33,12 @@ bool has_right(const PeerIdentity& peer, const std::filesystem::path& path, mode
 
 std::optional<PeerIdentity> identify_peer(int socket) {
   const auto credentials = peer_credentials(socket);
-  if (!credentials) return std::nullopt;
-  PeerIdentity peer{.user = credentials->uid,
-                    .group = credentials->gid,
-                    .groups = {},
-                    .process = credentials->pid};
-  if (!read_groups(socket, peer.groups)) return std::nullopt;
-  return peer;
+  const auto groups = peer_groups(socket);
+  if (!credentials || !groups) return std::nullopt;
+  return PeerIdentity{.user = credentials->uid,
+                      .group = credentials->gid,
+                      .groups = *groups,
+                      .process = credentials->pid};
 }
 
 PeerIdentity identity_of(uid_t user) {

@@ -7,6 +7,17 @@
 
 namespace ringroad {
 
+// Keys of the registry: see dataplane/client/agent/directory.h.
+inline constexpr std::string_view kAgentKeys = "ringroad/agents/";
+inline constexpr std::string_view kAgentNames = "ringroad/agents/name/";
+inline constexpr std::string_view kAgentServices = "ringroad/agents/serves/";
+inline constexpr std::string_view kAgentPatterns = "ringroad/agents/follows/";
+inline constexpr std::string_view kAgentLeaders = "ringroad/leaders/";
+// Of an agent that has asked for no name.
+inline constexpr std::string_view kRandomNamePrefix = "agent-";
+// The ordered log of dist_net_propose(), as agents see it.
+inline constexpr std::string_view kOrderedLogTopic = "ringroad.log";
+
 // Takes the first part off the name.
 constexpr std::string_view take_part(std::string_view& name) {
   const std::string_view part = name.substr(0, name.find('.'));

@@ -1,5 +1,5 @@
 // /rights of the configuration: who may serve, call, publish and follow which names. Without rules
-// everybody may do all. With rules, one may do what any rule for him allows. Pure.
+// everybody may do all. With rules, one may do what any of one's rules allows. Pure.
 #pragma once
 
 #include <array>
@@ -29,7 +29,18 @@ struct Rights {
   struct Rule {
     // "user:NAME", "group:NAME", "client:NAME" (of a gateway), or "*" for everybody.
     std::string who;
-    std::array<std::vector<std::string>, kRightNames.size()> patterns;
+    std::vector<std::string> serve, call, publish, follow;  // patterns
+
+    const std::vector<std::string>& patterns(Right right) const {
+      return *std::array{&serve, &call, &publish, &follow}[static_cast<std::size_t>(right)];
+    }
+    static void for_each_key(auto&& key) {
+      key("who", &Rule::who);
+      key("serve", &Rule::serve);
+      key("call", &Rule::call);
+      key("publish", &Rule::publish);
+      key("follow", &Rule::follow);
+    }
     bool operator==(const Rule&) const = default;
   };
   std::vector<Rule> rules;
@@ -50,7 +61,7 @@ struct Rights {
   bool allows(Grant grant, Right right, std::string_view name) const {
     for (std::size_t i = 0; i < rules.size(); ++i) {
       if ((grant >> i & 1) == 0) continue;
-      for (const std::string& pattern : rules[i].patterns[static_cast<std::size_t>(right)]) {
+      for (const std::string& pattern : rules[i].patterns(right)) {
         if (matches(pattern, name)) return true;
       }
     }

@@ -42,7 +42,9 @@ typedef enum {
   DIST_AGENT_UNSUPPORTED = -11,     /* the cluster keeps no streams yet */
   DIST_AGENT_INTERRUPTED = -12,     /* by dist_agent_interrupt() */
   DIST_AGENT_DISCONNECTED = -13,    /* the agent belongs to the process that forked this one */
-  DIST_AGENT_NO_MEMORY = -14
+  DIST_AGENT_NO_MEMORY = -14,
+  DIST_AGENT_DENIED = -15,  /* by /rights of the node's configuration */
+  DIST_AGENT_NOT_LAST = -16 /* the stream ends elsewhere than DIST_AGENT_IF_LAST expects */
 } dist_agent_error_t;
 /* The constant's name. */
 DIST_NET_API const char* dist_agent_strerror(dist_agent_error_t error);
@@ -75,8 +77,9 @@ DIST_NET_API void dist_agent_close(dist_agent_t* agent);
  * Jobs and calls can still be finished. */
 DIST_NET_API void dist_agent_interrupt(dist_agent_t* agent);
 DIST_NET_API const char* dist_agent_name(const dist_agent_t* agent);
-/* The node's /limits/message_bytes_max less 2,048, and at most a MiB less 2,048. */
+/* 16 MiB. What does not fit into one message of the node travels in pieces. */
 DIST_NET_API size_t dist_agent_data_bytes_max(const dist_agent_t* agent);
+#define DIST_AGENT_HEADERS_BYTES_MAX 65535u
 
 /* ---- Messages ------------------------------------------------------------------------------- */
 
@@ -88,7 +91,8 @@ typedef enum {
   DIST_AGENT_REPLY = 5,   /* the last of a call, or the result of a job */
   DIST_AGENT_FAILURE = 6, /* in place of a reply; `data` says why, as text */
   DIST_AGENT_CAME = 7,    /* of presence: `sender` is there */
-  DIST_AGENT_WENT = 8     /* ... or no longer */
+  DIST_AGENT_WENT = 8,    /* ... or no longer */
+  DIST_AGENT_RECEIPT = 9  /* of a post: `id` is its token; `data` says why, if `error` is set */
 } dist_agent_kind_t;
 
 /* The library makes it. It lives until dist_agent_release(), also beyond its source. Later releases
@@ -105,15 +109,32 @@ typedef struct {
   uint64_t time_ns;    /* since 1970, on the sender's clock; of kept entries */
   uint32_t attempt;    /* of a job and its result, from 1 on. Above 1 it was perhaps done before */
   raft_node_id_t node; /* of presence: the agent's */
+  dist_agent_error_t error;   /* of a receipt */
+  dist_agent_bytes_t headers; /* of an event or a job, as it was posted */
 } dist_agent_message_t;
 
 /* Waits for the source's next message. Several threads share a source's messages. */
 DIST_NET_API dist_agent_error_t dist_agent_next(dist_agent_source_t* source, int64_t timeout_ms,
                                                 const dist_agent_message_t** message);
+/* Takes up to `count` messages that are there, and waits only for the first. `*taken` says how
+ * many.
+ */
+DIST_NET_API dist_agent_error_t dist_agent_next_many(dist_agent_source_t* source,
+                                                     int64_t timeout_ms,
+                                                     const dist_agent_message_t** messages,
+                                                     size_t count, size_t* taken);
+/* For an event loop: `on_ready` is called when the source has a message after it had none, and when
+ * it ends. It runs in any thread that uses the agent, and must not call this library. Then take
+ * messages with a timeout of 0, until there are none. NULL ends the calls. */
+DIST_NET_API void dist_agent_notify(dist_agent_source_t* source, void (*on_ready)(void* context),
+                                    void* context);
 /* Before the agent is closed. A call or job without an answer fails, as by dist_agent_fail(). An
  * event counts as read: a named follower's position moves behind it, unless its source is closed.
  */
 DIST_NET_API void dist_agent_release(const dist_agent_message_t* message);
+/* As above, for messages of one agent. */
+DIST_NET_API void dist_agent_release_many(const dist_agent_message_t* const* messages,
+                                          size_t count);
 /* A service is no longer served, and a topic no longer followed. */
 DIST_NET_API void dist_agent_source_close(dist_agent_source_t* source);
 
@@ -140,6 +161,8 @@ DIST_NET_API dist_agent_error_t dist_agent_reply_part(const dist_agent_message_t
  * letters, and its submitter gets `why`. */
 DIST_NET_API dist_agent_error_t dist_agent_fail(const dist_agent_message_t* message,
                                                 const char* why);
+/* The job is still in work: the queue's patience begins anew. It does not wait for the cluster. */
+DIST_NET_API dist_agent_error_t dist_agent_extend(const dist_agent_message_t* message);
 
 /* ---- Calls ---------------------------------------------------------------------------------- */
 
@@ -180,6 +203,7 @@ typedef struct {
   dist_agent_full_t when_full;
   uint32_t attempts_max; /* of a job; default 5, at most 1,000 */
   uint32_t patience_ms;  /* a job without an answer is given out again after it; default 30,000 */
+  uint32_t copies;       /* 1, 3 or 5 members keep it on their disks; default: all members */
 } dist_agent_keep_t;
 
 /* Makes a stream, or gives it new limits. A topic keeps nothing until it is declared. Queues,
@@ -215,7 +239,7 @@ typedef enum {
   DIST_AGENT_FROM_TIME = 3      /* `at`, in ns since 1970 */
 } dist_agent_from_t;
 typedef struct {
-  dist_agent_stream_t kind; /* DIST_AGENT_TOPIC or _DEAD_LETTERS */
+  dist_agent_stream_t kind; /* of a queue or an inbox it only shows jobs, also some done ones */
   dist_agent_from_t from;
   uint64_t at;
   const char* follower; /* NULL, or a name whose position is kept. That comes before `from` */
@@ -255,6 +279,54 @@ typedef struct {
 DIST_NET_API dist_agent_error_t dist_agent_list_streams(
     dist_agent_t* agent, dist_agent_stream_t kind, int64_t timeout_ms,
     void (*visit)(void* context, const dist_agent_stream_info_t* stream), void* context);
+
+/* As above, for one stream. DIST_AGENT_NOT_FOUND: there is none. */
+DIST_NET_API dist_agent_error_t dist_agent_describe(
+    dist_agent_t* agent, dist_agent_stream_t kind, const char* name, int64_t timeout_ms,
+    void (*visit)(void* context, const dist_agent_stream_info_t* stream), void* context);
+
+/* ---- Without waiting: for event loops and gateways ------------------------------------------ */
+
+#define DIST_AGENT_LIVE 1u    /* to other agents that follow now, even if the topic is kept */
+#define DIST_AGENT_IF_LAST 2u /* only if `last` is the stream's last position */
+typedef struct {
+  dist_agent_stream_t kind; /* DIST_AGENT_TOPIC, _QUEUE or _INBOX */
+  uint32_t flags;
+  const char* name;
+  const char* to; /* NULL; or with DIST_AGENT_LIVE the one agent to send to, wanted there or not */
+  dist_agent_bytes_t headers; /* by custom lines of "Name: value\r\n" */
+  dist_agent_bytes_t data;
+  uint64_t last;
+  uint64_t token; /* comes back with the receipt */
+} dist_agent_post_t;
+
+/* A source of receipts, for dist_agent_post(). A post that is not kept after `patience_ms` fails.
+ */
+DIST_NET_API dist_agent_error_t dist_agent_receipts(dist_agent_t* agent, uint32_t patience_ms,
+                                                    dist_agent_source_t** receipts);
+/* Copies the posts, and never waits. Those into one stream keep their order. Each gives one
+ * DIST_AGENT_RECEIPT with its position, or with an error; a topic must be declared. With
+ * DIST_AGENT_NOT_LAST the position is the last one. A live post gives none, and `receipts` may be
+ * NULL for it. `*taken` says how many were taken, from the first on. DIST_AGENT_FULL: the next one
+ * finds no room now; try again after a millisecond. */
+DIST_NET_API dist_agent_error_t dist_agent_post(dist_agent_t* agent, const dist_agent_post_t* posts,
+                                                size_t count, dist_agent_source_t* receipts,
+                                                size_t* taken);
+
+/* A source of all live events that reach the agent, each once. dist_agent_want() asks for them. */
+DIST_NET_API dist_agent_error_t dist_agent_listen(dist_agent_t* agent,
+                                                  dist_agent_source_t** listener);
+/* Publishers learn within some milliseconds that the listener wants the live events that match, or
+ * no longer does. It counts how often each pattern is wanted. With more than 512 patterns it
+ * wants all events. */
+DIST_NET_API dist_agent_error_t dist_agent_want(dist_agent_source_t* listener, const char* pattern,
+                                                bool is_wanted);
+
+#define DIST_AGENT_FOLLOWED 1u /* another agent follows the topic, or wants it */
+#define DIST_AGENT_SERVED 2u   /* another agent has or serves the name */
+/* As far as the agent knows now. It knows after its first dist_agent_listen(), which waits five
+ * seconds at most for that. */
+DIST_NET_API uint32_t dist_agent_audience(dist_agent_t* agent, const char* name);
 
 /* ---- Who is there --------------------------------------------------------------------------- */
 

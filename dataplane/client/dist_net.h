@@ -286,7 +286,9 @@ DIST_NET_API int32_t dist_net_poll_outcomes(dist_net_context_t* context,
 typedef enum {
   DIST_NET_BIND_EXCLUSIVE = 0, /* this program alone */
   DIST_NET_BIND_SHARED = 1,    /* each program bound this way gets every message of the type */
-  DIST_NET_BIND_CATCH_ALL = 2  /* all types nobody is bound to; `message_type` is ignored */
+  DIST_NET_BIND_CATCH_ALL = 2, /* all types nobody is bound to; `message_type` is ignored */
+  DIST_NET_BIND_LIVE = 3       /* as SHARED, but a program that has had no room for 50 ms misses
+                                  messages, and the others get them. Not with earlier nodes */
 } dist_net_bind_mode_t;
 /* Types above DIST_NET_TYPE_MAX are DIST_NET_INVALID_ARGUMENT.
  * Messages of a type nobody is bound to end as DIST_NET_NO_RECEIVER. A program may be bound to its

@@ -37,6 +37,7 @@ typedef enum {
   DIST_REGISTRY_NO_ROOM = 9,         /* a limit of the state is reached */
   DIST_REGISTRY_BAD_REQUEST = 10,    /* a field is invalid, or two contradict each other */
   DIST_REGISTRY_UNSUPPORTED = 11,    /* not all nodes understand it yet */
+  DIST_REGISTRY_DENIED = 14,         /* /rights of the node does not let this user */
   /* Why there is no answer. But for TIMED_OUT, STOPPED and DISCONNECTED, nothing was done. */
   DIST_REGISTRY_NO_LEADER = -1,  /* none was elected in time */
   DIST_REGISTRY_NO_QUORUM = -2,  /* this node does not reach a quorum of the voters */

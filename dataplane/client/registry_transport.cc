@@ -48,23 +48,6 @@ raft_node_id_t node_of(dist_net_context_t* context) {
   return dist_net_get_node_info(context, &info) == DIST_NET_SUCCESS ? info.node_id : 0;
 }
 
-// False, here and below: the dataplane is gone.
-bool send_requests(dist_net_context_t* context, RegistryClient& client, Nanos now) {
-  raft_node_id_t node = 0;
-  while (const auto request = client.poll_request(now)) {
-    if (node == 0) node = node_of(context);
-    const auto error = node == 0 ? DIST_REGISTRY_DISCONNECTED : send(context, node, *request);
-    if (error == DIST_REGISTRY_OK) {
-      client.on_sent(now);
-      continue;
-    }
-    client.on_unsent(error, now);
-    if (error == DIST_REGISTRY_DISCONNECTED) return false;
-    if (error == DIST_REGISTRY_LOG_FULL) break;
-  }
-  return true;
-}
-
 void take_outcomes(dist_net_context_t* context, RegistryClient& client, const TakeOthers& others) {
   dist_net_outcome_report_t report;
   while (dist_net_poll_outcomes(context, &report, 1) == 1) {
@@ -74,6 +57,7 @@ void take_outcomes(dist_net_context_t* context, RegistryClient& client, const Ta
 }
 
 // `now` is from before the look for replies. So a program that was halted does not miss one.
+// False: the dataplane is gone.
 bool take_replies(dist_net_context_t* context, RegistryClient& client, Nanos now,
                   const TakeEnd& take, const TakeOthers& others = {}) {
   std::array<dist_net_message_t, 16> messages;
@@ -95,6 +79,22 @@ bool take_replies(dist_net_context_t* context, RegistryClient& client, Nanos now
 }
 
 }  // namespace
+
+bool send_requests(dist_net_context_t* context, RegistryClient& client, Nanos now) {
+  raft_node_id_t node = 0;
+  while (const auto request = client.poll_request(now)) {
+    if (node == 0) node = node_of(context);
+    const auto error = node == 0 ? DIST_REGISTRY_DISCONNECTED : send(context, node, *request);
+    if (error == DIST_REGISTRY_OK) {
+      client.on_sent(now);
+      continue;
+    }
+    client.on_unsent(error, now);
+    if (error == DIST_REGISTRY_DISCONNECTED) return false;
+    if (error == DIST_REGISTRY_LOG_FULL) break;
+  }
+  return true;
+}
 
 bool exchange(dist_net_context_t* context, RegistryClient& client, const TakeEnd& take,
               const TakeOthers& others) {

@@ -22,6 +22,9 @@ struct TakeOthers {
 bool exchange(dist_net_context_t* context, RegistryClient& client, const TakeEnd& take,
               const TakeOthers& others = {});
 
+// Only the first of those duties, which ends no question. False: the dataplane is gone.
+bool send_requests(dist_net_context_t* context, RegistryClient& client, Nanos now);
+
 // Forgets all questions and closes the session. Waits until the node has the request, for 100 ms at
 // most, and not for the cluster's answer. A node that gets none closes the session by itself.
 void take_leave(dist_net_context_t* context, RegistryClient& client);

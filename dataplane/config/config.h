@@ -18,6 +18,7 @@
 #include "dataplane/base/gossip_timers.h"
 #include "dataplane/base/ids.h"
 #include "dataplane/base/limits.h"
+#include "dataplane/base/rights.h"
 #include "dataplane/core/aead_suite.h"
 #include "dataplane/net/address.h"
 #include "drivers/port_kinds.h"
@@ -395,6 +396,7 @@ struct NodeConfig {
   MetricsConfig metrics;
   DiscoveryConfig discovery;
   BalanceConfig balance;
+  Rights rights;
   std::vector<std::string> eal_extra;
 
   // The node's address of each family, whichever keys hold it. It may have none.
@@ -447,6 +449,7 @@ struct NodeConfig {
     key("metrics", &NodeConfig::metrics);
     key("discovery", &NodeConfig::discovery);
     key("balance", &NodeConfig::balance);
+    key("rights", &NodeConfig::rights);
     key("eal_extra", &NodeConfig::eal_extra);
   }
 };

@@ -50,6 +50,15 @@ void from_json(const Json& json, Config& config) {
   });
 }
 
+template <typename Json>
+void to_json(Json& json, const Rights& rights) {
+  json = rights.rules;
+}
+template <typename Json>
+void from_json(const Json& json, Rights& rights) {
+  json.get_to(rights.rules);
+}
+
 // Copies the value of each key that is_chosen(JSON pointer) picks. An array is one value.
 template <HasKeys Config>
 void copy_keys(const Config& from, Config& to, const auto& is_chosen,

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 
+#include "dataplane/base/rights.h"
 #include "dataplane/core/consensus_counts.h"
 #include "dataplane/core/message.h"
 
@@ -23,6 +24,7 @@ struct ProgramFacts {
   char name[32]{};        // ends with a zero
   bool is_owner = false;  // it runs as the node's own user, or as root
   char zero[7]{};
+  Rights::Grant grant = Rights::kEverything;
 };
 
 class LocalService {

@@ -45,6 +45,7 @@ class ReceiverGates {
 
   // Once a pass of the loop.
   void begin_pass(Nanos now) { now_ = now; }
+  Nanos now() const { return now_; }
 
   // Whether unmarked messages of that peer and priority reach the program without a gate.
   bool is_free(NodeId from, Priority priority, std::uint16_t program) const {

@@ -1,7 +1,9 @@
 // Reads the requests of a connection, and answers them. All of it is input from outside: a request
 // that no library sends ends the connection. Runs on the slow path, and never waits for an
 // application.
+#include <grp.h>
 #include <poll.h>
+#include <pwd.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -16,6 +18,7 @@
 #include "dataplane/host/host_server.h"
 #include "dataplane/host/pair_layout.h"
 #include "dataplane/system/text.h"
+#include "dataplane/system/unix_socket.h"
 
 namespace ringroad::host {
 namespace {
@@ -26,7 +29,7 @@ std::string read_name(const char (&text)[kApplicationNameMax]) {
 
 std::optional<Binding> binding_of(std::uint32_t type, std::uint32_t mode) {
   mode &= ~kBindAsksReason;
-  if (mode > static_cast<std::uint32_t>(BindMode::kCatchAll)) return std::nullopt;
+  if (mode > static_cast<std::uint32_t>(BindMode::kLive)) return std::nullopt;
   return Binding{MessageType{type}, static_cast<BindMode>(mode)};
 }
 
@@ -72,15 +75,37 @@ std::string title_of(pid_t process, const std::string& command) {
   return title;
 }
 
+// As /rights writes them, by name and by number.
+std::vector<std::string> identities_of(const Client& client) {
+  std::vector<std::string> all = {"user:" + std::to_string(client.user)};
+  std::vector<char> text(1 << 20);  // a group's entry lists its members
+  passwd user{}, *found_user = nullptr;
+  ::getpwuid_r(client.user, &user, text.data(), text.size(), &found_user);
+  if (found_user != nullptr) all.push_back(std::string("user:") + user.pw_name);
+  auto groups = peer_groups(client.socket.get()).value_or(std::vector<gid_t>{});
+  groups.push_back(client.group);
+  for (const gid_t number : groups) {
+    all.push_back("group:" + std::to_string(number));
+    group entry{}, *found = nullptr;
+    ::getgrgid_r(number, &entry, text.data(), text.size(), &found);
+    if (found != nullptr) all.push_back(std::string("group:") + entry.gr_name);
+  }
+  return all;
+}
+
 // A name that was made of the command and a number tells no more than the command.
-ProgramFacts facts_of(const std::string& name, pid_t process, uid_t user) {
+ProgramFacts facts_of(const Client& client, const Rights& rights) {
+  const std::string& name = client.name;
+  const pid_t process = client.process;
   const std::string command = command_of(process);
   const std::string told = name == command || name.starts_with(command + "-")
                                ? printable(title_of(process, command))
                                : name;
   ProgramFacts facts;
   std::memcpy(facts.name, told.data(), std::min(told.size(), sizeof facts.name - 1));
-  facts.is_owner = user == 0 || user == ::geteuid();
+  facts.is_owner = client.user == 0 || client.user == ::geteuid();
+  if (!facts.is_owner && !rights.rules.empty())
+    facts.grant = rights.grant_of(identities_of(client));
   return facts;
 }
 
@@ -272,18 +297,17 @@ bool HostServer::on_mapped(Client& client) {
                         wake_by(client.application.get());
   if (!is_ready) return turn_away(client, Reply::kNoMemory, missing_text(errno));
   client.segment.close_descriptor();
-  const ApplicationConfig application{
-      .index = client.index,
-      .self = config_.self,
-      .peers = config_.peers,
-      .message_bytes_max = config_.limits.message_bytes_max,
-      .quota_percent = config_.limits.application_quota_percent,
-      .never_rings = client.never_rings,
-      .bell = client.bell.get(),
-      .notice = notice_bell_.get(),
-      .kernels = config_.kernels,
-      .chooser = &chooser_,
-      .program = facts_of(client.name, client.process, client.user)};
+  const ApplicationConfig application{.index = client.index,
+                                      .self = config_.self,
+                                      .peers = config_.peers,
+                                      .message_bytes_max = config_.limits.message_bytes_max,
+                                      .quota_percent = config_.limits.application_quota_percent,
+                                      .never_rings = client.never_rings,
+                                      .bell = client.bell.get(),
+                                      .notice = notice_bell_.get(),
+                                      .kernels = config_.kernels,
+                                      .chooser = &chooser_,
+                                      .program = facts_of(client, config_.rights)};
   client.endpoint =
       std::make_unique<Application>(application, client.geometry, std::move(client.segment));
   node_->attach(client.index, *client.endpoint);
@@ -301,6 +325,10 @@ bool HostServer::on_bind(Client& client, std::uint32_t type, std::uint32_t mode)
     if (wants_reason) send_reason(client.socket.get(), reason);
     return true;
   };
+  if (asked->mode == BindMode::kLive && client.endpoint->facts()->grant != Rights::kEverything) {
+    return refuse_for(Reply::kTaken,
+                      "/rights limits this user, who would get the events of others");
+  }
   const bool takes_one = asked->mode != BindMode::kCatchAll &&
                          std::ranges::find(client.bindings, *asked) == client.bindings.end();
   if (takes_one && !may_bind_more(client)) return refuse_for(Reply::kTooMany, types_text(client));

@@ -29,6 +29,7 @@ HostServerConfig host_server_config(const NodeConfig& config) {
   host.bind_address = config.local_node.bind_address.ipv4();
   host.bind_port = config.local_node.bind_port;
   host.limits = config.limits;
+  host.rights = config.rights;
   host.never_sleeps = config.cpu.idle_of_io() == IdlePolicy::kPoll;
   return host;
 }

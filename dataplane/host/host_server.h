@@ -53,6 +53,7 @@ struct HostServerConfig {
   Ipv4Address bind_address;
   std::uint16_t bind_port = 0;
   LimitsConfig limits;
+  Rights rights;
   bool never_sleeps = false;   // the io lcore polls always: applications need not ring
   std::string started_config;  // the node's whole configuration as text, for control
   std::string kernels;         // which the node uses, for people; below kKernelsNameMax bytes

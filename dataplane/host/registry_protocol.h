@@ -19,6 +19,7 @@ enum class RegistryVerb : std::uint8_t {
   kLog = 3,       // the rest is a LogRequest; answered by a LogPage and its rows
   kNames = 4,     // answered by NameRows: of programs that this node has seen
   kEvidence = 5,  // the rest is a node's id in 2 bytes; answered by its EvidenceRow, or by nothing
+  kRights = 6,    // answered by the line "all", or by lines such as "call PATTERN"
 };
 
 // Bits of a request's flags. Nodes of earlier releases take any of them for kWaits, which means

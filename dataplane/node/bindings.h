@@ -22,6 +22,7 @@ enum class BindMode : std::uint8_t {
   kExclusive,  // this endpoint alone
   kShared,     // each endpoint bound this way gets every message
   kCatchAll,   // whatever type nobody else is bound to; `type` is ignored
+  kLive,       // as kShared, but one that has no room for long misses messages
 };
 
 enum class BindResult : std::uint8_t {
@@ -63,6 +64,8 @@ class Bindings {
     if (slot.receiver != kFree) return Receivers{sets_[slot.receiver - kEndpointsMax]};
     return catch_all_ == kFree ? Receivers{} : Receivers{catch_all_};
   }
+
+  bool is_live(MessageType type) const { return slots_[probe(type)].mode == BindMode::kLive; }
 
   // Binding the same type in the same way again is kBound, too.
   [[nodiscard]] BindResult bind(std::uint16_t index, MessageType type, BindMode mode);

@@ -28,6 +28,7 @@ void Delivery::detach(std::uint16_t index) {
   RR_CHECK(index < kEndpointsMax && endpoints_[index] != nullptr);
   bindings_.unbind_all(index);
   local_[index].fill({});
+  left_out_at_[index] = {};
   const auto forget = [index](auto& all) {
     for (Streams& streams : all) {
       for (Partial& partial : streams) partial.taken.remove(index);
@@ -170,6 +171,17 @@ DeliverResult Delivery::deliver_alone(const InboundMessage& message, std::uint16
                                                                           : result;
 }
 
+// Of a live binding: those that have been full for too long.
+EndpointSet Delivery::left_out(const EndpointSet& receivers, const EndpointSet& full) {
+  EndpointSet overdue;
+  receivers.without(full).for_each([&](std::size_t index) { left_out_at_[index] = {}; });
+  full.for_each([&](std::size_t index) {
+    if (left_out_at_[index] == Nanos{}) left_out_at_[index] = gates_.now() + kLivePatience;
+    if (left_out_at_[index] <= gates_.now()) overdue.add(index);
+  });
+  return overdue;
+}
+
 // Together they are one receiver: all have room, or none gets it. Delivered when one of them took
 // it; busy until each has taken it or refused it for good.
 DeliverResult Delivery::deliver_shared(const InboundMessage& message, Partial& partial,
@@ -177,13 +189,17 @@ DeliverResult Delivery::deliver_shared(const InboundMessage& message, Partial& p
   if (partial.taken.is_empty()) {
     const std::uint16_t group = group_of(receivers);
     if (!gates_.lets_in(message, group)) return returned_for(group);
-    bool has_room = true;
-    receivers.for_each(
-        [&](std::size_t index) { has_room &= endpoints_[index]->has_room(message.length); });
-    if (!has_room) {
+    EndpointSet full;
+    receivers.for_each([&](std::size_t index) {
+      if (!endpoints_[index]->has_room(message.length)) full.add(index);
+    });
+    const EndpointSet skipped =
+        bindings_.is_live(message.type) ? left_out(receivers, full) : EndpointSet{};
+    if (!full.without(skipped).is_empty()) {
       return gates_.sends_back(message, group, false) ? returned_for(group) : DeliverResult::kBusy;
     }
     gates_.on_taken(group);
+    partial.taken = skipped;
   }
   receivers.without(partial.taken).for_each([&](std::size_t index) {
     const DeliverResult result = endpoints_[index]->on_message(message);

@@ -31,6 +31,9 @@ class Delivery {
   // echoes (host/control_protocol.h).
   static constexpr MessageType kConsensusMessage{3};
 
+  // A program without room holds up the others of a live binding for so long.
+  static constexpr Nanos kLivePatience = milliseconds(50);
+
   Delivery(NodeId self, std::uint32_t message_bytes_max)
       : self_(self), message_bytes_max_(message_bytes_max) {}
 
@@ -120,6 +123,7 @@ class Delivery {
   DeliverResult deliver(const InboundMessage& message, Partial& partial);
   bool is_only_receiver(std::uint16_t index);
   DeliverResult deliver_alone(const InboundMessage& message, std::uint16_t receiver);
+  EndpointSet left_out(const EndpointSet& receivers, const EndpointSet& full);
   DeliverResult deliver_shared(const InboundMessage& message, Partial& partial,
                                const EndpointSet& receivers);
 
@@ -136,6 +140,8 @@ class Delivery {
   std::array<Streams, kNodesMax + 1> from_peers_{};
   std::array<Streams, kEndpointsMax + 2> local_{};  // by sender
   DeliveryStatistics statistics_;
+  // By program: when it is left out of live bindings unless it has room before. 0: it has.
+  std::array<Nanos, kEndpointsMax> left_out_at_{};
 };
 
 }  // namespace ringroad

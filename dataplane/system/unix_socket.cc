@@ -61,6 +61,18 @@ FileDescriptor connect_to(const UnixAddress& address, int type) {
   return socket;
 }
 
+std::optional<std::vector<gid_t>> peer_groups(int socket) {
+  for (std::vector<gid_t> groups(64);;) {
+    auto bytes = static_cast<socklen_t>(groups.size() * sizeof(gid_t));
+    const bool is_read =
+        ::getsockopt(socket, SOL_SOCKET, SO_PEERGROUPS, groups.data(), &bytes) == 0;
+    const std::size_t count = bytes / sizeof(gid_t);
+    if (!is_read && (errno != ERANGE || count <= groups.size())) return std::nullopt;
+    groups.resize(count);
+    if (is_read) return groups;
+  }
+}
+
 std::optional<ucred> peer_credentials(int socket) {
   ucred peer{};
   socklen_t size = sizeof peer;

@@ -10,6 +10,7 @@
 #include <optional>
 #include <span>
 #include <string_view>
+#include <vector>
 
 #include "dataplane/system/file_descriptor.h"
 
@@ -35,6 +36,8 @@ std::optional<UnixAddress> abstract_address(std::string_view name);
 
 // Process, user and group that connected or listened at the other end.
 std::optional<ucred> peer_credentials(int socket);
+// Its further groups; nothing when the kernel does not tell.
+std::optional<std::vector<gid_t>> peer_groups(int socket);
 
 // How many descriptors a message can carry.
 inline constexpr std::size_t kDescriptorsMax = 4;

@@ -12,14 +12,15 @@ namespace {
 // For what waits to be sent, and then for the end of the lease.
 constexpr Nanos kClosePatience = milliseconds(1500), kLeaveTime = milliseconds(400);
 
-std::size_t weight_of(const Message& message) { return sizeof message + message.size; }
+constexpr std::size_t kSpareMessagesMax = 4096, kSpareBytesMax = 2048;
 
 class PresenceSource final : public Source {
  public:
   PresenceSource(std::shared_ptr<Agent> agent, std::string service)
       : Source(std::move(agent)),
         service_(std::move(service)),
-        prefix_(service_.empty() ? std::string(kNames) : join(kServes, service_, " ")) {}
+        prefix_(service_.empty() ? std::string(kAgentNames) : join(kAgentServices, service_, " ")) {
+  }
 
   void tell_all() {
     agent().directory().for_each(prefix_, [this](std::string_view who, const Address& address) {
@@ -38,8 +39,7 @@ class PresenceSource final : public Source {
     if (queue_.size() == kUnreadMax) {
       return end(DIST_AGENT_FULL, "100000 changes of presence were not read; mend: ask anew");
     }
-    auto message =
-        std::make_unique<Message>(came ? DIST_AGENT_CAME : DIST_AGENT_WENT, service_, who, Bytes{});
+    auto message = agent().make_message(came ? DIST_AGENT_CAME : DIST_AGENT_WENT, service_, who);
     message->node = address.node;
     push(std::move(message));
   }
@@ -48,60 +48,6 @@ class PresenceSource final : public Source {
 };
 
 }  // namespace
-
-Message::Message(dist_agent_kind_t of_kind, std::string_view of_name, std::string_view from,
-                 Bytes bytes)
-    : dist_agent_message_t{}, name_text(of_name), sender_text(from), data_text(text_in(bytes)) {
-  kind = of_kind;
-  data = data_text.data();
-  size = data_text.size();
-  name = name_text.c_str();
-  sender = sender_text.c_str();
-}
-
-// ---- sources ----
-
-void Source::push(std::unique_ptr<Message> message) {
-  queued_bytes_ += weight_of(*message);
-  queue_.push_back(std::move(message));
-  filled_.notify_one();
-}
-
-void Source::end(dist_agent_error_t error, std::string why) {
-  if (has_ended()) return;
-  end_ = error;
-  why_ = std::move(why);
-  filled_.notify_all();
-}
-
-// A call that nobody waits for any more is left out.
-dist_agent_error_t Source::next(Lock& lock, Nanos deadline, std::unique_ptr<Message>& message) {
-  do {
-    const auto error = agent_->line().wait(lock, filled_, deadline,
-                                           [this] { return !queue_.empty() || has_ended(); });
-    if (error == DIST_AGENT_TIMEOUT) return fail(error, "no message came in time");
-    if (error != DIST_AGENT_OK) return error;
-    if (queue_.empty()) return fail(end_, why_);
-    message = std::move(queue_.front());
-    queue_.pop_front();
-    queued_bytes_ -= weight_of(*message);
-    on_taken();
-  } while (message->deadline != kNever && message->deadline <= monotonic_now());
-  message->source = shared_from_this();
-  return DIST_AGENT_OK;
-}
-
-void Source::close() {
-  if (std::exchange(is_closed_, true)) return;
-  end(DIST_AGENT_INTERRUPTED, "the source is closed");
-  on_close();
-  queue_.clear();
-  agent_->sources.erase(shared_from_this());
-}
-
-dist_agent_error_t Source::answer(Lock&, const Message&, Note::Type, Bytes) {
-  return fail(DIST_AGENT_INVALID_ARGUMENT, "only a call or a job takes an answer");
-}
 
 dist_agent_error_t watch_presence(Agent& agent, Lock& lock, const char* service, Nanos deadline,
                                   SourceOut source) {
@@ -121,7 +67,7 @@ Agent::Agent(std::string name, Nanos time_to_live)
     : last_call(random_seed() >> 24),
       directory_(line_,
                  [this](std::string_view key, const Address& address, bool came) {
-                   if (!came) stuck_followers.erase(address);
+                   if (!came) line_.courier().on_gone(address, monotonic_now());
                    for (const auto& source : sources) source->on_directory(key, address, came);
                  }),
       presence_(line_, std::move(name), time_to_live, [this] {
@@ -143,6 +89,8 @@ void Agent::close() {
   if (has_lease) line_.finish_questions(lock, monotonic_now() + kLeaveTime);
   lock.unlock();
   line_.stop();
+  lock.lock();
+  appenders_.clear();
 }
 
 Buffer Agent::encode_note(Note note) const {
@@ -151,22 +99,48 @@ Buffer Agent::encode_note(Note note) const {
   return encode(note);
 }
 
-Buffer Agent::encode_entry(Entry entry) const {
-  if (entry.time_ns == 0) entry.time_ns = static_cast<std::uint64_t>(wall_clock_now().count);
-  if (entry.sender.empty()) entry.sender = bytes_in(name());
-  return encode(entry);
+Entry Agent::new_entry(std::uint64_t id) const {
+  return {.time_ns = static_cast<std::uint64_t>(wall_clock_now().count),
+          .id = id,
+          .sender = bytes_in(name())};
 }
 
-void Agent::on_note(raft_node_id_t from, const Note& note) {
-  const Address sender{from, note.reply_type};
-  if (note.type == Note::Type::kEvent) {
-    for (const auto& source : sources) source->on_event(sender, note);
+MessagePointer Agent::make_message(dist_agent_kind_t kind, std::string_view name,
+                                   std::string_view sender, Bytes data) {
+  MessagePointer message;
+  if (spare_messages_.empty()) {
+    message = std::make_unique<Message>();
+  } else {
+    message = std::move(spare_messages_.back());
+    spare_messages_.pop_back();
+  }
+  message->begin(kind, name, sender);
+  if (!data.empty()) message->append(data);
+  return message;
+}
+
+void Agent::recycle(MessagePointer message) {
+  if (spare_messages_.size() == kSpareMessagesMax || message->bytes.capacity() > kSpareBytesMax) {
+    return;
+  }
+  static_cast<MessageState&>(*message) = {};
+  spare_messages_.push_back(std::move(message));
+}
+
+void Agent::on_note(const Address& sender, std::uint32_t type, const Note& note) {
+  if (note.type == Note::Type::kEvents) {
+    for (auto at = hearers.lower_bound({type, nullptr}); at != hearers.end() && at->first == type;
+         ++at) {
+      at->second->on_events(sender, note);
+    }
+  } else if (type != line_.address().type) {
+    return;
   } else if (note.type != Note::Type::kCall) {
     const auto call = calls.find(note.number);
     if (call != calls.end()) call->second->on_note(sender, note);
   } else if (const auto service = services.find(text_in(note.name)); service != services.end()) {
     service->second->on_note(sender, note);
-  } else {
+  } else if (line_.courier().room(sender, monotonic_now()) == Room::kFree) {
     (void)line_.send(
         sender,
         encode_note({.type = Note::Type::kNotServed, .number = note.number, .name = note.name}));

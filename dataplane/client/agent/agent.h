@@ -1,28 +1,26 @@
 // An agent (dist_agent.h): its line, its place in the directory, and the sources that give it
 // messages. Everything here is used under the line's mutex.
 //
-// Files: agent.cc (sources, notes, presence), calls.cc, worker.cc (services and inboxes),
-// follower.cc (topics and results), writing.cc (into streams and live topics), terms.cc.
+// Files: agent.cc (notes, presence), source.cc, calls.cc, worker.cc (services and inboxes),
+// follower.cc (topics and results), hearing.cc (live events), writing.cc, ordered_log.cc, terms.cc.
 #pragma once
-
-#include <unistd.h>
 
 #include <deque>
 #include <memory>
 
-#include "dataplane/client/agent/directory.h"
+#include "dataplane/client/agent/appender.h"
+#include "dataplane/client/agent/live.h"
+#include "dataplane/client/fork.h"
 
 namespace ringroad::agent {
 
 class Agent;
 class Source;
 
-struct Message : dist_agent_message_t {
-  Message(dist_agent_kind_t of_kind, std::string_view of_name, std::string_view from, Bytes bytes);
-  Message(const Message&) = delete;
-  Message& operator=(const Message&) = delete;
+// A follower reads no further while its source has so much.
+inline constexpr std::size_t kReadAheadBytes = 4 << 20;
 
-  std::string name_text, sender_text, data_text;
+struct MessageState {
   std::shared_ptr<Source> source;  // once the program has it
   machine::StreamId stream;
   // Of calls and jobs.
@@ -32,8 +30,33 @@ struct Message : dist_agent_message_t {
   Nanos deadline = kNever;
   mutable std::uint32_t parts = 0;  // of the reply, so far
   machine::LeaseId lease;           // that a job was taken with
-  bool is_last_attempt = false;
+  bool is_last_attempt = false, is_spent = false;
+  // Of an entry whose body has to be read.
+  std::uint32_t pieces_bytes = 0, headers_bytes = 0;
+  std::string pieces_stream;
+  std::size_t weight = 0;
 };
+
+// Agent::make_message() makes it.
+struct Message : dist_agent_message_t, MessageState {
+  Message() : dist_agent_message_t{} {}
+  Message(const Message&) = delete;
+  Message& operator=(const Message&) = delete;
+
+  void begin(dist_agent_kind_t of_kind, std::string_view of_name, std::string_view from);
+  // To its body, whose first bytes are the headers.
+  void append(Bytes bytes, std::size_t all_headers_bytes = 0);
+  void clear_body();
+  // Takes the entry's numbers and body.
+  void fill(const Entry& entry, const std::string& of_stream, machine::StreamId of_id,
+            std::uint64_t at);
+  std::size_t body_bytes() const { return headers.size + size; }
+  std::string_view text() const { return {static_cast<const char*>(data), size}; }
+
+  std::string bytes;  // name, zero, sender, zero, body
+  std::size_t sender_at = 0, body_at = 0;
+};
+using MessagePointer = std::unique_ptr<Message>;
 
 // A queue of messages that a subclass fills. Its callbacks and its messages keep it alive.
 class Source : public std::enable_shared_from_this<Source> {
@@ -45,10 +68,15 @@ class Source : public std::enable_shared_from_this<Source> {
 
   Agent& agent() const { return *agent_; }
   dist_agent_error_t next(Lock& lock, Nanos deadline, std::unique_ptr<Message>& message);
+  bool has_message() const { return !queue_.empty(); }
+  void notify(std::function<void()> on_ready);
   void close();
   // Of a call or a job. `type` is kPart, kReply or kFailure.
   virtual dist_agent_error_t answer(Lock& lock, const Message& message, Note::Type type,
                                     Bytes data);
+  virtual dist_agent_error_t extend(const Message& message);
+  // Of a listener.
+  virtual dist_agent_error_t want(const std::string& pattern, bool is_wanted);
   virtual void on_release(Lock& /*lock*/, const Message& /*message*/) {}
   // Of results: what names their stream.
   virtual std::uint64_t results() const { return 0; }
@@ -56,7 +84,6 @@ class Source : public std::enable_shared_from_this<Source> {
   // What the agent tells all open sources.
   virtual void on_named() {}
   virtual void on_directory(std::string_view /*key*/, const Address& /*address*/, bool /*came*/) {}
-  virtual void on_event(const Address& /*from*/, const Note& /*note*/) {}
   // And what it tells the one that is meant.
   virtual void on_note(const Address& /*from*/, const Note& /*note*/) {}
   virtual void on_outcome(dist_net_outcome_t /*outcome*/) {}
@@ -64,6 +91,9 @@ class Source : public std::enable_shared_from_this<Source> {
  protected:
   virtual void on_taken() {}
   virtual void on_close() {}
+  // An entry is about to be ready. False: the program does not get it.
+  virtual bool admits(Message& /*entry*/, bool is_whole) { return is_whole; }
+  // Entries keep their order, also while the pieces of one are read.
   void push(std::unique_ptr<Message> message);
   // What next() returns once the queue is empty.
   void end(dist_agent_error_t error, std::string why);
@@ -75,17 +105,43 @@ class Source : public std::enable_shared_from_this<Source> {
     return std::static_pointer_cast<Own>(shared_from_this());
   }
 
-  std::deque<std::unique_ptr<Message>> queue_;
+  std::deque<std::unique_ptr<Message>> queue_, unfinished_;
 
  private:
+  void make_ready(MessagePointer message, bool is_whole);
+  void finish_entries();
+  void read_pieces();
+
   std::shared_ptr<Agent> agent_;
   std::condition_variable filled_;
   std::size_t queued_bytes_ = 0;
   dist_agent_error_t end_ = DIST_AGENT_OK;
   std::string why_;
-  bool is_closed_ = false;
+  bool is_closed_ = false, is_reading_pieces_ = false;
+  std::size_t large_ready_ = 0;
+  std::uint64_t lost_ = 0;  // entries since the last one that was ready
+  std::function<void()> on_ready_;
 };
 using SourceOut = std::shared_ptr<Source>&;
+
+// A source that takes live events.
+class Hearer : public Source {
+ public:
+  using Source::Source;
+  void on_events(const Address& from, const Note& note);
+
+ protected:
+  // Those that match, and come to that type.
+  void hear(std::string pattern, std::uint32_t type);
+  std::uint32_t type() const { return type_; }
+  std::string pattern_key(std::string_view pattern) const;
+  void on_close() override;
+
+ private:
+  std::string heard_;
+  std::uint32_t type_ = 0;
+  std::map<std::pair<Address, std::string>, std::uint64_t> published_;  // the next event's number
+};
 
 struct Term {
   std::shared_ptr<Agent> agent;
@@ -95,7 +151,9 @@ struct Term {
   bool is_lost = false;
 };
 
-class Agent final : public std::enable_shared_from_this<Agent>, private Line::Listener {
+class Agent final : public std::enable_shared_from_this<Agent>,
+                    private Line::Listener,
+                    private client::Forkable {
  public:
   Agent(std::string name, Nanos time_to_live);
 
@@ -104,14 +162,20 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   void close();
 
   // The agent belongs to the process that forked this one, and so may its mutex.
-  bool is_of_parent() const { return process_ != ::getpid(); }
+  bool is_of_parent() const { return is_of_parent_; }
   Line& line() { return line_; }
   Directory& directory() { return directory_; }
   Presence& presence() { return presence_; }
+  Appenders& appenders() { return appenders_; }
+  LivePublisher& live() { return live_; }
   const std::string& name() const { return presence_.name(); }
   // With the agent's name and address.
   Buffer encode_note(Note note) const;
-  Buffer encode_entry(Entry entry) const;
+  // With the agent's name and the time.
+  Entry new_entry(std::uint64_t id = 0) const;
+  MessagePointer make_message(dist_agent_kind_t kind, std::string_view name,
+                              std::string_view sender, Bytes data = {});
+  void recycle(MessagePointer message);
 
   // Open sources. A service or a call is found by its name or number, too.
   std::set<std::shared_ptr<Source>> sources;
@@ -119,25 +183,28 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   std::map<std::uint64_t, Source*> calls;
   std::uint64_t last_call = 0, last_job = 0;
 
-  // A topic that keeps nothing, as its publisher knows it.
-  struct LiveTopic {
-    Nanos known_until;  // that it keeps nothing
-    std::uint64_t events = 0;
-    std::uint64_t directory_version = 0;
-    std::vector<Address> followers;
-  };
-  std::map<std::string, LiveTopic, std::less<>> live_topics;
+  std::set<std::pair<std::uint32_t, Hearer*>> hearers;  // by their type
+
+  // What a publisher knows of topics: until when one counts as live, and which are kept.
+  std::map<std::string, Nanos, std::less<>> live_topics;
   std::set<std::string, std::less<>> kept_topics;
-  std::set<Address> stuck_followers;  // they are not waited for
 
  private:
-  void on_note(raft_node_id_t from, const Note& note) override;
+  void before_fork() override {}
+  void after_fork(bool is_child) override {
+    if (is_child) is_of_parent_ = true;
+  }
+  void on_note(const Address& sender, std::uint32_t type, const Note& note) override;
   void on_outcome(std::uint64_t token, dist_net_outcome_t outcome) override;
 
-  const pid_t process_ = ::getpid();
+  bool is_of_parent_ = false;
   Line line_;
   Directory directory_;
   Presence presence_;
+  Appenders appenders_{line_};
+  LivePublisher live_{line_, directory_, presence_.name()};
+  std::vector<MessagePointer> spare_messages_;
+  client::ForkWatch fork_watch_{*this};
 };
 
 // ---- The verbs of dist_agent.h. Their arguments are checked. ----
@@ -157,11 +224,16 @@ dist_agent_error_t follow(Agent& agent, Lock& lock, const std::string& pattern,
                           const dist_agent_follow_t& how, Nanos deadline, SourceOut source);
 dist_agent_error_t await_results(Agent& agent, Lock& lock, Nanos deadline, SourceOut source);
 
+// hearing.cc
+dist_agent_error_t listen(Agent& agent, Lock& lock, SourceOut source);
+// ordered_log.cc
+dist_agent_error_t follow_ordered_log(Agent& agent, Lock& lock, const dist_agent_follow_t& how,
+                                      Nanos deadline, SourceOut source);
+dist_agent_error_t append_to_ordered_log(Agent& agent, Lock& lock,
+                                         std::span<const dist_agent_bytes_t> events, Nanos deadline,
+                                         dist_agent_written_t& written);
+
 // writing.cc
-machine::Keep default_keep(const std::string& stream);
-// The question points into `value`.
-RegistryQuestion declaration(const std::string& stream, const machine::Keep& keep,
-                             bool is_only_if_absent, Buffer& value);
 // Its answer's value is the stream's id, or 0.
 RegistryQuestion look_at(const std::string& stream, bool may_be_stale);
 // Appends an entry for each of `data`, like `model` and with ids from its own on.
@@ -171,6 +243,11 @@ dist_agent_error_t append(Agent& agent, Lock& lock, const std::string& stream, E
 dist_agent_error_t publish(Agent& agent, Lock& lock, const std::string& topic,
                            std::span<const dist_agent_bytes_t> events, Nanos deadline,
                            dist_agent_written_t& written);
+dist_agent_error_t await_receipts(Agent& agent, Nanos patience, SourceOut source);
+// `receipts` may be null. The posts are checked.
+dist_agent_error_t post(Agent& agent, std::span<const dist_agent_post_t> posts, Source* receipts,
+                        std::size_t& taken);
+std::uint32_t audience_of(Agent& agent, std::string_view name);
 // Of the streams in [from, end). `visit` may release the mutex.
 dist_agent_error_t list_streams(Agent& agent, Lock& lock, std::string from, const std::string& end,
                                 Nanos deadline,

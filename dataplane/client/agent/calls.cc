@@ -27,14 +27,15 @@ class Call final : public Source {
   // The agent with the name, then those that serve it; each call begins with another of these.
   std::optional<Callee> choose() const {
     const Directory& directory = agent().directory();
-    const auto named = directory.keys().find(join(kNames, name_));
+    const auto named = directory.keys().find(join(kAgentNames, name_));
     if (named != directory.keys().end() && !tried_.contains(named->second)) {
       return Callee{name_, named->second};
     }
     std::vector<std::pair<std::string_view, Address>> serving;
-    directory.for_each(join(kServes, name_, " "), [&](std::string_view who, const Address& at) {
-      if (!tried_.contains(at)) serving.emplace_back(who, at);
-    });
+    directory.for_each(join(kAgentServices, name_, " "),
+                       [&](std::string_view who, const Address& at) {
+                         if (!tried_.contains(at)) serving.emplace_back(who, at);
+                       });
     if (serving.empty()) return std::nullopt;
     return Callee(serving[number_ % serving.size()]);
   }
@@ -56,7 +57,7 @@ class Call final : public Source {
     if (kind != DIST_AGENT_FAILURE && note.part != parts_++) {
       return fail_with("a part of the reply was lost with the link");
     }
-    push(std::make_unique<Message>(kind, name_, text_in(note.sender), note.data));
+    push(agent().make_message(kind, name_, text_in(note.sender), note.data));
     if (!is_part) end(DIST_AGENT_INVALID_ARGUMENT, "the call has ended");
   }
 
@@ -68,7 +69,7 @@ class Call final : public Source {
 
   // Its reply may still be on its way.
   void on_directory(std::string_view key, const Address& address, bool came) override {
-    if (came || address != callee_.second || !key.starts_with(kNames)) return;
+    if (came || address != callee_.second || !key.starts_with(kAgentNames)) return;
     agent().line().later(Line::kRetryPause, [call = self<Call>(), address] {
       if (call->callee_.second != address) return;
       call->fail_with("the agent is gone, and the call may have been done");
@@ -99,12 +100,17 @@ class Call final : public Source {
     while (!has_ended()) {
       const auto callee = choose();
       if (!callee) return end(DIST_AGENT_NO_RECEIVER, nobody());
-      const Buffer note =
-          agent().encode_note({.number = number_,
-                               .time_left = std::max(deadline_ - monotonic_now(), Nanos{}),
-                               .name = bytes_in(name_),
-                               .data = data_});
-      const dist_net_error_t error = agent().line().send(callee->second, note, number_);
+      const Nanos now = monotonic_now();
+      dist_net_error_t error = DIST_NET_WOULD_BLOCK;
+      if (agent().line().courier().room(callee->second, now) == Room::kFree) {
+        error = agent().line().send(
+            callee->second,
+            agent().encode_note({.number = number_,
+                                 .time_left = std::max(deadline_ - now, Nanos{}),
+                                 .name = bytes_in(name_),
+                                 .data = data_}),
+            number_);
+      }
       if (error == DIST_NET_SUCCESS) {
         callee_ = *callee;
         return;
@@ -123,7 +129,7 @@ class Call final : public Source {
 
   void fail_with(std::string_view why) {
     if (has_ended()) return;
-    push(std::make_unique<Message>(DIST_AGENT_FAILURE, name_, callee_.first, bytes_in(why)));
+    push(agent().make_message(DIST_AGENT_FAILURE, name_, callee_.first, bytes_in(why)));
     end(DIST_AGENT_INVALID_ARGUMENT, "the call has ended");
   }
 
@@ -142,6 +148,7 @@ class Call final : public Source {
 
 dist_agent_error_t begin_call(Agent& agent, Lock& lock, const std::string& name, Bytes data,
                               Nanos deadline, SourceOut source) {
+  if (const auto error = agent.line().require(Right::kCall, name)) return error;
   const auto call = std::make_shared<Call>(agent.shared_from_this(), name, data, deadline);
   if (!call->choose()) {
     if (const auto error = agent.directory().sync(lock, deadline); error != DIST_AGENT_OK) {

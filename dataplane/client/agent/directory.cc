@@ -12,6 +12,11 @@ namespace ringroad::agent {
 namespace {
 
 constexpr std::int64_t kRenewalsInLease = 4;
+constexpr std::size_t kKeysUnderWay = 64;
+
+bool is_refusal(dist_registry_error_t error) {
+  return error == DIST_REGISTRY_NO_ROOM || error == DIST_REGISTRY_DENIED;
+}
 
 std::optional<Address> address_in(std::string_view text) {
   Address address;
@@ -29,7 +34,7 @@ std::optional<Address> address_in(std::string_view text) {
 
 dist_agent_error_t Directory::sync(Lock& lock, Nanos deadline) {
   const std::uint64_t wanted = ++syncs_wanted_;
-  if (wanted == 1) list(std::string(kDirectory));
+  if (wanted == 1) list(std::string(kAgentKeys));
   if (waiting_ != 0) {
     line_.forget(std::exchange(waiting_, 0));
     watch();
@@ -37,6 +42,32 @@ dist_agent_error_t Directory::sync(Lock& lock, Nanos deadline) {
   const auto error = line_.wait(lock, synced_, deadline, [&] { return syncs_done_ >= wanted; });
   if (error != DIST_AGENT_TIMEOUT) return error;
   return fail(error, "the cluster did not tell in time who is there; next: ringroad raft status");
+}
+
+void Directory::find_followers(std::string_view topic, std::vector<Address>& found) const {
+  found.clear();
+  std::string key(kAgentPatterns);
+  descend(key, topic, found);
+  std::ranges::sort(found);
+  found.erase(std::unique(found.begin(), found.end()), found.end());
+}
+
+// The sorted keys are a tree of parts. `key` has those that match the topic before `rest`.
+void Directory::descend(std::string& key, std::string_view rest,
+                        std::vector<Address>& found) const {
+  const auto first = keys_.lower_bound(key);
+  if (first == keys_.end() || !first->first.starts_with(key)) return;
+  const std::size_t size = key.size();
+  const std::string_view part = take_part(rest);
+  for (const std::string_view choice : {std::string_view(">"), std::string_view("*"), part}) {
+    key.append(choice);
+    if (choice == ">" || rest.empty()) {
+      for_each(key += ' ', [&](std::string_view, const Address& at) { found.push_back(at); });
+    } else {
+      descend(key += '.', rest, found);
+    }
+    key.resize(size);
+  }
 }
 
 void Directory::set(std::string_view key, std::optional<Address> address) {
@@ -52,7 +83,7 @@ void Directory::set(std::string_view key, std::optional<Address> address) {
 }
 
 void Directory::list(const std::string& from) {
-  const std::string end = end_of(std::string(kDirectory));
+  const std::string end = end_of(std::string(kAgentKeys));
   line_.ask({.request = {.kind = Kind::kRange, .key = bytes_in(from), .end = bytes_in(end)}},
             [this](const RegistryEnd& ended) { on_page(ended); });
 }
@@ -62,7 +93,7 @@ void Directory::on_page(const RegistryEnd& end) {
   if (end.error != DIST_REGISTRY_OK) {
     next_ = {};
     listed_.clear();
-    return line_.later(Line::kRetryPause, [this] { list(std::string(kDirectory)); });
+    return line_.later(Line::kRetryPause, [this] { list(std::string(kAgentKeys)); });
   }
   machine::AnswerReader reader = end.reader();
   if (next_.number == 0) next_.number = reader.answer().revision.value + 1;
@@ -81,10 +112,10 @@ void Directory::on_page(const RegistryEnd& end) {
 
 void Directory::watch() {
   const bool waits = syncs_done_ == syncs_wanted_;
-  const std::string end = end_of(std::string(kDirectory));
+  const std::string end = end_of(std::string(kAgentKeys));
   RegistryQuestion question{.request = {.kind = Kind::kWatch,
                                         .flags = machine::kOfRange,
-                                        .key = bytes_in(kDirectory),
+                                        .key = bytes_in(kAgentKeys),
                                         .end = bytes_in(end),
                                         .revision = machine::Revision{next_.number},
                                         .skip = next_.skip}};
@@ -98,7 +129,7 @@ void Directory::on_events(const RegistryEnd& end, std::uint64_t syncs) {
   const bool has_waited = std::exchange(waiting_, 0) != 0;
   if (end.error == DIST_REGISTRY_COMPACTED) {
     next_ = {};
-    return list(std::string(kDirectory));
+    return list(std::string(kAgentKeys));
   }
   if (has_waited) next_ = end.next;
   if (end.error != DIST_REGISTRY_OK) return line_.later(Line::kRetryPause, [this] { watch(); });
@@ -117,8 +148,8 @@ void Directory::on_events(const RegistryEnd& end, std::uint64_t syncs) {
 
 // ---- the agent's own part ----
 
-std::string Presence::address_text() const {
-  return join(std::to_string(line_.address().node), " ", std::to_string(line_.address().type));
+std::string Presence::address_text(std::uint32_t type) const {
+  return join(std::to_string(line_.address().node), " ", std::to_string(type));
 }
 
 bool Presence::surely_has(machine::LeaseId lease) const {
@@ -126,7 +157,7 @@ bool Presence::surely_has(machine::LeaseId lease) const {
 }
 
 void Presence::note_trouble(const RegistryEnd& end) {
-  trouble_ = {end.error, false, {end.body.begin(), end.body.end()}};
+  trouble_ = Reply::of(end);
   changed_.notify_all();
 }
 
@@ -137,8 +168,7 @@ dist_agent_error_t Presence::enter(Lock& lock, Nanos deadline) {
 
 dist_agent_error_t Presence::await_name(Lock& lock, Nanos deadline) {
   const auto error = line_.wait(lock, changed_, deadline, [this] {
-    return is_named_ || trouble_.error == DIST_REGISTRY_NO_CONSENSUS ||
-           trouble_.error == DIST_REGISTRY_NO_ROOM;
+    return is_named_ || trouble_.error == DIST_REGISTRY_NO_CONSENSUS || is_refusal(trouble_.error);
   });
   if (error == DIST_AGENT_INTERRUPTED) return error;
   if (is_named_) return DIST_AGENT_OK;
@@ -188,6 +218,7 @@ void Presence::lose(machine::LeaseId lease) {
   lease_ = machine::kNoLease;
   is_named_ = false;
   written_.clear();
+  for (const auto& [key, wanted] : wanted_) to_write_.insert(key);
   line_.later(Nanos{}, [this] { grant(); });
 }
 
@@ -200,11 +231,11 @@ void Presence::leave() {
 
 void Presence::claim_name(machine::LeaseId lease) {
   if (lease != lease_) return;
-  const std::string key = join(kNames, name_), value = address_text();
+  const std::string key = join(kAgentNames, name_), value = address_text(line_.address().type);
   const auto on_end = [this, lease](const RegistryEnd& end) {
     if (lease != lease_) return;
     note_trouble(end);
-    if (end.error == DIST_REGISTRY_COMPARE_FAILED || end.error == DIST_REGISTRY_NO_ROOM) {
+    if (end.error == DIST_REGISTRY_COMPARE_FAILED || is_refusal(end.error)) {
       return line_.later(Line::kRetryPause, [this, lease] { claim_name(lease); });
     }
     if (end.error != DIST_REGISTRY_OK) return lose(lease);  // which may have the name
@@ -222,52 +253,74 @@ void Presence::claim_name(machine::LeaseId lease) {
             on_end);
 }
 
-// One at a time, so that no two writes of a key pass each other.
+// One at a time for each key, so that no two writes of it pass each other.
 void Presence::write_keys() {
-  if (!is_named_ || is_writing_) return;
-  const auto lacking =
-      std::ranges::find_if(wanted_, [&](const auto& one) { return !written_.contains(one.first); });
-  const auto surplus =
-      std::ranges::find_if(written_, [&](const auto& key) { return !wanted_.contains(key); });
-  const bool puts = lacking != wanted_.end();
-  if (!puts && surplus == written_.end()) return;
-  const std::string key = puts ? lacking->first : *surplus, value = address_text();
+  for (auto at = to_write_.begin();
+       is_named_ && at != to_write_.end() && writing_.size() < kKeysUnderWay;) {
+    if (writing_.contains(*at)) {
+      ++at;
+    } else {
+      write_key(to_write_.extract(at++).value());
+    }
+  }
+}
+
+void Presence::write_key(const std::string& key) {
+  const auto wanted = wanted_.find(key);
+  const bool puts = wanted != wanted_.end();
+  if (puts == written_.contains(key)) return;
+  const std::string value = puts ? address_text(wanted->second.type) : "";
   machine::Request request{.kind = Kind::kDelete, .key = bytes_in(key)};
   if (puts) {
     request = {.kind = Kind::kPut, .key = bytes_in(key), .value = bytes_in(value), .lease = lease_};
-  } else {
-    written_.erase(surplus);
   }
-  is_writing_ = true;
-  line_.ask({.request = request, .flags = host::kGoesOn}, [this, key, puts,
-                                                           lease = lease_](const RegistryEnd& end) {
+  written_.erase(key);
+  writing_.insert(key);
+  const auto on_end = [this, key, puts, lease = lease_](const RegistryEnd& end) {
     const bool is_done = end.error == DIST_REGISTRY_OK || end.error == DIST_REGISTRY_NOT_FOUND;
     if (lease == lease_ && puts == is_done) written_.insert(key);
-    trouble_ = {};
-    if (!is_done) note_trouble(end);
+    if (const auto still = wanted_.find(key); still != wanted_.end()) {
+      still->second.refusal = is_done ? Reply{} : Reply::of(end);
+    }
     changed_.notify_all();
-    line_.later(is_done ? Nanos{} : Line::kRetryPause, [this] {
-      is_writing_ = false;
+    if (end.error != DIST_REGISTRY_DENIED) to_write_.insert(key);
+    line_.later(is_done ? Nanos{} : Line::kRetryPause, [this, key] {
+      writing_.erase(key);
       write_keys();
     });
-  });
+  };
+  line_.ask({.request = request, .flags = host::kGoesOn}, on_end);
 }
 
-dist_agent_error_t Presence::announce(Lock& lock, const std::string& key, Nanos deadline) {
-  ++wanted_[key];
-  trouble_ = {};
+void Presence::want(const std::string& key, std::uint32_t type) {
+  Wanted& wanted = wanted_[key];
+  wanted = {.count = wanted.count + 1, .type = type};
+  to_write_.insert(key);
   write_keys();
-  const auto error = line_.wait(lock, changed_, deadline, [&] {
-    return written_.contains(key) || trouble_.error == DIST_REGISTRY_NO_ROOM;
-  });
+}
+
+dist_agent_error_t Presence::announce(Lock& lock, const std::string& key, std::uint32_t type,
+                                      Nanos deadline) {
+  want(key, type);
+  const Reply& refusal = wanted_.at(key).refusal;
+  auto error = line_.wait(lock, changed_, deadline,
+                          [&] { return written_.contains(key) || is_refusal(refusal.error); });
   if (written_.contains(key)) return DIST_AGENT_OK;
+  if (error != DIST_AGENT_INTERRUPTED) {
+    const std::string_view what = std::string_view(key).substr(kAgentKeys.size());
+    const std::size_t slash = what.find('/');
+    error = refusal.fail(join("agent ", name_, join(" ", what.substr(0, slash), " "),
+                              what.substr(slash + 1, what.find(' ') - slash - 1)));
+  }
   withdraw(key);
-  return error == DIST_AGENT_INTERRUPTED ? error : trouble_.fail("agent " + name_);
+  return error;
 }
 
 void Presence::withdraw(const std::string& key) {
   const auto at = wanted_.find(key);
-  if (at != wanted_.end() && --at->second == 0) wanted_.erase(at);
+  if (at == wanted_.end() || --at->second.count > 0) return;
+  wanted_.erase(at);
+  to_write_.insert(key);
   write_keys();
 }
 

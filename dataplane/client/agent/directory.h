@@ -2,8 +2,10 @@
 // its lease, and has a copy of all of it:
 //
 //   ringroad/agents/name/AGENT
-//   ringroad/agents/serves/SERVICE AGENT        each with the value "NODE TYPE", the agent's
-//   address ringroad/agents/follows/PATTERN AGENT
+//   ringroad/agents/serves/SERVICE AGENT
+//   ringroad/agents/follows/PATTERN AGENT TYPE
+//
+// Each has the value "NODE TYPE": where the notes go.
 //
 // Under the line's mutex.
 #pragma once
@@ -11,11 +13,6 @@
 #include "dataplane/client/agent/line.h"
 
 namespace ringroad::agent {
-
-inline constexpr std::string_view kDirectory = "ringroad/agents/";
-inline constexpr std::string_view kNames = "ringroad/agents/name/";
-inline constexpr std::string_view kServes = "ringroad/agents/serves/";
-inline constexpr std::string_view kFollows = "ringroad/agents/follows/";
 
 inline std::string join(std::string_view a, std::string_view b, std::string_view c = {},
                         std::string_view d = {}) {
@@ -40,11 +37,14 @@ class Directory {
       visit(std::string_view(at->first).substr(prefix.size()), at->second);
     }
   }
+  // The addresses of all patterns that match, each once.
+  void find_followers(std::string_view topic, std::vector<Address>& found) const;
   const Keys& keys() const { return keys_; }
   // Counts the changes.
   std::uint64_t version() const { return version_; }
 
  private:
+  void descend(std::string& key, std::string_view rest, std::vector<Address>& found) const;
   void list(const std::string& from);
   void on_page(const RegistryEnd& end);
   void watch();
@@ -75,8 +75,11 @@ class Presence {
   // Revokes the lease.
   void leave();
   dist_agent_error_t await_name(Lock& lock, Nanos deadline);
-  // A key stays until it is withdrawn as often as it was announced. An error withdraws it.
-  dist_agent_error_t announce(Lock& lock, const std::string& key, Nanos deadline);
+  // A key stays until it is withdrawn as often as it was wanted. `type` is that of its address.
+  void want(const std::string& key, std::uint32_t type);
+  // Wants it, and waits until it is written. An error withdraws it.
+  dist_agent_error_t announce(Lock& lock, const std::string& key, std::uint32_t type,
+                              Nanos deadline);
   void withdraw(const std::string& key);
 
   const std::string& name() const { return name_; }
@@ -91,8 +94,9 @@ class Presence {
   void lose(machine::LeaseId lease);
   void claim_name(machine::LeaseId lease);
   void write_keys();
+  void write_key(const std::string& key);
   void note_trouble(const RegistryEnd& end);
-  std::string address_text() const;
+  std::string address_text(std::uint32_t type) const;
 
   Line& line_;
   const std::string name_;
@@ -100,9 +104,13 @@ class Presence {
   std::function<void()> on_named_;
   machine::LeaseId lease_;
   Nanos lasts_until_;
-  bool is_named_ = false, is_writing_ = false, has_left_ = false;
-  std::map<std::string, std::uint32_t> wanted_;
-  std::set<std::string> written_;
+  bool is_named_ = false, has_left_ = false;
+  struct Wanted {
+    std::uint32_t count = 0, type = 0;
+    Reply refusal = {};  // the latest
+  };
+  std::map<std::string, Wanted> wanted_;
+  std::set<std::string> written_, writing_, to_write_;
   Reply trouble_;  // the latest
   std::condition_variable changed_;
 };

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "dataplane/client/agent/agent.h"
+#include "dataplane/client/agent/reading.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/random_seed.h"
 
@@ -11,26 +12,27 @@ namespace ringroad::agent {
 
 namespace {
 
-constexpr std::size_t kReadAheadBytes = 1 << 20;
-constexpr std::size_t kLiveBytesMax = 64 << 20;  // beyond it, live events are missed
+// Of a follower that is behind, before it looks at its queue again.
+constexpr std::uint64_t kReadsInRange = 32;
 constexpr std::size_t kCursorsMax = 1024;
-constexpr std::size_t kPublishersMax = 65'536;  // whose events are counted
 constexpr Nanos kListInterval = milliseconds(250);
 constexpr Nanos kResultsAge = seconds(3600);
 
-class Follower : public Source {
+class Follower : public Hearer {
  public:
   // `pattern` has the kind of stream in front. `name` is empty, or that of a kept position.
   Follower(std::shared_ptr<Agent> agent, std::string pattern, std::string name)
-      : Source(std::move(agent)),
+      : Hearer(std::move(agent)),
         pattern_(std::move(pattern)),
         name_(std::move(name)),
         prefix_(pattern_.substr(0, pattern_.find_first_of("*>"))) {}
 
   dist_agent_error_t begin(Lock& lock, const dist_agent_follow_t& how, Nanos deadline) {
     if (how.kind == DIST_AGENT_TOPIC) {
-      const std::string key = join(kFollows, pattern_.substr(2), " ", agent().name());
-      const auto error = agent().presence().announce(lock, key, deadline);
+      const std::string topics = pattern_.substr(2);
+      hear(topics, line().bind_pattern(topics));
+      const std::string key = pattern_key(topics);
+      const auto error = agent().presence().announce(lock, key, type(), deadline);
       if (error != DIST_AGENT_OK) return error;
       key_ = key;
     }
@@ -49,26 +51,7 @@ class Follower : public Source {
     return DIST_AGENT_OK;
   }
 
-  void on_event(const Address& from, const Note& note) override {
-    const std::string_view topic = text_in(note.name);
-    if (key_.empty() || !matches(std::string_view(pattern_).substr(2), topic)) return;
-    if (published_.size() > kPublishersMax) published_.clear();
-    auto& expected = published_.try_emplace({from, std::string(topic)}, note.number).first->second;
-    if (queued_bytes() > kLiveBytesMax) return;
-    auto event =
-        std::make_unique<Message>(DIST_AGENT_EVENT, topic, text_in(note.sender), note.data);
-    event->missed = note.number - std::min(expected, note.number);
-    expected = note.number + 1;
-    push(std::move(event));
-  }
-
-  void on_release(Lock&, const Message& message) override {
-    if (name_.empty() || message.position == 0 || is_closed()) return;
-    const auto at = cursors_.find(pattern_.substr(0, 2) + message.name_text);
-    if (at == cursors_.end() || at->second.stream != message.stream) return;
-    at->second.unread.erase(message.position);
-    save(at);
-  }
+  void on_release(Lock&, const Message& message) override { count_as_read(message); }
 
  protected:
   Line& line() { return agent().line(); }
@@ -79,6 +62,7 @@ class Follower : public Source {
     for (auto at = cursors_.begin(); at != cursors_.end(); ++at) read(at);
   }
   void on_close() override {
+    Hearer::on_close();
     if (!key_.empty()) agent().presence().withdraw(key_);
     for (const auto& [stream, cursor] : cursors_) line().forget(cursor.reading);
   }
@@ -94,6 +78,18 @@ class Follower : public Source {
     std::set<std::uint64_t> unread;  // positions that the program has not released
   };
   using At = std::map<std::string, Cursor>::iterator;
+
+  void count_as_read(const Message& message) {
+    if (name_.empty() || message.position == 0 || is_closed()) return;
+    const auto at = cursors_.find(pattern_.substr(0, 2) + message.name);
+    if (at == cursors_.end() || at->second.stream != message.stream) return;
+    at->second.unread.erase(message.position);
+    save(at);
+  }
+  bool admits(Message& entry, bool is_whole) override {
+    if (!is_whole) count_as_read(entry);
+    return is_whole;
+  }
 
   std::string list_end() const { return prefix_ == pattern_ ? prefix_ + '\0' : end_of(prefix_); }
   bool is_wanted(std::string_view stream) const {
@@ -198,6 +194,10 @@ class Follower : public Source {
                  stream_words(at->first) + " has an entry above this node's " +
                      "/limits/message_bytes_max; mend: the same limit on all nodes");
     }
+    if (ended.error == DIST_REGISTRY_DENIED) {
+      const auto error = Reply::of(ended).fail(stream_words(at->first));
+      return end(error, last_error());
+    }
     Cursor& cursor = at->second;
     machine::AnswerReader reader = ended.reader();
     const machine::StreamId stream{reader.answer().value};
@@ -207,24 +207,38 @@ class Follower : public Source {
     if (cursor.stream.value != 0 && cursor.stream != stream) cursor = {};
     cursor.stream = stream;
     if (!name_.empty() && !cursor.is_entered) return enter(at);
-    for (machine::LogItem item; reader.take(item);) {
-      const Entry entry = decode_entry(item.payload).value_or(Entry{.data = item.payload});
-      const dist_agent_kind_t kind = results() == 0     ? DIST_AGENT_EVENT
-                                     : entry.is_failure ? DIST_AGENT_FAILURE
-                                                        : DIST_AGENT_REPLY;
-      auto event = std::make_unique<Message>(kind, results() == 0 ? at->first.substr(2) : "",
-                                             text_in(entry.sender), entry.data);
-      event->stream = stream;
-      event->position = item.position.value;
-      event->missed = event->position - std::min(cursor.next, event->position);
-      event->id = entry.id;
-      event->time_ns = entry.time_ns;
-      event->attempt = entry.attempt;
-      cursor.next = event->position + 1;
-      if (!name_.empty()) cursor.unread.insert(cursor.unread.end(), event->position);
-      push(std::move(event));
-    }
-    read(at);
+    for (machine::LogItem item; reader.take(item);) take(at, item);
+    if (!reader.answer().more || std::exchange(is_catching_up_, true)) return read(at);
+    const auto follower = self<Follower>();
+    const std::uint32_t step = reader.answer().count;
+    read_range(
+        line(),
+        {.stream = at->first,
+         .id = stream,
+         .first = cursor.next,
+         .end = cursor.next + step * kReadsInRange,
+         .step = step - step / 16,
+         .consistency = DIST_REGISTRY_STALE},
+        [follower, at](machine::StreamId, const auto& item) { follower->take(at, item); },
+        [follower, at](dist_registry_error_t, std::uint32_t) {
+          follower->is_catching_up_ = false;
+          follower->read(at);
+        });
+  }
+
+  void take(At at, const machine::LogItem& item) {
+    Cursor& cursor = at->second;
+    const Entry entry = decode_entry(item.payload).value_or(Entry{.body = item.payload});
+    const dist_agent_kind_t kind = results() == 0     ? DIST_AGENT_EVENT
+                                   : entry.is_failure ? DIST_AGENT_FAILURE
+                                                      : DIST_AGENT_REPLY;
+    auto event = agent().make_message(
+        kind, results() == 0 ? std::string_view(at->first).substr(2) : "", text_in(entry.sender));
+    event->fill(entry, at->first, cursor.stream, item.position.value);
+    event->missed = event->position - std::min(cursor.next, event->position);
+    cursor.next = event->position + 1;
+    if (!name_.empty()) cursor.unread.insert(cursor.unread.end(), event->position);
+    push(std::move(event));
   }
 
   // ---- a named follower's position ----
@@ -269,8 +283,8 @@ class Follower : public Source {
   const std::string prefix_;  // of all streams that match
   std::string key_;           // in the directory
   std::map<std::string, Cursor> cursors_;
-  std::deque<At> resting_;                                              // until the queue has room
-  std::map<std::pair<Address, std::string>, std::uint64_t> published_;  // the next event's number
+  std::deque<At> resting_;       // until the queue has room
+  bool is_catching_up_ = false;  // in one stream at a time
 };
 
 // Its stream goes with it, or by its age if the program is killed.
@@ -319,6 +333,9 @@ class Results final : public Follower {
 
 dist_agent_error_t follow(Agent& agent, Lock& lock, const std::string& pattern,
                           const dist_agent_follow_t& how, Nanos deadline, SourceOut source) {
+  if (how.kind == DIST_AGENT_TOPIC && pattern == kOrderedLogTopic) {
+    return follow_ordered_log(agent, lock, how, deadline, source);
+  }
   const auto follower =
       std::make_shared<Follower>(agent.shared_from_this(), stream_name(how.kind, pattern),
                                  how.follower == nullptr ? "" : how.follower);

@@ -1,5 +1,6 @@
 #include "dataplane/client/agent/formats.h"
 
+#include <algorithm>
 #include <array>
 
 namespace ringroad::agent {
@@ -7,7 +8,7 @@ namespace ringroad::agent {
 namespace {
 
 constexpr std::uint8_t kFormatVersion = 1;
-constexpr std::string_view kStreamLetters = "tqidr";  // by dist_agent_stream_t, then results
+constexpr std::string_view kStreamLetters = "tqidsr";  // by dist_agent_stream_t, staged, results
 
 template <typename C>
 void code_version(C& c) {
@@ -45,19 +46,12 @@ std::size_t character_bytes(std::string_view text) {
   return point < kLeast[size] || point > 0x10ffff || is_surrogate ? 0 : size;
 }
 
-// Takes the first part off the name.
-std::string_view take_part(std::string_view& name) {
-  const std::string_view part = name.substr(0, name.find('.'));
-  name.remove_prefix(std::min(name.size(), part.size() + 1));
-  return part;
-}
-
 }  // namespace
 
 template <typename C, Coded<Note> N>
 void code(C& c, N& n) {
   code_version(c);
-  code_enum(c, n.type, 6);
+  code_enum(c, n.type, 7);
   c.template size<std::uint8_t>(n.name, kNameBytesMax);
   c.template size<std::uint8_t>(n.sender, kNameBytesMax);
   c.number(n.reply_type);
@@ -79,12 +73,20 @@ void code(C& c, E& e) {
   c.number(e.id);
   c.number(e.results);
   c.number(e.attempt);
+  c.number(e.headers_bytes);
   code_version(c);
   code_flag(c, e.is_failure);
-  c.zeros(1);
+  bool has_pieces = e.pieces_bytes != 0;
+  code_flag(c, has_pieces);
   c.template size<std::uint8_t>(e.sender, kNameBytesMax);
   c.bytes(e.sender);
-  code_rest(c, e.data);
+  if (has_pieces) c.number(e.pieces_bytes);
+  code_rest(c, e.body);
+  if constexpr (C::kReads) {
+    c.require(has_pieces == (e.pieces_bytes != 0) && (!has_pieces || e.body.empty()) &&
+              e.headers_bytes <= e.pieces_bytes + e.body.size() &&
+              e.pieces_bytes <= kDataBytesMax + e.headers_bytes);
+  }
 }
 
 namespace {
@@ -100,6 +102,23 @@ std::optional<Item> decode_as(Bytes bytes) {
 }
 
 }  // namespace
+
+void append_bytes(Bytes bytes, Buffer& to) {
+  to.resize(to.size() + bytes.size());
+  std::ranges::copy(bytes, std::span(to).last(bytes.size()).begin());
+}
+
+void append_entry(const Entry& head, Bytes headers, Bytes data, Buffer& row) {
+  const std::size_t at = row.size();
+  row.resize(at + sizeof(std::uint32_t));
+  machine::append_item(head, row);
+  append_bytes(headers, row);
+  append_bytes(data, row);
+  Writer(std::span(row).subspan(at))
+      .number(static_cast<std::uint32_t>(row.size() - at - sizeof(std::uint32_t)));
+}
+
+void append_note(const Note& note, Buffer& to) { machine::append_item(note, to); }
 
 Buffer encode(const Note& note) {
   Buffer bytes;
@@ -136,15 +155,6 @@ std::string_view fault_of_name(std::string_view name, bool is_pattern) {
   return {};
 }
 
-bool matches(std::string_view pattern, std::string_view name) {
-  while (!pattern.empty() && !name.empty()) {
-    const std::string_view wanted = take_part(pattern);
-    if (wanted == ">") return true;
-    if (take_part(name) != wanted && wanted != "*") return false;
-  }
-  return pattern.empty() && name.empty();
-}
-
 std::string stream_name(dist_agent_stream_t kind, std::string_view name) {
   return std::string{kStreamLetters[kind], '/'}.append(name);
 }
@@ -154,8 +164,8 @@ std::string results_name(std::uint64_t results) {
 }
 
 std::string stream_words(std::string_view stream) {
-  constexpr std::array<const char*, 5> kWords = {"topic ", "queue ", "the inbox of ",
-                                                 "the dead letters of ", "the results "};
+  constexpr std::array<const char*, 6> kWords = {
+      "topic ", "queue ", "the inbox of ", "the dead letters of ", "the pieces ", "the results "};
   return std::string(kWords.at(kStreamLetters.find(stream[0]))).append(stream.substr(2));
 }
 

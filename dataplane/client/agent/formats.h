@@ -1,11 +1,12 @@
 // What agents write for each other: notes, which are messages, and entries of streams. Both come
 // from other programs, and are checked before use. Little-endian:
 //
-//   note    version 1, type 1, name size 1, sender size 1, reply type 4, number 8, time left 8
-//   (ns),
-//           part 4, name, sender, data
-//   entry   time 8 (ns since 1970), id 8, results 8, attempt 4, version 1, is failure 1, zero 1,
-//           sender size 1, sender, data
+//   note    version 1, type 1, name size 1, sender size 1, reply type 4, number 8, time left 8,
+//           part 4, name, sender, data. That of live events is a row of them
+//   event   number 8, zero 1, name size 1, headers size 2, data size 4, name, headers, data
+//   entry   time 8 (ns since 1970), id 8, results 8, attempt 2, headers size 2, version 1,
+//           is failure 1, has pieces 1, sender size 1, sender, and then headers and data, or the
+//           size 4 of the pieces that hold them
 //
 // Streams are named by a letter for their kind, a slash, and the program's name for them.
 #pragma once
@@ -17,6 +18,7 @@
 #include <vector>
 
 #include "consensus/machine/stream_items.h"
+#include "dataplane/base/agent_names.h"
 #include "dataplane/client/dist_agent.h"
 
 namespace ringroad::agent {
@@ -25,27 +27,58 @@ using machine::Bytes;
 using Buffer = std::vector<std::byte>;
 
 inline constexpr std::size_t kNameBytesMax = 255;
+inline constexpr std::size_t kDataBytesMax = 16 << 20;
+// Without names.
+inline constexpr std::size_t kNoteHeadBytes = 28, kEventHeadBytes = 16;
+// With its size in a row, the sender and the size of pieces.
+inline constexpr std::size_t kEntryHeadBytesMax = 4 + 32 + kNameBytesMax + 4;
 
 struct Note {
-  enum class Type : std::uint8_t { kCall, kPart, kReply, kFailure, kNotServed, kEvent };
+  enum class Type : std::uint8_t { kCall, kPart, kReply, kFailure, kNotServed, kEvents, kPiece };
 
   Type type = Type::kCall;
   std::uint32_t reply_type = 0;  // the message type of its sender
-  std::uint64_t number = 0;      // of the call; of an event: counts those of its sender and topic
+  std::uint64_t number = 0;      // of the call; of a piece: the whole note's size
   Nanos time_left = {};          // of a call
-  std::uint32_t part = 0;        // of a reply: how many came before
+  std::uint32_t part = 0;        // of a reply: how many came before; of a piece: bytes
   Bytes name = {}, sender = {}, data = {};
 };
+
+struct LiveEvent {
+  std::uint64_t number = 0;  // counts those of its sender and topic; 0: it is for one agent
+  Bytes name = {}, headers = {}, data = {};
+};
+
+template <typename C, Coded<LiveEvent> E>
+void code(C& c, E& e) {
+  c.number(e.number);
+  c.zeros(1);
+  c.template size<std::uint8_t>(e.name, kNameBytesMax);
+  c.template size<std::uint16_t>(e.headers, DIST_AGENT_HEADERS_BYTES_MAX);
+  c.template size<std::uint32_t>(e.data, kDataBytesMax);
+  c.bytes(e.name);
+  c.bytes(e.headers);
+  c.bytes(e.data);
+}
 
 struct Entry {
   std::uint64_t time_ns = 0;
   std::uint64_t id = 0;       // of a job and its result
   std::uint64_t results = 0;  // names the stream for a job's result; 0: none
-  std::uint32_t attempt = 0;  // of a result
+  std::uint16_t attempt = 0;  // of a result
   bool is_failure = false;
-  Bytes sender = {}, data = {};
+  std::uint16_t headers_bytes = 0;
+  std::uint32_t pieces_bytes = 0;  // not 0: `body` is empty
+  Bytes sender = {}, body = {};    // headers, then data
 };
 
+inline Bytes bytes_of(const dist_agent_bytes_t& data) {
+  return {static_cast<const std::byte*>(data.data), data.size};
+}
+void append_bytes(Bytes bytes, Buffer& to);
+// As an item of a row. `head` has no body.
+void append_entry(const Entry& head, Bytes headers, Bytes data, Buffer& row);
+void append_note(const Note& note, Buffer& to);
 Buffer encode(const Note& note);
 Buffer encode(const Entry& entry);
 // The results point into `bytes`.
@@ -54,7 +87,6 @@ std::optional<Entry> decode_entry(Bytes bytes);
 
 // Why it is no name, or with `is_pattern` no pattern; empty if it is one.
 std::string_view fault_of_name(std::string_view name, bool is_pattern = false);
-bool matches(std::string_view pattern, std::string_view name);
 
 std::string stream_name(dist_agent_stream_t kind, std::string_view name);
 std::string results_name(std::uint64_t results);

@@ -1,6 +1,9 @@
 // An agent's line to its node: the attachment, the registry's client, and the one thread that
 // drives both. All else of an agent runs under this object's mutex: in the program's threads, which
-// may wait, or in callbacks, which the line's thread calls and which never wait.
+// may wait, or in callbacks, which never wait.
+//
+// A thread of the program that waits drives the line itself for a while, and the line's thread
+// dozes meanwhile. So a quick reply costs no system call and no change of threads.
 #pragma once
 
 #include <condition_variable>
@@ -12,7 +15,8 @@
 #include <thread>
 
 #include "consensus/client/registry_client.h"
-#include "dataplane/client/agent/formats.h"
+#include "dataplane/base/rights.h"
+#include "dataplane/client/agent/courier.h"
 #include "dataplane/system/file_descriptor.h"
 
 namespace ringroad::agent {
@@ -27,19 +31,15 @@ const std::string& last_error();
 // Of a timeout in dist_agent.h.
 Nanos deadline_in(std::int64_t timeout_ms);
 
-// Where an agent gets its notes.
-struct Address {
-  raft_node_id_t node = 0;
-  std::uint32_t type = 0;
-  auto operator<=>(const Address&) const = default;
-};
-
 // How a question ended, with a copy of its bytes.
 struct Reply {
   dist_registry_error_t error = DIST_REGISTRY_TIMED_OUT;
   bool is_interrupted = false;
   Buffer body;
 
+  static Reply of(const RegistryEnd& end) {
+    return {end.error, false, {end.body.begin(), end.body.end()}};
+  }
   bool ok() const { return error == DIST_REGISTRY_OK; }
   machine::AnswerReader reader() const { return machine::AnswerReader(body); }
   machine::Answer answer() const { return reader().answer(); }
@@ -52,7 +52,8 @@ class Line {
   using OnEnd = std::function<void(const RegistryEnd&)>;
   class Listener {
    public:
-    virtual void on_note(raft_node_id_t from, const Note& note) = 0;
+    // `type` is the one that it was sent to.
+    virtual void on_note(const Address& from, std::uint32_t type, const Note& note) = 0;
     // Of a note that was sent with a token.
     virtual void on_outcome(std::uint64_t token, dist_net_outcome_t outcome) = 0;
 
@@ -77,9 +78,18 @@ class Line {
 
   Lock lock() { return Lock(mutex_); }
   const Address& address() const { return address_; }
-  std::size_t data_bytes_max() const { return data_bytes_max_; }
+  // Of data that needs no pieces.
+  std::size_t inline_bytes_max() const { return inline_bytes_max_; }
   // Of the value of one request.
-  std::size_t value_bytes_max() const { return data_bytes_max_ + 1024; }
+  std::size_t value_bytes_max() const { return inline_bytes_max_ + 1024; }
+  // For calls and live events. The node itself checks all other rights.
+  dist_agent_error_t require(Right right, std::string_view name) const;
+
+  // A type that all followers of the pattern on this node share; else the agent's own.
+  std::uint32_t bind_pattern(std::string_view pattern);
+  void unbind_pattern(std::uint32_t type);
+  // The program has an event loop, which would wait for a thread that dozes.
+  void never_doze() { may_doze_ = false; }
 
   // Returns a tag for forget().
   std::uint64_t ask(const RegistryQuestion& question, OnEnd on_end, Nanos patience = kPatience);
@@ -94,10 +104,13 @@ class Line {
   dist_agent_error_t pause(Lock& lock, Nanos time);
   void interrupt();
 
-  // With a token, the listener gets the outcome.
+  Courier& courier() { return *courier_; }
+  // As Courier::send(). With a token, the listener gets the outcome.
   dist_net_error_t send(const Address& to, Bytes note, std::uint64_t token = 0);
   // Waits for room until `deadline`.
   dist_net_error_t send(Lock& lock, const Address& to, Bytes note, Nanos deadline);
+  // Lets others run for a moment, while a receiver catches up.
+  void give_way(Lock& lock);
 
  private:
   struct Asked {
@@ -107,15 +120,25 @@ class Line {
 
   void run();
   Nanos pass();
+  Nanos exchange();
+  void on_message(const dist_net_message_t& message);
   void on_end(const RegistryEnd& end);
+  void ask_for_rights();
+  dist_net_error_t transmit(const Address& to, Bytes note, std::uint64_t token);
+  bool await(Lock& lock, std::condition_variable& changed, Nanos deadline,
+             const std::function<bool()>& is_over);
   void sleep_until(Lock& lock, Nanos deadline);
-  void wake();
+  void wake_before(Nanos time);
 
   std::mutex mutex_;
   dist_net_context_t* context_ = nullptr;
   Listener* listener_ = nullptr;
   Address address_;
-  std::size_t data_bytes_max_ = 0;
+  std::size_t inline_bytes_max_ = 0;
+  std::optional<Courier> courier_;
+  std::map<std::uint32_t, std::uint32_t> bound_;  // types of patterns, with their followers
+  Rights rights_;
+  bool may_share_types_ = false;
   RegistryClient client_{{.insists = true}};
   std::map<std::uint64_t, Asked> asked_;
   std::uint64_t last_tag_ = 0;
@@ -123,8 +146,10 @@ class Line {
   std::multiset<std::condition_variable*> waiting_;
   std::condition_variable answered_;
   FileDescriptor bell_;
-  bool is_attached_ = true, is_asleep_ = false, is_interrupted_ = false, is_stopped_ = false;
-  Nanos attach_at_;
+  bool is_attached_ = true, is_interrupted_ = false, is_stopped_ = false;
+  bool is_in_pass_ = false, is_driven_ = false, is_dozing_ = false, may_doze_ = true;
+  Nanos attach_at_, driven_at_;
+  Nanos asleep_until_;  // 0: the line's thread is awake, or its bell has rung
   std::thread thread_;
 };
 

@@ -19,7 +19,7 @@ dist_agent_error_t lead(Agent& agent, Lock& lock, const std::string& name, Nanos
                         Term& term) {
   Line& line = agent.line();
   term.agent = agent.shared_from_this();
-  term.key = "ringroad/leaders/" + name;
+  term.key = join(kAgentLeaders, name);
   term.value = join(agent.name(), " ", std::to_string(random_seed()));
   for (;;) {
     if (const auto error = agent.presence().await_name(lock, deadline); error != DIST_AGENT_OK) {
@@ -36,9 +36,10 @@ dist_agent_error_t lead(Agent& agent, Lock& lock, const std::string& name, Nanos
     term.number = tried.answer().revision;
     if (tried.ok()) return DIST_AGENT_OK;
     if (tried.error != DIST_REGISTRY_COMPARE_FAILED) {
-      resign(term);  // it may have been taken
+      if (tried.error != DIST_REGISTRY_DENIED) resign(term);  // it may have been taken
       term.value += '+';
-      if (tried.error == DIST_REGISTRY_NO_ROOM || monotonic_now() >= deadline) {
+      if (tried.error == DIST_REGISTRY_NO_ROOM || tried.error == DIST_REGISTRY_DENIED ||
+          monotonic_now() >= deadline) {
         return tried.fail("the lead of " + name);
       }
       if (const auto error = line.pause(lock, Line::kRetryPause); error != DIST_AGENT_OK) {

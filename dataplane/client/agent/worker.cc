@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "dataplane/client/agent/agent.h"
+#include "dataplane/client/agent/reading.h"
 #include "dataplane/system/clock.h"
 
 namespace ringroad::agent {
@@ -31,8 +32,9 @@ class Worker final : public Source {
   dist_agent_error_t begin(Lock& lock, Nanos deadline) {
     if (!service_.empty()) agent().services[service_] = this;
     if (!service_.empty() && !stream_.empty()) {
-      const std::string key = join(kServes, service_, " ", agent().name());
-      if (const auto error = agent().presence().announce(lock, key, deadline);
+      const std::string key = join(kAgentServices, service_, " ", agent().name());
+      if (const auto error =
+              agent().presence().announce(lock, key, line().address().type, deadline);
           error != DIST_AGENT_OK) {
         return error;
       }
@@ -45,8 +47,7 @@ class Worker final : public Source {
   void on_named() override { go_on(); }
 
   void on_note(const Address& from, const Note& note) override {
-    auto call =
-        std::make_unique<Message>(DIST_AGENT_CALL, service_, text_in(note.sender), note.data);
+    auto call = agent().make_message(DIST_AGENT_CALL, service_, text_in(note.sender), note.data);
     call->caller = from;
     call->call = note.number;
     call->deadline = monotonic_now() + note.time_left;
@@ -61,17 +62,13 @@ class Worker final : public Source {
     if (type == Note::Type::kPart) {
       return fail(DIST_AGENT_INVALID_ARGUMENT, "the result of a job has no parts");
     }
-    message.is_answered = true;
-    if (type == Note::Type::kFailure && message.is_last_attempt) {
-      bury(message, text_in(data));
-    } else {
-      settle(message.stream,
-             settlement_of(message, type == Note::Type::kReply ? Verdict::kDone : Verdict::kFailed,
-                           data, false));
-    }
-    --open_;
-    if (message.position == suspect_) suspect_ = 0;
-    go_on();
+    conclude(message, type == Note::Type::kReply, data);
+    return DIST_AGENT_OK;
+  }
+
+  dist_agent_error_t extend(const Message& job) override {
+    if (job.kind != DIST_AGENT_JOB || job.is_answered) return Source::extend(job);
+    settle(settlement_of(job, Verdict::kWorking));
     return DIST_AGENT_OK;
   }
 
@@ -88,13 +85,35 @@ class Worker final : public Source {
     if (!key_.empty()) agent().presence().withdraw(key_);
     line().forget(awaiting_);
     for (const auto& message : queue_) decline(*message);
+    for (const auto& message : unfinished_) decline(*message);
+  }
+
+  bool admits(Message& job, bool is_whole) override {
+    if (is_whole && !job.is_spent) return true;
+    conclude(job, false,
+             bytes_in(is_whole ? "the worker of its last attempt died or was late"
+                               : "its pieces are gone"));
+    return false;
+  }
+
+  void conclude(const Message& job, bool is_done, Bytes result) {
+    job.is_answered = true;
+    if (is_done) {
+      acknowledge(job, result, false)();
+    } else if (job.is_last_attempt) {
+      bury(job, result);
+    } else {
+      settle(settlement_of(job, Verdict::kFailed));
+    }
+    --open_;
+    if (job.position == suspect_) suspect_ = 0;
+    go_on();
   }
 
   // The program has not seen it, so another agent may have it.
   void decline(const Message& message) {
-    if (message.kind == DIST_AGENT_JOB) {
-      return settle(message.stream, settlement_of(message, Verdict::kUntried, {}, false));
-    }
+    if (message.kind == DIST_AGENT_JOB) return settle(settlement_of(message, Verdict::kUntried));
+    if (line().courier().room(message.caller, monotonic_now()) != Room::kFree) return;
     (void)line().send(message.caller, agent().encode_note({.type = Note::Type::kNotServed,
                                                            .number = message.call,
                                                            .name = bytes_in(service_)}));
@@ -157,85 +176,100 @@ class Worker final : public Source {
                });
   }
 
+  // A job that cannot be read here goes to another worker, after the queue's patience.
   void read(const machine::Taken& taken, machine::LeaseId lease) {
-    line().ask({.request = {.kind = Kind::kReadStream,
-                            .key = bytes_in(stream_),
-                            .position = machine::LogPosition{taken.first},
-                            .limit = taken.count},
-                .consistency = DIST_REGISTRY_LEASE},
-               [worker = self<Worker>(), taken, lease](const RegistryEnd& end) {
-                 worker->on_entries(end, taken, lease);
-               });
+    const auto worker = self<Worker>();
+    read_range(
+        line(),
+        {.stream = stream_,
+         .id = {},
+         .first = taken.first,
+         .end = taken.first + taken.count,
+         .step = step_},
+        [worker, taken, lease](machine::StreamId stream, const machine::LogItem& item) {
+          worker->on_entry(stream, item, taken, lease);
+        },
+        [worker](dist_registry_error_t error, std::uint32_t step) {
+          worker->step_ = step;
+          worker->finish_asking(error);
+        });
   }
 
-  // A job that cannot be read here goes to another worker, after the queue's patience.
-  void on_entries(const RegistryEnd& end, machine::Taken taken, machine::LeaseId lease) {
-    machine::AnswerReader reader = end.reader();
-    const std::uint64_t behind = taken.first + taken.count;
-    if (end.error != DIST_REGISTRY_OK || reader.answer().count == 0)
-      return finish_asking(end.error);
-    for (machine::LogItem item; reader.take(item) && item.position.value < behind;) {
-      const std::optional<Entry> decoded = decode_entry(item.payload);
-      const Entry entry = decoded.value_or(Entry{.data = item.payload});
-      auto job = std::make_unique<Message>(DIST_AGENT_JOB, std::string_view(stream_).substr(2),
-                                           text_in(entry.sender), entry.data);
-      job->stream = machine::StreamId{reader.answer().value};
-      job->lease = lease;
-      job->position = item.position.value;
-      job->id = entry.id;
-      job->time_ns = entry.time_ns;
-      job->results = entry.results;
-      job->attempt = std::min(taken.attempt, taken.attempts_max);
-      job->is_last_attempt = taken.attempt >= taken.attempts_max;
-      if (taken.attempt > taken.attempts_max) {
-        bury(*job, "the worker of its last attempt died or was late");
-      } else if (is_closed()) {
-        decline(*job);
-      } else {
-        ++open_;
-        if (taken.is_suspect()) suspect_ = job->position;
-        push(std::move(job));
-      }
-    }
-    taken.first = reader.next().number;
-    if (taken.first >= behind) return finish_asking(DIST_REGISTRY_OK);
-    taken.count = static_cast<std::uint32_t>(behind - taken.first);
-    read(taken, lease);
+  void on_entry(machine::StreamId stream, const machine::LogItem& item, const machine::Taken& taken,
+                machine::LeaseId lease) {
+    const Entry entry = decode_entry(item.payload).value_or(Entry{.body = item.payload});
+    auto job = agent().make_message(DIST_AGENT_JOB, std::string_view(stream_).substr(2),
+                                    text_in(entry.sender));
+    job->fill(entry, stream_, stream, item.position.value);
+    job->lease = lease;
+    job->attempt = std::min(taken.attempt, taken.attempts_max);
+    job->is_last_attempt = taken.attempt >= taken.attempts_max;
+    job->is_spent = taken.attempt > taken.attempts_max;
+    if (is_closed()) return decline(*job);
+    ++open_;
+    if (taken.is_suspect()) suspect_ = job->position;
+    push(std::move(job));
   }
 
   // ---- what became of them ----
 
-  struct Settled {
+  // Settlements of one request.
+  struct Row {
+    machine::StreamId stream;
     machine::LeaseId lease;
-    Buffer bytes;
+    std::uint32_t count = 1;
+    Buffer bytes = {};
+    std::string staged = {};  // the pieces of its one result
   };
 
-  Settled settlement_of(const Message& job, Verdict verdict, Bytes result, bool is_failure) {
-    machine::Settlement settlement{
-        .position = job.position, .attempt = job.attempt, .verdict = verdict};
-    const std::string results = results_name(job.results);
-    Buffer entry;
-    if (verdict == Verdict::kDone && job.results != 0) {
-      entry = agent().encode_entry(
-          {.id = job.id, .attempt = job.attempt, .is_failure = is_failure, .data = result});
-      settlement.results = bytes_in(results);
-      settlement.result = entry;
+  static Row settlement_of(const Message& job, Verdict verdict, Bytes result = {}) {
+    const std::string results = result.empty() ? "" : results_name(job.results);
+    Row row{job.stream, job.lease};
+    machine::append_item(
+        machine::Settlement{job.position, job.attempt, verdict, bytes_in(results), result},
+        row.bytes);
+    return row;
+  }
+
+  // Returns what does it, which outlives the message. A job whose large result is not kept comes
+  // again.
+  std::function<void()> acknowledge(const Message& job, Bytes result, bool is_failure) {
+    Buffer entry, large;
+    if (job.results != 0) {
+      Entry head = agent().new_entry(job.id);
+      head.attempt = static_cast<std::uint16_t>(job.attempt);
+      head.is_failure = is_failure;
+      if (agent().appenders().fits(result.size())) {
+        head.body = result;
+      } else {
+        head.pieces_bytes = static_cast<std::uint32_t>(result.size());
+        append_bytes(result, large);
+      }
+      entry = encode(head);
     }
-    Settled settled{job.lease, {}};
-    machine::append_item(settlement, settled.bytes);
-    return settled;
+    return [worker = self<Worker>(), row = settlement_of(job, Verdict::kDone, entry),
+            large = std::move(large)] {
+      if (large.empty()) return worker->settle(row);
+      worker->agent().appenders().stage(
+          large, monotonic_now() + Line::kPatience,
+          [worker, row](const std::string& staged, dist_agent_error_t error, std::string_view) {
+            if (error == DIST_AGENT_OK)
+              worker->settle({row.stream, row.lease, 1, row.bytes, staged});
+          });
+    };
   }
 
   // Those that gather while one request is under way share the next.
-  void settle(machine::StreamId stream, const Settled& settled) {
-    const bool joins = rows_.size() > 1 && rows_.back().stream == stream &&
-                       rows_.back().lease == settled.lease &&
-                       rows_.back().count < machine::kTakenMax &&
-                       rows_.back().bytes.size() + settled.bytes.size() <= line().value_bytes_max();
-    if (!joins) rows_.push_back({stream, settled.lease, 0, {}});
-    Row& row = rows_.back();
-    row.bytes.insert(row.bytes.end(), settled.bytes.begin(), settled.bytes.end());
-    ++row.count;
+  void settle(const Row& one) {
+    Row* const last = rows_.size() > 1 ? &rows_.back() : nullptr;
+    if (last != nullptr && last->stream == one.stream && last->lease == one.lease &&
+        last->staged.empty() && one.staged.empty() && last->count < machine::kTakenMax &&
+        last->bytes.size() + one.bytes.size() <= line().value_bytes_max()) {
+      append_bytes(one.bytes, last->bytes);
+      ++last->count;
+      return;
+    }
+    rows_.push_back(one);
     if (rows_.size() == 1) send_row();
   }
 
@@ -243,6 +277,7 @@ class Worker final : public Source {
     const Row& row = rows_.front();
     line().ask({.request = {.kind = Kind::kSettle,
                             .key = bytes_in(stream_),
+                            .end = bytes_in(row.staged),
                             .value = row.bytes,
                             .lease = row.lease,
                             .after = row.stream.value}},
@@ -257,41 +292,28 @@ class Worker final : public Source {
 
   // The job is done only when the dead letters have it. After a failure it is given out again, and
   // its next taker tries the same.
-  void bury(const Message& job, std::string_view why) {
-    const std::string dead = stream_name(DIST_AGENT_DEAD_LETTERS, job.name_text);
-    const Buffer entry = agent().encode_entry({.time_ns = job.time_ns,
-                                               .id = job.id,
-                                               .attempt = job.attempt,
-                                               .sender = bytes_in(job.sender_text),
-                                               .data = bytes_in(job.data_text)});
-    Buffer entries, keep;
-    machine::append_item(machine::EntryItem{entry}, entries);
-    const auto on_kept =
-        [worker = self<Worker>(), stream = job.stream,
-         done = settlement_of(job, Verdict::kDone, bytes_in(why), true)](const RegistryEnd& end) {
-          if (end.error == DIST_REGISTRY_OK) worker->settle(stream, done);
-        };
-    line().ask(declaration(dead, default_keep(dead), true, keep),
-               [worker = self<Worker>(), dead, entries, on_kept](const RegistryEnd&) {
-                 worker->line().ask(
-                     {.request = {.kind = Kind::kPublish, .key = bytes_in(dead), .value = entries},
-                      .flags = host::kGoesOn},
-                     on_kept);
-               });
+  void bury(const Message& job, Bytes why) {
+    const auto author = std::make_shared<Author>();
+    author->on_written = [then = acknowledge(job, why, true)](const Written& written) {
+      if (written.error == DIST_AGENT_OK) then();
+    };
+    const auto appender = agent().appenders().of(stream_name(DIST_AGENT_DEAD_LETTERS, job.name));
+    appender->add(author, {.head = {.time_ns = job.time_ns,
+                                    .id = job.id,
+                                    .attempt = static_cast<std::uint16_t>(job.attempt),
+                                    .sender = bytes_in(job.sender)},
+                           .headers = bytes_of(job.headers),
+                           .data = bytes_in(job.text()),
+                           .deadline = monotonic_now() + Line::kPatience});
+    appender->go_on();
   }
-
-  struct Row {
-    machine::StreamId stream;
-    machine::LeaseId lease;
-    std::uint32_t count = 0;
-    Buffer bytes;
-  };
 
   const std::string service_, stream_;
   const std::uint32_t window_;
-  std::string key_;            // in the directory
-  std::uint32_t open_ = 0;     // jobs without an answer
-  std::uint64_t suspect_ = 0;  // the position of one of them: see Taken
+  std::string key_;                          // in the directory
+  std::uint32_t open_ = 0;                   // jobs without an answer
+  std::uint64_t suspect_ = 0;                // the position of one of them: see Taken
+  std::uint32_t step_ = machine::kTakenMax;  // jobs that one reply holds
   bool is_asking_ = false, may_have_jobs_ = false;
   std::uint64_t awaiting_ = 0;
   std::deque<Row> rows_;  // the first one is under way

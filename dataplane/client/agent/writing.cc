@@ -11,87 +11,66 @@ namespace {
 
 // A publisher takes a topic for live this long, before it looks whether it was declared since.
 constexpr Nanos kLiveFor = seconds(1);
-// A follower without room is waited for once.
-constexpr Nanos kFollowerPatience = milliseconds(50);
 constexpr std::size_t kLiveTopicsMax = 65'536;
-constexpr Nanos kFullPauseMin = milliseconds(2), kFullPauseMax = milliseconds(100);
+// Of a call that waits, and of one source of receipts with those that are not read.
+constexpr std::size_t kCallAheadBytes = 2 << 20, kPostedBytesMax = 32 << 20;
+// A request that is under way at the deadline ends within it, and tells why.
+constexpr Nanos kEndPatience = milliseconds(300);
 
-Bytes bytes_of(const dist_agent_bytes_t& data) {
-  return {static_cast<const std::byte*>(data.data), data.size};
-}
-
-// As many as one request holds.
-Buffer row_of(Agent& agent, Entry entry, std::span<const dist_agent_bytes_t> data) {
-  Buffer row;
-  entry.time_ns = static_cast<std::uint64_t>(wall_clock_now().count);
-  for (const dist_agent_bytes_t& one :
-       data.first(std::min<std::size_t>(data.size(), machine::kScanMax))) {
-    entry.data = bytes_of(one);
-    const Buffer bytes = agent.encode_entry(entry);
-    if (row.size() + sizeof(std::uint32_t) + bytes.size() > agent.line().value_bytes_max()) break;
-    machine::append_item(machine::EntryItem{bytes}, row);
-    if (entry.id != 0) ++entry.id;
-  }
-  return row;
-}
-
-const std::vector<Address>& followers_of(Agent& agent, const std::string& topic) {
-  Agent::LiveTopic& live = agent.live_topics[topic];
-  const std::uint64_t version = agent.directory().version();
-  if (std::exchange(live.directory_version, version) == version) return live.followers;
-  live.followers.clear();
-  agent.directory().for_each(kFollows, [&](std::string_view rest, const Address& address) {
-    if (matches(rest.substr(0, rest.find(' ')), topic)) live.followers.push_back(address);
-  });
-  std::ranges::sort(live.followers);
-  live.followers.erase(std::unique(live.followers.begin(), live.followers.end()),
-                       live.followers.end());
-  return live.followers;
+dist_agent_error_t flush_live(Agent& agent) {
+  if (agent.live().flush()) return DIST_AGENT_OK;
+  return fail(DIST_AGENT_UNAVAILABLE, "live events were not sent: this node's dataplane is gone");
 }
 
 dist_agent_error_t send_live(Agent& agent, Lock& lock, const std::string& topic,
-                             std::span<const dist_agent_bytes_t> events,
+                             std::span<const dist_agent_bytes_t> events, Nanos deadline,
                              dist_agent_written_t& written) {
-  const std::vector<Address> followers = followers_of(agent, topic);
+  Nanos now = monotonic_now();
   for (const dist_agent_bytes_t& event : events) {
-    const Buffer note = agent.encode_note({.type = Note::Type::kEvent,
-                                           .number = agent.live_topics[topic].events++,
-                                           .name = bytes_in(topic),
-                                           .data = bytes_of(event)});
-    for (const Address& follower : followers) {
-      dist_net_error_t error = agent.line().send(follower, note);
-      if (error == DIST_NET_WOULD_BLOCK && !agent.stuck_followers.contains(follower)) {
-        error = agent.line().send(lock, follower, note, monotonic_now() + kFollowerPatience);
+    while (!agent.live().add(topic, {}, bytes_of(event), {}, now)) {
+      if (const auto error = flush_live(agent)) return error;
+      if (now > deadline + kEndPatience) {
+        return fail(DIST_AGENT_TIMEOUT, "topic " + topic + ": its followers read too slowly");
       }
-      if (error == DIST_NET_DISCONNECTED) {
-        return fail(DIST_AGENT_UNAVAILABLE, "topic " + topic + ": this node's dataplane is gone");
-      }
-      if (error == DIST_NET_WOULD_BLOCK) agent.stuck_followers.insert(follower);
-      if (error == DIST_NET_SUCCESS) agent.stuck_followers.erase(follower);
+      agent.line().give_way(lock);
+      now = monotonic_now();
     }
     ++written.count;
   }
-  return DIST_AGENT_OK;
+  return flush_live(agent);
 }
+
+class Receipts final : public Source {
+ public:
+  Receipts(std::shared_ptr<Agent> agent, Nanos patience)
+      : Source(std::move(agent)), patience_(patience) {}
+
+  void begin() {
+    author_->on_written = [weak = std::weak_ptr(self<Receipts>())](const Written& written) {
+      if (const auto receipts = weak.lock()) receipts->tell(written);
+    };
+  }
+  bool has_room() const { return author_->unwritten_bytes + queued_bytes() < kPostedBytesMax; }
+  const std::shared_ptr<Author>& author() const { return author_; }
+  Nanos patience() const { return patience_; }
+
+ private:
+  void tell(const Written& written) {
+    std::uint64_t position = written.first;
+    for (const std::uint64_t token : written.tokens) {
+      auto receipt = agent().make_message(DIST_AGENT_RECEIPT, "", "", bytes_in(written.why));
+      receipt->id = token;
+      receipt->error = written.error;
+      receipt->position = written.error == DIST_AGENT_OK ? position++ : position;
+      push(std::move(receipt));
+    }
+  }
+
+  const Nanos patience_;
+  const std::shared_ptr<Author> author_ = std::make_shared<Author>();
+};
 
 }  // namespace
-
-machine::Keep default_keep(const std::string& stream) {
-  const bool is_queue = stream.starts_with(stream_name(DIST_AGENT_QUEUE, "")) ||
-                        stream.starts_with(stream_name(DIST_AGENT_INBOX, ""));
-  return {.is_queue = is_queue,
-          .when_full = is_queue ? machine::WhenFull::kWait : machine::WhenFull::kDropOldest};
-}
-
-RegistryQuestion declaration(const std::string& stream, const machine::Keep& keep,
-                             bool is_only_if_absent, Buffer& value) {
-  machine::append_item(keep, value);
-  return {
-      .request = {.kind = Kind::kDeclare,
-                  .flags = static_cast<std::uint16_t>(is_only_if_absent ? machine::kIfAbsent : 0),
-                  .key = bytes_in(stream),
-                  .value = value}};
-}
 
 RegistryQuestion look_at(const std::string& stream, bool may_be_stale) {
   RegistryQuestion question{.request = {.kind = Kind::kReadStream,
@@ -101,50 +80,114 @@ RegistryQuestion look_at(const std::string& stream, bool may_be_stale) {
   return question;
 }
 
-// One request is under way at a time, so entries keep their order when a leader changes.
 dist_agent_error_t append(Agent& agent, Lock& lock, const std::string& stream, Entry model,
                           std::span<const dist_agent_bytes_t> data, Nanos deadline,
                           dist_agent_written_t& written) {
-  Line& line = agent.line();
-  for (Nanos pause = kFullPauseMin; !data.empty();) {
-    const Buffer row = row_of(agent, model, data);
-    Reply reply =
-        line.ask(lock, {.request = {.kind = Kind::kPublish, .key = bytes_in(stream), .value = row}},
-                 deadline);
-    const machine::Answer answer = reply.answer();
-    if (reply.ok()) {
-      const std::size_t count = std::min<std::size_t>(answer.count, data.size());
-      if (written.first == 0) written.first = answer.value;
-      written.count += count;
-      if (model.id != 0) model.id += count;
-      data = data.subspan(count);
-      pause = kFullPauseMin;
-      continue;
+  std::condition_variable changed;
+  dist_agent_error_t error = DIST_AGENT_OK;
+  std::string why;
+  const auto author = std::make_shared<Author>();
+  // Also after an exception, since the callback points into this frame.
+  const std::unique_ptr<Author, void (*)(Author*)> gives_up(
+      author.get(), [](Author* one) { one->has_given_up = true; });
+  author->on_written = [&](const Written& some) {
+    changed.notify_one();
+    if (some.error == DIST_AGENT_OK) {
+      if (written.count == 0) written.first = some.first;
+      written.count += some.tokens.size();
+      return;
     }
-    if (reply.error == DIST_REGISTRY_NOT_FOUND && default_keep(stream).is_queue) {
-      Buffer value;
-      reply = line.ask(lock, declaration(stream, default_keep(stream), true, value), deadline);
-      if (reply.ok()) continue;
+    error = some.error;
+    why = some.why;
+    author->has_given_up = true;
+  };
+  while (error == DIST_AGENT_OK && (!data.empty() || author->unwritten_bytes > 0)) {
+    const auto appender = agent.appenders().of(stream);
+    for (; !data.empty() && author->unwritten_bytes < kCallAheadBytes; data = data.subspan(1)) {
+      appender->add(author, {.head = model, .data = bytes_of(data.front()), .deadline = deadline});
+      if (model.id != 0) ++model.id;
     }
-    // The last try needs time for its answer, which names who holds the stream up.
-    const bool waits = answer.status == machine::Status::kNoRoom &&
-                       answer.value == static_cast<std::uint64_t>(machine::WhenFull::kWait) &&
-                       monotonic_now() + pause + kFullPauseMax < deadline;
-    if (!waits) return reply.fail(stream_words(stream));
-    if (const auto error = line.pause(lock, pause); error != DIST_AGENT_OK) return error;
-    pause = std::min(pause * 2, kFullPauseMax);
+    appender->go_on();
+    const std::size_t low = data.empty() ? 0 : kCallAheadBytes / 2;
+    const auto waited = agent.line().wait(lock, changed, deadline + kEndPatience, [&] {
+      return error != DIST_AGENT_OK || author->unwritten_bytes <= low;
+    });
+    if (waited != DIST_AGENT_OK) {
+      return Reply{.is_interrupted = waited == DIST_AGENT_INTERRUPTED, .body = {}}.fail(
+          stream_words(stream));
+    }
   }
+  return error == DIST_AGENT_OK ? error : fail(error, why);
+}
+
+dist_agent_error_t await_receipts(Agent& agent, Nanos patience, SourceOut source) {
+  const auto receipts = std::make_shared<Receipts>(agent.shared_from_this(), patience);
+  agent.sources.insert(source = receipts);
+  receipts->begin();
   return DIST_AGENT_OK;
+}
+
+dist_agent_error_t post(Agent& agent, std::span<const dist_agent_post_t> posts, Source* source,
+                        std::size_t& taken) {
+  const auto* const receipts = dynamic_cast<Receipts*>(source);
+  const Nanos now = monotonic_now();
+  Entry head = agent.new_entry();
+  std::set<std::shared_ptr<Appender>> appenders;
+  dist_agent_error_t error = DIST_AGENT_OK;
+  for (const dist_agent_post_t& one : posts) {
+    const Bytes headers = bytes_of(one.headers), data = bytes_of(one.data);
+    if ((one.flags & DIST_AGENT_LIVE) != 0) {
+      error = agent.line().require(Right::kPublish, one.name);
+      if (error == DIST_AGENT_OK &&
+          !agent.live().add(one.name, headers, data, {true, one.to}, now)) {
+        error = fail(DIST_AGENT_FULL, "a follower has to catch up");
+      }
+    } else if (receipts == nullptr) {
+      error = fail(DIST_AGENT_INVALID_ARGUMENT, "`receipts` is not from dist_agent_receipts()");
+    } else if (!receipts->has_room()) {
+      error = fail(DIST_AGENT_FULL, "32 MiB of posts are not kept yet, or receipts not read");
+    } else {
+      head.id = one.kind == DIST_AGENT_TOPIC ? 0 : ++agent.last_job;
+      const auto appender = agent.appenders().of(stream_name(one.kind, one.name));
+      appender->add(receipts->author(), {head, headers, data, one.token,
+                                         (one.flags & DIST_AGENT_IF_LAST) != 0
+                                             ? std::min(one.last, machine::kKeptBytesMax) + 1
+                                             : 0,
+                                         now + receipts->patience()});
+      appenders.insert(appender);
+    }
+    if (error != DIST_AGENT_OK) break;
+    ++taken;
+  }
+  for (const auto& appender : appenders) appender->go_on();
+  (void)agent.live().flush();
+  return error;
+}
+
+std::uint32_t audience_of(Agent& agent, std::string_view name) {
+  const auto is_other = [&](const Address& address) { return address != agent.line().address(); };
+  std::uint32_t audience =
+      std::ranges::any_of(agent.live().followers_of(name), is_other) ? DIST_AGENT_FOLLOWED : 0;
+  const auto note = [&](std::string_view, const Address& address) {
+    if (is_other(address)) audience |= DIST_AGENT_SERVED;
+  };
+  const Directory::Keys& keys = agent.directory().keys();
+  if (const auto at = keys.find(join(kAgentNames, name)); at != keys.end()) note({}, at->second);
+  agent.directory().for_each(join(kAgentServices, name, " "), note);
+  return audience;
 }
 
 // A topic is kept unless it is known to be live.
 dist_agent_error_t publish(Agent& agent, Lock& lock, const std::string& topic,
                            std::span<const dist_agent_bytes_t> events, Nanos deadline,
                            dist_agent_written_t& written) {
+  if (topic == kOrderedLogTopic)
+    return append_to_ordered_log(agent, lock, events, deadline, written);
+  if (const auto error = agent.line().require(Right::kPublish, topic)) return error;
   const auto known = agent.live_topics.find(topic);
   const bool was_live = known != agent.live_topics.end();
-  if (was_live && monotonic_now() < known->second.known_until) {
-    return send_live(agent, lock, topic, events, written);
+  if (was_live && monotonic_now() < known->second) {
+    return send_live(agent, lock, topic, events, deadline, written);
   }
   const std::string stream = stream_name(DIST_AGENT_TOPIC, topic);
   if (!agent.kept_topics.contains(topic)) {
@@ -158,7 +201,7 @@ dist_agent_error_t publish(Agent& agent, Lock& lock, const std::string& topic,
   }
   if (agent.kept_topics.contains(topic)) {
     agent.live_topics.erase(topic);
-    const auto error = append(agent, lock, stream, {}, events, deadline, written);
+    const auto error = append(agent, lock, stream, agent.new_entry(), events, deadline, written);
     if (error == DIST_AGENT_NOT_FOUND) agent.kept_topics.erase(topic);
     if (error != DIST_AGENT_NOT_FOUND || written.count > 0) return error;
   }
@@ -168,8 +211,8 @@ dist_agent_error_t publish(Agent& agent, Lock& lock, const std::string& topic,
     }
     if (agent.live_topics.size() == kLiveTopicsMax) agent.live_topics.clear();
   }
-  agent.live_topics[topic].known_until = monotonic_now() + kLiveFor;
-  return send_live(agent, lock, topic, events, written);
+  agent.live_topics[topic] = monotonic_now() + kLiveFor;
+  return send_live(agent, lock, topic, events, deadline, written);
 }
 
 dist_agent_error_t list_streams(Agent& agent, Lock& lock, std::string from, const std::string& end,

@@ -67,7 +67,7 @@ void check_formats(Bytes bytes) {
   }
   const std::string text = text_of(bytes);
   const bool is_name = agent::fault_of_name(text).empty();
-  RR_CHECK(!is_name || (agent::matches(text, text) && agent::matches(">", text)));
+  RR_CHECK(!is_name || (matches(text, text) && matches(">", text)));
 }
 
 void check_file(Bytes damage, std::size_t offset) {

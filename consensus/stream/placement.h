@@ -1,0 +1,54 @@
+// Which members keep a stream of 1, 3 or 5 copies, and when the others may let go of its payloads.
+//
+// Each member ranks the members for a stream in the same way (rendezvous hashing: Thaler and
+// Ravishankar, 1998). The first ones keep it. So a member that comes or goes moves few streams.
+//
+// All members store each payload at first, since the log that has it may be cut before a keeper has
+// applied it. They shed it when all its keepers have said that they have it on their disks.
+//
+// Pure; the replica's thread's.
+#pragma once
+
+#include <array>
+#include <vector>
+
+#include "consensus/core/node_set.h"
+#include "consensus/machine/streams.h"
+
+namespace ringroad::stream {
+
+class Placement {
+ public:
+  // Streams, each with a last position.
+  using Ends = std::vector<std::pair<machine::StreamId, std::uint64_t>>;
+
+  explicit Placement(NodeId self) : self_(self) {}
+
+  // True: they are others than before.
+  bool set_members(raft::NodeSet members);
+  raft::NodeSet keepers(machine::StreamId stream, std::uint8_t copies) const;
+  bool keeps(machine::StreamId stream, std::uint8_t copies) const {
+    return copies == 0 || keepers(stream, copies).contains(self_);
+  }
+
+  // The peer has flushed all that it has to keep among those members, as of that index.
+  void on_kept(NodeId peer, raft::Index index, raft::NodeSet members);
+  // What this member can shed now. Notes the present ends of streams, for a later call.
+  Ends take_sheddable(const machine::Streams& streams, raft::Index applied);
+  // Streams may have other keepers from now on.
+  void forget() { marks_.clear(); }
+
+ private:
+  struct Mark {
+    std::uint64_t last = 0;
+    raft::Index index;  // when that was the stream's end
+    bool is_shed = false;
+  };
+
+  const NodeId self_;
+  raft::NodeSet members_;
+  std::array<raft::Index, kNodesMax + 1> kept_{};
+  absl::btree_map<machine::StreamId, Mark> marks_;
+};
+
+}  // namespace ringroad::stream

@@ -1,0 +1,287 @@
+#include "dataplane/client/agent/appender.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "dataplane/system/clock.h"
+#include "dataplane/system/random_seed.h"
+
+namespace ringroad::agent {
+
+namespace {
+
+using machine::Status;
+
+constexpr std::size_t kBatchesUnderWay = 16;
+constexpr Nanos kFullPauseMin = milliseconds(2), kFullPauseMax = milliseconds(100);
+// Pieces wait so long for their entry.
+constexpr Nanos kStagedAge = seconds(600);
+
+bool is_of(const std::string& stream, dist_agent_stream_t kind) {
+  return stream.starts_with(stream_name(kind, ""));
+}
+
+}  // namespace
+
+machine::Keep default_keep(const std::string& stream) {
+  if (stream.starts_with(machine::kStagedPrefix)) {
+    return {.is_temporary = true, .age_max = kStagedAge};
+  }
+  const bool is_queue = is_of(stream, DIST_AGENT_QUEUE) || is_of(stream, DIST_AGENT_INBOX);
+  return {.is_queue = is_queue,
+          .when_full = is_queue ? machine::WhenFull::kWait : machine::WhenFull::kDropOldest,
+          .age_max = {}};
+}
+
+RegistryQuestion declaration(const std::string& stream, const machine::Keep& keep,
+                             bool is_only_if_absent, Buffer& value) {
+  machine::append_item(keep, value);
+  return {
+      .request = {.kind = Kind::kDeclare,
+                  .flags = static_cast<std::uint16_t>(is_only_if_absent ? machine::kIfAbsent : 0),
+                  .key = bytes_in(stream),
+                  .value = value}};
+}
+
+// ---- all appenders ----
+
+std::shared_ptr<Appender> Appenders::of(const std::string& stream) {
+  std::shared_ptr<Appender>& appender = appenders_[stream];
+  if (appender == nullptr) appender = std::make_shared<Appender>(*this, stream);
+  return appender;
+}
+
+// Each piece is an entry with no more of a head than its time.
+void Appenders::stage(Bytes bytes, Nanos deadline, OnStaged on_staged) {
+  const std::string name = std::string(machine::kStagedPrefix) + std::to_string(random_seed());
+  const auto appender = of(name);
+  const auto author = std::make_shared<Author>();
+  author->on_written = [name, &self = *author, on_staged](const Written& written) {
+    if (written.error != DIST_AGENT_OK || self.unwritten_bytes == 0) {
+      self.has_given_up = true;
+      on_staged(name, written.error, written.why);
+    }
+  };
+  for (Buffer piece; !bytes.empty(); piece.clear()) {
+    const Bytes part = bytes.first(std::min(bytes.size(), line_.inline_bytes_max()));
+    bytes = bytes.subspan(part.size());
+    piece.resize(machine::kEntryBytesMin);
+    append_bytes(part, piece);
+    appender->batches_.push_back(
+        {.author = author, .deadline = deadline, .tokens = {0}, .counted_bytes = piece.size()});
+    machine::append_item(machine::EntryItem{piece}, appender->batches_.back().entries);
+    author->unwritten_bytes += piece.size();
+  }
+  appender->go_on();
+}
+
+// ---- one appender ----
+
+Appender::Appender(Appenders& all, std::string stream)
+    : all_(all),
+      stream_(std::move(stream)),
+      window_(kBatchesUnderWay),
+      must_declare_(stream_.starts_with(machine::kStagedPrefix)),
+      pause_(kFullPauseMin) {}
+
+void Appender::add(const std::shared_ptr<Author>& author, const Draft& draft) {
+  const std::size_t body_bytes = draft.headers.size() + draft.data.size();
+  const std::size_t bytes = kEntryHeadBytesMax + body_bytes;
+  const bool is_large = !all_.fits(body_bytes);
+  const Batch* const last = batches_.empty() ? nullptr : &batches_.back();
+  const bool joins = last != nullptr && last->state == State::kWaiting && last->author == author &&
+                     last->position == 0 && last->large.empty() && last->staged.empty() &&
+                     draft.position == 0 && !is_large && last->tokens.size() < machine::kScanMax &&
+                     last->entries.size() + bytes <= all_.line_.value_bytes_max();
+  if (!joins) {
+    batches_.push_back({.author = author, .deadline = draft.deadline, .position = draft.position});
+  }
+  Batch& batch = batches_.back();
+  Entry head = draft.head;
+  head.headers_bytes = static_cast<std::uint16_t>(draft.headers.size());
+  if (is_large) {
+    head.pieces_bytes = static_cast<std::uint32_t>(body_bytes);
+    append_entry(head, {}, {}, batch.entries);
+    append_bytes(draft.headers, batch.large);
+    append_bytes(draft.data, batch.large);
+  } else {
+    append_entry(head, draft.headers, draft.data, batch.entries);
+  }
+  batch.tokens.push_back(draft.token);
+  batch.counted_bytes += bytes;
+  author->unwritten_bytes += bytes;
+}
+
+void Appender::go_on() {
+  const auto kept = shared_from_this();
+  if (is_resting_ || is_broken_) return;
+  for (At at = batches_.begin(); at != batches_.end() && under_way_ < window_;) {
+    if (at->state == State::kStaging) break;
+    if (at->state != State::kWaiting) {
+      ++at;
+    } else if (at->author->has_given_up) {
+      at = end(at, 0, DIST_AGENT_INTERRUPTED, {});
+    } else if (must_declare_) {
+      return declare();
+    } else if (!at->large.empty()) {
+      return stage(at);
+    } else {
+      send(at++);
+    }
+  }
+  const auto listed = all_.appenders_.find(stream_);
+  if (batches_.empty() && listed != all_.appenders_.end() && listed->second == kept) {
+    all_.appenders_.erase(listed);
+  }
+}
+
+void Appender::send(At batch) {
+  if (under_way_++ == 0) {
+    row_ = random_seed() | 1;
+    row_entries_ = 0;
+  }
+  batch->state = State::kSent;
+  // A drained node takes what belongs to work that it has taken before.
+  const bool goes_on =
+      is_of(stream_, DIST_AGENT_DEAD_LETTERS) || stream_.starts_with(machine::kStagedPrefix);
+  all_.line_.ask(
+      {.request = {.kind = Kind::kPublish,
+                   .key = bytes_in(stream_),
+                   .end = bytes_in(batch->staged),
+                   .value = batch->entries,
+                   .revision = machine::Revision{batch->position},
+                   .position = machine::LogPosition{row_entries_},
+                   .after = row_},
+       .flags = goes_on ? host::kGoesOn : std::uint8_t{0}},
+      [appender = shared_from_this(), batch](const RegistryEnd& ended) {
+        batch->reply = Reply::of(ended);
+        batch->state = State::kEnded;
+        appender->on_ended();
+      },
+      batch->deadline - monotonic_now());
+  row_entries_ += batch->tokens.size();
+}
+
+void Appender::stage(At batch) {
+  batch->state = State::kStaging;
+  all_.stage(std::exchange(batch->large, {}), batch->deadline,
+             [appender = shared_from_this(), batch](
+                 const std::string& staged, dist_agent_error_t error, std::string_view why) {
+               batch->staged = staged;
+               batch->state = State::kWaiting;
+               if (error != DIST_AGENT_OK) appender->end(batch, 0, error, why);
+               appender->go_on();
+             });
+}
+
+void Appender::declare() {
+  must_declare_ = false;
+  is_resting_ = true;
+  Buffer value;
+  all_.line_.ask(
+      declaration(stream_, default_keep(stream_), true, value),
+      [appender = shared_from_this()](const RegistryEnd& ended) {
+        appender->is_resting_ = false;
+        const At first = appender->batches_.begin();
+        if (ended.error != DIST_REGISTRY_OK && first->state == State::kWaiting) {
+          const auto error = Reply::of(ended).fail(stream_words(appender->stream_));
+          appender->end(first, 0, error, std::string(last_error()));
+          appender->drop_overdue();
+        }
+        appender->go_on();
+      },
+      batches_.front().deadline - monotonic_now());
+}
+
+Appender::At Appender::end(At batch, std::uint64_t first, dist_agent_error_t error,
+                           std::string_view why) {
+  const Batch ended = std::move(*batch);
+  const At next = batches_.erase(batch);
+  if (error != DIST_AGENT_OK && !ended.staged.empty()) {
+    all_.line_.ask({.request = {.kind = Kind::kRemoveStream, .key = bytes_in(ended.staged)}},
+                   [](const RegistryEnd&) {});
+  }
+  ended.author->unwritten_bytes -= ended.counted_bytes;
+  if (!ended.author->has_given_up) ended.author->on_written({ended.tokens, first, error, why});
+  return next;
+}
+
+// Replies are taken in the order of their requests.
+void Appender::on_ended() {
+  const auto is_done = [](const Batch& batch) {
+    return batch.state == State::kEnded && batch.reply.ok() &&
+           batch.reply.answer().count >= batch.tokens.size();
+  };
+  while (!batches_.empty() && is_done(batches_.front())) {
+    --under_way_;
+    window_ = std::min(window_ + 1, kBatchesUnderWay);
+    pause_ = kFullPauseMin;
+    end(batches_.begin(), batches_.front().reply.answer().value, DIST_AGENT_OK, {});
+  }
+  is_broken_ = !batches_.empty() && batches_.front().state == State::kEnded;
+  if (!is_broken_) return go_on();
+  if (std::ranges::count(batches_, State::kSent, &Batch::state) > 0) return;
+  for (At at = batches_.begin(); at != batches_.end() && at->state == State::kEnded;) {
+    if (is_done(*at)) {
+      at = end(at, at->reply.answer().value, DIST_AGENT_OK, {});
+    } else if (is_again(*at)) {
+      (at++)->state = State::kWaiting;
+    } else {
+      const std::uint64_t last = at->reply.answer().value;
+      const auto error = at->reply.fail(stream_words(stream_));
+      at = end(at, error == DIST_AGENT_NOT_LAST ? last : 0, error, std::string(last_error()));
+    }
+  }
+  is_broken_ = false;
+  under_way_ = 0;
+  window_ = 1;
+  drop_overdue();
+  go_on();
+}
+
+// Of a batch that is not kept whole. It loses the entries that are.
+bool Appender::is_again(Batch& batch) {
+  const machine::Answer answer = batch.reply.answer();
+  if (batch.reply.ok()) {
+    std::size_t count = 0, bytes = 0;
+    machine::for_each_item<machine::EntryItem>(batch.entries, [&](const auto& entry) {
+      if (count == answer.count) return false;
+      bytes += sizeof(std::uint32_t) + entry.payload.size();
+      return ++count > 0;
+    });
+    if (!batch.author->has_given_up) {
+      batch.author->on_written({std::span(batch.tokens).first(count), answer.value});
+    }
+    batch.tokens.erase(batch.tokens.begin(), batch.tokens.begin() + std::ptrdiff_t(count));
+    batch.entries.erase(batch.entries.begin(), batch.entries.begin() + std::ptrdiff_t(bytes));
+    return true;
+  }
+  if (answer.status == Status::kStale) return true;
+  if (answer.status == Status::kNotFound && !is_of(stream_, DIST_AGENT_TOPIC)) {
+    return must_declare_ = true;
+  }
+  // The last try needs time for its answer, which names who holds the stream up.
+  const bool waits = answer.status == Status::kNoRoom &&
+                     answer.value == static_cast<std::uint64_t>(machine::WhenFull::kWait) &&
+                     monotonic_now() + pause_ + kFullPauseMax < batch.deadline;
+  if (waits && !std::exchange(is_resting_, true)) {
+    all_.line_.later(pause_, [appender = shared_from_this()] {
+      appender->is_resting_ = false;
+      appender->go_on();
+    });
+    pause_ = std::min(pause_ * 2, kFullPauseMax);
+  }
+  return waits;
+}
+
+void Appender::drop_overdue() {
+  const Nanos now = monotonic_now();
+  const std::string why =
+      stream_words(stream_) + ": not kept, since earlier entries took all the time";
+  for (At at = batches_.begin(); at != batches_.end();) {
+    const bool is_overdue = at->state == State::kWaiting && at->deadline + kFullPauseMax < now;
+    at = is_overdue ? end(at, 0, DIST_AGENT_TIMEOUT, why) : std::next(at);
+  }
+}
+
+}  // namespace ringroad::agent

@@ -1,0 +1,108 @@
+// What an agent appends to one stream, in order. Entries gather in requests, and several of these
+// are under way at a time. They form a row: the cluster applies one only behind all before it.
+// After a refusal the appender waits for the others, and begins a new row.
+//
+// Under the line's mutex.
+#pragma once
+
+#include <list>
+#include <memory>
+
+#include "dataplane/client/agent/line.h"
+
+namespace ringroad::agent {
+
+// How some entries ended. Those that are kept have the positions from `first` on.
+struct Written {
+  std::span<const std::uint64_t> tokens;
+  std::uint64_t first = 0;
+  dist_agent_error_t error = DIST_AGENT_OK;
+  std::string_view why = {};
+};
+
+// Who is told of entries.
+struct Author {
+  std::function<void(const Written&)> on_written;
+  std::size_t unwritten_bytes = 0;
+  bool has_given_up = false;  // is told no more, and what waits is not sent
+};
+
+struct Draft {
+  Entry head;  // without its data
+  Bytes headers = {}, data = {};
+  std::uint64_t token = 0;
+  std::uint64_t position = 0;  // not 0: only there
+  Nanos deadline;
+};
+
+class Appenders;
+
+class Appender final : public std::enable_shared_from_this<Appender> {
+ public:
+  Appender(Appenders& all, std::string stream);
+
+  void add(const std::shared_ptr<Author>& author, const Draft& draft);
+  // Sends what was added. The appender may end with it.
+  void go_on();
+
+ private:
+  friend class Appenders;
+  enum class State : std::uint8_t { kWaiting, kStaging, kSent, kEnded };
+  struct Batch {
+    std::shared_ptr<Author> author;
+    Nanos deadline;
+    std::uint64_t position = 0;
+    State state = State::kWaiting;
+    Buffer entries = {};
+    std::vector<std::uint64_t> tokens = {};
+    Buffer large = {};  // of its one entry, until it is staged
+    std::string staged = {};
+    std::size_t counted_bytes = 0;
+    Reply reply = {};
+  };
+  using At = std::list<Batch>::iterator;
+
+  void send(At batch);
+  void stage(At batch);
+  void declare();
+  void on_ended();
+  bool is_again(Batch& batch);
+  At end(At batch, std::uint64_t first, dist_agent_error_t error, std::string_view why);
+  void drop_overdue();
+
+  Appenders& all_;
+  const std::string stream_;
+  std::list<Batch> batches_;
+  std::uint64_t row_ = 0, row_entries_ = 0;
+  std::size_t under_way_ = 0, window_;
+  bool must_declare_, is_resting_ = false, is_broken_ = false;
+  Nanos pause_;
+};
+
+// An agent's appenders. Each lives while it has entries.
+class Appenders {
+ public:
+  using OnStaged =
+      std::function<void(const std::string& staged, dist_agent_error_t, std::string_view why)>;
+
+  explicit Appenders(Line& line) : line_(line) {}
+
+  std::shared_ptr<Appender> of(const std::string& stream);
+  // Whether an entry's head and so many bytes share a request.
+  bool fits(std::size_t bytes) const { return bytes <= line_.inline_bytes_max(); }
+  // Puts the bytes into a temporary stream, for an entry to take over.
+  void stage(Bytes bytes, Nanos deadline, OnStaged on_staged);
+  void clear() { appenders_.clear(); }
+
+ private:
+  friend class Appender;
+  Line& line_;
+  std::map<std::string, std::shared_ptr<Appender>> appenders_;
+};
+
+machine::Keep default_keep(const std::string& stream);
+// The question points into `value`.
+RegistryQuestion declaration(const std::string& stream, const machine::Keep& keep,
+                             bool is_only_if_absent, Buffer& value);
+
+}  // namespace ringroad::agent

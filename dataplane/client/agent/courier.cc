@@ -1,0 +1,115 @@
+#include "dataplane/client/agent/courier.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace ringroad::agent {
+
+namespace {
+
+// A receiver that has taken nothing for so long is not waited for.
+constexpr Nanos kReceiverPatience = milliseconds(50);
+constexpr Nanos kQueuePause = milliseconds(1);
+constexpr std::size_t kSoonBytes = 256 << 10, kNoneBytes = 8 << 20;  // of one queue
+constexpr std::size_t kAllBytesMax = 256 << 20;  // of all queues, and of all notes that arrive
+constexpr std::size_t kPieceHeadBytes = 64;
+constexpr std::size_t kNoteBytesMax = kDataBytesMax + (1 << 17);
+
+}  // namespace
+
+Room Courier::room(const Address& to, Nanos now) const {
+  const auto at = queues_.find(to);
+  if (at == queues_.end()) return Room::kFree;
+  const std::size_t bytes = queued_bytes_ > kAllBytesMax ? kNoneBytes : at->second.bytes;
+  if (now - at->second.moved_at < kReceiverPatience) {
+    return bytes < kSoonBytes ? Room::kFree : Room::kSoon;
+  }
+  return bytes < kNoneBytes ? Room::kFree : Room::kNone;
+}
+
+dist_net_error_t Courier::send(const Address& to, Bytes note, std::uint64_t token, Nanos now) {
+  if (note.size() <= bytes_max_ && !queues_.contains(to)) {
+    const dist_net_error_t error = transmit_(to, note, token);
+    if (error != DIST_NET_WOULD_BLOCK) return error;
+  }
+  Queue& queue = queues_[to];
+  if (queue.notes.empty()) queue.moved_at = now;
+  queue.notes.push_back({.note = {note.begin(), note.end()}, .token = token});
+  queue.bytes += note.size();
+  queued_bytes_ += note.size();
+  return DIST_NET_SUCCESS;
+}
+
+dist_net_error_t Courier::send_some(const Address& to, Waiting& waiting) {
+  const Bytes rest = Bytes(waiting.note).subspan(waiting.sent);
+  Bytes part = rest, message = rest;
+  Buffer piece;
+  if (waiting.note.size() > bytes_max_) {
+    part = rest.first(std::min(rest.size(), bytes_max_ - kPieceHeadBytes));
+    const Bytes nameless = std::as_bytes(std::span("-", 1));
+    message = piece = encode(Note{.type = Note::Type::kPiece,
+                                  .reply_type = own_type_,
+                                  .number = waiting.note.size(),
+                                  .part = static_cast<std::uint32_t>(waiting.sent),
+                                  .name = nameless,
+                                  .sender = nameless,
+                                  .data = part});
+  }
+  const auto error = transmit_(to, message, part.size() == rest.size() ? waiting.token : 0);
+  if (error == DIST_NET_SUCCESS) waiting.sent += part.size();
+  return error;
+}
+
+Nanos Courier::poll(Nanos now, std::vector<std::uint64_t>& unsent) {
+  for (auto at = queues_.begin(); at != queues_.end();) {
+    Queue& queue = at->second;
+    while (!queue.notes.empty()) {
+      Waiting& first = queue.notes.front();
+      const dist_net_error_t error = send_some(at->first, first);
+      if (error == DIST_NET_WOULD_BLOCK) break;
+      queue.moved_at = now;
+      if (error == DIST_NET_SUCCESS && first.sent < first.note.size()) continue;
+      if (error != DIST_NET_SUCCESS && first.token != 0) unsent.push_back(first.token);
+      queue.bytes -= first.note.size();
+      queued_bytes_ -= first.note.size();
+      queue.notes.pop_front();
+    }
+    at = queue.notes.empty() ? queues_.erase(at) : std::next(at);
+  }
+  return queues_.empty() ? kNever : now + (is_busy(now) ? kQueuePause : kReceiverPatience);
+}
+
+bool Courier::is_busy(Nanos now) const {
+  return std::ranges::any_of(
+      queues_, [now](const auto& one) { return now - one.second.moved_at < kReceiverPatience; });
+}
+
+void Courier::on_gone(const Address& address, Nanos now) {
+  const auto at = queues_.find(address);
+  if (at == queues_.end() || now - at->second.moved_at < kReceiverPatience) return;
+  queued_bytes_ -= at->second.bytes;
+  queues_.erase(at);
+}
+
+// Pieces of one sender come in order. A note of which one is missing is dropped.
+std::optional<Buffer> Courier::on_piece(const Way& from, const Note& piece) {
+  Buffer note;
+  if (auto begun = arriving_.extract(from)) note = std::move(begun.mapped());
+  arrived_bytes_ -= note.size();
+  if (piece.part == 0) note.clear();
+  if (piece.part != note.size() || piece.number > kNoteBytesMax || piece.data.empty() ||
+      note.size() + piece.data.size() > piece.number) {
+    return std::nullopt;
+  }
+  append_bytes(piece.data, note);
+  if (note.size() == piece.number) return note;
+  if (arrived_bytes_ > kAllBytesMax || arriving_.size() >= kAllBytesMax / bytes_max_) {
+    arriving_.clear();  // most are of senders that died in the middle
+    arrived_bytes_ = 0;
+  }
+  arrived_bytes_ += note.size();
+  arriving_.emplace(from, std::move(note));
+  return std::nullopt;
+}
+
+}  // namespace ringroad::agent

@@ -1,0 +1,72 @@
+// Carries notes between agents. A note that no message holds travels in pieces. Notes that find no
+// room wait here, in a queue for each receiver, so that a halted one delays nobody else.
+//
+// Under the line's mutex. It knows no attachment and no clock.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+
+#include "dataplane/client/agent/formats.h"
+
+namespace ringroad::agent {
+
+// Where an agent gets its notes.
+struct Address {
+  raft_node_id_t node = 0;
+  std::uint32_t type = 0;
+  auto operator<=>(const Address&) const = default;
+};
+
+enum class Room : std::uint8_t {
+  kFree,
+  kSoon,  // the receiver reads, and the sender is faster
+  kNone,  // the receiver does not read, and much waits for it
+};
+
+class Courier {
+ public:
+  using Transmit = std::function<dist_net_error_t(const Address&, Bytes, std::uint64_t token)>;
+
+  Courier(Transmit transmit, std::uint32_t own_type, std::size_t message_bytes_max)
+      : transmit_(std::move(transmit)), own_type_(own_type), bytes_max_(message_bytes_max) {}
+
+  Room room(const Address& to, Nanos now) const;
+  // Never DIST_NET_WOULD_BLOCK: ask room() before. The token goes with the last piece.
+  dist_net_error_t send(const Address& to, Bytes note, std::uint64_t token, Nanos now);
+  // Sends what waits, and returns when to do so again. `unsent` gets the tokens of lost notes.
+  Nanos poll(Nanos now, std::vector<std::uint64_t>& unsent);
+  // Whether something waits for a receiver that reads.
+  bool is_busy(Nanos now) const;
+  // The agent there has gone. Others may share its address.
+  void on_gone(const Address& address, Nanos now);
+
+  // A sender, and the type that it sends to.
+  using Way = std::pair<Address, std::uint32_t>;
+  // The whole note, if this was its last piece.
+  std::optional<Buffer> on_piece(const Way& from, const Note& piece);
+
+ private:
+  struct Waiting {
+    Buffer note;
+    std::uint64_t token = 0;
+    std::size_t sent = 0;
+  };
+  struct Queue {
+    std::deque<Waiting> notes;
+    std::size_t bytes = 0;
+    Nanos moved_at;
+  };
+
+  dist_net_error_t send_some(const Address& to, Waiting& waiting);
+
+  Transmit transmit_;
+  const std::uint32_t own_type_;
+  const std::size_t bytes_max_;
+  std::map<Address, Queue> queues_;  // none is empty
+  std::size_t queued_bytes_ = 0, arrived_bytes_ = 0;
+  std::map<Way, Buffer> arriving_;
+};
+
+}  // namespace ringroad::agent

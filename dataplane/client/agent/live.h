@@ -1,0 +1,51 @@
+// Events of topics that keep nothing. A publisher gathers them in a note for each address that
+// follows. The followers of one pattern on a node share an address, so the node gets one copy.
+//
+// Under the line's mutex.
+#pragma once
+
+#include <unordered_map>
+
+#include "dataplane/client/agent/directory.h"
+
+namespace ringroad::agent {
+
+class LivePublisher {
+ public:
+  LivePublisher(Line& line, const Directory& directory, const std::string& name)
+      : line_(line), directory_(directory), name_(name) {}
+
+  struct Route {
+    bool skips_self = false;
+    const char* to = nullptr;  // the name of the only agent to get it
+  };
+  // False: a follower has to catch up first, and nothing was done. flush() follows.
+  bool add(std::string_view topic, Bytes headers, Bytes data, const Route& route, Nanos now);
+  // False: the dataplane is gone.
+  bool flush();
+  // Those that follow the topic, each once.
+  const std::vector<Address>& followers_of(std::string_view topic);
+
+ private:
+  struct Gathered {
+    Buffer note;
+    bool is_dropped = false;  // its receiver does not read
+  };
+
+  bool begin(const Address& to, std::size_t bytes, Nanos now);
+  void send(const Address& to, Gathered& gathered);
+
+  Line& line_;
+  const Directory& directory_;
+  const std::string& name_;
+  std::map<Address, Gathered> gathered_;
+  bool is_detached_ = false;
+  std::unordered_map<std::string, std::uint64_t> counts_;  // of each topic's events
+  // Of the latest topic.
+  std::string topic_;
+  std::uint64_t version_ = 0;
+  std::vector<Address> followers_;
+  std::uint64_t* count_ = nullptr;
+};
+
+}  // namespace ringroad::agent

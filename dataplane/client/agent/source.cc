@@ -1,0 +1,188 @@
+// Messages, and the queue in which a source holds them for the program.
+#include <algorithm>
+#include <utility>
+
+#include "dataplane/client/agent/agent.h"
+#include "dataplane/client/agent/reading.h"
+#include "dataplane/system/clock.h"
+
+namespace ringroad::agent {
+
+namespace {
+
+// Pieces are read for no further entry while so many of that kind wait for the program.
+constexpr std::size_t kLargeReadyMax = 2;
+
+}  // namespace
+
+// ---- messages ----
+
+void Message::begin(dist_agent_kind_t of_kind, std::string_view of_name, std::string_view from) {
+  static_cast<dist_agent_message_t&>(*this) = {};
+  kind = of_kind;
+  bytes.assign(of_name).push_back('\0');
+  sender_at = bytes.size();
+  bytes.append(from).push_back('\0');
+  body_at = bytes.size();
+  append({});
+}
+
+void Message::append(Bytes more, std::size_t all_headers_bytes) {
+  bytes.append(text_in(more));
+  name = bytes.data();
+  sender = name + sender_at;
+  headers = {name + body_at, std::min(all_headers_bytes, bytes.size() - body_at)};
+  data = name + body_at + headers.size;
+  size = bytes.size() - body_at - headers.size;
+}
+
+void Message::clear_body() {
+  bytes.resize(body_at);
+  append({});
+}
+
+void Message::fill(const Entry& entry, const std::string& of_stream, machine::StreamId of_id,
+                   std::uint64_t at) {
+  stream = of_id;
+  position = at;
+  id = entry.id;
+  time_ns = entry.time_ns;
+  attempt = entry.attempt;
+  results = entry.results;
+  pieces_bytes = entry.pieces_bytes;
+  headers_bytes = entry.headers_bytes;
+  if (pieces_bytes != 0) pieces_stream = of_stream;
+  append(entry.body, headers_bytes);
+}
+
+// ---- sources ----
+
+void Source::push(MessagePointer message) {
+  if (is_closed_) return;
+  message->weight = sizeof(Message) + message->body_bytes() + message->pieces_bytes;
+  queued_bytes_ += message->weight;
+  if (message->pieces_bytes == 0 && (unfinished_.empty() || message->position == 0)) {
+    return make_ready(std::move(message), true);
+  }
+  unfinished_.push_back(std::move(message));
+  finish_entries();
+}
+
+void Source::make_ready(MessagePointer message, bool is_whole) {
+  if (message->position != 0) {
+    if (!admits(*message, is_whole)) {
+      queued_bytes_ -= message->weight;
+      lost_ += 1 + message->missed;
+      return on_taken();
+    }
+    if (message->kind != DIST_AGENT_JOB) message->missed += std::exchange(lost_, 0);
+  }
+  large_ready_ += message->pieces_bytes == 0 ? 0 : 1;
+  queue_.push_back(std::move(message));
+  filled_.notify_one();
+  if (queue_.size() == 1 && on_ready_) on_ready_();
+}
+
+void Source::finish_entries() {
+  while (!unfinished_.empty() && unfinished_.front()->pieces_bytes == 0) {
+    MessagePointer first = std::move(unfinished_.front());
+    unfinished_.pop_front();
+    make_ready(std::move(first), true);
+  }
+  if (unfinished_.empty() || large_ready_ >= kLargeReadyMax) return;
+  if (!std::exchange(is_reading_pieces_, true)) read_pieces();
+}
+
+// Of the first unfinished entry. They are gone if the stream has dropped the entry meanwhile.
+void Source::read_pieces() {
+  if (is_closed_) return;
+  Message& entry = *unfinished_.front();
+  entry.clear_body();
+  const auto source = shared_from_this();
+  const auto on_piece = [source](machine::StreamId, const machine::LogItem& piece) {
+    if (source->is_closed_) return;
+    Message& first = *source->unfinished_.front();
+    if (first.body_bytes() >= first.pieces_bytes) return;
+    first.append(piece.payload.subspan(std::min(piece.payload.size(), machine::kEntryBytesMin)),
+                 first.headers_bytes);
+  };
+  const auto on_end = [source](dist_registry_error_t error, std::uint32_t) {
+    if (source->is_closed_) return;
+    const Message& first = *source->unfinished_.front();
+    const bool is_whole = first.body_bytes() == first.pieces_bytes;
+    if (!is_whole && error != DIST_REGISTRY_OK) {
+      return source->agent().line().later(Line::kRetryPause, [source] { source->read_pieces(); });
+    }
+    MessagePointer done = std::move(source->unfinished_.front());
+    source->unfinished_.pop_front();
+    source->is_reading_pieces_ = false;
+    source->make_ready(std::move(done), is_whole);
+    source->finish_entries();
+  };
+  read_range(agent().line(),
+             {.stream = entry.pieces_stream,
+              .id = entry.stream,
+              .pieces_of = entry.position,
+              .end = 2 + entry.pieces_bytes / 1024},
+             on_piece, on_end);
+}
+
+void Source::end(dist_agent_error_t error, std::string why) {
+  if (has_ended()) return;
+  end_ = error;
+  why_ = std::move(why);
+  filled_.notify_all();
+  if (on_ready_) on_ready_();
+}
+
+void Source::notify(std::function<void()> on_ready) {
+  on_ready_ = std::move(on_ready);
+  if (!on_ready_) return;
+  agent().line().never_doze();
+  if (!queue_.empty() || has_ended()) on_ready_();
+}
+
+// A call that nobody waits for any more is left out.
+dist_agent_error_t Source::next(Lock& lock, Nanos deadline, MessagePointer& message) {
+  do {
+    const auto error = agent_->line().wait(lock, filled_, deadline,
+                                           [this] { return !queue_.empty() || has_ended(); });
+    if (error == DIST_AGENT_TIMEOUT) return fail(error, "no message came in time");
+    if (error != DIST_AGENT_OK) return error;
+    if (queue_.empty()) return fail(end_, why_);
+    message = std::move(queue_.front());
+    queue_.pop_front();
+    queued_bytes_ -= message->weight;
+    if (message->pieces_bytes != 0) {
+      --large_ready_;
+      finish_entries();
+    }
+    on_taken();
+  } while (message->deadline != kNever && message->deadline <= monotonic_now());
+  message->source = shared_from_this();
+  return DIST_AGENT_OK;
+}
+
+void Source::close() {
+  if (std::exchange(is_closed_, true)) return;
+  on_ready_ = nullptr;
+  end(DIST_AGENT_INTERRUPTED, "the source is closed");
+  on_close();
+  queue_.clear();
+  unfinished_.clear();
+  agent_->sources.erase(shared_from_this());
+}
+
+dist_agent_error_t Source::answer(Lock&, const Message&, Note::Type, Bytes) {
+  return fail(DIST_AGENT_INVALID_ARGUMENT, "only a call or a job takes an answer");
+}
+
+dist_agent_error_t Source::extend(const Message&) {
+  return fail(DIST_AGENT_INVALID_ARGUMENT, "only a job without an answer can be extended");
+}
+
+dist_agent_error_t Source::want(const std::string&, bool) {
+  return fail(DIST_AGENT_INVALID_ARGUMENT, "the source is not from dist_agent_listen()");
+}
+
+}  // namespace ringroad::agent

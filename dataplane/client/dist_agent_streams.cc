@@ -1,0 +1,277 @@
+// The C functions of dist_agent.h for topics, queues and inboxes.
+#include "dataplane/client/agent/checks.h"
+
+namespace ringroad::agent {
+namespace {
+
+dist_agent_error_t read_keep(const dist_agent_keep_t& asked, machine::Keep& keep) {
+  constexpr auto kMsMax = static_cast<std::uint64_t>(machine::kKeptTimeMax.count / 1'000'000);
+  if (const auto error = check_enum(asked.when_full, DIST_AGENT_REFUSE, "when_full")) return error;
+  if (asked.bytes_max != 0) keep.bytes_max = std::min(asked.bytes_max, machine::kKeptBytesMax);
+  keep.age_max = milliseconds(static_cast<std::int64_t>(std::min(asked.age_max_ms, kMsMax)));
+  if (asked.when_full != DIST_AGENT_FULL_DEFAULT) {
+    keep.when_full = static_cast<machine::WhenFull>(asked.when_full - DIST_AGENT_DROP_OLDEST);
+  }
+  if (asked.attempts_max != 0) keep.attempts_max = asked.attempts_max;
+  if (asked.patience_ms != 0) keep.patience = milliseconds(asked.patience_ms);
+  if (asked.copies != 0 && asked.copies != 1 && asked.copies != 3 && asked.copies != 5) {
+    return invalid("a stream has 1, 3 or 5 copies, not " + std::to_string(asked.copies));
+  }
+  keep.copies = static_cast<std::uint8_t>(asked.copies);
+  if (machine::is_valid(keep)) return DIST_AGENT_OK;
+  return invalid(keep.attempts_max > machine::kAttemptsMax
+                     ? "a job has at most 1000 attempts"
+                     : "a queue keeps each job until it is done: it has no age, and drops none");
+}
+
+dist_agent_stream_info_t info_of(const machine::StreamItem& item) {
+  const auto in_ms = [](Nanos time) { return static_cast<std::uint64_t>(time.count / 1'000'000); };
+  const machine::Keep& keep = item.keep;
+  return {.name = nullptr,
+          .keep = {.bytes_max = keep.bytes_max,
+                   .age_max_ms = in_ms(keep.age_max),
+                   .when_full = static_cast<dist_agent_full_t>(static_cast<int>(keep.when_full) +
+                                                               DIST_AGENT_DROP_OLDEST),
+                   .attempts_max = keep.attempts_max,
+                   .patience_ms = static_cast<std::uint32_t>(in_ms(keep.patience)),
+                   .copies = keep.copies},
+          .first = item.first,
+          .last = item.last,
+          .bytes = item.bytes,
+          .waiting = item.waiting,
+          .in_work = item.in_work,
+          .oldest_age_ms = in_ms(item.oldest_age),
+          .followers = item.followers,
+          .slowest = nullptr};
+}
+
+using VisitStream = void (*)(void* context, const dist_agent_stream_info_t* stream);
+
+// Those of the kind from `first` to before `end`.
+dist_agent_error_t visit_streams(Agent& agent, Lock& lock, const std::string& first,
+                                 const std::string& end, std::int64_t timeout_ms, VisitStream visit,
+                                 void* context) {
+  if (visit == nullptr) return null_pointer();
+  return list_streams(agent, lock, first, end, deadline_in(timeout_ms), [&](const auto& item) {
+    const std::string name(text_in(item.name).substr(2)), slowest(text_in(item.slowest));
+    dist_agent_stream_info_t info = info_of(item);
+    info.name = name.c_str();
+    info.slowest = slowest.c_str();
+    lock.unlock();
+    visit(context, &info);
+    lock.lock();
+  });
+}
+
+dist_agent_error_t check_changeable(const dist_agent_stream_t& kind, const char* name) {
+  if (const auto error = check_stream(kind, name)) return error;
+  if (kind != DIST_AGENT_TOPIC || name != kOrderedLogTopic) return DIST_AGENT_OK;
+  return invalid("ringroad.log is the ordered log: it can only be published to, and followed");
+}
+
+dist_agent_error_t check_post(const dist_agent_post_t& post) {
+  if (const auto error = check_changeable(post.kind, post.name)) return error;
+  if (const auto error = check_data(post.data.data, post.data.size)) return error;
+  if (const auto error = check_data(post.headers.data, post.headers.size)) return error;
+  if (post.headers.size > DIST_AGENT_HEADERS_BYTES_MAX) {
+    return fail(DIST_AGENT_TOO_LARGE, "headers have at most 65535 bytes");
+  }
+  const bool is_live = post.flags == DIST_AGENT_LIVE && post.kind == DIST_AGENT_TOPIC;
+  const bool is_kept = (post.flags & ~DIST_AGENT_IF_LAST) == 0 && post.to == nullptr &&
+                       post.kind != DIST_AGENT_DEAD_LETTERS;
+  return is_live || is_kept ? DIST_AGENT_OK : invalid("a post's kind, flags and `to` do not fit");
+}
+
+}  // namespace
+}  // namespace ringroad::agent
+
+using namespace ringroad;
+using namespace ringroad::agent;
+
+dist_agent_error_t dist_agent_declare(dist_agent_t* agent, dist_agent_stream_t kind,
+                                      const char* name, const dist_agent_keep_t* keep,
+                                      int64_t timeout_ms) {
+  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+    if (const auto error = check_changeable(kind, name)) return error;
+    const std::string stream = stream_name(kind, name);
+    machine::Keep kept = default_keep(stream);
+    if (const auto error = read_keep(keep ? *keep : dist_agent_keep_t{}, kept)) return error;
+    Buffer value;
+    const Reply reply =
+        self.line().ask(lock, declaration(stream, kept, false, value), deadline_in(timeout_ms));
+    if (kind == DIST_AGENT_TOPIC) self.live_topics.erase(name);
+    return reply.ok() ? DIST_AGENT_OK : reply.fail(stream_words(stream));
+  });
+}
+
+dist_agent_error_t dist_agent_remove(dist_agent_t* agent, dist_agent_stream_t kind,
+                                     const char* name, const char* follower, int64_t timeout_ms) {
+  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+    if (const auto error = check_changeable(kind, name)) return error;
+    if (const auto error = follower ? check_name(follower) : DIST_AGENT_OK) return error;
+    const std::string stream = stream_name(kind, name);
+    const Reply reply = self.line().ask(lock,
+                                        {.request = {.kind = Kind::kRemoveStream,
+                                                     .key = bytes_in(stream),
+                                                     .end = bytes_in(follower ? follower : "")}},
+                                        deadline_in(timeout_ms));
+    if (reply.ok()) return DIST_AGENT_OK;
+    return reply.fail((follower ? join("follower ", follower, " of ") : "") + stream_words(stream));
+  });
+}
+
+dist_agent_error_t dist_agent_publish(dist_agent_t* agent, const char* topic,
+                                      const dist_agent_bytes_t* events, size_t count,
+                                      int64_t timeout_ms, dist_agent_written_t* written) {
+  dist_agent_written_t unasked{};
+  dist_agent_written_t& result = written ? *written : unasked;
+  result = {};
+  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+    if (const auto error = check_name(topic)) return error;
+    if (const auto error = check_all(events, count)) return error;
+    return publish(self, lock, topic, {events, count}, deadline_in(timeout_ms), result);
+  });
+}
+
+dist_agent_error_t dist_agent_follow(dist_agent_t* agent, const char* pattern,
+                                     const dist_agent_follow_t* how, int64_t timeout_ms,
+                                     dist_agent_source_t** source) {
+  return make_source(agent, source, [&](Agent& self, Lock& lock, SourceOut out) {
+    static constexpr dist_agent_follow_t kFromNow{};
+    const dist_agent_follow_t& asked = how ? *how : kFromNow;
+    if (const auto error = check_name(pattern, true)) return error;
+    if (const auto error = check_enum(asked.from, DIST_AGENT_FROM_TIME, "from")) return error;
+    if (const auto error = check_stream(asked.kind, asked.follower ? asked.follower : "-")) {
+      return error;
+    }
+    if (asked.follower != nullptr &&
+        (asked.kind == DIST_AGENT_QUEUE || asked.kind == DIST_AGENT_INBOX)) {
+      return invalid("a queue or an inbox keeps no follower's position");
+    }
+    return follow(self, lock, pattern, asked, deadline_in(timeout_ms), out);
+  });
+}
+
+dist_agent_error_t dist_agent_results(dist_agent_t* agent, int64_t timeout_ms,
+                                      dist_agent_source_t** results) {
+  return make_source(agent, results, [&](Agent& self, Lock& lock, SourceOut out) {
+    return await_results(self, lock, deadline_in(timeout_ms), out);
+  });
+}
+
+dist_agent_error_t dist_agent_submit(dist_agent_t* agent, const char* queue,
+                                     const dist_agent_bytes_t* jobs, size_t count,
+                                     dist_agent_source_t* results, int64_t timeout_ms,
+                                     dist_agent_written_t* written) {
+  if (written != nullptr) *written = {};
+  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+    if (const auto error = check_name(queue)) return error;
+    if (const auto error = check_all(jobs, count)) return error;
+    Entry model = self.new_entry(self.last_job + 1);
+    model.results = results ? results->source->results() : 0;
+    if (results != nullptr && model.results == 0) {
+      return invalid("`results` is not from dist_agent_results()");
+    }
+    self.last_job += count;
+    dist_agent_written_t result{};
+    const auto error = append(self, lock, stream_name(DIST_AGENT_QUEUE, queue), model,
+                              {jobs, count}, deadline_in(timeout_ms), result);
+    if (written != nullptr) *written = {.count = result.count, .first = model.id};
+    return error;
+  });
+}
+
+dist_agent_error_t dist_agent_send(dist_agent_t* agent, const char* to, const void* data,
+                                   size_t size, int64_t timeout_ms) {
+  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+    if (const auto error = check_name(to)) return error;
+    if (const auto error = check_data(data, size)) return error;
+    const dist_agent_bytes_t one{data, size};
+    dist_agent_written_t result{};
+    return append(self, lock, stream_name(DIST_AGENT_INBOX, to), self.new_entry(++self.last_job),
+                  {&one, 1}, deadline_in(timeout_ms), result);
+  });
+}
+
+dist_agent_error_t dist_agent_list_streams(
+    dist_agent_t* agent, dist_agent_stream_t kind, int64_t timeout_ms,
+    void (*visit)(void* context, const dist_agent_stream_info_t* stream), void* context) {
+  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+    if (const auto error = check_stream(kind, "-")) return error;
+    const std::string prefix = stream_name(kind, "");
+    return visit_streams(self, lock, prefix, end_of(prefix), timeout_ms, visit, context);
+  });
+}
+
+dist_agent_error_t dist_agent_describe(dist_agent_t* agent, dist_agent_stream_t kind,
+                                       const char* name, int64_t timeout_ms, VisitStream visit,
+                                       void* context) {
+  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+    if (const auto error = check_stream(kind, name)) return error;
+    if (visit == nullptr) return null_pointer();
+    struct Found {
+      VisitStream visit;
+      void* context;
+      bool is_there = false;
+    } found{visit, context};
+    const std::string stream = stream_name(kind, name);
+    const auto error = visit_streams(
+        self, lock, stream, stream + '\0', timeout_ms,
+        [](void* to, const dist_agent_stream_info_t* info) {
+          Found& one = *static_cast<Found*>(to);
+          one.is_there = true;
+          one.visit(one.context, info);
+        },
+        &found);
+    if (found.is_there || (error != DIST_AGENT_OK && error != DIST_AGENT_UNSUPPORTED)) return error;
+    return fail(DIST_AGENT_NOT_FOUND, stream_words(stream) + ": there is none");
+  });
+}
+
+// ---- without waiting ----
+
+dist_agent_error_t dist_agent_receipts(dist_agent_t* agent, uint32_t patience_ms,
+                                       dist_agent_source_t** receipts) {
+  return make_source(agent, receipts, [&](Agent& self, Lock&, SourceOut out) {
+    return await_receipts(self, milliseconds(patience_ms), out);
+  });
+}
+
+dist_agent_error_t dist_agent_post(dist_agent_t* agent, const dist_agent_post_t* posts,
+                                   size_t count, dist_agent_source_t* receipts, size_t* taken) {
+  std::size_t unasked = 0;
+  std::size_t& done = taken ? *taken : unasked;
+  done = 0;
+  return with_agent(agent_of(agent), [&](Agent& self, Lock&) {
+    if (posts == nullptr && count > 0) return null_pointer();
+    std::size_t good = 0;
+    while (good < count && check_post(posts[good]) == DIST_AGENT_OK) ++good;
+    Source* const source = agent_of(receipts) == &self ? receipts->source.get() : nullptr;
+    if (const auto error = post(self, {posts, good}, source, done)) return error;
+    return good == count ? DIST_AGENT_OK : check_post(posts[good]);
+  });
+}
+
+dist_agent_error_t dist_agent_listen(dist_agent_t* agent, dist_agent_source_t** listener) {
+  return make_source(agent, listener, [&](Agent& self, Lock& lock, SourceOut out) {
+    return listen(self, lock, out);
+  });
+}
+
+dist_agent_error_t dist_agent_want(dist_agent_source_t* listener, const char* pattern,
+                                   bool is_wanted) {
+  return with_agent(agent_of(listener), [&](Agent&, Lock&) {
+    if (const auto error = check_name(pattern, true)) return error;
+    return listener->source->want(pattern, is_wanted);
+  });
+}
+
+uint32_t dist_agent_audience(dist_agent_t* agent, const char* name) {
+  std::uint32_t audience = 0;
+  (void)with_agent(agent_of(agent), [&](Agent& self, Lock&) {
+    if (const auto error = check_name(name)) return error;
+    audience = audience_of(self, name);
+    return DIST_AGENT_OK;
+  });
+  return audience;
+}
