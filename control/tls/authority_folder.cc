@@ -72,10 +72,11 @@ absl::StatusOr<AuthorityFolder> AuthorityFolder::open_or_make(const std::string&
 
 // ---- signing ----
 
-absl::StatusOr<Identity> AuthorityFolder::issue(const std::string& uri, int days) const {
-  auto made = issue_certificate(authority_, uri, days);
+absl::StatusOr<Identity> AuthorityFolder::issue(const std::string& uri, int days,
+                                                std::span<const std::string> hosts) const {
+  auto made = issue_certificate(authority_, uri, days, hosts);
   if (!made.ok()) return made;
-  if (auto status = write_down(made->certificate.get()); !status.ok()) return status;
+  if (auto status = write_down(made->certificate.get(), uri); !status.ok()) return status;
   return made;
 }
 
@@ -83,15 +84,14 @@ absl::StatusOr<Certificate> AuthorityFolder::certify(EVP_PKEY* key, const std::s
                                                      int days) const {
   auto made = certify_key(authority_, key, uri, days);
   if (!made.ok()) return made;
-  if (auto status = write_down(made->get()); !status.ok()) return status;
+  if (auto status = write_down(made->get(), uri); !status.ok()) return status;
   return made;
 }
 
-absl::Status AuthorityFolder::write_down(const X509* certificate) const {
+absl::Status AuthorityFolder::write_down(const X509* certificate, const std::string& uri) const {
   const std::string file = path("issued.txt");
-  const std::string line =
-      absl::StrCat(serial_of(certificate), " ", time_text(X509_get0_notAfter(certificate)), " ",
-                   uri_of(certificate), "\n");
+  const std::string line = absl::StrCat(serial_of(certificate), " ",
+                                        time_text(X509_get0_notAfter(certificate)), " ", uri, "\n");
   const FileDescriptor opened{
       ::open(file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644)};
   if (!opened.valid()) return absl::ErrnoToStatus(errno, file);

@@ -24,7 +24,8 @@ class AuthorityFolder {
                                                       const std::string& cluster);
 
   // As issue_certificate() and certify_key().
-  absl::StatusOr<Identity> issue(const std::string& uri, int days = kCertificateDays) const;
+  absl::StatusOr<Identity> issue(const std::string& uri, int days = kCertificateDays,
+                                 std::span<const std::string> hosts = {}) const;
   absl::StatusOr<Certificate> certify(EVP_PKEY* key, const std::string& uri,
                                       int days = kCertificateDays) const;
 
@@ -63,7 +64,7 @@ class AuthorityFolder {
     std::string number, end, uri;  // ends sort as time passes
   };
   absl::StatusOr<std::vector<Issued>> issued() const;
-  absl::Status write_down(const X509* certificate) const;
+  absl::Status write_down(const X509* certificate, const std::string& uri) const;
 
   std::string directory_;
   Identity authority_;

@@ -54,6 +54,26 @@ bool ends_soon(const X509* certificate, long seconds_max) {
 
 }  // namespace
 
+absl::StatusOr<std::vector<RevocationList>> believe(SSL_CTX* context,
+                                                    const std::string& directory) {
+  X509_STORE* const store = SSL_CTX_get_cert_store(context);
+  if (auto status = add_authorities(store, directory + "/ca.pem"); !status.ok()) return status;
+  return add_revocations(store, directory + "/crl.pem");
+}
+
+absl::Status use_identity(SSL_CTX* context, const std::vector<Certificate>& chain, EVP_PKEY* key,
+                          const std::string& path) {
+  bool is_used = SSL_CTX_use_certificate(context, chain.front().get()) == 1 &&
+                 SSL_CTX_use_PrivateKey(context, key) == 1;
+  for (std::size_t i = 1; i < chain.size(); ++i) {
+    is_used = is_used && SSL_CTX_add1_chain_cert(context, chain[i].get()) == 1;
+  }
+  if (is_used) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat(path, ": TLS does not send these certificates (", take_openssl_error(),
+                   "); mend: sign them with SHA-256 and a strong key"));
+}
+
 absl::StatusOr<std::shared_ptr<const Credentials>> Credentials::read(const std::string& directory,
                                                                      const std::string& cluster,
                                                                      NodeId node) {
@@ -71,8 +91,7 @@ absl::StatusOr<std::shared_ptr<const Credentials>> Credentials::read_named(
   SSL_CTX* const context = made->context_.get();
 
   X509_STORE* const store = SSL_CTX_get_cert_store(context);
-  if (auto status = add_authorities(store, path("ca.pem")); !status.ok()) return status;
-  auto revocations = add_revocations(store, path("crl.pem"));
+  auto revocations = believe(context, directory);
   if (!revocations.ok()) return revocations.status();
 
   auto chain = read_certificates(certificate_path);
@@ -90,15 +109,8 @@ absl::StatusOr<std::shared_ptr<const Credentials>> Credentials::read_named(
   if (verdict.is_weak()) {
     return absl::InvalidArgumentError(absl::StrCat(certificate_path, ": ", verdict.fault));
   }
-  bool is_used = SSL_CTX_use_certificate(context, own) == 1 &&
-                 SSL_CTX_use_PrivateKey(context, key->get()) == 1;
-  for (std::size_t i = 1; i < chain->size(); ++i) {
-    is_used = is_used && SSL_CTX_add1_chain_cert(context, (*chain)[i].get()) == 1;
-  }
-  if (!is_used) {
-    return absl::InvalidArgumentError(
-        absl::StrCat(certificate_path, ": TLS does not send these certificates (",
-                     take_openssl_error(), "); mend: sign them with SHA-256 and a strong key"));
+  if (auto status = use_identity(context, *chain, key->get(), certificate_path); !status.ok()) {
+    return status;
   }
   made->hash_ = hash_of(own);
   made->uri_ = uri;

@@ -21,6 +21,12 @@
 
 namespace ringroad::control {
 
+// Gives the context ca.pem and crl.pem of the directory. Returns the revocation lists.
+absl::StatusOr<std::vector<RevocationList>> believe(SSL_CTX* context, const std::string& directory);
+// Makes the context show these certificates, which were read from `path`.
+absl::Status use_identity(SSL_CTX* context, const std::vector<Certificate>& chain, EVP_PKEY* key,
+                          const std::string& path);
+
 class Credentials {
  public:
   // Checks that the files fit together and are `node`'s. An error names file, fault and mend.

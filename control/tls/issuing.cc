@@ -5,6 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "control/tls/signature.h"
+#include "dataplane/net/address.h"
+#include "dataplane/system/text.h"
 
 namespace ringroad::control {
 namespace {
@@ -107,22 +109,35 @@ absl::StatusOr<Identity> make_authority(const std::string& cluster, int days) {
 }
 
 absl::StatusOr<Identity> issue_certificate(const Identity& authority, const std::string& uri,
-                                           int days) {
+                                           int days, std::span<const std::string> hosts) {
   auto key = make_key(uri);
   if (!key.ok()) return key.status();
-  auto made = certify_key(authority, key->get(), uri, days);
+  auto made = certify_key(authority, key->get(), uri, days, hosts);
   if (!made.ok()) return made.status();
   return Identity{*std::move(made), *std::move(key)};
 }
 
 absl::StatusOr<Certificate> certify_key(const Identity& authority, EVP_PKEY* key,
-                                        const std::string& uri, int days) {
+                                        const std::string& uri, int days,
+                                        std::span<const std::string> hosts) {
   // The library would read more names behind a comma.
   if (uri.find_first_not_of(kUriCharacters) != std::string::npos) {
     return absl::InvalidArgumentError(
         absl::StrCat("\"", uri,
                      "\" can't be named by a certificate; use letters a to z, digits, "
                      "\".\", \"-\" and \"_\""));
+  }
+  std::string names = absl::StrCat("URI:", uri);
+  for (const std::string& host : hosts) {
+    const bool is_address = parse_ip(host).has_value();
+    const bool is_name =
+        !host.empty() &&
+        host.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-*") == std::string::npos;
+    if (!is_address && !is_name) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "\"", printable(host), "\" is neither an address nor a host's name in lower case"));
+    }
+    absl::StrAppend(&names, is_address ? ",IP:" : ",DNS:", host);
   }
   auto made = draft(uri.substr(uri.rfind('/') + 1), key, days);
   if (!made.ok()) return made.status();
@@ -143,7 +158,7 @@ absl::StatusOr<Certificate> certify_key(const Identity& authority, EVP_PKEY* key
       add_extension(certificate, issuer, NID_basic_constraints, "critical,CA:FALSE") &&
       add_extension(certificate, issuer, NID_key_usage, "critical,digitalSignature") &&
       add_extension(certificate, issuer, NID_ext_key_usage, "serverAuth,clientAuth") &&
-      add_extension(certificate, issuer, NID_subject_alt_name, absl::StrCat("URI:", uri)) &&
+      add_extension(certificate, issuer, NID_subject_alt_name, names) &&
       add_extension(certificate, issuer, NID_authority_key_identifier, "keyid:always");
   return sign(*std::move(made), issuer, authority.key.get(), has_extensions);
 }

@@ -23,11 +23,15 @@ absl::StatusOr<PrivateKey> make_key(const std::string& whose);
 
 // P-256 keys; valid since an hour ago, so that a clock that is slow does no harm.
 absl::StatusOr<Identity> make_authority(const std::string& cluster, int days = kAuthorityDays);
+// `hosts` are the names and addresses of a gateway. With any, no node takes the certificate for
+// somebody's identity.
 absl::StatusOr<Identity> issue_certificate(const Identity& authority, const std::string& uri,
-                                           int days = kCertificateDays);
+                                           int days = kCertificateDays,
+                                           std::span<const std::string> hosts = {});
 // A certificate for a key that somebody else keeps. It ends with the authority, if not before.
 absl::StatusOr<Certificate> certify_key(const Identity& authority, EVP_PKEY* key,
-                                        const std::string& uri, int days = kCertificateDays);
+                                        const std::string& uri, int days = kCertificateDays,
+                                        std::span<const std::string> hosts = {});
 
 // A certificate's number as people read it: hexadecimal.
 std::string serial_of(const X509* certificate);

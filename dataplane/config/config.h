@@ -288,6 +288,32 @@ struct MetricsConfig {  // /metrics
   static void for_each_key(auto&& key) { key("listen", &MetricsConfig::listen); }
 };
 
+struct GatewayConfig {    // /gateway
+  std::string listen;     // "address:port"; empty: the node has no gateway
+  std::string advertise;  // "host:port" for clients of other gateways; empty: from `listen`
+  bool tls_enabled = true;
+  std::string tls_directory = "/etc/ringroad/tls/gateway";
+  std::string tokens_file;  // empty: there are no tokens
+  bool anonymous = false;
+  std::uint32_t connections_max = 16'384;
+  std::uint32_t payload_bytes_max = 1024 * 1024;
+  std::uint32_t pending_bytes_max = 64 * 1024 * 1024;
+
+  bool operator==(const GatewayConfig&) const = default;
+
+  static void for_each_key(auto&& key) {
+    key("listen", &GatewayConfig::listen);
+    key("advertise", &GatewayConfig::advertise);
+    key("tls/enabled", &GatewayConfig::tls_enabled);
+    key("tls/directory", &GatewayConfig::tls_directory);
+    key("tokens_file", &GatewayConfig::tokens_file);
+    key("anonymous", &GatewayConfig::anonymous);
+    key("connections_max", &GatewayConfig::connections_max);
+    key("payload_bytes_max", &GatewayConfig::payload_bytes_max);
+    key("pending_bytes_max", &GatewayConfig::pending_bytes_max);
+  }
+};
+
 struct BalanceConfig {          // /balance
   std::uint32_t failures = 3;   // in a row, until a node is out
   std::uint32_t successes = 5;  // in a row, until it is healthy again
@@ -394,6 +420,7 @@ struct NodeConfig {
   ConsensusConfig consensus;
   ControlConfig control;
   MetricsConfig metrics;
+  GatewayConfig gateway;
   DiscoveryConfig discovery;
   BalanceConfig balance;
   Rights rights;
@@ -447,6 +474,7 @@ struct NodeConfig {
     key("consensus", &NodeConfig::consensus);
     key("control", &NodeConfig::control);
     key("metrics", &NodeConfig::metrics);
+    key("gateway", &NodeConfig::gateway);
     key("discovery", &NodeConfig::discovery);
     key("balance", &NodeConfig::balance);
     key("rights", &NodeConfig::rights);

@@ -97,6 +97,10 @@ Json full() {
                 "log": {"level": "debug", "format": "json"}, "audit": {"file": "/tmp/audit.log"},
                 "remote": {"listen": "10.1.0.7:9443"}},
     "metrics": {"listen": "0.0.0.0:9100"},
+    "gateway": {"listen": "0.0.0.0:4222", "advertise": "seven.example:4222",
+                "tls": {"enabled": false, "directory": "/tmp/gateway"},
+                "tokens_file": "/tmp/tokens", "anonymous": true, "connections_max": 10,
+                "payload_bytes_max": 2048, "pending_bytes_max": 131072},
     "discovery": {"detector": "gossip", "answer": true, "multicast": true, "addresses": ["10.1.0.3", "fd00::3"],
                   "dns": {"domain": "cluster.example", "resolvers": ["10.1.0.53:5353"]},
                   "gossip": {"profile": "wide", "probe_interval_ms": 900, "ping_timeout_ms": 300,
@@ -344,7 +348,8 @@ TEST(ConfigFaults, EachWrongValueIsNamedWithWhatWasExpected) {
        "n.json: /nothing~1like~0it: unknown key (known here: balance, cluster, cluster_nodes, "
        "consensus, "
        "control, "
-       "cpu, dataplane, discovery, eal_extra, host, limits, local_node, memory, metrics, ports, "
+       "cpu, dataplane, discovery, eal_extra, gateway, host, limits, local_node, memory, "
+       "metrics, ports, "
        "security)"},
       {"/security/tls/enabled", "1", "n.json: /security/tls/enabled: 1 is not true or false"},
       {"/security/tls/cipher_suites", R"(["TLS_AES_256_GCM_SHA385"])",

@@ -42,8 +42,9 @@ std::string folder_of(const std::string& directory, NodeId node) {
 std::vector<std::string> identities_in(const std::string& directory) {
   std::vector<std::string> folders;
   for (const std::string& name : names_in(directory)) {
-    const bool is_theirs =
-        name.starts_with("node-") || name.starts_with("operator-") || name.starts_with("viewer-");
+    const bool is_theirs = name.starts_with("node-") || name.starts_with("operator-") ||
+                           name.starts_with("viewer-") || name.starts_with("client-") ||
+                           name.starts_with("gateway-");
     std::string folder = cat(directory, "/", name);
     if (is_theirs && std::filesystem::exists(folder + "/ca.pem")) folders.push_back(folder);
   }
@@ -69,9 +70,9 @@ class Issued {
   void add(json owner, const std::string& place, const Identity& identity) {
     const std::string until = control::time_text(X509_get0_notAfter(identity.certificate.get()));
     owner.update({{"directory", place}, {"valid_until", until}});
+    const std::string uri = owner.value("uri", control::uri_of(identity.certificate.get()));
     all_.push_back(std::move(owner));
     if (session_.is_json()) return;
-    const std::string uri = control::uri_of(identity.certificate.get());
     session_.out.write(cat(printable(place), ": ", uri, ", valid until ", until, "\n"));
   }
   ExitCode finish(const std::string& next) {
@@ -137,14 +138,21 @@ absl::StatusOr<ExitCode> create_for(const Person& person, Session& session, cons
   if (!signing.ok()) return signing.status();
   const auto& [authority, cluster] = *signing;
   const std::string uri = person.uri_in(cluster);
-  const auto identity = authority.issue(uri, static_cast<int>(days));
+  const auto identity = authority.issue(uri, static_cast<int>(days), person.hosts);
   if (!identity.ok()) return identity.status();
   const std::string place = person.place_in(directory);
-  auto status = write_identity(place, authority, *identity, person.name);
+  auto status = write_identity(place, authority, *identity, person.file_name());
   if (status.ok()) status = write_believed(place, authority, directory);
   if (!status.ok()) return status;
   Issued issued(session);
   issued.add({{"uri", uri}}, place, *identity);
+  if (person.kind == "gateway") {
+    return issued.finish("copy that folder to its node, as /etc/ringroad/tls/gateway");
+  }
+  if (person.kind == "client") {
+    return issued.finish(
+        cat("give that folder to the client; /rights knows it as client:", person.name));
+  }
   return issued.finish(
       cat("give that folder to its owner, who asks a node with: ringroad cluster status --node "
           "HOST:PORT --identity ",
@@ -284,11 +292,18 @@ std::vector<Command> authority_commands() {
                    {"--operator", "for a person who tells nodes what to do, from other machines",
                     "NAME"},
                    {"--viewer", "for one who only looks", "NAME"},
+                   {"--client", "for a program that connects to a gateway", "NAME"},
+                   {"--gateway",
+                    "for a gateway: the names and addresses that its clients use, with commas "
+                    "between them",
+                    "HOSTS"},
                    fips_option()},
        .examples = {{"ringroad cert create --cluster demo --nodes 1-3 certificates",
                      "for three nodes"},
                     {"ringroad cert create --cluster demo --operator anna certificates",
-                     "for anna, in certificates/operator-anna"}},
+                     "for anna, in certificates/operator-anna"},
+                    {"ringroad cert create --gateway one.example.com,10.0.0.1 certificates",
+                     "for a gateway"}},
        .run = with_fips<create>},
       {.path = "cert renew",
        .summary = "Signs new certificates, with new keys, for nodes that have one.",

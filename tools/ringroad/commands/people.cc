@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "absl/strings/str_split.h"
 #include "control/tls/remote_peer.h"
 #include "dataplane/base/name.h"
 #include "dataplane/system/text.h"
@@ -29,14 +30,23 @@ std::string Person::uri_in(const std::string& cluster) const {
 }
 
 absl::StatusOr<std::optional<Person>> person_of(const Given& given) {
-  const bool is_operator = given.has("--operator"), is_viewer = given.has("--viewer");
-  if (!is_operator && !is_viewer) return std::nullopt;
-  if (given.has("--nodes") || (is_operator && is_viewer)) {
-    return absl::InvalidArgumentError(
-        "cert create: --nodes, --operator and --viewer are one question each; ask them one by one");
+  std::string option;
+  for (const char* const one : {"--operator", "--viewer", "--client", "--gateway"}) {
+    if (!given.has(one)) continue;
+    if (given.has("--nodes") || !option.empty()) {
+      return absl::InvalidArgumentError(cat("cert create: ", option.empty() ? "--nodes" : option,
+                                            " and ", one,
+                                            " are one question each; ask them one by one"));
+    }
+    option = one;
   }
-  const std::string option = is_operator ? "--operator" : "--viewer";
+  if (option.empty()) return std::nullopt;
   Person person{.kind = option.substr(2), .name = given.text(option)};
+  if (person.kind == "gateway") {
+    person.hosts = absl::StrSplit(given.text(option), ',');
+    person.name = person.hosts.front().substr(0, kNameBytesMax);
+    std::ranges::replace_if(person.name, [](char c) { return c == ':' || c == '*'; }, '_');
+  }
   if (is_person(person.name)) return person;
   return absl::InvalidArgumentError(
       cat(option, ": \"", printable(person.name),
