@@ -1,7 +1,11 @@
-// Loads a cluster through dist_agent.h: events into a kept topic, their replay, jobs, or calls.
-// Prints {"value": entries a second}, or for calls the median round trip in ns.
+// Loads a cluster through dist_agent.h: events into a kept topic, their replay, jobs, calls,
+// or live events. Prints {"value": entries or copies a second}, or for calls the median round trip
+// in ns.
 #include <CLI/CLI.hpp>
+#include <array>
+#include <atomic>
 #include <memory>
+#include <span>
 #include <thread>
 
 #include "dataplane/base/prng.h"
@@ -16,7 +20,8 @@ using Agent = std::unique_ptr<dist_agent_t, decltype(&dist_agent_close)>;
 using Source = std::unique_ptr<dist_agent_source_t, decltype(&dist_agent_source_close)>;
 
 struct Load {
-  std::string what, node, other;
+  std::string what, node;
+  std::vector<std::string> others;
   std::size_t size = 256, window = 768, count = 50'000;
   double seconds = 1;
 };
@@ -47,10 +52,53 @@ bool take_one(const Source& source, std::size_t size, std::size_t reply_bytes = 
   if (error == DIST_AGENT_INTERRUPTED) return false;
   must(error);
   if (message->size != size || message->missed != 0) std::exit(fail("an entry is wrong or lost"));
-  if (message->kind != DIST_AGENT_EVENT)
-    must(dist_agent_finish(message, message->data, reply_bytes));
+  must(dist_agent_finish(message, message->data, reply_bytes));
   dist_agent_release(message);
   return true;
+}
+
+// Returns how many. 0: the agent was interrupted.
+std::size_t take_events(const Source& source, std::size_t size) {
+  std::array<const dist_agent_message_t*, 256> events;
+  std::size_t count = 0;
+  const auto error =
+      dist_agent_next_many(source.get(), kTimeoutMs, events.data(), events.size(), &count);
+  if (error != DIST_AGENT_INTERRUPTED) must(error);
+  for (const dist_agent_message_t* event : std::span(events).first(count)) {
+    if (event->size != size) std::exit(fail("an event is wrong"));
+  }
+  dist_agent_release_many(events.data(), count);
+  return count;
+}
+
+Source follow(const Agent& agent, dist_agent_from_t from) {
+  const dist_agent_follow_t how{DIST_AGENT_TOPIC, from, 0, nullptr};
+  dist_agent_source_t* source = nullptr;
+  must(dist_agent_follow(agent.get(), "load", &how, kTimeoutMs, &source));
+  return {source, dist_agent_source_close};
+}
+
+// Counts the copies that followers on the other nodes have taken.
+double live(const Load& load, const std::vector<dist_agent_bytes_t>& batch) {
+  const Agent publisher = open_agent(load.node);
+  std::vector<Agent> agents;
+  std::atomic<std::size_t> copies = 0;
+  std::vector<std::jthread> followers;
+  for (const std::string& node : load.others) {
+    agents.push_back(open_agent(node));
+    followers.emplace_back([&, source = follow(agents.back(), DIST_AGENT_FROM_NOW)] {
+      while (const std::size_t count = take_events(source, load.size)) copies += count;
+    });
+  }
+  const double took = run_for(load.seconds, [&] {
+    for (int i = 0; i < 100; ++i) {
+      must(dist_agent_publish(publisher.get(), "load", batch.data(), batch.size(), kTimeoutMs,
+                              nullptr));
+    }
+  });
+  const double rate = static_cast<double>(copies) / took;
+  for (const Agent& agent : agents) dist_agent_interrupt(agent.get());
+  return rate;
 }
 
 double topic(const Load& load, const std::vector<dist_agent_bytes_t>& batch) {
@@ -67,11 +115,8 @@ double topic(const Load& load, const std::vector<dist_agent_bytes_t>& batch) {
   }
   while (count < load.count) publish();
   const Nanos begin = monotonic_now();
-  const dist_agent_follow_t how{DIST_AGENT_TOPIC, DIST_AGENT_FROM_BEGINNING, 0, nullptr};
-  dist_agent_source_t* made = nullptr;
-  must(dist_agent_follow(agent.get(), "load", &how, kTimeoutMs, &made));
-  const Source source(made, dist_agent_source_close);
-  for (std::size_t i = 0; i < count; ++i) take_one(source, load.size);
+  const Source source = follow(agent, DIST_AGENT_FROM_BEGINNING);
+  for (std::size_t read = 0; read < count;) read += take_events(source, load.size);
   return static_cast<double>(count) / seconds_since(begin);
 }
 
@@ -97,7 +142,7 @@ double jobs(const Load& load, const std::vector<dist_agent_bytes_t>& batch) {
 }
 
 double calls(const Load& load, const dist_agent_bytes_t& data) {
-  const Agent caller = open_agent(load.node), callee = open_agent(load.other);
+  const Agent caller = open_agent(load.node), callee = open_agent(load.others.at(0));
   const Source source = serve(callee, 1);
   const std::jthread serving([&] {
     while (take_one(source, data.size, data.size)) continue;
@@ -123,13 +168,13 @@ int main(int argc, char** argv) {
   CLI::App app{"Loads a cluster through dist_agent.h."};
   app.add_option("what", load.what)
       ->required()
-      ->check(CLI::IsMember({"publish", "replay", "jobs", "call"}));
+      ->check(CLI::IsMember({"publish", "replay", "jobs", "call", "live"}));
   app.add_option("--node", load.node, "its configuration")->required();
-  app.add_option("--other", load.other, "that of the node which is called");
+  app.add_option("--other", load.others, "those of the nodes that are called, or follow");
   app.add_option("--size", load.size, "bytes of an entry");
   app.add_option("--window", load.window, "entries at once")->check(CLI::Range(1, 1024));
   app.add_option("--count", load.count, "entries of replay and jobs");
-  app.add_option("--seconds", load.seconds, "of publish and call");
+  app.add_option("--seconds", load.seconds, "of publish, call and live");
   CLI11_PARSE(app, argc, argv);
   // Random bytes, so that the log cannot compress them.
   std::vector<std::uint64_t> words(load.size * load.window / 8 + 1);
@@ -140,6 +185,7 @@ int main(int argc, char** argv) {
     batch.push_back({reinterpret_cast<const char*>(words.data()) + i * load.size, load.size});
   }
   print_result({{"value", load.what == "call"   ? calls(load, batch.front())
+                          : load.what == "live" ? live(load, batch)
                           : load.what == "jobs" ? jobs(load, batch)
                                                 : topic(load, batch)}});
 }

@@ -17,8 +17,10 @@ import typing
 import measure
 import node_pair
 import others
+import scale
 from measure import Context, NotMeasured
 
+from local_cluster.deployment import Deployment
 from local_cluster.programs import DATAPLANE, FABRIC, LOG_TOOL
 
 NODES = (1, 2, 3)
@@ -37,6 +39,17 @@ def ours(what: str, size: int) -> Sample:
             if what == "replay":
                 context.memory["stream files"] = read_files(nodes.path("log-1")) / size
         return measure.pick(result, "value")
+    return sample
+
+
+def live(at_once: int) -> Sample:
+    """Copies of 64 B a second from one agent to three nodes, with so many events in a call."""
+    def sample(context: Context) -> float:
+        with scale.deployed(context, 4) as cluster:
+            first, *rest = map(Deployment.at(cluster.path("deployment")).config_of, range(1, 5))
+            return measure.pick(measure.run(
+                context, "agent_load", "live", "--node", first, "--other", *rest, "--size", 64,
+                "--window", at_once, "--seconds", max(2.0, context.seconds)), "value")
     return sample
 
 

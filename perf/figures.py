@@ -295,8 +295,9 @@ FIGURES = [
         medium="three nodes and the fabric, all adaptive, on two CPUs with four CPU-bound programs",
         limit="offered: {baseline}", to_reach=0.9),
     Figure(
-        name="broadcast.1024B", unit="copies/s", rounds_max=3, ours=scale.to_four("broadcast"),
-        baseline=scale.to_four("each"), baseline_name="a send to each of the four nodes",
+        name="broadcast.1024B", unit="copies/s", rounds_max=3,
+        ours=scale.to_others("broadcast"),
+        baseline=scale.to_others("each"), baseline_name="a send to each of the four nodes",
         medium=scale.MEDIUM, limit="four sends: {baseline}", to_reach=1),
     Figure(
         name="scale.64nodes.64B", unit="messages/s", rounds_max=1, ours=scale.of(64, "msgs_per_s"),
@@ -375,6 +376,20 @@ FIGURES = [
         baseline=agents.files_of_replay, baseline_name="reading the same files",
         medium="one follower; the files are in the page cache", limit="the files: {baseline}",
         to_reach=0.5),
+    *(Figure(
+        name=f"stream.design.{design}", unit="bytes/s",
+        ours=program("log_append", "--streams", "files"),
+        baseline=program("log_append", "--streams", design), baseline_name=name,
+        medium="one disk; batches of 64 KB over 8 streams, each batch flushed",
+        limit="the other design: {baseline}")
+      for design, name in (("logs", "a log for each stream"),
+                           ("pointers", "entries that stay in the one log"))),
+    *(Figure(
+        name=name, unit="copies/s", rounds_max=3, ours=agents.live(at_once),
+        baseline=scale.to_others("broadcast", 3, 64), baseline_name="a broadcast for each",
+        medium=scale.MEDIUM, limit="broadcasts: {baseline}", to_reach=0.9,
+        note=f"{at_once} in a call")
+      for name, at_once in (("topic.live.64B", 1), ("topic.burst.64B", 64))),
     Figure(
         name="agent.jobs.1024B", unit="ops/s", rounds_max=3, ours=agents.ours("jobs", 1024),
         baseline=agents.nats_jobs, baseline_name=NATS, medium=KEPT,

@@ -2,16 +2,22 @@
 // one log, and flushes each. It drops entries a few segments later, so that segments are reused as
 // behind a snapshot. The log tries to compress the payloads, in vain.
 //
+// With --streams the entries are those of 8 streams, in one of three designs. `pointers` leaves
+// them in the log, `files` also writes them to a store, and `logs` has a log for each stream.
+//
 // It writes into a folder of its own below --folder, and removes it at the end. Prints the bytes of
 // entries a second.
 #include <CLI/CLI.hpp>
 #include <filesystem>
+#include <list>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "consensus/log/log_writer.h"
 #include "consensus/log/posix_file_system.h"
 #include "consensus/log/recovery.h"
+#include "consensus/stream/store.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/system/temporary_folder.h"
 #include "perf/program.h"
@@ -21,9 +27,13 @@ namespace {
 using namespace ringroad;
 using namespace ringroad::raft;
 
+constexpr std::uint64_t kStreams = 8;
+// A snapshot comes after so many bytes. It lets go of the log, and has the store flushed.
+constexpr std::uint64_t kKeptBytes = 128 << 20;
+
 class Appender {
  public:
-  Appender(durable::LogWriter& log, std::size_t size, std::size_t batch) : log_(log) {
+  Appender(std::size_t size, std::size_t batch, std::uint64_t kept_bytes) {
     Prng prng(1);
     payload_.resize(size * batch);
     for (std::byte& byte : payload_) byte = static_cast<std::byte>(prng.next());
@@ -31,62 +41,95 @@ class Appender {
     for (std::size_t i = 0; i < batch; ++i) {
       entries_[i] = {Term{1}, {}, payload_.data() + i * size, static_cast<std::uint32_t>(size)};
     }
+    kept_ = std::max<std::uint64_t>(kept_bytes / payload_.size(), 1) * batch;
   }
 
-  bool run(std::uint32_t batches) {
-    for (std::uint32_t i = 0; i < batches; ++i) {
-      for (Entry& e : entries_) e.index = last_ = next(last_);
-      durable::Work work;
-      work.hard_state = HardState{Term{1}, NodeId{1}, last_};
-      work.entries = entries_;
-      if (log_.append(work) != durable::Outcome::kOk) return false;
-      if (log_.flush() != durable::Outcome::kOk) return false;
-      const std::uint64_t kept = (128u << 20) / payload_.size() * entries_.size();
-      if (last_.value > kept) log_.release(Index{last_.value - kept});
-      if (log_.prepare() == durable::PoolStep::kFailed) return false;
-    }
-    return true;
+  absl::Status open(const std::string& folder, bool has_store) {
+    const durable::LogConfig config;
+    auto files = durable::PosixFileSystem::create(folder);
+    if (!files.ok()) return files.status();
+    files_ = *std::move(files);
+    ConfState members;
+    members.voters.insert(NodeId{1});
+    absl::Status status = durable::format(*files_, config, {"perf", NodeId{1}, 1}, members);
+    if (!status.ok()) return status;
+    const auto recovered = durable::recover(*files_);
+    if (!recovered.ok()) return recovered.status();
+    auto log = durable::LogWriter::open(*files_, config, *recovered);
+    if (log.ok()) log_ = *std::move(log);
+    if (has_store) store_.emplace(*files_);
+    return log.status();
   }
-  std::uint64_t batch_bytes() const { return payload_.size(); }
+
+  absl::Status append() {
+    for (Entry& e : entries_) e.index = last_ = next(last_);
+    durable::Work work;
+    work.hard_state = HardState{Term{1}, NodeId{1}, last_};
+    work.entries = entries_;
+    bool is_good =
+        log_->append(work) == durable::Outcome::kOk && log_->flush() == durable::Outcome::kOk;
+    if (last_.value > kept_) log_->release(Index{last_.value - kept_});
+    is_good = is_good && log_->prepare() != durable::PoolStep::kFailed && (!store_ || store());
+    if (is_good) return absl::OkStatus();
+    return log_->failure().ok() ? absl::InternalError("the disk takes no more") : log_->failure();
+  }
 
  private:
-  durable::LogWriter& log_;
+  bool store() {
+    for (const Entry& e : entries_) {
+      store_->append(stream::StreamId{1 + e.index.value % kStreams}, 1 + e.index.value / kStreams,
+                     {e.data, e.size_bytes});
+    }
+    if (!store_->write()) return false;
+    if (last_.value % kept_ != 0) return true;
+    store_->begin_flush();
+    while (!store_->flush_some() && store_->failure().ok()) continue;
+    for (std::uint64_t id = 1; id <= kStreams; ++id) {
+      store_->drop(stream::StreamId{id}, (last_.value - kept_) / kStreams);
+    }
+    return store_->failure().ok();
+  }
+
+  std::unique_ptr<durable::PosixFileSystem> files_;
+  std::unique_ptr<durable::LogWriter> log_;
+  std::optional<stream::Store> store_;
   std::vector<std::byte> payload_;
   std::vector<Entry> entries_;
+  std::uint64_t kept_;  // entries
   Index last_;
 };
 
-absl::Status measure(const std::string& folder, std::size_t size, std::size_t batch,
-                     double run_seconds) {
-  const durable::LogConfig config;
-  auto files = durable::PosixFileSystem::create(folder);
-  if (!files.ok()) return files.status();
-  ConfState members;
-  members.voters.insert(NodeId{1});
-  absl::Status status = durable::format(**files, config, {"perf", NodeId{1}, 1}, members);
-  if (!status.ok()) return status;
-  const auto recovered = durable::recover(**files);
-  if (!recovered.ok()) return recovered.status();
-  auto log = durable::LogWriter::open(**files, config, *recovered);
-  if (!log.ok()) return log.status();
-
-  Appender appender(**log, size, batch);
-  // Until segments are recycled.
-  const auto warm_up = static_cast<std::uint32_t>((320u << 20) / appender.batch_bytes());
-  if (!appender.run(warm_up)) return (*log)->failure();
+absl::Status measure(const std::string& folder, const std::string& design, std::size_t size,
+                     std::size_t batch, double run_seconds) {
+  const std::size_t logs = design == "logs" ? std::min<std::size_t>(kStreams, batch) : 1;
+  const std::uint64_t batch_bytes = batch / logs * logs * size;
+  std::list<Appender> appenders;
+  absl::Status status;
+  for (std::size_t i = 0; i < logs; ++i) {
+    appenders.emplace_back(size, batch / logs, kKeptBytes / logs);
+    status.Update(appenders.back().open(folder + "/" + std::to_string(i), design == "files"));
+  }
   std::uint64_t bytes = 0;
-  const double took = perf::run_for(run_seconds, [&] {
-    if (!appender.run(16)) return;
-    bytes += 16 * appender.batch_bytes();
-  });
-  if ((*log)->failure().ok()) perf::print_result({{"value", static_cast<double>(bytes) / took}});
-  return (*log)->failure();
+  const auto append = [&] {
+    for (int i = 0; i < 16; ++i, bytes += batch_bytes) {
+      for (Appender& one : appenders) {
+        if (status.ok()) status = one.append();
+      }
+    }
+  };
+  // Until segments are recycled.
+  while (status.ok() && bytes < 320u << 20) append();
+  bytes = 0;
+  const double took = perf::run_for(run_seconds, append);
+  if (status.ok()) perf::print_result({{"value", static_cast<double>(bytes) / took}});
+  return status;
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
   std::string folder = std::filesystem::temp_directory_path().string();
+  std::string design = "pointers";
   std::size_t size = 4096, batch = 16;
   double run_seconds = 1;
   CLI::App app{"Bytes of entries a second through a log writer, each batch flushed"};
@@ -97,10 +140,12 @@ int main(int argc, char** argv) {
   app.add_option("--batch", batch, "entries to a flush")
       ->check(CLI::Range(1, 65'536))
       ->capture_default_str();
+  app.add_option("--streams", design, "the design of streams")
+      ->check(CLI::IsMember({"pointers", "files", "logs"}));
   app.add_option("--seconds", run_seconds, "how long to run")->capture_default_str();
   CLI11_PARSE(app, argc, argv);
   const TemporaryFolder own(folder);
   if (own.path().empty()) return perf::fail("no folder can be made in " + folder);
-  const absl::Status status = measure(own.path(), size, batch, run_seconds);
+  const absl::Status status = measure(own.path(), design, size, batch, run_seconds);
   return status.ok() ? 0 : perf::fail(std::string{status.message()});
 }

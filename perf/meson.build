@@ -27,7 +27,7 @@ perf_programs += executable('quiet_watches', 'quiet_watches.cc',
 perf_programs += executable('local_pair', 'local_pair.cc', cpp_args: aligned_loops,
   dependencies: [client_dep, cli11_dep])
 perf_programs += executable('log_append', 'log_append.cc',
-  dependencies: [consensus_log_dep, cli11_dep])
+  dependencies: [consensus_log_dep, consensus_stream_dep, cli11_dep])
 perf_programs += executable('machine_apply', 'machine_apply.cc', '../tests/sim/operator_new.cc',
   dependencies: [consensus_machine_dep, cli11_dep])
 perf_programs += executable('embedded_leader', 'embedded_leader.cc',

@@ -114,12 +114,12 @@ def of(nodes: int, key: str, times: int = 1) -> typing.Callable[[Context], float
     return lambda context: times * measure.pick(survey(context, nodes), key)
 
 
-def to_four(mode: str) -> typing.Callable[[Context], float]:
-    """Copies of 1,024 B a second from one program to four nodes, in that mode of perf/api_calls."""
+def to_others(mode: str, others: int = 4, size: int = 1024) -> typing.Callable[[Context], float]:
+    """Copies a second from one program to the other nodes, in that mode of perf/api_calls."""
     def sample(context: Context) -> float:
-        with deployed(context, 5) as cluster:
-            start_sinks(cluster, range(2, 6), "--type", CALLS_TYPE, "--verify", "off")
+        with deployed(context, others + 1) as cluster:
+            start_sinks(cluster, range(2, others + 2), "--type", CALLS_TYPE, "--verify", "off")
             return measure.pick(measure.run(
-                context, "api_calls", mode, "--socket", cluster.path("node-1.sock"), "--size", 1024,
+                context, "api_calls", mode, "--socket", cluster.path("node-1.sock"), "--size", size,
                 "--seconds", max(2.0, context.seconds)), "value")
     return sample

@@ -44,9 +44,9 @@ void Keeper::Work::run(FileSystem& files) {
       read.count = store->read(read.stream, read.first, read.last, items_bytes_max, read.items);
       read.is_lacking = read.count == 0;
     } else {
-      read.first = store->first_since(read.stream, read.first, read.last, read.since_ns);
-      read.is_lacking =
-          read.first <= read.last && store->held_until(read.stream, read.first) == read.first;
+      const auto found = store->first_since(read.stream, read.first, read.last, read.since_ns);
+      read.is_lacking = found <= read.last && store->held_until(read.stream, found) == found;
+      if (!read.is_lacking) read.first = found;
     }
   }
   const std::uint64_t scanned = store->files_scanned();

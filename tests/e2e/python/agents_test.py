@@ -217,14 +217,22 @@ def test_a_halted_follower_of_a_live_topic_takes_nothing_from_the_others(
         scene: harness.Scene) -> None:
     cluster = Cluster(scene)
     writer, reader = cluster.agent("writer", 1), cluster.agent("reader", 2)
-    sleepy = cluster.script("sleepy", 2, FOLLOWER)
-    awake, kilobytes = reader.follow("full.live"), [bytes(1000)] * 100
+    sleepy = cluster.script("sleepy", 2, FOLLOWER, lease=600)
+    # The first shares the halted one's copy of each event.
+    awake, kilobytes = [reader.follow("full.*"), reader.follow("full.live")], [bytes(1000)] * 100
+    topic = writer.topic("full.live")
+    topic.publish("first")
+    sleepy.wait_for("full.live 0 0")
     sleepy.kill(signal.SIGSTOP)
     scene.at_end.callback(sleepy.kill)
-    topic = writer.topic("full.live")
-    for _ in range(200):  # far more than the halted one's rings and credit hold
+    assert [take(one, 1)[0].data for one in awake] == [b"first"] * 2
+    for _ in range(100):  # far more than the halted one's rings and credit hold
         topic.publish(*kilobytes)
-        assert [event.missed for event in take(awake, 100)] == [0] * 100
+        for one in awake:
+            assert [event.missed for event in take(one, 100)] == [0] * 100
+    sleepy.kill(signal.SIGCONT)
+    harness.wait(lambda: topic.publish("last") or any(
+        not line.endswith(" 0") for line in sleepy.out[1:]), LONG, "word of what it has missed")
 
 
 def test_a_halted_leader_cannot_overwrite_its_successor(scene: harness.Scene) -> None:

@@ -5,7 +5,7 @@
 // one encoding; a file gives only intact entries.
 #include "consensus/stream/peer_message.h"
 #include "consensus/stream/store.h"
-#include "dataplane/client/agent/formats.h"
+#include "dataplane/client/agent/courier.h"
 #include "tests/fuzz/input.h"
 #include "tests/unit/log/memory_file_system.h"
 #include "tests/unit/stream/requests.h"
@@ -17,7 +17,7 @@ using namespace ringroad::machine;
 
 void command(Driven& driven, fuzz::Input& input) {
   const auto small = [&input](unsigned count) { return input.take<std::uint8_t>() % count; };
-  const std::string name(1, static_cast<char>('a' + small(3)));
+  const std::string name = std::array{"a", "b", "c", "s/"}[small(4)];
   const Stream* const stream = driven.machine().state().streams.find(bytes_of(name));
   const std::uint64_t id = stream == nullptr ? 1 : stream->id.value, lease = 2 + small(2);
   const std::uint64_t near = (stream == nullptr ? 1 : stream->first) + small(4);
@@ -32,9 +32,16 @@ void command(Driven& driven, fuzz::Input& input) {
                                   .age_max = seconds(std::int64_t{small(2)} * 20)}));
       break;
     case 1:
-    case 2:
       driven.apply(publish(name, std::vector(1 + small(5), payload)));
       break;
+    case 2: {
+      OfStream special = publish(name, {payload});
+      special.request.end = bytes_of(small(2) == 0 ? "s/" : "");
+      special.request.after = small(12);
+      special.request.position = LogPosition{small(3)};
+      driven.apply(special);
+      break;
+    }
     case 3:
       driven.apply(take(name, lease, 1 + small(4)));
       break;
@@ -42,7 +49,7 @@ void command(Driven& driven, fuzz::Input& input) {
     case 5:
       driven.apply(settle(
           name, id, lease,
-          {near, 1 + small(2), static_cast<Verdict>(small(3)), bytes_of("c"), bytes_of(payload)}));
+          {near, 1 + small(2), static_cast<Verdict>(small(4)), bytes_of("c"), bytes_of(payload)}));
       break;
     case 6:
       driven.apply(seek(name, small(2) == 0 ? "x" : "y", near, small(2) == 0 ? 0 : id));
@@ -61,6 +68,7 @@ void check_formats(Bytes bytes) {
   }
   if (const auto note = agent::decode_note(bytes)) {
     RR_CHECK(std::ranges::equal(agent::encode(*note), bytes));
+    for_each_item<agent::LiveEvent>(note->data, [](const auto&) { return true; });
   }
   if (const auto entry = agent::decode_entry(bytes)) {
     RR_CHECK(std::ranges::equal(agent::encode(*entry), bytes));
@@ -68,6 +76,29 @@ void check_formats(Bytes bytes) {
   const std::string text = text_of(bytes);
   const bool is_name = agent::fault_of_name(text).empty();
   RR_CHECK(!is_name || (matches(text, text) && matches(">", text)));
+}
+
+// A note arrives whole or not at all, whichever of its pieces are lost.
+void check_pieces(Bytes data, unsigned lost) {
+  agent::Courier receiver(nullptr, 2, 100);
+  const agent::Buffer note =
+      agent::encode(agent::Note{.name = bytes_of("a"), .sender = bytes_of("b"), .data = data});
+  unsigned arrived = 0, count = 0;
+  agent::Courier sender(
+      [&](const agent::Address&, Bytes message, std::uint64_t) {
+        if ((lost >> count++ % 8 & 1) != 0) return DIST_NET_SUCCESS;
+        const agent::Note piece = agent::decode_note(message).value();
+        const auto whole =
+            piece.type == agent::Note::Type::kPiece ? receiver.on_piece({}, piece) : note;
+        RR_CHECK(!whole || *whole == note);
+        arrived += whole ? 1 : 0;
+        return DIST_NET_SUCCESS;
+      },
+      1, 100);
+  if (const auto any = agent::decode_note(data)) (void)receiver.on_piece({{1, 1}, 1}, *any);
+  std::vector<std::uint64_t> unsent;
+  RR_CHECK(sender.send({}, note, 0, {}) == DIST_NET_SUCCESS && sender.poll({}, unsent) == kNever);
+  RR_CHECK(arrived == 1 || (arrived == 0 && lost != 0));
 }
 
 void check_file(Bytes damage, std::size_t offset) {
@@ -103,6 +134,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto step = input.take<std::uint8_t>();
     if (step == 'c') driven.apply(std::as_bytes(input.take_piece()));
     if (step == 'm') check_formats(std::as_bytes(input.take_piece()));
+    if (step == 'p') {
+      const unsigned lost = input.take<std::uint8_t>();
+      check_pieces(std::as_bytes(input.take_piece()), lost);
+    }
     if (step == 'f') {
       const std::size_t offset = input.take<std::uint8_t>();
       check_file(std::as_bytes(input.take_bytes(4)), offset);

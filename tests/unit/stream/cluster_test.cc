@@ -205,6 +205,64 @@ TEST_F(Streams, AFullDiskRefusesPublishersWithTheReasonAndReadersGoOn) {
   EXPECT_TRUE(cluster_.read(1) == cluster_.kept);
 }
 
+class OneCopy : public Streams {
+ protected:
+  OneCopy() {
+    cluster_.told(1, machine::declare("t", {.copies = 1}));
+    cluster_.add(1, 50);
+    cluster_.run_for(seconds(10));
+  }
+  std::vector<std::uint16_t> with_files() {
+    std::vector<std::uint16_t> nodes;
+    for (const auto node : kNodes) {
+      if (!cluster_.stream_files(node).empty()) nodes.push_back(node);
+    }
+    return nodes;
+  }
+};
+
+TEST_F(OneCopy, IsOnOneDiskAndIsReadOnAnyNode) {
+  ASSERT_EQ(with_files().size(), 1U);
+  for (const auto node : kNodes) {
+    EXPECT_TRUE(cluster_.read(node) == cluster_.kept);
+    const Told said = cluster_.told(node, machine::read_stream("t", 1, Nanos{205}));
+    EXPECT_EQ(machine::AnswerReader(said.bytes).next().number, 21U);
+  }
+  EXPECT_EQ(with_files().size(), 1U);
+  cluster_.told(1, machine::declare("t", {.copies = 3}));
+  cluster_.run_for(seconds(5));
+  EXPECT_EQ(with_files().size(), 3U);
+}
+
+TEST_F(OneCopy, StaysWithTheOthersUntilItsKeeperHasItDurably) {
+  const std::uint16_t keeper = with_files().at(0), other = keeper == 1 ? 2 : 1;
+  cluster_.kill(keeper);
+  cluster_.leader();
+  cluster_.add(other, 450);
+  cluster_.run_for(seconds(10));
+  ASSERT_GT(cluster_.any(other).counts().first_index, 200U);
+  cluster_.start(keeper);
+  cluster_.run_until([&] { return with_files().size() == 1; }, "the others to shed", seconds(30));
+  cluster_.cut_power(keeper, durable::Unflushed::kNothing);
+  cluster_.start(keeper);
+  EXPECT_TRUE(cluster_.read(other) == cluster_.kept);
+}
+
+TEST(Placement, SpreadsStreamsEvenlyAndMovesFewForANewMember) {
+  stream::Placement five(NodeId{1}), six(NodeId{1});
+  five.set_members(raft::NodeSet{0b011111});
+  six.set_members(raft::NodeSet{0b111111});
+  int own = 0;
+  for (machine::StreamId id{1}; id.value <= 1000; ++id.value) {
+    const raft::NodeSet before = five.keepers(id, 3);
+    EXPECT_EQ(before.count(), 3U);
+    EXPECT_TRUE((five.keepers(id, 1) - before).empty());
+    EXPECT_TRUE((six.keepers(id, 3) - before - raft::NodeSet{NodeId{6}}).empty());
+    own += five.keeps(id, 3) ? 1 : 0;
+  }
+  EXPECT_NEAR(own, 600, 60);
+}
+
 // Publishers and workers ask any node, while nodes die, lose power and are cut off.
 class Troubled {
  public:
@@ -212,7 +270,9 @@ class Troubled {
     machine::Keep keep = machine::kQueue;
     keep.patience = milliseconds(300);
     keep.attempts_max = machine::kAttemptsMax;
-    cluster_.told(1, machine::declare("t"));
+    keep.copies = seed % 4 == 0 ? 1 : 0;
+    cluster_.told(1,
+                  machine::declare("t", {.copies = seed % 2 == 0 ? std::uint8_t{1} : keep.copies}));
     cluster_.told(1, machine::declare("r"));
     cluster_.told(1, machine::declare("q", keep));
     lease_ = cluster_.told(1, machine::grant(seconds(3600))).answer.value;
@@ -255,6 +315,7 @@ class Troubled {
 
   void disturb(std::uint16_t node) {
     mend();
+    if (chance_.below(12) == 0) cluster_.run_for(seconds(5));  // so that members shed
     const std::uint64_t what = chance_.below(5);
     if (what == 0) cluster_.isolate(node);
     if (what == 1) cluster_.kill(node);

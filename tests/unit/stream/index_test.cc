@@ -166,5 +166,51 @@ TEST_F(StreamIndex, ASnapshotHasNoPayloadsAndIsOfItsBeginning) {
   EXPECT_EQ(hash_of(*restored(bytes)), hash);
 }
 
+TEST_F(StreamIndex, AnEntryTakesOverItsPiecesWhichCountAndGoWithIt) {
+  apply(declare("t", {.copies = 3, .bytes_max = 1000}));
+  const auto add_large = [&](bool is_staged) {
+    if (is_staged) apply(declare("s/1", {.is_temporary = true, .age_max = seconds(9)}));
+    add("s/1", 3);
+    OfStream entry = publish("t", {entry_of("")});
+    entry.request.end = bytes_of("s/1");
+    return apply(entry).status;
+  };
+  const auto pieces_of = [&](std::uint64_t position, std::uint64_t owner) {
+    Request read = read_stream("t", 1);
+    read.revision = Revision{position};
+    read.after = owner;
+    return driven_.ask(read).answer.count;
+  };
+  const std::uint64_t id = find("t")->id.value;
+  EXPECT_EQ(add_large(false), Status::kCompacted);
+  EXPECT_EQ(add_large(true), Status::kOk);
+  apply(clock_at(seconds(100)));
+  EXPECT_EQ(find("t")->bytes, 308U);
+  EXPECT_EQ(pieces_of(1, id), 3U);
+  EXPECT_EQ(pieces_of(1, id + 1), 0U) << "not those of an earlier stream with the name";
+  for (int i = 0; i < 4; ++i) add_large(true);
+  EXPECT_EQ(pieces_of(2, id), 0U);
+  const Streams::Map& all = driven_.machine().state().streams.map();
+  EXPECT_EQ(all.size(), 4U);
+  apply(declare("t", {.copies = 1}));
+  for (const auto& [name, stream] : all) EXPECT_EQ(stream.keep.copies, 1);
+  apply(remove_stream("t"));
+  EXPECT_EQ(all.size(), 0U);
+}
+
+TEST_F(StreamIndex, AWorkerThatAsksForTimeKeepsItsJob) {
+  apply(declare("q", kQueue));
+  add("q", 1);
+  const std::uint64_t slow = worker(), other = worker();
+  taken(slow);
+  apply(clock_at(seconds(20)));
+  EXPECT_EQ(settled(other, {1, 1, Verdict::kWorking}), 0U);
+  EXPECT_EQ(settled(slow, {1, 1, Verdict::kWorking}), 1U);
+  apply(clock_at(seconds(49)));
+  EXPECT_EQ(taken(other).count, 0U);
+  apply(clock_at(seconds(50)));
+  EXPECT_EQ(taken(other).attempt, 2U);
+}
+
 }  // namespace
 }  // namespace ringroad::machine

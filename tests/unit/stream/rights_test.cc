@@ -1,0 +1,73 @@
+// Which requests a rule of /rights lets pass.
+#include <gtest/gtest.h>
+
+#include "consensus/replica/needed_right.h"
+#include "tests/unit/stream/requests.h"
+
+namespace ringroad::machine {
+namespace {
+
+const Rights kRights{
+    {{"user:ann", {"jobs.*"}, {"printer"}, {"news.>"}, {"prices.*"}}, {"*", {}, {}, {}, {"time"}}}};
+
+bool may(const Request& request, const std::string& who = "user:ann") {
+  return consensus::is_allowed(kRights, kRights.grant_of({&who, 1}), request);
+}
+
+TEST(Rights, APatternNeedsARuleForAllThatItMatches) {
+  for (const char* const pattern : {"prices.gold", "prices.*", "time"}) {
+    EXPECT_TRUE(may(put("ringroad/agents/follows/" + std::string(pattern) + " ann 7", "")))
+        << pattern;
+  }
+  for (const char* const pattern : {"prices.>", "prices", "*.gold", ">", "prices.gold.bid"}) {
+    EXPECT_FALSE(may(put("ringroad/agents/follows/" + std::string(pattern) + " ann 7", "")))
+        << pattern;
+  }
+  EXPECT_TRUE(may(read_stream("t/time", 1), "user:bob"));
+  EXPECT_FALSE(may(read_stream("t/prices.gold", 1), "user:bob"));
+}
+
+TEST(Rights, NamesServicesAndLeadersNeedTheRightToServe) {
+  for (const std::string under : {"agents/name/", "agents/serves/", "leaders/"}) {
+    EXPECT_TRUE(may(put_if_absent("ringroad/" + under + "jobs.a", ""))) << under;
+    EXPECT_FALSE(may(put_if_absent("ringroad/" + under + "printer", ""))) << under;
+    EXPECT_FALSE(may(erase("ringroad/" + under + "printer"))) << under;
+  }
+  EXPECT_TRUE(may(put("ringroad/agents/name/agent-12", ""), "user:bob"));
+  EXPECT_TRUE(may(put("color", "blue"), "user:bob"));
+  EXPECT_TRUE(may(erase_range("a", "b")));
+  EXPECT_FALSE(may(erase_range("a", "")));
+  EXPECT_FALSE(may(erase_range("ringroad/agents/name/a", "ringroad/agents/name/b")));
+}
+
+TEST(Rights, EachUseOfAStreamNeedsItsOwn) {
+  const std::vector<std::string> entry = {entry_of("")};
+  EXPECT_TRUE(may(publish("t/news.a", entry)) && may(declare("t/news.a")));
+  EXPECT_FALSE(may(read_stream("t/news.a", 1)));
+  EXPECT_TRUE(may(read_stream("t/news.a", kKeptBytesMax))) << "a look whether it is kept";
+  EXPECT_FALSE(may(publish("t/prices.gold", entry)) || may(remove_stream("t/prices.gold")));
+  EXPECT_TRUE(may(publish("q/printer", entry)) && may(publish("i/printer", entry)));
+  EXPECT_FALSE(may(take("q/printer", 1)) || may(read_stream("d/printer", 1)));
+  EXPECT_FALSE(may(declare("q/printer", kQueue)) || may(remove_stream("q/printer")));
+  EXPECT_TRUE(may(take("q/jobs.a", 1)) && may(publish("d/jobs.a", entry)));
+  EXPECT_FALSE(may(publish("q/jobs.a", entry)));
+  EXPECT_FALSE(may(append("x")) || may(read_log(1)));
+}
+
+TEST(Rights, NoDetourLeadsToAnotherStream) {
+  const auto with_result = [](std::string_view stream) {
+    return may(settle("q/jobs.a", 1, 1,
+                      {1, 1, Verdict::kDone, bytes_of(stream), bytes_of("a long result")}));
+  };
+  EXPECT_TRUE(with_result("r/7"));
+  EXPECT_FALSE(with_result("t/prices.gold"));
+  EXPECT_FALSE(may(read_stream("p/00000000000000050000000000000001", 1)));
+  Request from_start = read_stream("t/news.a", kKeptBytesMax);
+  from_start.after = 1;
+  EXPECT_FALSE(may(from_start));
+  EXPECT_FALSE(may({.kind = Kind::kListStreams}));
+  EXPECT_TRUE(may({.kind = Kind::kListStreams, .key = bytes_of("q/"), .end = bytes_of("q0")}));
+}
+
+}  // namespace
+}  // namespace ringroad::machine
