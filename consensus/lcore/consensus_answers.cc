@@ -228,6 +228,7 @@ void ConsensusLcore::report(const ProgramRequest& request, Nanos now) {
   report.leader = counts.leader.value;
   report.wants_room = counts.wants_room ? 1 : 0;
   report.is_drained = counts.is_drained ? 1 : 0;
+  report.checks_streams = replica_->keeper().is_whole() ? 0 : 1;
   report.term = counts.term;
   report.commit = counts.commit_index;
   report.applied = counts.applied_index;

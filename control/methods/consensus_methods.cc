@@ -98,6 +98,7 @@ Json status_json(const ConsensusReport& s) {
               {"joint", s.is_joint != 0},
               {"members", members_json(s)},
               {"drained", s.is_drained != 0},
+              {"streams_whole", s.checks_streams == 0},
               {"wants_room", s.wants_room != 0},
               {"zone_rule_degraded", s.zone_rule_degraded != 0},
               {"stopped", s.stopped[0] == '\0' ? Json(nullptr) : Json(s.stopped)},

@@ -149,7 +149,8 @@ struct ConsensusReport {
   std::uint8_t is_joint;
   std::uint8_t zone_rule_degraded;
   std::uint8_t is_drained;
-  std::uint8_t reserved[7];
+  std::uint8_t checks_streams;  // it may lack entries that it has to keep, and fetches those
+  std::uint8_t reserved[6];
   std::uint64_t term, commit, applied, first, last, stable, snapshot;
   std::uint64_t voters, learners;  // bit n - 1: node n
   std::uint64_t elections_won, proposals, entries_applied, reads, snapshots_made,

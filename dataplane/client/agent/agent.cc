@@ -82,6 +82,7 @@ dist_agent_error_t Agent::open(const dist_net_options_t* where, Nanos deadline) 
 
 void Agent::close() {
   Lock lock = line_.lock();
+  live_.end_gathering();
   while (!sources.empty()) std::shared_ptr(*sources.begin())->close();
   if (presence_.is_named()) line_.finish_questions(lock, monotonic_now() + kClosePatience);
   const bool has_lease = presence_.lease() != machine::kNoLease;

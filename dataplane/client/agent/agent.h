@@ -135,9 +135,20 @@ class Hearer : public Source {
   void hear(std::string pattern, std::uint32_t type);
   std::uint32_t type() const { return type_; }
   std::string pattern_key(std::string_view pattern) const;
+  void on_taken() override;
   void on_close() override;
 
  private:
+  // Events wait as they came, since that takes a fifth of the memory of messages.
+  struct Packed {
+    Address from;
+    std::string sender;
+    Buffer events;
+  };
+  void unpack(const Address& from, std::string_view sender, Bytes events);
+
+  std::deque<Packed> packed_;
+  std::size_t packed_bytes_ = 0;
   std::string heard_;
   std::uint32_t type_ = 0;
   std::map<std::pair<Address, std::string>, std::uint64_t> published_;  // the next event's number

@@ -166,6 +166,7 @@ class Follower : public Hearer {
   // ---- reading ----
 
   void on_taken() override {
+    Hearer::on_taken();
     for (; !resting_.empty() && queued_bytes() < kReadAheadBytes / 2; resting_.pop_front()) {
       read(resting_.front());
     }

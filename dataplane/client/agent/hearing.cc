@@ -9,7 +9,8 @@ namespace ringroad::agent {
 namespace {
 
 constexpr std::size_t kLiveBytesMax = 64 << 20;  // beyond it, live events are missed
-constexpr std::size_t kPublishersMax = 65'536;   // whose events are counted
+constexpr std::size_t kUnpackedBytes = 64 << 10;
+constexpr std::size_t kPublishersMax = 65'536;  // whose events are counted
 // A lease holds 1,024 keys.
 constexpr std::size_t kPatternKeysMax = 512;
 
@@ -70,13 +71,35 @@ void Hearer::on_close() {
   if (agent().hearers.erase({type_, this}) == 1) agent().line().unbind_pattern(type_);
 }
 
-// Most events of a note have the topic of the one before.
 void Hearer::on_events(const Address& from, const Note& note) {
+  if (packed_.empty() && (queue_.empty() || queued_bytes() < kUnpackedBytes)) {
+    return unpack(from, text_in(note.sender), note.data);
+  }
+  if (packed_bytes_ > kLiveBytesMax) return;
+  packed_.push_back(
+      {from, std::string(text_in(note.sender)), {note.data.begin(), note.data.end()}});
+  packed_bytes_ += sizeof(Packed) + note.sender.size() + note.data.size();
+}
+
+// While kept events fill the queue, live ones join it at the pace of the program.
+void Hearer::on_taken() {
+  for (bool is_first = true;
+       !packed_.empty() && (queue_.empty() || (is_first && queue_.back()->position != 0));
+       is_first = false) {
+    const Packed first = std::move(packed_.front());
+    packed_.pop_front();
+    packed_bytes_ -= sizeof(Packed) + first.sender.size() + first.events.size();
+    unpack(first.from, first.sender, first.events);
+  }
+}
+
+// Most events of a note have the topic of the one before.
+void Hearer::unpack(const Address& from, std::string_view sender, Bytes events) {
   std::string_view topic;
   std::uint64_t* expected = nullptr;
   bool is_heard = false;
   if (published_.size() > kPublishersMax) published_.clear();
-  machine::for_each_item<LiveEvent>(note.data, [&](const LiveEvent& event) {
+  machine::for_each_item<LiveEvent>(events, [&](const LiveEvent& event) {
     if (text_in(event.name) != topic) {
       topic = text_in(event.name);
       is_heard = fault_of_name(topic).empty() && matches(heard_, topic);
@@ -85,8 +108,8 @@ void Hearer::on_events(const Address& from, const Note& note) {
     if (is_heard && expected == nullptr && event.number != 0) {
       expected = &published_.try_emplace({from, std::string(topic)}, event.number).first->second;
     }
-    if (is_heard && queued_bytes() <= kLiveBytesMax) {
-      auto message = agent().make_message(DIST_AGENT_EVENT, topic, text_in(note.sender));
+    if (is_heard) {
+      auto message = agent().make_message(DIST_AGENT_EVENT, topic, sender);
       message->append(event.headers, event.headers.size());
       message->append(event.data, event.headers.size());
       if (event.number != 0) {

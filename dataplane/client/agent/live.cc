@@ -3,11 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "dataplane/system/clock.h"
+
 namespace ringroad::agent {
 
 namespace {
 
-// A note that fills two frames costs a tenth of a percent of its size in heads.
+// A tight loop has so many calls, with less than so much time between them.
+constexpr std::uint32_t kTightCalls = 16;
+constexpr Nanos kTightPause = microseconds(3), kGatherTime = microseconds(100);
 constexpr std::size_t kGatheredBytesMax = 16 << 10;
 constexpr std::size_t kCountedTopicsMax = 65'536;
 
@@ -77,9 +81,25 @@ bool LivePublisher::add(std::string_view topic, Bytes headers, Bytes data, const
   return true;
 }
 
+bool LivePublisher::flush_soon(Nanos begun_at) {
+  tight_calls_ =
+      begun_at - call_ended_at_ < kTightPause ? std::min(tight_calls_ + 1, kTightCalls) : 0;
+  is_gathering_ = tight_calls_ == kTightCalls && !is_detached_;
+  const bool is_attached = is_gathering_ || flush();
+  if (is_gathering_ && !std::exchange(has_timer_, true)) {
+    line_.later(kGatherTime, [this] {
+      has_timer_ = false;
+      end_gathering();
+    });
+  }
+  call_ended_at_ = monotonic_now();
+  return is_attached;
+}
+
 // The buffers of a few receivers stay for the next events.
 bool LivePublisher::flush() {
   constexpr std::size_t kBuffersMax = 64;
+  is_gathering_ = false;
   for (auto& [to, gathered] : gathered_) {
     send(to, gathered);
     if (gathered.note.capacity() > 2 * kGatheredBytesMax) gathered.note = Buffer();

@@ -23,6 +23,13 @@ class LivePublisher {
   bool add(std::string_view topic, Bytes headers, Bytes data, const Route& route, Nanos now);
   // False: the dataplane is gone.
   bool flush();
+  // As flush(), at the end of a call that began then. In a tight loop of calls it lets events
+  // gather for a moment.
+  bool flush_soon(Nanos begun_at);
+  // The loop has ended.
+  void end_gathering() {
+    if (is_gathering_) (void)flush();
+  }
   // Those that follow the topic, each once.
   const std::vector<Address>& followers_of(std::string_view topic);
 
@@ -39,7 +46,9 @@ class LivePublisher {
   const Directory& directory_;
   const std::string& name_;
   std::map<Address, Gathered> gathered_;
-  bool is_detached_ = false;
+  bool is_detached_ = false, is_gathering_ = false, has_timer_ = false;
+  std::uint32_t tight_calls_ = 0;
+  Nanos call_ended_at_;
   std::unordered_map<std::string, std::uint64_t> counts_;  // of each topic's events
   // Of the latest topic.
   std::string topic_;

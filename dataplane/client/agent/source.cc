@@ -144,6 +144,7 @@ void Source::notify(std::function<void()> on_ready) {
 
 // A call that nobody waits for any more is left out.
 dist_agent_error_t Source::next(Lock& lock, Nanos deadline, MessagePointer& message) {
+  if (queue_.empty()) agent_->live().end_gathering();
   do {
     const auto error = agent_->line().wait(lock, filled_, deadline,
                                            [this] { return !queue_.empty() || has_ended(); });

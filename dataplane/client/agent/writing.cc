@@ -17,18 +17,18 @@ constexpr std::size_t kCallAheadBytes = 2 << 20, kPostedBytesMax = 32 << 20;
 // A request that is under way at the deadline ends within it, and tells why.
 constexpr Nanos kEndPatience = milliseconds(300);
 
-dist_agent_error_t flush_live(Agent& agent) {
-  if (agent.live().flush()) return DIST_AGENT_OK;
+dist_agent_error_t not_sent() {
   return fail(DIST_AGENT_UNAVAILABLE, "live events were not sent: this node's dataplane is gone");
 }
 
 dist_agent_error_t send_live(Agent& agent, Lock& lock, const std::string& topic,
                              std::span<const dist_agent_bytes_t> events, Nanos deadline,
                              dist_agent_written_t& written) {
-  Nanos now = monotonic_now();
+  const Nanos begun_at = monotonic_now();
+  Nanos now = begun_at;
   for (const dist_agent_bytes_t& event : events) {
     while (!agent.live().add(topic, {}, bytes_of(event), {}, now)) {
-      if (const auto error = flush_live(agent)) return error;
+      if (!agent.live().flush()) return not_sent();
       if (now > deadline + kEndPatience) {
         return fail(DIST_AGENT_TIMEOUT, "topic " + topic + ": its followers read too slowly");
       }
@@ -37,7 +37,7 @@ dist_agent_error_t send_live(Agent& agent, Lock& lock, const std::string& topic,
     }
     ++written.count;
   }
-  return flush_live(agent);
+  return agent.live().flush_soon(begun_at) ? DIST_AGENT_OK : not_sent();
 }
 
 class Receipts final : public Source {

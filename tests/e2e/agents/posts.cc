@@ -83,6 +83,9 @@ void live_posts_reach_listeners(dist_agent_t* ann, dist_agent_t* ben) {
   EXPECT(next(listener).body == large);
   const dist_agent_message_t* none = nullptr;
   EXPECT(dist_agent_next(own, 0, &none) == DIST_AGENT_TIMEOUT);
+  const dist_agent_bytes_t tick = bytes_of("tick");
+  for (int i = 0; i < 5000; ++i) OK(dist_agent_publish(ann, "live.a", &tick, 1, kLongMs, nullptr));
+  for (int i = 0; i < 5000; ++i) EXPECT(next(listener).missed == 0);  // also the last of a loop
   dist_agent_source_close(listener);
   while (dist_agent_audience(ann, "live.a") != 0) ::poll(nullptr, 0, 1);
   dist_agent_source_close(own);

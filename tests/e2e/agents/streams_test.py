@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Posts over a leader's death, the ordered log as a topic, and /rights, on real nodes."""
+"""Posts over a leader's death, few copies, the ordered log as a topic, and /rights."""
 
 import grp
 import os
@@ -31,6 +31,32 @@ def test_posts_keep_their_order_while_the_leader_is_killed(scene: harness.Scene)
         cluster.ask(others[0], "agent", "list")
         until.write(b"end")
         assert posts.finish() == 0, posts.tail()
+
+
+def test_topics_of_one_copy_outlast_a_change_of_members(scene: harness.Scene) -> None:
+    cluster = Cluster(scene, count=4, members=3, **STEADY)
+    cluster.leader()
+    sh = Shell(scene)
+    topics = range(8)
+
+    def await_copies(count: int, nodes: list[int]) -> None:
+        harness.wait(lambda: len(list(pathlib.Path(scene.directory).glob("log-*/stream-*"))) == count
+                     and all(sh.run(f"ringroad raft status -j --node {node}").json()["streams_whole"]
+                             for node in nodes), 60, f"{count} files")
+
+    for topic in topics:
+        sh.run(f"ringroad topic declare t{topic} --copies 1 && ringroad topic publish t{topic} x")
+    await_copies(len(topics), [1, 2, 3])
+    sh.run("ringroad cluster add 4")
+    harness.wait(lambda: list(pathlib.Path(scene.path("log-4")).glob("stream-*")), 60, "files")
+    await_copies(len(topics), [1, 2, 3, 4])
+    for topic in topics:
+        sh.run(f"ringroad topic declare t{topic} --copies 3")
+    await_copies(3 * len(topics), [1, 2, 3, 4])
+    sh.run("ringroad cluster remove 3 --yes")
+    cluster.nodes[3].kill()
+    for topic in topics:
+        assert sh.out(f"ringroad topic follow t{topic} --kept --node 4") == ["x"]
 
 
 def test_the_ordered_log_is_a_topic_without_raising_the_level(scene: harness.Scene) -> None:

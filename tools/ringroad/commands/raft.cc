@@ -109,6 +109,9 @@ std::string draw_status(const json& answer, const Look& look) {
   if (flag_of(answer, "wants_room")) {
     text += fact("disk", "no room for another segment of the log: it waits until there is");
   }
+  if (child_of(answer, "streams_whole") == false) {
+    text += fact("streams", "it checks its files, and fetches the entries that it lacks");
+  }
   text += fact("members", cat("voters ", ids_text(child_of(answer, "voters")), "; learners ",
                               ids_text(child_of(answer, "learners")),
                               flag_of(answer, "joint") ? "; a change is under way" : ""));
