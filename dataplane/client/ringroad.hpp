@@ -50,16 +50,20 @@ using Written = dist_agent_written_t;
 
 class Error : public std::runtime_error {
  public:
-  Error(dist_agent_error_t code, const std::string& text, Written written = {})
-      : std::runtime_error(text), code_(code), written_(written) {}
+  Error(dist_agent_error_t code, const std::string& text, Written written = {},
+        std::uint64_t last = 0)
+      : std::runtime_error(text), code_(code), written_(written), last_(last) {}
 
   dist_agent_error_t code() const noexcept { return code_; }
   // What a write of several entries had done before it failed.
   Written written() const noexcept { return written_; }
+  // Of DIST_AGENT_NOT_LAST: the topic's last position.
+  std::uint64_t last() const noexcept { return last_; }
 
  private:
   dist_agent_error_t code_;
   Written written_;
+  std::uint64_t last_;
 };
 
 // Bytes to send: a view of a text, or of a contiguous range of bytes. It owns nothing.
@@ -205,6 +209,8 @@ class Message {
   void reply_part(Data part) const {
     internal::check(dist_agent_reply_part(message_.get(), part.data(), part.size()));
   }
+  // The job is still in work: its queue's patience begins anew.
+  void extend() const { internal::check(dist_agent_extend(message_.get())); }
   // Fails a call, or gives a job back.
   void fail(std::string_view why) const {
     internal::check(dist_agent_fail(message_.get(), std::string(why).c_str()));
@@ -364,6 +370,7 @@ struct Keep {
   dist_agent_full_t when_full = DIST_AGENT_FULL_DEFAULT;
   std::uint32_t attempts_max = 0;
   Duration patience{};
+  std::uint32_t copies = 0;  // 1, 3 or 5 members keep it on their disks; 0: all
 };
 
 // As dist_agent_stream_info_t.
@@ -420,6 +427,32 @@ class Topic {
                                           internal::to_ms(timeout), &written);
     internal::check(error, written);
     return written;
+  }
+  // Publishes only if a kept topic still ends at the position `last`, which is 0 for a new one.
+  // Else it throws DIST_AGENT_NOT_LAST. Returns the event's position.
+  std::uint64_t publish_if_last(std::uint64_t last, Data event,
+                                Duration timeout = kDefaultTimeout) const {
+    const std::uint32_t patience_ms = std::max(internal::to_short_ms(timeout), 1U);
+    dist_agent_source_t* source = nullptr;
+    internal::check(dist_agent_receipts(agent_.get(), patience_ms, &source));
+    const Source receipts(agent_, source);
+    dist_agent_post_t post{};
+    post.kind = DIST_AGENT_TOPIC;
+    post.flags = DIST_AGENT_IF_LAST;
+    post.name = name_.get();
+    post.data = {event.data(), event.size()};
+    post.last = last;
+    std::size_t taken = 0;
+    // Other writes of this agent may take all its room.
+    for (std::uint32_t waited_ms = 0; taken == 0; ++waited_ms) {
+      const auto error = dist_agent_post(agent_.get(), &post, 1, source, &taken);
+      if (error != DIST_AGENT_FULL || waited_ms == patience_ms) internal::check(error);
+      if (taken == 0) std::this_thread::sleep_for(Duration(1));
+    }
+    const Message receipt = receipts.next();
+    const dist_agent_error_t error = receipt.handle()->error;
+    if (error == DIST_AGENT_OK) return receipt.position();
+    throw Error(error, std::string(receipt.text()), {}, receipt.position());
   }
 
   [[nodiscard]] Source follow(const FollowOptions& options = {}) const {
@@ -638,9 +671,9 @@ class Agent {
   void declare(dist_agent_stream_t kind, std::string_view stream, const Keep& keep = {},
                Duration timeout = kDefaultTimeout) const {
     const auto age_ms = std::max<std::int64_t>(internal::to_ms(keep.age_max), 0);
-    const dist_agent_keep_t limits{keep.bytes_max, static_cast<std::uint64_t>(age_ms),
-                                   keep.when_full, keep.attempts_max,
-                                   internal::to_short_ms(keep.patience)};
+    const dist_agent_keep_t limits{
+        keep.bytes_max,    static_cast<std::uint64_t>(age_ms),   keep.when_full,
+        keep.attempts_max, internal::to_short_ms(keep.patience), keep.copies};
     internal::check(dist_agent_declare(handle(), kind, internal::Name(stream).get(), &limits,
                                        internal::to_ms(timeout)));
   }
@@ -710,7 +743,7 @@ class Agent {
     const dist_agent_keep_t& keep = stream.keep;
     return {.name = stream.name,
             .keep = {keep.bytes_max, Duration(keep.age_max_ms), keep.when_full, keep.attempts_max,
-                     Duration(keep.patience_ms)},
+                     Duration(keep.patience_ms), keep.copies},
             .first = stream.first,
             .last = stream.last,
             .bytes = stream.bytes,

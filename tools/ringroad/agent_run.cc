@@ -77,6 +77,10 @@ absl::StatusCode code_of(dist_agent_error_t error) {
       return absl::StatusCode::kNotFound;
     case DIST_AGENT_UNAVAILABLE:
       return absl::StatusCode::kUnavailable;
+    case DIST_AGENT_DENIED:
+      return absl::StatusCode::kPermissionDenied;
+    case DIST_AGENT_NOT_LAST:
+      return absl::StatusCode::kAborted;
     default:
       return absl::StatusCode::kInternal;
   }

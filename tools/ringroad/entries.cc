@@ -181,10 +181,12 @@ absl::Status EntryReader::add_whole(std::size_t bytes_max, std::vector<std::stri
 }
 
 absl::Status EntryReader::add_lines(std::size_t bytes_max, std::vector<std::string>& entries) {
+  const std::size_t searched = line_.size();  // a line may have 16 MiB
   const auto has_more = append_input(session_, STDIN_FILENO, "standard input", line_);
   if (!has_more.ok()) return has_more.status();
   std::size_t begin = 0;
-  for (std::size_t end = 0; (end = line_.find('\n', begin)) != line_.npos; begin = end + 1) {
+  for (std::size_t end = 0; (end = line_.find('\n', std::max(begin, searched))) != line_.npos;
+       begin = end + 1) {
     auto status = add(line_.substr(begin, end - begin), bytes_max, entries);
     if (!status.ok()) return status;
   }
@@ -199,8 +201,7 @@ absl::Status EntryReader::add_lines(std::size_t bytes_max, std::vector<std::stri
 absl::Status EntryReader::add(std::string entry, std::size_t bytes_max,
                               std::vector<std::string>& entries) {
   if (entry.size() > (is_hex_ ? 2 : 1) * bytes_max) {
-    return refuse(cat("larger than ", with_commas(bytes_max),
-                      " bytes; mend: split it, or raise /limits/message_bytes_max of all nodes"));
+    return refuse(cat("larger than ", with_commas(bytes_max), " bytes; mend: split it"));
   }
   if (is_hex_) {
     if (entry.size() % 2 != 0 || entry.find_first_not_of("0123456789abcdefABCDEF") != entry.npos) {

@@ -32,11 +32,16 @@ Keep with_typed_limits(const Given& given, Keep keep) {
   for (const auto when_full : {DIST_AGENT_DROP_OLDEST, DIST_AGENT_WAIT, DIST_AGENT_REFUSE}) {
     if (given.text("--when-full") == word_of(when_full)) keep.when_full = when_full;
   }
+  if (given.has("--copies")) {
+    const bool is_all = given.text("--copies") == "all";
+    keep.copies = is_all ? 0 : static_cast<std::uint32_t>(given.whole("--copies", 1, 5, 0));
+  }
   return keep;
 }
 
 json limits_json(const Keep& keep, bool is_topic) {
   json limits = {{"bytes_max", keep.bytes_max}, {"when_full", word_of(keep.when_full)}};
+  limits["copies"] = keep.copies == 0 ? json() : json(keep.copies);
   if (is_topic) {
     limits["age_max_seconds"] = keep.age_max.count() == 0 ? json() : json(seconds_of(keep.age_max));
   } else {
@@ -54,6 +59,7 @@ std::string limits_text(const Keep& keep, bool is_topic) {
   const std::string text =
       cat("keeps up to ", bytes_text(static_cast<double>(keep.bytes_max)),
           keep.age_max.count() == 0 ? "" : cat(" for ", span_text(keep.age_max)),
+          keep.copies == 0 ? "" : cat(" on ", plural(keep.copies, "member")),
           "; when full: ", word_of(keep.when_full));
   if (is_topic) return text;
   return cat(text, "; ", plural(keep.attempts_max, "attempt"), " of ", span_text(keep.patience));
@@ -99,6 +105,14 @@ absl::StatusOr<ExitCode> show_as_agent(
                      };
                      return show(session, {.fetch = ask, .draw = draw});
                    });
+}
+
+Option copies_option() {
+  return {"--copies",
+          "so many members keep it on their disks: 1, 3, 5 or all (all)",
+          "N",
+          Source::kNothing,
+          {"1", "3", "5", "all"}};
 }
 
 absl::StatusOr<ExitCode> declare_stream(Session& session, const Given& given,

@@ -24,6 +24,7 @@ absl::StatusOr<ExitCode> show_as_agent(
     Session& session, const std::function<nlohmann::json(const Agent&)>& fetch,
     const std::function<std::string(const nlohmann::json&, const Look&)>& draw);
 
+Option copies_option();
 // Declares a stream with the limits that were typed. It keeps its other ones.
 absl::StatusOr<ExitCode> declare_stream(Session& session, const Given& given,
                                         dist_agent_stream_t kind, const std::string& name);

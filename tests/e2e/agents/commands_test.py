@@ -70,7 +70,7 @@ def events_are_kept_and_followed(sh: Shell) -> None:
         "news keeps up to 64.0 MB for 24 h; when full: drop"]
     assert sh.run("ringroad topic declare news --age 0 -j").json() == {
         "schema_version": 1, "name": "news", "bytes_max": 64_000_000, "age_max_seconds": None,
-        "when_full": "drop"}
+        "when_full": "drop", "copies": None}
     assert sh.out("ringroad topic follow news --kept") == []
     assert sh.out("ringroad topic publish news --name ann -- list '' --help") == [
         "published 3 events to news, from position 1"]
@@ -233,6 +233,44 @@ def results_that_were_dropped_are_not_waited_for(sh: Shell) -> None:
         worker.kill()
 
 
+def the_largest_entry_passes_a_topic_of_one_copy(sh: Shell) -> None:
+    assert sh.out("ringroad topic declare large --size 64M --copies 1") == [
+        "large keeps up to 64.0 MB on 1 member; when full: drop"]
+    assert sh.run("ringroad topic declare large --size 50M -j").json()["copies"] == 1
+    sh.run("head -c 16M /dev/zero | tr '\\0' x > large")
+    sh.run("ringroad topic publish large --timeout 60 < large")
+    sh.run("ringroad topic follow large --kept --raw --node 2 | cmp - large")
+    assert "16,777,216" in sh.err("(cat large; echo y) | ringroad topic publish large", 2)
+    sh.run("ringroad topic remove large && ringroad queue declare copies --copies 3")
+    assert sh.row("queue", "copies")["copies"] == 3
+    assert sh.run("ringroad queue declare copies --copies all -j").json()["copies"] is None
+    sh.run("ringroad queue declare copies --copies 2", 2)
+
+
+def an_event_is_published_only_behind_the_expected_one(sh: Shell) -> None:
+    sh.run("ringroad topic publish ledger x --if-last 0", 3)
+    assert sh.out("ringroad topic declare ledger && ringroad topic publish ledger a --if-last 0")[
+        1] == "published 1 event to ledger, from position 1"
+    assert "then --if-last 1" in sh.err("ringroad topic publish ledger b --if-last 0", 1)
+    assert "one event" in sh.err("seq 2 | ringroad topic publish ledger --if-last 1", 2)
+    sh.run("echo c | ringroad topic publish ledger --if-last 1 --node 2")
+    assert sh.out("ringroad topic follow ledger --kept") == ["a", "c"]
+
+
+def an_extended_job_waits_for_a_slow_reader(sh: Shell) -> None:
+    """A busy machine may extend it too late."""
+    def is_extended() -> bool:
+        sh.start("ringroad queue remove slow --dead; ringroad queue remove slow").finish()
+        sh.run("ringroad queue declare slow --attempts 1 --patience 0.5")
+        sh.run("ringroad queue submit slow job")
+        shown = sh.objects("ringroad queue take slow -c 1 --extend 0.05 | "
+                           "(sleep 1.5; ringroad queue list -j | tr -d '\\n'; cat > /dev/null)")
+        return any((row["name"], row["in_work"], row["dead"]) == ("slow", 1, 0)
+                   for row in shown[0]["queues"])
+
+    wait(is_extended, 90, "a job to stay in work beyond its patience")
+
+
 def agents_are_listed_and_called(sh: Shell) -> None:
     bob = start_worker(sh.scene, "bob", 3)
     sh.await_row("agent", "bob", node_id=3, services=["jobs"])
@@ -281,7 +319,9 @@ CASES = (events_are_kept_and_followed, live_events_come_as_they_are_typed, any_b
          the_job_of_a_killed_taker_comes_again, two_takers_share_many_jobs,
          results_come_in_order_and_failures_go_to_the_dead_letters, agents_are_listed_and_called,
          an_inbox_keeps_what_comes_for_an_absent_agent, ctrl_c_ends_each_wait,
-         results_that_were_dropped_are_not_waited_for)
+         results_that_were_dropped_are_not_waited_for, the_largest_entry_passes_a_topic_of_one_copy,
+         an_event_is_published_only_behind_the_expected_one,
+         an_extended_job_waits_for_a_slow_reader)
 
 
 def test_the_commands_on_three_nodes(scene: harness.Scene) -> None:

@@ -150,6 +150,7 @@ def test_structs_have_the_fields_of_the_headers(_: harness.Scene) -> None:
             ("dist_registry", "dist_registry_item_t", library.RegistryItem),
             ("dist_agent", "dist_agent_message_t", library.AgentMessage),
             ("dist_agent", "dist_agent_keep_t", library.AgentKeep),
+            ("dist_agent", "dist_agent_post_t", library.AgentPost),
             ("dist_agent", "dist_agent_written_t", library.AgentWritten),
             ("dist_agent", "dist_agent_follow_t", library.AgentFollow),
             ("dist_agent", "dist_agent_stream_info_t", library.AgentStreamInfo),

@@ -14,9 +14,9 @@ library.py      libringroad by ctypes, for the others
 """
 from ringroad.agent import Agent, AgentInfo, StreamInfo, Term, Topic
 from ringroad.async_agent import AsyncAgent
-from ringroad.errors import (AgentError, Closed, Disconnected, Failed, Full, HistoryLost,
+from ringroad.errors import (AgentError, Closed, Denied, Disconnected, Failed, Full, HistoryLost,
                              InvalidArgument, Lost, NameTaken, NoReceiver, NotConnected, NotFound,
-                             RegistryError, RingroadError, TimedOut, TooLarge, Unavailable,
+                             NotLast, RegistryError, RingroadError, TimedOut, TooLarge, Unavailable,
                              Undelivered, Unsupported, WouldBlock)
 from ringroad.node import HIGH, LOW, NORMAL, Claim, Message, Node, Outcome
 from ringroad.registry import Event, Item, Lease, Registry
@@ -24,8 +24,9 @@ from ringroad.serving import Request, Service
 from ringroad.sources import Change, Done, Entry, Source
 
 __all__ = ["HIGH", "LOW", "NORMAL", "Agent", "AgentError", "AgentInfo", "AsyncAgent", "Change",
-           "Claim", "Closed", "Disconnected", "Done", "Entry", "Event", "Failed", "Full",
+           "Claim", "Closed", "Denied", "Disconnected", "Done", "Entry", "Event", "Failed", "Full",
            "HistoryLost", "InvalidArgument", "Item", "Lease", "Lost", "Message", "NameTaken",
-           "NoReceiver", "Node", "NotConnected", "NotFound", "Outcome", "Registry", "RegistryError",
-           "Request", "RingroadError", "Service", "Source", "StreamInfo", "Term", "TimedOut",
-           "TooLarge", "Topic", "Unavailable", "Undelivered", "Unsupported", "WouldBlock"]
+           "NoReceiver", "Node", "NotConnected", "NotFound", "NotLast", "Outcome", "Registry",
+           "RegistryError", "Request", "RingroadError", "Service", "Source", "StreamInfo", "Term",
+           "TimedOut", "TooLarge", "Topic", "Unavailable", "Undelivered", "Unsupported",
+           "WouldBlock"]

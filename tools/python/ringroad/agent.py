@@ -23,7 +23,8 @@ from ringroad.handles import Function, Handle, message_at
 from ringroad.helpers import interruptibly
 from ringroad.library import AgentStreamInfo, VisitAgent, VisitStream, load_agents, options
 from ringroad.serving import Service, in_handler
-from ringroad.sources import Change, Done, Entries, Entry, Parts, Presence, Results, Source, write
+from ringroad.sources import (Change, Done, Entries, Entry, Parts, Presence, Results, Source, write,
+                              write_if_last)
 
 TIMEOUT = 10  # longer than an election, a restart of the node, or the lease of a killed agent
 _CLOSING = 3  # seconds that close() waits for the calls of other threads to return
@@ -50,6 +51,7 @@ class StreamInfo(typing.NamedTuple):
     when_full: str | None
     attempts: int
     patience: float
+    copies: int | None  # None: all members keep it
 
 
 def _stream_info(info: AgentStreamInfo) -> StreamInfo:
@@ -58,7 +60,7 @@ def _stream_info(info: AgentStreamInfo) -> StreamInfo:
                       info.in_work, info.oldest_age_ms / 1000, info.followers,
                       text_of(info.slowest), keep.bytes_max, keep.age_max_ms / 1000,
                       dict(enumerate(WHEN_FULL)).get(keep.when_full), keep.attempts_max,
-                      keep.patience_ms / 1000)
+                      keep.patience_ms / 1000, keep.copies or None)
 
 
 def _node_of_environment() -> int:
@@ -141,7 +143,7 @@ class Agent:
 
     @property
     def data_bytes_max(self) -> int:
-        """Of a call, reply, job, event or letter."""
+        """Of a call, reply, job, event or letter: 16 MiB."""
         with self._handle as pointer:
             return int(self._library.dist_agent_data_bytes_max(pointer))
 
@@ -223,13 +225,16 @@ class Agent:
     # ---- topics ----
 
     def topic(self, name: str, *, keep: str | None = None, when_full: WhenFull | None = None,
-              timeout: float | None = TIMEOUT) -> Topic:
+              copies: int | None = None, timeout: float | None = TIMEOUT) -> Topic:
         """With `keep` it declares the topic. Without, it changes nothing: a topic that nobody has
         declared keeps nothing."""
         if keep is not None:
-            self.declare("topic", name, keep=keep, when_full=when_full, timeout=timeout)
+            self.declare("topic", name, keep=keep, when_full=when_full, copies=copies,
+                         timeout=timeout)
         elif when_full is not None:
             raise invalid("when_full needs keep: a topic that keeps nothing is never full")
+        elif copies is not None:
+            raise invalid("copies needs keep: a topic that keeps nothing is on no disk")
         return Topic(self, name)
 
     def publish(self, topic: str, *events: Data, timeout: float | None = TIMEOUT) -> int:
@@ -237,6 +242,13 @@ class Agent:
         nothing sends them to those who follow now, and returns 0."""
         return write(self._handle, self._library.dist_agent_publish, name_of(topic), events,
                      timeout_ms(timeout))
+
+    def publish_if_last(self, topic: str, last: int, event: Data,
+                        timeout: float | None = TIMEOUT) -> int:
+        """Publishes only if a kept topic still ends at the position `last`, which is 0 for a new
+        one. Else it raises NotLast. Of several writers that expect one position, one succeeds."""
+        return write_if_last(self._handle, name_of(topic), count_of(last, "last", 1 << 60, least=0),
+                             event, timeout)
 
     def follow(self, pattern: str, *, since: Since = "now", name: str | None = None,
                timeout: float | None = TIMEOUT) -> Source[Entry]:
@@ -258,16 +270,18 @@ class Agent:
 
     def declare(self, kind: Kind, name: str, *, keep: str | None = None,
                 when_full: WhenFull | None = None, attempts: int | None = None,
-                patience: float | None = None, timeout: float | None = TIMEOUT) -> None:
+                patience: float | None = None, copies: int | None = None,
+                timeout: float | None = TIMEOUT) -> None:
         """Makes a stream, or replaces its limits. What is None gets its default.
 
         keep       a size, a time, or both: "1 GiB" (the default), "10 min", "1 GiB, 10 min"
         when_full  "drop" the oldest (the default of topics), "wait" (of the others), or "refuse"
         attempts   of a job, before it goes to the dead letters; by default 5
         patience   a job without an answer is given out again after it; by default 30
+        copies     1, 3 or 5 members keep it on their disks; by default all
         """
         self._handle.call(self._library.dist_agent_declare, choice_of(kind, "kind", KINDS),
-                          name_of(name), keep_of(keep, when_full, attempts, patience),
+                          name_of(name), keep_of(keep, when_full, attempts, patience, copies),
                           timeout_ms(timeout))
 
     def remove(self, kind: Kind, name: str, *, follower: str | None = None,
@@ -314,13 +328,16 @@ class Agent:
 
 
 class Topic:
-    """An agent's publish() and follow(), for one name."""
+    """An agent's verbs of topics, for one name."""
 
     def __init__(self, agent: Agent, name: str) -> None:
         self.agent, self.name = agent, name
 
     def publish(self, *events: Data, timeout: float | None = TIMEOUT) -> int:
         return self.agent.publish(self.name, *events, timeout=timeout)
+
+    def publish_if_last(self, last: int, event: Data, timeout: float | None = TIMEOUT) -> int:
+        return self.agent.publish_if_last(self.name, last, event, timeout)
 
     def follow(self, *, since: Since = "now", name: str | None = None,
                timeout: float | None = TIMEOUT) -> Source[Entry]:

@@ -80,7 +80,7 @@ def deadline_in(seconds: float | None) -> float:
 
 
 def keep_of(keep: str | None, when_full: WhenFull | None, attempts: int | None,
-            patience: float | None) -> AgentKeep:
+            patience: float | None, copies: int | None) -> AgentKeep:
     """`keep` is a size, a time, or both with a comma between them."""
     limits = AgentKeep(when_full=choice_of(when_full, "when_full", WHEN_FULL))
     for part in [] if keep is None else str(keep).split(","):
@@ -97,6 +97,8 @@ def keep_of(keep: str | None, when_full: WhenFull | None, attempts: int | None,
         limits.attempts_max = count_of(attempts, "attempts", 1000)
     if patience is not None:
         limits.patience_ms = count_of(patience * 1000, "patience, in ms,")
+    if copies is not None:
+        limits.copies = count_of(copies, "copies", 5)
     return limits
 
 

@@ -145,6 +145,7 @@ class AsyncService(_Twin[Service]):
 
 class AsyncTopic(_Twin[Topic]):
     publish = _awaited(Topic.publish)
+    publish_if_last = _awaited(Topic.publish_if_last)
     follow = _reading(Topic.follow)
 
 
@@ -219,6 +220,7 @@ class AsyncAgent(_Twin[Agent]):
     inbox = _reading(Agent.inbox)
     topic = _opening(Agent.topic, AsyncTopic)
     publish = _awaited(Agent.publish)
+    publish_if_last = _awaited(Agent.publish_if_last)
     follow = _reading(Agent.follow)
     declare = _awaited(Agent.declare)
     remove = _awaited(Agent.remove)

@@ -118,6 +118,15 @@ class Unavailable(AgentError):
     """There is no node, or it has no leader, quorum or consensus."""
 
 
+class Denied(AgentError):
+    """The node's /rights do not let this user do that with this name."""
+
+
+class NotLast(AgentError):
+    """The topic ends elsewhere than publish_if_last() expects. Nothing was published."""
+    last = 0  # its last position
+
+
 class Closed(AgentError, ValueError):
     """The agent was closed, or what the call is about."""
 
@@ -140,7 +149,8 @@ _REGISTRY_CLASSES: dict[int, type[RegistryError]] = {
 _AGENT_CLASSES: dict[int, type[AgentError]] = {
     AGENT_TIMEOUT: AgentTimedOut, -2: NoReceiver, AGENT_FAILED: Failed, -4: NameTaken, -5: Full,
     -6: TooLarge, AGENT_INVALID: InvalidArgument, -8: NotFound, -9: Lost, -10: Unavailable,
-    -11: AgentUnsupported, AGENT_CLOSED: Closed, -13: AgentDisconnected}
+    -11: AgentUnsupported, AGENT_CLOSED: Closed, -13: AgentDisconnected, -15: Denied,
+    -16: NotLast}
 
 
 def last_error(library: Library) -> RingroadError:

@@ -109,12 +109,19 @@ class AgentBytes(ctypes.Structure):
 class AgentMessage(ctypes.Structure):
     _fields_ = [("kind", c_int), ("data", c_void_p), ("size", c_size_t), ("name", c_char_p),
                 ("sender", c_char_p), ("position", c_uint64), ("missed", c_uint64),
-                ("id", c_uint64), ("time_ns", c_uint64), ("attempt", c_uint32), ("node", c_uint32)]
+                ("id", c_uint64), ("time_ns", c_uint64), ("attempt", c_uint32), ("node", c_uint32),
+                ("error", c_int), ("headers", AgentBytes)]
 
 
 class AgentKeep(ctypes.Structure):
     _fields_ = [("bytes_max", c_uint64), ("age_max_ms", c_uint64), ("when_full", c_int),
-                ("attempts_max", c_uint32), ("patience_ms", c_uint32)]
+                ("attempts_max", c_uint32), ("patience_ms", c_uint32), ("copies", c_uint32)]
+
+
+class AgentPost(ctypes.Structure):
+    _fields_ = [("kind", c_int), ("flags", c_uint32), ("name", c_char_p), ("to", c_char_p),
+                ("headers", AgentBytes), ("data", AgentBytes), ("last", c_uint64),
+                ("token", c_uint64)]
 
 
 class AgentWritten(ctypes.Structure):
@@ -224,6 +231,7 @@ AGENTS: Functions = {
     "dist_agent_finish": (c_int, c_void_p, *_KEY),
     "dist_agent_reply_part": (c_int, c_void_p, *_KEY),
     "dist_agent_fail": (c_int, c_void_p, c_char_p),
+    "dist_agent_extend": (c_int, c_void_p),
     "dist_agent_begin_call": (c_int, c_void_p, c_char_p, *_KEY, c_int64, _MADE),
     "dist_agent_call": (c_int, c_void_p, c_char_p, *_KEY, c_int64, _MADE),
     "dist_agent_declare": (c_int, c_void_p, c_int, c_char_p, POINTER(AgentKeep), c_int64),
@@ -234,6 +242,8 @@ AGENTS: Functions = {
     "dist_agent_submit": (c_int, c_void_p, c_char_p, *_ENTRIES, c_void_p, c_int64, _WRITTEN),
     "dist_agent_send": (c_int, c_void_p, c_char_p, *_KEY, c_int64),
     "dist_agent_list_streams": (c_int, c_void_p, c_int, c_int64, VisitStream, c_void_p),
+    "dist_agent_receipts": (c_int, c_void_p, c_uint32, _MADE),
+    "dist_agent_post": (c_int, c_void_p, POINTER(AgentPost), c_size_t, c_void_p, c_void_p),
     "dist_agent_presence": (c_int, c_void_p, c_char_p, c_int64, _MADE),
     "dist_agent_list_agents": (c_int, c_void_p, c_int64, VisitAgent, c_void_p),
     "dist_agent_lead": (c_int, c_void_p, c_char_p, c_int64, _MADE),

@@ -40,6 +40,11 @@ class Request:
         with self._message as pointer:
             check(load_agents().dist_agent_reply_part(pointer, *sized(data)))
 
+    def extend(self) -> None:
+        """Says that a job is still in work: its queue's patience begins anew."""
+        with self._message as pointer:
+            check(load_agents().dist_agent_extend(pointer))
+
 
 Handler = typing.Callable[[Request], Data | None]
 H = typing.TypeVar("H", bound=Handler)

@@ -13,14 +13,15 @@ import typing
 
 from ringroad.arguments import Data, bytes_of, deadline_in, text_of, timeout_ms
 from ringroad.attachment import Owned
-from ringroad.errors import AGENT_FAILED, AGENT_TIMEOUT, Closed, agent_error
+from ringroad.errors import AGENT_FAILED, AGENT_TIMEOUT, Closed, Full, NotLast, agent_error
 from ringroad.handles import Function, Handle, check, message_at
 from ringroad.helpers import interruptibly
-from ringroad.library import AgentBytes, AgentMessage, AgentWritten, load_agents
+from ringroad.library import AgentBytes, AgentMessage, AgentPost, AgentWritten, load_agents
 from ringroad.waiting import SLICE
 
 T = typing.TypeVar("T")
 _PART, _FAILURE, _CAME = 4, 6, 7  # of dist_agent_kind_t
+_IF_LAST = 2  # of a post's flags
 _DROPPED = "it has ended, but its result was dropped: up to 1 GiB of them waits for an hour"
 
 
@@ -89,6 +90,36 @@ def write(agent: Handle, function: Function, name: bytes, entries: typing.Sequen
 
     interruptibly(call)
     return int(written.first)
+
+
+def write_if_last(agent: Handle, topic: bytes, last: int, event: Data,
+                  timeout: float | None) -> int:
+    """Returns the event's position."""
+    library, data, deadline = load_agents(), bytes_of(event), deadline_in(timeout)
+    post = AgentPost(flags=_IF_LAST, name=topic, data=AgentBytes(data, len(data)), last=last)
+    patience_ms = timeout_ms(timeout)
+    receipts = agent.make("receipts", library.dist_agent_source_close, library.dist_agent_receipts,
+                          max(patience_ms, 1) if 0 <= patience_ms < 1 << 32 else (1 << 32) - 1)
+    with contextlib.closing(receipts):
+        while True:
+            try:
+                with agent as pointer, receipts as source:
+                    check(library.dist_agent_post(pointer, post, 1, source, None))
+                break
+            except Full:  # other writes of this agent take all its room
+                if time.monotonic() >= deadline:
+                    raise
+                time.sleep(0.001)
+        receipt = receive(agent, receipts, math.inf)  # after the patience at the latest
+        assert receipt
+        with contextlib.closing(receipt), receipt as pointer:
+            message, why = message_at(pointer)
+            if not message.error:
+                return int(message.position)
+            error = agent_error(library, message.error, text_of(why))
+            if isinstance(error, NotLast):
+                error.last = message.position
+            raise error
 
 
 class Source(Owned, typing.Generic[T]):

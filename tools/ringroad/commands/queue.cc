@@ -1,6 +1,9 @@
 // queue list, submit, take, dead, declare, remove: jobs that are kept until they are acknowledged.
 // An agent's inbox is a queue too, which --inbox chooses.
+#include <condition_variable>
 #include <map>
+#include <mutex>
+#include <thread>
 
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/agents.h"
@@ -67,6 +70,7 @@ std::string draw_queues(const json& answer, const Look& look, bool is_inbox) {
                 {{"SIZE", true}, field("bytes", bytes_text)},
                 {{"LIMIT", true, 0, true}, field("bytes_max", bytes_text)},
                 {{"FULL", false, 0, true}, field("when_full")},
+                {{"COPIES", true, 0, true}, field("copies", figure_text)},
                 {{"ATTEMPTS", true, 0, true}, field("attempts_max", figure_text)},
                 {{"PATIENCE", true, 0, true}, field("patience_seconds", age_text)}});
   if (!table.is_empty()) return table.text(look);
@@ -222,6 +226,22 @@ absl::StatusOr<ExitCode> submit_jobs(Session& session, const Given& given) {
 
 // ---- take --------------------------------------------------------------------------------------
 
+// Extends the job at each interval, until the thread is destroyed.
+std::jthread keep_extending(const Message& job, Duration interval) {
+  return std::jthread([&job, interval](const std::stop_token& stop) {
+    std::mutex mutex;
+    std::unique_lock lock(mutex);
+    std::condition_variable_any pause;
+    while (!pause.wait_for(lock, stop, interval, [&] { return stop.stop_requested(); })) {
+      try {
+        job.extend();
+      } catch (const Error&) {
+        return;  // the job comes again after its patience
+      }
+    }
+  });
+}
+
 absl::StatusOr<ExitCode> take_jobs(Session& session, const Given& given) {
   const std::string& name = typed_name(given, "QUEUE");
   const bool is_inbox = given.has("--inbox");
@@ -231,6 +251,7 @@ absl::StatusOr<ExitCode> take_jobs(Session& session, const Given& given) {
   const EntryPrinter printer(session, given);
   Until until(given);
   const auto window = static_cast<std::uint32_t>(given.whole("--window", 1, 1'024, 1));
+  const Duration interval = duration_of(given.seconds("--extend", 0.01, 86'400, 0));
   const AgentPlan plan{.name = is_inbox ? name : typed_name(given, "--name"),
                        .is_tool = false,
                        .ends_with_reader = true,
@@ -246,7 +267,11 @@ absl::StatusOr<ExitCode> take_jobs(Session& session, const Given& given) {
         job->fail("ringroad queue take serves this name, and answers no calls");
         continue;
       }
-      if (!printer.hand_over(*job, until.deadline)) break;
+      {
+        const auto extending =
+            given.has("--extend") ? keep_extending(*job, interval) : std::jthread();
+        if (!printer.hand_over(*job, until.deadline)) break;
+      }
       // The acknowledgement would bring one more job, and that would lose an attempt.
       if (++until.count == until.count_max) source.close();
       job->finish();
@@ -332,11 +357,14 @@ std::vector<Command> queue_commands() {
            "attempt above 1 marks such a job. Results are empty, and calls to the name fail. Ends "
            "with 6 when --for is over and nothing, or less than --count, has come.",
        .arguments = {queue},
-       .options = joined({until_options(),
-                          output_options(),
-                          {{"--window", "jobs that it holds at once; more are faster (1)", "N"},
-                           name_option(),
-                           inbox}}),
+       .options = joined(
+           {until_options(),
+            output_options(),
+            {{"--window", "jobs that it holds at once; more are faster (1)", "N"},
+             {"--extend", "while a job's line is unread, begin the queue's patience anew so often",
+              "SECONDS"},
+             name_option(),
+             inbox}}),
        .examples = {{"ringroad queue take resize | xargs -n 1 ./resize", "a command for each job"},
                     {"ringroad queue take digest -c 1 --raw > job.bin", "one job, byte for byte"},
                     {"ringroad queue take --inbox bob -j --for 2", "what was sent to bob"}},
@@ -361,6 +389,7 @@ std::vector<Command> queue_commands() {
             {"--attempts", "of a job, before it goes to the dead letters (5)", "N"},
             {"--patience", "a job without an answer is given out again after it (30)", "SECONDS"},
             {"--when-full", "wait or refuse (wait)", "WHAT", Source::kNothing, {"wait", "refuse"}},
+            copies_option(),
             inbox},
        .examples = {{"ringroad queue declare resize --attempts 3 --patience 10m",
                      "three attempts, of ten minutes each"}},

@@ -38,6 +38,7 @@ std::string draw_topics(const json& answer, const Look& look) {
                                 {{"OLDEST", true}, field("oldest_age_seconds", age_text)},
                                 {{"AGE-MAX", true, 0, true}, field("age_max_seconds", age_text)},
                                 {{"FULL", false, 0, true}, field("when_full")},
+                                {{"COPIES", true, 0, true}, field("copies", figure_text)},
                                 {{"FOLLOWERS", true, 0, true}, field("followers", figure_text)},
                                 {{"SLOWEST", false, 7}, field("slowest")},
                                 {{"BEHIND", true}, field("behind", figure_text)}});
@@ -50,13 +51,41 @@ absl::StatusOr<ExitCode> list_topics(Session& session, const Given&) {
       session, [&](const Agent& agent) { return fetch_topics(session, agent); }, draw_topics);
 }
 
+// Reads all input first, so that nothing is published if it has several events.
+absl::Status publish_one_if_last(const Session& session, const Agent& agent,
+                                 const std::string& topic, std::uint64_t last, EntryReader& reader,
+                                 Written& total) {
+  std::vector<std::string> events;
+  while (!reader.is_at_end() && events.size() < 2) {
+    auto more = reader.next(agent.data_bytes_max());
+    if (!more.ok()) return more.status();
+    for (std::string& event : *more) events.push_back(std::move(event));
+  }
+  if (events.size() != 1) {
+    return absl::InvalidArgumentError("--if-last is for one event; give one word, line or file");
+  }
+  try {
+    total = {1, agent.topic(topic).publish_if_last(last, events[0], timeout_of(session))};
+  } catch (const Error& error) {
+    if (error.code() != DIST_AGENT_NOT_LAST) throw;
+    return with_text(status_of(error),
+                     cat(error.what(), "; mend: read up to there, then --if-last ", error.last()));
+  }
+  return absl::OkStatus();
+}
+
 absl::StatusOr<ExitCode> publish_events(Session& session, const Given& given) {
   const std::string& name = typed_name(given, "TOPIC");
+  const std::uint64_t last = given.whole("--if-last", 0, 1'000'000'000'000'000, 0);
   EntryReader reader(session, given);
   const AgentPlan plan{.name = typed_name(given, "--name"), .is_tool = !reader.reads_lines()};
   return run_agent(session, plan, [&](const Agent& agent) -> absl::StatusOr<ExitCode> {
     reader.tell_terminal();
     Written total{};
+    if (given.has("--if-last")) {
+      const auto status = publish_one_if_last(session, agent, name, last, reader, total);
+      if (!status.ok()) return status;
+    }
     while (!reader.is_at_end()) {
       const auto status = write_batch(agent, reader, total, [&](const auto& events) {
         return agent.topic(name).publish_all(events, timeout_of(session));
@@ -160,7 +189,11 @@ std::vector<Command> topic_commands() {
                   "other topic sends them to those who follow now, and keeps nothing. The command "
                   "stops at an event that is too large, and says how many it has published.",
        .arguments = {topic, text_argument("event")},
-       .options = input_options("event"),
+       .options = joined(
+           {input_options("event"),
+            {{"--if-last",
+              "publish one event, only if the topic still ends at this position; else end with 1",
+              "POSITION"}}}),
        .examples = {{"ringroad topic publish news 'it rains'", "one event"},
                     {"tail -f app.log | ringroad topic publish logs.app", "each line, as it comes"},
                     {"ringroad topic publish pictures -f a.png -f b.png", "two files"}},
@@ -197,7 +230,8 @@ std::vector<Command> topic_commands() {
                     "drop, wait or refuse (drop)",
                     "WHAT",
                     Source::kNothing,
-                    {"drop", "wait", "refuse"}}},
+                    {"drop", "wait", "refuse"}},
+                   copies_option()},
        .examples = {{"ringroad topic declare news", "keeps the last GiB"},
                     {"ringroad topic declare logs.app --size 64M --age 24h", "a day, up to 64 MB"}},
        .run = declare_topic},
