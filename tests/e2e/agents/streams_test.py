@@ -53,7 +53,7 @@ def test_topics_of_one_copy_outlast_a_change_of_members(scene: harness.Scene) ->
     for topic in topics:
         sh.run(f"ringroad topic declare t{topic} --copies 3")
     await_copies(3 * len(topics), [1, 2, 3, 4])
-    sh.run("ringroad cluster remove 3 --yes")
+    sh.run("ringroad cluster remove 3")
     cluster.nodes[3].kill()
     for topic in topics:
         assert sh.out(f"ringroad topic follow t{topic} --kept --node 4") == ["x"]
