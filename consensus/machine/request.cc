@@ -2,7 +2,6 @@
 
 #include <bit>
 
-#include "consensus/machine/blob.h"
 #include "consensus/machine/stream_items.h"
 #include "dataplane/base/coder.h"
 
@@ -214,8 +213,12 @@ bool is_row(Bytes value, std::size_t items_max) {
     return false;
   }
   const std::string_view end(reinterpret_cast<const char*>(r.end.data()), r.end.size());
+  const std::string_view key(reinterpret_cast<const char*>(r.key.data()), r.key.size());
+  if (key.starts_with(kPiecesPrefix)) return false;  // only their entry leads to them
   const auto items_max = [&](std::size_t most) -> std::size_t {
-    return end.empty() ? most : end.starts_with(kStagedPrefix) && !same_bytes(r.key, r.end) ? 1 : 0;
+    return end.empty()                                                         ? most
+           : end.starts_with(kStagedPrefix) && !key.starts_with(kStagedPrefix) ? 1
+                                                                               : 0;
   };
   switch (r.kind) {
     case Kind::kDeclare:

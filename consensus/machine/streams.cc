@@ -21,6 +21,15 @@ Nanos due_of(const Stream& stream) {
   return stream.keep.is_temporary ? stream.used_at + stream.keep.age_max : kNever;
 }
 
+// Each entry with pieces takes one of the cluster's streams. So it counts as at least this part of
+// its own stream's limit, or of a TiB.
+constexpr std::uint64_t kLargeEntriesOfLimit = 16'384;
+
+bool is_of_pieces(Bytes name) {
+  const std::string_view text(reinterpret_cast<const char*>(name.data()), name.size());
+  return text.starts_with(kPiecesPrefix) || text.starts_with(kStagedPrefix);
+}
+
 // The names of one owner sort by position.
 Blob pieces_name(StreamId owner, std::uint64_t position) {
   std::string name(kPiecesPrefix);
@@ -210,6 +219,7 @@ void Streams::take_over(Bytes staged, Bytes owner) {
   leave(from->first, from->second);
   map_.erase(from);
   enter(name, pieces);
+  news_.changed.push_back({name, pieces.id, pieces.first});
   const auto place = map_.lower_bound(name);
   map_.insert(place, std::move(name), std::move(pieces));
 }
@@ -333,7 +343,10 @@ Answer Streams::publish(Map::Iterator at, const Request& request, Nanos now) {
 }
 
 bool Streams::append(Stream& stream, Bytes payload, std::uint64_t pieces_bytes, Nanos now) {
-  const std::uint64_t bytes = payload.size() + pieces_bytes;
+  const std::uint64_t least =
+      std::min(stream.keep.bytes_max, std::uint64_t{1} << 40) / kLargeEntriesOfLimit;
+  const std::uint64_t bytes =
+      payload.size() + (pieces_bytes == 0 ? 0 : std::max(pieces_bytes, least));
   if (!make_room(stream, bytes)) return false;
   if (needs_span(stream, now)) {
     if (stream.spans.size() == kSpansMax) join_smallest_spans(stream.spans);
@@ -410,7 +423,7 @@ Answer Streams::settle(Map::Iterator at, const Request& request, Nanos now) {
   });
   for (const Settlement& job : with_results) {
     const auto results = map_.find(job.results);
-    if (results == map_.end() || same_bytes(job.results, request.end)) continue;
+    if (results == map_.end() || is_of_pieces(job.results)) continue;
     const Answer kept = change(results, [&](Stream& stream) {
       return Answer{.more = append(stream, job.result, *pieces_bytes, now)};
     });

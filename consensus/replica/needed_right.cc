@@ -1,5 +1,7 @@
 #include "consensus/replica/needed_right.h"
 
+#include <tuple>
+
 #include "consensus/machine/stream_items.h"
 
 namespace ringroad::consensus {
@@ -10,6 +12,24 @@ using machine::Kind;
 
 std::string_view as_name(machine::Bytes bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+constexpr machine::Keep kUsual{
+    .is_queue = true, .when_full = machine::WhenFull::kWait, .age_max = {}};
+
+machine::Keep keep_of(const machine::Request& request) {
+  machine::Keep keep;
+  Reader reader(request.value);
+  if (request.kind == Kind::kDeclare) code(reader, keep);
+  return keep;
+}
+
+// As a first job makes it.
+bool is_usual_queue(const machine::Keep& keep) {
+  const auto fields = [](const machine::Keep& k) {
+    return std::tuple(k.is_queue, k.when_full, k.copies, k.attempts_max, k.bytes_max, k.patience);
+  };
+  return fields(keep) == fields(kUsual);
 }
 
 class Asker {
@@ -35,7 +55,12 @@ class Asker {
     const std::string_view stream = as_name(request.key), kind = stream.substr(0, 2);
     const std::string_view name = stream.substr(kind.size());
     // Only their writer knows the names of these.
-    if (kind == "r/" || kind == machine::kStagedPrefix) return true;
+    if (kind == "r/" || kind == machine::kStagedPrefix) {
+      const machine::Keep keep = keep_of(request);
+      return request.kind != Kind::kDeclare ||
+             (keep.is_temporary && keep.age_max <= seconds(3600) &&
+              keep.bytes_max <= kUsual.bytes_max);
+    }
     if (kind == "t/") {
       const bool reads = request.kind == Kind::kReadStream || request.kind == Kind::kSeek ||
                          (request.kind == Kind::kRemoveStream && !request.end.empty());
@@ -46,9 +71,10 @@ class Asker {
     }
     if (kind != "q/" && kind != "i/" && kind != "d/") return false;
     const bool submits = request.kind == Kind::kPublish ||
-                         (request.kind == Kind::kDeclare && request.has(machine::kIfAbsent));
+                         (request.kind == Kind::kDeclare && request.has(machine::kIfAbsent) &&
+                          is_usual_queue(keep_of(request)));
     if (submits && kind != "d/") return may(Right::kCall, name);
-    return may(Right::kServe, name) || (kind == "i/" && name.starts_with(kRandomNamePrefix));
+    return may(Right::kServe, name);
   }
 
  private:

@@ -86,6 +86,7 @@ void Replica::read_stream(RequestSlot slot, const machine::AnswerReader& index) 
   const machine::Stream& stream = *machine_->state().streams.find_for(request);
   keeper_.read({.token = std::uint64_t{slot.generation} << 32 | slot.index,
                 .stream = stream.id,
+                .home = request.revision.value == 0 ? stream.id : machine::StreamId{request.after},
                 .copies = stream.keep.copies,
                 .first = first,
                 .last = by_time ? stream.last : first + index.answer().count - 1,

@@ -60,7 +60,8 @@ void Keeper::Work::run(FileSystem& files) {
 // ---- inputs ----
 
 void Keeper::on_index(const machine::Streams& streams, raft::Index applied) {
-  retained_ = {.streams = {}, .last = StreamId{applied.value}};
+  last_indexed_ = StreamId{applied.value};
+  retained_ = {.streams = {}, .last = last_indexed_};
   for (const auto& [name, stream] : streams.map()) {
     retained_->streams.push_back(stream.id);
     if (stream.first > 1) drops_[stream.id] = stream.first;
@@ -73,6 +74,9 @@ void Keeper::on_news(const machine::StreamNews& news) {
   for (const auto& one : news.appended) appends_.add(one.stream, one.position, one.payload);
   for (const auto& one : news.changed) {
     if (one.first > 1) drops_[one.stream] = one.first;
+    // Pieces that are taken over get a name which the walk may have passed.
+    const bool is_renamed = one.first == 1 && home_of(one.name.bytes(), one.stream) != one.stream;
+    walk_.must_repeat |= walk_.is_on && is_renamed && one.stream <= last_indexed_;
   }
   if (news.has_other_copies) begin_walk();
 }
@@ -158,8 +162,8 @@ absl::Status Keeper::on_errand_done(Nanos now) {
   }
   for (Read& read : errand_.reads) {
     if (read.is_lacking && read.peer == kNoNode) {
-      walk_.must_repeat |= placement_.keeps(read.stream, read.copies);
-      const raft::NodeSet keepers = placement_.keepers(read.stream, read.copies);
+      walk_.must_repeat |= placement_.keeps(read.home, read.copies);
+      const raft::NodeSet keepers = placement_.keepers(read.home, read.copies);
       remote_.begin(std::move(read), keepers, now);
     } else if (read.peer == kNoNode) {
       host_.on_read(read);
@@ -234,7 +238,7 @@ bool Keeper::find_place(const machine::Streams& streams) {
   for (auto at = streams.map().lower_bound(walk_.name); at != streams.map().end(); ++at) {
     const machine::Stream& stream = at->second;
     const bool is_same = stream.id == walk_.stream;
-    if (!placement_.keeps(stream.id, stream.keep.copies)) continue;
+    if (!placement_.keeps(home_of(at->first.bytes(), stream.id), stream.keep.copies)) continue;
     const std::uint64_t position = std::max(is_same ? walk_.position : 0, stream.first);
     const std::uint64_t last = is_same ? walk_.last : stream.last;
     if (position > last) continue;

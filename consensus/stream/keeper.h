@@ -140,6 +140,7 @@ class Keeper {
   Flush flush_ = Flush::kNone;
 
   Walk walk_;
+  StreamId last_indexed_;  // later streams have come whole, by the log
   Nanos tidy_at_;
   bool has_unwritten_ = false;
   std::uint64_t free_bytes_ = kReserveBytes;

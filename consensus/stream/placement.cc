@@ -1,10 +1,19 @@
 #include "consensus/stream/placement.h"
 
 #include <algorithm>
+#include <charconv>
 
 #include "dataplane/base/prng.h"
 
 namespace ringroad::stream {
+
+machine::StreamId home_of(machine::Bytes name, machine::StreamId own) {
+  const std::string_view text(reinterpret_cast<const char*>(name.data()), name.size());
+  if (!text.starts_with(machine::kPiecesPrefix)) return own;
+  const std::string_view digits = text.substr(machine::kPiecesPrefix.size(), 16);
+  std::from_chars(digits.data(), digits.data() + digits.size(), own.value, 16);
+  return own;
+}
 
 bool Placement::set_members(raft::NodeSet members) {
   if (members == members_) return false;
@@ -33,7 +42,7 @@ Placement::Ends Placement::take_sheddable(const machine::Streams& streams, raft:
   Ends sheddable;
   absl::btree_map<machine::StreamId, Mark> marks;
   for (const auto& [name, stream] : streams.map()) {
-    const raft::NodeSet others = keepers(stream.id, stream.keep.copies);
+    const raft::NodeSet others = keepers(home_of(name.bytes(), stream.id), stream.keep.copies);
     if (others.contains(self_) || others.empty() || !members_.contains(self_)) continue;
     const Mark present{.last = stream.last, .index = applied};
     Mark mark = marks_.try_emplace(stream.id, present).first->second;

@@ -17,6 +17,9 @@
 
 namespace ringroad::stream {
 
+// The id by which a stream is placed: its own, or for pieces that of their entry's stream.
+machine::StreamId home_of(machine::Bytes name, machine::StreamId own);
+
 class Placement {
  public:
   // Streams, each with a last position.

@@ -16,9 +16,9 @@ namespace ringroad::stream {
 inline constexpr Nanos kFetchPatience = milliseconds(500);
 
 struct Read {
-  std::uint64_t token = 0;  // the asker's
-  NodeId peer = kNoNode;    // that asks; else a program does
-  machine::StreamId stream = {};
+  std::uint64_t token = 0;                   // the asker's
+  NodeId peer = kNoNode;                     // that asks; else a program does
+  machine::StreamId stream = {}, home = {};  // see home_of()
   std::uint8_t copies = 0;
   std::uint64_t first = 0, last = 0;
   std::uint64_t since_ns = 0;  // not 0: only moves `first` to the first entry since then

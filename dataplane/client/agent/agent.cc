@@ -67,7 +67,9 @@ Agent::Agent(std::string name, Nanos time_to_live)
     : last_call(random_seed() >> 24),
       directory_(line_,
                  [this](std::string_view key, const Address& address, bool came) {
-                   if (!came) line_.courier().on_gone(address, monotonic_now());
+                   const bool is_whole_address =
+                       key.starts_with(kAgentNames) || address.type >= kPatternTypeFirst;
+                   if (!came && is_whole_address) line_.courier().on_gone(address, monotonic_now());
                    for (const auto& source : sources) source->on_directory(key, address, came);
                  }),
       presence_(line_, std::move(name), time_to_live, [this] {

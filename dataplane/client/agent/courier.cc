@@ -34,7 +34,8 @@ dist_net_error_t Courier::send(const Address& to, Bytes note, std::uint64_t toke
   }
   Queue& queue = queues_[to];
   if (queue.notes.empty()) queue.moved_at = now;
-  queue.notes.push_back({.note = {note.begin(), note.end()}, .token = token});
+  queue.notes.push_back(
+      {.note = {note.begin(), note.end()}, .token = token, .serial = Nanos{++last_serial_}});
   queue.bytes += note.size();
   queued_bytes_ += note.size();
   return DIST_NET_SUCCESS;
@@ -50,6 +51,7 @@ dist_net_error_t Courier::send_some(const Address& to, Waiting& waiting) {
     message = piece = encode(Note{.type = Note::Type::kPiece,
                                   .reply_type = own_type_,
                                   .number = waiting.note.size(),
+                                  .time_left = waiting.serial,
                                   .part = static_cast<std::uint32_t>(waiting.sent),
                                   .name = nameless,
                                   .sender = nameless,
@@ -94,9 +96,10 @@ void Courier::on_gone(const Address& address, Nanos now) {
 // Pieces of one sender come in order. A note of which one is missing is dropped.
 std::optional<Buffer> Courier::on_piece(const Way& from, const Note& piece) {
   Buffer note;
-  if (auto begun = arriving_.extract(from)) note = std::move(begun.mapped());
-  arrived_bytes_ -= note.size();
-  if (piece.part == 0) note.clear();
+  if (auto begun = arriving_.extract(from)) {
+    arrived_bytes_ -= begun.mapped().note.size();
+    if (begun.mapped().serial == piece.time_left) note = std::move(begun.mapped().note);
+  }
   if (piece.part != note.size() || piece.number > kNoteBytesMax || piece.data.empty() ||
       note.size() + piece.data.size() > piece.number) {
     return std::nullopt;
@@ -108,7 +111,7 @@ std::optional<Buffer> Courier::on_piece(const Way& from, const Note& piece) {
     arrived_bytes_ = 0;
   }
   arrived_bytes_ += note.size();
-  arriving_.emplace(from, std::move(note));
+  arriving_.emplace(from, Arriving{piece.time_left, std::move(note)});
   return std::nullopt;
 }
 

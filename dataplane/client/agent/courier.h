@@ -19,6 +19,9 @@ struct Address {
   auto operator<=>(const Address&) const = default;
 };
 
+// Each agent binds one of 2^24 types from the first on. Likewise the followers of a pattern.
+inline constexpr std::uint32_t kAgentTypeFirst = 0x5300'0000, kPatternTypeFirst = 0x5400'0000;
+
 enum class Room : std::uint8_t {
   kFree,
   kSoon,  // the receiver reads, and the sender is faster
@@ -52,6 +55,11 @@ class Courier {
     Buffer note;
     std::uint64_t token = 0;
     std::size_t sent = 0;
+    Nanos serial = {};  // tells its pieces from those of others
+  };
+  struct Arriving {
+    Nanos serial;
+    Buffer note;
   };
   struct Queue {
     std::deque<Waiting> notes;
@@ -66,7 +74,8 @@ class Courier {
   const std::size_t bytes_max_;
   std::map<Address, Queue> queues_;  // none is empty
   std::size_t queued_bytes_ = 0, arrived_bytes_ = 0;
-  std::map<Way, Buffer> arriving_;
+  std::map<Way, Arriving> arriving_;
+  std::int64_t last_serial_ = 0;
 };
 
 }  // namespace ringroad::agent

@@ -39,7 +39,7 @@ struct Note {
   Type type = Type::kCall;
   std::uint32_t reply_type = 0;  // the message type of its sender
   std::uint64_t number = 0;      // of the call; of a piece: the whole note's size
-  Nanos time_left = {};          // of a call
+  Nanos time_left = {};          // of a call; of a piece: its note's serial number
   std::uint32_t part = 0;        // of a reply: how many came before; of a piece: bytes
   Bytes name = {}, sender = {}, data = {};
 };

@@ -18,10 +18,6 @@ namespace ringroad::agent {
 
 namespace {
 
-// Each agent binds one of 2^24 types from here on.
-constexpr std::uint32_t kAgentTypeFirst = 0x5300'0000;
-// Likewise the followers of a pattern.
-constexpr std::uint32_t kPatternTypeFirst = 0x5400'0000;
 constexpr std::size_t kDataOverheadBytes = 2048;
 constexpr Nanos kAttachPause = milliseconds(20);
 constexpr Nanos kRoomPause = microseconds(100);

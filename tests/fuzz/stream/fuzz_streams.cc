@@ -78,27 +78,32 @@ void check_formats(Bytes bytes) {
   RR_CHECK(!is_name || (matches(text, text) && matches(">", text)));
 }
 
-// A note arrives whole or not at all, whichever of its pieces are lost.
+// Each of two notes arrives whole or not at all, whichever of their pieces are lost.
 void check_pieces(Bytes data, unsigned lost) {
   agent::Courier receiver(nullptr, 2, 100);
-  const agent::Buffer note =
-      agent::encode(agent::Note{.name = bytes_of("a"), .sender = bytes_of("b"), .data = data});
+  std::array<agent::Buffer, 2> notes;
+  for (std::size_t i = 0; i < notes.size(); ++i) {
+    const agent::Buffer filling(data.size(), static_cast<std::byte>(i));
+    notes.at(i) = agent::encode(
+        agent::Note{.number = i, .name = bytes_of("a"), .sender = bytes_of("b"), .data = filling});
+  }
   unsigned arrived = 0, count = 0;
   agent::Courier sender(
       [&](const agent::Address&, Bytes message, std::uint64_t) {
         if ((lost >> count++ % 8 & 1) != 0) return DIST_NET_SUCCESS;
         const agent::Note piece = agent::decode_note(message).value();
-        const auto whole =
-            piece.type == agent::Note::Type::kPiece ? receiver.on_piece({}, piece) : note;
-        RR_CHECK(!whole || *whole == note);
+        const auto whole = piece.type == agent::Note::Type::kPiece ? receiver.on_piece({}, piece)
+                                                                   : agent::encode(piece);
+        RR_CHECK(!whole || *whole == notes[0] || *whole == notes[1]);
         arrived += whole ? 1 : 0;
         return DIST_NET_SUCCESS;
       },
       1, 100);
   if (const auto any = agent::decode_note(data)) (void)receiver.on_piece({{1, 1}, 1}, *any);
+  for (const agent::Buffer& note : notes)
+    RR_CHECK(sender.send({}, note, 0, {}) == DIST_NET_SUCCESS);
   std::vector<std::uint64_t> unsent;
-  RR_CHECK(sender.send({}, note, 0, {}) == DIST_NET_SUCCESS && sender.poll({}, unsent) == kNever);
-  RR_CHECK(arrived == 1 || (arrived == 0 && lost != 0));
+  RR_CHECK(sender.poll({}, unsent) == kNever && (arrived == 2 || lost != 0));
 }
 
 void check_file(Bytes damage, std::size_t offset) {

@@ -248,6 +248,19 @@ TEST_F(OneCopy, StaysWithTheOthersUntilItsKeeperHasItDurably) {
   EXPECT_TRUE(cluster_.read(other) == cluster_.kept);
 }
 
+TEST_F(OneCopy, HasThePiecesOfItsEntriesOnTheSameDisk) {
+  for (int i = 0; i < 6; ++i) {
+    cluster_.told(1, machine::declare("s/1"));
+    cluster_.told(1, machine::publish("s/1", {machine::entry_of("a piece")}));
+    machine::OfStream entry = machine::publish("t", {machine::entry_of("")});
+    entry.request.end = machine::bytes_of("s/1");
+    ASSERT_TRUE(is_ok(cluster_.told(1, entry)));
+  }
+  cluster_.run_for(seconds(10));
+  ASSERT_EQ(with_files().size(), 1U);
+  EXPECT_EQ(cluster_.stream_files(with_files()[0]).size(), 7U);
+}
+
 TEST(Placement, SpreadsStreamsEvenlyAndMovesFewForANewMember) {
   stream::Placement five(NodeId{1}), six(NodeId{1});
   five.set_members(raft::NodeSet{0b011111});

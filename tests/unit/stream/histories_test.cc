@@ -15,6 +15,11 @@
 namespace ringroad::machine {
 namespace {
 
+#ifdef __OPTIMIZE__
+constexpr std::uint64_t kSeeds = 1000;
+#else
+constexpr std::uint64_t kSeeds = 20;  // the build with sanitizers takes fifty times as long
+#endif
 constexpr Nanos kPatience = seconds(3);
 constexpr std::uint32_t kEntriesOfPublisher = 24;
 
@@ -242,7 +247,7 @@ class History {
 };
 
 TEST(Histories, AThousandKeepEachPromise) {
-  for (std::uint64_t seed = 1; seed <= 1000; ++seed) ASSERT_EQ(History(seed).run(), "") << seed;
+  for (std::uint64_t seed = 1; seed <= kSeeds; ++seed) ASSERT_EQ(History(seed).run(), "") << seed;
 }
 
 TEST(Histories, EachPlantedMistakeIsFound) {

@@ -194,6 +194,10 @@ TEST_F(StreamIndex, AnEntryTakesOverItsPiecesWhichCountAndGoWithIt) {
   EXPECT_EQ(all.size(), 4U);
   apply(declare("t", {.copies = 1}));
   for (const auto& [name, stream] : all) EXPECT_EQ(stream.keep.copies, 1);
+  EXPECT_EQ(apply(declare("p/0")).status, Status::kBadRequest);
+  const std::uint64_t before = find("t")->bytes;
+  add_large(true);
+  EXPECT_EQ(find("t")->bytes - before, 65'536U + 8) << "so it keeps 16,384 of them at most";
   apply(remove_stream("t"));
   EXPECT_EQ(all.size(), 0U);
 }

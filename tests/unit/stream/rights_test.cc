@@ -54,6 +54,19 @@ TEST(Rights, EachUseOfAStreamNeedsItsOwn) {
   EXPECT_FALSE(may(append("x")) || may(read_log(1)));
 }
 
+TEST(Rights, AStreamThatIsMadeOnTheWayHasTheUsualLimits) {
+  const auto may_make = [](std::string_view name, const Keep& keep) {
+    OfStream made = declare(name, keep);
+    made.request.flags = kIfAbsent;
+    return may(made);
+  };
+  EXPECT_TRUE(may_make("q/printer", {.is_queue = true, .when_full = WhenFull::kWait}));
+  EXPECT_FALSE(may_make("q/printer", {}));
+  EXPECT_TRUE(may_make("r/1", {.is_temporary = true, .age_max = seconds(3600)}));
+  EXPECT_FALSE(may_make("r/1", {}) || may_make("s/1", {}));
+  EXPECT_FALSE(may(read_stream("i/agent-12", 1)));
+}
+
 TEST(Rights, NoDetourLeadsToAnotherStream) {
   const auto with_result = [](std::string_view stream) {
     return may(settle("q/jobs.a", 1, 1,
