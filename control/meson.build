@@ -39,12 +39,13 @@ control_tls_lib = static_library('ringroad_control_tls',
 control_tls_dep = declare_dependency(link_with: control_tls_lib, dependencies: control_tls_deps)
 
 # Shared with the CLI: the interface, the lines of the audit log, how to start a control process,
-# and what consensus answers, which the CLI asks itself while control is away.
+# and what consensus answers, which the CLI asks itself while control is away. Also HTTP.
 control_shared_deps = [control_tls_dep, config_dep, host_dep, consensus_machine_dep, json_dep,
   asio_dep, spdlog_dep]
 control_shared_lib = static_library('ringroad_control_shared',
   'audit/record.cc', 'audit/verify.cc', 'base/log.cc', 'base/worker.cc',
   'methods/byzantine_answers.cc', 'methods/consensus_methods.cc', 'methods/registry_methods.cc',
+  'metrics/tcp_user.cc', 'page/http_answer.cc', 'page/http_server.cc', 'page/http_visit.cc',
   'registry/consensus_answer.cc', 'registry/registry_calls.cc', 'registry/registry_link.cc',
   'rpc/connection.cc', 'rpc/interface.cc', 'rpc/message.cc', 'rpc/peer_check.cc', 'rpc/server.cc',
   'state/restart_commands.cc', rpc_schema_text,
@@ -74,8 +75,7 @@ control_lib = static_library('ringroad_control',
   'methods/signature_methods.cc', 'methods/status_methods.cc', 'methods/trace_methods.cc',
   'metrics/application_families.cc', 'metrics/control_families.cc', 'metrics/family_list.cc',
   'metrics/link_families.cc', 'metrics/metrics_server.cc', 'metrics/node_collector.cc',
-  'metrics/node_families.cc', 'metrics/stream_families.cc', 'metrics/tcp_user.cc',
-  'page/http_answer.cc', 'page/http_visit.cc',
+  'metrics/node_families.cc', 'metrics/stream_families.cc',
   'page/page_answers.cc', 'process/control_process.cc', 'process/dataplane_channel.cc',
   'remote/listener.cc', 'remote/page_visit.cc', 'services/program_life.cc', 'services/receivers.cc',
   'services/service_file.cc', 'services/service_registry.cc', 'services/service_text.cc',

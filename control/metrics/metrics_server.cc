@@ -1,6 +1,3 @@
-// Each visit is a coroutine: it reads a request, takes a snapshot, prints it, writes it and hangs
-// up. So no client waits for another's bytes. After an exception the visit ends without an answer.
-//
 // Answers are made in turn, each followed by a pause as long as it took. So scrapers cannot keep
 // the loop from its other work. Probes cost little, and do not wait behind them.
 //
@@ -8,37 +5,27 @@
 #include "control/metrics/metrics_server.h"
 
 #include <algorithm>
-#include <chrono>
-#include <exception>
 #include <optional>
-#include <set>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/strings/str_format.h"
-#include "asio/co_spawn.hpp"
-#include "asio/detached.hpp"
 #include "asio/io_context.hpp"
 #include "asio/ip/tcp.hpp"
 #include "asio/steady_timer.hpp"
-#include "control/base/accept_loop.h"
 #include "control/base/turns.h"
+#include "control/base/wait_for_call.h"
 #include "control/metrics/node_collector.h"
-#include "control/metrics/tcp_user.h"
-#include "control/page/http_visit.h"
-#include "control/rpc/socket_stream.h"
+#include "control/page/page_routes.h"
 #include "dataplane/net/address.h"
 #include "dataplane/system/clock.h"
-#include "dataplane/system/seats.h"
 
 namespace ringroad::control {
 namespace {
 
 using asio::ip::tcp;
 
-constexpr int kLastReadsMax = 8;
 constexpr char kExpositionFormat[] = "text/plain; version=0.0.4; charset=utf-8";
 constexpr char kNotHere[] =
     "The page is for users of this machine, as http://127.0.0.1:PORT/page. From elsewhere:\n"
@@ -50,28 +37,6 @@ constexpr char kIndex[] =
     "/metrics   figures in Prometheus' text format\n"
     "/healthz   200 while the control process lives\n"
     "/readyz    200 when the node is ready, else 503 and why not\n";
-
-// Both ends of a client's connection.
-struct Ends {
-  tcp::endpoint client, server;
-};
-
-bool is_loopback(std::string_view address) {
-  const auto parsed = parse_ipv4(address);
-  return parsed.has_value() && parsed->value >> 24 == 127;
-}
-
-// See the header.
-bool may_see_page(const HttpRequest& request, const Ends& ends) {
-  return ends.client.address().is_loopback() &&
-         (request.host == "localhost" || is_loopback(request.host));
-}
-
-std::optional<uid_t> reader_of(const Ends& ends) {
-  return user_of({.address = Ipv4Address{ends.client.address().to_v4().to_uint()},
-                  .port = ends.client.port(),
-                  .server_port = ends.server.port()});
-}
 
 // The last line is the reason, or "ready".
 HttpAnswer readiness(const MetricsSnapshot& snapshot) {
@@ -86,7 +51,7 @@ bool is_probe(std::string_view text) {
   return request && (request->path == "/healthz" || request->path == "/readyz");
 }
 
-HttpAnswer answer_to(std::string_view text, const Ends& ends, SnapshotSource& source) {
+HttpAnswer answer_to(std::string_view text, const HttpVisit& visit, SnapshotSource& source) {
   const auto request = parse_http_request(text);
   if (!request) {
     return {.status = 400,
@@ -99,9 +64,9 @@ HttpAnswer answer_to(std::string_view text, const Ends& ends, SnapshotSource& so
     return copy;
   };
   const auto if_seen = [&](const auto& answer) {
-    return may_see_page(*request, ends) ? answer() : HttpAnswer{.status = 403, .body = kNotHere};
+    return visit.is_local(*request) ? answer() : HttpAnswer{.status = 403, .body = kNotHere};
   };
-  const auto page_json = [&] { return page_json_answer(source.page_json(reader_of(ends))); };
+  const auto page_json = [&] { return page_json_answer(source.page_json(visit.user())); };
   return answer_request(
       request->method, request->path,
       {{"/", [] { return HttpAnswer{.body = kIndex}; }},
@@ -128,109 +93,34 @@ std::string text_of(const tcp::endpoint& place) {
   return absl::StrFormat("%s:%d", place.address().to_string(), place.port());
 }
 
-// One client, from its coming to its going.
-struct Visit {
-  Visit(asio::io_context& loop, tcp::socket socket, std::uint64_t visit)
-      : stream(std::move(socket)), deadline(loop), number(visit) {
-    asio::error_code ignored;  // it may have left
-    ends = {stream.socket().remote_endpoint(ignored), stream.socket().local_endpoint(ignored)};
-  }
-
-  StreamOf<tcp::socket> stream;
-  asio::steady_timer deadline;
-  Ends ends;
-  const std::uint64_t number;
-  bool has_asked = false;
-};
-using VisitPointer = std::shared_ptr<Visit>;
-
 }  // namespace
 
-// Its coroutines share it, since they end after the server.
-struct MetricsServer::Impl : std::enable_shared_from_this<Impl> {
-  Impl(asio::io_context& on, SnapshotSource& served) : loop(on), source(served) {}
+struct MetricsServer::Impl final : HttpServer {
+  Impl(asio::io_context& loop, SnapshotSource& served)
+      : HttpServer(loop), source(served), answer_pause(loop), answers(loop) {}
 
-  asio::error_code listen(const tcp::endpoint& place);
-  void receive(tcp::socket socket);
-  asio::awaitable<void> serve(VisitPointer visit);
-  asio::awaitable<void> answer(VisitPointer visit);
+  asio::awaitable<void> answer(VisitPointer visit, std::string request) override;
 
-  asio::io_context& loop;
   SnapshotSource& source;
-  tcp::acceptor acceptor{loop};
-  asio::steady_timer accept_pause{loop}, answer_pause{loop};
-  Turns answers{loop};
+  asio::steady_timer answer_pause;
+  Turns answers;
   Nanos next_answer;
-  std::set<VisitPointer> visits;
-  std::uint64_t count = 0;  // of visits
-  std::string address;
+  std::string place;
   bool has_moved = false;
 };
 
-asio::error_code MetricsServer::Impl::listen(const tcp::endpoint& place) {
-  asio::error_code error, ignored;
-  acceptor.close(ignored);
-  acceptor.open(place.protocol(), error);
-  if (!error) acceptor.set_option(tcp::acceptor::reuse_address(true), error);
-  if (!error) acceptor.bind(place, error);
-  if (!error) acceptor.listen(asio::socket_base::max_listen_connections, error);
-  return error;
-}
-
-void MetricsServer::Impl::receive(tcp::socket socket) {
-  if (visits.size() >= kClientsMax) {
-    std::vector<Seat> seats;
-    std::vector<VisitPointer> holders(visits.begin(), visits.end());
-    for (const VisitPointer& visit : holders) {
-      seats.push_back({.user = visit->ends.client.address().to_string(),
-                       .is_busy = visit->has_asked,
-                       .last_active = visit->number});
-    }
-    const VisitPointer& displaced = holders[choose_displaced(seats)];
-    displaced->stream.close();  // its coroutine ends by that
-    visits.erase(displaced);
-  }
-  const auto visit = std::make_shared<Visit>(loop, std::move(socket), ++count);
-  visits.insert(visit);
-  visit->deadline.expires_after(std::chrono::milliseconds(kPatienceMs));
-  visit->deadline.async_wait([visit](asio::error_code error) {
-    if (!error) visit->stream.close();
-  });
-  asio::co_spawn(loop, serve(visit), [self = shared_from_this()](const std::exception_ptr&) {});
-}
-
-asio::awaitable<void> MetricsServer::Impl::serve(VisitPointer visit) {
-  try {
-    co_await answer(visit);
-  } catch (const std::exception&) {  // out of memory: hang up
-  }
-  visit->deadline.cancel();
-  visit->stream.close();
-  visits.erase(visit);
-}
-
-asio::awaitable<void> MetricsServer::Impl::answer(VisitPointer visit) {
-  const auto request = co_await read_http_request(visit->stream);
-  if (!request) co_return;
-  visit->has_asked = true;
+asio::awaitable<void> MetricsServer::Impl::answer(VisitPointer visit, std::string request) {
   Turns::Turn turn;
-  if (!is_probe(*request)) {
+  if (!is_probe(request)) {
     turn = co_await answers.take();
-    if (visits.contains(visit)) co_await wait_for(answer_pause, next_answer - monotonic_now());
+    if (visit->is_open()) co_await wait_for(answer_pause, next_answer - monotonic_now());
   }
-  if (!visits.contains(visit)) co_return;  // it has made room, or the server is gone
+  if (!visit->is_open()) co_return;  // it has made room, or the server is gone
   const Nanos begun = monotonic_now();
-  const HttpAnswer answer = answer_to(*request, visit->ends, source);
+  const HttpAnswer made = answer_to(request, *visit, source);
   if (turn != nullptr) next_answer = monotonic_now() + (monotonic_now() - begun);
   turn.reset();
-  co_await write_http_answer(visit->stream, answer, !request->starts_with("HEAD "));
-  // A client that still sends would lose the answer if the connection were closed now.
-  asio::error_code error;
-  visit->stream.socket().shutdown(tcp::socket::shutdown_send, error);
-  std::string rest(kRequestBytesMax, '\0');
-  for (int reads = 0; !error && reads < kLastReadsMax; ++reads) {
-    co_await visit->stream.read_some(asio::buffer(rest), error);
-  }
+  co_await write_http_answer(visit->stream, made, !request.starts_with("HEAD "));
 }
 
 absl::StatusOr<std::unique_ptr<MetricsServer>> MetricsServer::start(asio::io_context& loop,
@@ -258,29 +148,15 @@ absl::StatusOr<std::unique_ptr<MetricsServer>> MetricsServer::start(asio::io_con
     return absl::UnavailableError(
         absl::StrFormat("metrics: cannot listen at %s: %s", text_of(place), error.message()));
   }
-  impl->address = text_of(impl->acceptor.local_endpoint());
-  const auto receive = [impl](tcp::socket socket) {
-    try {
-      impl->receive(std::move(socket));
-    } catch (const std::exception&) {  // out of memory: hang up
-    }
-  };
-  const auto say_nothing = [](const std::string&) {};
-  asio::co_spawn(loop, accept_loop(impl->acceptor, impl->accept_pause, say_nothing, receive),
-                 asio::detached);
+  impl->place = impl->address();
   return std::unique_ptr<MetricsServer>(new MetricsServer(std::move(impl)));
 }
 
 MetricsServer::MetricsServer(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
-MetricsServer::~MetricsServer() {
-  asio::error_code ignored;
-  impl_->acceptor.close(ignored);
-  impl_->accept_pause.cancel();
-  for (const VisitPointer& visit : std::exchange(impl_->visits, {})) visit->stream.close();
-}
+MetricsServer::~MetricsServer() { impl_->close(); }
 
-const std::string& MetricsServer::address() const { return impl_->address; }
+const std::string& MetricsServer::address() const { return impl_->place; }
 
 bool MetricsServer::has_moved() const { return impl_->has_moved; }
 

@@ -11,11 +11,8 @@
 // loopback address. So no other site can read them through a browser of this machine. The source
 // decides how much of it a user sees.
 //
-// Clients are not trusted. Requests are GET or HEAD, of at most kRequestBytesMax; one is answered a
-// connection. At most kClientsMax are connected, for kPatienceMs each. For another one, one of the
-// address with most connections makes room, and silent ones go first (system/seats.h). So those who
-// say nothing, or take nothing, hold nobody up. No file is ever served, and nothing is written
-// anywhere.
+// Requests are GET or HEAD, of at most kRequestBytesMax. HttpServer bounds what clients can take.
+// No file is ever served, and nothing is written anywhere.
 #pragma once
 
 #include <cstddef>
@@ -25,14 +22,14 @@
 #include "absl/status/statusor.h"
 #include "asio/io_context.hpp"
 #include "control/metrics/metrics_snapshot.h"
-#include "control/page/http_visit.h"
+#include "control/page/http_server.h"
 
 namespace ringroad::control {
 
 class MetricsServer {
  public:
-  static constexpr std::size_t kClientsMax = 64;
-  static constexpr int kPatienceMs = 10'000;
+  static constexpr std::size_t kClientsMax = HttpServer::kClientsMax;
+  static constexpr int kPatienceMs = HttpServer::kPatienceMs;
   static constexpr std::size_t kRequestBytesMax = kHttpRequestBytesMax;
   static constexpr int kPortsMax = 64;  // tried, the asked one among them
 

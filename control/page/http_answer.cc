@@ -1,32 +1,46 @@
 #include "control/page/http_answer.h"
 
-#include <utility>
-
 #include "absl/strings/str_format.h"
-#include "control/page/page.h"
 
 namespace ringroad::control {
 
 namespace {
 
 // RFC 9110, 15.
-const char* reason_of(int status) {
+const char* status_words(int status) {
   switch (status) {
     case 200:
       return "OK";
+    case 202:
+      return "Accepted";
     case 400:
       return "Bad Request";
+    case 401:
+      return "Unauthorized";
     case 403:
       return "Forbidden";
     case 404:
       return "Not Found";
     case 405:
       return "Method Not Allowed";
+    case 411:
+      return "Length Required";
+    case 413:
+      return "Content Too Large";
+    case 415:
+      return "Unsupported Media Type";
     case 431:
       return "Request Header Fields Too Large";
     default:
       return "Service Unavailable";
   }
+}
+
+std::string http_header(const HttpAnswer& answer, const std::string& length_line) {
+  return absl::StrFormat(
+      "HTTP/1.1 %d %s\r\nContent-Type: %s\r\n%s%s"
+      "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\nConnection: close\r\n\r\n",
+      answer.status, status_words(answer.status), answer.type, length_line, answer.more);
 }
 
 }  // namespace
@@ -42,24 +56,13 @@ HttpAnswer answer_request(std::string_view method, std::string_view path,
   return {.status = 404, .body = "not found\n"};
 }
 
+std::string open_http_header(const HttpAnswer& answer) { return http_header(answer, ""); }
+
 std::string http_text(const HttpAnswer& answer, bool with_body) {
-  std::string text = absl::StrFormat(
-      "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nContent-Length: %d\r\n%s"
-      "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\nConnection: close\r\n\r\n",
-      answer.status, reason_of(answer.status), answer.type, answer.body.size(), answer.more);
+  std::string text =
+      http_header(answer, absl::StrFormat("Content-Length: %d\r\n", answer.body.size()));
   if (with_body) text += answer.body;
   return text;
-}
-
-HttpAnswer page_answer() {
-  return {.type = "text/html; charset=utf-8",
-          .more = absl::StrFormat("Content-Security-Policy: %s\r\n", kPagePolicy),
-          .body = std::string(kPageHtml)};
-}
-
-HttpAnswer page_json_answer(std::string json) {
-  if (json.empty()) return {.status = 503, .body = "not known yet; ask again in a second\n"};
-  return {.type = "application/json", .body = std::move(json)};
 }
 
 }  // namespace ringroad::control

@@ -1,4 +1,4 @@
-// Answers over HTTP/1.1, one a connection: of the metrics' server, and of the live page over TLS.
+// Answers over HTTP/1.1, one a connection: of HttpServer, and of the live page over TLS.
 #pragma once
 
 #include <functional>
@@ -11,7 +11,7 @@ namespace ringroad::control {
 struct HttpAnswer {
   int status = 200;
   const char* type = "text/plain; charset=utf-8";
-  std::string more = "";  // a whole header line, or nothing
+  std::string more = "";  // whole header lines
   std::string body;
 };
 
@@ -28,8 +28,7 @@ HttpAnswer answer_request(std::string_view method, std::string_view path,
 // All its bytes.
 std::string http_text(const HttpAnswer& answer, bool with_body);
 
-// Answers /page, and /page.json with the result of PageAnswers::latest().
-HttpAnswer page_answer();
-HttpAnswer page_json_answer(std::string json);
+// The header of an answer whose body ends with the connection.
+std::string open_http_header(const HttpAnswer& answer);
 
 }  // namespace ringroad::control

@@ -60,6 +60,7 @@ std::optional<HttpRequest> parse_http_request(std::string_view text) {
   const bool is_good = !request.method.empty() && !request.path.empty() &&
                        (first == "HTTP/1.1" || first == "HTTP/1.0");
   if (!is_good) return std::nullopt;
+  request.fields = text;
   while (!text.empty()) {
     std::string_view line = take_line(text);
     if (line.empty()) break;
@@ -71,7 +72,17 @@ std::optional<HttpRequest> parse_http_request(std::string_view text) {
       return std::nullopt;
     }
   }
+  request.fields.remove_suffix(text.size());
+  request.body = text;
   return request;
+}
+
+std::optional<std::string_view> HttpRequest::field(std::string_view name) const {
+  for (std::string_view rest = fields; !rest.empty();) {
+    std::string_view line = take_line(rest);
+    if (is_called(take_until(line, ":"), name)) return without_blanks(line);
+  }
+  return std::nullopt;
 }
 
 asio::awaitable<std::optional<std::string>> read_http_request(RpcStream& stream) {
@@ -93,14 +104,37 @@ asio::awaitable<std::optional<std::string>> read_http_request(RpcStream& stream)
   co_return is_too_long ? "" : request.substr(0, size);
 }
 
-asio::awaitable<void> write_http_answer(RpcStream& stream, const HttpAnswer& answer,
-                                        bool with_body) {
-  const std::string text = http_text(answer, with_body);
+asio::awaitable<std::optional<std::string>> read_http_body(RpcStream& stream,
+                                                           const HttpRequest& request,
+                                                           std::size_t bytes) {
+  std::string body(request.body.substr(0, bytes));
+  std::size_t size = body.size();
+  body.resize(bytes);
+  // RFC 9110, 10.1.1: such a client waits for this before it sends the body.
+  if (size < bytes && is_called(request.field("Expect").value_or(""), "100-continue")) {
+    const std::string go_on = "HTTP/1.1 100 Continue\r\n\r\n";
+    co_await write_http_bytes(stream, go_on);
+  }
+  for (asio::error_code error; size < bytes;) {
+    if (error) co_return std::nullopt;
+    const std::size_t got = co_await stream.read_some(asio::buffer(body) + size, error);
+    size += got;
+  }
+  co_return body;
+}
+
+asio::awaitable<bool> write_http_bytes(RpcStream& stream, std::string bytes) {
   asio::error_code error;
-  for (std::size_t written = 0; !error && written < text.size();) {
-    const std::size_t taken = co_await stream.write_some(asio::buffer(text) + written, error);
+  for (std::size_t written = 0; !error && written < bytes.size();) {
+    const std::size_t taken = co_await stream.write_some(asio::buffer(bytes) + written, error);
     written += taken;
   }
+  co_return !error;
+}
+
+asio::awaitable<void> write_http_answer(RpcStream& stream, const HttpAnswer& answer,
+                                        bool with_body) {
+  co_await write_http_bytes(stream, http_text(answer, with_body));
 }
 
 }  // namespace ringroad::control

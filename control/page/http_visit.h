@@ -1,5 +1,5 @@
-// One HTTP request and its answer over a stream. RFC 9112 as far as a server needs it that only
-// shows things: bodies are not read.
+// One HTTP request and its answer over a stream. RFC 9112 as far as our servers need it: a body has
+// a Content-Length.
 #pragma once
 
 #include <cstddef>
@@ -18,8 +18,13 @@ inline constexpr std::size_t kHttpRequestBytesMax = 8'192;
 // Its parts, within the text that it was read from.
 struct HttpRequest {
   std::string_view method = {};
-  std::string_view path = {};  // without a query
-  std::string_view host = {};  // as the client named us, without the port; empty: it did not
+  std::string_view path = {};    // without a query
+  std::string_view host = {};    // as the client named us, without the port; empty: it did not
+  std::string_view fields = {};  // the lines of its header, behind the first
+  std::string_view body = {};    // as much of it as came with the header
+
+  // The value of the first field with that name.
+  std::optional<std::string_view> field(std::string_view name) const;
 };
 // Nothing: malformed.
 std::optional<HttpRequest> parse_http_request(std::string_view text);
@@ -29,6 +34,13 @@ std::optional<HttpRequest> parse_http_request(std::string_view text);
 // client left.
 asio::awaitable<std::optional<std::string>> read_http_request(RpcStream& stream);
 
+// The request's body of that many bytes. None: the client left.
+asio::awaitable<std::optional<std::string>> read_http_body(RpcStream& stream,
+                                                           const HttpRequest& request,
+                                                           std::size_t bytes);
+
+// False: the client left.
+asio::awaitable<bool> write_http_bytes(RpcStream& stream, std::string bytes);
 asio::awaitable<void> write_http_answer(RpcStream& stream, const HttpAnswer& answer,
                                         bool with_body);
 

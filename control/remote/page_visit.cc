@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "control/page/http_visit.h"
+#include "control/page/page_routes.h"
 
 namespace ringroad::control {
 namespace {
