@@ -15,6 +15,7 @@ subdir('memif')
 subdir('qualify')
 subdir('vhost')
 subdir('agents')
+subdir('mcp')
 subdir('python')  # uses a program of agents
 subdir('users')
 subdir('systemd')

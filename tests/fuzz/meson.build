@@ -35,6 +35,7 @@ fuzz_targets = {
   'streams': ['stream/fuzz_streams.cc', 500,
     [consensus_stream_dep, memory_files_dep, declare_dependency(link_with: agent_formats_lib)]],
   'tool_files': ['tools/fuzz_files.cc', 300, [cli_dep, consensus_replica_dep]],
+  'mcp': ['tools/fuzz_mcp.cc', 2000, [cli_dep]],
   'tool_words': ['tools/fuzz_words.cc', 2000, [gen_dep, fabric_dep, cards_dep]],
   'scenario': ['scenarios/fuzz_scenario.cc', 5000, [scenarios_dep]],
 }

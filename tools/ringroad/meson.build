@@ -2,6 +2,7 @@
 cli_dependencies = [base_dep, net_dep, cards_dep, config_dep, json_dep, answer_text_dep,
   threads_dep, edit_dep, hugepages_dep, kernels_dep, control_shared_dep, pcap_dep,
   consensus_byzantine_dep, p256_dep]
+version_argument = '-DRINGROAD_VERSION="' + meson.project_version() + '"'
 cli_lib = static_library('ringroad_cli',
   'attachment.cc', 'capture_line.cc', 'capture_sink.cc', 'card_binding.cc', 'complete.cc',
   'consensus.cc', 'evidence.cc', 'exit_code.cc', 'filter_text.cc', 'help.cc', 'input.cc',
@@ -21,9 +22,17 @@ cli_lib = static_library('ringroad_cli',
   'doctor/certificate.cc', 'doctor/clock.cc', 'doctor/cpu.cc', 'doctor/doctor.cc',
   'doctor/kernels.cc', 'doctor/leaks.cc', 'doctor/limits.cc', 'doctor/machine.cc',
   'doctor/memory.cc', 'doctor/node.cc', 'doctor/port.cc', 'doctor/sockets.cc', 'doctor/storage.cc',
-  cpp_args: '-DRINGROAD_VERSION="' + meson.project_version() + '"',
+  cpp_args: version_argument,
   override_options: cold_options, dependencies: cli_dependencies)
-cli_dep = declare_dependency(link_with: [cli_lib, agent_lib], dependencies: cli_dependencies)
+# Apart, since only this needs asio.
+mcp_lib = static_library('ringroad_mcp',
+  'mcp/admission.cc', 'mcp/command.cc', 'mcp/http.cc', 'mcp/jobs.cc', 'mcp/mailbox.cc',
+  'mcp/member.cc', 'mcp/notes.cc', 'mcp/protocol.cc', 'mcp/quoter.cc', 'mcp/resources.cc',
+  'mcp/server.cc', 'mcp/standard_streams.cc', 'mcp/tool.cc', 'mcp/tools.cc', 'mcp/topics.cc',
+  cpp_args: [coroutine_args, version_argument], override_options: cold_options,
+  dependencies: cli_dependencies)
+cli_dep = declare_dependency(link_with: [cli_lib, mcp_lib, agent_lib],
+  dependencies: cli_dependencies)
 
 ringroad_exe = executable('ringroad', 'main.cc', dependencies: cli_dep,
   override_options: cold_options, install: true)

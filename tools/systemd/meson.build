@@ -9,7 +9,8 @@ if systemd_unit_dir == ''
   endif
 endif
 
-foreach unit : ['ringroad-dataplane@.service', 'ringroad-control@.service']
+foreach unit : ['ringroad-dataplane@.service', 'ringroad-control@.service',
+                'ringroad-mcp@.service']
   configure_file(input: unit + '.in', output: unit,
     configuration: {'bindir': get_option('prefix') / get_option('bindir')},
     install: true, install_dir: systemd_unit_dir)

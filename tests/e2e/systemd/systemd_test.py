@@ -98,6 +98,17 @@ def test_the_units_are_confined(scene):
         assert result.returncode == 0, f"{name}:\n{result.stdout[-3000:]}{result.stderr}"
 
 
+def test_the_unit_for_a_model_is_verified_and_confined(scene: harness.Scene) -> None:
+    path = scene.path("ringroad-mcp@alice.service")
+    program = os.path.abspath(scene.program(harness.programs.CLI))
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(re.sub(r"(?m)^ExecStart=\S+", f"ExecStart={program}", unit_text(scene, "mcp")))
+    result = analyze("verify", "--man=no", path)
+    assert result.returncode == 0 and not result.stderr.strip(), result.stderr
+    result = analyze("security", "--no-pager", "--offline=true", "--threshold=20", path)
+    assert result.returncode == 0, result.stdout[-3000:] + result.stderr
+
+
 def test_each_process_may_be_restarted_alone(scene):
     units = {name: settings(unit_text(scene, name)) for name in PROGRAMS}
     for name, unit in units.items():

@@ -29,6 +29,7 @@ std::vector<Command> raft_commands();
 std::vector<Command> raft_log_commands();
 std::vector<Command> capture_commands();
 std::vector<Command> trace_commands();
+std::vector<Command> mcp_commands();  // in ../mcp
 std::vector<Command> top_commands();
 std::vector<Command> doctor_commands();
 std::vector<Command> support_commands();

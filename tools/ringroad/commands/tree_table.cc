@@ -67,8 +67,8 @@ Tree ringroad_tree() {
         message_commands,     registry_commands,   raft_commands,    raft_log_commands,
         capture_commands,     trace_commands,      top_commands,     doctor_commands,
         version_commands,     completion_commands, balance_commands, service_commands,
-        topic_commands,       queue_commands,      agent_commands,   backup_commands,
-        support_commands}) {
+        topic_commands,       queue_commands,      agent_commands,   mcp_commands,
+        backup_commands,      support_commands}) {
     auto noun = commands();
     std::move(noun.begin(), noun.end(), std::back_inserter(tree.commands));
   }

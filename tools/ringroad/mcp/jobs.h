@@ -1,0 +1,45 @@
+// The jobs that the agent works on, one of each queue at most. Functions return a tool's text, and
+// throw a Refusal or an Error. Any thread may use it.
+//
+// A queue is served only during a wait, so no job waits here while other agents are idle. A job is
+// extended until it is finished or Terms::hold is over. If the process dies, it is given out again.
+#pragma once
+
+#include <list>
+#include <mutex>
+#include <set>
+#include <string>
+
+#include "tools/ringroad/mcp/mailbox.h"
+#include "tools/ringroad/mcp/member.h"
+
+namespace ringroad::mcp {
+
+class Jobs {
+ public:
+  Jobs(Member& member, Mailbox& mailbox) : member_(member), mailbox_(mailbox) {}
+
+  // Shows the same job again while it is not finished.
+  std::string take(const std::string& queue, Wait& wait, Duration time);
+  std::string finish(const std::string& id, const std::string& text, bool is_failure);
+  // Several times a second.
+  void tend(Clock::time_point now);
+
+ private:
+  struct Held {
+    std::string id, queue;
+    Message job;
+    Clock::time_point end;
+    Extension extension;
+  };
+
+  std::string words_of(const Held& held);
+
+  Member& member_;
+  Mailbox& mailbox_;
+  std::mutex mutex_;
+  std::list<Held> held_;
+  std::set<std::string> awaited_;  // queues
+};
+
+}  // namespace ringroad::mcp

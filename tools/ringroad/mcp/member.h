@@ -1,0 +1,56 @@
+// The agent that a model is, and what all its parts share. Any thread may use it.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "dataplane/client/ringroad.hpp"
+#include "tools/ringroad/mcp/quoter.h"
+#include "tools/ringroad/mcp/wait.h"
+
+namespace ringroad::mcp {
+
+struct Terms {
+  std::string socket;  // of the node
+  bool is_read_only = false;
+  bool has_lasting_name = false;  // it is no random one, so the cluster may keep its positions
+  Duration timeout{};             // of each request to the cluster
+  Duration hold{};                // how long a job or a call may stay open
+};
+
+struct Member {
+  Member(const Agent& as, Terms given) : agent(as), terms(std::move(given)) {}
+
+  std::vector<StreamInfo> streams(dist_agent_stream_t kind) const;
+  // Nothing: there is no such stream.
+  std::optional<StreamInfo> describe(dist_agent_stream_t kind, std::string_view name) const;
+  // As describe(), for a remark that may be missing: an error gives an empty stream.
+  StreamInfo glance(dist_agent_stream_t kind, std::string_view name) const;
+  // The stream's last entries, quoted, and how many earlier ones are left out. It moves no
+  // position.
+  std::string quote_latest(dist_agent_stream_t kind, const StreamInfo& stream, Wait& wait);
+  std::string quote_event(const Message& event);
+
+  const Agent& agent;
+  const Terms terms;
+  Bell bell;
+  Quoter quoter;
+};
+
+// Keeps a job or a letter with this agent beyond its queue's patience.
+class Extension {
+ public:
+  Extension() = default;
+  explicit Extension(Duration patience);
+  void maybe_extend(const Message& job, Clock::time_point now);
+
+ private:
+  Duration interval_{};
+  Clock::time_point next_{};
+};
+
+std::string from_agent(const Message& message);  // from agent "bob"
+std::string time_text(Duration time);            // "20 s", "10 min"
+
+}  // namespace ringroad::mcp

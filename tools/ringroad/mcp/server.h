@@ -1,0 +1,80 @@
+// Answers the requests of clients, whatever carries them. One thread calls it. Each request that
+// asks the cluster gets a thread of its own, so a long wait holds up no other.
+//
+// A client's next tool proves that it has the results before: their messages then count as read.
+// They are shown again after a cancellation, and to a client that connects anew.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <future>
+#include <list>
+#include <memory>
+#include <string>
+
+#include "tools/ringroad/mcp/desk.h"
+#include "tools/ringroad/mcp/protocol.h"
+#include "tools/ringroad/mcp/resources.h"
+
+namespace ringroad::mcp {
+
+// Takes a line without its end. Any thread calls it, and it does not block. A request's last line
+// is its answer, or empty if it was cancelled.
+using Send = std::function<void(std::string line, bool is_last)>;
+
+// Within a client, ids of requests are unique.
+struct Client {
+  Send notify = {};  // about the resources that its session has subscribed to
+  std::shared_ptr<Watch> watch = {};
+};
+using ClientPointer = std::shared_ptr<Client>;
+
+class Server {
+ public:
+  static constexpr std::size_t kWorksMax = 48;  // requests and subscriptions under way
+
+  Server(const Agent& agent, Terms terms) : desk_(agent, std::move(terms)) {}
+  ~Server();
+
+  // `send` is not called for a notification.
+  void receive(const ClientPointer& client, Request request, const Send& send);
+  // The client will not get the answer, be it under way or sent.
+  void cancel(const ClientPointer& client, const Json& id);
+  // Cancels all that the client has asked.
+  void part(const ClientPointer& client);
+  // No tool runs.
+  bool is_idle() const;
+  // Ends all waits after that time, and returns when each request has its answer.
+  void finish(Duration patience = {});
+
+  Desk& desk() { return desk_; }
+
+ private:
+  struct Work {
+    explicit Work(Bell& bell) : wait(bell) {}
+
+    ClientPointer client;
+    Request request;  // without an id: the watch of the client's session
+    Wait wait;
+    std::atomic<bool> is_cancelled = false, is_answered = false;
+    std::future<void> thread;  // its end waits for the thread
+  };
+
+  std::optional<Json> answer_at_once(const Request& request);
+  Json greeting() const;
+  // Throws a Fault if there are too many.
+  void start(const ClientPointer& client, Request request, std::function<void(Work&)> run);
+  void begin_watch(const ClientPointer& client);
+  void cancel(Work& work);
+
+  // In a work's thread.
+  void work_on(Work& work, const Send& send);
+  Json answer(Work& work, const Send& send);
+  Json call_tool(Work& work);
+  Json listen(Work& work, const Send& send);
+
+  Desk desk_;
+  std::list<Work> works_;
+};
+
+}  // namespace ringroad::mcp
