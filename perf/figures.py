@@ -9,6 +9,7 @@ import statistics
 import agents
 import busy_registry
 import consensus
+import gateway
 import lone_node
 import measure
 import node_pair
@@ -33,6 +34,7 @@ EMBEDDED = "three whole nodes in one process, rings between them, a log each on 
 WHOLE = "three dataplanes, their control processes and the fabric on two CPUs, one disk"
 KEPT = "three dataplanes and the fabric on two CPUs; each entry flushed by each node"
 NATS = "nats-server with JetStream, three copies in files, which it does not flush for an entry"
+GATEWAY = "TCP over loopback without TLS; the server and its clients on two CPUs"
 ELECTION_TIMEOUT_MAX_NS, TRANSFER_NS = 300e6, 10e6
 GOAL_P99_NS, GOAL_P95_NS = 250_000.0, 150_000.0
 
@@ -397,6 +399,21 @@ FIGURES = [
     pingpong("agent.call.64B", agents.ours("call", 64),
              "two agents, three nodes and the fabric, all adaptive on two CPUs",
              node_pair.fabric_round_trip, "pingpong.fabric.64B", 0.8),
+    *(Figure(
+        name=f"gateway.publish.{size}B", unit="messages/s",
+        ours=gateway.publish(gateway.ours, size),
+        baseline=gateway.publish(gateway.nats_server, size), baseline_name="nats-server",
+        medium=GATEWAY, limit="the kernel's TCP", to_reach=1.5) for size in (64, 1024)),
+    Figure(
+        name="gateway.request.64B", unit="ns", higher_is_better=False,
+        ours=gateway.request(gateway.ours, 64), baseline=gateway.request(gateway.nats_server, 64),
+        baseline_name="nats-server", medium=GATEWAY, limit="four passes through the kernel's TCP",
+        to_reach=1.2),
+    Figure(
+        name="gateway.idle", unit="bytes", higher_is_better=False, rounds_max=1,
+        ours=gateway.idle(gateway.ours), baseline=gateway.idle(gateway.nats_server),
+        baseline_name="nats-server", medium=GATEWAY, limit="without the kernel's sockets",
+        to_reach=2, note="resident memory for each of 10,000 idle connections"),
     Figure(
         name="registry.watches", unit="ops/s", ours=busy_registry.writes(busy_registry.WATCHES),
         baseline=busy_registry.writes(0), baseline_name="the same without watches", medium=WHOLE,

@@ -16,6 +16,7 @@ subdir('qualify')
 subdir('vhost')
 subdir('agents')
 subdir('mcp')
+subdir('gateway')
 subdir('python')  # uses a program of agents
 subdir('users')
 subdir('systemd')

@@ -37,6 +37,7 @@ fuzz_targets = {
   'tool_files': ['tools/fuzz_files.cc', 300, [cli_dep, consensus_replica_dep]],
   'mcp': ['tools/fuzz_mcp.cc', 2000, [cli_dep]],
   'tool_words': ['tools/fuzz_words.cc', 2000, [gen_dep, fabric_dep, cards_dep]],
+  'gateway': ['gateway/fuzz_gateway.cc', 2000, [gateway_json_dep]],
   'scenario': ['scenarios/fuzz_scenario.cc', 5000, [scenarios_dep]],
 }
 fs = import('fs')

@@ -83,19 +83,21 @@ MAY_INCLUDE = {
     "control": SYSTEM + READING + ["dataplane/aead/fips.h", "dataplane/client", "dataplane/core",
                                    "dataplane/host", "dataplane/kernels/choose.h",
                                    "consensus/client", "consensus/core", "consensus/machine"],
+    "tools/ringroad-gateway/core": BASE,
     "tools": [""],
     "tests": [""],
     "perf": [""],
 }
 
 PURE = ["dataplane/base", "dataplane/core", "dataplane/net", "consensus/core",
-        "consensus/byzantine", "consensus/client", "consensus/machine", "control/core"]
+        "consensus/byzantine", "consensus/client", "consensus/machine", "control/core",
+        "tools/ringroad-gateway/core"]
 
 # Kernels are pure but for intrinsics and ISA-L.
 WITHOUT_EAL = PURE + ["dataplane/aead", "dataplane/kernels", "dataplane/system", "dataplane/client",
                       "drivers/memif", "consensus/log", "consensus/replica", "consensus/stream",
                       "control", "tools/ringroad-fabric", "tools/ringroad-kernels",
-                      "tools/ringroad-log"]
+                      "tools/ringroad-log", "tools/ringroad-gateway"]
 
 # The folders that may call cryptographic libraries.
 WITH_CRYPTOGRAPHY = ["dataplane/aead", "control/tls", "tools", "tests", "perf"]

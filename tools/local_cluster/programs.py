@@ -14,6 +14,7 @@ FABRIC, VHOST_FABRIC, DATAPLANE, CONTROL, LOG_TOOL, CLI, GENERATOR = (
         "tools/ringroad-vhost-fabric/ringroad-vhost-fabric", "dataplane/ringroad-dataplane",
         "control/ringroad-control", "tools/ringroad-log/ringroad-log", "tools/ringroad/ringroad",
         "tools/ringroad-gen/ringroad-gen"))
+GATEWAY = "ringroad-gateway" if IS_INSTALLED else "tools/ringroad-gateway/ringroad-gateway"
 LIAR = "tools/ringroad-liar/ringroad-liar"  # a dataplane that lies; never installed
 CARDS_MAX = 32  # ports of VHOST_FABRIC
 
@@ -61,7 +62,7 @@ def vhost_fabric(build: str, ports: int, sockets: str) -> list[str]:
 
 
 def node(build: str, program: str, config: str) -> list[str]:
-    """`program` is DATAPLANE, LIAR or CONTROL."""
+    """`program` is DATAPLANE, LIAR, CONTROL or GATEWAY."""
     return [f"{build}/{program}", "--config", config]
 
 

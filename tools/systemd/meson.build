@@ -10,7 +10,8 @@ if systemd_unit_dir == ''
 endif
 
 foreach unit : ['ringroad-dataplane@.service', 'ringroad-control@.service',
-                'ringroad-mcp@.service']
+                'ringroad-mcp@.service',
+                'ringroad-gateway@.service']
   configure_file(input: unit + '.in', output: unit,
     configuration: {'bindir': get_option('prefix') / get_option('bindir')},
     install: true, install_dir: systemd_unit_dir)

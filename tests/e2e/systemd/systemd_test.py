@@ -19,9 +19,10 @@ from harness import Skip, wait  # noqa: E402  pylint: disable=wrong-import-posit
 
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "tools",
                       "systemd")  # fmt: skip
-PROGRAMS = {"dataplane": "dataplane/ringroad-dataplane", "control": "control/ringroad-control"}
+PROGRAMS = {"dataplane": "dataplane/ringroad-dataplane", "control": "control/ringroad-control",
+            "gateway": "tools/ringroad-gateway/ringroad-gateway"}
 # In tenths, as systemd-analyze rates a unit. A network service cannot reach 0.
-EXPOSURE_MAX = {"dataplane": 30, "control": 20}
+EXPOSURE_MAX = {"dataplane": 30, "control": 20, "gateway": 20}
 
 
 # ---- the units ----
@@ -77,6 +78,10 @@ def test_the_dataplane_unit_is_verified(scene):
 
 def test_the_control_unit_is_verified(scene):
     verify(scene, "control")
+
+
+def test_the_gateway_unit_is_verified(scene: harness.Scene) -> None:
+    verify(scene, "gateway")
 
 
 def test_a_unit_with_a_fault_is_not_verified(scene):

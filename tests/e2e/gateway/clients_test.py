@@ -1,0 +1,93 @@
+#!/usr/bin/env python3
+"""The makers' clients see the same of a gateway and of a real nats-server. And the programs of the
+manual's page print what the page says."""
+
+import difflib
+import pathlib
+import re
+import sys
+
+from gateway_scene import HERE, OPEN, Gateways, build_go, connect, harness, start_nats_server
+from harness import TREE, Scene, programs
+from npm_packages import offer_npm_packages
+
+
+def compare(scene: Scene, *command: str) -> None:
+    seen = []
+    for port in (start_nats_server(scene), Gateways(scene).ports[1]):
+        client = scene.run(*command, f"127.0.0.1:{port}", seconds=150)
+        assert client.code == 0 and client.out, client.tail()
+        seen.append(client.out)
+    assert seen[0] == seen[1], "\n".join(
+        difflib.unified_diff(seen[0], seen[1], "nats-server", "gateway", lineterm=""))
+
+
+def test_node_sees_no_difference(scene: Scene) -> None:
+    compare(scene, offer_npm_packages(scene, f"{HERE}/clients.mjs"), scene.path("clients.mjs"))
+
+
+def test_go_sees_no_difference(scene: Scene) -> None:
+    compare(scene, build_go(scene, f"{HERE}/clients.go"))
+
+
+def test_what_is_not_offered_is_refused_by_name(scene: Scene) -> None:
+    wire = connect(scene, Gateways(scene).ports[1])
+    assert "error" not in wire.api("STREAM.CREATE.S", name="S")
+    for subject, request, named in (
+            ("STREAM.CREATE.M", {"name": "M", "mirror": {"name": "S"}}, "mirror"),
+            ("STREAM.CREATE.I", {"name": "I", "retention": "interest"}, "interest"),
+            ("STREAM.CREATE.KV_h", {"name": "KV_h", "subjects": ["$KV.h.>"],
+                                    "max_msgs_per_subject": 5}, "history"),
+            ("STREAM.MSG.DELETE.S", {"seq": 1}, "single messages"),
+            ("STREAM.SNAPSHOT.S", {}, "SNAPSHOT"),
+            ("CONSUMER.CREATE.S", {"config": {"replay_policy": "original"}}, "replay_policy")):
+        error = wire.api(subject, **request)["error"]
+        assert error["err_code"] and re.search("does not offer.*" + named, error["description"])
+    assert wire.api("STREAM.CREATE.T", name=7)["error"]["err_code"] == 10025
+
+
+def test_a_changed_configuration_is_taken_up_and_streams_stay(scene: Scene) -> None:
+    gateways = Gateways(scene)
+    port = gateways.ports[1]
+    wire = connect(scene, port)
+    wire.api("STREAM.CREATE.S", name="S", subjects=["*.kept"])
+    wire.api("CONSUMER.CREATE.S.c", config={"durable_name": "c", "ack_policy": "explicit"})
+    for data in ("one", "two"):
+        wire.request("a.kept", data)
+    wire.request(wire.request("$JS.API.CONSUMER.MSG.NEXT.S.c").reply, "+ACK")
+    gateways.change(1, gateway=OPEN | {"listen": f"127.0.0.1:{port}", "payload_bytes_max": 2048})
+    assert wire.read() == b""
+    gateways.programs[1].wait_until(lambda: gateways.programs[1].text().count("ready at") == 2,
+                                    "to start anew")
+    wire = connect(scene, port)
+    assert wire.info["max_payload"] == 2048
+    assert wire.request("$JS.API.CONSUMER.MSG.NEXT.S.c").data == b"two"
+
+
+def test_the_programs_of_the_manual_print_what_it_says(scene: Scene) -> None:
+    page = pathlib.Path(TREE, "tools", "manual", "languages.md").read_text("utf-8")
+    node = offer_npm_packages(scene)
+    for names in (("--gateway", "localhost"), ("--client", "anna")):
+        made = scene.run(scene.program(programs.CLI), "cert", "create", *names,
+                         scene.path("certificates"))
+        assert made.code == 0, made.tail()
+    port = Gateways(scene, gateway={
+        "tls": {"directory": scene.path("certificates/gateway-localhost")}}).ports[1]
+    scene.offer_python_client()
+    scene.environment["RINGROAD_NODE"] = "1"
+    files = re.findall(r"^```\w+\n((?://|#) (\w+\.\w+)\n.*?)^```$", page, re.M | re.S)
+    assert [name for _, name in files] == ["shout.py", "ask.mjs", "orders.mjs", "ask.go"]
+    for text, name in files:
+        text = text.replace(":4222", f":{port}").replace("certificates", scene.path("certificates"))
+        pathlib.Path(scene.path(name)).write_text(text, "utf-8")
+        if name.endswith(".py"):
+            scene.start_ready(name, [sys.executable, "-u", scene.path(name)], "serving")
+            continue
+        command = [node, scene.path(name)] if name.endswith(".mjs") else [
+            build_go(scene, scene.path(name))]
+        ran = scene.run(*command)
+        assert ran.code == 0 and ran.out == re.findall(r"// prints (.+)", text), ran.tail()
+
+
+if __name__ == "__main__":
+    harness.main(sys.modules[__name__])

@@ -1,0 +1,133 @@
+#!/usr/bin/env python3
+"""Three nodes with gateways: clients meet agents and each other, and outlive a node."""
+
+import json
+import signal
+import sys
+
+from gateway_scene import HERE, Gateways, Message, Wire, connect, harness
+from harness import Scene, wait
+from npm_packages import offer_npm_packages
+
+NO_RESPONDERS = b"NATS/1.0 503\r\n\r\n"
+
+
+def await_route(sender: Wire, receiver: Wire, subject: str) -> None:
+    """Until the sender's gateway has heard of the receiver's subscription."""
+    def has_come() -> bool:
+        sender.ask(f"PUB {subject} 0\r\n\r\n")
+        receiver.ask()
+        return bool(receiver.messages)
+    wait(has_come, 20, f"a route for {subject}")
+    sender.publish(subject, "last")
+    while receiver.next().data != b"last":
+        pass
+
+
+def pull(wire: Wire, consumer: str) -> Message:
+    return wire.request(f"$JS.API.CONSUMER.MSG.NEXT.{consumer}")
+
+
+def clients_meet_agents(scene: Scene, wire: Wire) -> None:
+    wire.ask("SUB down.* 1\r\nSUB clock q 2\r\n")
+    wire.api("STREAM.CREATE.LOG", name="LOG", subjects=["log"])
+    wire.api("STREAM.CREATE.CHORES", name="CHORES", subjects=["chores"], retention="workqueue")
+    wire.api("CONSUMER.CREATE.LOG.c", config={"durable_name": "c"})
+    wire.api("CONSUMER.CREATE.CHORES.c", config={"durable_name": "c", "ack_policy": "explicit"})
+    assert json.loads(wire.request("log", "first").data) == {"stream": "LOG", "seq": 1}
+    scene.offer_python_client()
+    alice = scene.start_ready("alice", ["env", "RINGROAD_NODE=3", sys.executable, "-u",
+                                        f"{HERE}/agent.py"])
+    wait(lambda: wire.request("shout", "hi").data == b"HI", 20, "alice's service")
+    assert b"Nats-Service-Error: nothing to shout" in wire.request("shout").headers
+    wire.publish("up.here", "from afar")
+    assert wire.next() == Message("down.news", "", b"", b"from alice")
+    for _ in range(3):
+        request = wire.next()
+        wire.publish(request.reply, request.data + b"!")
+    assert [pull(wire, "LOG.c").data for _ in range(2)] == [b"first", b"second"]
+    chore = pull(wire, "CHORES.c")
+    assert chore.data == b"sweep"
+    wire.publish(chore.reply, "+ACK")
+    alice.wait_for("chores")
+    assert alice.out[1:] == ["event b'from afar'", "called b'time?!'", "jobs [b'a!', b'b!']",
+                             "log [b'first', b'second']", "chores [1]"], alice.tail()
+
+
+def clients_meet_each_other(one: Wire, two: Wire, three: Wire) -> None:
+    two.ask("SUB far.* 1\r\n")
+    await_route(one, two, "far.away")
+    headers = b"NATS/1.0\r\nRingroad-Reply: forged\r\n\r\n"
+    large = bytes(range(256)) * 1024
+    one.say(f"HPUB far.off {one.inbox()} {len(headers)} {len(headers) + len(large)}\r\n".encode()
+            + headers + large + b"\r\n")
+    request = two.next()
+    assert (request.subject, request.headers, request.data) == ("far.off", headers, large)
+    two.publish(request.reply, "answer")
+    assert one.next().data == b"answer"
+    assert one.request("nobody.anywhere").headers == NO_RESPONDERS
+
+    for number, member in enumerate((two, three)):
+        member.ask(f"SUB team.* q 7\r\nSUB probe.{number} q 8\r\n")
+        await_route(one, member, f"probe.{number}")
+    for number in range(200):
+        one.publish("team.job", str(number))
+    shares = []
+    for number, member in enumerate((two, three)):
+        one.publish(f"probe.{number}", "end")
+        shares.append([int(data) for data in iter(lambda m=member: m.next().data, b"end")])
+    assert all(shares) and sorted(shares[0] + shares[1]) == list(range(200)), shares
+
+
+def gateways_share_a_consumer_and_a_bucket(one: Wire, two: Wire) -> None:
+    one.api("STREAM.CREATE.S", name="S", subjects=["s.*"])
+    one.api("CONSUMER.CREATE.S.c", config={"durable_name": "c", "ack_policy": "explicit"})
+    assert two.api("CONSUMER.INFO.S.c")["num_pending"] == 0
+    for number, wire in enumerate((one, two) * 3, 1):
+        assert json.loads(wire.request("s.x", str(number)).data)["seq"] == number
+    for number, wire in enumerate((two, one) * 3, 1):
+        message = pull(wire, "S.c")
+        assert (message.subject, message.data) == ("s.x", str(number).encode())
+        assert wire.request(message.reply, "+ACK")[2:] == (b"", b"")
+    assert two.api("CONSUMER.INFO.S.c")["ack_floor"]["stream_seq"] == 6
+    one.api("CONSUMER.CREATE.S.p", config={"durable_name": "p", "deliver_subject": "pushed"})
+    two.ask("SUB pushed 3\r\n")
+    assert b"".join(two.next().data for _ in range(6)) == b"123456"
+    one.api("STREAM.CREATE.KV_b", name="KV_b", subjects=["$KV.b.>"], max_msgs_per_subject=1)
+    one.request("$KV.b.color", "red")
+    assert two.request("$JS.API.DIRECT.GET.KV_b.$KV.b.color").data == b"red"
+
+
+def test_clients_meet_agents_and_each_other(scene: Scene) -> None:
+    gateways = Gateways(scene, 3)
+    gateways.await_each_other()
+    one, two, three = (connect(scene, port) for port in gateways.ports.values())
+    clients_meet_each_other(one, two, three)
+    gateways_share_a_consumer_and_a_bucket(one, two)
+    clients_meet_agents(scene, connect(scene, gateways.ports[1]))
+
+
+def test_clients_go_on_elsewhere_and_lose_nothing_that_was_kept(scene: Scene) -> None:
+    node = offer_npm_packages(scene, f"{HERE}/failover.mjs")
+    gateways = Gateways(scene, 3)
+
+    def survive(name: str, *victims: harness.Program, by: int = signal.SIGKILL) -> None:
+        gateways.await_each_other()
+        client = scene.start_ready(name, [node, scene.path("failover.mjs"),
+                                          f"127.0.0.1:{gateways.ports[1]}", name], "under way")
+        for victim in victims:
+            victim.kill(by)
+        assert client.finish(120) == 0, client.tail()
+
+    survive("stopped", gateways.programs[1], by=signal.SIGTERM)
+    assert gateways.programs[1].finish() == 0
+    gateways.start(1)
+    survive("node", gateways.nodes[1])
+    gateways.programs[1].wait_for("clients are sent to the other gateways")
+    gateways.nodes[1] = scene.dataplane(gateways.configs[1])
+    gateways.programs[1].wait_for("clients are welcome")
+    survive("machine", gateways.programs[1], gateways.nodes[1])
+
+
+if __name__ == "__main__":
+    harness.main(sys.modules[__name__])

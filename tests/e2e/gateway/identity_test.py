@@ -1,0 +1,132 @@
+#!/usr/bin/env python3
+"""Who comes in by certificate or token, what /rights lets each do, and how that is taken back."""
+
+import getpass
+import hashlib
+import json
+import pathlib
+import ssl
+import sys
+
+from gateway_scene import Gateways, Wire, connect, harness, start_nats_server
+from harness import Scene, programs
+
+REFUSED = b"-ERR 'Authorization Violation'\r\nCLOSED"
+REVOKED = b"-ERR 'User Authentication Revoked'\r\n"
+
+
+def cert(scene: Scene, *words: str) -> None:
+    done = scene.run(scene.program(programs.CLI), "cert", *words)
+    assert done.code == 0, done.tail()
+
+
+def tls_of(scene: Scene, identity: str = "") -> ssl.SSLContext:
+    context = ssl.create_default_context(cafile=scene.path("tls/gateway-127.0.0.1/ca.pem"))
+    if identity:
+        context.load_cert_chain(scene.path(identity + ".pem"), scene.path(identity + ".key"))
+    return context
+
+
+def write_tokens(scene: Scene, *names: str) -> str:
+    """The token of each is its name, with "-token" behind it."""
+    pathlib.Path(scene.path("tokens")).write_text("".join(
+        f"{hashlib.sha256(f'{name}-token'.encode()).hexdigest()} {name}\n" for name in names),
+        "utf-8")
+    return scene.path("tokens")
+
+
+def test_certificates_and_tokens_let_in_until_they_are_taken_back(scene: Scene) -> None:
+    for option, name in (("--gateway", "127.0.0.1,localhost"), ("--client", "anna"),
+                         ("--client", "ben"), ("--operator", "olga"), ("--nodes", "1")):
+        cert(scene, "create", option, name, scene.path("tls"))
+    cert(scene, "create", "--client", "anna", scene.path("other"))
+    gateways = Gateways(scene, gateway={"tls": {"directory": scene.path("tls/gateway-127.0.0.1")},
+                                        "tokens_file": write_tokens(scene, "tom", "una")})
+    port = gateways.ports[1]
+    for identity in ("", "other/client-anna/anna", "tls/operator-olga/olga", "tls/node-1/node",
+                     "tls/gateway-127.0.0.1/gateway"):
+        with Wire(port, tls_of(scene, identity)) as wire:
+            assert wire.greet() == REFUSED, identity
+    with Wire(port, tls_of(scene)) as wire:
+        assert wire.greet(auth_token="wrong") == REFUSED
+    with Wire(port, tls_of(scene, "tls/client-anna/anna")) as wire:
+        assert wire.ask("SUB > 1\r\n") == REFUSED
+    with Wire(port) as wire:
+        assert wire.info["tls_required"] and b"PONG" not in wire.greet(auth_token="tom-token")
+        assert wire.line() == b""
+    gateways.programs[1].wait_for("is refused: it has neither a certificate nor a token")
+
+    anna, ben = (connect(scene, port, tls_of(scene, f"tls/client-{name}/{name}"))
+                 for name in ("anna", "ben"))
+    tom = connect(scene, port, tls_of(scene), auth_token="tom-token")
+    una = connect(scene, port, tls_of(scene), user="una", **{"pass": "una-token"})
+    cert(scene, "revoke", "--ca", scene.path("tls/ca"), scene.path("tls/client-anna/anna.pem"))
+    assert anna.read() == REVOKED
+    write_tokens(scene, "una")
+    assert tom.read() == REVOKED
+    una.ask("SUB large 1\r\n")
+    ben.publish("large", bytes(range(256)) * 4096)
+    assert una.next().data == bytes(range(256)) * 4096
+
+
+def rules(*of_clients: dict[str, object]) -> list[dict[str, object]]:
+    everything = dict.fromkeys(("serve", "call", "publish", "follow"), [">"])
+    return [{"who": f"user:{getpass.getuser()}", **everything},
+            {"who": "client:admin", **everything}, *of_clients]
+
+
+def test_rights_decide_what_each_may_do(scene: Scene) -> None:
+    tokens = write_tokens(scene, "admin", "tom")
+    gateways = Gateways(
+        scene, gateway={"tls": {"enabled": False}, "tokens_file": tokens},
+        rights=rules({"who": "client:tom", "publish": ["news.tom"], "follow": ["news.*", "NEWS"],
+                      "call": ["help"]}))
+    admin, tom = (connect(scene, gateways.ports[1], auth_token=f"{name}-token")
+                  for name in ("admin", "tom"))
+    real = connect(scene, start_nats_server(scene, """authorization {users: [{user: tom,
+        password: p, permissions: {publish: "news.tom", subscribe: "news.*"}}]}"""),
+        user="tom", **{"pass": "p"})
+    for talk in ("PUB secret 0\r\n\r\n", "SUB secret 1\r\n", "SUB secret q 1\r\n", "SUB > 1\r\n"):
+        assert b"Permissions Violation" in (said := tom.ask(talk)) and said == real.ask(talk), said
+    for talk in ("SUB _INBOX.> 1\r\n", "SUB news.a q 1\r\n", "PUB help secret 0\r\n\r\n"):
+        assert b"Permissions Violation" in tom.ask(talk), talk
+    assert b"Permissions Violation" in admin.ask("PUB $RINGROAD.GATEWAYS 0\r\n\r\n")
+
+    admin.ask("SUB help 1\r\nSUB help q 2\r\n")
+    tom.publish("help", "?", tom.inbox())
+    admin.publish(admin.next().reply, "!")
+    assert tom.next().data == b"!" and admin.ask() == b"", "a call reaches only the queue group"
+
+    for name in ("NEWS", "SECRET"):
+        assert "error" not in admin.api(f"STREAM.CREATE.{name}", name=name,
+                                        subjects=[name.lower() + ".*"])
+    assert json.loads(tom.request("news.tom", "hi").data) == {"stream": "NEWS", "seq": 1}
+    assert tom.api("STREAM.NAMES")["streams"] == ["NEWS"]
+    assert tom.api("STREAM.MSG.GET.NEWS", seq=1)["message"]["data"] == "aGk="
+    for subject, request in (
+            ("STREAM.DELETE.NEWS", {}), ("STREAM.PURGE.NEWS", {}), ("STREAM.INFO.SECRET", {}),
+            ("STREAM.MSG.GET.SECRET", {"seq": 1}), ("CONSUMER.CREATE.SECRET", {"config": {}}),
+            ("CONSUMER.CREATE.NEWS", {"config": {"deliver_subject": "elsewhere"}}),
+            ("STREAM.CREATE.MINE", {"name": "MINE", "subjects": ["mine"]})):
+        assert tom.api(subject, **request)["error"]["code"] == 403, subject
+
+    assert tom.ask("SUB news.a 1\r\n") == b""
+    gateways.change(1, rights=rules())
+    assert tom.read() == b"""-ERR 'Permissions Violation for Subscription to "news.a"'\r\n"""
+    admin.ask("PUB news.a 0\r\n\r\n")
+    assert tom.ask() == b""
+
+
+def test_it_is_off_until_configured_and_names_what_it_lacks(scene: Scene) -> None:
+    def run(**changes: object) -> harness.Program:
+        config = scene.config(1, [1], **changes)
+        return scene.run(*programs.node(scene.build, programs.GATEWAY, config))
+    assert (off := run()).code == 0 and "/gateway/listen" in off.text()
+    lacking = run(gateway={"listen": "127.0.0.1:0", "tls": {"directory": scene.path("none")}})
+    assert lacking.code == 2 and "cert create --gateway" in lacking.text(), lacking.tail()
+    shut = run(gateway={"listen": "127.0.0.1:0", "tls": {"enabled": False}})
+    assert shut.code == 2 and "no client could come in" in shut.text(), shut.tail()
+
+
+if __name__ == "__main__":
+    harness.main(sys.modules[__name__])

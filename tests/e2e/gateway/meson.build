@@ -1,0 +1,6 @@
+foreach name : ['clients', 'cluster', 'identity', 'wire']
+  test('gateway-' + name, find_program(name + '_test.py'),
+    args: ['--build', meson.project_build_root()],
+    depends: [dataplane_exe, fabric_exe, gateway_exe, log_tool_exe, ringroad_exe],
+    suite: 'e2e', protocol: 'tap', timeout: 400)
+endforeach

@@ -1,0 +1,100 @@
+// What takes a clock, or exact control of the bytes. tests/e2e/gateway has the protocol's answers.
+#include <gtest/gtest.h>
+
+#include "lone_broker.h"
+
+namespace ringroad::gateway::test {
+namespace {
+
+TEST(Broker, UnderstandsOperationsWhereverTheyAreCut) {
+  const std::string large(40'000, 'x');
+  const std::string input = "CONNECT {}\r\nSUB a.* 1\r\nPUB a.b r 40000\r\n" + large +
+                            "\r\nHPUB a.c 2 3\r\nhhd\r\nPING\r\n";
+  for (const std::size_t step : {1, 2, 3, 7, 4096, 16'384, 100'000}) {
+    LoneBroker lone;
+    Client& client = lone.add();
+    for (std::size_t at = 0; at < input.size(); at += step) {
+      lone.broker.receive(client, input.substr(at, step));
+    }
+    EXPECT_EQ(lone.heard_by(client),
+              "MSG a.b 1 r 40000\r\n" + large + "\r\nHMSG a.c 1 2 3\r\nhhd\r\nPONG\r\n")
+        << step;
+    EXPECT_EQ(lone.broker.pool().used_bytes() + client.partial.size(), 0U);
+  }
+}
+
+TEST(Broker, GivesEachQueueGroupOneCopyThoughItsPatternsDiffer) {
+  LoneBroker lone;
+  Client &one = lone.add(), &two = lone.add();
+  lone.broker.receive(one, "CONNECT\nSUB a.* g 1\nSUB a.b h 2\n");
+  lone.broker.receive(two, "CONNECT\nSUB > g 1\n");
+  for (int i = 0; i < 100; ++i) EXPECT_EQ(lone.broker.deliver({.subject = "a.b"}, {}), 2U);
+  EXPECT_EQ(one.subscriptions["1"].delivered + two.subscriptions["1"].delivered, 100U);
+  EXPECT_GT(std::min(one.subscriptions["1"].delivered, two.subscriptions["1"].delivered), 25U);
+  lone.broker.close(one, {});
+  EXPECT_EQ(lone.broker.deliver({.subject = "a.b"}, {}), 1U);
+  lone.heard_by(one);
+  EXPECT_EQ(lone.patterns, 1);
+}
+
+TEST(Broker, PingsASilentClientTwiceAndThenHangsUp) {
+  LoneBroker lone;
+  Client &silent = lone.add(), &awake = lone.add();
+  std::string heard;
+  for (int second = 0; second <= 90; ++second) {
+    for (Client* const client : {&silent, &awake}) lone.broker.tick(*client, seconds(second));
+    heard += lone.heard_by(silent);
+    if (!lone.heard_by(awake).empty()) lone.broker.receive(awake, "PONG\r\n");
+  }
+  EXPECT_EQ(heard, "PING\r\nPING\r\n-ERR 'Stale Connection'\r\n");
+  EXPECT_TRUE(awake.is_open());
+}
+
+TEST(Broker, WaitsTenSecondsForAGreeting) {
+  LoneBroker lone;
+  Client& client = lone.clients.emplace_back(lone.broker.pool());
+  lone.broker.open(client, std::nullopt, Nanos{});
+  lone.broker.receive(client, "CONNECT {");
+  lone.broker.tick(client, seconds(9));
+  EXPECT_TRUE(client.is_open());
+  lone.broker.tick(client, seconds(10));
+  EXPECT_EQ(lone.heard_by(client), "-ERR 'Authentication Timeout'\r\n");
+}
+
+TEST(Broker, GivesUpAClientThatReadsNothing) {
+  LoneBroker lone;
+  Client& client = lone.add();
+  lone.broker.receive(client, "PING\r\n");
+  for (int second = 0; second <= 10; ++second) lone.broker.tick(client, seconds(second));
+  EXPECT_EQ(client.fate, "Slow Consumer");
+  for (int second = 11; second <= 21; ++second) lone.broker.tick(client, seconds(second));
+  EXPECT_EQ(client.state, Client::State::kClosed);
+  EXPECT_EQ(lone.broker.pool().used_bytes(), 0U);
+}
+
+TEST(Broker, BoundsWhatOneClientAndAllClientsHold) {
+  LoneBroker lone({.subscription_bytes_max = 1000, .held_bytes_max = 30'000});
+  Client& client = lone.add();
+  lone.broker.receive(client, "CONNECT\nSUB a 1\nSUB b 2\n");
+  EXPECT_EQ(lone.heard_by(client), "-ERR 'maximum subscriptions exceeded'\r\n");
+  EXPECT_FALSE(lone.broker.is_overfull());
+  lone.broker.receive(client, "PUB a 50000\r\n" + std::string(40'000, 'x'));
+  EXPECT_TRUE(lone.broker.is_overfull());
+  lone.broker.evict(client);
+  EXPECT_FALSE(lone.broker.is_overfull());
+  EXPECT_EQ(lone.patterns, 0);
+}
+
+TEST(Envelope, KeepsAClientsHeadersApartFromTheGateways) {
+  const Message message{.subject = "a", .headers = "NATS/1.0 503\r\nRingroad-Reply: x\r\n\r\n"};
+  const std::string text = encode_envelope(message, "topic");
+  const Envelope envelope = decode_envelope(text);
+  EXPECT_EQ(envelope.subject, "a");
+  EXPECT_EQ(envelope.reply, "");
+  EXPECT_EQ(envelope.headers, message.headers);
+  EXPECT_EQ(decode_envelope("Of: an agent\r\n").headers, "NATS/1.0\r\nOf: an agent\r\n\r\n");
+  EXPECT_EQ(decode_envelope("Ringroad-Reply: two words\r\n").reply, "");
+}
+
+}  // namespace
+}  // namespace ringroad::gateway::test

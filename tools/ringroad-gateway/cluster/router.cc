@@ -1,0 +1,275 @@
+#include "tools/ringroad-gateway/cluster/router.h"
+
+#include <array>
+
+namespace ringroad::gateway {
+namespace {
+
+constexpr char kGatewaysTopic[] = "$RINGROAD.GATEWAYS";
+// For a message to one gateway. Its subject need not be a name that the cluster takes.
+constexpr char kDirectTopic[] = "$RINGROAD.DIRECT";
+constexpr std::size_t kPostsFullBytes = 4 << 20;
+constexpr std::size_t kAskersMax = 65'536;
+constexpr Nanos kAskersAge = seconds(3600);
+constexpr std::size_t kBurst = 256, kBurstsAtOnce = 16;
+
+bool has_word(std::string_view words, std::string_view word) {
+  while (!words.empty()) {
+    if (take_until(words, ' ') == word) return true;
+  }
+  return false;
+}
+
+// FNV-1a: the same in every build.
+std::uint64_t lot_of(std::string_view data) {
+  std::uint64_t hash = 0xcbf29ce484222325;
+  for (const char c : data.substr(0, 256))
+    hash = (hash ^ static_cast<std::uint8_t>(c)) * 0x100000001b3;
+  return hash ^ (hash >> 32);
+}
+
+// "_INBOX.a" of "_INBOX.a.b": all reply subjects of one client have it. Empty: it is no inbox.
+std::string_view inbox_of(std::string_view subject) {
+  if (!subject.starts_with(kInboxPrefix)) return {};
+  return subject.substr(0, subject.find('.', kInboxPrefix.size()));
+}
+
+// The library would read a name only as far as its first zero.
+bool can_be_name(std::string_view subject) {
+  return subject.size() <= 255 && subject.find('\0') == std::string_view::npos;
+}
+
+}  // namespace
+
+Router::Router(Broker& broker, const Cluster& cluster, std::string address, Prng prng)
+    : broker_(broker),
+      cluster_(cluster),
+      peers_(dist_agent_name(cluster.agent), std::move(address), prng) {
+  dist_agent_want(cluster_.listener.get(), kGatewaysTopic, true);
+  cluster_.loop.bell().attach(cluster_.listener);
+}
+
+void Router::on_interest(std::string_view pattern, std::string_view group, bool has_come) {
+  cluster_.interest.change(pattern, has_come);
+  if (!group.empty()) peers_.on_own_group(pattern, group, has_come);
+  // Each client has such a pattern, and the cluster keeps only 512 apart. Replies need none.
+  const bool is_for_replies = !is_literal(pattern) && is_literal(inbox_of(pattern));
+  if (is_for_replies || !can_be_name(pattern)) return;
+  dist_agent_want(cluster_.listener.get(), std::string(pattern).c_str(), has_come);
+  if (group.empty() || !is_literal(pattern) || pattern.starts_with(kInboxPrefix)) return;
+  cluster_.services.put({.kind = has_come ? Letter::Kind::kServe : Letter::Kind::kRetire,
+                         .message = {.subject = std::string(pattern)}});
+}
+
+// ---- from clients ----
+
+bool Router::route(const Client& from, const Message& message, const Reach& reach) {
+  const std::string_view subject = message.subject;
+  const auto letter = [&](Letter::Kind kind) {
+    return Letter{
+        .kind = kind, .message = OwnedMessage::of(message), .permissions = from.permissions};
+  };
+  if (subject.starts_with(kAnswerPrefix) || subject.starts_with(kJetStreamPrefix)) {
+    pass(subject.starts_with(kAnswerPrefix) ? cluster_.services : cluster_.jetstream,
+         letter(Letter::Kind::kMessage));
+    return true;
+  }
+  bool is_taken = false, is_kept_there = false;
+  if (!capture_index_.is_empty()) {
+    for (const auto* const found : capture_index_.match(subject)) {
+      is_taken = true;
+      is_kept_there |= found->second.front()->is_topic;
+    }
+    if (is_taken) pass(cluster_.jetstream, letter(Letter::Kind::kMessage));
+  }
+  bool has_group = false;
+  const bool is_received = spread(message, reach, is_kept_there, has_group);
+  if (!message.reply.empty() && reach.groups && !is_taken && !has_group &&
+      (audience_of(subject) & DIST_AGENT_SERVED) != 0) {
+    pass(cluster_.services, letter(Letter::Kind::kCall));
+    return true;
+  }
+  return is_taken || is_received;
+}
+
+// To subscribers and queue groups, wherever they are. `is_kept_there`: agents that follow the topic
+// get the message from its stream, so only gateways get it live.
+bool Router::spread(const Message& message, const Reach& reach, bool is_kept_there,
+                    bool& has_group) {
+  bool is_received = broker_.deliver(message, reach) > 0;
+  has_group = !broker_.served_groups().empty();
+  if (reach.groups && peers_.has_groups()) {
+    for (const auto& [gateway, groups] :
+         peers_.share_out(message.subject, broker_.served_groups())) {
+      post(message, gateway, groups);
+      is_received = has_group = true;
+    }
+  }
+  if (!reach.subscribers) return is_received;
+  if (const std::string* const asker = asker_of(message.subject)) {
+    post(message, *asker);
+    return true;
+  }
+  if ((audience_of(message.subject) & DIST_AGENT_FOLLOWED) == 0) return is_received;
+  if (!is_kept_there) {
+    post(message, {});
+  } else {
+    for (const std::string& gateway : peers_.names()) post(message, gateway);
+  }
+  return true;
+}
+
+std::uint32_t Router::audience_of(std::string_view subject) {
+  if (subject != audience_subject_) {
+    audience_subject_ = subject;
+    audience_ =
+        can_be_name(subject) ? dist_agent_audience(cluster_.agent, audience_subject_.c_str()) : 0;
+  }
+  return audience_;
+}
+
+const std::string* Router::asker_of(std::string_view subject) const {
+  const std::string_view inbox = inbox_of(subject);
+  for (const Askers* const askers : {&askers_, &earlier_askers_}) {
+    if (askers->empty() || inbox.empty()) continue;
+    if (const auto found = askers->find(inbox); found != askers->end()) return &found->second;
+  }
+  return nullptr;
+}
+
+void Router::pass(Mailbox& mailbox, Letter letter) {
+  mailbox.put(std::move(letter));
+  has_passed_on_ = true;
+}
+
+bool Router::is_congested() const {
+  return posts_bytes_ > kPostsFullBytes || cluster_.jetstream.is_full() ||
+         cluster_.services.is_full();
+}
+
+// ---- to the cluster ----
+
+void Router::post(const Message& message, std::string_view to, std::string_view groups) {
+  const std::string_view topic =
+      to.starts_with(kGatewayNamePrefix) ? kDirectTopic : message.subject;
+  post(topic, to, encode_envelope(message, topic, groups), message.data);
+}
+
+void Router::post(std::string_view topic, std::string_view to, std::string headers,
+                  std::string_view data) {
+  posts_.push_back({std::string(topic), std::string(to), std::move(headers), std::string(data)});
+  posts_bytes_ += posts_.back().size();
+  has_passed_on_ = true;
+}
+
+Nanos Router::flush(Nanos now) {
+  audience_subject_.clear();
+  if (const std::string text = peers_.poll_announcement(now); !text.empty()) {
+    post(kGatewaysTopic, {}, {}, text);
+  }
+  has_passed_on_ = false;
+  while (!posts_.empty()) {
+    std::array<dist_agent_post_t, kBurst> burst;
+    const std::size_t count = std::min(posts_.size(), burst.size());
+    for (std::size_t i = 0; i < count; ++i) {
+      const Post& one = posts_[i];
+      burst[i] = {.kind = DIST_AGENT_TOPIC,
+                  .flags = DIST_AGENT_LIVE,
+                  .name = one.topic.c_str(),
+                  .to = one.to.empty() ? nullptr : one.to.c_str(),
+                  .headers = bytes_of(one.headers),
+                  .data = bytes_of(one.data)};
+    }
+    std::size_t taken = 0;
+    const dist_agent_error_t error =
+        dist_agent_post(cluster_.agent, burst.data(), count, nullptr, &taken);
+    // A live message is sent at most once. One that the cluster does not take is lost.
+    if (error != DIST_AGENT_OK && error != DIST_AGENT_FULL) taken = std::min(taken + 1, count);
+    for (; taken > 0; --taken) {
+      posts_bytes_ -= posts_.front().size();
+      posts_.pop_front();
+    }
+    if (error == DIST_AGENT_FULL) return now + milliseconds(1);
+  }
+  return peers_.announce_at();
+}
+
+void Router::say_farewell() { post(kGatewaysTopic, {}, {}, {}); }
+
+void Router::tick(Nanos now) {
+  peers_.forget_silent(now);
+  if (now - askers_since_ < kAskersAge) return;
+  earlier_askers_ = std::exchange(askers_, {});
+  askers_since_ = now;
+}
+
+// ---- from the cluster, and from the other threads ----
+
+void Router::receive(Nanos now) {
+  for (const Letter& letter : cluster_.loop.take()) on_letter(letter);
+  for (std::size_t i = 0; i < kBurstsAtOnce; ++i) {
+    std::array<const dist_agent_message_t*, kBurst> events;
+    std::size_t count = 0;
+    if (dist_agent_next_many(cluster_.listener.get(), 0, events.data(), events.size(), &count) !=
+        DIST_AGENT_OK) {
+      return;
+    }
+    for (const auto* const event : std::span(events).first(count)) on_event(*event, now);
+    dist_agent_release_many(events.data(), count);
+  }
+  cluster_.loop.bell().ring();  // the rest, after the clients have had their turn
+}
+
+void Router::on_event(const dist_agent_message_t& event, Nanos now) {
+  const std::string_view topic = event.name, sender = event.sender;
+  if (topic == kGatewaysTopic) return peers_.read_announcement(sender, data_of(event), now);
+  const bool is_of_gateway = sender.starts_with(kGatewayNamePrefix);
+  const Envelope envelope = decode_envelope(headers_of(event));
+  // An agent's rights were checked for the topic, so only a gateway may name another subject.
+  const Message message{
+      .subject = is_of_gateway && topic == kDirectTopic ? envelope.subject : topic,
+      .reply = is_of_gateway || envelope.reply.starts_with(kInboxPrefix) ? envelope.reply
+                                                                         : std::string_view(),
+      .headers = envelope.headers,
+      .data = data_of(event),
+      .shown = is_of_gateway ? envelope.shown : std::string_view()};
+  if (message.subject.starts_with(kOwnPrefix)) return;
+  const std::function<bool(std::string_view)> takes_group = [&](std::string_view group) {
+    return is_of_gateway ? has_word(envelope.groups, group)
+                         : peers_.is_own_turn(topic, group, lot_of(message.data));
+  };
+  const Reach reach{.subscribers = !is_of_gateway || envelope.groups.empty(),
+                    .takes_group = &takes_group};
+  if (broker_.deliver(message, reach) == 0 || !message.reply.starts_with(kInboxPrefix)) return;
+  if (askers_.size() == kAskersMax) earlier_askers_ = std::exchange(askers_, {});
+  askers_.insert_or_assign(std::string(inbox_of(message.reply)), sender);
+}
+
+void Router::on_letter(const Letter& letter) {
+  const Message message = letter.message.view();
+  if (letter.kind == Letter::Kind::kCaptures) {
+    capture(message.data);
+  } else if (letter.kind == Letter::Kind::kCall) {
+    if (broker_.deliver(message, {.subscribers = false}) > 0) return;
+    cluster_.services.put(
+        {.message = {.subject = letter.message.reply, .headers = std::string(kNoResponders)}});
+  } else if (!letter.gateway.empty()) {
+    post(message, letter.gateway);
+  } else {
+    bool has_group = false;
+    spread(message, {}, false, has_group);
+  }
+}
+
+void Router::capture(std::string_view lines) {
+  capture_index_ = {};
+  captures_.clear();
+  while (!lines.empty()) {
+    std::string_view topic = take_until(lines, '\n');
+    const std::string_view subject = take_until(topic, ' ');
+    captures_.push_back({.is_topic = subject == topic});
+    capture_index_.add(subject, {}, captures_.back());
+  }
+}
+
+}  // namespace ringroad::gateway

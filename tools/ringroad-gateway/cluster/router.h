@@ -1,0 +1,87 @@
+// Where messages go: to this gateway's clients, to agents and other gateways as live events, to
+// services, and to JetStream. It belongs to the loop's thread, and never waits.
+//
+// A queue group is served here if it has a member here. Otherwise one other gateway is told to.
+#pragma once
+
+#include <deque>
+#include <unordered_map>
+
+#include "tools/ringroad-gateway/cluster/interest.h"
+#include "tools/ringroad-gateway/cluster/mailbox.h"
+#include "tools/ringroad-gateway/core/broker.h"
+#include "tools/ringroad-gateway/core/peers.h"
+
+namespace ringroad::gateway {
+
+// The rest of the gateway, as the router sees it. All of it outlives the router.
+struct Cluster {
+  dist_agent_t* agent;
+  const Source& listener;
+  Mailbox &loop, &services, &jetstream;
+  Interest& interest;
+};
+
+class Router {
+ public:
+  Router(Broker& broker, const Cluster& cluster, std::string address, Prng prng);
+
+  // As in Broker::Host.
+  bool route(const Client& from, const Message& message, const Reach& reach);
+  void on_interest(std::string_view pattern, std::string_view group, bool has_come);
+
+  // When the loop's bell has rung: delivers what the cluster and the other threads have sent.
+  void receive(Nanos now);
+  // At the end of each pass: hands the cluster what is for it. Returns when to call it again.
+  Nanos flush(Nanos now);
+  void tick(Nanos now);
+  void say_farewell();
+
+  // Whether a message was passed on since the last call, to where too much waits already.
+  bool has_overloaded() { return std::exchange(has_passed_on_, false) && is_congested(); }
+  bool is_congested() const;
+  Peers& peers() { return peers_; }
+
+ private:
+  struct Post {
+    std::string topic, to, headers, data;
+    std::size_t size() const { return sizeof *this + topic.size() + headers.size() + data.size(); }
+  };
+  struct Capture {          // a subject of a stream
+    bool is_topic = false;  // the stream's topic has this name
+    std::size_t slot = 0;
+  };
+
+  bool spread(const Message& message, const Reach& reach, bool is_kept_there, bool& has_group);
+  void post(std::string_view topic, std::string_view to, std::string headers,
+            std::string_view data);
+  void post(const Message& message, std::string_view to, std::string_view groups = {});
+  void pass(Mailbox& mailbox, Letter letter);
+  std::uint32_t audience_of(std::string_view subject);
+  const std::string* asker_of(std::string_view subject) const;
+  void on_event(const dist_agent_message_t& event, Nanos now);
+  void on_letter(const Letter& letter);
+  void capture(std::string_view lines);
+
+  struct Hash : std::hash<std::string_view> {
+    using is_transparent = void;
+  };
+  using Askers = std::unordered_map<std::string, std::string, Hash, std::equal_to<>>;
+
+  Broker& broker_;
+  const Cluster cluster_;
+  Peers peers_;
+  std::deque<Post> posts_;
+  std::size_t posts_bytes_ = 0;
+  bool has_passed_on_ = false;
+  // The latest answer of the library, which holds for one pass.
+  std::string audience_subject_;
+  std::uint32_t audience_ = 0;
+  // The gateways and agents that have asked, by inbox. A reply goes straight there.
+  Askers askers_, earlier_askers_;
+  Nanos askers_since_;
+  std::deque<Capture> captures_;
+  SubjectIndex<Capture> capture_index_;
+};
+
+}  // namespace ringroad::gateway

@@ -1,0 +1,47 @@
+// What /rights means for a client of NATS.
+//
+//   follow    to subscribe                    publish   to reach subscribers and streams
+//   serve     to subscribe in a queue group   call      to reach queue groups and agents' services
+//
+// Replies need no right. Their subjects cannot be guessed, and nobody subscribes to all of them
+// without a rule that says so.
+#pragma once
+
+#include <memory>
+
+#include "dataplane/base/rights.h"
+#include "tools/ringroad-gateway/core/subjects.h"
+
+namespace ringroad::gateway {
+
+// Gateways talk to each other below it. No client gets there, whatever its rights.
+inline constexpr std::string_view kOwnPrefix = "$RINGROAD.";
+// The reply subjects of agents' calls and jobs.
+inline constexpr std::string_view kAnswerPrefix = "$CALL.";
+// JetStream's interface. It judges each request by the stream that it names.
+inline constexpr std::string_view kJetStreamPrefix = "$JS.";
+inline constexpr std::string_view kInboxPrefix = "_INBOX.";
+
+// Any thread may use a copy.
+struct Permissions {
+  std::shared_ptr<const Rights> rights;  // may be null if `grant` is everything
+  Rights::Grant grant = 0;
+
+  bool allow(Right right, std::string_view name) const {
+    return (grant & Rights::kEverything) != 0 || (rights && rights->allows(grant, right, name));
+  }
+  bool allow_sending(Right right, std::string_view subject) const {
+    if (subject.starts_with(kOwnPrefix)) return false;
+    return allow(right, subject) || subject.starts_with(kInboxPrefix) ||
+           subject.starts_with(kAnswerPrefix) || subject.starts_with(kJetStreamPrefix);
+  }
+  bool allow_subscribing(std::string_view pattern, std::string_view group) const {
+    if (pattern.starts_with(kOwnPrefix)) return false;
+    if (allow(group.empty() ? Right::kFollow : Right::kServe, pattern)) return true;
+    if (!pattern.starts_with(kInboxPrefix)) return false;
+    pattern.remove_prefix(kInboxPrefix.size());
+    return is_literal(take_part(pattern));
+  }
+};
+
+}  // namespace ringroad::gateway

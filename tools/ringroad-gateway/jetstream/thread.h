@@ -1,0 +1,27 @@
+// JetStream as the rest of the gateway sees it: a thread with a mailbox.
+#pragma once
+
+#include <memory>
+
+#include "absl/status/statusor.h"
+#include "dataplane/base/ids.h"
+#include "tools/ringroad-gateway/cluster/interest.h"
+#include "tools/ringroad-gateway/cluster/mailbox.h"
+
+namespace ringroad::gateway {
+
+class JetStreamThread {
+ public:
+  // When it returns, `loop` has the subjects of the streams. All arguments outlive the thread.
+  static absl::StatusOr<std::unique_ptr<JetStreamThread>> start(dist_agent_t* agent,
+                                                                const dist_net_options_t& node,
+                                                                Mailbox& loop, Interest& interest);
+  virtual ~JetStreamThread() = default;
+
+  // Takes the clients' messages to "$JS.>", and to the subjects of streams.
+  virtual Mailbox& mailbox() = 0;
+  // Whether a majority of the cluster has answered lately.
+  virtual bool has_quorum(Nanos now) const = 0;
+};
+
+}  // namespace ringroad::gateway

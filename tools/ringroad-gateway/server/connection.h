@@ -1,0 +1,41 @@
+// A client's socket, with or without TLS. No call waits.
+#pragma once
+
+#include <netinet/in.h>
+
+#include <span>
+
+#include "control/tls/remote_peer.h"
+#include "dataplane/system/file_descriptor.h"
+#include "tools/ringroad-gateway/core/broker.h"
+
+namespace ringroad::gateway {
+
+struct Connection : Client {
+  using Client::Client;
+
+  // Goes on with the handshake first. None: the connection has ended. Leaves nothing in OpenSSL's
+  // buffer, where epoll would not see it.
+  std::optional<std::size_t> read(std::span<char> buffer);
+  // Sends the beginning of the backlog, and returns how much. None: the connection has ended.
+  std::optional<std::size_t> write();
+
+  bool is_shaking_hands() const { return tls != nullptr && SSL_is_init_finished(tls.get()) != 1; }
+  bool wants_room() const {
+    return is_shaking_hands() ? SSL_want_write(tls.get()) : backlog.size() > 0;
+  }
+  std::string host() const;
+
+  FileDescriptor socket;
+  control::Tls tls;
+  sockaddr_in address{};
+  std::uint64_t id = 0;
+  std::size_t slot = 0;       // in the server's list
+  std::uint32_t events = 0;   // that epoll watches
+  std::uint32_t door = 0;     // the number of the one that has judged it; 0: none
+  bool is_paused = false;     // it is not read until the cluster has caught up
+  bool has_said_all = false;  // its end of the stream has come
+  std::string token_hash;
+};
+
+}  // namespace ringroad::gateway
