@@ -40,9 +40,12 @@ def test_topics_of_one_copy_outlast_a_change_of_members(scene: harness.Scene) ->
     topics = range(8)
 
     def await_copies(count: int, nodes: list[int]) -> None:
-        harness.wait(lambda: len(list(pathlib.Path(scene.directory).glob("log-*/stream-*"))) == count
-                     and all(sh.run(f"ringroad raft status -j --node {node}").json()["streams_whole"]
-                             for node in nodes), 60, f"{count} files")
+        def is_whole(node: int) -> bool:
+            return bool(sh.run(f"ringroad raft status -j --node {node}").json()["streams_whole"])
+
+        files = pathlib.Path(scene.directory)
+        harness.wait(lambda: len(list(files.glob("log-*/stream-*"))) == count
+                     and all(map(is_whole, nodes)), 60, f"{count} files")
 
     for topic in topics:
         sh.run(f"ringroad topic declare t{topic} --copies 1 && ringroad topic publish t{topic} x")
