@@ -284,7 +284,8 @@ const Entry* JetStream::find_entry(Request& request, Refusal& refusal) {
   } else if (!catch_up()) {
     return fail(unavailable());
   }
-  if ((stream = find_stream(request.stream)) == nullptr) return fail(no_stream());
+  stream = find_stream(request.stream);
+  if (stream == nullptr) return fail(no_stream());
   if (!stream->lets_read(request.letter.permissions)) return fail(denied(*stream));
   if (stream->settings.kind == Kind::kQueue) {
     return fail(bad_request(not_offered("single messages of a work queue")));

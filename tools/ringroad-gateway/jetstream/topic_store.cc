@@ -129,7 +129,8 @@ bool TopicStore::catch_up() {
     drop_before(described_.last + 1 - messages_max_);
   }
   if (tail_ == nullptr) {
-    if ((tail_ = follow(DIST_AGENT_FROM_POSITION, last() + 1)) == nullptr) return false;
+    tail_ = follow(DIST_AGENT_FROM_POSITION, last() + 1);
+    if (tail_ == nullptr) return false;
     bell_.attach(tail_);
   }
   while (last() < described_.last) {

@@ -160,7 +160,10 @@ void Server::welcome(FileDescriptor socket, const sockaddr_in& address, Nanos no
   connection->id = ++last_id_;
   connection->events = EPOLLIN;
   const int descriptor = connection->socket.get();
-  if (door_->has_tls() && (connection->tls = door_->make_tls(descriptor)) == nullptr) return;
+  if (door_->has_tls()) {
+    connection->tls = door_->make_tls(descriptor);
+    if (connection->tls == nullptr) return;
+  }
   epoll_event event{.events = EPOLLIN, .data = {.ptr = connection.get()}};
   if (epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, descriptor, &event) != 0) return;
   send_at_once(descriptor, info_line(info_, connection->id, connection->host()));
