@@ -56,7 +56,8 @@ void Appenders::stage(Bytes bytes, Nanos deadline, OnStaged on_staged) {
   const std::string name = std::string(machine::kStagedPrefix) + std::to_string(random_seed());
   const auto appender = of(name);
   const auto author = std::make_shared<Author>();
-  author->on_written = [name, &self = *author, on_staged](const Written& written) {
+  author->on_written = [name, &self = *author,
+                        on_staged = std::move(on_staged)](const Written& written) {
     if (written.error != DIST_AGENT_OK || self.unwritten_bytes == 0) {
       self.has_given_up = true;
       on_staged(name, written.error, written.why);

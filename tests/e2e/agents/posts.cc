@@ -138,7 +138,8 @@ void posts_keep_their_order(dist_agent_t* ann, dist_agent_t* ben, dist_agent_sou
       OK(dist_agent_post(ann, &post, 1, receipts, nullptr));
     }
     const Got receipt = next(receipts);
-    EXPECT(receipt.error == DIST_AGENT_OK && receipt.id == ++kept && receipt.position == kept);
+    ++kept;
+    EXPECT(receipt.error == DIST_AGENT_OK && receipt.id == kept && receipt.position == kept);
     if (kept == 3000) std::puts("posting"), std::fflush(stdout);
     pollfd input{0, POLLIN, 0};
     goes_on = goes_on && (kept % 100 != 0 || ::poll(&input, 1, 1) == 0);

@@ -135,7 +135,7 @@ class History {
     const std::uint64_t answered = open_.empty() ? number - 1 : *open_.begin() - 1;
     open_.insert(number);
     asked_.push_back({encoded(numbered(request, session_, number, answered)),
-                      [this, number, on_answer](const Answer& answer) {
+                      [this, number, on_answer = std::move(on_answer)](const Answer& answer) {
                         open_.erase(number);
                         on_answer(answer);
                       }});

@@ -76,7 +76,7 @@ class Listener final : public control::HttpServer {
 
   Send sender_to(const ChannelPointer& channel);
   std::string begin_session(std::uint64_t now);
-  void end_session(std::string id);
+  void end_session(const std::string& id);
 
   asio::io_context& events_;
   Server& server_;
@@ -84,7 +84,7 @@ class Listener final : public control::HttpServer {
   std::map<std::string, HttpSession, std::less<>> sessions_;
 };
 
-asio::awaitable<bool> write_answer(VisitPointer visit, const HttpAnswer& answer) {
+asio::awaitable<bool> write_answer(const VisitPointer& visit, const HttpAnswer& answer) {
   return control::write_http_bytes(visit->stream, control::http_text(answer, true));
 }
 
@@ -124,7 +124,8 @@ std::string Listener::begin_session(std::uint64_t now) {
   return id;
 }
 
-void Listener::end_session(std::string id) {
+// `id` may be the key itself, which lives as long as the extracted node.
+void Listener::end_session(const std::string& id) {
   const auto session = sessions_.extract(id);
   server_.part(session.mapped().client);
   session.mapped().notifications->add("", true);

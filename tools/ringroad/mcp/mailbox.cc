@@ -78,8 +78,8 @@ std::optional<Mailbox::Item> Mailbox::poll_reply(OwnCall& call) const {
 void Mailbox::collect() {
   for (auto call = own_calls_.begin(); call != own_calls_.end();) {
     auto reply = poll_reply(*call);
-    if (reply) items_.push_back(*std::move(reply));
     call = reply ? own_calls_.erase(call) : std::next(call);
+    if (reply) items_.push_back(*std::move(reply));
   }
   // Calls that stay open leave room for results.
   while (calls_ && items_.size() < kItemsMax / 2) {
