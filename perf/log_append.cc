@@ -56,9 +56,10 @@ class Appender {
     const auto recovered = durable::recover(*files_);
     if (!recovered.ok()) return recovered.status();
     auto log = durable::LogWriter::open(*files_, config, *recovered);
-    if (log.ok()) log_ = *std::move(log);
+    if (!log.ok()) return log.status();
+    log_ = *std::move(log);
     if (has_store) store_.emplace(*files_);
-    return log.status();
+    return absl::OkStatus();
   }
 
   absl::Status append() {

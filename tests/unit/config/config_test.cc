@@ -106,6 +106,7 @@ Json full() {
                   "gossip": {"profile": "wide", "probe_interval_ms": 900, "ping_timeout_ms": 300,
                              "suspicion_min_ms": 2000, "suspicion_max_ms": 3000,
                              "news_interval_ms": 60, "retry_interval_ms": 2500}},
+    "rights": [{"who": "user:ann", "serve": ["a"], "call": ["b.*"], "publish": ["c.>"], "follow": [">"]}],
     "eal_extra": ["--log-level=8"]
   })");
   for_each_key(Json::parse(kConfigSchemaText), "",
@@ -349,7 +350,7 @@ TEST(ConfigFaults, EachWrongValueIsNamedWithWhatWasExpected) {
        "consensus, "
        "control, "
        "cpu, dataplane, discovery, eal_extra, gateway, host, limits, local_node, memory, "
-       "metrics, ports, "
+       "metrics, ports, rights, "
        "security)"},
       {"/security/tls/enabled", "1", "n.json: /security/tls/enabled: 1 is not true or false"},
       {"/security/tls/cipher_suites", R"(["TLS_AES_256_GCM_SHA385"])",
