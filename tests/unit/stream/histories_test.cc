@@ -15,11 +15,7 @@
 namespace ringroad::machine {
 namespace {
 
-#ifdef __OPTIMIZE__
 constexpr std::uint64_t kSeeds = 1000;
-#else
-constexpr std::uint64_t kSeeds = 20;  // the build with sanitizers takes fifty times as long
-#endif
 constexpr Nanos kPatience = seconds(3);
 constexpr std::uint32_t kEntriesOfPublisher = 24;
 
