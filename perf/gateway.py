@@ -130,5 +130,6 @@ def idle(server: Server) -> Sample:
             before = resident_bytes(program)
             for number in range(IDLE_CONNECTIONS):
                 client(stack, port, b"UNSUB 1\r\nSUB _INBOX.%022d.* 2\r\n" % number)
-            return (resident_bytes(program) - before) / IDLE_CONNECTIONS
+            added = resident_bytes(program) - before
+        return added / IDLE_CONNECTIONS
     return sample
