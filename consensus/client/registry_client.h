@@ -25,15 +25,11 @@
 #include <vector>
 
 #include "consensus/machine/answer.h"
+#include "dataplane/base/text_bytes.h"
 #include "dataplane/client/dist_registry.h"
 #include "dataplane/host/registry_protocol.h"
 
 namespace ringroad {
-
-inline machine::Bytes bytes_in(std::string_view text) { return std::as_bytes(std::span(text)); }
-inline std::string_view text_in(machine::Bytes bytes) {
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-}
 
 // Its bytes are copied when it is asked.
 struct RegistryQuestion {

@@ -14,7 +14,7 @@ dist_registry_error_t error_of(host::RegistryOutcome outcome) {
       DIST_REGISTRY_BUSY,         DIST_REGISTRY_TRANSFERRING,  DIST_REGISTRY_DRAINING,
       DIST_REGISTRY_NOT_VOTER,    DIST_REGISTRY_OTHER_VERSION, DIST_REGISTRY_OTHER_CHANGE,
       DIST_REGISTRY_LOSES_QUORUM, DIST_REGISTRY_NEEDS_OTHERS,  DIST_REGISTRY_OTHER_MODE,
-      DIST_REGISTRY_UNKNOWN_KEY};
+      DIST_REGISTRY_UNKNOWN_KEY,  DIST_REGISTRY_LOSES_STREAM};
   const auto index = static_cast<std::size_t>(outcome);
   return index < std::size(kErrors) ? kErrors[index] : DIST_REGISTRY_OTHER_VERSION;
 }
@@ -78,6 +78,7 @@ const char* text_of(dist_registry_error_t error) {
       {DIST_REGISTRY_NEEDS_OTHERS, "this node asks for the change, and more voters have to"},
       {DIST_REGISTRY_OTHER_MODE, "the cluster's mode of consensus has no such thing"},
       {DIST_REGISTRY_UNKNOWN_KEY, "that node has told no key of its own"},
+      {DIST_REGISTRY_LOSES_STREAM, "that node may have the only copy of a stream"},
   };
   const auto row = std::ranges::find(kTexts, error, [](const auto& one) { return one.first; });
   return row == std::end(kTexts) ? "unknown" : row->second;

@@ -4,6 +4,7 @@
 
 #include "consensus/machine/stream_items.h"
 #include "dataplane/base/coder.h"
+#include "dataplane/base/text_bytes.h"
 
 namespace ringroad::machine {
 
@@ -212,8 +213,7 @@ bool is_row(Bytes value, std::size_t items_max) {
   if (r.key.empty() || r.key.size() > kStreamNameBytesMax || r.end.size() > kFollowerNameBytesMax) {
     return false;
   }
-  const std::string_view end(reinterpret_cast<const char*>(r.end.data()), r.end.size());
-  const std::string_view key(reinterpret_cast<const char*>(r.key.data()), r.key.size());
+  const std::string_view key = text_in(r.key), end = text_in(r.end);
   if (key.starts_with(kPiecesPrefix)) return false;  // only their entry leads to them
   const auto items_max = [&](std::size_t most) -> std::size_t {
     return end.empty()                                                         ? most

@@ -51,6 +51,9 @@ struct Keep {
   Nanos patience = seconds(30);
 };
 
+// What a first job or letter makes.
+inline constexpr Keep kUsualQueue{.is_queue = true, .when_full = WhenFull::kWait, .age_max = {}};
+
 constexpr bool is_valid(const Keep& k) {
   if (k.is_queue && (k.when_full == WhenFull::kDropOldest || k.age_max != Nanos{})) return false;
   if (k.copies != 0 && k.copies != 1 && k.copies != 3 && k.copies != 5) return false;

@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "consensus/machine/planted.h"
+#include "dataplane/base/text_bytes.h"
 
 namespace ringroad::machine {
 
@@ -26,7 +27,7 @@ Nanos due_of(const Stream& stream) {
 constexpr std::uint64_t kLargeEntriesOfLimit = 16'384;
 
 bool is_of_pieces(Bytes name) {
-  const std::string_view text(reinterpret_cast<const char*>(name.data()), name.size());
+  const std::string_view text = text_in(name);
   return text.starts_with(kPiecesPrefix) || text.starts_with(kStagedPrefix);
 }
 

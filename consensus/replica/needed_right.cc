@@ -3,19 +3,13 @@
 #include <tuple>
 
 #include "consensus/machine/stream_items.h"
+#include "dataplane/base/text_bytes.h"
 
 namespace ringroad::consensus {
 
 namespace {
 
 using machine::Kind;
-
-std::string_view as_name(machine::Bytes bytes) {
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-}
-
-constexpr machine::Keep kUsual{
-    .is_queue = true, .when_full = machine::WhenFull::kWait, .age_max = {}};
 
 machine::Keep keep_of(const machine::Request& request) {
   machine::Keep keep;
@@ -29,7 +23,7 @@ bool is_usual_queue(const machine::Keep& keep) {
   const auto fields = [](const machine::Keep& k) {
     return std::tuple(k.is_queue, k.when_full, k.copies, k.attempts_max, k.bytes_max, k.patience);
   };
-  return fields(keep) == fields(kUsual);
+  return fields(keep) == fields(machine::kUsualQueue);
 }
 
 class Asker {
@@ -52,14 +46,14 @@ class Asker {
   }
 
   bool may_use_stream(const machine::Request& request) const {
-    const std::string_view stream = as_name(request.key), kind = stream.substr(0, 2);
+    const std::string_view stream = text_in(request.key), kind = stream.substr(0, 2);
     const std::string_view name = stream.substr(kind.size());
     // Only their writer knows the names of these.
     if (kind == "r/" || kind == machine::kStagedPrefix) {
       const machine::Keep keep = keep_of(request);
       return request.kind != Kind::kDeclare ||
              (keep.is_temporary && keep.age_max <= seconds(3600) &&
-              keep.bytes_max <= kUsual.bytes_max);
+              keep.bytes_max <= machine::kUsualQueue.bytes_max);
     }
     if (kind == "t/") {
       const bool reads = request.kind == Kind::kReadStream || request.kind == Kind::kSeek ||
@@ -84,7 +78,7 @@ class Asker {
 
 // Whether [key, end) has a key that begins so. An empty end is that of everything.
 bool reaches(const machine::Request& request, std::string_view prefix) {
-  const std::string_view key = as_name(request.key), end = as_name(request.end);
+  const std::string_view key = text_in(request.key), end = text_in(request.end);
   return (key < prefix || key.starts_with(prefix)) && (end.empty() || end > prefix);
 }
 
@@ -101,7 +95,7 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
     case Kind::kPut:
     case Kind::kCompareAndSwap:
     case Kind::kPutWhile:
-      return asker.may_write(as_name(request.key));
+      return asker.may_write(text_in(request.key));
     case Kind::kAppend:
       return asker.may(Right::kPublish, kOrderedLogTopic);
     case Kind::kReadLog:
@@ -111,7 +105,7 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
     case Kind::kSettle: {
       bool are_results = true;
       machine::for_each_item<machine::Settlement>(request.value, [&](const auto& job) {
-        return are_results = job.results.empty() || as_name(job.results).starts_with("r/");
+        return are_results = job.results.empty() || text_in(job.results).starts_with("r/");
       });
       return are_results && asker.may_use_stream(request);
     }

@@ -7,6 +7,7 @@
 //
 // A change must leave a majority of voters that work. A node that was halted a moment ago, or whose
 // disk is stuck, still seems to. So an empty entry goes first, and only those count that store it.
+// A removal must also leave a member that has the entries of each stream.
 //
 // A node that should not lead tells so, and as a leader it hands over to one that minds less.
 #include <algorithm>
@@ -108,6 +109,17 @@ bool RaftReplica::keeps_quorum(WaitingChange& first) {
   return false;
 }
 
+// As keeps_quorum(). Keepers tell every few seconds what they have.
+bool RaftReplica::keeps_streams(WaitingChange& first) {
+  if (first.change.type != raft::ConfChangeType::kRemoveNode || first.was_proposed) return true;
+  const stream::Loss loss = keeper_.loss_without(first.change.node, machine_->state().streams);
+  first.may_lose_stream = loss != stream::Loss::kNone;
+  if (!first.may_lose_stream) return true;
+  first.next_look_at = now_ + config_.raft.election_timeout;
+  if (loss == stream::Loss::kCertain) end_change(0, RegistryOutcome::kLosesStream);
+  return false;
+}
+
 // A leader hears its followers at each heartbeat.
 bool RaftReplica::answers(NodeId id) const {
   if (id == config_.raft.id) return true;
@@ -150,7 +162,7 @@ std::uint32_t RaftReplica::make_change(WaitingChange& first) {
   // A leader would drop it, and is told when the other one is made.
   if (raft_->role() == raft::Role::kLeader && raft_->has_pending_change()) return 1;
   const bool checks = !change.may_lose_quorum && !durable::planted(durable::Bug::kQuorumNotChecked);
-  if (checks && !keeps_quorum(first)) return 1;
+  if (checks && !(keeps_quorum(first) && keeps_streams(first))) return 1;
   first.loses_quorum_since.reset();
   const raft::ConfChange asked(raft::ConfChangeSingle{change.type, change.node});
   const auto result = raft_->propose_conf_change(asked, raft::EntryType::kConfChangeV2);
@@ -186,6 +198,7 @@ RegistryOutcome RaftReplica::why_not_changed(std::size_t place) const {
   if (changes_[place].was_proposed) return RegistryOutcome::kTimedOut;
   if (!hears_quorum()) return RegistryOutcome::kNoQuorum;
   if (leader_ == kNoNode) return RegistryOutcome::kNoLeader;
+  if (changes_[place].may_lose_stream) return RegistryOutcome::kLosesStream;
   return changes_[place].loses_quorum_since ? RegistryOutcome::kLosesQuorum
                                             : RegistryOutcome::kOtherChange;
 }

@@ -64,6 +64,7 @@ class RaftReplica final : public Replica {
     std::optional<Index> look_at;       // so far
     bool was_proposed = false;          // at least once, so it may take effect
     std::optional<Nanos> loses_quorum_since;
+    bool may_lose_stream = false;  // at the last look
     // An entry that was appended after the request came, and the members that have it.
     raft::EntryId probe;
     raft::NodeSet storers;
@@ -102,6 +103,7 @@ class RaftReplica final : public Replica {
   void maybe_give_way();
   bool shows(const MemberChange& change) const;
   bool keeps_quorum(WaitingChange& first);
+  bool keeps_streams(WaitingChange& first);
   raft::NodeSet voters_after(const MemberChange& change) const;
   bool answers(NodeId id) const;
   std::uint32_t change_members_on();

@@ -91,6 +91,7 @@ struct MemberChange {
   raft::ConfChangeType type = raft::ConfChangeType::kAddNode;
   NodeId node;
   // Also if those voters that answer are then no majority: nothing commits before others are back.
+  // And also if the node has the only copy of a stream.
   bool may_lose_quorum = false;
 };
 

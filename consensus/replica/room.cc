@@ -5,6 +5,7 @@
 #include "absl/container/btree_map.h"
 #include "absl/strings/str_cat.h"
 #include "consensus/machine/holder.h"
+#include "dataplane/base/text_bytes.h"
 
 namespace ringroad::consensus {
 
@@ -151,8 +152,7 @@ std::string describe_full(const machine::Streams& streams, const machine::Reques
                         "; mend: such a follower, or a higher limit");
   }
   const machine::Bytes name = slowest->first.bytes();
-  return absl::StrCat(kept, ", and follower ",
-                      std::string(reinterpret_cast<const char*>(name.data()), name.size()),
+  return absl::StrCat(kept, ", and follower ", std::string(text_in(name)),
                       " has yet to read position ", slowest->second, " of ", stream->last,
                       "; mend: let it read, or remove it");
 }

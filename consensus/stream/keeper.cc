@@ -196,6 +196,7 @@ Nanos Keeper::next_deadline() const {
 
 void Keeper::tend_copies(const machine::Streams& streams, raft::Index applied, Nanos now) {
   if (placement_.set_members(host_.members()) && streams.has_few_copies()) begin_walk();
+  placement_.on_applied(applied);
   if (!streams.has_few_copies()) {
     copies_at_ = kNever;
     return;

@@ -64,6 +64,9 @@ class Keeper {
   std::optional<FullDisk> full_disk(Nanos now) const;
   // The last walk has found every entry, or fetched it.
   bool is_whole() const { return !walk_.is_on && !walk_.must_repeat; }
+  Loss loss_without(NodeId member, const machine::Streams& streams) const {
+    return placement_.loss_without(member, streams, is_whole());
+  }
 
  private:
   enum class Flush : std::uint8_t { kNone, kBegin, kGoOn };

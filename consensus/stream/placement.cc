@@ -4,11 +4,12 @@
 #include <charconv>
 
 #include "dataplane/base/prng.h"
+#include "dataplane/base/text_bytes.h"
 
 namespace ringroad::stream {
 
 machine::StreamId home_of(machine::Bytes name, machine::StreamId own) {
-  const std::string_view text(reinterpret_cast<const char*>(name.data()), name.size());
+  const std::string_view text = text_in(name);
   if (!text.starts_with(machine::kPiecesPrefix)) return own;
   const std::string_view digits = text.substr(machine::kPiecesPrefix.size(), 16);
   std::from_chars(digits.data(), digits.data() + digits.size(), own.value, 16);
@@ -36,6 +37,23 @@ raft::NodeSet Placement::keepers(machine::StreamId stream, std::uint8_t copies) 
 
 void Placement::on_kept(NodeId peer, raft::Index index, raft::NodeSet members) {
   if (members == members_) kept_.at(peer.value) = index;
+}
+
+Loss Placement::loss_without(NodeId member, const machine::Streams& streams, bool is_whole) const {
+  raft::NodeSet whole;
+  for (const NodeId id : members_) {
+    const bool has_told = placed_at_ && kept_[id.value] >= *placed_at_;
+    if (id == self_ ? is_whole : has_told) whole.insert(id);
+  }
+  Loss loss = Loss::kNone;
+  for (const auto& [name, stream] : streams.map()) {
+    if (stream.keep.copies == 0 || stream.first > stream.last) continue;
+    raft::NodeSet others = keepers(home_of(name.bytes(), stream.id), stream.keep.copies);
+    others.erase(member);
+    if (others.empty()) return Loss::kCertain;
+    if ((others & whole).empty()) loss = Loss::kPossible;
+  }
+  return loss;
 }
 
 Placement::Ends Placement::take_sheddable(const machine::Streams& streams, raft::Index applied) {

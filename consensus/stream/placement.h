@@ -10,6 +10,7 @@
 #pragma once
 
 #include <array>
+#include <optional>
 #include <vector>
 
 #include "consensus/core/node_set.h"
@@ -19,6 +20,12 @@ namespace ringroad::stream {
 
 // The id by which a stream is placed: its own, or for pieces that of their entry's stream.
 machine::StreamId home_of(machine::Bytes name, machine::StreamId own);
+
+enum class Loss : std::uint8_t {
+  kNone,
+  kPossible,  // the other keepers of some stream have not yet said that they have its entries
+  kCertain,   // some stream with entries has no other keeper
+};
 
 class Placement {
  public:
@@ -39,7 +46,14 @@ class Placement {
   // What this member can shed now. Notes the present ends of streams, for a later call.
   Ends take_sheddable(const machine::Streams& streams, raft::Index applied);
   // Streams may have other keepers from now on.
-  void forget() { marks_.clear(); }
+  void forget() {
+    marks_.clear();
+    placed_at_.reset();
+  }
+  // Tells the index from which the present keepers hold, unless it is known.
+  void on_applied(raft::Index applied) { placed_at_ = placed_at_.value_or(applied); }
+  // What the streams would lose with that member. `is_whole`: this one has all that it must keep.
+  Loss loss_without(NodeId member, const machine::Streams& streams, bool is_whole) const;
 
  private:
   struct Mark {
@@ -51,6 +65,7 @@ class Placement {
   const NodeId self_;
   raft::NodeSet members_;
   std::array<raft::Index, kNodesMax + 1> kept_{};
+  std::optional<raft::Index> placed_at_;
   absl::btree_map<machine::StreamId, Mark> marks_;
 };
 

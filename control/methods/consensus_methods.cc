@@ -304,6 +304,12 @@ Result change(RegistryCall& call, const Json& params, MembershipVerb verb) {
   const auto node = params.at("node_id").get<std::uint16_t>();
   const bool may_lose_quorum = params.value("may_lose_quorum", false);
   const RegistryReply reply = co_await ask_for_change(call, verb, node, may_lose_quorum);
+  if (reply.error == DIST_REGISTRY_LOSES_STREAM) {
+    co_return RpcError::conflict(absl::StrCat(
+        "nothing is changed: no member but node ", node,
+        " is known to have all entries of some stream; mend: declare the streams of one copy with "
+        "--copies 3, let the members fetch them, and try again; or lose them with --force"));
+  }
   if (!reply.ok() && !is_explained_by_report(reply.error)) co_return error_of(reply);
   ConsensusReport report;
   const std::optional<RpcError> error = co_await look(call, report);

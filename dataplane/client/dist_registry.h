@@ -58,7 +58,8 @@ typedef enum {
   DIST_REGISTRY_LOSES_QUORUM = -17,  /* the voters that answer would be no majority any more */
   DIST_REGISTRY_NEEDS_OTHERS = -18,  /* Byzantine mode: more voters have to ask for this change */
   DIST_REGISTRY_OTHER_MODE = -19,    /* the cluster's mode of consensus has no such thing */
-  DIST_REGISTRY_UNKNOWN_KEY = -20    /* Byzantine mode: the named node has told no key of its own */
+  DIST_REGISTRY_UNKNOWN_KEY = -20,   /* Byzantine mode: the named node has told no key of its own */
+  DIST_REGISTRY_LOSES_STREAM = -21   /* the node to remove may have the only copy of a stream */
 } dist_registry_error_t;
 
 typedef enum {

@@ -63,14 +63,16 @@ enum class RegistryOutcome : std::uint8_t {
   kNeedsOthers = 16,  // not done yet: this node wishes for the change, and more voters have to
   kOtherMode = 17,    // not done: this mode of consensus has no such thing
   kUnknownKey = 18,   // not done: the named node has told no key, or that of a member
+  // Of streams.
+  kLosesStream = 19,  // not done: no other member is known to have all entries of some stream
 };
-inline constexpr std::uint8_t kRegistryOutcomes = 19;
+inline constexpr std::uint8_t kRegistryOutcomes = 20;
 constexpr const char* name_of(RegistryOutcome outcome) {
-  constexpr const char* kNames[] = {"answered",     "no leader",     "no quorum",    "log full",
-                                    "timed out",    "not a member",  "stopped",      "too large",
-                                    "malformed",    "busy",          "transferring", "draining",
-                                    "not a voter",  "other version", "other change", "loses quorum",
-                                    "needs others", "other mode",    "unknown key"};
+  constexpr const char* kNames[] = {
+      "answered",     "no leader",    "no quorum",   "log full",      "timed out",
+      "not a member", "stopped",      "too large",   "malformed",     "busy",
+      "transferring", "draining",     "not a voter", "other version", "other change",
+      "loses quorum", "needs others", "other mode",  "unknown key",   "loses stream"};
   static_assert(std::size(kNames) == kRegistryOutcomes);
   return kNames[static_cast<std::size_t>(outcome)];
 }
@@ -97,7 +99,7 @@ enum class MembershipVerb : std::uint8_t {
 
 struct MembershipRequest {
   MembershipVerb verb;
-  std::uint8_t may_lose_quorum;  // kAdd to kRemove: see kLosesQuorum
+  std::uint8_t may_lose_quorum;  // kAdd to kRemove: see kLosesQuorum and kLosesStream
   std::uint16_t node;
 };
 

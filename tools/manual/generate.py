@@ -176,6 +176,7 @@ ADVICE = {
     "DIST_REGISTRY_NEEDS_OTHERS": (NO, "Ask for the same change at further voters."),
     "DIST_REGISTRY_OTHER_MODE": (NO, "Leave the call out in this cluster."),
     "DIST_REGISTRY_UNKNOWN_KEY": (NO, "Start that node with a folder and a key of its own."),
+    "DIST_REGISTRY_LOSES_STREAM": (NO, "Declare streams of one copy with 3 copies first."),
 }
 
 RESTARTS = {"": "no", "ringroad-dataplane": "dataplane", "ringroad-control": "control",

@@ -28,9 +28,7 @@ machine::Keep default_keep(const std::string& stream) {
     return {.is_temporary = true, .age_max = kStagedAge};
   }
   const bool is_queue = is_of(stream, DIST_AGENT_QUEUE) || is_of(stream, DIST_AGENT_INBOX);
-  return {.is_queue = is_queue,
-          .when_full = is_queue ? machine::WhenFull::kWait : machine::WhenFull::kDropOldest,
-          .age_max = {}};
+  return is_queue ? machine::kUsualQueue : machine::Keep{};
 }
 
 RegistryQuestion declaration(const std::string& stream, const machine::Keep& keep,

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "dataplane/base/text_bytes.h"
+
 namespace ringroad::agent {
 
 namespace {
@@ -24,10 +26,6 @@ void code_rest(C& c, B& data) {
   } else {
     c.bytes(data);
   }
-}
-
-std::string_view as_text(Bytes bytes) {
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
 // Of the character at the front; 0 if it is no UTF-8 (RFC 3629, section 4), or a control character.
@@ -63,7 +61,7 @@ void code(C& c, N& n) {
   code_rest(c, n.data);
   if constexpr (C::kReads) {
     c.require(n.time_left >= Nanos{} && n.time_left <= machine::kKeptTimeMax &&
-              n.reply_type <= DIST_NET_TYPE_MAX && fault_of_name(as_text(n.name)).empty());
+              n.reply_type <= DIST_NET_TYPE_MAX && fault_of_name(text_in(n.name)).empty());
   }
 }
 
@@ -97,7 +95,7 @@ std::optional<Item> decode_as(Bytes bytes) {
   Item item;
   code(reader, item);
   const bool is_good =
-      reader.wrong() == Wrong::kNothing && fault_of_name(as_text(item.sender)).empty();
+      reader.wrong() == Wrong::kNothing && fault_of_name(text_in(item.sender)).empty();
   return is_good ? std::optional(item) : std::nullopt;
 }
 

@@ -53,11 +53,14 @@ def test_topics_of_one_copy_outlast_a_change_of_members(scene: harness.Scene) ->
     sh.run("ringroad cluster add 4")
     harness.wait(lambda: list(pathlib.Path(scene.path("log-4")).glob("stream-*")), 60, "files")
     await_copies(len(topics), [1, 2, 3, 4])
+    keeper = next(node for node in (3, 2, 1)
+                  if list(pathlib.Path(scene.path(f"log-{node}")).glob("stream-*")))
+    remove = f"ringroad cluster remove {keeper} --node {keeper % 3 + 1} --timeout 60"
+    assert "--copies 3" in sh.err(remove, 1)
     for topic in topics:
         sh.run(f"ringroad topic declare t{topic} --copies 3")
-    await_copies(3 * len(topics), [1, 2, 3, 4])
-    sh.run("ringroad cluster remove 3")
-    cluster.nodes[3].kill()
+    sh.run(remove)  # it waits for the copies
+    cluster.nodes[keeper].kill()
     for topic in topics:
         assert sh.out(f"ringroad topic follow t{topic} --kept --node 4") == ["x"]
 

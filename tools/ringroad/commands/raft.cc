@@ -251,7 +251,9 @@ std::vector<Command> raft_commands() {
        .run = changing("cluster.promote")},
       {.path = "cluster remove",
        .summary = "Takes a node out of consensus; a leader hands over first.",
-       .details = waits,
+       .details = cat(waits,
+                      " It is also refused while the node may have the only copy of a stream. "
+                      "With --force such streams are lost."),
        .arguments = {node},
        .options = {force},
        .examples = {{"ringroad cluster remove 4", "the others go on without it"},
