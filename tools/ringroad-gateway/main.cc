@@ -39,6 +39,11 @@ class Files {
       if (!fault.empty()) return absl::FailedPreconditionError("/security/tls/fips: " + fault);
     }
     if (!read->gateway.listen.empty()) {
+      if (!parse_ip_endpoint(read->gateway.listen)) {
+        return absl::InvalidArgumentError(
+            cat(path_, ": /gateway/listen: \"", read->gateway.listen,
+                "\" is no address and port; mend: one like 0.0.0.0:4222 or [::]:4222"));
+      }
       auto made = Door::read(*read);
       if (!made.ok()) return made.status();
       door = *std::move(made);
@@ -96,9 +101,9 @@ bool run_loop(Server& server, Files& files, const JetStreamThread& jetstream,
 
 absl::StatusOr<bool> serve(Files& files, int stop, ServiceNotifier& notifier) {
   const NodeConfig config = files.config;
-  auto listener = Listener::open(config.gateway.listen);
+  auto listener = Listener::open(parse_ip_endpoint(config.gateway.listen).value());
   if (!listener.ok()) return listener.status();
-  const std::string where = cat(listener->host, ":", listener->port);
+  const std::string where = to_string(listener->place.address, listener->place.port);
 
   Mailbox loop;
   Interest interest;

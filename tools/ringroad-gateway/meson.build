@@ -7,8 +7,8 @@ gateway_core_dep = declare_dependency(link_with: gateway_core_lib, dependencies:
 gateway_json_deps = [gateway_core_dep, system_dep, client_dep, absl_time_dep, json_dep, threads_dep]
 gateway_json_lib = static_library('ringroad_gateway_json',
   'jetstream/consumer.cc', 'jetstream/consumer_api.cc', 'jetstream/jetstream.cc',
-  'jetstream/publishing.cc', 'jetstream/settings.cc', 'jetstream/stream_api.cc',
-  'server/greeting.cc',
+  'jetstream/loading.cc', 'jetstream/publishing.cc', 'jetstream/settings.cc',
+  'jetstream/stream_api.cc', 'server/greeting.cc',
   link_with: static_library('ringroad_gateway_stores',
     'jetstream/bucket_store.cc', 'jetstream/queue_store.cc', 'jetstream/records.cc',
     'jetstream/topic_store.cc', override_options: cold_options, dependencies: gateway_json_deps),

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "dataplane/base/gateway_name.h"
 #include "dataplane/client/agent/agent.h"
 #include "dataplane/system/clock.h"
 
@@ -23,11 +24,11 @@ dist_agent_error_t not_sent() {
 
 dist_agent_error_t send_live(Agent& agent, Lock& lock, const std::string& topic,
                              std::span<const dist_agent_bytes_t> events, Nanos deadline,
-                             dist_agent_written_t& written) {
+                             dist_agent_written_t& written, const char* to = nullptr) {
   const Nanos begun_at = monotonic_now();
   Nanos now = begun_at;
   for (const dist_agent_bytes_t& event : events) {
-    while (!agent.live().add(topic, {}, bytes_of(event), {}, now)) {
+    while (!agent.live().add(topic, {}, bytes_of(event), {false, to}, now)) {
       if (!agent.live().flush()) return not_sent();
       if (now > deadline + kEndPatience) {
         return fail(DIST_AGENT_TIMEOUT, "topic " + topic + ": its followers read too slowly");
@@ -38,6 +39,25 @@ dist_agent_error_t send_live(Agent& agent, Lock& lock, const std::string& topic,
     ++written.count;
   }
   return agent.live().flush_soon(begun_at) ? DIST_AGENT_OK : not_sent();
+}
+
+// A gateway does not read kept topics for its clients' subscriptions. So it gets a live copy.
+void tell_gateways(Agent& agent, Lock& lock, const std::string& topic,
+                   std::span<const dist_agent_bytes_t> events, Nanos deadline) {
+  if (agent.directory().version() == 0 && agent.directory().sync(lock, deadline)) return;
+  const std::vector<Address>& followers = agent.live().followers_of(topic);
+  if (followers.empty()) return;
+  std::vector<std::string> gateways;
+  const auto note = [&](std::string_view node, const Address& address) {
+    if (std::ranges::binary_search(followers, address)) {
+      gateways.push_back(join(kGatewayNamePrefix, node));
+    }
+  };
+  agent.directory().for_each(join(kAgentNames, kGatewayNamePrefix), note);
+  for (const std::string& gateway : gateways) {
+    dist_agent_written_t sent{};
+    (void)send_live(agent, lock, topic, events, deadline, sent, gateway.c_str());
+  }
 }
 
 class Receipts final : public Source {
@@ -202,6 +222,7 @@ dist_agent_error_t publish(Agent& agent, Lock& lock, const std::string& topic,
   if (agent.kept_topics.contains(topic)) {
     agent.live_topics.erase(topic);
     const auto error = append(agent, lock, stream, agent.new_entry(), events, deadline, written);
+    if (error == DIST_AGENT_OK) tell_gateways(agent, lock, topic, events, deadline);
     if (error == DIST_AGENT_NOT_FOUND) agent.kept_topics.erase(topic);
     if (error != DIST_AGENT_NOT_FOUND || written.count > 0) return error;
   }

@@ -3,12 +3,13 @@
 manual's page print what the page says."""
 
 import difflib
+import importlib.util
 import pathlib
 import re
 import sys
 
 from gateway_scene import HERE, OPEN, Gateways, build_go, connect, harness, start_nats_server
-from harness import TREE, Scene, programs
+from harness import TREE, Scene, Skip, programs
 from npm_packages import offer_npm_packages
 
 
@@ -54,19 +55,19 @@ def test_a_changed_configuration_is_taken_up_and_streams_stay(scene: Scene) -> N
     wire.api("CONSUMER.CREATE.S.c", config={"durable_name": "c", "ack_policy": "explicit"})
     for data in ("one", "two"):
         wire.request("a.kept", data)
-    wire.request(wire.request("$JS.API.CONSUMER.MSG.NEXT.S.c").reply, "+ACK")
+    wire.request(wire.pull("S.c").reply, "+ACK")
     gateways.change(1, gateway=OPEN | {"listen": f"127.0.0.1:{port}", "payload_bytes_max": 2048})
     assert wire.read() == b""
     gateways.programs[1].wait_until(lambda: gateways.programs[1].text().count("ready at") == 2,
                                     "to start anew")
     wire = connect(scene, port)
     assert wire.info["max_payload"] == 2048
-    assert wire.request("$JS.API.CONSUMER.MSG.NEXT.S.c").data == b"two"
+    assert wire.pull("S.c").data == b"two"
 
 
-def test_the_programs_of_the_manual_print_what_it_says(scene: Scene) -> None:
+def run_examples(scene: Scene, *wanted: str) -> None:
+    """Those of the manual's page, beside its agent."""
     page = pathlib.Path(TREE, "tools", "manual", "languages.md").read_text("utf-8")
-    node = offer_npm_packages(scene)
     for names in (("--gateway", "localhost"), ("--client", "anna")):
         made = scene.run(scene.program(programs.CLI), "cert", "create", *names,
                          scene.path("certificates"))
@@ -76,17 +77,29 @@ def test_the_programs_of_the_manual_print_what_it_says(scene: Scene) -> None:
     scene.offer_python_client()
     scene.environment["RINGROAD_NODE"] = "1"
     files = re.findall(r"^```\w+\n((?://|#) (\w+\.\w+)\n.*?)^```$", page, re.M | re.S)
-    assert [name for _, name in files] == ["shout.py", "ask.mjs", "orders.mjs", "ask.go"]
+    assert [name for _, name in files] == ["shout.py", "ask.mjs", "orders.mjs", "ask.go", "ask.py"]
     for text, name in files:
         text = text.replace(":4222", f":{port}").replace("certificates", scene.path("certificates"))
         pathlib.Path(scene.path(name)).write_text(text, "utf-8")
-        if name.endswith(".py"):
-            scene.start_ready(name, [sys.executable, "-u", scene.path(name)], "serving")
-            continue
-        command = [node, scene.path(name)] if name.endswith(".mjs") else [
-            build_go(scene, scene.path(name))]
-        ran = scene.run(*command)
-        assert ran.code == 0 and ran.out == re.findall(r"// prints (.+)", text), ran.tail()
+    scene.start_ready("shout", [sys.executable, "-u", scene.path("shout.py")], "serving")
+    for path in map(scene.path, wanted):
+        if path.endswith(".go"):
+            ran = scene.run(build_go(scene, path))
+        else:
+            ran = scene.run(sys.executable if path.endswith(".py") else offer_npm_packages(scene),
+                            path)
+        promised = re.findall(r"(?://|#) prints (.+)", pathlib.Path(path).read_text("utf-8"))
+        assert ran.code == 0 and ran.out == promised, ran.tail()
+
+
+def test_the_manuals_programs_for_node_and_go_print_what_it_says(scene: Scene) -> None:
+    run_examples(scene, "ask.mjs", "orders.mjs", "ask.go")
+
+
+def test_the_manuals_program_for_python_prints_what_it_says(scene: Scene) -> None:
+    if importlib.util.find_spec("nats") is None:
+        raise Skip("NATS's client for Python is not in Debian; mend: pip install nats-py")
+    run_examples(scene, "ask.py")
 
 
 if __name__ == "__main__":

@@ -24,10 +24,6 @@ def await_route(sender: Wire, receiver: Wire, subject: str) -> None:
         pass
 
 
-def pull(wire: Wire, consumer: str) -> Message:
-    return wire.request(f"$JS.API.CONSUMER.MSG.NEXT.{consumer}")
-
-
 def clients_meet_agents(scene: Scene, wire: Wire) -> None:
     wire.ask("SUB down.* 1\r\nSUB clock q 2\r\n")
     wire.api("STREAM.CREATE.LOG", name="LOG", subjects=["log"])
@@ -41,12 +37,15 @@ def clients_meet_agents(scene: Scene, wire: Wire) -> None:
     wait(lambda: wire.request("shout", "hi").data == b"HI", 20, "alice's service")
     assert b"Nats-Service-Error: nothing to shout" in wire.request("shout").headers
     wire.publish("up.here", "from afar")
-    assert wire.next() == Message("down.news", "", b"", b"from alice")
-    for _ in range(3):
-        request = wire.next()
-        wire.publish(request.reply, request.data + b"!")
-    assert [pull(wire, "LOG.c").data for _ in range(2)] == [b"first", b"second"]
-    chore = pull(wire, "CHORES.c")
+    events = []
+    for _ in range(4):  # a call may overtake an event
+        if (message := wire.next()).reply:
+            wire.publish(message.reply, message.data + b"!")
+        else:
+            events.append(message)
+    assert events == [Message("down.news", "", b"", b"from alice")], events
+    assert [wire.pull("LOG.c").data for _ in range(2)] == [b"first", b"second"]
+    chore = wire.pull("CHORES.c")
     assert chore.data == b"sweep"
     wire.publish(chore.reply, "+ACK")
     alice.wait_for("chores")
@@ -66,6 +65,11 @@ def clients_meet_each_other(one: Wire, two: Wire, three: Wire) -> None:
     two.publish(request.reply, "answer")
     assert one.next().data == b"answer"
     assert one.request("nobody.anywhere").headers == NO_RESPONDERS
+    # The gateway of the third has never seen the request that it answers.
+    one.publish("far.off", "", one.inbox())
+    three.publish(two.next().reply, "passed on")
+    assert one.next().data == b"passed on"
+    assert one.request("ringroad-gateway.2", "$JS.API.INFO\n\n").headers == NO_RESPONDERS
 
     for number, member in enumerate((two, three)):
         member.ask(f"SUB team.* q 7\r\nSUB probe.{number} q 8\r\n")
@@ -86,13 +90,22 @@ def gateways_share_a_consumer_and_a_bucket(one: Wire, two: Wire) -> None:
     for number, wire in enumerate((one, two) * 3, 1):
         assert json.loads(wire.request("s.x", str(number)).data)["seq"] == number
     for number, wire in enumerate((two, one) * 3, 1):
-        message = pull(wire, "S.c")
+        message = wire.pull("S.c")
         assert (message.subject, message.data) == ("s.x", str(number).encode())
         assert wire.request(message.reply, "+ACK")[2:] == (b"", b"")
     assert two.api("CONSUMER.INFO.S.c")["ack_floor"]["stream_seq"] == 6
     one.api("CONSUMER.CREATE.S.p", config={"durable_name": "p", "deliver_subject": "pushed"})
     two.ask("SUB pushed 3\r\n")
     assert b"".join(two.next().data for _ in range(6)) == b"123456"
+    # The client of a pull goes. Its message is for the next one, long before `ack_wait` ends.
+    one.api("CONSUMER.CREATE.S.n", config={"durable_name": "n", "deliver_policy": "new",
+                                           "ack_policy": "explicit", "ack_wait": 10**12})
+    two.ask("SUB _INBOX.gone 4\r\nPUB $JS.API.CONSUMER.MSG.NEXT.S.n _INBOX.gone 0\r\n\r\n")
+    wait(lambda: one.api("CONSUMER.INFO.S.n")["num_waiting"] == 1, 20, "the pull")
+    two.ask("UNSUB 4\r\n")
+    one.api("CONSUMER.DELETE.S.p")
+    one.request("s.x", "7")
+    assert one.pull("S.n").reply.startswith("$JS.ACK.S.n.1.7.")
     one.api("STREAM.CREATE.KV_b", name="KV_b", subjects=["$KV.b.>"], max_msgs_per_subject=1)
     one.request("$KV.b.color", "red")
     assert two.request("$JS.API.DIRECT.GET.KV_b.$KV.b.color").data == b"red"

@@ -46,6 +46,8 @@ class Gateways:
         for node in nodes:
             self.programs[node] = self.scene.start(
                 "gateway", *programs.node(self.scene.build, programs.GATEWAY, self.configs[node]))
+            # The scene kills the nodes first, and a gateway would wait two seconds for its own.
+            self.scene.at_end.callback(self.programs[node].kill)
         for node in nodes:
             self.programs[node].wait_for("ready")
 
@@ -103,8 +105,10 @@ class Message(typing.NamedTuple):
 class Wire:
     """A connection that speaks the protocol itself."""
 
-    def __init__(self, port: int, tls: ssl.SSLContext | None = None) -> None:
-        self.socket = socket.create_connection(("127.0.0.1", port), harness.SECONDS_LEAST)
+    def __init__(self, port: int, tls: ssl.SSLContext | None = None,
+                 host: str = "127.0.0.1") -> None:
+        self.socket = socket.create_connection((host, port), harness.SECONDS_LEAST)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.buffer = bytearray()
         self.messages: list[Message] = []
         self.requests = 0
@@ -193,6 +197,10 @@ class Wire:
     def api(self, subject: str, **request: object) -> Json:
         answer: Json = json.loads(self.request("$JS.API." + subject, json.dumps(request)).data)
         return answer
+
+    def pull(self, consumer: str, **request: object) -> Message:
+        return self.request("$JS.API.CONSUMER.MSG.NEXT." + consumer,
+                            json.dumps(request) if request else "")
 
 
 def connect(scene: Scene, port: int, tls: ssl.SSLContext | None = None, **options: object) -> Wire:

@@ -5,11 +5,12 @@ import getpass
 import hashlib
 import json
 import pathlib
+import socket
 import ssl
 import sys
 
-from gateway_scene import Gateways, Wire, connect, harness, start_nats_server
-from harness import Scene, programs
+from gateway_scene import OPEN, Gateways, Wire, connect, harness, start_nats_server
+from harness import Scene, Skip, programs
 
 REFUSED = b"-ERR 'Authorization Violation'\r\nCLOSED"
 REVOKED = b"-ERR 'User Authentication Revoked'\r\n"
@@ -22,6 +23,7 @@ def cert(scene: Scene, *words: str) -> None:
 
 def tls_of(scene: Scene, identity: str = "") -> ssl.SSLContext:
     context = ssl.create_default_context(cafile=scene.path("tls/gateway-127.0.0.1/ca.pem"))
+    context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default since Python 3.13
     if identity:
         context.load_cert_chain(scene.path(identity + ".pem"), scene.path(identity + ".key"))
     return context
@@ -79,8 +81,8 @@ def test_rights_decide_what_each_may_do(scene: Scene) -> None:
     tokens = write_tokens(scene, "admin", "tom")
     gateways = Gateways(
         scene, gateway={"tls": {"enabled": False}, "tokens_file": tokens},
-        rights=rules({"who": "client:tom", "publish": ["news.tom"], "follow": ["news.*", "NEWS"],
-                      "call": ["help"]}))
+        rights=rules({"who": "client:tom", "publish": ["news.tom", "*.*.tom"],
+                      "follow": ["news.*", "NEWS", "*.*.tom"], "call": ["help", "JOBS"]}))
     admin, tom = (connect(scene, gateways.ports[1], auth_token=f"{name}-token")
                   for name in ("admin", "tom"))
     real = connect(scene, start_nats_server(scene, """authorization {users: [{user: tom,
@@ -88,7 +90,8 @@ def test_rights_decide_what_each_may_do(scene: Scene) -> None:
         user="tom", **{"pass": "p"})
     for talk in ("PUB secret 0\r\n\r\n", "SUB secret 1\r\n", "SUB secret q 1\r\n", "SUB > 1\r\n"):
         assert b"Permissions Violation" in (said := tom.ask(talk)) and said == real.ask(talk), said
-    for talk in ("SUB _INBOX.> 1\r\n", "SUB news.a q 1\r\n", "PUB help secret 0\r\n\r\n"):
+    for talk in ("SUB _INBOX.> 1\r\n", "SUB news.a q 1\r\n", "PUB help secret 0\r\n\r\n",
+                 "PUB help news.tom 0\r\n\r\n"):
         assert b"Permissions Violation" in tom.ask(talk), talk
     assert b"Permissions Violation" in admin.ask("PUB $RINGROAD.GATEWAYS 0\r\n\r\n")
 
@@ -100,21 +103,43 @@ def test_rights_decide_what_each_may_do(scene: Scene) -> None:
     for name in ("NEWS", "SECRET"):
         assert "error" not in admin.api(f"STREAM.CREATE.{name}", name=name,
                                         subjects=[name.lower() + ".*"])
+    admin.api("STREAM.CREATE.JOBS", name="JOBS", retention="workqueue")
     assert json.loads(tom.request("news.tom", "hi").data) == {"stream": "NEWS", "seq": 1}
-    assert tom.api("STREAM.NAMES")["streams"] == ["NEWS"]
+    assert tom.api("STREAM.NAMES")["streams"] == ["JOBS", "NEWS"]
     assert tom.api("STREAM.MSG.GET.NEWS", seq=1)["message"]["data"] == "aGk="
     for subject, request in (
             ("STREAM.DELETE.NEWS", {}), ("STREAM.PURGE.NEWS", {}), ("STREAM.INFO.SECRET", {}),
             ("STREAM.MSG.GET.SECRET", {"seq": 1}), ("CONSUMER.CREATE.SECRET", {"config": {}}),
             ("CONSUMER.CREATE.NEWS", {"config": {"deliver_subject": "elsewhere"}}),
+            ("STREAM.DELETE.JOBS", {}), ("STREAM.CREATE.SECRET", {"name": "SECRET"}),
+            ("STREAM.UPDATE.SECRET", {"name": "SECRET", "retention": "workqueue"}),
             ("STREAM.CREATE.MINE", {"name": "MINE", "subjects": ["mine"]})):
         assert tom.api(subject, **request)["error"]["code"] == 403, subject
+    for subject in ("SECRET\0.a.tom", "ringroad-gateway.a.tom"):
+        assert tom.api("STREAM.CREATE.X", name="X", subjects=[subject])["error"]["err_code"] == 10052
 
-    assert tom.ask("SUB news.a 1\r\n") == b""
+    assert tom.ask("SUB news.a 1\r\nSUB _INBOX.pushed 2\r\n") == b""
+    admin.ask("SUB _INBOX.pushed 3\r\n")
+    admin.api("CONSUMER.CREATE.NEWS", config={"deliver_subject": "_INBOX.pushed",
+                                              "deliver_policy": "new"})
+    admin.publish("news.b", "allowed")
+    assert admin.next().data == tom.next().data == b"allowed"
     gateways.change(1, rights=rules())
     assert tom.read() == b"""-ERR 'Permissions Violation for Subscription to "news.a"'\r\n"""
-    admin.ask("PUB news.a 0\r\n\r\n")
-    assert tom.ask() == b""
+    admin.publish("news.a", "forbidden")
+    assert admin.next().data == b"forbidden"
+    assert tom.ask() == b"", "neither its subscription nor its inbox may get it"
+
+
+def test_it_listens_on_ipv6(scene: Scene) -> None:
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError as error:
+        raise Skip(f"the loopback has no IPv6: {error}") from None
+    gateway = Gateways(scene, gateway=OPEN | {"listen": "[::1]:0"}).programs[1]
+    port = int(gateway.text().partition("ready at [::1]:")[2].split()[0])
+    with Wire(port, host="::1") as wire:
+        assert wire.greet() == b"" and wire.info["client_ip"] == "::1", wire.info
 
 
 def test_it_is_off_until_configured_and_names_what_it_lacks(scene: Scene) -> None:
@@ -126,6 +151,11 @@ def test_it_is_off_until_configured_and_names_what_it_lacks(scene: Scene) -> Non
     assert lacking.code == 2 and "cert create --gateway" in lacking.text(), lacking.tail()
     shut = run(gateway={"listen": "127.0.0.1:0", "tls": {"enabled": False}})
     assert shut.code == 2 and "no client could come in" in shut.text(), shut.tail()
+    wrong = run(gateway=OPEN | {"listen": "127.0.0.1:70000"})
+    assert wrong.code == 2 and "is no address and port" in wrong.text(), wrong.tail()
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        taken = run(gateway=OPEN | {"listen": f"127.0.0.1:{other.getsockname()[1]}"})
+    assert taken.code == 1 and "/gateway/listen" in taken.text() and "in use" in taken.text()
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-foreach name : ['clients', 'cluster', 'identity', 'wire']
+foreach name : ['clients', 'cluster', 'identity', 'streams', 'wire']
   test('gateway-' + name, find_program(name + '_test.py'),
     args: ['--build', meson.project_build_root()],
     depends: [dataplane_exe, fabric_exe, gateway_exe, log_tool_exe, ringroad_exe],

@@ -78,6 +78,9 @@ def test_packages_install_run_and_go(scene: harness.Scene) -> None:
 
     in_root(scene, f"{APT} install ./*.deb; ringroad --help; id ringroad; "
                    "test -d /var/lib/ringroad; test -f /lib/systemd/system/ringroad.target; "
+                   "grep ExecStart=/usr/bin/ringroad-gateway "
+                   "/lib/systemd/system/ringroad-gateway@.service; ringroad-gateway --help; "
+                   "dpkg -L ringroad | grep man1/ringroad-gateway.1; "
                    "grep ExecStart=/usr/bin/ringroad-dataplane "
                    "/lib/systemd/system/ringroad-dataplane@.service")
     # A new machine has only those packages of DPDK that ours depend on.

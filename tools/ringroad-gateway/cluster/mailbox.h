@@ -54,6 +54,7 @@ struct Letter {
     kServe,     // the subject has got a queue group
     kRetire,    // ... or lost one
     kCaptures,  // `data` has a line "subject topic" for each subject of each stream
+    kQueues,    // `data` has a line with the queue of each work queue
   };
   Kind kind = Kind::kMessage;
   OwnedMessage message;

@@ -8,6 +8,8 @@ namespace {
 constexpr char kGatewaysTopic[] = "$RINGROAD.GATEWAYS";
 // For a message to one gateway. Its subject need not be a name that the cluster takes.
 constexpr char kDirectTopic[] = "$RINGROAD.DIRECT";
+// Likewise, for the gateway that has the asking client. If it has not, it deals with the message.
+constexpr char kReplyTopic[] = "$RINGROAD.REPLY";
 constexpr std::size_t kPostsFullBytes = 4 << 20;
 constexpr std::size_t kAskersMax = 65'536;
 constexpr Nanos kAskersAge = seconds(3600);
@@ -34,6 +36,9 @@ std::string_view inbox_of(std::string_view subject) {
   return subject.substr(0, subject.find('.', kInboxPrefix.size()));
 }
 
+// Gateways believe each other's calls. So no client may call or serve their names.
+bool is_gateway(std::string_view name) { return name.starts_with(kGatewayNamePrefix); }
+
 // The library would read a name only as far as its first zero.
 bool can_be_name(std::string_view subject) {
   return subject.size() <= 255 && subject.find('\0') == std::string_view::npos;
@@ -56,7 +61,10 @@ void Router::on_interest(std::string_view pattern, std::string_view group, bool 
   const bool is_for_replies = !is_literal(pattern) && is_literal(inbox_of(pattern));
   if (is_for_replies || !can_be_name(pattern)) return;
   dist_agent_want(cluster_.listener.get(), std::string(pattern).c_str(), has_come);
-  if (group.empty() || !is_literal(pattern) || pattern.starts_with(kInboxPrefix)) return;
+  if (group.empty() || !is_literal(pattern) || pattern.starts_with(kInboxPrefix) ||
+      is_gateway(pattern)) {
+    return;
+  }
   cluster_.services.put({.kind = has_come ? Letter::Kind::kServe : Letter::Kind::kRetire,
                          .message = {.subject = std::string(pattern)}});
 }
@@ -84,7 +92,7 @@ bool Router::route(const Client& from, const Message& message, const Reach& reac
   }
   bool has_group = false;
   const bool is_received = spread(message, reach, is_kept_there, has_group);
-  if (!message.reply.empty() && reach.groups && !is_taken && !has_group &&
+  if (!message.reply.empty() && reach.groups && !is_taken && !has_group && !is_gateway(subject) &&
       (audience_of(subject) & DIST_AGENT_SERVED) != 0) {
     pass(cluster_.services, letter(Letter::Kind::kCall));
     return true;
@@ -101,22 +109,29 @@ bool Router::spread(const Message& message, const Reach& reach, bool is_kept_the
   if (reach.groups && peers_.has_groups()) {
     for (const auto& [gateway, groups] :
          peers_.share_out(message.subject, broker_.served_groups())) {
-      post(message, gateway, groups);
+      post(message, kDirectTopic, gateway, groups);
       is_received = has_group = true;
     }
   }
   if (!reach.subscribers) return is_received;
-  if (const std::string* const asker = asker_of(message.subject)) {
-    post(message, *asker);
+  // Gateways do not announce their clients' inboxes.
+  const bool is_to_inbox = message.subject.starts_with(kInboxPrefix);
+  const bool is_astray = is_to_inbox && !broker_.has_reached_inbox();
+  if (const std::string* const asker = is_astray ? asker_of(message.subject) : nullptr) {
+    post(message, is_gateway(*asker) ? kReplyTopic : message.subject, *asker);
     return true;
   }
-  if ((audience_of(message.subject) & DIST_AGENT_FOLLOWED) == 0) return is_received;
-  if (!is_kept_there) {
-    post(message, {});
-  } else {
-    for (const std::string& gateway : peers_.names()) post(message, gateway);
-  }
-  return true;
+  const bool is_followed = (audience_of(message.subject) & DIST_AGENT_FOLLOWED) != 0;
+  if (is_astray || (is_followed && (is_to_inbox || is_kept_there))) post_to_gateways(message, {});
+  if (is_followed && !is_kept_there) post(message, message.subject, {});
+  return is_received || is_followed;
+}
+
+// Tells a consumer that the client of a pull has gone, so that another one gets the message.
+void Router::return_delivery(const Message& message) {
+  cluster_.jetstream.put({.message = {.subject = std::string(message.reply),
+                                      .data = std::string(kGoneVerdict).append(message.subject)},
+                          .permissions = {.grant = Rights::kEverything}});
 }
 
 std::uint32_t Router::audience_of(std::string_view subject) {
@@ -149,14 +164,19 @@ bool Router::is_congested() const {
 
 // ---- to the cluster ----
 
-void Router::post(const Message& message, std::string_view to, std::string_view groups) {
-  const std::string_view topic =
-      to.starts_with(kGatewayNamePrefix) ? kDirectTopic : message.subject;
-  post(topic, to, encode_envelope(message, topic, groups), message.data);
+void Router::post(const Message& message, std::string_view topic, std::string_view to,
+                  std::string_view groups) {
+  enqueue(topic, to, encode_envelope(message, topic, groups), message.data);
 }
 
-void Router::post(std::string_view topic, std::string_view to, std::string headers,
-                  std::string_view data) {
+void Router::post_to_gateways(const Message& message, std::string_view except) {
+  for (const std::string& gateway : peers_.names()) {
+    if (gateway != except) post(message, kDirectTopic, gateway);
+  }
+}
+
+void Router::enqueue(std::string_view topic, std::string_view to, std::string headers,
+                     std::string_view data) {
   posts_.push_back({std::string(topic), std::string(to), std::move(headers), std::string(data)});
   posts_bytes_ += posts_.back().size();
   has_passed_on_ = true;
@@ -165,7 +185,7 @@ void Router::post(std::string_view topic, std::string_view to, std::string heade
 Nanos Router::flush(Nanos now) {
   audience_subject_.clear();
   if (const std::string text = peers_.poll_announcement(now); !text.empty()) {
-    post(kGatewaysTopic, {}, {}, text);
+    enqueue(kGatewaysTopic, {}, {}, text);
   }
   has_passed_on_ = false;
   while (!posts_.empty()) {
@@ -191,10 +211,11 @@ Nanos Router::flush(Nanos now) {
     }
     if (error == DIST_AGENT_FULL) return now + milliseconds(1);
   }
+  if (std::exchange(has_left_letters_, false)) cluster_.loop.bell().ring();
   return peers_.announce_at();
 }
 
-void Router::say_farewell() { post(kGatewaysTopic, {}, {}, {}); }
+void Router::say_farewell() { enqueue(kGatewaysTopic, {}, {}, {}); }
 
 void Router::tick(Nanos now) {
   peers_.forget_silent(now);
@@ -206,7 +227,11 @@ void Router::tick(Nanos now) {
 // ---- from the cluster, and from the other threads ----
 
 void Router::receive(Nanos now) {
-  for (const Letter& letter : cluster_.loop.take()) on_letter(letter);
+  // A full mailbox stops the consumers, which would else read whole streams into the posts.
+  has_left_letters_ = posts_bytes_ > kPostsFullBytes;
+  if (!has_left_letters_) {
+    for (const Letter& letter : cluster_.loop.take()) on_letter(letter);
+  }
   for (std::size_t i = 0; i < kBurstsAtOnce; ++i) {
     std::array<const dist_agent_message_t*, kBurst> events;
     std::size_t count = 0;
@@ -223,16 +248,19 @@ void Router::receive(Nanos now) {
 void Router::on_event(const dist_agent_message_t& event, Nanos now) {
   const std::string_view topic = event.name, sender = event.sender;
   if (topic == kGatewaysTopic) return peers_.read_announcement(sender, data_of(event), now);
-  const bool is_of_gateway = sender.starts_with(kGatewayNamePrefix);
+  const bool is_of_gateway = is_gateway(sender);
+  if (is_of_gateway && topic.starts_with(kInboxPrefix)) return;  // that copy is for agents
+  const bool is_reply = is_of_gateway && topic == kReplyTopic;
   const Envelope envelope = decode_envelope(headers_of(event));
   // An agent's rights were checked for the topic, so only a gateway may name another subject.
   const Message message{
-      .subject = is_of_gateway && topic == kDirectTopic ? envelope.subject : topic,
+      .subject = is_reply || (is_of_gateway && topic == kDirectTopic) ? envelope.subject : topic,
       .reply = is_of_gateway || envelope.reply.starts_with(kInboxPrefix) ? envelope.reply
                                                                          : std::string_view(),
       .headers = envelope.headers,
       .data = data_of(event),
-      .shown = is_of_gateway ? envelope.shown : std::string_view()};
+      .shown = is_of_gateway ? envelope.shown : std::string_view(),
+      .origin = envelope.origin};
   if (message.subject.starts_with(kOwnPrefix)) return;
   const std::function<bool(std::string_view)> takes_group = [&](std::string_view group) {
     return is_of_gateway ? has_word(envelope.groups, group)
@@ -240,7 +268,15 @@ void Router::on_event(const dist_agent_message_t& event, Nanos now) {
   };
   const Reach reach{.subscribers = !is_of_gateway || envelope.groups.empty(),
                     .takes_group = &takes_group};
-  if (broker_.deliver(message, reach) == 0 || !message.reply.starts_with(kInboxPrefix)) return;
+  const bool is_received = broker_.deliver(message, reach) > 0;
+  if (is_reply && message.reply.starts_with(kAckPrefix)) {
+    if (!is_received) return_delivery(message);
+  } else if (is_reply && message.subject.starts_with(kInboxPrefix) &&
+             !broker_.has_reached_inbox()) {
+    // A client here has passed another's request on, or the asking one has moved.
+    post_to_gateways(message, sender);
+  }
+  if (!is_received || !message.reply.starts_with(kInboxPrefix)) return;
   if (askers_.size() == kAskersMax) earlier_askers_ = std::exchange(askers_, {});
   askers_.insert_or_assign(std::string(inbox_of(message.reply)), sender);
 }
@@ -249,15 +285,18 @@ void Router::on_letter(const Letter& letter) {
   const Message message = letter.message.view();
   if (letter.kind == Letter::Kind::kCaptures) {
     capture(message.data);
+  } else if (letter.kind == Letter::Kind::kQueues) {
+    cluster_.services.put(letter);
   } else if (letter.kind == Letter::Kind::kCall) {
     if (broker_.deliver(message, {.subscribers = false}) > 0) return;
     cluster_.services.put(
         {.message = {.subject = letter.message.reply, .headers = std::string(kNoResponders)}});
   } else if (!letter.gateway.empty()) {
-    post(message, letter.gateway);
+    post(message, kReplyTopic, letter.gateway);
   } else {
     bool has_group = false;
-    spread(message, {}, false, has_group);
+    const bool is_received = spread(message, {}, false, has_group);
+    if (!is_received && message.reply.starts_with(kAckPrefix)) return_delivery(message);
   }
 }
 

@@ -53,9 +53,12 @@ class Router {
   };
 
   bool spread(const Message& message, const Reach& reach, bool is_kept_there, bool& has_group);
-  void post(std::string_view topic, std::string_view to, std::string headers,
-            std::string_view data);
-  void post(const Message& message, std::string_view to, std::string_view groups = {});
+  void return_delivery(const Message& message);
+  void post(const Message& message, std::string_view topic, std::string_view to,
+            std::string_view groups = {});
+  void post_to_gateways(const Message& message, std::string_view except);
+  void enqueue(std::string_view topic, std::string_view to, std::string headers,
+               std::string_view data);
   void pass(Mailbox& mailbox, Letter letter);
   std::uint32_t audience_of(std::string_view subject);
   const std::string* asker_of(std::string_view subject) const;
@@ -73,7 +76,7 @@ class Router {
   Peers peers_;
   std::deque<Post> posts_;
   std::size_t posts_bytes_ = 0;
-  bool has_passed_on_ = false;
+  bool has_passed_on_ = false, has_left_letters_ = false;
   // The latest answer of the library, which holds for one pass.
   std::string audience_subject_;
   std::uint32_t audience_ = 0;

@@ -9,6 +9,9 @@ namespace {
 
 constexpr std::uint32_t kJobsAtOnce = 16;  // of one name
 constexpr std::size_t kCallsMax = 16'384, kAskedMax = 65'536, kReplyBytesMax = 16 << 20;
+constexpr std::size_t kAskedBytesMax = 256 << 20;
+// Each takes one of the 1,024 keys of the agent's lease. Patterns and streams need the others.
+constexpr std::size_t kServedMax = 256;
 constexpr Nanos kReplyPatience = seconds(60);
 
 // As the services of NATS report one.
@@ -35,7 +38,7 @@ void Services::run(const std::stop_token& stop) {
   for (Nanos tick_at; !stop.stop_requested();) {
     mailbox_.bell().wait(loop_.is_full() ? 1 : 1000);
     for (const Letter& letter : mailbox_.take()) on_letter(letter);
-    for (const auto& [name, served] : served_) take_requests(served);
+    for (const auto& [name, source] : sources_) take_requests(source);
     std::erase_if(calls_, [this](Call& call) { return has_ended(call); });
     if (const Nanos now = monotonic_now(); now >= tick_at) {
       tick(now);
@@ -47,9 +50,15 @@ void Services::run(const std::stop_token& stop) {
 void Services::on_letter(const Letter& letter) {
   const std::string& subject = letter.message.subject;
   if (letter.kind == Letter::Kind::kServe) {
-    if (Served& served = served_[subject]; served.groups++ == 0) serve(subject, served);
+    if (groups_[subject]++ == 0) serve(subject);
   } else if (letter.kind == Letter::Kind::kRetire) {
-    if (--served_[subject].groups == 0) served_.erase(subject);
+    if (--groups_[subject] > 0) return;
+    groups_.erase(subject);
+    sources_.erase(subject);
+  } else if (letter.kind == Letter::Kind::kQueues) {
+    const std::vector<std::string> queues = split_lines(letter.message.data);
+    queues_ = {queues.begin(), queues.end()};
+    for (const std::string& queue : queues) sources_.erase(queue);
   } else if (letter.kind == Letter::Kind::kCall) {
     begin_call(letter.message.view());
   } else {
@@ -59,27 +68,28 @@ void Services::on_letter(const Letter& letter) {
 
 void Services::tick(Nanos now) {
   // To release a request fails it.
-  std::erase_if(asked_, [&](const auto& one) { return now >= one.second.deadline; });
-  for (auto& [name, served] : served_) {
-    if (served.source == nullptr) serve(name, served);
-  }
+  std::erase_if(asked_, [&](const auto& one) {
+    if (now >= one.second.deadline) asked_bytes_ -= one.second.request->size;
+    return now >= one.second.deadline;
+  });
+  for (const auto& [name, count] : groups_) serve(name);
 }
 
-void Services::serve(const std::string& name, Served& served) {
+void Services::serve(const std::string& name) {
+  if (sources_.size() == kServedMax || sources_.contains(name) || queues_.contains(name)) return;
   dist_agent_source_t* source = nullptr;
   if (dist_agent_serve(agent_, name.c_str(), kJobsAtOnce, kClusterPatienceMs, &source) !=
       DIST_AGENT_OK) {
     return;
   }
-  served.source.reset(source);
-  mailbox_.bell().attach(served.source);
+  mailbox_.bell().attach(sources_[name] = Source(source));
 }
 
-void Services::take_requests(const Served& served) {
-  while (served.source != nullptr && !loop_.is_full()) {
-    Arrival request = next_of(served.source);
+void Services::take_requests(const Source& source) {
+  while (!loop_.is_full()) {
+    Arrival request = next_of(source);
     if (request == nullptr) return;
-    if (asked_.size() == kAskedMax) {
+    if (asked_.size() == kAskedMax || asked_bytes_ > kAskedBytesMax) {
       dist_agent_fail(request.get(), "too many requests wait for the gateway's clients");
       continue;
     }
@@ -90,6 +100,7 @@ void Services::take_requests(const Served& served) {
                            .reply = reply,
                            .headers = decode_envelope(headers_of(*request)).headers,
                            .data = std::string(data_of(*request))}});
+    asked_bytes_ += request->size;
     asked_[reply] = {std::move(request), monotonic_now() + kReplyPatience};
   }
 }
@@ -105,6 +116,7 @@ void Services::answer(const Message& reply) {
   } else {
     dist_agent_finish(request, reply.data.data(), reply.data.size());
   }
+  asked_bytes_ -= request->size;
   asked_.erase(asked);
 }
 

@@ -2,9 +2,11 @@
 //
 // A queue group with a literal subject serves that name: agents' calls and jobs reach one member,
 // and its reply finishes them. A client's request to a name that an agent serves becomes a call.
+// The jobs of a work queue are for its consumer, so its name is not served here.
 #pragma once
 
 #include <map>
+#include <set>
 #include <thread>
 
 #include "dataplane/base/ids.h"
@@ -17,14 +19,10 @@ class Services {
   // Both outlive it. `loop` gets calls and replies.
   Services(dist_agent_t* agent, Mailbox& loop);
 
-  // Takes kServe and kRetire, kCall, and kMessage for the replies below kAnswerPrefix.
+  // Takes kServe, kRetire, kQueues, kCall, and kMessage for the replies below kAnswerPrefix.
   Mailbox& mailbox() { return mailbox_; }
 
  private:
-  struct Served {
-    std::size_t groups = 0;
-    Source source;  // null: to be tried again
-  };
   struct Asked {  // by an agent
     Arrival request;
     Nanos deadline;
@@ -37,8 +35,8 @@ class Services {
 
   void run(const std::stop_token& stop);
   void on_letter(const Letter& letter);
-  void serve(const std::string& name, Served& served);
-  void take_requests(const Served& served);
+  void serve(const std::string& name);
+  void take_requests(const Source& source);
   void answer(const Message& reply);
   void begin_call(const Message& request);
   bool has_ended(Call& call);
@@ -47,8 +45,11 @@ class Services {
   dist_agent_t* const agent_;
   Mailbox& loop_;
   Mailbox mailbox_;
-  std::map<std::string, Served> served_;
+  std::map<std::string, std::size_t> groups_;  // how many have each name
+  std::map<std::string, Source> sources_;      // of those names that are served by now
+  std::set<std::string> queues_;
   std::map<std::string, Asked, std::less<>> asked_;  // by reply subject
+  std::size_t asked_bytes_ = 0;
   std::vector<Call> calls_;
   std::jthread thread_;
 };

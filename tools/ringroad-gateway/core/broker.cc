@@ -10,6 +10,8 @@ namespace {
 using State = Client::State;
 
 constexpr std::string_view kSlowConsumer = "Slow Consumer";
+// Each has the host judge a certificate, and all subscriptions anew.
+constexpr std::uint8_t kGreetingsMax = 8;
 
 // About what a subscription takes, in the client's map and in the indexes.
 std::size_t cost_of(std::string_view pattern, std::string_view group, std::string_view id) {
@@ -222,6 +224,7 @@ std::size_t Broker::take_operations(Client& client, std::string_view input) {
 }
 
 void Broker::on_connect(Client& client, std::string_view json) {
+  if (client.greetings++ == kGreetingsMax) return close(client, "Authorization Violation");
   if (const auto error = host_.admit(client, json)) return close(client, *error);
   if (client.greeting.wants_no_responders && !client.greeting.knows_headers) {
     return close(client, "no responders requires headers support");
@@ -247,9 +250,7 @@ void Broker::on_publish(Client& client, const Message& message) {
                          .append("\""));
   };
   if (!reach.subscribers && !reach.groups) return deny("to", message.subject);
-  // Whoever answers would publish there on this client's behalf.
-  if (!message.reply.empty() && (!may.allow_sending(Right::kPublish, message.reply) ||
-                                 message.reply.starts_with(kJetStreamPrefix))) {
+  if (!message.reply.empty() && !may.allow_answers_to(message.reply)) {
     return deny("with Reply of", message.reply);
   }
   confirm(client);
@@ -273,7 +274,8 @@ void Broker::on_subscribe(Client& client, const Operation& operation) {
     return deny_subscription(client, pattern, group);
   }
   const std::size_t cost = cost_of(pattern, group, operation.id);
-  if (client.subscription_bytes + cost > limits_.subscription_bytes_max) {
+  if (client.subscription_bytes + cost > limits_.subscription_bytes_max ||
+      (!group.empty() && group_bytes_ >= limits_.group_bytes_max)) {
     return complain(client, "maximum subscriptions exceeded");
   }
   const auto [at, is_new] = client.subscriptions.try_emplace(std::string(operation.id));
@@ -284,9 +286,17 @@ void Broker::on_subscribe(Client& client, const Operation& operation) {
                   .group = std::string(group)};
     client.subscription_bytes += cost;
     held_bytes_ += cost;
-    if (index_.add(pattern, group, at->second)) host_.on_interest(pattern, group, true);
+    if (index_.add(pattern, group, at->second)) on_interest(at->second, true);
   }
   confirm(client);
+}
+
+void Broker::on_interest(const Subscription& subscription, bool has_come) {
+  if (!subscription.group.empty()) {
+    const std::size_t cost = cost_of(subscription.pattern, subscription.group, {});
+    group_bytes_ = has_come ? group_bytes_ + cost : group_bytes_ - cost;
+  }
+  host_.on_interest(subscription.pattern, subscription.group, has_come);
 }
 
 void Broker::on_unsubscribe(Client& client, const Operation& operation) {
@@ -303,7 +313,7 @@ void Broker::end(Subscription& subscription) {
   client.subscription_bytes -= cost;
   held_bytes_ -= cost;
   if (index_.remove(subscription.pattern, subscription.group, subscription)) {
-    host_.on_interest(subscription.pattern, subscription.group, false);
+    on_interest(subscription, false);
   }
   client.subscriptions.erase(client.subscriptions.find(subscription.id));
 }
@@ -313,6 +323,7 @@ void Broker::end(Subscription& subscription) {
 std::size_t Broker::deliver(const Message& message, const Reach& reach) {
   std::size_t count = 0;
   served_groups_.clear();
+  has_reached_inbox_ = false;
   for (const Index::Group* const group : index_.match(message.subject)) {
     if (!group->first.empty()) {
       if (reach.groups) groups_.push_back(group);
@@ -350,6 +361,11 @@ std::size_t Broker::deliver_to_groups(const Message& message, const Reach& reach
 bool Broker::deliver_to(Subscription& subscription, const Message& message, const Reach& reach) {
   Client& client = *subscription.client;
   if (&client == reach.except || !client.is_open()) return false;
+  if (!message.origin.empty() &&
+      !client.permissions.allow_delivery(message.subject, message.origin)) {
+    return false;
+  }
+  has_reached_inbox_ |= subscription.pattern.starts_with(kInboxPrefix);
   if (client.backlog.size() > limits_.pending_bytes_max) {
     close(client, kSlowConsumer);
     return false;

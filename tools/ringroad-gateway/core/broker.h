@@ -23,6 +23,8 @@ struct BrokerLimits {
   std::size_t pending_bytes_max = 64 << 20;       // of one backlog
   std::size_t subscription_bytes_max = 64 << 20;  // of one client
   std::size_t held_bytes_max = 2ULL << 30;        // of all clients, for whatever purpose
+  // Of all different queue groups. So their announcement fits one event.
+  std::size_t group_bytes_max = 32 << 20;
   Nanos greeting_patience = seconds(10);
   Nanos writing_patience = seconds(10);  // for a client that reads nothing of its backlog
   Nanos ping_interval = seconds(30);
@@ -62,7 +64,7 @@ struct Client {
   bool is_listed = false;                     // among those that need the host
   bool has_spoken = false, has_read = false;  // since the last tick
   bool has_pinged = false;                    // before that, it expects no INFO but the first
-  std::uint8_t pings = 0;
+  std::uint8_t pings = 0, greetings = 0;
   Greeting greeting;
   Permissions permissions;
   Backlog backlog;
@@ -117,6 +119,8 @@ class Broker {
   std::size_t deliver(const Message& message, const Reach& reach);
   // The queue groups that the latest delivery has reached.
   const std::vector<std::string>& served_groups() const { return served_groups_; }
+  // Whether it has reached a subscription below kInboxPrefix.
+  bool has_reached_inbox() const { return has_reached_inbox_; }
 
   // So that poll_client() returns it.
   void list(Client& client);
@@ -140,6 +144,7 @@ class Broker {
   void on_publish(Client& client, const Message& message);
   void on_subscribe(Client& client, const Operation& operation);
   void on_unsubscribe(Client& client, const Operation& operation);
+  void on_interest(const Subscription& subscription, bool has_come);
   void confirm(Client& client);
   void complain(Client& client, std::string_view error);
   void deny_subscription(Client& client, std::string_view pattern, std::string_view group);
@@ -157,11 +162,13 @@ class Broker {
   BlockPool pool_;
   Index index_;
   std::size_t held_bytes_ = 0;  // of subscriptions and partial operations
+  std::size_t group_bytes_ = 0;
   std::vector<Client*> listed_;
   // Of one delivery.
   std::vector<const Index::Group*> groups_;
   std::vector<std::string> served_groups_;
   std::vector<Subscription*> finished_;
+  bool has_reached_inbox_ = false;
 };
 
 }  // namespace ringroad::gateway

@@ -8,7 +8,7 @@ namespace {
 constexpr std::string_view kVersion = "NATS/1.0";
 constexpr std::string_view kSubjectLine = "Ringroad-Subject: ", kShownLine = "Ringroad-Shown: ",
                            kReplyLine = "Ringroad-Reply: ", kGroupsLine = "Ringroad-Groups: ",
-                           kNatsLine = "Ringroad-Nats: ";
+                           kOriginLine = "Ringroad-Origin: ", kNatsLine = "Ringroad-Nats: ";
 
 // Takes the first line off the text if it begins with `name`.
 std::string_view take_line(std::string_view& text, std::string_view name) {
@@ -27,7 +27,7 @@ std::string_view take_subject(std::string_view& text, std::string_view name) {
 
 OwnedMessage OwnedMessage::of(const Message& message) {
   return {std::string(message.subject), std::string(message.reply), std::string(message.headers),
-          std::string(message.data), std::string(message.shown)};
+          std::string(message.data),    std::string(message.shown), std::string(message.origin)};
 }
 
 std::optional<std::string_view> header_of(std::string_view headers, std::string_view name) {
@@ -63,6 +63,7 @@ std::string encode_envelope(const Message& message, std::string_view topic,
   };
   if (message.subject != topic) add(kSubjectLine, message.subject);
   add(kShownLine, message.shown);
+  add(kOriginLine, message.origin);
   add(kReplyLine, message.reply);
   add(kGroupsLine, groups);
   std::string_view headers = message.headers;
@@ -75,6 +76,7 @@ Envelope decode_envelope(std::string_view text) {
   Envelope envelope;
   envelope.subject = take_subject(text, kSubjectLine);
   envelope.shown = take_subject(text, kShownLine);
+  envelope.origin = take_subject(text, kOriginLine);
   envelope.reply = take_subject(text, kReplyLine);
   envelope.groups = take_line(text, kGroupsLine);
   if (text.empty()) return envelope;

@@ -14,19 +14,25 @@ struct Message {
   std::string_view headers;  // "NATS/1.0\r\nName: value\r\n\r\n", or empty
   std::string_view data;
   std::string_view shown;  // what the subscriber sees in place of `subject`, if not empty
+  // Of a consumer's delivery to an inbox: the stream's topic. The subscriber needs a right to it.
+  std::string_view origin;
 
   std::size_t size() const { return subject.size() + reply.size() + headers.size() + data.size(); }
 };
 
 struct OwnedMessage {
-  std::string subject, reply, headers, data, shown;
+  std::string subject, reply, headers, data, shown, origin;
 
   static OwnedMessage of(const Message& message);
-  Message view() const { return {subject, reply, headers, data, shown}; }
+  Message view() const { return {subject, reply, headers, data, shown, origin}; }
 };
 
 inline constexpr std::string_view kLineEnd = "\r\n";
 inline constexpr std::string_view kNoResponders = "NATS/1.0 503\r\n\r\n";
+// The reply subjects of a consumer's deliveries.
+inline constexpr std::string_view kAckPrefix = "$JS.ACK.";
+// A gateway's own verdict on a delivery: nobody subscribes to the subject that follows it.
+inline constexpr std::string_view kGoneVerdict = "-GONE ";
 
 // The value of the first header with that name.
 std::optional<std::string_view> header_of(std::string_view headers, std::string_view name);
@@ -40,7 +46,7 @@ std::string status_headers(std::string_view status);
 // pass for the gateway's.
 struct Envelope {
   std::string_view subject;  // where it is not the topic's name
-  std::string_view shown, reply;
+  std::string_view shown, origin, reply;
   std::string_view groups;  // the queue groups that the receiver is to serve, between spaces
   std::string headers;      // as in Message
 };

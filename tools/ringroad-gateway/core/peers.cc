@@ -7,8 +7,9 @@
 namespace ringroad::gateway {
 namespace {
 
-// So many subscriptions in a row make one announcement.
+// So many subscriptions in a row make one announcement. A long one has a longer pause.
 constexpr Nanos kAnnouncementPause = milliseconds(5);
+constexpr std::size_t kPauseNsPerByte = 100;
 
 bool is_address(std::string_view text) {
   return is_word(text) && std::ranges::all_of(text, [](char c) {
@@ -25,15 +26,15 @@ void Peers::on_own_group(std::string_view pattern, std::string_view group, bool 
   } else {
     own_groups_.erase(line);
   }
-  announce_at_ = std::min(announce_at_, announced_at_ + kAnnouncementPause);
+  announce_at_ = std::min(announce_at_, pause_ends_at_);
 }
 
 std::string Peers::poll_announcement(Nanos now) {
   if (now < announce_at_) return {};
-  announced_at_ = now;
   announce_at_ = now + kAnnouncementInterval;
   std::string text = own_address_ + "\n";
   for (const std::string& line : own_groups_) text += line;
+  pause_ends_at_ = now + std::max(kAnnouncementPause, Nanos(text.size() * kPauseNsPerByte));
   return text;
 }
 

@@ -9,14 +9,12 @@
 #include <string>
 #include <vector>
 
+#include "dataplane/base/gateway_name.h"
 #include "dataplane/base/ids.h"
 #include "dataplane/base/prng.h"
 #include "tools/ringroad-gateway/core/subjects.h"
 
 namespace ringroad::gateway {
-
-// With the node's id behind it, it is the name of a gateway's agent.
-inline constexpr std::string_view kGatewayNamePrefix = "ringroad-gateway.";
 
 class Peers {
  public:
@@ -69,7 +67,7 @@ class Peers {
   const std::string own_name_, own_address_;
   Prng prng_;
   std::set<std::string> own_groups_;  // their lines
-  Nanos announce_at_, announced_at_;
+  Nanos announce_at_, pause_ends_at_;
   std::map<std::string, Peer, std::less<>> peers_;
   SubjectIndex<Member> index_;
   bool has_news_ = false, has_met_ = false;

@@ -35,6 +35,17 @@ struct Permissions {
     return allow(right, subject) || subject.starts_with(kInboxPrefix) ||
            subject.starts_with(kAnswerPrefix) || subject.starts_with(kJetStreamPrefix);
   }
+  // As a reply subject, or a consumer's. Others send there on this client's behalf, and reach
+  // subscribers and queue groups alike.
+  bool allow_answers_to(std::string_view subject) const {
+    return allow_sending(Right::kPublish, subject) && allow_sending(Right::kCall, subject) &&
+           !subject.starts_with(kJetStreamPrefix);
+  }
+  // A consumer's message from the topic or queue `origin`. An inbox alone is no right to it.
+  bool allow_delivery(std::string_view subject, std::string_view origin) const {
+    return allow(Right::kFollow, origin) || allow(Right::kServe, origin) ||
+           allow(Right::kFollow, subject);
+  }
   bool allow_subscribing(std::string_view pattern, std::string_view group) const {
     if (pattern.starts_with(kOwnPrefix)) return false;
     if (allow(group.empty() ? Right::kFollow : Right::kServe, pattern)) return true;

@@ -85,7 +85,8 @@ std::uint64_t BucketStore::last_of(std::string_view subject) const {
 StoreState BucketStore::state() {
   if (entries_.empty()) return {.first = last_ == 0 ? 0 : last_ + 1, .last = last_};
   const Entry &first = entries_.begin()->second, &last = entries_.rbegin()->second;
-  return {entries_.size(), bytes_, first.sequence, last_, first.time, last.time, entries_.size()};
+  const std::size_t keys = entries_.size() - markers_.size();
+  return {keys, bytes_, first.sequence, last_, first.time, last.time, keys};
 }
 
 void BucketStore::visit(std::uint64_t after, const Visitor& visitor) {

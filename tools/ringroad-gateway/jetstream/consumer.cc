@@ -1,5 +1,6 @@
 #include "tools/ringroad-gateway/jetstream/consumer.h"
 
+#include "absl/time/time.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad-gateway/core/subjects.h"
 
@@ -27,12 +28,14 @@ Consumer::Consumer(std::string stream, std::string name, ConsumerSettings settin
       settings_(std::move(settings)),
       store_(store),
       outlet_(outlet),
+      generation_(store.generation()),
       used_at_(now),
       sent_at_(now) {}
 
 // ---- where it stands ----
 
 bool Consumer::begin() {
+  generation_ = store_.generation();
   std::optional<std::uint64_t> before = 0;
   switch (settings_.start) {
     case Start::kAll:
@@ -61,6 +64,17 @@ bool Consumer::begin() {
   return before.has_value();
 }
 
+// A stream that begins anew is read from its beginning.
+void Consumer::follow_generation() {
+  if (std::exchange(generation_, store_.generation()) == store_.generation()) return;
+  delivered_ = looked_ = counted_ = unsent_ = lasts_end_ = 0;
+  delivered_time_ = {};
+  lasts_.clear();
+  pending_.clear();
+  again_.clear();
+  has_progressed_ = true;
+}
+
 void Consumer::find_lasts() {
   std::map<std::string_view, std::uint64_t> lasts;
   store_.visit(looked_, [&](std::uint64_t sequence, std::string_view subject) {
@@ -80,16 +94,18 @@ Json Consumer::progress() const {
     }
     pending.insert(pending.end(), {sequence, one.number, one.deliveries});
   }
-  return {{"deliveries", deliveries_},
-          {"delivered", delivered},
-          {"lasts_end", lasts_end_},
-          {"pending", pending}};
+  return {{"deliveries", deliveries_}, {"delivered", delivered},
+          {"highest", delivered_},     {"highest_time", delivered_time_.count},
+          {"lasts_end", lasts_end_},   {"pending", pending}};
 }
 
 void Consumer::resume(const Json& progress, Nanos now) {
   Fields fields(progress);
   deliveries_ = fields.count("deliveries");
+  const Nanos time(fields.count("highest_time"));
+  if (!store_.has_had(fields.count("highest"), time)) return;
   delivered_ = looked_ = counted_ = fields.count("delivered");
+  if (delivered_ == fields.count("highest")) delivered_time_ = time;
   lasts_end_ = fields.count("lasts_end");
   if (lasts_end_ > looked_) find_lasts();
   const std::vector<std::int64_t> pending = fields.numbers("pending");
@@ -111,6 +127,7 @@ void Consumer::change(ConsumerSettings settings) {
 }
 
 Json Consumer::state() {
+  follow_generation();
   const auto first = pending_.begin();
   Json state = {
       {"delivered", sequences(deliveries_, delivered_)},
@@ -128,6 +145,11 @@ Json Consumer::state() {
 
 bool Consumer::is_abandoned(Nanos now) const {
   return settings_.idle_max != Nanos{} && now - used_at_ > settings_.idle_max;
+}
+
+bool Consumer::is_idle() {
+  return pulls_.empty() && pending_.empty() && !has_progressed_ && settings_.idle_max == Nanos{} &&
+         (!is_pushed() || lacks_subscriber());
 }
 
 bool Consumer::wants(std::uint64_t sequence, std::string_view subject) const {
@@ -154,7 +176,8 @@ std::uint64_t Consumer::count_unsent() {
 // ---- acknowledgements ----
 
 Nanos Consumer::patience_for(const Pending& pending) const {
-  return settings_.patiences[std::min(pending.deliveries, settings_.patiences.size()) - 1];
+  const std::vector<Nanos>& all = settings_.patiences;
+  return all[std::clamp<std::size_t>(pending.deliveries, 1, all.size()) - 1];
 }
 
 void Consumer::await_acknowledgement(Pending& pending, Nanos due) {
@@ -169,7 +192,19 @@ void Consumer::finish(std::uint64_t sequence, bool is_done) {
   has_progressed_ = true;
 }
 
+// Nobody has got the message, since the client of that pull has gone.
+void Consumer::take_back(std::uint64_t sequence, std::string_view subject, Nanos now) {
+  std::erase_if(pulls_, [&](const Pull& pull) { return pull.to.subject == subject; });
+  const auto found = pending_.find(sequence);
+  if (is_pushed() || found == pending_.end() || found->second.due == kNever) return;
+  found->second.deliveries -= found->second.deliveries > 0;
+  await_acknowledgement(found->second, now);
+}
+
 void Consumer::on_acknowledgement(std::uint64_t sequence, std::string_view verdict, Nanos now) {
+  if (verdict.starts_with(kGoneVerdict)) {
+    return take_back(sequence, verdict.substr(kGoneVerdict.size()), now);
+  }
   used_at_ = now;
   const auto found = pending_.find(sequence);
   if (verdict.starts_with("-NAK") || verdict.starts_with("+WPI")) {
@@ -245,6 +280,7 @@ void Consumer::deliver(const Entry& entry, OwnedMessage message, const ReplyTo& 
   if (again_.erase(sequence) == 0) {
     if (sequence <= counted_ && unsent_ > 0) --unsent_;
     delivered_ = looked_ = std::max(looked_, sequence);
+    delivered_time_ = entry.time;
     store_.on_delivered(sequence);
   }
   std::uint64_t attempt = 1;
@@ -254,7 +290,7 @@ void Consumer::deliver(const Entry& entry, OwnedMessage message, const ReplyTo& 
     attempt = ++pending.deliveries;
     await_acknowledgement(pending, now + patience_for(pending));
   }
-  message.reply = cat("$JS.ACK.", stream_, ".", name_, ".", attempt, ".", sequence, ".",
+  message.reply = cat(kAckPrefix, stream_, ".", name_, ".", attempt, ".", sequence, ".",
                       deliveries_, ".", entry.time.count, ".", count_unsent());
   outlet_.send(to, std::move(message));
   has_progressed_ = true;
@@ -270,6 +306,7 @@ void Consumer::send_heartbeat(const ReplyTo& to) {
 }
 
 Nanos Consumer::poll(Nanos now) {
+  follow_generation();
   find_late(now);
   const Nanos next = is_pushed() ? poll_push(now) : poll_pulls(now);
   return std::min(next, due_);
@@ -326,7 +363,15 @@ void Consumer::on_pull(const ReplyTo& to, std::string_view request, Nanos now) {
   if (settings_.batch_max != 0 && pull.messages > settings_.batch_max) {
     return refuse(cat("409 Exceeded MaxRequestBatch of ", settings_.batch_max));
   }
-  if (pulls_.size() >= settings_.pulls_max) poll_pulls(now);
+  if (settings_.pull_time_max != Nanos{} && pull.expires != kNever &&
+      pull.expires - now > settings_.pull_time_max) {
+    return refuse("409 Exceeded MaxRequestExpires of " +
+                  absl::FormatDuration(absl::Nanoseconds(settings_.pull_time_max.count)));
+  }
+  if (settings_.pull_bytes_max != 0 && pull.bytes > settings_.pull_bytes_max) {
+    return refuse(cat("409 Exceeded MaxRequestMaxBytes of ", settings_.pull_bytes_max));
+  }
+  if (pulls_.size() >= settings_.pulls_max) poll(now);
   if (pulls_.size() >= settings_.pulls_max) return refuse("409 Exceeded MaxWaiting");
   pulls_.push_back(std::move(pull));
 }

@@ -52,6 +52,8 @@ class Consumer {
   // Delivers what it can. Returns when it has something to do again, if nothing comes.
   Nanos poll(Nanos now);
   bool is_abandoned(Nanos now) const;
+  // Nobody uses it now, and nothing is lost if it is resumed later.
+  bool is_idle();
   // Ends the pulls with a status such as "409 Consumer Deleted".
   void dismiss(std::string_view status);
 
@@ -70,6 +72,7 @@ class Consumer {
 
   bool is_pushed() const { return !settings_.deliver_subject.empty(); }
   bool wants(std::uint64_t sequence, std::string_view subject) const;
+  void follow_generation();
   void find_lasts();
   std::uint64_t count_unsent();
   const Entry* next_entry();
@@ -78,6 +81,7 @@ class Consumer {
   void await_acknowledgement(Pending& pending, Nanos due);
   Nanos patience_for(const Pending& pending) const;
   void finish(std::uint64_t sequence, bool is_done);
+  void take_back(std::uint64_t sequence, std::string_view subject, Nanos now);
   void find_late(Nanos now);
   Nanos poll_push(Nanos now);
   Nanos poll_pulls(Nanos now);
@@ -88,8 +92,10 @@ class Consumer {
   ConsumerSettings settings_;
   Store& store_;
   Outlet& outlet_;
+  std::uint64_t generation_;  // of the store
   std::uint64_t deliveries_ = 0;
   std::uint64_t delivered_ = 0;  // the highest sequence
+  Nanos delivered_time_;         // of that message; 0: not known
   std::uint64_t looked_ = 0;     // up to here it wants no more
   // With "last per subject": up to `lasts_end_` it wants only `lasts_`.
   std::uint64_t lasts_end_ = 0;

@@ -11,7 +11,7 @@ namespace {
 // After a gateway has died, what was acknowledged within this time may be delivered again.
 constexpr Nanos kSaveInterval = milliseconds(200);
 constexpr Nanos kOwnerPatience = seconds(3);
-constexpr std::size_t kConsumersMax = 10'000, kPassedMax = 65'536;
+constexpr std::size_t kConsumersMax = 10'000, kPassedMax = 65'536, kPassedBytesMax = 64 << 20;
 
 std::string record_key(const std::string& stream, const std::string& consumer) {
   return cat("consumers/", stream, "/", consumer);
@@ -33,8 +33,9 @@ JetStream::Answer JetStream::create_consumer(Request& request) {
   if (const auto refusal = read_settings(config, stream->settings, settings))
     return refusal->json();
   const std::string& target = settings.deliver_subject;
-  if (!target.empty() && !may.allow_sending(Right::kPublish, target)) {
-    return Refusal{403, 10003, cat("/rights does not let this client publish ", target)}.json();
+  if (!target.empty() && !may.allow_answers_to(target)) {
+    return Refusal{403, 10003, cat("/rights does not let this client publish and call ", target)}
+        .json();
   }
   const std::string named = Fields(config).text("durable_name", Fields(config).text("name"));
   if (!named.empty() && !request.consumer.empty() && named != request.consumer) {
@@ -219,6 +220,7 @@ JetStream::ConsumerRecord* JetStream::reach(const Request& request,
       request.letter.gateway.empty() && pass_on(request.letter, record.owner)) {
     return fail(std::nullopt);
   }
+  if (holds_back(*stream, request.letter)) return fail(std::nullopt);
   if (take_over(*stream, request.consumer, record)) return &record;
   // Another gateway was faster.
   const Records::Written now = records_.look_up(record_key(request.stream, request.consumer));
@@ -244,7 +246,9 @@ void JetStream::stop_running(Stream& stream, ConsumerRecord& record, std::string
   record.running->dismiss(status);
   record.running.reset();
   record.is_unsaved = false;
-  record.confirmations.clear();
+  for (const ReplyTo& to : std::exchange(record.confirmations, {})) {
+    send(to, {.headers = std::string(kNoResponders)});
+  }
   if (stream.settings.kind == Kind::kQueue) stream.queue_store().release();
 }
 
@@ -272,7 +276,7 @@ bool JetStream::save(const Stream& stream, const std::string& name, ConsumerReco
 // The call's data are the subject, the reply subject, and the request's data, with line feeds
 // between them.
 bool JetStream::pass_on(const Letter& letter, const std::string& owner) {
-  if (passed_.size() >= kPassedMax) return false;
+  if (passed_.size() >= kPassedMax || passed_bytes_ > kPassedBytesMax) return false;
   const OwnedMessage& message = letter.message;
   const std::string data = cat(message.subject, "\n", message.reply, "\n", message.data);
   dist_agent_source_t* replies = nullptr;
@@ -281,6 +285,7 @@ bool JetStream::pass_on(const Letter& letter, const std::string& owner) {
     return false;
   }
   passed_.push_back({letter, owner, Source(replies), monotonic_now() + kOwnerPatience});
+  passed_bytes_ += letter.size();
   mailbox_.bell().attach(passed_.back().replies);
   return true;
 }
@@ -303,7 +308,10 @@ void JetStream::take_passed(Nanos now) {
     const Arrival reply(taken);
     if (error == DIST_AGENT_TIMEOUT && now < passed.deadline) {
       passed_.push_back(std::move(passed));
-    } else if (reply == nullptr || reply->kind != DIST_AGENT_REPLY) {
+      continue;
+    }
+    passed_bytes_ -= passed.letter.size();
+    if (reply == nullptr || reply->kind != DIST_AGENT_REPLY) {
       silent_owner_ = passed.owner;
       on_letter(passed.letter);
       silent_owner_.clear();
@@ -316,7 +324,6 @@ void JetStream::take_passed(Nanos now) {
 Nanos JetStream::poll_consumers(Nanos now) {
   Nanos next = passed_.empty() ? kNever : passed_.front().deadline;
   for (auto& [stream_name, stream] : streams_) {
-    stream.store->poll();
     for (auto& [name, record] : stream.consumers) {
       if (record.running == nullptr) continue;
       next = std::min(next, record.running->poll(now));
@@ -346,7 +353,7 @@ void JetStream::tend_consumers(Stream& stream, Nanos now) {
     const bool is_wanted_here = hears_push(record.settings.deliver_subject);
     if ((is_wanted_here && (is_orphan || record.is_vacant)) ||
         (is_orphan && record.settings.idle_max != Nanos{})) {
-      take_over(stream, name, record);
+      if (!is_loading(stream)) take_over(stream, name, record);
     }
   }
 }

@@ -63,6 +63,7 @@ void JetStream::run(const std::stop_token& stop) {
     const Nanos left = std::max(std::min(wake_at, tick_at) - monotonic_now(), Nanos{});
     mailbox_.bell().wait(static_cast<int>((left.count + 999'999) / 1'000'000));
     apply_changes();
+    poll_stores();
     for (const Letter& letter : mailbox_.take()) on_letter(letter);
     take_receipts(0);
     take_passed(monotonic_now());
@@ -106,25 +107,26 @@ void JetStream::on_api(const Letter& letter, std::string_view subject) {
     std::string_view subject;  // up to the names
     const char* type;          // of its answer; null: it has no JSON, and need not catch up
     Answer (JetStream::*handle)(Request&);
+    bool reads = false;  // the stream's messages, at this gateway
   };
   static constexpr Method kMethods[] = {
       {"CONSUMER.MSG.NEXT.", nullptr, &JetStream::pull},
-      {"DIRECT.GET.", nullptr, &JetStream::get_directly},
+      {"DIRECT.GET.", nullptr, &JetStream::get_directly, true},
       {"INFO", "account_info", &JetStream::account_info},
       {"STREAM.CREATE.", "stream_create", &JetStream::create_stream},
-      {"STREAM.UPDATE.", "stream_update", &JetStream::update_stream},
-      {"STREAM.INFO.", "stream_info", &JetStream::stream_info},
+      {"STREAM.UPDATE.", "stream_update", &JetStream::update_stream, true},
+      {"STREAM.INFO.", "stream_info", &JetStream::stream_info, true},
       {"STREAM.NAMES", "stream_names", &JetStream::stream_names},
       {"STREAM.LIST", "stream_list", &JetStream::list_streams},
       {"STREAM.DELETE.", "stream_delete", &JetStream::delete_stream},
-      {"STREAM.PURGE.", "stream_purge", &JetStream::purge_stream},
-      {"STREAM.MSG.GET.", "stream_msg_get", &JetStream::get_message},
+      {"STREAM.PURGE.", "stream_purge", &JetStream::purge_stream, true},
+      {"STREAM.MSG.GET.", "stream_msg_get", &JetStream::get_message, true},
       {"STREAM.MSG.DELETE.", "stream_msg_delete", &JetStream::delete_message},
-      {"CONSUMER.CREATE.", "consumer_create", &JetStream::create_consumer},
-      {"CONSUMER.DURABLE.CREATE.", "consumer_create", &JetStream::create_consumer},
+      {"CONSUMER.CREATE.", "consumer_create", &JetStream::create_consumer, true},
+      {"CONSUMER.DURABLE.CREATE.", "consumer_create", &JetStream::create_consumer, true},
       {"CONSUMER.INFO.", "consumer_info", &JetStream::consumer_info},
       {"CONSUMER.NAMES.", "consumer_names", &JetStream::consumer_names},
-      {"CONSUMER.LIST.", "consumer_list", &JetStream::list_consumers},
+      {"CONSUMER.LIST.", "consumer_list", &JetStream::list_consumers, true},
       {"CONSUMER.DELETE.", "consumer_delete", &JetStream::delete_consumer},
   };
   Request request{.letter = letter};
@@ -137,6 +139,9 @@ void JetStream::on_api(const Letter& letter, std::string_view subject) {
   request.stream = take_part(subject);
   if (method->subject.starts_with("CONSUMER.")) request.consumer = take_part(subject);
   request.rest = subject;
+  if (Stream* const stream = method->reads ? find_stream(request.stream) : nullptr) {
+    if (stream->lets_see(letter.permissions) && holds_back(*stream, letter)) return;
+  }
   request.json = parse_object(letter.message.data);
   if (method->type == nullptr) return void((this->*method->handle)(request));
   Answer json = request.json.is_null() ? invalid_json().json()
@@ -167,6 +172,11 @@ void JetStream::answer(const ReplyTo& to, const Json& json) { send(to, {.data = 
 void JetStream::send(const ReplyTo& to, OwnedMessage message) {
   if (to.subject.empty()) return;
   message.subject = to.subject;
+  // A consumer outlives the rights of the client that made it.
+  if (std::string_view rest = message.reply;
+      to.subject.starts_with(kInboxPrefix) && take_prefix(rest, kAckPrefix)) {
+    if (const Stream* const stream = find_stream(take_part(rest))) message.origin = stream->topic;
+  }
   loop_.put({.message = std::move(message), .gateway = to.gateway});
 }
 
@@ -219,6 +229,7 @@ void JetStream::apply_stream(const std::string& name, const Records::Change& cha
       for (auto& [consumer, record] : old->consumers) {
         stop_running(*old, record, "409 Consumer Deleted");
       }
+      for (Letter& letter : old->waiting) mailbox_.put(std::move(letter));
       streams_.erase(name);
     }
   }
@@ -294,16 +305,18 @@ void JetStream::apply_key(std::string_view path, const Records::Change& change) 
 }
 
 void JetStream::tell_captures() {
-  std::string lines;
+  std::string lines, queues;
   subjects_ = {};
   captures_.clear();
   for (auto& [name, stream] : streams_) {
+    if (stream.settings.kind == Kind::kQueue) queues += stream.topic + "\n";
     for (const std::string& subject : stream.settings.subjects) {
       subjects_.add(subject, {}, captures_.emplace_back(Capture{&stream}));
       lines += cat(subject, " ", stream.settings.kind == Kind::kTopic ? stream.topic : "", "\n");
     }
   }
   loop_.put({.kind = Letter::Kind::kCaptures, .message = {.data = std::move(lines)}});
+  loop_.put({.kind = Letter::Kind::kQueues, .message = {.data = std::move(queues)}});
 }
 
 }  // namespace ringroad::gateway

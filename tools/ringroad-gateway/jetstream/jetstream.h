@@ -54,6 +54,9 @@ class JetStream final : public JetStreamThread, Outlet {
     std::size_t unkept = 0;                                  // posts without a receipt
     std::shared_ptr<Store> store;
     std::map<std::string, ConsumerRecord, std::less<>> consumers;
+    std::vector<Letter> waiting;  // until the store is loaded
+    std::size_t waiting_bytes = 0;
+    bool has_waiting_posts = false;
 
     TopicStore& topic_store() { return static_cast<TopicStore&>(*store); }
     QueueStore& queue_store() { return static_cast<QueueStore&>(*store); }
@@ -65,6 +68,11 @@ class JetStream final : public JetStreamThread, Outlet {
     }
     bool lets_write(const Permissions& may) const {
       return may.allow(settings.kind == Kind::kQueue ? Right::kCall : Right::kPublish, topic);
+    }
+    bool lets_see(const Permissions& may) const { return lets_read(may) || lets_write(may); }
+    // An agent needs as much to declare or remove it, and to write into it.
+    bool lets_manage(const Permissions& may) const {
+      return lets_write(may) && (settings.kind != Kind::kQueue || lets_read(may));
     }
   };
   // A message to "$JS.>", with the names in its subject.
@@ -115,6 +123,12 @@ class JetStream final : public JetStreamThread, Outlet {
   static Json page_of(const Request& request, const char* member, std::size_t total,
                       const std::function<Json(std::size_t)>& item);
 
+  // loading.cc
+  bool is_loading(Stream& stream);
+  bool holds_back(Stream& stream, const Letter& letter);
+  void poll_stores();
+  void rest_unused_stream();
+
   // stream_api.cc
   Answer account_info(Request& request);
   Answer create_stream(Request& request);
@@ -128,8 +142,9 @@ class JetStream final : public JetStreamThread, Outlet {
   Answer get_directly(Request& request);
   Answer delete_message(Request& request);
   Answer write_stream(const Request& request, Stream& stream);
+  std::optional<Refusal> declare(const Stream& stream);
   Records::Written save(const Stream& stream);
-  Json info_of(Stream& stream);
+  Json info_of(Stream& stream, bool may_be_brief);
   std::vector<Stream*> streams_for(const Request& request);
   const Entry* find_entry(Request& request, Refusal& refusal);
   Answer purge_bucket(Stream& stream, const Filter& filter, std::uint64_t keep);
@@ -178,6 +193,7 @@ class JetStream final : public JetStreamThread, Outlet {
   std::map<std::uint64_t, Unkept> unkept_;  // by token
   std::uint64_t last_token_ = 0;
   std::deque<Passed> passed_;
+  std::size_t passed_bytes_ = 0;
   std::string silent_owner_;  // while a request is handled again, since that one did not take it
   std::jthread thread_;
 };

@@ -24,6 +24,12 @@ std::optional<std::uint64_t> expectation(const Message& message, std::string_vie
   return parse_count(*text, number) ? number : UINT64_MAX;
 }
 
+// Whether the gateway must know the stream's messages to take it.
+bool looks_back(const Message& message) {
+  return header_of(message.headers, kMessageIdHeader) || header_of(message.headers, kExpectedId) ||
+         header_of(message.headers, kExpectedOfSubject);
+}
+
 OwnedMessage kept_at(const std::string& stream, std::uint64_t sequence, bool is_repeated = false) {
   return {.data = cat(R"({"stream":)", text_of(stream), R"(,"seq":)", sequence,
                       is_repeated ? R"(,"duplicate":true})" : "}")};
@@ -58,6 +64,8 @@ void JetStream::publish(const Letter& letter) {
     refusal = too_large();
   } else if (header_of(message.headers, "Nats-TTL")) {
     refusal = {400, 10166, "per-message TTL is disabled"};
+  } else if ((stream.has_waiting_posts || looks_back(message)) && holds_back(stream, letter)) {
+    stream.has_waiting_posts = true;  // the next ones must not overtake it
   } else {
     refusal = settings.kind == Kind::kBucket ? put_key(stream, letter) : append(stream, letter);
   }

@@ -7,6 +7,7 @@ namespace ringroad::gateway {
 namespace {
 
 constexpr std::uint32_t kWindow = 256;
+constexpr std::uint32_t kSuspectAttempt = 3;  // see dist_agent_serve()
 constexpr std::size_t kGivenUpMax = 65'536;
 // Jobs that wait in a source go back when it is closed, and that costs them no attempt. So it is
 // closed when nobody asks, and well before the queue's patience ends.
@@ -45,8 +46,14 @@ StoreState QueueStore::state() {
           .last = last()};
 }
 
+// A consumer may have more jobs in work than a source gives out. A new source goes on.
+bool QueueStore::is_source_blocked() const {
+  return next_ == 0 && (held_.contains(suspect_) || std::min(taken_, held_.size()) >= kWindow);
+}
+
 void QueueStore::take(int timeout_ms) {
   wanted_at_ = monotonic_now();
+  if (is_source_blocked()) source_.reset();
   if (source_ == nullptr) {
     dist_agent_source_t* source = nullptr;
     if (dist_agent_serve(agent_, queue_.c_str(), kWindow, kClusterPatienceMs, &source) !=
@@ -55,6 +62,7 @@ void QueueStore::take(int timeout_ms) {
     }
     source_.reset(source);
     served_at_ = wanted_at_;
+    taken_ = suspect_ = 0;
     bell_.attach(source_);
   }
   while (next_ == 0) {
@@ -62,10 +70,12 @@ void QueueStore::take(int timeout_ms) {
     if (job == nullptr) return;
     if (job->kind != DIST_AGENT_JOB) {
       dist_agent_fail(job.get(), "a work queue of NATS takes jobs, and no calls");
-    } else if (given_up_.contains(job->position)) {
+    } else if (given_up_.contains({job->position, job->time_ns})) {
       dist_agent_fail(job.get(), kGivenUp);
     } else {
       next_ = job->position;
+      ++taken_;
+      if (job->attempt >= kSuspectAttempt) suspect_ = next_;
       held_[next_] = std::move(job);
     }
   }
@@ -101,7 +111,7 @@ void QueueStore::settle(std::uint64_t sequence, bool is_done) {
     dist_agent_finish(found->second.get(), "", 0);
   } else {
     dist_agent_fail(found->second.get(), kGivenUp);
-    given_up_.insert(sequence);
+    given_up_.insert({sequence, found->second->time_ns});
     if (given_up_.size() > kGivenUpMax) given_up_.erase(given_up_.begin());
   }
   if (sequence == next_) next_ = 0;

@@ -36,6 +36,7 @@ class QueueStore final : public Store {
 
  private:
   void take(int timeout_ms);
+  bool is_source_blocked() const;
 
   dist_agent_t* const agent_;
   const std::string queue_;
@@ -43,8 +44,11 @@ class QueueStore final : public Store {
   Source source_;
   Nanos served_at_, wanted_at_;
   std::map<std::uint64_t, Arrival> held_;
-  std::uint64_t next_ = 0;            // of them, the one that is not handed out
-  std::set<std::uint64_t> given_up_;  // on their way to the dead letters
+  std::uint64_t next_ = 0;  // of them, the one that is not handed out
+  // Positions and times of those on their way to the dead letters.
+  std::set<std::pair<std::uint64_t, std::uint64_t>> given_up_;
+  std::size_t taken_ = 0;      // from this source
+  std::uint64_t suspect_ = 0;  // of these, a job beside which it gives no other
   Entry read_;
   dist_agent_stream_info_t described_{};
   std::uint64_t unsent_ = 0;

@@ -3,6 +3,7 @@
 #include <array>
 
 #include "absl/time/time.h"
+#include "dataplane/base/gateway_name.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad-gateway/core/permissions.h"
 
@@ -31,9 +32,14 @@ std::optional<std::size_t> index_in(const std::array<const char*, kCount>& words
 
 std::optional<Refusal> fault_of_subjects(const StreamSettings& settings) {
   for (const std::string& subject : settings.subjects) {
-    if (!is_pattern(subject)) return bad_stream("invalid subject");
+    // The library would read a topic's name up to a zero, and the rights were checked for all of
+    // it.
+    if (!is_pattern(subject) || subject.find('\0') != subject.npos) {
+      return bad_stream("invalid subject");
+    }
     if (overlap(subject, "$JS.API.>")) return bad_stream("subjects overlap with jetstream api");
-    for (const std::string_view taken : {kJetStreamPrefix, kOwnPrefix, kAnswerPrefix}) {
+    for (const std::string_view taken :
+         {kJetStreamPrefix, kOwnPrefix, kAnswerPrefix, kGatewayNamePrefix}) {
       if (subject.starts_with(taken))
         return bad_stream(not_offered(cat("streams of ", taken, ">")));
     }
@@ -195,6 +201,10 @@ std::optional<Refusal> read_settings(const Json& json, StreamSettings& settings)
   if (settings.duplicate_window > window_max) {
     return bad_stream("duplicates window can not be larger then max age");
   }
+  const std::int64_t replicas = fields.number("num_replicas");
+  if (replicas < 0) return Refusal{400, 10133, "replicas count cannot be negative"};
+  if (replicas > 5) return bad_stream("maximum replicas is 5");
+  settings.copies = replicas == 0 ? 0 : static_cast<std::uint32_t>(replicas | 1);
   if (retention == "workqueue") settings.kind = Kind::kQueue;
   if (settings.name.starts_with("KV_") &&
       settings.subjects == Filter{cat("$KV.", settings.name.substr(3), ".>")}) {
@@ -218,8 +228,10 @@ std::optional<Refusal> read_settings(const Json& json, const StreamSettings& str
               .pending_max = std::min(fields.count("max_ack_pending"), kPendingMax),
               .pulls_max = std::min<std::uint64_t>(fields.count("max_waiting"), 65'536),
               .batch_max = fields.count("max_batch"),
+              .pull_bytes_max = fields.count("max_bytes"),
               .heartbeat = Nanos(fields.count("idle_heartbeat")),
               .idle_max = Nanos(fields.count("inactive_threshold")),
+              .pull_time_max = Nanos(fields.count("max_expires")),
               .has_flow_control = fields.flag("flow_control"),
               .is_headers_only = fields.flag("headers_only")};
   if (auto refusal = read_start(fields, settings)) return refusal;
@@ -253,7 +265,10 @@ std::optional<Refusal> read_settings(const Json& json, const StreamSettings& str
   }
   if (full["replay_policy"] != "instant") return bad_consumer(not_offered("replay_policy"));
   const auto is_wanted = [&](const std::string& one) { return passes(settings.filter, one); };
-  if (std::ranges::all_of(stream.subjects, is_wanted)) settings.filter.clear();
+  // A topic may have had other subjects, or get more.
+  if (stream.kind != Kind::kTopic && std::ranges::all_of(stream.subjects, is_wanted)) {
+    settings.filter.clear();
+  }
   if (auto refusal = fault_of_delivery(settings, stream)) return refusal;
   return stream.kind == Kind::kQueue ? fault_in_queue(settings) : std::nullopt;
 }

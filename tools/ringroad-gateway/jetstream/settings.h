@@ -41,6 +41,7 @@ struct StreamSettings {
   // 0: no limit.
   std::uint64_t messages_max = 0, bytes_max = 0, message_bytes_max = 0, consumers_max = 0;
   Nanos age_max, duplicate_window;
+  std::uint32_t copies = 0;  // as num_replicas asks; 0: it does not
   bool denies_purge = false;
 
   // The name of its topic or queue: its only subject if that is literal, else its own. Of a bucket:
@@ -64,7 +65,8 @@ struct ConsumerSettings {
       patiences;  // for each delivery's acknowledgement; the last one for all further
   // 0: no limit, or none.
   std::uint64_t deliveries_max = 0, pending_max = 0, pulls_max = 0, batch_max = 0;
-  Nanos heartbeat, idle_max;
+  std::uint64_t pull_bytes_max = 0;
+  Nanos heartbeat, idle_max, pull_time_max;
   bool has_flow_control = false, is_headers_only = false;
 };
 std::optional<Refusal> read_settings(const Json& json, const StreamSettings& stream,

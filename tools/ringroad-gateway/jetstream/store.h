@@ -39,6 +39,10 @@ class Store {
   [[nodiscard]] virtual bool catch_up() = 0;
   virtual StoreState state() = 0;
   virtual std::uint64_t last() const = 0;
+  // Changes when its sequences begin anew: an agent has removed what kept the messages.
+  virtual std::uint64_t generation() const { return 0; }
+  // False: that message is of an earlier generation. `time` may be 0.
+  virtual bool has_had(std::uint64_t /*sequence*/, Nanos /*time*/) { return true; }
   // 0: there is none, or the store cannot tell.
   virtual std::uint64_t last_of(std::string_view /*subject*/) const { return 0; }
 

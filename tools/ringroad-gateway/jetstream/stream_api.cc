@@ -9,6 +9,9 @@ namespace {
 
 constexpr std::size_t kStreamsMax = 10'000, kSubjectsShownMax = 100'000;
 
+// Each change of a work queue's gateway costs its jobs in work an attempt. max_deliver comes first.
+constexpr std::uint32_t kJobAttemptsMax = 100;
+
 Refusal other_name() { return {400, 10056, "stream name in subject does not match request"}; }
 Refusal purge_failed(std::string why) { return {500, 10110, std::move(why)}; }
 
@@ -34,11 +37,16 @@ JetStream::Answer JetStream::account_info(Request& request) {
               {"storage", bytes},
               {"streams", streams.size()},
               {"consumers", consumers},
+              {"api", {{"total", 0}, {"errors", 0}}},
               {"limits",
                {{"max_memory", -1},
                 {"max_storage", -1},
                 {"max_streams", kStreamsMax},
-                {"max_consumers", -1}}}};
+                {"max_consumers", -1},
+                {"max_ack_pending", -1},
+                {"memory_max_stream_bytes", -1},
+                {"storage_max_stream_bytes", -1},
+                {"max_bytes_required", false}}}};
 }
 
 // ---- making and changing ----
@@ -49,8 +57,16 @@ JetStream::Answer JetStream::create_stream(Request& request) {
   if (stream.settings.name != request.stream) return other_name().json();
   stream.topic = stream.settings.first_topic();
   if (Stream* const old = find_stream(request.stream)) {
-    if (old->settings.json == stream.settings.json) return stream_info(request);
-    return Refusal{400, 10058, "stream name already in use with a different configuration"}.json();
+    if (!old->lets_see(request.letter.permissions)) return denied(*old).json();
+    if (old->settings.json != stream.settings.json) {
+      return Refusal{400, 10058, "stream name already in use with a different configuration"}
+          .json();
+    }
+    if (old->lets_manage(request.letter.permissions)) {  // an agent may have removed its topic
+      stream.topic = old->topic;
+      if (const auto refusal = declare(stream)) return refusal->json();
+    }
+    return info_of(*old, true);
   }
   if (streams_.size() >= kStreamsMax) {
     return Refusal{400, 10027, "maximum number of streams reached"}.json();
@@ -61,6 +77,7 @@ JetStream::Answer JetStream::create_stream(Request& request) {
 JetStream::Answer JetStream::update_stream(Request& request) {
   const Stream* const old = find_stream(request.stream);
   if (old == nullptr) return no_stream().json();
+  if (!old->lets_manage(request.letter.permissions)) return denied(*old).json();
   Stream stream{
       .created = old->created, .topic = old->topic, .first = old->first, .revision = old->revision};
   if (const auto refusal = read_settings(request.json, stream.settings)) return refusal->json();
@@ -82,7 +99,7 @@ JetStream::Answer JetStream::update_stream(Request& request) {
 JetStream::Answer JetStream::write_stream(const Request& request, Stream& stream) {
   const StreamSettings& settings = stream.settings;
   const Permissions& may = request.letter.permissions;
-  if (!stream.lets_write(may)) return denied(stream).json();
+  if (!stream.lets_manage(may)) return denied(stream).json();
   for (const std::string& subject : settings.subjects) {
     if (settings.kind != Kind::kBucket && !may.allow(Right::kFollow, subject)) {
       return Refusal{403, 10003, cat("/rights does not let this client follow ", subject)}.json();
@@ -95,23 +112,39 @@ JetStream::Answer JetStream::write_stream(const Request& request, Stream& stream
       }
     }
   }
-  if (settings.kind != Kind::kBucket) {
-    const dist_agent_keep_t keep{
-        .bytes_max = settings.bytes_max == 0 ? UINT64_MAX : settings.bytes_max,
-        .age_max_ms = static_cast<std::uint64_t>(settings.age_max.count + 999'999) / 1'000'000,
-        .when_full = settings.kind == Kind::kQueue ? DIST_AGENT_REFUSE : DIST_AGENT_DROP_OLDEST};
-    if (dist_agent_declare(agent_, stream.agent_kind(), stream.topic.c_str(), &keep,
-                           kClusterPatienceMs) != DIST_AGENT_OK) {
-      return Refusal{500, 10049, dist_agent_last_error()}.json();
-    }
-  }
+  if (const auto refusal = declare(stream)) return refusal->json();
   const Records::Written written = save(stream);
   // Another gateway was faster, perhaps with the same wish.
   if (!written.ok() && written.error != DIST_REGISTRY_COMPARE_FAILED) return unavailable().json();
   if (!catch_up()) return unavailable().json();
   Stream* const made = find_stream(settings.name);
   if (made == nullptr || made->settings.json != settings.json) return unavailable().json();
-  return info_of(*made);
+  return info_of(*made, true);
+}
+
+// Gives the stream's topic or queue its limits. What the stream does not ask for stays as it is.
+std::optional<Refusal> JetStream::declare(const Stream& stream) {
+  const StreamSettings& settings = stream.settings;
+  if (settings.kind == Kind::kBucket) return std::nullopt;
+  const auto described = describe(agent_, stream.agent_kind(), stream.topic);
+  if (!described) return Refusal{500, 10049, dist_agent_last_error()};
+  dist_agent_keep_t keep = described->keep;
+  const bool is_there = keep.bytes_max != 0, is_queue = settings.kind == Kind::kQueue;
+  // Clients send back the num_replicas that they were shown, though they never asked for it.
+  const Stream* const old = is_there ? find_stream(settings.name) : nullptr;
+  if (old == nullptr ? settings.copies != 0
+                     : old->settings.json["num_replicas"] != settings.json["num_replicas"]) {
+    keep.copies = settings.copies;
+  }
+  if (!is_there && is_queue) keep.attempts_max = kJobAttemptsMax;
+  keep.bytes_max = settings.bytes_max == 0 ? UINT64_MAX : settings.bytes_max;
+  keep.age_max_ms = static_cast<std::uint64_t>(settings.age_max.count + 999'999) / 1'000'000;
+  keep.when_full = is_queue ? DIST_AGENT_REFUSE : DIST_AGENT_DROP_OLDEST;
+  if (dist_agent_declare(agent_, stream.agent_kind(), stream.topic.c_str(), &keep,
+                         kClusterPatienceMs) == DIST_AGENT_OK) {
+    return std::nullopt;
+  }
+  return Refusal{500, 10049, dist_agent_last_error()};
 }
 
 Records::Written JetStream::save(const Stream& stream) {
@@ -126,7 +159,7 @@ Records::Written JetStream::save(const Stream& stream) {
 JetStream::Answer JetStream::delete_stream(Request& request) {
   const Stream* const stream = find_stream(request.stream);
   if (stream == nullptr) return no_stream().json();
-  if (!stream->lets_write(request.letter.permissions)) return denied(*stream).json();
+  if (!stream->lets_manage(request.letter.permissions)) return denied(*stream).json();
   if (stream->settings.kind == Kind::kBucket) {
     if (!records_.remove_below("kv/" + request.stream.substr(3)).ok()) return unavailable().json();
   } else {
@@ -146,7 +179,7 @@ JetStream::Answer JetStream::delete_stream(Request& request) {
 JetStream::Answer JetStream::purge_stream(Request& request) {
   Stream* const stream = find_stream(request.stream);
   if (stream == nullptr) return no_stream().json();
-  if (!stream->lets_write(request.letter.permissions)) return denied(*stream).json();
+  if (!stream->lets_manage(request.letter.permissions)) return denied(*stream).json();
   Fields fields(request.json);
   const Filter filter = filter_of(fields.text("filter"));
   const std::uint64_t before = fields.count("seq"), keep = fields.count("keep");
@@ -196,9 +229,15 @@ JetStream::Answer JetStream::delete_message(Request& request) {
 
 // ---- looking ----
 
-Json JetStream::info_of(Stream& stream) {
-  if (!stream.store->catch_up()) return unavailable().json();
-  const StoreState state = stream.store->state();
+// `may_be_brief`: it does not wait until a long topic is read.
+Json JetStream::info_of(Stream& stream, bool may_be_brief) {
+  std::optional<StoreState> brief;
+  if (may_be_brief && stream.settings.kind == Kind::kTopic) {
+    brief = stream.topic_store().glance();
+    if (!brief && !stream.topic_store().is_followed()) rest_unused_stream();
+  }
+  if (!brief && !stream.store->catch_up()) return unavailable().json();
+  const StoreState state = brief ? *brief : stream.store->state();
   return {{"config", stream.settings.json},
           {"created", stream.created},
           {"state",
@@ -216,8 +255,8 @@ JetStream::Answer JetStream::stream_info(Request& request) {
   Stream* const stream = find_stream(request.stream);
   if (stream == nullptr) return no_stream().json();
   const Permissions& may = request.letter.permissions;
-  if (!stream->lets_read(may) && !stream->lets_write(may)) return denied(*stream).json();
-  Json info = info_of(*stream);
+  if (!stream->lets_see(may)) return denied(*stream).json();
+  Json info = info_of(*stream, false);
   const Filter filter = filter_of(Fields(request.json).text("subjects_filter"));
   if (filter.empty() || info.contains("error")) return info;
   if (!stream->lets_read(may)) return denied(*stream).json();
@@ -243,8 +282,7 @@ std::vector<JetStream::Stream*> JetStream::streams_for(const Request& request) {
   const auto overlaps = [&](const std::string& one) { return overlap(subject, one); };
   std::vector<Stream*> found;
   for (auto& [name, stream] : streams_) {
-    if ((stream.lets_read(may) || stream.lets_write(may)) &&
-        std::ranges::any_of(stream.settings.subjects, overlaps)) {
+    if (stream.lets_see(may) && std::ranges::any_of(stream.settings.subjects, overlaps)) {
       found.push_back(&stream);
     }
   }
@@ -259,7 +297,8 @@ JetStream::Answer JetStream::stream_names(Request& request) {
 
 JetStream::Answer JetStream::list_streams(Request& request) {
   const std::vector<Stream*> all = streams_for(request);
-  return page_of(request, "streams", all.size(), [&](std::size_t i) { return info_of(*all[i]); });
+  return page_of(request, "streams", all.size(),
+                 [&](std::size_t i) { return info_of(*all[i], true); });
 }
 
 // ---- single messages ----

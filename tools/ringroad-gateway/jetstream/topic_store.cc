@@ -9,6 +9,7 @@ constexpr std::size_t kLatestBytesMax = 2 << 20, kIdsBytesMax = 64 << 20, kIdByt
 constexpr std::size_t kReadersMax = 8;
 constexpr std::uint64_t kSkippedMax = 4096;  // beyond it, a new reader is faster
 constexpr std::size_t kPolledMax = 4096;
+constexpr std::uint64_t kQuickMessagesMax = 1000;  // other requests can wait while these are read
 constexpr int kReadPatienceMs = 1000;
 
 std::size_t bytes_in(const Entry& entry) {
@@ -28,13 +29,13 @@ Arrival next_kept(const Source& source, int timeout_ms) {
 std::optional<dist_agent_stream_info_t> describe(dist_agent_t* agent, dist_agent_stream_t kind,
                                                  const std::string& name) {
   std::optional<dist_agent_stream_info_t> found;
-  dist_agent_describe(
+  const dist_agent_error_t error = dist_agent_describe(
       agent, kind, name.c_str(), kClusterPatienceMs,
       [](void* to, const dist_agent_stream_info_t* info) {
         *static_cast<decltype(found)*>(to) = *info;
       },
       &found);
-  return found;
+  return error == DIST_AGENT_NOT_FOUND ? dist_agent_stream_info_t{.first = 1} : found;
 }
 
 Entry entry_of(const dist_agent_message_t& message) {
@@ -80,9 +81,41 @@ Source TopicStore::follow(dist_agent_from_t from, std::uint64_t at) const {
 }
 
 void TopicStore::limit(std::uint64_t first, std::uint64_t messages_max) {
+  if (first < purged_) {  // another gateway has seen it begin anew
+    begin_anew();
+    tail_.reset();
+  }
+  purged_ = first;
   messages_max_ = messages_max;
   drop_before(first);
-  if (messages_max != 0 && index_.size() > messages_max) drop_before(last() + 1 - messages_max);
+  hide_excess(last());
+}
+
+void TopicStore::hide_excess(std::uint64_t last) {
+  if (messages_max_ != 0 && last > messages_max_) drop_before(last + 1 - messages_max_);
+}
+
+void TopicStore::forget() {
+  index_ = {};
+  subjects_.clear();
+  latest_ = {};
+  latest_bytes_ = 0;
+  readers_.clear();
+  read_ = {};
+  first_ = std::max<std::uint64_t>(purged_, 1);
+}
+
+void TopicStore::begin_anew() {
+  purged_ = 0;
+  ids_ = {};
+  ++generation_;
+  forget();
+}
+
+void TopicStore::rest() {
+  is_followed_ = is_loading_ = false;
+  tail_.reset();
+  forget();
 }
 
 void TopicStore::drop_before(std::uint64_t first) {
@@ -99,6 +132,8 @@ void TopicStore::drop_before(std::uint64_t first) {
 }
 
 void TopicStore::add(const dist_agent_message_t& message) {
+  moved_at_ = monotonic_now();
+  if (message.position <= std::exchange(tail_position_, message.position)) begin_anew();
   if (message.position <= last()) return;
   if (message.position > last() + 1) drop_before(message.position);  // the topic has dropped them
   const Entry& entry = latest_.emplace_back(entry_of(message));
@@ -107,7 +142,8 @@ void TopicStore::add(const dist_agent_message_t& message) {
   if (const auto id = header_of(entry.headers, kMessageIdHeader)) {
     ids_.add(*id, entry.sequence, entry.time);
   }
-  limit(first_, messages_max_);
+  drop_before(first_);  // for the size of `latest_`
+  hide_excess(last());
 }
 
 void TopicStore::poll() {
@@ -120,21 +156,50 @@ void TopicStore::poll() {
   bell_.ring();
 }
 
-bool TopicStore::catch_up() {
+// Asks the cluster where the topic begins and ends.
+bool TopicStore::look() {
   const auto described = describe(agent_, DIST_AGENT_TOPIC, topic_);
   if (!described) return false;
+  if (last() >= described_.last) moved_at_ = monotonic_now();
+  if (described->last < last()) {
+    begin_anew();
+    tail_.reset();
+  }
   described_ = *described;
   drop_before(described_.first);
-  if (messages_max_ != 0 && described_.last > messages_max_) {
-    drop_before(described_.last + 1 - messages_max_);
-  }
-  if (tail_ == nullptr) {
-    tail_ = follow(DIST_AGENT_FROM_POSITION, last() + 1);
-    if (tail_ == nullptr) return false;
-    bell_.attach(tail_);
-  }
+  hide_excess(described_.last);
+  return true;
+}
+
+bool TopicStore::attach() {
+  if (!look()) return false;
+  if (tail_ != nullptr) return true;
+  tail_position_ = last();
+  tail_ = follow(DIST_AGENT_FROM_POSITION, last() + 1);
+  if (tail_ == nullptr) return false;
+  bell_.attach(tail_);
+  is_followed_ = true;
+  is_loading_ = described_.last - last() > kQuickMessagesMax;
+  moved_at_ = monotonic_now();
+  return true;
+}
+
+bool TopicStore::is_loading() {
+  if (!is_followed_) (void)attach();
+  used_at_ = monotonic_now();
+  is_loading_ = is_loading_ && last() < described_.last &&
+                used_at_ - moved_at_ < milliseconds(kClusterPatienceMs);
+  return is_loading_;
+}
+
+// A tail that is stuck costs the patience once, and not for each request.
+bool TopicStore::catch_up() {
+  used_at_ = monotonic_now();
+  if (!attach()) return false;
   while (last() < described_.last) {
-    const Arrival message = next_kept(tail_, kClusterPatienceMs);
+    const std::int64_t stuck_ms = (monotonic_now() - moved_at_).count / 1'000'000;
+    const Arrival message = next_kept(
+        tail_, static_cast<int>(std::max<std::int64_t>(kClusterPatienceMs - stuck_ms, 0)));
     if (message == nullptr) return false;
     add(*message);
   }
@@ -146,23 +211,39 @@ void TopicStore::tick(Nanos now) {
   std::erase_if(readers_, [&](const Reader& one) { return now - one.used_at > seconds(10); });
   const bool has_grown = std::exchange(last_at_tick_, last()) != last();
   const bool ages = described_.keep.age_max_ms != 0 && !index_.empty();
-  if (tail_ == nullptr || !(has_grown || ages)) return;
-  if (const auto described = describe(agent_, DIST_AGENT_TOPIC, topic_)) {
-    drop_before(described->first);
-  }
+  const bool has_doubt = std::exchange(has_doubt_, false) || tail_ == nullptr;
+  if (is_followed_ && (has_grown || ages || has_doubt)) (void)attach();
+}
+
+// With so many messages from `first_` on.
+StoreState TopicStore::state_of(std::uint64_t messages) const {
+  const std::uint64_t last = first_ + messages - 1;
+  StoreState state{.messages = messages, .first = last == 0 ? 0 : first_, .last = last};
+  if (messages == 0) return state;
+  // The topic also counts the hidden ones.
+  const std::uint64_t kept = std::max(last + 1 - described_.first, messages);
+  state.bytes = kept == messages ? described_.bytes : described_.bytes / kept * messages;
+  return state;
+}
+
+std::optional<StoreState> TopicStore::glance() {
+  if ((is_followed_ && !is_loading()) || !look()) return std::nullopt;
+  const std::uint64_t messages = described_.last + 1 - first_;
+  if (messages != 0 && messages <= kQuickMessagesMax) return std::nullopt;
+  return state_of(messages);
 }
 
 StoreState TopicStore::state() {
-  StoreState state{.messages = index_.size(), .first = last() == 0 ? 0 : first_, .last = last()};
-  if (index_.empty()) return state;
+  StoreState state = state_of(index_.size());
   state.subjects = subjects_.size();
-  // The topic also counts the hidden ones.
-  const std::uint64_t kept = std::max(last() + 1 - described_.first, state.messages);
-  state.bytes =
-      kept == state.messages ? described_.bytes : described_.bytes / kept * state.messages;
   if (const Entry* const entry = get(first_)) state.first_time = entry->time;
   if (const Entry* const entry = get(last())) state.last_time = entry->time;
   return state;
+}
+
+bool TopicStore::has_had(std::uint64_t sequence, Nanos time) {
+  const Entry* const entry = time == Nanos{} ? nullptr : get(sequence);
+  return entry == nullptr ? sequence <= last() : entry->time == time;
 }
 
 std::uint64_t TopicStore::last_of(std::string_view subject) const {
@@ -212,6 +293,7 @@ const Entry* TopicStore::get(std::uint64_t sequence) {
     drop_before(read_.sequence);
     break;
   }
+  has_doubt_ = true;
   return nullptr;
 }
 

@@ -1,6 +1,9 @@
 // A stream in a kept topic. The gateway follows the topic from its beginning, once somebody reads
 // the stream here. It remembers each message's subject, and the latest messages whole. Earlier
 // ones are read again.
+//
+// When an agent removes the topic, the stream is empty. It begins anew with the next topic of that
+// name. The store sees that from positions that go back.
 #pragma once
 
 #include <deque>
@@ -13,7 +16,7 @@ namespace ringroad::gateway {
 
 inline constexpr std::string_view kMessageIdHeader = "Nats-Msg-Id";
 
-// None: the cluster does not answer, or has no such stream.
+// None: the cluster does not answer. A stream that is not there is empty, and its `keep` all 0.
 std::optional<dist_agent_stream_info_t> describe(dist_agent_t* agent, dist_agent_stream_t kind,
                                                  const std::string& name);
 Entry entry_of(const dist_agent_message_t& message);
@@ -46,12 +49,25 @@ class TopicStore final : public Store {
 
   // Hides the messages before `first`, and all but the latest `messages_max` unless that is 0.
   void limit(std::uint64_t first, std::uint64_t messages_max);
+  // That `first`, until the stream begins anew.
+  std::uint64_t purged() const { return purged_; }
+
+  bool is_followed() const { return is_followed_; }
+  Nanos used_at() const { return used_at_; }
+  // Begins to follow the topic. True: so much is still to be read that catch_up() would take long.
+  bool is_loading();
+  // The state without times and subjects, where these would take long or there are none.
+  std::optional<StoreState> glance();
+  // Stops following, and frees its memory. No consumer may run.
+  void rest();
 
   void poll() override;
   void tick(Nanos now) override;
   bool catch_up() override;
   StoreState state() override;
   std::uint64_t last() const override { return first_ + index_.size() - 1; }
+  std::uint64_t generation() const override { return generation_; }
+  bool has_had(std::uint64_t sequence, Nanos time) override;
   std::uint64_t last_of(std::string_view subject) const override;
   void visit(std::uint64_t after, const Visitor& visitor) override;
   std::optional<std::uint64_t> count(std::uint64_t after) const override;
@@ -73,6 +89,12 @@ class TopicStore final : public Store {
   };
 
   Source follow(dist_agent_from_t from, std::uint64_t at) const;
+  bool look();
+  bool attach();
+  void forget();
+  void begin_anew();
+  void hide_excess(std::uint64_t last);
+  StoreState state_of(std::uint64_t messages) const;
   void add(const dist_agent_message_t& message);
   void drop_before(std::uint64_t first);
   Reader* reader_for(std::uint64_t sequence);
@@ -81,8 +103,12 @@ class TopicStore final : public Store {
   const std::string topic_;
   Bell& bell_;
   MessageIds& ids_;
-  std::uint64_t messages_max_ = 0;
+  std::uint64_t purged_ = 0, messages_max_ = 0, generation_ = 0;
+  bool is_followed_ = false, is_loading_ = false;
+  bool has_doubt_ = false;  // a message could not be read
   Source tail_;
+  std::uint64_t tail_position_ = 0;  // of its latest message
+  Nanos used_at_, moved_at_;         // by a request; when the tail was last not stuck
   std::uint64_t first_ = 1;
   Subjects subjects_;
   std::deque<Subjects::iterator> index_;  // from `first_` on

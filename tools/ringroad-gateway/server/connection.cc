@@ -1,6 +1,5 @@
 #include "tools/ringroad-gateway/server/connection.h"
 
-#include <arpa/inet.h>
 #include <openssl/err.h>
 #include <sys/socket.h>
 
@@ -64,12 +63,6 @@ std::optional<std::size_t> Connection::write() {
     if (static_cast<std::size_t>(bytes) < piece.size()) break;
   }
   return sent;
-}
-
-std::string Connection::host() const {
-  std::array<char, INET_ADDRSTRLEN> text{};
-  inet_ntop(AF_INET, &address.sin_addr, text.data(), text.size());
-  return text.data();
 }
 
 }  // namespace ringroad::gateway

@@ -1,11 +1,10 @@
 // A client's socket, with or without TLS. No call waits.
 #pragma once
 
-#include <netinet/in.h>
-
 #include <span>
 
 #include "control/tls/remote_peer.h"
+#include "dataplane/net/address.h"
 #include "dataplane/system/file_descriptor.h"
 #include "tools/ringroad-gateway/core/broker.h"
 
@@ -24,11 +23,10 @@ struct Connection : Client {
   bool wants_room() const {
     return is_shaking_hands() ? SSL_want_write(tls.get()) : backlog.size() > 0;
   }
-  std::string host() const;
 
   FileDescriptor socket;
   control::Tls tls;
-  sockaddr_in address{};
+  IpAddress address;
   std::uint64_t id = 0;
   std::size_t slot = 0;       // in the server's list
   std::uint32_t events = 0;   // that epoll watches

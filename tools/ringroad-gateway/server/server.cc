@@ -1,11 +1,12 @@
 #include "tools/ringroad-gateway/server/server.h"
 
-#include <arpa/inet.h>
+#include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
 
 #include <array>
 #include <cstdio>
+#include <cstring>
 
 #include "control/tls/sha256.h"
 #include "dataplane/system/clock.h"
@@ -30,10 +31,36 @@ void add_to(const FileDescriptor& epoll, int descriptor, Tag tag) {
   RR_CHECK(epoll_ctl(epoll.get(), EPOLL_CTL_ADD, descriptor, &event) == 0);
 }
 
-void turn_on(int socket, int level, int option) {
-  const int on = 1;
-  setsockopt(socket, level, option, &on, sizeof on);
+void set_option(int socket, int level, int option, int value) {
+  setsockopt(socket, level, option, &value, sizeof value);
 }
+
+// Of either family.
+struct SocketAddress {
+  static SocketAddress of(const IpEndpoint& place) {
+    SocketAddress made;
+    if (place.address.is_ipv4()) {
+      made.four = {AF_INET, htons(place.port), {htonl(place.address.ipv4().value)}};
+    } else {
+      made.six = {.sin6_family = AF_INET6, .sin6_port = htons(place.port)};
+      std::memcpy(&made.six.sin6_addr, place.address.bytes.data(), sizeof made.six.sin6_addr);
+    }
+    return made;
+  }
+  IpEndpoint place() const {
+    if (any.sa_family == AF_INET) {
+      return {Ipv4Address{ntohl(four.sin_addr.s_addr)}, ntohs(four.sin_port)};
+    }
+    return {IpAddress(std::to_array(six.sin6_addr.s6_addr)), ntohs(six.sin6_port)};
+  }
+
+  union {
+    sockaddr_in6 six{};
+    sockaddr_in four;
+    sockaddr any;
+  };
+  socklen_t size = sizeof six;
+};
 
 // A new socket has room for it.
 void send_at_once(int socket, std::string_view text) {
@@ -43,9 +70,10 @@ void send_at_once(int socket, std::string_view text) {
 std::string address_for_clients(const GatewayConfig& config, const Listener& listener) {
   if (!config.advertise.empty()) return config.advertise;
   std::array<char, 256> name{};
-  const bool has_name =
-      listener.host == "0.0.0.0" && gethostname(name.data(), name.size() - 1) == 0;
-  return cat(has_name ? name.data() : listener.host, ":", listener.port);
+  const auto& [address, port] = listener.place;
+  const bool has_name = (address.is_none() || address == IpAddress(Ipv4Address{})) &&
+                        gethostname(name.data(), name.size() - 1) == 0;
+  return has_name ? cat(name.data(), ":", port) : to_string(address, port);
 }
 
 }  // namespace
@@ -54,27 +82,23 @@ void log(std::string_view text) {
   std::fputs(cat("ringroad-gateway: ", text, "\n").c_str(), stderr);
 }
 
-absl::StatusOr<Listener> Listener::open(const std::string& where) {
-  const std::size_t colon = where.rfind(':');
-  Listener listener{
-      FileDescriptor{::socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)},
-      where.substr(0, colon)};
-  std::uint64_t port = 0;
-  sockaddr_in address{.sin_family = AF_INET};
-  RR_CHECK(parse_count(where.substr(colon + 1), port) &&  // the schema has seen to it
-           inet_pton(AF_INET, listener.host.c_str(), &address.sin_addr) == 1);
-  address.sin_port = htons(static_cast<std::uint16_t>(port));
-  const int socket = listener.socket.get();
-  turn_on(socket, SOL_SOCKET, SO_REUSEADDR);
-  turn_on(socket, IPPROTO_TCP, TCP_NODELAY);  // connections inherit it
-  socklen_t size = sizeof address;
-  auto* const any = reinterpret_cast<sockaddr*>(&address);
-  if (::bind(socket, any, size) != 0 || ::listen(socket, SOMAXCONN) != 0 ||
-      getsockname(socket, any, &size) != 0) {
-    return absl::ErrnoToStatus(errno, cat("/gateway/listen: ", where));
+absl::StatusOr<Listener> Listener::open(const IpEndpoint& place) {
+  SocketAddress address = SocketAddress::of(place);
+  FileDescriptor owned{
+      ::socket(address.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)};
+  const int socket = owned.get();
+  if (owned.valid()) {
+    set_option(socket, SOL_SOCKET, SO_REUSEADDR, 1);
+    set_option(socket, IPPROTO_TCP, TCP_NODELAY, 1);  // connections inherit it
+    if (!place.address.is_ipv4()) set_option(socket, IPPROTO_IPV6, IPV6_V6ONLY, 0);
   }
-  listener.port = ntohs(address.sin_port);
-  return listener;
+  if (!owned.valid() || ::bind(socket, &address.any, address.size) != 0 ||
+      ::listen(socket, SOMAXCONN) != 0 || getsockname(socket, &address.any, &address.size) != 0) {
+    const int error = errno;
+    return absl::ErrnoToStatus(error,
+                               cat("/gateway/listen: ", to_string(place.address, place.port)));
+  }
+  return Listener{std::move(owned), address.place()};
 }
 
 Server::Server(const NodeConfig& config, std::shared_ptr<const Door> door, Listener listener,
@@ -87,8 +111,8 @@ Server::Server(const NodeConfig& config, std::shared_ptr<const Door> door, Liste
       info_{.id = cat("RINGROAD", absl::Hex(random_seed())),
             .name = dist_agent_name(cluster.agent),
             .cluster = config.cluster_name,
-            .host = listener_.host,
-            .port = listener_.port,
+            .host = to_string(listener_.place.address),
+            .port = listener_.place.port,
             .payload_bytes_max = config.gateway.payload_bytes_max,
             .has_tls = door_->has_tls(),
             .asks = door_->asks()},
@@ -139,21 +163,20 @@ void Server::accept_clients(Nanos now) {
     send_at_once(socket, info_line(info_, 0, {}) + "-ERR 'maximum connections exceeded'\r\n");
   };
   for (std::size_t i = 0; i < kAcceptsAtOnce; ++i) {
-    sockaddr_in address{};
-    socklen_t size = sizeof address;
-    FileDescriptor socket{accept4(listener_.socket.get(), reinterpret_cast<sockaddr*>(&address),
-                                  &size, SOCK_NONBLOCK | SOCK_CLOEXEC)};
+    SocketAddress address;
+    FileDescriptor socket{
+        accept4(listener_.socket.get(), &address.any, &address.size, SOCK_NONBLOCK | SOCK_CLOEXEC)};
     if (!socket.valid()) {
       if (!spare_.shed_connection(listener_.socket.get(), refuse)) return;
     } else if (connections_.size() >= connections_max_) {
       refuse(socket.get());
     } else if (ticks_cut_off_ < kTicksUntilCutOff) {
-      welcome(std::move(socket), address, now);
+      welcome(std::move(socket), address.place().address, now);
     }
   }
 }
 
-void Server::welcome(FileDescriptor socket, const sockaddr_in& address, Nanos now) {
+void Server::welcome(FileDescriptor socket, const IpAddress& address, Nanos now) {
   auto connection = std::make_unique<Connection>(broker_.pool());
   connection->socket = std::move(socket);
   connection->address = address;
@@ -166,7 +189,7 @@ void Server::welcome(FileDescriptor socket, const sockaddr_in& address, Nanos no
   }
   epoll_event event{.events = EPOLLIN, .data = {.ptr = connection.get()}};
   if (epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, descriptor, &event) != 0) return;
-  send_at_once(descriptor, info_line(info_, connection->id, connection->host()));
+  send_at_once(descriptor, info_line(info_, connection->id, to_string(address)));
   const bool must_greet = door_->has_tls() || door_->asks();
   broker_.open(*connection, must_greet ? std::nullopt : judge(*connection), now);
   connection->slot = connections_.size();
@@ -322,7 +345,7 @@ void Server::leave() {
 
 void Server::report(const Connection& connection, std::string_view what) {
   if (++reports_ > kReportsPerTick) return;
-  log(cat("client ", connection.id, " at ", connection.host(), " ", what,
+  log(cat("client ", connection.id, " at ", to_string(connection.address), " ", what,
           reports_ == kReportsPerTick ? " (no more such lines in this second)" : ""));
 }
 

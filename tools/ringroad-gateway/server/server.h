@@ -12,11 +12,10 @@ namespace ringroad::gateway {
 
 struct Listener {
   FileDescriptor socket;
-  std::string host;
-  std::uint16_t port = 0;
+  IpEndpoint place;
 
-  // At "address:port".
-  static absl::StatusOr<Listener> open(const std::string& where);
+  // With port 0 the kernel chooses one. At "::" it also takes clients of IPv4.
+  static absl::StatusOr<Listener> open(const IpEndpoint& place);
 };
 
 class Server final : Broker::Host {
@@ -46,7 +45,7 @@ class Server final : Broker::Host {
   }
 
   void accept_clients(Nanos now);
-  void welcome(FileDescriptor socket, const sockaddr_in& address, Nanos now);
+  void welcome(FileDescriptor socket, const IpAddress& address, Nanos now);
   void on_ready(Connection& connection, std::uint32_t events);
   void write_backlogs();
   void watch(Connection& connection);

@@ -85,6 +85,26 @@ TEST(Broker, BoundsWhatOneClientAndAllClientsHold) {
   EXPECT_EQ(lone.patterns, 0);
 }
 
+TEST(Broker, BoundsTheQueueGroupsOfAllClients) {
+  LoneBroker lone({.group_bytes_max = 1});
+  Client &one = lone.add(), &two = lone.add();
+  lone.broker.receive(one, "CONNECT\nSUB a g 1\n");
+  lone.broker.receive(two, "CONNECT\nSUB b g 1\nSUB b 2\n");
+  EXPECT_EQ(lone.heard_by(two), "-ERR 'maximum subscriptions exceeded'\r\n");
+  lone.broker.receive(one, "UNSUB 1\n");
+  lone.broker.receive(two, "SUB b g 1\n");
+  EXPECT_EQ(two.subscriptions.size(), 2U);
+}
+
+TEST(Broker, HangsUpOnTheNinthGreeting) {
+  LoneBroker lone;
+  Client& client = lone.add();
+  for (int i = 0; i < 8; ++i) lone.broker.receive(client, "CONNECT\n");
+  EXPECT_TRUE(client.is_open());
+  lone.broker.receive(client, "CONNECT\n");
+  EXPECT_EQ(client.fate, "Authorization Violation");
+}
+
 TEST(Envelope, KeepsAClientsHeadersApartFromTheGateways) {
   const Message message{.subject = "a", .headers = "NATS/1.0 503\r\nRingroad-Reply: x\r\n\r\n"};
   const std::string text = encode_envelope(message, "topic");

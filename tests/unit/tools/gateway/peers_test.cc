@@ -39,6 +39,14 @@ TEST_F(TwoGateways, AgreeWhoseTurnAnAgentsEventIs) {
   }
 }
 
+TEST_F(TwoGateways, PauseLongerAfterALongAnnouncement) {
+  one_.on_own_group(std::string(1'000'000, 'a'), "g", true);
+  EXPECT_FALSE(one_.poll_announcement(seconds(1)).empty());
+  one_.on_own_group("b", "g", true);
+  EXPECT_TRUE(one_.poll_announcement(milliseconds(1050)).empty());
+  EXPECT_FALSE(one_.poll_announcement(milliseconds(1150)).empty());
+}
+
 TEST_F(TwoGateways, ForgetTheSilentOneAndBelieveNoOtherAgent) {
   two_.on_own_group("a", "g", true);
   exchange(seconds(1));

@@ -1,0 +1,160 @@
+#!/usr/bin/env python3
+"""JetStream over topics and queues that agents use too, and at the gateway's own limits."""
+
+import json
+import signal
+import sys
+
+from gateway_scene import Gateways, Wire, connect, harness, start_nats_server
+from harness import Scene, wait
+
+EXPLICIT = {"durable_name": "c", "ack_policy": "explicit"}
+
+
+def as_agent(scene: Scene, code: str) -> list[str]:
+    """Runs Python with the agent `me`. Returns what it prints."""
+    scene.offer_python_client()
+    ran = scene.run("env", "RINGROAD_NODE=1", sys.executable, "-c",
+                    f"import ringroad\nwith ringroad.Agent('alice') as me: {code}")
+    assert ran.code == 0, ran.tail()
+    return ran.out
+
+
+def make(wire: Wire, name: str, **config: object) -> None:
+    """A stream with the consumer "c"."""
+    assert "error" not in (made := wire.api(f"STREAM.CREATE.{name}", name=name, **config)), made
+    assert "error" not in (made := wire.api(f"CONSUMER.CREATE.{name}.c", config=EXPLICIT)), made
+
+
+def work_off(wire: Wire, stream: str) -> bytes:
+    message = wire.pull(stream + ".c")
+    wire.request(message.reply, "+ACK")
+    return message.data
+
+
+def test_limits_of_pulls_and_filters_are_those_of_nats_server(scene: Scene) -> None:
+    def answers(wire: Wire) -> list[object]:
+        wire.api("STREAM.CREATE.S", name="S", subjects=["a"])
+        wire.api("CONSUMER.DURABLE.CREATE.S.c", stream_name="S", config=EXPLICIT | {
+            "filter_subject": "a", "max_expires": 90 * 10**9, "max_bytes": 999, "max_batch": 2})
+        wire.api("STREAM.UPDATE.S", name="S", subjects=["a", "b"])
+        for subject in "ba":
+            wire.request(subject, subject)
+        seen: list[object] = [wire.pull("S.c", **asked).headers for asked in (
+            {"expires": 91 * 10**9}, {"max_bytes": 1000}, {"batch": 3})]
+        account = wire.api("INFO")
+        return seen + [wire.pull("S.c", batch=1).data, sorted(account["limits"]),
+                       sorted(account["api"]),
+                       wire.api("STREAM.CREATE.T", name="T", num_replicas=6)["error"]]
+    real = answers(connect(scene, start_nats_server(scene)))
+    assert (ours := answers(connect(scene, Gateways(scene).ports[1]))) == real, (ours, real)
+
+
+def test_a_stream_changes_only_those_limits_of_its_topic_that_it_names(scene: Scene) -> None:
+    wire = connect(scene, Gateways(scene).ports[1])
+    as_agent(scene, "me.declare('queue', 'old', attempts=7, copies=3)")
+    for name, config in (("old", {"retention": "workqueue"}), ("new", {"retention": "workqueue"}),
+                         ("all", {}), ("one", {"num_replicas": 1}), ("two", {"num_replicas": 2}),
+                         ("more", {"num_replicas": 1})):
+        shown = wire.api(f"STREAM.CREATE.{name}", name=name, **config)["config"]
+        change = {"num_replicas": 5} if name == "more" else {"description": "changed"}
+        assert "error" not in wire.api(f"STREAM.UPDATE.{name}", **shown | change)
+    assert as_agent(scene, "print(*((n, s.copies) for n, s in me.streams('topic').items())); "
+                    "print(*((n, s.copies, s.attempts) for n, s in me.streams('queue').items()))"
+                    ) == ["('all', None) ('more', 5) ('one', 1) ('two', 3)",
+                          "('new', None, 100) ('old', 3, 7)"]
+
+
+def test_a_stream_begins_anew_with_its_topic(scene: Scene) -> None:
+    gateways = Gateways(scene)
+    wire = connect(scene, gateways.ports[1])
+
+    def renew(events: str) -> None:
+        as_agent(scene, "me.remove('topic', 'S'); "
+                 f"me.topic('S', keep='1 MiB').publish(*{events!r})")
+
+    def check(events: str) -> None:
+        assert b"".join(work_off(wire, "S") for _ in events) == events.encode()
+        state = wire.api("STREAM.INFO.S")["state"]
+        assert (state["first_seq"], state["messages"]) == (1, len(events)), state
+
+    make(wire, "S")
+    as_agent(scene, "me.publish('S', *'abc')")
+    check("abc")
+    wire.api("STREAM.PURGE.S")
+    for events in ("de", "fghi"):  # fewer than before, and more
+        renew(events)
+        check(events)
+    gateways.programs[1].kill(signal.SIGTERM)
+    gateways.programs[1].finish()
+    renew("jklmn")
+    gateways.start(1)
+    wire = connect(scene, gateways.ports[1])
+    check("jklmn")
+    as_agent(scene, "me.remove('topic', 'S')")
+    assert json.loads(wire.request("S", "lost").data)["error"]["err_code"] == 10077
+    make(wire, "S")
+    assert json.loads(wire.request("S", "o").data)["seq"] == 1
+    check("o")
+
+
+def test_requests_go_on_while_a_long_topic_is_read(scene: Scene) -> None:
+    count = 30_000
+    wire = connect(scene, Gateways(scene).ports[1])
+    as_agent(scene, f"me.topic('LONG', keep='64 MiB').publish(*['.'] * {count})")
+    assert wire.api("STREAM.CREATE.LONG", name="LONG")["state"]["messages"] == count
+    headers = "NATS/1.0\r\nNats-Msg-Id: 1\r\n\r\n"
+    wire.say(f"SUB reply.* 1\r\nHPUB LONG reply.first {len(headers)} {len(headers)}\r\n{headers}"
+             "\r\nPUB LONG reply.second 0\r\n\r\nPUB $JS.API.STREAM.NAMES reply.names 0\r\n\r\n")
+    assert wire.next().subject == "reply.names"
+    for subject, sequence in (("reply.first", count + 1), ("reply.second", count + 2)):
+        reply = wire.next()
+        assert (reply.subject, json.loads(reply.data)["seq"]) == (subject, sequence)
+
+
+def test_more_streams_are_read_than_a_gateway_follows_at_once(scene: Scene) -> None:
+    wire = connect(scene, Gateways(scene).ports[1])
+    make(wire, "S")
+    for data in "ab":
+        wire.request("S", data)
+    assert work_off(wire, "S") == b"a"
+    for name in (f"T{number}" for number in range(150)):
+        wire.api(f"STREAM.CREATE.{name}", name=name)
+        assert "error" not in (info := wire.api(f"STREAM.INFO.{name}")), (name, info)
+    count = "print(len(list(ringroad.Registry(1).items('ringroad/agents/follows/T'))))"
+    wait(lambda: as_agent(scene, count) == ["128"], 20, "only the latest topics to be followed")
+    assert work_off(wire, "S") == b"b"
+
+
+def test_a_work_queue_gives_its_consumer_all_jobs_at_once(scene: Scene) -> None:
+    count = 300
+    wire = connect(scene, Gateways(scene).ports[1])
+    make(wire, "Q", retention="workqueue")
+    wire.ask("SUB Q group 1\r\n")
+    as_agent(scene, f"me.submit('Q', *['.'] * {count})")
+    wire.publish("$JS.API.CONSUMER.MSG.NEXT.Q.c", str(count), wire.inbox(count))
+    assert all(wire.next().reply.startswith("$JS.ACK.Q.c.1.") for _ in range(count))
+
+
+def test_a_purged_bucket_is_empty(scene: Scene) -> None:
+    wire = connect(scene, Gateways(scene).ports[1])
+    wire.api("STREAM.CREATE.KV_b", name="KV_b", subjects=["$KV.b.>"], max_msgs_per_subject=1)
+    wire.request("$KV.b.color", "red")
+    assert wire.api("STREAM.PURGE.KV_b")["purged"] == 1
+    assert wire.api("STREAM.INFO.KV_b")["state"]["messages"] == 0
+
+
+def test_a_subscriber_gets_what_an_agent_puts_into_a_kept_topic(scene: Scene) -> None:
+    wire = connect(scene, Gateways(scene).ports[1])
+    wire.ask("SUB news.* 1\r\n")
+
+    def has_come() -> bool:
+        as_agent(scene, "me.topic('news.kept', keep='1 MiB').publish('a', 'b')")
+        wire.ask()
+        return bool(wire.messages)
+    wait(has_come, 20, "the events")
+    assert [wire.next().data for _ in range(2)] == [b"a", b"b"]
+
+
+if __name__ == "__main__":
+    harness.main(sys.modules[__name__])
