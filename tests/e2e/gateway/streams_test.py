@@ -5,10 +5,15 @@ import json
 import signal
 import sys
 
-from gateway_scene import Gateways, Wire, connect, harness, start_nats_server
+from gateway_scene import Gateways, Json, Wire, connect, harness, start_nats_server
 from harness import Scene, wait
 
-EXPLICIT = {"durable_name": "c", "ack_policy": "explicit"}
+EXPLICIT: Json = {"durable_name": "c", "ack_policy": "explicit"}
+CONTRADICTIONS: list[Json] = [
+    {"backoff": [10**9, 10**9], "max_deliver": 1}, {"deliver_subject": "d", "max_waiting": 4},
+    {"deliver_subject": "d", "ack_policy": "none", "max_ack_pending": 4}, {"max_waiting": -1},
+    {"max_batch": -1}, {"max_expires": 5}, {"deliver_policy": "last_per_subject"},
+    {"filter_subject": "a", "max_waiting": 7}]
 
 
 def as_agent(scene: Scene, code: str) -> list[str]:
@@ -32,7 +37,7 @@ def work_off(wire: Wire, stream: str) -> bytes:
     return message.data
 
 
-def test_limits_of_pulls_and_filters_are_those_of_nats_server(scene: Scene) -> None:
+def test_limits_filters_and_refusals_are_those_of_nats_server(scene: Scene) -> None:
     def answers(wire: Wire) -> list[object]:
         wire.api("STREAM.CREATE.S", name="S", subjects=["a"])
         wire.api("CONSUMER.DURABLE.CREATE.S.c", stream_name="S", config=EXPLICIT | {
@@ -41,13 +46,24 @@ def test_limits_of_pulls_and_filters_are_those_of_nats_server(scene: Scene) -> N
         for subject in "ba":
             wire.request(subject, subject)
         seen: list[object] = [wire.pull("S.c", **asked).headers for asked in (
-            {"expires": 91 * 10**9}, {"max_bytes": 1000}, {"batch": 3})]
+            {"expires": 91 * 10**9}, {"max_bytes": 1000}, {"batch": 3},
+            {"expires": 10**9, "idle_heartbeat": 10**9})]
+        seen += [wire.api("STREAM.CREATE.T", name="T", **config)["error"] for config in (
+            {"num_replicas": 6}, {"num_replicas": -1}, {"max_age": 1}, {"duplicate_window": -1})]
+        seen.append(wire.api("STREAM.UPDATE.S", name="S", storage="memory")["error"])
+        seen += [wire.api("CONSUMER.DURABLE.CREATE.S.c", stream_name="S",
+                          config=EXPLICIT | config)["error"] for config in CONTRADICTIONS]
         account = wire.api("INFO")
         return seen + [wire.pull("S.c", batch=1).data, sorted(account["limits"]),
-                       sorted(account["api"]),
-                       wire.api("STREAM.CREATE.T", name="T", num_replicas=6)["error"]]
+                       sorted(account["api"])]
     real = answers(connect(scene, start_nats_server(scene)))
-    assert (ours := answers(connect(scene, Gateways(scene).ports[1]))) == real, (ours, real)
+    wire = connect(scene, Gateways(scene).ports[1])
+    for ours, theirs in zip(answers(wire), real):
+        assert ours == theirs, (ours, theirs)
+    # nats-server knows several filters since 2.10.
+    for number, config in ((10138, {"filter_subjects": ["*", "a"]}),
+                           (10136, {"filter_subjects": ["a"], "filter_subject": "b"})):
+        assert wire.api("CONSUMER.CREATE.S", config=config)["error"]["err_code"] == number
 
 
 def test_a_stream_changes_only_those_limits_of_its_topic_that_it_names(scene: Scene) -> None:

@@ -357,6 +357,9 @@ void Consumer::on_pull(const ReplyTo& to, std::string_view request, Nanos now) {
       pull.heartbeat_at = now + pull.heartbeat;
     }
     if (!fields.are_right()) return refuse("400 Bad Request");
+    if (pull.expires != kNever && 2 * fields.count("idle_heartbeat") > fields.count("expires")) {
+      return refuse("400 Bad Request - heartbeat value too large");
+    }
   }
   pull.messages = std::max<std::uint64_t>(pull.messages, 1);
   if (is_pushed()) return refuse("409 Consumer is push based");

@@ -34,8 +34,9 @@ void JetStream::poll_stores() {
   for (auto& [name, stream] : streams_) {
     stream.store->poll();
     if (stream.settings.kind == Kind::kTopic && stream.first > stream.topic_store().purged()) {
-      stream.first = 0;    // the purge was of an earlier topic
-      (void)save(stream);  // else another gateway was faster, or the next one will do it
+      stream.first = 0;  // the purge was of an earlier topic
+      // If this fails, another gateway was faster, or the next one will do it.
+      if (has_quorum(monotonic_now())) (void)save(stream);
     }
     if (stream.waiting.empty() || is_loading(stream)) continue;
     for (Letter& letter : std::exchange(stream.waiting, {})) due.push_back(std::move(letter));

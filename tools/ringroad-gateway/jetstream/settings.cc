@@ -118,6 +118,44 @@ std::optional<Refusal> fault_of_delivery(const ConsumerSettings& settings,
   return Refusal{400, 10108, "consumer with flow control also needs heartbeats"};
 }
 
+// What contradicts itself. `settings` is without its defaults.
+std::optional<Refusal> fault_of_limits(Fields& fields, const ConsumerSettings& settings) {
+  const bool is_pushed = !settings.deliver_subject.empty();
+  const Filter& filter = settings.filter;
+  const auto overlaps_another = [&](const std::string& one) {
+    return std::ranges::count_if(filter, [&](const auto& other) { return overlap(one, other); }) >
+           1;
+  };
+  const struct {
+    bool holds;
+    int number;
+    const char* description;
+  } faults[] = {
+      {settings.deliveries_max != 0 && settings.patiences.size() > settings.deliveries_max, 10116,
+       "max deliver is required to be > length of backoff values"},
+      {is_pushed && settings.pulls_max != 0, 10080,
+       "consumer in push mode can not set max waiting"},
+      {is_pushed && settings.acks == ConsumerSettings::Acks::kNone && settings.pending_max != 0,
+       10082, "consumer requires ack policy for max ack pending"},
+      {!is_pushed && fields.number("max_waiting") < 0, 10087,
+       "consumer max waiting needs to be positive"},
+      {!is_pushed && fields.number("max_batch") < 0, 10114,
+       "consumer max request batch needs to be > 0"},
+      {!is_pushed && fields.is_set("max_expires") && settings.pull_time_max < milliseconds(1),
+       10115, "consumer max request expires needs to be >= 1ms"},
+      {fields.is_set("filter_subject") && filter.size() > 1, 10136,
+       "consumer cannot have both FilterSubject and FilterSubjects specified"},
+      {std::ranges::any_of(filter, overlaps_another), 10138,
+       "consumer subject filters cannot overlap"},
+      {settings.start == Start::kLastPerSubject && filter.empty(), 10094,
+       "consumer delivery policy is deliver last per subject, but optional filter subject is not "
+       "set"}};
+  for (const auto& fault : faults) {
+    if (fault.holds) return Refusal{400, fault.number, fault.description};
+  }
+  return std::nullopt;
+}
+
 std::optional<Refusal> fault_in_queue(const ConsumerSettings& settings) {
   if (settings.acks != ConsumerSettings::Acks::kExplicit) {
     return Refusal{400, 10098, "workqueue stream requires explicit ack"};
@@ -198,6 +236,10 @@ std::optional<Refusal> read_settings(const Json& json, StreamSettings& settings)
   if (!is_asset_name(settings.name)) {
     return bad_stream("stream name is required and can not contain '.', '*', '>'");
   }
+  if (fields.number("max_age") < 0 || fields.number("duplicate_window") < 0) {
+    return bad_stream("duplicates window can not be negative");
+  }
+  if (window_max < milliseconds(100)) return bad_stream("max age needs to be >= 100ms");
   if (settings.duplicate_window > window_max) {
     return bad_stream("duplicates window can not be larger then max age");
   }
@@ -237,6 +279,7 @@ std::optional<Refusal> read_settings(const Json& json, const StreamSettings& str
   if (auto refusal = read_start(fields, settings)) return refusal;
   if (fields.is_set("filter_subject")) settings.filter.push_back(fields.text("filter_subject"));
   for (const std::int64_t one : fields.numbers("backoff")) settings.patiences.emplace_back(one);
+  if (auto refusal = fault_of_limits(fields, settings)) return refusal;
   if (settings.patiences.empty()) {
     settings.patiences = {fields.count("ack_wait") ? Nanos(fields.count("ack_wait")) : seconds(30)};
   }
@@ -282,7 +325,8 @@ std::optional<Refusal> fault_of_change(const ConsumerSettings& from, const Consu
                            : from.has_flow_control != to.has_flow_control ? "flow control"
                            : from.deliver_subject.empty() != to.deliver_subject.empty()
                                ? "push or pull"
-                               : nullptr;
+                           : from.pulls_max != to.pulls_max ? "max waiting"
+                                                            : nullptr;
   if (what == nullptr) return std::nullopt;
   return bad_consumer(cat(what, " can not be updated"));
 }

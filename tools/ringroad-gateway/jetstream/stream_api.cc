@@ -82,15 +82,15 @@ JetStream::Answer JetStream::update_stream(Request& request) {
       .created = old->created, .topic = old->topic, .first = old->first, .revision = old->revision};
   if (const auto refusal = read_settings(request.json, stream.settings)) return refusal->json();
   if (stream.settings.name != request.stream) return other_name().json();
-  if (stream.settings.kind != old->settings.kind ||
-      stream.settings.json["storage"] != old->settings.json["storage"]) {
-    return Refusal{500, 10052, "stream configuration update can not change retention or storage"}
-        .json();
+  const bool has_other_kind = stream.settings.kind != old->settings.kind;
+  if (has_other_kind || stream.settings.json["storage"] != old->settings.json["storage"]) {
+    const char* const what = has_other_kind ? "retention policy" : "storage type";
+    return Refusal{500, 10052, cat("stream configuration update can not change ", what)}.json();
   }
   // What max_msgs has hidden stays so under a higher limit.
   if (old->settings.messages_max != 0) {
     if (!old->store->catch_up()) return unavailable().json();
-    stream.first = old->store->state().first;
+    stream.first = std::max(stream.first, old->store->state().first);
   }
   return write_stream(request, stream);
 }
