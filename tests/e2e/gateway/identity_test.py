@@ -116,7 +116,8 @@ def test_rights_decide_what_each_may_do(scene: Scene) -> None:
             ("STREAM.CREATE.MINE", {"name": "MINE", "subjects": ["mine"]})):
         assert tom.api(subject, **request)["error"]["code"] == 403, subject
     for subject in ("SECRET\0.a.tom", "ringroad-gateway.a.tom"):
-        assert tom.api("STREAM.CREATE.X", name="X", subjects=[subject])["error"]["err_code"] == 10052
+        answer = tom.api("STREAM.CREATE.X", name="X", subjects=[subject])
+        assert answer["error"]["err_code"] == 10052, subject
 
     assert tom.ask("SUB news.a 1\r\nSUB _INBOX.pushed 2\r\n") == b""
     admin.ask("SUB _INBOX.pushed 3\r\n")

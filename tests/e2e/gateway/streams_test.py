@@ -128,7 +128,7 @@ def test_requests_go_on_while_a_long_topic_is_read(scene: Scene) -> None:
         assert (reply.subject, json.loads(reply.data)["seq"]) == (subject, sequence)
 
 
-def test_more_streams_are_read_than_a_gateway_follows_at_once(scene: Scene) -> None:
+def test_many_streams_and_queue_groups_leave_room_in_the_gateways_lease(scene: Scene) -> None:
     wire = connect(scene, Gateways(scene).ports[1])
     make(wire, "S")
     for data in "ab":
@@ -137,8 +137,10 @@ def test_more_streams_are_read_than_a_gateway_follows_at_once(scene: Scene) -> N
     for name in (f"T{number}" for number in range(150)):
         wire.api(f"STREAM.CREATE.{name}", name=name)
         assert "error" not in (info := wire.api(f"STREAM.INFO.{name}")), (name, info)
-    count = "print(len(list(ringroad.Registry(1).items('ringroad/agents/follows/T'))))"
-    wait(lambda: as_agent(scene, count) == ["128"], 20, "only the latest topics to be followed")
+    wire.ask("".join(f"SUB name{number} group {number}\r\n" for number in range(300)))
+    count = ("print(*(len(list(ringroad.Registry(1).items('ringroad/agents/' + keys))) "
+             "for keys in ('follows/T', 'serves/name')))")
+    wait(lambda: as_agent(scene, count) == ["128 256"], 20, "the limits of topics and services")
     assert work_off(wire, "S") == b"b"
 
 
