@@ -58,13 +58,13 @@ class Follower : public Hearer {
   const std::string& pattern() const { return pattern_; }
   // A stream that comes later is read from its beginning.
   void read_from_here() {
-    if (prefix_ == pattern_) cursors_.try_emplace(pattern_);
-    for (auto at = cursors_.begin(); at != cursors_.end(); ++at) read(at);
+    if (prefix_ == pattern_) followed(pattern_);
+    for (const auto& [stream, at] : cursors_) read(at);
   }
   void on_close() override {
     Hearer::on_close();
     if (!key_.empty()) agent().presence().withdraw(key_);
-    for (const auto& [stream, cursor] : cursors_) line().forget(cursor.reading);
+    for (const auto& [stream, at] : cursors_) line().forget(at->cursor.reading);
   }
 
  private:
@@ -77,13 +77,27 @@ class Follower : public Hearer {
     std::uint64_t saved = 0;
     std::set<std::uint64_t> unread;  // positions that the program has not released
   };
-  using At = std::map<std::string, Cursor>::iterator;
+  // Callbacks share it, so it outlives the removal of its stream.
+  struct Followed {
+    std::string name;
+    Cursor cursor = {};
+    std::uint64_t listing = 0;  // the last one that had the stream
+    bool is_doubted = false, is_removed = false;
+  };
+  using At = std::shared_ptr<Followed>;
+
+  const At& followed(const std::string& stream) {
+    At& at = cursors_[stream];
+    if (at == nullptr) at = std::make_shared<Followed>(Followed{stream});
+    return at;
+  }
 
   void count_as_read(const Message& message) {
     if (name_.empty() || message.position == 0 || is_closed()) return;
-    const auto at = cursors_.find(pattern_.substr(0, 2) + message.name);
-    if (at == cursors_.end() || at->second.stream != message.stream) return;
-    at->second.unread.erase(message.position);
+    const auto found = cursors_.find(pattern_.substr(0, 2) + message.name);
+    if (found == cursors_.end() || found->second->cursor.stream != message.stream) return;
+    const At& at = found->second;
+    at->cursor.unread.erase(message.position);
     save(at);
   }
   bool admits(Message& entry, bool is_whole) override {
@@ -112,7 +126,7 @@ class Follower : public Hearer {
                            const dist_agent_follow_t& how, Nanos deadline) {
     const Reply look = line().ask(lock, look_at(stream, false), deadline);
     if (!look.ok()) return look.fail(stream_words(stream));
-    Cursor& cursor = cursors_[stream];
+    Cursor& cursor = followed(stream)->cursor;
     cursor.stream = machine::StreamId{look.answer().value};
     if (how.from == DIST_AGENT_FROM_NOW) cursor.next = last + 1;
     if (how.from == DIST_AGENT_FROM_POSITION) cursor.next = std::max<std::uint64_t>(how.at, 1);
@@ -135,9 +149,11 @@ class Follower : public Hearer {
     return DIST_AGENT_OK;
   }
 
-  // ---- streams that come later ----
+  // ---- streams that come later, and those that go ----
 
   void list_later() {
+    ++listing_;
+    listed_ = 0;
     line().later(kListInterval,
                  [follower = self<Follower>()] { follower->list(follower->prefix_); });
   }
@@ -155,12 +171,33 @@ class Follower : public Hearer {
     Bytes last;
     for (machine::StreamItem item; reader.take(item); last = item.name) {
       const std::string stream(text_in(item.name));
-      if (!is_wanted(stream) || cursors_.contains(stream)) continue;
-      if (cursors_.size() == kCursorsMax) return end(DIST_AGENT_FULL, too_many());
-      read(cursors_.try_emplace(stream).first);
+      if (!is_wanted(stream)) continue;
+      if (++listed_ > kCursorsMax) return end(DIST_AGENT_FULL, too_many());
+      const bool is_new = !cursors_.contains(stream);
+      if (is_new && cursors_.size() == kCursorsMax) continue;  // until a removed one has gone
+      followed(stream)->listing = listing_;
+      if (is_new) read(followed(stream));
     }
     if (reader.answer().more) return list(machine::successor(last));
+    for (const auto& [stream, at] : cursors_) {
+      if (ended.error == DIST_REGISTRY_OK && at->listing != listing_) doubt(at);
+    }
     list_later();
+  }
+
+  // The list may be stale, so the leader says whether the stream is removed.
+  void doubt(const At& at) {
+    if (std::exchange(at->is_doubted, true)) return;
+    line().ask(look_at(at->name, false), [follower = self<Follower>(), at,
+                                          stream = at->cursor.stream](const RegistryEnd& ended) {
+      at->is_doubted = false;
+      at->is_removed = ended.error == DIST_REGISTRY_OK && ended.reader().answer().value == 0 &&
+                       at->cursor.stream == stream;
+      if (!at->is_removed) return;
+      follower->line().forget(at->cursor.reading);
+      follower->cursors_.erase(at->name);
+      std::erase(follower->resting_, at);
+    });
   }
 
   // ---- reading ----
@@ -172,34 +209,34 @@ class Follower : public Hearer {
     }
   }
 
-  void read(At at) {
-    if (has_ended()) return;
+  void read(const At& at) {
+    if (has_ended() || at->is_removed) return;
     if (queued_bytes() >= kReadAheadBytes) return resting_.push_back(at);
-    at->second.reading = line().ask(
+    at->cursor.reading = line().ask(
         {.request = {.kind = Kind::kReadStream,
-                     .key = bytes_in(at->first),
-                     .position = machine::LogPosition{at->second.next},
-                     .after = at->second.stream.value},
+                     .key = bytes_in(at->name),
+                     .position = machine::LogPosition{at->cursor.next},
+                     .after = at->cursor.stream.value},
          .consistency = DIST_REGISTRY_STALE,
          .flags = host::kWaits},
         [follower = self<Follower>(), at](const auto& end) { follower->on_entries(at, end); });
   }
 
-  void read_later(At at) {
+  void read_later(const At& at) {
     line().later(Line::kRetryPause, [follower = self<Follower>(), at] { follower->read(at); });
   }
 
-  void on_entries(At at, const RegistryEnd& ended) {
+  void on_entries(const At& at, const RegistryEnd& ended) {
     if (ended.error == DIST_REGISTRY_TOO_LARGE) {
       return end(DIST_AGENT_TOO_LARGE,
-                 stream_words(at->first) + " has an entry above this node's " +
+                 stream_words(at->name) + " has an entry above this node's " +
                      "/limits/message_bytes_max; mend: the same limit on all nodes");
     }
     if (ended.error == DIST_REGISTRY_DENIED) {
-      const auto error = Reply::of(ended).fail(stream_words(at->first));
+      const auto error = Reply::of(ended).fail(stream_words(at->name));
       return end(error, last_error());
     }
-    Cursor& cursor = at->second;
+    Cursor& cursor = at->cursor;
     machine::AnswerReader reader = ended.reader();
     const machine::StreamId stream{reader.answer().value};
     // A node that replays its log may show an earlier stream of that name.
@@ -214,7 +251,7 @@ class Follower : public Hearer {
     const std::uint32_t step = reader.answer().count;
     read_range(
         line(),
-        {.stream = at->first,
+        {.stream = at->name,
          .id = stream,
          .first = cursor.next,
          .end = cursor.next + step * kReadsInRange,
@@ -227,15 +264,15 @@ class Follower : public Hearer {
         });
   }
 
-  void take(At at, const machine::LogItem& item) {
-    Cursor& cursor = at->second;
+  void take(const At& at, const machine::LogItem& item) {
+    Cursor& cursor = at->cursor;
     const Entry entry = decode_entry(item.payload).value_or(Entry{.body = item.payload});
     const dist_agent_kind_t kind = results() == 0     ? DIST_AGENT_EVENT
                                    : entry.is_failure ? DIST_AGENT_FAILURE
                                                       : DIST_AGENT_REPLY;
     auto event = agent().make_message(
-        kind, results() == 0 ? std::string_view(at->first).substr(2) : "", text_in(entry.sender));
-    event->fill(entry, at->first, cursor.stream, item.position.value);
+        kind, results() == 0 ? std::string_view(at->name).substr(2) : "", text_in(entry.sender));
+    event->fill(entry, at->name, cursor.stream, item.position.value);
     event->missed = event->position - std::min(cursor.next, event->position);
     cursor.next = event->position + 1;
     if (!name_.empty()) cursor.unread.insert(cursor.unread.end(), event->position);
@@ -244,38 +281,38 @@ class Follower : public Hearer {
 
   // ---- a named follower's position ----
 
-  void enter(At at) {
-    line().ask(entering(at->first, at->second.next),
+  void enter(const At& at) {
+    line().ask(entering(at->name, at->cursor.next),
                [follower = self<Follower>(), at](const RegistryEnd& ended) {
                  if (ended.error == DIST_REGISTRY_NO_ROOM) {
                    return follower->end(DIST_AGENT_FULL,
-                                        join(stream_words(at->first), ": ", reason_of(ended)));
+                                        join(stream_words(at->name), ": ", reason_of(ended)));
                  }
                  if (ended.error != DIST_REGISTRY_OK) return follower->read_later(at);
-                 at->second.next = at->second.saved = ended.reader().answer().value;
-                 at->second.is_entered = true;
+                 at->cursor.next = at->cursor.saved = ended.reader().answer().value;
+                 at->cursor.is_entered = true;
                  follower->read(at);
                });
   }
 
-  void save(At at) {
-    Cursor& cursor = at->second;
+  void save(const At& at) {
+    Cursor& cursor = at->cursor;
     const std::uint64_t position = cursor.unread.empty() ? cursor.next : *cursor.unread.begin();
     if (cursor.is_saving || !cursor.is_entered || position <= cursor.saved) return;
     cursor.is_saving = true;
     line().ask({.request = {.kind = Kind::kSeek,
-                            .key = bytes_in(at->first),
+                            .key = bytes_in(at->name),
                             .end = bytes_in(name_),
                             .position = machine::LogPosition{position},
                             .after = cursor.stream.value}},
                [follower = self<Follower>(), at, position,
                 stream = cursor.stream](const RegistryEnd& ended) {
-                 if (at->second.stream != stream) return;
-                 at->second.is_saving = false;
+                 if (at->cursor.stream != stream) return;
+                 at->cursor.is_saving = false;
                  if (ended.error < 0) {
                    return follower->line().later(Line::kRetryPause, [=] { follower->save(at); });
                  }
-                 at->second.saved = position;
+                 at->cursor.saved = position;
                  follower->save(at);
                });
   }
@@ -283,7 +320,9 @@ class Follower : public Hearer {
   const std::string pattern_, name_;
   const std::string prefix_;  // of all streams that match
   std::string key_;           // in the directory
-  std::map<std::string, Cursor> cursors_;
+  std::map<std::string, At> cursors_;
+  std::uint64_t listing_ = 0;    // counts the lists of a pattern's streams
+  std::size_t listed_ = 0;       // by the present one, so far
   std::deque<At> resting_;       // until the queue has room
   bool is_catching_up_ = false;  // in one stream at a time
 };

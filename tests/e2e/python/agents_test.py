@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import concurrent.futures
 import datetime
 import hashlib
 import itertools
@@ -130,6 +131,18 @@ def test_jobs_whose_results_were_dropped_end_too(scene: harness.Scene) -> None:
     assert boss.finish() == 0 and [int(end[0]) for end in ends] == list(range(12)), boss.tail()
     dropped = [end for end in ends if end[1] == "0" and "result was dropped" in end[2]]
     assert len(dropped) >= 6 and all(end in dropped or end[0] == end[2] for end in ends), ends
+
+
+def test_removed_topics_leave_room_in_a_pattern(scene: harness.Scene) -> None:
+    me = Cluster(scene).agent("me", 1)
+    with concurrent.futures.ThreadPoolExecutor(16) as pool:
+        list(pool.map(lambda n: me.topic(f"many.{n}", keep="1 MiB", timeout=LONG), range(1024)))
+    events = me.follow("many.*", timeout=LONG)
+    me.remove("topic", "many.0", timeout=LONG)
+    me.topic("many.new", keep="1 MiB", timeout=LONG).publish("x", timeout=LONG)
+    assert take(events, 1)[0].data == b"x"
+    me.topic("many.more", keep="1 MiB", timeout=LONG)
+    refuses(lambda: events.next(LONG), ringroad.Full, "more than 1024")
 
 
 def test_followers_begin_where_they_ask(scene: harness.Scene) -> None:
