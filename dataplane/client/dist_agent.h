@@ -251,7 +251,9 @@ DIST_NET_API dist_agent_error_t dist_agent_follow(dist_agent_t* agent, const cha
                                                   int64_t timeout_ms, dist_agent_source_t** source);
 
 /* A source for the results of jobs. Each job that is submitted with it gives one DIST_AGENT_REPLY,
- * or one DIST_AGENT_FAILURE after its last attempt. Up to 1 GiB of results waits for an hour. */
+ * or one DIST_AGENT_FAILURE after its last attempt. Up to 1 GiB of results waits for an hour.
+ * `missed` counts those that were dropped unread. If no result follows them, a DIST_AGENT_FAILURE
+ * with the id 0 does. After an hour without the agent the source ends with DIST_AGENT_FULL. */
 DIST_NET_API dist_agent_error_t dist_agent_results(dist_agent_t* agent, int64_t timeout_ms,
                                                    dist_agent_source_t** results);
 /* Puts jobs into a queue, as dist_agent_publish() does with events. Nobody has to serve it yet.

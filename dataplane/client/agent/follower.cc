@@ -16,7 +16,7 @@ namespace {
 constexpr std::uint64_t kReadsInRange = 32;
 constexpr std::size_t kCursorsMax = 1024;
 constexpr Nanos kListInterval = milliseconds(250);
-constexpr Nanos kResultsAge = seconds(3600);
+constexpr Nanos kResultsAge = seconds(3600), kResultsLookInterval = seconds(2);
 
 class Follower : public Hearer {
  public:
@@ -66,6 +66,8 @@ class Follower : public Hearer {
     if (!key_.empty()) agent().presence().withdraw(key_);
     for (const auto& [stream, at] : cursors_) line().forget(at->cursor.reading);
   }
+  // Of a follower of one stream: the position that it reads next.
+  std::uint64_t& next_position() { return followed(pattern_)->cursor.next; }
 
  private:
   struct Cursor {
@@ -266,6 +268,7 @@ class Follower : public Hearer {
 
   void take(const At& at, const machine::LogItem& item) {
     Cursor& cursor = at->cursor;
+    if (item.position.value < cursor.next) return;  // it was told as missed
     const Entry entry = decode_entry(item.payload).value_or(Entry{.body = item.payload});
     const dist_agent_kind_t kind = results() == 0     ? DIST_AGENT_EVENT
                                    : entry.is_failure ? DIST_AGENT_FAILURE
@@ -340,7 +343,7 @@ class Results final : public Follower {
     const Reply reply = line().ask(lock, declaration(pattern(), kKeep, true, value), deadline);
     if (!reply.ok()) return reply.fail("a stream for results");
     is_made_ = true;
-    keep_alive();
+    look_later();
     read_from_here();
     return DIST_AGENT_OK;
   }
@@ -348,14 +351,54 @@ class Results final : public Follower {
  private:
   static constexpr machine::Keep kKeep{.is_temporary = true, .age_max = kResultsAge};
 
-  void keep_alive() {
-    line().later(kResultsAge / 8, [weak = std::weak_ptr(self<Results>())] {
+  // A read waits for a further entry, and none comes behind the last results. So a look tells
+  // whether they were dropped.
+  void look_later() {
+    line().later(kResultsLookInterval, [weak = std::weak_ptr(self<Results>())] {
       const auto own = weak.lock();
-      if (own == nullptr || own->is_closed()) return;
-      Buffer value;
-      own->line().ask(declaration(own->pattern(), kKeep, true, value), [](const RegistryEnd&) {});
-      own->keep_alive();
+      if (own == nullptr || own->has_ended()) return;
+      own->line().ask({.request = {.kind = Kind::kReadStream,
+                                   .key = bytes_in(own->pattern()),
+                                   .position = machine::LogPosition{own->next_position()},
+                                   .limit = 1}},
+                      [own](const RegistryEnd& ended) { own->on_look(ended); });
     });
+  }
+
+  void on_look(const RegistryEnd& ended) {
+    look_later();
+    if (ended.error != DIST_REGISTRY_OK || has_ended()) return;
+    const machine::AnswerReader reader = ended.reader();
+    if (reader.answer().value == 0) {
+      return end(DIST_AGENT_FULL,
+                 "results were dropped unread, since the agent was away for an hour; mend: submit "
+                 "the open jobs again");
+    }
+    const std::uint64_t first = reader.next().number;
+    if (reader.answer().count == 0 && first > next_position()) {
+      auto last = agent().make_message(DIST_AGENT_FAILURE, "", "");
+      last->position = first - 1;
+      last->missed = last->position - std::exchange(next_position(), first);
+      tell_dropped(*last);
+      push(std::move(last));
+    }
+    if (monotonic_now() - declared_at_ < kResultsAge / 8) return;
+    declared_at_ = monotonic_now();
+    Buffer value;
+    line().ask(declaration(pattern(), kKeep, true, value), [](const RegistryEnd&) {});
+  }
+
+  static void tell_dropped(Message& result) {
+    result.kind = DIST_AGENT_FAILURE;
+    result.id = 0;
+    ++result.missed;
+    result.clear_body();
+    result.append(bytes_in("results were dropped unread"));
+  }
+
+  bool admits(Message& result, bool is_whole) override {
+    if (!is_whole) tell_dropped(result);
+    return true;
   }
 
   void on_close() override {
@@ -367,6 +410,7 @@ class Results final : public Follower {
 
   const std::uint64_t number_;
   bool is_made_ = false;
+  Nanos declared_at_ = monotonic_now();
 };
 
 }  // namespace

@@ -1,7 +1,8 @@
-// Lets each stream of results keep only its latest entry. So a test sees results dropped, without
-// the GiB that it takes otherwise.
+// Lets a test see results dropped, without the GiB or the hour that it takes otherwise.
 //
-//   shrink-results NODE
+//   shrink-results NODE          each stream of results keeps only its latest entry
+//   shrink-results NODE age      it keeps each for a millisecond
+//   shrink-results NODE remove   it goes
 #include <cstdio>
 #include <cstdlib>
 #include <string>
@@ -15,7 +16,8 @@ int main(int argc, char** argv) {
   using machine::Kind;
   constexpr std::uint32_t kTimeoutMs = 60'000;
   dist_net_options_t where{};
-  where.node_id = argc == 2 ? static_cast<raft_node_id_t>(std::atoi(argv[1])) : 0;
+  where.node_id = argc >= 2 ? static_cast<raft_node_id_t>(std::atoi(argv[1])) : 0;
+  const std::string how = argc == 3 ? argv[2] : "";
   dist_registry_t* registry = nullptr;
   if (dist_registry_open(&where, &registry) != DIST_NET_SUCCESS) return 1;
 
@@ -28,12 +30,13 @@ int main(int argc, char** argv) {
   machine::AnswerReader reader(body);
   for (machine::StreamItem stream; reader.take(stream);) {
     stream.keep.bytes_max = 1;
+    if (how == "age") stream.keep = {.age_max = milliseconds(1)};
     agent::Buffer keep;
     machine::append_item(stream.keep, keep);
-    const RegistryEnd declared = registry->ask(
-        {.request = {.kind = Kind::kDeclare, .key = stream.name, .value = keep}}, kTimeoutMs);
-    if (declared.error != DIST_REGISTRY_OK) return 1;
-    std::puts("shrunk");
+    machine::Request request{.kind = Kind::kDeclare, .key = stream.name, .value = keep};
+    if (how == "remove") request = {.kind = Kind::kRemoveStream, .key = stream.name};
+    if (registry->ask({.request = request}, kTimeoutMs).error != DIST_REGISTRY_OK) return 1;
+    std::puts(stream.last != 0 && stream.first > stream.last ? "emptied" : "shrunk");
   }
   dist_registry_close(registry);
   return 0;

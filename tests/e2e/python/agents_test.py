@@ -133,6 +133,32 @@ def test_jobs_whose_results_were_dropped_end_too(scene: harness.Scene) -> None:
     assert len(dropped) >= 6 and all(end in dropped or end[0] == end[2] for end in ends), ends
 
 
+def test_map_ends_when_its_last_results_have_aged_out(scene: harness.Scene) -> None:
+    cluster = Cluster(scene)
+    worker, shrink = cluster.agent("worker", 2), scene.program("tests/e2e/agents/shrink-results")
+
+    def halted(name: str) -> harness.Program:
+        boss = cluster.script(name, 1, f"""
+            jobs = me.map("{name}", map(str, range(4)))
+            print("ready", jobs.next(0), flush=True)
+            os.kill(os.getpid(), signal.SIGSTOP)
+            print(*(done.error or "done" for done in jobs), sep="\\n")""", lease=LONG)
+        scene.at_end.callback(boss.kill)
+        os.waitid(os.P_PID, boss.child.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        return boss
+
+    gone = halted("gone")
+    assert scene.run(shrink, 2, "remove").out == ["shrunk"]
+    aged = halted("aged")
+    worker.serve("aged")(lambda job: job.data)
+    harness.wait(lambda: worker.streams("queue")["aged"].first == 5, LONG, "4 jobs to be done")
+    harness.wait(lambda: scene.run(shrink, 2, "age").out == ["emptied"], LONG, "results to go")
+    for boss in (aged, gone):
+        boss.kill(signal.SIGCONT)
+    assert aged.finish() == 0 and len(aged.out) == 5 and "was dropped" in aged.out[-1], aged.tail()
+    assert gone.finish() == 1 and "Full: results were dropped" in gone.text(), gone.tail()
+
+
 def test_removed_topics_leave_room_in_a_pattern(scene: harness.Scene) -> None:
     me = Cluster(scene).agent("me", 1)
     with concurrent.futures.ThreadPoolExecutor(16) as pool:

@@ -323,9 +323,11 @@ class Results(Bounded[Done]):
                 *jobs, results, timeout_ms(self._deadline - time.monotonic()), written))
 
     def _result(self, deadline: float) -> Done | None:
-        while (done := self._take(deadline, self._read)) and done.number < 0:
-            pass
-        return done
+        """Does not wait if the results of all open jobs were dropped."""
+        while len(self._open) > self._missed and (done := self._take(deadline, self._read)):
+            if done.number >= 0:
+                return done
+        return None
 
     def _read(self, message: AgentMessage, data: bytes) -> Done:
         """A result that was told before has the number -1."""
