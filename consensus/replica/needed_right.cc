@@ -63,6 +63,7 @@ class Asker {
              (request.kind == Kind::kReadStream && only_looks && request.after == 0 &&
               may(Right::kPublish, name));
     }
+    if (kind == "k/") return may(Right::kServe, name);  // the results that are kept for an agent
     if (kind != "q/" && kind != "i/" && kind != "d/") return false;
     const bool submits = request.kind == Kind::kPublish ||
                          (request.kind == Kind::kDeclare && request.has(machine::kIfAbsent) &&
@@ -105,7 +106,8 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
     case Kind::kSettle: {
       bool are_results = true;
       machine::for_each_item<machine::Settlement>(request.value, [&](const auto& job) {
-        return are_results = job.results.empty() || text_in(job.results).starts_with("r/");
+        const std::string_view kind = text_in(job.results).substr(0, 2);
+        return are_results = kind.empty() || kind == "r/" || kind == "k/";
       });
       return are_results && asker.may_use_stream(request);
     }

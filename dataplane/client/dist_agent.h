@@ -256,6 +256,11 @@ DIST_NET_API dist_agent_error_t dist_agent_follow(dist_agent_t* agent, const cha
  * with the id 0 does. After an hour without the agent the source ends with DIST_AGENT_FULL. */
 DIST_NET_API dist_agent_error_t dist_agent_results(dist_agent_t* agent, int64_t timeout_ms,
                                                    dist_agent_source_t** results);
+/* As above, for results that outlast the program. They belong to the agent's name, which is no
+ * random one, and wait for a week. Each comes again until it is released while the source is open.
+ * Ids then differ from those of earlier runs. A submit takes one more round of consensus. */
+DIST_NET_API dist_agent_error_t dist_agent_kept_results(dist_agent_t* agent,
+                                                        dist_agent_source_t** results);
 /* Puts jobs into a queue, as dist_agent_publish() does with events. Nobody has to serve it yet.
  * `results` may be NULL. */
 DIST_NET_API dist_agent_error_t dist_agent_submit(dist_agent_t* agent, const char* queue,

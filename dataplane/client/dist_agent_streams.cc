@@ -159,6 +159,13 @@ dist_agent_error_t dist_agent_results(dist_agent_t* agent, int64_t timeout_ms,
   });
 }
 
+dist_agent_error_t dist_agent_kept_results(dist_agent_t* agent, dist_agent_source_t** results) {
+  return make_source(agent, results, [&](Agent& self, Lock&, SourceOut out) {
+    if (!self.name().starts_with(kRandomNamePrefix)) return await_kept_results(self, out);
+    return invalid("results are kept only for an agent with a name of its own");
+  });
+}
+
 dist_agent_error_t dist_agent_submit(dist_agent_t* agent, const char* queue,
                                      const dist_agent_bytes_t* jobs, size_t count,
                                      dist_agent_source_t* results, int64_t timeout_ms,
@@ -167,15 +174,16 @@ dist_agent_error_t dist_agent_submit(dist_agent_t* agent, const char* queue,
   return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
     if (const auto error = check_name(queue)) return error;
     if (const auto error = check_all(jobs, count)) return error;
+    const Nanos deadline = deadline_in(timeout_ms);
+    if (results != nullptr) {
+      if (const auto error = results->source->expect_results(lock, deadline)) return error;
+    }
     Entry model = self.new_entry(self.last_job + 1);
     model.results = results ? results->source->results() : 0;
-    if (results != nullptr && model.results == 0) {
-      return invalid("`results` is not from dist_agent_results()");
-    }
     self.last_job += count;
     dist_agent_written_t result{};
     const auto error = append(self, lock, stream_name(DIST_AGENT_QUEUE, queue), model,
-                              {jobs, count}, deadline_in(timeout_ms), result);
+                              {jobs, count}, deadline, result);
     if (written != nullptr) *written = {.count = result.count, .first = model.id};
     return error;
   });

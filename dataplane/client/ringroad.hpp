@@ -619,6 +619,13 @@ class Agent {
     return {agent_, source};
   }
 
+  // Also those of jobs that earlier runs of this agent have submitted with such a source.
+  [[nodiscard]] Source kept_results() const {
+    dist_agent_source_t* source = nullptr;
+    internal::check(dist_agent_kept_results(handle(), &source));
+    return {agent_, source};
+  }
+
   // Submits a job for each payload, and calls `on_done(Done)` once for each, as they end. It reads
   // the range only as far as the window has room. After an Error the submitted jobs still run.
   // If results were dropped unread, it does all other jobs, and then throws DIST_AGENT_FULL.

@@ -80,6 +80,8 @@ class Source : public std::enable_shared_from_this<Source> {
   virtual void on_release(Lock& /*lock*/, const Message& /*message*/) {}
   // Of results: what names their stream.
   virtual std::uint64_t results() const { return 0; }
+  // Before jobs are submitted with it.
+  virtual dist_agent_error_t expect_results(Lock& lock, Nanos deadline);
 
   // What the agent tells all open sources.
   virtual void on_named() {}
@@ -234,6 +236,7 @@ dist_agent_error_t serve(Agent& agent, Lock& lock, const std::string& service,
 dist_agent_error_t follow(Agent& agent, Lock& lock, const std::string& pattern,
                           const dist_agent_follow_t& how, Nanos deadline, SourceOut source);
 dist_agent_error_t await_results(Agent& agent, Lock& lock, Nanos deadline, SourceOut source);
+dist_agent_error_t await_kept_results(Agent& agent, SourceOut source);
 
 // hearing.cc
 dist_agent_error_t listen(Agent& agent, Lock& lock, SourceOut source);

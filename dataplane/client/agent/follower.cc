@@ -16,6 +16,7 @@ namespace {
 constexpr std::uint64_t kReadsInRange = 32;
 constexpr std::size_t kCursorsMax = 1024;
 constexpr Nanos kListInterval = milliseconds(250);
+constexpr Nanos kKeptResultsAge = seconds(7 * 86'400);
 constexpr Nanos kResultsAge = seconds(3600), kResultsLookInterval = seconds(2);
 
 class Follower : public Hearer {
@@ -96,7 +97,8 @@ class Follower : public Hearer {
 
   void count_as_read(const Message& message) {
     if (name_.empty() || message.position == 0 || is_closed()) return;
-    const auto found = cursors_.find(pattern_.substr(0, 2) + message.name);
+    const auto found = prefix_ == pattern_ ? cursors_.begin()
+                                           : cursors_.find(pattern_.substr(0, 2) + message.name);
     if (found == cursors_.end() || found->second->cursor.stream != message.stream) return;
     const At& at = found->second;
     at->cursor.unread.erase(message.position);
@@ -285,17 +287,16 @@ class Follower : public Hearer {
   // ---- a named follower's position ----
 
   void enter(const At& at) {
-    line().ask(entering(at->name, at->cursor.next),
-               [follower = self<Follower>(), at](const RegistryEnd& ended) {
-                 if (ended.error == DIST_REGISTRY_NO_ROOM) {
-                   return follower->end(DIST_AGENT_FULL,
-                                        join(stream_words(at->name), ": ", reason_of(ended)));
-                 }
-                 if (ended.error != DIST_REGISTRY_OK) return follower->read_later(at);
-                 at->cursor.next = at->cursor.saved = ended.reader().answer().value;
-                 at->cursor.is_entered = true;
-                 follower->read(at);
-               });
+    line().ask(entering(at->name, at->cursor.next), [follower = self<Follower>(),
+                                                     at](const RegistryEnd& ended) {
+      if (ended.error == DIST_REGISTRY_NO_ROOM) {
+        return follower->end(DIST_AGENT_FULL, join(stream_words(at->name), ": ", reason_of(ended)));
+      }
+      if (ended.error != DIST_REGISTRY_OK) return follower->read_later(at);
+      at->cursor.next = at->cursor.saved = ended.reader().answer().value;
+      at->cursor.is_entered = true;
+      follower->read(at);
+    });
   }
 
   void save(const At& at) {
@@ -337,6 +338,7 @@ class Results final : public Follower {
       : Follower(std::move(agent), results_name(number), ""), number_(number) {}
 
   std::uint64_t results() const override { return number_; }
+  dist_agent_error_t expect_results(Lock&, Nanos) override { return DIST_AGENT_OK; }
 
   dist_agent_error_t make(Lock& lock, Nanos deadline) {
     Buffer value;
@@ -413,6 +415,24 @@ class Results final : public Follower {
   Nanos declared_at_ = monotonic_now();
 };
 
+// The agent is a named follower of its stream. Only a submit makes that, since the first stream
+// raises the cluster's level.
+class KeptResults final : public Follower {
+ public:
+  explicit KeptResults(const std::shared_ptr<Agent>& agent)
+      : Follower(agent, results_name(kKeptResults, agent->name()), agent->name()) {}
+
+  using Follower::read_from_here;
+  std::uint64_t results() const override { return kKeptResults; }
+
+  dist_agent_error_t expect_results(Lock& lock, Nanos deadline) override {
+    constexpr machine::Keep kKeep{.is_temporary = true, .age_max = kKeptResultsAge};
+    Buffer value;
+    const Reply reply = line().ask(lock, declaration(pattern(), kKeep, true, value), deadline);
+    return reply.ok() ? DIST_AGENT_OK : reply.fail(stream_words(pattern()));
+  }
+};
+
 }  // namespace
 
 dist_agent_error_t follow(Agent& agent, Lock& lock, const std::string& pattern,
@@ -431,6 +451,16 @@ dist_agent_error_t await_results(Agent& agent, Lock& lock, Nanos deadline, Sourc
   const auto results = std::make_shared<Results>(agent.shared_from_this(), random_seed() | 1);
   agent.sources.insert(source = results);
   return results->make(lock, deadline);
+}
+
+dist_agent_error_t await_kept_results(Agent& agent, SourceOut source) {
+  const auto results = std::make_shared<KeptResults>(agent.shared_from_this());
+  agent.sources.insert(source = results);
+  // No earlier run has submitted more than a job in each microsecond.
+  const auto now_us = static_cast<std::uint64_t>(wall_clock_now().count / 1'000);
+  agent.last_job = std::max(agent.last_job, now_us);
+  results->read_from_here();
+  return DIST_AGENT_OK;
 }
 
 }  // namespace ringroad::agent

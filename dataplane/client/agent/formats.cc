@@ -10,7 +10,8 @@ namespace ringroad::agent {
 namespace {
 
 constexpr std::uint8_t kFormatVersion = 1;
-constexpr std::string_view kStreamLetters = "tqidsr";  // by dist_agent_stream_t, staged, results
+// By dist_agent_stream_t, and then staged pieces, results and kept results.
+constexpr std::string_view kStreamLetters = "tqidsrk";
 
 template <typename C>
 void code_version(C& c) {
@@ -157,13 +158,15 @@ std::string stream_name(dist_agent_stream_t kind, std::string_view name) {
   return std::string{kStreamLetters[kind], '/'}.append(name);
 }
 
-std::string results_name(std::uint64_t results) {
-  return std::string{kStreamLetters.back(), '/'}.append(std::to_string(results));
+std::string results_name(std::uint64_t results, std::string_view submitter) {
+  if (results == kKeptResults) return std::string("k/").append(submitter);
+  return std::string("r/").append(std::to_string(results));
 }
 
 std::string stream_words(std::string_view stream) {
-  constexpr std::array<const char*, 6> kWords = {
-      "topic ", "queue ", "the inbox of ", "the dead letters of ", "the pieces ", "the results "};
+  constexpr std::array<const char*, 7> kWords = {
+      "topic ",      "queue ",       "the inbox of ",  "the dead letters of ",
+      "the pieces ", "the results ", "the results of "};
   return std::string(kWords.at(kStreamLetters.find(stream[0]))).append(stream.substr(2));
 }
 

@@ -89,7 +89,9 @@ std::optional<Entry> decode_entry(Bytes bytes);
 std::string_view fault_of_name(std::string_view name, bool is_pattern = false);
 
 std::string stream_name(dist_agent_stream_t kind, std::string_view name);
-std::string results_name(std::uint64_t results);
+// As a job's `results`: they are kept for its sender. Other streams of results have odd numbers.
+inline constexpr std::uint64_t kKeptResults = 2;
+std::string results_name(std::uint64_t results, std::string_view submitter = {});
 // "topic news"
 std::string stream_words(std::string_view stream);
 // The first text behind all that begin with `prefix`. Invariant: it ends in a byte below 0xff.

@@ -182,6 +182,10 @@ dist_agent_error_t Source::extend(const Message&) {
   return fail(DIST_AGENT_INVALID_ARGUMENT, "only a job without an answer can be extended");
 }
 
+dist_agent_error_t Source::expect_results(Lock&, Nanos) {
+  return fail(DIST_AGENT_INVALID_ARGUMENT, "`results` is not from dist_agent_results()");
+}
+
 dist_agent_error_t Source::want(const std::string&, bool) {
   return fail(DIST_AGENT_INVALID_ARGUMENT, "the source is not from dist_agent_listen()");
 }

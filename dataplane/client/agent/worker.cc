@@ -223,7 +223,7 @@ class Worker final : public Source {
   };
 
   static Row settlement_of(const Message& job, Verdict verdict, Bytes result = {}) {
-    const std::string results = result.empty() ? "" : results_name(job.results);
+    const std::string results = result.empty() ? "" : results_name(job.results, job.sender);
     Row row{job.stream, job.lease};
     machine::append_item(
         machine::Settlement{job.position, job.attempt, verdict, bytes_in(results), result},

@@ -51,6 +51,8 @@ TEST(Rights, EachUseOfAStreamNeedsItsOwn) {
   EXPECT_FALSE(may(declare("q/printer", kQueue)) || may(remove_stream("q/printer")));
   EXPECT_TRUE(may(take("q/jobs.a", 1)) && may(publish("d/jobs.a", entry)));
   EXPECT_FALSE(may(publish("q/jobs.a", entry)));
+  EXPECT_TRUE(may(declare("k/jobs.a")) && may(read_stream("k/jobs.a", 1)));
+  EXPECT_FALSE(may(read_stream("k/printer", 1)) || may(remove_stream("k/printer")));
   EXPECT_FALSE(may(append("x")) || may(read_log(1)));
 }
 
@@ -72,7 +74,7 @@ TEST(Rights, NoDetourLeadsToAnotherStream) {
     return may(settle("q/jobs.a", 1, 1,
                       {1, 1, Verdict::kDone, bytes_of(stream), bytes_of("a long result")}));
   };
-  EXPECT_TRUE(with_result("r/7"));
+  EXPECT_TRUE(with_result("r/7") && with_result("k/printer"));
   EXPECT_FALSE(with_result("t/prices.gold"));
   EXPECT_FALSE(may(read_stream("p/00000000000000050000000000000001", 1)));
   Request from_start = read_stream("t/news.a", kKeptBytesMax);
