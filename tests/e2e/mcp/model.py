@@ -1,11 +1,13 @@
 """Clients of `ringroad mcp` that show each message, for what an SDK would hide."""
 
+import fcntl
 import http.client
 import itertools
 import json
 import os
 import re
 import subprocess
+import termios
 import typing
 
 import harness
@@ -21,8 +23,9 @@ LONG = 50  # seconds of a wait that something will end
 
 
 def command(scene: harness.Scene, node: int, *options: str) -> list[str]:
-    return [os.path.abspath(scene.program(programs.CLI)), "mcp", "--node", str(node), "--timeout",
-            "40", *options]
+    patience = [] if "--timeout" in options else ["--timeout", "40"]
+    return [os.path.abspath(scene.program(programs.CLI)), "mcp", "--node", str(node), *patience,
+            *options]
 
 
 def id_in(text: str, kind: str) -> str:
@@ -37,8 +40,11 @@ def foreign(text: str) -> list[str]:
 
 
 def text_of(answer: Json, is_error: bool = False) -> str:
+    """Of a tool's result. Each ends with what to do next."""
     assert answer.get("result", {}).get("isError") == is_error, answer
-    return str(answer["result"]["content"][0]["text"])
+    text = str(answer["result"]["content"][0]["text"])
+    assert text.splitlines()[-1].startswith("Next: "), text
+    return text
 
 
 class Model:
@@ -90,9 +96,16 @@ class Model:
         return text_of(self.finish(self.begin_tool(tool, **arguments)))
 
     def refused(self, tool: str, /, **arguments: Json) -> str:
-        text = text_of(self.finish(self.begin_tool(tool, **arguments)), is_error=True)
-        assert text.splitlines()[-1].startswith("Next: "), text
-        return text
+        return text_of(self.finish(self.begin_tool(tool, **arguments)), is_error=True)
+
+    def leave_unread(self, tool: str, /, **arguments: Json) -> None:
+        """Returns when the result is in the pipe."""
+        def unread_bytes() -> int:
+            return int.from_bytes(fcntl.ioctl(self.output, termios.FIONREAD, bytes(4)), "little")
+
+        before = unread_bytes()
+        self.begin_tool(tool, **arguments)
+        wait(lambda: unread_bytes() > before, 90, f"the result of {tool}")
 
     def news(self) -> str:
         return self.use("wait_for_messages", wait_seconds=LONG)
@@ -158,6 +171,12 @@ class Listener:
 
     def use(self, tool: str, /, **arguments: Json) -> str:
         return text_of(self.ask("tools/call", tool_call(tool, **arguments))[1])
+
+    def begin_session(self) -> dict[str, str | None]:
+        """Returns the field that its requests need."""
+        response = self.send("initialize", HELLO).getresponse()
+        response.read()
+        return {"Mcp-Session-Id": response.getheader("Mcp-Session-Id")}
 
 
 def tool_call(tool: str, /, **arguments: Json) -> Json:

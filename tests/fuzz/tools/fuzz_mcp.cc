@@ -36,8 +36,7 @@ Request try_message(std::string_view line) {
     check_line(fault_line(request.id.value(), *request.fault));
   } else if (request.id) {
     check_line(result_line(request, Json::object()));
-    for (const Tool& tool : all_tools())
-      try_arguments(tool, member_of(request.params, "arguments"));
+    for (const Tool& tool : all_tools()) try_arguments(tool, child_of(request.params, "arguments"));
   }
   return request;
 }

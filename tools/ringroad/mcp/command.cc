@@ -1,5 +1,6 @@
 // mcp: a language model as an agent.
 #include <sys/signalfd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -27,12 +28,12 @@ absl::StatusOr<std::string> read_token(const std::string& path) {
   if (token.size() >= kTokenBytesMin && std::ranges::all_of(token, absl::ascii_isgraph)) {
     return token;
   }
-  return absl::InvalidArgumentError(
-      cat(printable(path), ": a token is one word of at least ", kTokenBytesMin,
-          " characters; mend: openssl rand -hex 32 > ", shell_word(printable(path))));
+  return absl::InvalidArgumentError(cat(
+      printable(path), ": a token is one word of at least ", kTokenBytesMin,
+      " characters; mend: (umask 077; openssl rand -hex 32 > ", shell_word(printable(path)), ")"));
 }
 
-absl::StatusOr<mcp::HttpTerms> http_terms_of(const Given& given) {
+absl::StatusOr<mcp::HttpTerms> http_terms_of(Session& session, const Given& given) {
   const std::string& typed = given.text("--listen");
   const auto place =
       parse_ip_endpoint(typed.find(':') == typed.npos ? "127.0.0.1:" + typed : typed);
@@ -40,8 +41,15 @@ absl::StatusOr<mcp::HttpTerms> http_terms_of(const Given& given) {
     throw WrongValue{"--listen: a port, or an IPv4 address and a port, as in 127.0.0.1:8811"};
   }
   if (given.has("--token-file")) {
-    const auto token = read_token(given.text("--token-file"));
+    const std::string& path = given.text("--token-file");
+    const auto token = read_token(path);
     if (!token.ok()) return token.status();
+    if (struct stat file{}; stat(path.c_str(), &file) == 0 && (file.st_mode & S_IROTH) != 0) {
+      session.tell(
+          cat("other users may read the token, and then act as this agent; mend: chmod "
+              "o-r ",
+              shell_word(printable(path))));
+    }
     return mcp::HttpTerms{*place, *token};
   }
   if (!control::is_loopback_name(to_string(place->address))) {
@@ -53,7 +61,7 @@ absl::StatusOr<mcp::HttpTerms> http_terms_of(const Given& given) {
 absl::StatusOr<ExitCode> serve_model(Session& session, const Given& given) {
   std::optional<mcp::HttpTerms> http;
   if (given.has("--listen")) {
-    const auto terms = http_terms_of(given);
+    const auto terms = http_terms_of(session, given);
     if (!terms.ok()) return terms.status();
     http = *terms;
   } else if (given.has("--token-file")) {
@@ -70,7 +78,6 @@ absl::StatusOr<ExitCode> serve_model(Session& session, const Given& given) {
     if (!signals.valid()) return absl::ErrnoToStatus(errno, "signalfd");
     mcp::Server server(agent, {.socket = *socket,
                                .is_read_only = given.has("--read-only"),
-                               .has_lasting_name = !plan.name.empty(),
                                .timeout = timeout_of(session),
                                .hold = hold});
     if (!http && isatty(STDIN_FILENO) == 1) {

@@ -20,17 +20,15 @@ class Desk {
     keeper_.join();
   }
 
-  // The client has the messages and events that it was shown. They count as read.
-  void confirm() {
-    mailbox.confirm();
-    topics.confirm();
+  // Of the messages, events and jobs that the request has shown.
+  void settle(RequestNumber request, Fate fate) {
+    mailbox.settle(request, fate);
+    jobs.settle(request, fate);
+    topics.settle(request, fate);
   }
-  // It may not have them.
-  void show_again() {
-    mailbox.show_again();
-    topics.show_again();
+  bool has_shown(RequestNumber request) {
+    return mailbox.has_shown(request) || jobs.has_shown(request) || topics.has_shown(request);
   }
-  bool has_shown() { return mailbox.has_shown() || topics.has_shown(); }
 
   Member member;
   Mailbox mailbox{member};

@@ -181,6 +181,9 @@ asio::awaitable<void> Listener::on_post(VisitPointer visit, const HttpRequest& h
     session->second.used = visit->number;
     client = session->second.client;
   }
+  if (request.method == Method::kInitialize || request.method == Method::kDiscover) {
+    server_.doubt_all();
+  }
   const bool is_stream = request.method == Method::kListen;
   const auto channel = std::make_shared<Channel>(events_);
   server_.receive(client, std::move(request), sender_to(channel));
@@ -195,11 +198,15 @@ asio::awaitable<void> Listener::on_post(VisitPointer visit, const HttpRequest& h
   } else {
     while (visit->is_open() && !channel->has_ended) co_await control::wait_for_call(channel->wake);
     if (channel->has_ended) answer.body = channel->lines.back();
-    if (!answer.body.empty()) answer.status = 200;
+    if (!answer.body.empty()) {
+      answer.status = 200;
+    } else if (!session_id.empty() && !sessions_.contains(session_id)) {
+      answer = no_session();
+    }
     renew_patience(visit);
     is_delivered = co_await write_answer(visit, answer);
   }
-  if (!is_delivered) server_.cancel(client, *id);
+  is_delivered ? server_.on_delivered(client, *id) : server_.cancel(client, *id);
 }
 
 asio::awaitable<void> Listener::on_session(VisitPointer visit, const HttpRequest& header) {
@@ -212,7 +219,7 @@ asio::awaitable<void> Listener::on_session(VisitPointer visit, const HttpRequest
   } else if (session == sessions_.end()) {
     answer = no_session();
   } else if (header.method == "DELETE") {
-    server_.desk().confirm();
+    server_.confirm(session->second.client);
     end_session(session->first);
   } else {
     const ChannelPointer channel = session->second.notifications;
@@ -267,7 +274,7 @@ absl::Status serve_http(Server& server, const HttpTerms& terms, cli::Session& se
   if (!address.is_loopback()) {
     session.tell("HTTP is not encrypted: others on the network can read the token and all texts");
   }
-  session.tell(cat("agent ", printable(server.desk().member.agent.name()), " is ready at http://",
+  session.tell(cat("agent ", printable(server.agent_name()), " is ready at http://",
                    listener->address(), kHttpPath));
   asio::posix::stream_descriptor stop(loop, dup(signals));
   stop.async_wait(stop.wait_read, [&](asio::error_code) { loop.stop(); });

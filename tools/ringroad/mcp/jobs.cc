@@ -10,6 +10,7 @@ namespace ringroad::mcp {
 namespace {
 
 constexpr std::size_t kHeldMax = 32;
+constexpr char kNotShown[] = "the model's client cancelled the wait for it";
 
 }  // namespace
 
@@ -20,8 +21,7 @@ std::string Jobs::words_of(const Held& held) {
   const std::string heading =
       cat("Job ", held.id, " of ", in_quotes(held.queue), " ", from_agent(held.job), repeat);
   return cat(member_.quoter.quote(heading, held.job.text(), kLongBytesMax),
-             "Next: finish_job id=", held.id, " within ",
-             time_text(std::chrono::ceil<Duration>(held.end - Clock::now())),
+             "Next: finish_job id=", held.id, " within ", time_text(time_until(held.end)),
              ". After that it is given out again.");
 }
 
@@ -29,17 +29,15 @@ std::string Jobs::take(const std::string& queue, Wait& wait, Duration time) {
   if (queue == member_.agent.name()) {
     throw Refusal{"That is your own name, and no queue.\nNext: wait_for_messages."};
   }
-  // After a cancellation the next wait may come before the one before has ended.
-  const bool is_alone = wait.until(member_.terms.timeout, [&] {
+  const auto end = Clock::now() + time;
+  const std::string no_job = cat("No job came within ", time_text(time),
+                                 ".\nNext: take_job again, or list_streams to see the queues.");
+  // One wait at a time serves a queue.
+  const bool has_turn = wait.until(time, [&] {
     const std::lock_guard lock(mutex_);
     return awaited_.insert(queue).second;
   });
-  const std::string no_job = cat("No job came within ", time_text(time),
-                                 ".\nNext: take_job again, or list_streams to see the queues.");
-  if (wait.is_ended() && !is_alone) return no_job;
-  if (!is_alone) {
-    throw Refusal{"Another take_job of yours waits for this queue.\nNext: await its result."};
-  }
+  if (!has_turn) return no_job;
   const absl::Cleanup at_end = [&] {
     const std::lock_guard lock(mutex_);
     awaited_.erase(queue);
@@ -48,22 +46,29 @@ std::string Jobs::take(const std::string& queue, Wait& wait, Duration time) {
   {
     const std::lock_guard lock(mutex_);
     const auto held = std::ranges::find(held_, queue, &Held::queue);
-    if (held != held_.end()) return "You still hold this job.\n" + words_of(*held);
+    if (held != held_.end()) {
+      held->shown_by = RequestNumber::kNone;
+      return "You still hold this job.\n" + words_of(*held);
+    }
     if (held_.size() >= kHeldMax) {
       throw Refusal{cat("You hold ", kHeldMax, " jobs.\nNext: finish_job id=", held_.front().id)};
     }
   }
   Source source = member_.bell.attach(member_.agent.take(queue, 1, member_.terms.timeout));
   std::optional<Message> job;
-  if (!wait.until(time, [&] { return (job = source.poll()).has_value(); })) {
+  if (!wait.until(time_until(end), [&] { return (job = source.poll()).has_value(); })) {
     return no_job;
   }
   source.close();
-  if (job->kind() == DIST_AGENT_CALL) return mailbox_.adopt(*std::move(job));
+  if (job->kind() == DIST_AGENT_CALL) return mailbox_.adopt(*std::move(job), wait);
   const Extension extension(member_.glance(DIST_AGENT_QUEUE, queue).keep.patience);
   const std::lock_guard lock(mutex_);
+  if (wait.is_ended()) {
+    job->fail(kNotShown);
+    return no_job;
+  }
   held_.push_back({member_.quoter.make_id("job"), queue, *std::move(job),
-                   Clock::now() + member_.terms.hold, extension});
+                   Clock::now() + member_.terms.hold, extension, wait.request()});
   return words_of(held_.back());
 }
 
@@ -81,6 +86,21 @@ std::string Jobs::finish(const std::string& id, const std::string& text, bool is
   return (is_failure ? "Given back. It is tried again, unless that was its last attempt."
                      : "Finished.") +
          next;
+}
+
+void Jobs::settle(RequestNumber request, Fate fate) {
+  const std::lock_guard lock(mutex_);
+  const auto held = std::ranges::find(held_, request, &Held::shown_by);
+  if (held == held_.end()) return;
+  held->shown_by = RequestNumber::kNone;
+  if (fate != Fate::kLost) return;
+  (void)dist_agent_fail(held->job.handle(), kNotShown);
+  held_.erase(held);
+}
+
+bool Jobs::has_shown(RequestNumber request) {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::find(held_, request, &Held::shown_by) != held_.end();
 }
 
 void Jobs::tend(Clock::time_point now) {

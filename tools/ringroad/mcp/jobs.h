@@ -22,6 +22,9 @@ class Jobs {
   // Shows the same job again while it is not finished.
   std::string take(const std::string& queue, Wait& wait, Duration time);
   std::string finish(const std::string& id, const std::string& text, bool is_failure);
+  // A job that the model never got goes back.
+  void settle(RequestNumber request, Fate fate);
+  bool has_shown(RequestNumber request);
   // Several times a second.
   void tend(Clock::time_point now);
 
@@ -31,6 +34,7 @@ class Jobs {
     Message job;
     Clock::time_point end;
     Extension extension;
+    RequestNumber shown_by;  // none: the model has it
   };
 
   std::string words_of(const Held& held);

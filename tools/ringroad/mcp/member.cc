@@ -2,9 +2,19 @@
 
 #include <algorithm>
 
+#include "dataplane/base/agent_names.h"
 #include "dataplane/system/text.h"
 
 namespace ringroad::mcp {
+namespace {
+
+constexpr Duration kLookTurn{200};
+
+}  // namespace
+
+bool Member::is_remembered() const {
+  return !terms.is_read_only && !agent.name().starts_with(kRandomNamePrefix);
+}
 
 std::vector<StreamInfo> Member::streams(dist_agent_stream_t kind) const try {
   return agent.streams(kind, terms.timeout);
@@ -45,7 +55,7 @@ std::string Member::quote_latest(dist_agent_stream_t kind, const StreamInfo& str
           .follow({.since = Since::position(first), .kind = kind, .timeout = terms.timeout}));
   const bool is_topic = kind == DIST_AGENT_TOPIC;
   std::string text;
-  const bool is_whole = wait.until(terms.timeout, [&] {
+  const auto has_all = [&] {
     while (const auto entry = source.poll()) {
       text += is_topic
                   ? quote_event(*entry)
@@ -53,19 +63,28 @@ std::string Member::quote_latest(dist_agent_stream_t kind, const StreamInfo& str
       if (entry->position() >= stream.last) return true;
     }
     return false;
-  });
-  if (!is_whole) text += "Left out: later ones, which did not come in time.\n";
+  };
+  // Letters may be acknowledged meanwhile, and events dropped.
+  const auto end = Clock::now() + terms.timeout;
+  while (!wait.until(kLookTurn, has_all)) {
+    if (wait.is_ended() || Clock::now() >= end) {
+      text += "Left out: later ones, which did not come in time.\n";
+      break;
+    }
+    const auto now = describe(kind, stream.name);
+    if (!now || now->first > stream.last) return text;
+  }
   if (first == stream.first) return text;
   return cat("Left out: ", with_commas(first - stream.first), " earlier ones.",
              is_topic ? cat(" To get them: follow_topic from=", stream.first) : "", "\n", text);
 }
 
-std::string Member::quote_event(const Message& event) {
+std::string Member::quote_event(const Message& event, std::string_view remark) {
   const std::string missed =
       event.missed() == 0 ? "" : cat("Missed: ", plural(event.missed(), "event"), ", now gone.\n");
   const std::string position = event.position() == 0 ? "" : cat(" ", event.position());
   return missed + quoter.quote(cat("Event", position, " of ", in_quotes(event.name()), " ",
-                                   from_agent(event)),
+                                   from_agent(event), remark),
                                event.text(), kShortBytesMax);
 }
 
@@ -81,6 +100,7 @@ void Extension::maybe_extend(const Message& job, Clock::time_point now) {
 }
 
 std::string from_agent(const Message& message) {
+  if (message.sender().empty()) return "from an unknown sender";
   return "from agent " + in_quotes(message.sender());
 }
 

@@ -14,14 +14,15 @@ namespace ringroad::mcp {
 struct Terms {
   std::string socket;  // of the node
   bool is_read_only = false;
-  bool has_lasting_name = false;  // it is no random one, so the cluster may keep its positions
-  Duration timeout{};             // of each request to the cluster
-  Duration hold{};                // how long a job or a call may stay open
+  Duration timeout{};  // of each request to the cluster
+  Duration hold{};     // how long a job or a call may stay open
 };
 
 struct Member {
   Member(const Agent& as, Terms given) : agent(as), terms(std::move(given)) {}
 
+  // The cluster keeps its positions and results, for the next server of that name.
+  bool is_remembered() const;
   std::vector<StreamInfo> streams(dist_agent_stream_t kind) const;
   // Nothing: there is no such stream.
   std::optional<StreamInfo> describe(dist_agent_stream_t kind, std::string_view name) const;
@@ -30,7 +31,7 @@ struct Member {
   // The stream's last entries, quoted, and how many earlier ones are left out. It moves no
   // position.
   std::string quote_latest(dist_agent_stream_t kind, const StreamInfo& stream, Wait& wait);
-  std::string quote_event(const Message& event);
+  std::string quote_event(const Message& event, std::string_view remark = "");
 
   const Agent& agent;
   const Terms terms;

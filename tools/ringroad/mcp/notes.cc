@@ -9,6 +9,7 @@ namespace {
 
 constexpr std::string_view kNotesPrefix = "notes/", kNotesEnd = "notes0";
 constexpr std::size_t kOverviewMax = 50;
+constexpr std::size_t kCountedMax = 200;  // of those that an overview leaves out
 
 std::string key_of(std::string_view name) { return cat(kNotesPrefix, name); }
 
@@ -16,12 +17,14 @@ std::string name_of(const dist_registry_item_t& item) {
   return std::string(static_cast<const char*>(item.key), item.key_size).substr(kNotesPrefix.size());
 }
 
-Note note_of(const dist_registry_item_t& item) {
-  const std::string_view value(static_cast<const char*>(item.value), item.value_size);
-  return {name_of(item), std::string(value), item.modified};
-}
-
 }  // namespace
+
+std::unique_lock<std::timed_mutex> Notes::take_turn() {
+  // By the system's clock, since the thread sanitizer does not see the other lock.
+  std::unique_lock turn(mutex_, std::chrono::system_clock::now() + member_.terms.timeout);
+  if (turn.owns_lock()) return turn;
+  throw Refusal{"Nothing was done: earlier requests for notes still wait.\nNext: try again soon."};
+}
 
 dist_registry_t* Notes::registry() {
   if (registry_ != nullptr) return registry_.get();
@@ -53,24 +56,23 @@ void Notes::check(dist_registry_error_t error, bool is_write) {
 }
 
 std::optional<Note> Notes::read(const std::string& name) {
-  const std::lock_guard lock(mutex_);
+  const auto turn = take_turn();
   const std::string key = key_of(name);
   dist_registry_item_t item{};
   const auto error = dist_registry_get(registry(), key.data(), key.size(),
                                        DIST_REGISTRY_LINEARIZABLE, timeout_ms(), &item);
   if (error == DIST_REGISTRY_NOT_FOUND) return std::nullopt;
   check(error);
-  item.key = key.data();
-  item.key_size = key.size();
-  return note_of(item);
+  const std::string_view text(static_cast<const char*>(item.value), item.value_size);
+  return Note{name, std::string(text), item.modified};
 }
 
-std::vector<Note> Notes::list(const std::string& prefix, const std::string& after,
-                              std::size_t count_max) {
-  const std::lock_guard lock(mutex_);
+std::vector<ListedNote> Notes::list(const std::string& prefix, const std::string& after,
+                                    std::size_t count_max) {
+  const auto turn = take_turn();
   std::string from = after.empty() || after < prefix ? key_of(prefix) : key_of(after) + '\0';
   const std::string end = key_of(prefix) + '\xff';  // no byte of UTF-8
-  std::vector<Note> notes;
+  std::vector<ListedNote> notes;
   std::vector<dist_registry_item_t> items(count_max);
   for (bool has_more = from < end; has_more && notes.size() < count_max;) {
     auto count = static_cast<std::uint32_t>(count_max - notes.size());
@@ -78,7 +80,9 @@ std::vector<Note> Notes::list(const std::string& prefix, const std::string& afte
                               DIST_REGISTRY_LINEARIZABLE, timeout_ms(), items.data(), &count,
                               &has_more));
     if (count == 0) break;
-    for (std::uint32_t i = 0; i < count; ++i) notes.push_back(note_of(items[i]));
+    for (std::uint32_t i = 0; i < count; ++i) {
+      notes.push_back({name_of(items[i]), items[i].value_size});
+    }
     from = key_of(notes.back().name) + '\0';
   }
   return notes;
@@ -86,7 +90,7 @@ std::vector<Note> Notes::list(const std::string& prefix, const std::string& afte
 
 std::optional<std::uint64_t> Notes::write(const std::string& name, const std::string* text,
                                           std::optional<std::uint64_t> if_revision) {
-  const std::lock_guard lock(mutex_);
+  const auto turn = take_turn();
   const std::string key = key_of(name);
   dist_registry_result_t result{};
   dist_registry_error_t error = DIST_REGISTRY_OK;
@@ -113,18 +117,18 @@ std::optional<std::uint64_t> Notes::write(const std::string& name, const std::st
 
 void Notes::begin_watch() {
   (void)read("");
-  const std::lock_guard lock(mutex_);
+  const auto turn = take_turn();
   watch_ = {.next_revision = dist_registry_revision(registry()) + 1};
 }
 
 std::optional<std::vector<std::string>> Notes::await_changes(Duration time) {
-  std::unique_lock lock(mutex_);
+  auto turn = take_turn();
   std::array<dist_registry_event_t, 256> events;
   const auto error = dist_registry_watch(
       registry(), kNotesPrefix.data(), kNotesPrefix.size(), kNotesEnd.data(), kNotesEnd.size(),
       internal::to_short_ms(time), events.data(), events.size(), &watch_);
   if (error == DIST_REGISTRY_COMPACTED) {
-    lock.unlock();
+    turn.unlock();
     begin_watch();
     return std::nullopt;
   }
@@ -141,15 +145,20 @@ std::string Notes::quote(const Note& note) {
 }
 
 std::string Notes::overview(const std::string& prefix, const std::string& after) {
-  const std::vector<Note> notes = list(prefix, after, kOverviewMax + 1);
-  if (notes.empty()) return "There is no such note.";
-  std::string text;
+  const std::vector<ListedNote> notes = list(prefix, after, kOverviewMax + kCountedMax);
+  if (notes.empty()) {
+    return cat("There is no such note.\nNext: ", member_.terms.is_read_only
+                                                     ? "list_streams, or another prefix."
+                                                     : "write_note makes one.");
+  }
+  std::string text = "Notes, by the names that any agent may have given them:\n";
   for (std::size_t i = 0; i < std::min(notes.size(), kOverviewMax); ++i) {
-    text += cat(in_quotes(notes[i].name), ": ", plural(notes[i].text.size(), "byte"), "\n");
+    text += cat(in_quotes(notes[i].name), ": ", plural(notes[i].bytes, "byte"), "\n");
   }
   if (notes.size() <= kOverviewMax) return text + "Next: read_note.";
-  return cat(text, "Left out: at least 1 more note.\nNext: read_note, or list_notes after=",
-             in_quotes(notes[kOverviewMax - 1].name));
+  const std::size_t left = notes.size() - kOverviewMax;
+  return cat(text, "Left out: ", left == kCountedMax ? "at least " : "", plural(left, "more note"),
+             ".\nNext: read_note, or list_notes after=", in_quotes(notes[kOverviewMax - 1].name));
 }
 
 }  // namespace ringroad::mcp

@@ -20,6 +20,11 @@ struct Note {
   std::uint64_t revision = 0;  // of its last change
 };
 
+struct ListedNote {
+  std::string name;
+  std::size_t bytes = 0;  // of its text
+};
+
 class Notes {
  public:
   // It attaches to the node at its first use.
@@ -27,8 +32,8 @@ class Notes {
 
   std::optional<Note> read(const std::string& name);
   // Those that begin with the prefix, by name, behind `after`.
-  std::vector<Note> list(const std::string& prefix, const std::string& after,
-                         std::size_t count_max);
+  std::vector<ListedNote> list(const std::string& prefix, const std::string& after,
+                               std::size_t count_max);
   // `text` null: deletes it. `if_revision` 0: only if there is none. Returns the new revision, or
   // nothing if the note is not as expected.
   std::optional<std::uint64_t> write(const std::string& name, const std::string* text,
@@ -43,13 +48,15 @@ class Notes {
   std::string overview(const std::string& prefix, const std::string& after);
 
  private:
-  // These need the lock.
+  // Requests to a node that is away would otherwise queue up, each with its own timeout.
+  std::unique_lock<std::timed_mutex> take_turn();
+  // These need the turn.
   dist_registry_t* registry();
   std::uint32_t timeout_ms() const;
   void check(dist_registry_error_t error, bool is_write = false);
 
   Member& member_;
-  std::mutex mutex_;
+  std::timed_mutex mutex_;
   std::unique_ptr<dist_registry_t, Freed<dist_registry_close>> registry_;
   dist_registry_watch_t watch_{};
 };

@@ -35,15 +35,15 @@ constexpr MethodRow kMethods[] = {
 };
 
 std::optional<Fault> take_version(Request& request) {
-  const Json& meta = member_of(request.params, "_meta");
-  const Json& version = member_of(meta, kVersionKey);
+  const Json& meta = child_of(request.params, "_meta");
+  const Json& version = child_of(meta, kVersionKey);
   if (version.is_null()) return std::nullopt;
   if (!version.is_string()) return Fault{Fault::kInvalidParams, cat(kVersionKey, ": a string")};
   const auto& name = version.get_ref<const std::string&>();
   if (is_session_version(name)) return std::nullopt;
   request.is_stateless = true;
   if (name != kStatelessVersion) return unsupported_version(name);
-  if (member_of(meta, kCapabilitiesKey).is_object()) return std::nullopt;
+  if (child_of(meta, kCapabilitiesKey).is_object()) return std::nullopt;
   return Fault{Fault::kInvalidParams, cat("/params/_meta needs the object ", kCapabilitiesKey)};
 }
 
@@ -57,7 +57,7 @@ std::optional<Fault> take_method(Request& request) {
   request.method = row->method;
   if (request.method == Method::kDiscover) request.is_stateless = true;
   if (row->subject == nullptr) return std::nullopt;
-  const Json& subject = member_of(request.params, row->subject);
+  const Json& subject = child_of(request.params, row->subject);
   if (!subject.is_string()) {
     return Fault{Fault::kInvalidParams, cat("/params/", row->subject, ": a string")};
   }
@@ -83,12 +83,6 @@ Fault unsupported_version(std::string_view version) {
   fault.data["supported"] = all_versions();
   fault.data["requested"] = std::string(version.substr(0, kEchoBytesMax));
   return fault;
-}
-
-const Json& member_of(const Json& object, const char* name) {
-  static const Json kNull;
-  const auto found = object.find(name);
-  return found == object.end() ? kNull : *found;
 }
 
 Request parse_request(std::string_view line) {

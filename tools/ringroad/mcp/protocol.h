@@ -10,10 +10,12 @@
 #include <string_view>
 
 #include "nlohmann/json.hpp"
+#include "tools/ringroad/fields.h"
 
 namespace ringroad::mcp {
 
 using Json = nlohmann::json;
+using cli::child_of;
 
 inline constexpr std::string_view kStatelessVersion = "2026-07-28";
 inline constexpr std::array<std::string_view, 4> kSessionVersions = {"2025-11-25", "2025-06-18",
@@ -65,9 +67,6 @@ struct Request {
   std::optional<Fault> fault;  // then it has an id, perhaps null, and is answered with this
 };
 Request parse_request(std::string_view line);
-
-// The object's member, or null.
-const Json& member_of(const Json& object, const char* name);
 
 // Each is one line without its end.
 std::string result_line(const Request& request, Json result);

@@ -6,6 +6,7 @@
 #include "absl/strings/str_split.h"
 #include "dataplane/system/random_seed.h"
 #include "dataplane/system/text.h"
+#include "nlohmann/json.hpp"
 
 namespace ringroad::mcp {
 namespace {
@@ -50,8 +51,12 @@ std::string one_line(std::string_view text) {
 }
 
 std::string in_quotes(std::string_view name) {
-  const std::string line = one_line(name.substr(0, kNameBytesMax));
-  return cat("\"", absl::StrReplaceAll(line, {{"\\", "\\\\"}, {"\"", "\\\""}}), "\"");
+  return nlohmann::json(std::string(name.substr(0, kNameBytesMax)))
+      .dump(-1, ' ', true, nlohmann::json::error_handler_t::replace);
+}
+
+std::string id_of(std::string_view kind, std::uint64_t number) {
+  return cat(kind, "-", absl::Hex(number & 0xff'ffff, absl::kZeroPad6));
 }
 
 std::string with_warning(const std::string& result) {
@@ -65,7 +70,7 @@ Quoter::Quoter() : ids_(random_seed()) {}
 
 std::string Quoter::make_id(std::string_view kind) {
   const std::lock_guard lock(mutex_);
-  return cat(kind, "-", absl::Hex(++ids_ & 0xff'ffff, absl::kZeroPad6));
+  return id_of(kind, ++ids_);
 }
 
 std::string Quoter::quote(std::string_view heading, std::string_view text, std::size_t bytes_max) {
@@ -93,8 +98,10 @@ std::string Quoter::quote_more(std::string_view id, std::size_t offset) {
                       ".\nNext: read_more with a lower offset.")};
   }
   const std::size_t begin = boundary(kept->text, offset);
-  return page_of(cat(kept->heading, ", from byte ", begin), id, kept->text, begin,
-                 boundary(kept->text, begin + kLongBytesMax));
+  const std::size_t end = boundary(kept->text, begin + kLongBytesMax);
+  return page_of(cat(kept->heading, ", from byte ", begin), id, kept->text, begin, end) +
+         (end < kept->text.size() ? "Next: read_more, if you need the rest."
+                                  : "Next: go on; that was the end of the text.");
 }
 
 }  // namespace ringroad::mcp

@@ -21,11 +21,16 @@ struct Refusal {
 inline constexpr std::size_t kShortBytesMax = 2'000;  // of a text among others
 inline constexpr std::size_t kLongBytesMax = 8'000;   // of a text on its own
 inline constexpr std::size_t kTextsMax = 10;          // in one result
+// A result takes no further text beyond so many bytes, so that read_more still has them all.
+inline constexpr std::size_t kShownBytesMax = 16 << 20;
 
 // Without control characters and other ends of lines.
 std::string one_line(std::string_view text);
-// A name in double quotes.
+// A name as a string of JSON in ASCII. So none looks like another, and a model can pass it on.
 std::string in_quotes(std::string_view name);
+
+// Like "job-3fa2c1".
+std::string id_of(std::string_view kind, std::uint64_t number);
 
 // A result with foreign lines gets a first line that says what they are. Not every client shows a
 // model the server's instructions.
@@ -36,11 +41,11 @@ class Quoter {
  public:
   Quoter();
 
-  // Like "job-3fa2c1". It begins at random, so a restarted server knows no earlier one.
+  // It begins at random, so a restarted server knows no earlier one.
   std::string make_id(std::string_view kind);
   // The heading, the text's first bytes, and how to read the rest. Each line has its end.
   std::string quote(std::string_view heading, std::string_view text, std::size_t bytes_max);
-  // Throws a Refusal if the text is forgotten.
+  // The text of read_more. Throws a Refusal if the text is forgotten.
   std::string quote_more(std::string_view id, std::size_t offset);
 
  private:

@@ -14,6 +14,7 @@ constexpr std::string_view kInboxUri = "ringroad://inbox", kNotesUri = "ringroad
 constexpr std::string_view kTopicUri = "ringroad://topics/", kNoteUri = "ringroad://notes/";
 constexpr std::size_t kListedMax = 100;  // of topics, and of notes; the templates reach the others
 constexpr std::size_t kWatchedMax = 64;
+constexpr std::size_t kUriNameBytesMax = 1'024;  // no note or topic has a longer one
 constexpr std::size_t kEventsPerTurnMax = 100'000;
 constexpr Duration kWatchTurn{200};
 
@@ -75,7 +76,7 @@ std::optional<Resource> parse_uri(std::string_view uri) {
   const bool is_topic = uri.starts_with(kTopicUri);
   if (!is_topic && !uri.starts_with(kNoteUri)) return std::nullopt;
   const auto name = percent_decoded(uri.substr((is_topic ? kTopicUri : kNoteUri).size()));
-  if (!name || name->empty()) return std::nullopt;
+  if (!name || name->empty() || name->size() > kUriNameBytesMax) return std::nullopt;
   return Resource{is_topic ? Resource::kTopic : Resource::kNote, *name};
 }
 
@@ -97,7 +98,7 @@ Json list_resources(Desk& desk) {
   for (std::size_t i = 0; i < std::min(topics.size(), kListedMax); ++i) {
     add({Resource::kTopic, topics[i].name}, "topic", kAboutTopic);
   }
-  for (const Note& note : desk.notes.list("", "", kListedMax)) {
+  for (const ListedNote& note : desk.notes.list("", "", kListedMax)) {
     if (!note.name.empty()) add({Resource::kNote, note.name}, "note", kAboutNote);
   }
   return all;
@@ -181,7 +182,7 @@ std::vector<std::string> Watch::await_changes(Wait& wait) {
   } catch (const Refusal&) {
     // The node is away. The watch goes on where it was.
   }
-  wait.pause(std::chrono::ceil<Duration>(end - Clock::now()));
+  wait.pause(time_until(end));
   std::unique_lock lock(mutex_);
   const auto all = watched_;
   lock.unlock();

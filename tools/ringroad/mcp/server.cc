@@ -107,8 +107,7 @@ std::optional<Json> Server::answer_at_once(const Request& request) {
   Json result = Json::object();
   switch (request.method) {
     case Method::kInitialize: {
-      desk_.show_again();
-      const Json& asked = member_of(request.params, "protocolVersion");
+      const Json& asked = child_of(request.params, "protocolVersion");
       const bool is_known = asked.is_string() && is_session_version(asked.get<std::string>());
       result = greeting();
       result["protocolVersion"] = is_known ? asked : Json(std::string(kSessionVersions.front()));
@@ -116,7 +115,6 @@ std::optional<Json> Server::answer_at_once(const Request& request) {
       return result;
     }
     case Method::kDiscover:
-      desk_.show_again();
       result = greeting();
       result["supportedVersions"] = all_versions();
       return result;
@@ -139,7 +137,7 @@ void Server::receive(const ClientPointer& client, Request request, const Send& s
     return work.thread.wait_for(Duration::zero()) == std::future_status::ready;
   });
   if (request.method == Method::kCancel) {
-    return cancel(client, member_of(request.params, "requestId"));
+    return cancel(client, child_of(request.params, "requestId"));
   }
   if (!request.id) return;
   const Json id = *request.id;
@@ -148,21 +146,25 @@ void Server::receive(const ClientPointer& client, Request request, const Send& s
     return send(result_line(request, *std::move(result)), true);
   }
   try {
-    if (request.method == Method::kCallTool) desk_.confirm();
+    const bool is_tool = request.method == Method::kCallTool;
+    if (is_tool && request.subject != kReadMore) confirm(client);  // that one lacks a part yet
     if (request.method == Method::kSubscribe || request.method == Method::kUnsubscribe) {
       begin_watch(client);
     }
-    start(client, std::move(request), [this, send](Work& work) { work_on(work, send); });
+    const RequestNumber number =
+        start(client, std::move(request), [this, send](Work& work) { work_on(work, send); });
+    if (is_tool) results_.push_back({client, id, number});
   } catch (const Fault& fault) {
     send(fault_line(id, fault), true);
   }
 }
 
-void Server::start(const ClientPointer& client, Request request, std::function<void(Work&)> run) {
+RequestNumber Server::start(const ClientPointer& client, Request request,
+                            std::function<void(Work&)> run) {
   if (works_.size() >= kWorksMax) {
     throw Fault{Fault::kBusy, cat(kWorksMax, " requests are under way; wait for one to end")};
   }
-  Work& work = works_.emplace_back(desk_.member.bell);
+  Work& work = works_.emplace_back(desk_.member.bell, RequestNumber{++started_});
   work.client = client;
   work.request = std::move(request);
   try {
@@ -171,6 +173,7 @@ void Server::start(const ClientPointer& client, Request request, std::function<v
     works_.pop_back();
     throw Fault{Fault::kBusy, cat("no thread for the request: ", error.what())};
   }
+  return work.wait.request();
 }
 
 void Server::begin_watch(const ClientPointer& client) {
@@ -190,24 +193,53 @@ void Server::cancel(Work& work) {
   work.wait.end();
 }
 
+// After the end of its wait a tool shows nothing more.
 void Server::cancel(const ClientPointer& client, const Json& id) {
-  const auto work = std::ranges::find_if(
-      works_, [&](const Work& one) { return one.client == client && one.request.id == id; });
-  if (work != works_.end()) cancel(*work);
-  // After the end of its wait a tool shows nothing more.
-  if (work == works_.end() || work->request.method == Method::kCallTool) desk_.show_again();
+  for (Work& work : works_) {
+    if (work.client == client && work.request.id && *work.request.id == id) cancel(work);
+  }
+  settle_if(Fate::kLost, [&](const Result& one) { return one.client == client && one.id == id; });
 }
 
 void Server::part(const ClientPointer& client) {
   for (Work& work : works_) {
     if (work.client == client) cancel(work);
   }
+  settle_if(Fate::kLost,
+            [&](const auto& one) { return one.client == client && !one.is_delivered; });
+  settle_if(Fate::kDoubted, [&](const Result& one) { return one.client == client; });
 }
 
-bool Server::is_idle() const {
-  return std::ranges::all_of(works_, [](const Work& work) {
-    return work.is_answered || work.request.method != Method::kCallTool;
+void Server::settle_if(Fate fate, const std::function<bool(const Result&)>& is_meant) {
+  results_.remove_if([&](const Result& result) {
+    if (!is_meant(result)) return false;
+    desk_.settle(result.request, fate);
+    return true;
   });
+}
+
+void Server::on_delivered(const ClientPointer& client, const Json& id) {
+  const auto result = std::ranges::find_if(results_, [&](const Result& one) {
+    return !one.is_delivered && one.client == client && one.id == id;
+  });
+  if (result == results_.end()) return;
+  result->is_delivered = true;
+  if (!desk_.has_shown(result->request)) results_.erase(result);
+}
+
+void Server::confirm(const ClientPointer& client) {
+  settle_if(Fate::kRead, [&](const Result& one) {
+    return one.is_delivered && (one.client == client || (!one.client->notify && !client->notify));
+  });
+}
+
+bool Server::has_unconfirmed() const {
+  return std::ranges::any_of(results_, &Result::is_delivered);
+}
+
+void Server::doubt_all() {
+  settle_if(Fate::kDoubted, &Result::is_delivered);
+  desk_.mailbox.show_calls_again();
 }
 
 void Server::finish(Duration patience) {
@@ -236,7 +268,6 @@ void Server::work_on(Work& work, const Send& send) {
   } catch (const std::exception& error) {
     line = fault_line(id, {Fault::kInternal, error.what()});
   }
-  work.is_answered = true;
   send(work.is_cancelled ? "" : std::move(line), true);
 }
 
@@ -277,7 +308,7 @@ Json Server::call_tool(Work& work) {
     throw Fault{Fault::kInvalidParams, "this server is read-only, and has no tool " + name};
   }
   try {
-    const Arguments given = check_arguments(*tool, member_of(work.request.params, "arguments"));
+    const Arguments given = check_arguments(*tool, child_of(work.request.params, "arguments"));
     return tool_result(with_warning(tool->run(desk_, given, work.wait)), false);
   } catch (const Refusal& refusal) {
     return tool_result(with_warning(refusal.text), true);
@@ -288,8 +319,8 @@ Json Server::call_tool(Work& work) {
 
 // The acknowledgement names the resources that are watched. It leaves out those that cannot exist.
 Json Server::listen(Work& work, const Send& send) {
-  const Json& filter = member_of(work.request.params, "notifications");
-  const Json& uris = member_of(filter, "resourceSubscriptions");
+  const Json& filter = child_of(work.request.params, "notifications");
+  const Json& uris = child_of(filter, "resourceSubscriptions");
   if (!filter.is_object() || !(uris.is_null() || uris.is_array())) {
     throw Fault{Fault::kInvalidParams, "/params/notifications/resourceSubscriptions: an array"};
   }

@@ -1,8 +1,8 @@
 // Answers the requests of clients, whatever carries them. One thread calls it. Each request that
 // asks the cluster gets a thread of its own, so a long wait holds up no other.
 //
-// A client's next tool proves that it has the results before: their messages then count as read.
-// They are shown again after a cancellation, and to a client that connects anew.
+// The messages of a result count as read when it was delivered, and its client has then asked for
+// another tool. They are shown again if it is cancelled, and once to a client that connects anew.
 #pragma once
 
 #include <atomic>
@@ -22,7 +22,7 @@ namespace ringroad::mcp {
 // is its answer, or empty if it was cancelled.
 using Send = std::function<void(std::string line, bool is_last)>;
 
-// Within a client, ids of requests are unique.
+// Within a client, ids of requests are unique. Those without a session cannot be told apart.
 struct Client {
   Send notify = {};  // about the resources that its session has subscribed to
   std::shared_ptr<Watch> watch = {};
@@ -38,32 +38,46 @@ class Server {
 
   // `send` is not called for a notification.
   void receive(const ClientPointer& client, Request request, const Send& send);
+  // The answer has reached the client.
+  void on_delivered(const ClientPointer& client, const Json& id);
+  // Of the results that were delivered to the client.
+  void confirm(const ClientPointer& client);
+  bool has_unconfirmed() const;
+  // A client has connected. It may be one that has died with results.
+  void doubt_all();
   // The client will not get the answer, be it under way or sent.
   void cancel(const ClientPointer& client, const Json& id);
   // Cancels all that the client has asked.
   void part(const ClientPointer& client);
-  // No tool runs.
-  bool is_idle() const;
   // Ends all waits after that time, and returns when each request has its answer.
   void finish(Duration patience = {});
 
-  Desk& desk() { return desk_; }
+  std::string_view agent_name() const { return desk_.member.agent.name(); }
 
  private:
   struct Work {
-    explicit Work(Bell& bell) : wait(bell) {}
+    Work(Bell& bell, RequestNumber number) : wait(bell, number) {}
 
     ClientPointer client;
     Request request;  // without an id: the watch of the client's session
     Wait wait;
-    std::atomic<bool> is_cancelled = false, is_answered = false;
+    std::atomic<bool> is_cancelled = false;
     std::future<void> thread;  // its end waits for the thread
   };
 
+  // A tool's, from its request on, for as long as it may have shown something.
+  struct Result {
+    ClientPointer client;
+    Json id;
+    RequestNumber request;
+    bool is_delivered = false;
+  };
+
+  void settle_if(Fate fate, const std::function<bool(const Result&)>& is_meant);
   std::optional<Json> answer_at_once(const Request& request);
   Json greeting() const;
   // Throws a Fault if there are too many.
-  void start(const ClientPointer& client, Request request, std::function<void(Work&)> run);
+  RequestNumber start(const ClientPointer& client, Request request, std::function<void(Work&)> run);
   void begin_watch(const ClientPointer& client);
   void cancel(Work& work);
 
@@ -74,7 +88,9 @@ class Server {
   Json listen(Work& work, const Send& send);
 
   Desk desk_;
+  std::list<Result> results_;
   std::list<Work> works_;
+  std::uint64_t started_ = 0;
 };
 
 }  // namespace ringroad::mcp

@@ -61,21 +61,21 @@ Json schema_of(const Parameter& parameter) {
 }  // namespace
 
 std::string Arguments::text(const char* name) const {
-  const Json& value = member_of(values_, name);
+  const Json& value = child_of(values_, name);
   return value.is_null() ? "" : value.get<std::string>();
 }
 
 std::optional<std::uint64_t> Arguments::number(const char* name) const {
-  const Json& value = member_of(values_, name);
+  const Json& value = child_of(values_, name);
   if (value.is_null()) return std::nullopt;
   return static_cast<std::uint64_t>(value.get<double>());
 }
 
-bool Arguments::flag(const char* name) const { return member_of(values_, name) == true; }
+bool Arguments::flag(const char* name) const { return child_of(values_, name) == true; }
 
 // What waits already needs some time to be fetched, so there is no wait of 0.
 Duration Arguments::wait() const {
-  const Json& value = member_of(values_, "wait_seconds");
+  const Json& value = child_of(values_, "wait_seconds");
   const double seconds = value.is_null() ? kWaitSecondsDefault : value.get<double>();
   return Duration(std::lround(std::clamp<double>(seconds, 1, kWaitSecondsMax) * 1'000));
 }
@@ -105,7 +105,7 @@ Arguments check_arguments(const Tool& tool, const Json& given) {
     }
   }
   for (const Parameter& parameter : parameters) {
-    const Json& value = member_of(given, parameter.name);
+    const Json& value = child_of(given, parameter.name);
     if (value.is_null() && !parameter.is_required) continue;
     const std::string demand = demand_of(parameter.type, value);
     if (!demand.empty()) {

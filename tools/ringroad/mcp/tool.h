@@ -17,6 +17,8 @@ class Desk;
 // Most clients give up on a request after a minute.
 inline constexpr int kWaitSecondsMax = 50, kWaitSecondsDefault = 20;
 
+inline constexpr char kReadMore[] = "read_more";
+
 struct Parameter {
   enum Type {
     kName,  // a text that is not empty

@@ -80,7 +80,10 @@ std::string publish(Desk& desk, const Arguments& given, Wait&) {
     me.agent.declare(DIST_AGENT_TOPIC, topic, {.bytes_max = kTopicBytes}, me.terms.timeout);
   }
   const auto position = me.agent.topic(topic).publish(given.text("text"), me.terms.timeout);
-  if (position != 0) return cat("Kept as event ", position, " of ", in_quotes(topic), ".");
+  if (position != 0) {
+    return cat("Kept as event ", position, " of ", in_quotes(topic),
+               ".\nNext: follow_topic, if you want what others publish there.");
+  }
   return cat("Sent to those who follow ", in_quotes(topic), " now. The topic keeps nothing.\n",
              "Next: publish with keep=true, if later followers need it.");
 }
@@ -92,7 +95,7 @@ std::string read_note(Desk& desk, const Arguments& given, Wait&) {
     return cat("There is no such note.\nNext: list_notes",
                may_write ? ", or write_note if_revision=0 to make it." : ".");
   }
-  if (!may_write) return desk.notes.quote(*note);
+  if (!may_write) return desk.notes.quote(*note) + "Next: list_notes for others.";
   return cat(desk.notes.quote(*note),
              "Next: to change it, write_note if_revision=", note->revision);
 }
@@ -101,7 +104,8 @@ std::string read_note(Desk& desk, const Arguments& given, Wait&) {
 std::string change_note(Desk& desk, const Arguments& given, const std::string* text) {
   const std::string name = given.text("name");
   if (const auto revision = desk.notes.write(name, text, given.number("if_revision"))) {
-    return text == nullptr ? "Deleted." : cat("Written, at revision ", *revision, ".");
+    if (text == nullptr) return "Deleted.\nNext: list_notes shows the others.";
+    return cat("Written.\nNext: to change it again, write_note if_revision=", *revision);
   }
   const auto note = desk.notes.read(name);
   if (!note) {
@@ -246,7 +250,7 @@ constexpr Tool kTools[] = {
      {{kNoteName,
        {"if_revision", Parameter::kNumber, false, "Only if the note is still at this revision."}}},
      [](Desk& desk, const Arguments& given, Wait&) { return change_note(desk, given, nullptr); }},
-    {"read_more",
+    {kReadMore,
      Tool::kReads,
      "Returns the next part of a long text that another tool cut short. Use it only if you need "
      "the rest.",

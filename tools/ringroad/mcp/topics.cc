@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "dataplane/base/agent_names.h"
 #include "dataplane/system/text.h"
 
 namespace ringroad::mcp {
@@ -22,7 +23,7 @@ std::shared_ptr<Topics::Followed> Topics::open(const std::string& topic,
     if (const auto known = followed_.find(topic); known != followed_.end()) return known->second;
   }
   const Terms& terms = member_.terms;
-  const bool is_named = terms.has_lasting_name && !terms.is_read_only;
+  const bool is_named = member_.is_remembered() && topic != kOrderedLogTopic;
   const std::string follower(is_named ? member_.agent.name() : "");
   try {
     if (from && is_named) {
@@ -34,8 +35,8 @@ std::shared_ptr<Topics::Followed> Topics::open(const std::string& topic,
   const FollowOptions options{.since = from ? Since::position(*from) : Since::beginning(),
                               .follower = follower,
                               .timeout = terms.timeout};
-  const auto made = std::make_shared<Followed>(Followed{
-      {}, member_.bell.attach(member_.agent.topic(topic).follow(options)), 0, Clock::now()});
+  const auto made = std::make_shared<Followed>(
+      Followed{{}, member_.bell.attach(member_.agent.topic(topic).follow(options)), Clock::now()});
   const std::lock_guard lock(mutex_);
   if (followed_.size() >= kFollowedMax) {
     followed_.erase(
@@ -44,62 +45,90 @@ std::shared_ptr<Topics::Followed> Topics::open(const std::string& topic,
   return followed_.try_emplace(topic, made).first->second;
 }
 
+bool Topics::collect(const std::string& topic, Followed& followed) {
+  const std::lock_guard lock(mutex_);
+  followed.used = Clock::now();
+  std::size_t count = 0, bytes = 0;
+  const auto add_up = [&](const Event& event) {
+    if (event.showing.is_shown()) return;
+    ++count;
+    bytes += event.message.size();
+  };
+  std::ranges::for_each(followed.events, add_up);
+  try {
+    while (count <= kTextsMax && bytes < kShownBytesMax) {  // one more shows that there is a rest
+      auto event = followed.source.poll();
+      if (!event) break;
+      add_up(followed.events.emplace_back(Event{*std::move(event)}));
+    }
+  } catch (const Error&) {
+    if (count > 0) return true;
+    followed_.erase(topic);  // its source has ended, so the next tool begins anew
+    throw;
+  }
+  return count > 0;
+}
+
+std::string Topics::show(Followed& followed, std::uint64_t last, const Wait& wait) {
+  const std::lock_guard lock(mutex_);
+  if (wait.is_ended()) return "";
+  std::string text;
+  std::size_t shown = 0, left = 0;
+  std::uint64_t position = 0;
+  for (Event& event : followed.events) {
+    if (event.showing.is_shown()) continue;
+    if (shown == kTextsMax) {
+      ++left;
+      continue;
+    }
+    text += member_.quote_event(event.message, event.showing.remark());
+    event.showing.show(wait.request());
+    position = event.message.position();
+    ++shown;
+  }
+  if (shown == 0) return "";
+  if (position != 0 && position < last) {
+    return cat(text, "Left out: ", plural(last - position, "later event"),
+               ".\nNext: follow_topic again; with from=", last, " it skips to the last one.");
+  }
+  if (left > 0) text += cat("Left out: at least ", plural(left, "later event"), ".\n");
+  return text + "Next: follow_topic again for later events.";
+}
+
 std::string Topics::follow(const std::string& topic, std::optional<std::uint64_t> from, Wait& wait,
                            Duration time) {
   if (from && is_pattern(topic)) {
     throw Refusal{"A pattern has no position.\nNext: follow_topic with one topic's name."};
   }
   const std::shared_ptr<Followed> followed = open(topic, from);
-  wait.until(time, [&] {
-    const std::lock_guard lock(mutex_);
-    followed->used = Clock::now();
-    while (followed->events.size() <= followed->shown + kTextsMax) {  // one more shows a rest
-      auto event = followed->source.poll();
-      if (!event) break;
-      followed->events.push_back(*std::move(event));
-    }
-    return followed->events.size() > followed->shown;
-  });
-  const std::uint64_t last = is_pattern(topic) ? 0 : member_.glance(DIST_AGENT_TOPIC, topic).last;
-  const std::lock_guard lock(mutex_);
-  const std::size_t end = std::min(followed->events.size(), followed->shown + kTextsMax);
-  if (end == followed->shown || wait.is_ended()) {
-    return cat("No new event came within ", time_text(time),
-               ". Later ones wait for you.\nNext: follow_topic again, or list_streams.");
+  const auto end = Clock::now() + time;
+  while (wait.until(time_until(end), [&] { return collect(topic, *followed); })) {
+    const std::uint64_t last = is_pattern(topic) ? 0 : member_.glance(DIST_AGENT_TOPIC, topic).last;
+    collect(topic, *followed);
+    if (std::string text = show(*followed, last, wait); !text.empty()) return text;
   }
-  std::string text;
-  for (; followed->shown < end; ++followed->shown) {
-    text += member_.quote_event(followed->events[followed->shown]);
-  }
-  const std::uint64_t position = followed->events[end - 1].position();
-  if (position != 0 && position < last) {
-    return cat(text, "Left out: ", plural(last - position, "later event"),
-               ".\nNext: follow_topic again; with from=", last, " it skips to the last one.");
-  }
-  if (end < followed->events.size()) text += "Left out: at least 1 later event.\n";
-  return text + "Next: follow_topic again for later events.";
+  return cat("No new event came within ", time_text(time),
+             ". Later ones wait for you.\nNext: follow_topic again, or list_streams.");
 }
 
-void Topics::confirm() {
+void Topics::settle(RequestNumber request, Fate fate) {
   const std::lock_guard lock(mutex_);
   for (const auto& [topic, followed] : followed_) {
     // The first one last, so that the position is saved in one write.
-    for (; followed->shown > 0; --followed->shown) {
-      followed->events.erase(followed->events.begin() +
-                             static_cast<std::ptrdiff_t>(followed->shown - 1));
+    std::list<Event>& events = followed->events;
+    for (auto at = events.end(); at != events.begin();) {
+      if ((--at)->showing.settle(request, fate)) at = events.erase(at);
     }
   }
-}
-
-void Topics::show_again() {
-  const std::lock_guard lock(mutex_);
-  for (const auto& [topic, followed] : followed_) followed->shown = 0;
   member_.bell.ring();
 }
 
-bool Topics::has_shown() {
+bool Topics::has_shown(RequestNumber request) {
   const std::lock_guard lock(mutex_);
-  return std::ranges::any_of(followed_, [](const auto& one) { return one.second->shown > 0; });
+  const auto is_of_request = [&](const Event& event) { return event.showing.is_shown_by(request); };
+  return std::ranges::any_of(followed_, [&](const auto& one) {
+    return std::ranges::any_of(one.second->events, is_of_request);
+  });
 }
 
 }  // namespace ringroad::mcp

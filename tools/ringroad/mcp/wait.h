@@ -9,10 +9,15 @@
 #include <mutex>
 
 #include "dataplane/client/ringroad.hpp"
+#include "tools/ringroad/mcp/showing.h"
 
 namespace ringroad::mcp {
 
 using Clock = std::chrono::steady_clock;
+
+inline Duration time_until(Clock::time_point end) {
+  return std::chrono::ceil<Duration>(end - Clock::now());
+}
 
 // Wakes all who wait. Each then looks whether there is something for it.
 class Bell {
@@ -50,7 +55,10 @@ class Bell {
 // The waits of one request.
 class Wait {
  public:
-  explicit Wait(Bell& bell) : bell_(bell) {}
+  explicit Wait(Bell& bell, RequestNumber request = RequestNumber::kNone)
+      : bell_(bell), request_(request) {}
+
+  RequestNumber request() const { return request_; }
 
   // Returns whether `is_met` came true before the time was over, and before end().
   bool until(Duration time, const std::function<bool()>& is_met) {
@@ -70,6 +78,7 @@ class Wait {
 
  private:
   Bell& bell_;
+  const RequestNumber request_;
   std::atomic<bool> is_ended_ = false;
 };
 
