@@ -304,6 +304,10 @@ def wrong_input_is_named_and_the_server_goes_on(cluster: Cluster, ann: Model, _:
     assert "text must be a string" in ann.refused("send_letter", to="ben", text=7)
     assert "whole number" in ann.refused("read_more", id="x", offset=-1)
     assert "without spaces" in ann.refused("publish", topic="two words", text="x")
+    assert "is an agent" in ann.refused("submit_job", queue="ben", text="x")
+    assert ann.refused("answer_call", id="job-3fa2c1", text="x").endswith("finish_job.")
+    assert ann.refused("finish_job", id="call-3fa2c1", text="x").endswith("answer_call.")
+    assert "no such note" in ann.refused("delete_note", name="none", if_revision=0)
     assert "too long" in ann.refused("write_note", name="n" * 2000, text="x")
     assert ann.ask("prompts/list")["error"]["code"] == -32601
     assert ann.ask("tools/call", name="nothing")["error"]["code"] == -32602
@@ -314,7 +318,8 @@ def wrong_input_is_named_and_the_server_goes_on(cluster: Cluster, ann: Model, _:
         ann.write(line)
     ann.ask("ping")
     assert [one["error"]["code"] for one in ann.received() if one.get("id", 0) is None] == [
-        -32700, -32700, -32700, -32700, -32600]
+        -32700, -32700, -32700, -32600, -32600]
+    assert "a request has at most 1,048,576 bytes" in json.dumps(ann.received())
     assert ann.ask("initialize", **dict(HELLO, protocolVersion="2024-11-05"))["result"][
         "protocolVersion"] == "2024-11-05"
     # A script's input ends at once, and without the end of its line.
@@ -397,6 +402,22 @@ def a_client_over_http_may_come_again(cluster: Cluster, ann: Model, _: Model) ->
     wait(lambda: queue(cluster, "web") == (1, 0), 20, "the job to go back")
 
 
+def a_model_learns_that_its_node_is_killed(cluster: Cluster) -> None:
+    cluster.ask(1, "queue", "submit", "cut", "job")
+    gus = Model(cluster.scene, "gus", 3, "--timeout", "4")
+    job = id_in(gus.use("take_job", queue="cut", wait_seconds=LONG), "job")
+    gus.use("read_note", name="cut")
+    cluster.kill(3)
+    reads = [gus.begin_tool("read_note", name="cut") for _ in range(8)]
+    listing = gus.begin_tool("list_agents")
+    wait(lambda: "does not answer now" in gus.use("wait_for_messages", wait_seconds=1), 20, "news")
+    assert "try again" in gus.refused("finish_job", id=job, text="would be lost")
+    assert text_of(gus.finish(listing), is_error=True).endswith("try again in a few seconds.")
+    # None waits for the timeouts of all before it.
+    wait(lambda: "earlier requests" in json.dumps(list(map(gus.answer_to, reads))), 20, "a refusal")
+    gus.kill()
+
+
 def all_goes_on_after_a_restart_of_the_node(cluster: Cluster, ann: Model, _: Model) -> None:
     eve = Model(cluster.scene, "eve", 3)
     eve.use("write_note", name="restart", text="before")
@@ -407,14 +428,7 @@ def all_goes_on_after_a_restart_of_the_node(cluster: Cluster, ann: Model, _: Mod
         ("wait_for_messages", {}), ("follow_topic", {"topic": "restart"}),
         ("take_job", {"queue": "restart"}))]
     wait(lambda: 'serves "restart"' in ann.use("list_agents"), 20, "the waits")
-    hasty = Model(cluster.scene, "hasty", 3, "--timeout", "1")
-    cluster.nodes[3].kill(signal.SIGSTOP)
-    # They do not each wait for the timeouts of those before.
-    reads = [hasty.begin_tool("read_note", name="restart") for _ in range(8)]
-    refusals = [text_of(hasty.finish(number), is_error=True) for number in reads]
-    assert any("earlier requests" in text for text in refusals), refusals
-    hasty.kill()
-    cluster.kill(3)
+    a_model_learns_that_its_node_is_killed(cluster)
     assert eve.ask("ping")["result"] == {}
     ann.use("send_letter", to="eve", text="meanwhile")
     ann.use("publish", topic="restart", text="meanwhile")

@@ -84,9 +84,7 @@ std::optional<control::HttpAnswer> refusal_of(const control::HttpRequest& reques
   }
   const auto length = length_of(request);
   if (!length) return refused(411, "the header needs a Content-Length");
-  if (*length > control::kRpcLineBytesMax) {
-    return refused(413, cat("a request has at most ", plural(control::kRpcLineBytesMax, "byte")));
-  }
+  if (*length > control::kRpcLineBytesMax) return http_fault(413, nullptr, too_long());
   return std::nullopt;
 }
 

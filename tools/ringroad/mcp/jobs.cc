@@ -30,14 +30,16 @@ std::string Jobs::take(const std::string& queue, Wait& wait, Duration time) {
     throw Refusal{"That is your own name, and no queue.\nNext: wait_for_messages."};
   }
   const auto end = Clock::now() + time;
-  const std::string no_job = cat("No job came within ", time_text(time),
-                                 ".\nNext: take_job again, or list_streams to see the queues.");
+  const auto no_job = [&] {
+    return cat("No job came within ", time_text(time), ".\n", member_.remark_on_node(wait),
+               "Next: take_job again, or list_streams to see the queues.");
+  };
   // One wait at a time serves a queue.
   const bool has_turn = wait.until(time, [&] {
     const std::lock_guard lock(mutex_);
     return awaited_.insert(queue).second;
   });
-  if (!has_turn) return no_job;
+  if (!has_turn) return no_job();
   const absl::Cleanup at_end = [&] {
     const std::lock_guard lock(mutex_);
     awaited_.erase(queue);
@@ -57,7 +59,7 @@ std::string Jobs::take(const std::string& queue, Wait& wait, Duration time) {
   Source source = member_.bell.attach(member_.agent.take(queue, 1, member_.terms.timeout));
   std::optional<Message> job;
   if (!wait.until(time_until(end), [&] { return (job = source.poll()).has_value(); })) {
-    return no_job;
+    return no_job();
   }
   source.close();
   if (job->kind() == DIST_AGENT_CALL) return mailbox_.adopt(*std::move(job), wait);
@@ -65,7 +67,7 @@ std::string Jobs::take(const std::string& queue, Wait& wait, Duration time) {
   const std::lock_guard lock(mutex_);
   if (wait.is_ended()) {
     job->fail(kNotShown);
-    return no_job;
+    return no_job();
   }
   held_.push_back({member_.quoter.make_id("job"), queue, *std::move(job),
                    Clock::now() + member_.terms.hold, extension, wait.request()});
@@ -73,6 +75,8 @@ std::string Jobs::take(const std::string& queue, Wait& wait, Duration time) {
 }
 
 std::string Jobs::finish(const std::string& id, const std::string& text, bool is_failure) {
+  if (id.starts_with("call-")) throw Refusal{"That is a call's id.\nNext: answer_call."};
+  member_.check_node();
   const std::lock_guard lock(mutex_);
   const auto held = std::ranges::find(held_, id, &Held::id);
   if (held == held_.end()) {

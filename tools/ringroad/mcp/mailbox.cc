@@ -214,10 +214,12 @@ std::string Mailbox::wait_for_messages(Wait& wait, Duration time) {
     if (kept.keep.patience != Duration{}) inbox_patience_ = kept.keep.patience;
     text = show_news(wait);
   }
+  const bool is_quiet = text.empty();
+  if (is_quiet) {
+    text = cat("Nothing came within ", time_text(time), ".\n", member_.remark_on_node(wait));
+  }
   const std::lock_guard lock(mutex_);
-  if (text.empty()) {
-    text = cat("Nothing came within ", time_text(time), ".\n");
-  } else if (const std::size_t left = count_unshown() + kept.waiting; left > 0) {
+  if (const std::size_t left = count_unshown() + kept.waiting; left > 0 && !is_quiet) {
     text += cat("Left out: at least ", plural(left, "more message"), ".\n");
   }
   if (!submitted_.empty()) {
@@ -234,6 +236,7 @@ std::string Mailbox::adopt(Message call, const Wait& wait) {
 }
 
 std::string Mailbox::answer(const std::string& id, const std::string& text, bool is_failure) {
+  if (id.starts_with("job-")) throw Refusal{"That is a job's id.\nNext: finish_job."};
   std::list<Item> taken;  // a reply may wait for room, so not under the lock
   {
     const std::lock_guard lock(mutex_);
@@ -256,8 +259,7 @@ std::string Mailbox::call(const std::string& whom, const std::string& text, Wait
   if (const std::lock_guard lock(mutex_); own_calls_.size() >= kOwnCallsMax) {
     throw Refusal{cat(kOwnCallsMax, " of your calls wait for a reply.\nNext: wait_for_messages.")};
   }
-  // Without a node the call itself would block for all its time. This fails sooner.
-  (void)member_.agent.agents(member_.terms.timeout);
+  member_.check_node();
   const auto end = Clock::now() + member_.terms.hold;  // before the library's, which rings the bell
   OwnCall own{member_.quoter.make_id("call"), whom,
               member_.bell.attach(member_.agent.begin_call(whom, text, member_.terms.hold)), end};

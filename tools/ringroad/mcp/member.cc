@@ -8,12 +8,19 @@
 namespace ringroad::mcp {
 namespace {
 
-constexpr Duration kLookTurn{200};
+constexpr Duration kLookTurn{200}, kNodePatience{1'000};
 
 }  // namespace
 
 bool Member::is_remembered() const {
   return !terms.is_read_only && !agent.name().starts_with(kRandomNamePrefix);
+}
+
+std::string Member::remark_on_node(const Wait& wait) const try {
+  if (!wait.is_ended()) (void)agent.agents(kNodePatience);
+  return "";
+} catch (const Error&) {
+  return "The cluster does not answer now. If that lasts, tell your user.\n";
 }
 
 std::vector<StreamInfo> Member::streams(dist_agent_stream_t kind) const try {

@@ -23,6 +23,10 @@ struct Member {
 
   // The cluster keeps its positions and results, for the next server of that name.
   bool is_remembered() const;
+  // Throws an Error if the node is away. The library hides that from calls and from jobs' results.
+  void check_node() const { (void)agent.agents(terms.timeout); }
+  // For a wait that brought nothing: a line if the node is away, and else nothing.
+  std::string remark_on_node(const Wait& wait) const;
   std::vector<StreamInfo> streams(dist_agent_stream_t kind) const;
   // Nothing: there is no such stream.
   std::optional<StreamInfo> describe(dist_agent_stream_t kind, std::string_view name) const;

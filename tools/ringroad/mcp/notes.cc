@@ -90,6 +90,7 @@ std::vector<ListedNote> Notes::list(const std::string& prefix, const std::string
 
 std::optional<std::uint64_t> Notes::write(const std::string& name, const std::string* text,
                                           std::optional<std::uint64_t> if_revision) {
+  if (text == nullptr && if_revision == 0u) return std::nullopt;  // no note has that revision
   const auto turn = take_turn();
   const std::string key = key_of(name);
   dist_registry_result_t result{};

@@ -85,10 +85,20 @@ Fault unsupported_version(std::string_view version) {
   return fault;
 }
 
+Fault too_long() {
+  return {Fault::kInvalidRequest,
+          cat("a request has at most ", plural(control::kRpcLineBytesMax, "byte"))};
+}
+
 Request parse_request(std::string_view line) {
+  Request request;
+  if (line.size() > control::kRpcLineBytesMax) {
+    request.id = Json();
+    request.fault = too_long();
+    return request;
+  }
   control::RpcLine read = control::parse_rpc_line(line);
   control::RpcRequest& first = read.requests.front();
-  Request request;
   request.id = std::move(first.id);
   request.method_name = std::move(first.method);
   request.params = std::move(first.params);

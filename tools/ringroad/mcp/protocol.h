@@ -40,6 +40,7 @@ struct Fault {
   Json data = nullptr;
 };
 Fault unsupported_version(std::string_view version);
+Fault too_long();
 
 enum class Method {
   kInitialize,

@@ -20,7 +20,7 @@ bool is_offered(const Tool& tool, const Terms& terms) {
   return !terms.is_read_only || tool.effect == Tool::kReads;
 }
 
-const char* advice_for(dist_agent_error_t error) {
+const char* advice_for(dist_agent_error_t error, Tool::Effect effect) {
   switch (error) {
     case DIST_AGENT_NO_RECEIVER:
       return "list_agents, or send_letter to an agent that is away.";
@@ -32,17 +32,19 @@ const char* advice_for(dist_agent_error_t error) {
       return "do not try again; tell your user that this right is missing.";
     case DIST_AGENT_TIMEOUT:
     case DIST_AGENT_UNAVAILABLE:
-      return "try again in a few seconds. A write may have been done all the same.";
+      return effect == Tool::kReads
+                 ? "try again in a few seconds."
+                 : "try again in a few seconds. A write may have been done all the same.";
     default:
       return "try again later, or tell your user.";
   }
 }
 
 // The library's own advice names commands, and a model may have no shell.
-std::string words_of(const Error& error) {
+std::string words_of(const Error& error, Tool::Effect effect = Tool::kReads) {
   const std::string_view text = error.what();
   return cat("Failed: ", one_line(text.substr(0, text.find("; next: "))),
-             ".\nNext: ", advice_for(error.code()));
+             ".\nNext: ", advice_for(error.code(), effect));
 }
 
 Json object_with(const char* name, Json value) {
@@ -313,7 +315,7 @@ Json Server::call_tool(Work& work) {
   } catch (const Refusal& refusal) {
     return tool_result(with_warning(refusal.text), true);
   } catch (const Error& error) {
-    return tool_result(words_of(error), true);
+    return tool_result(words_of(error, tool->effect), true);
   }
 }
 

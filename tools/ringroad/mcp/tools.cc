@@ -73,6 +73,22 @@ std::string send_letter(Desk& desk, const Arguments& given, Wait&) {
              "\nNext: wait_for_messages, if you expect an answer.");
 }
 
+// A model takes no jobs under its own name, so they would wait for ever.
+std::string submit_job(Desk& desk, const Arguments& given, Wait&) {
+  const Member& me = desk.member;
+  const std::string queue = given.text("queue");
+  bool is_agent = false, is_served = false;
+  for (const AgentInfo& other : me.agent.agents(me.terms.timeout)) {
+    is_agent = is_agent || other.name == queue;
+    is_served = is_served || std::ranges::count(other.services, queue) > 0;
+  }
+  if (is_agent && !is_served && me.glance(DIST_AGENT_QUEUE, queue).name.empty()) {
+    throw Refusal{cat(in_quotes(queue), " is an agent, and no queue.\n",
+                      "Next: send_letter or call_agent to reach it, or a queue of another name.")};
+  }
+  return desk.mailbox.submit(queue, given.text("text"));
+}
+
 std::string publish(Desk& desk, const Arguments& given, Wait&) {
   const Member& me = desk.member;
   const std::string topic = given.text("topic");
@@ -198,9 +214,7 @@ constexpr Tool kTools[] = {
      "fails. Use it when it does not matter who does the work. The result comes by "
      "wait_for_messages.",
      {kQueue, text_of("All that the worker needs to know.")},
-     [](Desk& desk, const Arguments& given, Wait&) {
-       return desk.mailbox.submit(given.text("queue"), given.text("text"));
-     }},
+     submit_job},
     {"take_job",
      Tool::kAdds,
      "Takes the next job of a queue, or waits for one. No other agent gets it meanwhile. Do the "
