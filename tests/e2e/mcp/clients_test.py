@@ -16,10 +16,10 @@ from model import Listener, command, foreign  # noqa: E402
 from npm_packages import offer_npm_packages  # noqa: E402
 
 
-def shown(language: str) -> str:
-    """The manual's first block in that language."""
-    page = pathlib.Path(harness.TREE, "tools/manual/mcp.md").read_text(encoding="utf-8")
-    return page.partition(f"```{language}\n")[2].partition("```")[0]
+def shown(language: str, page: str = "languages.md", heading: str = "An agent with tools") -> str:
+    """The manual's first block in that language below the heading."""
+    text = pathlib.Path(harness.TREE, "tools/manual", page).read_text(encoding="utf-8")
+    return text.partition(f"# {heading}\n")[2].partition(f"```{language}\n")[2].partition("```")[0]
 
 
 def start_one_node(scene: harness.Scene) -> None:
@@ -54,7 +54,7 @@ def test_the_manuals_example_has_ten_lines_and_runs(scene: harness.Scene) -> Non
 def test_the_inspector_uses_the_manuals_settings_and_http(scene: harness.Scene) -> None:
     node = offer_npm_packages(scene)
     start_one_node(scene)
-    settings = json.loads(shown("json"))
+    settings = json.loads(shown("json", "mcp.md", "Language models"))
     settings["mcpServers"]["ringroad"]["env"] = {"RINGROAD_RUNTIME_DIR": scene.directory}
     pathlib.Path(scene.path("settings.json")).write_text(json.dumps(settings), encoding="utf-8")
     inspector = node, scene.path("node_modules/.bin/mcp-inspector"), "--cli"
