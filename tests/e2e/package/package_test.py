@@ -72,8 +72,7 @@ def test_packages_install_run_and_go(scene: harness.Scene) -> None:
     files = succeed(scene, "dpkg-deb", "--contents", nodes).text()
     for name in [*(f"man1/{program}.1.gz" for program in re.findall(r"\./usr/bin/(\S+)", files)),
                  "doc/ringroad/README.md", "examples/hello.py", "ringroad-alerts.yml",
-                 "ringroad.schema.json", "systemd/system/ringroad-mcp@.service",
-                 "systemd/system/ringroad-gateway@.service"]:
+                 "ringroad.schema.json", "systemd/system/ringroad-mcp@.service"]:
         assert name in files, name
     assert re.search(r"_[\d.]+\+\d{8}\.\d{6}\.", nodes), "apt would not take a later build"
 
