@@ -16,6 +16,8 @@ TALKS = [
     ("SUB a 1\r\nPUB a 2\r\nhi\r\n", "+OK\r\n+OK\r\nMSG a 1 2\r\nhi\r\n"),
     ("CONNECT {}\r\nSUB a 1\r\nUNSUB 1\r\nUNSUB 9\r\nPUB a 0\r\n\r\n", "+OK\r\n" * 5),
     (QUIET + "sub\ta.*  x\r\npub  a.b \t r  1\r\n.\r\npong\r\n", "MSG a.b x r 1"),
+    # The client for Python leaves the blanks around a field that is empty.
+    (QUIET + f"SUB a  1\r\nHPUB a  18 18\r\n{HEADERS}\r\nUNSUB 1 \r\nPUB a  0\r\n\r\n", "a 1 18"),
     (QUIET + "SUB a.> 1\r\nPUB a 0\r\n\r\nPUB a.b.c 0\r\n\r\nPUB b.c 0\r\n\r\n", "a.b.c 1 0"),
     (QUIET + "SUB *.b 1\r\nPUB a.b.c 0\r\n\r\nPUB *.b 0\r\n\r\nPUB .b 0\r\n\r\n", "MSG *.b"),
     (QUIET + "SUB a* 1\r\nPUB ab 0\r\n\r\nPUB a* 0\r\n\r\n", "MSG a* 1"),
