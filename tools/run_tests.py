@@ -11,6 +11,7 @@ suites, in the time that those leave. The last line printed is `N passed, N fail
 Used by tools/test, which builds first.
 """
 import argparse
+import compileall
 import concurrent.futures
 import dataclasses
 import glob
@@ -28,6 +29,11 @@ ONE_AT_A_TIME = {"pmd"}
 JOBS_PER_CPU = {"e2e": 1.5}  # a test with three nodes keeps two thirds of a CPU busy
 BESIDE = {"sim", "model"}
 BESIDE_PATIENCE = 20  # times their usual limit
+# meson has malloc fill all memory, which takes simulations a third of their time. The build with
+# AddressSanitizer finds what that would.
+ENVIRONMENTS = {"sim": {"MALLOC_PERTURB_": "0"}}
+# Tests start Python a thousand times, and those processes store no bytecode.
+MODULES = ("local_cluster", "python/ringroad")
 # meson gives each test a session, which Linux may schedule as a group.
 WHEN_IDLE = """sh -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec chrt --idle 0 "$@"' sh"""
 BAD = {"FAIL", "TIMEOUT", "ERROR", "INTERRUPT", "UNEXPECTEDPASS"}
@@ -146,7 +152,7 @@ def run_suite(build_dir, suite, selection, arguments, is_beside=False):
     ticks_before, idle_before = cpu_ticks()
     done = subprocess.run(command, stdin=subprocess.DEVNULL, check=False, text=True,
                           errors="replace", stdout=subprocess.PIPE if is_beside else None,
-                          env={**os.environ, "PATH": search_path()})
+                          env={**os.environ, "PATH": search_path(), **ENVIRONMENTS.get(suite, {})})
     code = done.returncode
     ticks, idle = cpu_ticks()
     busy = 1 - (idle - idle_before) / max(ticks - ticks_before, 1)
@@ -169,6 +175,8 @@ def run_all(runs: list[tuple[str, list[str]]], arguments: argparse.Namespace) ->
     for pattern in ("*.xml", "meson-logs/testlog-*"):
         for stale in glob.glob(os.path.join(glob.escape(arguments.build_dir), pattern)):
             os.remove(stale)
+    for folder in MODULES:
+        compileall.compile_dir(os.path.join(os.path.dirname(__file__), folder), quiet=2)
     ahead = [run for run in runs if run[0] not in BESIDE] or runs
     background = concurrent.futures.ThreadPoolExecutor(1)
     try:

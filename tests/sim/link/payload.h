@@ -63,7 +63,8 @@ class Payload {
     fill(begin, length, id);
     if (id % 4 != 0) return;
     const std::size_t first = id / 4 % (length + std::size_t{1});
-    std::rotate(begin, begin + first, begin + length);
+    const std::vector<std::byte> whole(begin, begin + length);  // std::rotate swaps single bytes
+    std::rotate_copy(whole.data(), whole.data() + first, whole.data() + length, begin);
     const std::size_t rest = length - first;
     pieces_ = std::make_unique<Pieces>(
         Pieces{std::span{begin + rest, first}, std::span{begin, 0}, std::span{begin, rest}});
