@@ -113,7 +113,9 @@ dist_agent_error_t Line::start(const dist_net_options_t* where, Listener& listen
       std::clamp<std::size_t>(info.message_bytes_max, kDataOverheadBytes, machine::kValueBytesMax) -
       kDataOverheadBytes;
   bell_ = FileDescriptor{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
-  if (!bell_.valid()) return fail(DIST_AGENT_NO_MEMORY, "no descriptor is left; mend: ulimit -n");
+  if (!bell_.valid()) {
+    return fail(DIST_AGENT_NO_MEMORY, "no descriptor is left; mend: raise the limit of open files");
+  }
   listener_ = &listener;
   courier_.emplace([this](auto&&... all) { return transmit(all...); }, address_.type,
                    value_bytes_max());

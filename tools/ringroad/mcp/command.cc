@@ -28,9 +28,10 @@ absl::StatusOr<std::string> read_token(const std::string& path) {
   if (token.size() >= kTokenBytesMin && std::ranges::all_of(token, absl::ascii_isgraph)) {
     return token;
   }
-  return absl::InvalidArgumentError(cat(
-      printable(path), ": a token is one word of at least ", kTokenBytesMin,
-      " characters; mend: (umask 077; openssl rand -hex 32 > ", shell_word(printable(path)), ")"));
+  return absl::InvalidArgumentError(
+      cat(printable(path), ": a token is one word of at least ", kTokenBytesMin,
+          " characters; mend: (umask 077; head -c 24 /dev/urandom | base64 > ",
+          shell_word(printable(path)), ")"));
 }
 
 absl::StatusOr<mcp::HttpTerms> http_terms_of(Session& session, const Given& given) {
