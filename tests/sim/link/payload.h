@@ -63,9 +63,11 @@ class Payload {
     fill(begin, length, id);
     if (id % 4 != 0) return;
     const std::size_t first = id / 4 % (length + std::size_t{1});
-    const std::vector<std::byte> whole(begin, begin + length);  // std::rotate swaps single bytes
-    std::rotate_copy(whole.data(), whole.data() + first, whole.data() + length, begin);
-    const std::size_t rest = length - first;
+    const std::size_t rest = length - std::min<std::size_t>(first, length);
+    // std::rotate would swap single bytes.
+    const std::vector<std::byte> front(begin, begin + first);
+    std::memmove(begin, begin + first, rest);
+    std::ranges::copy(front, begin + rest);
     pieces_ = std::make_unique<Pieces>(
         Pieces{std::span{begin + rest, first}, std::span{begin, 0}, std::span{begin, rest}});
   }
