@@ -226,8 +226,8 @@ typedef struct {
 /* Publishes events, in order. In a kept topic they are on the disks of a majority when this
  * returns; many in one call share a round of consensus. A topic that keeps nothing sends them to
  * those who follow now. A follower that does not read misses them. In a tight loop of calls, live
- * events gather for 100 us. Where another agent declares the topic meanwhile, events may go live
- * for a second more: `written` tells. It may be NULL. */
+ * events gather for 100 us, and in a long one for up to 1 ms. Where another agent declares the
+ * topic meanwhile, events may go live for a second more: `written` tells. It may be NULL. */
 DIST_NET_API dist_agent_error_t dist_agent_publish(dist_agent_t* agent, const char* topic,
                                                    const dist_agent_bytes_t* events, size_t count,
                                                    int64_t timeout_ms,

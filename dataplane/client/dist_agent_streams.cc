@@ -129,7 +129,7 @@ dist_agent_error_t dist_agent_publish(dist_agent_t* agent, const char* topic,
   return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
     if (const auto error = check_name(topic)) return error;
     if (const auto error = check_all(events, count)) return error;
-    return publish(self, lock, topic, {events, count}, deadline_in(timeout_ms), result);
+    return publish(self, lock, topic, {events, count}, timeout_ms, result);
   });
 }
 

@@ -15,7 +15,7 @@ client_lib = static_library('ringroad_client',
   gnu_symbol_visibility: 'hidden')
 
 agent_formats_lib = static_library('ringroad_agent_formats', 'agent/courier.cc',
-  'agent/formats.cc',
+  'agent/formats.cc', cpp_args: request_arguments,
   include_directories: root_inc, dependencies: base_dep, pic: true, gnu_symbol_visibility: 'hidden')
 agent_lib = static_library('ringroad_agent',
   'agent/agent.cc', 'agent/appender.cc',
@@ -23,7 +23,7 @@ agent_lib = static_library('ringroad_agent',
   'agent/line.cc', 'agent/live.cc', 'agent/ordered_log.cc', 'agent/reading.cc', 'agent/source.cc',
   'agent/terms.cc', 'agent/worker.cc', 'agent/writing.cc', 'dist_agent.cc',
   'dist_agent_streams.cc',
-  link_with: agent_formats_lib, override_options: cold_options, include_directories: root_inc,
+  link_with: agent_formats_lib, cpp_args: request_arguments, include_directories: root_inc,
   dependencies: [base_dep, threads_dep], pic: true, gnu_symbol_visibility: 'hidden')
 
 # Hidden visibility, the functions of the installed headers and nothing else. What it shares with

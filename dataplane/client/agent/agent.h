@@ -255,7 +255,7 @@ dist_agent_error_t append(Agent& agent, Lock& lock, const std::string& stream, E
                           std::span<const dist_agent_bytes_t> data, Nanos deadline,
                           dist_agent_written_t& written);
 dist_agent_error_t publish(Agent& agent, Lock& lock, const std::string& topic,
-                           std::span<const dist_agent_bytes_t> events, Nanos deadline,
+                           std::span<const dist_agent_bytes_t> events, std::int64_t timeout_ms,
                            dist_agent_written_t& written);
 dist_agent_error_t await_receipts(Agent& agent, Nanos patience, SourceOut source);
 // `receipts` may be null. The posts are checked.

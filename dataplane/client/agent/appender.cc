@@ -94,6 +94,10 @@ void Appender::add(const std::shared_ptr<Author>& author, const Draft& draft) {
                      last->entries.size() + bytes <= all_.line_.value_bytes_max();
   if (!joins) {
     batches_.push_back({.author = author, .deadline = draft.deadline, .position = draft.position});
+    // A batch behind a full one will probably be full, too.
+    if (last != nullptr && last->state == State::kWaiting) {
+      batches_.back().entries.reserve(last->entries.size());
+    }
   }
   Batch& batch = batches_.back();
   Entry head = draft.head;

@@ -10,8 +10,6 @@ namespace ringroad::agent {
 namespace {
 
 constexpr Nanos kCallRoomPause = milliseconds(1);
-// A timer keeps only the number of its call. So those of long calls do not pile up.
-constexpr Nanos kCallLookInterval = seconds(1);
 constexpr std::size_t kUnreadPartsBytesMax = 256 << 20;
 
 class Call final : public Source {
@@ -42,7 +40,9 @@ class Call final : public Source {
 
   void begin() {
     agent().calls[number_] = this;
-    look(agent(), number_);
+    const auto time_out = [this] { end(DIST_AGENT_TIMEOUT, name_ + " did not reply in time"); };
+    if (deadline_ <= monotonic_now()) return time_out();
+    timer_ = agent().line().at(deadline_, time_out);
     send();
   }
 
@@ -84,18 +84,6 @@ class Call final : public Source {
   }
 
  private:
-  static void look(Agent& agent, std::uint64_t number) {
-    const auto found = agent.calls.find(number);
-    if (found == agent.calls.end()) return;
-    Call& call = *static_cast<Call*>(found->second);
-    const Nanos left = call.deadline_ - monotonic_now();
-    if (left <= Nanos{}) {
-      return call.end(DIST_AGENT_TIMEOUT, call.name_ + " did not reply in time");
-    }
-    agent.line().later(std::min(left, kCallLookInterval),
-                       [&agent, number] { look(agent, number); });
-  }
-
   void send() {
     while (!has_ended()) {
       const auto callee = choose();
@@ -133,12 +121,16 @@ class Call final : public Source {
     end(DIST_AGENT_INVALID_ARGUMENT, "the call has ended");
   }
 
-  void on_close() override { agent().calls.erase(number_); }
+  void on_close() override {
+    agent().calls.erase(number_);
+    agent().line().cancel(timer_);
+  }
 
   const std::string name_;
   const Buffer data_;
   const Nanos deadline_;
   const std::uint64_t number_;
+  Line::Timer timer_;
   Callee callee_;
   std::set<Address> tried_;
   std::uint32_t parts_ = 0;

@@ -45,6 +45,16 @@ std::size_t character_bytes(std::string_view text) {
   return point < kLeast[size] || point > 0x10ffff || is_surrogate ? 0 : size;
 }
 
+// Most names are ASCII without wildcards, and each entry's sender is checked. This is one pass.
+bool is_usual_name(std::string_view name) {
+  char before = '.';
+  for (const char c : name) {
+    if (c <= '*' || c == '>' || c > '~' || (c == '.' && before == '.')) return false;
+    before = c;
+  }
+  return before != '.';
+}
+
 }  // namespace
 
 template <typename C, Coded<Note> N>
@@ -102,10 +112,7 @@ std::optional<Item> decode_as(Bytes bytes) {
 
 }  // namespace
 
-void append_bytes(Bytes bytes, Buffer& to) {
-  to.resize(to.size() + bytes.size());
-  std::ranges::copy(bytes, std::span(to).last(bytes.size()).begin());
-}
+void append_bytes(Bytes bytes, Buffer& to) { to.insert(to.end(), bytes.begin(), bytes.end()); }
 
 void append_entry(const Entry& head, Bytes headers, Bytes data, Buffer& row) {
   const std::size_t at = row.size();
@@ -136,6 +143,7 @@ std::optional<Entry> decode_entry(Bytes bytes) { return decode_as<Entry>(bytes);
 
 std::string_view fault_of_name(std::string_view name, bool is_pattern) {
   if (name.empty() || name.size() > kNameBytesMax) return "a name has 1 to 255 bytes";
+  if (is_usual_name(name)) return {};
   for (std::string_view rest = name; !rest.empty();) {
     const std::size_t size = character_bytes(rest);
     if (size == 0 || rest[0] == ' ') return "a name is UTF-8 without spaces and control characters";

@@ -110,7 +110,7 @@ void Hearer::unpack(const Address& from, std::string_view sender, Bytes events) 
     }
     if (is_heard) {
       auto message = agent().make_message(DIST_AGENT_EVENT, topic, sender);
-      message->append(event.headers, event.headers.size());
+      if (!event.headers.empty()) message->append(event.headers, event.headers.size());
       message->append(event.data, event.headers.size());
       if (event.number != 0) {
         message->missed = event.number - std::min(*expected, event.number);

@@ -21,7 +21,7 @@ namespace {
 constexpr std::size_t kDataOverheadBytes = 2048;
 constexpr Nanos kAttachPause = milliseconds(20);
 constexpr Nanos kRoomPause = microseconds(100);
-constexpr Nanos kDriveTime = microseconds(200), kDozeTime = milliseconds(1);
+constexpr Nanos kDozeTime = milliseconds(1);
 // In the name's place of a token (RegistryClient::name_of).
 constexpr std::uint64_t kTokenOfNote = std::uint64_t{1} << 48;
 
@@ -44,10 +44,9 @@ dist_agent_error_t fail(dist_agent_error_t error, std::string text) {
 
 const std::string& last_error() { return agent_error; }
 
-Nanos deadline_in(std::int64_t timeout_ms) {
+Nanos deadline_in(std::int64_t timeout_ms, Nanos now) {
   constexpr std::int64_t kLongestMs = machine::kKeptTimeMax.count / 1'000'000;
-  return monotonic_now() +
-         milliseconds(timeout_ms < 0 ? kLongestMs : std::min(timeout_ms, kLongestMs));
+  return now + milliseconds(timeout_ms < 0 ? kLongestMs : std::min(timeout_ms, kLongestMs));
 }
 
 dist_agent_error_t Reply::fail(const std::string& what) const {
@@ -186,9 +185,9 @@ std::uint32_t Line::bind_pattern(std::string_view pattern) {
 }
 
 void Line::unbind_pattern(std::uint32_t type) {
-  const auto at = bound_.find(type);
-  if (at == bound_.end() || --at->second > 0) return;
-  bound_.erase(at);
+  const auto found = bound_.find(type);
+  if (found == bound_.end() || --found->second > 0) return;
+  bound_.erase(found);
   if (is_attached_) (void)dist_net_unbind(context_, type, DIST_NET_BIND_LIVE);
 }
 
@@ -199,7 +198,7 @@ void Line::run() {
     if (!is_attached_ && monotonic_now() >= attach_at_) {
       is_attached_ = dist_net_reconnect(context_) == DIST_NET_SUCCESS;
       attach_at_ = monotonic_now() + kAttachPause;
-      if (is_attached_) timers_.emplace(Nanos{}, [this] { ask_for_rights(); });
+      if (is_attached_) later({}, [this] { ask_for_rights(); });
     }
     const Nanos next = pass();
     if (!is_stopped_) sleep_until(held, next);
@@ -223,7 +222,7 @@ Nanos Line::pass() {
 
 Nanos Line::exchange() {
   const Nanos now = monotonic_now();
-  while (!timers_.empty() && timers_.begin()->first <= now) {
+  while (!timers_.empty() && timers_.begin()->first.first <= now) {
     timers_.extract(timers_.begin()).mapped()();
   }
   const client::TakeOthers others{
@@ -240,7 +239,7 @@ Nanos Line::exchange() {
   const Nanos send_at = courier_->poll(now, unsent);
   for (const std::uint64_t token : unsent) listener_->on_outcome(token, DIST_NET_NOT_SENT);
   answered_.notify_all();
-  return std::min({client_.next_deadline(), timers_.empty() ? kNever : timers_.begin()->first,
+  return std::min({client_.next_deadline(), timers_.empty() ? kNever : timers_.begin()->first.first,
                    unsent.empty() ? send_at : now, is_attached_ ? kNever : attach_at_});
 }
 
@@ -298,13 +297,12 @@ bool Line::await(Lock& lock, std::condition_variable& changed, Nanos deadline,
   const Nanos begun = monotonic_now();
   if (deadline <= begun) return false;
   if (!std::exchange(is_driven_, true)) {
-    for (Nanos now = begun; is_attached_ && !is_stopped_ && now < begun + kDriveTime;
-         now = monotonic_now()) {
+    for (Nanos now = begun; is_attached_ && !is_stopped_; now = monotonic_now()) {
       driven_at_ = now;
       wake_before(pass());
-      if (is_over()) break;
+      if (is_over() || spin_.is_over(now - begun, now)) break;
       lock.unlock();
-      std::this_thread::yield();
+      spin_.pause();
       lock.lock();
     }
     is_driven_ = false;
@@ -335,9 +333,14 @@ void Line::forget(std::uint64_t tag) {
   if (asked_.erase(tag) == 1) client_.forget(tag, 1);
 }
 
+Line::Timer Line::at(Nanos time, std::function<void()> action) {
+  if (is_stopped_) return {};
+  wake_before(time);
+  return timers_.emplace(Timer{time, ++last_tag_}, std::move(action)).first->first;
+}
+
 void Line::later(Nanos pause, std::function<void()> action) {
-  if (is_stopped_) return;
-  wake_before(timers_.emplace(monotonic_now() + pause, std::move(action))->first);
+  at(monotonic_now() + pause, std::move(action));
 }
 
 Reply Line::ask(Lock& lock, const RegistryQuestion& question, Nanos deadline,

@@ -17,6 +17,7 @@
 #include "consensus/client/registry_client.h"
 #include "dataplane/base/rights.h"
 #include "dataplane/client/agent/courier.h"
+#include "dataplane/host/spin.h"
 #include "dataplane/system/file_descriptor.h"
 
 namespace ringroad::agent {
@@ -29,7 +30,7 @@ dist_agent_error_t fail(dist_agent_error_t error, std::string text);
 const std::string& last_error();
 
 // Of a timeout in dist_agent.h.
-Nanos deadline_in(std::int64_t timeout_ms);
+Nanos deadline_in(std::int64_t timeout_ms, Nanos now = monotonic_now());
 
 // How a question ended, with a copy of its bytes.
 struct Reply {
@@ -94,7 +95,10 @@ class Line {
   // Returns a tag for forget().
   std::uint64_t ask(const RegistryQuestion& question, OnEnd on_end, Nanos patience = kPatience);
   void forget(std::uint64_t tag);
+  using Timer = std::pair<Nanos, std::uint64_t>;
+  Timer at(Nanos time, std::function<void()> action);
   void later(Nanos pause, std::function<void()> action);
+  void cancel(const Timer& timer) { timers_.erase(timer); }
 
   Reply ask(Lock& lock, const RegistryQuestion& question, Nanos deadline,
             bool is_interruptible = true);
@@ -103,6 +107,7 @@ class Line {
                           const std::function<bool()>& is_done);
   dist_agent_error_t pause(Lock& lock, Nanos time);
   void interrupt();
+  bool is_interrupted() const { return is_interrupted_; }
 
   Courier& courier() { return *courier_; }
   // As Courier::send(). With a token, the listener gets the outcome.
@@ -142,14 +147,15 @@ class Line {
   RegistryClient client_{{.insists = true}};
   std::map<std::uint64_t, Asked> asked_;
   std::uint64_t last_tag_ = 0;
-  std::multimap<Nanos, std::function<void()>> timers_;
+  std::map<Timer, std::function<void()>> timers_;
   std::multiset<std::condition_variable*> waiting_;
   std::condition_variable answered_;
   FileDescriptor bell_;
   bool is_attached_ = true, is_interrupted_ = false, is_stopped_ = false;
   bool is_in_pass_ = false, is_driven_ = false, is_dozing_ = false, may_doze_ = true;
   Nanos attach_at_, driven_at_;
-  Nanos asleep_until_;  // 0: the line's thread is awake, or its bell has rung
+  host::Spin spin_ = host::spin_on(1);  // of the thread that drives; it yields to its siblings
+  Nanos asleep_until_;                  // 0: the line's thread is awake, or its bell has rung
   std::thread thread_;
 };
 

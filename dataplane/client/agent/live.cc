@@ -11,7 +11,10 @@ namespace {
 
 // A tight loop has so many calls, with less than so much time between them.
 constexpr std::uint32_t kTightCalls = 16;
-constexpr Nanos kTightPause = microseconds(3), kGatherTime = microseconds(100);
+constexpr Nanos kTightPause = microseconds(3);
+// The timer wakes the line's thread, which then takes the mutex from the loop. So it comes more
+// seldom in a long loop.
+constexpr Nanos kGatherTimeMin = microseconds(100), kGatherTimeMax = milliseconds(1);
 constexpr std::size_t kGatheredBytesMax = 16 << 10;
 constexpr std::size_t kCountedTopicsMax = 65'536;
 
@@ -82,12 +85,16 @@ bool LivePublisher::add(std::string_view topic, Bytes headers, Bytes data, const
 }
 
 bool LivePublisher::flush_soon(Nanos begun_at) {
-  tight_calls_ =
-      begun_at - call_ended_at_ < kTightPause ? std::min(tight_calls_ + 1, kTightCalls) : 0;
-  is_gathering_ = tight_calls_ == kTightCalls && !is_detached_;
+  // One interruption does not end a loop.
+  const Nanos pause = begun_at - call_ended_at_;
+  tight_calls_ = pause < kTightPause      ? std::min(tight_calls_ + 1, 2 * kTightCalls)
+                 : pause < kGatherTimeMax ? tight_calls_ / 2
+                                          : 0;
+  if (tight_calls_ < kTightCalls) loop_begun_at_ = begun_at;
+  is_gathering_ = tight_calls_ >= kTightCalls && !is_detached_;
   const bool is_attached = is_gathering_ || flush();
   if (is_gathering_ && !std::exchange(has_timer_, true)) {
-    line_.later(kGatherTime, [this] {
+    line_.later(std::clamp(begun_at - loop_begun_at_, kGatherTimeMin, kGatherTimeMax), [this] {
       has_timer_ = false;
       end_gathering();
     });

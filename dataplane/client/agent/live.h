@@ -48,7 +48,7 @@ class LivePublisher {
   std::map<Address, Gathered> gathered_;
   bool is_detached_ = false, is_gathering_ = false, has_timer_ = false;
   std::uint32_t tight_calls_ = 0;
-  Nanos call_ended_at_;
+  Nanos loop_begun_at_, call_ended_at_;
   std::unordered_map<std::string, std::uint64_t> counts_;  // of each topic's events
   // Of the latest topic.
   std::string topic_;

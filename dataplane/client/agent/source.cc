@@ -146,11 +146,13 @@ void Source::notify(std::function<void()> on_ready) {
 dist_agent_error_t Source::next(Lock& lock, Nanos deadline, MessagePointer& message) {
   if (queue_.empty()) agent_->live().end_gathering();
   do {
-    const auto error = agent_->line().wait(lock, filled_, deadline,
-                                           [this] { return !queue_.empty() || has_ended(); });
-    if (error == DIST_AGENT_TIMEOUT) return fail(error, "no message came in time");
-    if (error != DIST_AGENT_OK) return error;
-    if (queue_.empty()) return fail(end_, why_);
+    if (queue_.empty() || agent_->line().is_interrupted()) {
+      const auto error = agent_->line().wait(lock, filled_, deadline,
+                                             [this] { return !queue_.empty() || has_ended(); });
+      if (error == DIST_AGENT_TIMEOUT) return fail(error, "no message came in time");
+      if (error != DIST_AGENT_OK) return error;
+      if (queue_.empty()) return fail(end_, why_);
+    }
     message = std::move(queue_.front());
     queue_.pop_front();
     queued_bytes_ -= message->weight;

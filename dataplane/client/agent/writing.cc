@@ -23,9 +23,9 @@ dist_agent_error_t not_sent() {
 }
 
 dist_agent_error_t send_live(Agent& agent, Lock& lock, const std::string& topic,
-                             std::span<const dist_agent_bytes_t> events, Nanos deadline,
-                             dist_agent_written_t& written, const char* to = nullptr) {
-  const Nanos begun_at = monotonic_now();
+                             std::span<const dist_agent_bytes_t> events, Nanos begun_at,
+                             Nanos deadline, dist_agent_written_t& written,
+                             const char* to = nullptr) {
   Nanos now = begun_at;
   for (const dist_agent_bytes_t& event : events) {
     while (!agent.live().add(topic, {}, bytes_of(event), {false, to}, now)) {
@@ -56,7 +56,7 @@ void tell_gateways(Agent& agent, Lock& lock, const std::string& topic,
   agent.directory().for_each(join(kAgentNames, kGatewayNamePrefix), note);
   for (const std::string& gateway : gateways) {
     dist_agent_written_t sent{};
-    (void)send_live(agent, lock, topic, events, deadline, sent, gateway.c_str());
+    (void)send_live(agent, lock, topic, events, monotonic_now(), deadline, sent, gateway.c_str());
   }
 }
 
@@ -199,15 +199,16 @@ std::uint32_t audience_of(Agent& agent, std::string_view name) {
 
 // A topic is kept unless it is known to be live.
 dist_agent_error_t publish(Agent& agent, Lock& lock, const std::string& topic,
-                           std::span<const dist_agent_bytes_t> events, Nanos deadline,
+                           std::span<const dist_agent_bytes_t> events, std::int64_t timeout_ms,
                            dist_agent_written_t& written) {
+  const Nanos now = monotonic_now(), deadline = deadline_in(timeout_ms, now);
   if (topic == kOrderedLogTopic)
     return append_to_ordered_log(agent, lock, events, deadline, written);
   if (const auto error = agent.line().require(Right::kPublish, topic)) return error;
   const auto known = agent.live_topics.find(topic);
   const bool was_live = known != agent.live_topics.end();
-  if (was_live && monotonic_now() < known->second) {
-    return send_live(agent, lock, topic, events, deadline, written);
+  if (was_live && now < known->second) {
+    return send_live(agent, lock, topic, events, now, deadline, written);
   }
   const std::string stream = stream_name(DIST_AGENT_TOPIC, topic);
   if (!agent.kept_topics.contains(topic)) {
@@ -233,7 +234,7 @@ dist_agent_error_t publish(Agent& agent, Lock& lock, const std::string& topic,
     if (agent.live_topics.size() == kLiveTopicsMax) agent.live_topics.clear();
   }
   agent.live_topics[topic] = monotonic_now() + kLiveFor;
-  return send_live(agent, lock, topic, events, deadline, written);
+  return send_live(agent, lock, topic, events, monotonic_now(), deadline, written);
 }
 
 dist_agent_error_t list_streams(Agent& agent, Lock& lock, std::string from, const std::string& end,
