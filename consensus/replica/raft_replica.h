@@ -133,6 +133,7 @@ class RaftReplica final : public Replica {
   std::uint32_t write_snapshot();
   void finish_snapshot(const raft::Snapshot& snapshot);
   Index needed_by_followers() const;
+  bool is_long_by_streams() const;
   bool wants_snapshot() const;
   bool is_arriving() const;
   bool is_log_full() const override {
@@ -156,6 +157,7 @@ class RaftReplica final : public Replica {
   bool is_damaged_ = false;  // the latest snapshot: another one takes its place at once
   std::uint64_t bytes_since_snapshot_ = 0;  // applied
   std::uint64_t bytes_in_snapshot_ = 0;     // bytes_since_snapshot_ when the open one began
+  std::uint64_t stream_bytes_at_snapshot_ = 0;
   struct Arrival {
     raft::EntryId id;
     std::uint64_t bytes = 0, size_bytes = 0;

@@ -123,6 +123,10 @@ Index RaftReplica::needed_by_followers() const {
   return least;
 }
 
+bool RaftReplica::is_long_by_streams() const {
+  return keeper_.applied_bytes() - stream_bytes_at_snapshot_ >= config_.compaction_stream_bytes;
+}
+
 // A snapshot is not replaced while a follower receives it.
 bool RaftReplica::wants_snapshot() const {
   const Index applied = machine_->applied();
@@ -132,9 +136,8 @@ bool RaftReplica::wants_snapshot() const {
   const std::uint64_t worth =
       std::min(snapshot_.size_bytes, config_.held_bytes_max / 4) * config_.compaction_percent / 100;
   const bool is_large = bytes_since_snapshot_ >= config_.held_bytes_max;
-  if ((since < config_.compaction_entries && !is_large) || bytes_since_snapshot_ < worth) {
-    return false;
-  }
+  const bool is_due = since >= config_.compaction_entries || is_large || is_long_by_streams();
+  if (!is_due || bytes_since_snapshot_ < worth) return false;
   const bool is_held = since < config_.held_entries_max && !is_large && given_up_ == 0 &&
                        !snapshot_.empty() && needed_by_followers() <= snapshot_.index;
   return !is_held;
@@ -157,6 +160,9 @@ std::uint32_t RaftReplica::write_snapshot() {
 
 void RaftReplica::finish_snapshot(const raft::Snapshot& snapshot) {
   count_snapshot();
+  const std::uint64_t kept_bytes =
+      is_long_by_streams() ? config_.compaction_stream_bytes : config_.held_bytes_max;
+  stream_bytes_at_snapshot_ = keeper_.applied_bytes();
   bytes_since_snapshot_ -= std::exchange(bytes_in_snapshot_, 0);
   const bool is_replaced = std::exchange(is_damaged_, false) && snapshot.index == snapshot_.index;
   if (snapshot.index <= snapshot_.index && !is_replaced) return;  // the leader has sent a newer one
@@ -164,7 +170,7 @@ void RaftReplica::finish_snapshot(const raft::Snapshot& snapshot) {
   snapshot_ = snapshot;
   raft_->snapshot_made(snapshot);
   const raft::Log& log = raft_->log();
-  Index to = log.before_last(snapshot.index, config_.held_bytes_max, config_.kept_entries);
+  Index to = log.before_last(snapshot.index, kept_bytes, config_.kept_entries);
   if (const Index needed = needed_by_followers(); needed < to) {
     const std::uint64_t bytes_max = config_.catch_up_bytes_max;
     const Index least =

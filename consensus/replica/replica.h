@@ -61,6 +61,9 @@ struct ReplicaConfig {
   // held_bytes_max if that is less. So the cost stays in proportion to the writes.
   std::uint64_t compaction_entries = 10'000;
   std::uint32_t compaction_percent = 100;
+  // Or after so many bytes for streams, and then no more stay in the log. Their files have them
+  // too. A short log uses its memory and its segments again.
+  std::uint64_t compaction_stream_bytes = 16 << 20;
   // Entries before the snapshot that the log keeps for followers that are a little behind. They
   // have at most held_bytes_max.
   std::uint64_t kept_entries = 5'000;

@@ -71,7 +71,10 @@ void Keeper::on_index(const machine::Streams& streams, raft::Index applied) {
 }
 
 void Keeper::on_news(const machine::StreamNews& news) {
-  for (const auto& one : news.appended) appends_.add(one.stream, one.position, one.payload);
+  for (const auto& one : news.appended) {
+    appends_.add(one.stream, one.position, one.payload);
+    applied_bytes_ += one.payload.size();
+  }
   for (const auto& one : news.changed) {
     if (one.first > 1) drops_[one.stream] = one.first;
     // Pieces that are taken over get a name which the walk may have passed.

@@ -43,6 +43,8 @@ class Keeper {
   // Host::on_read() gets it later.
   void read(Read read) { reads_.push_back(std::move(read)); }
 
+  // Of all payloads since the start.
+  std::uint64_t applied_bytes() const { return applied_bytes_; }
   // What was applied until now becomes durable, unless has_unwritten().
   void begin_flush() { flush_ = Flush::kBegin; }
   bool is_flushed() const { return flush_ == Flush::kNone; }
@@ -142,6 +144,7 @@ class Keeper {
   std::deque<Read> reads_;
   Flush flush_ = Flush::kNone;
 
+  std::uint64_t applied_bytes_ = 0;
   Walk walk_;
   StreamId last_indexed_;  // later streams have come whole, by the log
   Nanos tidy_at_;

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <iterator>
 #include <optional>
+#include <utility>
 
 #include "absl/strings/str_format.h"
 #include "dataplane/kernels/crc32c.h"
@@ -159,7 +160,10 @@ void Store::append(StreamId stream, std::uint64_t position, Bytes payload) {
     place->second.is_scanned = place->second.grows = true;
   }
   Segment& segment = place->second;
-  if (segment.unwritten.empty()) to_write_.insert(place->first);
+  if (segment.unwritten.empty()) {
+    to_write_.insert(place->first);
+    segment.unwritten.swap(spare_);
+  }
   std::array<std::byte, kHeadBytes> head;
   Writer writer(head);
   writer.number(crc_of(stream, position, payload));
@@ -182,7 +186,8 @@ bool Store::write() {
       return false;
     }
     if (segment.bytes >= kFileBytes) file->begin_flush();
-    segment.unwritten = std::vector<std::byte>();
+    spare_ = std::exchange(segment.unwritten, std::vector<std::byte>());
+    spare_.clear();
     unflushed_.insert(key);
     to_write_.erase(to_write_.begin());
   }
@@ -243,12 +248,18 @@ std::uint32_t Store::read(StreamId stream, std::uint64_t first, std::uint64_t la
   }
   Segment& segment = place->second;
   const std::uint64_t base = place->first.second;
-  auto [entry, offset] = *std::prev(
-      std::ranges::upper_bound(segment.landmarks, first - base, {}, &Segment::Landmark::entry));
+  const bool goes_on = base + segment.read_until.entry == first;
+  auto [entry, offset] = goes_on
+                             ? segment.read_until
+                             : *std::prev(std::ranges::upper_bound(segment.landmarks, first - base,
+                                                                   {}, &Segment::Landmark::entry));
   const auto behind =
       std::ranges::upper_bound(segment.landmarks, last - base, {}, &Segment::Landmark::entry);
   const std::uint32_t end = behind == segment.landmarks.end() ? segment.bytes : behind->offset;
-  Bytes rest = load(place, offset, std::min<std::size_t>(end - offset, kLandmarkBytes + bytes_max));
+  Bytes rest = load(
+      place, offset,
+      std::min<std::size_t>(end - offset, bytes_max + (goes_on ? kHeadBytes : kLandmarkBytes)));
+  items.reserve(items.size() + std::min(2 * rest.size(), bytes_max));
   std::uint32_t count = 0;
   for (std::size_t used = 0; entry < segment.entries && base + entry <= last; ++entry) {
     const std::size_t size = size_of_first(rest);
@@ -261,7 +272,7 @@ std::uint32_t Store::read(StreamId stream, std::uint64_t first, std::uint64_t la
       // The damage may lie further ahead. What is only in memory has to come from peers, too.
       to_write_.erase(place->first);
       scan(place);
-      break;
+      return count;
     }
     if (is_wanted) {
       const Bytes payload = rest.first(size).subspan(kHeadBytes);
@@ -272,6 +283,7 @@ std::uint32_t Store::read(StreamId stream, std::uint64_t first, std::uint64_t la
     offset += static_cast<std::uint32_t>(size);
     rest = rest.subspan(size);
   }
+  if (count > 0) segment.read_until = {entry, offset};
   return count;
 }
 

@@ -71,7 +71,7 @@ class Store {
   using Key = std::pair<StreamId, std::uint64_t>;  // with the first position
   struct Segment {
     struct Landmark {
-      std::uint32_t entry = 0, offset = 0;
+      std::uint32_t entry, offset;
     };
     bool is_scanned = false;
     bool is_doubtful = false;  // a read failed, so it may hold more
@@ -79,6 +79,7 @@ class Store {
     std::uint32_t entries = 0;
     std::uint32_t bytes = 0;           // of those, with `unwritten`
     std::vector<Landmark> landmarks;   // one in kLandmarkBytes
+    Landmark read_until{0, 0};         // where the next read will probably begin
     std::vector<std::byte> unwritten;  // the last ones
 
     void count(std::size_t entry_bytes);
@@ -101,6 +102,7 @@ class Store {
   // The one used last is the first.
   std::list<std::pair<Key, std::unique_ptr<raft::durable::File>>> open_;
   std::vector<std::byte> buffer_;
+  std::vector<std::byte> spare_;  // empty, for the next file with unwritten entries
   bool has_load_failed_ = false;  // the latest one
   std::uint64_t files_scanned_ = 0;
   absl::Status failure_;
