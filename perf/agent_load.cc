@@ -114,10 +114,13 @@ double topic(const Load& load, const std::vector<dist_agent_bytes_t>& batch) {
     return static_cast<double>(count) / took;
   }
   while (count < load.count) publish();
-  const Nanos begin = monotonic_now();
-  const Source source = follow(agent, DIST_AGENT_FROM_BEGINNING);
-  for (std::size_t read = 0; read < count;) read += take_events(source, load.size);
-  return static_cast<double>(count) / seconds_since(begin);
+  std::size_t replays = 0;
+  const double took = run_for(load.seconds, [&] {
+    const Source source = follow(agent, DIST_AGENT_FROM_BEGINNING);
+    for (std::size_t read = 0; read < count;) read += take_events(source, load.size);
+    ++replays;
+  });
+  return static_cast<double>(count * replays) / took;
 }
 
 // All are submitted, then all are taken, until the queue is empty.
@@ -174,7 +177,7 @@ int main(int argc, char** argv) {
   app.add_option("--size", load.size, "bytes of an entry");
   app.add_option("--window", load.window, "entries at once")->check(CLI::Range(1, 1024));
   app.add_option("--count", load.count, "entries of replay and jobs");
-  app.add_option("--seconds", load.seconds, "of publish, call and live");
+  app.add_option("--seconds", load.seconds, "of all but jobs");
   CLI11_PARSE(app, argc, argv);
   // Random bytes, so that the log cannot compress them.
   std::vector<std::uint64_t> words(load.size * load.window / 8 + 1);

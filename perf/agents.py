@@ -33,13 +33,27 @@ def ours(what: str, size: int) -> Sample:
         with node_pair.open_cluster(context, LOG_TOOL, FABRIC, DATAPLANE) as nodes:
             configs = [nodes.config(node, NODES, **nodes.make_log(node, NODES)) for node in NODES]
             node_pair.start_apart(nodes, configs)
-            result = measure.run(context, "agent_load", what, "--node", configs[0], "--other",
-                                 configs[1], "--size", size, "--window", WINDOW, "--count", COUNT,
+            result = measure.run(context, "agent_load", what, "--node", configs[0], "--size", size,
+                                 "--window", WINDOW, "--count", COUNT,
                                  "--seconds", max(3.0, context.seconds))
             if what == "replay":
                 context.memory["stream files"] = read_files(nodes.path("log-1")) / size
         return measure.pick(result, "value")
     return sample
+
+
+def round_trip(context: Context, start: node_pair.Start) -> float:
+    """As node_pair.applications_round_trip(), by calls."""
+    with node_pair.open_cluster(context, LOG_TOOL, node_pair.CLUSTER, FABRIC, DATAPLANE) as nodes:
+        configs = [nodes.config(node, (1, 2), **nodes.make_log(node, (1, 2))) for node in (1, 2)]
+        start(nodes, configs)
+        return measure.pick(measure.run(
+            context, "agent_load", "call", "--node", configs[0], "--other", configs[1], "--size",
+            64, "--seconds", context.seconds, cpu=context.cpus[1]), "value")
+
+
+def call(context: Context) -> float:
+    return node_pair.fabric_round_trip(context, "agent.call.64B", round_trip)
 
 
 def live(at_once: int) -> Sample:

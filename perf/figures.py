@@ -396,8 +396,8 @@ FIGURES = [
         name="agent.jobs.1024B", unit="ops/s", rounds_max=3, ours=agents.ours("jobs", 1024),
         baseline=agents.nats_jobs, baseline_name=NATS, medium=KEPT,
         limit="two CPUs for all of them", to_reach=10, note="submitted, taken and acknowledged"),
-    pingpong("agent.call.64B", agents.ours("call", 64),
-             "two agents, three nodes and the fabric, all adaptive on two CPUs",
+    pingpong("agent.call.64B", agents.call,
+             "two agents, two nodes and the fabric, all adaptive on two CPUs",
              node_pair.fabric_round_trip, "pingpong.fabric.64B", 0.8),
     *(Figure(
         name=f"gateway.publish.{size}B", unit="messages/s",

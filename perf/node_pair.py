@@ -25,6 +25,8 @@ BUSY_OFFERED = 10_000  # messages a second, of 16 KB
 
 # The keys for an end of what joins two nodes, by its socket and by whether it listens there.
 End = typing.Callable[[str, bool], Json]
+# Starts the nodes with these configurations, and the fabric.
+Start = typing.Callable[[TemporaryCluster, list[str]], None]
 
 
 def memif_end(socket: str, listens: bool) -> Json:
@@ -143,8 +145,7 @@ def start_apart(cluster: TemporaryCluster, configs: list[str]) -> None:
         cluster.dataplane(config)
 
 
-def applications_round_trip(
-        context: Context, start: typing.Callable[[TemporaryCluster, list[str]], None]) -> float:
+def applications_round_trip(context: Context, start: Start) -> float:
     """The p50 between two applications on one CPU. The nodes may use any CPU."""
     with open_cluster(context, GENERATOR, CLUSTER, FABRIC, DATAPLANE) as cluster:
         configs = [cluster.config(node, (1, 2)) for node in (1, 2)]
@@ -157,13 +158,15 @@ def applications_round_trip(
     return measure.pick(result["latency_ns"], "p50")
 
 
-def fabric_round_trip(context: Context) -> float:
+def fabric_round_trip(
+        context: Context, figure: str = "pingpong.fabric.64B",
+        trip: typing.Callable[[Context, Start], float] = applications_round_trip) -> float:
     """All in one process. The note has the result with a process for each."""
-    apart = context.memory.setdefault("pingpong.fabric.64B apart", [])
-    apart.append(applications_round_trip(context, start_apart))
-    context.notes["pingpong.fabric.64B"] = (
+    apart = context.memory.setdefault(f"{figure} apart", [])
+    apart.append(trip(context, start_apart))
+    context.notes[figure] = (
         f"nodes and fabric in one process; with one each {statistics.median(apart) / 1e3:.0f} us")
-    return applications_round_trip(context, start_together)
+    return trip(context, start_together)
 
 
 def run_beside_slow(context: Context, size: int) -> measure.Json:
