@@ -16,6 +16,11 @@ constexpr std::uint32_t kBurst = 64;
 constexpr Priority kConsensusPriority{0};
 constexpr Priority kAnswerPriority{1};
 
+LcoreBuffer* take_warm(LcoreBuffers& buffers) {
+  buffers.take_back([](LcoreBuffer&) {});
+  return buffers.take_empty();
+}
+
 }  // namespace
 
 ConsensusEndpoint::ConsensusEndpoint(Node& node, LcoreBuffers& inbound, LcoreBuffers& outbound,
@@ -28,7 +33,7 @@ ConsensusEndpoint::ConsensusEndpoint(Node& node, LcoreBuffers& inbound, LcoreBuf
 
 DeliverResult ConsensusEndpoint::on_message(const InboundMessage& message) {
   if (message.length > inbound_.bytes_each()) return DeliverResult::kNoReceiver;
-  LcoreBuffer* const buffer = inbound_.take_empty();
+  LcoreBuffer* const buffer = take_warm(inbound_);
   if (buffer == nullptr) return DeliverResult::kBusy;
   buffer->kind = LcoreBuffer::Kind::kPeerMessage;
   buffer->node = message.from;
@@ -51,7 +56,7 @@ DeliverResult ConsensusEndpoint::on_request(std::uint16_t owner, const InboundMe
     has_news_ = true;
   }
   if (requests_ == nullptr) {
-    requests_ = inbound_.take_empty();
+    requests_ = take_warm(inbound_);
     if (requests_ == nullptr) return DeliverResult::kBusy;
     requests_->kind = LcoreBuffer::Kind::kRequests;
     requests_->length = requests_->taken = 0;

@@ -111,10 +111,7 @@ std::size_t ConsensusLcore::take_buffers() {
 // ---- what leaves ----
 
 void ConsensusLcore::take_back() {
-  while (LcoreBuffer* const buffer = outbound_->take_empty()) {
-    let_go(*buffer);
-    empty_.push_back(buffer);
-  }
+  outbound_->take_back([this](LcoreBuffer& buffer) { let_go(buffer); });
 }
 
 // The first piece is the head, which lies in the buffer.
@@ -126,11 +123,9 @@ void ConsensusLcore::let_go(LcoreBuffer& buffer) {
 }
 
 LcoreBuffer* ConsensusLcore::take_empty() {
-  if (empty_.empty()) take_back();
-  if (empty_.empty()) return nullptr;
-  LcoreBuffer* const buffer = empty_.back();
-  empty_.pop_back();
-  return buffer;
+  if (LcoreBuffer* const buffer = outbound_->take_empty()) return buffer;
+  take_back();
+  return outbound_->take_empty();
 }
 
 // ---- peers ----

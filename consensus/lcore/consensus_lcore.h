@@ -177,7 +177,6 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
     Loop& loop_;
   } log_done_;
   std::unique_ptr<LcoreBuffers> inbound_, outbound_;
-  std::vector<LcoreBuffer*> empty_;  // of outbound_; the one used last is at the end
   std::unique_ptr<ConsensusEndpoint> endpoint_;
   std::unique_ptr<durable::PosixFileSystem> files_;
   std::unique_ptr<durable::LogWriter> log_;

@@ -168,7 +168,6 @@ absl::StatusOr<std::unique_ptr<ConsensusLcore>> ConsensusLcore::create(
   auto outbound = LcoreBuffers::create(absl::StrCat(name, "-out").c_str(), kBuffers, bytes);
   if (!outbound.ok()) return outbound.status();
   made->outbound_ = *std::move(outbound);
-  made->empty_.reserve(kBuffers);
   for (LcoreBuffer& buffer : made->outbound_->all()) {
     buffer.pieces.reserve(config.replica.raft.append_entries_max + 1);
   }

@@ -42,7 +42,7 @@ absl::StatusOr<std::unique_ptr<LcoreBuffers>> LcoreBuffers::create(const char* n
   made->buffers_.resize(count);
   for (std::uint32_t i = 0; i < count; ++i) {
     made->buffers_[i].data = made->memory_.get() + std::size_t{i} * bytes_each;
-    enqueue(made->empty_, &made->buffers_[i]);
+    made->at_hand_.push_back(&made->buffers_[i]);
   }
   return made;
 }
@@ -52,7 +52,14 @@ LcoreBuffers::~LcoreBuffers() {
   rte_ring_free(full_);
 }
 
-LcoreBuffer* LcoreBuffers::take_empty() { return dequeue(empty_); }
+LcoreBuffer* LcoreBuffers::take_empty() {
+  if (at_hand_.empty()) return nullptr;
+  LcoreBuffer* const buffer = at_hand_.back();
+  at_hand_.pop_back();
+  return buffer;
+}
+
+LcoreBuffer* LcoreBuffers::take_emptied() { return dequeue(empty_); }
 void LcoreBuffers::give_full(LcoreBuffer* buffer) { enqueue(full_, buffer); }
 LcoreBuffer* LcoreBuffers::take_full() { return dequeue(full_); }
 void LcoreBuffers::give_empty(LcoreBuffer* buffer) { enqueue(empty_, buffer); }

@@ -83,7 +83,15 @@ class LcoreBuffers {
   // While nobody uses them: wherever they are.
   std::span<LcoreBuffer> all() { return buffers_; }
 
-  // The filling side. nullptr when all are full or under way.
+  // The filling side. It takes back those that were emptied, and shows each to `on_back`.
+  template <typename OnBack>
+  void take_back(OnBack on_back) {
+    while (LcoreBuffer* const buffer = take_emptied()) {
+      on_back(*buffer);
+      at_hand_.push_back(buffer);
+    }
+  }
+  // The one that was taken back last, so that a quiet node touches few. nullptr: there is none.
   LcoreBuffer* take_empty();
   void give_full(LcoreBuffer* buffer);
   // The emptying side.
@@ -94,12 +102,14 @@ class LcoreBuffers {
 
  private:
   LcoreBuffers() = default;
+  LcoreBuffer* take_emptied();
 
   std::uint32_t bytes_each_ = 0;
   std::vector<LcoreBuffer> buffers_;
   std::unique_ptr<std::byte[]> memory_;
   rte_ring* empty_ = nullptr;
   rte_ring* full_ = nullptr;
+  alignas(64) std::vector<LcoreBuffer*> at_hand_;  // the filling side's
 };
 
 }  // namespace ringroad::consensus
