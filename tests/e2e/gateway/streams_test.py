@@ -162,8 +162,7 @@ def test_a_purged_bucket_is_empty(scene: Scene) -> None:
     assert wire.api("STREAM.INFO.KV_b")["state"]["messages"] == 0
 
 
-def test_a_subscriber_gets_what_an_agent_puts_into_a_kept_topic(scene: Scene) -> None:
-    wire = connect(scene, Gateways(scene).ports[1])
+def await_kept_news(scene: Scene, wire: Wire) -> None:
     wire.ask("SUB news.* 1\r\n")
 
     def has_come() -> bool:
@@ -171,7 +170,32 @@ def test_a_subscriber_gets_what_an_agent_puts_into_a_kept_topic(scene: Scene) ->
         wire.ask()
         return bool(wire.messages)
     wait(has_come, 20, "the events")
+
+
+def test_a_subscriber_gets_what_an_agent_puts_into_a_kept_topic(scene: Scene) -> None:
+    wire = connect(scene, Gateways(scene).ports[1])
+    await_kept_news(scene, wire)
     assert [wire.next().data for _ in range(2)] == [b"a", b"b"]
+
+
+def test_a_halted_gateway_does_not_hold_up_a_kept_topic(scene: Scene) -> None:
+    gateways = Gateways(scene)
+    wire = connect(scene, gateways.ports[1])
+    await_kept_news(scene, wire)
+    gateways.programs[1].kill(signal.SIGSTOP)
+    # More than its ring and the publisher's queue hold. Without a limit, a wait would never end.
+    assert as_agent(scene, "print([me.publish('news.kept', *[bytes(50_000)] * 10, timeout=None) > 0"
+                    " for _ in range(50)].count(True))") == ["50"]
+
+
+def test_no_client_takes_a_delivery_off_the_count(scene: Scene) -> None:
+    wire = connect(scene, Gateways(scene).ports[1])
+    make(wire, "S", subjects=["a"])
+    wire.request("a", "job")
+    first = wire.pull("S.c")
+    wire.publish(first.reply, "-GONE somebody")
+    wire.request(first.reply, "-NAK")
+    assert wire.pull("S.c").reply.startswith("$JS.ACK.S.c.2.")
 
 
 if __name__ == "__main__":

@@ -77,6 +77,8 @@ bool Router::route(const Client& from, const Message& message, const Reach& reac
     return Letter{
         .kind = kind, .message = OwnedMessage::of(message), .permissions = from.permissions};
   };
+  // Only gateways say that. It would take a delivery off the count, and end another's pull.
+  if (subject.starts_with(kAckPrefix) && message.data.starts_with(kGoneVerdict)) return true;
   if (subject.starts_with(kAnswerPrefix) || subject.starts_with(kJetStreamPrefix)) {
     pass(subject.starts_with(kAnswerPrefix) ? cluster_.services : cluster_.jetstream,
          letter(Letter::Kind::kMessage));
