@@ -1,5 +1,7 @@
 #include "control/cluster/gossip_driver.h"
 
+#include <algorithm>
+#include <bit>
 #include <chrono>
 #include <utility>
 
@@ -20,6 +22,8 @@ static_assert(EarlierReleases::kControlType == host::kSystemControl &&
 constexpr Nanos kLinksComeWithin = seconds(5);
 // Changes of members that the log has of one second; /metrics counts them all.
 constexpr std::uint64_t kLinesMax = 16;
+// From so many on, records wait for the next tick. A wake-up for each costs more than the records.
+constexpr int kLinksToDoze = 8;
 
 std::string label_or_nothing(const std::string& text) { return is_label(text) ? text : ""; }
 
@@ -69,7 +73,8 @@ GossipDriver::GossipDriver(asio::io_context& loop, DataplaneChannel& channel, No
       timer_(loop),
       gossip_(state.table(), random_seed(), state.config().discovery.gossip.timers(),
               monotonic_now()),
-      earlier_(state.table(), gossip_.instance()) {}
+      earlier_(state.table(), gossip_.instance()),
+      latest_(monotonic_now()) {}
 
 void GossipDriver::publish() {
   if (lines_ > kLinesMax) {
@@ -82,8 +87,12 @@ void GossipDriver::publish() {
   if (!std::exchange(is_running_, true)) wait();
 }
 
-bool GossipDriver::on_message(NodeId from, std::uint32_t type, std::span<const std::byte> bytes) {
-  const Nanos now = monotonic_now();
+bool GossipDriver::on_message(NodeId from, std::uint32_t type, std::span<const std::byte> bytes,
+                              Nanos came) {
+  // A process that was halted has not heard anything meanwhile.
+  const Nanos read = monotonic_now();
+  const Nanos now = latest_ =
+      std::clamp(came, std::max(latest_, read - gossip_.tick_interval()), read);
   const bool is_read = (type == host::kSystemControl && gossip_.on_message(from, bytes, now)) ||
                        earlier_.on_message(from, type, bytes, now);
   for (const auto& answer : earlier_.poll()) {
@@ -116,15 +125,16 @@ void GossipDriver::wait() {
   timer_.async_wait([this](asio::error_code error) {
     if (error) return;
     is_running_ = is_running_ && can_hear(monotonic_now());
-    if (!is_running_) return;
+    if (!is_running_) return channel_.collect(false);
     tick();
     wait();
   });
 }
 
 void GossipDriver::tick() {
-  const Nanos now = monotonic_now();
   const std::uint64_t links = state_.links_up();
+  channel_.collect(is_running_ && std::popcount(links) >= kLinksToDoze);
+  const Nanos now = latest_ = monotonic_now();
   const std::uint64_t vouched_for = earlier_.vouched_for(state_.report().dead_after, now);
   const Gossip::Output output = gossip_.tick(now, links, vouched_for);
   channel_.together([&] {

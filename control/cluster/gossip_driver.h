@@ -29,8 +29,8 @@ class GossipDriver {
 
   // Once a second, when the table has this node's new record.
   void publish();
-  // False: it is no message of gossip.
-  bool on_message(NodeId from, std::uint32_t type, std::span<const std::byte> bytes);
+  // False: it is no message of gossip. `came` is as for DataplaneListener.
+  bool on_message(NodeId from, std::uint32_t type, std::span<const std::byte> bytes, Nanos came);
   // Tells the others that this node leaves.
   void stop();
 
@@ -49,6 +49,7 @@ class GossipDriver {
   asio::steady_timer timer_;
   Gossip gossip_;
   EarlierReleases earlier_;
+  Nanos latest_;  // time that gossip was told
   bool is_running_ = false, is_stopped_ = false;
   GossipTotals totals_;      // but for members and health
   std::uint64_t lines_ = 0;  // for the log, since the last publish()

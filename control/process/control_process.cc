@@ -388,15 +388,15 @@ void ControlProcess::on_detached() {
   service_.status(service_status());
 }
 
-void ControlProcess::on_message(NodeId from, std::uint32_t type,
-                                std::span<const std::byte> payload) {
+void ControlProcess::on_message(NodeId from, std::uint32_t type, std::span<const std::byte> payload,
+                                Nanos came) {
   if (keys_.on_message(from, type, payload)) return;
   if (type == host::kSystemTrace) return trace_.on_message(from, payload);
   if (type == host::kSystemUnknownSource) {
     return duplicates_.on_unknown_source(from, payload, monotonic_now());
   }
   // A node of a later release may say more than we know.
-  if (!gossip_.on_message(from, type, payload)) {
+  if (!gossip_.on_message(from, type, payload, came)) {
     log_.debug("a message that says nothing to us",
                {{"node", from.value}, {"type", type}, {"bytes", payload.size()}});
   }

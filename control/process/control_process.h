@@ -68,7 +68,8 @@ class ControlProcess final : public DataplaneListener, public SnapshotSource {
 
   void on_attached() override;
   void on_detached() override;
-  void on_message(NodeId from, std::uint32_t type, std::span<const std::byte> payload) override;
+  void on_message(NodeId from, std::uint32_t type, std::span<const std::byte> payload,
+                  Nanos came) override;
   void on_packet(const host::CapturedPacket& packet, std::span<const std::byte> bytes) override;
   void on_datagram(const IpAddress& from, std::uint16_t port,
                    std::span<const std::byte> bytes) override;

@@ -201,7 +201,7 @@ asio::awaitable<void> DataplaneChannel::serve(std::shared_ptr<Session> session) 
     session->attachment->clear_bell();
     const bool has_more = drain(*session);
     if (!session->attachment->is_alive()) break;
-    if (has_more || !session->attachment->is_idle_after_arming()) {
+    if (has_more || !session->attachment->is_idle_after_arming(dozes_)) {
       co_await asio::post(loop_, use_awaitable);
       continue;
     }
@@ -256,6 +256,15 @@ bool DataplaneChannel::drain(Session& session) {
   return events == kTurn || packets == kTurn;
 }
 
+void DataplaneChannel::collect(bool again_soon) {
+  const bool has_dozed = std::exchange(dozes_, again_soon);
+  if (session_ == nullptr) return;
+  // Two turns hold all that may wait without the bell.
+  if (has_dozed && drain(*session_)) (void)drain(*session_);
+  asio::error_code ignored;
+  if (has_dozed != dozes_) session_->bell.cancel(ignored);  // serve() tells the dataplane
+}
+
 bool is_well_formed(const host::ControlEvent& event) {
   if (event.kind == host::ControlEventKind::kDatagram) {
     return event.length > sizeof(host::DatagramParameters) && event.length <= host::kControlRoom;
@@ -276,7 +285,8 @@ void DataplaneChannel::on_event(const host::ControlEvent& event) {
     return;
   }
   if (event.kind == host::ControlEventKind::kMessage) {
-    listener_.on_message(NodeId{event.node}, event.type, {event.payload, event.length});
+    const Nanos came = event.value == 0 ? kNever : Nanos{static_cast<std::int64_t>(event.value)};
+    listener_.on_message(NodeId{event.node}, event.type, {event.payload, event.length}, came);
     return;
   }
   if (event.kind == host::ControlEventKind::kDatagram) {

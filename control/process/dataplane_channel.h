@@ -27,8 +27,9 @@ class DataplaneListener {
  public:
   virtual void on_attached() = 0;
   virtual void on_detached() = 0;
-  // From the control process of another node.
-  virtual void on_message(NodeId from, std::uint32_t type, std::span<const std::byte> payload) = 0;
+  // From the control process of another node. `came`: when the dataplane got it, or kNever.
+  virtual void on_message(NodeId from, std::uint32_t type, std::span<const std::byte> payload,
+                          Nanos came) = 0;
   virtual void on_packet(const host::CapturedPacket& packet, std::span<const std::byte> bytes) = 0;
   // To this node, or to a discovery group, at kDiscoveryPort. Anybody may have sent it.
   virtual void on_datagram(const IpAddress& /*from*/, std::uint16_t /*port*/,
@@ -84,6 +85,9 @@ class DataplaneChannel {
   bool send(NodeId peer, std::uint32_t type, std::span<const std::byte> message);
   // The dataplane is woken once for all that `posts` posts or sends, not for each.
   void together(absl::FunctionRef<void()> posts);
+  // Tells the listener what waits. While the caller promises to call `again_soon`, records of
+  // gossip wait for that, and do not wake this process.
+  void collect(bool again_soon);
 
   // Whether datagrams are wanted: now, and whenever it attaches again.
   void receive_datagrams(bool on);
@@ -129,6 +133,7 @@ class DataplaneChannel {
   std::shared_ptr<Session> session_;   // while attached
   std::string away_reason_ = "not tried yet";
   bool is_gathering_ = false;  // in together()
+  bool dozes_ = false;         // see collect()
   std::uint64_t next_request_ = 1;
   bool wants_datagrams_ = false;
   bool gets_datagrams_ = false;  // the dataplane was told to pass them on

@@ -166,8 +166,8 @@ void ControlAttachment::clear_bell() {
   (void)host::clear_bell(bell());
 }
 
-bool ControlAttachment::is_idle_after_arming() {
-  shared().control_asleep.store(1, std::memory_order_relaxed);
+bool ControlAttachment::is_idle_after_arming(bool dozes) {
+  shared().control_asleep.store(dozes ? kControlDozes : 1, std::memory_order_relaxed);
   full_fence();  // the flag comes before the look
   const CaptureRing& ring = shared().capture;
   return rte_ring_empty(events_) != 0 &&

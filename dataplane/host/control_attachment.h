@@ -65,7 +65,8 @@ class ControlAttachment {
   std::uint64_t packets_dropped() const;
 
   void clear_bell();
-  bool is_idle_after_arming();
+  // `dozes`: the caller looks again soon, so records of gossip and results of kSend need no bell.
+  bool is_idle_after_arming(bool dozes = false);
 
  private:
   ControlAttachment() = default;

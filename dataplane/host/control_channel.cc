@@ -68,10 +68,11 @@ bool ControlChannel::poll_command(ControlCommand& command) {
 
 bool ControlChannel::has_command() const { return rte_ring_empty(commands_) == 0; }
 
-bool ControlChannel::post_event(const ControlEvent& event) {
+bool ControlChannel::post_event(const ControlEvent& event, bool may_wait) {
   ControlEvent copy = event;  // the ring's interface takes no const
   if (rte_ring_sp_enqueue_elem(events_, &copy, sizeof copy) != 0) return false;
   has_news_ = true;
+  has_urgent_news_ |= !may_wait || rte_ring_count(events_) > kControlRing / 3;
   return true;
 }
 
@@ -105,14 +106,16 @@ void ControlChannel::capture(const CapturedPacket& packet, std::span<const std::
   put(tail, reinterpret_cast<const std::byte*>(&packet), sizeof packet);
   put(tail + sizeof packet, bytes.data(), packet.captured_length);
   ring.tail.store(tail + padded, std::memory_order_release);
-  has_news_ = true;
+  has_news_ = has_urgent_news_ = true;
 }
 
 void ControlChannel::publish() {
   if (!has_news_) return;
-  has_news_ = false;
+  const bool is_urgent = has_urgent_news_;
+  has_news_ = has_urgent_news_ = false;
   full_fence();  // what was posted comes before the look at the flag
-  if (shared().control_asleep.load(std::memory_order_relaxed) == 0) return;
+  const std::uint32_t asleep = shared().control_asleep.load(std::memory_order_relaxed);
+  if (asleep == 0 || (asleep == kControlDozes && !is_urgent)) return;
   shared().control_asleep.store(0, std::memory_order_relaxed);
   ring_bell(ringer_.get());
 }

@@ -45,8 +45,9 @@ class ControlChannel {
   // The io lcore's.
   [[nodiscard]] bool poll_command(ControlCommand& command);
   bool has_command() const;
-  // False when control has not read the events before it.
-  [[nodiscard]] bool post_event(const ControlEvent& event);
+  // False when control has not read the events before it. One that `may_wait` does not wake a
+  // control process that dozes, until the ring is a third full.
+  [[nodiscard]] bool post_event(const ControlEvent& event, bool may_wait = false);
   std::uint32_t event_room() const;
   void write_report(const NodeReport& report);
   // Keeps the first captured_length bytes of it, or counts it as dropped.
@@ -67,7 +68,7 @@ class ControlChannel {
   FileDescriptor ringer_;
   rte_ring* commands_ = nullptr;
   rte_ring* events_ = nullptr;
-  bool has_news_ = false;
+  bool has_news_ = false, has_urgent_news_ = false;
 };
 
 }  // namespace ringroad::host

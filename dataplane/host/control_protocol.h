@@ -159,7 +159,9 @@ struct ControlEvent {
   std::uint16_t node;
   std::uint32_t type;  // of kMessage
   std::uint64_t request;
-  std::uint64_t value;  // of a kPing's result: nanoseconds there and back
+  // Of a kPing's result: nanoseconds there and back. Of kMessage: when it came, by the monotonic
+  // clock; 0 from an earlier release.
+  std::uint64_t value;
   std::uint32_t length;
   ControlResult result;
   std::uint16_t reserved;

@@ -33,6 +33,10 @@ struct StartedConfig {
   char text[kBytes];
 };
 
+// As control_asleep, beside 0 and 1: control sleeps, but looks for events again soon. A dataplane
+// of an earlier release takes it for 1.
+inline constexpr std::uint32_t kControlDozes = 2;
+
 struct ControlSegment {
   alignas(kCacheLineBytes) std::atomic<std::uint32_t> control_asleep;
   alignas(kCacheLineBytes) std::atomic<std::uint32_t> dataplane_asleep;

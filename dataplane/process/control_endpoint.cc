@@ -8,6 +8,7 @@
 #include "dataplane/base/byte_order.h"
 #include "dataplane/base/check.h"
 #include "dataplane/core/frame_codec.h"
+#include "dataplane/system/loop_clock.h"
 
 namespace ringroad {
 namespace {
@@ -132,8 +133,9 @@ DeliverResult ControlEndpoint::hand_over(const InboundMessage& message) {
   event.node = message.from.value;
   event.type = message.type.value;
   event.length = message.length;
+  event.value = static_cast<std::uint64_t>(loop_clock_now().count);
   message.copy_to(event.payload);
-  RR_CHECK(channel_->post_event(event));
+  RR_CHECK(channel_->post_event(event, event.type == host::kSystemControl));
   return DeliverResult::kDelivered;
 }
 
@@ -235,11 +237,12 @@ void ControlEndpoint::answer(Slot& slot, host::ControlResult result, std::uint64
 }
 
 void ControlEndpoint::finish(const Slot& slot, host::ControlResult result, std::uint64_t value) {
-  post_result(slot.request, slot.attachment, slot.peer, result, value);
+  post_result(slot.request, slot.attachment, slot.peer, result, value,
+              slot.use == Slot::Use::kSend);
 }
 
 void ControlEndpoint::post_result(std::uint64_t request, std::uint32_t attachment, NodeId node,
-                                  host::ControlResult result, std::uint64_t value) {
+                                  host::ControlResult result, std::uint64_t value, bool may_wait) {
   if (channel_ == nullptr || attachment != attachment_) return;  // the one that asked is gone
   RR_CHECK(owed_ > 0);
   --owed_;
@@ -250,7 +253,8 @@ void ControlEndpoint::post_result(std::uint64_t request, std::uint32_t attachmen
   event.request = request;
   event.value = value;
   event.result = result;
-  RR_CHECK(channel_->post_event(event));  // room was kept for it, whether or not control reads
+  // Room was kept for it, whether or not control reads.
+  RR_CHECK(channel_->post_event(event, may_wait));
 }
 
 // ---- out ----

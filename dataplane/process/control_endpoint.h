@@ -118,7 +118,7 @@ class ControlEndpoint final : public Endpoint,
   void on_echo_reply(const InboundMessage& message);
   void finish(const Slot& slot, host::ControlResult result, std::uint64_t value = 0);
   void post_result(std::uint64_t request, std::uint32_t attachment, NodeId node,
-                   host::ControlResult result, std::uint64_t value = 0);
+                   host::ControlResult result, std::uint64_t value = 0, bool may_wait = false);
   std::uint64_t token_of(const Slot& slot) const;
   Slot* slot_of(std::uint64_t token);
 

@@ -8,7 +8,7 @@ namespace ringroad::control {
 struct QuietListener : DataplaneListener {
   void on_attached() override {}
   void on_detached() override {}
-  void on_message(NodeId, std::uint32_t, std::span<const std::byte>) override {}
+  void on_message(NodeId, std::uint32_t, std::span<const std::byte>, Nanos) override {}
   void on_packet(const host::CapturedPacket&, std::span<const std::byte>) override {}
   void on_away(const std::string&) override {}
 };

@@ -211,6 +211,25 @@ TEST_F(AttachedControl, CapturedPacketsWrapAndWhatDoesNotFitIsCounted) {
   }
 }
 
+TEST_F(AttachedControl, ADozingControlIsRungOnlyForWhatCannotWaitOrPilesUp) {
+  const auto events_until_rung = [&](bool dozes, bool may_wait) {
+    ControlEvent event{};
+    control->clear_bell();
+    while (control->poll_event(event)) continue;
+    EXPECT_TRUE(control->is_idle_after_arming(dozes));
+    pollfd bell{control->bell(), POLLIN, 0};
+    std::uint32_t count = 0;
+    for (; ::poll(&bell, 1, 0) == 0 && dataplane.node.control->post_event(event, may_wait);
+         ++count) {
+      dataplane.node.control->publish();
+    }
+    return count;
+  };
+  EXPECT_EQ(events_until_rung(true, true), kControlRing / 3 + 1);
+  EXPECT_EQ(events_until_rung(true, false), 1U);
+  EXPECT_EQ(events_until_rung(false, true), 1U) << "as a control process of an earlier release";
+}
+
 TEST_F(AttachedControl, ASleepingControlIsRungAndASleepingDataplaneToo) {
   control->clear_bell();
   ASSERT_TRUE(control->is_idle_after_arming());
