@@ -15,7 +15,7 @@ constexpr Nanos kTightPause = microseconds(3);
 // The timer wakes the line's thread, which then takes the mutex from the loop. So it comes more
 // seldom in a long loop.
 constexpr Nanos kGatherTimeMin = microseconds(100), kGatherTimeMax = milliseconds(1);
-constexpr std::size_t kGatheredBytesMax = 16 << 10;
+constexpr std::size_t kGatheredBytesMax = 32 << 10;
 constexpr std::size_t kCountedTopicsMax = 65'536;
 
 }  // namespace
@@ -29,12 +29,13 @@ const std::vector<Address>& LivePublisher::followers_of(std::string_view topic) 
   return followers_;
 }
 
+std::size_t LivePublisher::note_bytes_max() const {
+  return std::min(kGatheredBytesMax, line_.value_bytes_max());
+}
+
 // Makes sure that a note is begun which takes so many more bytes.
-bool LivePublisher::begin(const Address& to, std::size_t bytes, Nanos now) {
-  Gathered& gathered = gathered_[to];
-  if (gathered.note.size() + bytes > std::min(kGatheredBytesMax, line_.value_bytes_max())) {
-    send(to, gathered);
-  }
+bool LivePublisher::begin(const Address& to, Gathered& gathered, std::size_t bytes, Nanos now) {
+  if (gathered.note.size() + bytes > note_bytes_max()) send(to, gathered);
   if (!gathered.note.empty()) return true;
   const Room room = line_.courier().room(to, now);
   if (room == Room::kSoon) return false;
@@ -53,8 +54,11 @@ void LivePublisher::send(const Address& to, Gathered& gathered) {
   gathered.note.clear();
 }
 
-bool LivePublisher::add(std::string_view topic, Bytes headers, Bytes data, const Route& route,
-                        Nanos now) {
+// False: as add(). An event for one agent, or for nobody, has no number, and its run no
+// `bytes_max`.
+bool LivePublisher::begin_run(std::string_view topic, std::size_t bytes, const Route& route,
+                              Nanos now) {
+  end_run();
   std::span<const Address> receivers;
   if (route.to == nullptr) {
     receivers = followers_of(topic);
@@ -62,25 +66,42 @@ bool LivePublisher::add(std::string_view topic, Bytes headers, Bytes data, const
              named != directory_.keys().end()) {
     receivers = {&named->second, 1};
   }
-  const auto is_skipped = [&](const Address& to) {
-    return route.skips_self && to == line_.address();
-  };
-  if (route.skips_self && std::ranges::all_of(receivers, is_skipped)) return true;
-  LiveEvent event{.name = bytes_in(topic), .headers = headers, .data = data};
+  std::size_t fullest = 0;
+  for (const Address& to : receivers) {
+    if (route.skips_self && to == line_.address()) continue;
+    Gathered& gathered = gathered_[to];
+    if (!begin(to, gathered, bytes, now)) return false;
+    if (!gathered.is_dropped) run_.notes.push_back(&gathered.note);
+    fullest = std::max(fullest, gathered.note.size());
+  }
+  if (route.to != nullptr || (route.skips_self && fullest == 0)) return true;
+  if (count_ == nullptr && counts_.size() == kCountedTopicsMax) counts_.clear();
+  if (count_ == nullptr) count_ = &counts_[topic_];
+  run_.bytes_max = std::max(note_bytes_max(), fullest + bytes) - fullest;
+  run_.skips_self = route.skips_self;
+  return true;
+}
+
+void LivePublisher::end_run() {
+  for (Buffer* const note : run_.notes) append_bytes(run_.events, *note);
+  if (run_.events.capacity() > 2 * kGatheredBytesMax) run_.events = Buffer();
+  run_.events.clear();
+  run_.notes.clear();
+  run_.bytes_max = 0;
+}
+
+bool LivePublisher::add(std::string_view topic, Bytes headers, Bytes data, const Route& route,
+                        Nanos now) {
   const std::size_t bytes = kEventHeadBytes + topic.size() + headers.size() + data.size();
-  for (const Address& to : receivers) {
-    if (!is_skipped(to) && !begin(to, bytes, now)) return false;
-  }
-  if (route.to == nullptr) {
-    if (count_ == nullptr && counts_.size() == kCountedTopicsMax) counts_.clear();
-    if (count_ == nullptr) count_ = &counts_[topic_];
-    event.number = ++*count_;
-  }
-  for (const Address& to : receivers) {
-    if (is_skipped(to)) continue;
-    Gathered& gathered = gathered_.find(to)->second;
-    if (!gathered.is_dropped) machine::append_item(event, gathered.note);
-  }
+  const bool goes_on = run_.events.size() + bytes <= run_.bytes_max && count_ != nullptr &&
+                       route.to == nullptr && route.skips_self == run_.skips_self &&
+                       topic == topic_ && version_ == directory_.version();
+  if (!goes_on && !begin_run(topic, bytes, route, now)) return false;
+  const LiveEvent event{.number = run_.bytes_max == 0 ? 0 : ++*count_,
+                        .name = bytes_in(topic),
+                        .headers = headers,
+                        .data = data};
+  if (!run_.notes.empty()) machine::append_item(event, run_.events);
   return true;
 }
 
@@ -107,6 +128,7 @@ bool LivePublisher::flush_soon(Nanos begun_at) {
 bool LivePublisher::flush() {
   constexpr std::size_t kBuffersMax = 64;
   is_gathering_ = false;
+  end_run();
   for (auto& [to, gathered] : gathered_) {
     send(to, gathered);
     if (gathered.note.capacity() > 2 * kGatheredBytesMax) gathered.note = Buffer();

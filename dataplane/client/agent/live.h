@@ -39,13 +39,25 @@ class LivePublisher {
     bool is_dropped = false;  // its receiver does not read
   };
 
-  bool begin(const Address& to, std::size_t bytes, Nanos now);
+  // Events in a row of one topic are encoded once, and join their notes together.
+  struct Run {
+    Buffer events;
+    std::vector<Buffer*> notes;
+    std::size_t bytes_max = 0;  // that each of them takes
+    bool skips_self = false;
+  };
+
+  bool begin_run(std::string_view topic, std::size_t bytes, const Route& route, Nanos now);
+  void end_run();
+  std::size_t note_bytes_max() const;
+  bool begin(const Address& to, Gathered& gathered, std::size_t bytes, Nanos now);
   void send(const Address& to, Gathered& gathered);
 
   Line& line_;
   const Directory& directory_;
   const std::string& name_;
   std::map<Address, Gathered> gathered_;
+  Run run_;
   bool is_detached_ = false, is_gathering_ = false, has_timer_ = false;
   std::uint32_t tight_calls_ = 0;
   Nanos loop_begun_at_, call_ended_at_;
