@@ -1,9 +1,9 @@
 // Loads a cluster through dist_agent.h: events into a kept topic, their replay, jobs, calls,
-// or live events. Prints {"value": entries or copies a second}, or for calls the median round trip
+// or live events. Prints {"value": entries a second}, or for calls the median round trip
 // in ns.
 #include <CLI/CLI.hpp>
 #include <array>
-#include <atomic>
+#include <cstdio>
 #include <memory>
 #include <span>
 #include <thread>
@@ -20,8 +20,7 @@ using Agent = std::unique_ptr<dist_agent_t, decltype(&dist_agent_close)>;
 using Source = std::unique_ptr<dist_agent_source_t, decltype(&dist_agent_source_close)>;
 
 struct Load {
-  std::string what, node;
-  std::vector<std::string> others;
+  std::string what, node, other;
   std::size_t size = 256, window = 768, count = 50'000;
   double seconds = 1;
 };
@@ -78,27 +77,27 @@ Source follow(const Agent& agent, dist_agent_from_t from) {
   return {source, dist_agent_source_close};
 }
 
-// Counts the copies that followers on the other nodes have taken.
+// Live events a second, from the first one on.
+double hear(const Load& load) {
+  const Agent agent = open_agent(load.node);
+  const Source source = follow(agent, DIST_AGENT_FROM_NOW);
+  std::fputs("ready\n", stderr);
+  take_events(source, load.size);
+  std::size_t count = 0;
+  const double took = run_for(load.seconds, [&] { count += take_events(source, load.size); });
+  return static_cast<double>(count) / took;
+}
+
 double live(const Load& load, const std::vector<dist_agent_bytes_t>& batch) {
-  const Agent publisher = open_agent(load.node);
-  std::vector<Agent> agents;
-  std::atomic<std::size_t> copies = 0;
-  std::vector<std::jthread> followers;
-  for (const std::string& node : load.others) {
-    agents.push_back(open_agent(node));
-    followers.emplace_back([&, source = follow(agents.back(), DIST_AGENT_FROM_NOW)] {
-      while (const std::size_t count = take_events(source, load.size)) copies += count;
-    });
-  }
+  const Agent agent = open_agent(load.node);
+  std::size_t count = 0;
   const double took = run_for(load.seconds, [&] {
-    for (int i = 0; i < 100; ++i) {
-      must(dist_agent_publish(publisher.get(), "load", batch.data(), batch.size(), kTimeoutMs,
-                              nullptr));
+    for (int i = 0; i < 100; ++i, count += batch.size()) {
+      must(
+          dist_agent_publish(agent.get(), "load", batch.data(), batch.size(), kTimeoutMs, nullptr));
     }
   });
-  const double rate = static_cast<double>(copies) / took;
-  for (const Agent& agent : agents) dist_agent_interrupt(agent.get());
-  return rate;
+  return static_cast<double>(count) / took;
 }
 
 double topic(const Load& load, const std::vector<dist_agent_bytes_t>& batch) {
@@ -145,7 +144,7 @@ double jobs(const Load& load, const std::vector<dist_agent_bytes_t>& batch) {
 }
 
 double calls(const Load& load, const dist_agent_bytes_t& data) {
-  const Agent caller = open_agent(load.node), callee = open_agent(load.others.at(0));
+  const Agent caller = open_agent(load.node), callee = open_agent(load.other);
   const Source source = serve(callee, 1);
   const std::jthread serving([&] {
     while (take_one(source, data.size, data.size)) continue;
@@ -171,9 +170,9 @@ int main(int argc, char** argv) {
   CLI::App app{"Loads a cluster through dist_agent.h."};
   app.add_option("what", load.what)
       ->required()
-      ->check(CLI::IsMember({"publish", "replay", "jobs", "call", "live"}));
+      ->check(CLI::IsMember({"publish", "replay", "jobs", "call", "live", "hear"}));
   app.add_option("--node", load.node, "its configuration")->required();
-  app.add_option("--other", load.others, "those of the nodes that are called, or follow");
+  app.add_option("--other", load.other, "that of the node that is called");
   app.add_option("--size", load.size, "bytes of an entry");
   app.add_option("--window", load.window, "entries at once")->check(CLI::Range(1, 1024));
   app.add_option("--count", load.count, "entries of replay and jobs");
@@ -189,6 +188,7 @@ int main(int argc, char** argv) {
   }
   print_result({{"value", load.what == "call"   ? calls(load, batch.front())
                           : load.what == "live" ? live(load, batch)
+                          : load.what == "hear" ? hear(load)
                           : load.what == "jobs" ? jobs(load, batch)
                                                 : topic(load, batch)}});
 }

@@ -57,13 +57,19 @@ def call(context: Context) -> float:
 
 
 def live(at_once: int) -> Sample:
-    """Copies of 64 B a second from one agent to three nodes, with so many events in a call."""
+    """Copies of 64 B a second that three followers take, with so many events in a call. Each is a
+    process, like the receivers of the baseline."""
     def sample(context: Context) -> float:
         with scale.deployed(context, 4) as cluster:
             first, *rest = map(Deployment.at(cluster.path("deployment")).config_of, range(1, 5))
-            return measure.pick(measure.run(
-                context, "agent_load", "live", "--node", first, "--other", *rest, "--size", 64,
-                "--window", at_once, "--seconds", max(2.0, context.seconds)), "value")
+            seconds, load = max(2.0, context.seconds), measure.find_program(context, "agent_load")
+            followers = [cluster.start("follower", load, "hear", "--node", config, "--size", 64,
+                                       "--seconds", seconds) for config in rest]
+            for follower in followers:
+                follower.wait_for("ready")
+            measure.run(context, "agent_load", "live", "--node", first, "--size", 64, "--window",
+                        at_once, "--seconds", seconds + 0.5)
+            return sum(measure.pick(scale.succeed(one).json(), "value") for one in followers)
     return sample
 
 
