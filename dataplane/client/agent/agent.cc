@@ -117,8 +117,7 @@ MessagePointer Agent::make_message(dist_agent_kind_t kind, std::string_view name
     message = std::move(spare_messages_.back());
     spare_messages_.pop_back();
   }
-  message->begin(kind, name, sender);
-  if (!data.empty()) message->append(data);
+  message->begin(kind, name, sender, data);
   return message;
 }
 

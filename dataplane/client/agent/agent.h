@@ -43,9 +43,12 @@ struct Message : dist_agent_message_t, MessageState {
   Message(const Message&) = delete;
   Message& operator=(const Message&) = delete;
 
-  void begin(dist_agent_kind_t of_kind, std::string_view of_name, std::string_view from);
+  void begin(dist_agent_kind_t of_kind, std::string_view of_name, std::string_view from,
+             Bytes body);
   // To its body, whose first bytes are the headers.
   void append(Bytes bytes, std::size_t all_headers_bytes = 0);
+  // Points the public fields into `bytes`.
+  void show(std::size_t all_headers_bytes);
   void clear_body();
   // Takes the entry's numbers and body.
   void fill(const Entry& entry, const std::string& of_stream, machine::StreamId of_id,

@@ -109,9 +109,10 @@ void Hearer::unpack(const Address& from, std::string_view sender, Bytes events) 
       expected = &published_.try_emplace({from, std::string(topic)}, event.number).first->second;
     }
     if (is_heard) {
-      auto message = agent().make_message(DIST_AGENT_EVENT, topic, sender);
-      if (!event.headers.empty()) message->append(event.headers, event.headers.size());
-      message->append(event.data, event.headers.size());
+      const bool has_headers = !event.headers.empty();
+      auto message = agent().make_message(DIST_AGENT_EVENT, topic, sender,
+                                          has_headers ? event.headers : event.data);
+      if (has_headers) message->append(event.data, event.headers.size());
       if (event.number != 0) {
         message->missed = event.number - std::min(*expected, event.number);
         *expected = event.number + 1;

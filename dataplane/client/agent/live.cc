@@ -15,7 +15,7 @@ constexpr Nanos kTightPause = microseconds(3);
 // The timer wakes the line's thread, which then takes the mutex from the loop. So it comes more
 // seldom in a long loop.
 constexpr Nanos kGatherTimeMin = microseconds(100), kGatherTimeMax = milliseconds(1);
-constexpr std::size_t kGatheredBytesMax = 32 << 10;
+constexpr std::size_t kGatheredBytesMax = 16 << 10;
 constexpr std::size_t kCountedTopicsMax = 65'536;
 
 }  // namespace

@@ -17,18 +17,26 @@ constexpr std::size_t kLargeReadyMax = 2;
 
 // ---- messages ----
 
-void Message::begin(dist_agent_kind_t of_kind, std::string_view of_name, std::string_view from) {
+void Message::begin(dist_agent_kind_t of_kind, std::string_view of_name, std::string_view from,
+                    Bytes body) {
   static_cast<dist_agent_message_t&>(*this) = {};
   kind = of_kind;
-  bytes.assign(of_name).push_back('\0');
-  sender_at = bytes.size();
-  bytes.append(from).push_back('\0');
-  body_at = bytes.size();
-  append({});
+  sender_at = of_name.size() + 1;
+  body_at = sender_at + from.size() + 1;
+  // One that is used again mostly has that size already.
+  if (bytes.size() != body_at + body.size()) bytes.resize(body_at + body.size());
+  *std::ranges::copy(of_name, bytes.data()).out = '\0';
+  *std::ranges::copy(from, bytes.data() + sender_at).out = '\0';
+  std::ranges::copy(text_in(body), bytes.data() + body_at);
+  show(0);
 }
 
 void Message::append(Bytes more, std::size_t all_headers_bytes) {
   bytes.append(text_in(more));
+  show(all_headers_bytes);
+}
+
+void Message::show(std::size_t all_headers_bytes) {
   name = bytes.data();
   sender = name + sender_at;
   headers = {name + body_at, std::min(all_headers_bytes, bytes.size() - body_at)};
@@ -38,7 +46,7 @@ void Message::append(Bytes more, std::size_t all_headers_bytes) {
 
 void Message::clear_body() {
   bytes.resize(body_at);
-  append({});
+  show(0);
 }
 
 void Message::fill(const Entry& entry, const std::string& of_stream, machine::StreamId of_id,
