@@ -259,8 +259,7 @@ bool DataplaneChannel::drain(Session& session) {
 void DataplaneChannel::collect(bool again_soon) {
   const bool has_dozed = std::exchange(dozes_, again_soon);
   if (session_ == nullptr) return;
-  // Two turns hold all that may wait without the bell.
-  if (has_dozed && drain(*session_)) (void)drain(*session_);
+  if (has_dozed) (void)drain(*session_);  // more than a turn has rung the bell
   asio::error_code ignored;
   if (has_dozed != dozes_) session_->bell.cancel(ignored);  // serve() tells the dataplane
 }

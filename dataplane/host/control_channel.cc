@@ -72,7 +72,7 @@ bool ControlChannel::post_event(const ControlEvent& event, bool may_wait) {
   ControlEvent copy = event;  // the ring's interface takes no const
   if (rte_ring_sp_enqueue_elem(events_, &copy, sizeof copy) != 0) return false;
   has_news_ = true;
-  has_urgent_news_ |= !may_wait || rte_ring_count(events_) > kControlRing / 3;
+  has_urgent_news_ |= !may_wait || rte_ring_count(events_) > kControlRing / 8;
   return true;
 }
 

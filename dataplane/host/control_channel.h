@@ -46,7 +46,8 @@ class ControlChannel {
   [[nodiscard]] bool poll_command(ControlCommand& command);
   bool has_command() const;
   // False when control has not read the events before it. One that `may_wait` does not wake a
-  // control process that dozes, until the ring is a third full.
+  // control process that dozes, until an eighth of the ring is full. Datagrams are refused from a
+  // quarter on.
   [[nodiscard]] bool post_event(const ControlEvent& event, bool may_wait = false);
   std::uint32_t event_room() const;
   void write_report(const NodeReport& report);

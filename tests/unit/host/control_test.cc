@@ -225,7 +225,7 @@ TEST_F(AttachedControl, ADozingControlIsRungOnlyForWhatCannotWaitOrPilesUp) {
     }
     return count;
   };
-  EXPECT_EQ(events_until_rung(true, true), kControlRing / 3 + 1);
+  EXPECT_EQ(events_until_rung(true, true), kControlRing / 8 + 1);
   EXPECT_EQ(events_until_rung(true, false), 1U);
   EXPECT_EQ(events_until_rung(false, true), 1U) << "as a control process of an earlier release";
 }
