@@ -160,8 +160,11 @@ std::uint32_t RaftReplica::write_snapshot() {
 
 void RaftReplica::finish_snapshot(const raft::Snapshot& snapshot) {
   count_snapshot();
-  const std::uint64_t kept_bytes =
-      is_long_by_streams() ? config_.compaction_stream_bytes : config_.held_bytes_max;
+  // A member that restarts shall get its payloads by the log, since a snapshot has none.
+  const bool are_all_there = linked_members().count() + 1 >= all_members().count();
+  const std::uint64_t kept_bytes = is_long_by_streams() && are_all_there
+                                       ? config_.compaction_stream_bytes
+                                       : config_.held_bytes_max;
   stream_bytes_at_snapshot_ = keeper_.applied_bytes();
   bytes_since_snapshot_ -= std::exchange(bytes_in_snapshot_, 0);
   const bool is_replaced = std::exchange(is_damaged_, false) && snapshot.index == snapshot_.index;

@@ -16,6 +16,14 @@ using machine::Kind;
 // A read that has met a gap is tried again after this time.
 constexpr Nanos kGapPause = milliseconds(20);
 
+// A job ends only when its dead letter, or the pieces of its result, are kept. Until then it keeps
+// the disk of all jobs behind it. So these get half of the reserve.
+bool may_use_reserve(const machine::Request& request, const stream::Keeper::FullDisk& full) {
+  const std::string_view name = text_in(request.key);
+  return full.free_bytes >= stream::kReserveBytes / 2 &&
+         (name.starts_with("d/") || name.starts_with(machine::kStagedPrefix));
+}
+
 }  // namespace
 
 // ---- what the machine has done ----
@@ -119,7 +127,8 @@ void Replica::on_stream_read(const stream::Read& read) {
 void Replica::submit_of_streams(RequestSlot slot, const machine::Request& request) {
   const auto full = request.kind == Kind::kPublish ? keeper_.full_disk(now_) : std::nullopt;
   const machine::Session* const session = machine_->state().sessions.find(request.session);
-  if (full && (session == nullptr || session->find(request.number) == nullptr)) {
+  if (full && !may_use_reserve(request, *full) &&
+      (session == nullptr || session->find(request.number) == nullptr)) {
     const NodeId node = full->peer == kNoNode ? config_.raft.id : full->peer;
     return refuse(slot,
                   {.status = machine::Status::kNoRoom,

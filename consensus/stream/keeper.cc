@@ -87,6 +87,8 @@ void Keeper::on_news(const machine::StreamNews& news) {
 void Keeper::on_message(NodeId from, const PeerMessage& message, const machine::Streams& streams,
                         Nanos now) {
   if (message.type == PeerMessage::Type::kNoRoom) {
+    const bool is_other = now < full_peer_until_ && from != full_peer_.peer;
+    if (is_other && message.first > full_peer_.free_bytes) return;
     full_peer_ = {from, message.first};
     full_peer_until_ = now + kTidyInterval * 2;
   } else if (message.type == PeerMessage::Type::kFetch) {
@@ -108,8 +110,9 @@ void Keeper::on_message(NodeId from, const PeerMessage& message, const machine::
 }
 
 std::optional<Keeper::FullDisk> Keeper::full_disk(Nanos now) const {
-  if (lacks_room()) return FullDisk{kNoNode, free_bytes_};
-  return now < full_peer_until_ ? std::optional(full_peer_) : std::nullopt;
+  if (now < full_peer_until_ && (!lacks_room() || full_peer_.free_bytes < free_bytes_))
+    return full_peer_;
+  return lacks_room() ? std::optional(FullDisk{kNoNode, free_bytes_}) : std::nullopt;
 }
 
 // ---- errands ----

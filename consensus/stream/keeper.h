@@ -62,7 +62,7 @@ class Keeper {
     NodeId peer = kNoNode;  // kNoNode: this node's
     std::uint64_t free_bytes = 0;
   };
-  // One that has less room than the reserve.
+  // The fullest of those that have less room than the reserve.
   std::optional<FullDisk> full_disk(Nanos now) const;
   // The last walk has found every entry, or fetched it.
   bool is_whole() const { return !walk_.is_on && !walk_.must_repeat; }

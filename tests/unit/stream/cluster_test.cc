@@ -30,10 +30,16 @@ Entries entries_in(const Told& told) {
   return entries;
 }
 
+ReplicaConfig short_log_of_streams() {
+  ReplicaConfig config = short_log();
+  config.compaction_stream_bytes = 256 << 10;
+  return config;
+}
+
 class StreamCluster : public ReplicaCluster {
  public:
   explicit StreamCluster(std::uint64_t seed = 1)
-      : ReplicaCluster(3, short_log(), seed), chance_(seed) {}
+      : ReplicaCluster(3, short_log_of_streams(), seed), chance_(seed) {}
 
   // Each in a request of its own.
   void add(std::uint16_t node, std::size_t count, std::size_t bytes = 200) {
@@ -203,6 +209,36 @@ TEST_F(Streams, AFullDiskRefusesPublishersWithTheReasonAndReadersGoOn) {
   cluster_.run_for(seconds(3));
   cluster_.add(3, 20);
   EXPECT_TRUE(cluster_.read(1) == cluster_.kept);
+}
+
+TEST_F(Streams, DeadLettersGetHalfOfTheReserveOfTheFullestDisk) {
+  ASSERT_TRUE(is_ok(cluster_.told(1, machine::declare("d/q"))));
+  const auto takes = [&](std::string_view name) {
+    return is_ok(cluster_.told(1, machine::publish(name, {machine::entry_of("")})));
+  };
+  for (const auto node : kNodes) {
+    cluster_.files(node).room_bytes = cluster_.files(node).used_bytes() + (100 << 20);
+  }
+  cluster_.add(1, 1);
+  cluster_.run_for(seconds(3));
+  EXPECT_FALSE(takes("t"));
+  EXPECT_TRUE(takes("d/q"));
+  cluster_.files(2).room_bytes -= 50 << 20;
+  cluster_.run_for(seconds(3));
+  EXPECT_FALSE(takes("d/q"));
+}
+
+TEST_F(Streams, FewLargeEntriesCutTheLogButNotUnderAMemberThatIsAway) {
+  cluster_.add(1, 30, 60'000);
+  cluster_.run_for(seconds(1));
+  EXPECT_GT(cluster_.any(1).counts().first_index, 10U);
+  cluster_.kill(3);
+  cluster_.leader();
+  cluster_.add(1, 9, 60'000);
+  cluster_.run_for(seconds(1));
+  cluster_.start(3);
+  EXPECT_TRUE(cluster_.read(3) == cluster_.kept);
+  EXPECT_EQ(cluster_.any(3).counts().snapshots_installed, 0U);
 }
 
 class OneCopy : public Streams {
