@@ -1,4 +1,5 @@
 """An agent on each node. All of them publish, follow, submit, work, write letters, call and lead.
+They also share live events and large ones, let jobs die, and watch who is there.
 
 usage: agent_load.py ROUND FILE NODE...
 
@@ -24,6 +25,8 @@ from agent_record import Mark
 from thread_failures import end_at_failures
 
 TOPIC, QUEUE, LEADER = "soak.news", "soak.jobs", "soak.leader"
+LIVE, LARGE, DOOMED = "soak.live", "soak.large", "soak.doomed"
+LARGE_BYTES = 150_000  # three pieces
 PATIENCE = 90  # seconds, while no node has a fault
 # What a fault may cause. Such a write may be done or not.
 MAY_FAIL = ringroad.TimedOut, ringroad.Unavailable, ringroad.Full
@@ -49,6 +52,9 @@ class Run:
         self.topic, self.jobs = agent_record.Topic(earlier), agent_record.Queue()
         self.letters = {me.name: agent_record.Queue() for me in self.agents}
         self.calls, self.leaders = agent_record.Calls(), agent_record.Leaders()
+        self.live = agent_record.Live({me.name: [] for me in self.agents})
+        self.large, self.doomed = agent_record.DroppingTopic(), agent_record.Queue()
+        self.present: dict[str, set[str]] = {}  # by who watches
         self.results: list[Mark] = []
         self.damaged: list[bytes] = []
         self.numbers = itertools.count(1)
@@ -58,6 +64,8 @@ class Run:
         me = self.agents[0]
         me.declare("topic", TOPIC, keep="2 MiB", when_full="wait", timeout=PATIENCE)
         me.declare("queue", QUEUE, attempts=1000, patience=5, timeout=PATIENCE)
+        me.declare("topic", LARGE, keep="8 MiB, 30 s", copies=3, timeout=PATIENCE)
+        me.declare("queue", DOOMED, attempts=2, patience=5, timeout=PATIENCE)
         self.first = me.streams("topic", PATIENCE)[TOPIC].last + 1
 
     def begin(self) -> None:
@@ -68,9 +76,18 @@ class Run:
             self.topic.read[me.name] = []
             self.readers += [repeat(step, me, self.ends_reading)
                              for step in (self.follow, self.read_letters)]
+            self.watch(me)
+        # Each run has other nodes for what only one agent does.
+        one, other = (self.agents[(self.number + i) % len(self.agents)] for i in (0, 1))
+        other.serve(DOOMED, timeout=PATIENCE)(self.refuse)
+        self.read(one.dead_letters(DOOMED, since="now", timeout=PATIENCE),
+                  lambda job: self.doomed.done.add(mark_of(job.data)))
+        self.read(other.follow(LARGE, timeout=PATIENCE), self.take_large)
+        self.writers += [repeat(step, one, self.ends_writing)
+                         for step in (self.publish_large, self.doom)]
         for me in self.agents:
             self.writers += [repeat(step, me, self.ends_writing) for step in (
-                self.publish, self.submit, self.map, self.send, self.call, self.lead)]
+                self.publish, self.shout, self.submit, self.map, self.send, self.call, self.lead)]
 
     def marks(self, me: ringroad.Agent, count: int) -> list[Mark]:
         return [(f"{me.name}/{self.number}", next(self.numbers)) for _ in range(count)]
@@ -83,6 +100,18 @@ class Run:
         assert first >= self.first, f"{marks} went to {first}"
         for position, mark in enumerate(marks, first):
             assert self.topic.kept.setdefault(position, mark) == mark, f"two have {position}"
+
+    def shout(self, me: ringroad.Agent) -> None:
+        me.publish(f"{LIVE}.{me.name}", *map(text_of, self.marks(me, random.randint(1, 5))))
+
+    def publish_large(self, me: ringroad.Agent) -> None:
+        data = random.randbytes(LARGE_BYTES)
+        self.large.kept[me.publish(LARGE, data)] = hash(data)
+
+    def doom(self, me: ringroad.Agent) -> None:
+        self.doomed.tried.update(marks := self.marks(me, 1))
+        me.submit(DOOMED, *map(text_of, marks))
+        self.doomed.kept.update(marks)
 
     def submit(self, me: ringroad.Agent) -> None:
         self.jobs.tried.update(marks := self.marks(me, random.randint(1, 3)))
@@ -142,6 +171,27 @@ class Run:
         self.jobs.done.add(mark)
         return job.data[::-1]
 
+    def refuse(self, job: ringroad.Request) -> None:
+        self.doomed.given.append((self.mark_in(job), job.attempt))
+        raise ringroad.Failed("never")
+
+    def read(self, source: typing.Any, take: typing.Callable[[typing.Any], None]) -> None:
+        """All that the source gives, until the end of the run."""
+        def step(_: ringroad.Agent) -> None:
+            while (found := source.next(0)) is not None:
+                take(found)
+        self.readers.append(repeat(step, self.agents[0], self.ends_reading))
+
+    def watch(self, me: ringroad.Agent) -> None:
+        heard, present = self.live.heard[me.name], self.present.setdefault(me.name, set())
+        self.read(me.follow(f"{LIVE}.>", timeout=PATIENCE),
+                  lambda event: heard.append(mark_of(event.data)))
+        self.read(me.presence(QUEUE, PATIENCE),
+                  lambda change: (present.add if change.is_there else present.remove)(change.name))
+
+    def take_large(self, event: typing.Any) -> None:
+        self.large.read.append((event.position, event.missed, hash(event.data)))
+
     def answer(self, call: ringroad.Request) -> bytes:
         self.calls.served.append(self.mark_in(call))
         return call.data
@@ -164,12 +214,31 @@ class Run:
 
     # ---- the end ----
 
-    def is_drained(self) -> bool:
+    def outstanding(self) -> list[str]:
         me = self.agents[0]
-        streams = [me.streams("topic", PATIENCE)[TOPIC], me.streams("queue", PATIENCE)[QUEUE],
+        topics = me.streams("topic", PATIENCE)
+        streams = [topics[TOPIC], *me.streams("queue", PATIENCE).values(),
                    *me.streams("inbox", PATIENCE).values()]
-        return streams[0].followers == len(self.agents) and not any(
-            one.waiting or one.in_work for one in streams)
+        return [what for what, is_so in {
+            "a named follower is missing": topics[TOPIC].followers != len(self.agents),
+            "events, jobs or letters still wait": any(s.waiting or s.in_work for s in streams),
+            "dead letters are missing": not self.doomed.kept <= self.doomed.done,
+            "the last large event has not come": not self.large.has_read_last(),
+            f"presence is {self.present}": any(
+                seen != set(self.present) for seen in self.present.values())}.items() if is_so]
+
+    def say_last_words(self, deadline: float) -> list[str]:
+        """Until each agent has heard all, and a large event is kept."""
+        since, large = next(self.numbers), len(self.large.kept)
+        while not self.live.have_all_heard(since) or len(self.large.kept) == large:
+            if time.monotonic() > deadline:
+                return ["live or large events do not get through"]
+            with contextlib.suppress(*MAY_FAIL):
+                for me in self.agents:
+                    self.shout(me)
+                self.publish_large(self.agents[0])
+            time.sleep(0.2)
+        return []
 
     def read_all_again(self) -> int:
         """At another node in each run. Returns the first position that is still kept."""
@@ -189,15 +258,17 @@ class Run:
         deadline = time.monotonic() + PATIENCE
         for writer in self.writers:
             writer.join(deadline - time.monotonic())
-        while not self.is_drained() and time.monotonic() < deadline:
-            time.sleep(0.1)
         found = [f"{one.name} does not end" for one in self.writers if one.is_alive()]
-        found += [] if self.is_drained() else ["events, jobs or letters still wait"]
+        found += self.say_last_words(deadline)
+        while (outstanding := self.outstanding()) and time.monotonic() < deadline:
+            time.sleep(0.1)
+        found += outstanding
         self.ends_reading.set()
         for reader in self.readers:
             reader.join()
         first_kept = self.read_all_again()
         found += [*self.topic.faults(self.first), *self.jobs.faults(), *self.calls.faults(),
+                  *self.live.faults(), *self.large.faults(), *self.doomed.faults(),
                   *self.leaders.faults(), *(f"{data!r} is damaged" for data in self.damaged),
                   *(f"{mark} has two results" for mark in agent_record.repeated(self.results))]
         for letters in self.letters.values():
@@ -207,6 +278,8 @@ class Run:
 
     def counts(self) -> dict[str, int]:
         return {"events": sum(at >= self.first for at in self.topic.kept),
+                "live_events": sum(map(len, self.live.heard.values())),
+                "large_events": len(self.large.read), "dead_letters": len(self.doomed.kept),
                 "jobs": len(self.jobs.kept), "results": len(self.results),
                 "letters": sum(len(letters.kept) for letters in self.letters.values()),
                 "calls": len(self.calls.answered), "terms": len(self.leaders.terms)}

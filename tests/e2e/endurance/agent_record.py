@@ -54,6 +54,38 @@ class Topic:
 
 
 @dataclasses.dataclass
+class DroppingTopic:
+    """With one follower. A number stands for the data of an event."""
+    kept: dict[int, int] = dataclasses.field(default_factory=dict)
+    read: list[tuple[int, int, int]] = dataclasses.field(default_factory=list)  # with `missed`
+
+    def has_read_last(self) -> bool:
+        return bool(self.read) and self.read[-1][0] >= max(self.kept, default=0)
+
+    def faults(self) -> Faults:
+        for (before, *_), (position, missed, _) in zip(self.read, self.read[1:]):
+            if position != before + 1 + missed:
+                yield f"{position} came after {before}, with {missed} told as missed"
+        yield from (f"the event at {position} has changed" for position, _, data in self.read
+                    if self.kept.get(position, data) != data)
+
+
+@dataclasses.dataclass
+class Live:
+    """Events may be lost. Each follower is a writer, too."""
+    heard: dict[str, list[Mark]]
+
+    def have_all_heard(self, since: int) -> bool:
+        return all(len({writer for writer, number in marks if number > since}) == len(self.heard)
+                   for marks in self.heard.values())
+
+    def faults(self) -> Faults:
+        for follower, marks in self.heard.items():
+            yield from (f"{follower} heard {mark} twice" for mark in repeated(marks))
+            yield from disorder(marks)
+
+
+@dataclasses.dataclass
 class Calls:
     served: list[Mark] = dataclasses.field(default_factory=list)
     answered: set[Mark] = dataclasses.field(default_factory=set)

@@ -109,6 +109,9 @@ def test_each_broken_promise_to_agents_is_noticed(_: Scene) -> None:
             (agent_record.Calls([one, one]).faults(), "served twice"),
             (agent_record.Calls([one], without_receiver={one}).faults(), "had no receiver"),
             (agent_record.Leaders([4, 4]).faults(), "held twice"),
+            (agent_record.Live({"f": [("a", 1), ("a", 1)]}).faults(), "twice"),
+            (agent_record.DroppingTopic({}, [(1, 0, 0), (4, 1, 0)]).faults(), "told as missed"),
+            (agent_record.DroppingTopic({1: 7}, [(1, 0, 8)]).faults(), "has changed"),
             (agent_record.Leaders([4, 7], [(4, 7)]).faults(), "wrote after")):
         found = list(faults)
         assert len(found) == 1 and words in found[0], (words, found)
