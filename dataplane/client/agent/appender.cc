@@ -94,7 +94,7 @@ void Appender::add(const std::shared_ptr<Author>& author, const Draft& draft) {
                      last->entries.size() + bytes <= all_.line_.value_bytes_max();
   if (!joins) {
     batches_.push_back({.author = author, .deadline = draft.deadline, .position = draft.position});
-    // A batch behind a full one will probably be full, too.
+    // Batches that wait together have about one size.
     if (last != nullptr && last->state == State::kWaiting) {
       batches_.back().entries.reserve(last->entries.size());
     }

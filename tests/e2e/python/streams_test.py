@@ -68,6 +68,18 @@ def test_an_extended_job_is_not_given_out_again(scene: harness.Scene) -> None:
     refuses(lambda: boss.call("worker", timeout=LONG), ringroad.Failed, "InvalidArgument")
 
 
+def test_an_agent_has_one_thread_however_much_it_uses(scene: harness.Scene) -> None:
+    Cluster(scene)
+    program = scene.run(sys.executable, "-c", f"""if True:
+        import os, ringroad, threading
+        with ringroad.Agent("alice", 1, timeout={LONG}) as me:
+            me.topic("news", keep="1 MiB", timeout={LONG}).publish("x", timeout={LONG})
+            used = [me.follow("news", timeout={LONG}), me.follow("live.>", timeout={LONG}),
+                    me.inbox(), me.presence(timeout={LONG}), me.lead("boss")]
+            print(len(os.listdir("/proc/self/task")) - threading.active_count())""")
+    assert program.out == ["1"], program.tail()
+
+
 def test_what_the_rights_do_not_allow_is_denied(scene: harness.Scene) -> None:
     # This user may read the build wherever it is.
     nobody = ("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups",

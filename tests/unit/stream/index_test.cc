@@ -1,6 +1,8 @@
 // The rules of streams in the replicated state: what is kept, and who gets a job.
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "consensus/replica/room.h"
 #include "tests/unit/stream/requests.h"
 
 namespace ringroad::machine {
@@ -40,6 +42,35 @@ TEST(Levels, TheFirstLevelRefusesStreamsAndKeepsItsSnapshot) {
   EXPECT_EQ(bytes, 184U) << "header and trailer of the first release";
   first.apply(raise_level(2));
   EXPECT_EQ(first.apply(declare("t")).status, Status::kOk);
+}
+
+// What a program is told of a request that finds no room.
+std::string refusal_of(Driven& driven, const Request& request) {
+  if (driven.apply(request).status != Status::kNoRoom) return "";
+  return consensus::describe_full(driven.machine().state().streams, request);
+}
+
+TEST(StreamLimits, OneStreamTooManyIsRefusedByItsLimit) {
+  Driven driven;
+  driven.apply(raise_level(2));
+  for (std::uint64_t i = 0; i < kStreamsMax; ++i) driven.apply(declare(std::to_string(i)));
+  EXPECT_THAT(refusal_of(driven, declare("t")),
+              testing::HasSubstr("100000 streams of at most 100000"));
+  driven.apply(remove_stream("0"));
+  EXPECT_EQ(driven.apply(declare("t")).status, Status::kOk);
+}
+
+TEST(StreamLimits, OneNamedFollowerTooManyIsRefusedByItsLimit) {
+  Driven driven;
+  driven.apply(raise_level(2));
+  for (std::uint64_t i = 0; i < kFollowersMax; ++i) {
+    const std::string topic = std::to_string(i / 100);
+    if (i % 100 == 0) driven.apply(declare(topic));
+    driven.apply(seek(topic, std::to_string(i % 100), 1));
+  }
+  EXPECT_THAT(refusal_of(driven, seek("0", "more", 1)), testing::HasSubstr("1000000 of 1000000"));
+  driven.apply(remove_stream("1"));
+  EXPECT_EQ(driven.apply(seek("0", "more", 1)).status, Status::kOk);
 }
 
 TEST_F(StreamIndex, ATopicKeepsNearlyItsLimitAndNoMore) {
