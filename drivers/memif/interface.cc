@@ -28,8 +28,9 @@ constexpr Nanos kLookIntervalUnconnected = microseconds(20);
 constexpr std::uint32_t kLookCallsConnected = 4'096;
 constexpr std::uint32_t kLookCallsUnconnected = 64;
 
-// Both ends of a handshake run on their owner's loop; a peer that takes longer is stuck.
-constexpr Nanos kHandshakeMax = seconds(1);
+// For each message of a handshake; a peer that takes longer is stuck. On an overloaded machine all
+// of them together take longer. The session refuses a message that brings nothing new.
+constexpr Nanos kHandshakeStepMax = seconds(1);
 constexpr int kMessagesPerService = 16;
 
 constexpr std::uint32_t kBufferBytesMin = 64, kBufferBytesMax = 65'536;
@@ -195,7 +196,9 @@ std::uint32_t Interface::read_socket(Nanos now) {
     ++work;
     if (absl::Status status = session_->on_message(std::move(incoming)); !status.ok()) {
       drop(status, true, now);
-    } else if (session_->is_connected() && !is_connected_) {
+    } else if (!session_->is_connected()) {
+      await_peer(now);
+    } else if (!is_connected_) {
       on_connected();
     }
   }
@@ -217,12 +220,16 @@ std::uint32_t Interface::maybe_connect(Nanos now) {
 
 void Interface::begin(Session session, Nanos now) {
   session_.emplace(std::move(session));
-  handshake_deadline_ = now + kHandshakeMax;
-  timer_fired_ = false;
-  set_timer(kHandshakeMax);
+  await_peer(now);
   if (absl::Status status = watch(session_->socket(), Source::kSocket); !status.ok()) {
     drop(status, true, now);
   }
+}
+
+void Interface::await_peer(Nanos now) {
+  handshake_deadline_ = now + kHandshakeStepMax;
+  timer_fired_ = false;
+  set_timer(kHandshakeStepMax);
 }
 
 void Interface::on_connected() {

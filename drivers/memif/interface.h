@@ -87,6 +87,7 @@ class Interface {
   std::uint32_t read_socket(Nanos now);
   std::uint32_t maybe_connect(Nanos now);
   void begin(Session session, Nanos now);
+  void await_peer(Nanos now);
   void on_connected();
   void drop(const absl::Status& why, bool notify_peer, Nanos now);
   void set_timer(Nanos delay) const;

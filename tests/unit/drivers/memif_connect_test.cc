@@ -38,6 +38,16 @@ bool mentions(const absl::Status& status, const std::string& text) {
   return std::string(status.message()).find(text) != std::string::npos;
 }
 
+TEST_F(Connect, EndsThatSeldomGetTheCpuConnectAllTheSame) {
+  auto master = make_interface(config(Role::kMaster)), slave = make_interface(config(Role::kSlave));
+  for (int turn = 0; turn < 50 && !both_up(*slave, *master); ++turn) {
+    now_ = now_ + milliseconds(400);
+    master->service(now_);
+    slave->service(now_);
+  }
+  EXPECT_TRUE(carries(*slave, *master)) << slave->last_error();
+}
+
 TEST_F(Connect, SlaveMayStartFirst) {
   auto slave = make_interface(config(Role::kSlave));
   EXPECT_FALSE(step_until({slave.get()}, &now_, [&] { return slave->is_connected(); }));
