@@ -14,6 +14,7 @@ import textwrap
 import threading
 import time
 import typing
+import unittest.mock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..")]
@@ -80,7 +81,13 @@ def check_list_and_watch(socket: str) -> None:
         assert [item.key.decode() for item in found] == keys
         assert found.revision == before + len(keys), (found.revision, before)
         registry.delete(keys[-1])
-        event = next(registry.watch("k", prefix=True, revision=found.revision + 1))
+        # DIST_REGISTRY_LOG_FULL, as from a node that has restarted on a busy machine.
+        library, refusals = ringroad.library.load(), [-3]
+        watch = library.dist_registry_watch
+        with unittest.mock.patch.object(library, "dist_registry_watch", lambda *arguments: (
+                refusals.pop() if refusals else watch(*arguments))):
+            event = next(registry.watch("k", prefix=True, revision=found.revision + 1))
+        assert not refusals
         assert event == ("DELETED", (keys[-1].encode(), b"here", found.revision,
                                      found.revision + 1, 1, 0)), event
         try:

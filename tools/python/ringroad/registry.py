@@ -22,8 +22,8 @@ from ringroad.waiting import SLICE, Renewed
 
 LINEARIZABLE, LEASE, STALE = 0, 1, 2  # dist_registry_consistency_t
 _NOT_FOUND, _COMPARE_FAILED, _LEASE_UNKNOWN = 1, 2, 4
-# No leader, no quorum, disconnected, busy, transferring, draining: a watch outlives them.
-_PASSING = (-1, -2, REGISTRY_TIMED_OUT, -7, -11, -12, -13)
+# No leader, no quorum, log full, disconnected, busy, transferring, draining: a watch outlives them.
+_PASSING = (-1, -2, -3, REGISTRY_TIMED_OUT, -7, -11, -12, -13)
 _IF_REVISION, _IF_VALUE, _IF_ABSENT = 1, 2, 4
 _PAGE = 64
 _KEY_BYTES_MAX = 1024
