@@ -8,6 +8,7 @@ import errno
 import json
 import os
 import re
+import shutil
 import signal
 import struct
 import subprocess
@@ -137,11 +138,11 @@ class FaultCluster:
 
     @staticmethod
     def _fill(ballast):
-        """False when the log has used some of the free room in the meantime."""
-        disk = os.statvfs(os.path.dirname(ballast))
-        with open(ballast, "wb") as file:
+        """In steps, since log and streams take room meanwhile. False: one did not fit."""
+        with open(ballast, "ab") as file:
             try:
-                os.posix_fallocate(file.fileno(), 0, disk.f_bavail * disk.f_frsize - SPARE_BYTES)
+                while (room := shutil.disk_usage(ballast).free - SPARE_BYTES) > 0:
+                    os.posix_fallocate(file.fileno(), os.path.getsize(ballast), min(room, 8 << 20))
             except OSError as error:
                 if error.errno != errno.ENOSPC:
                     raise
