@@ -48,6 +48,7 @@ void RaftReplica::greet_members() {
     if (greeted_.contains(id) || !outbox_.send_bytes(id, stream::encode({}))) continue;
     greeted_.insert(id);
     know_streams_.erase(id);
+    level_unsure_at_ = now_;
   }
 }
 
@@ -56,9 +57,14 @@ void RaftReplica::maybe_raise_level() {
   level_look_at_ = now_ + kLookInterval;
   greet_members();
   std::erase_if(to_raise_, [this](RequestSlot slot) { return requests_.find(slot) == nullptr; });
-  if (to_raise_.empty() || !may_propose() || machine_->applied() < raft_->committed_by_leader()) {
+  // A member that is behind may have yet to apply the level. It knows a new leader before it knows
+  // what that has committed.
+  if (!may_propose() || machine_->applied() < raft_->committed_by_leader() ||
+      raft_->log().term(machine_->applied()) != raft_->term()) {
+    level_unsure_at_ = now_;
     return;
   }
+  if (to_raise_.empty()) return;
   for (const NodeId id : raft_->tracker().members()) {
     if (id != config_.raft.id && !know_streams_.contains(id)) return refuse_for_level(id);
   }
@@ -72,7 +78,7 @@ void RaftReplica::maybe_raise_level() {
 
 void RaftReplica::refuse_for_level(NodeId member) {
   for (const RequestSlot slot : to_raise_) {
-    if (now_ - requests_.at(slot).asked_at < kLevelPatience) continue;
+    if (now_ - std::max(requests_.at(slot).asked_at, level_unsure_at_) < kLevelPatience) continue;
     greeted_.erase(member);  // the greeting may have been lost
     refuse(slot, {.status = machine::Status::kUnsupported},
            absl::StrCat("the first stream needs a word of each member, and node ", member.value,

@@ -170,6 +170,7 @@ class RaftReplica final : public Replica {
 
   raft::NodeSet greeted_, know_streams_;
   Nanos level_look_at_;
+  Nanos level_unsure_at_;  // when this node last greeted a member, or was behind
 
   // The leader's readings of the clock (machine/machine.h).
   Term clock_term_;

@@ -99,6 +99,27 @@ TEST(FirstStream, WaitsForAWordOfEachMemberAndNamesWhoIsAway) {
   EXPECT_TRUE(is_ok(cluster.told(1, machine::declare("t"))));
 }
 
+// It knows a new leader before it knows what is committed.
+TEST(FirstStream, IsNotRefusedAgainByAMemberThatIsBehind) {
+  StreamCluster cluster;
+  cluster.run_for(seconds(1));
+  cluster.kill(3);
+  cluster.leader();
+  ASSERT_TRUE(is_ok(cluster.told(1, machine::declare("t"))));
+  cluster.kill(1);
+  cluster.kill(2);
+  cluster.start(3);
+  const auto asked = cluster.ask(3, machine::publish("t", {machine::entry_of("")}));
+  cluster.run_for(milliseconds(500));
+  cluster.start(1);
+  cluster.run_until([&] { return cluster.any(1).leader() != kNoNode; }, "a leader");
+  cluster.stall_disk(3, true);
+  cluster.run_for(milliseconds(100));
+  cluster.stall_disk(3, false);
+  const Told said = cluster.await(asked);
+  EXPECT_TRUE(is_ok(said)) << reason_in(said);
+}
+
 TEST_F(Streams, AWaitingReaderGetsTheNextEntry) {
   const auto asked =
       cluster_.ask(2, machine::read_stream("t", 1), seconds(5), Consistency::kStale, true);
