@@ -178,12 +178,12 @@ def test_a_subscriber_gets_what_an_agent_puts_into_a_kept_topic(scene: Scene) ->
     assert [wire.next().data for _ in range(2)] == [b"a", b"b"]
 
 
-def test_a_halted_gateway_does_not_hold_up_a_kept_topic(scene: Scene) -> None:
+def test_a_kept_topic_takes_all_events_beside_a_halted_gateway(scene: Scene) -> None:
     gateways = Gateways(scene)
     wire = connect(scene, gateways.ports[1])
     await_kept_news(scene, wire)
     gateways.programs[1].kill(signal.SIGSTOP)
-    # More than its ring and the publisher's queue hold. Without a limit, a wait would never end.
+    # More than its ring and the publisher's queue hold.
     assert as_agent(scene, "print([me.publish('news.kept', *[bytes(50_000)] * 10, timeout=None) > 0"
                     " for _ in range(50)].count(True))") == ["50"]
 
