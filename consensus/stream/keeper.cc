@@ -87,10 +87,7 @@ void Keeper::on_news(const machine::StreamNews& news) {
 void Keeper::on_message(NodeId from, const PeerMessage& message, const machine::Streams& streams,
                         Nanos now) {
   if (message.type == PeerMessage::Type::kNoRoom) {
-    const bool is_other = now < full_peer_until_ && from != full_peer_.peer;
-    if (is_other && message.first > full_peer_.free_bytes) return;
-    full_peer_ = {from, message.first};
-    full_peer_until_ = now + kTidyInterval * 2;
+    full_peers_[from] = {.free_bytes = message.first, .counts_until = now + kTidyInterval * 2};
   } else if (message.type == PeerMessage::Type::kFetch) {
     if (reads_.size() >= kFetchesWaitingMax) return;
     read({.token = message.token,
@@ -110,9 +107,13 @@ void Keeper::on_message(NodeId from, const PeerMessage& message, const machine::
 }
 
 std::optional<Keeper::FullDisk> Keeper::full_disk(Nanos now) const {
-  if (now < full_peer_until_ && (!lacks_room() || full_peer_.free_bytes < free_bytes_))
-    return full_peer_;
-  return lacks_room() ? std::optional(FullDisk{kNoNode, free_bytes_}) : std::nullopt;
+  auto fullest = lacks_room() ? std::optional(FullDisk{kNoNode, free_bytes_}) : std::nullopt;
+  for (const auto& [peer, room] : full_peers_) {
+    if (now < room.counts_until && (!fullest || room.free_bytes < fullest->free_bytes)) {
+      fullest = {peer, room.free_bytes};
+    }
+  }
+  return fullest;
 }
 
 // ---- errands ----

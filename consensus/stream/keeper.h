@@ -84,6 +84,10 @@ class Keeper {
 
     void add(StreamId stream, std::uint64_t position, Bytes payload);
   };
+  struct PeerRoom {
+    std::uint64_t free_bytes;
+    Nanos counts_until;
+  };
   struct Retained {
     std::vector<StreamId> streams;
     StreamId last;
@@ -150,8 +154,8 @@ class Keeper {
   Nanos tidy_at_;
   bool has_unwritten_ = false;
   std::uint64_t free_bytes_ = kReserveBytes;
-  FullDisk full_peer_;
-  Nanos full_peer_until_, tell_room_at_;
+  absl::btree_map<NodeId, PeerRoom> full_peers_;
+  Nanos tell_room_at_;
 };
 
 }  // namespace ringroad::stream

@@ -232,6 +232,19 @@ TEST_F(Streams, AFullDiskRefusesPublishersWithTheReasonAndReadersGoOn) {
   EXPECT_TRUE(cluster_.read(1) == cluster_.kept);
 }
 
+TEST_F(Streams, NoPublisherPassesWhenTheFullerOfTwoFullDisksGetsRoom) {
+  const std::uint64_t room = cluster_.files(2).room_bytes;
+  cluster_.files(2).room_bytes = cluster_.files(2).used_bytes() + (50 << 20);
+  cluster_.files(3).room_bytes = cluster_.files(3).used_bytes() + (100 << 20);
+  cluster_.add(1, 1);
+  cluster_.run_for(seconds(3));
+  cluster_.files(2).room_bytes = room;
+  for (int look = 0; look < 500; ++look) {
+    cluster_.run_for(milliseconds(10));
+    ASSERT_FALSE(is_ok(cluster_.told(1, machine::publish("t", {machine::entry_of("")})))) << look;
+  }
+}
+
 TEST_F(Streams, DeadLettersGetHalfOfTheReserveOfTheFullestDisk) {
   ASSERT_TRUE(is_ok(cluster_.told(1, machine::declare("d/q"))));
   const auto takes = [&](std::string_view name) {
