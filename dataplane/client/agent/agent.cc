@@ -108,16 +108,30 @@ Entry Agent::new_entry(std::uint64_t id) const {
           .sender = bytes_in(name())};
 }
 
+MessagePointer Agent::spare_message() {
+  if (spare_messages_.empty()) return std::make_unique<Message>();
+  MessagePointer message = std::move(spare_messages_.back());
+  spare_messages_.pop_back();
+  return message;
+}
+
 MessagePointer Agent::make_message(dist_agent_kind_t kind, std::string_view name,
                                    std::string_view sender, Bytes data) {
-  MessagePointer message;
-  if (spare_messages_.empty()) {
-    message = std::make_unique<Message>();
-  } else {
-    message = std::move(spare_messages_.back());
-    spare_messages_.pop_back();
-  }
+  MessagePointer message = spare_message();
   message->begin(kind, name, sender, data);
+  return message;
+}
+
+MessagePointer Agent::make_event(std::shared_ptr<const LiveNote> note, const LiveEvent& event) {
+  MessagePointer message = spare_message();
+  static_cast<dist_agent_message_t&>(*message) = {
+      .kind = DIST_AGENT_EVENT,
+      .data = event.data.data(),
+      .size = event.data.size(),
+      .name = note->topics.front().c_str(),
+      .sender = note->sender.c_str(),
+      .headers = {event.headers.data(), event.headers.size()}};
+  message->note = std::move(note);
   return message;
 }
 
@@ -125,7 +139,9 @@ void Agent::recycle(MessagePointer message) {
   if (spare_messages_.size() == kSpareMessagesMax || message->bytes.capacity() > kSpareBytesMax) {
     return;
   }
-  static_cast<MessageState&>(*message) = {};
+  if (message->note == nullptr) static_cast<MessageState&>(*message) = {};
+  message->note.reset();
+  message->source.reset();  // all that a live event has of that state
   spare_messages_.push_back(std::move(message));
 }
 

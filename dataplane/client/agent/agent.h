@@ -6,6 +6,7 @@
 #pragma once
 
 #include <deque>
+#include <forward_list>
 #include <memory>
 
 #include "dataplane/client/agent/appender.h"
@@ -19,6 +20,16 @@ class Source;
 
 // A follower reads no further while its source has so much.
 inline constexpr std::size_t kReadAheadBytes = 4 << 20;
+
+// Live events as they came in one note. Their messages point into it.
+struct LiveNote {
+  Address from;
+  std::string sender;
+  Buffer events;
+  std::forward_list<std::string> topics = {};  // with the zero that a message's name needs
+
+  std::size_t weight() const { return sizeof(LiveNote) + sender.size() + events.size(); }
+};
 
 struct MessageState {
   std::shared_ptr<Source> source;  // once the program has it
@@ -56,7 +67,8 @@ struct Message : dist_agent_message_t, MessageState {
   std::size_t body_bytes() const { return headers.size + size; }
   std::string_view text() const { return {static_cast<const char*>(data), size}; }
 
-  std::string bytes;  // name, zero, sender, zero, body
+  std::string bytes;                     // name, zero, sender, zero, body
+  std::shared_ptr<const LiveNote> note;  // of a live event, in place of `bytes`
   std::size_t sender_at = 0, body_at = 0;
 };
 using MessagePointer = std::unique_ptr<Message>;
@@ -144,15 +156,10 @@ class Hearer : public Source {
   void on_close() override;
 
  private:
-  // Events wait as they came, since that takes a fifth of the memory of messages.
-  struct Packed {
-    Address from;
-    std::string sender;
-    Buffer events;
-  };
-  void unpack(const Address& from, std::string_view sender, Bytes events);
+  void unpack(const std::shared_ptr<LiveNote>& note);
 
-  std::deque<Packed> packed_;
+  // Events wait as they came, since that takes a fifth of the memory of messages.
+  std::deque<std::shared_ptr<LiveNote>> packed_;
   std::size_t packed_bytes_ = 0;
   std::string heard_;
   std::uint32_t type_ = 0;
@@ -191,6 +198,8 @@ class Agent final : public std::enable_shared_from_this<Agent>,
   Entry new_entry(std::uint64_t id = 0) const;
   MessagePointer make_message(dist_agent_kind_t kind, std::string_view name,
                               std::string_view sender, Bytes data = {});
+  // Its topic is the first of the note's.
+  MessagePointer make_event(std::shared_ptr<const LiveNote> note, const LiveEvent& event);
   void recycle(MessagePointer message);
 
   // Open sources. A service or a call is found by its name or number, too.
@@ -212,6 +221,7 @@ class Agent final : public std::enable_shared_from_this<Agent>,
   }
   void on_note(const Address& sender, std::uint32_t type, const Note& note) override;
   void on_outcome(std::uint64_t token, dist_net_outcome_t outcome) override;
+  MessagePointer spare_message();
 
   bool is_of_parent_ = false;
   Line line_;

@@ -49,9 +49,8 @@ struct LiveEvent {
   Bytes name = {}, headers = {}, data = {};
 };
 
-// Inlined, the coder stays in registers: see topic.live.64B in perf/.
 template <typename C, Coded<LiveEvent> E>
-[[gnu::always_inline]] inline void code(C& c, E& e) {
+void code(C& c, E& e) {
   c.number(e.number);
   c.zeros(1);
   c.template size<std::uint8_t>(e.name, kNameBytesMax);

@@ -72,13 +72,12 @@ void Hearer::on_close() {
 }
 
 void Hearer::on_events(const Address& from, const Note& note) {
-  if (packed_.empty() && (queue_.empty() || queued_bytes() < kUnpackedBytes)) {
-    return unpack(from, text_in(note.sender), note.data);
-  }
   if (packed_bytes_ > kLiveBytesMax) return;
-  packed_.push_back(
-      {from, std::string(text_in(note.sender)), {note.data.begin(), note.data.end()}});
-  packed_bytes_ += sizeof(Packed) + note.sender.size() + note.data.size();
+  auto kept = std::make_shared<LiveNote>(
+      LiveNote{from, std::string(text_in(note.sender)), {note.data.begin(), note.data.end()}});
+  if (packed_.empty() && (queue_.empty() || queued_bytes() < kUnpackedBytes)) return unpack(kept);
+  packed_bytes_ += kept->weight();
+  packed_.push_back(std::move(kept));
 }
 
 // While kept events fill the queue, live ones join it at the pace of the program.
@@ -86,33 +85,32 @@ void Hearer::on_taken() {
   for (bool is_first = true;
        !packed_.empty() && (queue_.empty() || (is_first && queue_.back()->position != 0));
        is_first = false) {
-    const Packed first = std::move(packed_.front());
+    const std::shared_ptr<LiveNote> first = std::move(packed_.front());
     packed_.pop_front();
-    packed_bytes_ -= sizeof(Packed) + first.sender.size() + first.events.size();
-    unpack(first.from, first.sender, first.events);
+    packed_bytes_ -= first->weight();
+    unpack(first);
   }
 }
 
 // Most events of a note have the topic of the one before.
-void Hearer::unpack(const Address& from, std::string_view sender, Bytes events) {
+void Hearer::unpack(const std::shared_ptr<LiveNote>& note) {
   std::string_view topic;
   std::uint64_t* expected = nullptr;
   bool is_heard = false;
   if (published_.size() > kPublishersMax) published_.clear();
-  machine::for_each_item<LiveEvent>(events, [&](const LiveEvent& event) {
+  machine::for_each_item<LiveEvent>(note->events, [&](const LiveEvent& event) {
     if (text_in(event.name) != topic) {
       topic = text_in(event.name);
       is_heard = fault_of_name(topic).empty() && matches(heard_, topic);
+      if (is_heard) note->topics.emplace_front(topic);
       expected = nullptr;
     }
     if (is_heard && expected == nullptr && event.number != 0) {
-      expected = &published_.try_emplace({from, std::string(topic)}, event.number).first->second;
+      expected =
+          &published_.try_emplace({note->from, std::string(topic)}, event.number).first->second;
     }
     if (is_heard) {
-      const bool has_headers = !event.headers.empty();
-      auto message = agent().make_message(DIST_AGENT_EVENT, topic, sender,
-                                          has_headers ? event.headers : event.data);
-      if (has_headers) message->append(event.data, event.headers.size());
+      auto message = agent().make_event(note, event);
       if (event.number != 0) {
         message->missed = event.number - std::min(*expected, event.number);
         *expected = event.number + 1;

@@ -15,7 +15,7 @@ constexpr Nanos kTightPause = microseconds(3);
 // The timer wakes the line's thread, which then takes the mutex from the loop. So it comes more
 // seldom in a long loop.
 constexpr Nanos kGatherTimeMin = microseconds(100), kGatherTimeMax = milliseconds(1);
-constexpr std::size_t kGatheredBytesMax = 16 << 10;
+constexpr std::size_t kGatheredBytesMax = 16 << 10, kQuickBytes = 512;
 constexpr std::size_t kCountedTopicsMax = 65'536;
 
 }  // namespace
@@ -97,6 +97,7 @@ bool LivePublisher::add(std::string_view topic, Bytes headers, Bytes data, const
                        route.to == nullptr && route.skips_self == run_.skips_self &&
                        topic == topic_ && version_ == directory_.version();
   if (!goes_on && !begin_run(topic, bytes, route, now)) return false;
+  call_bytes_ += goes_on ? bytes : kGatheredBytesMax;
   const LiveEvent event{.number = run_.bytes_max == 0 ? 0 : ++*count_,
                         .name = bytes_in(topic),
                         .headers = headers,
@@ -120,7 +121,9 @@ bool LivePublisher::flush_soon(Nanos begun_at) {
       end_gathering();
     });
   }
-  call_ended_at_ = monotonic_now();
+  // The clock costs as much as a short event that only joins its run.
+  const bool was_quick = is_gathering_ && std::exchange(call_bytes_, 0) <= kQuickBytes;
+  call_ended_at_ = was_quick ? begun_at : monotonic_now();
   return is_attached;
 }
 

@@ -60,6 +60,7 @@ class LivePublisher {
   Run run_;
   bool is_detached_ = false, is_gathering_ = false, has_timer_ = false;
   std::uint32_t tight_calls_ = 0;
+  std::size_t call_bytes_ = 0;  // that this call has copied, at most
   Nanos loop_begun_at_, call_ended_at_;
   std::unordered_map<std::string, std::uint64_t> counts_;  // of each topic's events
   // Of the latest topic.
