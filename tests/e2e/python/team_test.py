@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""The application team.py on three nodes, while programs and nodes fail and restart."""
+"""The application team.py on three nodes, while programs and nodes fail and restart.
+
+With RINGROAD_EARLIER_BUILD the nodes begin as those of that build, and each restart is an upgrade.
+"""
 from __future__ import annotations
 
 import os
@@ -20,7 +23,7 @@ def test_the_example_has_at_most_120_lines(_: harness.Scene) -> None:
 
 def test_ten_thousand_jobs_outlive_a_worker_a_node_and_a_rolling_restart(
         scene: harness.Scene) -> None:
-    cluster = Cluster(scene)
+    cluster = Cluster(scene, os.environ.get("RINGROAD_EARLIER_BUILD"))
     me = cluster.agent("test", 1)
     for worker in [cluster.team(node, name, "work") for node, name in ((2, "ann"), (3, "ben"))]:
         worker.wait_for("working")
