@@ -1,6 +1,6 @@
 // Loads a cluster through dist_agent.h: events into a kept topic, their replay, jobs, calls,
 // or live events. Prints {"value": entries a second}, or for calls the median round trip
-// in ns.
+// in ns. "fill" prepares a replay, and prints how many entries it has published.
 #include <CLI/CLI.hpp>
 #include <array>
 #include <cstdio>
@@ -113,13 +113,17 @@ double topic(const Load& load, const std::vector<dist_agent_bytes_t>& batch) {
     return static_cast<double>(count) / took;
   }
   while (count < load.count) publish();
-  std::size_t replays = 0;
-  const double took = run_for(load.seconds, [&] {
-    const Source source = follow(agent, DIST_AGENT_FROM_BEGINNING);
-    for (std::size_t read = 0; read < count;) read += take_events(source, load.size);
-    ++replays;
-  });
-  return static_cast<double>(count * replays) / took;
+  return static_cast<double>(count);
+}
+
+// Of what "fill" has published.
+double replay(const Load& load) {
+  const Agent agent = open_agent(load.node);
+  const Nanos begin = monotonic_now();
+  const Source source = follow(agent, DIST_AGENT_FROM_BEGINNING);
+  std::size_t count = 0;
+  while (count < load.count) count += take_events(source, load.size);
+  return static_cast<double>(count) / seconds_since(begin);
 }
 
 // All are submitted, then all are taken, until the queue is empty.
@@ -170,13 +174,13 @@ int main(int argc, char** argv) {
   CLI::App app{"Loads a cluster through dist_agent.h."};
   app.add_option("what", load.what)
       ->required()
-      ->check(CLI::IsMember({"publish", "replay", "jobs", "call", "live", "hear"}));
+      ->check(CLI::IsMember({"publish", "fill", "replay", "jobs", "call", "live", "hear"}));
   app.add_option("--node", load.node, "its configuration")->required();
   app.add_option("--other", load.other, "that of the node that is called");
   app.add_option("--size", load.size, "bytes of an entry");
-  app.add_option("--window", load.window, "entries at once")->check(CLI::Range(1, 1024));
-  app.add_option("--count", load.count, "entries of replay and jobs");
-  app.add_option("--seconds", load.seconds, "of all but jobs");
+  app.add_option("--window", load.window, "entries at once")->check(CLI::Range(1, 65536));
+  app.add_option("--count", load.count, "entries of fill, replay and jobs");
+  app.add_option("--seconds", load.seconds, "of the others");
   CLI11_PARSE(app, argc, argv);
   // Random bytes, so that the log cannot compress them.
   std::vector<std::uint64_t> words(load.size * load.window / 8 + 1);
@@ -186,9 +190,10 @@ int main(int argc, char** argv) {
   for (std::size_t i = 0; i < load.window; ++i) {
     batch.push_back({reinterpret_cast<const char*>(words.data()) + i * load.size, load.size});
   }
-  print_result({{"value", load.what == "call"   ? calls(load, batch.front())
-                          : load.what == "live" ? live(load, batch)
-                          : load.what == "hear" ? hear(load)
-                          : load.what == "jobs" ? jobs(load, batch)
-                                                : topic(load, batch)}});
+  print_result({{"value", load.what == "call"     ? calls(load, batch.front())
+                          : load.what == "live"   ? live(load, batch)
+                          : load.what == "hear"   ? hear(load)
+                          : load.what == "replay" ? replay(load)
+                          : load.what == "jobs"   ? jobs(load, batch)
+                                                  : topic(load, batch)}});
 }

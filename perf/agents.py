@@ -10,6 +10,7 @@ import json
 import os
 import re
 import socket
+import statistics
 import tempfile
 import time
 import typing
@@ -28,17 +29,44 @@ WINDOW, COUNT = 768, 76_800
 Sample = typing.Callable[[Context], float]
 
 
+@contextlib.contextmanager
+def three_nodes(context: Context, size: int,
+                count: int) -> typing.Iterator[tuple[typing.Callable[[str], float], str]]:
+    """Gives what runs a load on the first node, and that node's folder."""
+    with node_pair.open_cluster(context, LOG_TOOL, FABRIC, DATAPLANE) as nodes:
+        configs = [nodes.config(node, NODES, **nodes.make_log(node, NODES)) for node in NODES]
+        node_pair.start_apart(nodes, configs)
+
+        def load(what: str) -> float:
+            return measure.pick(measure.run(
+                context, "agent_load", what, "--node", configs[0], "--size", size, "--window",
+                WINDOW, "--count", count, "--seconds", max(3.0, context.seconds)), "value")
+        yield load, nodes.path("log-1")
+
+
 def ours(what: str, size: int) -> Sample:
     def sample(context: Context) -> float:
-        with node_pair.open_cluster(context, LOG_TOOL, FABRIC, DATAPLANE) as nodes:
-            configs = [nodes.config(node, NODES, **nodes.make_log(node, NODES)) for node in NODES]
-            node_pair.start_apart(nodes, configs)
-            result = measure.run(context, "agent_load", what, "--node", configs[0], "--size", size,
-                                 "--window", WINDOW, "--count", COUNT,
-                                 "--seconds", max(3.0, context.seconds))
-            if what == "replay":
-                context.memory["stream files"] = read_files(nodes.path("log-1")) / size
-        return measure.pick(result, "value")
+        with three_nodes(context, size, COUNT) as (load, _):
+            return load(what)
+    return sample
+
+
+def replay(size: int, is_cached: bool) -> Sample:
+    """Also reads the same files, for files_of_replay()."""
+    def sample(context: Context) -> float:
+        with three_nodes(context, size, 3 * COUNT) as (load, folder):
+            load("fill")
+            os.sync()
+            paths = sorted(glob.glob(f"{folder}/stream-*"))
+            prepare = read_files if is_cached else drop_from_cache
+            replays, reads = [], []
+            for _ in range(3):
+                prepare(paths)
+                replays.append(load("replay"))
+                prepare(paths)
+                reads.append(3 * COUNT / read_files(paths))
+        context.memory["stream files"] = statistics.median(reads)
+        return statistics.median(replays)
     return sample
 
 
@@ -73,14 +101,20 @@ def live(at_once: int) -> Sample:
     return sample
 
 
-def read_files(folder: str) -> float:
-    """Bytes a second. Like the replay before, it finds them in the page cache."""
-    buffer, total, begun = bytearray(64 * 1024), 0, time.monotonic()
-    for path in glob.glob(f"{folder}/stream-*"):
+def drop_from_cache(paths: list[str]) -> None:
+    for path in paths:
+        with open(path, "rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def read_files(paths: list[str]) -> float:
+    """Returns the seconds that it took."""
+    buffer, begun = bytearray(64 * 1024), time.monotonic()
+    for path in paths:
         with open(path, "rb", buffering=0) as file:
-            while count := file.readinto(buffer):
-                total += count
-    return total / (time.monotonic() - begun)
+            while file.readinto(buffer):
+                pass
+    return time.monotonic() - begun
 
 
 def files_of_replay(context: Context) -> float:

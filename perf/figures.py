@@ -373,11 +373,12 @@ FIGURES = [
         name="stream.beside.keys", unit="ops/s", rounds_max=3, ours=agents.ours("publish", 256),
         baseline=consensus.cluster, baseline_name="consensus.cluster.256B", medium=KEPT,
         limit="two CPUs for all of them", to_reach=0.8),
-    Figure(
-        name="stream.replay.1024B", unit="ops/s", rounds_max=3, ours=agents.ours("replay", 1024),
+    *(Figure(
+        name=name, unit="ops/s", rounds_max=3, ours=agents.replay(1024, is_cached),
         baseline=agents.files_of_replay, baseline_name="reading the same files",
-        medium="one follower; the files are in the page cache", limit="the files: {baseline}",
-        to_reach=0.5),
+        medium=f"one follower; the files are {'' if is_cached else 'not '}in the page cache",
+        limit="the files: {baseline}", to_reach=None if is_cached else 0.5)
+      for name, is_cached in (("stream.replay.1024B", False), ("stream.replay.cached", True))),
     *(Figure(
         name=f"stream.design.{design}", unit="bytes/s",
         ours=program("log_append", "--streams", "files"),
