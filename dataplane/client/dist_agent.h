@@ -99,7 +99,7 @@ typedef enum {
  * may add members at the end. */
 typedef struct {
   dist_agent_kind_t kind;
-  const void* data;
+  const void* data; /* not aligned, and not terminated by a zero */
   size_t size;
   const char* name;    /* of the service, queue or topic */
   const char* sender;  /* the agent that called, submitted, published or replied */

@@ -141,7 +141,7 @@ void Agent::recycle(MessagePointer message) {
   }
   if (message->note == nullptr) static_cast<MessageState&>(*message) = {};
   message->note.reset();
-  message->source.reset();  // all that a live event has of that state
+  message->source.reset();  // a live event has only this, and a weight that push() sets
   spare_messages_.push_back(std::move(message));
 }
 

@@ -122,7 +122,7 @@ bool LivePublisher::flush_soon(Nanos begun_at) {
     });
   }
   // The clock costs as much as a short event that only joins its run.
-  const bool was_quick = is_gathering_ && std::exchange(call_bytes_, 0) <= kQuickBytes;
+  const bool was_quick = std::exchange(call_bytes_, 0) <= kQuickBytes && is_gathering_;
   call_ended_at_ = was_quick ? begun_at : monotonic_now();
   return is_attached;
 }
