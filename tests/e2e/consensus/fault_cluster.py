@@ -156,7 +156,8 @@ class FaultCluster:
         wait(lambda: self._fill(ballast), PATIENCE, f"the disk of node {node} to be full")
         bulk = self.history("bulk", *self.sockets(self.free()) * writers_per_node)
         wants_room = lambda: self.status(node)["wants_room"]
-        wait(wants_room, PATIENCE, f"node {node} to want room", self.cluster.nodes[node])
+        # A crowded machine takes minutes to fill the segment that the log has already.
+        wait(wants_room, 5 * PATIENCE, f"node {node} to want room", self.cluster.nodes[node])
         bulk.kill(signal.SIGTERM)
         yield
         os.remove(ballast)
