@@ -377,7 +377,7 @@ FIGURES = [
         name=name, unit="ops/s", rounds_max=3, ours=agents.replay(1024, is_cached),
         baseline=agents.files_of_replay, baseline_name="reading the same files",
         medium=f"one follower; the files are {'' if is_cached else 'not '}in the page cache",
-        limit="the files: {baseline}", to_reach=None if is_cached else 0.5)
+        limit="the files: {baseline}", to_reach=0 if is_cached else 0.5)
       for name, is_cached in (("stream.replay.1024B", False), ("stream.replay.cached", True))),
     *(Figure(
         name=f"stream.design.{design}", unit="bytes/s",
