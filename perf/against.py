@@ -48,8 +48,9 @@ def judge(ratios: typing.Sequence[float]) -> tuple[float, tuple[float, float], s
         return ratio, (low, high), "worse"
     if ratio > 1 + DROP and low > 1:
         return ratio, (low, high), "better"
-    same = low >= 1 - DROP and high <= 1 + DROP
-    return ratio, (low, high), "same" if same else "unsure"
+    if low < 1 - DROP:
+        return ratio, (low, high), "unsure"
+    return ratio, (low, high), "same" if high <= 1 + DROP else "not worse"
 
 
 def compare(figure: Figure, this: Context, other: Context, rounds: int | None = None) -> Json:

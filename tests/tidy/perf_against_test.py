@@ -60,6 +60,7 @@ def test_drop() -> None:
         assert against.holds(row) == (verdict != "worse")
     wild = [60.0, 150, 70, 130, 94, 94, 60, 150, 70, 94]
     assert compared(wild, [100.0] * 10)["verdict"] == "unsure"
+    assert compared([99.0, 120] * 5, [100.0] * 10)["verdict"] == "not worse"
 
 
 def test_drift_is_no_drop() -> None:
