@@ -22,11 +22,13 @@ import sys
 import time
 import xml.etree.ElementTree as ElementTree
 
+import unchanged_tests
 from local_cluster.programs import search_path
 
 ORDER = ["tidy", "unit", "scenarios", "sim", "model", "fuzz", "pmd", "e2e"]
 ONE_AT_A_TIME = {"pmd"}
-JOBS_PER_CPU = {"e2e": 1.5}  # a test with three nodes keeps two thirds of a CPU busy
+JOBS_PER_CPU = {"e2e": 2.5}  # much of their CPU time is polling, which shrinks beside others
+PATIENCE = {"e2e": 2}  # times their limit when they run alone
 BESIDE = {"sim", "model"}
 BESIDE_PATIENCE = 20  # times their usual limit
 # meson has malloc fill all memory, which takes simulations a third of their time. The build with
@@ -143,10 +145,10 @@ def run_suite(build_dir, suite, selection, arguments, is_beside=False):
     wrapped = "-sh" * is_beside  # meson adds the name of a wrapper
     paths = [os.path.join(logs, base + wrapped + end) for end in (".json", ".junit.xml")]
     jobs = 1 if suite in ONE_AT_A_TIME else int(arguments.jobs * JOBS_PER_CPU.get(suite, 1))
+    patience = BESIDE_PATIENCE if is_beside else PATIENCE.get(suite, 1)
     command = ["meson", "test", "-C", build_dir, "--no-rebuild", "--logbase", base,
                "--print-errorlogs", "--num-processes", str(jobs),
-               "--timeout-multiplier",
-               str(arguments.timeout_multiplier * (BESIDE_PATIENCE if is_beside else 1)),
+               "--timeout-multiplier", str(arguments.timeout_multiplier * patience),
                *["--wrapper", WHEN_IDLE] * is_beside, *selection]
     started = time.monotonic()
     ticks_before, idle_before = cpu_ticks()
@@ -169,8 +171,8 @@ def run_suite(build_dir, suite, selection, arguments, is_beside=False):
     return count, failed
 
 
-def run_all(runs: list[tuple[str, list[str]]], arguments: argparse.Namespace) -> list:
-    """Returns what run_suite() does, for each suite and its selection."""
+def run_all(runs: list[tuple[str, list[str]]], arguments: argparse.Namespace) -> dict:
+    """Runs the selection of each suite. Returns what run_suite() does, by suite."""
     # Otherwise, if a program crashes now, the results of an earlier run would count as its own.
     for pattern in ("*.xml", "meson-logs/testlog-*"):
         for stale in glob.glob(os.path.join(glob.escape(arguments.build_dir), pattern)):
@@ -180,13 +182,13 @@ def run_all(runs: list[tuple[str, list[str]]], arguments: argparse.Namespace) ->
     ahead = [run for run in runs if run[0] not in BESIDE] or runs
     background = concurrent.futures.ThreadPoolExecutor(1)
     try:
-        beside = [background.submit(run_suite, arguments.build_dir, *run, arguments, True)
-                  for run in runs if run not in ahead]
-        results = []
+        beside = {run[0]: background.submit(run_suite, arguments.build_dir, *run, arguments, True)
+                  for run in runs if run not in ahead}
+        results = {}
         for number, run in enumerate(ahead, 1):
             print(f"suite {run[0]} ({number} of {len(ahead)})", flush=True)
-            results.append(run_suite(arguments.build_dir, *run, arguments))
-        return results + [future.result() for future in beside]
+            results[run[0]] = run_suite(arguments.build_dir, *run, arguments)
+        return results | {suite: future.result() for suite, future in beside.items()}
     finally:
         background.shutdown(cancel_futures=True)  # ctrl-C has reached the one that runs
 
@@ -197,6 +199,8 @@ def main():
     parser.add_argument("suites", nargs="*", help="or tests by name; default: all suites")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     parser.add_argument("--timeout-multiplier", type=int, default=1)
+    parser.add_argument("--skip-unchanged", action="store_true",
+                        help="leave out simulations that have passed as they are")
     parser.add_argument("--needs", action="store_true",
                         help="only print what ninja has to build for them")
     arguments = parser.parse_args()
@@ -218,22 +222,31 @@ def main():
         needs = needs_of(chosen, introspect(arguments.build_dir, "--targets"), arguments.build_dir)
         print("\n".join(needs))
         return 0
-    runs = [(suite, ["--suite", suite]) for suite in wanted if suite in known]
-    single = [name for name in wanted if name not in known]
-    if single:
-        runs.append(("named", single))
-
+    runs = {suite: ["--suite", suite] for suite in wanted if suite in known}
+    runs["named"] = [name for name in wanted if name not in known]
     total = Count()
+    skips = arguments.skip_unchanged and "sim" in runs
+    commands = {test["name"]: test["cmd"] for test in tests if skips and "sim" in suites_of(test)}
+    marks = {name: unchanged_tests.mark_of(command) for name, command in commands.items()}
+    if skips:
+        runs["sim"] = [name for name, mark in marks.items() if not mark.exists()]
+        total.skipped = len(marks) - len(runs["sim"])
+        print(f"{total.skipped} of {len(marks)} simulations have passed as they are: skipped")
+
     failed = []
-    for count, bad in run_all(runs, arguments):
+    results = run_all([run for run in runs.items() if run[1]], arguments)
+    for suite, (count, bad) in results.items():
         total.add(count)
         failed += bad
+        if skips and suite == "sim" and count.passed and not count.failed:
+            for name in runs["sim"]:
+                unchanged_tests.remember(marks[name], commands[name])
     for name, reason in failed:
         print(f"failed: {name}")
         for line in reason[:REASON_LINES]:
             print(f"  {line}")
     print(total)
-    return 0 if total.passed and not total.failed else 1
+    return 0 if (total.passed or marks) and not total.failed else 1
 
 
 if __name__ == "__main__":

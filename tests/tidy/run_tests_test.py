@@ -6,6 +6,7 @@ codes, and programs that died before they could say anything.
 """
 import json
 import os
+import shutil
 import sys
 import tempfile
 
@@ -14,6 +15,7 @@ import tap
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "..", "tools"))
 import run_tests
+import unchanged_tests
 
 
 def counted(runs, junit):
@@ -101,6 +103,19 @@ def test_needs():
     assert run_tests.needs_of([unit, unit], targets, "/b") == ["lib.a", "unit/a"]
     assert run_tests.needs_of([unit, whole], targets, "/b") == ["all"]
     assert run_tests.needs_of([], targets, "/b") == []
+
+
+def test_marks() -> None:
+    """A simulation counts as unchanged in another folder, but not with other bytes or seeds."""
+    mark_of = unchanged_tests.mark_of
+    with tempfile.TemporaryDirectory() as folder:
+        copy = shutil.copy("/bin/true", folder)
+        mark = mark_of(["/bin/true", "--seeds", "5"])
+        assert mark_of([copy, "--seeds", "5"]) == mark
+        assert mark_of([copy, "--seeds", "6"]) != mark
+        with open(copy, "ab") as file:
+            file.write(b"x")
+        assert mark_of([copy, "--seeds", "5"]) != mark
 
 
 if __name__ == "__main__":
