@@ -124,6 +124,10 @@ bool Loop::is_lively(Nanos now) {
 bool Loop::sleep(Nanos now) {
   const Nanos duration = wake_time(now) - now;
   if (duration <= options_.sleep_min) return false;
+  // Only a yield finds out that the CPU is crowded, and a loop without work never spins.
+  if (now >= options_.spin.crowded_until && !std::ranges::all_of(members_, &Pollable::has_signal)) {
+    options_.spin.pause();
+  }
   // Either wake() sees the flag, or arm() sees what was published before wake().
   is_asleep_.store(true, std::memory_order_relaxed);
   fence();

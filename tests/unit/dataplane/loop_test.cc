@@ -147,6 +147,30 @@ TEST_F(LoopTest, LooksAgainAtADeadlineAndWithoutASignalSoon) {
   loop_.remove(silent);
 }
 
+TEST(IdleLoopWithoutASignal, SleepsLongerBesideACpuBoundThread) {
+  Member silent;
+  silent.signals = false;
+  Loop loop{{.spin = host::spin_on(1), .sleep_max = seconds(1)}};
+  ASSERT_TRUE(loop.add(silent).ok());
+  bool sleeps_long = false;
+  std::thread([&] {
+    cpu_set_t one{};
+    CPU_SET(sched_getcpu(), &one);
+    ASSERT_EQ(sched_setaffinity(0, sizeof one, &one), 0);
+    std::thread lcore([&] { loop.run(); });
+    LoopReport before;
+    for (const Nanos end = monotonic_now() + kPatience; !sleeps_long && monotonic_now() < end;) {
+      const LoopReport now = loop.report();
+      if (now.sleeps < before.sleeps + 100) continue;
+      sleeps_long = (now.sleep_ns - before.sleep_ns) / (now.sleeps - before.sleeps) > 1'900'000;
+      before = now;
+    }
+    loop.stop();
+    lcore.join();
+  }).join();
+  EXPECT_TRUE(sleeps_long);
+}
+
 // ThreadSanitizer sees it if a call meets a pass, or another call.
 TEST(LoopCallsTest, EachCallRunsOnceAndAloneWhileTheLoopBeginsAndEnds) {
   LoopCalls calls;
