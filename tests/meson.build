@@ -6,7 +6,8 @@ gtest_sim_dep = declare_dependency(compile_args: ['-O1', '-g1'], dependencies: g
 gmock_dep = dependency('gmock', include_type: 'system')
 
 # Advice is worded as on a machine, also where the tests run in a container.
-add_test_setup('machine', env: {'container': ''}, is_default: true)
+add_test_setup('machine', env: {'container': '', 'RINGROAD_SOURCES': meson.project_source_root()},
+  is_default: true)
 
 subdir('scenarios')
 subdir('unit')

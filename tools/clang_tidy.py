@@ -89,13 +89,15 @@ def units_of(build_dir):
         sources = sources_of(entry["file"], build_dir)
         if not sources:
             continue
-        result = hashlib.sha256(common + entry["command"].encode())
+        # The same in each checkout.
+        result = hashlib.sha256(common + entry["command"].replace(ROOT, "").encode())
         # Ninja knows no headers of what it has not compiled yet.
         read = headers[entry["output"]] or [os.path.join(ROOT, name) for name in sources]
         for path in [entry["file"], *read]:
             if path not in seen:
                 own = owns[path] = in_tree(path, build_dir)
-                seen[path] = (path if own is None else digest(os.path.join(ROOT, own))).encode()
+                seen[path] = (path.replace(ROOT, "") if own is None
+                              else digest(os.path.join(ROOT, own))).encode()
             result.update(seen[path])
         files = frozenset(owns[path] for path in read if owns[path])
         found.setdefault(sources[0], Unit(entry["file"], sources, result.hexdigest(), files))

@@ -27,8 +27,9 @@ from local_cluster.programs import search_path
 
 ORDER = ["tidy", "unit", "scenarios", "sim", "model", "fuzz", "pmd", "e2e"]
 ONE_AT_A_TIME = {"pmd"}
-JOBS_PER_CPU = {"e2e": 2.5}  # much of their CPU time is polling, which shrinks beside others
-PATIENCE = {"e2e": 2}  # times their limit when they run alone
+# Some unit tests wait. Much of e2e's CPU time is polling, which shrinks beside others.
+JOBS_PER_CPU = {"unit": 1.5, "e2e": 2.5}
+PATIENCE = {"unit": 2, "e2e": 2}  # times their limit when they run alone
 BESIDE = {"sim", "model"}
 BESIDE_PATIENCE = 20  # times their usual limit
 # meson has malloc fill all memory, which takes simulations a third of their time. The build with

@@ -35,7 +35,6 @@ enum class Share : std::uint8_t {
   kOperators = 1,  // sessions, too
   kServices = 2,   // all of it
 };
-inline constexpr std::uint8_t kShares = 3;
 
 class Programs {
  public:

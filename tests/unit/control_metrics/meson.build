@@ -7,6 +7,5 @@ test('control-metrics', executable('control-metrics-test',
   'node_collector_test.cc',
   'streams_test.cc',
   'texts_test.cc',
-  cpp_args: '-DRINGROAD_ROOT="@0@"'.format(meson.project_source_root()),
   dependencies: [sample_snapshot_dep, asio_dep, gtest_dep, gmock_dep]),
   suite: 'unit', protocol: 'gtest', timeout: 60)

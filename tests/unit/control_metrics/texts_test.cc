@@ -14,20 +14,21 @@
 #include "absl/strings/string_view.h"
 #include "control/metrics/node_collector.h"
 #include "dataplane/core/consensus_metrics.h"
+#include "tests/source_file.h"
 #include "tests/unit/control_metrics/sample_snapshot.h"
 
 namespace ringroad::control {
 namespace {
 
 std::string read(const std::string& path) {
-  std::ifstream file(absl::StrCat(RINGROAD_ROOT "/", path));
+  std::ifstream file(source_file(path));
   EXPECT_TRUE(file.good()) << path;
   return {std::istreambuf_iterator<char>(file), {}};
 }
 
 void expect_file(const std::string& path, const std::string& text) {
   if (std::getenv("RINGROAD_REWRITE") != nullptr) {
-    std::ofstream(absl::StrCat(RINGROAD_ROOT "/", path)) << text;
+    std::ofstream(source_file(path)) << text;
   }
   EXPECT_EQ(read(path), text) << "if that is right: RINGROAD_REWRITE=1 control-metrics-test";
 }

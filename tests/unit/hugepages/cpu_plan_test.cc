@@ -5,6 +5,7 @@
 
 #include <numeric>
 
+#include "tests/source_file.h"
 #include "tests/unit/hugepages/synthetic.h"
 
 namespace ringroad {
@@ -22,7 +23,7 @@ Topology dual_socket() {
 
 // Two P-cores with two threads each (CPUs 0-3), four E-cores (4, 6, 8, 10).
 Topology hybrid() {
-  auto t = read_xml_topology(HYBRID_XML);
+  auto t = read_xml_topology(source_file("tests/unit/hugepages/hybrid.xml"));
   EXPECT_TRUE(t.ok()) << t.status();
   return t.ok() ? *t : Topology{};
 }

@@ -1,6 +1,5 @@
 test('hugepages', executable('hugepages_test',
     'cpu_plan_test.cc', 'disk_interrupts_test.cc', 'memory_test.cc', 'topology_test.cc',
-    cpp_args: '-DHYBRID_XML="@0@"'.format(meson.current_source_dir() / 'hybrid.xml'),
     dependencies: [hugepages_dep, core_dep, kernels_dep, aead_dep, gtest_dep]),
   suite: 'unit', protocol: 'gtest', timeout: 30)
 
@@ -8,6 +7,5 @@ test('eal', executable('eal_test', 'eal_test.cc', dependencies: [hugepages_dep, 
   suite: 'unit', protocol: 'gtest', timeout: 60)
 
 test('reserve', executable('reserve_test', 'reserve_test.cc',
-    cpp_args: '-DRESERVE="@0@"'.format(meson.project_source_root() / 'hugepages' / 'reserve'),
     dependencies: [hugepages_dep, gtest_dep]),
   suite: 'unit', protocol: 'gtest', timeout: 60)

@@ -12,6 +12,7 @@
 #include <string>
 
 #include "hugepages/memory.h"
+#include "tests/source_file.h"
 #include "tests/temporary_directory.h"
 
 namespace ringroad {
@@ -77,8 +78,8 @@ class Reserve : public ::testing::Test {
     return file_text(root_ / (folder(id) + "hugepages/hugepages-2048kB/nr_hugepages"));
   }
   Result reserve(const std::string& arguments) {
-    return run("PATH=" + (root_ / "bin").string() +
-               ":$PATH RINGROAD_RESERVE_ROOT=" + root_.string() + " " + RESERVE + " " + arguments);
+    return run("PATH=" + (root_ / "bin").string() + ":$PATH RINGROAD_RESERVE_ROOT=" +
+               root_.string() + " " + source_file("hugepages/reserve") + " " + arguments);
   }
 
   TemporaryDirectory directory_;
@@ -263,7 +264,7 @@ TEST(ReserveForReal, GivesPagesWhenRoot) {
   const std::string before = file_text(setting);
   const long wanted = std::stol(file_text(free_pages)) + 4;
 
-  const Result r = run(std::string(RESERVE) + " --pages " + std::to_string(wanted));
+  const Result r = run(source_file("hugepages/reserve") + " --pages " + std::to_string(wanted));
   const long free_after = std::stol(file_text(free_pages));
   std::ofstream(setting) << before;
   if (!mounted_before) run("umount /dev/hugepages");

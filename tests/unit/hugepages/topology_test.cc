@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "tests/source_file.h"
 #include "tests/unit/hugepages/synthetic.h"
 
 namespace ringroad {
@@ -40,7 +41,7 @@ TEST(Topology, SiblingsFarApartInNumberAreFound) {
 }
 
 TEST(Topology, HybridXmlTellsPCoresFromECores) {
-  const auto t = read_xml_topology(HYBRID_XML);
+  const auto t = read_xml_topology(source_file("tests/unit/hugepages/hybrid.xml"));
   ASSERT_TRUE(t.ok()) << t.status();
   ASSERT_EQ(t->cpus.size(), 8u);
   for (const Cpu& cpu : t->cpus) {

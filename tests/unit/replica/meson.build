@@ -4,4 +4,4 @@ test('replica', executable('replica_test', 'replica_cluster.cc', 'replica_disk_t
     'replica_test.cc', 'vitals_test.cc', 'watches_test.cc', 'byzantine_test.cc',
     override_options: hot_options,
     dependencies: [consensus_replica_dep, memory_files_dep, gtest_dep, gmock_dep]),
-  suite: 'unit', protocol: 'gtest', timeout: 120)
+  suite: 'sim', protocol: 'gtest', timeout: 120)

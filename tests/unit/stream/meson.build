@@ -2,10 +2,10 @@ test('stream', executable('stream_test', 'index_test.cc', 'cluster_test.cc', 'ri
     '../replica/replica_cluster.cc',
     override_options: hot_options,
     dependencies: [consensus_replica_dep, memory_files_dep, gtest_dep, gmock_dep]),
-  suite: 'unit', protocol: 'gtest', timeout: 300)
+  suite: 'sim', protocol: 'gtest', timeout: 300)
 # With an index of its own, in which mistakes can be planted.
 test('stream_histories', executable('histories_test', 'histories_test.cc',
-    meson.project_source_root() / 'consensus/machine/streams.cc',
+    '../../../consensus/machine/streams.cc',
     override_options: hot_options,
     cpp_args: '-DRINGROAD_PLANTED_STREAM_BUGS', dependencies: [consensus_machine_dep, gtest_dep]),
   suite: 'sim', protocol: 'gtest', timeout: 600)
