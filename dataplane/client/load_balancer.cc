@@ -87,6 +87,31 @@ dist_net_error_t no_node_left(const BalanceCaller& caller, const BalanceFilter& 
   return fail(DIST_NET_WOULD_BLOCK, "each node has outstanding_max requests of this thread");
 }
 
+// A function for each algorithm, so that a simple one does not save the registers of the others.
+template <BalanceAlgorithm kAlgorithm>
+raft_node_id_t select_by(BalanceThread& thread, const void* key, std::size_t size) {
+  const std::uint32_t node = thread.choose(kAlgorithm, key, key == nullptr ? 0 : size);
+  if (node == 0) [[unlikely]]
+    no_node_left(thread.caller(), {});
+  return node;
+}
+constexpr std::array kSelectors = {
+    select_by<BalanceAlgorithm::kRoundRobin>, select_by<BalanceAlgorithm::kLeastLoaded>,
+    select_by<BalanceAlgorithm::kLatency>, select_by<BalanceAlgorithm::kAdaptive>,
+    select_by<BalanceAlgorithm::kConsistentHash>};
+static_assert(kSelectors.size() == kBalanceAlgorithms);
+
+[[gnu::cold, gnu::noinline]] raft_node_id_t select_first_or_refuse(int algorithm, const void* key,
+                                                                   std::size_t size) {
+  BalanceThread* const thread = this_balance_thread();
+  if (thread == nullptr) return 0;
+  if (static_cast<unsigned>(algorithm) >= kBalanceAlgorithms) {
+    no_algorithm(algorithm);
+    return 0;
+  }
+  return kSelectors[static_cast<std::size_t>(algorithm)](*thread, key, size);
+}
+
 // Leaves the nodes of sides without a quorum out.
 dist_net_error_t require_quorum(const ringroad::BalanceNodes& table, BalanceFilter& filter) {
   if ((table.with_quorum & table.usable & filter.among) == 0) {
@@ -208,18 +233,11 @@ int load_balancer_init(void) {
 }
 
 raft_node_id_t load_balancer_select_node(int algorithm, const void* session_key, size_t key_len) {
-  BalanceThread* thread = this_balance_thread();
-  if (thread == nullptr) return 0;
-  if (static_cast<unsigned>(algorithm) >= kBalanceAlgorithms) [[unlikely]] {
-    no_algorithm(algorithm);
-    return 0;
+  BalanceThread* const thread = balance_thread;
+  if (thread == nullptr || static_cast<unsigned>(algorithm) >= kBalanceAlgorithms) [[unlikely]] {
+    return select_first_or_refuse(algorithm, session_key, key_len);
   }
-  if (session_key == nullptr) key_len = 0;
-  const std::uint32_t node =
-      thread->choose(static_cast<BalanceAlgorithm>(algorithm), session_key, key_len);
-  if (node == 0) [[unlikely]]
-    no_node_left(thread->caller(), {});
-  return node;
+  return kSelectors[static_cast<std::size_t>(algorithm)](*thread, session_key, key_len);
 }
 
 void load_balancer_update_node_metrics(raft_node_id_t node_id, float cpu_usage, float memory_usage,

@@ -240,7 +240,9 @@ class BalanceCaller {
     return id;
   }
   void count_near(std::size_t node) {
-    if ((near_ & balance_bit(node)) != 0 && ++near_requests_ == near_full_) look_near();
+    if ((near_ & balance_bit(node)) == 0) [[likely]]
+      return;
+    if (++near_requests_ == near_full_) look_near();
   }
   void look_near();
   bool have_enough(std::uint64_t near) const;
@@ -281,7 +283,7 @@ class BalanceCaller {
   std::uint32_t changes_ = 0;
   std::uint32_t cursor_ = 0;
   std::uint64_t candidates_ = 0, hash_candidates_ = 0;
-  std::uint64_t near_ = 0;  // the near nodes among which a choice without a filter begins
+  std::uint64_t near_ = 0;  // the near nodes, while a limit may send requests past them
   // This thread's requests there, their number from which on all nodes are candidates, and those of
   // the other threads.
   std::uint32_t near_requests_ = 0, near_full_ = ~0u, near_elsewhere_ = 0;
@@ -376,8 +378,7 @@ inline std::uint64_t BalanceCaller::hash_key(const void* key, std::size_t size) 
     crc = _mm_crc32_u64(crc, word);
   }
   if (size > 0) {
-    word = 0;
-    std::memcpy(&word, at, size);
+    for (word = 0; size > 0; --size) word = word << 8 | static_cast<std::uint64_t>(at[size - 1]);
     crc = _mm_crc32_u64(crc, word);
   }
   return crc * 0x9e37'79b9'7f4a'7c15;

@@ -129,5 +129,14 @@ TEST(BalanceTable, AWriterThatDiedInTheMiddleHoldsNobodyUp) {
   EXPECT_EQ(read.words[1], 2u);
 }
 
+// Programs of several releases must find the same node for a key. The values are of e60434e6.
+TEST(BalanceKey, HasTheHashOfEarlierReleases) {
+  const char key[] = "s\351ssion-\3770123456789";
+  EXPECT_EQ(BalanceCaller::hash_key(key, 0), 0u);
+  EXPECT_EQ(BalanceCaller::hash_key(key, 3), 0xf7ed'4f2b'5eeb'c259u);
+  EXPECT_EQ(BalanceCaller::hash_key(key, 8), 0x7783'd561'ba85'4852u);
+  EXPECT_EQ(BalanceCaller::hash_key(key, 15), 0x1b4b'cd8f'93d7'cd8bu);
+}
+
 }  // namespace
 }  // namespace ringroad
