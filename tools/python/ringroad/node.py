@@ -157,6 +157,8 @@ class Node:
         if (to | kind | priority) >> 32 or (token or 0) >> 64:
             raise ValueError(f"node {to}, type {kind}, priority {priority}, token {token}: these "
                              "are numbers from 0 on, of 32 bits, and of 64 for the token")
+        if token is None and type(payload) is bytes:  # as most are; it saves a call
+            return Outgoing(to, kind, priority, 0, 0, payload, len(payload)), payload
         pointer, size, keeper = pointer_to(payload)
         flags = 0
         if token is not None:
