@@ -1,4 +1,5 @@
 """Figures between a program and the node of its machine, in Python and in C."""
+import json
 import os
 import sys
 import typing
@@ -9,8 +10,13 @@ from node_pair import open_cluster
 
 from local_cluster.programs import DATAPLANE
 
-HERE = os.path.dirname(os.path.abspath(__file__))
 PROGRAMS = {"c": "api_calls", "python": "api_calls.py"}
+
+
+def python_twin(build_dir: str) -> str:
+    """From the build's own sources: the package needs a library that is not older than itself."""
+    with open(f"{build_dir}/meson-info/meson-info.json", encoding="utf-8") as file:
+        return os.path.join(json.load(file)["directories"]["source"], "perf", PROGRAMS["python"])
 
 
 def calls(mode: str, size: int, language: str) -> typing.Callable[[Context], float]:
@@ -21,7 +27,7 @@ def calls(mode: str, size: int, language: str) -> typing.Callable[[Context], flo
                 1, (), ports=[{"kind": "null"}],
                 cpu={"idle": "poll", "io": [context.cpus[0]]}))
             command = ([measure.find_program(context, PROGRAMS["c"])] if language == "c" else
-                       [sys.executable, os.path.join(HERE, PROGRAMS["python"]), "--library",
+                       [sys.executable, python_twin(context.build_dir), "--library",
                         os.path.join(context.build_dir, "dataplane/client/libringroad.so.0")])
             return measure.pick(measure.run_json(
                 [*command, mode, "--socket", cluster.path("node-1.sock"), "--size", size,
