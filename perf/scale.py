@@ -18,6 +18,7 @@ from local_cluster.deployment import Deployment
 from local_cluster.process import Process
 from local_cluster.program import Program
 from local_cluster.programs import CLI, CONTROL, DATAPLANE, FABRIC, GENERATOR, LOG_TOOL
+from local_cluster.starting import nice_of
 from local_cluster.temporary_cluster import TemporaryCluster
 
 SCRIPT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tools/deploy_distributed.sh")
@@ -47,8 +48,22 @@ def succeed(program: Program) -> Program:
     return program
 
 
-def start_sinks(cluster: TemporaryCluster, nodes: typing.Iterable[int], *options: object) -> None:
-    for sink in [cluster.generator("sink", "--node", node, "--quiet", *options) for node in nodes]:
+def generator(cluster: TemporaryCluster, nodes: int, *arguments: object) -> Program:
+    """Weighs as much as one of that many nodes. Linux may share the CPUs among sessions, and each
+    node has its own: all generators in one would starve."""
+    nice = nice_of(nodes)
+    program = cluster.generator(*arguments, prefix=["setsid", "nice", "-n", str(nice)])
+    pid = program.process.pid
+    while program.child.poll() is None and os.getsid(pid) != pid:
+        time.sleep(0.001)
+    if nice:
+        program.process.renice_session(nice)
+    return program
+
+
+def start_sinks(cluster: TemporaryCluster, nodes: range, *options: object) -> None:
+    for sink in [generator(cluster, nodes[-1], "sink", "--node", node, "--quiet", *options)
+                 for node in nodes]:
         sink.wait_for("receives")
 
 
@@ -80,8 +95,8 @@ def _under_load(cluster: TemporaryCluster, nodes: int) -> Json:
     """Each node sends to the next one. The nodes count, while all generators run."""
     ids = range(1, nodes + 1)
     start_sinks(cluster, ids)
-    senders = [cluster.generator("run", "--node", node, "--to", node % nodes + 1, "--size", 64,
-                                 "--duration", "10m", "--quiet", "--json") for node in ids]
+    senders = [generator(cluster, nodes, "run", "--node", node, "--to", node % nodes + 1,
+                         "--size", 64, "--duration", "10m", "--quiet", "--json") for node in ids]
     for sender in senders:
         sender.wait_for("sent/s")
     rates = []

@@ -2,6 +2,7 @@
 
 #include <signal.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <iostream>
 
@@ -18,13 +19,20 @@ void Session::start() {
   started_ = monotonic_now();
   say(heading());
   thread_ = std::thread([this] {
-    constexpr timespec kTick{0, 10'000'000};
     const sigset_t signals = block_stop_signals();
     while (!has_ended_) {
-      if (sigtimedwait(&signals, nullptr, &kTick) > 0) on_signal();
+      const timespec tick{0, until_tick(monotonic_now()).count};
+      if (sigtimedwait(&signals, nullptr, &tick) > 0) on_signal();
       on_tick(monotonic_now());
     }
   });
+}
+
+// A long run may end a hundredth late. With a tick each 10 ms, 128 generators took 15 % of a CPU.
+Nanos Session::until_tick(Nanos now) const {
+  constexpr Nanos kLeast = milliseconds(10), kMost = milliseconds(100);
+  if (running_since_ == Nanos{} || signals_ != 0) return kLeast;
+  return std::clamp(std::min((now - running_since_) / 100, next_line_ - now), kLeast, kMost);
 }
 
 void Session::on_signal() {

@@ -48,6 +48,7 @@ class Session {
  private:
   void say(const std::string& text) const;
   void on_tick(Nanos now);
+  Nanos until_tick(Nanos now) const;
   void on_signal();
   void await_begin(Nanos waited);
 
