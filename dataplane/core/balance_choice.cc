@@ -184,9 +184,10 @@ void BalanceCaller::look_near() {
   near_ = without_avoided(nodes_.usable & nodes_.near, results_.avoided()) & ~results_.full();
   const std::uint64_t enough =
       nodes_.near_requests_max * static_cast<std::uint64_t>(std::popcount(near_));
-  // Without a limit, and without other nodes, the number does not matter: choices save the count.
+  // Without a limit, and without other nodes, the number does not matter.
   const bool has_limit = enough != 0 && near_ != nodes_.usable;
-  if (!has_limit) near_ = 0;
+  // Choices save the count, unless a far node may come back: other threads then need it at once.
+  if (enough == 0 || near_ == nodes_.known) near_ = 0;
   near_requests_ = 0;
   for (std::uint64_t left = near_; left != 0; left &= left - 1) {
     near_requests_ += outstanding_[static_cast<std::size_t>(std::countr_zero(left))];

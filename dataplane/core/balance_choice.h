@@ -184,7 +184,8 @@ class BalanceCaller {
   }
   // Lately the process had `average` requests under way there. Any beyond that were lost.
   void forget_lost(std::size_t node, double average);
-  // Requests at near nodes: this thread's, and those of the process's other threads.
+  // Requests at near nodes: this thread's, and those of the process's other threads. They are not
+  // counted without a limit, or where all nodes are near.
   std::uint32_t near_requests() const { return near_requests_; }
   void set_near_elsewhere(std::uint32_t requests) {
     near_elsewhere_ = requests;

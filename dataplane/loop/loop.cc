@@ -122,12 +122,14 @@ bool Loop::is_lively(Nanos now) {
 
 // False when the next deadline is too near for a sleep, or work has come.
 bool Loop::sleep(Nanos now) {
+  // With few CPUs, a yield finds out that this one is crowded. A loop without work never spins.
+  if (options_.spin.yields && now >= options_.spin.crowded_until &&
+      !std::ranges::all_of(members_, &Pollable::has_signal)) {
+    options_.spin.pause();
+    now = std::max(now, monotonic_now());
+  }
   const Nanos duration = wake_time(now) - now;
   if (duration <= options_.sleep_min) return false;
-  // Only a yield finds out that the CPU is crowded, and a loop without work never spins.
-  if (now >= options_.spin.crowded_until && !std::ranges::all_of(members_, &Pollable::has_signal)) {
-    options_.spin.pause();
-  }
   // Either wake() sees the flag, or arm() sees what was published before wake().
   is_asleep_.store(true, std::memory_order_relaxed);
   fence();
