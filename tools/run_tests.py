@@ -112,6 +112,16 @@ def count_log(json_path, junit_path):
     return total, failed
 
 
+def passed_in(build_dir: str, suite: str) -> set[str]:
+    """The names of the tests that passed in this run of the suite."""
+    runs = []
+    for path in glob.glob(f"{glob.escape(build_dir)}/meson-logs/testlog-{suite}*.json"):
+        with open(path, encoding="utf-8") as lines:
+            runs += [json.loads(line) for line in lines if line.strip()]
+    # Later releases of meson put the suite before the name.
+    return {run["name"].split(" / ")[-1] for run in runs if run["result"] == "OK"}
+
+
 def suites_of(test):
     """meson says "project:suite"."""
     return [suite.split(":")[-1] for suite in test["suite"]]
@@ -236,12 +246,11 @@ def main():
 
     failed = []
     results = run_all([run for run in runs.items() if run[1]], arguments)
-    for suite, (count, bad) in results.items():
+    for count, bad in results.values():
         total.add(count)
         failed += bad
-        if skips and suite == "sim" and count.passed and not count.failed:
-            for name in runs["sim"]:
-                unchanged_tests.remember(marks[name], commands[name])
+    for name in passed_in(arguments.build_dir, "sim") & marks.keys():
+        unchanged_tests.remember(marks[name], commands[name])
     for name, reason in failed:
         print(f"failed: {name}")
         for line in reason[:REASON_LINES]:
