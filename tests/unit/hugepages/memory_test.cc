@@ -6,14 +6,13 @@
 #include <gtest/gtest.h>
 #include <malloc.h>
 #include <sys/file.h>
+#include <unistd.h>
 
 #include <bit>
 #include <filesystem>
 #include <fstream>
-
-#include <fcntl.h>
-#include <unistd.h>
 #include <set>
+
 #include "dataplane/core/link.h"
 #include "dataplane/node/mapped_tables.h"
 #include "dataplane/system/file_descriptor.h"
