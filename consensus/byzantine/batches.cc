@@ -130,6 +130,17 @@ void Simplex::on_batch(NodeId from, Bytes item) {
   check(from, {{batch->statement(), body->origin, body->signature}}, batch->item, batch);
 }
 
+// Only one copy does, and only of a batch that a block lacks. So a liar cannot flood that line.
+bool Simplex::helps_to_catch_up(const BatchId& id) const {
+  const auto lacks_it = [&id](const BlockPtr& block) {
+    for (std::size_t i = 0; i < block->batches.size(); ++i) {
+      if (block->batches[i] == nullptr && block->header.batches[i] == id) return true;
+    }
+    return false;
+  };
+  return is_far_behind() && std::ranges::any_of(wanted_, lacks_it) && !checks_.has(id);
+}
+
 void Simplex::take_batch(const BatchPtr& batch) {
   for (const BlockPtr& block : wanted_) {
     for (std::size_t i = 0; i < block->batches.size(); ++i) {

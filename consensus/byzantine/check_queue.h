@@ -1,5 +1,6 @@
 // What waits for its signatures to be checked. Each peer has a line of its own, and only a few
 // checks of each are under way. So a peer that sends much delays the others by little.
+// One more line, a wider one, has the batches that a member needs to catch up.
 // Owned by one Simplex.
 #pragma once
 
@@ -27,16 +28,18 @@ class CheckQueue {
     std::vector<Signed> signatures;
     Item item = nullptr;  // null: a vote of the tally
     BatchPtr batch = nullptr;
+    bool catches_up = false;
     // While it is under way.
     std::size_t answered = 0;
     bool is_good = true;
 
     std::uint64_t bytes() const { return item == nullptr ? 0 : item->size(); }
+    NodeId line() const { return catches_up ? kNoNode : sender; }
   };
 
-  // False: the sender's line is full.
+  // False: its line is full.
   [[nodiscard]] bool add(Job job) {
-    Line& line = lines_[job.sender];
+    Line& line = lines_[job.line()];
     if (line.jobs.size() >= kJobsMax || line.bytes >= kBytesMax) return false;
     line.bytes += job.bytes();
     line.jobs.push_back(std::move(job));
@@ -47,7 +50,8 @@ class CheckQueue {
   template <typename F>
   void begin(F check) {
     for (auto& [sender, line] : lines_) {
-      while (!line.jobs.empty() && line.under_way < kUnderWayEach) {
+      const std::size_t width = sender == kNoNode ? kUnderWayToCatchUp : kUnderWayEach;
+      while (!line.jobs.empty() && line.under_way < width) {
         const Job& job = under_way_.emplace_back(std::move(line.jobs.front()));
         line.jobs.pop_front();
         line.bytes -= job.bytes();
@@ -61,7 +65,7 @@ class CheckQueue {
   std::optional<Job> on_result(bool is_good) {
     RR_CHECK(!under_way_.empty());
     Job& job = under_way_.front();
-    --lines_[job.sender].under_way;
+    --lines_[job.line()].under_way;
     job.is_good = job.is_good && is_good;
     if (++job.answered < job.signatures.size()) return std::nullopt;
     std::optional<Job> done = std::move(job);
@@ -73,7 +77,7 @@ class CheckQueue {
   NodeSet slow() const {
     NodeSet slow;
     for (const auto& [sender, line] : lines_) {
-      if (line.jobs.size() > kJobsOfALongLine) slow.insert(sender);
+      if (sender != kNoNode && line.jobs.size() > kJobsOfALongLine) slow.insert(sender);
     }
     return slow;
   }
@@ -90,8 +94,10 @@ class CheckQueue {
 
  private:
   static constexpr std::size_t kJobsMax = 256, kJobsOfALongLine = 16, kUnderWayEach = 6;
+  static constexpr std::size_t kUnderWayToCatchUp = 64;
   static constexpr std::uint64_t kBytesMax = 16 << 20;
-  static_assert(kNodesMax * (kUnderWayEach + liars_of(kNodesMax) + 1) <= kUnderWayMax);
+  static_assert(kNodesMax * (kUnderWayEach + liars_of(kNodesMax) + 1) + kUnderWayToCatchUp <=
+                kUnderWayMax);
 
   struct Line {
     std::deque<Job> jobs;

@@ -69,11 +69,13 @@ void Simplex::step(NodeId from, Bytes item) {
 
 // What finds no room comes again.
 void Simplex::check(NodeId from, std::vector<Signed> signatures, Item item, BatchPtr batch) {
+  const bool catches_up = batch != nullptr && helps_to_catch_up(batch->id);
   (void)checks_.add({.sender = from,
                      .epoch = ledger_.epoch(),
                      .signatures = std::move(signatures),
                      .item = std::move(item),
-                     .batch = std::move(batch)});
+                     .batch = std::move(batch),
+                     .catches_up = catches_up});
 }
 
 void Simplex::on_checked(bool is_good) {

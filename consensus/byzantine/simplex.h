@@ -291,6 +291,7 @@ class Simplex {
   void maybe_seal();
   void seal();
   void on_batch(NodeId from, Bytes item);
+  bool helps_to_catch_up(const BatchId& id) const;
   void take_batch(const BatchPtr& batch);
   void on_own_applied();
   void send_batches_again();

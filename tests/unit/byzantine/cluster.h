@@ -47,6 +47,7 @@ class Cluster {
         is_busy = true;
         const Ready& ready = core->ready();
         for (const Outgoing& message : ready.messages) deliver(id, message);
+        if (!ready.checks.empty()) ++rounds_of_checks[id];
         for (const Check& check : ready.checks) core->on_checked(sim::holds(check));
         for (const Outgoing& response : ready.responses) deliver(id, response);
         if (ready.committed != nullptr) committed[id].push_back(ready.committed);
@@ -78,6 +79,7 @@ class Cluster {
   std::function<bool(const Sent&)> is_lost = [](const Sent&) { return false; };
   std::vector<Sent> sent;
   std::map<NodeId, std::vector<BlockPtr>> committed;
+  std::map<NodeId, std::size_t> rounds_of_checks;  // how often it waited for the checker
 
  private:
   void deliver(NodeId from, const Outgoing& message) {

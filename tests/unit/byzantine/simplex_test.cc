@@ -88,6 +88,45 @@ TEST(Simplex, TwoVotesThatContradictEachOtherReachAllAsEvidence) {
   EXPECT_EQ(cluster[kThree].accused(), NodeSet{kFour});
 }
 
+// The others commit so many batches of node 1.
+void leave_node_four_behind(Cluster& cluster, std::size_t batches) {
+  cluster.is_lost = [](const Cluster::Sent& one) { return one.to == kFour || one.from == kFour; };
+  for (std::size_t i = 0; i < batches; ++i) {
+    cluster[kOne].propose(kCommand);
+    cluster.settle();
+  }
+  ASSERT_EQ(cluster.committed[kOne].size(), batches);
+  cluster.is_lost = [](const Cluster::Sent&) { return false; };
+}
+
+// On a crowded machine each round takes tens of milliseconds, and the others go on meanwhile.
+TEST(Simplex, AMemberThatIsFarBehindHasManyBatchesCheckedAtOnce) {
+  Cluster cluster(kVoters, {}, 1'000);
+  leave_node_four_behind(cluster, 640);
+  cluster.pass(kTimeout * 8);
+  EXPECT_EQ(cluster.committed[kFour].size(), 640U);
+  EXPECT_LE(cluster.rounds_of_checks[kFour], 20U);
+}
+
+TEST(Simplex, AForgedCopyOfAFetchedBatchIsBlamedOnItsSenderAndNotKept) {
+  Cluster cluster(kVoters, {}, 1'000);
+  leave_node_four_behind(cluster, 40);
+  cluster.is_lost = [&](const Cluster::Sent& one) {
+    if (type_of(*one.item) != ItemType::kBatch) return false;
+    std::vector<std::byte> forged = *one.item;
+    forged[1] ^= std::byte{1};
+    cluster[kFour].step(kThree, forged);
+    return false;
+  };
+  cluster.pass(kTimeout * 8);
+  EXPECT_EQ(cluster[kFour].forgers(), NodeSet{kThree});
+  ASSERT_EQ(cluster.committed[kFour].size(), 40U);
+  for (std::size_t i = 0; i < 40; ++i) {
+    EXPECT_EQ(*cluster.committed[kFour][i]->batches[0]->item,
+              *cluster.committed[kOne][i]->batches[0]->item);
+  }
+}
+
 TEST(Simplex, AMemberCatchesUpWithAChangeThatOnlyALaterBlockHasFinalized) {
   Cluster cluster(kVoters);
   cluster.is_lost = [](const Cluster::Sent& one) {
