@@ -12,6 +12,15 @@ namespace {
 // The low bits of a run are random. Two starts that know the same differ in them.
 constexpr int kRunRandomBits = 24;
 
+bool lacks_batch(const std::vector<BlockPtr>& blocks, const auto& is_it) {
+  return std::ranges::any_of(blocks, [&](const BlockPtr& block) {
+    for (std::size_t i = 0; i < block->batches.size(); ++i) {
+      if (block->batches[i] == nullptr && is_it(block->header.batches[i])) return true;
+    }
+    return false;
+  });
+}
+
 }  // namespace
 
 // ---- this node's own ----
@@ -115,14 +124,8 @@ void Simplex::on_batch(NodeId from, Bytes item) {
       body->number <= ledger_.numbers[body->origin.value]) {
     return;
   }
-  const bool is_wanted = std::ranges::any_of(wanted_, [&](const BlockPtr& block) {
-    for (std::size_t i = 0; i < block->batches.size(); ++i) {
-      const BatchId& id = block->header.batches[i];
-      if (block->batches[i] == nullptr && id.origin == body->origin && id.number == body->number) {
-        return true;
-      }
-    }
-    return false;
+  const bool is_wanted = lacks_batch(wanted_, [&](const BatchId& id) {
+    return id.origin == body->origin && id.number == body->number;
   });
   if (!is_wanted && pool_.has(body->origin, body->number)) return;
   const BatchPtr batch = Batch::of(copy_of(item), signer_);
@@ -130,15 +133,10 @@ void Simplex::on_batch(NodeId from, Bytes item) {
   check(from, {{batch->statement(), body->origin, body->signature}}, batch->item, batch);
 }
 
-// Only one copy does, and only of a batch that a block lacks. So a liar cannot flood that line.
+// True for the first copy of a batch that a block lacks. A liar's other batches stay in its line.
 bool Simplex::helps_to_catch_up(const BatchId& id) const {
-  const auto lacks_it = [&id](const BlockPtr& block) {
-    for (std::size_t i = 0; i < block->batches.size(); ++i) {
-      if (block->batches[i] == nullptr && block->header.batches[i] == id) return true;
-    }
-    return false;
-  };
-  return is_far_behind() && std::ranges::any_of(wanted_, lacks_it) && !checks_.has(id);
+  const auto is_it = [&id](const BatchId& lacked) { return lacked == id; };
+  return is_far_behind() && lacks_batch(wanted_, is_it) && !checks_.has(id);
 }
 
 void Simplex::take_batch(const BatchPtr& batch) {

@@ -1,6 +1,6 @@
 // What waits for its signatures to be checked. Each peer has a line of its own, and only a few
 // checks of each are under way. So a peer that sends much delays the others by little.
-// One more line, a wider one, has the batches that a member needs to catch up.
+// One more line, a wider one, has the small batches that a member needs to catch up.
 // Owned by one Simplex.
 #pragma once
 
@@ -19,7 +19,7 @@ namespace ringroad::byzantine {
 
 class CheckQueue {
  public:
-  // So many checks are under way at most: a few of each peer, and the wishes of a header.
+  // So many checks are under way at most: the width of each line, and the wishes of a header.
   static constexpr std::size_t kUnderWayMax = 2'048;
 
   struct Job {
@@ -37,8 +37,10 @@ class CheckQueue {
     NodeId line() const { return catches_up ? kNoNode : sender; }
   };
 
-  // False: its line is full.
+  // False: the sender's line is full. It also takes what does not fit the wide line.
   [[nodiscard]] bool add(Job job) {
+    job.catches_up = job.catches_up && job.bytes() <= kBytesMax / kJobsMax &&
+                     lines_[kNoNode].jobs.size() < kJobsMax;
     Line& line = lines_[job.line()];
     if (line.jobs.size() >= kJobsMax || line.bytes >= kBytesMax) return false;
     line.bytes += job.bytes();

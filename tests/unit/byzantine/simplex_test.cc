@@ -108,6 +108,18 @@ TEST(Simplex, AMemberThatIsFarBehindHasManyBatchesCheckedAtOnce) {
   EXPECT_LE(cluster.rounds_of_checks[kFour], 20U);
 }
 
+TEST(Simplex, RepeatedAndUnwantedBatchesStayInTheirSendersLine) {
+  Cluster cluster(kVoters, {}, 1'000);
+  leave_node_four_behind(cluster, 40);
+  cluster.is_lost = [](const Cluster::Sent& one) { return type_of(*one.item) == ItemType::kBatch; };
+  cluster.pass(kTimeout * 4);
+  for (std::uint64_t count = 1; count <= 100; ++count) {
+    cluster[kFour].step(kThree, *cluster.committed[kOne][0]->batches[0]->item);
+    cluster[kFour].step(kThree, *cluster.sign({.origin = kThree, .number = {1, count}})->item);
+  }
+  EXPECT_EQ(cluster[kFour].ready().checks.size(), 1U + 6U);
+}
+
 TEST(Simplex, AForgedCopyOfAFetchedBatchIsBlamedOnItsSenderAndNotKept) {
   Cluster cluster(kVoters, {}, 1'000);
   leave_node_four_behind(cluster, 40);

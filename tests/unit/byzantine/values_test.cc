@@ -170,6 +170,16 @@ TEST(Ledger, ANodeThatComesBackBeginsItsNumbersAnewOnlyWithANewKey) {
   EXPECT_EQ(ledger.numbers[4], BatchNumber{});
 }
 
+TEST(CheckQueue, AFullWideLineTakesNoRoomOfAnotherPeer) {
+  CheckQueue queue;
+  const auto add = [&queue](NodeId id) {
+    return queue.add({.sender = id, .signatures = {{{}, id}}, .catches_up = true});
+  };
+  for (int i = 0; i < 512; ++i) ASSERT_TRUE(add(kOne));
+  EXPECT_FALSE(add(kOne));
+  EXPECT_TRUE(add(kTwo));
+}
+
 TEST(CheckQueue, APeerThatFloodsItIsRefusedAndDelaysOthersByLittle) {
   CheckQueue queue;
   int taken = 0;
