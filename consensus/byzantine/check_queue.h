@@ -34,6 +34,7 @@ class CheckQueue {
     bool is_good = true;
 
     std::uint64_t bytes() const { return item == nullptr ? 0 : item->size(); }
+    bool is_ballot() const { return item == nullptr && signatures.front().statement.is_vote(); }
     NodeId line() const { return catches_up ? kNoNode : sender; }
   };
 
@@ -46,6 +47,22 @@ class CheckQueue {
     line.bytes += job.bytes();
     line.jobs.push_back(std::move(job));
     return true;
+  }
+
+  // Long lines lag unequally, so a checked vote would leave the tally before its quorum is full.
+  // They drop the votes for which `is_gone(vote)` holds, and their latest finalize vote goes first.
+  template <typename F>
+  void hurry_long_lines(F is_gone) {
+    for (auto& [sender, line] : lines_) {
+      if (line.jobs.size() <= kJobsOfALongLine || line.under_way >= kUnderWayEach) continue;
+      std::erase_if(line.jobs, [&](const Job& job) {
+        return job.is_ballot() && is_gone(job.signatures.front());
+      });
+      const auto latest = std::find_if(line.jobs.rbegin(), line.jobs.rend(), [](const Job& job) {
+        return job.is_ballot() && job.signatures.front().statement.kind == Kind::kFinalize;
+      });
+      if (latest != line.jobs.rend()) std::rotate(latest, latest + 1, line.jobs.rend());
+    }
   }
 
   // Calls `check(signature)` for those whose turn has come.

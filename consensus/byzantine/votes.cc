@@ -110,7 +110,7 @@ void Simplex::on_forged(const CheckQueue::Job& job) {
   ++counts_.signatures_bad;
   if (planted(Bug::kInvalidHidesValid)) return;
   const Signed& first = job.signatures.front();
-  const bool is_ballot = job.item == nullptr && first.statement.is_vote();
+  const bool is_ballot = job.is_ballot();
   const NodeSet senders = NodeSet{job.sender} | (is_ballot ? tally_.drop(first) : NodeSet{});
   for (const NodeId id : senders) peers_[id].forged_at = now_;
   tally_.drop_held_of(senders);

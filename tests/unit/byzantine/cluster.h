@@ -48,11 +48,17 @@ class Cluster {
         const Ready& ready = core->ready();
         for (const Outgoing& message : ready.messages) deliver(id, message);
         if (!ready.checks.empty()) ++rounds_of_checks[id];
-        for (const Check& check : ready.checks) core->on_checked(sim::holds(check));
+        for (const Check& check : ready.checks) results_[id].push_back(sim::holds(check));
+        if (id != checks_late) end_checks(id);
         for (const Outgoing& response : ready.responses) deliver(id, response);
         if (ready.committed != nullptr) committed[id].push_back(ready.committed);
       }
     }
+  }
+
+  void end_checks(NodeId id) {
+    for (const bool is_good : results_[id]) cores_[id]->on_checked(is_good);
+    results_[id].clear();
   }
 
   void pass(Nanos time) {
@@ -77,6 +83,7 @@ class Cluster {
 
   // True: it does not arrive.
   std::function<bool(const Sent&)> is_lost = [](const Sent&) { return false; };
+  NodeId checks_late = kNoNode;  // its checks last until end_checks()
   std::vector<Sent> sent;
   std::map<NodeId, std::vector<BlockPtr>> committed;
   std::map<NodeId, std::size_t> rounds_of_checks;  // how often it waited for the checker
@@ -92,6 +99,7 @@ class Cluster {
   }
 
   Nanos now_ = seconds(1);
+  std::map<NodeId, std::vector<bool>> results_;
   std::deque<sim::FakeSigner> signers_;
   std::map<NodeId, std::unique_ptr<Simplex>> cores_;
 };

@@ -108,6 +108,22 @@ TEST(Simplex, AMemberThatIsFarBehindHasManyBatchesCheckedAtOnce) {
   EXPECT_LE(cluster.rounds_of_checks[kFour], 20U);
 }
 
+TEST(Simplex, AMemberWithASlowCheckerStaysNearTheOthers) {
+  for (const std::size_t blocks_a_round : {3U, 8U}) {
+    Cluster cluster(kVoters, {}, 10'000);
+    cluster.checks_late = kFour;
+    std::size_t lacked_most = 0;
+    for (std::size_t block = 1; block <= 300; ++block) {
+      cluster[kOne].propose(kCommand);
+      if (block % blocks_a_round == 0) cluster.end_checks(kFour);
+      cluster.settle();
+      cluster.pass(kTimeout / 10);
+      lacked_most = std::max(lacked_most, block - cluster.committed[kFour].size());
+    }
+    EXPECT_LE(lacked_most, 10 * blocks_a_round);
+  }
+}
+
 TEST(Simplex, RepeatedAndUnwantedBatchesStayInTheirSendersLine) {
   Cluster cluster(kVoters, {}, 1'000);
   leave_node_four_behind(cluster, 40);
