@@ -128,7 +128,7 @@ void Simplex::on_batch(NodeId from, Bytes item) {
     return id.origin == body->origin && id.number == body->number;
   });
   if (!is_wanted && pool_.has(body->origin, body->number)) return;
-  // Fetching it later is quicker than a long line.
+  // Fetching it later is quicker than waiting in a long line.
   if (!is_wanted && is_far_behind() && checks_.slow().contains(from)) return;
   const BatchPtr batch = Batch::of(copy_of(item), signer_);
   if (is_wanted && from != body->origin) peers_[body->origin].withheld_at = now_;

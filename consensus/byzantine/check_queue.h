@@ -30,6 +30,7 @@ class CheckQueue {
     BatchPtr batch = nullptr;
     bool catches_up = false;
     // While it is under way.
+    bool is_hurried = false;
     std::size_t answered = 0;
     bool is_good = true;
 
@@ -51,17 +52,22 @@ class CheckQueue {
 
   // Long lines lag unequally, so a checked vote would leave the tally before its quorum is full.
   // They drop the votes for which `is_gone(vote)` holds, and their latest finalize vote goes first.
+  // All do so at one time, and thus choose one slot. They wait for these, so other jobs go on too.
   template <typename F>
   void hurry_long_lines(F is_gone) {
+    if (slow().empty() || std::ranges::any_of(under_way_, &Job::is_hurried)) return;
+    const auto is_final = [](const Job& job) {
+      return job.is_ballot() && job.signatures.front().statement.kind == Kind::kFinalize;
+    };
     for (auto& [sender, line] : lines_) {
-      if (line.jobs.size() <= kJobsOfALongLine || line.under_way >= kUnderWayEach) continue;
+      if (!line.is_long() || std::ranges::none_of(line.jobs, is_final)) continue;
       std::erase_if(line.jobs, [&](const Job& job) {
         return job.is_ballot() && is_gone(job.signatures.front());
       });
-      const auto latest = std::find_if(line.jobs.rbegin(), line.jobs.rend(), [](const Job& job) {
-        return job.is_ballot() && job.signatures.front().statement.kind == Kind::kFinalize;
-      });
-      if (latest != line.jobs.rend()) std::rotate(latest, latest + 1, line.jobs.rend());
+      const auto latest = std::find_if(line.jobs.rbegin(), line.jobs.rend(), is_final);
+      if (latest == line.jobs.rend()) continue;
+      latest->is_hurried = true;
+      std::rotate(latest, latest + 1, line.jobs.rend());
     }
   }
 
@@ -70,7 +76,7 @@ class CheckQueue {
   void begin(F check) {
     for (auto& [sender, line] : lines_) {
       const std::size_t width = sender == kNoNode ? kUnderWayToCatchUp : kUnderWayEach;
-      while (!line.jobs.empty() && line.under_way < width) {
+      while (!line.jobs.empty() && (line.under_way < width || line.jobs.front().is_hurried)) {
         const Job& job = under_way_.emplace_back(std::move(line.jobs.front()));
         line.jobs.pop_front();
         line.bytes -= job.bytes();
@@ -96,7 +102,7 @@ class CheckQueue {
   NodeSet slow() const {
     NodeSet slow;
     for (const auto& [sender, line] : lines_) {
-      if (sender != kNoNode && line.jobs.size() > kJobsOfALongLine) slow.insert(sender);
+      if (sender != kNoNode && line.is_long()) slow.insert(sender);
     }
     return slow;
   }
@@ -122,6 +128,8 @@ class CheckQueue {
     std::deque<Job> jobs;
     std::uint64_t bytes = 0;
     std::size_t under_way = 0;
+
+    bool is_long() const { return jobs.size() > kJobsOfALongLine; }
   };
   std::map<NodeId, Line> lines_;
   std::deque<Job> under_way_;

@@ -137,7 +137,8 @@ void Simplex::advance() {
   // Last, so that a log which has the votes has all that they rest on.
   if (next_.must_sync) next_.records.push_back(encode(voted_));
   checks_.hurry_long_lines([this](const Signed& vote) {
-    return std::ranges::count(tally_.ballots(), vote, &Tally::Ballot::vote) == 0;
+    return std::ranges::find(tally_.ballots(), vote, &Tally::Ballot::vote) ==
+           tally_.ballots().end();
   });
   checks_.begin([this](const Signed& one) {
     next_.checks.push_back({members().keys[one.signer.value],

@@ -56,9 +56,10 @@ class Cluster {
     }
   }
 
-  void end_checks(NodeId id) {
-    for (const bool is_good : results_[id]) cores_[id]->on_checked(is_good);
-    results_[id].clear();
+  void end_checks(NodeId id, std::size_t most = CheckQueue::kUnderWayMax) {
+    for (auto& results = results_[id]; most > 0 && !results.empty(); --most, results.pop_front()) {
+      cores_[id]->on_checked(results.front());
+    }
   }
 
   void pass(Nanos time) {
@@ -99,7 +100,7 @@ class Cluster {
   }
 
   Nanos now_ = seconds(1);
-  std::map<NodeId, std::vector<bool>> results_;
+  std::map<NodeId, std::deque<bool>> results_;
   std::deque<sim::FakeSigner> signers_;
   std::map<NodeId, std::unique_ptr<Simplex>> cores_;
 };

@@ -124,6 +124,24 @@ TEST(Simplex, AMemberWithASlowCheckerStaysNearTheOthers) {
   }
 }
 
+TEST(Simplex, AMemberWhoseChecksEndOneByOneStaysNearTheOthers) {
+  for (const std::size_t checks_a_block : {2U, 3U, 4U}) {
+    Cluster cluster(kVoters, {}, 10'000);
+    cluster.checks_late = kFour;
+    std::size_t lacked_most = 0;
+    for (std::size_t block = 1; block <= 600; ++block) {
+      cluster[kOne].propose(kCommand);
+      for (std::size_t check = 0; check < checks_a_block; ++check) {
+        cluster.end_checks(kFour, 1);
+        cluster.settle();
+      }
+      cluster.pass(kTimeout / 10);
+      lacked_most = std::max(lacked_most, block - cluster.committed[kFour].size());
+    }
+    EXPECT_LE(lacked_most, 300 / checks_a_block);
+  }
+}
+
 TEST(Simplex, RepeatedAndUnwantedBatchesStayInTheirSendersLine) {
   Cluster cluster(kVoters, {}, 1'000);
   leave_node_four_behind(cluster, 40);

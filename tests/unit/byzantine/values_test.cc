@@ -170,6 +170,22 @@ TEST(Ledger, ANodeThatComesBackBeginsItsNumbersAnewOnlyWithANewKey) {
   EXPECT_EQ(ledger.numbers[4], BatchNumber{});
 }
 
+TEST(CheckQueue, TheHeadOfALongLineGetsItsTurnWhileFinalizeVotesKeepComing) {
+  CheckQueue queue;
+  const auto add = [&queue](Kind kind) {
+    ASSERT_TRUE(queue.add({.sender = kTwo, .signatures = {{{.kind = kind}, kTwo, {}}}}));
+  };
+  for (int i = 0; i < 30; ++i) add(Kind::kCheckpoint);
+  int begun = 0;
+  for (int pass = 0; pass < 40; ++pass) {
+    add(Kind::kFinalize);
+    queue.hurry_long_lines([](const Signed&) { return false; });
+    queue.begin([&](const Signed& one) { begun += one.statement.kind == Kind::kCheckpoint; });
+    ASSERT_TRUE(queue.on_result(true));
+  }
+  EXPECT_EQ(begun, 30);
+}
+
 TEST(CheckQueue, AFullWideLineTakesNoRoomOfAnotherPeer) {
   CheckQueue queue;
   const auto add = [&queue](NodeId id) {
