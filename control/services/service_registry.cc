@@ -180,7 +180,7 @@ ServiceRegistry::Reply ServiceRegistry::load() {
   const std::string end = key_of(kServiceSlots);
   question = {.request = {.kind = Kind::kRange, .end = bytes_in(end), .limit = kItemsAtOnce}};
   if (!has_table_) question.consistency = DIST_REGISTRY_STALE;
-  bool more = true;
+  bool more = true, is_saved = false;
   for (std::uint32_t slot = 0; more && slot < kServiceSlots; ++slot) {
     const std::string from = key_of(slot);
     question.request.key = bytes_in(from);
@@ -188,6 +188,7 @@ ServiceRegistry::Reply ServiceRegistry::load() {
     if (reply.error == DIST_REGISTRY_TOO_LARGE) continue;  // somebody wrote what is no service
     if (!reply.ok()) co_return reply;
     question.consistency = DIST_REGISTRY_STALE;  // from here on the node's state is new enough
+    if (!std::exchange(is_saved, true)) save_unlisted();
     machine::AnswerReader page = reply.reader();
     more = page.answer().more;
     for (machine::KeyItem item; page.take(item);) {
@@ -211,6 +212,7 @@ ServiceRegistry::Reply ServiceRegistry::watch(machine::Next from) {
                                               .revision = machine::Revision{from.number},
                                               .limit = kItemsAtOnce,
                                               .skip = from.skip},
+                                  .consistency = DIST_REGISTRY_LEASE,  // wakes no other follower
                                   .flags = host::kWaits};
   RegistryReply news = co_await ask(question, kFollowPatience);
   co_return news;
@@ -220,7 +222,17 @@ void ServiceRegistry::take_events(const RegistryReply& news) {
   if (news.next.number != 0) position_ = news.next;
   if (news.error == DIST_REGISTRY_TOO_LARGE) ++position_.skip;  // likewise: it is passed over
   if (news.error == DIST_REGISTRY_COMPACTED) position_ = {};    // begin() reads all again
+  std::set<std::uint32_t> leaving;
   machine::AnswerReader events = news.reader();
+  for (machine::EventItem event; news.ok() && events.take(event);) {
+    const auto slot = slot_of(event.key);
+    if (slot && keys_[*slot].node == node_.value &&
+        event.key.modified.value > keys_[*slot].revision) {
+      leaving.insert(*slot);
+    }
+  }
+  if (!leaving.empty()) save_unlisted(leaving);
+  events = news.reader();
   for (machine::EventItem event; news.ok() && events.take(event);) {
     const auto slot = slot_of(event.key);
     if (!slot) continue;
@@ -280,12 +292,19 @@ void ServiceRegistry::keep_receivers(const Receivers::Seen& seen) {
   std::set<std::uint32_t> offering;
   for (const Registration& one : registrations_) offering.insert(one.process);
   receivers_.look(offering, seen, monotonic_now());
+  save_unlisted();
+}
+
+// Before the table loses a registration, since this process may be killed at any time.
+void ServiceRegistry::save_unlisted(const std::set<std::uint32_t>& leaving) {
   Json saved = {{"receivers", receivers_.saved()}, {"withheld", Json::object()}};
   for (const Registration& one : registrations_) {
-    if (!receivers_.is_lost(one.process)) continue;
+    const bool stays = keys_[one.slot].node == node_.value && !leaving.contains(one.slot);
+    if (stays && !receivers_.is_lost(one.process)) continue;
     saved["withheld"][absl::StrCat(one.slot)] = Json::parse(one.value, nullptr, false);
   }
-  const std::string text = saved["receivers"].empty() ? "" : saved.dump();
+  const std::string text =
+      saved["receivers"].empty() && saved["withheld"].empty() ? "" : saved.dump();
   if (std::exchange(receivers_saved_, text) == text) return;
   const std::string path = receivers_file(link_.socket());
   if (text.empty()) {
@@ -473,6 +492,7 @@ asio::awaitable<RpcResult> ServiceRegistry::withdraw(std::string type, std::stri
   const RegistryReply reply = co_await erase(*found);
   if (!reply.ok()) co_return error_of(reply);
   remove(*found);
+  save_unlisted();
   Json answer = {{"schema_version", 1}};
   co_return answer;
 }

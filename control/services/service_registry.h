@@ -10,7 +10,8 @@
 // their programs still run.
 //
 // A program that does not come back after a restart of the dataplane (receivers.h) keeps its
-// registrations, but they have no keys until it does. A second file tells the next control process.
+// registrations, but they have no keys until it does. A second file tells the next control process
+// of these, and of those whose lease has ended.
 //
 // One event loop's. Its coroutines take turns, but for the wait for changes in the cluster.
 #pragma once
@@ -19,6 +20,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -91,6 +93,7 @@ class ServiceRegistry {
   asio::awaitable<void> keep_leases();
   bool are_leases_due() const;
   void keep_receivers(const Receivers::Seen& seen);
+  void save_unlisted(const std::set<std::uint32_t>& leaving = {});
   asio::awaitable<void> keep_registrations();
   void remove(Registration& registration);
   Reply write(const Registration& registration, std::uint8_t flags);

@@ -2,6 +2,7 @@
 """Services on real nodes: registered on one and found on the others, gone soon after their program
 or their node died, and still known on a side without a majority. Prints the times."""
 
+import json
 import os
 import pathlib
 import signal
@@ -141,14 +142,21 @@ def test_services_outlive_their_control_process(scene):
 
 def a_service_is_gone_until_its_program_reconnects(services, program, control):
     scene, cluster = services.scene, services.cluster
-    receivers = pathlib.Path(scene.path("node-1-receivers"))
-    wait(receivers.exists, 20, "control to see the program")
+
+    def are_lost():
+        try:
+            saved = json.loads(pathlib.Path(scene.path("node-1-receivers")).read_bytes())
+        except FileNotFoundError:
+            return []
+        return [row[2] for row in saved["receivers"]]
+
+    wait(lambda: are_lost() == [False], 20, "control to see the program")
     control.kill(signal.SIGKILL)
     control.finish()
     cluster.kill(1)
     cluster.start(1)
     control = scene.control(cluster.configs[1])
-    wait(lambda: '"first"' in receivers.read_text("utf-8"), 60, "control to miss the program")
+    wait(lambda: are_lost() == [True], 60, "control to miss the program")
     for node in (1, 3):
         services.wait_for(node, [])
     control.kill(signal.SIGKILL)

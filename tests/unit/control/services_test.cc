@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <atomic>
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
@@ -115,6 +116,9 @@ class ServicesTest : public testing::Test {
     if (asked.verb == host::RegistryVerb::kAsk) {
       EXPECT_EQ(machine::decode(bytes, machine::kLevelKnown, request), machine::Status::kOk);
     }
+    if (loses_writes_ && !is_local && !machine::is_query(request.kind)) {
+      header.outcome = host::RegistryOutcome::kStopped;
+    }
     if (is_drained_ && (asked.flags & host::kGoesOn) == 0 && machine::begins_work(request)) {
       header.outcome = host::RegistryOutcome::kDraining;
     }
@@ -151,6 +155,13 @@ class ServicesTest : public testing::Test {
     const std::scoped_lock lock{mutex_};
     change(machine_);
   }
+  // A lease's time begins with the first clock after its grant.
+  void end_leases() {
+    const std::scoped_lock lock{mutex_};
+    const machine::State& state = machine_.machine().state();
+    for (int i = 0; i < 2; ++i) machine_.apply(machine::clock_at(state.clock + kServiceLease * 2));
+    EXPECT_EQ(state.registry.leases().size(), 0U);
+  }
 
   // Whether it has followed the cluster. A busy machine may answer one of its questions too late.
   bool follows(OwnServices& services) {
@@ -172,6 +183,7 @@ class ServicesTest : public testing::Test {
   std::mutex mutex_;
   machine::Driven machine_;
   bool has_quorum_ = true, is_drained_ = false;
+  std::atomic<bool> loses_writes_ = false;
   host::test::NodeThread node_;
   const std::uint32_t self_ = static_cast<std::uint32_t>(::getpid());
   ServiceRegistry::Network network_{.nodes_up = 0b11, .is_partitioned = false};
@@ -262,7 +274,7 @@ TEST_F(ServicesTest, FollowsOtherNodesAndWhatIsNoService) {
 TEST_F(ServicesTest, WritesAgainWhatItsLeaseTookAway) {
   OwnServices services(node_.socket);
   ASSERT_EQ(kind_of(services.enroll(offer("inference", "a", self_))), "none");
-  change([](machine::Driven& machine) { machine.apply(machine::clock_at(seconds(100))); });
+  end_leases();
   EXPECT_TRUE(host::test::eventually([&] {  // it renews its leases once a second
     (void)services.follow(network_);
     const std::scoped_lock lock{mutex_};
@@ -275,7 +287,7 @@ TEST_F(ServicesTest, WritesAgainWhatItsLeaseTookAway) {
 TEST_F(ServicesTest, RegistersWhenItsLeaseHasJustEnded) {
   OwnServices services(node_.socket);
   ASSERT_EQ(kind_of(services.enroll(offer("inference", "a", self_))), "none");
-  change([](machine::Driven& machine) { machine.apply(machine::clock_at(seconds(100))); });
+  end_leases();
   EXPECT_EQ(kind_of(services.enroll(offer("inference", "b", self_))), "none");
 }
 
@@ -300,7 +312,7 @@ TEST_F(ServicesTest, TakesOverFromAControlProcessThatEnded) {
     type = std::get<Json>(made)["message_type"];
     ASSERT_TRUE(follows(services));
   }
-  change([](machine::Driven& machine) { machine.apply(machine::clock_at(seconds(100))); });
+  end_leases();
   EXPECT_EQ(names(), Names{"a"}) << "lookups go on while control is away";
   OwnServices next(node_.socket);
   ASSERT_TRUE(follows(next));
@@ -308,6 +320,30 @@ TEST_F(ServicesTest, TakesOverFromAControlProcessThatEnded) {
   const RpcResult again = next.enroll(offer("inference", "a", self_));
   ASSERT_EQ(kind_of(again), "none");
   EXPECT_EQ(std::get<Json>(again)["message_type"], type);
+}
+
+TEST_F(ServicesTest, TakesOverWhatTheLastControlProcessHadNotYetWrittenAgain) {
+  auto services = std::make_unique<OwnServices>(node_.socket);
+  const auto restart = [&] {
+    services.reset();
+    services = std::make_unique<OwnServices>(node_.socket);
+  };
+  ASSERT_EQ(kind_of(services->enroll(offer("inference", "a", self_))), "none");
+  for (const bool was_away : {false, true}) {
+    if (was_away) restart();
+    end_leases();
+    loses_writes_ = true;
+    (void)services->follow(network_);
+    ASSERT_EQ(names(), Names{});
+    restart();
+    loses_writes_ = false;
+    ASSERT_TRUE(follows(*services));
+    ASSERT_EQ(names(), Names{"a"});
+  }
+  ASSERT_EQ(kind_of(services->withdraw("inference", "a", self_)), "none");
+  restart();
+  ASSERT_TRUE(follows(*services));
+  EXPECT_EQ(names(), Names{}) << "what was withdrawn does not come back";
 }
 
 TEST(Receivers, OnlyAProgramThatARestartLeftBehindIsLost) {
