@@ -80,7 +80,9 @@ std::uint32_t ConsensusLcore::pass(std::size_t taken, Nanos now) {
   }
   work += replica_->poll(now);
   hand_over_answers();
-  if (std::exchange(has_sent_, false) || work > 0) io_.wake();
+  if (!std::exchange(has_sent_, false) && work == 0) return 0;
+  // If the io lcore waits for an empty buffer, it has filled more than a pass takes.
+  if (outbound_->has_full() || taken == taken_.size()) io_.wake();
   return work;
 }
 

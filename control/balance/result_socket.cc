@@ -1,5 +1,6 @@
 #include "control/balance/result_socket.h"
 
+#include <poll.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -54,7 +55,9 @@ absl::Status ResultSocket::listen(const std::string& path, const std::string& gr
 }
 
 void ResultSocket::accept_programs() {
-  while (listener_.valid()) {
+  // Linux makes a whole socket before it finds that nobody waits.
+  pollfd waiting{listener_.get(), POLLIN, 0};
+  while (::poll(&waiting, 1, 0) > 0) {
     FileDescriptor socket{
         ::accept4(listener_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)};
     if (!socket.valid()) return;

@@ -37,7 +37,9 @@ absl::Status Loop::open() {
 }
 
 absl::Status Loop::watch(int descriptor, Pollable* member) {
-  epoll_event event{.events = EPOLLIN, .data = {.ptr = member}};
+  // Each ring of the bell is an edge, so nobody needs to read it.
+  epoll_event event{.events = member == nullptr ? EPOLLIN | EPOLLET : EPOLLIN,
+                    .data = {.ptr = member}};
   if (epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, descriptor, &event) != 0) {
     return absl::ErrnoToStatus(errno, "epoll_ctl for an lcore");
   }
@@ -164,12 +166,7 @@ void Loop::block(Nanos duration) {
     nanosleep(&moment, nullptr);
   }
   for (int i = 0; i < ready; ++i) {
-    if (auto* const member = static_cast<Pollable*>(events[i].data.ptr)) {
-      member->on_signal();
-    } else {
-      eventfd_t rung = 0;
-      (void)eventfd_read(bell_.get(), &rung);
-    }
+    if (auto* const member = static_cast<Pollable*>(events[i].data.ptr)) member->on_signal();
   }
   count(counters_.sleeps);
   const Nanos slept = std::max(monotonic_now() - before, Nanos{});

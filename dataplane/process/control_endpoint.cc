@@ -15,6 +15,7 @@ namespace {
 
 constexpr Nanos kReportInterval = milliseconds(100);
 constexpr Nanos kReportRowTime = milliseconds(5);  // long reports are rarer
+constexpr Nanos kReportSlack = milliseconds(60);   // a heartbeat mostly wakes the loop within it
 // Longer than anybody waits for an echo: its slot is free again.
 constexpr Nanos kEchoPatience = seconds(60);
 constexpr Priority kSystemPriority{0};
@@ -357,7 +358,7 @@ void ControlEndpoint::disarm() {
 }
 
 Nanos ControlEndpoint::next_deadline() const {
-  Nanos deadline = channel_ == nullptr ? kNever : report_time_;
+  Nanos deadline = channel_ == nullptr ? kNever : report_time_ + kReportSlack;
   if (peer_commands_waiting_ != 0) deadline = std::min(deadline, now_ + milliseconds(1));
   return deadline;
 }
