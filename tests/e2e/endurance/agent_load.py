@@ -1,11 +1,12 @@
 """An agent on each node. All of them publish, follow, submit, work, write letters, call and lead.
 They also share live events and large ones, let jobs die, and watch who is there.
 
-usage: agent_load.py ROUND FILE NODE...
+usage: agent_load.py ROUND FILE LOAD NODE...
 
 At SIGTERM they stop writing, and wait until all that is kept has come. Then it prints its counts,
 and ends with 0 if all promises of agent_record.py held. The topic and its followers outlast a run.
 FILE takes the events to the next run, which reads them again as far as they are still kept.
+LOAD is the share of the writers' full pace.
 """
 import contextlib
 import itertools
@@ -68,7 +69,7 @@ class Run:
         me.declare("queue", DOOMED, attempts=2, patience=5, timeout=PATIENCE)
         self.first = me.streams("topic", PATIENCE)[TOPIC].last + 1
 
-    def begin(self) -> None:
+    def begin(self, load: float) -> None:
         for me in self.agents:
             me.declare("inbox", me.name, attempts=1000, patience=5, timeout=PATIENCE)
             me.serve(QUEUE, workers=2, window=8, timeout=PATIENCE)(self.work)
@@ -83,10 +84,10 @@ class Run:
         self.read(one.dead_letters(DOOMED, since="now", timeout=PATIENCE),
                   lambda job: self.doomed.done.add(mark_of(job.data)))
         self.read(other.follow(LARGE, timeout=PATIENCE), self.take_large)
-        self.writers += [repeat(step, one, self.ends_writing)
+        self.writers += [repeat(step, one, self.ends_writing, load)
                          for step in (self.publish_large, self.doom)]
         for me in self.agents:
-            self.writers += [repeat(step, me, self.ends_writing) for step in (
+            self.writers += [repeat(step, me, self.ends_writing, load) for step in (
                 self.publish, self.shout, self.submit, self.map, self.send, self.call, self.lead)]
 
     def marks(self, me: ringroad.Agent, count: int) -> list[Mark]:
@@ -286,12 +287,12 @@ class Run:
 
 
 def repeat(step: typing.Callable[[ringroad.Agent], None], me: ringroad.Agent,
-           ends: threading.Event) -> threading.Thread:
+           ends: threading.Event, load: float = 1) -> threading.Thread:
     def run() -> None:
         while not ends.is_set():
             with contextlib.suppress(*MAY_FAIL):
                 step(me)
-            ends.wait(random.uniform(0, 0.4))
+            ends.wait(random.uniform(0, 0.4) / load)
 
     thread = threading.Thread(target=run, name=f"{step.__name__} of {me.name}", daemon=True)
     thread.start()
@@ -303,9 +304,9 @@ def main() -> None:
     end_at_failures()
     file = pathlib.Path(sys.argv[2])
     earlier = json.loads(file.read_text("utf-8")) if file.exists() else {}
-    run = Run(int(sys.argv[1]), [int(node) for node in sys.argv[3:]],
+    run = Run(int(sys.argv[1]), [int(node) for node in sys.argv[4:]],
               {int(position): (writer, number) for position, (writer, number) in earlier.items()})
-    run.begin()
+    run.begin(float(sys.argv[3]))
     print("ready", file=sys.stderr, flush=True)
     signal.sigwait([signal.SIGTERM])
     if found := run.finish():
