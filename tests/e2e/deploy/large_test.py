@@ -1,10 +1,14 @@
 #!/usr/bin/env python3
 """A large cluster on this machine moves messages between all pairs, elects, writes, discovers and
-balances. It has 9 nodes, or as many as $RINGROAD_NODES says: 64 need two CPUs for four minutes."""
+balances. It has 9 nodes, or as many as $RINGROAD_NODES says: 64 need two CPUs for two minutes."""
 
+import http.client
 import os
+import re
+import statistics
 import sys
 import time
+import timeit
 import typing
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -12,6 +16,7 @@ sys.path[:0] = [os.path.join(HERE, ".."), HERE]
 import harness  # noqa: E402  pylint: disable=wrong-import-position
 from deployment import Deployment, kill  # noqa: E402  pylint: disable=wrong-import-position
 from harness import Scene, programs, wait  # noqa: E402  pylint: disable=wrong-import-position
+from local_cluster.process import Process  # noqa: E402  pylint: disable=wrong-import-position
 
 NODES = range(1, int(os.environ.get("RINGROAD_NODES", 9)) + 1)
 EACH = 20  # messages for each pair
@@ -46,11 +51,49 @@ def chosen_nodes(scene: Scene) -> list[int]:
     return done.json() if done.code == 0 else []
 
 
+def look_at_all_nodes(scene: Scene) -> None:
+    """Status, top and the live page list each node. Prints how long that takes."""
+    place = cli(scene, 1, "node", "show", "-j").json()["metrics_listen"]
+
+    def page() -> str:
+        connection = http.client.HTTPConnection(place, timeout=60)
+        connection.request("GET", "/page.json")
+        return connection.getresponse().read().decode()
+
+    def table(*words: str) -> str:
+        lines = cli(scene, 1, *words).out
+        assert all(len(line.rstrip()) <= 80 for line in lines if line[:4].strip().isdigit()), lines
+        return "\n".join(lines)
+
+    def seconds_of(look: typing.Callable[[], str]) -> float:
+        wait(lambda: set(map(int, re.findall(r"node-(\d+)", look()))) == set(NODES), 60, "all")
+        return statistics.median(timeit.repeat(look, number=1, repeat=5))
+
+    for name, look in (("cluster status", lambda: table("cluster", "status")),
+                       ("top --once", lambda: table("top", "--once")), ("the page's data", page)):
+        print(f"# {name}: {1000 * seconds_of(look):.0f} ms")
+
+
+def print_memory(deployment: Deployment) -> None:
+    def megabytes(name: str, *kinds: str) -> float:
+        return sum(map(Process.of(deployment.pid(name)).status, kinds)) * 1024 / 1e6
+
+    for name in "node-1-dataplane", f"node-{NODES[-1]}-dataplane", "node-1-control":
+        print(f"# {name}: {megabytes(name, 'RssAnon'):.0f} MB of its own, "
+              f"{megabytes(name, 'RssFile'):.0f} MB of files, "
+              f"{megabytes(name, 'RssShmem'):.0f} MB of buffers and rings")
+    total = sum(megabytes(f"node-{node}-{kind}", "RssAnon", "RssShmem")
+                for node in NODES for kind in ("dataplane", "control"))
+    print(f"# all nodes, without files: {total:,.0f} MB")
+
+
 def test_a_large_cluster_does_all_that_a_small_one_does(scene: Scene) -> None:
     with Deployment(scene, scene.build) as deployment:
         begun = time.monotonic()
         deployment.succeed("deploy", "--cluster-size", len(NODES), "--discover", "--patience", 150)
         print(f"# {len(NODES)} nodes found each other in {time.monotonic() - begun:.0f} s")
+        look_at_all_nodes(scene)
+        print_memory(deployment)
         send_between_all_pairs(scene)
         assert cli(scene, 1, "registry", "put", "before", "kept").code == 0
 
