@@ -4,8 +4,11 @@
 // 4 KiB pages, most accesses would first walk the page tables. So jemalloc asks for huge pages. It
 // keeps a free page for a minute, since the kernel clears each page that it gives out again.
 //
+// All threads share one arena, since each arena takes two huge pages at once. Only consensus
+// allocates often, and each thread has its own cache.
+//
 // Only programs link this file, and no library does.
 extern "C" {
 extern const char* const malloc_conf;
-const char* const malloc_conf = "thp:always,dirty_decay_ms:60000,muzzy_decay_ms:0";
+const char* const malloc_conf = "thp:always,narenas:1,dirty_decay_ms:60000,muzzy_decay_ms:0";
 }
