@@ -62,6 +62,8 @@ std::vector<std::pair<std::string, std::uint64_t>> Services::services() const {
   std::map<std::string, std::uint64_t> nodes;
   if (!view_.is_open() && view_.open() != DIST_NET_SUCCESS) return {};
   const ServiceTable& table = view_.table(monotonic_now());
+  if (&table == listed_.table && table.version() == listed_.version) return listed_.services;
+  listed_ = {.table = &table, .version = table.version()};
   table.read_steadily([&] {
     nodes.clear();
     table.for_each("", [&](std::uint32_t, const ServiceFacts& facts) {
@@ -71,7 +73,8 @@ std::vector<std::pair<std::string, std::uint64_t>> Services::services() const {
       return true;
     });
   });
-  return {nodes.begin(), nodes.end()};
+  listed_.services.assign(nodes.begin(), nodes.end());
+  return listed_.services;
 }
 
 }  // namespace ringroad::control

@@ -42,6 +42,12 @@ class Services final : public ServiceNodes {
   Log& log_;
   asio::steady_timer pause_;
   mutable client::ServiceView view_;
+  // The latest answer of services(). The balancer asks ten times a second.
+  mutable struct {
+    const ServiceTable* table = nullptr;
+    std::uint64_t version = 0;
+    std::vector<std::pair<std::string, std::uint64_t>> services = {};
+  } listed_;
   bool is_stopped_ = false, takes_part_ = false;
   ServiceRegistry::Network network_;
   std::string fault_;
