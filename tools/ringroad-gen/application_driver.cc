@@ -60,7 +60,7 @@ class ApplicationDriver final : public Host {
   host::Spin spin_ = host::spin_on(std::thread::hardware_concurrency());
   std::atomic<bool> stop_{false};
   std::vector<dist_net_message_t> received_;  // taken from the node, not all given to the role yet
-  std::size_t received_from_ = 0;             // the first of them it has not had
+  std::size_t received_from_ = 0, received_end_ = 0;  // those of them that it has not had
   std::vector<std::span<const std::byte>> payloads_;  // scratch of give_next()
   std::vector<dist_net_outcome_report_t> outcomes_;
 };
@@ -122,8 +122,7 @@ class ApplicationDriver::Attached final : public Sender {
 };
 
 ApplicationDriver::ApplicationDriver(dist_net_context_t* context)
-    : context_(context), outcomes_(kBurst) {
-  received_.reserve(kBurst);
+    : context_(context), received_(kBurst), outcomes_(kBurst) {
   payloads_.reserve(kBurst);
 }
 
@@ -184,15 +183,14 @@ absl::Status ApplicationDriver::run(Role& role) {
 }
 
 absl::StatusOr<std::uint32_t> ApplicationDriver::receive(Role& role) {
-  if (received_from_ == received_.size()) {
-    received_.resize(kBurst);
+  if (received_from_ == received_end_) {
     received_from_ = 0;
     const std::int32_t count = dist_net_receive(context_, received_.data(), kBurst);
-    received_.resize(static_cast<std::size_t>(std::max(count, 0)));
+    received_end_ = static_cast<std::size_t>(std::max(count, 0));
     if (count < 0) return status_of(static_cast<dist_net_error_t>(count));
   }
   const std::size_t first = received_from_;
-  while (received_from_ < received_.size() && give_next(role)) {
+  while (received_from_ < received_end_ && give_next(role)) {
   }
   const auto handled = static_cast<std::uint32_t>(received_from_ - first);
   if (handled > 0) dist_net_release(context_, received_.data() + first, handled);
@@ -204,7 +202,7 @@ absl::StatusOr<std::uint32_t> ApplicationDriver::receive(Role& role) {
 bool ApplicationDriver::give_next(Role& role) {
   const dist_net_message_t& first = received_[received_from_];
   payloads_.clear();
-  for (const dist_net_message_t& m : std::span{received_}.subspan(received_from_)) {
+  for (const dist_net_message_t& m : std::span{&first, received_end_ - received_from_}) {
     if (m.from != first.from || m.type != first.type || m.priority != first.priority) break;
     payloads_.emplace_back(static_cast<const std::byte*>(m.payload), m.size);
   }
