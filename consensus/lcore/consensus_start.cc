@@ -160,6 +160,8 @@ absl::StatusOr<std::unique_ptr<ConsensusLcore>> ConsensusLcore::create(
         absl::StrCat(damage.file, " at byte ", damage.offset, ": ", damage.what));
   }
 
+  // Invariant: while the io lcore waits for a buffer, a full pass comes, which wakes it.
+  static_assert(kBuffers > 2 * std::tuple_size_v<decltype(taken_)>);
   const std::string name = absl::StrCat("consensus-", config.replica.raft.id.value);
   const std::uint32_t bytes = record_bytes(node.config().limits.message_bytes_max);
   auto inbound = LcoreBuffers::create(absl::StrCat(name, "-in").c_str(), kBuffers, bytes);

@@ -116,7 +116,8 @@ class ServicesTest : public testing::Test {
     if (asked.verb == host::RegistryVerb::kAsk) {
       EXPECT_EQ(machine::decode(bytes, machine::kLevelKnown, request), machine::Status::kOk);
     }
-    if (loses_writes_ && !is_local && !machine::is_query(request.kind)) {
+    if ((loses_writes_ && !is_local && !machine::is_query(request.kind)) ||
+        (loses_watches_ && request.kind == machine::Kind::kWatch)) {
       header.outcome = host::RegistryOutcome::kStopped;
     }
     if (is_drained_ && (asked.flags & host::kGoesOn) == 0 && machine::begins_work(request)) {
@@ -183,7 +184,7 @@ class ServicesTest : public testing::Test {
   std::mutex mutex_;
   machine::Driven machine_;
   bool has_quorum_ = true, is_drained_ = false;
-  std::atomic<bool> loses_writes_ = false;
+  std::atomic<bool> loses_writes_ = false, loses_watches_ = false;
   host::test::NodeThread node_;
   const std::uint32_t self_ = static_cast<std::uint32_t>(::getpid());
   ServiceRegistry::Network network_{.nodes_up = 0b11, .is_partitioned = false};
@@ -333,10 +334,11 @@ TEST_F(ServicesTest, TakesOverWhatTheLastControlProcessHadNotYetWrittenAgain) {
     if (was_away) restart();
     end_leases();
     loses_writes_ = true;
+    loses_watches_ = was_away;  // so it ends right after it has read all services
     (void)services->follow(network_);
     ASSERT_EQ(names(), Names{});
     restart();
-    loses_writes_ = false;
+    loses_writes_ = loses_watches_ = false;
     ASSERT_TRUE(follows(*services));
     ASSERT_EQ(names(), Names{"a"});
   }
