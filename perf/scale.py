@@ -18,7 +18,7 @@ from local_cluster.deployment import Deployment
 from local_cluster.process import Process
 from local_cluster.program import Program
 from local_cluster.programs import CLI, CONTROL, DATAPLANE, FABRIC, GENERATOR, LOG_TOOL
-from local_cluster.starting import nice_of
+from local_cluster.starting import modestly, nice_of
 from local_cluster.temporary_cluster import TemporaryCluster
 
 SCRIPT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tools/deploy_distributed.sh")
@@ -52,7 +52,7 @@ def generator(cluster: TemporaryCluster, nodes: int, *arguments: object) -> Prog
     """Weighs as much as one of that many nodes. Linux may share the CPUs among sessions, and each
     node has its own: all generators in one would starve."""
     nice = nice_of(nodes)
-    program = cluster.generator(*arguments, prefix=["setsid", "nice", "-n", str(nice)])
+    program = cluster.generator(*arguments, prefix=["setsid", *modestly(nice)])
     pid = program.process.pid
     while program.child.poll() is None and os.getsid(pid) != pid:
         time.sleep(0.001)

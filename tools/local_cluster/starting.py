@@ -3,6 +3,7 @@
 The fabric and the dataplanes print when they are ready, and when a link is up. A control process is
 asked by HTTP.
 """
+import functools
 import json
 import math
 import os
@@ -113,8 +114,7 @@ def launch(deployment: Deployment, name: str, dataplane: str = programs.DATAPLAN
     else:
         command = programs.node(deployment.build, programs.CONTROL, deployment.config_of(node))
     nice = nice_of(deployment.cluster_size) if node else 0
-    if nice:
-        command = ["nice", "-n", str(nice), *command]
+    command = modestly(nice) + command
     if deployment.dry_run:
         say(f"would start  {' '.join(command)}")
         return
@@ -126,6 +126,23 @@ def launch(deployment: Deployment, name: str, dataplane: str = programs.DATAPLAN
 def nice_of(cluster_size: int) -> int:
     """Makes many nodes weigh as much as eight. Else they starve the fabric, and links go down."""
     return max(0, int(math.log(cluster_size / SMALL, 1.25)))  # the weight of a step
+
+
+def modestly(nice: int) -> list[str]:
+    """What stands before the command of one of many nodes. Under SCHED_BATCH, a node that wakes
+    lets the running one finish its burst."""
+    return [*_as_batch(), "nice", "-n", str(nice)] if nice else []
+
+
+@functools.cache
+def _as_batch() -> list[str]:
+    """Empty without chrt, or where a sandbox refuses the policy."""
+    words = ["chrt", "--batch", "0"]
+    try:
+        subprocess.run([*words, "true"], capture_output=True, check=True)
+    except (OSError, subprocess.CalledProcessError):
+        return []
+    return words
 
 
 def node_of(name: str) -> int:

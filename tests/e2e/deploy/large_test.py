@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """A large cluster on this machine moves messages between all pairs, elects, writes, discovers and
-balances. It has 9 nodes, or as many as $RINGROAD_NODES says: 64 need two CPUs for two minutes."""
+balances. It has 10 nodes, or as many as $RINGROAD_NODES says: 64 need two CPUs for two minutes."""
 
 import http.client
 import os
@@ -18,7 +18,7 @@ from deployment import Deployment, kill  # noqa: E402  pylint: disable=wrong-imp
 from harness import Scene, programs, wait  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster.process import Process  # noqa: E402  pylint: disable=wrong-import-position
 
-NODES = range(1, int(os.environ.get("RINGROAD_NODES", 9)) + 1)
+NODES = range(1, int(os.environ.get("RINGROAD_NODES", 10)) + 1)
 EACH = 20  # messages for each pair
 CHOOSE = """import sys
 from ringroad import balancing
@@ -92,6 +92,9 @@ def test_a_large_cluster_does_all_that_a_small_one_does(scene: Scene) -> None:
         begun = time.monotonic()
         deployment.succeed("deploy", "--cluster-size", len(NODES), "--discover", "--patience", 150)
         print(f"# {len(NODES)} nodes found each other in {time.monotonic() - begun:.0f} s")
+        policies = [os.sched_getscheduler(deployment.pid(name))
+                    for name in ("node-1-dataplane", "fabric")]
+        assert len(NODES) < 10 or policies == [os.SCHED_BATCH, os.sched_getscheduler(0)], policies
         look_at_all_nodes(scene)
         print_memory(deployment)
         send_between_all_pairs(scene)
