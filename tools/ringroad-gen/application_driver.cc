@@ -246,7 +246,8 @@ absl::Status ApplicationDriver::wait(const Role& role) {
     spin_.pause();
     return absl::OkStatus();
   }
-  const std::int64_t wait_us = std::min<std::int64_t>(gap.count / 1'000, 20'000);
+  // The deadline may have passed, and a negative timeout would wait for ever.
+  const std::int64_t wait_us = std::clamp<std::int64_t>(gap.count / 1'000, 0, 20'000);
   const auto error = dist_net_wait(context_, wait_us);
   return error == DIST_NET_TIMEOUT ? absl::OkStatus() : status_of(error);
 }

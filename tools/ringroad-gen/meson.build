@@ -19,13 +19,19 @@ gen_consensus_lib = static_library('ringroad_gen_consensus',
 gen_consensus_dep = declare_dependency(link_with: gen_consensus_lib,
   dependencies: [gen_dep, consensus_replica_dep, host_dep])
 
+# The generator as a program of a node.
+gen_driver_lib = static_library('ringroad_gen_driver', 'application_driver.cc', 'node_choice.cc',
+  dependencies: [gen_dep, client_dep, host_dep])
+gen_driver_dep = declare_dependency(link_with: gen_driver_lib,
+  dependencies: [gen_dep, client_dep, host_dep])
+
 report_page_text = custom_target('report_page_text',
   input: 'report_page.py', output: 'report_page_text.cc',
   command: [find_program('python3'), files('../../dataplane/config/embed_text.py'), '@INPUT@',
             '@OUTPUT@', 'kReportPageText'])
 # Apart, since clang-tidy reads the other sources also where nothing has made this one.
 report_page_lib = static_library('ringroad_gen_report_page', report_page_text)
-gen_exe = executable('ringroad-gen', 'main.cc', 'application_driver.cc',
-  'consensus_run.cc', 'inline_host.cc', 'node_choice.cc', link_with: report_page_lib,
-  dependencies: [gen_dep, gen_consensus_dep, client_dep, consensus_lcore_dep, heap_dep],
+gen_exe = executable('ringroad-gen', 'main.cc', 'consensus_run.cc', 'inline_host.cc',
+  link_with: report_page_lib,
+  dependencies: [gen_driver_dep, gen_consensus_dep, consensus_lcore_dep, heap_dep],
   install: true, install_rpath: library_rpath)

@@ -9,3 +9,7 @@ foreach name, sources : gen_tests
       dependencies: [gen_dep, gtest_dep, gmock_dep]),
     suite: 'unit', protocol: 'gtest', timeout: 60)
 endforeach
+test('gen_driver',
+  executable('gen_driver_test', 'application_driver_test.cc',
+    dependencies: [gen_driver_dep, delivery_dep, host_dep, gtest_dep, dpdk_dep]),
+  suite: 'unit', protocol: 'gtest', timeout: 120)
