@@ -89,7 +89,6 @@ struct dist_net_context final : ringroad::client::Forkable {
     std::uint32_t changes, completions;
     bool operator==(const Progress&) const = default;
   };
-  static constexpr std::int64_t kSendTimeMaxUs = std::int64_t{1} << 50;
 
   template <typename Request>  // Bind or Unbind
   dist_net_error_t ask_for(std::uint32_t type, dist_net_bind_mode_t mode);

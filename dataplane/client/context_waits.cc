@@ -24,6 +24,11 @@ constexpr std::uint32_t kWaitsPerLook = 64;
 // when outcomes are collected.
 constexpr Nanos kTryAgainAfter = ringroad::milliseconds(100);
 
+// A caller's timeout, cut to 35 years so that sums with it do not overflow.
+Nanos patience_of(std::int64_t timeout_us) {
+  return Nanos{std::clamp<std::int64_t>(timeout_us, 0, std::int64_t{1} << 50) * 1'000};
+}
+
 }  // namespace
 
 std::uint32_t dist_net_context::changes() const {
@@ -104,7 +109,7 @@ dist_net_error_t dist_net_context::wait(std::int64_t timeout_us) {
     sleeps_.fetch_add(1, std::memory_order_relaxed);
     pollfd waiting{connection_->events.get(), POLLIN, 0};
     const std::int64_t left =
-        std::max<std::int64_t>(0, timeout_us * 1'000 - (monotonic_now().count - began));
+        std::max<std::int64_t>(0, patience_of(timeout_us).count - (monotonic_now().count - began));
     const timespec limit{static_cast<time_t>(left / 1'000'000'000),
                          static_cast<long>(left % 1'000'000'000)};
     woken = ::ppoll(&waiting, 1, timeout_us < 0 ? nullptr : &limit, nullptr);
@@ -128,7 +133,7 @@ dist_net_context::Progress dist_net_context::progress() const {
 std::uint32_t dist_net_context::send_within(dist_net_outgoing_t* messages, std::uint32_t count,
                                             std::int64_t timeout_us) {
   const Nanos began = monotonic_now();
-  const Nanos patience{std::min(timeout_us, kSendTimeMaxUs) * 1'000};
+  const Nanos patience = patience_of(timeout_us);
   std::uint32_t sent = 0;
   for (;;) {
     const Progress before = progress();

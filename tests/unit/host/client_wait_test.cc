@@ -73,6 +73,21 @@ TEST(Client, WaitSleepsAndIsWokenByAMessageAndByItsTimeout) {
   EXPECT_GT(node.sleeps, 0U);
 }
 
+TEST(Client, TheLongestTimeoutDoesNotEndAtOnce) {
+  NodeThread node;
+  QuietClient client{node};
+  const auto sleeps = [&] {
+    dist_net_statistics_t statistics{};
+    EXPECT_EQ(dist_net_get_statistics(client, &statistics), DIST_NET_SUCCESS);
+    return statistics.sleeps;
+  };
+  const std::uint64_t before = sleeps();
+  const std::jthread waiting{
+      [&] { EXPECT_EQ(dist_net_wait(client, INT64_MAX), DIST_NET_SUCCESS); }};
+  EXPECT_TRUE(eventually([&] { return sleeps() > before; }));
+  node.node.peer(2).connected = false;
+}
+
 TEST(Client, AProgramThatHasSentAndPollsForNoOutcomeSleeps) {
   NodeThread node;
   QuietClient client{node};
