@@ -94,7 +94,8 @@ def test_a_large_cluster_does_all_that_a_small_one_does(scene: Scene) -> None:
         print(f"# {len(NODES)} nodes found each other in {time.monotonic() - begun:.0f} s")
         policies = [os.sched_getscheduler(deployment.pid(name))
                     for name in ("node-1-dataplane", "fabric")]
-        assert len(NODES) < 10 or policies == [os.SCHED_BATCH, os.sched_getscheduler(0)], policies
+        if len(NODES) >= 10 and scene.run("sh", "-c", "chrt --batch 0 true").code == 0:
+            assert policies == [os.SCHED_BATCH, os.sched_getscheduler(0)], policies
         look_at_all_nodes(scene)
         print_memory(deployment)
         send_between_all_pairs(scene)
