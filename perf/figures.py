@@ -312,6 +312,12 @@ FIGURES = [
         baseline_name="64 times a node alone", medium=scale.MEDIUM, limit="no peers: {baseline}",
         to_reach=0.667, note="all control processes and dataplanes; the goal is 1.5 times at most"),
     Figure(
+        name="scale.peer.memory", unit="bytes", higher_is_better=False, rounds_max=1,
+        ours=scale.bytes_per_peer, baseline=lambda _: 64 * 1024,
+        baseline_name="the budget of a quiet link (not measured)", medium=scale.MEDIUM,
+        limit="without packet buffers, heap on small pages", to_reach=1,
+        note="resident memory that a quiet peer adds to a dataplane, from 10 to 64 nodes"),
+    Figure(
         name="local.1024B.latency", unit="ns", higher_is_better=False,
         ours=program("local_pair", "latency", "--size", 1024, *LOCAL_CPUS, key="p99_ns"),
         baseline=bounce(0.5), baseline_name="half of a cache line's bounce (p50)",

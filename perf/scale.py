@@ -24,14 +24,16 @@ from local_cluster.temporary_cluster import TemporaryCluster
 SCRIPT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tools/deploy_distributed.sh")
 MEDIUM = "encrypted nodes, their programs and the fabric, all on the CPUs of this machine"
 SETTLE_SECONDS = 12  # until the balancer's slow start is over
+ROUND_SECONDS = 70   # until control's records have used all places that a quiet queue uses
 SAMPLES = 5          # of a second each
 CALLS_TYPE = 7       # that perf/api_calls sends
 
 
 @contextlib.contextmanager
-def deployed(context: Context, nodes: int) -> typing.Iterator[TemporaryCluster]:
+def deployed(context: Context, nodes: int, **environment: str) -> typing.Iterator[TemporaryCluster]:
     with node_pair.open_cluster(
             context, CLI, CONTROL, DATAPLANE, FABRIC, GENERATOR, LOG_TOOL) as cluster:
+        cluster.environment.update(environment)
         try:
             succeed(cluster.run(SCRIPT, "deploy", "--cluster-size", nodes, "--build", cluster.build,
                                 "--patience", 120, seconds=600))
@@ -127,6 +129,21 @@ def survey(context: Context, nodes: int) -> Json:
 
 def of(nodes: int, key: str, times: int = 1) -> typing.Callable[[Context], float]:
     return lambda context: times * measure.pick(survey(context, nodes), key)
+
+
+def _own_bytes(context: Context, nodes: int) -> float:
+    """Of a dataplane at rest, without buffers. Huge pages would make its heap grow by steps."""
+    with deployed(context, nodes, MALLOC_CONF="thp:never") as cluster:
+        time.sleep(ROUND_SECONDS)
+        deployment = Deployment.at(cluster.path("deployment"))
+        last = [deployment.process(f"node-{node}-dataplane")
+                for node in range(nodes - 2, nodes + 1)]
+        return 1024 * statistics.median(process.status("RssAnon") for process in last if process)
+
+
+def bytes_per_peer(context: Context) -> float:
+    """Both sizes have the same buffers, and their last three nodes take no part in consensus."""
+    return (_own_bytes(context, 64) - _own_bytes(context, 10)) / (64 - 10)
 
 
 def to_others(mode: str, others: int = 4, size: int = 1024) -> typing.Callable[[Context], float]:

@@ -15,7 +15,8 @@ class BitRing {
  public:
   // `bits` is a power of two; fewer than a word's worth are rounded up to one.
   explicit BitRing(std::uint32_t bits, TableMemory* memory = nullptr)
-      : words_(bits <= 64 ? 1 : bits / 64, memory), mask_((bits <= 64 ? 64 : bits) - 1) {
+      : words_(bits <= 64 ? 1 : bits / 64, memory, TableUse::kAllOver),
+        mask_((bits <= 64 ? 64 : bits) - 1) {
     RR_CHECK(std::has_single_bit(bits));
   }
 

@@ -12,11 +12,11 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
-#include <vector>
 
 #include "dataplane/base/check.h"
 #include "dataplane/base/limits.h"
 #include "dataplane/core/frame_sizes.h"
+#include "dataplane/core/free_places.h"
 #include "dataplane/core/table.h"
 
 namespace ringroad {
@@ -28,10 +28,7 @@ class HeldFrames {
   enum class Share : std::uint8_t { kAll, kHalf, kNone };
 
   explicit HeldFrames(std::uint32_t frames_max, TableMemory* memory = nullptr)
-      : shared_max_(frames_max), entries_(frames_max, memory) {
-    free_.reserve(frames_max);                                        // at start
-    for (std::uint32_t i = frames_max; i-- > 0;) free_.push_back(i);  // at start
-  }
+      : shared_max_(frames_max), entries_(frames_max, memory), free_(frames_max, memory) {}
 
   // Chooses the reserve: `fragments_max` frames, of the longest message, if there are as many for
   // each priority. Only while nothing is held.
@@ -43,7 +40,7 @@ class HeldFrames {
   }
 
   std::uint32_t reserve() const { return reserve_; }
-  std::uint32_t held() const { return static_cast<std::uint32_t>(entries_.size() - free_.size()); }
+  std::uint32_t held() const { return free_.taken(); }
 
   // Whether `priority` has a place left in its reserve.
   bool has_reserve(std::uint8_t priority) const { return reserved_[priority] < reserve_; }
@@ -66,8 +63,7 @@ class HeldFrames {
     } else {
       return kNone;
     }
-    const std::uint32_t index = free_.back();
-    free_.pop_back();
+    const std::uint32_t index = free_.take();
     entries_[index] = {handle, 1, priority, is_reserved};
     return index;
   }
@@ -87,7 +83,7 @@ class HeldFrames {
       --shared_total_;
       --shared_[entry.priority];
     }
-    free_.push_back(index);  // has room
+    free_.give_back(index);
     release(entry.handle);
   }
 
@@ -121,7 +117,7 @@ class HeldFrames {
   std::array<std::uint32_t, kPriorities> shared_{};
   std::array<std::uint32_t, kPriorities> reserved_{};
   Table<Entry> entries_;
-  std::vector<std::uint32_t> free_;
+  FreePlaces free_;
 };
 
 }  // namespace ringroad

@@ -321,7 +321,7 @@ void Link::end_session(LinkState next, bool is_told_all) {
   }
   for (ReceiveStream& stream : receive_) stream.reset();
   held_.clear([this](std::uintptr_t handle) { sink_.release_frame(handle); });
-  pieces_.reset(config_.held_frames_max);
+  pieces_.reset();
   sent_.reset();
   received_.reset();
   lost_mask_ = new_mask_ = held_back_mask_ = stalled_mask_ = waiting_mask_ = outcome_mask_ =

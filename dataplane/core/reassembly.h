@@ -9,9 +9,9 @@
 
 #include <cstdint>
 #include <span>
-#include <vector>
 
 #include "dataplane/base/check.h"
+#include "dataplane/core/free_places.h"
 #include "dataplane/core/table.h"
 
 namespace ringroad {
@@ -33,17 +33,11 @@ struct PieceList {
 class PiecePool {
  public:
   explicit PiecePool(std::uint32_t pieces_max, TableMemory* memory = nullptr)
-      : pieces_(pieces_max, memory) {
-    free_.reserve(pieces_max);  // at start
-    reset(pieces_max);
-  }
+      : pieces_(pieces_max, memory), free_(pieces_max, memory) {}
 
-  // Forgets every list. `pieces_max` as at construction.
-  void reset(std::uint32_t pieces_max) {
-    free_.clear();
-    for (std::uint32_t i = pieces_max; i-- > 0;) free_.push_back(i);  // at start
-  }
-  std::uint32_t free_count() const { return static_cast<std::uint32_t>(free_.size()); }
+  // Forgets every list.
+  void reset() { free_.reset(); }
+  std::uint32_t free_count() const { return free_.count(); }
 
   // The result that insert() would have, without inserting. `before` is the piece to insert behind,
   // or kEnd.
@@ -73,8 +67,7 @@ class PiecePool {
   void insert(PieceList& list, std::uint32_t before, std::uint32_t offset, std::uint32_t length,
               const std::byte* data, std::uint32_t frame) {
     RR_CHECK(!free_.empty());
-    const std::uint32_t index = free_.back();
-    free_.pop_back();
+    const std::uint32_t index = free_.take();
     std::uint32_t& link = before == PieceList::kEnd ? list.first : pieces_[before].next;
     pieces_[index] = {data, offset, length, frame, link};
     link = index;
@@ -95,7 +88,7 @@ class PiecePool {
   void clear(PieceList& list, Drop drop) {
     for (std::uint32_t at = list.first; at != PieceList::kEnd;) {
       const Piece piece = pieces_[at];
-      free_.push_back(at);  // has room
+      free_.give_back(at);
       drop(piece.frame);
       at = piece.next;
     }
@@ -116,7 +109,7 @@ class PiecePool {
   }
 
   Table<Piece> pieces_;
-  std::vector<std::uint32_t> free_;
+  FreePlaces free_;
 };
 
 }  // namespace ringroad

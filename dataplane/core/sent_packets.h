@@ -106,7 +106,7 @@ class RoundTrip {
 class SentPackets {
  public:
   explicit SentPackets(std::uint32_t flight_frames_max, TableMemory* memory = nullptr)
-      : in_flight_(flight_frames_max, memory),
+      : in_flight_(flight_frames_max),  // on the heap: it is short, and every link writes it
         mask_(flight_frames_max - 1),
         places_mask_(std::min(mask_, kPlacesLeast - 1)),
         packets_(flight_frames_max, memory) {}

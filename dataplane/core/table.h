@@ -12,12 +12,15 @@
 
 namespace ringroad {
 
+// Where a quiet link writes a table, if at all.
+enum class TableUse : bool { kAtStart, kAllOver };
+
 // Owns the bytes that it gives out. For one thread.
 class TableMemory {
  public:
   virtual ~TableMemory() = default;
   // Zeros, from the start of a cache line. Throws std::bad_alloc.
-  virtual void* take(std::size_t bytes) = 0;
+  virtual void* take(std::size_t bytes, TableUse use) = 0;
 };
 
 // An array whose entries begin as zero bytes, whatever their constructor says.
@@ -27,11 +30,11 @@ class Table {
 
  public:
   // `memory` outlives the table. Null: the heap, where sanitizers see its bounds.
-  Table(std::size_t size, TableMemory* memory) : size_(size) {
+  Table(std::size_t size, TableMemory* memory, TableUse use = TableUse::kAtStart) : size_(size) {
     if (size == 0) return;
     const std::size_t bytes = size * sizeof(T);
     if (memory == nullptr) owned_.reset(std::memset(::operator new(bytes, kAlignment), 0, bytes));
-    entries_ = static_cast<T*>(memory == nullptr ? owned_.get() : memory->take(bytes));
+    entries_ = static_cast<T*>(memory == nullptr ? owned_.get() : memory->take(bytes, use));
   }
 
   T& operator[](std::size_t index) { return entries_[index]; }

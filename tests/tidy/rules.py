@@ -36,6 +36,7 @@ LOOP_FILES = [
     "dataplane/core/sent_packets.h", "dataplane/core/send_stream.h",
     "dataplane/core/message_queue.h",
     "dataplane/core/receive_stream.h", "dataplane/core/reassembly.h",
+    "dataplane/core/free_places.h",
     "dataplane/core/held_frames.h", "dataplane/core/received_packets.*",
     "dataplane/net/stack*.cc", "dataplane/net/neighbour_cache.cc",
     "dataplane/host/application.cc", "dataplane/host/application_bursts.cc",

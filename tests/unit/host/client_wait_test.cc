@@ -76,15 +76,14 @@ TEST(Client, WaitSleepsAndIsWokenByAMessageAndByItsTimeout) {
 TEST(Client, TheLongestTimeoutDoesNotEndAtOnce) {
   NodeThread node;
   QuietClient client{node};
-  const auto sleeps = [&] {
-    dist_net_statistics_t statistics{};
-    EXPECT_EQ(dist_net_get_statistics(client, &statistics), DIST_NET_SUCCESS);
-    return statistics.sleeps;
-  };
-  const std::uint64_t before = sleeps();
-  const std::jthread waiting{
-      [&] { EXPECT_EQ(dist_net_wait(client, INT64_MAX), DIST_NET_SUCCESS); }};
-  EXPECT_TRUE(eventually([&] { return sleeps() > before; }));
+  std::atomic<bool> has_begun{false};
+  const std::jthread waiting{[&] {
+    has_begun = true;
+    EXPECT_EQ(dist_net_wait(client, INT64_MAX), DIST_NET_SUCCESS) << dist_net_last_error();
+  }};
+  EXPECT_TRUE(eventually([&] { return has_begun.load(); }));
+  const std::uint64_t sleeps = node.sleeps;
+  EXPECT_TRUE(eventually([&] { return node.sleeps > sleeps + 1; }));  // a whole sleep has passed
   node.node.peer(2).connected = false;
 }
 

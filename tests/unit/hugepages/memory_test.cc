@@ -176,8 +176,8 @@ TEST(MemoryPlan, ALinkTakesWhatThePlanSays) {
 // Counts the pages that a link has written, as the kernel tells (proc_pid_pagemap(5)).
 class WatchedTables final : public TableMemory {
  public:
-  void* take(std::size_t bytes) override {
-    void* const table = memory_.take(bytes);
+  void* take(std::size_t bytes, TableUse use) override {
+    void* const table = memory_.take(bytes, use);
     const auto at = reinterpret_cast<std::uintptr_t>(table);
     for (auto page = at / kPage; page * kPage < at + bytes; ++page) pages_.insert(page);
     return table;
@@ -217,7 +217,10 @@ TEST(MemoryPlan, AQuietLinkTakesWhatThePlanSaysAfterAnHourAndANewSession) {
   const std::uint64_t written = tables.written_bytes(), with_link = allocated_bytes();
   if (written == 0) GTEST_SKIP() << "the kernel does not tell";
   pair.a->link.reset();
-  EXPECT_LE(written + with_link - allocated_bytes(), MemorySizes{}.quiet_link) << written;
+  // This link is plain. `perf/run --only scale.peer.memory` measures one with keys and handshakes.
+  constexpr std::uint64_t kForEncryption = 28 << 10;  // keys 16, handshakes 4, two pages of a stage
+  EXPECT_LE(written + with_link - allocated_bytes() + kForEncryption, MemorySizes{}.quiet_link)
+      << written;
 }
 
 TEST(MemoryPlan, BuffersHoldWhatLinksAndLoopsKeep) {
