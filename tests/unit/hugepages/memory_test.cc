@@ -218,7 +218,7 @@ TEST(MemoryPlan, AQuietLinkTakesWhatThePlanSaysAfterAnHourAndANewSession) {
   if (written == 0) GTEST_SKIP() << "the kernel does not tell";
   pair.a->link.reset();
   // This link is plain. `perf/run --only scale.peer.memory` measures one with keys and handshakes.
-  constexpr std::uint64_t kForEncryption = 28 << 10;  // keys 16, handshakes 4, two pages of a stage
+  constexpr std::uint64_t kForEncryption = 24 << 10;  // keys 16, handshakes 4, a page for hellos
   EXPECT_LE(written + with_link - allocated_bytes() + kForEncryption, MemorySizes{}.quiet_link)
       << written;
 }
