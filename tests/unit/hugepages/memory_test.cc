@@ -173,6 +173,19 @@ TEST(MemoryPlan, ALinkTakesWhatThePlanSays) {
   }
 }
 
+TEST(MappedTables, WhatAQuietLinkWritesLiesOnFewPages) {
+  constexpr std::uintptr_t kPage = 4'096;
+  MappedTables memory;
+  std::set<std::uintptr_t> dense_pages;
+  for (const std::size_t bytes : {3'000U, 9'000U, 2'500U, 300U}) {
+    const auto start = reinterpret_cast<std::uintptr_t>(memory.take(bytes, TableUse::kAtStart));
+    EXPECT_LE(start % kPage, kPage / 2) << bytes;
+    void* const dense = memory.take(kPage / 4, TableUse::kAllOver);
+    dense_pages.insert(reinterpret_cast<std::uintptr_t>(dense) / kPage);
+  }
+  EXPECT_EQ(dense_pages.size(), 1U);
+}
+
 // Counts the pages that a link has written, as the kernel tells (proc_pid_pagemap(5)).
 class WatchedTables final : public TableMemory {
  public:
