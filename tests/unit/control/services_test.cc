@@ -10,11 +10,12 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <future>
+#include <memory>
 #include <mutex>
 #include <set>
 
 #include "asio/co_spawn.hpp"
-#include "asio/use_future.hpp"
 #include "control/base/rethrow.h"
 #include "control/services/program_life.h"
 #include "control/services/service_registry.h"
@@ -70,16 +71,15 @@ class OwnServices {
     return result_of(begin_to_follow(network));
   }
   RpcResult enroll(const ServiceRecord& service) {
-    return result_of(asio::co_spawn(loop_, registry_.enroll(service), asio::use_future));
+    return result_of(begin(registry_.enroll(service)));
   }
   RpcResult withdraw(const std::string& type, const std::string& name, std::uint32_t process) {
-    return result_of(
-        asio::co_spawn(loop_, registry_.withdraw(type, name, process), asio::use_future));
+    return result_of(begin(registry_.withdraw(type, name, process)));
   }
   void start_over() { registry_.start_over(); }
 
   std::future<RpcResult> begin_to_follow(const ServiceRegistry::Network& network) {
-    return asio::co_spawn(loop_, registry_.follow(network), asio::use_future);
+    return begin(registry_.follow(network));
   }
   RpcResult result_of(std::future<RpcResult> result) {
     while (result.wait_for(std::chrono::seconds(0)) != std::future_status::ready) loop_.run_one();
@@ -87,6 +87,18 @@ class OwnServices {
   }
 
  private:
+  // The loop itself sets the result. If the call never waits, asio::use_future leaves that to
+  // another thread, and nothing wakes result_of().
+  std::future<RpcResult> begin(asio::awaitable<RpcResult> call) {
+    const auto promise = std::make_shared<std::promise<RpcResult>>();
+    asio::co_spawn(loop_, std::move(call),
+                   [promise](const std::exception_ptr& error, RpcResult result) {
+                     rethrow(error);
+                     promise->set_value(std::move(result));
+                   });
+    return promise->get_future();
+  }
+
   asio::io_context loop_{1};
   RegistryLink link_;
   ServiceRegistry registry_{loop_, link_, NodeId{1}};
