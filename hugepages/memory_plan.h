@@ -62,6 +62,8 @@ struct PoolPlan {
   std::uint32_t buffer_bytes = 0;  // room for one packet, headroom not counted
   std::uint32_t cache = 0;         // buffers an lcore keeps to itself
   std::uint64_t bytes = 0;         // what the pool takes in all
+  // False for af_xdp: in zero-copy mode, the kernel drops buffers that span two 4 KB pages.
+  bool may_cross_pages = true;
 };
 
 struct MemoryPlan {

@@ -10,6 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <cstdlib>
 #include <filesystem>
 #include <functional>
@@ -122,6 +124,34 @@ PoolPlan pool_of(std::uint32_t buffers, std::uint32_t buffer_bytes) {
   return {0, buffers, buffer_bytes, 256, packet_pool_bytes(buffers, buffer_bytes)};
 }
 
+// Whether `holds` is true of each buffer of the pool.
+bool all_buffers(rte_mempool* pool, const std::function<bool(const rte_mbuf&)>& holds) {
+  std::vector<rte_mbuf*> all(pool->size);
+  if (rte_pktmbuf_alloc_bulk(pool, all.data(), pool->size) != 0) return false;
+  const bool good = std::ranges::all_of(all, [&](const rte_mbuf* one) { return holds(*one); });
+  rte_pktmbuf_free_bulk(all.data(), pool->size);
+  return good;
+}
+
+// Behind an IOMMU, a buffer's bus address is its virtual one. mlx5 skips pools marked NON_IO.
+bool cards_can_reach(rte_mempool* pool) {
+  const auto has_address = [](const rte_mbuf& one) {
+    return rte_mbuf_data_iova(&one) == reinterpret_cast<rte_iova_t>(rte_pktmbuf_mtod(&one, char*));
+  };
+  return expect(all_buffers(pool, has_address), "each buffer has its bus address") &&
+         expect((pool->flags & RTE_MEMPOOL_F_NON_IO) == 0, "the pool is marked for devices");
+}
+
+TEST(Eal, BuffersHaveBusAddresses) {
+  in_child([] {
+    const auto eal = start_here(64);
+    return eal.ok() && std::ranges::all_of(std::array{2'048u, 9'088u}, [](std::uint32_t bytes) {
+             const auto pool = create_packet_pool("test", pool_of(1'023, bytes));
+             return pool.ok() && cards_can_reach(pool->get());
+           });
+  });
+}
+
 bool pool_fits_its_plan(std::uint32_t buffers, std::uint32_t buffer_bytes) {
   const PoolPlan plan = pool_of(buffers, buffer_bytes);
   const std::uint64_t before = heap_in_use();
@@ -169,7 +199,8 @@ bool plan_holds(MemoryMode mode) {
   bool good = expect((rte_eal_has_hugepages() != 0) == (mode == MemoryMode::kHuge), "the mode");
   for (const PoolPlan& pool_plan : plan.pools) {
     const auto pool = create_packet_pool("packets", pool_plan);
-    good &= expect(pool.ok(), pool.ok() ? "" : std::string(pool.status().message()));
+    good &= expect(pool.ok(), pool.ok() ? "" : std::string(pool.status().message())) &&
+            cards_can_reach(pool->get());
   }
   return good;
 }
