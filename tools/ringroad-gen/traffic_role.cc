@@ -263,6 +263,10 @@ std::uint32_t TrafficRole::send_reports(Nanos now, Sender& sender) {
 std::uint32_t TrafficRole::finish_source(Nanos now, Sender& sender) {
   std::uint32_t sent = 0;
   if (reports_until_ == Nanos{}) reports_until_ = now + config_.report_timeout;
+  // A finish has a priority of its own. It would overtake messages in flight, and the sink would
+  // count those as lost or reordered.
+  const SendCounters& counters = source_->counters();
+  if (counters.resolved_all_phases != counters.sent_all_phases) return 0;
   for (PeerReport& peer : peers_) {
     if (!peer.finish_sent && send_finish(peer, sender)) ++sent;
   }

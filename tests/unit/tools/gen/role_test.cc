@@ -286,6 +286,19 @@ TEST_F(RoleTest, TheArenaBoundsWhatIsInFlight) {
   EXPECT_EQ(sent_.peers_reporting, 0U);
 }
 
+TEST_F(RoleTest, TheFinishDoesNotOvertakeLateMessages) {
+  SourceConfig source = thousand_messages();
+  source.drain_timeout = milliseconds(2);
+  TrafficRole& a = add_pair(source);
+  net_.flowing = false;
+  const Nanos late = net_.run(kStart, kStep, milliseconds(50));
+  net_.flowing = true;
+  net_.meddle = [](Wire& wire) { std::ranges::stable_partition(wire, std::not_fn(is_data)); };
+  net_.run(late, kStep, seconds(1));
+  a.snapshot(sent_);
+  EXPECT_EQ(sent_.reported, (ReceiveCounters{1'000, 64'000, 0, 0, 0, 0}));
+}
+
 TEST_F(RoleTest, ALimitOnTheNumberIsExact) {
   SourceConfig source = thousand_messages();
   source.messages_max = 123;
