@@ -16,7 +16,7 @@ const shared_gcm::Cipher* shared_gcm::cipher_for(KernelSet widest) {
                        __builtin_cpu_supports("bmi2");
   const bool has_512 = __builtin_cpu_supports("avx512bw") && __builtin_cpu_supports("avx512vl") &&
                        __builtin_cpu_supports("avx512vbmi");
-  if (!has_256 || widest == KernelSet::kPortable) return nullptr;
+  if (!has_256 || widest < KernelSet::kAvx2) return nullptr;
   return has_512 && widest == KernelSet::kAvx512 ? &kAvx512Cipher : &kAvx2Cipher;
 }
 

@@ -199,7 +199,7 @@ typedef struct {
 } dist_net_node_info_t;
 DIST_NET_API dist_net_error_t dist_net_get_node_info(dist_net_context_t* context,
                                                      dist_net_node_info_t* info);
-/* The set of kernels that copies and checksums the node's messages: "portable", "avx2" or "avx512";
+/* The set of kernels that copies and checksums the node's messages, such as "portable" or "avx512";
  * "" if the dataplane is of an earlier release. */
 DIST_NET_API dist_net_error_t dist_net_get_kernels(dist_net_context_t* context, char name[16]);
 DIST_NET_API bool dist_net_is_connected(dist_net_context_t* context, raft_node_id_t node);

@@ -1,5 +1,6 @@
-// AVX2 with VPCLMULQDQ, for CPUs without AVX-512: long pieces are loaded once, stored, and added to
-// the checksum. Short ones are all copied first.
+// AVX2: long pieces are loaded once, stored, and added to the checksum. Short ones are all copied
+// first. This file is compiled twice: with VPCLMULQDQ as the set "avx2", and without it as
+// "avx2-pclmul", which folds each 128-bit lane on its own.
 //
 // The CRC32C instruction and folding work at the same time. Of each 64 bytes, the instruction takes
 // the first half. Its remainder is added to the second half, and that is folded. Four accumulators
@@ -35,20 +36,58 @@ constexpr std::size_t kLong = 512;
 // ---- checksums ----
 
 template <int kDistance>
-[[gnu::always_inline]] inline __m256i carried(__m256i value, __m256i plus) {
+[[gnu::always_inline]] inline __m128i carried(__m128i value, __m128i plus) {
+  const __m128i by = _mm_set_epi64x(static_cast<long long>(folding::second_half(kDistance)),
+                                    static_cast<long long>(folding::first_half(kDistance)));
+  return _mm_clmulepi64_si128(value, by, 0x00) ^ plus ^ _mm_clmulepi64_si128(value, by, 0x11);
+}
+
+struct Lanes {
+  __m128i first, second;
+};
+
+[[gnu::always_inline]] inline Lanes lanes_of(__m256i vector) {
+  return {_mm256_castsi256_si128(vector), _mm256_extracti128_si256(vector, 1)};
+}
+
+// A Sum is 32 bytes that are being folded. sum_of() adds a CRC's state to the first of them.
+#ifdef __VPCLMULQDQ__
+using Sum = __m256i;
+constexpr const Kernels& kThisSet = kAvx2Kernels;
+
+[[gnu::always_inline]] inline Sum sum_of(__m256i vector, __m128i state) {
+  return vector ^ _mm256_zextsi128_si256(state);
+}
+
+template <int kDistance>
+[[gnu::always_inline]] inline Sum carried(Sum value, Sum plus) {
   constexpr auto kFirst = static_cast<long long>(folding::first_half(kDistance));
   constexpr auto kSecond = static_cast<long long>(folding::second_half(kDistance));
   const __m256i by = _mm256_set_epi64x(kSecond, kFirst, kSecond, kFirst);
   return _mm256_clmulepi64_epi128(value, by, 0x00) ^ plus ^
          _mm256_clmulepi64_epi128(value, by, 0x11);
 }
+#else
+using Sum = Lanes;
+constexpr const Kernels& kThisSet = kAvx2PclmulKernels;
 
-[[gnu::always_inline]] inline std::uint64_t remainder_of(__m256i sum) {
-  const __m128i first = _mm256_castsi256_si128(sum);
-  const __m128i by = _mm_set_epi64x(static_cast<long long>(folding::second_half(16)),
-                                    static_cast<long long>(folding::first_half(16)));
-  const __m128i lane = _mm_clmulepi64_si128(first, by, 0x00) ^
-                       _mm_clmulepi64_si128(first, by, 0x11) ^ _mm256_extracti128_si256(sum, 1);
+[[gnu::always_inline]] inline Lanes lanes_of(Sum sum) { return sum; }
+
+[[gnu::always_inline]] inline Sum sum_of(__m256i vector, __m128i state) {
+  const auto [first, second] = lanes_of(vector);
+  return {first ^ state, second};
+}
+
+template <int kDistance>
+[[gnu::always_inline]] inline Sum carried(Sum value, Sum plus) {
+  return {carried<kDistance>(value.first, plus.first),
+          carried<kDistance>(value.second, plus.second)};
+}
+#endif
+
+[[gnu::always_inline]] inline std::uint64_t remainder_of(Sum sum) {
+  const auto [first, second] = lanes_of(sum);
+  const __m128i lane = carried<16>(first, second);
   const std::uint64_t half = _mm_crc32_u64(0, static_cast<std::uint64_t>(_mm_cvtsi128_si64(lane)));
   return _mm_crc32_u64(half, static_cast<std::uint64_t>(_mm_extract_epi64(lane, 1)));
 }
@@ -80,16 +119,16 @@ struct Reader {
   }
 
   // The second half of the next line, with the remainder of the first.
-  [[gnu::always_inline]] __m256i line(std::uint64_t state = 0) {
+  [[gnu::always_inline]] Sum line(std::uint64_t state = 0) {
 #pragma GCC unroll 4
     for (std::size_t at = 0; at < kVector; at += 8) {
       state = _mm_crc32_u64(state, take<std::uint64_t>());
     }
-    return take<__m256i>() ^ _mm256_zextsi128_si256(_mm_cvtsi32_si128(static_cast<int>(state)));
+    return sum_of(take<__m256i>(), _mm_cvtsi32_si128(static_cast<int>(state)));
   }
 
-  [[gnu::always_inline]] __m256i strides(__m256i a) {
-    __m256i b = line(), c = line(), d = line();
+  [[gnu::always_inline]] Sum strides(Sum a) {
+    Sum b = line(), c = line(), d = line();
     while (left >= kStride) {
       for (std::size_t at = kAhead; kCopies && at < kAhead + kStride; at += kLine) {
         __builtin_prefetch(from + at);
@@ -107,7 +146,7 @@ struct Reader {
   [[gnu::always_inline]] std::uint32_t add_to(std::uint32_t crc) {
     std::uint64_t wide = ~crc;
     if (left >= 2 * kLine) {
-      __m256i sum = line(wide);
+      Sum sum = line(wide);
       if (left >= kStride - kLine) sum = strides(sum);
       while (left >= kLine) sum = carried<kLine>(sum, line());
       wide = remainder_of(sum);
@@ -191,12 +230,17 @@ std::uint32_t gather(std::uint32_t crc, std::byte* to, const Piece* pieces, std:
 
 std::uint32_t gather_away(std::uint32_t crc, std::byte* to, const Piece* pieces, std::size_t count,
                           std::size_t /*bytes*/) {
-  return gather_away_staged(kAvx2Kernels, crc, to, pieces, count);
+  return gather_away_staged(kThisSet, crc, to, pieces, count);
 }
 
 }  // namespace
 
+#ifdef __VPCLMULQDQ__
 constexpr Kernels kAvx2Kernels{KernelSet::kAvx2, crc32c, gather, gather_away, copy,
                                copy_away,        pack};
+#else
+constexpr Kernels kAvx2PclmulKernels{
+    KernelSet::kAvx2Pclmul, crc32c, gather, gather_away, copy, copy_away, pack};
+#endif
 
 }  // namespace ringroad

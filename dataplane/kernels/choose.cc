@@ -8,7 +8,8 @@
 namespace ringroad {
 namespace {
 
-constexpr std::array<const Kernels*, 3> kAll{&kPortableKernels, &kAvx2Kernels, &kAvx512Kernels};
+constexpr std::array<const Kernels*, 4> kAll{&kPortableKernels, &kAvx2PclmulKernels, &kAvx2Kernels,
+                                             &kAvx512Kernels};
 
 struct Feature {
   const char* flag;  // in /proc/cpuinfo
@@ -19,8 +20,10 @@ struct Feature {
 // The compiler's run time has asked both the CPU and, through XGETBV, the operating system, which
 // must save the wide registers.
 constexpr Feature kFeatures[] = {
-    {"avx2", "AVX2", KernelSet::kAvx2, [] { return __builtin_cpu_supports("avx2") != 0; }},
-    {"bmi2", "BMI2", KernelSet::kAvx2, [] { return __builtin_cpu_supports("bmi2") != 0; }},
+    {"avx2", "AVX2", KernelSet::kAvx2Pclmul, [] { return __builtin_cpu_supports("avx2") != 0; }},
+    {"bmi2", "BMI2", KernelSet::kAvx2Pclmul, [] { return __builtin_cpu_supports("bmi2") != 0; }},
+    {"pclmulqdq", "PCLMULQDQ", KernelSet::kAvx2Pclmul,
+     [] { return __builtin_cpu_supports("pclmul") != 0; }},
     {"avx512f", "AVX512F", KernelSet::kAvx512,
      [] { return __builtin_cpu_supports("avx512f") != 0; }},
     {"avx512bw", "AVX512BW", KernelSet::kAvx512,
@@ -49,6 +52,8 @@ const char* kernel_set_name(KernelSet set) {
   switch (set) {
     case KernelSet::kPortable:
       return "portable";
+    case KernelSet::kAvx2Pclmul:
+      return "avx2-pclmul";
     case KernelSet::kAvx2:
       return "avx2";
     case KernelSet::kAvx512:

@@ -13,7 +13,7 @@
 
 namespace ringroad {
 
-enum class KernelSet : std::uint8_t { kPortable, kAvx2, kAvx512 };
+enum class KernelSet : std::uint8_t { kPortable, kAvx2Pclmul, kAvx2, kAvx512 };
 
 // Fewer bytes reach another core sooner through the caches than past them.
 inline constexpr std::size_t kAwayBytesMin = 2'048;
@@ -53,6 +53,7 @@ std::uint32_t gather_away_staged(const Kernels& set, std::uint32_t crc, std::byt
                                  const Piece* pieces, std::size_t count);
 
 extern const Kernels kPortableKernels;
+extern const Kernels kAvx2PclmulKernels;
 extern const Kernels kAvx2Kernels;
 extern const Kernels kAvx512Kernels;
 

@@ -11,6 +11,9 @@
 #include "dataplane/system/clock.h"
 #include "nlohmann/json.hpp"
 
+// ISA-L's CRC32C for CPUs without VPCLMULQDQ. It exports this function, but has no header for it.
+extern "C" [[gnu::weak]] unsigned crc32_iscsi_01(unsigned char* bytes, int length, unsigned state);
+
 namespace ringroad::kernels_tool {
 namespace {
 
@@ -41,6 +44,18 @@ std::uint32_t copy_then_checksum(std::uint32_t crc, std::byte* to, const Piece* 
   return crc32c_isal_extend(crc, {to, bytes});
 }
 
+// The portable set as it runs on a CPU without VPCLMULQDQ: what avx2-pclmul has to beat.
+std::uint32_t portable_without_vpclmul(std::uint32_t crc, std::byte* to, const Piece* pieces,
+                                       std::size_t count, std::size_t bytes) {
+  if (bytes < kCrc32cInlineBytesMax) return kPortableKernels.gather(crc, to, pieces, count, bytes);
+  kPortableKernels.pack(to, pieces, count);
+  return ~crc32_iscsi_01(reinterpret_cast<unsigned char*>(to), static_cast<int>(bytes), ~crc);
+}
+
+bool can_leave_out_vpclmul() {
+  return crc32_iscsi_01 != nullptr && missing_for(KernelSet::kAvx2).empty();
+}
+
 double bytes_a_second(decltype(Kernels::gather) gather, std::span<const std::byte> from,
                       std::byte* to) {
   const Piece piece{from.data(), from.size()};
@@ -60,9 +75,10 @@ double median(std::vector<double>& values) {
   return *middle;
 }
 
-struct Speeds {              // bytes a second, medians
-  std::vector<double> sets;  // in the order asked for
-  double baseline = 0;       // memcpy, then ISA-L's CRC over the copy
+struct Speeds {                // bytes a second, medians
+  std::vector<double> sets;    // in the order asked for
+  double baseline = 0;         // memcpy, then ISA-L's CRC over the copy
+  double without_vpclmul = 0;  // of the portable set; 0: not measured
 };
 
 // For messages of `length` bytes, with source and target in the first caches. Takes about 20 ms a
@@ -73,6 +89,7 @@ Speeds measure_speeds(std::span<const Kernels* const> sets, std::size_t length) 
   std::vector<decltype(Kernels::gather)> ways;
   for (const Kernels* kernels : sets) ways.push_back(kernels->gather);
   ways.push_back(copy_then_checksum);
+  if (can_leave_out_vpclmul()) ways.push_back(portable_without_vpclmul);
   std::vector<std::vector<double>> found(ways.size());
   for (std::size_t round = 0; round < kRounds; ++round) {
     for (std::size_t i = 0; i < ways.size(); ++i) {
@@ -81,7 +98,8 @@ Speeds measure_speeds(std::span<const Kernels* const> sets, std::size_t length) 
   }
   Speeds speeds;
   for (std::size_t i = 0; i < sets.size(); ++i) speeds.sets.push_back(median(found[i]));
-  speeds.baseline = median(found.back());
+  speeds.baseline = median(found[sets.size()]);
+  if (can_leave_out_vpclmul()) speeds.without_vpclmul = median(found.back());
   return speeds;
 }
 
@@ -98,7 +116,7 @@ int list(const KernelsRequest& request, bool is_json, std::ostream& out, std::os
                     {"missing", missing},
                     {"chosen", is_chosen}});
     if (is_json) continue;
-    out << absl::StrFormat("%-10s%s%s\n", kernel_set_name(kernels->set),
+    out << absl::StrFormat("%-13s%s%s\n", kernel_set_name(kernels->set),
                            missing.empty() ? "runs here" : "lacks " + missing,
                            is_chosen ? ", chosen" : "");
   }
@@ -127,7 +145,7 @@ int check(std::span<const Kernels* const> sets, bool is_json, std::ostream& out)
                        {"problem", result.problem}});
     if (is_json) continue;
     if (result.problem.empty()) {
-      out << absl::StrFormat("%-10sok, %u cases\n", kernel_set_name(kernels->set), result.cases);
+      out << absl::StrFormat("%-13sok, %u cases\n", kernel_set_name(kernels->set), result.cases);
     } else {
       out << "wrong: " << result.problem << "\n";
     }
@@ -142,9 +160,10 @@ int measure(std::span<const Kernels* const> sets, bool is_json, std::ostream& ou
   if (!is_json) {
     out << "copy with CRC32C, GB/s\n" << absl::StrFormat("%8s", "bytes");
     for (const Kernels* kernels : here) {
-      out << absl::StrFormat("%10s", kernel_set_name(kernels->set));
+      out << absl::StrFormat("%13s", kernel_set_name(kernels->set));
     }
-    out << "  memcpy, then ISA-L\n";
+    out << "  memcpy, then ISA-L"
+        << (can_leave_out_vpclmul() ? "  portable, no VPCLMULQDQ\n" : "\n");
   }
   for (const std::size_t length : {64, 256, 1'024, 4'096, 16'384}) {
     const Speeds speeds = measure_speeds(here, length);
@@ -153,11 +172,15 @@ int measure(std::span<const Kernels* const> sets, bool is_json, std::ostream& ou
       row["bytes_per_second"][kernel_set_name(here[i]->set)] = speeds.sets[i];
     }
     row["bytes_per_second"]["memcpy_isal"] = speeds.baseline;
+    if (can_leave_out_vpclmul())
+      row["bytes_per_second"]["portable_no_vpclmulqdq"] = speeds.without_vpclmul;
     rows.push_back(std::move(row));
     if (is_json) continue;
     out << absl::StrFormat("%8u", length);
-    for (const double speed : speeds.sets) out << absl::StrFormat("%10.1f", speed * 1e-9);
-    out << absl::StrFormat("%20.1f\n", speeds.baseline * 1e-9) << std::flush;
+    for (const double speed : speeds.sets) out << absl::StrFormat("%13.1f", speed * 1e-9);
+    out << absl::StrFormat("%20.1f", speeds.baseline * 1e-9);
+    if (can_leave_out_vpclmul()) out << absl::StrFormat("%25.1f", speeds.without_vpclmul * 1e-9);
+    out << std::endl;
   }
   if (is_json) print({{"schema_version", 1}, {"rows", std::move(rows)}}, out);
   return kExitOk;

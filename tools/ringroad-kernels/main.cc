@@ -15,8 +15,8 @@ using namespace ringroad::kernels_tool;
 constexpr char kAbout[] = R"(Says which kernels run on this machine, and which a node uses.
 
 Kernels are the loops that copy a message into its frame and checksum it on the way. They
-are written for three sets of instructions: portable (any x86-64 since 2009), avx2 and
-avx512. A node takes the widest set that runs where it starts. To make it take another:
+are written for four sets of instructions: portable (any x86-64 since 2009), avx2-pclmul,
+avx2 and avx512. A node takes the widest set that runs where it starts. To choose another:
 
   "dataplane": {"kernels": "avx2"}     in its configuration
   RINGROAD_KERNELS=avx2                in its environment, which stands above that)";

@@ -46,8 +46,11 @@ TEST_P(EachSet, GathersPiecesAwayThatSpanSeveralStages) {
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(Kernels, EachSet, testing::ValuesIn(all_kernels()),
-                         [](const auto& set) { return kernel_set_name(set.param->set); });
+INSTANTIATE_TEST_SUITE_P(Kernels, EachSet, testing::ValuesIn(all_kernels()), [](const auto& set) {
+  std::string name = kernel_set_name(set.param->set);
+  std::erase(name, '-');
+  return name;
+});
 
 std::uint32_t forgets_the_state(std::uint32_t, const std::byte* from, std::size_t bytes) {
   return kPortableKernels.crc32c(0, from, bytes);

@@ -57,10 +57,12 @@ TEST_F(Doctor, NamesTheCpuFlagsThatAreMissing) {
 
 TEST_F(Doctor, NamesTheKernelsAndWhatTheCpuLacksForWiderOnes) {
   expect("kernels", kOk, "avx512, the widest set that runs here");
-  plant_flags("fpu sse4_2 popcnt avx2 bmi2 vpclmulqdq avx512f");
+  plant_flags("fpu sse4_2 popcnt avx2 bmi2 pclmulqdq vpclmulqdq avx512f");
   expect("kernels", kOk, "avx2, the widest set that runs here; avx512 needs AVX512BW, AVX512VL");
   plant_flags("fpu sse4_2 popcnt");
-  expect("kernels", kOk, "portable, the widest set that runs here; avx2 needs AVX2, BMI2");
+  expect("kernels", kOk, "portable, the widest set that runs here; avx2-pclmul needs AVX2, BMI2");
+  plant_flags("fpu sse4_2 popcnt avx2 bmi2 pclmulqdq avx512f avx512bw avx512vl");  // Xeon Gold 6248
+  expect("kernels", kOk, "avx2-pclmul, the widest set that runs here; avx2 needs VPCLMULQDQ");
 }
 
 TEST_F(Doctor, WarnsOfKernelsThatSomebodyMadeSlower) {
@@ -76,7 +78,7 @@ TEST_F(Doctor, WarnsOfKernelsThatSomebodyMadeSlower) {
 
 TEST_F(Doctor, CallsKernelsWrongThatKeepANodeFromStarting) {
   config().dataplane.kernels = "avx512";
-  plant_flags("fpu sse4_2 popcnt avx2 bmi2 vpclmulqdq avx512f avx512vl");
+  plant_flags("fpu sse4_2 popcnt avx2 bmi2 pclmulqdq vpclmulqdq avx512f avx512vl");
   expect("kernels", kWrong, "will not start; avx512 needs AVX512BW",
          "set /dataplane/kernels to \"auto\"");
 }

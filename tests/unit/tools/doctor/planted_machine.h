@@ -20,7 +20,7 @@ namespace ringroad::cli {
 
 inline constexpr char kCpuFolder[] = "/sys/devices/system/cpu";
 inline constexpr char kHealthyFlags[] =
-    "fpu sse4_2 popcnt constant_tsc nonstop_tsc avx2 bmi2 avx512f avx512bw avx512vl vaes "
+    "fpu sse4_2 popcnt constant_tsc nonstop_tsc avx2 bmi2 pclmulqdq avx512f avx512bw avx512vl vaes "
     "vpclmulqdq";
 
 // In memory where there is room, since each examination flushes a file to its disk many times.
