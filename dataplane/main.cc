@@ -36,6 +36,12 @@ void print_end(Runtime& runtime) {
   if (runtime.report(report)) std::cerr << describe(report);
 }
 
+std::string ports_down_text(const NodeReport& report) {
+  if (report.are_ports_up()) return "";
+  if (!report.is_any_port_up()) return ", its port is down";
+  return absl::StrCat(", port ", report.ports[0].is_up ? 1 : 0, " is down");
+}
+
 // "node 1 (demo): 2 of 3 links up", as systemctl status shows it.
 std::string status_line(const NodeConfig& config, const NodeReport* report) {
   // Peers may have come and gone since the start.
@@ -46,7 +52,7 @@ std::string status_line(const NodeConfig& config, const NodeReport* report) {
   }
   return absl::StrCat("node ", config.local_node.node_id.value, " (", config.cluster_name,
                       "): ", up, " of ", links, " links up",
-                      report != nullptr && !report->are_ports_up() ? ", its port is down" : "");
+                      report == nullptr ? "" : ports_down_text(*report));
 }
 
 void tell(const std::vector<consensus::ConsensusThreads::Event>& events) {
@@ -111,9 +117,10 @@ int run(const NodeConfig& config) {
   if (consensus != nullptr) tell(consensus->take_events());
   return_free_pages();  // recovery has read the log into memory of this thread
   std::cerr << describe((*runtime)->plan(), config);
-  std::cerr << print_capabilities((*runtime)->node().port()) << describe_security(config)
-            << "ready    node " << config.local_node.node_id.value << " at "
-            << to_string(config.local_node.bind_address, config.local_node.bind_port)
+  std::cerr << print_capabilities((*runtime)->node().port());
+  if (const Port* second = (*runtime)->second_port()) std::cerr << print_capabilities(*second);
+  std::cerr << describe_security(config) << "ready    node " << config.local_node.node_id.value
+            << " at " << to_string(config.local_node.bind_address, config.local_node.bind_port)
             << ", applications at " << config.host.socket << std::endl;
   manager.ready(status_line(config, nullptr));
   std::jthread signals_thread([&signals, &config, &consensus, &manager, raw = runtime->get()] {

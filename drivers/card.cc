@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include "absl/strings/str_format.h"
 #include "dataplane/system/advice.h"
 #include "dataplane/system/file.h"
 #include "dataplane/system/interface_speed.h"
@@ -80,6 +81,34 @@ double pcie_bits_per_s(const std::string& folder) {
   return gigatransfers * 1e9 * lanes * (gigatransfers < 8 ? 8.0 / 10 : 128.0 / 130);
 }
 
+// "3\n", or "0x8086\n". None for anything else, such as the NUMA node "-1".
+std::optional<std::uint32_t> number_in(std::string_view text) {
+  const bool is_hex = text.starts_with("0x");
+  if (is_hex) text.remove_prefix(2);
+  std::uint32_t value = 0;
+  const auto read =
+      std::from_chars(text.data(), text.data() + text.size(), value, is_hex ? 16 : 10);
+  return read.ec == std::errc{} ? std::optional(value) : std::nullopt;
+}
+
+// Fills in the ids, the model, the NUMA node and the IOMMU group.
+void read_identity(const std::string& root, Card& card) {
+  const std::string folder = folder_of(card.address, root);
+  const auto read_id = [&](const char* name) {
+    return static_cast<std::uint16_t>(number_in(read_attribute(folder + name)).value_or(0));
+  };
+  card.vendor_id = read_id("/vendor");
+  card.device_id = read_id("/device");
+  card.numa_node = number_in(read_attribute(folder + "/numa_node"));
+  card.iommu_group = number_in(name_of_link(folder + "/iommu_group"));
+  card.model = absl::StrFormat("%04x:%04x", card.vendor_id, card.device_id);
+  constexpr std::string_view kModel = "E:ID_MODEL_FROM_DATABASE=";
+  const auto properties = read_file(cat(root, "/run/udev/data/+pci:", card.address), 16'384);
+  for (const std::string& line : split_lines(properties.value_or(""))) {
+    if (line.starts_with(kModel)) card.model = printable(line.substr(kModel.size()));
+  }
+}
+
 }  // namespace
 
 bool Card::is_bifurcated() const { return std::ranges::count(kBifurcated, driver) != 0; }
@@ -123,23 +152,50 @@ std::optional<std::string> card_under(const std::string& interface, const std::s
   return last;
 }
 
-absl::StatusOr<Card> find_card(const std::string& device, const std::string& root) {
+bool is_netvsc(const std::string& interface, const std::string& root) {
+  return driver_of(cat(root, "/sys/class/net/", interface, "/device")) == "hv_netvsc";
+}
+
+Card missing_card(const std::string& device, const std::string& root) {
   Card card;
-  const auto address = parse_pci_address(without_port(device, card.port));
-  const auto found = address ? address : card_under(device, root);
-  std::vector<std::string> interfaces = names_in(root + "/sys/class/net");
-  std::erase_if(interfaces, [&](const std::string& name) { return !card_under(name, root); });
-  const std::string folder = found ? folder_of(*found, root) : "";
-  if (found) card.driver = driver_of(folder);
-  if (!found || !(is_network_controller(folder) || card.is_free_for_dpdk())) {
+  const std::string recorded = name_of_link(cat(root, kCardNamesFolder, "/", device));
+  const std::string& name = recorded.empty() ? device : recorded;
+  card.address = parse_pci_address(without_port(name, card.port)).value_or("");
+  if (!recorded.empty()) card.interface = device;
+  return card;
+}
+
+std::vector<Card> list_cards(const std::string& root) {
+  std::vector<Card> cards;
+  for (const std::string& address : names_in(root + "/sys/bus/pci/devices")) {
+    if (!is_network_controller(folder_of(address, root))) continue;
+    if (auto card = find_card(address, root); card.ok()) cards.push_back(*std::move(card));
+  }
+  return cards;
+}
+
+absl::StatusOr<Card> find_card(const std::string& device, const std::string& root) {
+  if (is_netvsc(device, root)) {
     return absl::NotFoundError(
         cat("\"", printable(device),
-            "\" is no network card of this machine; name a PCI address (lspci -D), or an interface "
-            "on a card (",
+            "\" is a synthetic interface of Hyper-V or Azure (netvsc), which ports of kind nic do "
+            "not support; use a port of kind af_packet on it"));
+  }
+  const auto under_interface = card_under(device, root);
+  Card card = under_interface ? Card{.address = *under_interface} : missing_card(device, root);
+  std::vector<std::string> interfaces = names_in(root + "/sys/class/net");
+  std::erase_if(interfaces, [&](const std::string& name) { return !card_under(name, root); });
+  const std::string folder = folder_of(card.address, root);
+  card.driver = driver_of(folder);
+  if (!is_network_controller(folder) && !card.is_free_for_dpdk()) {
+    return absl::NotFoundError(
+        cat("\"", printable(device),
+            "\" is no network card of this machine; name a PCI address (lspci -D), or an "
+            "interface on a card (",
             interfaces.empty() ? "there is none" : join(interfaces, ", "), ")"));
   }
   std::error_code error;
-  card.address = *found;
+  read_identity(root, card);
   // In no-IOMMU mode vfio makes a group, and calls it so.
   const bool goes_without =
       read_attribute(folder + "/iommu_group/name").starts_with("vfio-noiommu");
@@ -149,13 +205,16 @@ absl::StatusOr<Card> find_card(const std::string& device, const std::string& roo
       read_attribute(root + "/sys/module/vfio/parameters/enable_unsafe_noiommu_mode")
           .starts_with("Y");
   if (card.has_iommu) card.group_blockers = group_blockers_of(card.address, root);
-  if (!address) {
+  if (under_interface) {
     card.interface = device;
     const std::string port = read_attribute(root + "/sys/class/net/" + device + "/dev_port");
     std::from_chars(port.data(), port.data() + port.size(), card.port);
   }
   for (const std::string& interface : interfaces) {
-    if (card_under(interface, root) == found) card.interfaces.push_back(interface);
+    if (card_under(interface, root) == card.address) card.interfaces.push_back(interface);
+  }
+  for (const std::string& name : names_in(root + kCardNamesFolder)) {
+    if (missing_card(name, root).address == card.address) card.former_interfaces.push_back(name);
   }
   return card;
 }
@@ -185,7 +244,5 @@ absl::Status check_binding(const Card& card) {
           card.driver.empty() ? "no driver" : cat("the kernel's driver ", card.driver),
           ", and DPDK cannot drive it; mend: ", Advice().bind_card(card.address)));
 }
-
-bool is_virtual_device(std::string_view device) { return device.starts_with("net_"); }
 
 }  // namespace ringroad

@@ -11,13 +11,22 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "drivers/port_kinds.h"
 
 namespace ringroad {
 
+// Binding a card removes its interfaces. `port bind` keeps their names here, each as a symbolic
+// link to the card's address, so that configurations may go on using them.
+inline constexpr char kCardNamesFolder[] = "/etc/ringroad-cards";
+
 struct Card {
-  std::string address;                  // on the PCI bus: "0000:3b:00.0"
-  std::string driver;                   // of the kernel, bound to it: "i40e"; empty: none
-  std::vector<std::string> interfaces;  // of the kernel, on the card; ascending
+  std::string address;                         // on the PCI bus: "0000:3b:00.0"
+  std::string driver;                          // of the kernel, bound to it: "i40e"; empty: none
+  std::vector<std::string> interfaces;         // of the kernel, on the card; ascending
+  std::vector<std::string> former_interfaces;  // before it was bound; ascending
+  std::uint16_t vendor_id = 0, device_id = 0;
+  std::string model;  // from udev's database, or else the ids: "8086:1572"
+  std::optional<std::uint32_t> numa_node, iommu_group;
   // Some cards have several ports behind one address. This one is meant, counted from 0, or that of
   // the interface by which the card was named.
   std::uint32_t port = 0;
@@ -46,10 +55,20 @@ struct Card {
 // "3b:00.0" and "0000:3B:00.0" as "0000:3b:00.0"; none when it is no address.
 std::optional<std::string> parse_pci_address(std::string_view text);
 
-// `device`: an address on the PCI bus, or the name of an interface that stands on a card. Behind an
-// address, "@1" means the second port there. A disk or any other device of that bus is no card.
+// `device`: an address on the PCI bus, or the name of an interface that is or was on a card. Behind
+// an address, "@1" means the second port there. A disk or any other device of that bus is no card.
 // Errors name it and the mend.
 absl::StatusOr<Card> find_card(const std::string& device, const std::string& root = "");
+
+// All network controllers on the PCI bus, by ascending address.
+std::vector<Card> list_cards(const std::string& root = "");
+
+// The address and port that `device` means while its card is missing. The address is empty if
+// `device` is an interface that `port bind` has not recorded.
+Card missing_card(const std::string& device, const std::string& root = "");
+
+// Whether the interface is a synthetic one of Hyper-V, which ports of kind nic do not support.
+bool is_netvsc(const std::string& interface, const std::string& root = "");
 
 // The card's speed in bits a second, as the kernel tells it of the interfaces on it. 0: not known,
 // as under vfio-pci, where it has none.
@@ -62,8 +81,5 @@ std::optional<std::string> card_under(const std::string& interface, const std::s
 
 // An error when DPDK cannot drive the card as it is now, with the mend.
 absl::Status check_binding(const Card& card);
-
-// A device that /eal_extra makes ("--vdev net_vhost0,..."), and no card.
-bool is_virtual_device(std::string_view device);
 
 }  // namespace ringroad

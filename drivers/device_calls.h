@@ -12,7 +12,7 @@ namespace ringroad {
 // Closes a device and takes it off its bus; `name` is the bus's.
 int detach_device(std::uint16_t id, const char* name);
 // Makes a device on its bus again, with the arguments it had, and finds its id. 0 or a negative
-// errno: it is not there, or not bound yet.
+// errno. -ENODEV: it is not there, or not bound yet.
 int attach_device(const char* name, const char* arguments, std::uint16_t* id);
 
 struct DeviceCalls {
@@ -30,6 +30,7 @@ struct DeviceCalls {
   decltype(&rte_eth_promiscuous_disable) disable_promiscuous = rte_eth_promiscuous_disable;
   decltype(&rte_eth_allmulticast_enable) enable_multicast = rte_eth_allmulticast_enable;
   decltype(&rte_eth_dev_set_mc_addr_list) set_groups = rte_eth_dev_set_mc_addr_list;
+  decltype(&rte_eth_dev_vlan_filter) filter_vlan = rte_eth_dev_vlan_filter;
   decltype(&rte_eth_link_get_nowait) get_link = rte_eth_link_get_nowait;
   decltype(&rte_eth_stats_get) get_statistics = rte_eth_stats_get;
   decltype(&rte_eth_stats_reset) reset_statistics = rte_eth_stats_reset;

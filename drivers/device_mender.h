@@ -26,6 +26,8 @@ class DeviceMender {
   int start();  // makes the thread; returns 0 or an errno
   void stop();  // waits for an attempt that runs
 
+  bool is_this_thread() const { return has_thread_ && pthread_equal(thread_, pthread_self()) != 0; }
+
   void begin();
   // Whether an attempt has succeeded; true once for each begin().
   bool poll_done() { return is_done_.exchange(false, std::memory_order_acquire); }

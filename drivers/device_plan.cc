@@ -1,6 +1,9 @@
 #include "drivers/device_plan.h"
 
+#include <rte_version.h>
+
 #include <algorithm>
+#include <string_view>
 
 #include "dataplane/net/lane_port.h"
 #include "drivers/frame_bytes.h"
@@ -47,6 +50,27 @@ void spread(const rte_eth_dev_info& info, DevicePlan& plan) {
   }
 }
 
+// Where drivers do not behave as they report.
+void work_around(std::string_view driver, DevicePlan& plan) {
+  // Its link interrupts get lost. Others must keep theirs: without it, ena never reports a link.
+  if (driver == "net_e1000_em") plan.conf.intr_conf.lsc = 0;
+  // Otherwise one full queue stalls the others.
+  if (plan.queues > 1 && (driver == "net_ixgbe" || driver == "net_e1000_igb"))
+    plan.receive.rx_drop_en = 1;
+  if (driver == "net_gve") {
+    // It has no tx_prepare, which would write the pseudo-header's sum.
+    plan.conf.txmode.offloads = 0;
+    // It reports the device's MTU, but cannot chain buffers.
+    if (RTE_VERSION < RTE_VERSION_NUM(23, 3, 0, 0)) {
+      plan.mtu_max = std::min<std::uint32_t>(plan.mtu_max, RTE_ETHER_MTU);
+      plan.conf.rxmode.mtu = plan.mtu = std::min(plan.mtu, plan.mtu_max);
+    }
+  }
+  // A virtual function may miss the reset of its physical one. ena sends no event for a fault that
+  // it finds in a burst.
+  plan.restarts_when_silent = driver.ends_with("vf") || driver == "net_ena";
+}
+
 }  // namespace
 
 DevicePlan plan_device(const rte_eth_dev_info& info, const DeviceRequest& request) {
@@ -63,7 +87,8 @@ DevicePlan plan_device(const rte_eth_dev_info& info, const DeviceRequest& reques
   plan.receive = info.default_rxconf;
   plan.transmit = info.default_txconf;
   // Check IPv4 headers only: our UDP packets have no checksum there, which some cards call wrong.
-  const std::uint64_t offloads = request.is_card ? RTE_ETH_RX_OFFLOAD_IPV4_CKSUM : 0;
+  std::uint64_t offloads = request.is_card ? RTE_ETH_RX_OFFLOAD_IPV4_CKSUM : 0;
+  if (request.has_vlan) offloads |= RTE_ETH_RX_OFFLOAD_VLAN_FILTER;
   plan.conf.rxmode.offloads = info.rx_offload_capa & offloads;
   const std::uint64_t filled = request.fill_udp_checksum ? RTE_ETH_TX_OFFLOAD_UDP_CKSUM : 0;
   plan.conf.txmode.offloads = info.tx_offload_capa & filled;
@@ -72,6 +97,7 @@ DevicePlan plan_device(const rte_eth_dev_info& info, const DeviceRequest& reques
   plan.conf.intr_conf.lsc = (flags & RTE_ETH_DEV_INTR_LSC) != 0;
   plan.conf.intr_conf.rmv = (flags & RTE_ETH_DEV_INTR_RMV) != 0;
   spread(info, plan);
+  work_around(info.driver_name, plan);
   return plan;
 }
 

@@ -13,6 +13,7 @@ struct DeviceRequest {
   std::uint32_t mtu = 1'500;       // the largest IP packet, bytes
   bool is_card = false;            // a NIC, or a virtual device that acts as one: it has offloads
   bool fill_udp_checksum = false;  // of packets sent, if it can
+  bool has_vlan = false;
 };
 
 struct DevicePlan {
@@ -25,6 +26,16 @@ struct DevicePlan {
   std::uint16_t receive_burst = 0, transmit_burst = 0;              // packets a call, at most
   rte_eth_rxconf receive{};                                         // the driver's thresholds
   rte_eth_txconf transmit{};
+  // The device can stop receiving without an event, and a restart does not take a cable's link
+  // down.
+  bool restarts_when_silent = false;
+
+  // Turns RSS off.
+  void stop_spreading() {
+    conf.rxmode.mq_mode = RTE_ETH_MQ_RX_NONE;
+    conf.rx_adv_conf = {};
+    rss_key.clear();
+  }
 };
 
 DevicePlan plan_device(const rte_eth_dev_info& info, const DeviceRequest& request);

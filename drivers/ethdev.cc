@@ -17,6 +17,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "dataplane/system/advice.h"
+#include "dataplane/system/clock.h"
 #include "drivers/card.h"
 #include "drivers/device_calls.h"
 #include "drivers/vhost_socket.h"
@@ -100,6 +101,18 @@ std::atomic<bool>* watch_for_removal(const std::string& name) {
 
 }  // namespace
 
+std::string card_arguments(const std::string& address) {
+  const rte_devargs* given = nullptr;
+  while ((given = rte_devargs_next("pci", given)) != nullptr) {
+    if (address == given->name && given->args != nullptr) return given->args;
+  }
+  return "";
+}
+
+bool lacks_driver(const std::string& address) {
+  return rte_eal_hotplug_add("pci", address.c_str(), card_arguments(address).c_str()) == -ENOTSUP;
+}
+
 int detach_device(std::uint16_t id, const char* name) {
   if (is_virtual_device(name)) await_alarms();
   (void)rte_eth_dev_close(id);
@@ -111,7 +124,7 @@ int attach_device(const char* name, const char* arguments, std::uint16_t* id) {
   if (!can_be_attached(name, arguments)) return -ENODEV;
   if (const int error = rte_eal_hotplug_add(bus_of(name), name, arguments);
       error != 0 && error != -EEXIST) {  // another port of the card has done it
-    return error;
+    return error == -ENODEV ? -EIO : error;
   }
   return find_id(name, {}, *id) ? 0 : -ENODEV;
 }
@@ -163,10 +176,17 @@ absl::StatusOr<std::unique_ptr<Ethdev>> Ethdev::find(const std::string& name, co
         "DPDK has made no such device; see the driver's message above, and --vdev in /eal_extra. "
         "A net_virtio_user is made once the other end listens: start that first");
   }
-  return absl::NotFoundError(absl::StrCat(
-      "DPDK has no driver for it, or the driver refuses it; see the driver's message above, and "
-      "install all drivers (",
-      Advice().install_drivers(), ")"));
+  return absl::UnavailableError("DPDK could not probe it");
+}
+
+std::unique_ptr<Ethdev> Ethdev::absent(const std::string& name, const Which& which,
+                                       const std::string& arguments) {
+  const std::string of_eal = card_arguments(name);
+  std::unique_ptr<Ethdev> device(new Ethdev(name, of_eal.empty() ? arguments : of_eal,
+                                            RTE_MAX_ETHPORTS, kDpdkCalls, /*is_made_here=*/false));
+  device->which_ = which;
+  device->is_attached_ = false;
+  return device;
 }
 
 std::unique_ptr<Ethdev> Ethdev::stand_in(std::uint16_t id, const DeviceCalls& calls) {
@@ -186,7 +206,17 @@ void Ethdev::detach() {
 
 bool Ethdev::attach() {
   if (is_attached_) return true;
-  is_attached_ = calls_.attach(name_.c_str(), arguments_.c_str(), &id_) == 0;
+  if (monotonic_now() < next_probe_) return false;
+  if (const auto card = find_card(name_); card.ok() && card->address != name_) {
+    name_ = card->address;  // so far, only its interface's name was known
+    which_ = {.interface = card->interface, .index = card->port};
+    removal_ = watch_for_removal(name_);
+  }
+  const int error = calls_.attach(name_.c_str(), arguments_.c_str(), &id_);
+  // Each failed probe of a card writes several lines to the log.
+  if (error != 0 && error != -ENODEV && !is_virtual_device(name_))
+    next_probe_ = monotonic_now() + seconds(5);
+  is_attached_ = error == 0;
   const bool is_first = which_.index == 0 && which_.interface.empty();
   if (is_attached_ && !is_first) is_attached_ = find_id(name_, which_, id_);
   return is_attached_;

@@ -7,10 +7,16 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "dataplane/base/ids.h"
 
 namespace ringroad {
 
 struct DeviceCalls;  // drivers/device_calls.h
+
+// The driver arguments that EAL was given for a PCI address: "key=value,key=value".
+std::string card_arguments(const std::string& address);
+// Whether no installed driver knows a card that EAL could not probe. Probes it once more.
+bool lacks_driver(const std::string& address);
 
 class Ethdev {
  public:
@@ -25,8 +31,13 @@ class Ethdev {
     std::uint32_t index = 0;
   };
   // A card, or a virtual device, that EAL found or made as it started. `name` is what its bus calls
-  // it: "0000:3b:00.0", "net_vhost0". It is closed with this object.
+  // it: "0000:3b:00.0", "net_vhost0". It is closed with this object. kUnavailable: EAL could not
+  // probe the card.
   static absl::StatusOr<std::unique_ptr<Ethdev>> find(const std::string& name, const Which& which);
+  // A card that attach() has yet to find. `name` is its address, or else an interface on it.
+  // `arguments` are for its driver, unless EAL has them.
+  static std::unique_ptr<Ethdev> absent(const std::string& name, const Which& which,
+                                        const std::string& arguments);
   // The device that `calls`, which outlive this, know as `id`. For tests.
   static std::unique_ptr<Ethdev> stand_in(std::uint16_t id, const DeviceCalls& calls);
   ~Ethdev();
@@ -46,7 +57,7 @@ class Ethdev {
   bool attach();
   bool is_attached() const { return is_attached_; }
   // Whether the kernel has asked for a card since this was asked last. Until detach() it waits: for
-  // a card that is pulled out, or given back to its driver. Any thread.
+  // a card that is pulled out, or given back to its driver. Any thread, but not during attach().
   bool take_removal() {
     return removal_ != nullptr && removal_->load(std::memory_order_relaxed) &&
            removal_->exchange(false, std::memory_order_acquire);
@@ -56,14 +67,16 @@ class Ethdev {
   Ethdev(std::string name, std::string arguments, std::uint16_t id, const DeviceCalls& calls,
          bool is_made_here);
 
-  const std::string name_, arguments_;
+  std::string name_;
+  const std::string arguments_;
   Which which_;
   const bool ends_with_its_link_;
   std::uint16_t id_;
   const DeviceCalls& calls_;
   const bool is_made_here_;
   bool is_attached_ = true;
-  std::atomic<bool>* const removal_;  // the process's; null: of a virtual device
+  Nanos next_probe_;            // after a driver has refused the card
+  std::atomic<bool>* removal_;  // the process's; null: of a virtual device
 };
 
 }  // namespace ringroad

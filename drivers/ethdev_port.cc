@@ -1,8 +1,10 @@
 #include "drivers/ethdev_port.h"
 
 #include <rte_errno.h>
+#include <rte_timer.h>
 
 #include <algorithm>
+#include <bit>
 #include <cerrno>
 #include <utility>
 
@@ -24,6 +26,18 @@ bool is_due(Nanos now, Nanos interval, Nanos& last) {
   if (now >= last && last >= Nanos{} && now - last < interval) return false;
   last = now;
   return true;
+}
+
+std::string advice_for(int error) {
+  if (error != -ENOMEM) return "see the driver's message above";
+  return absl::StrCat("the driver needs more memory on the card's NUMA node (",
+                      Advice().reserve_hugepages(512), "), or more /memory/buffers");
+}
+
+// ena's watchdog is one of DPDK's timers, which run only when an lcore asks. It lands on the main
+// lcore, also when the mender's thread starts the device.
+void run_driver_timers() {
+  if (rte_lcore_id() != LCORE_ID_ANY) (void)rte_timer_manage();  // fails if no driver has timers
 }
 
 }  // namespace
@@ -48,6 +62,7 @@ absl::Status EthdevPort::failed(const std::string& step, int error, const std::s
 
 // Once, however often the device is started.
 void EthdevPort::fall_short(const std::string& what) {
+  if (mender_.is_this_thread()) return;  // others read the capabilities meanwhile
   if (absl::StrContains(capabilities_.shortfall, what)) return;
   absl::StrAppend(&capabilities_.shortfall, capabilities_.shortfall.empty() ? "" : "; ", what);
 }
@@ -60,20 +75,57 @@ void EthdevPort::refuse(const std::string& what, int error, const std::string& e
                           "NUMBER trust on"));
 }
 
-absl::Status EthdevPort::probe() {
+int EthdevPort::make_plan(const DeviceRequest& request, rte_eth_dev_info& info) {
+  const int error = device_->calls().get_info(device_->id(), &info);
+  if (error == 0) plan_ = plan_device(info, request);
+  return error;
+}
+
+// For a card that came back, which may be another model. False if it cannot do what the node
+// already relies on. Links find out a smaller MTU by themselves.
+bool EthdevPort::plan_again() {
   rte_eth_dev_info info{};
-  if (const int error = device_->calls().get_info(device_->id(), &info); error != 0) {
+  const DeviceRequest request{.queues = queue_count(),
+                              .mtu = capabilities_.mtu,
+                              .is_card = true,
+                              .fill_udp_checksum = capabilities_.fills_udp_checksum,
+                              .has_vlan = options_.vlan.has_value()};
+  return make_plan(request, info) == 0 && plan_.queues == queue_count();
+}
+
+// The node needs the port's capabilities before the card is there. Every card has these.
+void EthdevPort::assume_card() {
+  queues_.emplace_back(0);
+  capabilities_ = {.kind = options_.kind,
+                   .driver = "no card yet",
+                   .mtu = options_.mtu,
+                   .absence = options_.absence};
+  if (options_.queues > 1) {
+    fall_short(absl::StrCat(options_.queues,
+                            " queues: a card that comes later gets one, until the node restarts"));
+  }
+}
+
+absl::Status EthdevPort::probe() {
+  if (!device_->is_attached()) {
+    assume_card();
+    return absl::OkStatus();
+  }
+  rte_eth_dev_info info{};
+  const DeviceRequest request{.queues = options_.queues,
+                              .mtu = options_.mtu,
+                              .is_card = options_.is_card,
+                              .fill_udp_checksum = options_.fill_udp_checksum,
+                              .has_vlan = options_.vlan.has_value()};
+  if (const int error = make_plan(request, info); error != 0) {
     return failed("asking for capabilities", error, "choose another kind of port");
   }
-  plan_ = plan_device(info, {.queues = options_.queues,
-                             .mtu = options_.mtu,
-                             .is_card = options_.is_card,
-                             .fill_udp_checksum = options_.fill_udp_checksum});
   if (plan_.queues == 0) return failed("it has no queues", ENODEV, "choose another device");
   for (std::uint16_t i = 0; i < plan_.queues; ++i) queues_.emplace_back(i);
   capabilities_.kind = options_.kind;
   capabilities_.driver = info.driver_name;
-  capabilities_.checksum_offload = plan_.conf.rxmode.offloads != 0;
+  capabilities_.checksum_offload =
+      (plan_.conf.rxmode.offloads & RTE_ETH_RX_OFFLOAD_IPV4_CKSUM) != 0;
   capabilities_.fills_udp_checksum = plan_.conf.txmode.offloads != 0;
   // Behind virtio is a program of the host's, which copies each packet.
   capabilities_.is_read_by_core = capabilities_.driver.starts_with("net_virtio");
@@ -117,9 +169,7 @@ absl::Status EthdevPort::configure_device() {
   int error = try_to_configure();
   if (error != 0 && plan_.conf.rxmode.mq_mode == RTE_ETH_MQ_RX_RSS) {
     DevicePlan spreading = plan_;
-    plan_.conf.rxmode.mq_mode = RTE_ETH_MQ_RX_NONE;
-    plan_.conf.rx_adv_conf = {};
-    plan_.rss_key.clear();
+    plan_.stop_spreading();
     error = try_to_configure();
     if (error == 0) {
       fall_short("RSS: the driver refuses it, and one queue receives all packets");
@@ -129,7 +179,7 @@ absl::Status EthdevPort::configure_device() {
   }
   if (error == 0) return absl::OkStatus();
   return failed(absl::StrCat("configuring queues (", plan_.queues, ") and mtu ", plan_.mtu), error,
-                "choose another mtu or kind of port");
+                advice_for(error));
 }
 
 int EthdevPort::try_to_configure() {
@@ -142,15 +192,15 @@ int EthdevPort::try_to_configure() {
 // Cards are told their MTU by a call of its own. One that refuses it keeps `own`, which it had
 // before. Drivers without the call have it from their configuration.
 absl::Status EthdevPort::agree_on_mtu(std::uint16_t own) {
-  const int error =
-      device_->calls().set_mtu(device_->id(), static_cast<std::uint16_t>(capabilities_.mtu));
-  if (error == 0 || error == -ENOTSUP || capabilities_.mtu <= own) return absl::OkStatus();
+  const int error = device_->calls().set_mtu(device_->id(), static_cast<std::uint16_t>(plan_.mtu));
+  if (error == 0 || error == -ENOTSUP || plan_.mtu <= own) return absl::OkStatus();
   if (own == 0) {
     return failed(absl::StrCat("setting mtu ", capabilities_.mtu), error, "choose another mtu");
   }
   fall_short(absl::StrCat("mtu ", capabilities_.mtu, ": the driver refuses it (",
                           rte_strerror(-error), ") and keeps ", own));
-  capabilities_.mtu = plan_.mtu = plan_.conf.rxmode.mtu = own;
+  plan_.mtu = plan_.conf.rxmode.mtu = own;
+  if (!started_) capabilities_.mtu = own;
   return configure_device();
 }
 
@@ -168,7 +218,7 @@ absl::Status EthdevPort::set_up_queues() {
     if (error != 0) {
       return failed(
           absl::StrCat("setting up its queues (", receive, " and ", transmit, " descriptors)"),
-          error, "give the node more memory");
+          error, advice_for(error));
     }
   }
   return absl::OkStatus();
@@ -179,12 +229,40 @@ absl::Status EthdevPort::start_device() {
   if (options_.is_card) take_mac();
   const DeviceCalls& calls = device_->calls();
   if (const int error = calls.start(device_->id()); error != 0) {
-    return failed("starting", error, "see the driver's message above");
+    return failed("starting", error, advice_for(error));
   }
   // A driver without this mode sees every packet anyway.
   if (promiscuous_) (void)calls.enable_promiscuous(device_->id());
-  if (options_.is_card) let_groups_in();
+  is_device_running_ = true;
+  if (!options_.is_card) return absl::OkStatus();
+  let_groups_in();
+  let_vlan_in();
+  if (is_link_polled()) card_link_.store(ask_for_link(), std::memory_order_relaxed);
   return absl::OkStatus();
+}
+
+// vmxnet3 and ixgbe's virtual functions take only a power of two, and do not report that.
+absl::Status EthdevPort::start_with_fewer_queues(const absl::Status& refusal) {
+  const DevicePlan refused = plan_;
+  while (plan_.queues > 1) {
+    plan_.queues = std::bit_floor(static_cast<std::uint16_t>(plan_.queues - 1));
+    if (plan_.queues == 1) plan_.stop_spreading();
+    if (!start_device().ok()) continue;
+    fall_short(
+        absl::StrCat(refused.queues, " queues: the driver refuses them, and takes ", plan_.queues));
+    while (queues_.size() > plan_.queues) queues_.pop_back();
+    return absl::OkStatus();
+  }
+  plan_ = refused;
+  return refusal;
+}
+
+// virtio and virtual functions drop the packets of every VLAN that they were not told.
+void EthdevPort::let_vlan_in() {
+  if (!options_.vlan || (plan_.conf.rxmode.offloads & RTE_ETH_RX_OFFLOAD_VLAN_FILTER) == 0) return;
+  const int error = device_->calls().filter_vlan(device_->id(), *options_.vlan, 1);
+  if (error == 0 || error == -ENOTSUP) return;
+  refuse(absl::StrCat("vlan ", *options_.vlan), error, "its packets may not arrive");
 }
 
 // Before the start, since some cards take no other address while they run. One that refuses a
@@ -220,17 +298,30 @@ void EthdevPort::let_groups_in() {
 
 void EthdevPort::join(std::span<const MacAddress> groups) {
   if (!options_.is_card) return;
+  const std::lock_guard lock(device_mutex_);
   groups_.assign(groups.begin(), groups.end());
-  if (started_) let_groups_in();
+  if (is_device_running_) let_groups_in();
+}
+
+absl::Status EthdevPort::start_without_card() {
+  started_ = are_queues_fixed_ = true;
+  mending_ = Mending::kRunning;
+  is_removed_ = true;
+  if (absl::Status status = start_mender(); !status.ok()) return status;
+  mender_.begin();
+  return absl::OkStatus();
 }
 
 absl::Status EthdevPort::start() {
+  if (!device_->is_attached() && !options_.absence.empty()) return start_without_card();
   if (!device_->is_attached() && !device_->attach()) {
     return failed("it was removed", ENODEV, "put it back, or choose another device");
   }
-  if (absl::Status status = start_device(); !status.ok()) return status;
-  started_ = true;
-  absl::Status status = open_queues();
+  absl::Status status = start_device();
+  if (!status.ok() && !are_queues_fixed_) status = start_with_fewer_queues(status);
+  if (!status.ok()) return status;
+  started_ = are_queues_fixed_ = true;
+  status = open_queues();
   if (status.ok() && options_.is_card) status = watch_card();
   if (!status.ok()) {
     stop();
@@ -245,6 +336,10 @@ absl::Status EthdevPort::watch_card() {
   if (const int error = events_.watch(device_->id(), device_->calls()); error != 0) {
     return failed("watching for its events", error, "give the node more memory");
   }
+  return start_mender();
+}
+
+absl::Status EthdevPort::start_mender() {
   if (const int error = mender_.start(); error != 0) {
     return failed(
         "making its thread", error,
@@ -282,7 +377,7 @@ void EthdevPort::stop() {
   mender_.stop();
   events_.unwatch();
   mending_ = Mending::kNo;
-  started_ = link_up_ = false;
+  started_ = link_up_ = is_device_running_ = false;
   multicast_.reset();
   for (EthdevQueue& queue : queues_) {
     queue.close();
@@ -299,13 +394,16 @@ void EthdevPort::stop() {
 std::uint32_t EthdevPort::service(Nanos now) {
   if (!started_) return 0;
   if (mending_ != Mending::kNo) return follow_mender();
+  const bool is_time = is_due(now, kLinkInterval, link_read_at_);
+  if (is_time && options_.is_card) run_driver_timers();
   std::uint32_t events = events_.take();
+  if (is_time && plan_.restarts_when_silent && is_silent(now)) events |= DeviceEvents::kReset;
   if (device_->take_removal()) events |= DeviceEvents::kRemoved;
   if ((events & (DeviceEvents::kReset | DeviceEvents::kRemoved)) != 0) {
     leave_device((events & DeviceEvents::kRemoved) != 0);
     return 1;
   }
-  bool look = is_due(now, kLinkInterval, link_read_at_) || events != 0;
+  bool look = is_time || events != 0;
   if (is_due(now, kQueueInterval, queues_looked_at_)) {
     for (EthdevQueue& queue : queues_) look |= queue.notice_loss();
   }
@@ -353,6 +451,7 @@ std::uint32_t EthdevPort::follow_mender() {
 // On the mender's thread: one attempt. A failed step is tried again.
 bool EthdevPort::mend() {
   const DeviceCalls& calls = device_->calls();
+  is_device_running_ = false;
   if (device_->is_attached()) (void)calls.stop(device_->id());  // DPDK closes only what is stopped
   if (!is_removed_) {
     const int error = calls.reset(device_->id());
@@ -362,7 +461,7 @@ bool EthdevPort::mend() {
   if (is_removed_) {
     events_.unwatch();
     device_->detach();
-    if (!device_->attach()) return false;
+    if (!device_->attach() || !plan_again()) return false;
     is_removed_ = false;
     if (events_.watch(device_->id(), calls) != 0) return false;
   }
@@ -373,23 +472,44 @@ bool EthdevPort::mend() {
     return false;
   }
   (void)calls.reset_statistics(device_->id());
-  read_card_counters();
+  poll_card();
   return true;
+}
+
+// With a link interrupt, DPDK answers from memory. Without one it asks the card, and gve may wait
+// 20 ms for that. So the mender's thread asks.
+bool EthdevPort::is_link_polled() const {
+  return options_.is_card && plan_.conf.intr_conf.lsc == 0 && !is_virtual_device(options_.device);
+}
+
+rte_eth_link EthdevPort::ask_for_link() const {
+  rte_eth_link answer{};
+  return device_->calls().get_link(device_->id(), &answer) == 0 ? answer : rte_eth_link{};
+}
+
+rte_eth_link EthdevPort::link() const {
+  return is_link_polled() ? card_link_.load(std::memory_order_relaxed) : ask_for_link();
 }
 
 bool EthdevPort::read_link() const {
   if (!options_.interface.empty()) return is_interface_running(options_.interface);
-  rte_eth_link link{};
-  return device_->calls().get_link(device_->id(), &link) == 0 &&
-         link.link_status == RTE_ETH_LINK_UP;
+  return link().link_status == RTE_ETH_LINK_UP;
 }
 
 // 0: a virtual device's speed means nothing.
 std::uint64_t EthdevPort::read_speed() const {
-  rte_eth_link link{};
   if (!options_.is_card || is_virtual_device(options_.device)) return 0;
-  if (device_->calls().get_link(device_->id(), &link) != 0) return 0;
-  return link.link_speed == RTE_ETH_SPEED_NUM_UNKNOWN ? 0 : link.link_speed * 1'000'000ull;
+  const std::uint32_t megabits = link().link_speed;
+  return megabits == RTE_ETH_SPEED_NUM_UNKNOWN ? 0 : megabits * 1'000'000ull;
+}
+
+// Queue 0 is this lcore's own. The card's count covers the other queues.
+bool EthdevPort::is_silent(Nanos now) {
+  const PortStatistics own = queues_.front().statistics();
+  const std::uint64_t others =
+      queue_count() > 1 ? card_received_.load(std::memory_order_relaxed) : 0;
+  return silence_.wants_restart(own.packets_sent + own.send_ring_full,
+                                own.packets_received + others, now);
 }
 
 PortStatistics EthdevPort::statistics() const {
@@ -400,9 +520,15 @@ PortStatistics EthdevPort::statistics() const {
   return sum;
 }
 
-void EthdevPort::read_card_counters() {
+// On the mender's thread.
+void EthdevPort::poll_card() {
+  if (!is_device_running_) return;
+  if (is_link_polled()) card_link_.store(ask_for_link(), std::memory_order_relaxed);
   rte_eth_stats card{};
   if (device_->calls().get_statistics(device_->id(), &card) != 0) return;
+  if (card.ipackets > std::exchange(card_received_last_, card.ipackets)) {
+    card_received_.fetch_add(1, std::memory_order_relaxed);
+  }
   card_lost_.store(card.rx_nombuf + card.imissed, std::memory_order_relaxed);
   card_malformed_.store(card.ierrors, std::memory_order_relaxed);
 }

@@ -13,6 +13,8 @@
 #include <atomic>
 #include <deque>
 #include <memory>
+#include <mutex>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -25,6 +27,7 @@
 #include "drivers/ethdev.h"
 #include "drivers/ethdev_queue.h"
 #include "drivers/port.h"
+#include "drivers/silence_watch.h"
 
 struct rte_mempool;
 
@@ -43,6 +46,9 @@ class EthdevPort final : public Port {
     MacAddress mac;               // ours
     bool use_device_mac = false;  // take the device's own instead
     rte_mempool* pool = nullptr;
+    std::optional<std::uint16_t> vlan;  // that a card has to let in
+    // Why the device is not attached. Such a port starts without a link, and has one queue.
+    std::string absence;
   };
 
   // Errors name port, value and mend.
@@ -55,7 +61,7 @@ class EthdevPort final : public Port {
   absl::Status start() override;
   void stop() override;
   void join(std::span<const MacAddress> groups) override;
-  std::uint16_t queue_count() const override { return plan_.queues; }
+  std::uint16_t queue_count() const override { return static_cast<std::uint16_t>(queues_.size()); }
   PortQueue& queue(std::uint16_t index) override { return queues_[index]; }
   std::uint32_t service(Nanos now) override;
   bool is_link_up() const override { return link_up_; }
@@ -66,8 +72,14 @@ class EthdevPort final : public Port {
  private:
   EthdevPort(std::unique_ptr<Ethdev> device, Options options);
   absl::Status probe();
+  void assume_card();
+  int make_plan(const DeviceRequest& request, rte_eth_dev_info& info);
+  bool plan_again();
   absl::Status choose_mac();
+  absl::Status start_without_card();
+  absl::Status start_with_fewer_queues(const absl::Status& refusal);
   absl::Status start_device();
+  void let_vlan_in();
   void take_mac();
   void let_groups_in();
   absl::Status configure();
@@ -76,6 +88,7 @@ class EthdevPort final : public Port {
   absl::Status agree_on_mtu(std::uint16_t own);
   absl::Status set_up_queues();
   absl::Status watch_card();
+  absl::Status start_mender();
   absl::Status open_queues();
   absl::Status failed(const std::string& step, int error, const std::string& mend) const;
   void fall_short(const std::string& what);
@@ -83,7 +96,11 @@ class EthdevPort final : public Port {
   void leave_device(bool is_removed);
   std::uint32_t follow_mender();
   bool mend();
-  void read_card_counters();
+  bool is_silent(Nanos now);
+  void poll_card();
+  bool is_link_polled() const;
+  rte_eth_link ask_for_link() const;
+  rte_eth_link link() const;
   PortStatistics device_statistics() const;
   void note_link(bool up);
   bool read_link() const;
@@ -98,6 +115,7 @@ class EthdevPort final : public Port {
   std::vector<MacAddress> groups_;  // see join()
   FileDescriptor multicast_;        // open while the kernel's interface lets it in
   bool started_ = false;
+  bool are_queues_fixed_ = false;  // from the first start on, lcores may refer to them
   // Whether the device is being mended: first every lcore leaves it, then it is the mender's.
   enum class Mending : std::uint8_t { kNo, kLeaving, kRunning };
   Mending mending_ = Mending::kNo;
@@ -110,7 +128,22 @@ class EthdevPort final : public Port {
   DeviceEvents events_;
   // Some cards take a millisecond to tell them: so the mender's thread asks.
   std::atomic<std::uint64_t> card_lost_{0}, card_malformed_{0};
-  DeviceMender mender_{[this] { return mend(); }, [this] { read_card_counters(); }};
+  std::atomic<std::uint64_t> card_received_{0};  // grows whenever the card has received packets
+  std::uint64_t card_received_last_ = 0;         // the card's own count, which a restart clears
+  std::atomic<rte_eth_link> card_link_{};        // see is_link_polled()
+  SilenceWatch silence_;
+  // Held by the mender's thread while it uses the device, and by join(). Drivers take one command
+  // at a time. No polling lcore waits for it.
+  std::mutex device_mutex_;
+  bool is_device_running_ = false;
+  DeviceMender mender_{[this] {
+                         const std::lock_guard lock(device_mutex_);
+                         return mend();
+                       },
+                       [this] {
+                         const std::lock_guard lock(device_mutex_);
+                         poll_card();
+                       }};
 };
 
 }  // namespace ringroad

@@ -16,7 +16,6 @@
 #include "drivers/frame_bytes.h"
 #include "drivers/kernel_interface.h"
 #include "drivers/memif_port.h"
-#include "drivers/vhost_socket.h"
 
 namespace ringroad {
 namespace {
@@ -123,40 +122,6 @@ absl::Status check_need(const PortConfig& config, const std::string& interface) 
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::unique_ptr<Port>> make_nic(const PortConfig& config, MacAddress mac,
-                                               rte_mempool* pool, std::uint16_t queues) {
-  std::string name = config.device;
-  Card card;
-  if (!is_virtual_device(name)) {
-    auto found = find_card(name);
-    if (!found.ok()) return found.status();
-    card = *std::move(found);
-    name = card.address;
-  }
-  auto device = Ethdev::find(name, {.interface = card.interface, .index = card.port});
-  if (!device.ok()) {
-    const std::string held = card.takes_physical_addresses() ? "" : card.group_blockers_text();
-    return absl::Status(device.status().code(),
-                        absl::StrCat("port nic ", name, ": ", held, held.empty() ? "" : "; ",
-                                     device.status().message()));
-  }
-  const absl::Status freed = free_vhost_socket(name, (*device)->arguments());
-  if (!freed.ok()) {
-    return absl::Status(freed.code(), absl::StrCat("port nic ", name, ": ", freed.message()));
-  }
-  // Virtual cards leave it to the receiver's driver.
-  const bool fills_checksum = config.udp_checksum.value_or(false) && !is_virtual_device(name);
-  return EthdevPort::create(*std::move(device), {.kind = "nic",
-                                                 .device = name,
-                                                 .mtu = config.mtu,
-                                                 .queues = queues,
-                                                 .is_card = true,
-                                                 .fill_udp_checksum = fills_checksum,
-                                                 .mac = mac,
-                                                 .use_device_mac = !config.mac,
-                                                 .pool = pool});
-}
-
 // The packet socket's ring. A slot holds one frame behind the kernel's header, which takes 66 bytes
 // (tpacket2_hdr, sockaddr_ll, alignment); DPDK refuses slots that, less 32 bytes of header, do not
 // fit a packet buffer. It also expects slots to continue across blocks, so that they must fill a
@@ -193,16 +158,16 @@ absl::Status check_buffers(const std::string& port, std::uint32_t mtu, rte_mempo
 
 absl::StatusOr<std::vector<Card>> cards_of(std::span<const PortConfig> ports) {
   std::vector<Card> cards;
+  std::vector<absl::Status> faults;
   for (const PortConfig& port : ports) {
-    if (port.kind != PortKind::kNic || is_virtual_device(port.device)) continue;
-    auto card = find_card(port.device);
+    if (!port.is_pci_card()) continue;
+    const auto card = find_card(port.device);
     const absl::Status status = card.ok() ? check_binding(*card) : card.status();
-    if (!status.ok()) {
-      return absl::Status(status.code(), absl::StrCat("port nic: ", status.message()));
-    }
-    cards.push_back(*std::move(card));
+    if (!status.ok()) faults.push_back(status);
+    cards.push_back(card.value_or(missing_card(port.device)));
   }
-  return cards;
+  if (faults.empty() || faults.size() < ports.size()) return cards;
+  return absl::Status(faults.front().code(), absl::StrCat("port nic: ", faults.front().message()));
 }
 
 MacAddress default_mac(std::uint32_t index, NodeId node) {
@@ -212,7 +177,8 @@ MacAddress default_mac(std::uint32_t index, NodeId node) {
 
 absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::uint32_t index,
                                                 NodeId node, rte_mempool* pool,
-                                                const Kernels* kernels, std::uint16_t queues) {
+                                                const Kernels* kernels, std::uint16_t queues,
+                                                WithoutCard without_card) {
   const PortKindRow& row = row_of(config.kind);
   const std::string interface = row.has_key("interface") ? config.interface : "";
   if (absl::Status status = check_need(config, interface); !status.ok()) return status;
@@ -224,7 +190,7 @@ absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::u
   if (!buffers.ok()) return buffers;
   const MacAddress mac = config.mac.value_or(default_mac(index, node));
   if (config.kind == PortKind::kMemif) return make_memif(config, mac, pool, kernels);
-  if (config.kind == PortKind::kNic) return make_nic(config, mac, pool, queues);
+  if (config.kind == PortKind::kNic) return make_nic_port(config, mac, pool, queues, without_card);
 
   std::string arguments = absl::StrCat(row.arguments, interface);
   if (config.kind == PortKind::kAfPacket) {
@@ -259,6 +225,7 @@ std::string print_capabilities(const Port& port) {
                   can.has_descriptor ? "on a descriptor" : "by timed sleep: it has no descriptor",
                   "\n");
   absl::StrAppend(&text, "  link       ", port.is_link_up() ? "up" : "down", "\n");
+  if (!can.absence.empty()) absl::StrAppend(&text, "  waits for  ", can.absence, "\n");
   if (!can.shortfall.empty()) absl::StrAppend(&text, "  falls short  ", can.shortfall, "\n");
   return text;
 }

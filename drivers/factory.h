@@ -10,6 +10,7 @@
 #include "dataplane/config/config.h"
 #include "dataplane/kernels/kernels.h"
 #include "drivers/card.h"
+#include "drivers/nic_port.h"
 #include "drivers/port.h"
 
 struct rte_mempool;
@@ -24,13 +25,14 @@ namespace ringroad {
 absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::uint32_t index,
                                                 NodeId node, rte_mempool* pool,
                                                 const Kernels* kernels = nullptr,
-                                                std::uint16_t queues = 1);
+                                                std::uint16_t queues = 1,
+                                                WithoutCard without_card = WithoutCard::kFail);
 
 // An error that names `port` when the pool's buffers are too small for frames of that MTU.
 absl::Status check_buffers(const std::string& port, std::uint32_t mtu, rte_mempool* pool);
 
-// The cards that these ports stand on, for EAL's arguments; needs no EAL. An error when one is not
-// there, or DPDK cannot drive it as it is bound.
+// A card for each PCI port of one node, for EAL's arguments; needs no EAL. One that is missing has
+// no driver. An error when no port is left, because the cards are missing or not bound.
 absl::StatusOr<std::vector<Card>> cards_of(std::span<const PortConfig> ports);
 
 // The MAC address of a port without one of its own: 02:52:52, the port's index, the node's id.

@@ -7,7 +7,7 @@ memif_dep = declare_dependency(link_with: memif_lib,
   dependencies: [base_dep, system_dep, absl_status_dep, threads_dep])
 
 # Network cards as the kernel shows them, and the sockets of virtual ones, without DPDK.
-cards_lib = static_library('cards', 'card.cc', 'vhost_socket.cc',
+cards_lib = static_library('cards', 'card.cc', 'card_checks.cc', 'vhost_socket.cc',
   dependencies: [system_dep, absl_status_dep])
 cards_dep = declare_dependency(link_with: cards_lib, dependencies: [system_dep, absl_status_dep])
 
@@ -15,7 +15,8 @@ cards_dep = declare_dependency(link_with: cards_lib, dependencies: [system_dep, 
 vdev_bus_dep = cxx.find_library('rte_bus_vdev')
 drivers_lib = static_library('drivers',
   'device_events.cc', 'device_mender.cc', 'device_plan.cc', 'ethdev.cc', 'ethdev_port.cc',
-  'ethdev_queue.cc', 'factory.cc', 'kernel_interface.cc', 'memif_port.cc', 'segment.cc',
+  'ethdev_queue.cc', 'factory.cc', 'kernel_interface.cc', 'memif_port.cc', 'nic_port.cc',
+  'segment.cc',
   cpp_args: '-DALLOW_EXPERIMENTAL_API',  # rte_dev_event_callback_register
   dependencies: [base_dep, net_dep, cards_dep, memif_dep, dpdk_dep, vdev_bus_dep, absl_status_dep])
 drivers_dep = declare_dependency(link_with: drivers_lib,

@@ -108,7 +108,7 @@ inline constexpr std::array kPortKinds = {
                 .need = PortNeed::kCard,
                 .ethdev = "",
                 .mtu_default = 1'500,
-                .keys = {"device"},
+                .keys = {"device", "driver_arguments"},
                 .required_key = "device"},
 };
 
@@ -118,5 +118,8 @@ constexpr const PortKindRow& row_of(PortKind kind) {
 static_assert(std::ranges::all_of(kPortKinds, [](const PortKindRow& row) {
   return &row_of(row.kind) == &row;
 }));
+
+// A device that /eal_extra makes ("--vdev net_vhost0,..."), and no card.
+constexpr bool is_virtual_device(std::string_view device) { return device.starts_with("net_"); }
 
 }  // namespace ringroad

@@ -22,10 +22,25 @@ CoreKind wanted_kind(CpuRole role) {
   return is_loop(role) ? CoreKind::kPerformance : CoreKind::kEfficiency;
 }
 
+// The first card's NUMA node, if a CPU there is allowed.
+std::optional<std::uint32_t> usable_card_node(const Topology& topology,
+                                              std::span<const std::uint32_t> allowed,
+                                              std::span<const CardLocation> cards) {
+  if (cards.empty()) return std::nullopt;
+  for (const std::uint32_t id : allowed) {
+    const Cpu* const cpu = topology.find(id);
+    if (cpu != nullptr && cpu->numa_node == cards.front().numa_node) return cpu->numa_node;
+  }
+  return std::nullopt;
+}
+
 class Planner {
  public:
-  Planner(const Topology& topology, std::span<const std::uint32_t> allowed)
-      : topology_(topology), allowed_(allowed.begin(), allowed.end()) {
+  Planner(const Topology& topology, std::span<const std::uint32_t> allowed,
+          std::span<const CardLocation> cards)
+      : topology_(topology),
+        allowed_(allowed.begin(), allowed.end()),
+        card_node_(usable_card_node(topology, allowed, cards)) {
     for (const Cpu& cpu : topology.cpus) {
       if (allowed_.contains(cpu.id)) candidates_.push_back(&cpu);
     }
@@ -52,7 +67,7 @@ class Planner {
   }
 
   void place_anywhere(CpuRole role, std::uint32_t index) {
-    if (!home_node_) home_node_ = roomiest_node();
+    if (!home_node_) home_node_ = card_node_.value_or(roomiest_node());
     const auto best = std::min_element(
         candidates_.begin(), candidates_.end(),
         [&](const Cpu* a, const Cpu* b) { return cost_of(role, *a) < cost_of(role, *b); });
@@ -122,6 +137,7 @@ class Planner {
 
   const Topology& topology_;
   std::set<std::uint32_t> allowed_;
+  const std::optional<std::uint32_t> card_node_;
   std::vector<const Cpu*> candidates_;
   std::vector<Placement> placements_;
   std::optional<std::uint32_t> home_node_;
@@ -225,15 +241,38 @@ void note_sharing(const Topology& topology, const CpuConfig& config, CpuPlan& pl
   }
 }
 
+// Warns of io loops whose packets cross between NUMA nodes. A second card is only a standby.
+void note_distant_loops(const Topology& topology, CpuPlan& plan) {
+  if (plan.cards.empty()) return;
+  const CardLocation& card = plan.cards.front();
+  std::vector<std::string> distant;
+  for (const Placement& p : plan.placements) {
+    if (p.role != CpuRole::kIo || p.numa_node == card.numa_node) continue;
+    distant.push_back(cat(placement_name(p), " (CPU ", p.cpu, ")"));
+  }
+  if (distant.empty()) return;
+  std::vector<std::uint32_t> near;
+  for (const Cpu& cpu : topology.cpus) {
+    if (cpu.numa_node == card.numa_node) near.push_back(cpu.id);
+  }
+  plan.warnings.push_back(cat(card.address, " is on NUMA node ", card.numa_node, ", but not ",
+                              join_and(distant),
+                              ": packets cross between nodes; run the io "
+                              "lcores on CPUs ",
+                              ranges_text(near)));
+}
+
 }  // namespace
 
 std::uint32_t suggest_io_lcores(const Topology& topology, std::span<const std::uint32_t> allowed,
-                                std::uint64_t bits_per_s) {
+                                std::uint64_t bits_per_s, std::span<const CardLocation> cards) {
   constexpr std::uint64_t kBitsOfOne = 25'000'000'000;
+  const auto card_node = usable_card_node(topology, allowed, cards);
   std::set<std::uint32_t> cores;
   for (const std::uint32_t id : allowed) {
     const Cpu* const cpu = topology.find(id);
-    if (cpu != nullptr && cpu->kind == CoreKind::kPerformance) cores.insert(cpu->core);
+    if (cpu == nullptr || (card_node && cpu->numa_node != *card_node)) continue;
+    if (cpu->kind == CoreKind::kPerformance) cores.insert(cpu->core);
   }
   const std::uint64_t wanted = (bits_per_s + kBitsOfOne - 1) / kBitsOfOne;
   const std::uint64_t most = std::max<std::uint64_t>(cores.size(), 2) - 1;
@@ -242,8 +281,9 @@ std::uint32_t suggest_io_lcores(const Topology& topology, std::span<const std::u
 }
 
 absl::StatusOr<CpuPlan> plan_cpus(const Topology& topology, std::span<const std::uint32_t> allowed,
-                                  const CpuConfig& config, const CpuRoles& roles) {
-  Planner planner(topology, allowed);
+                                  const CpuConfig& config, const CpuRoles& roles,
+                                  std::span<const CardLocation> cards) {
+  Planner planner(topology, allowed, cards);
   if (!planner.has_candidates()) {
     return absl::InvalidArgumentError(
         "/cpu: this process is allowed no CPU of this machine; widen its affinity mask (taskset, "
@@ -255,7 +295,13 @@ absl::StatusOr<CpuPlan> plan_cpus(const Topology& topology, std::span<const std:
   CpuPlan plan;
   plan.placements = planner.take_placements();
   plan.lcores = gather_lcores(plan.placements);
+  for (const CardLocation& card : cards) {
+    // EAL takes memory only on NUMA nodes that have a CPU.
+    const bool has_cpu = std::ranges::count(topology.cpus, card.numa_node, &Cpu::numa_node) != 0;
+    if (topology.numa_nodes > 1 && has_cpu) plan.cards.push_back(card);
+  }
   note_sharing(topology, config, plan);
+  note_distant_loops(topology, plan);
   return plan;
 }
 
@@ -274,7 +320,12 @@ std::vector<std::uint32_t> floating_cpus(const Topology& topology,
     if (cpu->kind == CoreKind::kPerformance) performance.push_back(id);
   }
   if (performance.size() >= loops) return performance;
-  return near.size() >= loops ? near : all;
+  // Consensus shares a CPU before an io loop may leave its card's NUMA node.
+  const bool stays =
+      !plan.cards.empty() && std::ranges::all_of(plan.placements, [&](const auto& p) {
+        return p.role != CpuRole::kIo || p.numa_node == plan.cards.front().numa_node;
+      });
+  return near.size() >= loops || stays ? near : all;
 }
 
 std::string placement_name(const Placement& placement) {
@@ -302,6 +353,9 @@ std::string describe(const CpuPlan& plan, const Topology& topology) {
                       cpu->kind == CoreKind::kEfficiency ? ", E-core)" : ")");
     }
     text += '\n';
+  }
+  for (const CardLocation& card : plan.cards) {
+    absl::StrAppend(&text, "card        ", card.address, "  (NUMA node ", card.numa_node, ")\n");
   }
   for (const std::string& line : plan.shared) absl::StrAppend(&text, "shared      ", line, "\n");
   for (const std::string& line : plan.warnings) absl::StrAppend(&text, "warning     ", line, "\n");

@@ -9,7 +9,7 @@
 //   3. io and consensus want P-cores; control and background want E-cores.
 //   4. A physical core nobody uses comes before the SMT sibling of a busy one.
 //   5. All stay on the NUMA node of the first io loop: the node of the first CPU in /cpu/io, else
-//      the one with the most allowed cores of the wanted kind.
+//      that of the first card, else the one with the most allowed cores of the wanted kind.
 //   6. CPU 0 comes last for io and consensus: the kernel's housekeeping and interrupts live there.
 //
 // Invariant: every placement's CPU is in the topology and allowed.
@@ -45,11 +45,18 @@ struct Lcore {
   std::vector<Placement> loops;
 };
 
+// A PCI card of the node, where the machine has several NUMA nodes and tells the card's.
+struct CardLocation {
+  std::string address;
+  std::uint32_t numa_node = 0;
+};
+
 struct CpuPlan {
   std::vector<Placement> placements;  // io 0, io 1, ..., consensus, control, background
   std::vector<Lcore> lcores;          // ascending ids from 0; lcore 0 runs io 0
   std::vector<std::string> shared;    // "CPU 1: io 0 and control share it"
   std::vector<std::string> warnings;  // each ends with its mend
+  std::vector<CardLocation> cards;    // in the order of their ports
 };
 
 // Which roles this node has besides io.
@@ -60,18 +67,20 @@ struct CpuRoles {
 };
 
 // The number of io lcores for "auto": one for each 25 Gb/s, but at least one allowed P-core stays
-// free for the other roles. With 0 bits a second, an unknown speed, it is one.
+// free for the other roles. With 0 bits a second, an unknown speed, it is one. Only cores on the
+// first card's NUMA node count, if any of them is allowed.
 std::uint32_t suggest_io_lcores(const Topology& topology, std::span<const std::uint32_t> allowed,
-                                std::uint64_t bits_per_s);
+                                std::uint64_t bits_per_s, std::span<const CardLocation> cards = {});
 
 // `allowed` is the affinity mask, in any order. An error names the JSON pointer, the value and the
 // mend.
 absl::StatusOr<CpuPlan> plan_cpus(const Topology& topology, std::span<const std::uint32_t> allowed,
-                                  const CpuConfig& config, const CpuRoles& roles = {});
+                                  const CpuConfig& config, const CpuRoles& roles = {},
+                                  std::span<const CardLocation> cards = {});
 
 // Where loops that are not pinned may run, ascending: the P-cores on the NUMA node of the first io
 // loop. Where these are fewer than the loops, that node's E-cores too, and else all that is
-// allowed.
+// allowed. Io loops that fit on their card's NUMA node stay there.
 std::vector<std::uint32_t> floating_cpus(const Topology& topology,
                                          std::span<const std::uint32_t> allowed,
                                          const CpuPlan& plan);

@@ -25,7 +25,9 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/strip.h"
 #include "dataplane/system/advice.h"
+#include "dataplane/system/file.h"
 #include "dataplane/system/temporary_folder.h"
 #include "dataplane/system/text.h"
 #include "hugepages/topology.h"
@@ -41,9 +43,43 @@ std::string lcore_map(const CpuPlan& cpus) {
   });
 }
 
-bool lends_memory(std::span<const std::string> eal_extra) {
+bool mentions(std::span<const std::string> words, absl::string_view driver) {
   return std::ranges::any_of(
-      eal_extra, [](const std::string& word) { return absl::StrContains(word, "virtio_user"); });
+      words, [&](const std::string& word) { return absl::StrContains(word, driver); });
+}
+
+// Adds the driver arguments of `device` ("3b:00.0,key=value") to its entry in `cards`. False if it
+// has no entry there.
+bool merge_into(std::vector<std::string>& cards, absl::string_view device) {
+  absl::ConsumePrefix(&device, "pci:");
+  const std::size_t end = std::min(device.find(','), device.size());
+  const std::string address = absl::AsciiStrToLower(device.substr(0, end));
+  for (std::string& card : cards) {
+    const std::string own = card.substr(0, card.find(','));
+    if (own != address && own != "0000:" + address) continue;
+    if (!absl::EndsWith(card, device.substr(end))) absl::StrAppend(&card, device.substr(end));
+    return true;
+  }
+  return false;
+}
+
+// EAL reads only the first -a of a card. So those of `eal_extra` are merged into `cards`. Returns
+// the other words.
+std::vector<std::string> merge_allowed_cards(std::span<const std::string> eal_extra,
+                                             std::vector<std::string>& cards) {
+  std::vector<std::string> others;
+  for (std::size_t i = 0; i < eal_extra.size(); ++i) {
+    absl::string_view word = eal_extra[i];
+    const bool has_value_next = (word == "-a" || word == "--allow") && i + 1 < eal_extra.size();
+    if (has_value_next && merge_into(cards, eal_extra[i + 1])) {
+      ++i;
+      continue;
+    }
+    const bool has_value =
+        absl::ConsumePrefix(&word, "-a") || absl::ConsumePrefix(&word, "--allow=");
+    if (!has_value || !merge_into(cards, word)) others.push_back(eal_extra[i]);
+  }
+  return others;
 }
 
 std::uint64_t whole_mb(std::uint64_t bytes) { return (bytes + (1u << 20) - 1) >> 20; }
@@ -143,7 +179,12 @@ std::vector<std::string> derive_eal_arguments(const CpuPlan& cpus, MemoryMode mo
   append({"--lcores", lcore_map(cpus)});
   append({"--main-lcore", "0"});
   if (cards.empty()) append({"--no-pci"});
-  for (const std::string& card : cards) arguments.insert(arguments.end(), {"-a", card});
+  std::vector<std::string> allowed;
+  for (const std::string& card : cards) {
+    if (!merge_into(allowed, card)) allowed.push_back(card);
+  }
+  const std::vector<std::string> others = merge_allowed_cards(eal_extra, allowed);
+  for (const std::string& card : allowed) arguments.insert(arguments.end(), {"-a", card});
   append({"--no-telemetry"});  // its socket would be one more thing anyone may connect to
   // Physical addresses take root to learn. An IOMMU translates virtual ones for cards.
   append({"--iova-mode", by_physical_address ? "pa" : "va"});
@@ -152,7 +193,7 @@ std::vector<std::string> derive_eal_arguments(const CpuPlan& cpus, MemoryMode mo
   if (mode == MemoryMode::kHuge) {
     append({"--in-memory"});
     append({"--socket-mem", socket_memory(demands)});
-    if (lends_memory(eal_extra)) append({"--single-file-segments"});
+    if (mentions(eal_extra, "virtio_user")) append({"--single-file-segments"});
   } else {
     std::uint64_t mb = 0;
     for (const MemoryDemand& demand : demands) mb += whole_mb(demand.bytes);
@@ -160,8 +201,16 @@ std::vector<std::string> derive_eal_arguments(const CpuPlan& cpus, MemoryMode mo
     append({"--no-shconf"});
     append({"-m", absl::StrCat(mb)});
   }
-  arguments.insert(arguments.end(), eal_extra.begin(), eal_extra.end());
+  arguments.insert(arguments.end(), others.begin(), others.end());
   return arguments;
+}
+
+std::vector<std::string> netvsc_arguments(bool is_hyper_v, std::span<const std::string> eal_extra) {
+  constexpr char kDriver[] = "net_vdev_netvsc";
+  const bool would_attach =
+      is_hyper_v && !mentions(eal_extra, kDriver) && mentions(names_in(RTE_EAL_PMD_PATH), kDriver);
+  if (!would_attach) return {};
+  return {"--vdev", cat(kDriver, ",ignore=1")};
 }
 
 std::string print_eal_arguments(std::span<const std::string> arguments) {

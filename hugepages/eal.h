@@ -21,7 +21,8 @@ namespace ringroad {
 
 // The argument vector after the program's name. `mode` is kHuge or kNone. `eal_extra` comes last,
 // and replaces the options that it names, except -a and --log-level. `cards` are the PCI addresses
-// of the network cards that EAL may touch; without any it does not look at the bus.
+// of the network cards that EAL may touch, each with its driver arguments after a comma. An -a of
+// `eal_extra` for such a card is merged into it. Without cards, EAL does not look at the bus.
 // `by_physical_address` is for cards whose addresses nobody translates; it takes hugepages and
 // root.
 std::vector<std::string> derive_eal_arguments(const CpuPlan& cpus, MemoryMode mode,
@@ -29,6 +30,10 @@ std::vector<std::string> derive_eal_arguments(const CpuPlan& cpus, MemoryMode mo
                                               std::span<const std::string> eal_extra,
                                               std::span<const std::string> cards = {},
                                               bool by_physical_address = false);
+
+// On Hyper-V, DPDK's vdev_netvsc takes over every unrouted interface of the machine unasked. These
+// arguments prevent that. None if the driver is not installed, or `eal_extra` configures it.
+std::vector<std::string> netvsc_arguments(bool is_hyper_v, std::span<const std::string> eal_extra);
 
 // As it would be typed in a shell.
 std::string print_eal_arguments(std::span<const std::string> arguments);

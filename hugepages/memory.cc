@@ -1,6 +1,8 @@
 #include "hugepages/memory.h"
 
 #include <fcntl.h>
+#include <numa.h>
+#include <numaif.h>
 #include <sys/file.h>
 
 #include <algorithm>
@@ -154,6 +156,22 @@ HugepageTurn::HugepageTurn(const std::string& root) {
   }
 }
 
+PreferredNumaNode::PreferredNumaNode(std::uint32_t numa_node) {
+  int policy = MPOL_DEFAULT;
+  is_set_ = get_mempolicy(&policy, nullptr, 0, nullptr, 0) == 0 && policy == MPOL_DEFAULT;
+  if (is_set_) numa_set_preferred(static_cast<int>(numa_node));
+}
+
+PreferredNumaNode::~PreferredNumaNode() {
+  if (is_set_) set_mempolicy(MPOL_DEFAULT, nullptr, 0);
+}
+
+void add_demand(const MemoryDemand& more, std::vector<MemoryDemand>& demands) {
+  const auto same = std::ranges::find(demands, more.numa_node, &MemoryDemand::numa_node);
+  if (same == demands.end()) return demands.push_back(more);
+  same->bytes += more.bytes;
+}
+
 std::vector<MemoryDemand> memory_demands(const MemoryPlan& plan) {
   std::vector<MemoryDemand> demands;
   for (const PoolPlan& pool : plan.pools) {
@@ -161,6 +179,7 @@ std::vector<MemoryDemand> memory_demands(const MemoryPlan& plan) {
     demands.push_back(
         {pool.numa_node, (bytes + kHugepageBytes - 1) / kHugepageBytes * kHugepageBytes});
   }
+  for (const MemoryDemand& more : plan.drivers) add_demand(more, demands);
   return demands;
 }
 

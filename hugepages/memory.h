@@ -44,12 +44,22 @@ class HugepageTurn {
   FileDescriptor folder_;  // locked; closing it ends the turn
 };
 
-// EAL memory wanted on one NUMA node.
-struct MemoryDemand {
-  std::uint32_t numa_node = 0;
-  std::uint64_t bytes = 0;  // whole hugepages
+// While it lives, the calling thread's new pages come from that NUMA node, as far as it has room.
+// For plain memory, which EAL itself does not place. A policy set by numactl stays in force.
+class PreferredNumaNode {
+ public:
+  explicit PreferredNumaNode(std::uint32_t numa_node);
+  ~PreferredNumaNode();
+  PreferredNumaNode(const PreferredNumaNode&) = delete;
+  PreferredNumaNode& operator=(const PreferredNumaNode&) = delete;
+
+ private:
+  bool is_set_ = false;
 };
+
+// All EAL memory of the plan: the pool's NUMA node first, and each node once.
 std::vector<MemoryDemand> memory_demands(const MemoryPlan& plan);
+void add_demand(const MemoryDemand& more, std::vector<MemoryDemand>& demands);
 
 struct MemoryChoice {
   MemoryMode mode = MemoryMode::kNone;  // kHuge or kNone

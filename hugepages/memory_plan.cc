@@ -36,12 +36,16 @@ std::uint32_t largest_buffer(const NodeConfig& config) {
   for (const PortConfig& port : config.ports) {
     bytes = std::max({bytes, port.mtu + kPacketSlack, port.buffer_bytes});
   }
+  // Drivers round a buffer's size down for their card: ixgbe to 1,024 bytes, i40e, iavf and ice to
+  // 128. The last three then lose frames that only fit the size before rounding.
+  const std::uint32_t step =
+      std::ranges::any_of(config.ports, &PortConfig::is_pci_card) ? 1'024 : 64;
+  const std::uint32_t rounded = (bytes + step - 1) / step * step;
   // data_len and buf_len of an mbuf have 16 bits, and the headroom is in buf_len.
-  const std::uint32_t rounded = (bytes + 63) / 64 * 64;
   return std::min<std::uint32_t>(rounded, 65'535 - 128);
 }
 
-// Buffers in use at the worst moment, on the node where `loops` io loops run.
+// Buffers in use at the worst moment, with `loops` io loops.
 std::uint32_t derive_buffers(const NodeConfig& config, std::uint32_t loops) {
   std::uint64_t count = 0;
   for (const PortConfig& port : config.ports) {
@@ -92,6 +96,37 @@ std::uint64_t application_bytes(const LimitsConfig& limits, const MemorySizes& s
   return 2 * (limits.application_arena_bytes + ring) + sizes.application;
 }
 
+PoolPlan plan_pool(const NodeConfig& config, const CpuPlan& cpus) {
+  const auto loops = static_cast<std::uint32_t>(
+      std::ranges::count(cpus.placements, CpuRole::kIo, &Placement::role));
+  PoolPlan pool{.buffer_bytes = largest_buffer(config), .cache = kPoolCache};
+  pool.numa_node =
+      cpus.cards.empty() ? cpus.placements.front().numa_node : cpus.cards.front().numa_node;
+  pool.buffers = round_to_ring(config.memory.buffers > 0 ? config.memory.buffers
+                                                         : derive_buffers(config, loops));
+  pool.may_cross_pages = std::ranges::count(config.ports, PortKind::kAfXdp, &PortConfig::kind) == 0;
+  // With its headers, a buffer of this size fills a 4 KB page.
+  const std::uint32_t least = pool.may_cross_pages ? 0 : 4'096 - 384;
+  pool.bytes = packet_pool_bytes(pool.buffers, std::max(pool.buffer_bytes, least));
+  return pool;
+}
+
+std::vector<MemoryDemand> plan_drivers(const NodeConfig& config, const CpuPlan& cpus,
+                                       std::uint32_t pool_node, const MemorySizes& sizes) {
+  std::map<std::uint32_t, std::uint64_t> bytes_by_node;
+  const auto cards =
+      static_cast<std::size_t>(std::ranges::count_if(config.ports, &PortConfig::is_pci_card));
+  for (std::size_t i = 0; i < cards; ++i) {
+    bytes_by_node[i < cpus.cards.size() ? cpus.cards[i].numa_node : pool_node] += sizes.card;
+  }
+  const std::uint32_t main_node = cpus.placements.front().numa_node;
+  if (main_node != pool_node) bytes_by_node[main_node] += sizes.eal;
+  std::vector<MemoryDemand> demands;
+  demands.reserve(bytes_by_node.size());
+  for (const auto& [node, bytes] : bytes_by_node) demands.push_back({node, bytes});
+  return demands;
+}
+
 }  // namespace
 
 std::uint64_t packet_pool_bytes(std::uint32_t count, std::uint32_t buffer_bytes) {
@@ -126,18 +161,8 @@ MemoryPlan plan_memory(const NodeConfig& config, const CpuPlan& cpus, const Memo
   plan.applications_max = config.limits.applications_max;
   plan.eal_bytes_per_pool_node = sizes.eal;
 
-  std::map<std::uint32_t, std::uint32_t> loops_by_node;
-  for (const Placement& p : cpus.placements) {
-    if (p.role == CpuRole::kIo) ++loops_by_node[p.numa_node];
-  }
-  const std::uint32_t buffer_bytes = largest_buffer(config);
-  for (const auto& [node, loops] : loops_by_node) {
-    const std::uint32_t wanted =
-        config.memory.buffers > 0 ? config.memory.buffers : derive_buffers(config, loops);
-    const std::uint32_t buffers = round_to_ring(wanted);
-    plan.pools.push_back(
-        {node, buffers, buffer_bytes, kPoolCache, packet_pool_bytes(buffers, buffer_bytes)});
-  }
+  plan.pools = {plan_pool(config, cpus)};
+  plan.drivers = plan_drivers(config, cpus, plan.pools.front().numa_node, sizes);
   return plan;
 }
 
@@ -152,6 +177,7 @@ bool has_buffers_for(const NodeConfig& config, std::uint32_t buffers, std::size_
 std::uint64_t MemoryPlan::buffer_bytes() const {
   std::uint64_t total = 0;
   for (const PoolPlan& pool : pools) total += pool.bytes + eal_bytes_per_pool_node;
+  for (const MemoryDemand& demand : drivers) total += demand.bytes;
   return total;
 }
 
@@ -175,6 +201,9 @@ std::string describe(const MemoryPlan& plan) {
          absl::StrFormat("%s x %s bytes, NUMA node %u", with_commas(pool.buffers),
                          with_commas(pool.buffer_bytes), pool.numa_node),
          pool.bytes + plan.eal_bytes_per_pool_node);
+  }
+  for (const MemoryDemand& demand : plan.drivers) {
+    line("drivers", cat("queues and tables, NUMA node ", demand.numa_node), demand.bytes);
   }
   line("at start", "", plan.start_bytes());
   line("busy links", absl::StrFormat("%s each, with all queues full", megabytes(plan.per_link)),

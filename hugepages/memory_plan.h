@@ -2,8 +2,9 @@
 // application. A pure function of the configuration and of a table of sizes. The node allocates
 // these numbers, also the elements of its mempools.
 //
-// Buffers live in EAL memory (hugepages, or one plain mapping under no-huge), on each NUMA node an
-// io loop runs on. Everything else is ordinary memory.
+// Buffers live in EAL memory (hugepages, or one plain mapping under no-huge), in one pool. It is
+// on the NUMA node of the first card, or else of the first io loop. Everything else is ordinary
+// memory.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +23,8 @@ struct MemorySizes {
   std::uint64_t base = 24ull << 20;
   // EAL memory beside the pools: lcore and device tables, ethdev queues, memzones.
   std::uint64_t eal = 8ull << 20;
+  // EAL memory for the driver of one PCI card: its admin queues, filter tables and timers.
+  std::uint64_t card = 16ull << 20;
 
   // One unresolved message a priority: OutboundMessage (32), whether it ended, whether it was lost.
   std::uint64_t queue_slot = 33;
@@ -55,7 +58,13 @@ struct MemorySizes {
   std::uint64_t application_slot = 32;
 };
 
-// The packet pool of one NUMA node.
+// EAL memory wanted on one NUMA node.
+struct MemoryDemand {
+  std::uint32_t numa_node = 0;
+  std::uint64_t bytes = 0;  // whole hugepages
+};
+
+// A node's packet pool.
 struct PoolPlan {
   std::uint32_t numa_node = 0;
   std::uint32_t buffers = 0;       // one less than a power of two: what an rte_ring holds
@@ -75,8 +84,11 @@ struct MemoryPlan {
   std::uint64_t consensus = 0;                // without log and keys; 0: none here
   std::uint64_t consensus_log = 0;            // at most, when this node leads
   std::uint64_t consensus_state = 0;          // at most, when the registry is full
-  std::vector<PoolPlan> pools;                // ascending NUMA nodes
-  std::uint64_t eal_bytes_per_pool_node = 0;  // beside the pool, on each of its nodes
+  std::vector<PoolPlan> pools;                // exactly one
+  std::uint64_t eal_bytes_per_pool_node = 0;  // beside the pool, on its node
+  // Further EAL memory, by ascending NUMA node. Drivers allocate on their card's node, and DPDK on
+  // that of its main lcore.
+  std::vector<MemoryDemand> drivers;
   std::uint64_t per_application = 0;
   std::uint32_t applications_max = 0;
 

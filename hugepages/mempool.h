@@ -1,5 +1,5 @@
-// Packet pools: one rte_mempool of single-segment mbufs on each NUMA node that an io loop runs on.
-// Made once at start from a PoolPlan, shared by that node's io lcores, freed after they stopped.
+// A node's packet pool: one rte_mempool of single-segment mbufs, each with a bus address for DMA.
+// Made once at start from a PoolPlan, shared by the io lcores, freed after they stopped.
 //
 // EAL must be up. Only EAL lcores have a cache in the pool; other threads may use it, slower.
 #pragma once

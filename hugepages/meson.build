@@ -8,12 +8,12 @@ hugepages_lib = static_library('hugepages',
   'mempool.cc',
   'topology.cc',
   override_options: cold_options,
-  dependencies: [base_dep, system_dep, dpdk_dep, hwloc_dep, absl_status_dep],
+  dependencies: [base_dep, system_dep, dpdk_dep, hwloc_dep, numa_dep, absl_status_dep],
 )
 hugepages_dep = declare_dependency(
   link_with: hugepages_lib,
   include_directories: root_inc,
-  dependencies: [base_dep, system_dep, dpdk_dep, hwloc_dep, absl_status_dep],
+  dependencies: [base_dep, system_dep, dpdk_dep, hwloc_dep, numa_dep, absl_status_dep],
 )
 
 # For programs whose state is large. Sanitizers bring an allocator of their own.

@@ -249,6 +249,10 @@ void check_port(const PortConfig& port, const Json& document, const std::string&
                                               "\" names no single station; expected a unicast MAC "
                                               "address, like \"02:52:52:00:00:01\""));
   }
+  if (port.driver_arguments && is_virtual_device(port.device)) {
+    faults.add(pointer + "/driver_arguments",
+               "is for PCI cards; put a virtual device's arguments into its --vdev in /eal_extra");
+  }
   check_power_of_two(pointer + "/ring_slots", port.ring_slots, faults);
   constexpr std::uint32_t kBufferBytesMin = 512;
   if (port.buffer_bytes == 0 || port.buffer_bytes >= kBufferBytesMin) return;

@@ -103,6 +103,9 @@ struct PortConfig {  // /ports/*
   std::optional<std::string> read_file, write_file;
   // nic: a PCI address, the name of an interface on the card, or a device that eal_extra makes
   std::string device;
+  std::optional<std::string> driver_arguments;  // nic: DPDK's devargs, "key=value,key=value"
+
+  bool is_pci_card() const { return kind == PortKind::kNic && !is_virtual_device(device); }
 
   static void for_each_key(auto&& key) {
     key("kind", &PortConfig::kind);
@@ -124,6 +127,7 @@ struct PortConfig {  // /ports/*
     key("read_file", &PortConfig::read_file);
     key("write_file", &PortConfig::write_file);
     key("device", &PortConfig::device);
+    key("driver_arguments", &PortConfig::driver_arguments);
   }
 };
 

@@ -58,7 +58,7 @@ class Lines {
 };
 
 void add_node(const NodeReport& report, Lines& lines) {
-  lines.heading(report.are_ports_up() ? "node  port up" : "node  port down");
+  lines.heading(report.is_any_port_up() ? "node  port up" : "node  port down");
   lines.metrics("dist_", traffic_metrics(), report);
   const std::vector<Drop> drops = drops_of(report);
   for (const Drop& drop : drops) {
@@ -107,6 +107,10 @@ std::string_view cipher_name(LinkCipher cipher) {
 
 bool NodeReport::are_ports_up() const {
   return port_count != 0 && std::ranges::all_of(present_ports(), &PortRow::is_up);
+}
+
+bool NodeReport::is_any_port_up() const {
+  return std::ranges::any_of(present_ports(), &PortRow::is_up);
 }
 
 Nanos NodeReport::ports_since() const {

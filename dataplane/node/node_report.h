@@ -113,7 +113,8 @@ struct NodeReport {
   }
   // Whether there are ports and all of them have a link.
   bool are_ports_up() const;
-  Nanos ports_since() const;  // when one of them came up or went down last
+  bool is_any_port_up() const;  // one is enough to reach the peers
+  Nanos ports_since() const;    // when one of them came up or went down last
   PortStatistics sum_of_ports() const;
   LoopReport sum_of_loops() const;
 

@@ -94,8 +94,12 @@ struct Runtime::Impl {
 
   absl::StatusOr<std::unique_ptr<Port>> start_port(const NodeConfig& config, std::uint32_t index,
                                                    std::uint32_t queues) {
+    // One of two ports is enough.
+    const bool has_other =
+        index == 0 ? config.ports.size() > 1 : port->capabilities().absence.empty();
     auto made = make_port(config.ports[index], index, config.local_node.node_id, pool.get(),
-                          plan.kernels, static_cast<std::uint16_t>(queues));
+                          plan.kernels, static_cast<std::uint16_t>(queues),
+                          has_other ? WithoutCard::kWait : WithoutCard::kFail);
     if (!made.ok()) return made.status();
     if (auto status = (*made)->start(); !status.ok()) return status;
     return made;
@@ -116,6 +120,9 @@ struct Runtime::Impl {
   absl::Status start_second_port(const NodeConfig& config) {
     if (config.ports.size() < 2 || port == nullptr) return absl::OkStatus();
     auto made = start_port(config, 1, 1);
+    if (const std::string& first = port->capabilities().absence; !made.ok() && !first.empty()) {
+      return absl::Status(made.status().code(), absl::StrCat(first, "\n", made.status().message()));
+    }
     if (!made.ok()) return made.status();
     second_port = *std::move(made);
     return absl::OkStatus();
@@ -239,27 +246,34 @@ struct Runtime::Impl {
     if (!what.empty()) shortfalls.push_back(name + what);
   }
 
-  // Ports and links that came or went since the last look.
-  void watch(Nanos now) {
-    if (!on_event) return;
-    for (const std::string& text : std::exchange(shortfalls, {})) on_event(text);
-    const bool up = nodes->node(0).is_port_up();
-    const std::uint64_t links = nodes->node(0).links_up();
-    if (up != port_seen_up) on_event(up ? "port     up" : "port     down: nothing goes in or out");
+  void watch_ports(Nanos now) {
+    const bool up = nodes->node(0).is_port_up(), is_second_up = nodes->node(0).is_second_port_up();
+    const auto tell = [&](const char* name, bool is_up, const char* other) {
+      const std::string effect = up || is_second_up
+                                     ? absl::StrCat("frames take the ", other, " port")
+                                     : "nothing goes in or out";
+      on_event(absl::StrCat(name, is_up ? "up" : "down: " + effect));
+    };
+    if (up != port_seen_up) tell("port     ", up, "second");
     if (!up && !port_complained && now - started > kPortPatience) {
       port_complained = true;
       on_event(port_mend);
     }
-    const bool is_second_up = nodes->node(0).is_second_port_up();
-    if (is_second_up != second_seen_up) {
-      on_event(is_second_up ? "port 1   up" : "port 1   down: frames take the first port");
-    }
+    if (is_second_up != second_seen_up) tell("port 1   ", is_second_up, "first");
+    port_seen_up = up;
     second_seen_up = is_second_up;
+  }
+
+  // Ports and links that came or went since the last look.
+  void watch(Nanos now) {
+    if (!on_event) return;
+    for (const std::string& text : std::exchange(shortfalls, {})) on_event(text);
+    watch_ports(now);
+    const std::uint64_t links = nodes->node(0).links_up();
     for (std::uint64_t left = links ^ links_seen_up; left != 0; left &= left - 1) {
       on_event(absl::StrFormat("link     node %d is %s", std::countr_zero(left) + 1,
                                (links & left & -left) != 0 ? "up" : "down"));
     }
-    port_seen_up = up;
     links_seen_up = links;
   }
 
@@ -296,11 +310,7 @@ absl::StatusOr<std::unique_ptr<Runtime>> Runtime::create(const NodeConfig& confi
     if (!plan.ok()) return plan.status();
     if (!plan->lack.ok()) return plan->lack;
     impl->plan = *std::move(plan);
-    // /cpu/io and /cpu/io_lcores planned CPUs in the first release, and one lcore ran. So it stays.
-    if (config.dataplane.io_lcores) {
-      const std::uint32_t planned = impl->plan.io_lcores();
-      impl->io_lcores = std::min(planned, config.limits.lanes_max.value_or(planned));
-    }
+    impl->io_lcores = impl->plan.lanes;
   } else {
     impl->plan = shared->plan;
     impl->plan.memory = plan_memory(config, impl->plan.cpus);
@@ -313,6 +323,10 @@ absl::StatusOr<std::unique_ptr<Runtime>> Runtime::create(const NodeConfig& confi
   if (options.applications) {
     if (auto status = impl->start_host(config); !status.ok()) return status;
   }
+  std::optional<PreferredNumaNode> near_card;  // until the pool is filled
+  if (!impl->plan.cpus.cards.empty() && impl->plan.mode.mode == MemoryMode::kNone) {
+    near_card.emplace(impl->plan.memory.pools.front().numa_node);
+  }
   if (shared == nullptr) {
     auto eal = Eal::start(impl->plan.eal_arguments);
     if (!eal.ok()) return eal.status();
@@ -322,6 +336,7 @@ absl::StatusOr<std::unique_ptr<Runtime>> Runtime::create(const NodeConfig& confi
   if (shared == nullptr || shared->port == nullptr) {
     if (auto status = impl->open_port(config); !status.ok()) return status;
   }
+  near_card.reset();
   if (auto status = impl->assemble(config, options); !status.ok()) return status;
   return std::unique_ptr<Runtime>(new Runtime(std::move(impl)));
 }
@@ -360,6 +375,7 @@ void Runtime::stop() {
 Lanes& Runtime::lanes() { return impl_->nodes->lanes(); }
 Node& Runtime::node() { return lanes().first(); }
 Loop& Runtime::loop() { return lanes().loop(); }
+const Port* Runtime::second_port() const { return impl_->second_port.get(); }
 rte_mempool* Runtime::pool() { return impl_->pool.get(); }
 const RuntimePlan& Runtime::plan() const { return impl_->plan; }
 

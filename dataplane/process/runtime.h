@@ -67,7 +67,8 @@ class Runtime {
   // Of lane 0. Endpoints that were attached before run() may wake it.
   Node& node();
   Loop& loop();
-  rte_mempool* pool();  // null where nodes share one
+  const Port* second_port() const;  // null: there is one port
+  rte_mempool* pool();              // null where nodes share one
   const RuntimePlan& plan() const;
 
  private:

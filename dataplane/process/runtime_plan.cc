@@ -1,6 +1,7 @@
 #include "dataplane/process/runtime_plan.h"
 
 #include <linux/capability.h>
+#include <rte_hypervisor.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -13,7 +14,9 @@
 #include "dataplane/system/advice.h"
 #include "dataplane/system/interface_speed.h"
 #include "dataplane/system/secret_memory.h"
+#include "dataplane/system/text.h"
 #include "drivers/card.h"
+#include "drivers/card_locations.h"
 #include "drivers/factory.h"
 #include "hugepages/eal.h"
 
@@ -41,35 +44,76 @@ bool may_know_physical_addresses() {
   return (sets[0].effective & (1u << CAP_SYS_ADMIN)) != 0;
 }
 
-// An error when a card cannot be driven. With too little memory, the plan says so and has none.
-absl::Status plan_eal(const NodeConfig& config, std::span<const PortConfig> ports,
-                      std::span<const MemoryDemand> demands, RuntimePlan& plan) {
-  const auto cards = cards_of(ports);
+// The PCI cards of all nodes in the process.
+struct EalCards {
+  std::vector<std::string> devices;  // addresses, with their driver arguments
+  std::optional<Card> untranslated;  // one that takes physical addresses
+};
+
+absl::Status add_cards(const NodeConfig& node, EalCards& all, RuntimePlan& plan) {
+  const auto cards = cards_of(node.ports);
   if (!cards.ok()) return cards.status();
-  std::vector<std::string> addresses;
-  bool by_physical_address = false;
-  for (const Card& card : *cards) {
-    addresses.push_back(card.address);
-    if (!card.takes_physical_addresses()) continue;
+  auto next = cards->begin();
+  for (const PortConfig& port : node.ports) {
+    if (!port.is_pci_card()) continue;
+    const Card& card = *next++;
+    if (!card.is_free_for_dpdk()) {
+      plan.cpus.warnings.push_back(cat(
+          port.device,
+          " is missing or not bound: the node starts on its other port; see ringroad port list"));
+    } else if (card.takes_physical_addresses()) {
+      all.untranslated = card;
+    }
+    if (card.address.empty()) continue;
+    all.devices.push_back(port.driver_arguments ? cat(card.address, ",", *port.driver_arguments)
+                                                : card.address);
+  }
+  return absl::OkStatus();
+}
+
+// An error when no card of a node can be driven. With too little memory, the plan says so and has
+// no arguments.
+absl::Status plan_eal(const NodeConfig& config, std::span<const NodeConfig> others,
+                      std::span<const MemoryDemand> demands, RuntimePlan& plan) {
+  EalCards cards;
+  absl::Status found = add_cards(config, cards, plan);
+  for (const NodeConfig& other : others) found.Update(add_cards(other, cards, plan));
+  if (!found.ok()) return found;
+  if (const auto& card = cards.untranslated) {
     if (!may_know_physical_addresses()) {
       return absl::PermissionDeniedError(absl::StrCat(
-          "port nic: no IOMMU translates for ", card.address,
+          "port nic: no IOMMU translates for ", card->address,
           ", which therefore needs root's rights (CAP_SYS_ADMIN); mend: ",
-          card.has_iommu ? Advice().bind_card(card.address)
+          card->has_iommu ? Advice().bind_card(card->address)
           : Advice().is_in_container()
               ? "start the container as root, with the capability SYS_ADMIN"
-              : "run it as root; under systemd, add the drop-in of drivers/README.md"));
+              : "run it as root; under systemd, add the drop-in of tools/manual/hardware.md"));
     }
-    by_physical_address = true;
-    if (plan.mode.mode == MemoryMode::kHuge) continue;
-    plan.lack = absl::FailedPreconditionError(
-        absl::StrCat("port nic: no IOMMU translates for ", card.address,
-                     ", which therefore needs hugepages; ", plan.mode.reason));
-    return absl::OkStatus();
+    if (plan.mode.mode != MemoryMode::kHuge) {
+      plan.lack = absl::FailedPreconditionError(
+          absl::StrCat("port nic: no IOMMU translates for ", card->address,
+                       ", which therefore needs hugepages; ", plan.mode.reason));
+      return absl::OkStatus();
+    }
   }
-  plan.eal_arguments = derive_eal_arguments(plan.cpus, plan.mode.mode, demands, config.eal_extra,
-                                            addresses, by_physical_address);
+  std::vector<std::string> extra =
+      netvsc_arguments(rte_hypervisor_get() == RTE_HYPERVISOR_HYPERV, config.eal_extra);
+  extra.insert(extra.end(), config.eal_extra.begin(), config.eal_extra.end());
+  plan.eal_arguments = derive_eal_arguments(plan.cpus, plan.mode.mode, demands, extra,
+                                            cards.devices, cards.untranslated.has_value());
   return absl::OkStatus();
+}
+
+// /cpu/io and /cpu/io_lcores only planned CPUs in the first release, and one lcore ran. So it
+// stays.
+void count_lanes(const NodeConfig& config, RuntimePlan& plan) {
+  const std::uint32_t planned = plan.io_lcores();
+  const bool is_asked = config.dataplane.io_lcores.has_value();
+  plan.lanes = is_asked ? std::min(planned, config.limits.lanes_max.value_or(planned)) : 1;
+  if (plan.lanes == planned) return;
+  plan.cpus.warnings.push_back(
+      cat("only ", plan.lanes, " of these ", planned, " io lcores will run; set ",
+          is_asked ? "/limits/lanes_max" : "/dataplane/io_lcores", " to ", planned));
 }
 
 }  // namespace
@@ -94,28 +138,31 @@ absl::StatusOr<RuntimePlan> plan_runtime(const NodeConfig& given,
   auto allowed = allowed_cpus();
   if (!allowed.ok()) return allowed.status();
   plan.allowed = *std::move(allowed);
+  const std::vector<CardLocation> cards = locate_cards(config.ports);
   const bool is_auto = config.dataplane.io_lcores == LcoreCount{} && config.cpu.io.empty();
   if (is_auto && config.cpu.io_lcores == 1) {
     config.cpu.io_lcores =
-        suggest_io_lcores(plan.topology, plan.allowed, speed_of(config.ports.front()));
+        suggest_io_lcores(plan.topology, plan.allowed, speed_of(config.ports.front()), cards);
   }
   // Nodes that share a process share its one io lcore.
   if (!others.empty()) config.cpu.io_lcores = 1;
   const auto takes_part = [](const NodeConfig& node) { return !node.consensus.directory.empty(); };
   const bool has_consensus = takes_part(config) || std::ranges::any_of(others, takes_part);
-  auto cpus = plan_cpus(plan.topology, plan.allowed, config.cpu,
-                        {.consensus = has_consensus, .control = true, .background = has_consensus});
+  auto cpus =
+      plan_cpus(plan.topology, plan.allowed, config.cpu,
+                {.consensus = has_consensus, .control = true, .background = has_consensus}, cards);
   if (!cpus.ok()) return cpus.status();
   plan.cpus = *std::move(cpus);
+  count_lanes(config, plan);
   plan.floating = config.cpu.idle_of_io() == IdlePolicy::kAdaptive && config.cpu.io.empty();
   plan.loop_cpus = floating_cpus(plan.topology, plan.allowed, plan.cpus);
   plan.pins_consensus = has_consensus && (config.cpu.consensus.has_value() ||
                                           config.cpu.idle_of_consensus() == IdlePolicy::kPoll);
   plan.memory = plan_memory(config, plan.cpus);
   std::vector<MemoryDemand> demands = memory_demands(plan.memory);
-  for (const NodeConfig& other : others) {  // on the same NUMA nodes: those of the loop's CPUs
-    const std::vector<MemoryDemand> more = memory_demands(plan_memory(other, plan.cpus));
-    for (std::size_t i = 0; i < demands.size(); ++i) demands[i].bytes += more[i].bytes;
+  for (const NodeConfig& other : others) {
+    for (const MemoryDemand& more : memory_demands(plan_memory(other, plan.cpus)))
+      add_demand(more, demands);
   }
   auto offer = read_memory_offer();
   if (!offer.ok()) return offer.status();
@@ -125,11 +172,7 @@ absl::StatusOr<RuntimePlan> plan_runtime(const NodeConfig& given,
     return plan;
   }
   plan.mode = *std::move(mode);
-  std::vector<PortConfig> ports = config.ports;
-  for (const NodeConfig& other : others) {
-    ports.insert(ports.end(), other.ports.begin(), other.ports.end());
-  }
-  if (auto status = plan_eal(config, ports, demands, plan); !status.ok()) return status;
+  if (auto status = plan_eal(config, others, demands, plan); !status.ok()) return status;
   return plan;
 }
 

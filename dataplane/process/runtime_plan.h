@@ -22,6 +22,7 @@ struct RuntimePlan {
   Topology topology;
   std::vector<std::uint32_t> allowed;  // CPUs
   CpuPlan cpus;
+  std::uint32_t lanes = 1;  // the io lcores that run
   MemoryPlan memory;
   MemoryChoice mode;
   const Kernels* kernels = nullptr;

@@ -1,6 +1,8 @@
 // A port over a device with odd limits (odd_device.h): it starts within them, or says why not.
 #include <rte_dev.h>
 #include <rte_mbuf.h>
+#include <rte_timer.h>
+#include <rte_version.h>
 
 #include <algorithm>
 #include <array>
@@ -41,16 +43,20 @@ class DeviceTest : public testing::Test {
   absl::Status start(const OddDevice::Limits& limits, std::uint16_t queues = 1,
                      std::uint32_t mtu = 1'500) {
     device_ = std::make_unique<OddDevice>(limits);
-    auto made = EthdevPort::create(Ethdev::stand_in(OddDevice::kId, OddDevice::calls()),
-                                   {.kind = "nic",
-                                    .device = "0000:3b:00.0",
-                                    .mtu = mtu,
-                                    .queues = queues,
-                                    .is_card = true,
-                                    .fill_udp_checksum = true,
-                                    .mac = mac_.value_or(MacAddress{}),
-                                    .use_device_mac = !mac_,
-                                    .pool = pool_});
+    auto ethdev = Ethdev::stand_in(OddDevice::kId, OddDevice::calls());
+    device_->is_there = absence_.empty();
+    if (!absence_.empty()) ethdev->detach();
+    auto made = EthdevPort::create(std::move(ethdev), {.kind = "nic",
+                                                       .device = "0000:3b:00.0",
+                                                       .mtu = mtu,
+                                                       .queues = queues,
+                                                       .is_card = true,
+                                                       .fill_udp_checksum = true,
+                                                       .mac = mac_.value_or(MacAddress{}),
+                                                       .use_device_mac = !mac_,
+                                                       .pool = pool_,
+                                                       .vlan = vlan_,
+                                                       .absence = absence_});
     if (!made.ok()) return made.status();
     port_ = *std::move(made);
     return port_->start();
@@ -93,6 +99,8 @@ class DeviceTest : public testing::Test {
   std::string shortfall() const { return port_->capabilities().shortfall; }
 
   std::optional<MacAddress> mac_;  // as configured
+  std::optional<std::uint16_t> vlan_;
+  std::string absence_;
   rte_mempool* pool_ = nullptr;
   std::unique_ptr<OddDevice> device_;
   std::unique_ptr<EthdevPort> port_;
@@ -412,6 +420,108 @@ TEST_F(DeviceTest, IsStoppedWhileItIsAway) {
   device_->is_there = true;
   EXPECT_TRUE(port_->start().ok());
   EXPECT_TRUE(passes_a_packet());
+}
+
+TEST_F(DeviceTest, IsToldItsVlanAtEachStart) {
+  vlan_ = 100;
+  ASSERT_TRUE(start({.receive_offloads = RTE_ETH_RX_OFFLOAD_VLAN_FILTER}).ok());
+  EXPECT_EQ(device_->vlan, 100);
+  EXPECT_FALSE(port_->capabilities().checksum_offload);
+  device_->report_event(RTE_ETH_EVENT_INTR_RESET);
+  ASSERT_TRUE(eventually([&] { return port_->is_link_up() && device_->starts == 2; }));
+  EXPECT_EQ(device_->vlan, 100);
+}
+
+TEST_F(DeviceTest, SaysThatTheDriverRefusesTheVlan) {
+  vlan_ = 100;
+  ASSERT_TRUE(
+      start({.receive_offloads = RTE_ETH_RX_OFFLOAD_VLAN_FILTER, .vlan_error = -EPERM}).ok());
+  EXPECT_TRUE(shortfall().starts_with("vlan 100: the driver refuses it")) << shortfall();
+}
+
+TEST_F(DeviceTest, TakesFewerQueuesIfTheDriverWantsAPowerOfTwo) {
+  ASSERT_TRUE(start({.queues = 4, .starts_only_powers_of_two = true}, 3).ok());
+  EXPECT_EQ(port_->queue_count(), 2);
+  EXPECT_EQ(shortfall(), "3 queues: the driver refuses them, and takes 2");
+}
+
+TEST_F(DeviceTest, StartsWithoutItsCardAndTakesItLater) {
+  absence_ = "it is unplugged";
+  mac_ = kMac;
+  ASSERT_TRUE(start({.queues = 4, .groups_error = 0}, 4).ok());
+  port_->join(std::array{MacAddress{{0x33, 0x33, 0, 0, 0, 1}}});
+  EXPECT_FALSE(port_->is_link_up());
+  EXPECT_FALSE(passes_a_packet());
+  device_->is_there = true;
+  ASSERT_TRUE(eventually([&] { return port_->is_link_up(); }));
+  EXPECT_TRUE(passes_a_packet());
+  EXPECT_EQ(device_->groups.size(), 1u);
+  EXPECT_TRUE(std::ranges::equal(device_->mac.addr_bytes, kMac.bytes));
+}
+
+TEST_F(DeviceTest, GveIsAskedForItsLinkByAnotherThread) {
+  ASSERT_TRUE(start({.driver = "net_gve", .flags = 0}).ok());
+  EXPECT_TRUE(port_->is_link_up());
+  device_->questions_by_lcore = 0;
+  for (const bool has_link : {false, true}) {
+    device_->has_link = has_link;
+    ASSERT_TRUE(eventually([&] { return port_->is_link_up() == has_link; }));
+  }
+  EXPECT_EQ(device_->questions_by_lcore, 0u);
+}
+
+TEST_F(DeviceTest, GveIsNotAskedForWhatItOnlyReports) {
+  ASSERT_TRUE(
+      start({.mtu = 8'896, .transmit_offloads = RTE_ETH_TX_OFFLOAD_UDP_CKSUM, .driver = "net_gve"},
+            1, 3'000)
+          .ok());
+  EXPECT_FALSE(port_->capabilities().fills_udp_checksum);
+  EXPECT_EQ(port_->capabilities().mtu, RTE_VER_YEAR == 22 ? 1'500u : 3'000u);
+}
+
+// As ena does, each start arms a timer on the caller's lcore, and only that timer asks for a reset.
+TEST_F(DeviceTest, EnaGetsTheResetsOfItsWatchdog) {
+  static rte_timer timer;
+  static std::unique_ptr<OddDevice>* device;
+  device = &device_;
+  ASSERT_EQ(rte_timer_subsystem_init(), 0);
+  rte_timer_init(&timer);
+  const auto arm = [] {
+    const auto bark = [](rte_timer*, void*) { (*device)->report_event(RTE_ETH_EVENT_INTR_RESET); };
+    rte_timer_reset_sync(&timer, 1, SINGLE, rte_lcore_id(), bark, nullptr);
+  };
+  ASSERT_TRUE(start({.driver = "net_ena", .on_start = arm}).ok());
+  EXPECT_TRUE(device_->conf.intr_conf.lsc) << "without it, ena never reports a link";
+  EXPECT_TRUE(eventually([&] { return device_->resets >= 2; })) << "the mender armed the second";
+  port_->stop();
+  rte_timer_stop_sync(&timer);
+}
+
+TEST_F(DeviceTest, OnlyAVirtualFunctionIsRestartedWhenItStopsReceiving) {
+  for (const bool is_virtual : {false, true}) {
+    port_.reset();
+    device_.reset();
+    ASSERT_TRUE(start({.driver = is_virtual ? "net_iavf" : "net_i40e"}).ok());
+    ASSERT_TRUE(passes_a_packet());
+    for (int second = 0; second <= 6; ++second) {
+      EXPECT_TRUE(port_->is_link_up()) << second;
+      rte_mbuf* unanswered = packet(60, 'x');
+      ASSERT_EQ(port_->queue(0).transmit_burst({&unanswered, 1}), 1);
+      port_->service(seconds(second));
+    }
+    EXPECT_EQ(port_->is_link_up(), !is_virtual);
+  }
+}
+
+TEST(SilenceWatch, DoublesItsTimeoutUntilAPacketArrives) {
+  SilenceWatch watch;
+  std::vector<int> restarts;
+  for (int second = 0; second < 60; ++second) {
+    if (watch.wants_restart(second, second < 50 ? 1 : 2, seconds(second)))
+      restarts.push_back(second);
+  }
+  EXPECT_EQ(restarts, (std::vector{6, 17, 38, 56}));
+  EXPECT_FALSE(watch.wants_restart(59, 2, seconds(600))) << "it sends nothing";
 }
 
 }  // namespace

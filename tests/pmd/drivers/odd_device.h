@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <bit>
 #include <cerrno>
 #include <cstdint>
 #include <deque>
@@ -40,6 +41,11 @@ class OddDevice {
     int configure_error = 0, start_error = 0, reset_error = 0;
     int mac_error = 0, promiscuous_error = -ENOTSUP, multicast_error = -ENOTSUP,
         groups_error = -ENOTSUP;
+    const char* driver = "net_odd";
+    std::uint32_t flags = RTE_ETH_DEV_INTR_LSC;
+    int vlan_error = 0;
+    bool starts_only_powers_of_two = false;  // of queues
+    void (*on_start)() = nullptr;
   };
 
   explicit OddDevice(const Limits& device_limits) : limits(device_limits) {
@@ -98,6 +104,8 @@ class OddDevice {
   rte_ether_addr mac = {{0x02, 0, 0, 0, 0, 0x0d}};
   std::vector<rte_ether_addr> groups;
   std::atomic<unsigned> promiscuous_calls = 0;
+  std::atomic<std::uint16_t> vlan = 0;  // in its filter, which a stop clears
+  std::uint16_t queues_configured = 0;
 
  private:
   static DeviceCalls make_calls() {
@@ -144,7 +152,15 @@ class OddDevice {
       return current_->limits.promiscuous_error;
     };
     table.enable_multicast = [](std::uint16_t) { return current_->limits.multicast_error; };
+    table.filter_vlan = [](std::uint16_t, std::uint16_t id, int) {
+      if ((current_->conf.rxmode.offloads & RTE_ETH_RX_OFFLOAD_VLAN_FILTER) == 0) return -ENOSYS;
+      if (current_->limits.vlan_error == 0) current_->vlan = id;
+      return current_->limits.vlan_error;
+    };
     table.get_link = [](std::uint16_t, rte_eth_link* link) {
+      const bool asks_card = current_->conf.intr_conf.lsc == 0;
+      if (asks_card && std::this_thread::get_id() == current_->thread_)
+        ++current_->questions_by_lcore;
       link->link_status = current_->has_link;
       link->link_speed = current_->has_link ? RTE_ETH_SPEED_NUM_25G : RTE_ETH_SPEED_NUM_NONE;
       return 0;
@@ -155,12 +171,17 @@ class OddDevice {
       return 0;
     };
     table.start = [](std::uint16_t) {
+      if (current_->limits.starts_only_powers_of_two &&
+          !std::has_single_bit(current_->queues_configured))
+        return -1;
+      if (current_->limits.on_start != nullptr) current_->limits.on_start();
       current_->is_started = current_->limits.start_error == 0;
       ++current_->starts;
       return current_->limits.start_error;
     };
     table.stop = [](std::uint16_t) {
       current_->is_started = false;
+      current_->vlan = 0;
       return 0;
     };
     table.close = [](std::uint16_t) { return 0; };
@@ -197,7 +218,8 @@ class OddDevice {
 
   int report(rte_eth_dev_info& info) const {
     info = {};
-    info.driver_name = "net_odd";
+    info.driver_name = limits.driver;
+    info.dev_flags = &limits.flags;
     info.max_rx_queues = info.max_tx_queues = limits.queues;
     info.max_mtu = limits.mtu;
     info.max_rx_pktlen = limits.mtu + 14u;  // without a VLAN tag
@@ -223,6 +245,7 @@ class OddDevice {
     }
     if (is_spread && limits.spread_error != 0) return limits.spread_error;
     conf = wanted;
+    queues_configured = receive;
     return 0;
   }
 

@@ -229,9 +229,9 @@ TEST(Config, TheSchemaNamesForEachKeyTheProgramsToRestart) {
   EXPECT_EQ(restart_for("/ports/0/mtu"), "ringroad-dataplane");
   EXPECT_EQ(restart_for("/host/socket"), "ringroad-dataplane and ringroad-control");
   EXPECT_EQ(restart_for("/host/group"), "ringroad-dataplane and ringroad-control");
-  for (const char* pointer :
-       {"/eal_extra", "/eal_extra/0", "/host/group", "/control/group", "/control/remote/listen",
-        "/ports/0/kind", "/ports/0/interface", "/ports/0/device", "/ports/1/socket"}) {
+  for (const char* pointer : {"/eal_extra", "/eal_extra/0", "/host/group", "/control/group",
+                              "/control/remote/listen", "/ports/0/kind", "/ports/0/interface",
+                              "/ports/0/device", "/ports/0/driver_arguments", "/ports/1/socket"}) {
     EXPECT_TRUE(is_owner_only(pointer)) << pointer;
   }
   EXPECT_FALSE(is_owner_only("/host/socket"));
@@ -319,7 +319,7 @@ TEST(ConfigFaults, EachWrongValueIsNamedWithWhatWasExpected) {
       {"/ports/0/role", R"("salve")",
        R"(n.json: /ports/0/role: "salve" is not a memif role; did you mean "slave"? (one of: master, slave))"},
       {"/dataplane/kernels", R"("avx52")",
-       R"(n.json: /dataplane/kernels: "avx52" is not a set of kernels; did you mean "avx2"? (one of: auto, portable, avx2, avx512))"},
+       R"(n.json: /dataplane/kernels: "avx52" is not a set of kernels; did you mean "avx2"? (one of: auto, portable, avx2-pclmul, avx2, avx512))"},
       {"/memory/mode", R"("infiniband")",
        R"(n.json: /memory/mode: "infiniband" is not a memory mode (one of: auto, huge, none))"},
       {"/ports/0/mtu", R"("9000")",
@@ -344,7 +344,7 @@ TEST(ConfigFaults, EachWrongValueIsNamedWithWhatWasExpected) {
       {"/ports/0/mac", R"("01:00:00:00:00:01")",
        R"(n.json: /ports/0/mac: "01:00:00:00:00:01" names no single station; expected a unicast MAC address, like "02:52:52:00:00:01")"},
       {"/ports/0/sockte", R"("@x")",
-       R"(n.json: /ports/0/sockte: unknown key; did you mean "socket"? (known here: address, buffer_bytes, device, gateway, gateway6, id, interface, kind, mac, mtu, prefix_length, prefix_length6, read_file, ring_slots, role, socket, udp_checksum, vlan, write_file))"},
+       R"(n.json: /ports/0/sockte: unknown key; did you mean "socket"? (known here: address, buffer_bytes, device, driver_arguments, gateway, gateway6, id, interface, kind, mac, mtu, prefix_length, prefix_length6, read_file, ring_slots, role, socket, udp_checksum, vlan, write_file))"},
       {"/nothing~1like~0it", "1",
        "n.json: /nothing~1like~0it: unknown key (known here: balance, cluster, cluster_nodes, "
        "consensus, "

@@ -113,7 +113,7 @@ TEST(Config, EveryKindOfPortIsPrintedSoThatItReadsBack) {
        {R"({"kind": "tap", "interface": "tap0"})", R"({"kind": "af_packet", "interface": "veth1"})",
         R"({"kind": "null"})", R"({"kind": "ring"})", R"({"kind": "memif", "socket": "@x"})",
         R"({"kind": "af_xdp", "interface": "veth1"})", R"({"kind": "pcap", "read_file": "/x"})",
-        R"({"kind": "nic", "device": "0000:3b:00.0"})"}) {
+        R"({"kind": "nic", "device": "0000:3b:00.0", "driver_arguments": "a=1,b=[2,3]"})"}) {
     Json document = small();
     document["ports"][0] = Json::parse(port);
     const Json printed = Json::parse(print_config(config_of(document)));

@@ -146,5 +146,11 @@ TEST_F(CardTest, BifurcatedDriversAreNeverCalledWronglyBound) {
             "port bind 0000:5e:00.1");
 }
 
+TEST_F(CardTest, ASyntheticInterfaceOfHyperVIsRefusedByName) {
+  cards_.plant_link("/sys/class/net/eth7/device/driver", "../../bus/vmbus/drivers/hv_netvsc");
+  const std::string text(find_card("eth7", cards_.root()).status().message());
+  EXPECT_NE(text.find("(netvsc), which ports of kind nic do not support"), text.npos) << text;
+}
+
 }  // namespace
 }  // namespace ringroad

@@ -324,5 +324,28 @@ TEST(CpuPlan, DescribesEveryPlacement) {
             "log writer  CPU 6  (core 3, package 0, NUMA node 0, E-core)\n");
 }
 
+TEST(CpuPlan, AllRolesGoToTheNumaNodeOfTheCard) {
+  const Topology t = dual_socket();
+  const CardLocation cards[] = {{"0000:af:00.0", 1}};
+  const auto plan = plan_cpus(t, all_of(t), {.io_lcores = 4}, {}, cards);
+  ASSERT_TRUE(plan.ok());
+  for (const Placement& one : plan->placements) EXPECT_EQ(one.numa_node, 1u) << where(*plan);
+  for (const std::uint32_t cpu : floating_cpus(t, all_of(t), *plan))
+    EXPECT_EQ(t.find(cpu)->numa_node, 1u);
+  EXPECT_TRUE(plan->warnings.empty());
+  EXPECT_EQ(suggest_io_lcores(t, all_of(t), 400'000'000'000, cards), 7u);
+}
+
+TEST(CpuPlan, WarnsOfIoLoopsThatCannotBeAtTheirCard) {
+  const Topology t = dual_socket();
+  const CardLocation cards[] = {{"0000:af:00.0", 1}};
+  const std::vector<std::string> warnings = {
+      "0000:af:00.0 is on NUMA node 1, but not io 0 (CPU 1): packets cross between nodes; run the "
+      "io lcores on CPUs 8-15,24-31"};
+  EXPECT_EQ(plan_cpus(t, all_of(t), {.io = {1, 9}}, {}, cards)->warnings, warnings);
+  EXPECT_EQ(plan_cpus(t, std::vector<std::uint32_t>{1, 2, 3, 4}, {}, {}, cards)->warnings,
+            warnings);
+}
+
 }  // namespace
 }  // namespace ringroad

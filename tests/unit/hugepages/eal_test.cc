@@ -278,5 +278,45 @@ TEST(Eal, StartsWithoutPrivileges) {
   });
 }
 
+TEST(EalArguments, ACardIsNamedOnceWithAllItsDriverArguments) {
+  using Words = std::vector<std::string>;
+  const Words cards = {"0000:3b:00.0,own=1", "0000:3b:00.0,own=1"};  // two ports on one card
+  const auto derive = [&](const Words& extra) {
+    return print_eal_arguments(
+        derive_eal_arguments(two_lcores(), MemoryMode::kNone, {}, extra, cards));
+  };
+  for (const Words& extra : {Words{"-a", "0000:3b:00.0,x=2"}, Words{"--allow", "3B:00.0,x=2"},
+                             Words{"-a3b:00.0,x=2"}, Words{"--allow=pci:0000:3b:00.0,x=2"}}) {
+    const std::string text = derive(extra);
+    EXPECT_NE(text.find("--main-lcore 0 -a 0000:3b:00.0,own=1,x=2 --no-telemetry"), text.npos)
+        << text;
+    EXPECT_TRUE(text.ends_with(" -m 0")) << text;
+  }
+  EXPECT_TRUE(derive({"-a", "0000:5e:00.0,x=2"}).ends_with(" -a 0000:5e:00.0,x=2"));
+}
+
+TEST(Eal, OnHyperVNetvscIsToldToTakeNoInterface) {
+  EXPECT_TRUE(netvsc_arguments(/*is_hyper_v=*/false, {}).empty());
+  const std::vector<std::string> own = {"--vdev=net_vdev_netvsc0,iface=eth1"};
+  EXPECT_TRUE(netvsc_arguments(/*is_hyper_v=*/true, own).empty());
+  const std::vector<std::string> arguments = netvsc_arguments(/*is_hyper_v=*/true, {});
+  EXPECT_EQ(print_eal_arguments(arguments), "--vdev net_vdev_netvsc,ignore=1");
+  in_child([&] { return start_here(16, arguments).ok(); });
+}
+
+TEST(Eal, BuffersForAfXdpStayWithinTheirPageAndFitThePlan) {
+  in_child([] {
+    NodeConfig config;
+    config.ports = {{.kind = PortKind::kAfXdp, .mtu = 1'500}};
+    config.memory.buffers = 16'383;
+    const MemoryPlan plan = plan_memory(config, {.placements = {{}}});
+    const auto eal = start_here(memory_demands(plan)[0].bytes >> 20);
+    const auto pool = eal.ok() ? create_packet_pool("test", plan.pools[0]) : eal.status();
+    return expect(pool.ok(), "the pool fits") && all_buffers(pool->get(), [](const rte_mbuf& one) {
+             return reinterpret_cast<std::uintptr_t>(one.buf_addr) % 4'096 + one.buf_len <= 4'096;
+           });
+  });
+}
+
 }  // namespace
 }  // namespace ringroad

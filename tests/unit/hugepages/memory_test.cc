@@ -253,15 +253,37 @@ TEST(MemoryPlan, BuffersHoldWhatLinksAndLoopsKeep) {
   EXPECT_EQ(plan_memory(config, cpus_on({0})).pools[0].buffers, 511u) << "as configured";
 }
 
-TEST(MemoryPlan, APoolOnEachNodeWithAnIoLoop) {
+TEST(MemoryPlan, OnePoolServesTheLoopsOfAllNumaNodes) {
   const MemoryPlan plan = plan_memory(node_with_peers(1), cpus_on({1, 0, 1}));
-  ASSERT_EQ(plan.pools.size(), 2u);
-  EXPECT_EQ(plan.pools[0].numa_node, 0u);
-  EXPECT_EQ(plan.pools[1].numa_node, 1u);
+  ASSERT_EQ(plan.pools.size(), 1u);
+  EXPECT_EQ(plan.pools[0].numa_node, 1u);
+  EXPECT_EQ(plan.pools[0].buffers,
+            plan_memory(node_with_peers(1), cpus_on({0, 0, 0})).pools[0].buffers);
   const auto demands = memory_demands(plan);
-  ASSERT_EQ(demands.size(), 2u);
-  EXPECT_EQ(demands[1].bytes % kHugepageBytes, 0u);
-  EXPECT_GE(demands[1].bytes, plan.pools[1].bytes);
+  ASSERT_EQ(demands.size(), 1u);
+  EXPECT_EQ(demands[0].bytes % kHugepageBytes, 0u);
+  EXPECT_GE(demands[0].bytes, plan.pools[0].bytes);
+}
+
+TEST(MemoryPlan, ThePoolIsAtTheFirstCardAndEachDriverHasMemoryAtItsOwn) {
+  NodeConfig config = node_with_peers(1);
+  config.ports.assign(2, {.kind = PortKind::kNic, .device = "0000:3b:00.0"});
+  CpuPlan cpus = cpus_on({0});
+  cpus.cards = {{"0000:3b:00.0", 1}, {"0000:5e:00.0", 2}};
+  const MemoryPlan plan = plan_memory(config, cpus);
+  EXPECT_EQ(plan.pools[0].numa_node, 1u);
+  std::vector<std::uint32_t> nodes;
+  for (const MemoryDemand& demand : memory_demands(plan)) nodes.push_back(demand.numa_node);
+  EXPECT_EQ(nodes, (std::vector<std::uint32_t>{1, 0, 2}));
+}
+
+TEST(MemoryPlan, AFrameFitsABufferThatADriverRoundsDown) {
+  NodeConfig config = node_with_peers(1);
+  for (std::uint32_t mtu = 1'280; mtu <= 9'700; ++mtu) {
+    config.ports[0] = {.kind = PortKind::kNic, .mtu = mtu, .device = "0000:3b:00.0"};
+    const std::uint32_t bytes = plan_memory(config, cpus_on({0})).pools[0].buffer_bytes;
+    ASSERT_GE(bytes / 1'024 * 1'024, mtu + 14 + 2 * 4 + 4) << "with two tags and the FCS";
+  }
 }
 
 TEST(MemoryPlan, BuffersNeverExceedWhatAnMbufHolds) {

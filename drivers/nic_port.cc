@@ -1,0 +1,93 @@
+#include "drivers/nic_port.h"
+
+#include <rte_memory.h>
+
+#include <utility>
+
+#include "dataplane/system/advice.h"
+#include "dataplane/system/text.h"
+#include "drivers/card.h"
+#include "drivers/card_checks.h"
+#include "drivers/ethdev.h"
+#include "drivers/ethdev_port.h"
+#include "drivers/vhost_socket.h"
+
+namespace ringroad {
+namespace {
+
+Ethdev::Which port_on(const Card& card) {
+  return {.interface = card.interface, .index = card.port};
+}
+
+// For a bound card of which EAL has made no device.
+CardFault explain_failed_probe(const Card& card) {
+  const std::string arguments = card_arguments(card.address);
+  if (auto fault = find_machine_fault(card, arguments)) return *fault;
+  if (auto fault = find_access_fault(card)) return *fault;
+  if (auto fault = find_memlock_fault(card, rte_eal_get_physmem_size(), "/proc/self"))
+    return *fault;
+  if (lacks_driver(card.address)) {
+    return {cat("the installed DPDK has no driver for it (", card.model, ")"),
+            cat("install all drivers (", Advice().install_drivers(),
+                "), or use a port of kind af_packet")};
+  }
+  const std::string memory =
+      cat("if it lacks memory, reserve more hugepages (", Advice().reserve_hugepages(512), ")");
+  if (arguments.empty()) {
+    return {"its driver refuses it", cat("see the driver's message above; ", memory)};
+  }
+  return {cat("its driver refuses it, with the arguments \"", printable(arguments), "\""),
+          "see the driver's message above, and check the port's driver_arguments and /eal_extra"};
+}
+
+absl::StatusOr<std::unique_ptr<Ethdev>> open_card(const absl::StatusOr<Card>& card) {
+  if (!card.ok()) return card.status();
+  if (absl::Status bound = check_binding(*card); !bound.ok()) return bound;
+  auto device = Ethdev::find(card->address, port_on(*card));
+  if (!absl::IsUnavailable(device.status())) return device;
+  const CardFault fault = explain_failed_probe(*card);
+  return absl::FailedPreconditionError(cat(fault.cause, "; mend: ", fault.fix));
+}
+
+absl::StatusOr<std::unique_ptr<Ethdev>> open_virtual_card(const std::string& name) {
+  auto device = Ethdev::find(name, {});
+  if (!device.ok()) return device;
+  if (absl::Status freed = free_vhost_socket(name, (*device)->arguments()); !freed.ok())
+    return freed;
+  return device;
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<Port>> make_nic_port(const PortConfig& config, MacAddress mac,
+                                                    rte_mempool* pool, std::uint16_t queues,
+                                                    WithoutCard without_card) {
+  const bool is_pci = config.is_pci_card();
+  const auto found = find_card(config.device);
+  const Card card = found.ok() ? *found : missing_card(config.device);
+  const std::string& name = card.address.empty() ? config.device : card.address;
+  auto device = is_pci ? open_card(found) : open_virtual_card(name);
+  std::string absence;
+  if (!device.ok()) {
+    absence = cat("port nic ", name, ": ", message_of(device.status()));
+    if (!is_pci || without_card == WithoutCard::kFail) {
+      return absl::Status(device.status().code(), absence);
+    }
+    device = Ethdev::absent(name, port_on(card), config.driver_arguments.value_or(""));
+  }
+  // Virtual cards leave the checksum to the receiver's driver, and filter no VLANs.
+  return EthdevPort::create(*std::move(device),
+                            {.kind = "nic",
+                             .device = name,
+                             .mtu = config.mtu,
+                             .queues = queues,
+                             .is_card = true,
+                             .fill_udp_checksum = is_pci && config.udp_checksum.value_or(false),
+                             .mac = mac,
+                             .use_device_mac = !config.mac,
+                             .pool = pool,
+                             .vlan = is_pci ? config.vlan : std::nullopt,
+                             .absence = std::move(absence)});
+}
+
+}  // namespace ringroad

@@ -1,0 +1,43 @@
+// Decides when to restart a device that has stopped receiving. Pure.
+//
+// Silence may also mean that all peers are down. So each restart that does not help doubles the
+// time until the next one.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "dataplane/base/ids.h"
+
+namespace ringroad {
+
+class SilenceWatch {
+ public:
+  static constexpr Nanos kTimeoutMin = seconds(5), kTimeoutMax = seconds(60);
+
+  // Takes the device's counts of packets. True if it still sends, and nothing has arrived since the
+  // first unanswered packet, a timeout ago.
+  bool wants_restart(std::uint64_t offered, std::uint64_t received, Nanos now) {
+    const bool sends = offered != offered_, receives = received != received_;
+    offered_ = offered;
+    received_ = received;
+    if (receives) {
+      timeout_ = kTimeoutMin;
+      deadline_ = kNever;
+    }
+    if (receives || !sends) return false;
+    if (deadline_ == kNever) deadline_ = now + timeout_;
+    if (now < deadline_) return false;
+    timeout_ = std::min(timeout_ * 2, kTimeoutMax);
+    deadline_ = kNever;
+    return true;
+  }
+
+ private:
+  std::uint64_t offered_ = 0, received_ = 0;
+  // A device that has never received is probably the first of its cluster.
+  Nanos timeout_ = kTimeoutMax;
+  Nanos deadline_ = kNever;
+};
+
+}  // namespace ringroad
