@@ -53,12 +53,13 @@ class Finder {
   using enum Restart;
 
   void add(ProblemSeverity severity, ProblemSubject subject, NodeId node, NodeId peer,
-           const std::string& text, std::vector<std::string> next, Restart restart = kNothing) {
+           const std::string& text, std::vector<std::string> next, Restart restart = kNothing,
+           std::optional<PortFault> port = std::nullopt) {
     // The worst first, and of the same severity the first found.
     const auto place =
         std::ranges::upper_bound(problems_, severity, std::ranges::greater{}, &Problem::severity);
     problems_.insert(place, {severity, subject, absl::StrCat("node ", node.value, ": ", text), node,
-                             peer, std::move(next), restart});
+                             peer, std::move(next), restart, port});
   }
 
   void find_local() {
@@ -85,6 +86,8 @@ class Finder {
     }
     find_gaps(self);
     if (local_.port_up) {
+      for (const PortFault& fault : local_.port_faults)
+        port_warning(self, describe(fault, now_), fault);
       find_links(self);
     } else {
       port_down(self, absl::StrCat(" for ", describe_age(now_ - local_.port_since)));
@@ -265,7 +268,11 @@ class Finder {
     if (!local_.attached || local_.still_for > Nanos{} || !node.link_up) return;
     if (!node.is_fresh(now_)) return silent(node);
     const Summary& summary = *node.record.summary;
-    if ((summary.problems & kProblemPortDown) != 0) port_down(node.node, "");
+    // Its link to this node is up, so its other port works.
+    if ((summary.problems & kProblemPortDown) != 0)
+      port_warning(node.node, "one of its ports is down");
+    if ((summary.problems & kProblemPortSilent) != 0)
+      port_warning(node.node, "one of its ports sends packets and receives none");
     for (const NodeEntry& peer : table_.nodes()) {
       if (peer.node == node.node) continue;
       if ((summary.links_waiting & node_bit(peer.node)) != 0) {
@@ -421,6 +428,12 @@ class Finder {
         {at_node("port show", node), at_node("doctor", node)}, kNetwork);
   }
 
+  void port_warning(NodeId node, const std::string& text,
+                    std::optional<PortFault> fault = std::nullopt) {
+    add(kWarning, kPort, node, kNoNode, text, {at_node("port show", node), at_node("doctor", node)},
+        kNothing, fault);
+  }
+
   // Credit runs out at a program that does not read, and on a slow link as well, which is long in
   // bringing it. Only the peer knows whether its program is slow. So the link is not blamed before
   // the peer had time to report, nor if it reports nothing.
@@ -542,6 +555,17 @@ const char* subject_name(ProblemSubject subject) {
 bool concerns(const Problem& problem, NodeId self) {
   const bool is_node_down = problem.subject == ProblemSubject::kLink && problem.peer == kNoNode;
   return problem.node == self || problem.peer == self || is_node_down;
+}
+
+std::string describe(const PortFault& fault, Nanos now) {
+  const std::string age = describe_age(now - fault.since);
+  if (!fault.is_silent)
+    return absl::StrFormat("port %d is down for %s: messages take the other port", fault.index,
+                           age);
+  return absl::StrFormat(
+      "port %d has sent %d packets in %s and received none: no peer runs, or packets do not pass "
+      "the card or the network",
+      fault.index, fault.packets_sent, age);
 }
 
 std::vector<std::string> describe(const ConfigGaps& gaps) {

@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -33,6 +34,15 @@ enum class ProblemSeverity : std::uint8_t { kWarning, kWrong };
 enum class ProblemSubject : std::uint8_t { kNode, kPort, kLink, kProgram, kConfig };
 const char* subject_name(ProblemSubject subject);  // "node"
 
+// A port that is down while the other one works, or one that sends and receives nothing.
+struct PortFault {
+  std::size_t index = 0;
+  bool is_silent = false;  // otherwise it is down
+  Nanos since;
+  std::uint64_t packets_sent = 0;  // while it was silent
+};
+std::string describe(const PortFault& fault, Nanos now);  // without the node's name
+
 struct Problem {
   ProblemSeverity severity = ProblemSeverity::kWarning;
   ProblemSubject subject = ProblemSubject::kNode;
@@ -41,6 +51,7 @@ struct Problem {
   NodeId peer;  // kNoNode: none
   std::vector<std::string> next;
   Restart restart = Restart::kNothing;
+  std::optional<PortFault> port;  // set if it is about one port of this node
 };
 
 // Where this node does not run as its configuration says.
@@ -85,8 +96,9 @@ struct LocalFacts {
   Nanos away_since;
   Nanos still_for;  // attached, and not heard of for so long; 0: it moves
   std::vector<Link> links;
-  bool port_up = true;
+  bool port_up = true;  // at least one
   Nanos port_since;
+  std::vector<PortFault> port_faults;
   std::uint32_t buffers = 0, buffers_free = 0;
   bool consensus_stopped = false, consensus_wants_room = false;
   int leaderless_looks = 0;  // in a row, a second apart, at which nobody led

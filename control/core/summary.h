@@ -10,7 +10,7 @@
 
 namespace ringroad::control {
 
-inline constexpr std::uint16_t kProblemPortDown = 1;
+inline constexpr std::uint16_t kProblemPortDown = 1;  // at least one of its ports
 inline constexpr std::uint16_t kProblemBuffersLow = 2;
 inline constexpr std::uint16_t kProblemDropsGrowing = 4;
 inline constexpr std::uint16_t kProblemUnread = 8;  // messages wait for a program there to read
@@ -29,11 +29,12 @@ inline constexpr std::uint16_t kConsensusProblems = kProblemBehind | kProblemLea
                                                     kProblemLeasesStill | kProblemDiskSlow |
                                                     kProblemChangeWaits | kProblemSnapshotDamaged;
 inline constexpr std::uint16_t kProblemSlowReader = 16'384;  // messages wait for a slow program
+inline constexpr std::uint16_t kProblemPortSilent = 32'768;  // a port sends, and receives nothing
 // Releases that don't know a problem ignore it.
 inline constexpr std::uint16_t kProblemsKnown =
     kProblemPortDown | kProblemBuffersLow | kProblemDropsGrowing | kProblemUnread |
     kProblemNoReceiver | kProblemLoss | kProblemNoRoom | kProblemCertificate | kConsensusProblems |
-    kProblemSlowReader;
+    kProblemSlowReader | kProblemPortSilent;
 
 enum class ConsensusPart : std::uint16_t {
   kNone,  // or not known

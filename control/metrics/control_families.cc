@@ -142,6 +142,7 @@ constexpr Metric<GossipTotals> kGossipMetrics[] = {
 // By the bits of Summary::problems.
 constexpr std::pair<std::uint16_t, const char*> kProblems[] = {
     {kProblemPortDown, "port_down"},
+    {kProblemPortSilent, "port_silent"},
     {kProblemBuffersLow, "buffers_low"},
     {kProblemDropsGrowing, "drops"},
     {kProblemUnread, "unread_messages"},

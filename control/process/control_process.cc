@@ -349,7 +349,7 @@ void ControlProcess::note_changes() {
                {{"node", peer.node_id.value}, {"name", peer.name}});
   }
   links_seen_up_ = links;
-  const bool port_up = state_.is_attached() && state_.report().are_ports_up();
+  const bool port_up = state_.is_attached() && state_.report().is_any_port_up();
   if (port_up != port_seen_up_) {
     log_.write(port_up ? LogLevel::kInfo : LogLevel::kWarning, port_up ? "port up" : "port down");
   }

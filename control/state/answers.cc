@@ -56,13 +56,18 @@ Json queues(const NodeReport::LinkRow& link) {
 }
 
 Json problem_json(const Problem& problem, const RestartCommands& restart_commands) {
-  return {{"severity", problem.severity == ProblemSeverity::kWrong ? "wrong" : "warning"},
-          {"subject", subject_name(problem.subject)},
-          {"text", problem.text},
-          {"node_id", problem.node.value},
-          {"peer_id", problem.peer == kNoNode ? Json(nullptr) : Json(problem.peer.value)},
-          {"next", problem.next},
-          {"mend", restart_commands.restart_command(problem.node, problem.restart)}};
+  Json json = {{"severity", problem.severity == ProblemSeverity::kWrong ? "wrong" : "warning"},
+               {"subject", subject_name(problem.subject)},
+               {"text", problem.text},
+               {"node_id", problem.node.value},
+               {"peer_id", problem.peer == kNoNode ? Json(nullptr) : Json(problem.peer.value)},
+               {"next", problem.next},
+               {"mend", restart_commands.restart_command(problem.node, problem.restart)}};
+  if (problem.port) {
+    json["port_index"] = problem.port->index;
+    json["name"] = problem.port->is_silent ? "port_silent" : "port_down";
+  }
+  return json;
 }
 
 // All problems, found once for a result. Each part of the result lists its own.
@@ -379,8 +384,10 @@ Json port_json(const NodeModel& state, std::size_t index, const ProblemList& pro
           {"drops", live(port_drops(state.report(), index))},
           {"waits", live(port_waits(port.statistics))},
           {"queues", is_live ? queues_json(port) : Json::array()},
-          {"problems", problems.json([&local](const Problem& problem) {
-             return problem.subject == ProblemSubject::kPort && problem.node == local.node_id;
+          {"problems", problems.json([&](const Problem& problem) {
+             // The first port lists what concerns them all.
+             return problem.subject == ProblemSubject::kPort && problem.node == local.node_id &&
+                    (problem.port ? problem.port->index : 0) == index;
            })}};
 }
 
@@ -493,7 +500,7 @@ std::string unready_reason(const NodeModel& state) {
   if (!state.is_attached()) return absl::StrCat("no dataplane: ", state.away_reason());
   if (!state.has_report()) return "the dataplane has not reported yet";
   if (state.is_still()) return "the dataplane does not move";
-  if (!state.report().are_ports_up()) return "the port is down";
+  if (!state.report().is_any_port_up()) return "the port is down";
   for (const PeerConfig& peer : state.config().cluster_nodes) {
     const NodeReport::LinkRow* link = state.find_link(peer.node_id);
     if (link == nullptr || link->state != LinkState::kUp) {
@@ -515,6 +522,8 @@ std::vector<std::string> warnings(const NodeModel& state) {
   for (const TroubleText& told : describe(state.trouble(), is_on)) {
     if (told.problem != kProblemBehind) texts.push_back(told.text);
   }
+  for (const PortFault& fault : state.port_faults())
+    texts.push_back(describe(fault, state.report().time));
   return texts;
 }
 

@@ -144,6 +144,7 @@ void NodeModel::look_at_dataplane(Nanos now) {
 void NodeModel::forget_rates() {
   std::ranges::fill(link_rates_, LinkRates{});
   port_rates_ = {};
+  port_silences_ = {};
   loop_rates_ = {};
   program_rates_.clear();
   unread_ticks_ = unclaimed_ticks_ = 0;
@@ -286,7 +287,42 @@ void NodeModel::tick_ports(Nanos elapsed) {
         .packets_received = rate_between(before.packets_received, after.packets_received, elapsed),
         .bytes_sent = rate_between(before.bytes_sent, after.bytes_sent, elapsed),
         .bytes_received = rate_between(before.bytes_received, after.bytes_received, elapsed)};
+    PortSilence& silence = port_silences_[i];
+    if (!report_->ports[i].is_up || after.packets_received != before.packets_received) {
+      silence = {};
+    } else if (after.packets_sent > before.packets_sent ||
+               after.send_ring_full > before.send_ring_full) {
+      if (silence.sending_ticks++ == 0) silence.since = ticked_report_->time;
+      silence.packets_sent += after.packets_sent - before.packets_sent;
+    }
   }
+}
+
+std::vector<PortFault> NodeModel::port_faults() const {
+  constexpr int kTicksUntilSilent = 5;
+  std::vector<PortFault> faults;
+  if (!report_->is_any_port_up()) return faults;
+  for (std::size_t i = 0; i < std::min(report_->present_ports().size(), config_.ports.size());
+       ++i) {
+    const NodeReport::PortRow& port = report_->ports[i];
+    const PortSilence& silence = port_silences_[i];
+    // Peers may answer on the other port. And only a card stops receiving by itself: on other
+    // ports that once received, silence means that the peers have gone.
+    const bool is_suspect = port.statistics.packets_received == 0 ||
+                            (config_.ports[i].is_pci_card() && links_up() == 0);
+    // A node without peers sends beacons, and expects no answer.
+    const bool is_silent =
+        is_suspect && report_->link_count != 0 && silence.sending_ticks >= kTicksUntilSilent;
+    if (!port.is_up) {
+      faults.push_back({.index = i, .since = port.since});
+    } else if (is_silent) {
+      faults.push_back({.index = i,
+                        .is_silent = true,
+                        .since = silence.since,
+                        .packets_sent = silence.packets_sent});
+    }
+  }
+  return faults;
 }
 
 void NodeModel::tick_loops(Nanos elapsed) {
@@ -377,6 +413,8 @@ Summary NodeModel::summary(Nanos now) const {
   if (!has_report_) return summary;
   const NodeReport& report = *report_;
   if (!report.are_ports_up()) summary.problems |= kProblemPortDown;
+  if (std::ranges::any_of(port_faults(), &PortFault::is_silent))
+    summary.problems |= kProblemPortSilent;
   if (are_buffers_low(report.buffers, report.buffers_free)) summary.problems |= kProblemBuffersLow;
   if (known_.drops_per_second >= 1) summary.problems |= kProblemDropsGrowing;
   if (has_unread()) summary.problems |= kProblemUnread;
@@ -453,7 +491,8 @@ LocalFacts NodeModel::local_facts() const {
   }
   facts.zone_fault = zone_fault(config_, table_);
   if (!has_report_) return facts;
-  facts.port_up = report_->are_ports_up();
+  facts.port_up = report_->is_any_port_up();
+  facts.port_faults = port_faults();
   facts.port_since = report_->ports_since();
   facts.buffers = report_->buffers;
   facts.buffers_free = report_->buffers_free;

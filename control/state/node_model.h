@@ -51,6 +51,13 @@ struct PortRates {
   double packets_sent = 0, packets_received = 0, bytes_sent = 0, bytes_received = 0;
 };
 
+// How long a port has been sending without receiving.
+struct PortSilence {
+  int sending_ticks = 0;
+  Nanos since;
+  std::uint64_t packets_sent = 0;
+};
+
 struct LoopRates {
   double busy_share = 0, asleep_share = 0, passes = 0;
 };
@@ -126,6 +133,7 @@ class NodeModel {
   Nanos still_for() const { return still_for_; }
 
   const LinkRates& link_rates(NodeId peer) const { return link_rates_[peer.value]; }
+  std::vector<PortFault> port_faults() const;  // none while all ports are down
   const PortRates& port_rates(std::size_t port) const { return port_rates_[port]; }
   const LoopRates& loop_rates(std::size_t loop) const { return loop_rates_[loop]; }
   ProgramRates program_rates(std::uint32_t application_id) const;
@@ -159,6 +167,7 @@ class NodeModel {
 
   std::vector<LinkRates> link_rates_;  // by node id
   std::array<PortRates, NodeReport::kPortsMax> port_rates_;
+  std::array<PortSilence, NodeReport::kPortsMax> port_silences_{};
   std::array<LoopRates, NodeReport::kLoopsMax> loop_rates_;
   std::map<std::uint32_t, ProgramRates> program_rates_;
   Nanos still_for_;

@@ -469,5 +469,21 @@ TEST_F(Loss, OfTheDiskStopsConsensusAndIsTold) {
   EXPECT_EQ(find()[0].next[0], "ringroad raft status --node 1") << "which says what mends it";
 }
 
+TEST_F(Problems, OneOfTwoPortsDownIsAWarningThatNamesIt) {
+  facts_.port_faults = {{.index = 1, .since = now_ - seconds(3)}};
+  EXPECT_EQ(only().text, "node 1: port 1 is down for 3 s: messages take the other port");
+  EXPECT_EQ(only().severity, ProblemSeverity::kWarning);
+  facts_.port_faults.clear();
+  tells(kTwo, kProblemPortDown);
+  EXPECT_EQ(only().text, "node 2: one of its ports is down");
+  EXPECT_EQ(only().severity, ProblemSeverity::kWarning);
+}
+
+TEST_F(Problems, NameAPortThatSendsAndNeverReceives) {
+  facts_.port_faults = {{.is_silent = true, .since = now_ - seconds(9), .packets_sent = 14}};
+  EXPECT_TRUE(
+      only().text.starts_with("node 1: port 0 has sent 14 packets in 9 s and received none"));
+}
+
 }  // namespace
 }  // namespace ringroad::control

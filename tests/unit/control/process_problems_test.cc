@@ -149,6 +149,37 @@ TEST(NodeModel, IsUnreadyWhileItsConsensusLacksEntriesAndWarnsOfTheRest) {
   EXPECT_TRUE(warnings(model).empty());
 }
 
+TEST(NodeModel, IsReadyOnOneOfTwoPortsAndFindsTheOneThatIsSilent) {
+  const auto report = std::make_unique<NodeReport>();
+  report->started = report->ports[0].since = report->time = monotonic_now();
+  report->port_count = 2;
+  report->ports[1].is_up = true;
+  report->link_count = 1;
+  report->links[0].peer = kTwo;
+  NodeConfig config{.local_node = {.node_id = kOne}};
+  config.ports.resize(2);
+  NodeModel model(config, report->time);
+  model.on_attached(report->time);
+  const auto send_for = [&](int ticks) {
+    for (int i = 0; i < ticks; ++i) {
+      ++report->ports[1].statistics.packets_sent;
+      report->time = report->time + seconds(1);
+      model.on_reports(*report, host::ApplicationsReport{}, report->time);
+      model.tick(report->time);
+    }
+    return warnings(model);
+  };
+  EXPECT_EQ(send_for(3),
+            std::vector<std::string>{"port 0 is down for 3 s: messages take the other port"});
+  EXPECT_EQ(unready_reason(model), "");
+  EXPECT_TRUE(send_for(3).back().starts_with("port 1 has sent 5 packets in 5 s and received none"));
+  ++report->ports[1].statistics.packets_received;
+  EXPECT_EQ(send_for(9).size(), 1u) << "a memif port that once received has only lost its peers";
+  report->ports[1].is_up = false;
+  send_for(1);
+  EXPECT_EQ(unready_reason(model), "the port is down");
+}
+
 TEST_F(ProcessTest, NamesAPathThatCarriesLessThanBothEnds) {
   report_.links[0].frame_bytes_max = report_.links[0].peer_frame_bytes_max = 8'972;
   report_.links[0].path_frame_bytes = 1'472;
