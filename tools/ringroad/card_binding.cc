@@ -15,6 +15,7 @@
 
 #include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
+#include "drivers/card_checks.h"
 
 namespace ringroad::cli {
 namespace {
@@ -187,29 +188,69 @@ std::vector<std::string> uses_of(const std::vector<std::string>& interfaces,
   return uses;
 }
 
+// Firmware announces an IOMMU in one of these tables, even if the kernel leaves it off.
+bool is_guest_without_iommu(const std::string& root) {
+  const auto is_iommu = [](const std::string& name) {
+    return name == "DMAR" || name == "IVRS" || name == "VIOT";
+  };
+  const std::string cpus = read_file(root + "/proc/cpuinfo", 16'384).value_or("");
+  return cpus.find(" hypervisor") != std::string::npos &&
+         std::ranges::none_of(names_in(root + "/sys/firmware/acpi/tables"), is_iommu);
+}
+
+// Only vfio-pci uses an IOMMU. Debian's kernels lack its no-IOMMU mode. Empty: none is allowed.
+std::string driver_for(const Card& card, WithoutIommu without_iommu, const std::string& root) {
+  if (card.has_iommu || card.may_lack_iommu) return kDpdkDriver;
+  if (card.is_free_for_dpdk() && card.driver != kDpdkDriver) return card.driver;
+  const bool is_allowed = without_iommu == WithoutIommu::kAllowed || is_guest_without_iommu(root);
+  return is_allowed ? "uio_pci_generic" : "";
+}
+
+// What the operator has to know or do once the card has that driver.
+std::string caveats_of(Card card, const std::string& driver, const std::string& root) {
+  card.driver = driver;
+  std::string text;
+  if (!card.group_blockers.empty()) {
+    text = cat("; but ", card.group_blockers_text());
+  } else if (const auto fault = find_machine_fault(card, "", root)) {
+    text = cat("; but ", fault->cause, "; mend: ", fault->fix);
+  }
+  if (!card.takes_physical_addresses()) return text;
+  return cat(
+      text,
+      "\nThere is no IOMMU: the card can reach all memory, and its node needs hugepages and root."
+      "\nUnder systemd, add the drop-in of tools/manual/hardware.md.");
+}
+
 }  // namespace
 
+std::string no_iommu_advice(const std::string& address) {
+  return cat("sudo ringroad port bind --no-iommu ", address);
+}
+
 absl::StatusOr<CardBinding> plan_bind(const std::string& device, bool may_cut_off,
-                                      const std::string& root) {
+                                      const std::string& root, WithoutIommu without_iommu) {
   const auto card = find_card(device, root);
   if (!card.ok()) return card.status();
   if (card->is_bifurcated()) {
     return CardBinding{
         card->address,
         {},
-        cat("keeps its driver ", card->driver, ", which DPDK works beside: it is ready")};
+        cat("keeps its driver ", card->driver, ", which DPDK works beside: it is ready"),
+        *card};
   }
-  const std::string group_blockers = card->group_blockers_text();
-  const std::string but = group_blockers.empty() ? "" : cat("; but ", group_blockers);
-  // One of another driver for DPDK (uio_pci_generic) changes over: only vfio-pci uses an IOMMU.
-  if (card->driver == kDpdkDriver) {
-    return CardBinding{card->address, {}, cat("is bound to ", card->driver, " already", but)};
+  const std::string driver = driver_for(*card, without_iommu, root);
+  if (driver.empty()) {
+    return absl::FailedPreconditionError(
+        cat(card->address, " has no IOMMU group, without which ", kDpdkDriver,
+            " does not take it; mend: ", kIommuMend,
+            ". Where the machine has no IOMMU, the card may reach all memory instead: ",
+            no_iommu_advice(card->address)));
   }
-  if (!card->has_iommu && !card->may_lack_iommu) {
-    return absl::FailedPreconditionError(cat(
-        card->address, " has no IOMMU group, without which ", kDpdkDriver,
-        " does not take it; mend: ", kIommuMend,
-        ". Where the machine has no IOMMU, the card may reach all memory instead: ", kNoIommuMend));
+  const std::string but = caveats_of(*card, driver, root);
+  if (card->driver == driver) {
+    return CardBinding{
+        card->address, {}, cat("is bound to ", driver, " already", but), *card, driver};
   }
   const std::vector<std::string> interfaces = interfaces_with(*card, root);
   const std::vector<std::string> uses = uses_of(interfaces, root);
@@ -219,11 +260,13 @@ absl::StatusOr<CardBinding> plan_bind(const std::string& device, bool may_cut_of
             ", which would end; mend: another card, or --yes-cut-me-off"));
   }
   return CardBinding{card->address,
-                     {"driverctl", "set-override", card->address, kDpdkDriver},
-                     cat("is bound to ", kDpdkDriver,
+                     {"driverctl", "set-override", card->address, driver},
+                     cat("is bound to ", driver,
                          ", and will be after a reboot; undo: sudo "
                          "ringroad port unbind ",
-                         card->address, but)};
+                         card->address, but),
+                     *card,
+                     driver};
 }
 
 absl::StatusOr<CardBinding> plan_unbind(const std::string& device, const std::string& root) {
@@ -232,11 +275,12 @@ absl::StatusOr<CardBinding> plan_unbind(const std::string& device, const std::st
   const bool is_kernels = card->is_bifurcated() || !card->is_free_for_dpdk();
   if (is_kernels && !card->driver.empty()) {
     return CardBinding{
-        card->address, {}, cat("has the kernel's driver ", card->driver, " already")};
+        card->address, {}, cat("has the kernel's driver ", card->driver, " already"), *card};
   }
   return CardBinding{card->address,
                      {"driverctl", "unset-override", card->address},
-                     "has the kernel's driver again"};
+                     "has the kernel's driver again",
+                     *card};
 }
 
 }  // namespace ringroad::cli

@@ -16,21 +16,28 @@ inline constexpr char kIommuMend[] =
     "enable VT-d or AMD-Vi in the firmware, and start the kernel with intel_iommu=on or "
     "amd_iommu=on";
 
-// Where there is none, as in most cloud guests.
-inline constexpr char kNoIommuMend[] =
-    "sudo modprobe vfio && echo 1 | sudo tee "
-    "/sys/module/vfio/parameters/enable_unsafe_noiommu_mode";
-
 struct CardBinding {
   std::string address;
   std::vector<std::string> command;  // what does it; empty: there is nothing to do
   std::string text;                  // how the card is bound then, for people
+  Card card;                         // as it is now
+  std::string driver;                // that holds it for DPDK afterwards; empty: the kernel has it
 };
+
+// Without an IOMMU, a card that is bound for DPDK can reach all memory.
+enum class WithoutIommu : std::uint8_t {
+  kOnlyInGuests,  // virtual machines that have none to turn on
+  kAllowed,
+};
+
+// How to bind the card on a machine that has no IOMMU.
+std::string no_iommu_advice(const std::string& address);
 
 // Refuses a card over which the default route or the caller's SSH session runs, unless that
 // `may_cut_off`.
 absl::StatusOr<CardBinding> plan_bind(const std::string& device, bool may_cut_off,
-                                      const std::string& root = "");
+                                      const std::string& root = "",
+                                      WithoutIommu without_iommu = WithoutIommu::kOnlyInGuests);
 absl::StatusOr<CardBinding> plan_unbind(const std::string& device, const std::string& root = "");
 
 }  // namespace ringroad::cli

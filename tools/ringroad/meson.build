@@ -6,7 +6,7 @@ version_argument = '-DRINGROAD_VERSION="' + meson.project_version() + '"'
 cli_lib = static_library('ringroad_cli',
   'attachment.cc', 'capture_line.cc', 'capture_sink.cc', 'card_binding.cc', 'complete.cc',
   'consensus.cc', 'evidence.cc', 'exit_code.cc', 'filter_text.cc', 'help.cc', 'input.cc',
-  'interrupts.cc',
+  'card_list.cc', 'card_records.cc', 'interrupts.cc',
   'trace_table.cc', 'local_transport.cc', 'manual.cc', 'output.cc', 'parse.cc', 'pcapng.cc',
   'registry_backup.cc', 'remote_transport.cc', 'round_trips.cc', 'rpc_connection.cc', 'run.cc',
   'screen.cc', 'session.cc', 'shell.cc', 'slots.cc', 'tar.cc', 'target.cc', 'top_frame.cc',
@@ -22,6 +22,7 @@ cli_lib = static_library('ringroad_cli',
   'doctor/certificate.cc', 'doctor/clock.cc', 'doctor/cpu.cc', 'doctor/doctor.cc',
   'doctor/kernels.cc', 'doctor/leaks.cc', 'doctor/limits.cc', 'doctor/machine.cc',
   'doctor/memory.cc', 'doctor/node.cc', 'doctor/port.cc', 'doctor/sockets.cc', 'doctor/storage.cc',
+  'doctor/port_state.cc',
   cpp_args: version_argument,
   override_options: cold_options, dependencies: cli_dependencies)
 # Apart, since only this needs asio.

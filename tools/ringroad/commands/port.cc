@@ -1,5 +1,5 @@
 // port show: the node's ports and what went through them, with what was dropped or put off, by
-// reason. port bind and port unbind: who drives a network card, the kernel or DPDK.
+// reason. port list, bind and unbind: the machine's cards, and whether the kernel or DPDK has them.
 #include <signal.h>
 #include <spawn.h>
 #include <sys/wait.h>
@@ -8,8 +8,11 @@
 #include <cerrno>
 #include <cstring>
 
+#include "dataplane/system/advice.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/card_binding.h"
+#include "tools/ringroad/card_list.h"
+#include "tools/ringroad/card_records.h"
 #include "tools/ringroad/commands/commands.h"
 #include "tools/ringroad/draw.h"
 #include "tools/ringroad/fields.h"
@@ -129,17 +132,28 @@ absl::Status run_program(const std::vector<std::string>& command) {
   return absl::FailedPreconditionError(cat(join(command, " "), ": failed; see its message above"));
 }
 
+// Also for a card that is bound already: an earlier release, or driverctl, kept no records.
+absl::Status change_binding(const CardBinding& binding) {
+  if (binding.command.empty() && Advice().is_in_container()) return absl::OkStatus();
+  const bool goes_to_dpdk = !binding.driver.empty();
+  absl::Status status = goes_to_dpdk ? record_binding(binding) : absl::OkStatus();
+  if (status.ok() && !binding.command.empty()) status = run_program(binding.command);
+  if (status.ok() && !goes_to_dpdk) status = record_binding(binding);
+  if (!status.ok() || access("/run/systemd/system", F_OK) != 0) return status;
+  return run_program({"systemctl", "daemon-reload"});
+}
+
 // Does what was planned, or says what it would be.
 absl::StatusOr<ExitCode> carry_out(Session& session, const Given& given,
                                    const absl::StatusOr<CardBinding>& binding) {
   if (!binding.ok()) return binding.status();
   const bool is_done = !given.has("--dry-run") && !binding->command.empty();
-  if (is_done) {
-    if (geteuid() != 0) {
-      return absl::PermissionDeniedError(
-          cat(binding->address, ": only root may bind it; mend: the same with sudo"));
-    }
-    if (absl::Status status = run_program(binding->command); !status.ok()) return status;
+  if (is_done && geteuid() != 0) {
+    return absl::PermissionDeniedError(
+        cat(binding->address, ": only root may bind it; mend: the same with sudo"));
+  }
+  if (!given.has("--dry-run") && geteuid() == 0) {
+    if (absl::Status status = change_binding(*binding); !status.ok()) return status;
   }
   const std::string text = is_done || binding->command.empty()
                                ? cat(binding->address, " ", binding->text)
@@ -154,7 +168,18 @@ absl::StatusOr<ExitCode> carry_out(Session& session, const Given& given,
 absl::StatusOr<ExitCode> bind_card(Session& session, const Given& given) {
   absl::Status local = session.require_local("cards are bound by their own machine");
   if (!local.ok()) return local;
-  return carry_out(session, given, plan_bind(given.text("DEVICE"), given.has("--yes-cut-me-off")));
+  const auto without_iommu =
+      given.has("--no-iommu") ? WithoutIommu::kAllowed : WithoutIommu::kOnlyInGuests;
+  return carry_out(
+      session, given,
+      plan_bind(given.text("DEVICE"), given.has("--yes-cut-me-off"), "", without_iommu));
+}
+
+absl::StatusOr<ExitCode> show_cards(Session& session, const Given& /*given*/) {
+  absl::Status local = session.require_local("cards are listed by their own machine");
+  if (!local.ok()) return local;
+  const json list = card_list();
+  return session.print(list, card_list_text(list, session.look()));
 }
 
 absl::StatusOr<ExitCode> unbind_card(Session& session, const Given& given) {
@@ -178,12 +203,22 @@ std::vector<Command> port_commands() {
                     {"ringroad port show 0 -o wide", "everything of the first one"}},
        .run = show_ports,
        .is_view = true},
+      {.path = "port list",
+       .summary = "Lists this machine's network cards. Needs no running node.",
+       .details = "NUMA is the card's NUMA node, and IOMMU its IOMMU group. BIND says whether port "
+                  "bind would take it; \"done\" means that a node can use it as it is.",
+       .examples = {{"ringroad port list", "all cards"},
+                    {"ringroad port list -o json", "for scripts"}},
+       .run = show_cards},
       {.path = "port bind",
        .summary = "Gives a network card to DPDK, for a port of kind nic.",
        .details = "The kernel's interfaces on it go. The choice lasts over a reboot. Cards "
-                  "that DPDK drives beside the kernel (mlx5, mlx4, mana) stay as they are.",
+                  "that DPDK drives beside the kernel (mlx5, mlx4, mana) stay as they are. A "
+                  "virtual machine without an IOMMU gets uio_pci_generic in place of vfio-pci.",
        .arguments = {device},
        .options = {{"--yes-cut-me-off", "also a card with the default route or your SSH session"},
+                   {"--no-iommu",
+                    "also on hardware without an IOMMU: the card can reach all memory"},
                    dry_run},
        .examples = {{"ringroad port bind 0000:3b:00.0", "for /ports/0/device"},
                     {"ringroad port bind eth1 --dry-run", "says what it would do"}},

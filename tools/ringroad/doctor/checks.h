@@ -61,10 +61,13 @@ void check_time_synchronised(const Machine& machine, Findings& findings);
 // port.cc
 void check_port(const Machine& machine, Findings& findings);
 void check_mtu(const Machine& machine, Findings& findings);
+// port_state.cc
+void check_port_state(const Machine& machine, Findings& findings);
 // node.cc
+// The problem's fix, else the command that shows more of it.
+std::string fix_of_problem(const nlohmann::json& problem);
 void check_node(const Machine& machine, Findings& findings);
 void check_config_in_force(const Machine& machine, Findings& findings);
-void check_port_state(const Machine& machine, Findings& findings);
 void check_links(const Machine& machine, Findings& findings);
 void check_programs(const Machine& machine, Findings& findings);
 void check_link_mtu(const Machine& machine, Findings& findings);

@@ -10,6 +10,7 @@
 #include "dataplane/base/limits.h"
 #include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
+#include "drivers/card_locations.h"
 
 namespace ringroad::cli {
 namespace {
@@ -45,7 +46,8 @@ void Machine::plan_loops() {
   // As the dataplane plans them.
   const bool has_consensus = !config_->consensus.directory.empty();
   auto plan = plan_cpus(*topology_, allowed_, config_->cpu,
-                        {.consensus = has_consensus, .control = true, .background = has_consensus});
+                        {.consensus = has_consensus, .control = true, .background = has_consensus},
+                        locate_cards(config_->ports, root_));
   if (plan.ok()) {
     plan_ = *std::move(plan);
   } else {

@@ -2,6 +2,7 @@
 // hugepages and plain memory is hugepages/memory.h's; here it is only judged.
 #include "hugepages/memory.h"
 
+#include "drivers/card_checks.h"
 #include "tools/ringroad/doctor/checks.h"
 
 namespace ringroad::cli {
@@ -23,14 +24,17 @@ std::string reserve_mend(const Machine& machine, const std::vector<MemoryDemand>
   return machine.advice().reserve_hugepages(bytes >> 20);
 }
 
-// The soft limit of /proc/PID/limits: "Max locked memory   8388608   8388608   bytes".
-std::string locked_limit(const Machine& machine) {
-  for (const std::string& line : machine.read_lines(machine.process_folder() + "/limits")) {
-    if (!line.starts_with("Max locked memory")) continue;
-    const auto words = split_words(line);
-    if (words.size() >= 4) return std::string(words[3]);
+// False if each card of the node can have `bytes` of locked memory.
+bool say_card_memlock(const Machine& machine, std::uint64_t bytes, Findings& findings) {
+  for (const PortConfig& port : machine.config()->ports) {
+    if (!port.is_pci_card()) continue;
+    const Card card = find_card(port.device, machine.real("")).value_or(Card{});
+    const auto fault = find_memlock_fault(card, bytes, machine.process_folder(), machine.real(""));
+    if (!fault) continue;
+    findings.wrong(fault->cause, fault->fix);
+    return true;
   }
-  return "";
+  return false;
 }
 
 }  // namespace
@@ -72,15 +76,18 @@ void check_hugepages(const Machine& machine, Findings& findings) {
 }
 
 void check_memlock(const Machine& machine, Findings& findings) {
-  const std::string limit = locked_limit(machine);
-  if (limit == "unlimited") return findings.ok("any amount may be locked");
-  const auto bytes = parse_number(limit);
+  const auto bytes = memlock_limit(machine.process_folder(), machine.real(""));
+  if (bytes == UINT64_MAX) return findings.ok("any amount may be locked");
   if (!bytes) {
     return findings.ok("not readable here: no limits in ", machine.process_folder(), "/limits");
   }
   const std::string text = cat(megabytes(*bytes), " may be locked");
   const auto plan = machine.memory_plan();
   if (!plan || *bytes >= plan->buffer_bytes()) return findings.ok(text);
+  if (say_card_memlock(machine, plan->buffer_bytes(), findings)) return;
+  if (std::ranges::any_of(machine.config()->ports, &PortConfig::is_pci_card)) {
+    return findings.ok(text + "; that limits only unprivileged nodes with a card behind an IOMMU");
+  }
   if (!is_dedicated(*machine.config())) {
     return findings.ok(text + "; ports of the kernel or of shared memory need no more");
   }

@@ -21,20 +21,6 @@ std::uint64_t header_bytes(const json& link) {
   return is_ipv6 ? Stack::kIpv6AndUdpBytes : Stack::kIpv4AndUdpBytes;
 }
 
-// The problem's fix, else the command that shows more of it.
-std::string mend_of(const json& problem) {
-  std::string mend = text_of(problem, "mend");
-  if (!mend.empty()) return mend;
-  for (const json& next : list_of(problem, "next")) {
-    if (!next.is_string()) continue;
-    const std::string command = next.get<std::string>();
-    // That one runs now.
-    if (absl::StrContains(command, "ringroad doctor")) continue;
-    return command;
-  }
-  return "ringroad cluster status";
-}
-
 // Whether the process is stopped by a signal or a debugger: "4711 (name) T ...".
 bool is_halted(const Machine& machine, std::uint64_t process) {
   const auto text = machine.read(cat("/proc/", process, "/stat"));
@@ -49,7 +35,7 @@ bool say_problems(const Machine& machine, const std::string& subject, Findings& 
   bool any = false;
   for (const json& problem : list_of(machine.status(), "problems")) {
     if (text_of(problem, "subject") != subject) continue;
-    findings.wrong(lines_of(problem, "text"), mend_of(problem));
+    findings.wrong(lines_of(problem, "text"), fix_of_problem(problem));
     any = true;
   }
   return any;
@@ -71,6 +57,19 @@ std::uint64_t own_frame_bytes(const Machine& machine, const json& link) {
 }
 
 }  // namespace
+
+std::string fix_of_problem(const json& problem) {
+  std::string mend = text_of(problem, "mend");
+  if (!mend.empty()) return mend;
+  for (const json& next : list_of(problem, "next")) {
+    if (!next.is_string()) continue;
+    const std::string command = next.get<std::string>();
+    // That one runs now.
+    if (absl::StrContains(command, "ringroad doctor")) continue;
+    return command;
+  }
+  return "ringroad cluster status";
+}
 
 bool say_halted(const Machine& machine, const std::string& what, std::uint64_t process,
                 Findings& findings) {
@@ -106,11 +105,6 @@ void check_node(const Machine& machine, Findings& findings) {
 void check_config_in_force(const Machine& machine, Findings& findings) {
   if (say_problems(machine, "config", findings) || !is_told(machine, findings)) return;
   findings.ok("the node runs as configured");
-}
-
-void check_port_state(const Machine& machine, Findings& findings) {
-  if (say_problems(machine, "port", findings) || !is_told(machine, findings)) return;
-  findings.ok("the node finds nothing wrong with it");
 }
 
 void check_links(const Machine& machine, Findings& findings) {

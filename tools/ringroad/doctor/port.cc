@@ -4,6 +4,7 @@
 
 #include "dataplane/config/names.h"
 #include "drivers/card.h"
+#include "drivers/card_checks.h"
 #include "tools/ringroad/card_binding.h"
 #include "tools/ringroad/doctor/checks.h"
 
@@ -110,12 +111,26 @@ void check_untranslated(const Machine& machine, const Card& card, Findings& find
   if (!card.may_lack_iommu && card.driver == "vfio-pci") {
     return findings.wrong(
         cat(card.address, " has no IOMMU group: ", card.driver, " cannot give it memory"),
-        cat(kIommuMend, "    or, without an IOMMU: ", kNoIommuMend));
+        cat(kIommuMend, "    or, without an IOMMU: ", no_iommu_advice(card.address)));
   }
   findings.warning(cat(bound,
                        " without an IOMMU: the card can reach all memory, and the node needs "
                        "hugepages and root"),
                    machine.advice().on_host(cat(kIommuMend, ", if the machine has one")));
+}
+
+// On Azure, a card is a virtual function under a synthetic interface.
+bool say_netvsc(const Machine& machine, const Card& card, Findings& findings) {
+  for (const std::string& interface : card.interfaces) {
+    const auto master = machine.read_link_name(cat("/sys/class/net/", interface, "/master"));
+    if (!master || !is_netvsc(*master, machine.real(""))) continue;
+    findings.wrong(
+        cat(card.address, " belongs to ", *master,
+            " (netvsc), which is not supported: it gets no multicast, and the host may remove it"),
+        cat("use a port of kind af_packet on ", *master));
+    return true;
+  }
+  return false;
 }
 
 void check_card(const Machine& machine, const PortConfig& port, const std::string& at,
@@ -126,18 +141,19 @@ void check_card(const Machine& machine, const PortConfig& port, const std::strin
   const auto card = find_card(port.device, machine.real(""));
   if (!card.ok()) {
     return findings.wrong(std::string(card.status().message()),
-                          cat("set ", at, "/device to one of: lspci -D -d ::0200"));
+                          cat("set ", at, "/device to one of: ringroad port list    or: lspci -D"));
   }
   const std::string driver = card->driver.empty() ? "no driver" : card->driver;
   if (!card->is_free_for_dpdk()) {
     return findings.wrong(cat(card->address, " is bound to ", driver),
                           machine.advice().bind_card(card->address));
   }
-  if (!card->group_blockers.empty() && card->driver == "vfio-pci") {
-    return findings.wrong(cat(card->group_blockers.front().name, " is in the IOMMU group of ",
-                              card->address, ": DPDK gets the card once that is free, too"),
-                          card->group_blockers.front().mend);
+  const std::string arguments =
+      cat(port.driver_arguments.value_or(""), " ", join(machine.config()->eal_extra, " "));
+  if (const auto fault = find_machine_fault(*card, arguments, machine.real(""))) {
+    return findings.wrong(fault->cause, fault->fix);
   }
+  if (say_netvsc(machine, *card, findings)) return;
   if (card->takes_physical_addresses()) return check_untranslated(machine, *card, findings);
   if (say_numa(machine, card->address, "/sys/bus/pci/devices/" + card->address, findings)) return;
   findings.ok(card->address, " is bound to ", driver,

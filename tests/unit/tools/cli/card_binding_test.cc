@@ -8,6 +8,8 @@
 
 #include "tests/planted_cards.h"
 #include "tests/temporary_directory.h"
+#include "tools/ringroad/card_list.h"
+#include "tools/ringroad/card_records.h"
 
 namespace ringroad::cli {
 namespace {
@@ -132,7 +134,7 @@ TEST_F(CardBindingTest, WithoutAnIommuNothingIsBound) {
   std::filesystem::remove_all(cards_.root() + "/sys/devices/pci0000:00/" + kCard + "/iommu_group");
   EXPECT_THAT(refusal(kCard), HasSubstr("has no IOMMU group"));
   cards_.plant("/sys/module/vfio/parameters/enable_unsafe_noiommu_mode", "N\n");
-  EXPECT_THAT(refusal(kCard), HasSubstr("enable_unsafe_noiommu_mode"));
+  EXPECT_THAT(refusal(kCard), HasSubstr("sudo ringroad port bind --no-iommu"));
   cards_.plant("/sys/module/vfio/parameters/enable_unsafe_noiommu_mode", "Y\n");
   EXPECT_EQ(refusal(kCard), "") << "the operator allows it";
 }
@@ -145,6 +147,46 @@ TEST_F(CardBindingTest, NamesWhatElseIsInTheIommuGroup) {
   EXPECT_THAT(bound->text, HasSubstr("mend: sudo ringroad port bind 0000:3b:00.1"));
   cards_.plant_card("0000:3b:00.1", "vfio-pci", "");
   EXPECT_THAT(plan_bind(kCard, false, cards_.root())->text, Not(HasSubstr("IOMMU group")));
+}
+
+TEST_F(CardBindingTest, AGuestThatHasNoIommuGetsUio) {
+  std::filesystem::remove_all(cards_.root() + "/sys/devices/pci0000:00/" + kCard + "/iommu_group");
+  const auto to_uio = ElementsAre("driverctl", "set-override", kCard, "uio_pci_generic");
+  EXPECT_THAT(plan_bind(kCard, false, cards_.root(), WithoutIommu::kAllowed)->command, to_uio);
+  cards_.plant("/proc/cpuinfo", "flags\t: fpu hypervisor avx2\n");
+  EXPECT_THAT(plan_bind(kCard, false, cards_.root())->command, to_uio);
+  cards_.plant("/sys/firmware/acpi/tables/DMAR", "");
+  EXPECT_THAT(refusal(kCard), HasSubstr("intel_iommu=on")) << "this one has it turned off";
+}
+
+TEST_F(CardBindingTest, AnInterfaceNamesItsCardUntilThatIsUnbound) {
+  const std::string drop_in =
+      cards_.root() + "/etc/systemd/system/driverctl@pci-" + kCard + ".service.d/ringroad.conf";
+  ASSERT_EQ(record_binding(*plan_bind("eth0", false, cards_.root()), cards_.root()),
+            absl::OkStatus());
+  EXPECT_TRUE(std::filesystem::exists(drop_in));
+  std::filesystem::remove(cards_.root() + "/sys/class/net/eth0");
+  cards_.plant_card(kCard, "vfio-pci", "");
+  ASSERT_EQ(find_card("eth0", cards_.root()).value_or(Card{}).address, kCard);
+  ASSERT_EQ(record_binding(*plan_unbind("eth0", cards_.root()), cards_.root()), absl::OkStatus());
+  EXPECT_FALSE(find_card("eth0", cards_.root()).ok());
+  EXPECT_FALSE(std::filesystem::exists(drop_in));
+}
+
+TEST_F(CardBindingTest, TheListSaysWhichCardsCanBeBound) {
+  const std::string folder = std::string("/sys/devices/pci0000:00/") + kCard;
+  cards_.plant(folder + "/numa_node", "1\n");
+  cards_.plant("/sys/kernel/iommu_groups/31/type", "");
+  cards_.plant_link(folder + "/iommu_group", "../../../kernel/iommu_groups/31");
+  cards_.plant(std::string("/run/udev/data/+pci:") + kCard, "E:ID_MODEL_FROM_DATABASE=X710\n");
+  cards_.plant("/sys/devices/pci0000:00/0000:3b:00.1/vendor", "0x8086\n");
+  cards_.plant("/sys/devices/pci0000:00/0000:3b:00.1/device", "0x1572\n");
+  plant_routes(route("eth1", "00000000", "00000000"));
+  EXPECT_THAT(card_list_text(card_list(cards_.root()), {}),
+              testing::StartsWith("ADDRESS       MODEL      INTERFACE  DRIVER  NUMA  IOMMU  BIND\n"
+                                  "0000:3b:00.0  X710       eth0       i40e       1     31  yes\n"
+                                  "0000:3b:00.1  8086:1572  eth1       i40e       -      -  no\n"
+                                  "! 0000:3b:00.1 (eth1) carries the default route"));
 }
 
 }  // namespace

@@ -139,5 +139,38 @@ TEST_F(Doctor, ComparesTheFrameSizesOfTheTwoEndsOfALink) {
   EXPECT_TRUE(says("MTU", "no link is up whose ends could be compared"));
 }
 
+json status_with_port_problem(const char* name, int index) {
+  json one = problem("port", name);
+  one.update({{"name", name}, {"port_index", index}});
+  return status(json::array({one}));
+}
+
+TEST_F(Doctor, WarnsOfTheOnePortThatIsDown) {
+  examination_.status = status_with_port_problem("port_down", 1);
+  expect("port 0", kOk, "");
+  expect("port 1", kWarning, "port_down", "cable");
+}
+
+TEST_F(Doctor, LooksForIommuFaultsAndTheVlanOfASilentCard) {
+  config().ports[0] = {.kind = PortKind::kNic, .vlan = 100, .device = "0000:3b:00.0"};
+  cards().plant_card("0000:3b:00.0", "vfio-pci", "");
+  examination_.status = status_with_port_problem("port_silent", 0);
+  const auto says = [this](const std::string& text) {
+    return std::ranges::any_of(examine(examination_), [&](const Finding& one) {
+      return one.text.find(text) != text.npos;
+    });
+  };
+  EXPECT_TRUE(says("tagged with VLAN 100"));
+  EXPECT_TRUE(says("IOMMU faults were not checked"));
+  plant("/dev/kmsg", "3,9,5,-;DMAR: [DMA Read] Request device [5e:00.0] fault addr 0x0\n");
+  EXPECT_TRUE(says("has no IOMMU fault of 0000:3b:00.0"));
+  for (const std::string line :
+       {"DMAR: [DMA Read NO_PASID] Request device [3b:00.0] fault addr 0x0",
+        "vfio-pci 0000:3b:00.0: AMD-Vi: Event logged [IO_PAGE_FAULT]"}) {
+    plant("/dev/kmsg", "3,9,5,-;" + line + "\n");
+    EXPECT_TRUE(says("the IOMMU blocked the DMA of 0000:3b:00.0: " + line));
+  }
+}
+
 }  // namespace
 }  // namespace ringroad::cli

@@ -431,5 +431,20 @@ TEST_F(Doctor, FindsSocketsNobodyListensAt) {
   EXPECT_EQ(worst("left files").severity, kOk) << "the node's next start replaces it";
 }
 
+TEST_F(Doctor, CallsALowMemlockLimitWrongForACard) {
+  config().ports[0] = {.kind = PortKind::kNic, .device = "0000:3b:00.0"};
+  cards().plant_card("0000:3b:00.0", "vfio-pci", "");
+  plant("/proc/self/limits", "Max locked memory   8388608   8388608   bytes");
+  expect("memlock", kWrong, "the memlock limit is 8 MB", "--memlock=unlimited");
+}
+
+TEST_F(Doctor, CallsTheVirtualFunctionOfAzureUnsupported) {
+  config().ports[0] = {.kind = PortKind::kNic, .device = "0000:3b:00.0"};
+  cards().plant_card("0000:3b:00.0", "mlx5_core", "enP1");
+  cards().plant_link("/sys/class/net/enP1/master", "../eth7");
+  cards().plant_link("/sys/class/net/eth7/device/driver", "../hv_netvsc");
+  expect("port 0", kWrong, "belongs to eth7 (netvsc)", "af_packet on eth7");
+}
+
 }  // namespace
 }  // namespace ringroad::cli
