@@ -52,8 +52,9 @@ void spread(const rte_eth_dev_info& info, DevicePlan& plan) {
 
 // Where drivers do not behave as they report.
 void work_around(std::string_view driver, DevicePlan& plan) {
-  // Its link interrupts get lost. Others must keep theirs: without it, ena never reports a link.
-  if (driver == "net_e1000_em") plan.conf.intr_conf.lsc = 0;
+  // Their link interrupts can get lost. Others must keep theirs: without it, ena never reports a
+  // link.
+  if (driver == "net_e1000_em" || driver == "net_vmxnet3") plan.conf.intr_conf.lsc = 0;
   // Otherwise one full queue stalls the others.
   if (plan.queues > 1 && (driver == "net_ixgbe" || driver == "net_e1000_igb"))
     plan.receive.rx_drop_en = 1;

@@ -360,7 +360,8 @@ absl::Status EthdevPort::open_queues() {
                                .receive_burst = plan_.receive_burst,
                                .transmit_burst = plan_.transmit_burst,
                                .fills_udp_checksum = capabilities_.fills_udp_checksum,
-                               .is_read_by_core = capabilities_.is_read_by_core});
+                               .is_read_by_core = capabilities_.is_read_by_core,
+                               .has_vlan = options_.vlan.has_value()});
     const int error = options_.kind == "tap" ? queue.watch() : 0;
     if (error != 0) {
       return failed("watching its queue", error,

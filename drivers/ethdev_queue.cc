@@ -111,11 +111,14 @@ std::uint16_t EthdevQueue::take(std::span<rte_mbuf*> out) {
 // Moves them to the front; returns how many. The others are counted and freed.
 std::size_t EthdevQueue::keep_good(std::span<rte_mbuf*> packets) {
   std::size_t kept = 0;
-  for (rte_mbuf* const packet : packets) {
+  for (rte_mbuf* packet : packets) {
     if (!is_good(packet) && !mend(packet)) [[unlikely]] {
       rte_pktmbuf_free(packet);
       continue;
     }
+    // If this fails, the node drops the packet for its missing tag.
+    if (limits_.has_vlan && (packet->ol_flags & RTE_MBUF_F_RX_VLAN_STRIPPED) != 0)
+      (void)rte_vlan_insert(&packet);
     statistics_.bytes_received += packet->data_len;
     packets[kept++] = packet;
   }

@@ -39,6 +39,8 @@ class EthdevQueue final : public PortQueue {
     std::uint16_t receive_burst = UINT16_MAX, transmit_burst = UINT16_MAX;
     bool fills_udp_checksum = false;
     bool is_read_by_core = false;  // see PortCapabilities
+    // The host of a virtual function may strip tags unasked. Then they are put back.
+    bool has_vlan = false;
   };
   // Between the start of DPDK's device `device` and its stop.
   void open(std::uint16_t device, const Limits& limits);

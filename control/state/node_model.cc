@@ -95,6 +95,14 @@ std::uint64_t address_claims(const NodeReport& report) {
          report.stack.drops[static_cast<std::size_t>(DropReason::kNdpConflict)];
 }
 
+// What a port has received in its own VLAN. A report has only the sum of both ports' drops, so
+// with two ports all packets count.
+std::uint64_t packets_taken(const NodeReport& report, std::size_t port) {
+  const std::uint64_t all = report.ports[port].statistics.packets_received;
+  const std::uint64_t foreign = report.stack.drops[static_cast<std::size_t>(DropReason::kVlan)];
+  return report.port_count == 1 ? all - std::min(all, foreign) : all;
+}
+
 }  // namespace
 
 ConsensusPart part_in(const ConsensusCounts& consensus) {
@@ -288,7 +296,8 @@ void NodeModel::tick_ports(Nanos elapsed) {
         .bytes_sent = rate_between(before.bytes_sent, after.bytes_sent, elapsed),
         .bytes_received = rate_between(before.bytes_received, after.bytes_received, elapsed)};
     PortSilence& silence = port_silences_[i];
-    if (!report_->ports[i].is_up || after.packets_received != before.packets_received) {
+    if (!report_->ports[i].is_up ||
+        packets_taken(*report_, i) != packets_taken(*ticked_report_, i)) {
       silence = {};
     } else if (after.packets_sent > before.packets_sent ||
                after.send_ring_full > before.send_ring_full) {
@@ -308,8 +317,8 @@ std::vector<PortFault> NodeModel::port_faults() const {
     const PortSilence& silence = port_silences_[i];
     // Peers may answer on the other port. And only a card stops receiving by itself: on other
     // ports that once received, silence means that the peers have gone.
-    const bool is_suspect = port.statistics.packets_received == 0 ||
-                            (config_.ports[i].is_pci_card() && links_up() == 0);
+    const bool is_suspect =
+        packets_taken(*report_, i) == 0 || (config_.ports[i].is_pci_card() && links_up() == 0);
     // A node without peers sends beacons, and expects no answer.
     const bool is_silent =
         is_suspect && report_->link_count != 0 && silence.sending_ticks >= kTicksUntilSilent;

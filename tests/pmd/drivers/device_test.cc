@@ -432,6 +432,16 @@ TEST_F(DeviceTest, IsToldItsVlanAtEachStart) {
   EXPECT_EQ(device_->vlan, 100);
 }
 
+TEST_F(DeviceTest, PutsBackATagThatTheCardHasStripped) {
+  vlan_ = 100;
+  ASSERT_TRUE(start({}).ok());
+  device_->wire = {packet(60, 'x')};
+  device_->wire[0]->ol_flags = RTE_MBUF_F_RX_VLAN | RTE_MBUF_F_RX_VLAN_STRIPPED;
+  device_->wire[0]->vlan_tci = 100;
+  const std::string tag("\x81\x00\x00\x64", 4);
+  EXPECT_EQ(receive(), std::vector{std::string(12, 'x') + tag + std::string(48, 'x')});
+}
+
 TEST_F(DeviceTest, SaysThatTheDriverRefusesTheVlan) {
   vlan_ = 100;
   ASSERT_TRUE(

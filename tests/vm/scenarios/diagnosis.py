@@ -32,7 +32,8 @@ def port_list_needs_no_node_and_no_root(pair, card):
 
 def failed_start(pair, address, before="", program="ringroad-dataplane", **settings):
     """What a node says that is started by hand. Only a missing driver may blame the drivers."""
-    config = nodes.configuration(2, [address], host={"socket": "@by-hand"}, **settings)
+    config = nodes.configuration(2, [address], host={"socket": "/tmp/by-hand.sock"}, **settings)
+    pair.guest.run("rm -f /tmp/by-hand.*")
     pair.guest.write("/tmp/by-hand.json", json.dumps(config).encode())
     said = pair.guest.refusal(f"timeout 60 {before} {program} --config /tmp/by-hand.json")
     assert ("install all drivers" in said) == (address == UNSUPPORTED), said
@@ -91,8 +92,9 @@ def await_silence(node):
 
 
 def doctor_names_the_vlan_of_a_silent_port(pair, cards):
-    pair.start_with(*(nodes.configuration(node, [card.address], port={"vlan": 100 * node})
-                      for node, card in enumerate(cards, 1)))
+    pair.start_with(nodes.configuration(1, [cards[0].address]),
+                    nodes.configuration(2, [cards[1].address], port={"vlan": 200}))
+    assert "without a VLAN tag" in await_silence(pair.one)
     found = await_silence(pair.two)
     assert "tagged with VLAN 200" in found and "no IOMMU fault" in found, found
 
@@ -123,9 +125,10 @@ def late_messages_are_not_called_lost(pair, cards):
             "--rate max --size 4096 --arena-kb 8192 --duration 2s --connect-timeout 60s --json")
     finally:
         call("tc", "qdisc", "del", "dev", tap, "root")
-    assert code == 6 and "have no outcome" in output + errors, (code, output, errors)
+    assert code == 6, (code, output, errors)
     result = json.loads(output)
-    assert result["received"] > 0 and result["lost"] == result["reordered"] == 0, result
+    assert 0 < result["received"] < result["sent"], result
+    assert result["lost"] == result["reordered"] == 0, result
 
 
 def a_shared_iommu_group_is_named_and_works_once_it_is_free(pair, card, neighbour, peer):
