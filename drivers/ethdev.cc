@@ -12,6 +12,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstdlib>
+#include <mutex>
 #include <thread>
 #include <utility>
 
@@ -24,6 +25,13 @@
 
 namespace ringroad {
 namespace {
+
+// DPDK's lists of devices and of their arguments are global and have no lock. Each port's mender
+// may change them, also while the next port is being made.
+std::unique_lock<std::recursive_mutex> lock_buses() {
+  static std::recursive_mutex mutex;
+  return std::unique_lock(mutex);
+}
 
 // The first of "net_null0", "net_null1", ... that no other device of this process has.
 std::string free_name(const std::string& driver) {
@@ -43,6 +51,7 @@ bool has_driver(const std::string& name) {
 
 // Cards of mlx4, cxgbe and nfp may have several ports behind one address.
 bool find_id(const std::string& name, const Ethdev::Which& which, std::uint16_t& found) {
+  const auto lock = lock_buses();
   const unsigned interface = which.interface.empty() ? 0 : if_nametoindex(which.interface.c_str());
   std::uint32_t index = 0;
   bool is_found = false;
@@ -62,6 +71,7 @@ bool find_id(const std::string& name, const Ethdev::Which& which, std::uint16_t&
 }
 
 std::string arguments_of(std::uint16_t id) {
+  const auto lock = lock_buses();
   rte_eth_dev_info info{};
   if (rte_eth_dev_info_get(id, &info) != 0 || info.device == nullptr) return {};
   const rte_devargs* const given = rte_dev_devargs(info.device);
@@ -102,6 +112,7 @@ std::atomic<bool>* watch_for_removal(const std::string& name) {
 }  // namespace
 
 std::string card_arguments(const std::string& address) {
+  const auto lock = lock_buses();
   const rte_devargs* given = nullptr;
   while ((given = rte_devargs_next("pci", given)) != nullptr) {
     if (address == given->name && given->args != nullptr) return given->args;
@@ -110,11 +121,13 @@ std::string card_arguments(const std::string& address) {
 }
 
 bool lacks_driver(const std::string& address) {
+  const auto lock = lock_buses();
   return rte_eal_hotplug_add("pci", address.c_str(), card_arguments(address).c_str()) == -ENOTSUP;
 }
 
 int detach_device(std::uint16_t id, const char* name) {
   if (is_virtual_device(name)) await_alarms();
+  const auto lock = lock_buses();
   (void)rte_eth_dev_close(id);
   return rte_eal_hotplug_remove(bus_of(name), name);
 }
@@ -122,6 +135,7 @@ int detach_device(std::uint16_t id, const char* name) {
 int attach_device(const char* name, const char* arguments, std::uint16_t* id) {
   // EAL would log an error for each attempt until the device is there.
   if (!can_be_attached(name, arguments)) return -ENODEV;
+  const auto lock = lock_buses();
   if (const int error = rte_eal_hotplug_add(bus_of(name), name, arguments);
       error != 0 && error != -EEXIST) {  // another port of the card has done it
     return error == -ENODEV ? -EIO : error;
@@ -141,6 +155,7 @@ Ethdev::Ethdev(std::string name, std::string arguments, std::uint16_t id, const 
 
 absl::StatusOr<std::unique_ptr<Ethdev>> Ethdev::make_virtual(const std::string& driver,
                                                              const std::string& arguments) {
+  const auto lock = lock_buses();
   std::string name = free_name(driver);
   if (!has_driver(name)) {
     return absl::FailedPreconditionError(absl::StrCat("the installed DPDK has no driver ", driver,
@@ -195,6 +210,7 @@ std::unique_ptr<Ethdev> Ethdev::stand_in(std::uint16_t id, const DeviceCalls& ca
 
 Ethdev::~Ethdev() {
   if (is_attached_ && name_.starts_with("net_virtio_user")) await_alarms();
+  const auto lock = lock_buses();
   if (is_attached_) (void)calls_.close(id_);
   if (is_made_here_) rte_vdev_uninit(name_.c_str());
 }

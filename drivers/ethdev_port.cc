@@ -1,6 +1,7 @@
 #include "drivers/ethdev_port.h"
 
 #include <rte_errno.h>
+#include <rte_log.h>
 #include <rte_timer.h>
 
 #include <algorithm>
@@ -11,6 +12,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "dataplane/system/advice.h"
+#include "dataplane/system/clock.h"
 #include "drivers/card.h"
 #include "drivers/device_calls.h"
 #include "drivers/kernel_interface.h"
@@ -60,10 +62,18 @@ absl::Status EthdevPort::failed(const std::string& step, int error, const std::s
                    ": ", rte_strerror(error < 0 ? -error : error), "; ", mend));
 }
 
+// On the mender's thread, next to the driver's own lines. Once for each outage.
+void EthdevPort::log_once(const std::string& text) {
+  if (logged_.insert(text).second)
+    rte_log(RTE_LOG_WARNING, RTE_LOGTYPE_USER1, "%s\n", text.c_str());
+}
+
 // Once, however often the device is started.
 void EthdevPort::fall_short(const std::string& what) {
-  if (mender_.is_this_thread()) return;  // others read the capabilities meanwhile
   if (absl::StrContains(capabilities_.shortfall, what)) return;
+  // Other threads read the capabilities while the mender works.
+  if (mender_.is_this_thread())
+    return log_once(absl::StrCat("port nic ", options_.device, ": ", what));
   absl::StrAppend(&capabilities_.shortfall, capabilities_.shortfall.empty() ? "" : "; ", what);
 }
 
@@ -319,6 +329,10 @@ absl::Status EthdevPort::start() {
   }
   absl::Status status = start_device();
   if (!status.ok() && !are_queues_fixed_) status = start_with_fewer_queues(status);
+  if (!status.ok() && options_.may_wait) {
+    capabilities_.absence = std::string(status.message());
+    return start_without_card();
+  }
   if (!status.ok()) return status;
   started_ = are_queues_fixed_ = true;
   status = open_queues();
@@ -398,7 +412,8 @@ std::uint32_t EthdevPort::service(Nanos now) {
   const bool is_time = is_due(now, kLinkInterval, link_read_at_);
   if (is_time && options_.is_card) run_driver_timers();
   std::uint32_t events = events_.take();
-  if (is_time && plan_.restarts_when_silent && is_silent(now)) events |= DeviceEvents::kReset;
+  was_silent_ = is_time && plan_.restarts_when_silent && is_silent(now);
+  if (was_silent_) events |= DeviceEvents::kReset;
   if (device_->take_removal()) events |= DeviceEvents::kRemoved;
   if ((events & (DeviceEvents::kReset | DeviceEvents::kRemoved)) != 0) {
     leave_device((events & DeviceEvents::kRemoved) != 0);
@@ -452,6 +467,10 @@ std::uint32_t EthdevPort::follow_mender() {
 // On the mender's thread: one attempt. A failed step is tried again.
 bool EthdevPort::mend() {
   const DeviceCalls& calls = device_->calls();
+  if (monotonic_now() < next_start_) return false;
+  if (was_silent_)
+    log_once(absl::StrCat("port nic ", options_.device, ": restarting it: it receives nothing"));
+  is_removed_ |= device_->take_removal();
   is_device_running_ = false;
   if (device_->is_attached()) (void)calls.stop(device_->id());  // DPDK closes only what is stopped
   if (!is_removed_) {
@@ -462,16 +481,26 @@ bool EthdevPort::mend() {
   if (is_removed_) {
     events_.unwatch();
     device_->detach();
-    if (!device_->attach() || !plan_again()) return false;
+    (void)device_->take_removal();  // the kernel has it back
+    if (!device_->attach()) return false;
+    if (!plan_again()) {
+      log_once(absl::StrCat("port nic ", options_.device,
+                            ": it has too few queues now; restart the node"));
+      next_start_ = monotonic_now() + seconds(5);
+      return false;
+    }
     is_removed_ = false;
     if (events_.watch(device_->id(), calls) != 0) return false;
   }
   (void)events_.take();  // those that led here
-  (void)device_->take_removal();
-  if (!start_device().ok()) {
+  if (const absl::Status status = start_device(); !status.ok()) {
     is_removed_ = device_->ends_with_its_link();
+    if (is_removed_) return false;
+    log_once(std::string(status.message()));
+    next_start_ = monotonic_now() + seconds(1);
     return false;
   }
+  logged_.clear();
   (void)calls.reset_statistics(device_->id());
   poll_card();
   return true;
@@ -510,7 +539,7 @@ bool EthdevPort::is_silent(Nanos now) {
   const std::uint64_t others =
       queue_count() > 1 ? card_received_.load(std::memory_order_relaxed) : 0;
   return silence_.wants_restart(own.packets_sent + own.send_ring_full,
-                                own.packets_received + others, now);
+                                own.packets_received + others, link_up_, now);
 }
 
 PortStatistics EthdevPort::statistics() const {

@@ -15,6 +15,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -49,6 +50,7 @@ class EthdevPort final : public Port {
     std::optional<std::uint16_t> vlan;  // that a card has to let in
     // Why the device is not attached. Such a port starts without a link, and has one queue.
     std::string absence;
+    bool may_wait = false;  // for a card that does not start, instead of failing
   };
 
   // Errors name port, value and mend.
@@ -91,6 +93,7 @@ class EthdevPort final : public Port {
   absl::Status start_mender();
   absl::Status open_queues();
   absl::Status failed(const std::string& step, int error, const std::string& mend) const;
+  void log_once(const std::string& text);
   void fall_short(const std::string& what);
   void refuse(const std::string& what, int error, const std::string& effect);
   void leave_device(bool is_removed);
@@ -120,6 +123,9 @@ class EthdevPort final : public Port {
   enum class Mending : std::uint8_t { kNo, kLeaving, kRunning };
   Mending mending_ = Mending::kNo;
   bool is_removed_ = false;        // the mender's while it runs
+  bool was_silent_ = false;        // likewise
+  Nanos next_start_;               // likewise: after a start that failed
+  std::set<std::string> logged_;   // likewise
   PortStatistics before_mending_;  // what the device had counted then
   bool link_up_ = false;
   Nanos link_read_at_{-1};

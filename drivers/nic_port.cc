@@ -67,10 +67,11 @@ absl::StatusOr<std::unique_ptr<Port>> make_nic_port(const PortConfig& config, Ma
   const Card card = found.ok() ? *found : missing_card(config.device);
   const std::string& name = card.address.empty() ? config.device : card.address;
   auto device = is_pci ? open_card(found) : open_virtual_card(name);
+  const bool may_wait = is_pci && without_card == WithoutCard::kWait;
   std::string absence;
   if (!device.ok()) {
     absence = cat("port nic ", name, ": ", message_of(device.status()));
-    if (!is_pci || without_card == WithoutCard::kFail) {
+    if (!may_wait) {
       return absl::Status(device.status().code(), absence);
     }
     device = Ethdev::absent(name, port_on(card), config.driver_arguments.value_or(""));
@@ -87,7 +88,8 @@ absl::StatusOr<std::unique_ptr<Port>> make_nic_port(const PortConfig& config, Ma
                              .use_device_mac = !config.mac,
                              .pool = pool,
                              .vlan = is_pci ? config.vlan : std::nullopt,
-                             .absence = std::move(absence)});
+                             .absence = std::move(absence),
+                             .may_wait = may_wait});
 }
 
 }  // namespace ringroad

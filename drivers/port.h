@@ -33,7 +33,7 @@ struct PortCapabilities {
   std::uint64_t link_bits_per_s = 0;  // 0: not known or not meaningful
   // Settings of the configuration that the device lacks, in words. Empty: it has all.
   std::string shortfall;
-  // Why the port was made without its card, for which it waits. Empty: the card was there.
+  // Why the port started without its card, for which it waits. Empty: the card was there.
   std::string absence;
 };
 

@@ -81,7 +81,7 @@ class Planner {
 
  private:
   // Lower is better; the first that differs decides. See the rules in the header.
-  using Cost = std::array<std::uint32_t, 7>;
+  using Cost = std::array<std::uint32_t, 8>;
   Cost cost_of(CpuRole role, const Cpu& cpu) const {
     std::uint32_t io_here = 0, here = 0, on_core = 0;
     for (const Placement& p : placements_) {
@@ -91,6 +91,7 @@ class Planner {
     }
     return {here == 0 ? 0U : 1U + io_here,
             here,
+            role == CpuRole::kIo && card_node_ && cpu.numa_node != card_node_ ? 1U : 0U,
             cpu.kind == wanted_kind(role) ? 0U : 1U,
             on_core,
             cpu.numa_node == home_node_ ? 0U : 1U,

@@ -6,7 +6,8 @@
 //   1. A CPU named in the configuration is taken, or refused with an error; never replaced.
 //   2. A CPU each while there are enough. When there are not, control and background join the CPU
 //      that carries the fewest io loops.
-//   3. io and consensus want P-cores; control and background want E-cores.
+//   3. io wants the first card's NUMA node. Then io and consensus want P-cores; control and
+//      background want E-cores.
 //   4. A physical core nobody uses comes before the SMT sibling of a busy one.
 //   5. All stay on the NUMA node of the first io loop: the node of the first CPU in /cpu/io, else
 //      that of the first card, else the one with the most allowed cores of the wanted kind.

@@ -562,10 +562,12 @@ std::string describe(const PortFault& fault, Nanos now) {
   if (!fault.is_silent)
     return absl::StrFormat("port %d is down for %s: messages take the other port", fault.index,
                            age);
-  return absl::StrFormat(
-      "port %d has sent %d packets in %s and received none: no peer runs, or packets do not pass "
-      "the card or the network",
-      fault.index, fault.packets_sent, age);
+  const std::string silence = absl::StrFormat("port %d has sent %d packets in %s and received none",
+                                              fault.index, fault.packets_sent, age);
+  if (fault.of_other_vlans != 0)
+    return absl::StrCat(silence, " of its VLAN; it has dropped ", fault.of_other_vlans,
+                        " of others");
+  return silence + ": no peer runs, or packets do not pass the card or the network";
 }
 
 std::vector<std::string> describe(const ConfigGaps& gaps) {

@@ -39,7 +39,8 @@ struct PortFault {
   std::size_t index = 0;
   bool is_silent = false;  // otherwise it is down
   Nanos since;
-  std::uint64_t packets_sent = 0;  // while it was silent
+  std::uint64_t packets_sent = 0;    // while it was silent
+  std::uint64_t of_other_vlans = 0;  // packets that came, and were dropped
 };
 std::string describe(const PortFault& fault, Nanos now);  // without the node's name
 

@@ -55,7 +55,7 @@ Json queues(const NodeReport::LinkRow& link) {
   return json;
 }
 
-Json problem_json(const Problem& problem, const RestartCommands& restart_commands) {
+Json problem_json(const Problem& problem, const RestartCommands& restart_commands, Nanos now) {
   Json json = {{"severity", problem.severity == ProblemSeverity::kWrong ? "wrong" : "warning"},
                {"subject", subject_name(problem.subject)},
                {"text", problem.text},
@@ -66,6 +66,7 @@ Json problem_json(const Problem& problem, const RestartCommands& restart_command
   if (problem.port) {
     json["port_index"] = problem.port->index;
     json["name"] = problem.port->is_silent ? "port_silent" : "port_down";
+    json["since_seconds"] = seconds_of(now - problem.port->since);
   }
   return json;
 }
@@ -75,19 +76,21 @@ class ProblemList {
  public:
   ProblemList(const NodeModel& state, const RestartCommands& restart_commands, Nanos now)
       : restart_commands_(restart_commands),
+        now_(now),
         problems_(find_problems(state.table(), state.local_facts(), now)) {}
 
   template <typename Wanted>
   Json json(Wanted wanted) const {
     Json json = Json::array();
     for (const Problem& problem : problems_) {
-      if (wanted(problem)) json.push_back(problem_json(problem, restart_commands_));
+      if (wanted(problem)) json.push_back(problem_json(problem, restart_commands_, now_));
     }
     return json;
   }
 
  private:
   const RestartCommands& restart_commands_;
+  Nanos now_;
   std::vector<Problem> problems_;
 };
 

@@ -325,10 +325,12 @@ std::vector<PortFault> NodeModel::port_faults() const {
     if (!port.is_up) {
       faults.push_back({.index = i, .since = port.since});
     } else if (is_silent) {
-      faults.push_back({.index = i,
-                        .is_silent = true,
-                        .since = silence.since,
-                        .packets_sent = silence.packets_sent});
+      faults.push_back(
+          {.index = i,
+           .is_silent = true,
+           .since = silence.since,
+           .packets_sent = silence.packets_sent,
+           .of_other_vlans = port.statistics.packets_received - packets_taken(*report_, i)});
     }
   }
   return faults;

@@ -125,6 +125,20 @@ struct Runtime::Impl {
     }
     if (!made.ok()) return made.status();
     second_port = *std::move(made);
+    return match_mtu_of_missing_card(config);
+  }
+
+  // The second port must carry the first one's frames. If its card has lowered the configured MTU,
+  // a missing first card is assumed to do the same.
+  absl::Status match_mtu_of_missing_card(NodeConfig config) {
+    const std::uint32_t mtu = second_port->capabilities().mtu;
+    const bool is_lowered = mtu < std::min(port->capabilities().mtu, config.ports[1].mtu);
+    if (!is_lowered || port->capabilities().absence.empty()) return absl::OkStatus();
+    config.ports[0].mtu = mtu;
+    port.reset();
+    auto made = start_port(config, 0, io_lcores);
+    if (!made.ok()) return made.status();
+    port = *std::move(made);
     return absl::OkStatus();
   }
 

@@ -34,8 +34,8 @@ std::string drop_in_for(const CardBinding& binding) {
       "# Written by \"ringroad port bind\": bind the card each time it appears.\n"
       "[Service]\n"
       "RemainAfterExit=no\n"
-      "ExecCondition=/usr/bin/test ! -e /sys/bus/pci/drivers/",
-      binding.driver, "/", binding.address, "\n");
+      "ExecCondition=/bin/sh -c '! readlink /sys/bus/pci/devices/",
+      binding.address, "/driver | grep -qE \"vfio|uio\"'\n");
 }
 
 }  // namespace

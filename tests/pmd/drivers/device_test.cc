@@ -56,7 +56,8 @@ class DeviceTest : public testing::Test {
                                                        .use_device_mac = !mac_,
                                                        .pool = pool_,
                                                        .vlan = vlan_,
-                                                       .absence = absence_});
+                                                       .absence = absence_,
+                                                       .may_wait = may_wait_});
     if (!made.ok()) return made.status();
     port_ = *std::move(made);
     return port_->start();
@@ -101,6 +102,7 @@ class DeviceTest : public testing::Test {
   std::optional<MacAddress> mac_;  // as configured
   std::optional<std::uint16_t> vlan_;
   std::string absence_;
+  bool may_wait_ = false;
   rte_mempool* pool_ = nullptr;
   std::unique_ptr<OddDevice> device_;
   std::unique_ptr<EthdevPort> port_;
@@ -523,15 +525,35 @@ TEST_F(DeviceTest, OnlyAVirtualFunctionIsRestartedWhenItStopsReceiving) {
   }
 }
 
-TEST(SilenceWatch, DoublesItsTimeoutUntilAPacketArrives) {
+TEST_F(DeviceTest, WaitsForACardThatDoesNotStartAndLetsItGoWhenAsked) {
+  may_wait_ = true;
+  ASSERT_TRUE(start({.start_error = -EIO}).ok());
+  EXPECT_NE(port_->capabilities().absence.find("Input/output error"), std::string::npos);
+  ASSERT_TRUE(eventually([&] { return device_->starts >= 2; }));
+  device_->is_there = false;
+  rte_dev_event_callback_process("stand-in", RTE_DEV_EVENT_REMOVE);
+  ASSERT_TRUE(eventually([&] { return device_->detachments == 2; }));
+  device_->limits.start_error = 0;
+  device_->is_there = true;
+  ASSERT_TRUE(eventually([&] { return port_->is_link_up(); }));
+  EXPECT_TRUE(passes_a_packet());
+}
+
+// The seconds in which a device that always sends is restarted.
+std::vector<int> restarts_of(std::uint64_t received, bool has_link) {
   SilenceWatch watch;
   std::vector<int> restarts;
-  for (int second = 0; second < 60; ++second) {
-    if (watch.wants_restart(second, second < 50 ? 1 : 2, seconds(second)))
+  for (int second = 0; second < 240; ++second) {
+    if (watch.wants_restart(second, received, has_link, seconds(second)))
       restarts.push_back(second);
   }
-  EXPECT_EQ(restarts, (std::vector{6, 17, 38, 56}));
-  EXPECT_FALSE(watch.wants_restart(59, 2, seconds(600))) << "it sends nothing";
+  return restarts;
+}
+
+TEST(SilenceWatch, DoublesItsTimeoutAndLeavesALoneNodeAlone) {
+  EXPECT_EQ(restarts_of(1, /*has_link=*/true), (std::vector{6, 17, 38, 79}));
+  EXPECT_EQ(restarts_of(1, /*has_link=*/false), (std::vector{6, 17, 38, 79, 140, 201}));
+  EXPECT_EQ(restarts_of(0, /*has_link=*/true), std::vector<int>{});
 }
 
 }  // namespace

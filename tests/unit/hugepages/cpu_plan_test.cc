@@ -334,6 +334,8 @@ TEST(CpuPlan, AllRolesGoToTheNumaNodeOfTheCard) {
     EXPECT_EQ(t.find(cpu)->numa_node, 1u);
   EXPECT_TRUE(plan->warnings.empty());
   EXPECT_EQ(suggest_io_lcores(t, all_of(t), 400'000'000'000, cards), 7u);
+  EXPECT_EQ(plan_cpus(t, all_of(t), {.io_lcores = 9}, {}, cards)->placements[8].numa_node, 1u)
+      << "an SMT sibling there comes before a free core elsewhere";
 }
 
 TEST(CpuPlan, WarnsOfIoLoopsThatCannotBeAtTheirCard) {

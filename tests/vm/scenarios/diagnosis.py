@@ -94,8 +94,8 @@ def await_silence(node):
 def doctor_names_the_vlan_of_a_silent_port(pair, cards):
     pair.start_with(nodes.configuration(1, [cards[0].address]),
                     nodes.configuration(2, [cards[1].address], port={"vlan": 200}))
-    assert "without a VLAN tag" in await_silence(pair.one)
     found = await_silence(pair.two)
+    assert "none of its VLAN; it has dropped" in found, found
     assert "tagged with VLAN 200" in found and "no IOMMU fault" in found, found
 
 

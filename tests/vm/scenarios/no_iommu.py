@@ -32,7 +32,8 @@ def run(rig):
         said = pair.bind(card)
         assert "is bound to uio_pci_generic" in said and "can reach all memory" in said, said
     rig.case(a_node_without_rights_names_the_drop_in, pair, by_model["virtio"])
-    pair.one.follow(manual.block("Without an IOMMU"))
+    for node in pair.nodes:
+        node.follow(manual.block("Without an IOMMU"))
     for model, cards in by_model.items():
         rig.case(carries_messages_on_uio, pair, cards, label=model)
     rig.case(the_nodes_are_back_after_a_reboot, pair, by_model["virtio"])

@@ -43,6 +43,16 @@ def without_its_cable_the_node_is_ready_and_warns(pair, index):
              "the peer's warning")
 
 
+def a_repeated_event_of_udev_leaves_the_card_alone(pair):
+    start(pair)
+    address = pair.guest.cards[0].address
+    pair.guest.run(f"for action in remove add; do udevadm trigger --settle --action $action "
+                   f"/sys/bus/pci/devices/{address}; done")
+    wait(lambda: "exec-condition" in pair.guest.run(f"journalctl -b -u driverctl@pci-{address}"),
+         "driverctl to be skipped")
+    assert pair.one.ports()[0]["link_changes_total"] == 0
+
+
 def replug(pair, index, meanwhile):
     start(pair)
     card = pair.guest.cards[2 * index]
@@ -73,7 +83,10 @@ def the_node_starts_with_an_unbound_card_and_takes_it_later(pair):
     card = pair.guest.cards[0]
     pair.stop()
     pair.guest.run(f"ringroad port unbind {card.address}; udevadm settle")
-    pair.start(pair.guest.cards)
+    addresses = [one.address for one in pair.guest.cards]
+    # Its other card lowers this MTU.
+    pair.start_with(nodes.configuration(1, addresses[0::2], port={"mtu": 9600}),
+                    nodes.configuration(2, addresses[1::2]))
     pair.exchange()
     assert f"sudo ringroad port bind {card.address}" in pair.one.log()
     pair.bind(card)
@@ -87,6 +100,7 @@ def run(rig):
     pair.bind(*pair.guest.cards)
     pair.guest.reboot()
     rig.case(the_start_describes_both_cards, pair)
+    rig.case(a_repeated_event_of_udev_leaves_the_card_alone, pair)
     for index in (0, 1):
         for case in (without_its_cable_the_node_is_ready_and_warns, its_card_returns_after_a_replug,
                      the_node_starts_without_its_card_and_takes_it_later):

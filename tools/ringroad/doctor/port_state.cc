@@ -7,6 +7,7 @@
 #include <cerrno>
 
 #include "absl/strings/match.h"
+#include "absl/strings/str_split.h"
 #include "dataplane/system/file_descriptor.h"
 #include "drivers/card.h"
 #include "tools/ringroad/doctor/checks.h"
@@ -32,7 +33,17 @@ std::optional<std::string> read_kernel_log(const Machine& machine) {
   return text;
 }
 
-void check_iommu_faults(const Machine& machine, const Card& card, Findings& findings) {
+// The third field of a record is its time, in microseconds since the boot. 0 if it is not known.
+double age_seconds(const Machine& machine, const std::string& record) {
+  const std::vector<std::string> fields = absl::StrSplit(record, ',');
+  const std::string uptime = machine.read("/proc/uptime").value_or("");
+  const auto now = parse_number(uptime.substr(0, uptime.find('.')));
+  const auto then = fields.size() > 2 ? parse_number(fields[2]) : std::nullopt;
+  return now && then ? static_cast<double>(*now) - static_cast<double>(*then) / 1e6 : 0;
+}
+
+void check_iommu_faults(const Machine& machine, const Card& card, double silent_seconds,
+                        Findings& findings) {
   const auto log = read_kernel_log(machine);
   if (!log) {
     return findings.warning("IOMMU faults were not checked: this user may not read the kernel log",
@@ -43,20 +54,27 @@ void check_iommu_faults(const Machine& machine, const Card& card, Findings& find
   for (const std::string& line : split_lines(*log)) {
     const bool is_fault =
         absl::StrContains(line, "DMAR: [DMA ") || absl::StrContains(line, "IO_PAGE_FAULT");
-    if (is_fault && absl::StrContains(line, address)) latest = line.substr(line.find(';') + 1);
+    if (is_fault && absl::StrContains(line, address)) latest = line;
   }
   if (latest.empty()) return findings.ok("the kernel log has no IOMMU fault of ", card.address);
-  findings.wrong(cat("the IOMMU blocked the DMA of ", card.address, ": ", printable(latest)),
+  const std::string fault = cat("the IOMMU blocked the DMA of ", card.address, ": ",
+                                printable(latest.substr(latest.find(';') + 1)));
+  constexpr double kSecondsUntilNoticed = 30;
+  if (age_seconds(machine, latest) > silent_seconds + kSecondsUntilNoticed) {
+    return findings.warning("before this silence, " + fault, "sudo dmesg -T");
+  }
+  findings.wrong(fault,
                  "upgrade Ringroad, and remove memory options from /eal_extra; if dpdk-testpmd "
                  "causes such faults too, update the card's firmware");
 }
 
-void explain_silence(const Machine& machine, std::size_t index, Findings& findings) {
+void explain_silence(const Machine& machine, std::size_t index, double seconds,
+                     Findings& findings) {
   if (!machine.config() || index >= machine.config()->ports.size()) return;
   const PortConfig& port = machine.config()->ports[index];
   if (port.is_pci_card()) {
     const Card card = find_card(port.device, machine.real("")).value_or(Card{});
-    if (card.has_iommu) check_iommu_faults(machine, card, findings);
+    if (card.has_iommu) check_iommu_faults(machine, card, seconds, findings);
   } else if (port.interface.empty()) {
     return;  // no switch is involved
   }
@@ -90,7 +108,8 @@ void check_port_state(const Machine& machine, Findings& findings) {
     } else {
       findings.wrong(lines_of(problem, "text"), fix_of_problem(problem));
     }
-    if (name == "port_silent") explain_silence(machine, index, findings);
+    if (name == "port_silent")
+      explain_silence(machine, index, number_of(problem, "since_seconds").value_or(0), findings);
   }
   if (!any && is_told(machine, findings)) findings.ok("the node finds nothing wrong with it");
 }

@@ -170,6 +170,9 @@ TEST_F(Doctor, LooksForIommuFaultsAndTheVlanOfASilentCard) {
     plant("/dev/kmsg", "3,9,5,-;" + line + "\n");
     EXPECT_TRUE(says("the IOMMU blocked the DMA of 0000:3b:00.0: " + line));
   }
+  EXPECT_FALSE(says("before this silence"));
+  plant("/proc/uptime", "500.12 900.00");
+  EXPECT_TRUE(says("before this silence"));
 }
 
 }  // namespace
