@@ -27,7 +27,7 @@ def they_exchange_messages_and_commit_a_write(one, two):
         node.await_link()
         wait(lambda: node.guest.succeeds(manual.blocks("6. Start")[1]), "a healthy cluster")
         log = node.log()
-        assert re.search(r"^memory +huge", log, re.M) and re.search(r"^kernels +avx", log, re.M), log
+        assert re.search(r"^memory +huge.*^kernels +avx", log, re.M | re.S), log
         assert re.search(r"/dev/vfio/\d", node.guest.run(f"ls -l /proc/{node.process()}/fd"))
     sink, send = manual.blocks("7. Send messages")
     two.start_sink(sink)
@@ -47,7 +47,8 @@ def qualify_finds_no_damage(one, two):
     two.start_sink(manual.blocks("7. Send messages")[0])
     code, output, errors = one.guest.attempt(manual.block("9. Qualify the card"), seconds=900)
     said = output + errors
-    assert code in (0, 1, 6) and "carried" in said and "damaged" not in said, (code, said)
+    assert code in (0, 1, 6) and "damaged" not in said, (code, said)
+    assert re.search(r"^ +\d.*s +carried$", said, re.M), f"no trial was carried:\n{said}"
 
 
 def survive(one, two, name, disturb):
