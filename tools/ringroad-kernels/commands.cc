@@ -116,7 +116,7 @@ int list(const KernelsRequest& request, bool is_json, std::ostream& out, std::os
                     {"missing", missing},
                     {"chosen", is_chosen}});
     if (is_json) continue;
-    out << absl::StrFormat("%-13s%s%s\n", kernel_set_name(kernels->set),
+    out << absl::StrFormat("%-8s  %s%s\n", kernel_set_name(kernels->set),
                            missing.empty() ? "runs here" : "lacks " + missing,
                            is_chosen ? ", chosen" : "");
   }
@@ -145,7 +145,7 @@ int check(std::span<const Kernels* const> sets, bool is_json, std::ostream& out)
                        {"problem", result.problem}});
     if (is_json) continue;
     if (result.problem.empty()) {
-      out << absl::StrFormat("%-13sok, %u cases\n", kernel_set_name(kernels->set), result.cases);
+      out << absl::StrFormat("%-8s  ok, %u cases\n", kernel_set_name(kernels->set), result.cases);
     } else {
       out << "wrong: " << result.problem << "\n";
     }
