@@ -64,8 +64,8 @@ def kernel():
     return cached("kernel", host_release(), fill)
 
 
-def qemu_with_igb():
-    """The command that starts Debian 13's QEMU."""
+def qemu():
+    """The command that starts Debian 13's QEMU. Debian 12's has no igb, and is slower."""
     if host_release() == 13:
         return ["qemu-system-x86_64"]
     options = ["--variant=extract", "--include=qemu-system-x86"]

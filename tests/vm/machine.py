@@ -10,6 +10,7 @@ import socket
 import subprocess
 import sys
 
+import images
 import manual
 from images import call
 
@@ -48,8 +49,9 @@ def plug_tap(name, wire, *flags):
 
 
 class Guest:
-    def __init__(self, rig, number, cards, has_iommu=True, qemu=("qemu-system-x86_64",),
-                 hardware=("-smp", "2")):
+    def __init__(self, rig, number, cards, has_iommu=True, hardware=()):
+        """It has one CPU unless `hardware` gives it more. On a busy host, several emulated CPUs
+        spend most of their time waiting for each other."""
         self.rig, self.cards, self.has_iommu = rig, cards, has_iommu
         self.address = f"10.99.0.{number}"
         self.folder = rig.folder / f"host{number}"
@@ -60,11 +62,12 @@ class Guest:
         call("ip", "address", "replace", "10.99.0.254/24", "dev", "management")
         ours, theirs = socket.socketpair()
         command = [
-            *qemu, *BOARD, *(IOMMU if has_iommu else []), "-m", "3G",
+            *images.qemu(), *BOARD, *(IOMMU if has_iommu else []), "-m", "3G",
             "-serial", f"file:{self.folder}/console.log",
             "-chardev", f"socket,id=qmp,fd={theirs.fileno()}", "-mon", "qmp,mode=control",
             "-kernel", rig.image / "vmlinuz", "-initrd", rig.image / "initrd.img",
-            "-append", f"{KERNEL_OPTIONS} root=/dev/vda rw systemd.setenv=ADDRESS={self.address}",
+            "-append", f"{KERNEL_OPTIONS} root=/dev/vda rw systemd.setenv=ADDRESS={self.address} "
+                       "systemd.default_device_timeout_sec=600",
             "-drive", f"file={disk},if=none,id=disk,cache=unsafe",
             "-device", "virtio-blk-pci,drive=disk,addr=1",
             "-netdev", f"tap,id=ssh,ifname=ssh{number},script=no,downscript=no",

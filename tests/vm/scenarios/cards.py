@@ -2,7 +2,6 @@
 import dataclasses
 import re
 
-import images
 import nodes
 from machine import Card, wait
 
@@ -140,7 +139,7 @@ FURTHER_CASES = {
 
 def run(rig):
     by_model = {model: [Card(model, model), Card(model, model)] for model in MODELS}
-    pair = nodes.Pair(rig.boot(sum(by_model.values(), []), qemu=images.qemu_with_igb()))
+    pair = nodes.Pair(rig.boot(sum(by_model.values(), []), hardware=("-smp", "2")))
     for model, cards in by_model.items():
         pair.bind(*cards)
         for case in CASES + FURTHER_CASES.get(model, ()):

@@ -8,7 +8,7 @@ from images import call
 from machine import Card, wait
 
 # Devices behind a bridge to conventional PCI share an IOMMU group. DPDK has no driver for rtl8139.
-HARDWARE = "-smp 2 -device pcie-pci-bridge,id=bridge -device rtl8139,addr=0x1e,romfile=".split()
+HARDWARE = "-device pcie-pci-bridge,id=bridge -device rtl8139,addr=0x1e,romfile=".split()
 MANAGEMENT, UNSUPPORTED = "0000:00:02.0", "0000:00:1e.0"
 AS_NODE = "setpriv --reuid ringroad --regid ringroad --init-groups"
 
