@@ -293,7 +293,9 @@ TEST_F(RoleTest, TheFinishDoesNotOvertakeLateMessages) {
   net_.flowing = false;
   const Nanos late = net_.run(kStart, kStep, milliseconds(50));
   net_.flowing = true;
-  net_.meddle = [](Wire& wire) { std::ranges::stable_partition(wire, std::not_fn(is_data)); };
+  net_.meddle = [](Wire& wire) {
+    std::ranges::rotate(wire, std::ranges::find_if_not(wire, is_data));
+  };
   net_.run(late, kStep, seconds(1));
   a.snapshot(sent_);
   EXPECT_EQ(sent_.reported, (ReceiveCounters{1'000, 64'000, 0, 0, 0, 0}));
