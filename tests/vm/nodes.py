@@ -10,6 +10,8 @@ TRAFFIC = (f"--size 64:40,1024:30,8192:20,65536:10 --rate 100 --count {MESSAGES}
 # An emulated CPU stalls for longer than the default timeouts.
 LIMITS = {"dead_after_ms": 10_000}
 CONSENSUS = {"election_timeout_ms": 3_000, "heartbeat_interval_ms": 300}
+# The sink ends with its node, and its unit is then gone.
+STOP_SINK = "systemctl stop sink 2>/dev/null || true"
 
 
 def configuration(node, devices, port=None, **sections):
@@ -92,7 +94,7 @@ class Node:
 
     def start_sink(self, command=None):
         command = command or f"ringroad-gen sink --node {self.number} --verify full"
-        self.guest.run("systemctl stop sink 2>/dev/null || true; rm -f /tmp/sink.log\n"
+        self.guest.run(f"{STOP_SINK}; rm -f /tmp/sink.log\n"
                        "systemd-run --quiet --collect --unit sink -p "
                        f"StandardOutput=file:/tmp/sink.log {command}")
         wait(lambda: self.guest.succeeds("grep receives /tmp/sink.log"), "the sink")
@@ -122,7 +124,7 @@ class Pair:
                        for card in cards)
 
     def stop(self):
-        self.guest.run("systemctl stop 'sink*' 'ringroad-*'")
+        self.guest.run(f"{STOP_SINK}; systemctl stop 'ringroad-*'")
 
     def start_with(self, *configurations):
         self.stop()

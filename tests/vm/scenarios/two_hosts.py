@@ -68,7 +68,7 @@ def they_do_it_again_after_a_reboot(one, two):
 
 def kill_9_loses_no_key_and_no_hugepage(one, two):
     def free_pages():
-        one.guest.run("systemctl stop 'sink*'")
+        one.guest.run(nodes.STOP_SINK)
         return int(one.guest.run("grep HugePages_Free /proc/meminfo").split()[1])
     before = free_pages()
     survive(one, two, "kill", lambda: (one.kill(), two.kill()))
