@@ -100,7 +100,8 @@ bool EthdevPort::plan_again() {
                               .is_card = true,
                               .fill_udp_checksum = capabilities_.fills_udp_checksum,
                               .has_vlan = options_.vlan.has_value()};
-  return make_plan(request, info) == 0 && plan_.queues == queue_count();
+  return make_plan(request, info) == 0 && plan_.queues == queue_count() &&
+         (plan_.conf.txmode.offloads != 0) == request.fill_udp_checksum;
 }
 
 // The node needs the port's capabilities before the card is there. Every card has these.
@@ -485,7 +486,7 @@ bool EthdevPort::mend() {
     if (!device_->attach()) return false;
     if (!plan_again()) {
       log_once(absl::StrCat("port nic ", options_.device,
-                            ": it has too few queues now; restart the node"));
+                            ": it lacks queues or the checksum offload now; restart the node"));
       next_start_ = monotonic_now() + seconds(5);
       return false;
     }

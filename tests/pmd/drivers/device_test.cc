@@ -539,6 +539,15 @@ TEST_F(DeviceTest, WaitsForACardThatDoesNotStartAndLetsItGoWhenAsked) {
   EXPECT_TRUE(passes_a_packet());
 }
 
+TEST_F(DeviceTest, AReplacementWithoutTheChecksumOffloadIsNotStarted) {
+  ASSERT_TRUE(start({.transmit_offloads = RTE_ETH_TX_OFFLOAD_UDP_CKSUM}).ok());
+  device_->limits.transmit_offloads = 0;
+  device_->report_event(RTE_ETH_EVENT_INTR_RMV);
+  ASSERT_TRUE(eventually([&] { return device_->detachments == 1; }));
+  port_->stop();  // waits for the attempt
+  EXPECT_EQ(device_->starts, 1u);
+}
+
 // The seconds in which a device that always sends is restarted.
 std::vector<int> restarts_of(std::uint64_t received, bool has_link) {
   SilenceWatch watch;
