@@ -77,6 +77,15 @@ void take_leave(Runtime& runtime, consensus::ConsensusThreads* consensus, const 
   wait_until([&runtime] { return runtime.finish_messages(); }, milliseconds(500), signals);
 }
 
+// DPDK's tap driver has the kernel send a real-time signal for each packet. Under traffic, a thread
+// that takes them never waits long enough to time out.
+void block_packet_signals() {
+  sigset_t signals;
+  sigemptyset(&signals);
+  for (int number = SIGRTMIN; number <= SIGRTMAX; ++number) sigaddset(&signals, number);
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+}
+
 // The thread that waits for signals until one says to stop; in between it looks after consensus,
 // and tells the service manager how the node is, and that its loop still turns: only a loop that
 // answers is alive.
@@ -86,6 +95,7 @@ void serve_signals(const sigset_t& signals, const NodeConfig& config, Runtime& r
   const timespec timeout{pause.count / 1'000'000'000, pause.count % 1'000'000'000};
   const bool looks = manager.is_heard() || consensus != nullptr;
   NodeReport report;
+  block_packet_signals();
   for (;;) {
     const int number = sigtimedwait(&signals, nullptr, looks ? &timeout : nullptr);
     if (number < 0 && errno != EAGAIN) continue;

@@ -330,6 +330,17 @@ def test_a_member_of_the_group_uses_the_node(scene):
 
 # ---- the dataplane under a manager ----
 
+FLOOD = """
+import contextlib, socket, time
+tap = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
+tap.bind(("rrtap0", 0))
+print("sending")
+while not time.sleep(0.001):
+    for _ in range(20):
+        with contextlib.suppress(OSError):
+            tap.send(bytes(60))
+"""
+
 
 class Manager:
     """Plays systemd at the other end of NOTIFY_SOCKET, and keeps all messages."""
@@ -375,6 +386,20 @@ def test_a_dataplane_says_when_it_is_ready_how_it_is_and_that_it_stops(scene):
     assert node.finish() == 0, node.tail()
     manager.wait_for("STOPPING=1")
     assert manager.count("READY=1") == 1 and "STOPPING=1" in manager.messages[-1], manager.messages
+
+
+def test_a_busy_tap_does_not_starve_the_watchdog(scene):
+    """The kernel sends a signal for each packet on a tap, to any thread that takes it."""
+    if os.geteuid() != 0:
+        raise Skip("making a tap takes root")
+    manager = Manager(scene, 2)
+    node = scene.dataplane(scene.config(1, [], ports=[{"kind": "tap", "interface": "rrtap0"}]),
+                           prefix=("unshare", "--net"))
+    flood = scene.start("flood", "nsenter", f"--target={node.child.pid}", "--net", sys.executable,
+                        "-uc", FLOOD)
+    flood.wait_for("sending")
+    manager.wait_for("WATCHDOG=1", manager.count("WATCHDOG=1") + 3, node)
+    assert flood.alive(), flood.tail()
 
 
 def test_a_failed_start_is_never_said_to_be_ready(scene):

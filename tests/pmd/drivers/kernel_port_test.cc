@@ -34,6 +34,12 @@ class KernelPortTest : public PortTest {
   }
 };
 
+// DPDK's tap driver has the kernel send a signal for each packet, which interrupts any wait.
+bool becomes_readable(int descriptor) {
+  pollfd wait{descriptor, POLLIN, 0};
+  return TEMP_FAILURE_RETRY(::poll(&wait, 1, 60'000)) == 1;
+}
+
 // The kernel's end of a tap: a packet socket bound to it.
 class PacketSocket {
  public:
@@ -50,8 +56,7 @@ class PacketSocket {
     return ::send(fd_, bytes.data(), bytes.size(), 0) == static_cast<ssize_t>(bytes.size());
   }
   std::string receive() const {
-    pollfd wait{fd_, POLLIN, 0};
-    if (::poll(&wait, 1, 60'000) != 1) return "nothing came";
+    if (!becomes_readable(fd_)) return "nothing came";
     std::string bytes(65'536, '\0');
     bytes.resize(static_cast<std::size_t>(::recv(fd_, bytes.data(), bytes.size(), 0)));
     return bytes;
@@ -108,8 +113,7 @@ TEST_F(KernelPortTest, TapWakesASleeper) {
   ASSERT_TRUE(kernel.send(bytes_of(one)));
   rte_pktmbuf_free(one);
   EXPECT_TRUE(port->queue(0).arm());
-  pollfd wait{port->queue(0).wait_descriptor(), POLLIN, 0};
-  EXPECT_EQ(::poll(&wait, 1, 60'000), 1);
+  EXPECT_TRUE(becomes_readable(port->queue(0).wait_descriptor()));
   port->queue(0).disarm();
   EXPECT_EQ(receive(*port, 1).size(), 1u);
 }
@@ -184,7 +188,7 @@ TEST_F(KernelPortTest, ADeletedTapIsALinkThatWentDownAndWakesNobody) {
   event.events = EPOLLIN;
   ASSERT_EQ(::epoll_ctl(loop, EPOLL_CTL_ADD, port->queue(0).wait_descriptor(), &event), 0);
   ASSERT_TRUE(delete_interface("rrtap0"));
-  EXPECT_EQ(::epoll_wait(loop, &event, 1, 60'000), 1) << "the loss itself wakes the loop";
+  EXPECT_TRUE(becomes_readable(loop)) << "the loss itself wakes the loop";
   EXPECT_TRUE(eventually([&] { return !port->is_link_up(); }));
   EXPECT_EQ(port->statistics().link_changes, changes + 1);
   EXPECT_EQ(::epoll_wait(loop, &event, 1, 0), 0) << "it would spin for ever";
