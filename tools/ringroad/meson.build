@@ -24,7 +24,7 @@ cli_lib = static_library('ringroad_cli',
   'doctor/memory.cc', 'doctor/node.cc', 'doctor/port.cc', 'doctor/sockets.cc', 'doctor/storage.cc',
   'doctor/port_state.cc',
   cpp_args: version_argument,
-  override_options: cold_options, dependencies: cli_dependencies)
+  override_options: large_options, dependencies: cli_dependencies)
 # Apart, since only this needs asio.
 mcp_lib = static_library('ringroad_mcp',
   'mcp/admission.cc', 'mcp/command.cc', 'mcp/http.cc', 'mcp/jobs.cc', 'mcp/mailbox.cc',
