@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """Compiles the public headers as C and as C++, and compares them with those of each release:
-the values of constants, and the size and the members of structs.
+the values of constants, the size and the members of structs, and the prototypes of functions.
+Compiles the C++ program of each release that has one.
 
 The arguments are the C and the C++ compiler.
 """
 import glob
 import os
+import re
 import subprocess
 import sys
 
@@ -30,6 +32,21 @@ def program(path: str, assertion: str) -> str:
     return "\n".join([*lines, ""])
 
 
+def redeclarations(path: str) -> str:
+    """A source that names each stored function, and then repeats its prototype."""
+    with open(path, encoding="ascii") as file:
+        prototypes = file.read()
+    uses = [f"(void){name};" for name in re.findall(r"^\w[^(]*?(\w+)\(", prototypes, re.M)]
+    return "\n".join([*(f"#include <{name}>" for name in HEADERS), "void use(void) {", *uses, "}",
+                      prototypes])
+
+
+def stored(name: str) -> list[tuple[str, str]]:
+    """The commit and the path, for each release that has such a file."""
+    return [(os.path.basename(os.path.dirname(path)), path)
+            for path in sorted(glob.glob(os.path.join(HERE, "*", name)))]
+
+
 def compile_source(compiler: str, language: str, standard: str, source: str) -> str:
     """Returns the compiler's errors."""
     command = [*compiler.split(), f"-std={standard}", *WARNINGS, "-fsyntax-only", "-x", language,
@@ -40,12 +57,17 @@ def compile_source(compiler: str, language: str, standard: str, source: str) -> 
 
 def main(c_compiler: str, cxx_compiler: str) -> int:
     tap = Tap()
-    for path in sorted(glob.glob(os.path.join(HERE, "*", "api.txt"))):
-        commit = os.path.basename(os.path.dirname(path))
+    for commit, path in stored("api.txt"):
         tap.case(f"programs in C find every constant and struct as in {commit}", compile_source(
             c_compiler, "c", "c11", program(path, "_Static_assert")).splitlines())
         tap.case(f"so do programs in C++, for {commit}", compile_source(
             cxx_compiler, "c++", "c++11", program(path, "static_assert")).splitlines())
+    for commit, path in stored("functions.txt"):
+        tap.case(f"every function has its prototype of {commit}",
+                 compile_source(c_compiler, "c", "c11", redeclarations(path)).splitlines())
+    for commit, path in stored("program.cc"):
+        tap.case(f"the C++ program of {commit} compiles",
+                 compile_source(cxx_compiler, "c++", "c++20", f'#include "{path}"\n').splitlines())
     return tap.finish()
 
 
