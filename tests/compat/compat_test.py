@@ -3,27 +3,15 @@
 the names that other programs use. The first argument is the release's commit."""
 import glob
 import sys
-import typing
 
+import agent_surface
 import released  # also finds harness and local_cluster
 import surface
 from first_program import FirstRegistry
 from harness import Scene, main, programs
+from released import differences
 
-NOT_PRINTED = {"$schema", "protocol_version", "cipher_suites"}  # they change nothing
 RELEASE = released.FIRST
-
-
-def differences(stored: typing.Any, printed: typing.Any, path: str = "") -> typing.Iterator[str]:
-    """The values of a configuration that are not in the other one."""
-    if isinstance(stored, dict) and isinstance(printed, dict):
-        for key in stored.keys() - NOT_PRINTED:
-            yield from differences(stored[key], printed.get(key), f"{path}/{key}")
-    elif isinstance(stored, list) and isinstance(printed, list) and len(stored) == len(printed):
-        for number, pair in enumerate(zip(stored, printed)):
-            yield from differences(*pair, f"{path}/{number}")
-    elif stored != printed:
-        yield f"{path}: {stored!r} became {printed!r}"
 
 
 def test_configurations_mean_the_same(scene: Scene) -> None:
@@ -61,6 +49,9 @@ def test_programs_exchange_messages(scene: Scene) -> None:
 def test_no_name_is_gone(scene: Scene) -> None:
     names = set(surface.read_names(RELEASE.path_of("surface.txt")))
     gone = names - surface.collect(released.Cluster(scene, RELEASE))
+    if RELEASE.has_agents:
+        scene.stop()
+        gone -= agent_surface.collect(scene.build)
     assert not gone, "\n".join(["no longer there:", *sorted(gone)])
 
 

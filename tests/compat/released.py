@@ -2,6 +2,7 @@
 
 Its two nodes are connected by a fabric. Node 1 has the stored consensus log and a control process.
 """
+import copy
 import dataclasses
 import json
 import os
@@ -12,13 +13,15 @@ import typing
 from first_program import DELIVERED, FirstProgram
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "e2e"))
+sys.path += [os.path.join(HERE, "..", folder) for folder in ("e2e", "e2e/gateway", "e2e/mcp")]
 import harness
 from harness import programs
 from local_cluster.program import Program
 
 LIBRARY = "dataplane/client/libringroad.so"
 GREETING = 7  # a message type
+NOT_PRINTED = {"$schema", "protocol_version", "cipher_suites"}  # they change nothing
+BATCHES = ("early", "late")  # of recorded data: in the snapshot, and in the log behind it
 
 
 @dataclasses.dataclass(frozen=True)
@@ -27,6 +30,11 @@ class Release:
 
     commit: str
 
+    @property
+    def has_agents(self) -> bool:
+        """And so streams, the gateway, MCP and the Byzantine mode."""
+        return self not in RELEASES[:2]
+
     def path_of(self, name: str) -> str:
         return os.path.join(HERE, self.commit, name)
 
@@ -34,9 +42,51 @@ class Release:
         with open(self.path_of(name), encoding="utf-8") as file:
             return json.load(file)
 
+    def unpack(self, name: str, folder: str) -> None:
+        with tarfile.open(self.path_of(f"{name}.tar.xz")) as archive:
+            archive.extractall(folder)
 
-RELEASES = (Release("4811b6c"), Release("e60434e6"))
+
+RELEASES = (Release("4811b6c"), Release("e60434e6"), Release("b5550bf2"))
 FIRST = RELEASES[0]
+
+
+def differences(stored: typing.Any, printed: typing.Any, path: str = "") -> typing.Iterator[str]:
+    """The values of a stored document that are not in the other one."""
+    if isinstance(stored, dict) and isinstance(printed, dict):
+        for key in stored.keys() - NOT_PRINTED:
+            yield from differences(stored[key], printed.get(key), f"{path}/{key}")
+    elif isinstance(stored, list) and isinstance(printed, list) and len(stored) == len(printed):
+        for number, pair in enumerate(zip(stored, printed)):
+            yield from differences(*pair, f"{path}/{number}")
+    elif stored != printed:
+        yield f"{path}: {stored!r} became {printed!r}"
+
+
+def with_build(scene: harness.Scene, build: str) -> harness.Scene:
+    """A view of the scene that starts the programs of another build. Close only the original."""
+    view = copy.copy(scene)
+    view.build = build
+    return view
+
+
+def source_of(build: str) -> str:
+    with open(f"{build}/meson-info/meson-info.json", encoding="utf-8") as file:
+        return str(json.load(file)["directories"]["source"])
+
+
+def python_client(scene: harness.Scene) -> list[str]:
+    """The prefix for a command that uses the Python client and the library of the scene's build."""
+    return ["env", f"PYTHONPATH={source_of(scene.build)}/tools/python", "PYTHONDONTWRITEBYTECODE=1",
+            f"LD_LIBRARY_PATH={os.path.dirname(scene.program(LIBRARY))}"]
+
+
+def ask(scene: harness.Scene, node: int, *words: object) -> Program:
+    """Runs a command of the CLI with --json. It must succeed."""
+    done = scene.run(scene.program(programs.CLI), *words, "--json", "--node", node, "--timeout", 60,
+                     seconds=90)
+    assert done.code == 0, f"{words}\n{done.tail()}"
+    return done
 
 
 class Cluster:
@@ -46,8 +96,7 @@ class Cluster:
                  builds: typing.Mapping[int, str] | None = None, io_lcores: int = 1) -> None:
         self.scene, self.release = scene, release
         self.builds = {1: scene.build, 2: scene.build, **(builds or {})}
-        with tarfile.open(release.path_of("log.tar.xz")) as archive:
-            archive.extractall(scene.path("log"))
+        release.unpack("log", scene.path("log"))
         self.nodes: dict[int, Program] = {}
         scene.fabric(2)
         for node in self.builds:

@@ -52,7 +52,7 @@ def flags(command: list[str]) -> typing.Iterator[str]:
     text = subprocess.run([*command, "--help"], capture_output=True, text=True, check=False).stdout
     name = " ".join([command[0].rsplit("/", 1)[1], *command[1:]])
     section = ""
-    for line in text.splitlines():
+    for line in text.replace("\\\n", "").splitlines():  # an example may continue with a flag
         if line and not line.startswith(" "):
             section = line.lower()
         if line.lstrip().startswith("-"):
