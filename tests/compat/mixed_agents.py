@@ -1,0 +1,124 @@
+"""The tests of `run` for releases with agents. Each takes two views of one scene: `old` starts the
+programs of the release, and `new` those of this build."""
+import os
+
+import agent_data
+import byzantine_data
+import gateway_data
+import members
+import released  # also finds harness
+from harness import Scene, programs, wait
+
+IDS = (1, 2, 3)
+
+
+def test_work_continues_while_nodes_and_gateways_are_upgraded(old: Scene, new: Scene) -> None:
+    """Work begins at each node before its upgrade, and ends there afterwards."""
+    cluster = members.create(old, IDS)
+    for node in IDS:
+        batch = f"batch{node}"
+        worker = agent_data.write(old, node, batch)
+        gateway_data.write(cluster.connect(node), batch)
+        worker.kill()
+        cluster.restart(node, new)
+        gateway_data.resume(cluster.connect(node), batch)
+        agent_data.resume(new, node, batch)
+
+
+def hand_over(writer: Scene, reader: Scene) -> None:
+    """Node 3 is down during the writes. It then fetches a snapshot and the streams' files."""
+    cluster = members.create(writer, IDS)
+    cluster.restart(3, reader)
+    wait(lambda: writer.run(writer.program(programs.CLI), "topic", "declare", "first", "--node",
+                            1).code == 0, 60, "the cluster to keep streams")
+    cluster.stop(3)
+    agent_data.write(writer, 1, "batch").kill()
+    gateway_data.write(cluster.connect(1), "batch")
+    cluster.gateways.pop(1).end(60)
+    for _ in range(2):  # the log keeps the entries behind the previous snapshot
+        cluster.force_snapshots()
+    cluster.restart(3, reader)
+
+    def has_fetched() -> bool:
+        status = cluster.ask(3, "raft", "status")
+        return bool(status["snapshots_installed_total"] and status["streams_whole"])
+
+    wait(has_fetched, 60, "node 3 to fetch the snapshot and the streams")
+    gateway_data.resume(cluster.connect(3), "batch")
+    agent_data.resume(reader, 3, "batch")
+
+
+def test_a_new_node_takes_over_work_from_old_ones(old: Scene, new: Scene) -> None:
+    hand_over(old, new)
+
+
+def test_an_old_node_takes_over_work_from_new_ones(old: Scene, new: Scene) -> None:
+    hand_over(new, old)
+
+
+def test_old_and_new_gateways_pass_on_requests(old: Scene, new: Scene) -> None:
+    cluster = members.create(old, IDS)
+    cluster.restart(2, new)
+    for server, client in ((1, 2), (2, 1)):
+        serving, asking = cluster.connect(server), cluster.connect(client)
+        serving.ask(f"SUB service{server} workers 1\r\n")
+        asking.ask(f"SUB _INBOX.client{client} 1\r\n")
+
+        def has_arrived() -> bool:
+            asking.publish(f"service{server}", "request", f"_INBOX.client{client}")
+            return bool(serving.ask())
+
+        wait(has_arrived, 60, "a request at the other gateway")
+        request = serving.next()
+        serving.publish(request.reply, request.data.upper())
+        while not (reply := asking.next()).data:
+            pass  # "no responders", from before the gateways met
+        assert reply.data == b"REQUEST", reply
+
+
+def work_on(nodes: Scene, clients: Scene) -> None:
+    members.create(nodes, [1])
+    agent_data.write(clients, 1, "batch").kill()
+    agent_data.resume(clients, 1, "batch")
+
+
+def test_old_agents_work_on_a_new_node(old: Scene, new: Scene) -> None:
+    work_on(new, old)
+
+
+def test_new_agents_work_on_an_old_node(old: Scene, new: Scene) -> None:
+    work_on(old, new)
+
+
+def run_cpp_program(built_with: Scene, new: Scene) -> None:
+    program = new.path("program")
+    built = new.run("c++", "-std=c++20", "-pthread", "-o", program,
+                    released.Release("b5550bf2").path_of("program.cc"),
+                    f"-I{released.source_of(built_with.build)}/dataplane/client",
+                    built_with.program(released.LIBRARY), seconds=300)
+    assert built.code == 0, built.tail()
+    members.create(new, [1])
+    ran = new.run("env", f"LD_LIBRARY_PATH={os.path.dirname(new.program(released.LIBRARY))}",
+                  program, seconds=120)
+    assert ran.code == 0, ran.tail()
+
+
+def test_an_old_cpp_binary_runs_with_the_new_library(old: Scene, new: Scene) -> None:
+    run_cpp_program(old, new)
+
+
+def test_an_old_cpp_source_runs_with_the_new_header(_: Scene, new: Scene) -> None:
+    run_cpp_program(new, new)
+
+
+def test_byzantine_voters_are_upgraded_one_by_one(old: Scene, new: Scene) -> None:
+    """While one voter is down, a quorum needs all others, of whichever build."""
+    cluster = byzantine_data.create(old)
+    for node in byzantine_data.IDS:
+        cluster.stop(node)
+        others = [one for one in byzantine_data.IDS if one != node]
+        byzantine_data.write_and_compare(cluster, f"without{node}", others)
+        cluster.restart(node, new)
+        byzantine_data.write_and_compare(cluster, f"with{node}", [node, *others])
+    for node in byzantine_data.IDS:
+        cluster.ask(node, "audit", "evidence")  # fails if it takes a member for a liar
