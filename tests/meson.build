@@ -5,9 +5,16 @@ gtest_dep = declare_dependency(compile_args: ['-O0', '-g1'], dependencies: gtest
 gtest_sim_dep = declare_dependency(compile_args: ['-O1', '-g1'], dependencies: gtest_main_dep)
 gmock_dep = dependency('gmock', include_type: 'system')
 
+# The files of e2e/ that have tests marked with @harness.timing.
+timing_files = ['balance/balance_test.py', 'consensus/faults_test.py',
+  'consensus/generator_test.py', 'demo/demo_test.py', 'deploy/rolling_test.py',
+  'discovery/gossip_test.py', 'metrics/metrics_test.py', 'qualify/qualify_test.py',
+  'session/session_test.py']
+
 # Advice is worded as on a machine, also where the tests run in a container.
-add_test_setup('machine', env: {'container': '', 'RINGROAD_SOURCES': meson.project_source_root()},
-  is_default: true)
+add_test_setup('machine', is_default: true, exclude_suites: ['long', 'containers'],
+  env: {'container': '', 'RINGROAD_SOURCES': meson.project_source_root(),
+        'RINGROAD_TIMING_FILES': ' '.join(timing_files)})
 
 subdir('scenarios')
 subdir('unit')

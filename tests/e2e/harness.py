@@ -4,14 +4,20 @@ A test is a function that takes a Scene: a cluster that is started piece by piec
 test. `main` runs every function named test_* of a module in the order they stand, each in a fresh
 scene unless the test before it kept its own, and prints TAP. No test sleeps for a fixed time:
 `wait` polls a condition until a deadline.
+
+Nodes get generous timers, except in tests that are marked with `timing`.
 """
 
 import argparse
 import contextlib
+import difflib
+import glob
 import os
+import pathlib
 import signal
 import socket
 import sys
+import tempfile
 import time
 import traceback
 import types
@@ -20,19 +26,33 @@ import typing
 TREE = os.path.normpath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
 sys.path.insert(0, os.path.join(TREE, "tools"))
 # pylint: disable=wrong-import-position
+from isolation import isolate  # noqa: E402
 from local_cluster import programs  # noqa: E402
+from local_cluster.process import HALTED, Process  # noqa: E402
 from local_cluster.program import Program  # noqa: E402
 from local_cluster.temporary_cluster import TemporaryCluster  # noqa: E402
 from local_cluster.waiting import TimedOut, until  # noqa: E402
+from readiness import Readiness  # noqa: E402
 
-__all__ = ["TREE", "Program", "Scene", "Skip", "TimedOut", "hold_port", "main", "programs",
-           "until", "wait"]
+__all__ = ["TREE", "Program", "Scene", "Skip", "TimedOut", "hold_port", "main", "paused",
+           "programs", "timing", "until", "wait"]
 
 SECONDS_LEAST = 60  # that a test waits for something before it fails
 
 
 class Skip(Exception):
     """Raised by a test that cannot run on this machine; its text is the reason."""
+
+
+def timing(test):
+    """Marks a test that depends on how fast nodes react. They have the default timers, and it runs
+    alone, in the suite `timing`."""
+    test.is_timing = True
+    return test
+
+
+def is_timing(test) -> bool:
+    return hasattr(test, "is_timing")
 
 
 class Scene(TemporaryCluster):
@@ -50,6 +70,12 @@ class Scene(TemporaryCluster):
         self.environment.update(
             PYTHONPATH=os.path.join(TREE, "tools", "python"), PYTHONDONTWRITEBYTECODE="1",
             LD_LIBRARY_PATH=self.program("dataplane/client"))
+
+    def ready(self, configs: typing.Iterable[str]) -> None:
+        """Waits until these running nodes have links to each other and name one leader, and until
+        their control processes report that."""
+        readiness = Readiness(self, configs)
+        wait(readiness.is_complete, SECONDS_LEAST, "the cluster to be ready", readiness)
 
     def stop(self) -> None:
         """Kills the dataplanes. When asked to end, each would first look for another leader."""
@@ -76,6 +102,19 @@ def wait(condition: typing.Callable[[], typing.Any], seconds: float, what: str,
     return until(condition, max(seconds, SECONDS_LEAST), what, watched)
 
 
+@contextlib.contextmanager
+def paused(*processes: Process) -> typing.Iterator[None]:
+    """The processes stand still within the block, so a test can change their files."""
+    try:
+        for process in processes:
+            process.signal(signal.SIGSTOP)
+        wait(lambda: all(one.state() == HALTED for one in processes), 20, "processes to stop")
+        yield
+    finally:
+        for process in processes:
+            process.signal(signal.SIGCONT)
+
+
 def hold_port(kind: int = socket.SOCK_STREAM) -> tuple[socket.socket, int]:
     """A port of 127.0.0.1 that nobody else is given until the socket is closed. A program that sets
     SO_REUSEADDR can listen there meanwhile."""
@@ -92,46 +131,90 @@ def last_words(scene: Scene) -> str:
     return "\n".join(f"-- {one.name} ({one.child.poll()})\n{one.tail()}" for one in told)
 
 
-def main(module: types.ModuleType) -> None:
+def collect_sanitizer_reports(folder: str) -> None:
+    """Has all programs write them there: a test may not notice that one of its programs died."""
+    os.chmod(folder, 0o1777)
+    for name in ("ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS"):
+        os.environ[name] = f"{os.environ.get(name, '')}:log_path={folder}/report"
+
+
+def take_sanitizer_reports(folder: str) -> str:
+    text = ""
+    for path in glob.glob(f"{folder}/report.*"):
+        text += pathlib.Path(path).read_text("utf-8", "replace")
+        os.unlink(path)
+    return text
+
+
+def choose_tests(module: types.ModuleType) -> tuple[str, dict[str, typing.Callable]]:
+    """Reads the command line. Returns the build directory, and the tests by name."""
     parser = argparse.ArgumentParser(description=module.__doc__)
     parser.add_argument("--build", required=True, help="meson's build directory")
+    parser.add_argument("--timing", action="store_true", help="only the tests about timing")
     parser.add_argument("tests", nargs="*", help="names of tests; all when none is given")
     options = parser.parse_args()
+    tests = {name: test for name, test in vars(module).items() if name.startswith("test_")}
+    for name in set(options.tests) - set(tests):
+        near = difflib.get_close_matches(name, tests, 1) or tests
+        parser.error(f"no test is named {name}; did you mean {', '.join(near)}?")
+    tests = {name: test for name, test in tests.items() if name in (options.tests or tests)}
+    # meson runs the timing tests of these files separately.
+    timing_files = tuple(os.environ.get("RINGROAD_TIMING_FILES", "").split())
+    if timing_files and any(map(is_timing, tests.values())):
+        if not module.__file__.endswith(timing_files):
+            parser.error("it has tests about timing; fix: add it to timing_files in "
+                         "tests/meson.build")
+    if timing_files or options.timing:
+        tests = {name: test for name, test in tests.items() if is_timing(test) == options.timing}
+    if not tests:
+        parser.error("there is no test to run")
+    return options.build, tests
+
+
+def run_tests(build: str, tests: dict[str, typing.Callable], reports: str) -> int:
+    """Returns how many failed."""
+    print(f"1..{len(tests)}", flush=True)
+    failed, scene = 0, None
+    timers = ["default" if is_timing(test) else "generous" for test in tests.values()] + [None]
+    for number, (name, test) in enumerate(tests.items(), 1):
+        os.environ["RINGROAD_TIMERS"] = timers[number - 1]
+        scene = scene or Scene(build)
+        scene.is_kept = False
+        begun, skip, failure = time.monotonic(), "", ""
+        try:
+            test(scene)
+        except Skip as reason:
+            skip = " # SKIP " + " ".join(str(reason).split())
+        except Exception:  # pylint: disable=broad-except
+            failure = f"{traceback.format_exc()}{last_words(scene)}"
+        finally:
+            if scene.is_kept and not failure and timers[number] == timers[number - 1]:
+                scene.rest()
+            else:
+                scene.close()
+                scene = None
+        failure = take_sanitizer_reports(reports) + failure
+        print(f"not ok {number} - {name}" if failure else f"ok {number} - {name}{skip}")
+        print(f"# {time.monotonic() - begun:.1f} s", flush=True)
+        if failure:
+            failed += 1
+            # To stderr: meson prints that of a failed test, but not the TAP.
+            print(f"{name}:\n{failure}", file=sys.stderr, flush=True)
+    return failed
+
+
+def main(module: types.ModuleType, on_disk: bool = False, is_isolated: bool = True) -> None:
+    """`on_disk` is for tests of storage. Tests that download packages cannot be isolated."""
+    build, tests = choose_tests(module)
+    if is_isolated:
+        isolate((TREE, build), on_disk)
     # nohup and background jobs ignore these signals. The tested programs must not inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     # So meson ends a test that takes too long. Deployments would outlive it and slow the next ones.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     signal.signal(signal.SIGHUP, signal.SIG_DFL)
     signal.signal(signal.SIGQUIT, signal.SIG_DFL)
-    tests = [
-        (name, function)
-        for name, function in vars(module).items()
-        if name.startswith("test_") and (not options.tests or name in options.tests)
-    ]
-    print(f"1..{len(tests)}", flush=True)
-    failed = 0
-    scene = None
-    for number, (name, function) in enumerate(tests, 1):
-        scene = scene or Scene(options.build)
-        scene.is_kept = False
-        begun = time.monotonic()
-        try:
-            function(scene)
-            print(f"ok {number} - {name}", flush=True)
-        except Skip as reason:
-            print(f"ok {number} - {name} # SKIP {reason}", flush=True)
-        except Exception:  # pylint: disable=broad-except
-            failed += 1
-            scene.is_kept = False
-            print(f"not ok {number} - {name}", flush=True)
-            # To stderr: meson prints that of a failed test, but not the TAP.
-            print(f"{name}:\n{traceback.format_exc()}{last_words(scene)}", file=sys.stderr,
-                  flush=True)
-        finally:
-            if scene.is_kept and number < len(tests):
-                scene.rest()
-            else:
-                scene.close()
-                scene = None
-        print(f"# {time.monotonic() - begun:.1f} s", flush=True)
+    with tempfile.TemporaryDirectory() as reports:
+        collect_sanitizer_reports(reports)
+        failed = run_tests(build, tests, reports)
     sys.exit(1 if failed else 0)

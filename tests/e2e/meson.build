@@ -24,3 +24,16 @@ subdir('client')
 subdir('cli')
 subdir('balance')
 subdir('fabric')
+
+foreach file : timing_files
+  test(file.split('/')[1].replace('_test.py', ''), find_program(file),
+    args: ['--build', meson.project_build_root(), '--timing'],
+    suite: ['timing', 'e2e'], protocol: 'tap', timeout: 600, is_parallel: false)
+endforeach
+foreach name, file : {'image': 'container/image_test.py',
+                      'manifests': 'container/manifests_test.py',
+                      'first_hour': 'package/first_hour.py',
+                      'bare_install': 'package/bare_install.py'}
+  test(name, find_program(file), args: ['--build', meson.project_build_root()],
+    suite: 'containers', protocol: 'tap', timeout: 1200, is_parallel: false)
+endforeach

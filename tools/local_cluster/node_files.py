@@ -11,6 +11,13 @@ from local_cluster import programs
 
 Json = dict[str, typing.Any]
 ZONES = 3
+# With RINGROAD_TIMERS=generous, as the tests set it: a node that gets no CPU for a moment loses
+# neither its links nor its leadership.
+GENEROUS_TIMERS: Json = {
+    "limits": {"dead_after_ms": 5000},
+    "consensus": {"election_timeout_ms": 1000},
+    "discovery": {"gossip": {"profile": "wide"}},
+}
 
 
 def path_of(folder: str, node: int) -> str:
@@ -39,6 +46,17 @@ def vhost_end(socket: str, listens: bool, options: str = "", **port: object) -> 
             "eal_extra": ["--vdev", f"{device},{'iface' if listens else 'path'}={socket}{options}"]}
 
 
+def with_timers(document: Json) -> Json:
+    """Adds the generous timers if the environment asks for them. The document's own values stay."""
+    if os.environ.get("RINGROAD_TIMERS") != "generous":
+        return document
+    timers = dict(GENEROUS_TIMERS)
+    # A single node has no rival, and would only be late to elect itself.
+    if not document.get("consensus") or document.get("cluster_nodes") == []:
+        del timers["consensus"]
+    return document | {key: values | (document.get(key) or {}) for key, values in timers.items()}
+
+
 def write_config(folder: str, node: int, peers: typing.Iterable[int], *, sockets: str = "",
                  with_zones: bool = False, **changes: object) -> str:
     """Writes the configuration of a node on the fabric and returns its path.
@@ -46,7 +64,7 @@ def write_config(folder: str, node: int, peers: typing.Iterable[int], *, sockets
     `sockets` is `folder` when not given. `changes` replace top-level keys; None leaves one out.
     """
     sockets = sockets or folder
-    document: Json = {
+    document = with_timers({
         "local_node": {**_identity(node, with_zones), "bind_address": f"10.77.0.{node}"},
         "cluster_nodes": [
             {**_identity(peer, with_zones),
@@ -56,7 +74,7 @@ def write_config(folder: str, node: int, peers: typing.Iterable[int], *, sockets
         **fabric_end(sockets, node),
         "host": {"socket": f"{sockets}/node-{node}.sock"},
         **changes,
-    }
+    })
     path = path_of(folder, node)
     with open(path, "w", encoding="utf-8") as file:
         json.dump({key: value for key, value in document.items() if value is not None}, file,

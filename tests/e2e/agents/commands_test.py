@@ -15,7 +15,7 @@ sys.path[:0] = [HERE, *(os.path.join(HERE, "..", name) for name in (".", "consen
 # pylint: disable=wrong-import-position
 import harness  # noqa: E402
 from cli_scene import Terminal  # noqa: E402
-from consensus_test import STEADY, Cluster  # noqa: E402
+from consensus_test import Cluster  # noqa: E402
 from harness import Program, programs, wait  # noqa: E402
 from team_test import TEAM, start_worker  # noqa: E402
 
@@ -325,7 +325,7 @@ CASES = (events_are_kept_and_followed, live_events_come_as_they_are_typed, any_b
 
 
 def test_the_commands_on_three_nodes(scene: harness.Scene) -> None:
-    Cluster(scene, **STEADY).leader()
+    Cluster(scene)
     shell = Shell(scene)
     for case in CASES:
         print(f"# {case.__name__}", flush=True)

@@ -12,7 +12,7 @@ sys.path[:0] = [HERE, *(os.path.join(HERE, "..", name) for name in (".", "consen
 # pylint: disable=wrong-import-position
 import harness  # noqa: E402
 from commands_test import Shell  # noqa: E402
-from consensus_test import STEADY, Cluster  # noqa: E402
+from consensus_test import Cluster  # noqa: E402
 
 NOBODY = 65534
 DENIED = 7  # the CLI's exit code
@@ -34,7 +34,7 @@ def test_posts_keep_their_order_while_the_leader_is_killed(scene: harness.Scene)
 
 
 def test_topics_of_one_copy_outlast_a_change_of_members(scene: harness.Scene) -> None:
-    cluster = Cluster(scene, count=4, members=3, **STEADY)
+    cluster = Cluster(scene, count=4, members=3)
     cluster.leader()
     sh = Shell(scene)
     topics = range(8)
@@ -66,7 +66,7 @@ def test_topics_of_one_copy_outlast_a_change_of_members(scene: harness.Scene) ->
 
 
 def test_the_ordered_log_is_a_topic_without_raising_the_level(scene: harness.Scene) -> None:
-    Cluster(scene, **STEADY).leader()
+    Cluster(scene)
     sh = Shell(scene)
     assert sh.out("ringroad topic publish ringroad.log one two") == [
         "published 2 events to ringroad.log, from position 1"]
@@ -104,4 +104,4 @@ def test_a_user_may_do_what_the_rules_allow(scene: harness.Scene) -> None:
 
 
 if __name__ == "__main__":
-    harness.main(sys.modules[__name__])
+    harness.main(sys.modules[__name__], on_disk=True)

@@ -14,7 +14,6 @@ NODES = 5
 SECONDS = 4
 ALGORITHMS = ("round robin", "least loaded", "latency", "adaptive", "consistent hash")
 ERROR_SHARE_MAX = 0.1
-TRIES = 5  # an answer is late, too, when a busy machine has no time for it, but hardly in each try
 
 
 def start_server(scene: harness.Scene, node: int) -> Program:
@@ -56,16 +55,14 @@ def largest_error_share(scene: harness.Scene, servers: dict[int, Program]) -> fl
     return max(shares)
 
 
+@harness.timing
 def test_clients_hardly_notice_servers_that_fail(scene: harness.Scene) -> None:
     configs, _ = scene.start_nodes(NODES, balance={"slow_start_ms": 1000})
     scene.controls(configs)
+    scene.ready(configs)
     servers = {node: start_server(scene, node) for node in range(1, NODES + 1)}
-    shares: list[float] = []
-    while not shares or shares[-1] >= ERROR_SHARE_MAX:
-        assert len(shares) < TRIES, f"shares of requests that failed: {shares}"
-        if not servers[5].alive():
-            servers[5] = start_server(scene, 5)
-        shares.append(largest_error_share(scene, servers))
+    share = largest_error_share(scene, servers)
+    assert share < ERROR_SHARE_MAX, f"{share:.0%} of a client's requests failed"
 
 
 if __name__ == "__main__":

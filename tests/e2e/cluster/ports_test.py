@@ -44,8 +44,7 @@ class TwoFabrics:
                  for folder in self.folders]
         ports[1]["address"] = f"10.78.0.{node}"
         endpoints = [{"address": f"10.{network}.0.{peer}"} for network in (77, 78)]
-        # No link is down for lack of time of a busy machine.
-        return self.scene.config(node, (1, 2), ports=ports, limits={"dead_after_ms": 10_000},
+        return self.scene.config(node, (1, 2), ports=ports,
                                  cluster_nodes=[{"node_id": peer, "endpoints": endpoints}])
 
 

@@ -193,4 +193,4 @@ def test_a_damaged_backup_changes_nothing(scene):
 
 
 if __name__ == "__main__":
-    harness.main(sys.modules[__name__])
+    harness.main(sys.modules[__name__], on_disk=True)

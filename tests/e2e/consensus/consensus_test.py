@@ -14,10 +14,6 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import harness  # noqa: E402  pylint: disable=wrong-import-position
 from harness import programs, wait  # noqa: E402  pylint: disable=wrong-import-position
 
-# Leadership stays where a test has seen or brought it, though the machine may have no time for a
-# node for some hundred milliseconds. Another leader is elected later, too.
-STEADY = {"election_timeout_ms": 1000}
-
 
 class Cluster:
     """Nodes 1 to `count`. The first `members` of them are the first members of consensus.
@@ -46,6 +42,7 @@ class Cluster:
         self.nodes, self.controls = {}, {}
         self.start(*self.ids)
         self.start_controls(*self.ids)
+        scene.ready(self.configs[node] for node in self.members)
 
     def _start_all(self, name: str, program: str,
                    nodes: tuple[int, ...]) -> dict[int, harness.Program]:
@@ -164,7 +161,7 @@ def test_a_minority_refuses_says_why_and_tells_what_it_has_when_asked_for_that(s
 
 
 def test_a_node_is_added_promoted_and_removed_while_it_all_runs(scene):
-    cluster = Cluster(scene, count=4, members=3, **STEADY)
+    cluster = Cluster(scene, count=4, members=3)
     cluster.ask(1, "registry", "put", "color", "blue")
     leader = cluster.leader()
     cluster.ask(leader, "cluster", "add", 4)
@@ -182,7 +179,7 @@ def test_a_node_is_added_promoted_and_removed_while_it_all_runs(scene):
 
 def test_leader_and_members_follow_the_configuration_by_themselves(scene):
     cluster = Cluster(scene, count=4, members=3, changes={"with_zones": True}, leader_zone="az-2",
-                      membership="automatic", remove_missing_after_s=10, **STEADY)
+                      membership="automatic", remove_missing_after_s=10)
     cluster.leader()
 
     def led():  # leadership may be on its way already, and nobody leads for a moment
@@ -287,7 +284,7 @@ def test_what_is_wrong_with_a_log_is_said_before_the_node_runs(scene):
 
 
 def test_a_wiped_node_does_not_come_back_under_its_name_unasked(scene):
-    cluster = Cluster(scene, **STEADY)
+    cluster = Cluster(scene)
     wiped = cluster.others(cluster.leader())[0]
     cluster.ask(wiped, "registry", "put", "color", "blue")
     cluster.kill(wiped)
@@ -403,4 +400,4 @@ def test_a_node_without_consensus_says_so(scene):
 
 
 if __name__ == "__main__":
-    harness.main(sys.modules[__name__])
+    harness.main(sys.modules[__name__], on_disk=True)

@@ -9,6 +9,7 @@ faults_test.py --build DIR --nodes 5 --seconds 600 --seed 7       a long one, or
 
 import argparse
 import os
+import shutil
 import signal
 import sys
 import time
@@ -110,7 +111,7 @@ def endure_faults(scene, cluster):
     tell(befallen, told["gaps"])
     if judged.code != 0:
         kept = os.path.join(scene.build, f"faults-history-{OPTIONS.seed}-{len(cluster.ids)}")
-        os.replace(path, kept)
+        shutil.move(path, kept)
         raise AssertionError(f"the history, kept as {kept}, is not linearizable\n{judged.tail()}")
     cluster.wait_until_alike()
     planted = scene.path("planted")
@@ -120,10 +121,12 @@ def endure_faults(scene, cluster):
     assert longest < PATIENCE, f"no write was acknowledged for {longest:.1f} s"
 
 
+@harness.timing
 def test_three_nodes_lose_no_acknowledged_write(scene):
     endure(scene, 3)
 
 
+@harness.timing
 def test_five_nodes_lose_no_acknowledged_write(scene):
     endure(scene, 5)
 

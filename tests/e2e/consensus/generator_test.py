@@ -51,22 +51,15 @@ def test_an_embedded_cluster_writes_reads_and_keeps(scene):
         assert "Percentile" in file.read()
 
 
+@harness.timing
 def test_an_open_loop_asks_at_its_rate_and_a_person_sees_a_line_a_second(scene):
-    def asks_enough():
-        """On a busy machine answers may be so late that it asks less."""
-        run = finished(
-            scene.generator("consensus", "--embedded", 5, "--rate", "2K", "--duration", "2s",
-                            "--spread", "--compressible")  # fmt: skip
-        )
-        text = "\n".join(run.out)
-        for word in ("open loop at 2000/s", "writes/s", "rate ", "write ", "each as last"):
-            assert word in text, f"no {word!r}\n{run.tail()}"
-        total = next(line for line in run.out if line.startswith("total"))
-        asked = int(total.split()[1].replace(",", ""))
-        assert asked <= 4_100, total
-        return asked >= 1_000
-
-    wait(asks_enough, 60, "a run with at least 1,000 requests")
+    run = finished(scene.generator("consensus", "--embedded", 5, "--rate", "2K", "--duration", "2s",
+                                   "--spread", "--compressible"))
+    text = "\n".join(run.out)
+    for word in ("open loop at 2000/s", "writes/s", "rate ", "write ", "each as last"):
+        assert word in text, f"no {word!r}\n{run.tail()}"
+    total = next(line for line in run.out if line.startswith("total"))
+    assert 1_000 <= int(total.split()[1].replace(",", "")) <= 4_100, total
 
 
 def test_through_a_node_it_survives_the_leader(scene):

@@ -13,7 +13,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "cli"), HERE]
 import fake_control as interface  # noqa: E402  pylint: disable=wrong-import-position
 import harness  # noqa: E402  pylint: disable=wrong-import-position
-from consensus_test import STEADY, Cluster  # noqa: E402  pylint: disable=wrong-import-position
+from consensus_test import Cluster  # noqa: E402  pylint: disable=wrong-import-position
 from harness import wait  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster import sockets  # noqa: E402  pylint: disable=wrong-import-position
 
@@ -53,7 +53,7 @@ def fits(process):
 
 
 def test_the_log_shows_its_entries_and_what_they_are(scene):
-    cluster = Cluster(scene, **STEADY)
+    cluster = Cluster(scene)
     leader = cluster.leader()
     other = cluster.others(leader)[0]
     cluster.ask(other, "registry", "put", "color", "blue")
@@ -117,7 +117,7 @@ def test_changes_of_the_members_are_named_in_the_log(scene):
 
 
 def test_a_drained_leader_hands_over_and_takes_no_new_work_until_it_is_undrained(scene):
-    cluster = Cluster(scene, **STEADY)
+    cluster = Cluster(scene)
     leader = cluster.leader()
     other = cluster.others(leader)[0]
     cluster.ask(leader, "registry", "put", "color", "blue")
@@ -145,7 +145,7 @@ def test_a_drained_leader_hands_over_and_takes_no_new_work_until_it_is_undrained
 
 
 def test_a_drained_node_that_is_elected_hands_over_again(scene):
-    cluster = Cluster(scene, **STEADY)
+    cluster = Cluster(scene)
     leader = cluster.leader()
     drained, third = cluster.others(leader)
     shown = fits(cluster.ask(drained, "node", "drain", drained))
@@ -160,7 +160,7 @@ def test_a_drained_node_that_is_elected_hands_over_again(scene):
 
 
 def test_a_drained_node_is_not_asked_to_lead(scene):
-    cluster = Cluster(scene, **STEADY)
+    cluster = Cluster(scene)
     leader = cluster.leader()
     drained, third = cluster.others(leader)
     cluster.ask(drained, "node", "drain", drained)
@@ -191,7 +191,7 @@ def test_a_leader_that_nobody_can_follow_says_so_when_it_is_drained(scene):
 
 
 def test_each_refusal_is_said_in_its_own_words(scene):
-    cluster = Cluster(scene, count=3, members=2, **STEADY)
+    cluster = Cluster(scene, count=3, members=2)
     leader = cluster.leader()
     cluster.ask(leader, "cluster", "add", 3)
     wait(lambda: cluster.status(leader)["learners"] == [3], 20, "the learner")
@@ -210,7 +210,7 @@ def test_each_refusal_is_said_in_its_own_words(scene):
 
 def test_many_watches_through_control_outlive_a_dataplane_that_is_halted_and_killed(
         scene: harness.Scene) -> None:  # fmt: skip
-    cluster = Cluster(scene, **STEADY)
+    cluster = Cluster(scene)
     cluster.ask(1, "registry", "put", "other", "key")
     control, count = scene.path("node-1-control.sock"), 40
     with concurrent.futures.ThreadPoolExecutor(count) as pool:

@@ -13,7 +13,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, ".."), HERE]
 import harness  # noqa: E402  pylint: disable=wrong-import-position
 from backup_test import write_backup  # noqa: E402  pylint: disable=wrong-import-position
-from consensus_test import STEADY, Cluster  # noqa: E402  pylint: disable=wrong-import-position
+from consensus_test import Cluster  # noqa: E402  pylint: disable=wrong-import-position
 from harness import Scene, wait  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster.program import Program  # noqa: E402  pylint: disable=wrong-import-position
 
@@ -52,7 +52,7 @@ def parts(scene: Scene, node: int) -> list[str]:
 
 
 def test_a_member_comes_back_though_its_own_snapshot_is_due(scene: Scene) -> None:
-    cluster = Cluster(scene, **SHORT, **STEADY)
+    cluster = Cluster(scene, **SHORT)
     fill(cluster, 4)
     leader = cluster.leader()
     away = cluster.others(leader)[0]
@@ -70,7 +70,7 @@ def test_a_member_comes_back_though_its_own_snapshot_is_due(scene: Scene) -> Non
 
 
 def test_a_damaged_snapshot_is_replaced_and_reaches_a_new_member(scene: Scene) -> None:
-    cluster = Cluster(scene, count=3, members=2, **SHORT, **STEADY)
+    cluster = Cluster(scene, count=3, members=2, **SHORT)
     fill(cluster, 4)
     leader = cluster.leader()
     wait(lambda: (cluster.fill_log(leader),
@@ -103,7 +103,7 @@ def test_two_drained_nodes_leave_the_lead_and_the_leases_to_a_third(scene: Scene
 
 
 def test_members_removed_at_once_are_all_removed_when_the_commands_end(scene: Scene) -> None:
-    cluster = Cluster(scene, count=5, **STEADY)
+    cluster = Cluster(scene, count=5)
     leader = cluster.leader()
     leaving = cluster.others(leader)[:2]
     stay = [node for node in cluster.ids if node not in leaving]
@@ -117,7 +117,7 @@ def test_members_removed_at_once_are_all_removed_when_the_commands_end(scene: Sc
 
 
 def test_the_last_quorum_is_not_removed_unless_forced(scene: Scene) -> None:
-    cluster = Cluster(scene, **STEADY)
+    cluster = Cluster(scene)
     leader = cluster.leader()
     halted, left = cluster.others(leader)
     os.kill(cluster.nodes[halted].child.pid, signal.SIGSTOP)

@@ -10,7 +10,7 @@ import sys
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..")]
 import harness  # noqa: E402  pylint: disable=wrong-import-position
-from consensus_test import STEADY, Cluster  # noqa: E402  pylint: disable=wrong-import-position
+from consensus_test import Cluster  # noqa: E402  pylint: disable=wrong-import-position
 from harness import programs, wait  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster import sockets  # noqa: E402  pylint: disable=wrong-import-position
 
@@ -20,7 +20,7 @@ class Troubled(Cluster):
 
     def __init__(self, scene, **consensus):
         scene.environment["LD_PRELOAD"] = scene.program("tests/e2e/consensus/libbad_disk.so")
-        super().__init__(scene, changes={"metrics": {"listen": "127.0.0.1:0"}}, **STEADY,
+        super().__init__(scene, changes={"metrics": {"listen": "127.0.0.1:0"}},
                          **consensus)  # fmt: skip
         self.leader()
         self.ask(1, "cluster", "transfer-leader", 1)

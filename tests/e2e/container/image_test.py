@@ -187,4 +187,4 @@ def test_a_node_without_hugepages_says_what_the_host_must_do(scene: harness.Scen
 
 
 if __name__ == "__main__":
-    harness.main(sys.modules[__name__])
+    harness.main(sys.modules[__name__], is_isolated=False)

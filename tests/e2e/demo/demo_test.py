@@ -10,14 +10,13 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../consensus"))
 import harness
-from consensus_test import STEADY, Cluster
+from consensus_test import Cluster
 from harness import wait
 
 
 def two_nodes(scene):
-    _, nodes = scene.start_nodes(2)
-    for number, node in enumerate(nodes, 1):
-        node.wait_for(f"link     node {3 - number} is up")
+    configs, nodes = scene.start_nodes(2)
+    scene.ready(configs)
     return nodes
 
 
@@ -142,24 +141,22 @@ def test_consensus_is_shown_call_by_call_and_timed(scene):
     assert refused.finish() == 1 and "deploy --byzantine" in refused.text(), refused.tail()
 
 
+@harness.timing
 def test_balancing_spreads_over_the_nodes_that_answer(scene: harness.Scene) -> None:
     configs, _ = scene.start_nodes(3, balance={"slow_start_ms": 0})
     scene.controls(configs)
-
-    def is_spread() -> bool:
-        """At first links may be down, and on a busy machine failures may be noticed late."""
-        first = demo(scene, 1, 4, 1)
-        first.finish()
-        told = {int(node): (int(chosen), int(answered)) for node, chosen, answered in re.findall(
-            r"node (\d) +chosen (\d+) times, answered (\d+)", first.text())}
-        return len(told) == 3 and told[3][1] == 0 and 2 * told[3][0] < min(told[1][1], told[2][1])
-
+    scene.ready(configs)
     demo(scene, 2, 1, 600).wait_for("received   round trip")  # node 3 has none
-    wait(is_spread, 60, "nodes 1 and 2 to get most requests")
+    first = demo(scene, 1, 4, 3)
+    first.finish()
+    told = {int(node): (int(chosen), int(answered)) for node, chosen, answered in re.findall(
+        r"node (\d) +chosen (\d+) times answered (\d+)", first.text().replace(",", ""))}
+    assert len(told) == 3 and told[3][1] == 0, first.tail()
+    assert 2 * told[3][0] < min(told[1][1], told[2][1]), first.tail()
 
 
 def test_a_follower_that_plays_failover_tells_how_long_the_leaders_death_was_felt(scene):
-    cluster = Cluster(scene, **STEADY)
+    cluster = Cluster(scene)
     leader = cluster.leader()
     watching = demo(scene, cluster.others(leader)[0], 5, 600)
     watching.wait_for(f"deploy_distributed.sh stop {leader} dataplane")
@@ -174,7 +171,7 @@ def test_a_follower_that_plays_failover_tells_how_long_the_leaders_death_was_fel
 
 
 def test_agents_do_each_job_though_one_of_them_is_killed(scene: harness.Scene) -> None:
-    cluster = Cluster(scene, **STEADY)
+    cluster = Cluster(scene)
     shown = demo(scene, cluster.leader(), 7, 1)
     assert shown.finish(120) == 0 and "! ben is killed" in shown.text(), shown.tail()
     submitted = number(r"jobs +([\d,]+) submitted", shown)

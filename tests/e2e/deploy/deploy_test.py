@@ -47,7 +47,7 @@ def test_three_nodes_that_name_no_peer_see_one_another_and_leave_nothing(scene):
         for node in (1, 2, 3):
             with open(deployment.path(f"node-{node}.json"), encoding="utf-8") as file:
                 config = json.load(file)
-            assert "cluster_nodes" not in config and "discovery" not in config, config
+            assert "cluster_nodes" not in config and set(config["discovery"]) == {"gossip"}, config
         assert sorted(os.listdir(deployment.path("processes"))) == sorted(NAMES)
         for name in NAMES:
             pid, start = deployment.record(name)

@@ -15,9 +15,8 @@ from steady_load import Load  # noqa: E402  pylint: disable=wrong-import-positio
 from local_cluster import rolling  # noqa: E402  pylint: disable=wrong-import-position
 
 # If a leader ends without handing over, writes wait for an election, which begins after this time.
-ELECTION_MS = 3000
-WAIT_MS_MAX = 2000  # of a write, from its first attempt to the answer
-TRIES = 4  # a busy machine may delay a write for so long, but hardly in each of them
+ELECTION_MS = 5000
+WAIT_MS_MAX = 4000  # of a write, from its first attempt to the answer
 
 
 def test_a_node_that_does_not_report_its_log_is_waited_for(_):
@@ -33,14 +32,13 @@ def test_a_node_that_does_not_report_its_log_is_waited_for(_):
 
 
 def restart_under_load(scene, restart):
-    waits = []
-    while not waits or waits[-1] > WAIT_MS_MAX:
-        assert len(waits) < TRIES, f"writes waited {waits} ms"
-        load = Load(scene, sender=1, receiver=2, writers=(1, 2, 3))
-        restart()
-        waits.append(load.check()["longest_ms"])
+    load = Load(scene, sender=1, receiver=2, writers=(1, 2, 3))
+    restart()
+    written = load.check()
+    assert written["longest_ms"] <= WAIT_MS_MAX, f"a write waited for an election: {written}"
 
 
+@harness.timing
 def test_a_rolling_restart_loses_nothing_and_delays_no_write(scene):
     with Session(scene) as session:
         session.be_patient_with_leaders(ELECTION_MS)
@@ -51,6 +49,7 @@ def test_a_rolling_restart_loses_nothing_and_delays_no_write(scene):
         assert same == ["fabric"], same
 
 
+@harness.timing
 def test_a_dataplane_that_is_told_to_stop_hands_over_and_leaves_nothing_unknown(scene):
     with Session(scene) as session:
         session.be_patient_with_leaders(ELECTION_MS)

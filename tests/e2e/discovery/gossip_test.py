@@ -60,27 +60,22 @@ class Members:
         print(f"# {what}: known everywhere after {max(seconds):.1f} s", flush=True)
 
 
+@harness.timing
 def test_sixteen_control_processes_run_steadily(scene):
     members = Members(scene, 16)
     processes = [control.process for control in members.controls.values()]
     failures = lambda: sum("member failed" in line for control in members.controls.values()
                            for line in list(control.err))
-
-    def run_steadily():
-        """For some seconds. A machine that has no time for a node may make it look dead."""
-        failed, seconds = failures(), sum(one.cpu_seconds() for one in processes)
-        begun = time.monotonic()
-        wait(lambda: time.monotonic() - begun >= MEASURED_SECONDS, 20, "their work")
-        taken = sum(one.cpu_seconds() for one in processes) - seconds
-        share = taken / (time.monotonic() - begun)
-        print(f"# 16 control processes took {share:.0%} of one CPU, {share / 16:.1%} each",
-              flush=True)
-        # The limit is half of a machine with two CPUs.
-        return share < 1 and failures() == failed
-
-    wait(run_steadily, 60, "seconds in which no member fails")
+    failed, seconds = failures(), sum(one.cpu_seconds() for one in processes)
+    begun = time.monotonic()
+    wait(lambda: time.monotonic() - begun >= MEASURED_SECONDS, 20, "their work")
+    share = (sum(one.cpu_seconds() for one in processes) - seconds) / (time.monotonic() - begun)
+    print(f"# 16 control processes took {share:.0%} of one CPU, {share / 16:.1%} each", flush=True)
+    assert share < 1  # half of a machine with two CPUs
+    assert failures() == failed, "a running member was declared failed"
 
 
+@harness.timing
 def test_deaths_and_returns_are_known_everywhere(scene):
     members = Members(scene, 5)
     members.controls[5].kill()

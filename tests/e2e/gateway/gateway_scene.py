@@ -33,12 +33,11 @@ class Gateways:
         self.configs = {}
         for node in ids:
             keys = scene.make_log(node, ids)
-            # The leader stays, though a busy machine may have no time for it for a while.
-            keys["consensus"]["election_timeout_ms"] = 1000 if count > 1 else 150
             keys["gateway"] = {"listen": f"127.0.0.1:{self.ports[node]}", **(gateway or OPEN)}
             self.configs[node] = scene.config(node, ids, **keys, **changes)
         scene.fabric(max(count, 2))
         self.nodes = dict(zip(ids, scene.dataplanes(self.configs.values())))
+        scene.ready(self.configs.values())
         self.programs: dict[int, Program] = {}
         self.start(*ids)
 

@@ -11,7 +11,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [HERE, os.path.join(HERE, ".."), os.path.join(HERE, "..", "consensus")]
 # pylint: disable=wrong-import-position
 import harness  # noqa: E402
-from consensus_test import STEADY, Cluster  # noqa: E402
+from consensus_test import Cluster  # noqa: E402
 from model import Listener, command, foreign  # noqa: E402
 from npm_packages import offer_npm_packages  # noqa: E402
 
@@ -32,7 +32,7 @@ def start_one_node(scene: harness.Scene) -> None:
 
 def test_three_agents_meet_and_share_a_job(scene: harness.Scene) -> None:
     node = offer_npm_packages(scene, os.path.join(HERE, "meeting.mjs"))
-    Cluster(scene, **STEADY).leader()
+    Cluster(scene)
     carol, dave = Listener(scene, "carol", 2), Listener(scene, "dave", 3)
     meeting = scene.run(node, scene.path("meeting.mjs"), carol.url, dave.url, *command(scene, 1),
                         seconds=200)

@@ -15,7 +15,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [HERE, os.path.join(HERE, ".."), os.path.join(HERE, "..", "consensus")]
 # pylint: disable=wrong-import-position
 import harness  # noqa: E402
-from consensus_test import STEADY, Cluster  # noqa: E402
+from consensus_test import Cluster  # noqa: E402
 from harness import wait  # noqa: E402
 from model import (HELLO, LONG, META, STATELESS, Listener, Model, command, foreign,  # noqa: E402
                    id_in, text_of, tool_call)
@@ -455,7 +455,7 @@ CASES = (letters_are_marked_and_long_ones_are_cut, no_name_looks_like_another,
 
 
 def test_the_tools_on_three_nodes(scene: harness.Scene) -> None:
-    cluster = Cluster(scene, **STEADY)
+    cluster = Cluster(scene)
     cluster.leader()
     ann, ben = Model(scene, "ann", 1), Model(scene, "ben", 2)
     for case in CASES:

@@ -147,6 +147,7 @@ def test_a_request_that_never_ends_is_cut_short(scene):
 # ---- clients that are slow, or many ----
 
 
+@harness.timing
 def test_clients_that_are_slow_to_ask_hold_nobody_up(scene):
     _, place = metrics_node(scene)
 
@@ -162,9 +163,10 @@ def test_clients_that_are_slow_to_ask_hold_nobody_up(scene):
 
     for said in (b"", b"GET /metrics HTTP/1.1\r\n",
                  b"POST / HTTP/1.1\r\nContent-Length: 99999\r\n\r\n"):  # fmt: skip
-        wait(lambda words=said: seconds_held(words) < 1, 30, f"nobody to be held up by {said}")
+        assert seconds_held(said) < 1, said
 
 
+@harness.timing
 def test_clients_that_are_slow_to_take_their_answer_hold_nobody_up(scene):
     alone = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && exec "$@"',
              "sh"]  # fmt: skip

@@ -14,9 +14,6 @@ import sys
 
 import http_client
 
-# A busy machine may take the time that is measured here, but hardly in each try.
-TRIES = 5
-
 
 @contextlib.contextmanager
 def serving():
@@ -61,8 +58,8 @@ def main():
         file.write("4096 4096 4096")
     with serving() as (_, place):
         for action in (lambda client: None), (lambda client: client.recv(100)):
-            assert any(holds_nobody_up(place, action) for _ in range(TRIES))
-    assert any(ends_soon() for _ in range(TRIES))
+            assert holds_nobody_up(place, action)
+    assert ends_soon()
 
 
 if __name__ == "__main__":

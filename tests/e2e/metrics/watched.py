@@ -35,10 +35,7 @@ class Watched:
         self.configs = {node: self.config(node, **changes) for node in ids}
         self.dataplanes = dict(zip(ids, scene.dataplanes(self.configs.values())))
         self.controls = dict(zip(ids, scene.controls(self.configs.values())))
-        for node, dataplane in self.dataplanes.items():
-            for peer in ids:
-                if peer != node:
-                    dataplane.wait_for(f"node {peer} is up")
+        scene.ready(self.configs.values())
         rules = f"{monitoring.write(scene, '--faster', FASTER)}/ringroad-alerts.yml"
         self.begun = time.monotonic()
         self.prometheus = Prometheus(scene, map(self.metrics_of, ids), [rules])

@@ -33,4 +33,4 @@ def test_few_packages_come_along_and_the_quickstart_ends(scene: harness.Scene) -
 
 
 if __name__ == "__main__":
-    harness.main(sys.modules[__name__])
+    harness.main(sys.modules[__name__], is_isolated=False)

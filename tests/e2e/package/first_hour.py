@@ -227,4 +227,4 @@ def test_the_first_hour(scene: harness.Scene) -> None:
 
 
 if __name__ == "__main__":
-    harness.main(sys.modules[__name__])
+    harness.main(sys.modules[__name__], on_disk=True)

@@ -150,4 +150,4 @@ def test_an_installation_works_below_any_prefix(scene: harness.Scene) -> None:
 
 
 if __name__ == "__main__":
-    harness.main(sys.modules[__name__])
+    harness.main(sys.modules[__name__], on_disk=True)

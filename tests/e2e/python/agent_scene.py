@@ -26,6 +26,7 @@ class Cluster:
         self.configs = {node: scene.config(node, NODES, **scene.make_log(node, NODES))
                         for node in NODES}
         self.dataplanes = dict(zip(NODES, scene.dataplanes(self.configs.values(), first_build)))
+        scene.ready(self.configs.values())
 
     def socket(self, node: int) -> str:
         return self.scene.path(f"node-{node}.sock")

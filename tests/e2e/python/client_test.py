@@ -32,6 +32,7 @@ def start_nodes(scene: harness.Scene, **changes: typing.Any) -> list[str]:
     configs = [scene.config(node, (1, 2), **scene.make_log(node, (1, 2)), **changes)
                for node in (1, 2)]
     scene.dataplanes(configs)
+    scene.ready(configs)
     return configs
 
 
@@ -125,6 +126,7 @@ def test_work_goes_to_a_healthy_node(scene: harness.Scene) -> None:
         assert lacking.finish() == 1 and "has no load_balancer" in lacking.text(), lacking.tail()
         raise harness.Skip("this libringroad does not balance")
     scene.controls(configs)
+    scene.ready(configs)
     for node in (1, 2):
         example(scene, "length", node).wait_for("serving")
     runs: list[Program] = []
@@ -135,8 +137,6 @@ def test_work_goes_to_a_healthy_node(scene: harness.Scene) -> None:
 
     harness.wait(has_worked, 30, "the nodes to know each other's health")
     assert runs[-1].out[0] in [f"node {node}: word has 4" for node in (1, 2)], runs[-1].tail()
-
-    harness.wait(lambda: os.path.exists(scene.path("node-1-services")), 30, "the table of services")
 
     # Without room to send, a node is none the worse.
     def has_chosen() -> bool:

@@ -30,6 +30,7 @@ def start_inline_sink(scene):
     sink.wait_for("receives")
 
 
+@harness.timing
 def test_a_clean_path_passes_with_all_its_figures(scene):
     # Without a limit the rate is the CPUs', and other tests may take those before the soak.
     scene.fabric(2, "--fault", f"1->2 rate={WIRE_BITS_PER_S}")
@@ -56,6 +57,7 @@ def test_a_clean_path_passes_with_all_its_figures(scene):
     assert lines == result["trials"], run.tail()
 
 
+@harness.timing
 def test_the_rate_from_which_on_a_path_loses_frames_is_found(scene):
     scene.fabric(2, "--fault", f"1->2 rate={WIRE_BITS_PER_S}")
     start_inline_sink(scene)

@@ -12,8 +12,6 @@ from harness import programs, wait  # noqa: E402  pylint: disable=wrong-import-p
 __all__ = ["Guarded", "assert_all_arrived", "count", "harness", "programs", "wait"]
 
 CLUSTER = "guarded"
-# No link is down because a busy machine has no time for a node.
-LIMITS = {"dead_after_ms": 5000}
 
 
 class Guarded:
@@ -29,7 +27,7 @@ class Guarded:
         scene.fabric(ports or count)
         self.configs = {
             node: scene.config(node, self.ids, cluster={"name": CLUSTER},
-                               control={"log": {"level": "debug"}}, limits=LIMITS,
+                               control={"log": {"level": "debug"}},
                                dataplane={"io_lcores": (io_lcores or {}).get(node, 1)},
                                security={"tls": {"directory": scene.path(f"tls/node-{node}"),
                                                  **signs(node), **tls}
@@ -37,10 +35,7 @@ class Guarded:
             for node in self.ids}  # fmt: skip
         self.dataplanes = dict(zip(self.ids, scene.dataplanes(self.configs.values())))
         self.controls = dict(zip(self.ids, scene.controls(self.configs.values())))
-        for node, dataplane in self.dataplanes.items():
-            for peer in self.ids:
-                if peer != node:
-                    dataplane.wait_for(f"node {peer} is up")
+        scene.ready(self.configs.values())
 
     def certify(self, folder="tls"):
         """New certificates, by the authority of the folder or, if there is none yet, a new one."""

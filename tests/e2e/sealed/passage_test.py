@@ -3,7 +3,7 @@
 
 import sys
 
-from guarded import CLUSTER, LIMITS, Guarded, assert_all_arrived, harness, programs, wait
+from guarded import CLUSTER, Guarded, assert_all_arrived, harness, programs, wait
 
 
 def encrypt(nodes, node, **tls):
@@ -12,7 +12,7 @@ def encrypt(nodes, node, **tls):
         running.kill()
         running.finish()
     directory = nodes.scene.path(f"tls/node-{node}")
-    config = nodes.scene.config(node, nodes.ids, cluster={"name": CLUSTER}, limits=LIMITS,
+    config = nodes.scene.config(node, nodes.ids, cluster={"name": CLUSTER},
                                 security={"tls": {"directory": directory, **tls}})  # fmt: skip
     nodes.configs[node] = config
     nodes.dataplanes[node] = nodes.scene.dataplane(config)

@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """Encrypted links of three real nodes: who gets a secret, and what becomes of links without."""
 
-import contextlib
-import json
 import os
 import shutil
 import signal
@@ -26,28 +24,6 @@ def assert_all_arrived(traffic):
     assert figures["received"] == figures["sent"] > 0 and figures["lost"] == 0, figures
 
 
-@contextlib.contextmanager
-def patient_links(session):
-    """Within the block no link between nodes 1 and 2 goes down because a busy machine has no time
-    for one of them."""
-    held = {}
-    for node in (1, 2):
-        with open(session.path(f"node-{node}.json"), encoding="utf-8") as file:
-            held[node] = json.load(file)
-
-    def apply(**limits):
-        for node, document in held.items():
-            path = session.scene.path("changed.json")
-            with open(path, "w", encoding="utf-8") as file:
-                json.dump(dict(document, limits=dict(document.get("limits", {}), **limits)), file)
-            session.cli("config", "apply", path, "--node", node)
-
-    apply(dead_after_ms=10_000)
-    yield
-    session.wait_until_healthy()
-    apply()
-
-
 def restart_without_links(session, node):
     """The script would wait for links, which may not come up."""
     session.succeed("stop", node)
@@ -59,16 +35,15 @@ def test_secrets_are_renewed_under_load_and_nothing_is_lost(scene):
     with Session(scene) as session:
         sink = scene.generator("sink", "--node", session.path("node-2.json"), "--quiet")
         sink.wait_for("receives")
-        with patient_links(session):
-            before = session.json("link", "show", "2", "--node", "1")["links"][0]["sessions"]
-            traffic = start_traffic(session, "10m")
-            for node in (1, 2):  # each new control process agrees on new secrets
-                session.kill(f"node-{node}-control")
-                session.succeed("start", node, "control")
-            traffic.kill(signal.SIGINT)
-            assert_all_arrived(traffic)
-            after = session.json("link", "show", "2", "--node", "1")["links"][0]["sessions"]
-            assert after == before, "the link has begun a new session"
+        before = session.json("link", "show", "2", "--node", "1")["links"][0]["sessions"]
+        traffic = start_traffic(session, "10m")
+        for node in (1, 2):  # each new control process agrees on new secrets
+            session.kill(f"node-{node}-control")
+            session.succeed("start", node, "control")
+        traffic.kill(signal.SIGINT)
+        assert_all_arrived(traffic)
+        after = session.json("link", "show", "2", "--node", "1")["links"][0]["sessions"]
+        assert after == before, "the link has begun a new session"
 
 
 def test_renewed_certificates_are_taken_up_by_running_nodes(scene):

@@ -1,12 +1,9 @@
 """Shared by the tests of a session: three real nodes with their control processes, the CLI, and the
 faults of their processes."""
 
-import contextlib
 import os
 import re
-import signal
 import sys
-import time
 import urllib.error
 import urllib.request
 
@@ -16,7 +13,7 @@ sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "deploy"),
 import harness  # noqa: E402  pylint: disable=wrong-import-position
 import fake_control as interface  # noqa: E402  pylint: disable=wrong-import-position
 # pylint: disable-next=wrong-import-position
-from deployment import Deployment, end_all, halt, kill  # noqa: E402
+from deployment import Deployment, end_all, kill  # noqa: E402
 from harness import wait  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster.process import Process  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster.programs import CLI, FABRIC  # noqa: E402  pylint: disable=wrong-import-position
@@ -38,6 +35,7 @@ class Session(Deployment):
         if not os.path.exists(self.directory):
             self.scene.at_end.callback(end_all, self.scene)
             self.succeed("deploy", "--cluster-size", 3)
+        self.scene.ready(self.path(f"node-{node}.json") for node in (1, 2, 3))
         self.wait_until_healthy()
         logs = self.path("logs")
         self.log_sizes = {name: os.path.getsize(f"{logs}/{name}") for name in os.listdir(logs)}
@@ -118,31 +116,20 @@ class Session(Deployment):
     def kill(self, name):
         kill(self.pid(name))
 
-    @contextlib.contextmanager
     def stopped(self, name):
         """The process is halted within the block."""
-        process = Process.of(self.pid(name))
-        try:
-            halt(process.pid)
-            yield
-        finally:
-            process.signal(signal.SIGCONT)
+        return harness.paused(Process.of(self.pid(name)))
 
     def state_of(self, node, asked):
         """The state of a node as the node `asked` reports it."""
         answer = self.json("cluster", "status", "--node", asked, code=None)
         return next(n["state"] for n in answer["nodes"] if n["node_id"] == node)
 
-    def refused(self, *words, codes, seconds):
-        """The output of a command that must fail with one of these exit codes, within that time. It
-        is repeated when it took longer: the machine may be busy."""
-        def says():
-            begun = time.monotonic()
-            process = self.cli(*words, code=None)
-            assert process.code in codes, f"{words}: {process.code}\n{process.tail()}"
-            return process.text() if time.monotonic() - begun < seconds else None
-
-        return wait(says, 30, f"{words} to fail within {seconds} s")
+    def refused(self, *words, codes):
+        """The output of a command that must fail with one of these exit codes."""
+        process = self.cli(*words, code=None)
+        assert process.code in codes, f"{words}: {process.code}\n{process.tail()}"
+        return process.text()
 
     def fabric(self, *words):
         process = self.scene.run(self.scene.program(FABRIC), "ctl", "--socket",

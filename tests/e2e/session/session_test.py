@@ -17,15 +17,12 @@ from harness import wait
 # ---- every command ----
 
 
+@harness.timing
 def test_after_a_restart_the_first_look_finds_all_well(scene):
     with Session(scene) as session:
-        def finds_all_well():
-            """The restart waits for that some seconds, which a busy machine may exceed."""
-            session.succeed("restart", 1)
-            return all(session.cli("cluster", "status", "--node", node, code=None).code == 0
-                       for node in (1, 2, 3))  # fmt: skip
-
-        wait(finds_all_well, 120, "a restart after which all is well")
+        session.succeed("restart", 1)
+        for node in (1, 2, 3):
+            session.cli("cluster", "status", "--node", node)
 
 
 def test_every_command_answers_as_the_interface_describes(scene):
@@ -122,17 +119,12 @@ def test_since_when_a_node_is_up_outlives_the_control_process(scene):
             told = session.json("cluster", "status", "--node", asked, code=None).get("nodes", [])
             return {n["node_id"]: n["since_seconds"] for n in told if n["state"] == "up"}
 
-        def knows_of_before():
-            wait(lambda: len(told := up_for(1)) == 3 and min(told.values()) > 10, 60,
-                 "all nodes to be up for 10 s")
-            session.succeed("restart", "1", "control")
-            session.wait_until_healthy()
-            found = up_for(1)
-            return all(found.get(node, 0) > min(10, seconds - 5)
-                       for node, seconds in up_for(2).items())
-
-        # On a busy machine a link may be down for a moment, of which not all nodes think alike.
-        wait(knows_of_before, 60, "a new control process to know since when the nodes are up")
+        wait(lambda: len(told := up_for(1)) == 3 and min(told.values()) > 10, 60,
+             "all nodes to be up for 10 s")
+        session.succeed("restart", "1", "control")
+        session.wait_until_healthy()
+        found = up_for(1)
+        assert len(found) == 3 and min(found.values()) > 10, found
 
 
 def test_a_configuration_is_changed_while_the_node_runs_and_back(scene):
@@ -146,26 +138,26 @@ def test_a_configuration_is_changed_while_the_node_runs_and_back(scene):
             with open(changed, "w", encoding="utf-8") as file:
                 json.dump(dict(document, **changes), file)
 
-        write(limits={"dead_after_ms": 300}, control={"log": {"level": "debug"}},
+        write(limits={"dead_after_ms": 7000}, control={"log": {"level": "debug"}},
               cpu={"idle": "poll"})  # fmt: skip
         # Keys that the deployment set are kept: only the changes differ.
         diff = session.json("config", "diff", changed, "--node", "1")
         effects = {change["pointer"]: change["effect"] for change in diff["changes"]}
         assert effects.get("/limits/dead_after_ms") == "now", effects
         assert effects.get("/cpu/idle") == "now", effects
-        write(limits={"dead_after_ms": 300})
+        write(limits={"dead_after_ms": 7000})
         session.cli("config", "apply", changed, "--dry-run", "--node", "1")
         with open(path, encoding="utf-8") as file:
             assert json.load(file) == document, "a dry run wrote"
         applied = session.result("config.apply", "config", "apply", changed, "--node", "1")
         assert applied["version"] > diff["version"]
         shown = session.json("config", "show", "--node", "1")
-        assert shown["document"]["limits"]["dead_after_ms"] == 300
+        assert shown["document"]["limits"]["dead_after_ms"] == 7000
         session.cli("config", "apply", changed, "--expect-version", "1", "--node", "1", code=1)
         session.cli("config", "rollback", "--node", "1")
         shown = session.json("config", "show", "--node", "1")
-        assert shown["document"]["limits"]["dead_after_ms"] == 1_000
-        write(limits={"queue_messages": 512})
+        assert shown["document"]["limits"]["dead_after_ms"] == document["limits"]["dead_after_ms"]
+        write(limits={**document["limits"], "queue_messages": 512})
         diff = session.json("config", "diff", changed, "--node", "1")
         assert [c["effect"] for c in diff["changes"]] == ["restart"], diff
         write(limits={"queue_messages": 100})

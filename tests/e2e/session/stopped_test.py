@@ -11,8 +11,6 @@ import sys
 from session import CLI, Session, harness, http
 from harness import wait
 
-CLI_PATIENCE_S = 5  # the CLI's own, unless told otherwise
-
 
 def capture_of(session, node, code=None):
     return session.cli("capture", "-c", "1", "--for", "20", "--node", node, code=code)
@@ -44,14 +42,14 @@ def test_a_stopped_dataplane_is_down_for_all_and_for_its_own_control(scene):
             assert http(address, "/healthz")[0] == 200
             for command in (["ping", "2", "-c", "1"], ["capture", "-c", "1"],
                             ["link", "reset", "2"]):  # fmt: skip
-                said = session.refused(*command, "--node", "3", codes=(4,), seconds=1)
+                said = session.refused(*command, "--node", "3", codes=(4,))
                 assert "has not moved" in said, said
             changed = session.json("config", "show", "--node", "3")["document"]
             changed["limits"] = dict(changed.get("limits", {}), dead_after_ms=2_000)
             path = scene.path("changed.json")
             with open(path, "w", encoding="utf-8") as file:
                 json.dump(changed, file)
-            said = session.refused("config", "apply", path, "--node", "3", codes=(4,), seconds=1)
+            said = session.refused("config", "apply", path, "--node", "3", codes=(4,))
             assert "nothing was changed: the dataplane has not moved" in said, said
             assert "mend: tools/deploy_distributed.sh restart 3 dataplane" in said, said
             for noun in ("app", "port", "link"):
@@ -67,8 +65,7 @@ def test_a_capture_of_a_stopped_dataplane_is_refused_in_time_and_the_next_one_wo
         with session.stopped("node-3-dataplane"):
             # At once, before anybody can know that it is more than slow, and again.
             for _ in range(3):
-                said = session.refused("capture", "-c", "1", "--node", "3", codes=(4, 6),
-                                       seconds=CLI_PATIENCE_S)  # fmt: skip
+                said = session.refused("capture", "-c", "1", "--node", "3", codes=(4, 6))
                 assert "stopped, or stuck" in said, said
         # Requests of that time begin late, and end before this one begins.
         capture_of(session, 3, code=0)
@@ -82,11 +79,9 @@ def test_a_stopped_control_process_holds_up_nobody_and_catches_up(scene):
         with session.stopped("node-2-control"):
             traffic = scene.generator("run", "--node", session.path("node-1.json"), "--to", "2",
                                       "--rate", "1k", "--duration", "3s", "--json")  # fmt: skip
-            said = session.refused("node", "show", "--node", "2", codes=(6,),
-                                   seconds=CLI_PATIENCE_S + 5)  # fmt: skip
+            said = session.refused("node", "show", "--node", "2", codes=(6,))
             assert "did not answer in time" in said and "mend:" in said, said
-            session.refused("node", "show", "--node", "2", "--timeout", "0.2", codes=(6,),
-                            seconds=CLI_PATIENCE_S)  # fmt: skip
+            session.refused("node", "show", "--node", "2", "--timeout", "0.2", codes=(6,))
             session.wait_for_problem("node 2: its link is up, but its control process has told "
                                      "nothing for")  # fmt: skip
             assert session.state_of(2, asked=1) == "unknown"

@@ -335,7 +335,9 @@ import contextlib, socket, time
 tap = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
 tap.bind(("rrtap0", 0))
 print("sending")
-while not time.sleep(0.001):
+deadline = time.monotonic() + 120
+while time.monotonic() < deadline:
+    time.sleep(0.001)
     for _ in range(20):
         with contextlib.suppress(OSError):
             tap.send(bytes(60))

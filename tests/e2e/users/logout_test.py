@@ -23,9 +23,8 @@ def test_where_logout_removed_the_folder_the_processes_are_shown_and_ended(
     assert "1 node" in person.deploy("status").text()
     assert person.ask("node", "show").code == 0
     before = len(person.processes())
-    # A node that has just started may still make a file there.
-    harness.wait(lambda: shutil.rmtree(place, ignore_errors=True) or not os.path.exists(place), 20,
-                 "the folder to go")
+    with harness.paused(*person.processes()):
+        shutil.rmtree(place)
     for command in (("status",), ("start", "1")):
         lost = person.deploy(*command, code=3).text()
         assert f"{before} of its processes run on" in lost and "destroy" in lost, lost

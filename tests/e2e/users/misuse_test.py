@@ -234,9 +234,6 @@ def test_careless_programs_harm_nobody(scene: harness.Scene) -> None:
     ctypes.CDLL(os.path.join(scene.build, "dataplane/client/libringroad.so.0"))
     with Session(scene) as session:
         session.scene.offer_python_client()
-        # A node can be healthy before its control process has attached to the registry.
-        wait(lambda: sum(path.endswith("-services") for files in descriptors(session).values()
-                         for path in files) == 3, 30, "each node's table of services")
         before = ({node: attached(session, node) for node in (1, 2, 3)}, descriptors(session),
                   {name: resident_mb(session, name) for name in PROCESSES})
         watcher = careful(scene, "watcher", WATCHER, RESTARTED)

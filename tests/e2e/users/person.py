@@ -59,7 +59,7 @@ class Person:
                  "sudo": [f"SUDO_UID={self.id}", "HOME=/root"]}[way]
         ended = self.scene.run(*command, seconds=200, prefix=(
             *self.inside, "env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", *known, *variables,
-            *identity))
+            f"RINGROAD_TIMERS={self.scene.environment['RINGROAD_TIMERS']}", *identity))
         assert code in (None, ended.code), f"{way}: {command}: {ended.code}\n{ended.tail()}"
         return ended
 

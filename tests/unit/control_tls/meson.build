@@ -11,6 +11,6 @@ test('control-joining', executable('control_joining_test', 'joining_test.cc',
     dependencies: [control_tls_dep, gtest_dep, gmock_dep]),
   suite: 'unit', protocol: 'gtest', timeout: 60)
 # It binds the whole process to one provider of OpenSSL.
-test('control-fips', executable('control_fips_test', 'fips_test.cc',
-    dependencies: [control_tls_dep, aead_dep, gtest_dep]),
-  suite: 'unit', protocol: 'gtest', timeout: 60)
+control_fips_test = executable('control_fips_test', 'fips_test.cc',
+  dependencies: [control_tls_dep, aead_dep, gtest_dep])
+test('control-fips', control_fips_test, suite: 'unit', protocol: 'gtest', timeout: 60)

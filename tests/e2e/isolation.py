@@ -1,0 +1,34 @@
+"""Keeps a test program apart from other tests and from the nodes of the machine.
+
+It gets a network, a /run and a /var/tmp of its own. That needs root. Other users' tests still have
+a runtime directory of their own, and ports from `harness.hold_port`.
+"""
+import ctypes
+import os
+import subprocess
+import tempfile
+
+from local_cluster import programs
+
+CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
+MEMORY_FOLDER = "/dev/shm"
+PRIVATE_FOLDERS = {"/run": "755", "/var/tmp": "1777", MEMORY_FOLDER: "1777"}
+
+
+def _run(*command):
+    subprocess.run(command, check=True, env={"PATH": programs.search_path()})
+
+
+def isolate(needed_paths, on_disk):
+    """Call it before any thread starts. A folder that holds a needed path stays visible. Unless
+    `on_disk`, temporary files are in memory, where another test's flush cannot delay them."""
+    if ctypes.CDLL(None).unshare(CLONE_NEWNS | CLONE_NEWNET) != 0:
+        return
+    _run("mount", "--make-rprivate", "/")
+    _run("ip", "link", "set", "lo", "up")
+    needed = [os.path.realpath(path) + "/" for path in (*needed_paths, tempfile.gettempdir())]
+    for folder, mode in PRIVATE_FOLDERS.items():
+        if not any(path.startswith(folder + "/") for path in needed):
+            _run("mount", "-t", "tmpfs", "-o", f"mode={mode}", "tmpfs", folder)
+    if not on_disk:
+        tempfile.tempdir = os.environ["TMPDIR"] = MEMORY_FOLDER
