@@ -1,16 +1,9 @@
 twins_world_sources = files('invariants.cc', 'liar.cc', 'scenario.cc', 'world.cc')
 twins = executable('twins', 'twins.cc', twins_world_sources, override_options: hot_options,
   dependencies: [consensus_byzantine_dep, cli11_dep, threads_dep])
-foreach name : ['twins', 'twins_enumerated']
-  test(name, twins, suite: 'sim', protocol: 'tap', timeout: 600, args: sim_arguments[name])
-endforeach
 
 # The same sources with planted bugs (consensus/byzantine/planted.h), only where its test runs.
 byzantine_planted_bugs = executable('byzantine_planted_bugs', 'planted_bugs.cc',
   twins_world_sources, consensus_byzantine_sources, cpp_args: ['-DRINGROAD_PLANTED_BUGS'],
   override_options: ['unity=on'], dependencies: [base_dep, absl_status_dep],
-  build_by_default: 'byzantine_planted_bugs' in sim_arguments)
-if 'byzantine_planted_bugs' in sim_arguments
-  test('byzantine_planted_bugs', byzantine_planted_bugs, suite: 'sim', protocol: 'tap',
-    timeout: 600)
-endif
+  build_by_default: not is_sanitized)

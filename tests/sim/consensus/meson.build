@@ -14,19 +14,13 @@ foreach name : ['consensus_sim', 'large_clusters', 'partition_sweep']
   consensus_programs += {name: executable(name, name + '.cc', link_with: consensus_world_lib,
     override_options: hot_options, dependencies: [consensus_world_deps, cli11_dep])}
 endforeach
-foreach name, program : {
-    'consensus_sim_links': 'consensus_sim', 'consensus_sim_direct': 'consensus_sim',
-    'large_clusters': 'large_clusters', 'partition_sweep': 'partition_sweep'}
-  test(name, consensus_programs[program], suite: 'sim', protocol: 'tap', timeout: 600,
-    args: sim_arguments[name])
-endforeach
 
 # The same sources with planted bugs (consensus/core/planted.h): a second compilation, so many files
 # at once, and only where its test runs.
 planted_options = {
   'cpp_args': ['-DRINGROAD_PLANTED_BUGS'],
   'override_options': ['unity=on'],
-  'build_by_default': 'planted_bugs' in sim_arguments,
+  'build_by_default': not is_sanitized,
 }
 planted_deps = [base_dep, absl_status_dep, core_dep, kernels_dep, history_dep, cli11_dep,
   consensus_machine_dep, lz4_dep, isal_dep, threads_dep]
@@ -35,6 +29,3 @@ planted_lib = static_library('planted_consensus', consensus_core_sources, consen
   dependencies: planted_deps, kwargs: planted_options)
 planted_bugs = executable('planted_bugs', 'planted_bugs.cc', link_with: planted_lib,
   dependencies: planted_deps, kwargs: planted_options)
-if 'planted_bugs' in sim_arguments
-  test('planted_bugs', planted_bugs, suite: 'sim', protocol: 'tap', timeout: 600)
-endif

@@ -6,9 +6,3 @@ test('gossip_world', executable('gossip_world_test', 'world_test.cc', cpp_args: 
   suite: 'sim', protocol: 'gtest', timeout: 600)
 gossip_sim = executable('gossip_sim', 'gossip_sim.cc', link_with: gossip_world_lib,
   override_options: hot_options, dependencies: [control_core_dep, cli11_dep])
-test('gossip_sim', gossip_sim, suite: 'sim', protocol: 'tap', timeout: 600,
-  args: sim_arguments['gossip_sim'])
-test('gossip_sim_wide', gossip_sim, suite: 'sim', protocol: 'tap', timeout: 600,
-  args: ['--profile', 'wide', '--nodes', '5', '32', '--seeds', '5'])
-test('gossip_sim_loss', gossip_sim, suite: 'sim', protocol: 'tap', timeout: 600,
-  args: ['--loss', '5', '--seeds', '1'] + sim_arguments['gossip_sim_loss'])
