@@ -5,44 +5,42 @@ meson counts executables; people count cases. So each suite is run by `meson tes
 own, and the cases are read from the JUnit file meson writes. A program that crashed or ran out of
 time leaves no cases behind, or only those that passed: it counts as one failure of its own.
 
-The tests with EAL in their own process run one at a time: they poll. Those of real processes mostly
-wait, so there are more at a time than CPUs. Simulations read no clock: they run beside the other
-suites, in the time that those leave. The last line printed is `N passed, N failed[, N skipped]`.
-Used by tools/test, which builds first.
+A skip that tests/allowed_skips.txt does not list counts as a failure. The last line printed is
+`N passed, N failed[, N skipped]`. Used by tools/test, which builds first.
 """
 import argparse
 import compileall
-import concurrent.futures
 import dataclasses
+import difflib
+import functools
 import glob
 import json
 import os
+import re
 import subprocess
 import sys
 import time
+import typing
 import xml.etree.ElementTree as ElementTree
 
-import unchanged_tests
+import allowed_skips
 from local_cluster.programs import search_path
 
-ORDER = ["tidy", "unit", "scenarios", "sim", "model", "fuzz", "pmd", "e2e"]
-ONE_AT_A_TIME = {"pmd"}
-# Some unit tests wait. Much of e2e's CPU time is polling, which shrinks beside others.
-JOBS_PER_CPU = {"unit": 1.5, "e2e": 2.5}
-PATIENCE = {"unit": 2, "e2e": 2}  # times their limit when they run alone
-BESIDE = {"sim", "model"}
-BESIDE_PATIENCE = 20  # times their usual limit
+ORDER = ["tidy", "unit", "scenarios", "sim", "model", "fuzz", "pmd", "e2e", "timing"]
+ON_REQUEST = ["long", "containers"]  # for .ci/run --full
+OF_PROCESSES = {"e2e", "timing", "containers"}
+ONE_AT_A_TIME = {"pmd", "timing"}  # they poll, or depend on having a CPU
+JOBS_PER_CPU = {"e2e": 1.5}  # a cluster under test waits most of the time
+TIMEOUT_MULTIPLIER = 2  # the tests' limits are for an idle machine
 # meson has malloc fill all memory, which takes simulations a third of their time. The build with
 # AddressSanitizer finds what that would.
-ENVIRONMENTS = {"sim": {"MALLOC_PERTURB_": "0"}}
+ENVIRONMENTS = dict.fromkeys(("sim", "long"), {"MALLOC_PERTURB_": "0"})
 # Tests start Python a thousand times, and those processes store no bytecode.
 MODULES = ("local_cluster", "python/ringroad")
-# meson gives each test a session, which Linux may schedule as a group.
-WHEN_IDLE = """sh -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec chrt --idle 0 "$@"' sh"""
 BAD = {"FAIL", "TIMEOUT", "ERROR", "INTERRUPT", "UNEXPECTEDPASS"}
 REASON_LINES = 60  # told again at the end for each test that failed
-# GoogleTest's lines about cases that began or passed.
-UNEVENTFUL = ("[ RUN      ]", "[       OK ]", "[----------]", "[==========]")
+# Lines of GoogleTest and TAP about cases that began or passed.
+UNEVENTFUL = ("[ RUN      ]", "[       OK ]", "[----------]", "[==========]", "ok ", "# ", "1..")
 
 
 @dataclasses.dataclass
@@ -61,30 +59,37 @@ class Count:
         return text + (f", {self.skipped} skipped" if self.skipped else "")
 
 
-def count_case(case, count):
-    """Adds one JUnit <testcase>."""
-    if case.get("status") == "notrun":  # a DISABLED_ test of GoogleTest
-        return
+def skip_reason(case: ElementTree.Element) -> str:
+    """GoogleTest puts it behind a file and line; for TAP, meson keeps it as the case's output."""
+    skipped = case.find("skipped")
+    text = (skipped is not None and skipped.get("message")) or case.findtext("system-out") or ""
+    return " ".join(re.sub(r"^\S+:\d+\s", "", text).split())
+
+
+def count_case(case, count, skips):
+    """Adds one JUnit <testcase>. `skips` gets the name and the reason of a skipped one."""
     if case.find("failure") is not None or case.find("error") is not None:
         count.failed += 1
-    elif case.find("skipped") is not None or case.get("result") == "skipped":
+    elif case.find("skipped") is not None or case.get("status") == "notrun":  # or DISABLED_
         count.skipped += 1
+        skips.append((f"{case.get('classname')} {case.get('name')}", skip_reason(case)))
     else:
         count.passed += 1
 
 
 def reason_of(run):
     """What a test that failed said of it, without what passed."""
-    said = (run.get("stderr") or run.get("stdout") or "").splitlines()
+    said = (run.get("stdout") or "").splitlines() + (run.get("stderr") or "").splitlines()
     return [line for line in said if line.strip() and not line.startswith(UNEVENTFUL)]
 
 
-def count_log(json_path, junit_path):
+def count_log(json_path, junit_path, may_skip):
     """The cases of one `meson test` run, and (name, reason) of the tests that failed."""
     with open(json_path, encoding="utf-8") as lines:
         runs = [json.loads(line) for line in lines if line.strip()]
     cases = {run["name"]: Count() for run in runs}
     whole = set()  # tests that meson could only record as a whole
+    skips = []
     if os.path.exists(junit_path):
         for suite in ElementTree.parse(junit_path).getroot().iter("testsuite"):
             # "<project>.<test>[.<suite>]", or "<project>" with one case a test.
@@ -93,7 +98,7 @@ def count_log(json_path, junit_path):
             owner = max(tests, key=len, default=None)
             for case in suite.iter("testcase"):
                 if owner is not None:
-                    count_case(case, cases[owner])
+                    count_case(case, cases[owner], skips)
                 elif case.get("name") in cases:
                     whole.add(case.get("name"))
     total = Count()
@@ -104,22 +109,19 @@ def count_log(json_path, junit_path):
         if run["name"] in whole or count == Count():
             skipped = run["result"] == "SKIP"
             count = Count(not bad and not skipped, bad, skipped)
+            if skipped:
+                skips.append((run["name"], " ".join(reason_of(run)[-1:])))
         elif bad and count.failed == 0:
             count.failed = 1
         if bad:
             failed.append((f"{run['name']} ({run['result'].lower()})", reason_of(run)))
         total.add(count)
+    for name, reason in skips:
+        if not may_skip(reason):
+            total.add(Count(failed=1, skipped=-1))
+            failed.append((f"{name} (skipped)", [
+                reason, "fix: provide what it needs, or add a line to tests/allowed_skips.txt"]))
     return total, failed
-
-
-def passed_in(build_dir: str, suite: str) -> set[str]:
-    """The names of the tests that passed in this run of the suite."""
-    runs = []
-    for path in glob.glob(f"{glob.escape(build_dir)}/meson-logs/testlog-{suite}*.json"):
-        with open(path, encoding="utf-8") as lines:
-            runs += [json.loads(line) for line in lines if line.strip()]
-    # Later releases of meson put the suite before the name.
-    return {run["name"].split(" / ")[-1] for run in runs if run["result"] == "OK"}
 
 
 def suites_of(test):
@@ -127,13 +129,33 @@ def suites_of(test):
     return [suite.split(":")[-1] for suite in test["suite"]]
 
 
+def choose(tests: list[dict], words: list[str]) -> list[dict]:
+    """The tests that have one of the words as their name or suite, or as SUITE:NAME. A test runs in
+    its first suite; further ones are labels. Raises LookupError for a word that names none."""
+    def names_of(test: dict) -> set[str]:
+        return {test["name"], f"{suites_of(test)[0]}:{test['name']}", *suites_of(test)}
+
+    known = set().union(*map(names_of, tests))
+    for word in words:
+        if word not in known:
+            near = difflib.get_close_matches(word, known, 1)
+            raise LookupError(f"no suite or test is named {word}; " + (
+                f"did you mean {near[0]}?" if near else f"suites: {' '.join(ORDER + ON_REQUEST)}"))
+    if not words:
+        return [test for test in tests if suites_of(test)[0] not in ON_REQUEST]
+    return [test for test in tests if names_of(test).intersection(words)]
+
+
 def needs_of(tests: list[dict], targets: list[dict], build_dir: str) -> list[str]:
-    """What ninja has to build for `tests`. Those of e2e start any program: they need all."""
-    if any(suites_of(test)[0] == "e2e" for test in tests):
-        return ["all"]
-    files = {target["id"]: target["filename"] for target in targets}
-    return sorted({os.path.relpath(path, build_dir)
-                   for test in tests for target in test["depends"] for path in files[target]})
+    """What ninja has to build for `tests`. Those of real processes may start any program of the
+    product, and any of their own helpers."""
+    files = {target["id"]: [os.path.relpath(path, build_dir) for path in target["filename"]]
+             for target in targets}
+    needs = {path for test in tests for target in test["depends"] for path in files[target]}
+    if any(suites_of(test)[0] in OF_PROCESSES for test in tests):
+        needs.update(path for target in targets if target["build_by_default"]
+                     for path in files[target["id"]] if not re.match("perf/|tests/(?!e2e/)", path))
+    return sorted(needs)
 
 
 def introspect(build_dir: str, what: str) -> list[dict]:
@@ -148,115 +170,85 @@ def cpu_ticks() -> tuple[int, int]:
     return sum(ticks), ticks[3] + ticks[4]
 
 
-def run_suite(build_dir, suite, selection, arguments, is_beside=False):
-    """One `meson test` of `selection`, reported under the suite's name. One that runs beside others
-    prints nothing until it has ended."""
+def run_suite(suite: str, names: list[str], arguments: argparse.Namespace,
+              may_skip: typing.Callable[[str], bool]) -> tuple[Count, list[tuple[str, list[str]]]]:
+    """One `meson test` of these tests of the suite."""
     base = f"testlog-{suite}"
-    logs = os.path.join(build_dir, "meson-logs")
-    wrapped = "-sh" * is_beside  # meson adds the name of a wrapper
-    paths = [os.path.join(logs, base + wrapped + end) for end in (".json", ".junit.xml")]
+    logs = os.path.join(arguments.build_dir, "meson-logs")
+    paths = [os.path.join(logs, base + end) for end in (".json", ".junit.xml")]
     jobs = 1 if suite in ONE_AT_A_TIME else int(arguments.jobs * JOBS_PER_CPU.get(suite, 1))
-    patience = BESIDE_PATIENCE if is_beside else PATIENCE.get(suite, 1)
-    command = ["meson", "test", "-C", build_dir, "--no-rebuild", "--logbase", base,
+    command = ["meson", "test", "-C", arguments.build_dir, "--no-rebuild", "--logbase", base,
                "--print-errorlogs", "--num-processes", str(jobs),
-               "--timeout-multiplier", str(arguments.timeout_multiplier * patience),
-               *["--wrapper", WHEN_IDLE] * is_beside, *selection]
+               "--timeout-multiplier", str(arguments.timeout_multiplier * TIMEOUT_MULTIPLIER),
+               "--suite", suite, *["--no-suite", "timing"] * (suite == "e2e"), *names]
     started = time.monotonic()
     ticks_before, idle_before = cpu_ticks()
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, check=False, text=True,
-                          errors="replace", stdout=subprocess.PIPE if is_beside else None,
-                          env={**os.environ, "PATH": search_path(), **ENVIRONMENTS.get(suite, {})})
-    code = done.returncode
+    code = subprocess.call(command, stdin=subprocess.DEVNULL,
+                           env={**os.environ, "PATH": search_path(), **ENVIRONMENTS.get(suite, {})})
     ticks, idle = cpu_ticks()
     busy = 1 - (idle - idle_before) / max(ticks - ticks_before, 1)
     if not os.path.exists(paths[0]):
         count = Count(failed=1)
-        failed = [(f"meson test --suite {suite} (no log, exit code {code})", [])]
+        failed: list = [(f"meson test --suite {suite} (no log, exit code {code})", [])]
     else:
-        count, failed = count_log(*paths)
+        count, failed = count_log(paths[0], paths[1], may_skip)
         if code != 0 and not failed:
             count.failed += 1
             failed.append((f"meson test --suite {suite} (exit code {code})", []))
-    print(f"{done.stdout or ''}suite {suite}: {count} in {time.monotonic() - started:.1f} s, "
+    print(f"suite {suite}: {count} in {time.monotonic() - started:.1f} s, "
           f"CPUs {busy:.0%} busy\n", flush=True)
     return count, failed
 
 
-def run_all(runs: list[tuple[str, list[str]]], arguments: argparse.Namespace) -> dict:
-    """Runs the selection of each suite. Returns what run_suite() does, by suite."""
+def run_all(tests: list[dict], arguments: argparse.Namespace) -> Count:
+    """Runs them suite by suite, and then repeats why those failed that did."""
     # Otherwise, if a program crashes now, the results of an earlier run would count as its own.
     for pattern in ("*.xml", "meson-logs/testlog-*"):
         for stale in glob.glob(os.path.join(glob.escape(arguments.build_dir), pattern)):
             os.remove(stale)
     for folder in MODULES:
         compileall.compile_dir(os.path.join(os.path.dirname(__file__), folder), quiet=2)
-    ahead = [run for run in runs if run[0] not in BESIDE] or runs
-    background = concurrent.futures.ThreadPoolExecutor(1)
-    try:
-        beside = {run[0]: background.submit(run_suite, arguments.build_dir, *run, arguments, True)
-                  for run in runs if run not in ahead}
-        results = {}
-        for number, run in enumerate(ahead, 1):
-            print(f"suite {run[0]} ({number} of {len(ahead)})", flush=True)
-            results[run[0]] = run_suite(arguments.build_dir, *run, arguments)
-        return results | {suite: future.result() for suite, future in beside.items()}
-    finally:
-        background.shutdown(cancel_futures=True)  # ctrl-C has reached the one that runs
+    options = introspect(arguments.build_dir, "--buildoptions")
+    is_sanitized = any(one["name"] == "sanitize" and one["value"] != "none" for one in options)
+    may_skip = functools.partial(allowed_skips.is_allowed, rules=allowed_skips.read_rules(),
+                                 holds=allowed_skips.conditions(is_sanitized))
+    suites = sorted({suites_of(test)[0] for test in tests}, key=(ORDER + ON_REQUEST).index)
+    total, failed = Count(), []
+    for number, suite in enumerate(suites, 1):
+        print(f"suite {suite} ({number} of {len(suites)})", flush=True)
+        names = [test["name"] for test in tests if suites_of(test)[0] == suite]
+        count, bad = run_suite(suite, names, arguments, may_skip)
+        total.add(count)
+        failed += bad
+    for name, reason in failed:
+        print(f"failed: {name}", *reason[:REASON_LINES], sep="\n  ")
+    return total
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("build_dir")
     parser.add_argument("suites", nargs="*", help="or tests by name; default: all suites")
-    parser.add_argument("--jobs", type=int, default=os.cpu_count())
+    parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)))
     parser.add_argument("--timeout-multiplier", type=int, default=1)
-    parser.add_argument("--skip-unchanged", action="store_true",
-                        help="leave out simulations that have passed as they are")
+    parser.add_argument("--skip-unchanged", action="store_true", help="has no effect")
     parser.add_argument("--needs", action="store_true",
                         help="only print what ninja has to build for them")
     arguments = parser.parse_args()
 
-    tests = introspect(arguments.build_dir, "--tests")
-    # A test's first suite is its home; further ones are labels that can be asked for by name.
-    homes = {suites_of(test)[0] for test in tests}
-    known = homes.union(*(suites_of(test) for test in tests))
-    names = {test["name"] for test in tests}
-    wanted = arguments.suites or [s for s in ORDER if s in homes] + sorted(homes - set(ORDER))
-    unknown = [word for word in wanted if word not in known and word not in names]
-    if unknown:
-        print(f"no suite or test is named {', '.join(unknown)}; suites: {' '.join(sorted(known))}",
-              file=sys.stderr)
+    try:
+        tests = choose(introspect(arguments.build_dir, "--tests"), arguments.suites)
+    except LookupError as error:
+        print(error, file=sys.stderr)
         return 2
     if arguments.needs:
-        chosen = [test for test in tests
-                  if test["name"] in wanted or not set(suites_of(test)).isdisjoint(wanted)]
-        needs = needs_of(chosen, introspect(arguments.build_dir, "--targets"), arguments.build_dir)
+        targets = introspect(arguments.build_dir, "--targets")
+        needs = needs_of(tests, targets, arguments.build_dir) if arguments.suites else ["all"]
         print("\n".join(needs))
         return 0
-    runs = {suite: ["--suite", suite] for suite in wanted if suite in known}
-    runs["named"] = [name for name in wanted if name not in known]
-    total = Count()
-    skips = arguments.skip_unchanged and "sim" in runs
-    commands = {test["name"]: test["cmd"] for test in tests if skips and "sim" in suites_of(test)}
-    marks = {name: unchanged_tests.mark_of(command) for name, command in commands.items()}
-    if skips:
-        runs["sim"] = [name for name, mark in marks.items() if not mark.exists()]
-        total.skipped = len(marks) - len(runs["sim"])
-        print(f"{total.skipped} of {len(marks)} simulations have passed as they are: skipped")
-
-    failed = []
-    results = run_all([run for run in runs.items() if run[1]], arguments)
-    for count, bad in results.values():
-        total.add(count)
-        failed += bad
-    for name in passed_in(arguments.build_dir, "sim") & marks.keys():
-        unchanged_tests.remember(marks[name], commands[name])
-    for name, reason in failed:
-        print(f"failed: {name}")
-        for line in reason[:REASON_LINES]:
-            print(f"  {line}")
+    total = run_all(tests, arguments)
     print(total)
-    return 0 if (total.passed or marks) and not total.failed else 1
+    return 0 if total.passed and not total.failed else 1
 
 
 if __name__ == "__main__":

@@ -6,7 +6,6 @@ codes, and programs that died before they could say anything.
 """
 import json
 import os
-import shutil
 import sys
 import tempfile
 
@@ -14,11 +13,11 @@ import tap
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "..", "tools"))
+import allowed_skips
 import run_tests
-import unchanged_tests
 
 
-def counted(runs, junit):
+def counted(runs, junit, may_skip=lambda reason: True):
     """Counts a log of `runs` (name, result) beside a JUnit body."""
     with tempfile.TemporaryDirectory() as folder:
         json_path = os.path.join(folder, "log.json")
@@ -28,7 +27,7 @@ def counted(runs, junit):
         junit_path = os.path.join(folder, "log.junit.xml")
         with open(junit_path, "w", encoding="utf-8") as file:
             file.write(f"<testsuites>{junit}</testsuites>")
-        total, failed = run_tests.count_log(json_path, junit_path)
+        total, failed = run_tests.count_log(json_path, junit_path, may_skip)
         return str(total), [name for name, _ in failed]
 
 
@@ -42,9 +41,9 @@ GTEST = """<testsuite name="ringroad.ringroad:unit / link.Order">
 
 
 def test_googletest_cases():
-    """GoogleTest's cases are counted one by one, disabled ones not at all."""
+    """GoogleTest's cases are counted one by one, disabled ones as skipped."""
     assert counted([("ringroad:unit / link", "FAIL")], GTEST) == (
-        "2 passed, 1 failed, 1 skipped", ["ringroad:unit / link (fail)"])
+        "2 passed, 1 failed, 2 skipped", ["ringroad:unit / link (fail)"])
 
 
 def test_prefix_of_another_name():
@@ -90,32 +89,57 @@ def test_reasons():
     gtest = "[ RUN      ] A.b\n[       OK ] A.b (0 ms)\nframe_test.cc:7: Failure\n\n"
     assert run_tests.reason_of({"stdout": gtest}) == ["frame_test.cc:7: Failure"]
     tap_said = {"stdout": "not ok 1 - a\n", "stderr": "  because\n"}
-    assert run_tests.reason_of(tap_said) == ["  because"]
+    assert run_tests.reason_of(tap_said) == ["not ok 1 - a", "  because"]
+    assert run_tests.reason_of({"stdout": gtest, "stderr": "EAL: noise"})[0].endswith("Failure")
     assert run_tests.reason_of({}) == []
 
 
 def test_needs():
-    """Tests need their programs built, and those from end to end all programs."""
-    targets = [{"id": "a", "filename": ["/b/unit/a"]}, {"id": "lib", "filename": ["/b/lib.a"]},
-               {"id": "c", "filename": ["/b/perf/c"]}]
-    unit = {"suite": ["ringroad:unit"], "depends": ["lib", "a"]}
-    whole = {"suite": ["ringroad:e2e"], "depends": ["a"]}
-    assert run_tests.needs_of([unit, unit], targets, "/b") == ["lib.a", "unit/a"]
-    assert run_tests.needs_of([unit, whole], targets, "/b") == ["all"]
-    assert run_tests.needs_of([], targets, "/b") == []
+    """Tests need their programs built; those of processes also the product and their helpers."""
+    targets = [{"id": name, "filename": [f"/b/{name}"], "build_by_default": True}
+               for name in ("tests/unit/a", "control/c", "perf/p", "tests/e2e/helper")]
+    unit = {"suite": ["ringroad:unit"], "depends": ["tests/unit/a"]}
+    whole = {"suite": ["ringroad:e2e"], "depends": []}
+    assert run_tests.needs_of([unit, unit], targets, "/b") == ["tests/unit/a"]
+    assert run_tests.needs_of([whole], targets, "/b") == ["control/c", "tests/e2e/helper"]
 
 
-def test_marks() -> None:
-    """A simulation counts as unchanged in another folder, but not with other bytes or seeds."""
-    mark_of = unchanged_tests.mark_of
-    with tempfile.TemporaryDirectory() as folder:
-        copy = shutil.copy("/bin/true", folder)
-        mark = mark_of(["/bin/true", "--seeds", "5"])
-        assert mark_of([copy, "--seeds", "5"]) == mark
-        assert mark_of([copy, "--seeds", "6"]) != mark
-        with open(copy, "ab") as file:
-            file.write(b"x")
-        assert mark_of([copy, "--seeds", "5"]) != mark
+def test_choice():
+    """Words choose tests by suite, label or name, and a mistyped word is refused."""
+    unit, whole, timed, long = tests = [
+        {"name": name, "suite": [f"ringroad:{suite}" for suite in suites]} for name, *suites in
+        (("gossip", "unit"), ("gossip", "e2e"), ("demo", "timing", "e2e"), ("twins", "long"))]
+    for words, chosen in (([], [unit, whole, timed]), (["e2e"], [whole, timed]),
+                          (["gossip"], [unit, whole]), (["e2e:gossip", "long"], [whole, long])):
+        assert run_tests.choose(tests, words) == chosen, words
+    try:
+        run_tests.choose(tests, ["unit", "gosip"])
+    except LookupError as error:
+        assert "did you mean gossip?" in str(error)
+    else:
+        raise AssertionError("a mistyped name was accepted")
+
+
+def test_skips_by_reason():
+    """A skip fails unless its reason is allowed: from GoogleTest, TAP or an exit code."""
+    junit = """<testsuite name="ringroad.u / a.A">
+      <testcase classname="A" name="one"><skipped message="../a.cc:7&#x0A;no root"/></testcase>
+      <testcase classname="A" name="two"><skipped message="../a.cc:9&#x0A;no tool"/></testcase>
+      <testcase classname="A" name="tap"><skipped/><system-out>no root</system-out></testcase>
+      </testsuite><testsuite name="ringroad"><testcase name="u / b"/></testsuite>"""
+    assert counted([("u / a", "OK"), ("u / b", "SKIP")], junit, "no root".__eq__) == (
+        "0 passed, 2 failed, 2 skipped", ["A two (skipped)", "u / b (skipped)"])
+
+
+def test_list_of_skips():
+    """A line of the list allows a skip only where its condition holds."""
+    rules, holds = allowed_skips.read_rules(), allowed_skips.conditions(False)
+    assert {rule.condition for rule in rules} == set(holds)
+    for is_user in (False, True):
+        here = holds | {"not-root": is_user}
+        assert allowed_skips.is_allowed("making a tap takes root", rules, here) == is_user
+    for reason in ("", "tshark is not installed"):
+        assert not allowed_skips.is_allowed(reason, rules, dict.fromkeys(holds, True))
 
 
 if __name__ == "__main__":

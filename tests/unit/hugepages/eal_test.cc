@@ -19,6 +19,7 @@
 #include "hugepages/memory.h"
 #include "hugepages/mempool.h"
 #include "hugepages/topology.h"
+#include "tests/reserved_hugepages.h"
 #include "tests/temporary_directory.h"
 
 namespace ringroad {
@@ -211,11 +212,8 @@ TEST(Eal, ThePlanHoldsInPlainMemory) {
 
 TEST(Eal, ThePlanHoldsInHugepages) {
   const HugepageTurn turn;  // another test gives pages back
-  const auto offer = read_memory_offer();
-  ASSERT_TRUE(offer.ok()) << offer.status();
-  std::uint64_t free = 0;
-  for (const NodePages& pages : offer->pages) free += pages.free;
-  if (free < 32) GTEST_SKIP() << "takes 64 MB of free hugepages: hugepages/reserve --mb 64";
+  const Hugepages pages(32);
+  if (!pages) GTEST_SKIP() << "reserving 64 MB of hugepages takes root";
   in_child([] { return plan_holds(MemoryMode::kHuge); });
 }
 
