@@ -3,9 +3,10 @@
 
 Sources that are compiled together are checked together, and named by the first of them. Headers
 are seen through the sources that include them. What passed is checked again only when a source, a
-header of ours, the options or the tool have changed. Sources that are as the first release had them
-are left out, unless they are named. The latest changes come first. With --seconds, what there was
-no time for is left for the next run on this machine.
+header of ours, the options or the tool have changed.
+
+By default it checks the files that differ from the commit in .ci/clang-tidy-base. All files passed
+at that commit, or are older than this check. --advance moves it, which keeps the run short.
 """
 import argparse
 import collections
@@ -13,6 +14,7 @@ import concurrent.futures
 import hashlib
 import json
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -22,7 +24,7 @@ import typing
 
 ROOT = os.path.normpath(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 CLANG_TIDY = "clang-tidy-19"
-FIRST_RELEASE = "4811b6c"
+BASE_FILE = pathlib.Path(ROOT, ".ci", "clang-tidy-base")
 PASSED = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"),
                       "ringroad", "clang-tidy")
 
@@ -100,36 +102,35 @@ def units_of(build_dir):
                               else digest(os.path.join(ROOT, own))).encode()
             result.update(seen[path])
         files = frozenset(owns[path] for path in read if owns[path])
-        found.setdefault(sources[0], Unit(entry["file"], sources, result.hexdigest(), files))
+        found.setdefault(tuple(sources), Unit(entry["file"], sources, result.hexdigest(), files))
     return [found[name] for name in sorted(found)]
 
 
 def chosen(units: list[Unit], paths: list[str], changed: set[str] | None) -> list[Unit]:
-    """The units with a source below one of the paths and a changed one. Nothing given: all."""
+    """The units with a source below one of the paths and a changed one. Nothing given: all. A
+    changed header that none of them reads adds the smallest unit that does."""
     folders = tuple(os.path.normpath(path) + "/" for path in paths) or ("",)
-    return [unit for unit in units
-            if any(f"{source}/".startswith(folders) for source in unit.sources)
-            and (changed is None or changed.intersection(unit.sources))]
+    units = [unit for unit in units
+             if any(f"{source}/".startswith(folders) for source in unit.sources)]
+    if changed is None:
+        return units
+    found: list[Unit] = []
+    for name in sorted(changed, key=lambda name: (not name.endswith((".cc", ".c")), name)):
+        readers = [unit for unit in units if name in unit.files or name in unit.sources]
+        if readers and not any(unit in found for unit in readers):
+            found.append(min(readers, key=lambda unit: len(unit.files)))
+    return found
 
 
-def history() -> list[str]:
-    """The files of what is not committed, and then those of each commit, the latest first."""
-    return [name for words in (["diff", "HEAD"], ["log", "--format=", "--no-renames"])
-            for name in subprocess.run(["git", *words, "--name-only"], cwd=ROOT, check=False,
-                                       stdout=subprocess.PIPE, text=True).stdout.split()]
+def reported_files(unit: Unit, changed: set[str] | None) -> list[str]:
+    """Whose findings count. Empty stands for all."""
+    return sorted(unit.files.union(unit.sources) & changed) if changed else []
 
 
-def latest_first(units: list[Unit], files: list[str]) -> list[Unit]:
-    """For each of the files in turn, the smallest unit that reads it; then the other units."""
-    left = {unit.path: unit for unit in sorted(units, key=lambda unit: len(unit.files))}
-    ordered: list[Unit] = []
-    seen: set[str] = set()
-    for name in dict.fromkeys(files):
-        unit = next((unit for unit in left.values() if name in unit.files), None)
-        if unit is not None and name not in seen:
-            ordered.append(left.pop(unit.path))
-            seen |= unit.files
-    return ordered + list(left.values())
+def mark_of(unit: Unit, changed: set[str] | None) -> pathlib.Path:
+    """This file exists when the same check has passed before."""
+    key = repr((unit.mark, reported_files(unit, changed)))
+    return pathlib.Path(PASSED, hashlib.sha256(key.encode()).hexdigest())
 
 
 def changed_since(commit: str) -> set[str] | None:
@@ -143,19 +144,15 @@ def changed_since(commit: str) -> set[str] | None:
     return set(listing.stdout.split())
 
 
-def check(unit, build_dir, latest, changed=None):
-    """Exit code, output and seconds; None when it is too late to begin. Only findings in `changed`
-    count, where that is given."""
+def check(unit, build_dir, changed):
+    """Exit code, output and seconds."""
     started = time.monotonic()
-    if started > latest:
-        return None
     # GCC's build directories carry options that clang does not know. Where sources are compiled
     # together, one file includes them all.
     done = subprocess.run(
         [CLANG_TIDY, "-p", build_dir, "--quiet", "--extra-arg=-Wno-unknown-warning-option",
          "--checks=-bugprone-suspicious-include",
-         "--line-filter=" + json.dumps([{"name": name} for name in sorted(changed or ())
-                                        if name.endswith((".cc", ".c", ".h"))]),
+         "--line-filter=" + json.dumps([{"name": name} for name in reported_files(unit, changed)]),
          os.path.join(build_dir, unit.path)],
         cwd=ROOT, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
         text=True, check=False)
@@ -166,36 +163,34 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("build_dir")
     parser.add_argument("paths", nargs="*",
-                        help="folders or files; default: what changed since the first release")
+                        help="folders or files; default: what changed since the base commit")
     parser.add_argument("--changed", action="store_true",
                         help="keep to what differs from the commit before")
     parser.add_argument("--since", metavar="COMMIT", help="keep to what differs from that commit")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
-    parser.add_argument("--seconds", type=float, default=float("inf"),
-                        help="begin nothing after that time")
+    parser.add_argument("--seconds", type=float, help="has no effect")
+    parser.add_argument("--advance", action="store_true",
+                        help="if all passes, make HEAD the base commit")
     arguments = parser.parse_args()
-    latest = time.monotonic() + arguments.seconds
+    if arguments.advance and (arguments.paths or arguments.changed or arguments.since):
+        parser.error("--advance needs all files checked that changed since the base commit")
     if not shutil.which(CLANG_TIDY):
         print(f"{CLANG_TIDY} is not installed: tools/setup --tests", file=sys.stderr)
         return 2
 
     build_dir = os.path.abspath(arguments.build_dir)
     since = arguments.since or ("HEAD~1" if arguments.changed else
-                                "" if arguments.paths else FIRST_RELEASE)
+                                "" if arguments.paths else BASE_FILE.read_text("ascii").strip())
     changed = changed_since(since) if since else None
-    todo = latest_first(chosen(units_of(build_dir), arguments.paths, changed), history())
+    todo = chosen(units_of(build_dir), arguments.paths, changed)
     wanted = len(todo)
-    todo = [unit for unit in todo if not os.path.exists(os.path.join(PASSED, unit.mark))]
+    todo = [unit for unit in todo if not mark_of(unit, changed).exists()]
     os.makedirs(PASSED, exist_ok=True)
-    failed = left = 0
+    failed = 0
     with concurrent.futures.ThreadPoolExecutor(arguments.jobs) as pool:
-        runs = {pool.submit(check, unit, build_dir, latest, changed): unit for unit in todo}
+        runs = {pool.submit(check, unit, build_dir, changed): unit for unit in todo}
         for done, future in enumerate(concurrent.futures.as_completed(runs), 1):
-            result = future.result()
-            if result is None:
-                left += 1
-                continue
-            code, output, seconds = result
+            code, output, seconds = future.result()
             unit = runs[future]
             others = f" and {len(unit.sources) - 1} more" if len(unit.sources) > 1 else ""
             print(f"[{done}/{len(todo)}] {unit.sources[0]}{others} {seconds:.1f} s"
@@ -203,13 +198,12 @@ def main():
             if code != 0:
                 failed += 1
                 print(output, flush=True)
-            elif since in ("", FIRST_RELEASE):  # a later commit hides findings in other files
-                with open(os.path.join(PASSED, unit.mark), "wb"):
-                    pass
+            else:
+                mark_of(unit, changed).touch()
     print(f"{wanted - len(todo)} had passed before and are unchanged")
-    if left:
-        print(f"{left} left for the next run: no time")
-    print(f"{wanted - failed - left} passed, {failed} failed")
+    if arguments.advance and not failed:
+        BASE_FILE.write_bytes(subprocess.check_output(["git", "rev-parse", "HEAD"], cwd=ROOT))
+    print(f"{wanted - failed} passed, {failed} failed")
     return 1 if failed else 0
 
 

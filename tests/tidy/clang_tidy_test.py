@@ -31,13 +31,22 @@ def test_named_sources():
     assert clang_tidy.chosen([old, new, longer], ["a/"], {"a/new.cc"}) == [new]
 
 
-def test_latest_first():
-    """The latest changes are checked first; a header only once, through the smallest unit."""
-    old, large, small, new = units = [
+def test_changed_headers():
+    """A changed header is checked once: with a changed source, or through the smallest unit."""
+    _, large, small = units = [
         clang_tidy.Unit(files[0], files[:1], "", frozenset(files))
-        for files in (["old.cc"], ["large.cc", "a.h", "b.h"], ["small.cc", "a.h"], ["new.cc"])]
-    files = ["README.md", "new.cc", "a.h", "small.cc", "new.cc", "old.cc"]
-    assert clang_tidy.latest_first(units, files) == [new, small, old, large]
+        for files in (["old.cc"], ["large.cc", "a.h", "b.hpp"], ["small.cc", "a.h"])]
+    assert clang_tidy.chosen(units, [], {"a.h"}) == [small]
+    assert clang_tidy.chosen(units, [], {"b.hpp"}) == [large]
+    assert clang_tidy.chosen(units, [], {"a.h", "large.cc"}) == [large]
+
+
+def test_marks():
+    """A unit that passed for some of its files has not passed for others."""
+    both = unit("a.cc", "b.cc")
+    mark = clang_tidy.mark_of(both, {"a.cc"})
+    assert mark == clang_tidy.mark_of(both, {"a.cc", "other.cc"})
+    assert mark not in (clang_tidy.mark_of(both, {"a.cc", "b.cc"}), clang_tidy.mark_of(both, None))
 
 
 def test_clone_without_history():

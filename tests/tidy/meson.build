@@ -4,6 +4,7 @@ foreach name, script : {
   'rules_of_the_tree': 'tidy.py',
   'planted_violations': 'tidy_test.py',
   'case_counting': 'run_tests_test.py',
+  'ci_steps': 'ci_test.py',
   'figures_framework': 'perf_run_test.py',
   'builds_compared': 'perf_against_test.py',
   'cycles_by_stage': 'perf_stages_test.py',

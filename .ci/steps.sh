@@ -1,0 +1,144 @@
+# The steps of .ci/run. The step NAME is the function step_NAME, which runs under `set -e`.
+# shellcheck shell=bash disable=SC2034  # .ci/run uses the variables
+. tools/compile_cache.sh
+
+gate_steps=(format scripts python tests quickstart vm clang clang-tidy)
+full_steps=(long clang-full thread fuzz debian-unit debian-nodes containers releases vm-12 vm-13)
+step_seconds_max=3600
+
+# ---- the gate ----
+
+step_format() {
+  git ls-files -z -- '*.h' '*.hpp' '*.cc' '*.c' | xargs -0 clang-format-19 --dry-run -Werror
+}
+
+# scripts_of SUFFIX INTERPRETER: the files with that suffix, and those with a line that starts it.
+scripts_of() {
+  { git ls-files -z -- "*.$1"; git grep -lzE "^#!.*\b$2\b"; } | sort -zu
+}
+
+step_scripts() {
+  scripts_of sh '(ba)?sh' | xargs -0 shellcheck -x
+}
+
+# Functions without annotations are older; mypy leaves them out.
+step_python() {
+  scripts_of py python3 | xargs -0 flake8 --config .ci/flake8
+  scripts_of py python3 | grep -zv '^tests/' |
+    MYPYPATH=tools/python:tools:perf xargs -0 mypy --ignore-missing-imports \
+      --explicit-package-bases --scripts-are-modules
+}
+
+run_tests() {
+  tools/test --no-setup -Dwerror=true "$@"
+}
+
+step_tests() {
+  run_tests
+}
+
+step_quickstart() {
+  tools/quickstart --no-setup --seconds 1
+  tools/deploy_distributed.sh destroy
+}
+
+step_vm() {
+  tests/vm/run --quick
+}
+
+# meson uses ccache by itself only where it chooses the compiler. Gold links in a third of the time.
+with_clang() {
+  CC='ccache clang-19' CXX='ccache clang++-19' CC_LD=gold CXX_LD=gold "$@"
+}
+
+# With AddressSanitizer and UndefinedBehaviorSanitizer.
+run_sanitized() {
+  with_clang run_tests --sanitize address -Doptimization=0 "$@"
+}
+
+step_clang() {
+  run_sanitized --build-dir build-clang -Dfuzz=false unit \
+    e2e:{consensus,sealed-strangers,agents-streams,gateway-wire,gateway-streams,mcp-tools}
+}
+
+# Some steps need the ordinary build, also when they run alone.
+build() {
+  run_tests --build-only "$@"
+}
+
+step_clang_tidy() {
+  build
+  tools/clang_tidy.py build
+}
+
+# ---- what --full adds ----
+
+step_long() {
+  run_tests long
+}
+
+simulation_digests() {
+  for mode in direct links; do
+    "$1"/tests/sim/consensus/consensus_sim --mode $mode --seeds 3 | grep -o 'digest .*'
+  done
+}
+
+step_clang_full() {
+  run_sanitized --build-dir build-clang -Dfuzz=false scenarios sim pmd
+  build consensus_sim_links
+  echo "a seed has to give the same run with gcc and with clang"
+  simulation_digests build >build-ci/digests
+  simulation_digests build-clang | diff build-ci/digests -
+}
+
+step_thread() {
+  with_clang run_tests --sanitize thread -Doptimization=1 memif_{transfer,connect,doorbell}_test \
+    host-{application,client,control} gen_role loop balance_table node_lanes \
+    e2e:{agents-team,gateway-streams,mcp-tools}
+}
+
+step_fuzz() {
+  run_sanitized --build-dir build-fuzz -Dfuzz=true --build-only fuzz
+  tools/fuzz --build-dir build-fuzz --seconds 30
+}
+
+# Runs a command on the other release of Debian, in a root that is kept.
+on_other_debian() {
+  local release=13
+  if grep -qx 'VERSION_ID="13"' /etc/os-release; then release=12; fi
+  tools/in_debian $release "$@"
+}
+
+test_on_other_debian() {
+  on_other_debian dpkg --configure --pending  # an earlier run may have been cut off
+  on_other_debian tools/test -Dwerror=true "$@"
+}
+
+step_debian_unit() {
+  test_on_other_debian unit replica stream
+}
+
+# What OpenSSL 3.5 adds, and the quickstart. Then a cluster moves from one release to the other.
+step_debian_nodes() {
+  test_on_other_debian sealed-fips
+  on_other_debian bash -ec '. .ci/steps.sh; step_quickstart'
+  build e2e
+  tests/compat/across_debian --build build
+}
+
+step_containers() {
+  run_tests containers
+}
+
+step_releases() {
+  build e2e
+  for release in 4811b6c e60434e6 b5550bf2; do tests/compat/run --build-old --release $release; done
+}
+
+step_vm_12() {
+  tests/vm/run --debian 12
+}
+
+step_vm_13() {
+  tests/vm/run --debian 13
+}
