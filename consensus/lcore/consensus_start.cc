@@ -140,7 +140,7 @@ absl::StatusOr<std::unique_ptr<ConsensusLcore>> ConsensusLcore::create(
     const LcoreConfig& config, Node& node, Loop& io, Loop& loop, durable::WriterThread& writer,
     std::uint64_t seed, Nanos now) {
   std::unique_ptr<ConsensusLcore> made(new ConsensusLcore(config, node, io, loop));
-  auto files = durable::PosixFileSystem::open_folder(config.directory);
+  auto files = durable::PosixFileSystem::open_for_writing(config.directory);
   if (absl::IsNotFound(files.status())) return no_log(config, files.status().message());
   if (!files.ok()) return refuse(config, files.status().code(), files.status().message());
   made->files_ = *std::move(files);

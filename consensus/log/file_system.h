@@ -41,6 +41,8 @@ class File {
   [[nodiscard]] virtual absl::Status flush() = 0;
   // Announces a flush: the written data may start on its way to the disk. Promises nothing.
   virtual void begin_flush() {}
+  // Asks that the next reads come from the disk, not from a cache. Promises nothing.
+  virtual void drop_cache() {}
   [[nodiscard]] virtual absl::StatusOr<std::uint64_t> size() = 0;
 };
 

@@ -66,6 +66,10 @@ class PosixFile : public File {
     (void)::sync_file_range(descriptor_.get(), 0, 0, SYNC_FILE_RANGE_WRITE);
   }
 
+  void drop_cache() override {
+    (void)::posix_fadvise(descriptor_.get(), 0, 0, POSIX_FADV_DONTNEED);
+  }
+
   absl::StatusOr<std::uint64_t> size() override {
     struct stat status{};
     if (::fstat(descriptor_.get(), &status) != 0)
@@ -80,29 +84,45 @@ class PosixFile : public File {
 
 constexpr int kFlags[] = {O_RDONLY, O_RDWR, O_RDWR | O_CREAT | O_TRUNC};  // by OpenMode
 
-// systemd-tmpfiles takes nothing out of a locked folder (tmpfiles.d(5), "Age"). It holds the lock
-// itself while it looks there. After a second the log does without.
-void keep_cleaners_away(const FileDescriptor& folder) {
-  for (int tries = 0; tries < 100; ++tries) {
-    if (::flock(folder.get(), LOCK_SH | LOCK_NB) == 0 || errno != EWOULDBLOCK) return;
+// The lock keeps other writers out, and systemd-tmpfiles (tmpfiles.d(5), "Age"). That holds the
+// lock itself while it looks into the folder, so this waits a few seconds.
+absl::Status lock_for_writing(const FileDescriptor& folder, const std::string& path) {
+  for (int tries = 0; tries < 300; ++tries) {
+    // Some network file systems cannot lock a folder.
+    if (::flock(folder.get(), LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return {};
     ::usleep(10'000);
   }
+  return absl::UnavailableError(
+      absl::StrCat("another process is using this folder; mend: stop it (fuser -v ", path,
+                   " names it), or give each node a folder of its own"));
 }
 
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<PosixFileSystem>> PosixFileSystem::create(const std::string& path) {
-  if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) {
+  if (::mkdir(path.c_str(), 0700) == 0) {
+    // The new name is durable only when its parent is flushed, which takes the right to read that.
+    if (const auto parent = open_folder(path + "/.."); parent.ok()) {
+      if (absl::Status status = (*parent)->flush_folder(); !status.ok()) return status;
+    }
+  } else if (errno != EEXIST) {
     return error_of(errno, absl::StrCat("make ", path));
   }
-  return open_folder(path);
+  return open_for_writing(path);
+}
+
+absl::StatusOr<std::unique_ptr<PosixFileSystem>> PosixFileSystem::open_for_writing(
+    const std::string& path) {
+  auto files = open_folder(path);
+  if (!files.ok()) return files;
+  if (absl::Status status = lock_for_writing((*files)->folder_, path); !status.ok()) return status;
+  return files;
 }
 
 absl::StatusOr<std::unique_ptr<PosixFileSystem>> PosixFileSystem::open_folder(
     const std::string& path) {
   FileDescriptor folder{::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
   if (!folder.valid()) return error_of(errno, absl::StrCat("open ", path));
-  keep_cleaners_away(folder);
   return std::unique_ptr<PosixFileSystem>(new PosixFileSystem(path, std::move(folder)));
 }
 

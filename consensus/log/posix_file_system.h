@@ -11,9 +11,11 @@ namespace ringroad::raft::durable {
 
 class PosixFileSystem : public FileSystem {
  public:
-  // The folder is made when it is not there (not those above it).
+  // As open_for_writing(). The folder is made when it is not there (not those above it).
   static absl::StatusOr<std::unique_ptr<PosixFileSystem>> create(const std::string& path);
-  // kNotFound without the folder.
+  // kNotFound without the folder; kUnavailable while another writer has it.
+  static absl::StatusOr<std::unique_ptr<PosixFileSystem>> open_for_writing(const std::string& path);
+  // For readers, of which there may be many beside the writer. kNotFound without the folder.
   static absl::StatusOr<std::unique_ptr<PosixFileSystem>> open_folder(const std::string& path);
 
   absl::StatusOr<std::unique_ptr<File>> open(const std::string& name, OpenMode mode) override;

@@ -13,6 +13,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import harness  # noqa: E402  pylint: disable=wrong-import-position
 from harness import programs, wait  # noqa: E402  pylint: disable=wrong-import-position
+from local_cluster import node_files  # noqa: E402
 
 
 class Cluster:
@@ -261,6 +262,17 @@ def check_swaps_watches_and_leases(scene, cluster):
     cluster.ask(1, "registry", "get", "jobs/2", code=3)
     assert cluster.ask(2, "registry", "delete", "jobs/", "--prefix").out == [
         "deleted 1 key, revision 6"]  # fmt: skip
+
+
+def test_a_second_node_cannot_open_the_folder_of_a_running_one(scene):
+    cluster = Cluster(scene, count=1)
+    second = scene.path("second")
+    os.mkdir(second)
+    config = node_files.write_config(second, 1, [], ports=[{"kind": "ring"}],
+                                     consensus={"directory": scene.path("log-1")})
+    refused = scene.run(*programs.node(scene.build, programs.DATAPLANE, config))
+    assert refused.code == 1 and "another process is using" in refused.err[-1], refused.tail()
+    cluster.ask(1, "registry", "put", "color", "blue")
 
 
 def test_what_is_wrong_with_a_log_is_said_before_the_node_runs(scene):

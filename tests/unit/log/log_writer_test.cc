@@ -65,14 +65,15 @@ TEST(LogWriter, WhatWasFlushedIsThereAfterARestart) {
   EXPECT_EQ(entries.at(2).payload, Bytes(10, std::byte{7}));
 }
 
-TEST(LogWriter, ItsFolderIsLockedAgainstCleanersAndOpenToReaders) {
+TEST(LogWriter, ItsFolderIsLockedAgainstCleanersAndWritersButOpenToReaders) {
   TemporaryDirectory folder;
   const FileDescriptor cleaner{::open(folder.path().c_str(), O_RDONLY | O_CLOEXEC)};
   {
-    const auto files = PosixFileSystem::open_folder(folder.path());
+    const auto files = PosixFileSystem::open_for_writing(folder.path());
     ASSERT_TRUE(files.ok());
     EXPECT_NE(::flock(cleaner.get(), LOCK_EX | LOCK_NB), 0);
     EXPECT_TRUE(PosixFileSystem::open_folder(folder.path()).ok());
+    EXPECT_TRUE(absl::IsUnavailable(PosixFileSystem::create(folder.path()).status()));
   }
   EXPECT_EQ(::flock(cleaner.get(), LOCK_EX | LOCK_NB), 0);
 }
