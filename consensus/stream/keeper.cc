@@ -11,13 +11,21 @@ namespace {
 // room is tried as often.
 constexpr Nanos kTidyInterval = seconds(1);
 constexpr Nanos kCopiesInterval = seconds(2);
-// The log waits while a file is read whole. So the walk rests after each.
+// The log waits while a file is read whole. So walk and scrub rest this long after a full file, and
+// in proportion after a smaller one.
 constexpr Nanos kScanPause = milliseconds(10);
+constexpr Nanos kScrubPause = seconds(1);
+constexpr Nanos kScrubPauseMin = milliseconds(20);
+constexpr Nanos kScrubInterval = seconds(600);  // from the end of a round to the next
 constexpr Nanos kWalkPause = seconds(1);
 constexpr std::size_t kReadsAtOnce = 64;
 // Of peers. Each has one under way, and repeats it.
 constexpr std::size_t kFetchesWaitingMax = 16'384;
 constexpr std::size_t kKeptBytesMax = 1 << 20;  // of a buffer, for the next errand
+
+Nanos pause_after(std::uint64_t bytes, Nanos after_full_file) {
+  return after_full_file * static_cast<std::int64_t>(bytes) / kFileBytes;
+}
 
 }  // namespace
 
@@ -30,6 +38,7 @@ void Keeper::Appends::add(StreamId stream, std::uint64_t position, Bytes payload
 
 void Keeper::Work::run(FileSystem& files) {
   if (store == nullptr) store = std::make_unique<Store>(files);
+  const std::uint64_t damages = store->damages_found(), scanned = store->bytes_scanned();
   Bytes payloads = appends.payloads;
   for (const Appends::One& one : appends.all) {
     store->append(one.stream, one.position, payloads.first(one.size));
@@ -43,15 +52,22 @@ void Keeper::Work::run(FileSystem& files) {
     if (read.since_ns == 0) {
       read.count = store->read(read.stream, read.first, read.last, items_bytes_max, read.items);
       read.is_lacking = read.count == 0;
+      if (read.is_lacking) read.gap_until = store->gap_until(read.stream, read.first);
     } else {
       const auto found = store->first_since(read.stream, read.first, read.last, read.since_ns);
       read.is_lacking = found <= read.last && store->held_until(read.stream, found) == found;
       if (!read.is_lacking) read.first = found;
     }
   }
-  const std::uint64_t scanned = store->files_scanned();
   if (check) held_until = store->held_until(check->first, check->second);
-  has_scanned = store->files_scanned() > scanned;
+  if (check && held_until == check->second) gap_until = store->gap_until(check->first, held_until);
+  bytes_checked = store->bytes_scanned() - scanned;
+  if (scrubs) {
+    if (bytes_scrubbed == 0) store->begin_scrub();
+    store->scrub_next();
+    bytes_scrubbed = store->bytes_scanned() - scanned - bytes_checked;
+  }
+  has_found_damage = store->damages_found() > damages;
   if (flush == Flush::kBegin) store->begin_flush();
   is_flushed = flush != Flush::kNone && is_written && store->flush_some();
   free_bytes = files.free_bytes().value_or(kReserveBytes);
@@ -127,8 +143,10 @@ raft::durable::Errand* Keeper::poll_errand(const machine::Streams& streams, raft
   walk_on(streams, now);
   const bool tidies = (now >= tidy_at_ && (!drops_.empty() || lacks_room())) || retained_;
   const bool flushes = flush_ == Flush::kBegin || (flush_ == Flush::kGoOn && !has_unwritten_);
+  if (scrub_at_ == kNever) scrub_at_ = now + kScrubInterval;
+  errand_.scrubs = now >= scrub_at_;
   if (appends_.all.empty() && reads_.empty() && !errand_.check && errand_.sheds.empty() &&
-      !tidies && !flushes) {
+      !tidies && !flushes && !errand_.scrubs) {
     return nullptr;
   }
   std::swap(errand_.appends, appends_);
@@ -157,15 +175,11 @@ absl::Status Keeper::on_errand_done(Nanos now) {
       host_.send(peer, {.type = PeerMessage::Type::kNoRoom, .first = free_bytes_});
     }
   }
+  on_checked(now);
   if (errand_.is_flushed && flush_ == Flush::kGoOn) flush_ = Flush::kNone;
   if (to_tell_ && is_flushed()) {
     for (const NodeId peer : host_.peers()) host_.send(peer, *to_tell_);
     to_tell_.reset();
-  }
-  if (errand_.check == std::pair(walk_.stream, walk_.position)) {
-    walk_.is_at_gap = errand_.held_until == walk_.position;
-    walk_.position = errand_.held_until;
-    walk_.goes_on_at = errand_.has_scanned ? now + kScanPause : now;
   }
   for (Read& read : errand_.reads) {
     if (read.is_lacking && read.peer == kNoNode) {
@@ -180,6 +194,7 @@ absl::Status Keeper::on_errand_done(Nanos now) {
                              .first = read.first,
                              .last = read.is_lacking ? 0U : 1U,
                              .token = read.token,
+                             .since_ns = read.gap_until,
                              .items = read.items});
     }
   }
@@ -194,7 +209,7 @@ absl::Status Keeper::on_errand_done(Nanos now) {
 
 Nanos Keeper::next_deadline() const {
   if (is_out_) return remote_.next_deadline();
-  return std::min({remote_.next_deadline(), copies_at_,
+  return std::min({remote_.next_deadline(), copies_at_, scrub_at_,
                    !drops_.empty() || lacks_room() ? tidy_at_ : kNever,
                    is_whole() ? kNever : walk_.goes_on_at});
 }
@@ -264,8 +279,22 @@ bool Keeper::find_place(const machine::Streams& streams) {
   return false;
 }
 
-// Without a peer that has the entry, the rest of its stream waits for the next walk.
+void Keeper::on_checked(Nanos now) {
+  walk_.must_repeat |= errand_.has_found_damage;
+  if (errand_.scrubs) {
+    const Nanos pause = std::max(pause_after(errand_.bytes_scrubbed, kScrubPause), kScrubPauseMin);
+    scrub_at_ = now + (errand_.bytes_scrubbed == 0 ? kScrubInterval : pause);
+  }
+  if (errand_.check != std::pair(walk_.stream, walk_.position)) return;
+  walk_.is_at_gap = errand_.held_until == walk_.position;
+  walk_.gap_until = walk_.nobody_until = errand_.gap_until;
+  walk_.position = errand_.held_until;
+  walk_.goes_on_at = now + pause_after(errand_.bytes_checked, kScanPause);
+}
+
+// Entries that no peer has wait for the next walk. So do all while they would take the log's room.
 void Keeper::fetch(Nanos now) {
+  if (has_unwritten_ || free_bytes_ < kReserveBytes / 2) walk_.tried = host_.peers();
   for (const NodeId peer : host_.peers()) {
     if (walk_.tried.contains(peer)) continue;
     walk_.tried.insert(peer);
@@ -274,13 +303,13 @@ void Keeper::fetch(Nanos now) {
     return host_.send(peer, {.type = PeerMessage::Type::kFetch,
                              .stream = walk_.stream,
                              .first = walk_.position,
-                             .last = walk_.last});
+                             .last = std::min(walk_.last, walk_.gap_until - 1)});
   }
   walk_.must_repeat = true;
   walk_.is_at_gap = false;
   walk_.asked = kNoNode;
   walk_.tried = {};
-  walk_.position = machine::StreamNews::kAllGone;
+  walk_.position = std::max(walk_.nobody_until, walk_.position + 1);
 }
 
 void Keeper::take_entries(const PeerMessage& message, const machine::Streams& streams) {
@@ -288,7 +317,8 @@ void Keeper::take_entries(const PeerMessage& message, const machine::Streams& st
   walk_.goes_on_at = {};
   const machine::Stream* const stream = streams.find(walk_.name.bytes());
   if (stream == nullptr || stream->id != walk_.stream) return;
-  if (has_unwritten_) return;  // they would only fill the memory
+  // A peer of an earlier release does not tell where its gap ends.
+  if (message.since_ns != 0) walk_.nobody_until = std::min(walk_.nobody_until, message.since_ns);
   machine::for_each_item<machine::LogItem>(message.items, [&](const machine::LogItem& item) {
     if (item.position.value != walk_.position || walk_.position > stream->last ||
         item.payload.size() < machine::kEntryBytesMin) {

@@ -4,6 +4,7 @@
 // A snapshot has no payloads. So a node that installs one lacks entries, as does one with a damaged
 // file. One walk finds both: after each start, snapshot and failed read it checks all streams, and
 // asks one peer after the other for each gap. A reader does not wait for it (remote_reads.h).
+// A scrub reads all files again now and then, so that damage is repaired before anybody needs them.
 //
 // All calls are the replica's thread's. The store is the log writer's: work gathers here, and goes
 // there as one errand at a time.
@@ -106,9 +107,11 @@ class Keeper {
     std::vector<Read> reads;
     Flush flush = Flush::kNone;
     std::optional<std::pair<StreamId, std::uint64_t>> check;
+    bool scrubs = false;
     // What it came to.
-    std::uint64_t held_until = 0;
-    bool has_scanned = false, is_written = false, is_flushed = false;
+    std::uint64_t held_until = 0, gap_until = 0;
+    std::uint64_t bytes_checked = 0, bytes_scrubbed = 0;  // the second is 0 at the end of a round
+    bool has_found_damage = false, is_written = false, is_flushed = false;
     std::uint64_t free_bytes = 0;
   };
 
@@ -120,7 +123,9 @@ class Keeper {
     std::uint64_t position = 0;
     std::uint64_t last = 0;  // when it came to the stream; later entries came by the log
     bool is_at_gap = false;
-    NodeId asked = kNoNode;  // for the gap, and has not answered
+    std::uint64_t gap_until = 0;     // in this member's store
+    std::uint64_t nobody_until = 0;  // neither this member nor a peer that has answered has those
+    NodeId asked = kNoNode;          // for the gap, and has not answered
     raft::NodeSet tried;
     Nanos goes_on_at;
   };
@@ -130,6 +135,7 @@ class Keeper {
   void tend_copies(const machine::Streams& streams, raft::Index applied, Nanos now);
   void walk_on(const machine::Streams& streams, Nanos now);
   bool find_place(const machine::Streams& streams);
+  void on_checked(Nanos now);
   void fetch(Nanos now);
   void take_entries(const PeerMessage& message, const machine::Streams& streams);
 
@@ -152,6 +158,7 @@ class Keeper {
   Walk walk_;
   StreamId last_indexed_;  // later streams have come whole, by the log
   Nanos tidy_at_;
+  Nanos scrub_at_ = kNever;
   bool has_unwritten_ = false;
   std::uint64_t free_bytes_ = kReserveBytes;
   absl::btree_map<NodeId, PeerRoom> full_peers_;

@@ -19,7 +19,7 @@ struct PeerMessage {
     kHello,    // `level` is the highest that the sender knows. It wants a kWelcome
     kWelcome,  // likewise
     kFetch,    // the sender lacks entries from `first` to `last`, or seeks the first since a time
-    kEntries,  // those from `first` on. `last` is 0 if the sender lacks them too
+    kEntries,  // those from `first` on. `last` 0: the sender lacks them up to position `since`
     kNoRoom,   // the sender's disk has only `first` bytes free
     kKept,  // it has flushed its share of the entries up to index `first`, among the members `last`
   };

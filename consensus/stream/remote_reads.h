@@ -24,6 +24,7 @@ struct Read {
   std::uint64_t since_ns = 0;  // not 0: only moves `first` to the first entry since then
   // What it came to.
   bool is_lacking = false;
+  std::uint64_t gap_until = 0;  // if lacking: see Store::gap_until()
   std::uint32_t count = 0;
   std::vector<std::byte> items = {};
 };

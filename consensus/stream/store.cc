@@ -1,13 +1,9 @@
 #include "consensus/stream/store.h"
 
 #include <algorithm>
-#include <charconv>
 #include <iterator>
-#include <optional>
+#include <limits>
 #include <utility>
-
-#include "absl/strings/str_format.h"
-#include "dataplane/kernels/crc32c.h"
 
 namespace ringroad::stream {
 
@@ -15,55 +11,59 @@ namespace {
 
 using raft::durable::OpenMode;
 
-constexpr std::size_t kHeadBytes = 8;
 constexpr std::size_t kItemHeadBytes = 16;  // of a LogItem
 constexpr std::uint32_t kLandmarkBytes = 32 * 1024;
-constexpr std::size_t kFileBytesMax = Store::kFileBytes + kHeadBytes + machine::kPayloadBytesMax;
+constexpr std::size_t kPageBytes = 4096;
 constexpr std::size_t kOpenFilesMax = 64;
 constexpr std::size_t kFlushesAtOnce = 4;
+constexpr std::uint32_t kNoEntry = std::numeric_limits<std::uint32_t>::max();
 
-std::string name_of(const std::pair<StreamId, std::uint64_t>& key) {
-  return absl::StrFormat("stream-%016x-%016x", key.first.value, key.second);
-}
-
-std::optional<std::pair<StreamId, std::uint64_t>> key_of(const std::string& name) {
-  std::pair<StreamId, std::uint64_t> key;
-  if (name.size() != 40) return std::nullopt;
-  std::from_chars(&name[7], &name[23], key.first.value, 16);
-  std::from_chars(&name[24], name.data() + 40, key.second, 16);
-  const bool is_ours = key.second <= machine::kKeptBytesMax && name == name_of(key);
-  return is_ours ? std::optional(key) : std::nullopt;
-}
-
-std::uint32_t crc_of(StreamId stream, std::uint64_t position, Bytes payload) {
-  std::array<std::byte, 20> front;
-  Writer writer(front);
-  writer.number(stream.value);
-  writer.number(position);
-  writer.number(static_cast<std::uint32_t>(payload.size()));
-  return crc32c_extend(crc32c(front), payload);
-}
-
-// Of the entry at the front of `bytes`, with its head. More than there is if the head is cut.
-std::size_t size_of_first(Bytes bytes) {
-  return kHeadBytes + (bytes.size() < kHeadBytes ? 0 : load_le<std::uint32_t>(bytes.data() + 4));
-}
-
-bool is_intact(StreamId stream, std::uint64_t position, Bytes entry) {
-  return entry.size() >= kHeadBytes + machine::kEntryBytesMin &&
-         entry.size() <= kHeadBytes + machine::kPayloadBytesMax &&
-         load_le<std::uint32_t>(entry.data()) ==
-             crc_of(stream, position, entry.subspan(kHeadBytes));
+// Returns how many bytes the file has there. Pages that cannot be read become zeros.
+std::size_t read_by_pages(raft::durable::File& file, std::size_t offset, std::span<std::byte> to) {
+  const std::size_t end = std::clamp(file.size().value_or(0), offset, offset + to.size());
+  for (std::size_t at = offset; at < end;) {
+    const auto page = to.subspan(at - offset, std::min(kPageBytes - at % kPageBytes, end - at));
+    std::ranges::fill(page.subspan(file.read(at, page).value_or(0)), std::byte{});
+    at += page.size();
+  }
+  return end - offset;
 }
 
 }  // namespace
 
-void Store::Segment::count(std::size_t entry_bytes) {
-  if (landmarks.empty() || bytes - landmarks.back().offset >= kLandmarkBytes) {
-    landmarks.push_back({entries, bytes});
+// ---- what a file holds ----
+
+void Store::Segment::count(std::uint32_t entry, std::size_t offset, std::size_t entry_bytes) {
+  if (entry != entries) gaps.push_back({entries, entry});
+  if (entry != entries || landmarks.empty() || offset - landmarks.back().offset >= kLandmarkBytes) {
+    landmarks.push_back({entry, static_cast<std::uint32_t>(offset)});
   }
-  ++entries;
-  bytes += static_cast<std::uint32_t>(entry_bytes);
+  entries = entry + 1;
+  bytes = static_cast<std::uint32_t>(offset + entry_bytes);
+}
+
+void Store::Segment::count_all(const Key& key, Bytes file) {
+  EntryScanner scanner(key, file);
+  while (const auto entry = scanner.next()) {
+    count(static_cast<std::uint32_t>(entry->position - key.second), entry->offset,
+          entry->bytes.size());
+  }
+  is_scanned = true;
+}
+
+std::uint32_t Store::Segment::intact_entries() const {
+  std::uint32_t intact = entries;
+  for (const Gap& gap : gaps) intact -= gap.end - gap.entry;
+  return intact;
+}
+
+Store::Segment::Gap Store::Segment::gap_from(std::uint64_t entry) const {
+  const auto gap = std::ranges::upper_bound(gaps, entry, {}, &Gap::end);
+  return gap == gaps.end() ? Gap{entries, kNoEntry} : *gap;
+}
+
+Store::Segment::Landmark Store::Segment::landmark_before(std::uint64_t entry) const {
+  return *std::prev(std::ranges::upper_bound(landmarks, entry, {}, &Landmark::entry));
 }
 
 Store::Store(FileSystem& files) : files_(files) {
@@ -71,7 +71,7 @@ Store::Store(FileSystem& files) : files_(files) {
   fail(names.status());
   if (!names.ok()) return;
   for (const std::string& name : *names) {
-    if (const auto key = key_of(name)) segments_[*key];
+    if (const auto key = file_key_of(name)) segments_[*key];
   }
 }
 
@@ -84,16 +84,22 @@ raft::durable::File* Store::open(const Key& key, bool is_new, absl::Status& why)
     return found->second.get();
   }
   if (open_.size() == kOpenFilesMax) open_.pop_back();
-  auto file = files_.open(name_of(key), is_new ? OpenMode::kCreate : OpenMode::kWrite);
+  auto file = files_.open(file_name_of(key), is_new ? OpenMode::kCreate : OpenMode::kWrite);
   why = file.status();
   return file.ok() ? open_.emplace_front(key, *std::move(file)).second.get() : nullptr;
 }
 
+void Store::close(const Key& key) {
+  open_.remove_if([&](const auto& one) { return one.first == key; });
+}
+
 Store::Place Store::remove(Place place) {
   const Key key = place->first;
-  open_.remove_if([&](const auto& one) { return one.first == key; });
-  for (auto* const set : {&to_write_, &unflushed_, &to_flush_}) set->erase(key);
-  if (const absl::Status status = files_.remove(name_of(key)); !absl::IsNotFound(status)) {
+  close(key);
+  patches_.erase(patches_.lower_bound(key),
+                 patches_.lower_bound({key.first, key.second + place->second.entries}));
+  for (auto* const set : {&to_write_, &unflushed_, &to_flush_, &to_scrub_}) set->erase(key);
+  if (const absl::Status status = files_.remove(file_name_of(key)); !absl::IsNotFound(status)) {
     fail(status);
   }
   return segments_.erase(place);
@@ -102,59 +108,96 @@ Store::Place Store::remove(Place place) {
 Bytes Store::load(Place place, std::uint32_t offset, std::size_t bytes) {
   const Segment& segment = place->second;
   const std::size_t written =
-      segment.is_scanned ? segment.bytes - segment.unwritten.size() : kFileBytesMax;
+      segment.unwritten.empty() ? kFileBytesMax : segment.bytes - segment.unwritten.size();
   const std::size_t end = std::min(offset + bytes, written + segment.unwritten.size());
-  has_load_failed_ = false;
+  has_load_failed_ = must_load_again_ = false;
   if (end <= offset) return {};
   if (buffer_.size() < end - offset) buffer_.resize(end - offset);
-  std::size_t at = offset;
-  if (at < written) {
+  const auto from_file =
+      std::span(buffer_).first(std::clamp<std::size_t>(written, offset, end) - offset);
+  std::size_t count = 0;
+  if (!from_file.empty()) {
     absl::Status why;
-    raft::durable::File* const file = open(place->first, false, why);
-    has_load_failed_ = file == nullptr && !absl::IsNotFound(why);
-    if (file == nullptr) return {};
-    const auto count = file->read(at, std::span(buffer_).first(std::min(end, written) - at));
-    has_load_failed_ = !count.ok();
-    at += count.value_or(0);
+    if (raft::durable::File* const file = open(place->first, false, why)) {
+      const auto read = file->read(offset, from_file);
+      why = read.status();
+      count = read.ok() ? *read : read_by_pages(*file, offset, from_file);
+    }
+    has_load_failed_ = !why.ok() && !absl::IsNotFound(why);
+    must_load_again_ = absl::IsResourceExhausted(why) || (has_load_failed_ && end > written);
   }
-  if (at >= written && at < end) {
-    std::copy_n(&segment.unwritten[at - written], end - at, &buffer_[at - offset]);
-    at = end;
-  }
-  return Bytes(buffer_).first(at - offset);
+  if (end <= written) return from_file.first(count);
+  std::ranges::fill(from_file.subspan(count), std::byte{});
+  const std::size_t at = offset + from_file.size();
+  std::copy_n(&segment.unwritten[at - written], end - at, &buffer_[from_file.size()]);
+  return Bytes(buffer_).first(end - offset);
 }
 
-// A killed process may have left the file unflushed.
 void Store::scan(Place place) {
-  const auto [stream, first] = place->first;
-  Segment& segment = place->second = {};
-  for (Bytes rest = load(place, 0, kFileBytesMax);;) {
-    const std::size_t size = size_of_first(rest);
-    if (size > rest.size() || !is_intact(stream, first + segment.entries, rest.first(size))) break;
-    segment.count(size);
-    rest = rest.subspan(size);
+  Segment& known = place->second;
+  const Bytes file = load(place, 0, kFileBytesMax);
+  bytes_scanned_ += std::max(file.size(), kPageBytes);
+  if (must_load_again_ && known.is_scanned) return;
+  Segment found;
+  found.count_all(place->first, file);
+  found.is_doubtful = has_load_failed_;
+  if (found.intact_entries() < known.intact_entries()) ++damages_found_;
+  // A killed process may have left the file unflushed.
+  if (found.intact_entries() > known.intact_entries()) unflushed_.insert(place->first);
+  if (found.bytes == known.bytes && found.intact_entries() == known.intact_entries()) {
+    found.grows = known.grows;
+    found.replaces_file = known.replaces_file;
+    found.unwritten = std::move(known.unwritten);
+  } else if (!known.unwritten.empty()) {
+    found.replaces_file = true;
+    found.unwritten.assign(file.begin(), file.begin() + found.bytes);
   }
-  segment.is_scanned = true;
-  segment.is_doubtful = has_load_failed_;
-  if (segment.entries > 0) unflushed_.insert(place->first);
-  ++files_scanned_;
+  known = std::move(found);
 }
 
 Store::Place Store::place_of(StreamId stream, std::uint64_t position) {
   auto place = segments_.upper_bound({stream, position});
   if (place == segments_.begin() || (--place)->first.first != stream) return segments_.end();
-  if (!place->second.is_scanned || place->second.is_doubtful) scan(place);
+  const Segment& segment = place->second;
+  const std::uint64_t entry = position - place->first.second;
+  const bool may_have_more = segment.is_doubtful && segment.gap_from(entry).entry <= entry;
+  if (!segment.is_scanned || (may_have_more && std::exchange(may_scan_again_, false))) scan(place);
   return place;
+}
+
+void Store::begin_scrub() {
+  to_scrub_.clear();
+  for (const auto& [key, segment] : segments_) to_scrub_.insert(to_scrub_.end(), key);
+}
+
+void Store::scrub_next() {
+  if (to_scrub_.empty()) return;
+  const Place place = segments_.find(to_scrub_.extract(to_scrub_.begin()).value());
+  close(place->first);  // an open file would hide that it was deleted
+  absl::Status ignored;
+  if (raft::durable::File* const file = open(place->first, false, ignored)) file->drop_cache();
+  scan(place);
 }
 
 // ---- writing ----
 
 void Store::append(StreamId stream, std::uint64_t position, Bytes payload) {
   Place place = place_of(stream, position);
-  const std::uint64_t end =
-      place == segments_.end() ? 0 : place->first.second + place->second.entries;
-  if (position < end) return;
-  if (position != end || !place->second.grows || place->second.bytes >= kFileBytes) {
+  if (place != segments_.end()) {
+    const std::uint64_t entry = position - place->first.second;
+    if (entry < place->second.gap_from(entry).entry && !place->second.grows) {
+      write_again(place, position);
+      if (has_payload(stream, position, payload)) return;
+    } else if (entry < place->second.gap_from(entry).entry) {
+      return;
+    }
+    if (entry < place->second.entries) {
+      patches_[{stream, position}].assign(payload.begin(), payload.end());
+      return;
+    }
+  }
+  if (place == segments_.end() || position != place->first.second + place->second.entries ||
+      !place->second.grows || place->second.bytes >= kFileBytes) {
     if (place != segments_.end() && place->first.second == position) remove(place);
     place = segments_.try_emplace({stream, position}).first;
     place->second.is_scanned = place->second.grows = true;
@@ -164,34 +207,99 @@ void Store::append(StreamId stream, std::uint64_t position, Bytes payload) {
     to_write_.insert(place->first);
     segment.unwritten.swap(spare_);
   }
-  std::array<std::byte, kHeadBytes> head;
-  Writer writer(head);
-  writer.number(crc_of(stream, position, payload));
-  writer.number(static_cast<std::uint32_t>(payload.size()));
-  segment.unwritten.insert(segment.unwritten.end(), head.begin(), head.end());
-  segment.unwritten.insert(segment.unwritten.end(), payload.begin(), payload.end());
-  segment.count(kHeadBytes + payload.size());
+  append_entry(stream, position, payload, segment.unwritten);
+  segment.count(segment.entries, segment.bytes, kEntryHeadBytes + payload.size());
+}
+
+bool Store::has_payload(StreamId stream, std::uint64_t position, Bytes payload) {
+  std::vector<std::byte> item;
+  return read(stream, position, position, payload.size(), item) == 1 &&
+         std::ranges::equal(Bytes(item).subspan(kItemHeadBytes), payload);
+}
+
+// The log replays an entry that the file seems to have. But after a failed flush, Linux keeps pages
+// in its cache that never reach the disk. So the file is written again from there on.
+void Store::write_again(Place place, std::uint64_t position) {
+  Segment& segment = place->second;
+  const std::uint32_t offset = segment.landmark_before(position - place->first.second).offset;
+  if (offset >= segment.rewritten_from || segment.bytes - offset <= segment.unwritten.size())
+    return;
+  const Bytes rest = load(place, offset, segment.bytes - offset);
+  if (has_load_failed_ || rest.size() != segment.bytes - offset) return scan(place);
+  segment.unwritten.assign(rest.begin(), rest.end());
+  segment.rewritten_from = offset;
+  to_write_.insert(place->first);
+}
+
+// Merges the file's intact entries with its patches. False: it cannot be read now.
+bool Store::patch(Place place) {
+  const auto [stream, first] = place->first;
+  const Bytes file = load(place, 0, kFileBytesMax);
+  bytes_scanned_ += file.size();
+  if (must_load_again_) return false;
+  Segment patched;
+  EntryScanner scanner(place->first, file);
+  std::optional<EntryScanner::Entry> intact = scanner.next();
+  for (std::uint64_t at = first; intact || at < first + place->second.entries; ++at) {
+    const auto payload = patches_.extract({stream, at});
+    const bool is_intact = intact && intact->position == at;
+    if (payload) {
+      append_entry(stream, at, payload.mapped(), patched.unwritten);
+    } else if (is_intact) {
+      patched.unwritten.insert(patched.unwritten.end(), intact->bytes.begin(), intact->bytes.end());
+    } else {
+      if (at - first < place->second.gap_from(at - first).entry) ++damages_found_;
+      append_filler(stream, at, patched.unwritten);
+    }
+    if (is_intact) intact = scanner.next();
+  }
+  patched.count_all(place->first, patched.unwritten);
+  patched.unwritten.resize(patched.bytes);
+  patched.replaces_file = true;
+  place->second = std::move(patched);
+  to_write_.insert(place->first);
+  return true;
+}
+
+absl::Status Store::write_file(const Key& key, const Segment& segment) {
+  if (segment.replaces_file) {
+    close(key);
+    return raft::durable::replace_file(files_, file_name_of(key), segment.unwritten);
+  }
+  const std::size_t written = segment.bytes - segment.unwritten.size();
+  absl::Status status;
+  raft::durable::File* file = open(key, segment.grows && written == 0, status);
+  if (absl::IsNotFound(status)) file = open(key, true, status);  // deleted: its front is a gap now
+  if (file != nullptr) status = file->write(written, segment.unwritten);
+  if (status.ok() && segment.bytes >= kFileBytes) file->begin_flush();
+  return status;
 }
 
 bool Store::write() {
+  while (!patches_.empty()) {
+    const auto [stream, position] = patches_.begin()->first;
+    const Place place = place_of(stream, position);
+    if (place != segments_.end() && position < place->first.second + place->second.entries) {
+      if (!patch(place)) break;
+    } else {  // the file has become shorter
+      append(stream, position, patches_.extract(patches_.begin()).mapped());
+    }
+  }
   while (!to_write_.empty()) {
     const Key key = *to_write_.begin();
     Segment& segment = segments_.at(key);
-    const std::size_t written = segment.bytes - segment.unwritten.size();
-    absl::Status status;
-    raft::durable::File* const file = open(key, written == 0, status);
-    if (file != nullptr) status = file->write(written, segment.unwritten);
-    if (!status.ok()) {
+    if (const absl::Status status = write_file(key, segment); !status.ok()) {
       if (!absl::IsResourceExhausted(status)) fail(status);
       return false;
     }
-    if (segment.bytes >= kFileBytes) file->begin_flush();
+    segment.replaces_file = false;
     spare_ = std::exchange(segment.unwritten, std::vector<std::byte>());
     spare_.clear();
     unflushed_.insert(key);
     to_write_.erase(to_write_.begin());
   }
-  return true;
+  may_scan_again_ = true;
+  return patches_.empty();
 }
 
 void Store::begin_flush() {
@@ -218,7 +326,8 @@ void Store::drop(StreamId stream, std::uint64_t first) {
   };
   for (Place place = segments_.lower_bound({stream, 0}); is_before(place);) {
     if (first <= machine::kKeptBytesMax && !is_before(std::next(place))) {
-      if (place->first.second == first || held_until(stream, first) > first) return;
+      if (place->first.second == first) return;
+      if (first < place->first.second + place_of(stream, first)->second.entries) return;
       if (place->second.is_doubtful) return;
     }
     place = remove(place);
@@ -233,49 +342,62 @@ void Store::drop_others(const std::vector<StreamId>& kept, StreamId last) {
 
 // ---- reading ----
 
+std::uint64_t Store::next_file_at(StreamId stream, std::uint64_t position) const {
+  const auto next = segments_.upper_bound({stream, position});
+  return next != segments_.end() && next->first.first == stream ? next->first.second : kNoPosition;
+}
+
 std::uint64_t Store::held_until(StreamId stream, std::uint64_t position) {
   const Place place = place_of(stream, position);
   if (place == segments_.end()) return position;
-  return std::max(position, place->first.second + place->second.entries);
+  const std::uint64_t base = place->first.second;
+  return std::clamp(base + place->second.gap_from(position - base).entry, position,
+                    next_file_at(stream, position));
+}
+
+std::uint64_t Store::gap_until(StreamId stream, std::uint64_t position) {
+  const std::uint64_t next_file = next_file_at(stream, position);
+  const Place place = place_of(stream, position);
+  if (place == segments_.end()) return next_file;
+  const std::uint64_t base = place->first.second;
+  const std::uint32_t end = place->second.gap_from(position - base).end;
+  return end == kNoEntry ? next_file : std::min(next_file, base + end);
 }
 
 std::uint32_t Store::read(StreamId stream, std::uint64_t first, std::uint64_t last,
                           std::size_t bytes_max, std::vector<std::byte>& items) {
   const Place place = place_of(stream, first);
-  if (place == segments_.end() || first > last ||
-      first >= place->first.second + place->second.entries) {
-    return 0;
-  }
+  if (place == segments_.end() || first > last) return 0;
   Segment& segment = place->second;
   const std::uint64_t base = place->first.second;
+  const std::uint64_t gap = base + segment.gap_from(first - base).entry;
+  if (gap <= first) return 0;
+  last = std::min(last, gap - 1);
   const bool goes_on = base + segment.read_until.entry == first;
-  auto [entry, offset] = goes_on
-                             ? segment.read_until
-                             : *std::prev(std::ranges::upper_bound(segment.landmarks, first - base,
-                                                                   {}, &Segment::Landmark::entry));
+  auto [entry, offset] = goes_on ? segment.read_until : segment.landmark_before(first - base);
   const auto behind =
       std::ranges::upper_bound(segment.landmarks, last - base, {}, &Segment::Landmark::entry);
   const std::uint32_t end = behind == segment.landmarks.end() ? segment.bytes : behind->offset;
-  Bytes rest = load(
-      place, offset,
-      std::min<std::size_t>(end - offset, bytes_max + (goes_on ? kHeadBytes : kLandmarkBytes)));
+  Bytes rest = load(place, offset,
+                    std::min<std::size_t>(
+                        end - offset, bytes_max + (goes_on ? kEntryHeadBytes : kLandmarkBytes)));
   items.reserve(items.size() + std::min(2 * rest.size(), bytes_max));
   std::uint32_t count = 0;
-  for (std::size_t used = 0; entry < segment.entries && base + entry <= last; ++entry) {
+  for (std::size_t used = 0; base + entry <= last; ++entry) {
     const std::size_t size = size_of_first(rest);
-    const std::size_t item_bytes = size - kHeadBytes + kItemHeadBytes;
+    const std::size_t item_bytes = size - kEntryHeadBytes + kItemHeadBytes;
     if (count > 0 && (size > rest.size() || used + item_bytes > bytes_max)) break;
     if (size > rest.size()) rest = load(place, offset, size + kLandmarkBytes);
     const bool is_wanted = base + entry >= first;
-    if (size > rest.size() || (is_wanted && !is_intact(stream, base + entry, rest.first(size)))) {
-      if (has_load_failed_ && !segment.unwritten.empty()) break;
-      // The damage may lie further ahead. What is only in memory has to come from peers, too.
-      to_write_.erase(place->first);
+    if (size > rest.size() || (is_wanted && !begins_with_entry(stream, base + entry, rest))) {
+      const std::uint64_t known = damages_found_;
       scan(place);
-      return count;
+      // The damage may have been in an entry before the first.
+      if (count > 0 || damages_found_ == known) return count;
+      return read(stream, first, last, bytes_max, items);
     }
     if (is_wanted) {
-      const Bytes payload = rest.first(size).subspan(kHeadBytes);
+      const Bytes payload = rest.first(size).subspan(kEntryHeadBytes);
       machine::append_item(machine::LogItem{machine::LogPosition{base + entry}, payload}, items);
       used += item_bytes;
       ++count;

@@ -1,11 +1,7 @@
-// The payloads of a node's streams, in files beside its log. Each file holds entries of one stream
-// in a row, and is named stream-ID-POSITION after the first, both in 16 hexadecimal digits.
+// The payloads of a node's streams, in files beside its log (stream_file.h).
 //
-//   an entry, little-endian:   CRC32C 4, size 4, payload
-//
-// The CRC covers the stream's id 8, the position 8, the size 4 and the payload. A file ends before
-// its first entry that is not intact. So a torn tail and damage both leave a gap, which the keeper
-// fills from the log or from peers. Only the life that made a file appends to it.
+// Damage and torn writes leave gaps, which the keeper fills from the log or from peers. A file with
+// a gap inside is replaced as a whole. Only the process that made a file appends to it.
 //
 // Nothing is flushed before a snapshot asks for it: until then the log has the entries. What finds
 // no room stays in memory, can be read there, and is written later.
@@ -21,22 +17,20 @@
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "consensus/log/file_system.h"
-#include "consensus/machine/stream_items.h"
+#include "consensus/stream/stream_file.h"
 
 namespace ringroad::stream {
 
-using machine::Bytes;
-using machine::StreamId;
 using raft::durable::FileSystem;
 
 class Store {
  public:
-  static constexpr std::uint32_t kFileBytes = 4 << 20;
+  static constexpr std::uint64_t kNoPosition = ~std::uint64_t{0};
 
   // Only lists the folder. `files` outlives this.
   explicit Store(FileSystem& files);
 
-  // Does nothing if it has that entry.
+  // The entry can be read after the next write().
   void append(StreamId stream, std::uint64_t position, Bytes payload);
   // Writes what was appended. False: some of it found no room.
   bool write();
@@ -52,6 +46,8 @@ class Store {
   // The position behind the entries that one file has from `position` on. So `position` itself
   // means that the entry is lacking.
   std::uint64_t held_until(StreamId stream, std::uint64_t position);
+  // The first position behind a lacking one that it may have; else kNoPosition.
+  std::uint64_t gap_until(StreamId stream, std::uint64_t position);
   // The first position of [first, last] whose time is not before `time_ns`, if the times ascend.
   // One behind `last` if there is none, or a lacking one that it would have to look at.
   std::uint64_t first_since(StreamId stream, std::uint64_t first, std::uint64_t last,
@@ -62,49 +58,77 @@ class Store {
   // True when it is. Each call takes a few flushes, since the log waits meanwhile.
   bool flush_some();
 
-  // Files that it has read whole, to learn what they hold.
-  std::uint64_t files_scanned() const { return files_scanned_; }
+  // Each call of scrub_next() then reads one of the present files from the disk, to find damage.
+  void begin_scrub();
+  void scrub_next();
+
+  // Of the files that it has read whole, to learn what they hold.
+  std::uint64_t bytes_scanned() const { return bytes_scanned_; }
+  // How often a file had lost entries when it was read again.
+  std::uint64_t damages_found() const { return damages_found_; }
   // The first error but want of room or a failed read. After it, nothing may be called durable.
   const absl::Status& failure() const { return failure_; }
 
  private:
-  using Key = std::pair<StreamId, std::uint64_t>;  // with the first position
+  using Key = FileKey;
   struct Segment {
     struct Landmark {
       std::uint32_t entry, offset;
     };
+    struct Gap {
+      std::uint32_t entry, end;
+    };
     bool is_scanned = false;
     bool is_doubtful = false;  // a read failed, so it may hold more
     bool grows = false;
-    std::uint32_t entries = 0;
-    std::uint32_t bytes = 0;           // of those, with `unwritten`
-    std::vector<Landmark> landmarks;   // one in kLandmarkBytes
-    Landmark read_until{0, 0};         // where the next read will probably begin
-    std::vector<std::byte> unwritten;  // the last ones
+    bool replaces_file = false;          // `unwritten` has all of it
+    std::uint32_t entries = 0;           // up to the last intact one
+    std::uint32_t bytes = 0;             // of those, with `unwritten`
+    std::vector<Landmark> landmarks;     // one in kLandmarkBytes, and one behind each gap
+    std::vector<Gap> gaps;               // among the entries
+    std::uint32_t rewritten_from = ~0U;  // an offset; see write_again()
+    Landmark read_until{0, 0};           // where the next read will probably begin
+    std::vector<std::byte> unwritten;    // the last ones
 
-    void count(std::size_t entry_bytes);
+    void count(std::uint32_t entry, std::size_t offset, std::size_t entry_bytes);
+    void count_all(const Key& key, Bytes file);
+    std::uint32_t intact_entries() const;
+    // The first gap that ends behind the entry. The last one begins at the file's end.
+    Gap gap_from(std::uint64_t entry) const;
+    Landmark landmark_before(std::uint64_t entry) const;
   };
   using Place = absl::btree_map<Key, Segment>::iterator;
 
   // The last file of the stream that begins at or before `position`, scanned; else the map's end.
   Place place_of(StreamId stream, std::uint64_t position);
   void scan(Place place);
-  // Into `buffer_`. Returns those of the bytes that can be read.
+  std::uint64_t next_file_at(StreamId stream, std::uint64_t position) const;
+  bool has_payload(StreamId stream, std::uint64_t position, Bytes payload);
+  void write_again(Place place, std::uint64_t position);
+  bool patch(Place place);
+  absl::Status write_file(const Key& key, const Segment& segment);
+  // Into `buffer_`. What cannot be read is zeros, or left out at the end.
   Bytes load(Place place, std::uint32_t offset, std::size_t bytes);
   // Null: it cannot be opened, and `why` says so.
   raft::durable::File* open(const Key& key, bool is_new, absl::Status& why);
+  void close(const Key& key);
   Place remove(Place place);
   void fail(const absl::Status& status) { failure_.Update(status); }
 
   FileSystem& files_;
   absl::btree_map<Key, Segment> segments_;
-  absl::btree_set<Key> to_write_, unflushed_, to_flush_;
+  absl::btree_set<Key> to_write_, unflushed_, to_flush_, to_scrub_;
+  // Payloads for gaps inside of files, by stream and position, until write().
+  absl::btree_map<Key, std::vector<std::byte>> patches_;
   // The one used last is the first.
   std::list<std::pair<Key, std::unique_ptr<raft::durable::File>>> open_;
   std::vector<std::byte> buffer_;
   std::vector<std::byte> spare_;  // empty, for the next file with unwritten entries
   bool has_load_failed_ = false;  // the latest one
-  std::uint64_t files_scanned_ = 0;
+  // Its failure may pass, so its zeros must not replace anything.
+  bool must_load_again_ = false;
+  bool may_scan_again_ = true;  // one doubtful file between two writes
+  std::uint64_t bytes_scanned_ = 0, damages_found_ = 0;
   absl::Status failure_;
 };
 

@@ -125,6 +125,10 @@ void check_file(Bytes damage, std::size_t offset) {
       return true;
     }));
   }
+  for (std::uint64_t at = 1; at <= 9; ++at) second.append(id, at, bytes_of(payload_at(at)));
+  RR_CHECK(second.write());
+  stream::Store repaired(files);
+  for (std::uint64_t at = 1; at <= 9; ++at) RR_CHECK(repaired.held_until(id, at) > at);
 }
 
 }  // namespace

@@ -170,18 +170,44 @@ TEST_F(Streams, ADamagedEntryComesFromAPeer) {
   EXPECT_TRUE(cluster_.read(2) == cluster_.kept);
 }
 
-TEST(StreamStore, AFileThatCannotBeReadForAWhileIsNotDropped) {
-  durable::MemoryFileSystem files;
-  const machine::StreamId id{7};
-  stream::Store before(files);
-  for (std::uint64_t at = 1; at <= 9; ++at) before.append(id, at, machine::bytes_of("a payload"));
-  ASSERT_TRUE(before.write());
-  files.unreadable[files.list()->front()] = {30};
-  stream::Store after(files);
-  after.drop(id, 5);
-  EXPECT_EQ(after.held_until(id, 5), 5U);
-  files.unreadable.clear();
-  EXPECT_EQ(after.held_until(id, 5), 10U);
+// Each entry has two good copies.
+TEST_F(Streams, DamageOnEachMemberIsReadPastAndRepaired) {
+  cluster_.add(1, 300);
+  cluster_.run_for(milliseconds(100));
+  const std::string file = cluster_.stream_files(1).at(0);
+  const durable::Bytes intact = cluster_.files(1).bytes_of(file);
+  for (const auto node : kNodes)
+    cluster_.files(node).bytes_of(file).at(node * 5000) ^= std::byte{1};
+  for (const auto node : kNodes) EXPECT_TRUE(cluster_.read(node) == cluster_.kept);
+  cluster_.run_for(seconds(3));
+  for (const auto node : kNodes) {
+    EXPECT_TRUE(cluster_.files(node).bytes_of(file) == intact) << node;
+    EXPECT_TRUE(cluster_.any(node).keeper().is_whole());
+  }
+}
+
+TEST_F(Streams, TheScrubRepairsWhatNobodyReadsAlsoBehindAnEntryThatAllHaveLost) {
+  cluster_.add(1, 300);
+  cluster_.run_for(milliseconds(100));
+  const std::string file = cluster_.stream_files(1).at(0);
+  for (const auto node : kNodes) cluster_.files(node).bytes_of(file).at(20) ^= std::byte{1};
+  cluster_.files(2).bytes_of(file).resize(100);
+  cluster_.run_for(seconds(610));
+  EXPECT_FALSE(cluster_.any(2).keeper().is_whole());
+  stream::Store store(cluster_.files(2));
+  EXPECT_EQ(store.held_until(stream::file_key_of(file)->first, 2), 301U);
+}
+
+TEST_F(Streams, AMemberThatFetchesLeavesRoomToItsLog) {
+  cluster_.kill(3);
+  cluster_.add(1, 500, 20'000);
+  auto& disk = cluster_.files(3);
+  disk.room_bytes = disk.used_bytes() + stream::kReserveBytes / 2 + (3 << 20);
+  cluster_.start(3);
+  cluster_.run_for(seconds(5));
+  EXPECT_GT(*disk.free_bytes(), stream::kReserveBytes / 2 - (1 << 20));
+  disk.room_bytes += stream::kReserveBytes;
+  cluster_.run_until([&] { return cluster_.any(3).keeper().is_whole(); }, "all payloads");
 }
 
 TEST_F(Streams, AGapThatNobodyCanFillDoesNotKeepOtherStreamsFromTheirRepair) {
