@@ -4,7 +4,7 @@
 
 gate_steps=(format scripts python tests quickstart vm clang clang-tidy)
 full_steps=(long clang-full thread fuzz debian-unit debian-nodes containers releases vm-12 vm-13)
-step_seconds_max=3600
+step_seconds_max=4500
 
 # ---- the gate ----
 
@@ -53,7 +53,8 @@ with_clang() {
 
 # With AddressSanitizer and UndefinedBehaviorSanitizer.
 run_sanitized() {
-  with_clang run_tests --sanitize address -Doptimization=0 "$@"
+  RINGROAD_SANITIZER_RUNTIME=$(clang-19 -print-file-name=libclang_rt.asan-x86_64.so) \
+    with_clang run_tests --sanitize address -Doptimization=0 "$@"
 }
 
 step_clang() {
@@ -92,9 +93,9 @@ step_clang_full() {
 }
 
 step_thread() {
-  with_clang run_tests --sanitize thread -Doptimization=1 memif_{transfer,connect,doorbell}_test \
+  with_clang run_tests --sanitize thread -Doptimization=0 memif_{transfer,connect,doorbell}_test \
     host-{application,client,control} gen_role loop balance_table node_lanes \
-    e2e:{agents-team,gateway-streams,mcp-tools}
+    e2e:{agents-team,gateway-wire,mcp-tools}
 }
 
 step_fuzz() {
@@ -127,6 +128,10 @@ step_debian_nodes() {
 }
 
 step_containers() {
+  local kubernetes=${XDG_CACHE_HOME:-~/.cache}/ringroad/kubernetes
+  PATH+=:$kubernetes/bin
+  command -v kube-apiserver ||
+    micromamba create -y -p "$kubernetes" -c conda-forge kubernetes-server kubernetes-client
   run_tests containers
 }
 

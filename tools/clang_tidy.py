@@ -141,7 +141,9 @@ def changed_since(commit: str) -> set[str] | None:
         print(f"all sources are checked: git can't tell which ones changed since {commit}",
               file=sys.stderr)
         return None
-    return set(listing.stdout.split())
+    untracked = subprocess.check_output(["git", "ls-files", "--others", "--exclude-standard"],
+                                        cwd=ROOT, text=True)
+    return set(listing.stdout.split() + untracked.split())
 
 
 def check(unit, build_dir, changed):
@@ -174,6 +176,8 @@ def main():
     arguments = parser.parse_args()
     if arguments.advance and (arguments.paths or arguments.changed or arguments.since):
         parser.error("--advance needs all files checked that changed since the base commit")
+    if arguments.advance and changed_since("HEAD"):
+        parser.error("--advance records HEAD; fix: commit your changes first")
     if not shutil.which(CLANG_TIDY):
         print(f"{CLANG_TIDY} is not installed: tools/setup --tests", file=sys.stderr)
         return 2

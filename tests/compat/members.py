@@ -22,7 +22,7 @@ class Members:
             node, ids, gateway={"listen": f"127.0.0.1:{self.ports[node]}", **OPEN},
             metrics={"listen": "127.0.0.1:0"},
             consensus={"directory": scene.path(f"log-{node}"), "mode": mode,
-                       "election_timeout_ms": 1000, "compaction_entries": COMPACTION_ENTRIES})
+                       "compaction_entries": COMPACTION_ENTRIES})
             for node in ids}
         self.gateways: dict[int, Program] = {}
         scene.fabric(max(len(ids), 2))

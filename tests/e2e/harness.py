@@ -71,6 +71,13 @@ class Scene(TemporaryCluster):
             PYTHONPATH=os.path.join(TREE, "tools", "python"), PYTHONDONTWRITEBYTECODE="1",
             LD_LIBRARY_PATH=self.program("dataplane/client"))
 
+    def python(self) -> list[str]:
+        """The command of an interpreter that can load this build's libringroad. A sanitized one
+        needs the sanitizer's runtime from the start. Python's own leaks do not count."""
+        runtime = os.environ.get("RINGROAD_SANITIZER_RUNTIME")
+        preload = ["env", f"LD_PRELOAD={runtime} libstdc++.so.6", "LSAN_OPTIONS=detect_leaks=0"]
+        return [*(preload if runtime else []), sys.executable]
+
     def ready(self, configs: typing.Iterable[str]) -> None:
         """Waits until these running nodes have links to each other and name one leader, and until
         their control processes report that."""

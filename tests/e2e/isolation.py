@@ -23,6 +23,7 @@ def isolate(needed_paths, on_disk):
     """Call it before any thread starts. A folder that holds a needed path stays visible. Unless
     `on_disk`, temporary files are in memory, where another test's flush cannot delay them."""
     if ctypes.CDLL(None).unshare(CLONE_NEWNS | CLONE_NEWNET) != 0:
+        print("# not isolated: no right to make namespaces", flush=True)
         return
     _run("mount", "--make-rprivate", "/")
     _run("ip", "link", "set", "lo", "up")

@@ -1,3 +1,6 @@
+# For libraries that are loaded before the runtime of a sanitizer.
+preloaded = {'c_args': ['-D_GNU_SOURCE', '-fno-sanitize=all'], 'link_args': '-fno-sanitize=all'}
+
 # The tests that take longest begin first.
 subdir('package')
 subdir('services')  # consensus uses its program

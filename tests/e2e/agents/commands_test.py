@@ -258,17 +258,12 @@ def an_event_is_published_only_behind_the_expected_one(sh: Shell) -> None:
 
 
 def an_extended_job_waits_for_a_slow_reader(sh: Shell) -> None:
-    """A busy machine may extend it too late."""
-    def is_extended() -> bool:
-        sh.start("ringroad queue remove slow --dead; ringroad queue remove slow").finish()
-        sh.run("ringroad queue declare slow --attempts 1 --patience 0.5")
-        sh.run("ringroad queue submit slow job")
-        shown = sh.objects("ringroad queue take slow -c 1 --extend 0.05 | "
-                           "(sleep 1.5; ringroad queue list -j | tr -d '\\n'; cat > /dev/null)")
-        return any((row["name"], row["in_work"], row["dead"]) == ("slow", 1, 0)
-                   for row in shown[0]["queues"])
-
-    wait(is_extended, 90, "a job to stay in work beyond its patience")
+    sh.run("ringroad queue declare slow --attempts 1 --patience 3")
+    sh.run("ringroad queue submit slow job")
+    shown = sh.objects("ringroad queue take slow -c 1 --extend 0.05 | "
+                       "(sleep 6; ringroad queue list -j | tr -d '\\n'; cat > /dev/null)")
+    assert any((row["name"], row["in_work"], row["dead"]) == ("slow", 1, 0)
+               for row in shown[0]["queues"]), shown
 
 
 def agents_are_listed_and_called(sh: Shell) -> None:

@@ -80,12 +80,8 @@ def test_the_examples_do_what_the_page_says(scene: harness.Scene) -> None:
     nobody = scene.run(scene.path("hello"), "1", "2")
     assert (nobody.code, nobody.out) == (1, ["DIST_NET_NO_RECEIVER"]), nobody.tail()
 
-    def is_told() -> bool:  # on a busy machine the deadline may come first
-        unanswered = scene.run(scene.path("length"), "1", "2", "word")
-        assert unanswered.code == 1, unanswered.tail()
-        return unanswered.err == ["no reply: DIST_NET_NO_RECEIVER"]
-
-    harness.wait(is_told, 20, "a request to nobody to end with its outcome")
+    unanswered = scene.run(scene.path("length"), "1", "2", "word")
+    assert (unanswered.code, unanswered.err) == (1, ["no reply: DIST_NET_NO_RECEIVER"])
 
     server = scene.start("server", scene.path("length"), "2")
     server.wait_for("serving")

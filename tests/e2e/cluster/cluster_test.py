@@ -173,7 +173,7 @@ def test_a_killed_node_is_met_again_and_nothing_is_delivered_twice(scene):
 
 
 def test_a_killed_fabric_costs_no_message_once_it_is_back(scene):
-    configs, _ = scene.start_nodes(2, limits={"dead_after_ms": 10_000})
+    configs, _ = scene.start_nodes(2)
     fabric = scene.processes[0]
     start_sink(scene, configs[1])
     traffic = run_traffic(scene, configs[0], "--size", "1024", "--rate", "5k", duration="4s")

@@ -6,7 +6,7 @@ foreach name : ['consensus', 'operator', 'backup', 'pairs']
               proposals],
     suite: 'e2e', protocol: 'tap', timeout: 600)
 endforeach
-bad_disk = shared_library('bad_disk', 'bad_disk.c', c_args: ['-D_GNU_SOURCE'])
+bad_disk = shared_library('bad_disk', 'bad_disk.c', kwargs: preloaded)
 test('trouble', find_program('trouble_test.py'),
   args: ['--build', meson.project_build_root()],
   depends: [control_exe, dataplane_exe, fabric_exe, ringroad_exe, log_tool_exe, bad_disk],

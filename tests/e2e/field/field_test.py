@@ -117,8 +117,6 @@ def test_the_wall_clock_jumps_by_an_hour_in_both_directions(scene):
             assert code is None or process.code == code, process.tail()
             return process
 
-        # Less than an hour, and more than a busy machine takes from a leader.
-        deployment.be_patient_with_leaders(2000)
         # Within the hour by which the clock jumps, node 1 has to renew its certificate.
         tls = deployment.edit(1, lambda held: dict(held, security={"tls": dict(
             held["security"]["tls"], issuer=deployment.path("tls/ca"))}))["security"]["tls"]
@@ -171,6 +169,7 @@ def test_the_wall_clock_jumps_by_an_hour_in_both_directions(scene):
         wait(lambda: ask("cluster", "status", code=None).code == 0, 30, "all to be well")
 
 
+@harness.timing
 def test_a_host_that_takes_its_cpus_away_for_a_while_costs_no_message(scene):
     """For longer than a peer may be silent."""
     cluster = Cluster(scene, count=2)

@@ -1,4 +1,4 @@
-wall_clock = shared_library('wall_clock', 'wall_clock.c', c_args: ['-D_GNU_SOURCE'])
+wall_clock = shared_library('wall_clock', 'wall_clock.c', kwargs: preloaded)
 test('field', find_program('field_test.py'),
   args: ['--build', meson.project_build_root()],
   depends: [dataplane_exe, fabric_exe, control_exe, log_tool_exe, ringroad_exe, steady, wall_clock,

@@ -19,7 +19,7 @@ CONTRADICTIONS: list[Json] = [
 def as_agent(scene: Scene, code: str) -> list[str]:
     """Runs Python with the agent `me`. Returns what it prints."""
     scene.offer_python_client()
-    ran = scene.run("env", "RINGROAD_NODE=1", sys.executable, "-c",
+    ran = scene.run("env", "RINGROAD_NODE=1", *scene.python(), "-c",
                     f"import ringroad\nwith ringroad.Agent('alice') as me: {code}")
     assert ran.code == 0, ran.tail()
     return ran.out

@@ -53,17 +53,15 @@ def test_of_writers_that_expect_one_position_one_succeeds(scene: harness.Scene) 
 def test_an_extended_job_is_not_given_out_again(scene: harness.Scene) -> None:
     cluster = Cluster(scene)
     boss, worker = cluster.agent("boss", 1), cluster.agent("worker", 2)
-    boss.declare("queue", "jobs", patience=0.5)
+    boss.declare("queue", "jobs", patience=3)
 
     @worker.serve("jobs", workers=2)
     def work(job: ringroad.Request) -> None:
-        for _ in range(30 if job.attempt == 1 else 0):
+        for _ in range(100 if job.attempt == 1 else 0):
             job.extend()
             threading.Event().wait(0.05)
 
-    # A busy machine may extend it too late.
-    harness.wait(lambda: take(boss.map("jobs", ["long"]), 1)[0].attempts == 1, 2 * LONG,
-                 "a job to outlast its patience")
+    assert take(boss.map("jobs", ["long"]), 1)[0].attempts == 1
     worker.serve()(lambda call: call.extend())
     refuses(lambda: boss.call("worker", timeout=LONG), ringroad.Failed, "InvalidArgument")
 
