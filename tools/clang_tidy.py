@@ -146,13 +146,22 @@ def changed_since(commit: str) -> set[str] | None:
     return set(listing.stdout.split() + untracked.split())
 
 
+def write_commands(build_dir: str) -> None:
+    """A copy of the compile commands without those options of gcc that clang refuses."""
+    commands = pathlib.Path(build_dir, "compile_commands.json").read_text("utf-8")
+    copy = pathlib.Path(build_dir, "tidy-commands", "compile_commands.json")
+    copy.parent.mkdir(exist_ok=True)
+    copy.write_text(re.sub(r" (--param|-mmemset-strategy)=\S+", "", commands), "utf-8")
+
+
 def check(unit, build_dir, changed):
     """Exit code, output and seconds."""
     started = time.monotonic()
     # GCC's build directories carry options that clang does not know. Where sources are compiled
     # together, one file includes them all.
     done = subprocess.run(
-        [CLANG_TIDY, "-p", build_dir, "--quiet", "--extra-arg=-Wno-unknown-warning-option",
+        [CLANG_TIDY, "-p", f"{build_dir}/tidy-commands", "--quiet",
+         "--extra-arg=-Wno-unknown-warning-option",
          "--checks=-bugprone-suspicious-include",
          "--line-filter=" + json.dumps([{"name": name} for name in reported_files(unit, changed)]),
          os.path.join(build_dir, unit.path)],
@@ -190,6 +199,7 @@ def main():
     wanted = len(todo)
     todo = [unit for unit in todo if not mark_of(unit, changed).exists()]
     os.makedirs(PASSED, exist_ok=True)
+    write_commands(build_dir)
     failed = 0
     with concurrent.futures.ThreadPoolExecutor(arguments.jobs) as pool:
         runs = {pool.submit(check, unit, build_dir, changed): unit for unit in todo}
