@@ -93,6 +93,10 @@ if meson.is_subproject() or get_option('client_only')
 endif
 
 dpdk_dep = dependency('libdpdk', include_type: 'system')
+if get_option('sanitize') == 'thread'
+  dpdk_dep = declare_dependency(dependencies: dpdk_dep,
+    compile_args: '-include' + meson.current_source_dir() / 'tests/dpdk_for_tsan.h')
+endif
 isal_dep = dependency('libisal', include_type: 'system')
 lz4_dep = dependency('liblz4', include_type: 'system')
 # Static where it can be: Debian's shared library recommends its plug-ins, and those bring X11.
