@@ -216,11 +216,13 @@ def test_a_snapshot_brings_back_who_was_away_too_long(scene):
     for i in range(6):
         cluster.ask(leader, "registry", "put", f"key-{i}", "x" * 1000)
 
-    def has_two_snapshots():
-        cluster.fill_log(leader)
-        return cluster.status(leader)["snapshots_made_total"] >= 2
+    missed = cluster.status(leader)["commit_index"]
 
-    wait(has_two_snapshots, 60, "two snapshots")
+    def has_cut_its_log():
+        cluster.fill_log(leader)
+        return cluster.status(leader)["first_index"] > missed
+
+    wait(has_cut_its_log, 60, "the leader to drop entries that the other node lacks")
     cluster.start(away)
     assert cluster.ask(away, "registry", "get", "key-5").out == ["x" * 1000]
     assert cluster.status(away)["snapshots_installed_total"] >= 1

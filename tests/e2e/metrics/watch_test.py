@@ -212,6 +212,7 @@ def test_a_damaged_snapshot_and_stuck_disks_fire_their_alerts(scene):
             flip_a_bit(newest_snapshot(scene, node))
         cluster.dataplanes[3] = scene.dataplane(cluster.configs[3])
     wait(lambda: leads(cluster, 1), 60, "node 1 to lead")
+    cluster.ask("registry", "put", "caught-up", "yes", "--node", 3, "--timeout", 50)
     with cluster.fault("the disk of a member is stuck", "RingroadMemberBehind"):
         pathlib.Path(scene.path("log-3.stuck")).touch()
         cluster.ask("registry", "lease", "grant", 600, "--node", 1)

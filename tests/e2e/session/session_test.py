@@ -119,12 +119,12 @@ def test_since_when_a_node_is_up_outlives_the_control_process(scene):
             told = session.json("cluster", "status", "--node", asked, code=None).get("nodes", [])
             return {n["node_id"]: n["since_seconds"] for n in told if n["state"] == "up"}
 
-        wait(lambda: len(told := up_for(1)) == 3 and min(told.values()) > 10, 60,
-             "all nodes to be up for 10 s")
+        wait(lambda: len(told := up_for(1)) == 3 and min(told.values()) > 15, 60,
+             "all nodes to be up for 15 s")
         session.succeed("restart", "1", "control")
         session.wait_until_healthy()
         found = up_for(1)
-        assert len(found) == 3 and min(found.values()) > 10, found
+        assert len(found) == 3 and min(found.values()) > 8, found
 
 
 def test_a_configuration_is_changed_while_the_node_runs_and_back(scene):
