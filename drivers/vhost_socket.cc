@@ -31,9 +31,9 @@ bool is_set(std::string_view arguments, std::string_view key) {
 }  // namespace
 
 bool connects_once(std::string_view device, std::string_view arguments) {
-  // Below /dev/ are the kernel's own peers, which are no sockets.
+  // /dev/vhost-net and /dev/vhost-vdpa-N are the kernel's own peers, which are no sockets.
   return device.starts_with("net_virtio_user") && !is_set(arguments, "server") &&
-         !argument_of(arguments, "path").starts_with("/dev/");
+         !argument_of(arguments, "path").starts_with("/dev/vhost");
 }
 
 bool is_vhost_peer_there(std::string_view arguments) {
