@@ -69,4 +69,5 @@ class Prometheus:
         return bool(self.query(f'ALERTS{{alertname="{alert}",alertstate="firing"}}'))
 
     def wait_for_alert(self, alert):
-        wait(lambda: self.is_firing(alert), 60, f"{alert} to fire", self.process)
+        # A node that has just started gets a minute before it counts as behind.
+        wait(lambda: self.is_firing(alert), 120, f"{alert} to fire", self.process)

@@ -17,6 +17,7 @@ namespace {
 TEST(VhostSocket, OnlyAVirtioUserThatConnectsHasToBeMadeAnew) {
   EXPECT_TRUE(connects_once("net_virtio_user0", "path=/run/a.sock"));
   EXPECT_TRUE(connects_once("net_virtio_user3", "queues=2,server=0,path=/run/a.sock"));
+  EXPECT_TRUE(connects_once("net_virtio_user0", "path=/dev/shm/a.sock"));
   EXPECT_FALSE(connects_once("net_virtio_user0", "path=/run/a.sock,server=1"));
   EXPECT_FALSE(connects_once("net_virtio_user0", "path=/dev/vhost-net,iface=rr0"));
   EXPECT_FALSE(connects_once("net_vhost0", "iface=/run/a.sock"));
