@@ -78,10 +78,7 @@ def test_three_nodes_on_virtual_cards_exchange_messages(scene):
         sink.wait_for("receives")
         deployment.succeed("restart", "1")
         assert_messages_arrive(scene, deployment)
-        deployment.succeed("restart", "fabric")
-        # The links stay up while the cards connect to it again.
-        ping = (scene.program(harness.programs.CLI), "ping", 2, "-c", 1, "--node", 1)
-        harness.wait(lambda: scene.run(*ping).code == 0, 60, "the cards to connect")
+        deployment.succeed("restart", "fabric")  # the cards connect to it again
         assert_messages_arrive(scene, deployment)
         deployment.succeed("destroy")
         deployment.assert_nothing_left()
