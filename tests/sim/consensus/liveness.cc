@@ -24,6 +24,27 @@ void Liveness::step() {
   clock_ = clock;
   if (committed_.size() > kSteps) committed_.pop_front();
   was_outrun_ = was_outrun_ || is_snapshot_outrun();
+  full_windows_.push_back(members_with_full_window());
+  if (std::ssize(full_windows_) > kWatched.count / kStep.count) full_windows_.pop_front();
+}
+
+NodeSet Liveness::members_with_full_window() const {
+  NodeSet full;
+  if (world_.leader() == kNoNode) return full;
+  const Tracker& tracker = world_.node(world_.leader()).raft().tracker();
+  for (const NodeId id : tracker.members()) {
+    const Progress& progress = tracker.progress(id);
+    if (progress.state == ProgressState::kReplicate && progress.inflights.full()) full.insert(id);
+  }
+  return full;
+}
+
+// The leader sends some member all that a narrow window allows, without a break.
+bool Liveness::is_window_saturated() const {
+  if (world_.scenario().replica.raft.inflight_messages_max > kNarrowWindow) return false;
+  NodeSet always = full_windows_.back();
+  for (const NodeSet full : full_windows_) always = always & full;
+  return !always.empty();
 }
 
 // The leader's log is at its limit, and lacks the entries behind a snapshot that still travels.
@@ -102,9 +123,10 @@ std::string Liveness::watch() {
     }
     if (broken.empty()) return broken;
     if (world_.scheduler().now() - healed <= kWellWithin) continue;
-    const bool is_excused = was_outrun_ && broken.find(kStaysBehind) != std::string::npos;
+    const bool is_excused =
+        (was_outrun_ || is_window_saturated()) && broken.find(kStaysBehind) != std::string::npos;
     if (!is_excused || std::exchange(has_slowed_writers_, true)) return broken;
-    world_.note(kNoNode, "writers have outrun a snapshot, and are slowed");
+    world_.note(kNoNode, "writers have outrun a member, and are slowed");
     world_.clients().slow_writers(kSlowedBy);
     healed = world_.scheduler().now();
   }

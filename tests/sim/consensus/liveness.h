@@ -21,9 +21,12 @@ class World;
 //
 // And the clock never stands still for kClockStillMax while entries are committed.
 //
-// A leader keeps entries for a member only up to ReplicaConfig::catch_up_bytes_max. If writers fill
-// all of that while a snapshot travels, they are slowed to a quarter, once, and the time begins
-// anew.
+// No protocol lets a member catch up with writers that use all the capacity of its path. In two
+// such cases they are slowed to a quarter, once, and the time begins anew:
+//
+// - they fill all of ReplicaConfig::catch_up_bytes_max while a snapshot travels;
+// - at most kNarrowWindow appends may be in flight, and a member's window stays full for kWatched.
+inline constexpr std::uint32_t kNarrowWindow = 16;
 inline constexpr Nanos kWellWithin = seconds(10);
 inline constexpr Nanos kWatched = seconds(1);
 inline constexpr Nanos kBehindMax = milliseconds(400);
@@ -40,6 +43,8 @@ class Liveness {
 
  private:
   bool is_snapshot_outrun() const;
+  NodeSet members_with_full_window() const;
+  bool is_window_saturated() const;
   bool is_over() const;  // some other promise is broken
   void step();
   // For kWatched.
@@ -49,7 +54,8 @@ class Liveness {
   Nanos leases_clock() const;
 
   World& world_;
-  std::deque<Index> committed_;  // one for each step, the latest last
+  std::deque<Index> committed_;       // one for each step, the latest last
+  std::deque<NodeSet> full_windows_;  // likewise
   Nanos clock_;
   Nanos clock_as_is_since_;  // or since when nothing was committed
   bool was_outrun_ = false;

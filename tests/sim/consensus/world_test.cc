@@ -30,6 +30,14 @@ TEST(World, SeedsThatOnceFailedHold) {
   }
 }
 
+// Four appends of 200 bytes may be in flight, and five clients keep all windows full.
+TEST(World, AMemberBehindASaturatedWindowCatchesUpOnceWritersSlowDown) {
+  World world(draw_scenario(752'922'273, Mode::kDirect));
+  const Report report = world.run();
+  EXPECT_EQ(report.failure, "");
+  EXPECT_TRUE(report.has_slowed_writers);
+}
+
 TEST(World, AMemberCatchesUpBesideWriters) { EXPECT_EQ(catch_up_beside_writers(), ""); }
 
 TEST(World, ABackupEndsBesideWriters) { EXPECT_EQ(back_up_beside_writers(), ""); }
