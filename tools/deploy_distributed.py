@@ -30,7 +30,8 @@ COLUMNS = "{:<7}{:<11}{:<9}{:<9}{:<9}{:<9}{:<9}{}"
 
 
 def deploy_hosts(options: Options) -> int:
-    allowed = ("--hosts", "--certificates", "--ssh-config", "--build", "--patience", "--dry-run")
+    allowed = ("--hosts", "--certificates", "--ssh-config", "--build", "--patience", "--dry-run",
+               "--force")
     if "--byzantine" in options:
         raise Failed("--byzantine: is not for --hosts, which founds no such cluster",
                      "ringroad-log found --help shows how to make each node's folder", code=2)
@@ -41,7 +42,8 @@ def deploy_hosts(options: Options) -> int:
     certificates = options.get("--certificates", f"{os.path.dirname(path)}/certificates")
     return HostDeployment(read_hosts(path, options.get("--ssh-config", "")),
                           options.get("--build", BUILD), certificates,
-                          options.get("--patience", 20), "--dry-run" in options).deploy()
+                          options.get("--patience", 20),
+                          "--dry-run" in options).deploy("--force" in options)
 
 
 def run_deploy(deployment: Deployment, options: Options) -> int:
@@ -289,11 +291,13 @@ def main() -> int:
     deployment.patience = options.get("--patience", deployment.patience)
     deployment.dry_run = "--dry-run" in options
     check_directory(deployment.directory)
+    if "--force" in options and not options.keys() & {"--rolling", "--hosts"}:
+        raise wrong_usage("--force: is for restart --rolling and deploy --hosts")
     if "--rolling" in options:
         if words:
             raise wrong_usage(f'restart --rolling takes all nodes, and no "{words[0]}"')
         deployment.open_locked()
-        rolling.restart_all(deployment)
+        rolling.restart_all(deployment, "--force" in options)
         return 0
     if command in ("start", "stop", "restart"):
         return run_change(deployment, command, words)

@@ -101,6 +101,7 @@ ConsensusCounts ConsensusLcore::counts() const {
   ConsensusCounts counts = replica_->counts();
   counts.not_sent += not_sent_;
   counts.answers_lost = answers_lost_;
+  counts.checks_streams = !replica_->keeper().is_whole();
   return counts;
 }
 

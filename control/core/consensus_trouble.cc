@@ -138,4 +138,16 @@ bool is_catching_up(const ConsensusCounts& counts, Nanos uptime) {
          (is_since_start || counts.behind_for >= kBehindMax);
 }
 
+std::string unsynced_reason(const ConsensusCounts& counts) {
+  if (!counts.is_here) return "";
+  if (counts.is_stopped) return "its consensus has stopped";
+  if (counts.wants_room) return "its disk has no room for the log";
+  if (counts.leader == kNoNode) return "it has no quorum";
+  if (counts.behind_for > kInSyncBehindMax || counts.entries_behind > kInSyncEntriesMax ||
+      counts.arriving_bytes_total != 0) {
+    return "it has not caught up with the log";
+  }
+  return counts.checks_streams ? "its streams are not whole yet" : "";
+}
+
 }  // namespace ringroad::control

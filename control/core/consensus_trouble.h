@@ -21,6 +21,9 @@ namespace ringroad::control {
 inline constexpr Nanos kBehindMax = seconds(10);
 // A learner, or a node that has just started, may take this long to catch up.
 inline constexpr Nanos kCatchUpMax = seconds(60);
+// Under load a member in sync is always a little behind. tools/local_cluster/sync.py has the same.
+inline constexpr Nanos kInSyncBehindMax = seconds(1);
+inline constexpr std::uint64_t kInSyncEntriesMax = 1'000;
 // In a minute. Each node of a rolling restart may lead once.
 inline constexpr std::uint64_t kLeaderChangesMax = 5;
 // The next leader goes on with the time of leases within a second.
@@ -80,5 +83,9 @@ class ConsensusWatch {
 
 // Whether a member is not ready yet: it lacks entries since its start, or for long.
 bool is_catching_up(const ConsensusCounts& counts, Nanos uptime);
+
+// A member is in sync if it has a quorum, has caught up, and its streams are whole. A node may stop
+// while all other members are. Returns why this one is not; empty if it is, or has no consensus.
+std::string unsynced_reason(const ConsensusCounts& counts);
 
 }  // namespace ringroad::control

@@ -36,7 +36,8 @@ constexpr char kIndex[] =
     "/page      the node and its cluster, live; for users of this machine\n"
     "/metrics   figures in Prometheus' text format\n"
     "/healthz   200 while the control process lives\n"
-    "/readyz    200 when the node is ready, else 503 and why not\n";
+    "/readyz    200 when the node is ready, else 503 and why not\n"
+    "/syncz     200 when it has a quorum, has caught up, and its streams are whole\n";
 
 // The last line is the reason, or "ready".
 HttpAnswer readiness(const MetricsSnapshot& snapshot) {
@@ -46,9 +47,18 @@ HttpAnswer readiness(const MetricsSnapshot& snapshot) {
   return {.status = 503, .body = text + snapshot.unready + "\n"};
 }
 
+HttpAnswer sync_state(const MetricsSnapshot& snapshot, bool must_vote) {
+  if (!snapshot.unsynced.empty()) return {.status = 503, .body = snapshot.unsynced + "\n"};
+  if (must_vote && !snapshot.report.consensus.is_voter) {
+    return {.status = 503, .body = "it is not a voter\n"};
+  }
+  return {.body = "in sync\n"};
+}
+
 bool is_probe(std::string_view text) {
   const auto request = parse_http_request(text);
-  return request && (request->path == "/healthz" || request->path == "/readyz");
+  return request && (request->path == "/healthz" || request->path == "/readyz" ||
+                     request->path == "/syncz" || request->path == "/syncz/voter");
 }
 
 HttpAnswer answer_to(std::string_view text, const HttpVisit& visit, SnapshotSource& source) {
@@ -75,7 +85,9 @@ HttpAnswer answer_to(std::string_view text, const HttpVisit& visit, SnapshotSour
        {"/metrics",
         [&] { return HttpAnswer{.type = kExpositionFormat, .body = exposition(*snapshot())}; }},
        {"/healthz", [] { return HttpAnswer{.body = "ok\n"}; }},
-       {"/readyz", [&] { return readiness(*snapshot()); }}});
+       {"/readyz", [&] { return readiness(*snapshot()); }},
+       {"/syncz", [&] { return sync_state(*snapshot(), /*must_vote=*/false); }},
+       {"/syncz/voter", [&] { return sync_state(*snapshot(), /*must_vote=*/true); }}});
 }
 
 absl::StatusOr<tcp::endpoint> parse_place(std::string_view listen) {

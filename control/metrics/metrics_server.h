@@ -1,9 +1,10 @@
-// HTTP: /metrics in Prometheus' text format, /healthz, /readyz, a live page, and / that names them.
+// HTTP: /metrics in Prometheus' text format, the probes, a live page, and / that names them.
 // Served on the process's event loop, of whose time it takes half at most.
 //
 //   /metrics   200 and every figure of the node (README.md lists them)
 //   /healthz   200 while that loop runs
 //   /readyz    200 when the node is ready, else 503 and why not
+//   /syncz     likewise, when it is in sync; /syncz/voter also requires that it votes
 //   /page      the live page, which asks for /page.json each second
 //
 // The page is for users of this machine: both of its paths are refused to clients that do not come

@@ -29,6 +29,7 @@ struct MetricsSnapshot {
   bool attached = false;  // to a dataplane; without it, `report` and `applications` are stale
   bool ready = false;     // attached, the port and all links up, and consensus has caught up
   std::string unready;    // why not, one line; empty when ready
+  std::string unsynced;   // why the node is not in sync, one line; empty when it is
   std::vector<std::string> warnings;  // of consensus, whether ready or not, a line each
   std::uint16_t problems = 0;         // as the node's summary tells them to the others
   bool has_report = false;

@@ -311,6 +311,7 @@ void ControlProcess::snapshot(MetricsSnapshot& out) {
   out.attached = state_.is_attached();
   out.unready = unready_reason(state_);
   out.ready = out.unready.empty();
+  out.unsynced = unsynced_reason(state_);
   out.warnings = warnings(state_);
   const NodeEntry* self = state_.table().find(config.local_node.node_id);
   out.problems = state_.is_live() && self->record.summary ? self->record.summary->problems : 0;

@@ -394,6 +394,14 @@ Json port_json(const NodeModel& state, std::size_t index, const ProblemList& pro
            })}};
 }
 
+std::string dataplane_fault(const NodeModel& state) {
+  if (!state.is_attached()) return absl::StrCat("no dataplane: ", state.away_reason());
+  if (!state.has_report()) return "the dataplane has not reported yet";
+  if (state.is_still()) return "the dataplane does not move";
+  if (!state.report().is_any_port_up()) return "the port is down";
+  return "";
+}
+
 }  // namespace
 
 Json node_status(const NodeModel& state, const ProcessFacts& process,
@@ -499,11 +507,13 @@ Json app_list(const NodeModel& state, const RestartCommands& restart_commands, N
            ProblemList(state, restart_commands, now).json(about(ProblemSubject::kProgram, state))}};
 }
 
+std::string unsynced_reason(const NodeModel& state) {
+  if (std::string fault = dataplane_fault(state); !fault.empty()) return fault;
+  return unsynced_reason(state.report().consensus);
+}
+
 std::string unready_reason(const NodeModel& state) {
-  if (!state.is_attached()) return absl::StrCat("no dataplane: ", state.away_reason());
-  if (!state.has_report()) return "the dataplane has not reported yet";
-  if (state.is_still()) return "the dataplane does not move";
-  if (!state.report().is_any_port_up()) return "the port is down";
+  if (std::string fault = dataplane_fault(state); !fault.empty()) return fault;
   for (const PeerConfig& peer : state.config().cluster_nodes) {
     const NodeReport::LinkRow* link = state.find_link(peer.node_id);
     if (link == nullptr || link->state != LinkState::kUp) {

@@ -54,6 +54,7 @@ struct ConsensusCounts {
   Nanos clock_still_for;             // there are leases or sessions, and their time has not moved
   Nanos flush_time;                  // of the log, a moving average
   bool is_disk_slow = false;         // flushes take so long that another node should lead
+  bool checks_streams = false;       // it may lack entries of streams that it has to keep
   Nanos change_waits_for;            // the oldest change of members that was asked for here
   // Of the replicated state.
   Room keys, key_bytes, leases, sessions, program_log_bytes;

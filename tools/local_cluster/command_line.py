@@ -57,6 +57,8 @@ Options of all
   --patience SECONDS  how long a process may take to be ready, or to end (default: 20); to be ready
                       it has as long for each 16 nodes
   --dry-run           say each step, change nothing
+  --force             restart --rolling, deploy --hosts: stop a node even if another member lacks
+                      a quorum, log entries or copies of streams
   --follow            logs: go on until ctrl-C
   --json              status: one JSON object, for scripts
 
@@ -94,6 +96,7 @@ OPTIONS: dict[str, tuple[str, Kind]] = {
     "--follow": ("logs", A_FLAG),
     "--json": ("status", A_FLAG),
     "--rolling": ("restart", A_FLAG),
+    "--force": ("", A_FLAG),
     "--help": ("", A_FLAG),
 }
 Options = dict[str, typing.Any]  # by name; a flag is True

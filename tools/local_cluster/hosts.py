@@ -11,11 +11,13 @@ may have one host, each with a folder of its own.
 """
 import dataclasses
 import io
+import json
 import os
 import re
 import shlex
 import subprocess
 import tarfile
+import typing
 
 from local_cluster.text_file import read_text
 from local_cluster.waiting import Failed
@@ -45,18 +47,22 @@ class Host:
     def name(self) -> str:
         return f"node {self.node} ({self.destination})"
 
-    def _ssh(self, command: list[str], given: bytes, seconds: float) -> str:
-        """Runs the command there and returns what it prints. Fails with its last error."""
+    def _try_ssh(self, command: list[str], given: bytes,
+                 seconds: float) -> subprocess.CompletedProcess[bytes]:
         options = ["-o", "BatchMode=yes", "-o", f"ConnectTimeout={CONNECT_SECONDS}"]
         if self.ssh_config:
             options += ["-F", self.ssh_config]
         try:
-            done = subprocess.run(["ssh", *options, "--", self.destination, shlex.join(command)],
+            return subprocess.run(["ssh", *options, "--", self.destination, shlex.join(command)],
                                   input=given, capture_output=True, timeout=seconds, check=False)
         except subprocess.TimeoutExpired:
             raise Failed(f"{self.name}: no answer within {seconds:g} s") from None
         except FileNotFoundError:
             raise MISSING from None
+
+    def _ssh(self, command: list[str], given: bytes, seconds: float) -> str:
+        """Runs the command there and returns what it prints. Fails with its last error."""
+        done = self._try_ssh(command, given, seconds)
         if done.returncode == 0:
             return done.stdout.decode(errors="replace")
         said = done.stderr.decode(errors="replace").strip().splitlines()
@@ -80,9 +86,16 @@ class Host:
             return self._ssh(["sh", "-s", "--", command, self.directory, str(self.node),
                               *arguments], script.read(), seconds)
 
-    def ask(self, *words: str) -> str:
-        """Runs the CLI there."""
-        return self._ssh([f"{self.directory}/programs/tools/ringroad/ringroad", *words], b"", 30)
+    def ask(self, *words: str) -> tuple[int, dict[str, typing.Any]]:
+        """Runs the CLI there. Returns its exit code, and its JSON; empty without an answer."""
+        cli = f"{self.directory}/programs/tools/ringroad/ringroad"
+        try:
+            done = self._try_ssh([cli, *words, "-j"], b"", 30)
+            return done.returncode, json.loads(done.stdout)
+        except Failed:
+            return 1, {}
+        except ValueError:
+            return done.returncode, {}
 
     def put(self, files: dict[str, File]) -> None:
         """Copies all files, by their paths in the host's folder, before it replaces any. Fails when

@@ -1,7 +1,8 @@
 #!/bin/sh
 # What `deploy --hosts` runs on a host: ssh HOST sh -s -- COMMAND DIRECTORY NODE [ARGUMENT...]
 #
-#   look                      the files that are there, with their SHA-256, and which processes run
+#   look                      the files that are there, with their SHA-256, which processes run,
+#                             and whether they were started before the files changed
 #   claim                     makes DIRECTORY the node's, and fails when it is another's
 #   place                     puts the files of DIRECTORY/new where they belong
 #   format FOLDER MEMBERS CLUSTER   makes the consensus log, if there is none
@@ -101,6 +102,7 @@ case $command in
     for name in dataplane control; do
       if [ -n "$(running "$name")" ]; then echo "runs $name"; fi
     done
+    if [ -e outdated ]; then echo outdated; fi
     ;;
   claim)
     mkdir -p "$directory"
@@ -114,6 +116,7 @@ case $command in
     ;;
   place)
     cd "$directory/new"
+    touch "$directory/outdated"
     find . -type f | while read -r file; do
       mkdir -p "$directory/$(dirname "$file")"
       mv -f "$file" "$directory/$file"
@@ -133,6 +136,7 @@ case $command in
   start)
     cd "$directory"
     mkdir -p run logs
+    rm -f outdated
     export RINGROAD_RUNTIME_DIR="$directory/run"
     start_process dataplane dataplane/ringroad-dataplane
     start_process control control/ringroad-control

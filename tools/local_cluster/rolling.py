@@ -1,25 +1,25 @@
 """Restarts a running cluster node by node, so that it serves its programs meanwhile.
 
 A node hands leadership over and lets its messages end before it stops. The next one has its turn
-when the cluster is well and the restarted node has what was committed.
+when the cluster is well and all other members are in sync.
 """
-from local_cluster import ending, programs, starting
+from local_cluster import ending, programs, starting, sync
 from local_cluster.console import say, warn
 from local_cluster.deployment import Deployment
 from local_cluster.place import DEPLOY
 from local_cluster.starting import ask, has_cli
 from local_cluster.waiting import Failed, TimedOut, check_signals, until
 
-NO_CONSENSUS = 4  # the CLI's exit code for a node that takes no part in consensus
 
-
-def restart_all(deployment: Deployment) -> None:
+def restart_all(deployment: Deployment, is_forced: bool) -> None:
     """Fails before it touches a node while another one is not well."""
     deployment.check_programs()
     kinds = ["dataplane"] + ["control"] * deployment.with_control
     for node in _with_leader_last(deployment):
         check_signals()
-        _await_health(deployment, f"node {node} stays as it is")
+        if not is_forced:
+            _await_health(deployment, f"node {node} stays as it is")
+            _await_turn(deployment, node)
         _drain(deployment, node)
         names = [f"node-{node}-{kind}" for kind in kinds]
         ending.end(deployment, names[::-1])
@@ -36,12 +36,23 @@ def _with_leader_last(deployment: Deployment) -> list[int]:
     return sorted(deployment.nodes, key=lambda node: (node == leader, node))
 
 
+def _await_turn(deployment: Deployment, node: int) -> None:
+    if deployment.dry_run or deployment.cluster_size == 1:
+        return
+    if not has_cli(deployment):
+        raise Failed("without control processes and the CLI, nothing shows whether the other "
+                     f"members are in sync; node {node} stays as it is",
+                     f"{DEPLOY} restart --rolling --force    accepts an outage")
+    sync.await_turn(lambda other: ask(deployment, other, "raft", "status"), deployment.nodes,
+                    [node], 3 * deployment.patience)
+
+
 def _drain(deployment: Deployment, node: int) -> None:
     if deployment.dry_run:
         say(f"would drain node {node}")
     elif has_cli(deployment) and deployment.cluster_size > 1:
         code, _ = ask(deployment, node, "node", "drain", str(node))
-        if code not in (0, NO_CONSENSUS):
+        if code not in (0, sync.NO_CONSENSUS):
             warn(f"node {node}: leadership was not handed over; it tries again as it stops")
 
 
@@ -69,27 +80,11 @@ def _await_health(deployment: Deployment, otherwise: str) -> None:
 
 
 def _problems(deployment: Deployment) -> list[str]:
-    """What keeps the next node from being stopped. Nodes without consensus have no say in it."""
+    """The first problem that each node reports."""
     found: list[str] = []
-    durable: dict[int, int] = {}
-    commit = 0
     for node in deployment.nodes:
         code, status = ask(deployment, node, "cluster", "status")
         if code != 0:
             told = [problem["text"] for problem in status.get("problems", [])]
             found.append(told[0] if told else f"node {node} does not say that all is well")
-        code, raft = ask(deployment, node, "raft", "status")
-        if not raft:
-            if code != NO_CONSENSUS:
-                found.append(f"node {node} does not say how much of the log it has")
-            continue
-        if raft["leader_id"] is None:
-            found.append(f"node {node} knows no leader")
-        commit = max(commit, raft["commit_index"])
-        # In the Byzantine mode, durable_index counts the node's own records.
-        is_byzantine = raft.get("mode") == "byzantine"
-        durable[node] = raft["applied_index" if is_byzantine else "durable_index"]
-    # The nodes are asked one after the other, and may commit entries meanwhile.
-    found += [f"node {node} lacks {commit - index} entries of the log"
-              for node, index in durable.items() if commit - index > 1000]
     return found

@@ -17,6 +17,7 @@ from deployment import SCRIPT, running  # noqa: E402  pylint: disable=wrong-impo
 from harness import Skip, wait  # noqa: E402  pylint: disable=wrong-import-position
 # pylint: disable-next=wrong-import-position
 from local_cluster.hosts import SCRIPT as ON_HOST  # noqa: E402
+from local_cluster.process import Process  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster.programs import CLI  # noqa: E402  pylint: disable=wrong-import-position
 
 NODES = (1, 2, 3)
@@ -160,10 +161,10 @@ class Hosts:
     def place(self, node):
         return self.scene.path(f"host-{node}")
 
-    def deploy(self, code=0):
+    def deploy(self, code=0, seconds=60):
         done = self.scene.run(SCRIPT, "deploy", "--hosts", self.scene.path("hosts"), "--build",
                               self.scene.build, "--ssh-config", self.scene.path("ssh"),
-                              "--patience", 60, prefix=self.inside(0), seconds=200)  # fmt: skip
+                              "--patience", seconds, prefix=self.inside(0), seconds=200)
         assert done.code == code, f"{done.code}, not {code}\n{done.tail()}"
         return done
 
@@ -202,7 +203,11 @@ def test_nodes_are_deployed_where_hosts_answer_and_again_where_something_differs
         config["control"] = {"log": {"level": "debug"}}
         with open(path, "w", encoding="utf-8") as file:
             json.dump(config, file)
-        changed = hosts.deploy()
+        with harness.paused(Process.of(before[3])):
+            changed = hosts.deploy(code=1, seconds=1)
+        assert re.search("node 2 is not restarted.*node 3 ", changed.text()), changed.tail()
+        assert hosts.pid(2) == before[2]
+        hosts.deploy()  # it copies nothing, but the restart is still due
         assert re.search(r"node 2 .*: 1 files? copied", changed.text()), changed.tail()
         after = {node: hosts.pid(node) for node in NODES}
         assert [node for node in NODES if after[node] != before[node]] == [2], (before, after)

@@ -4,7 +4,6 @@ No message is lost, comes twice or has an unknown outcome, and no write waits lo
 
 import os
 import sys
-import types
 from unittest import mock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -12,23 +11,55 @@ sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "session")]
 import harness  # noqa: E402  pylint: disable=wrong-import-position
 from session import Session  # noqa: E402  pylint: disable=wrong-import-position
 from steady_load import Load  # noqa: E402  pylint: disable=wrong-import-position
-from local_cluster import rolling  # noqa: E402  pylint: disable=wrong-import-position
+from local_cluster import rolling, sync  # noqa: E402  pylint: disable=wrong-import-position
+from local_cluster.waiting import Failed  # noqa: E402  pylint: disable=wrong-import-position
 
 # If a leader ends without handing over, writes wait for an election, which begins after this time.
 ELECTION_MS = 5000
 WAIT_MS_MAX = 4000  # of a write, from its first attempt to the answer
+IN_SYNC = {"leader_id": 1, "commit_index": 5000, "applied_index": 5000, "voters": [1, 2],
+           "learners": [3]}
 
 
-def test_a_node_that_does_not_report_its_log_is_waited_for(_):
-    log = {"leader_id": 1, "commit_index": 5, "durable_index": 5}
-    # Exit codes of the CLI: it takes no part in consensus, is late, or is killed by timeout.
-    for code, is_well in ((4, True), (6, False), (124, False)):
-        answers = {(1, "cluster"): (0, {}), (1, "raft"): (0, log),
-                   (2, "cluster"): (0, {}), (2, "raft"): (code, {})}
-        with mock.patch.object(rolling, "ask", lambda _, node, *words, known=answers:
-                               known[node, words[0]]):
-            found = rolling._problems(types.SimpleNamespace(nodes=[1, 2]))
-        assert (found == []) == is_well, (code, found)
+def roll(third, is_forced=False, has_cli=True):
+    """Restarts mock nodes, of which node 3 has the status `third`, and node 4 no consensus.
+    Returns how many were stopped, and the refusal."""
+    def ask(_, node, *words):
+        statuses = {3: third, 4: (sync.NO_CONSENSUS, {})}
+        return statuses.get(node, (0, IN_SYNC)) if words[0] == "raft" else (0, {})
+
+    deployment = mock.MagicMock(nodes=[1, 2, 3, 4], cluster_size=4, patience=0, dry_run=False,
+                                with_control=True)
+    ending = mock.Mock()
+    with mock.patch.multiple(rolling, ask=ask, has_cli=lambda _: has_cli, ending=ending,
+                             starting=mock.Mock()):
+        try:
+            rolling.restart_all(deployment, is_forced)
+        except Failed as failed:
+            return ending.end.call_count, str(failed)
+    return ending.end.call_count, ""
+
+
+def test_no_node_stops_while_another_member_is_not_in_sync(_):
+    assert roll((0, IN_SYNC)) == (4, "")
+    for change, reason in (({"streams_whole": False}, "node 3 still verifies or fetches"),
+                           ({"leader_id": None}, "node 3 has no quorum"),
+                           ({"applied_index": 7}, "node 3 lacks 4993 entries"),
+                           ({"applied_index": 4999, "behind_seconds": 2}, "node 3 lacks 1 "),
+                           ({"stopped": "disk"}, "node 3 has stopped"),
+                           ({"wants_room": True}, "node 3 has no room"),
+                           ({"learners": [3, 9]}, "node 9 is a member")):
+        stopped, refusal = roll((0, IN_SYNC | change))
+        assert stopped == 0 and reason in refusal, (change, stopped, refusal)
+    for code in (sync.NO_CONSENSUS, 6, 124):
+        assert "node 3 does not answer" in roll((code, {}))[1]
+    assert roll((0, IN_SYNC), has_cli=False)[0] == 0
+    assert roll((6, {}), is_forced=True) == (4, "")
+
+
+def test_the_one_member_that_is_not_in_sync_may_stop_first(_):
+    assert sync.await_turn(lambda node: (0, IN_SYNC | {"streams_whole": node != 2}), [1, 2, 3],
+                           [1, 2, 3], 0) == 2
 
 
 def restart_under_load(scene, restart):
@@ -68,6 +99,7 @@ def test_a_rolling_restart_stops_before_it_makes_things_worse(scene):
         refused = session.run("restart", "--rolling")
         assert refused.code == 1 and "node-3-dataplane" in refused.text(), refused.tail()
         assert session.pid("node-1-dataplane") == pid
+        assert session.run("restart", 1, "--force").code == 2
         wrong = session.run("restart", "--rolling", 1)
         assert wrong.code == 2, wrong.tail()
 

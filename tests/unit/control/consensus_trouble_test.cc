@@ -246,5 +246,27 @@ TEST(TroubleOfARecord, GivesTheProblemsOfAnotherNodeTheirFigures) {
   EXPECT_EQ(texts(), std::vector<std::string>{});
 }
 
+TEST(InSync, NeedsAQuorumTheLogAndWholeStreams) {
+  const auto reason_with = [](auto ConsensusCounts::* field, auto value) {
+    ConsensusCounts counts;
+    counts.is_here = true;
+    counts.leader = NodeId{2};
+    counts.behind_for = kInSyncBehindMax;
+    counts.entries_behind = kInSyncEntriesMax;
+    counts.*field = value;
+    return unsynced_reason(counts);
+  };
+  const std::string behind = "it has not caught up with the log";
+  EXPECT_EQ(unsynced_reason(ConsensusCounts{}), "") << "a node without consensus";
+  EXPECT_EQ(reason_with(&ConsensusCounts::is_drained, true), "");
+  EXPECT_EQ(reason_with(&ConsensusCounts::is_stopped, true), "its consensus has stopped");
+  EXPECT_EQ(reason_with(&ConsensusCounts::wants_room, true), "its disk has no room for the log");
+  EXPECT_EQ(reason_with(&ConsensusCounts::leader, kNoNode), "it has no quorum");
+  EXPECT_EQ(reason_with(&ConsensusCounts::behind_for, kInSyncBehindMax * 2), behind);
+  EXPECT_EQ(reason_with(&ConsensusCounts::entries_behind, kInSyncEntriesMax + 1), behind);
+  EXPECT_EQ(reason_with(&ConsensusCounts::arriving_bytes_total, 1u), behind);
+  EXPECT_EQ(reason_with(&ConsensusCounts::checks_streams, true), "its streams are not whole yet");
+}
+
 }  // namespace
 }  // namespace ringroad::control

@@ -1,0 +1,91 @@
+#!/usr/bin/env python3
+"""When another node may stop, by /syncz and by the deployment tools, on real nodes."""
+
+import glob
+import os
+import sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, "..")]
+import harness  # noqa: E402
+from consensus_test import Cluster  # noqa: E402
+from local_cluster import sockets, sync  # noqa: E402
+
+IN_SYNC = "in sync"
+
+
+class Probed(Cluster):
+    def __init__(self, scene, **options):
+        super().__init__(scene, changes={"metrics": {"listen": "127.0.0.1:0"}}, **options)
+
+    def expect(self, node, text, path="/syncz"):
+        address = self.json(node, "node", "show", code=None)["metrics_listen"]
+        code = " 200 " if text == IN_SYNC else " 503 "
+
+        def is_so():
+            lines = sockets.http_get(address, path).splitlines()
+            return lines and code in lines[0] and text in lines[-1]
+
+        harness.wait(is_so, 60, f"{path} of node {node} to say {text!r}")
+
+    def expect_unsynced(self, reasons):
+        def ask(node):
+            done = self.ask(node, "raft", "status", "-j", code=None)
+            return done.code, done.json() if done.out else {}
+
+        harness.wait(lambda: sync.unsynced(ask, self.ids) == reasons, 60, str(reasons))
+
+
+def test_a_member_needs_a_quorum_and_whole_streams_but_not_all_links(scene):
+    cluster = Probed(scene)
+    topics = [f"t{number}" for number in range(8)]
+    for topic in topics:
+        cluster.ask(1, "topic", "declare", topic, "--copies", 1)
+        cluster.ask(1, "topic", "publish", topic, "x")
+    harness.wait(lambda: len(glob.glob(scene.path("log-*/stream-*"))) == len(topics)
+                 and glob.glob(scene.path("log-3/stream-*")), 60, "one copy of each topic")
+    cluster.expect_unsynced({})
+    cluster.kill(3)
+    cluster.expect(3, "no dataplane")
+    cluster.expect(1, "the link to node 3 is down", "/readyz")
+    cluster.expect(1, IN_SYNC, "/syncz/voter")
+    cluster.expect_unsynced({3: "does not answer"})
+
+    for topic in topics:  # node 3 has the only copy of some
+        cluster.ask(1, "topic", "declare", topic, "--copies", 3)
+    cluster.expect(1, "its streams are not whole")
+    fetches = "still verifies or fetches its streams"
+    cluster.expect_unsynced({1: fetches, 2: fetches, 3: "does not answer"})
+
+    cluster.kill(2)
+    cluster.expect(1, "it has no quorum")
+    cluster.start(2, 3)
+    cluster.expect(1, IN_SYNC)
+
+
+def test_a_learner_is_in_sync_but_not_as_a_voter(scene):
+    cluster = Probed(scene, count=2, members=1)
+    cluster.expect(2, "it has no quorum")
+    cluster.expect_unsynced({})
+    cluster.ask(1, "cluster", "add", 2)
+    cluster.expect(2, IN_SYNC)
+    cluster.expect(2, "it is not a voter", "/syncz/voter")
+
+
+def test_a_node_that_restarts_while_the_leaders_control_is_down_follows_the_next_leader(scene):
+    cluster = Probed(scene, is_sealed=True)
+    cluster.ask(1, "cluster", "transfer-leader", 1)
+    for node in (1, 3):
+        cluster.controls[node].kill()
+        cluster.controls[node].finish()
+    cluster.kill(3)
+    cluster.start(3)
+    cluster.start_controls(3)
+    cluster.ask(2, "registry", "put", "color", "red")
+    cluster.expect(3, "it has no quorum")
+    cluster.ask(2, "cluster", "transfer-leader", 2)
+    cluster.expect(3, IN_SYNC)
+
+
+if __name__ == "__main__":
+    harness.main(sys.modules[__name__])
