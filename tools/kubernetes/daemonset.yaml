@@ -7,7 +7,7 @@ metadata:
 spec:
   selector:
     matchLabels: {app: ringroad-node}
-  # While one node is down, no other is ready. A rolling update would then replace all at once.
+  # A restart interrupts the programs of that host, so the operator chooses its time.
   updateStrategy: {type: OnDelete}
   template:
     metadata:
@@ -63,7 +63,7 @@ spec:
             httpGet: {path: /healthz, port: metrics}
             initialDelaySeconds: 10
           readinessProbe:
-            httpGet: {path: /readyz, port: metrics}
+            httpGet: {path: /syncz, port: metrics}
             periodSeconds: 2
           resources:
             limits: {cpu: 500m, memory: 256Mi}

@@ -23,7 +23,9 @@ data:
     node=${POD##*-}
     install -d -m 700 /etc/ringroad/tls
     install -m 600 /certificates/* /etc/ringroad/tls
-    if [ ! -e /var/lib/ringroad/log ] && grep -qw "$node" /template/new-logs; then
+    ln -sf /revocations/crl.pem /etc/ringroad/tls/crl.pem
+    # format writes the identity last, and refuses a log that was in use.
+    if [ ! -e /var/lib/ringroad/log/identity ] && grep -qw "$node" /template/new-logs; then
       ringroad-log format --node "$node" --members 1,2,3 /var/lib/ringroad/log
     fi
     others=$(seq 3 | grep -vx "$node" |
@@ -44,6 +46,17 @@ spec:
   ports:
     - {name: metrics, port: 9090}
 ---
+# A pod is evicted only while all others are ready.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: ringroad
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: IfHealthyBudget  # an unready pod may hold a needed vote or copy
+  selector:
+    matchLabels: {app: ringroad}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -52,7 +65,10 @@ spec:
   serviceName: ringroad
   replicas: 3
   ordinals: {start: 1}  # ringroad-1 is node 1
-  podManagementPolicy: Parallel  # a node is ready only with its links to the others
+  podManagementPolicy: Parallel  # a node is ready only with a quorum
+  # A rolling update ignores the budget, and deletes a pod while another is down. Use ./update.
+  # The null removes the default that a StatefulSet with rolling updates has stored.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   selector:
     matchLabels: {app: ringroad}
   template:
@@ -95,6 +111,7 @@ spec:
           volumeMounts:
             - {name: template, mountPath: /template}
             - {name: certificates, mountPath: /certificates, subPathExpr: $(POD)}
+            - {name: revocations, mountPath: /revocations}
             - {name: settings, mountPath: /etc/ringroad}
             - {name: sockets, mountPath: /run/ringroad}
             - {name: data, mountPath: /var/lib/ringroad}
@@ -117,12 +134,15 @@ spec:
             httpGet: {path: /healthz, port: metrics}
             initialDelaySeconds: 10
           readinessProbe:
-            httpGet: {path: /readyz, port: metrics}
-            periodSeconds: 2
+            httpGet: {path: /syncz/voter, port: metrics}
+            periodSeconds: 1
+            successThreshold: 3
+            failureThreshold: 2
           resources:
             limits: {cpu: 500m, memory: 256Mi}
           securityContext: *least
           volumeMounts:
+            - {name: revocations, mountPath: /revocations}
             - {name: settings, mountPath: /etc/ringroad}
             - {name: sockets, mountPath: /run/ringroad}
             - {name: data, mountPath: /var/lib/ringroad}
@@ -142,6 +162,12 @@ spec:
               - {key: ca.pem, path: ringroad-3/ca.pem}
               - {key: 3.pem, path: ringroad-3/node.pem}
               - {key: 3.key, path: ringroad-3/node.key}
+        # A volume of its own: the list may be missing, and a subPath mount is never updated.
+        - name: revocations
+          secret:
+            secretName: ringroad
+            optional: true
+            items: [{key: crl.pem, path: crl.pem}]
         - {name: settings, emptyDir: {medium: Memory}}
         - {name: sockets, emptyDir: {medium: Memory}}
         - {name: hugepages, emptyDir: {medium: HugePages}}

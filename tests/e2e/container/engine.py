@@ -27,6 +27,7 @@ class Engine:
                       "--root", scene.path("store"), "--runroot", scene.path("state"),
                       "--tmpdir", scene.path("podman"), "--runtime=crun", "--storage-driver=vfs",
                       "--cgroup-manager=cgroupfs", "--events-backend=none"]
+        self.image = os.environ.get("RINGROAD_IMAGE") or scene.path("image.tar")
         if not os.path.exists(scene.path("store")):
             self.load()
 
@@ -35,18 +36,18 @@ class Engine:
         assert program.code == 0, program.tail()
         return program
 
-    def make_image(self) -> str:
-        packages, image = self.scene.path("packages"), self.scene.path("image.tar")
+    def make_image(self) -> None:
+        packages = self.scene.path("packages")
         self.succeed(f"{harness.TREE}/tools/package", "--build-dir", self.scene.build,
                      "--no-rebuild", "--output", packages)
         made = self.succeed(f"{harness.TREE}/tools/container", "--packages", packages, "--output",
-                            image)
+                            self.image)
         print(f"# {made.out[-1]}", flush=True)
-        return image
 
     def load(self) -> None:
-        image = os.environ.get("RINGROAD_IMAGE") or self.make_image()
-        self.succeed(*self.words, "load", "--input", image)
+        if not os.environ.get("RINGROAD_IMAGE"):
+            self.make_image()
+        self.succeed(*self.words, "load", "--input", self.image)
         self.scene.at_end.callback(self.scene.run, *self.words, "rm", "--all", "--force",
                                    "--time=0")
 

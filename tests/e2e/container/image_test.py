@@ -12,7 +12,7 @@ import sys
 import typing
 
 import yaml
-from engine import USER, Engine, harness
+from engine import IMAGE, USER, Engine, harness
 from local_cluster.program import Program
 
 Json = dict[str, typing.Any]
@@ -87,17 +87,19 @@ class Pods:
     def ask(self, node: int, *words: str) -> Program:
         return self.engine.inside(f"{self.name}-{node}-control", *words)
 
-    def await_ready(self) -> None:
+    def passes(self, node: int, probe: str) -> bool:
         control = self.spec["containers"][1]
-        port = control["ports"][0]["containerPort"]
-        for node in NODES:
+        port, path = control["ports"][0]["containerPort"], control[probe]["httpGet"]["path"]
+        fetch = f"import urllib.request; urllib.request.urlopen('http://127.0.0.1:{port}{path}')"
+        return self.ask(node, "python3", "-c", fetch).code == 0
+
+    def await_ready(self, nodes: tuple[int, ...] = NODES) -> None:
+        for node in nodes:
             for program in self.running[node]:
                 program.wait_for("ready")
             for probe in ("livenessProbe", "readinessProbe"):
-                fetch = ("import urllib.request; urllib.request.urlopen("
-                         f"'http://127.0.0.1:{port}{control[probe]['httpGet']['path']}')")
-                harness.wait(lambda node=node, fetch=fetch: self.ask(
-                    node, "python3", "-c", fetch).code == 0, 60, f"{probe} of pod {node}")
+                harness.wait(lambda node=node, probe=probe: self.passes(node, probe), 60,
+                             f"{probe} of pod {node}")
 
 
 def node_text(config: str) -> str:
@@ -105,6 +107,28 @@ def node_text(config: str) -> str:
     assert CARD in config
     mode = '"huge"' if has_hugepages(512) else '"none"'
     return config.replace(CARD, MEMIF).replace('"huge"', mode)
+
+
+def revoke(pods: Pods, revoked: int) -> None:
+    """Adds crl.pem to the secret. As the kubelet does, this updates no mount with a subPath."""
+    done = pods.engine.run([f"--volume={pods.certificates}:/out"], "ringroad", "cert", "revoke",
+                           "--ca", "/out/ca", "--node", str(revoked))
+    assert done.code == 0, done.tail()
+    secrets = {volume["name"]: volume.get("secret", {}) for volume in pods.spec["volumes"]}
+    for mount in pods.spec["containers"][1]["volumeMounts"]:
+        for item in secrets.get(mount["name"], {}).get("items", []):
+            if item["key"] == "crl.pem" and not mount.keys() & {"subPath", "subPathExpr"}:
+                assert secrets[mount["name"]]["optional"], "no pod would start without a list"
+                for node in set(NODES) - {revoked}:
+                    shutil.copy(f"{pods.certificates}/ca/crl.pem",
+                                pods.volume(node, f"{mount['name']}/{item['path']}"))
+
+
+def test_the_image_is_an_archive_of_both_oci_and_docker(scene: harness.Scene) -> None:
+    engine = Engine(scene)
+    ids = {engine.succeed(*engine.words, "pull", "--quiet", f"{kind}:{engine.image}:{IMAGE}").out[0]
+           for kind in ("oci-archive", "docker-archive")}
+    assert len(ids) == 1, ids
 
 
 def test_the_quickstart_ends_with_three_nodes(scene: harness.Scene) -> None:
@@ -126,6 +150,9 @@ def test_the_pods_of_the_stateful_set_keep_what_was_written(scene: harness.Scene
         for name in [".", *os.listdir(pods.volume(node, "certificates"))]:
             os.chown(f"{pods.volume(node, 'certificates')}/{name}", 0, USER)
             os.chmod(f"{pods.volume(node, 'certificates')}/{name}", 0o550 if name == "." else 0o440)
+        if node == 2:  # as after an interrupted first start
+            folder(scene, pods.volume(node, "data"))
+            folder(scene, pods.volume(node, "data/log"), USER, 0o700)
         pods.start(node)
     pods.await_ready()
     print(f"# {re.findall(r'(?m)^memory.*', pods.running[1][0].text())[0]}", flush=True)
@@ -140,6 +167,15 @@ def test_the_pods_of_the_stateful_set_keep_what_was_written(scene: harness.Scene
         pods.start(node)
     pods.await_ready()
     assert pods.ask(3, "ringroad", "registry", "get", "color").out == ["red"]
+
+    revoke(pods, 3)
+    harness.wait(lambda: not pods.passes(3, "readinessProbe"), 60, "pod 3 to lose its quorum")
+    pods.end(2)
+    shutil.rmtree(pods.volume(2, "settings"))
+    pods.start(2)
+    pods.await_ready((1, 2))
+    harness.wait(lambda: "revoked" in pods.running[2][1].text(), 60, "the new pod to refuse node 3",
+                 pods.running[2][1])
 
     pods.end(3)
     shutil.rmtree(pods.volume(3, "data"))
