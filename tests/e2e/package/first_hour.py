@@ -2,14 +2,13 @@
 """An operator's first hour with a cluster of five nodes, from the Debian packages alone.
 
 It runs as root, in a root folder and a network namespace of its own, and takes some minutes. So it
-is no part of the test suites:
+is only in the suite `containers`:
 
   tests/e2e/package/first_hour.py --build build
 
 It prints a line for each step. Every command must end with the expected exit code, and every answer
 in JSON must fit the description of the interface.
 """
-import glob
 import json
 import os
 import sys
@@ -22,6 +21,7 @@ import harness  # noqa: E402  pylint: disable=wrong-import-position
 import fake_control as interface  # noqa: E402  pylint: disable=wrong-import-position
 from harness import wait  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster.program import Program  # noqa: E402  pylint: disable=wrong-import-position
+from package_test import make_packages  # noqa: E402  pylint: disable=wrong-import-position
 
 NODES = (1, 2, 3, 4, 5)
 MINORITY, MAJORITY = (1, 2), (3, 4, 5)
@@ -213,11 +213,7 @@ def remove_all(machine: Machine) -> None:
 
 
 def test_the_first_hour(scene: harness.Scene) -> None:
-    if os.geteuid() != 0:
-        raise harness.Skip("a root folder of its own takes root")
-    made = scene.run(os.path.join(harness.TREE, "tools/package"), "--build-dir",
-                     f"{scene.build}-package", "--output", scene.path("packages"), seconds=3600)
-    assert made.code == 0 and len(glob.glob(scene.path("packages/*.deb"))) == 4, made.tail()
+    make_packages(scene)
     machine = Machine(scene)
     for step in (install, deploy, send, write, kill_the_leader, cut_and_heal, renew_certificates,
                  restart, back_up_and_restore, read_metrics_and_page, remove_all):
