@@ -81,4 +81,9 @@ class FakeSigner final : public byzantine::Signer {
   byzantine::PublicKey key_{};
 };
 
+inline byzantine::Signed fake_signed(const byzantine::Digest& cluster,
+                                     const byzantine::Statement& statement, NodeId signer) {
+  return {statement, signer, FakeSigner(signer).sign(text_of(cluster, statement, signer))};
+}
+
 }  // namespace ringroad::sim

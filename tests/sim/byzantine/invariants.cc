@@ -19,8 +19,8 @@ bool excludes(const Statement& a, const Statement& b) {
 
 }  // namespace
 
-std::uint64_t Invariants::add_command(NodeId origin, std::uint32_t life) {
-  commands_.push_back({origin, life});
+std::uint64_t Invariants::add_command(NodeId origin) {
+  commands_.push_back({origin});
   return commands_.size() - 1;
 }
 
@@ -45,16 +45,18 @@ void Invariants::on_sent(NodeId from, const Simplex& core, const Item& item) {
 }
 
 void Invariants::on_vote(const Vote& vote) {
-  for (const Vote& earlier : votes_) {
-    if (earlier.signer != vote.signer) continue;
-    if (earlier.statement == vote.statement) return;
-    if (excludes(earlier.statement, vote.statement) ||
-        excludes(vote.statement, earlier.statement)) {
-      fail("contradiction: node " + std::to_string(vote.signer.value) + " in " +
-           name_of(vote.statement.slot));
+  for (Slot slot = vote.statement.slot; slot <= vote.statement.last(); slot = after(slot)) {
+    for (const Vote& earlier : votes_[slot]) {
+      if (earlier.signer != vote.signer) continue;
+      if (earlier.statement == vote.statement) return;
+      if (excludes(earlier.statement, vote.statement) ||
+          excludes(vote.statement, earlier.statement)) {
+        fail("contradiction: node " + std::to_string(vote.signer.value) + " in " +
+             name_of(vote.statement.slot));
+      }
     }
+    votes_[slot].push_back(vote);
   }
-  votes_.push_back(vote);
   if (vote.statement.kind == Kind::kNotarize) check_parent(vote.statement);
 }
 
@@ -63,20 +65,21 @@ void Invariants::check_parent(const Statement& notarize) {
   const auto parent = parents_.find(notarize.digest);
   const std::uint64_t epoch = epoch_of(notarize.slot);
   if (parent == parents_.end() || epoch >= members_.size()) return;
-  const auto has_quorum = [&](auto counts) {
+  const auto has_quorum = [&](Slot slot, auto counts) {
     NodeSet signers = scenario_.liars & members_[epoch].voters;
-    for (const Vote& vote : votes_) {
+    for (const Vote& vote : votes_[slot]) {
       if (counts(vote.statement)) signers.insert(vote.signer);
     }
     return 3 * signers.count() >= 2 * members_[epoch].voters.count();
   };
   const BlockId& id = parent->second;
   const Statement for_parent{.kind = Kind::kNotarize, .slot = id.slot, .digest = id.digest};
-  if (number_of(id.slot) > 0 && !has_quorum([&](const auto& one) { return one == for_parent; })) {
+  if (number_of(id.slot) > 0 &&
+      !has_quorum(id.slot, [&](const auto& one) { return one == for_parent; })) {
     fail("parent: it is not notarized, in " + name_of(notarize.slot));
   }
   for (Slot slot = after(id.slot); slot < notarize.slot; slot = after(slot)) {
-    if (has_quorum([slot](const Statement& one) { return one.skips(slot); })) continue;
+    if (has_quorum(slot, [slot](const Statement& one) { return one.skips(slot); })) continue;
     fail("parent: a vote passes over " + name_of(slot) + ", which is not skipped");
   }
 }
@@ -116,7 +119,7 @@ void Invariants::check_batch(const Simplex& core, const Batch& batch) {
     if (command.origin != origin) fail("command: of another origin");
     for (std::size_t i = number; i < commands_.size(); ++i) {
       const Command& later = commands_[i];
-      if (later.origin == origin && later.life == command.life && later.is_committed) {
+      if (later.origin == origin && later.is_committed) {
         fail("command: twice, or out of order");
       }
     }

@@ -17,8 +17,8 @@ class Invariants {
   Invariants(const Scenario& scenario, const Members& members, Nanos start)
       : scenario_(scenario), members_{members}, start_(start) {}
 
-  // The number of a new command. `life` counts the starts of its origin.
-  std::uint64_t add_command(NodeId origin, std::uint32_t life);
+  // The number of a new command.
+  std::uint64_t add_command(NodeId origin);
   bool is_committed(std::uint64_t command) const { return commands_[command].is_committed; }
   // The latest slot that an honest member has applied.
   Slot applied() const { return applied_; }
@@ -40,7 +40,6 @@ class Invariants {
  private:
   struct Command {
     NodeId origin;
-    std::uint32_t life = 0;
     bool is_committed = false;
   };
   struct Vote {
@@ -57,7 +56,7 @@ class Invariants {
   Nanos start_;
   std::vector<Command> commands_;
   std::array<BatchNumber, kNodesMax + 1> numbers_{};
-  std::vector<Vote> votes_;
+  std::map<Slot, std::vector<Vote>> votes_;  // under each slot that they are about
   std::map<Digest, BlockId> parents_;
   std::map<Slot, Ledger> children_;  // the ledger behind the block that follows this slot
   Slot applied_;

@@ -32,8 +32,8 @@ std::vector<Item> Liar::twist(const Simplex& core, const Item& item) {
   return {notarize, encode(Votes{{sign(core, statement)}})};
 }
 
-Signed Liar::sign(const Simplex& core, const Statement& statement) {
-  return {statement, id_, signer_.sign(text_of(core.cluster(), statement, id_))};
+Signed Liar::sign(const Simplex& core, const Statement& statement) const {
+  return sim::fake_signed(core.cluster(), statement, id_);
 }
 
 Item Liar::falsify(const Simplex& core, const Item& item) {

@@ -17,7 +17,7 @@ class Liar {
   std::vector<Item> twist(const Simplex& core, const Item& item);
 
  private:
-  Signed sign(const Simplex& core, const Statement& statement);
+  Signed sign(const Simplex& core, const Statement& statement) const;
   Item mutate(const Simplex& core, const Item& item);
   Item mutate_votes(const Simplex& core, Votes votes);
   Item mutate_batch(const Simplex& core, BatchBody body);

@@ -38,6 +38,34 @@ enum class Lies : std::uint8_t {
   kForgedVotes,  // of all voters, ahead of the true ones
 };
 
+// What a saboteur does. With the defaults it keeps the rules, but says that it is willing to lead.
+struct Plan {
+  enum class Voting : std::uint8_t { kAlways, kAbstains, kSkips };
+  enum class Batches : std::uint8_t { kToAll, kToOneFollower, kToLeader, kTwoVersions };
+
+  // While others lead.
+  Voting voting = Voting::kAlways;
+  Nanos batch_interval = kNever;
+  Batches batches = Batches::kToAll;
+
+  // While it leads. It makes blocks of its own batches: some at once, then one each interval.
+  Nanos ignores_batches_for;
+  std::uint32_t quick_blocks = 0;
+  Nanos block_interval = kNever;
+  std::uint32_t blocks_max = UINT32_MAX;  // then it skips the rest of its window
+
+  NodeSet excluded;  // of the core's items, they get only the status
+  Nanos hoards_for;  // it hides the first batch that it gets, and then sends it to all
+  bool vouches_falsely = false;
+  bool is_silent = false;
+};
+
+// A program with one write in flight. It begins at most one each interval.
+struct Load {
+  NodeId writer;
+  Nanos interval, lasts;
+};
+
 struct Scenario {
   std::uint64_t seed = 0;
   NodeSet voters, liars;
@@ -60,6 +88,11 @@ struct Scenario {
   bool twins_share_runs = false;   // so they sign different batches of one number
   bool has_clock = false, has_snapshots = false, has_reluctance = false;
   std::optional<Change> change;
+  NodeSet outdated_founders;  // the voters in the founding of a node that joins; empty: all
+  NodeSet reluctant;
+  Nanos timeout = kTimeout;
+  std::optional<Plan> plan;  // of the liars. Invariant: `leaders` is empty.
+  std::optional<Load> load;  // after the last round
 };
 
 // Invariant: 4 to kVotersMax voters.

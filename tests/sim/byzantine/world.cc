@@ -9,94 +9,19 @@
 #include <utility>
 
 #include "dataplane/base/coder.h"
-#include "dataplane/base/hex.h"
+#include "tests/sim/byzantine/copy.h"
 #include "tests/sim/byzantine/fake_founding.h"
 #include "tests/sim/byzantine/invariants.h"
-#include "tests/sim/byzantine/liar.h"
+#include "tests/sim/byzantine/summary.h"
 #include "tests/sim/consensus/hash.h"
 
 namespace ringroad::byzantine::twins {
 namespace {
 
-constexpr Nanos kStart = seconds(1);
 // Longer than the longest timeout, and than a forger is ignored. Repair has its turn in each one.
-constexpr Nanos kStandstill = kTimeout * 80;
-constexpr Nanos kRecoveryMax = kTimeout * 1'500;
+constexpr std::int64_t kStandstillTimeouts = 80;
+constexpr std::int64_t kRecoveryTimeoutsMax = 1'500;
 constexpr int kPassesAtOnceMax = 10'000;
-
-struct Envelope {
-  Nanos due;
-  NodeId from;
-  Item item;
-};
-
-struct Flush {
-  Nanos due;
-  std::size_t records = 0;  // so many are durable then
-  std::vector<Outgoing> responses;
-};
-
-struct Disk {
-  std::shared_ptr<const Ledger> snapshot;
-  std::vector<Statement> checkpoints;
-  std::vector<Item> records;
-  std::size_t durable = 0;
-};
-
-struct Copy {
-  Copy(std::size_t its_place, NodeId its_id) : place(its_place), id(its_id), signer(its_id) {}
-
-  std::size_t place;
-  NodeId id;
-  sim::FakeSigner signer;
-  bool is_honest = true;
-  std::unique_ptr<Liar> liar;
-  Disk disk;
-  std::uint32_t life = 0;
-
-  std::unique_ptr<Simplex> core;  // null: it is down
-  Nanos due = kStart;             // of its next turn, or of its start
-  std::vector<Envelope> inbox;
-  std::vector<std::pair<Nanos, bool>> results;  // of checks
-  std::vector<Flush> flushes;
-
-  // After the healing.
-  std::optional<std::uint64_t> last_command, last_read;
-  bool is_served = false;
-};
-
-std::string summary_of(Bytes item) {
-  const auto slot = [](Slot one) {
-    return " " + std::to_string(epoch_of(one)) + "." + std::to_string(number_of(one));
-  };
-  const auto block = [&](const BlockId& id) {
-    return slot(id.slot) + "/" + hex_of(Bytes(id.digest).first(2));
-  };
-  if (const auto votes = decode<Votes>(item)) {
-    constexpr const char* kNames[] = {"notarize", "finalize", "skip", "batch", "wish", "vouch"};
-    const Statement& last = votes->votes.back().statement;
-    std::string text = kNames[static_cast<std::size_t>(last.kind)] + block(last.block()) + " by";
-    for (const Signed& vote : votes->votes) text += " " + std::to_string(vote.signer.value);
-    return text;
-  }
-  if (const auto header = decode<Header>(item)) {
-    return "header" + block({header->slot, sim::fake_hash(item)}) + " on" + block(header->parent) +
-           ", batches " + std::to_string(header->batches.size()) +
-           (header->ends_epoch() ? ", a change" : "");
-  }
-  if (const auto batch = decode<BatchBody>(item)) {
-    return "batch " + std::to_string(batch->number.run) + ":" +
-           std::to_string(batch->number.count) + " of " + std::to_string(batch->origin.value);
-  }
-  if (const auto it = decode<Status>(item)) {
-    return "status" + slot(it->applied) + slot(it->finalized) + slot(it->notarized) +
-           slot(it->slot);
-  }
-  if (const auto want = decode<Want>(item)) {
-    return "want" + block(want->block) + ", batches " + std::to_string(want->batches);
-  }
-  return "item of type " + std::to_string(static_cast<int>(type_of(item)));
-}
 
 class World {
  public:
@@ -113,6 +38,11 @@ class World {
       if (!copy.is_honest && scenario.lies != Lies::kNone) {
         copy.liar = std::make_unique<Liar>(id, scenario.lies, prng_.fork());
       }
+      if (!copy.is_honest && scenario.plan) {
+        copy.saboteur = std::make_unique<Saboteur>(id, *scenario.plan, scenario);
+      }
+      copy.has_outdated_founding =
+          !scenario.voters.contains(id) && !scenario.outdated_founders.empty();
       start(copy);
     }
   }
@@ -120,6 +50,7 @@ class World {
   Report run() {
     for (; round_ < scenario_.rounds.size() && is_sound(); ++round_) play(scenario_.rounds[round_]);
     report_.counts[kBlocksInTrouble] = invariants_.blocks();
+    if (scenario_.load) apply_load(*scenario_.load);
     heal();
     for (Copy& copy : copies_) add_counts(copy);
     report_.counts[kBlocks] = invariants_.blocks();
@@ -164,6 +95,21 @@ class World {
     }
   }
 
+  // A write is done when the writer's own node has applied it.
+  void apply_load(const Load& load) {
+    Copy& copy = *std::ranges::find(copies_, load.writer, &Copy::id);
+    const BatchNumber& applied = copy.core->ledger().numbers[copy.id.value];
+    const Nanos end = now_ + load.lasts;
+    while (now_ < end && is_sound()) {
+      const Nanos next_at = now_ + load.interval;
+      const BatchNumber before = applied;
+      write(copy);
+      while (applied == before && now_ < end && is_sound()) pass_time(end);
+      if (applied != before) ++report_.writes;
+      while (now_ < next_at && is_sound()) pass_time(next_at);
+    }
+  }
+
   void heal() {
     if (traces_) std::printf("# healed\n");
     for (Copy& copy : copies_) {
@@ -179,11 +125,11 @@ class World {
       wish();
       if (serve() && (!scenario_.has_clock || clock_moves_ > clock_moves)) return;
       pass_time(kNever);
-      if (now_ - looked_at < kStandstill) continue;
+      if (now_ - looked_at < scenario_.timeout * kStandstillTimeouts) continue;
       looked_at = now_;
       if (const std::uint64_t next = abstract_state(); std::exchange(state, next) == next) {
         invariants_.fail("standstill: the state repeats, after all timeouts and repairs");
-      } else if (now_ - healed_at > kRecoveryMax) {
+      } else if (now_ - healed_at > scenario_.timeout * kRecoveryTimeoutsMax) {
         invariants_.fail("no progress: slots pass, and the work is not done");
       }
     }
@@ -242,7 +188,7 @@ class World {
   }
 
   std::uint64_t write(Copy& copy) {
-    const std::uint64_t command = invariants_.add_command(copy.id, copy.life);
+    const std::uint64_t command = invariants_.add_command(copy.id);
     std::array<std::byte, sizeof command> bytes{};
     store_le(bytes.data(), command);
     wake(copy).propose(bytes);
@@ -260,29 +206,31 @@ class World {
     if (copy.core->ledger().tip.slot < reads_[context]) invariants_.fail("read: it is stale");
     if (context != copy.last_read) return;
     copy.is_served = invariants_.is_committed(*copy.last_command);
-    if (copy.is_served) return;
-    // A batch from before a restart may be committed late, and end the new run.
-    if (copy.life == 1) invariants_.fail("command: it is lost");
-    copy.last_command.reset();
+    if (!copy.is_served) invariants_.fail("command: it is lost");
   }
 
   // ---- a copy's life ----
 
   void start(Copy& copy) {
     Config config{.id = copy.id,
-                  .timeout = kTimeout,
-                  .clock_interval = kTimeout / 2,
+                  .timeout = scenario_.timeout,
+                  .clock_interval = scenario_.timeout / 2,
                   .history_bytes = 0,
                   .first_leaders = scenario_.leaders};
     Restored restored{.records = copy.disk.records};
     if (copy.disk.snapshot != nullptr) restored.ledger = *copy.disk.snapshot;
     const bool shares = !copy.is_honest && scenario_.twins_share_runs;
     const Prng prng = shares ? Prng(copy.id.value) : prng_.fork();
+    const Founding founding =
+        copy.has_outdated_founding
+            ? sim::fake_founding(scenario_.outdated_founders, scenario_.window_slots)
+            : founding_;
     copy.core =
-        std::make_unique<Simplex>(std::move(config), founding_, restored, copy.signer, prng, now_);
+        std::make_unique<Simplex>(std::move(config), founding, restored, copy.signer, prng, now_);
     for (const Statement& checkpoint : copy.disk.checkpoints) copy.core->on_checkpoint(checkpoint);
     copy.core->set_needs_clock(scenario_.has_clock);
     if (scenario_.has_reluctance) copy.core->set_reluctance(prng_.below(2) == 0 ? 0 : 1);
+    if (scenario_.reluctant.contains(copy.id)) copy.core->set_reluctance(1);
     if (++copy.life > 1 && copy.is_honest) ++report_.counts[kRestarts];
     if (traces_) trace(copy, "starts");
   }
@@ -324,10 +272,19 @@ class World {
     Simplex& core = *copy.core;
     core.tick(now_);
     Nanos due = kNever;
+    if (copy.saboteur != nullptr) {
+      for (const Outgoing& one : copy.saboteur->act(core, now_)) post(copy, one.to, one.item);
+      due = now_ + kTick;
+    }
     std::erase_if(copy.inbox, [&](const Envelope& envelope) {
-      if (envelope.due <= now_) core.step(envelope.from, *envelope.item);
-      if (envelope.due > now_) due = std::min(due, envelope.due);
-      return envelope.due <= now_;
+      if (envelope.due > now_) {
+        due = std::min(due, envelope.due);
+        return false;
+      }
+      const bool is_read = copy.saboteur == nullptr ||
+                           copy.saboteur->admits(core, envelope.item, now_ - envelope.due);
+      if (is_read) core.step(envelope.from, *envelope.item);
+      return is_read;
     });
     for (int passes = 0; finish_work(copy), core.has_ready(); ++passes) {
       if (passes == kPassesAtOnceMax) return invariants_.fail("spin: a member is always ready");
@@ -432,6 +389,11 @@ class World {
 
   void send(Copy& from, const Outgoing& message) {
     if (from.is_honest) invariants_.on_sent(from.id, *from.core, message.item);
+    if (from.saboteur == nullptr) return twist(from, message);
+    for (const Outgoing& one : from.saboteur->redirect(*from.core, message)) twist(from, one);
+  }
+
+  void twist(Copy& from, const Outgoing& message) {
     if (from.liar == nullptr) return post(from, message.to, message.item);
     for (const Item& item : from.liar->twist(*from.core, message.item))
       post(from, message.to, item);

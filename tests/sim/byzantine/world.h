@@ -35,6 +35,7 @@ inline constexpr const char* kEventNames[kEvents] = {
 struct Report {
   std::string failure;  // "kind: details". Empty: none.
   std::array<std::uint64_t, kEvents> counts{};
+  std::uint64_t writes = 0;  // of the scenario's load
 };
 
 // With `traces` it prints each item and each commit.

@@ -72,8 +72,7 @@ class Cluster {
   }
 
   Signed sign(NodeId id, const Statement& statement) const {
-    const Digest& cluster = cores_.begin()->second->cluster();
-    return {statement, id, sim::FakeSigner(id).sign(text_of(cluster, statement, id))};
+    return sim::fake_signed(cores_.begin()->second->cluster(), statement, id);
   }
 
   BatchPtr sign(BatchBody body) const {
