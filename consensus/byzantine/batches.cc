@@ -9,9 +9,6 @@
 namespace ringroad::byzantine {
 namespace {
 
-// The low bits of a run are random. Two starts that know the same differ in them.
-constexpr int kRunRandomBits = 24;
-
 bool lacks_batch(const std::vector<BlockPtr>& blocks, const auto& is_it) {
   return std::ranges::any_of(blocks, [&](const BlockPtr& block) {
     for (std::size_t i = 0; i < block->batches.size(); ++i) {
@@ -31,11 +28,12 @@ void Simplex::begin_run(std::uint64_t after_run) {
   sealed_ = {.run = start << kRunRandomBits | prng_.below(1 << kRunRandomBits), .count = 0};
   proposed_count_ = applied_count_ = read_round_ = 0;
   commands_.clear();
+  unpublished_.clear();
   for (auto& [count, context] : reads_) count = 1;
 }
 
 bool Simplex::has_room() const {
-  return sealed_.count - applied_count_ < Pool::kBatchesMax / 4 &&
+  return unpublished_.empty() && sealed_.count - applied_count_ < Pool::kBatchesMax / 4 &&
          pool_.bytes(config_.id, sealed_.run) < Pool::kBytesMax / 2;
 }
 
@@ -84,8 +82,25 @@ void Simplex::seal() {
   const BatchPtr batch = Batch::of(bytes, signer_);
   batch->body.signature = sign(batch->statement()).signature;
   std::ranges::copy(batch->body.signature, bytes->begin() + 1);
-  pool_.add(batch, ledger_.numbers[config_.id.value]);
   has_voted_since_seal_ = false;
+  if (sealed_.count > 1 && unpublished_.empty()) return publish(batch);
+  unpublished_.push_back(batch);
+  if (sealed_.count > 1) return;
+  // No batch leaves before its run is durable. So the run after a restart is higher, and a batch
+  // that a liar has held back cannot follow a newer one.
+  const Item run = encode(Run{sealed_.run});
+  next_.records.push_back(run);
+  next_.must_sync = true;
+  next_.responses.push_back({{config_.id}, run});
+}
+
+void Simplex::on_run(NodeId from, const Run& run) {
+  if (from != config_.id || run.run != sealed_.run) return;
+  for (const BatchPtr& batch : std::exchange(unpublished_, {})) publish(batch);
+}
+
+void Simplex::publish(const BatchPtr& batch) {
+  pool_.add(batch, ledger_.numbers[config_.id.value]);
   send(members().all(), batch->item);
 }
 
@@ -113,6 +128,14 @@ void Simplex::send_batches_again() {
 
 // ---- of others ----
 
+// Those that are being fetched, and the latest proposal: its batches may come right behind it.
+std::vector<BlockPtr> Simplex::incomplete_blocks() const {
+  std::vector<BlockPtr> blocks = wanted_;
+  const auto end = open_.lower_bound({after(after(slot_))});
+  if (end != open_.begin()) blocks.push_back(std::prev(end)->second);
+  return blocks;
+}
+
 void Simplex::on_batch(NodeId from, Bytes item) {
   const std::optional<BatchBody> body = decode<BatchBody>(item);
   if (!body) {
@@ -124,13 +147,14 @@ void Simplex::on_batch(NodeId from, Bytes item) {
       body->number <= ledger_.numbers[body->origin.value]) {
     return;
   }
-  const bool is_wanted = lacks_batch(wanted_, [&](const BatchId& id) {
+  const bool is_wanted = lacks_batch(incomplete_blocks(), [&](const BatchId& id) {
     return id.origin == body->origin && id.number == body->number;
   });
   if (!is_wanted && pool_.has(body->origin, body->number)) return;
   // Fetching it later is quicker than waiting in a long line.
   if (!is_wanted && is_far_behind() && checks_.slow().contains(from)) return;
   const BatchPtr batch = Batch::of(copy_of(item), signer_);
+  if (pool_.find(batch->id) != nullptr) return;
   if (is_wanted && from != body->origin) peers_[body->origin].withheld_at = now_;
   check(from, {{batch->statement(), body->origin, body->signature}}, batch->item, batch);
 }
@@ -142,7 +166,7 @@ bool Simplex::helps_to_catch_up(const BatchId& id) const {
 }
 
 void Simplex::take_batch(const BatchPtr& batch) {
-  for (const BlockPtr& block : wanted_) {
+  for (const BlockPtr& block : incomplete_blocks()) {
     for (std::size_t i = 0; i < block->batches.size(); ++i) {
       if (block->batches[i] == nullptr && block->header.batches[i] == batch->id) {
         block->batches[i] = batch;
@@ -154,15 +178,14 @@ void Simplex::take_batch(const BatchPtr& batch) {
   if (batch->id.number > last) pool_.add(batch, last);
 }
 
-// A liar may send its batch to all but the leader, to make the leader look slow.
-void Simplex::maybe_relay() {
-  if (has_relayed_ || waits_since_ == kNever) return;
-  const Nanos due = waits_since_ + timeout() / 3;
-  if (now_ < due) return wake_at(due);
-  has_relayed_ = true;
-  for (const NodeId id : members().all()) {
-    const BatchPtr batch = pool_.following(id, ledger_.numbers[id.value]);
-    if (batch != nullptr) send({leader()}, batch->item);
+// A liar may send its batches to the leader alone, so that each vote waits for a fetch.
+void Simplex::forward_batches(const Block& block) {
+  for (auto& [id, peer] : peers_) {
+    if (block.id.slot > peer.forward_until) peer.lacked_origins = {};
+    for (const BatchPtr& batch : block.batches) {
+      const NodeId origin = batch->id.origin;
+      if (origin != config_.id && peer.lacked_origins.contains(origin)) repair(id, batch->item);
+    }
   }
 }
 

@@ -28,6 +28,8 @@ using BatchPtr = std::shared_ptr<Batch>;
 struct Missing {
   Nanos since = kNever;
   std::uint64_t round = 0;
+  NodeId server = kNoNode;  // of the latest request
+  Nanos asked_at;
 };
 
 struct Block {
@@ -37,6 +39,7 @@ struct Block {
   std::vector<BatchPtr> batches;  // as the header lists them; null while one is missing
   std::uint32_t kept_in = 0;
   bool is_notarized = false;  // as a certificate or a notarized descendant shows
+  Nanos voted_at = kNever;    // by this node, to notarize it
   Missing missing;
 
   // Null for what is no header.

@@ -15,8 +15,16 @@ namespace {
 constexpr std::size_t kBlocksAhead = 128;
 constexpr std::uint32_t kBatchesAhead = 64;
 constexpr std::size_t kEpochsKept = 8;
+constexpr std::uint64_t kBlocksNear = 16;
 
 }  // namespace
+
+// Skipped slots have no blocks, so slots are counted only where the path is not known.
+bool Simplex::is_far_behind() const {
+  const bool is_traced = !path_.empty() && !path_lacks_;
+  const Slot traced = is_traced ? path_.back()->id.slot : ledger_.tip.slot;
+  return (is_traced ? path_.size() : 0) + finalized().slot.value > traced.value + kBlocksNear;
+}
 
 // True when `path_` leads from the ledger to a finalized block.
 bool Simplex::trace_path() {
@@ -45,6 +53,7 @@ void Simplex::maybe_commit() {
     return;
   }
   path_.pop_front();
+  time_block(*block);
   keep(*block, next_.records);
   const std::uint64_t epoch = ledger_.epoch(), round = ledger_.clock_round;
   if (block->header.ends_epoch()) former_members_ = members().all();

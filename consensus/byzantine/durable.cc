@@ -10,6 +10,12 @@
 #include "consensus/byzantine/simplex.h"
 
 namespace ringroad::byzantine {
+namespace {
+
+// Damaged records are taken to hide no more runs than this.
+constexpr std::uint64_t kRunsLostMax = 1'024;
+
+}  // namespace
 
 Slot Voted::last() const {
   return std::max({latest[0].last(), latest[1].last(), latest[2].last(), lost_until});
@@ -66,12 +72,14 @@ std::vector<Item> Simplex::rewrite() {
   for (const auto& [slot, certificate] : notarized_) records.push_back(certificate.item);
   for (const auto& [slot, certificate] : skipped_) records.push_back(certificate.item);
   for (const auto& [id, evidence] : evidence_) records.push_back(encode(evidence));
+  records.push_back(encode(Run{sealed_.run}));
   records.push_back(encode(voted_));
   return records;
 }
 
 void Simplex::load(const Restored& restored) {
   std::map<Digest, BatchPtr> batches;
+  std::uint64_t last_run = ledger_.numbers[config_.id.value].run;
   voted_.lost_until = restored.lost_until;
   for (const Item& record : restored.records) {
     if (const BatchPtr batch = Batch::of(record, signer_)) {
@@ -82,6 +90,8 @@ void Simplex::load(const Restored& restored) {
       if (block->id.slot > ledger_.tip.slot) open_.emplace(block->id, block);
     } else if (const auto votes = decode<Votes>(*record)) {
       remember(votes->votes, record);
+    } else if (const auto run = decode<Run>(*record)) {
+      last_run = std::max(last_run, run->run);
     } else if (const auto evidence = decode<Evidence>(*record)) {
       evidence_[evidence->first.signer] = *evidence;
     } else if (const auto voted = decode<Voted>(*record); voted && !planted(Bug::kVotesForgotten)) {
@@ -91,7 +101,6 @@ void Simplex::load(const Restored& restored) {
       }
     }
   }
-  std::uint64_t last_run = ledger_.numbers[config_.id.value].run;
   for (const auto& [id, block] : open_) {
     for (std::size_t i = 0; i < block->batches.size(); ++i) {
       const auto at = batches.find(block->header.batches[i].digest);
@@ -104,7 +113,9 @@ void Simplex::load(const Restored& restored) {
       }
     }
   }
-  begin_run(last_run);
+  // An earlier release may have begun one more run without a record.
+  const std::uint64_t unrecorded = restored.lost_until == Slot{} ? 1 : kRunsLostMax;
+  begin_run(last_run + (unrecorded << kRunRandomBits));
   drop_finalized();
 }
 

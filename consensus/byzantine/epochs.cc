@@ -59,6 +59,17 @@ std::optional<PublicKey> Simplex::key_of(NodeId id) const {
   return heard().contains(id) && peers_.contains(id) ? peers_.at(id).key : std::nullopt;
 }
 
+// A node that joins trusts f+1 of its founders, with the f of their number. One of these is honest
+// only if they all still vote, and f has not grown. A node of an earlier release tells no founders.
+bool Simplex::has_outdated_founding(NodeId id) const {
+  const auto at = peers_.find(id);
+  if (at == peers_.end() || members().all().contains(id)) return false;
+  const std::optional<Founders>& told = at->second.founders;
+  return told && (liars_of(told->voters.count()) < members().liars() ||
+                  !(told->voters - members().voters - NodeSet{id}).empty() ||
+                  told->keys != founders_of(told->voters, members(), id, signer_).keys);
+}
+
 // Those who wish for a change send empty batches, so that slots pass until a leader makes it.
 bool Simplex::pushes_change() const {
   const std::optional<Change> change = wish_of(config_.id);

@@ -58,9 +58,6 @@ void Simplex::enter_slot() {
   Slot slot = after(highest_notarized().slot);
   while (are_skipped(slot, after(slot))) slot = after(window_end(slot));
   if (slot == slot_) return;
-  const bool is_same_window = slot_ != Slot{} && window_end(slot) == window_end(slot_);
-  const Nanos waited = waits_since_ == kNever ? Nanos{} : now_ - waits_since_;
-  window_waited_ = is_same_window ? window_waited_ + waited : Nanos{};
   // Of slots that are long gone, only blocks stay that are known to matter.
   const auto long_before = [this](Slot one) {
     return open_.lower_bound({Slot{one.value - std::min(one.value, 4 * window_slots_ + 64)}});
@@ -72,7 +69,7 @@ void Simplex::enter_slot() {
   slot_ = slot;
   entered_at_ = now_;
   waits_since_ = kNever;
-  has_bad_block_ = has_relayed_ = false;
+  has_bad_block_ = false;
 }
 
 }  // namespace ringroad::byzantine

@@ -117,6 +117,17 @@ void code_item(C& c, T& item) {
   code_array(c, item.key);
 }
 
+template <typename C, Coded<Founders> T>
+void code_item(C& c, T& item) {
+  code_nodes(c, item.voters);
+  code_array(c, item.keys);
+}
+
+template <typename C, Coded<Run> T>
+void code_item(C& c, T& item) {
+  c.number(item.run);
+}
+
 template <typename C, Coded<WantPiece> T>
 void code_item(C& c, T& item) {
   code(c, item.checkpoint);
@@ -168,6 +179,8 @@ template std::vector<std::byte> bytes_of(const OwnKey&);
 template std::vector<std::byte> bytes_of(const WantPiece&);
 template std::vector<std::byte> bytes_of(const Piece&);
 template std::vector<std::byte> bytes_of(const Voted&);
+template std::vector<std::byte> bytes_of(const Run&);
+template std::vector<std::byte> bytes_of(const Founders&);
 template std::optional<Votes> decode(Bytes);
 template std::optional<BatchBody> decode(Bytes);
 template std::optional<Header> decode(Bytes);
@@ -179,11 +192,19 @@ template std::optional<OwnKey> decode(Bytes);
 template std::optional<WantPiece> decode(Bytes);
 template std::optional<Piece> decode(Bytes);
 template std::optional<Voted> decode(Bytes);
+template std::optional<Run> decode(Bytes);
+template std::optional<Founders> decode(Bytes);
 
 Statement wish_for(const Change& change, std::uint64_t epoch, Signer& signer) {
   return {.kind = Kind::kWish,
           .slot = base_of(epoch),
           .digest = signer.hash(written([&change](auto& c) { code_part(c, change); }))};
+}
+
+Founders founders_of(NodeSet voters, const Members& members, NodeId sender, Signer& signer) {
+  const std::unique_ptr<Hasher> hasher = signer.hasher();
+  for (const NodeId id : voters - NodeSet{sender}) hasher->add(members.keys[id.value]);
+  return {voters, hasher->finish()};
 }
 
 void append_sized(std::vector<std::byte>& row, Bytes one) {

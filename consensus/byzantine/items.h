@@ -32,6 +32,8 @@ enum class ItemType : std::uint8_t {
   kWantPiece,
   kPiece,
   kVoted,
+  kRun,
+  kFounders,
 };
 
 // Encoded. Queues, the log's jobs and the history share it.
@@ -51,6 +53,15 @@ struct BatchNumber {
   bool follows(const BatchNumber& last) const {
     return run == last.run ? count == last.count + 1 : run > last.run && count == 1;
   }
+};
+
+// The low bits of a run are random. Two starts that know the same differ in them.
+inline constexpr int kRunRandomBits = 24;
+
+// In the log, and from a member to itself when that is durable: a run that it has begun.
+struct Run {
+  static constexpr ItemType kType = ItemType::kRun;
+  std::uint64_t run = 0;
 };
 
 struct BatchId {
@@ -127,6 +138,13 @@ struct OwnKey {
   PublicKey key{};
 };
 
+// In front of each OwnKey: the voters of the sender's founding, whose snapshot it would trust.
+struct Founders {
+  static constexpr ItemType kType = ItemType::kFounders;
+  NodeSet voters;
+  Digest keys{};  // the hash of their keys, without the sender's own
+};
+
 // Asks for a piece of the snapshot at a checkpoint.
 struct WantPiece {
   static constexpr ItemType kType = ItemType::kWantPiece;
@@ -173,6 +191,9 @@ Item encode(const T& value) {
 
 // What a voter signs to wish for the change in that epoch.
 Statement wish_for(const Change& change, std::uint64_t epoch, Signer& signer);
+
+// What `sender` tells if its founding has these voters, with the keys that `members` has for them.
+Founders founders_of(NodeSet voters, const Members& members, NodeId sender, Signer& signer);
 
 // A row of byte strings, each behind its size: the items of a message, the commands of a batch.
 inline constexpr std::size_t kSizeBytes = 4;

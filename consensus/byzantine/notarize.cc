@@ -19,6 +19,7 @@ void Simplex::on_header(NodeId from, Bytes item) {
   const Slot slot = block->id.slot;
   if (block->id == wanted_header_) {
     open_.try_emplace(block->id, block).first->second->is_notarized = true;
+    if (from != leader_of(slot)) peers_[leader_of(slot)].withheld_at = now_;
     wanted_header_ = block->header.parent;  // it comes next
     missing_header_ = {};
     if (is_far_behind()) fetch_deadline_ = now_ + config_.timeout / 4;
@@ -76,6 +77,7 @@ void Simplex::maybe_notarize() {
   // So many batches of an origin are not applied here yet. The leader may have applied more.
   if (std::ranges::max(chain->counts) > Pool::kBatchesMax || resolve(block) > 0) return;
   keep(*block, next_.records);
+  block->voted_at = now_;
   vote({.kind = Kind::kNotarize, .slot = slot_, .digest = block->id.digest});
 }
 

@@ -30,6 +30,8 @@ void Simplex::maybe_propose() {
   ++counts_.blocks_proposed;
   has_news_ = true;  // the next batch may be sealed
   vote({.kind = Kind::kNotarize, .slot = slot_, .digest = block->id.digest});
+  kept->voted_at = now_;
+  forward_batches(*kept);
 }
 
 // One batch of each origin in turn, so that none is left out.

@@ -6,6 +6,7 @@
 // gets has a limit of bytes for each timeout, so repair never fills the links.
 #include <algorithm>
 #include <bit>
+#include <utility>
 
 #include "consensus/byzantine/planted.h"
 #include "consensus/byzantine/simplex.h"
@@ -18,6 +19,8 @@ constexpr std::size_t kSkipsAtOnce = 3;
 constexpr std::size_t kHeadersAtOnce = 512;
 // A member that sends just enough to seem alive serves no longer than so many timeouts.
 constexpr std::int64_t kTimeoutsPerServer = 4;
+// A voter that lacks a batch of the open slot gets its origin's batches unasked for so many more.
+constexpr std::uint64_t kSlotsForwarded = 8;
 
 }  // namespace
 
@@ -31,7 +34,10 @@ void Simplex::beat() {
     for (auto& [id, peer] : peers_) peer.repair_bytes = 0;
     send(members().all(), encode(status()));
     // A founder that was removed, and begins with an empty disk, takes itself for a member.
-    if (!is_member() || !hears_quorum()) send(members().voters, encode(OwnKey{signer_.key()}));
+    if (!is_member() || !hears_quorum()) {
+      send(members().voters, encode(founders_));
+      send(members().voters, encode(OwnKey{signer_.key()}));
+    }
     if (is_voter() && now_ - entered_at_ >= config_.timeout / 2) {
       for (const Kind kind : {Kind::kNotarize, Kind::kFinalize, Kind::kSkip}) send_vote(kind);
     }
@@ -96,6 +102,9 @@ void Simplex::on_want(NodeId from, const Want& want) {
     const BatchPtr batch =
         block->batches[i] != nullptr ? block->batches[i] : pool_.find(block->header.batches[i]);
     if (batch != nullptr) repair(from, batch->item);
+    if (block->id.slot != slot_) continue;
+    peers_[from].lacked_origins.insert(block->header.batches[i].origin);
+    peers_[from].forward_until = Slot{slot_.value + kSlotsForwarded};
   }
   for (std::size_t i = 0; want.batches == 0 && i < kHeadersAtOnce; ++i) {
     if (block == nullptr || block->id.slot <= want.applied) return;
@@ -109,11 +118,12 @@ void Simplex::on_want(NodeId from, const Want& want) {
 // Invariant: the block is notarized, so its digest proves its header.
 BlockPtr Simplex::find_or_fetch(const BlockId& id) {
   if (const auto at = open_.find(id); at != open_.end()) {
-    at->second->is_notarized = true;
+    // From now on other voters have its batches, so a request to its leader is not waited for.
+    if (!std::exchange(at->second->is_notarized, true)) at->second->missing.round = 0;
     return at->second;
   }
   if (std::exchange(wanted_header_, id) != id) missing_header_ = {};
-  ask(missing_header_, {.block = id, .applied = ledger_.tip.slot});
+  ask(missing_header_, {.block = id, .applied = ledger_.tip.slot}, {leader_of(id.slot)});
   return nullptr;
 }
 
@@ -121,6 +131,7 @@ BlockPtr Simplex::find_or_fetch(const BlockId& id) {
 std::uint32_t Simplex::resolve(const BlockPtr& block) {
   std::uint32_t missing = 0;
   std::uint64_t places = 0;
+  NodeSet origins;
   for (std::size_t i = 0; i < block->batches.size(); ++i) {
     const BatchId& id = block->header.batches[i];
     if (block->batches[i] == nullptr) block->batches[i] = pool_.find(id);
@@ -128,26 +139,36 @@ std::uint32_t Simplex::resolve(const BlockPtr& block) {
     ++missing;
     if (checks_.has(id)) continue;
     places |= std::uint64_t{1} << i;
-    // Who has withheld a batch lately is not waited for.
-    const Nanos withheld_at = peers_[id.origin].withheld_at;
-    if (withheld_at != kNever && now_ - withheld_at < config_.timeout) block->missing.since = {};
+    origins.insert(id.origin);
   }
   if (missing > 0) wanted_.push_back(block);
-  if (places != 0) ask(block->missing, {.block = block->id, .batches = places, .applied = {}});
+  if (places == 0) return missing;
+  ask(block->missing, {.block = block->id, .batches = places, .applied = {}}, origins);
   return missing;
 }
 
-// What is missing is mostly on its way, by another link. So the first question waits a little. It
-// goes to a leader, who has all that its block rests on.
-void Simplex::ask(Missing& missing, const Want& want) {
+// What is missing is mostly on its way, by another link. So the first request waits a little,
+// unless one of the `senders` has withheld something lately. It goes to the block's leader. But if
+// the leader should have sent it, and the block is notarized, another voter is asked.
+void Simplex::ask(Missing& missing, const Want& want, NodeSet senders) {
   missing.since = std::min(missing.since, now_);
-  const Nanos due = missing.since + config_.timeout / 32;
-  if (now_ < due) return wake_at(due);
+  for (const NodeId id : senders) {
+    const Nanos withheld_at = peers_[id].withheld_at;
+    if (withheld_at != kNever && now_ - withheld_at < config_.timeout) missing.since = {};
+  }
+  if (!has_come(missing.since + config_.timeout / 32)) return;
   if (missing.round != fetch_round_) {
-    const NodeId lead = is_behind() ? leader_of(want.block.slot) : leader();
-    const bool asks_leader = missing.round == 0 && !is_far_behind() && lead != config_.id;
-    missing.round = fetch_round_;
-    if (const NodeId to = asks_leader ? lead : server_; to != kNoNode) send({to}, encode(want));
+    if (missing.round != 0 && now_ - missing.asked_at >= config_.timeout / 8) {
+      avoid_server(missing.server);
+    }
+    NodeId to = leader_of(want.block.slot);
+    if (missing.round != 0 || is_far_behind() || to == config_.id) {
+      to = server_;
+    } else if (want.block.slot < slot_ && (senders.contains(to) || !heard().contains(to))) {
+      to = next_server(senders);
+    }
+    missing = {.since = missing.since, .round = fetch_round_, .server = to, .asked_at = now_};
+    if (to != kNoNode) send({to}, encode(want));
     fetch_deadline_ = std::min(fetch_deadline_, now_ + config_.timeout / 4);
   }
   wake_at(std::min(fetch_deadline_, next_server_at_));
@@ -158,11 +179,26 @@ void Simplex::maybe_ask_another() {
   ++fetch_round_;
   fetch_deadline_ = kNever;
   next_server_at_ = now_ + config_.timeout * kTimeoutsPerServer;
-  const NodeSet others = members().voters - NodeSet{config_.id};
-  const NodeSet servers = (others & heard()).empty() ? others : others & heard();
-  const std::uint64_t later = server_.value >= kNodesMax ? 0 : ~std::uint64_t{0} << server_.value;
-  const NodeSet next = (servers & NodeSet{later}).empty() ? servers : servers & NodeSet{later};
-  server_ = next.empty() ? kNoNode : *next.begin();
+  server_ = next_server({});
+}
+
+// It is not chosen again until all others have failed, too.
+void Simplex::avoid_server(NodeId id) {
+  if (id == kNoNode) return;
+  failed_servers_.insert(id);
+  const NodeSet others = (members().voters & heard()) - NodeSet{config_.id};
+  if ((others - failed_servers_).empty()) failed_servers_ = {id};
+}
+
+// The voter behind the present server, in a circle. If it can be, one that is heard and not
+// avoided.
+NodeId Simplex::next_server(NodeSet avoided) const {
+  const NodeSet later{server_.value >= kNodesMax ? 0 : ~std::uint64_t{0} << server_.value};
+  NodeSet servers = members().voters - NodeSet{config_.id};
+  for (const NodeSet preferred : {heard(), servers - avoided, servers - failed_servers_, later}) {
+    if (!(servers & preferred).empty()) servers = servers & preferred;
+  }
+  return servers.empty() ? kNoNode : *servers.begin();
 }
 
 }  // namespace ringroad::byzantine

@@ -22,6 +22,7 @@ Simplex::Simplex(Config config, const Founding& founding, const Restored& restor
       prng_(prng),
       cluster_(founding.digest(signer)),
       window_slots_(founding.window_slots),
+      founders_(founders_of(founding.members.voters, founding.members, config_.id, signer)),
       now_(now),
       ledger_(restored.ledger ? *restored.ledger
                               : Ledger{.tip = {Slot{}, cluster_}, .members = founding.members}),
@@ -62,6 +63,10 @@ void Simplex::step(NodeId from, Bytes item) {
       return take(decode<Wish>(item), [&](const Wish& it) { on_wish(from, it, item); });
     case ItemType::kOwnKey:
       return take(decode<OwnKey>(item), [&](const OwnKey& it) { peers_[from].key = it.key; });
+    case ItemType::kFounders:
+      return take(decode<Founders>(item), [&](const Founders& it) { peers_[from].founders = it; });
+    case ItemType::kRun:
+      return take(decode<Run>(item), [&](const Run& it) { on_run(from, it); });
     default:
       ++counts_.undecodable;
   }
@@ -128,8 +133,8 @@ void Simplex::advance() {
   maybe_commit();
   if (is_member()) maybe_seal();
   if (is_voter()) {
+    watch_batches();
     maybe_skip();
-    maybe_relay();
     maybe_propose();
     maybe_notarize();
   }
@@ -149,6 +154,12 @@ void Simplex::advance() {
 void Simplex::send(NodeSet to, Item item) {
   to.erase(config_.id);
   if (!to.empty()) next_.messages.push_back({to, std::move(item)});
+}
+
+// If the time is still ahead, this schedules a pass for it.
+bool Simplex::has_come(Nanos time) {
+  if (now_ < time) wake_at(time);
+  return now_ >= time;
 }
 
 Signed Simplex::sign(const Statement& statement) {

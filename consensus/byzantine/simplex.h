@@ -11,7 +11,8 @@
 //
 // Files: simplex.cc (inputs, passes), votes.cc (from votes to certificates and evidence), the rules
 // notarize.cc (1), finalize.cc (2), skip.cc (3), commit.cc (4), repair.cc (5), durable.cc (6), and
-// propose.cc (the leader), batches.cc (commands), epochs.cc (members), checkpoints.cc.
+// propose.cc (the leader), batches.cc (commands), delays.cc (slow leaders), epochs.cc (members),
+// checkpoints.cc.
 //
 // B. Chan and R. Pass, Simplex Consensus: A Simple and Fast Consensus Protocol, TCC 2023.
 #pragma once
@@ -122,7 +123,7 @@ class Simplex {
 
   // ---- Its operator. ----
 
-  // 0: it leads gladly. It passes its windows on while it hears a voter with a lower number.
+  // 0: it leads gladly. It passes its windows on while f+1 voters tell a lower number.
   void set_reluctance(std::uint8_t reluctance);
   // It is made when f+1 voters wish for it. A wish replaces the one before, and lasts ten minutes.
   // Invariant: this node votes, and members().allows(change).
@@ -131,6 +132,8 @@ class Simplex {
   // The change that a voter wishes for, and the key that a node would join with.
   std::optional<Change> wish_of(NodeId id) const;
   std::optional<PublicKey> key_of(NodeId id) const;
+  // The node is no member, and its founding would let liars give it a false snapshot.
+  bool has_outdated_founding(NodeId id) const;
 
   // ---- Snapshots. ----
 
@@ -165,6 +168,10 @@ class Simplex {
   Slot applied_by(NodeId id) const;
   // Up to where f+1 voters say that they have.
   Slot applied_by_others() const;
+  // How long batches were overdue while that voter led, since this node's start.
+  Nanos delay_by(NodeId id) const;
+  // It may have lost a vote of the present slot, and so casts none in it.
+  bool abstains() const { return is_voter() && slot_ <= voted_.lost_until; }
   // Peers that have sent a false signature lately.
   NodeSet forgers() const;
   // Members against which there is evidence.
@@ -190,19 +197,43 @@ class Simplex {
     bool ends_epoch = false;
   };
 
+  // Of an origin's next batch.
+  struct Wait {
+    BatchNumber behind;
+    Nanos since = kNever;
+    Nanos relayed_at = kNever;  // to the present leader
+  };
+
+  // The waits of all origins, as the last pass saw them.
+  struct Watch {
+    Slot window;  // its last slot
+    NodeId leader = kNoNode;
+    NodeSet late_origins;
+    Nanos looked_at;
+    Nanos oldest_since = kNever, overdue_at = kNever;
+  };
+
   struct Peer {
     Nanos heard_at;
     Status status;
     Nanos next_repair_at;
     std::uint64_t repair_bytes = 0;  // within this timeout
     Nanos forged_at = kNever;
-    Nanos withheld_at = kNever;  // a batch of its own had to be fetched from another member
+    Nanos withheld_at = kNever;  // its batch or header had to be fetched from another member
+    Wait wait;
+    // The origins whose batches it lacked. It gets them with this node's blocks, up to that slot.
+    NodeSet lacked_origins;
+    Slot forward_until;
+    // As a leader. The average time from this node's vote to the commit; 0: unknown.
+    Nanos block_time;
+    Nanos delay, forgiven_at;
     // How often it has failed as a leader, and when last.
     std::uint32_t failures = 0;
     Nanos failed_at;
     std::optional<Wish> wish;
     Nanos wish_ends_at;
     std::optional<PublicKey> key;
+    std::optional<Founders> founders;
     std::vector<Statement> checkpoints;  // the latest that it vouches for
   };
 
@@ -210,6 +241,7 @@ class Simplex {
   void advance();
   void send(NodeSet to, Item item);
   void wake_at(Nanos time) { wake_at_ = std::min(wake_at_, time); }
+  bool has_come(Nanos time);
   Signed sign(const Statement& statement);
   void check(NodeId from, std::vector<Signed> signatures, Item item, BatchPtr batch = nullptr);
   void take_checked(const CheckQueue::Job& job);
@@ -250,16 +282,23 @@ class Simplex {
   // skip.cc
   Nanos timeout() const;
   std::uint64_t windows_since_finalized() const;
-  bool watch_commands();
+  bool is_starved() const;
   void maybe_skip();
   bool is_hopeless() const;
   bool is_suspect(NodeId id) const;
   bool gives_way() const;
   void blame(Slot window_end);
 
+  // delays.cc
+  void time_block(const Block& block);
+  void charge_delay();
+  void watch_batches();
+  void maybe_relay(const Batch& batch, Wait& wait);
+  Nanos budget_ends_at();
+
   // commit.cc
   bool is_behind() const { return ledger_.tip.slot < finalized().slot; }
-  bool is_far_behind() const { return finalized().slot.value > ledger_.tip.slot.value + 16; }
+  bool is_far_behind() const;
   bool trace_path();
   void maybe_commit();
   void on_ledger(std::uint64_t former_epoch, std::uint64_t former_round);
@@ -273,7 +312,9 @@ class Simplex {
   void on_want(NodeId from, const Want& want);
   BlockPtr find_or_fetch(const BlockId& id);
   std::uint32_t resolve(const BlockPtr& block);
-  void ask(Missing& missing, const Want& want);
+  void ask(Missing& missing, const Want& want, NodeSet senders);
+  void avoid_server(NodeId id);
+  NodeId next_server(NodeSet avoided) const;
   void maybe_ask_another();
 
   // durable.cc
@@ -290,12 +331,15 @@ class Simplex {
   void begin_run(std::uint64_t after_run);
   void maybe_seal();
   void seal();
+  void on_run(NodeId from, const Run& run);
+  void publish(const BatchPtr& batch);
+  std::vector<BlockPtr> incomplete_blocks() const;
   void on_batch(NodeId from, Bytes item);
   bool helps_to_catch_up(const BatchId& id) const;
   void take_batch(const BatchPtr& batch);
   void on_own_applied();
   void send_batches_again();
-  void maybe_relay();
+  void forward_batches(const Block& block);
 
   // epochs.cc
   void on_wish(NodeId from, const Wish& wish, Bytes item);
@@ -315,6 +359,7 @@ class Simplex {
   Prng prng_;
   const Digest cluster_;
   const std::uint64_t window_slots_;
+  const Founders founders_;
   Nanos now_;
   Ready next_, ready_;
   bool has_news_ = true;
@@ -335,14 +380,9 @@ class Simplex {
   Slot slot_;
   Nanos entered_at_;
   Nanos waits_since_ = kNever;  // commands, in this slot
-  Nanos window_waited_;         // commands, in the earlier slots of this window
-  struct Watched {
-    NodeId origin = kNoNode;
-    BatchNumber last;
-    Nanos since;
-  } watched_;  // the batch behind `last` waits
+  Watch watch_;
+  Nanos allowance_ = config_.timeout / 3;  // how long a batch may wait for a leader that has it
   bool has_bad_block_ = false;
-  bool has_relayed_ = false;
   Slot blamed_window_;  // the end of the last one whose leader has failed
 
   Voted voted_;
@@ -362,12 +402,14 @@ class Simplex {
   Missing missing_header_;
   std::vector<BlockPtr> wanted_;
   NodeId server_ = kNoNode;
+  NodeSet failed_servers_;  // they left a request unanswered
   std::uint64_t fetch_round_ = 1;
   Nanos fetch_deadline_ = kNever, next_server_at_;
   Nanos next_beat_at_;
 
   // This node's own batches.
   BatchNumber sealed_;
+  std::vector<BatchPtr> unpublished_;                     // until their run is durable
   std::uint64_t proposed_count_ = 0, applied_count_ = 0;  // of this run
   Nanos own_moved_at_;
   bool has_voted_since_seal_ = false;

@@ -29,40 +29,33 @@ Nanos Simplex::timeout() const {
   return config_.timeout * (std::int64_t{1} << std::min(windows - liars, kDoublingsMax));
 }
 
-// Follows the next batch of one origin until it is applied, and then that of the next origin.
-bool Simplex::watch_commands() {
-  const auto waits = [this](NodeId id) {
-    return members().all().contains(id) &&
-           pool_.following(id, ledger_.numbers[id.value]) != nullptr;
-  };
-  const NodeId before = watched_.origin;
-  if (waits(before) && ledger_.numbers[before.value] == watched_.last) return true;
-  NodeId next = kNoNode;
-  for (const NodeId id : members().all()) {
-    if ((next == kNoNode || (next <= before && id > before)) && waits(id)) next = id;
-  }
-  watched_ = {.origin = next, .last = ledger_.numbers[next.value], .since = now_};
-  return next != kNoNode;
+// While a batch is left out for long, the leaders that are not skipped may be the liars.
+bool Simplex::is_starved() const {
+  return watch_.oldest_since != kNever && now_ - watch_.oldest_since >= timeout() * 2;
 }
 
 void Simplex::maybe_skip() {
-  waits_since_ = watch_commands() ? std::min(waits_since_, now_) : kNever;
   const Statement skip{.kind = Kind::kSkip, .slot = slot_, .extent = window_end(slot_).value};
   if (!voted_.allows(skip)) return;
-  const bool is_late = waits_since_ != kNever && now_ - waits_since_ >= timeout();
-  // A leader that is just in time in each slot would hold its window for long.
-  const bool is_slow = window_waited_ >= timeout() * 2;
-  const std::uint64_t slots_done = (number_of(slot_) - 1) % window_slots_;
-  if (is_late || has_bad_block_ || (is_slow && slots_done < window_slots_ / 4)) {
+  // The leader makes no block, or its blocks leave a batch out.
+  const Nanos since = std::min(waits_since_, watch_.overdue_at);
+  const bool is_late = since != kNever && has_come(since + timeout());
+  // After a whole round without a finalized block, every leader gets its time.
+  const bool may_hurry = windows_since_finalized() < members().voters.count() && hears_quorum();
+  const bool may_judge = may_hurry && !is_starved();
+  const bool leads = leader() == config_.id;
+  if (is_late || has_bad_block_ || (may_judge && !leads && has_come(budget_ends_at()))) {
     counts_.timeouts += is_late ? 1 : 0;
     blamed_window_ = skip.last();
     return vote(skip);
   }
-  // After a whole round without a finalized block, every leader gets its time.
-  const bool may_hurry = windows_since_finalized() < members().voters.count() && hears_quorum();
-  const bool is_of_no_use = leader() == config_.id ? gives_way() : is_suspect(leader());
-  if ((may_hurry && is_of_no_use) || is_slow || is_hopeless()) return vote(skip);
-  if (waits_since_ != kNever) wake_at(waits_since_ + timeout());
+  const bool is_of_no_use = leads ? gives_way() : is_suspect(leader());
+  // A voter that has skipped finalizes no more. A liar need not, and then only a new window helps.
+  const bool is_stuck = may_judge && watch_.overdue_at != kNever &&
+                        highest_notarized() != finalized() &&
+                        has_come(watch_.overdue_at + config_.timeout / 8) &&
+                        !tally_.skippers(slot_, Tally::State::kGood).empty();
+  if ((may_hurry && is_of_no_use) || is_stuck || is_hopeless()) vote(skip);
 }
 
 // The leader has given up, or too few are left to finalize. Liars alone cannot cause the second.
@@ -83,21 +76,20 @@ bool Simplex::is_suspect(NodeId id) const {
     const std::uint64_t doublings = std::min<std::uint64_t>(peer.failures - 1, kDoublingsMax);
     return now_ - peer.failed_at < config_.timeout * (kTimeoutsSuspect << doublings);
   };
-  // While a batch is left out for long, the leaders that remain may be the liars. And if more than
-  // f have failed, the cause is a slow disk or network.
-  const bool is_starved = watched_.origin != kNoNode && now_ - watched_.since >= timeout() * 2;
-  return has_failed(*peers_.find(id)) && !is_starved &&
+  // If more than f have failed, the cause is a slow disk or network.
+  return has_failed(*peers_.find(id)) && !is_starved() &&
          static_cast<std::uint32_t>(std::ranges::count_if(peers_, has_failed)) <= members().liars();
 }
 
-// Leadership moves only toward the willing, so reluctant members do not pass it round for ever. A
-// member that lacks many blocks cannot lead at all.
+// Leadership moves only toward the willing, so reluctant members do not pass it round for ever. Of
+// f+1 who say that they are willing, one is. A member that lacks many blocks cannot lead at all.
 bool Simplex::gives_way() const {
   if (is_far_behind()) return true;
+  std::uint32_t willing = 0;
   for (const NodeId id : (members().voters & heard()) - NodeSet{config_.id}) {
-    if (peers_.at(id).status.reluctance < reluctance_ && !is_suspect(id)) return true;
+    if (peers_.at(id).status.reluctance < reluctance_ && !is_suspect(id)) ++willing;
   }
-  return false;
+  return willing > members().liars() && !is_starved();
 }
 
 // A window is skipped. One member's timeout alone may be that member's fault.

@@ -15,6 +15,7 @@ gossip_sizes = ['--nodes', '2', '4', '8', '16', '32', '64']
 lossy_gossip = [gossip_sim, '--loss', '5', '--seeds', '1']
 sim_runs = {
   'balance_sim': [balance_sim, '--servers', '5', '--seeds', '1'],
+  'byzantine_liars': [byzantine_liars],
   'consensus_sim_direct': direct_sim + ['--seeds', '40'],
   'consensus_sim_links': [consensus_programs['consensus_sim'], '--seeds', '10'],
   'gossip_sim': [gossip_sim, gossip_sizes, '--seeds', '5'],
@@ -30,6 +31,7 @@ sim_runs = {
 # The suite long has enough seeds to meet every fault, and to find every planted bug.
 long_runs = is_sanitized ? {} : {
   'balance_sim_long': [balance_sim, '--servers', '5', '16', '64', '--seeds', '1'],
+  'byzantine_liars_long': [byzantine_liars, '--mixes', '60'],
   'byzantine_planted_bugs': [byzantine_planted_bugs],
   'consensus_sim_direct_long': direct_sim + ['--seeds', '1000', '--every-fault', '--every-pair'],
   'consensus_sim_links_long': [consensus_programs['consensus_sim'], '--seeds', '300',

@@ -1,13 +1,12 @@
 // Runs each kind of liar as one of four voters. A slow writer and a fast writer must each keep half
 // the rate that they have among honest voters. Both wait for a write before they send the next.
 //
-//   byzantine_liars [--timeout TICKS] [--timeouts COUNT] [--mixes COUNT] [--from SEED]
+//   byzantine_liars [--timeout TICKS] [--length TIMES] [--mixes COUNT] [--from SEED]
 //
 // A message takes one tick. So a longer timeout stands for a faster network.
 #include <CLI/CLI.hpp>
 #include <map>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "consensus/byzantine/founding.h"
@@ -25,6 +24,11 @@ using enum Plan::Voting;
 
 constexpr NodeId kOne{1}, kWriter{2}, kThree{3}, kLiar{4}, kJoiner{5};
 constexpr NodeSet kHonest{kOne, kWriter, kThree};
+
+struct Options {
+  std::int64_t timeout_ticks = 600, length = 1;
+  std::uint64_t mixes = 0, from = 1;
+};
 
 struct Attack {
   std::string name;
@@ -65,6 +69,9 @@ std::vector<Attack> named_attacks(Nanos timeout) {
       {"proposes a little late, and uses up the others' slots",
        {.batch_interval = kTick, .ignores_batches_for = kTick * 4}},
       {"hides its blocks from the writer", {.block_interval = timeout / 4, .excluded = {kWriter}}},
+      {.name = "serves the writer nothing that it fetches",
+       .plan = {.batch_interval = kTick * 3, .blocks_max = 1, .excluded = {kWriter}},
+       .reluctant = {kWriter, kThree}},
   };
 }
 
@@ -103,7 +110,12 @@ Scenario under(const Attack& attack, Scenario scenario) {
   return scenario;
 }
 
-void check_rates(Tap& tap, const std::vector<Attack>& attacks, Nanos timeout, const Load& load) {
+void check_rates(Tap& tap, const Options& options, Nanos timeout, const Load& load) {
+  std::vector<Attack> attacks;
+  while (attacks.size() < options.mixes) {
+    attacks.push_back(mixed_attack(timeout, options.from + attacks.size()));
+  }
+  if (attacks.empty()) attacks = named_attacks(timeout);
   Scenario honest = four_voters();
   honest.timeout = timeout;
   honest.load = load;
@@ -120,6 +132,16 @@ void check_rates(Tap& tap, const std::vector<Attack>& attacks, Nanos timeout, co
                  " writer: " + std::to_string(report.writes) + " of " + std::to_string(all) +
                  " writes if the liar " + attack.name + " " + failure);
   }
+}
+
+void check_honest_leaders(Tap& tap) {
+  Scenario scenario = four_voters();
+  scenario.timeout = kTick * 150;
+  scenario.delay_max = scenario.flush_max = scenario.check_max = kTick * 4;
+  scenario.load = {kWriter, {}, scenario.timeout * 100};
+  const Report report = run(scenario);
+  tap.tell(report.failure.empty() && report.writes > 0 && report.counts[Event::kSkips] == 0,
+           "uneven links and disks cost no honest leader its window " + report.failure);
 }
 
 // Only the liar gets a batch. Its origin restarts and writes again. Then the liar hands it in.
@@ -153,22 +175,21 @@ void check_join_after_growth(Tap& tap) {
 
 int main(int argc, char** argv) {
   using namespace ringroad::byzantine::twins;
-  std::int64_t ticks = 150, timeouts = 40;
-  std::uint64_t mixes = 0, from = 1;
+  Options options;
   CLI::App app{"Write rates beside each kind of liar"};
-  app.add_option("--timeout", ticks, "in ticks")->check(CLI::Range(24, 10'000));
-  app.add_option("--timeouts", timeouts, "the fast writer's time")->check(CLI::Range(1, 10'000));
-  app.add_option("--mixes", mixes, "further liars, with random plans");
-  app.add_option("--from", from, "the seed of the first mix");
+  app.add_option("--timeout", options.timeout_ticks, "of the fast writer's cluster, in ticks")
+      ->check(CLI::Range(24, 10'000));
+  app.add_option("--length", options.length, "run so many times as long")->check(CLI::Range(1, 20));
+  app.add_option("--mixes", options.mixes, "liars with random plans, instead of the named ones");
+  app.add_option("--from", options.from, "the seed of the first mix");
   CLI11_PARSE(app, argc, argv);
-  const ringroad::Nanos timeout = kTick * ticks;
-  std::vector<Attack> attacks = named_attacks(timeout);
-  for (std::uint64_t i = 0; i < mixes; ++i) attacks.push_back(mixed_attack(timeout, from + i));
   Tap tap;
   check_order_across_restart(tap);
   check_join_after_growth(tap);
+  check_honest_leaders(tap);
   // The slow writer needs 64 timeouts to reach the liar's window.
-  check_rates(tap, attacks, timeout, {kWriter, timeout / 3, timeout * (64 + timeouts)});
-  check_rates(tap, attacks, timeout, {kWriter, {}, timeout * timeouts});
+  const ringroad::Nanos slow = kTick * 150, fast = kTick * options.timeout_ticks;
+  check_rates(tap, options, slow, {kWriter, slow / 3, slow * 100 * options.length});
+  check_rates(tap, options, fast, {kWriter, {}, fast * 12 * options.length});
   return tap.finish();
 }

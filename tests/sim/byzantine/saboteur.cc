@@ -50,7 +50,9 @@ std::vector<Outgoing> Saboteur::act(Simplex& core, Nanos now) {
 bool Saboteur::admits(const Simplex& core, const Item& item, Nanos age) {
   if (type_of(*item) != ItemType::kBatch) return true;
   if (hoarded_ == nullptr && plan_.hoards_for > Nanos{}) hoarded_ = item;
-  if (item != hoarded_) return !leads(core.slot()) || age >= plan_.ignores_batches_for;
+  // The core needs batches only to follow another leader that makes blocks.
+  const bool follows = !leads(core.slot()) && slots_done(core.slot()) > 0;
+  if (item != hoarded_) return follows || age >= plan_.ignores_batches_for;
   is_hoard_due_ = is_hoard_due_ || age >= plan_.hoards_for;
   return age >= plan_.hoards_for;
 }

@@ -160,8 +160,20 @@ class World {
       if (!copy.is_honest || left == 0) continue;
       --left;
       if (copy.core == nullptr || copy.core->ledger().epoch() > 0) continue;
-      if (!copy.core->wish_of(copy.id)) wake(copy).wish(*scenario_.change);
+      if (!copy.core->wish_of(copy.id) && may_add(*copy.core)) wake(copy).wish(*scenario_.change);
     }
+  }
+
+  // If the voter refuses a new node's founding, the operator makes that node's folder anew.
+  bool may_add(const Simplex& voter) {
+    Copy& joiner = copies_.back();
+    if (!joiner.has_outdated_founding) return true;
+    if (!voter.key_of(joiner.id)) return false;
+    joiner.has_outdated_founding = false;
+    if (!voter.has_outdated_founding(joiner.id)) return true;
+    crash(joiner);
+    joiner.disk = {};
+    return false;
   }
 
   std::uint64_t abstract_state() const {
@@ -373,7 +385,7 @@ class World {
 
   void maybe_restore(Copy& copy) {
     const std::optional<Offer> offer = copy.core->offer();
-    if (!offer) return;
+    if (!offer || copy.has_outdated_founding) return;  // it is judged once a voter accepts it
     const auto snapshot = snapshots_.find(offer->checkpoint.block());
     if (snapshot == snapshots_.end()) return invariants_.fail("snapshot: nobody has made it");
     if (snapshot->first.slot > invariants_.applied()) {

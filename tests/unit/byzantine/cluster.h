@@ -104,4 +104,10 @@ class Cluster {
   std::map<NodeId, std::unique_ptr<Simplex>> cores_;
 };
 
+inline bool has_vote(const Cluster::Sent& one, Kind kind, std::uint64_t slot) {
+  const std::optional<Votes> votes = decode<Votes>(*one.item);
+  return votes && votes->votes[0].statement.kind == kind &&
+         votes->votes[0].statement.slot == Slot{slot};
+}
+
 }  // namespace ringroad::byzantine::test

@@ -13,12 +13,6 @@ std::size_t count_sent(const Cluster& cluster, ItemType type) {
       cluster.sent, [type](const Cluster::Sent& one) { return type_of(*one.item) == type; }));
 }
 
-bool has_vote(const Cluster::Sent& one, Kind kind, std::uint64_t slot) {
-  const std::optional<Votes> votes = decode<Votes>(*one.item);
-  return votes && votes->votes[0].statement.kind == kind &&
-         votes->votes[0].statement.slot == Slot{slot};
-}
-
 TEST(Simplex, AnIdleClusterSendsNothingButItsStatus) {
   Cluster cluster(kVoters);
   cluster[kTwo].propose(kCommand);
@@ -86,6 +80,25 @@ TEST(Simplex, TwoVotesThatContradictEachOtherReachAllAsEvidence) {
   cluster[kOne].step(kFour, *encode(Votes{{finalize, skip}}));
   cluster.settle();
   EXPECT_EQ(cluster[kThree].accused(), NodeSet{kFour});
+}
+
+TEST(Simplex, AFoundingIsOutdatedUnlessItsVotersStillVoteAndSurviveAsManyLiars) {
+  Cluster cluster({kOne});
+  constexpr NodeId kNew{5};
+  sim::FakeSigner signer(kNew);
+  Members known = cluster[kOne].members();
+  const auto is_outdated = [&](NodeSet voters) {
+    cluster[kOne].step(kNew, *encode(founders_of(voters, known, kNew, signer)));
+    return cluster[kOne].has_outdated_founding(kNew);
+  };
+  cluster[kOne].step(kNew, *encode(OwnKey{signer.key()}));
+  EXPECT_FALSE(cluster[kOne].has_outdated_founding(kNew)) << "an earlier release tells none";
+  EXPECT_FALSE(is_outdated(kVoters));
+  EXPECT_FALSE(is_outdated(kVoters | NodeSet{kNew})) << "a founder comes back";
+  EXPECT_TRUE(is_outdated({kOne, kTwo, kThree}));
+  EXPECT_TRUE(is_outdated(kVoters | NodeSet{NodeId{6}}));
+  known.keys[kTwo.value] = signer.key();
+  EXPECT_TRUE(is_outdated(kVoters));
 }
 
 // The others commit so many batches of node 1.

@@ -91,6 +91,48 @@ TEST(Skip, ALeaderThatIsJustInTimeInEachSlotLosesItsWindow) {
   EXPECT_EQ(cluster[kTwo].ledger().numbers[kTwo.value].count, 3U);
   EXPECT_EQ(cluster[kTwo].counts().timeouts, 0U);
   EXPECT_EQ(cluster[kTwo].leader(), kTwo);
+  EXPECT_GE(cluster[kThree].delay_by(kOne), kTimeout);
+  EXPECT_EQ(cluster[kThree].delay_by(kTwo), Nanos{});
+}
+
+TEST(Skip, ABatchThatALiarHidesFromTheLeaderDoesNotCountAgainstIt) {
+  Cluster cluster(kVoters, {}, 64);
+  for (std::uint64_t count = 1; count <= 20; ++count) {
+    cluster[kTwo].step(kFour, *cluster.sign({.origin = kFour, .number = {1, count}})->item);
+    cluster.pass(kTimeout / 2);
+  }
+  EXPECT_EQ(cluster.committed[kTwo].size(), 20U);
+  EXPECT_EQ(cluster[kTwo].voted().of(Kind::kSkip).slot, Slot{});
+  EXPECT_EQ(cluster[kTwo].delay_by(kOne), Nanos{});
+}
+
+// Node 2 commits the blocks of slots 1 and 65 together.
+TEST(Skip, ALeaderDoesNotTakeSkippedSlotsForBlocksThatItLacks) {
+  Cluster cluster(kVoters, {}, 64);
+  cluster.is_lost = [](const Cluster::Sent& one) { return has_vote(one, Kind::kFinalize, 1); };
+  cluster[kTwo].propose(kCommand);
+  cluster.settle();
+  cluster[kOne].set_reluctance(1);
+  cluster.settle();
+  ASSERT_EQ(cluster.committed[kTwo].size(), 2U);
+  EXPECT_EQ(cluster[kTwo].leader(), kTwo);
+}
+
+// Node 3 alone has skipped the window. Node 4 talks, and casts no vote.
+TEST(Skip, MembersJoinASkipWhenNotarizedBlocksAreNotFinalized) {
+  Cluster cluster(kVoters, {}, 64);
+  ASSERT_EQ(time_to_commit(cluster, kTwo), Nanos{});
+  cluster.is_lost = [](const Cluster::Sent& one) {
+    return type_of(*one.item) != ItemType::kStatus && (one.from == kFour || one.from == kThree);
+  };
+  cluster[kThree].propose(kCommand);
+  cluster.pass(kTimeout);
+  ASSERT_NE(cluster[kThree].voted().of(Kind::kSkip).slot, Slot{});
+  cluster.is_lost = [](const Cluster::Sent& one) {
+    return type_of(*one.item) != ItemType::kStatus && one.from == kFour;
+  };
+  cluster.pass(kTimeout);  // it sends its vote and its batch again
+  EXPECT_LT(time_to_commit(cluster, kTwo), kTimeout / 4);
 }
 
 // Node 4 does not see commands wait, so it does not blame the dead leader. It alone then suspects

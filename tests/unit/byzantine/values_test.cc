@@ -45,6 +45,8 @@ TEST(Items, AreReadAsTheyWereWrittenAndNotWhenCutOrLengthened) {
   expect_round_trip(Evidence{key, one, one});
   expect_round_trip(Wish{change, one});
   expect_round_trip(OwnKey{key});
+  expect_round_trip(Founders{NodeSet{NodeId{2}}, kOther});
+  expect_round_trip(byzantine::Run{7});
   expect_round_trip(WantPiece{Slot{1}, 2, 3});
   expect_round_trip(Piece{Slot{1}, 2, kSome}, true);
   expect_round_trip(Voted{{one.statement}, Slot{1}});
