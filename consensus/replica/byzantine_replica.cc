@@ -166,6 +166,7 @@ std::uint32_t ByzantineReplica::poll(Nanos now) {
   work += start_reads(raft::ReadMode::kSafe);
   work += close_sessions();
   work += change_members_on();
+  work += unpack_snapshot();
   fetch_snapshot();
   for (std::uint32_t i = 0; i < kReadysPerPass && may_take_ready() && core_->has_ready(); ++i) {
     take_ready();
@@ -190,6 +191,7 @@ std::uint32_t ByzantineReplica::poll(Nanos now) {
 
 Nanos ByzantineReplica::next_deadline() const {
   if (is_stopped()) return kNever;
+  if (may_unpack()) return now_;
   Nanos deadline = own_deadline(change_ || arrival_);
   if (may_take_ready()) deadline = std::min({deadline, core_->next_deadline(), write_at_});
   return is_link_full_ ? std::min(deadline, now_ + kLinkFullPause) : deadline;
@@ -248,7 +250,7 @@ std::optional<RegistryOutcome> ByzantineReplica::wish(WaitingChange& change) {
   Change wished{change.asked.node, part_after(change.asked.type)};
   if (wished.to != Change::To::kNothing) {
     const std::optional<byzantine::PublicKey> key = core_->key_of(wished.node);
-    if (!key) return RegistryOutcome::kUnknownKey;
+    if (!key || core_->has_outdated_founding(wished.node)) return RegistryOutcome::kUnknownKey;
     wished.key = *key;
   }
   byzantine::Members after = core_->members();
@@ -296,6 +298,7 @@ ConsensusCounts ByzantineReplica::counts() const {
   counts.arriving_bytes_total = arrival_ ? arrival_->checkpoint.extent : 0;
   counts.change_waits_for = change_ ? now_ - change_->asked_at : Nanos{};
   counts.byzantine = {.is_on = true,
+                      .abstains = core_->abstains(),
                       .epoch = counts.term,
                       .slot = number_of(status.slot),
                       .finalized_slot = number_of(status.finalized),
@@ -330,6 +333,7 @@ void ByzantineReplica::fill_in(host::ConsensusReport& report) const {
   own.applied_slot = counted.applied_slot;
   own.liars_max = counted.liars_max;
   own.quorum = counted.quorum;
+  own.abstains = counted.abstains ? 1 : 0;
   own.accused = counted.accused;
   std::memcpy(own.cluster, core_->cluster().data(), sizeof own.cluster);
   const raft::NodeSet heard = core_->heard();
@@ -342,7 +346,10 @@ void ByzantineReplica::fill_in(host::ConsensusReport& report) const {
       own.nodes[i].wishes_for_node = static_cast<std::uint8_t>(change->node.value);
       own.nodes[i].wishes_to = verb_of(change->to);
     }
+    if (core_->has_outdated_founding(id)) own.with_outdated_founding |= raft::NodeSet{id}.bits();
     if (!members.all().contains(id)) continue;
+    own.delay_ms[i] = static_cast<std::uint32_t>(
+        std::min<std::int64_t>(core_->delay_by(id).count / milliseconds(1).count, UINT32_MAX));
     const byzantine::Slot applied = core_->applied_by(id);
     report.members[i].match = epoch_of(applied) == counted.epoch ? number_of(applied) : 0;
     report.members[i].is_active = heard.contains(id) ? 1 : 0;

@@ -97,7 +97,10 @@ class ByzantineReplica final : public Replica {
     std::uint64_t asked_bytes = 0;
     Nanos since, looked_at;  // its rate counts from then on
     Nanos latest_at, asked_again_at;
-    std::optional<SnapshotIntake::Content> content = {};  // it is true, and goes to the disk
+    std::vector<std::byte> last_piece = {};               // once the digest is right
+    std::optional<SnapshotIntake::Content> content = {};  // it is unpacked, and goes to the disk
+
+    bool is_verified() const { return !last_piece.empty(); }
   };
 
   ByzantineReplica(const ReplicaConfig& config, const Parts& parts, durable::LogChannel& channel,
@@ -134,6 +137,10 @@ class ByzantineReplica final : public Replica {
   void fetch_snapshot();
   void begin_arrival(const byzantine::Offer& offer);
   void on_piece(NodeId from, const byzantine::Piece& piece);
+  bool may_unpack() const;
+  std::uint32_t unpack_snapshot();
+  void store_piece(Arrival& arrival, byzantine::Bytes piece);
+  void refuse_snapshot();
   void shun_source();
   void install();
 

@@ -2,7 +2,7 @@
 // same bytes, and one digest names them (consensus/byzantine/checkpoints.cc).
 //
 // A member that is far behind fetches one from a member that vouches for it, within a limit of
-// time. If that one is silent, slow or lies, the next one is asked. Nothing is installed, or
+// time. If that one is silent, slow or lies, the next one is asked. Nothing is unpacked, or
 // durable, before its digest is right. No block is committed meanwhile.
 #include <algorithm>
 #include <utility>
@@ -39,8 +39,10 @@ absl::StatusOr<byzantine::Ledger> ByzantineReplica::load_snapshot(
   for (std::size_t i = 0; i < (*source)->chunks(); ++i) {
     const auto chunk = (*source)->chunk(i);
     if (!chunk.ok()) return chunk.status();
-    if (!intake.feed(*chunk)) break;
+    intake.add(*chunk);
+    if (!intake.unpack()) break;
   }
+  intake.seal();
   std::optional<SnapshotIntake::Content> content = intake.finish();
   if (!content) {
     return absl::DataLossError(absl::StrCat("the snapshot at ", snapshot_.index.value,
@@ -142,7 +144,7 @@ void ByzantineReplica::fetch_snapshot() {
     if (const std::optional<byzantine::Offer> offer = core_->offer()) begin_arrival(*offer);
   }
   core_->hold_commits(arrival_ || is_checkpoint_due_);
-  if (!arrival_ || arrival_->content) return;
+  if (!arrival_ || arrival_->is_verified()) return;
   Arrival& arrival = *arrival_;
   const std::uint64_t has = arrival.intake.bytes();
   const Nanos passed = now_ - std::exchange(arrival.looked_at, now_);
@@ -186,7 +188,7 @@ void ByzantineReplica::begin_arrival(const byzantine::Offer& offer) {
 }
 
 void ByzantineReplica::on_piece(NodeId from, const byzantine::Piece& piece) {
-  if (!arrival_ || arrival_->content || !may_take_ready()) return;
+  if (!arrival_ || arrival_->is_verified() || !may_take_ready()) return;
   Arrival& arrival = *arrival_;
   if (from != arrival.source || piece.checkpoint != arrival.checkpoint.slot ||
       piece.offset != arrival.intake.bytes() || piece.bytes.empty()) {
@@ -194,22 +196,44 @@ void ByzantineReplica::on_piece(NodeId from, const byzantine::Piece& piece) {
   }
   const std::uint64_t left = arrival.checkpoint.extent - piece.offset;
   const bool is_last = piece.bytes.size() == left;
-  bool is_good = piece.bytes.size() <= left && (is_last || piece.bytes.size() >= kPieceBytesMin) &&
-                 arrival.intake.feed(piece.bytes);
-  if (is_good && is_last) {
-    arrival.content = arrival.intake.finish();
-    is_good = arrival.content && arrival.content->checkpoint == arrival.checkpoint;
-  }
-  if (!is_good) {
-    ++counts_.snapshots_refused;
-    return shun_source();
+  if (piece.bytes.size() > left || (!is_last && piece.bytes.size() < kPieceBytesMin)) {
+    return refuse_snapshot();
   }
   arrival.latest_at = now_;
+  arrival.intake.add(piece.bytes);
+  if (!is_last) return store_piece(arrival, piece.bytes);
+  if (arrival.intake.seal() != arrival.checkpoint.digest) return refuse_snapshot();
+  arrival.last_piece.assign(piece.bytes.begin(), piece.bytes.end());
+}
+
+bool ByzantineReplica::may_unpack() const {
+  return arrival_ && arrival_->is_verified() && !arrival_->content && may_take_ready();
+}
+
+// A part in each pass. The last piece makes the snapshot durable, so it waits until all is read.
+std::uint32_t ByzantineReplica::unpack_snapshot() {
+  if (!arrival_ || !may_unpack()) return 0;
+  Arrival& arrival = *arrival_;
+  if (arrival.intake.unpack()) {
+    if (!arrival.intake.is_unpacked()) return 1;
+    arrival.content = arrival.intake.finish();
+  }
+  if (arrival.content && arrival.content->checkpoint == arrival.checkpoint) {
+    store_piece(arrival, arrival.last_piece);
+  } else {
+    refuse_snapshot();
+  }
+  return 1;
+}
+
+// Invariant: it is the latest piece that the intake got.
+void ByzantineReplica::store_piece(Arrival& arrival, byzantine::Bytes piece) {
+  const bool is_last = arrival.is_verified();
   durable::LogJob& job = claim();
-  const std::span<std::byte> bytes = take_buffer(piece.bytes.size());
-  std::ranges::copy(piece.bytes, bytes.begin());
+  const std::span<std::byte> bytes = take_buffer(piece.size());
+  std::ranges::copy(piece, bytes.begin());
   job.pieces.push_back({.id = arrival.snapshot.last(),
-                        .is_first = piece.offset == 0,
+                        .is_first = arrival.intake.bytes() == piece.size(),
                         .is_last = is_last,
                         .bytes = bytes});
   job.may_give_up = true;
@@ -218,6 +242,11 @@ void ByzantineReplica::on_piece(NodeId from, const byzantine::Piece& piece) {
   if (is_last) job.snapshot = arrival.snapshot;
   sequels_[last_place()].is_of_arrival = true;
   channel_.submit();
+}
+
+void ByzantineReplica::refuse_snapshot() {
+  ++counts_.snapshots_refused;
+  shun_source();
 }
 
 void ByzantineReplica::shun_source() {

@@ -189,6 +189,12 @@ class Finder {
                        " sends false signatures: it has another founding file, or is a liar"),
           {at_node("consensus status", forger), at_node("consensus status", self)});
     });
+    if (mode.abstains) {
+      add(kWarning, kNode, self, kNoNode,
+          "its disk has damaged records, so it casts no vote until the other voters close this "
+          "slot; if too few are left for that, back up the registry and found a new cluster",
+          {at_node("consensus status", self), "ringroad registry backup --help"});
+    }
     if (mode.voters == 0 || mode.liars_max != 0) return;
     const int voters = std::popcount(mode.voters);
     add(kWarning, kNode, self, kNoNode,

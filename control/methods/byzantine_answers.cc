@@ -83,6 +83,7 @@ Json byzantine_json(const ConsensusReport& report) {
          {"key_begins_hex", key_beginning(report, node)},
          {"applied_slot", is_self ? mode.applied_slot : report.members[node.value - 1].match},
          {"heard", is_heard(report, node)},
+         {"delay_ms", mode.delay_ms[node.value - 1]},
          {"wish", wish_json(told_of(report, node))}});
   });
   for_each_node(~all, [&](NodeId node) {
@@ -95,6 +96,7 @@ Json byzantine_json(const ConsensusReport& report) {
           {"applied_slot", mode.applied_slot},
           {"liars_max", mode.liars_max},
           {"quorum", mode.quorum},
+          {"abstains", mode.abstains != 0},
           {"accused", ids_of(mode.accused)},
           {"with_evidence", ids_of(mode.with_evidence)},
           {"members", std::move(members)},
@@ -142,6 +144,12 @@ RpcError needs_others(const ConsensusReport& report, const MembershipRequest& re
 }
 
 RpcError lacks_key(const ConsensusReport& report, std::uint16_t node) {
+  if (has_node(report.byzantine.with_outdated_founding, NodeId{node})) {
+    return RpcError::conflict(absl::StrCat(
+        "nothing is changed: node ", node, " has an outdated founding file, so liars could give ",
+        "it a false state; mend: make its folder anew, from a founding whose voter lines name ",
+        describe_nodes(report.voters), "; next: ringroad consensus status"));
+  }
   if (has_key(report, NodeId{node})) {
     return RpcError::conflict(absl::StrCat(
         "nothing is changed: node ", node, " offers the key of another member; mend: make its ",

@@ -66,6 +66,7 @@ struct ConsensusCounts {
   // and blocks, and `entries_behind` slots.
   struct Byzantine {
     bool is_on = false;
+    bool abstains = false;  // its disk may have lost a vote of this slot, so it casts none
     std::uint64_t epoch = 0;
     std::uint64_t slot = 0, finalized_slot = 0, applied_slot = 0;  // numbers within the epoch
     std::uint64_t voters = 0;

@@ -62,7 +62,7 @@ enum class RegistryOutcome : std::uint8_t {
   // Of the Byzantine mode.
   kNeedsOthers = 16,  // not done yet: this node wishes for the change, and more voters have to
   kOtherMode = 17,    // not done: this mode of consensus has no such thing
-  kUnknownKey = 18,   // not done: the named node has told no key, or that of a member
+  kUnknownKey = 18,   // not done: the named node has no key of its own, or an old founding
   // Of streams.
   kLosesStream = 19,  // not done: no other member is known to have all entries of some stream
 };
@@ -189,6 +189,10 @@ struct ConsensusReport {
       std::uint8_t wishes_for_node;  // 0: it wishes for no change
       MembershipVerb wishes_to;      // kAdd, kAddLearner or kRemove
     } nodes[64];
+    // An earlier release ends before this.
+    std::uint64_t abstains;  // 1: its disk may have lost a vote of this slot, so it casts none
+    std::uint64_t with_outdated_founding;  // nodes that offer a key, and cannot be added
+    std::uint32_t delay_ms[64];            // how long commands were overdue while that member led
   } byzantine;
 };
 inline constexpr std::size_t kConsensusReportBytesMin = offsetof(ConsensusReport, keys_room);

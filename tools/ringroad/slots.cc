@@ -65,6 +65,9 @@ std::string slots_facts(const json& answer, const Look& look) {
   text += fact_line(look, "slots",
                     cat("at ", number("slot"), " of epoch ", number("epoch"), ", finalized to ",
                         number("finalized_slot"), ", applied to ", number("applied_slot")));
+  if (flag_of(mode, "abstains")) {
+    text += fact_line(look, "abstains", "damaged records may hide a vote of this slot");
+  }
   text += wishes_facts(mode, look);
   for (const json& offer : list_of(mode, "offered_keys")) {
     text += fact_line(look, "no member",
@@ -89,6 +92,7 @@ std::string keys_table(const json& answer, const Look& look) {
                    {{"VOTES"}, votes},
                    {{"APPLIED SLOT", true}, field("applied_slot", figure_text)},
                    {{"HEARD"}, heard},
+                   {{"DELAY MS", true}, field("delay_ms", figure_text)},
                    {{"LIED", false, 0, accused.empty()}, lied},
                    {{"KEY BEGINS", false, 12}, field("key_begins_hex")}})
       .text(look);

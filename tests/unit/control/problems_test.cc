@@ -68,6 +68,12 @@ TEST_F(Problems, NameAPeerThatSendsFalseSignatures) {
             "node 1: node 2 sends false signatures: it has another founding file, or is a liar");
 }
 
+TEST_F(Problems, NameAVoterThatAbstainsAfterDamage) {
+  facts_.byzantine = kFourVoters;
+  facts_.byzantine.abstains = true;
+  EXPECT_TRUE(only().text.starts_with("node 1: its disk has damaged records, so it casts no vote"));
+}
+
 TEST_F(Problems, DoNotNameAForgerThatIsNoPeerAnyMore) {
   facts_.byzantine = kFourVoters;
   facts_.byzantine.forgers = bits({NodeId{4}});

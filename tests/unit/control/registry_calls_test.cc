@@ -175,12 +175,16 @@ class ByzantineCalls : public RegistryCallsTest {
 
 TEST_F(ByzantineCalls, TellMembersWishesOffersAndEvidence) {
   wish(2, host::MembershipVerb::kAddLearner, 8);
+  report_.byzantine.delay_ms[1] = 450;
+  report_.byzantine.abstains = 1;
   reply_with(byzantine_replies(report_));
   const Json status = result_of("raft.status");
   EXPECT_EQ(status["mode"], "byzantine");
   const Json& mode = status["byzantine"];
   EXPECT_EQ(mode["accused"], Json::array({2}));
   EXPECT_EQ(mode["members"][1]["applied_slot"], 40);
+  EXPECT_EQ(mode["members"][1]["delay_ms"], 450);
+  EXPECT_EQ(mode["abstains"], true);
   EXPECT_EQ(mode["members"][1]["wish"], (Json{{"change", "add"}, {"node_id", 8}}));
   EXPECT_EQ(mode["members"][2]["heard"], false);
   ASSERT_EQ(mode["offered_keys"].size(), 1u);
@@ -211,6 +215,8 @@ TEST_F(ByzantineCalls, SayWhyNothingIsChanged) {
   };
   has(refusal(kUnknownKey, "cluster.add", 9), "node 9 has offered no key");
   has(refusal(kUnknownKey, "cluster.add", 8), "node 8 offers the key of another member");
+  report_.byzantine.with_outdated_founding = 0b1000'0000;
+  has(refusal(kUnknownKey, "cluster.add", 8), "node 8 has an outdated founding file");
   has(refusal(kLosesQuorum, "cluster.remove", 4), "no quorum answers (silent: node 3)");
   has(refusal(kOtherMode, "cluster.transfer_leader", 4), "voters lead in turn");
   has(refusal(kOtherMode, "raft.log", 4), "no list of entries");

@@ -200,16 +200,80 @@ TEST(ByzantineReplica, AMemberFarBehindRefusesALiarsSnapshotAndTakesAnothers) {
   put_many(cluster, 4, 0, 10);
 }
 
+// Unpacking would find fault with the second piece already.
+TEST(ByzantineReplica, NothingOfASnapshotIsUnpackedBeforeItsDigestIsChecked) {
+  ReplicaCluster cluster(kOftenCheckpoints, short_history());
+  cluster.kill(4);
+  put_many(cluster, 2, 0, 400);
+  cluster.run_for(seconds(1));
+  constexpr std::uint64_t kArrivingBytes = 3 * 4'096;
+  cluster.tamper([](NodeId from, NodeId, std::vector<std::byte>& message) {
+    for_each_item(message, [from](std::span<std::byte> item) {
+      const auto piece = byzantine::decode<byzantine::Piece>(item);
+      if (!piece || from != NodeId{1}) return;
+      const bool is_lost = piece->offset >= kArrivingBytes;
+      std::ranges::fill(is_lost ? item : item.last(piece->bytes.size()), std::byte{0xff});
+    });
+  });
+  cluster.start(4);
+  EXPECT_TRUE(cluster.run_until(
+      [&] { return cluster.any(4).counts().arriving_bytes == kArrivingBytes; }, "three pieces"));
+  cluster.run_until([&] { return cluster.any(4).counts().snapshots_installed == 1; }, "a true one");
+  EXPECT_TRUE(are_alike(cluster, {2, 3, 4}));
+  EXPECT_EQ(cluster.any(4).counts().snapshots_refused, 0U);
+}
+
+void restart_damaged(ReplicaCluster& cluster, std::uint16_t node, std::size_t offset) {
+  cluster.kill(node);
+  durable::Image image = cluster.files(node).image();
+  image.at(durable::segment_name(1)).at(offset) ^= std::byte{1};
+  cluster.replace_files(node, image);
+  cluster.start(node);
+}
+
+void lose_last_vote(ReplicaCluster& cluster, std::uint16_t node) {
+  const auto segment = cluster.files(node).image().at(durable::segment_name(1));
+  const auto record = std::ranges::search(segment, bytes_of(cluster.member(node).core().voted()));
+  // After a restart, the record cannot pass for a torn write.
+  cluster.kill(node);
+  cluster.start(node);
+  restart_damaged(cluster, node, record.begin() - segment.begin());
+}
+
+host::ConsensusReport::Byzantine report_of(ReplicaCluster& cluster, std::uint16_t node) {
+  host::ConsensusReport report{};
+  cluster.any(node).fill_in(report);
+  return report.byzantine;
+}
+
+TEST(ByzantineReplica, DamagedMembersReportThatTheyAbstainInTheOpenSlot) {
+  ReplicaCluster cluster(Mode{});
+  put_many(cluster, 1, 0, 20);
+  cluster.run_for(milliseconds(200));
+  // Nodes 2 and 3 vote to skip a leader that they do not hear. No vote arrives.
+  cluster.tamper([](NodeId, NodeId, std::vector<std::byte>& message) {
+    message.resize(byzantine::kMessageFront.size());
+  });
+  cluster.ask(2, machine::put("a", "b"));
+  cluster.ask(3, machine::put("a", "b"));
+  cluster.run_for(seconds(1));
+  EXPECT_GT(report_of(cluster, 2).delay_ms[0], 500U);
+  lose_last_vote(cluster, 2);
+  lose_last_vote(cluster, 3);
+  cluster.tamper(nullptr);
+  cluster.run_for(seconds(1));
+  for (std::uint16_t node = 1; node <= 4; ++node) {
+    EXPECT_EQ(report_of(cluster, node).abstains != 0, node == 2 || node == 3) << node;
+  }
+  EXPECT_NE(cluster.value_of(1, "key-19", Consistency::kStale), "-") << "a backup can be made";
+}
+
 TEST(ByzantineReplica, AMemberWithDamagedRecordsCastsNoVoteAgain) {
   ReplicaCluster cluster(Mode{});
   put_many(cluster, 1, 0, 20);
   cluster.run_for(milliseconds(200));
   const byzantine::Slot voted = cluster.member(3).core().voted().last();
-  cluster.kill(3);
-  durable::Image image = cluster.files(3).image();
-  image.at(durable::segment_name(1)).at(2'000) ^= std::byte{1};
-  cluster.replace_files(3, image);
-  cluster.start(3);
+  restart_damaged(cluster, 3, 2'000);
   EXPECT_EQ(cluster.member(3).core().voted().lost_until, voted);
   EXPECT_TRUE(are_alike(cluster, {1, 3}));
   cluster.kill(4);
@@ -242,7 +306,19 @@ TEST(ByzantineReplica, MembersChangeOnlyWhenTwoOfFourAsk) {
   EXPECT_EQ(cluster.member(3).core().members().voters.count(), 4U);
 }
 
-TEST(ByzantineReplica, ADrainedMemberLeadsOnlyWhileAllAreDrained) {
+TEST(ByzantineReplica, ANodeWhoseFoundersSurviveTooFewLiarsIsNotAdded) {
+  ReplicaCluster cluster(Mode{.nodes = 5, .voters = 3});
+  const auto add = [&](std::uint16_t node) {
+    const MemberChange change{.type = raft::ConfChangeType::kAddNode, .node = NodeId{node}};
+    return cluster.await(cluster.ask(1, change)).outcome;
+  };
+  cluster.run_for(seconds(1));
+  EXPECT_EQ(add(4), RegistryOutcome::kDone);
+  EXPECT_EQ(add(5), RegistryOutcome::kUnknownKey);
+  EXPECT_EQ(report_of(cluster, 1).with_outdated_founding, raft::NodeSet{NodeId{5}}.bits());
+}
+
+TEST(ByzantineReplica, ADrainedMemberLeadsOnlyWhileTooFewOthersAreWilling) {
   ReplicaCluster cluster(Mode{});
   cluster.any(1).drain(true);
   cluster.run_until([&] { return cluster.any(1).leader() == NodeId{2}; }, "the next leader");
