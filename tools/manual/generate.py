@@ -175,7 +175,7 @@ ADVICE = {
     "DIST_REGISTRY_LOSES_QUORUM": (NO, "Start the voters that are down first."),
     "DIST_REGISTRY_NEEDS_OTHERS": (NO, "Ask for the same change at further voters."),
     "DIST_REGISTRY_OTHER_MODE": (NO, "Leave the call out in this cluster."),
-    "DIST_REGISTRY_UNKNOWN_KEY": (NO, "Start that node with a folder and a key of its own."),
+    "DIST_REGISTRY_UNKNOWN_KEY": (NO, "Start that node with its own key and a current founding."),
     "DIST_REGISTRY_LOSES_STREAM": (NO, "Declare streams of one copy with 3 copies first."),
 }
 
