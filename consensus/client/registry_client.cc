@@ -378,19 +378,20 @@ void RegistryClient::on_reply(machine::Bytes bytes, Nanos now) {
   const auto place = find_sent(header.token);
   if (!place) return;
   if (header.version != host::kRegistryVersion) return end(*place, DIST_REGISTRY_OTHER_VERSION);
-  if (header.outcome != host::RegistryOutcome::kDone) {
-    return on_refusal(*place, error_of(header.outcome), now);
-  }
   const machine::Bytes body = bytes.subspan(sizeof header);
+  if (header.outcome != host::RegistryOutcome::kDone) {
+    return on_refusal(*place, error_of(header.outcome), now, body);
+  }
   if (calls_[*place].verb != RegistryVerb::kAsk) return end(*place, DIST_REGISTRY_OK, body);
   on_answer(*place, body, now);
 }
 
-void RegistryClient::on_refusal(Place place, dist_registry_error_t error, Nanos now) {
+void RegistryClient::on_refusal(Place place, dist_registry_error_t error, Nanos now,
+                                machine::Bytes body) {
   Call& call = calls_[place];
   const bool may_pass =
       (options_.insists && error != DIST_REGISTRY_BAD_REQUEST) || ran_out_of_time(error);
-  if (!may_pass || now + kPause >= call.deadline) return end(place, error);
+  if (!may_pass || now + kPause >= call.deadline) return end(place, error, body);
   call.may_be_done |= is_doubtful(error);
   enter(place, State::kPaused, now + kPause);
 }

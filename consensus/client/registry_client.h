@@ -158,7 +158,7 @@ class RegistryClient {
   void number_writes();
   void on_opening_ended(Place opening);
 
-  void on_refusal(Place place, dist_registry_error_t error, Nanos now);
+  void on_refusal(Place place, dist_registry_error_t error, Nanos now, machine::Bytes body = {});
   void on_answer(Place place, machine::Bytes body, Nanos now);
   void ask_for_later_news(Place place);
   void expire(Nanos now);

@@ -45,6 +45,12 @@ std::string describe(const machine::Request& request) {
       return absl::StrCat("append", value);
     case machine::Kind::kDeclare:
       return absl::StrCat("declare stream ", key);
+    case machine::Kind::kConfigure:
+      return absl::StrCat("change settings of ", key);
+    case machine::Kind::kRecordLoss:
+      return absl::StrCat("record a loss in ", key);
+    case machine::Kind::kAcceptLosses:
+      return absl::StrCat("accept the losses of ", key);
     case machine::Kind::kRemoveStream:
       return absl::StrCat(request.end.empty() ? "remove stream " : "remove a follower of ", key);
     case machine::Kind::kPublish:
@@ -228,7 +234,7 @@ void ConsensusLcore::report(const ProgramRequest& request, Nanos now) {
   report.leader = counts.leader.value;
   report.wants_room = counts.wants_room ? 1 : 0;
   report.is_drained = counts.is_drained ? 1 : 0;
-  report.checks_streams = replica_->keeper().is_whole() ? 0 : 1;
+  report.checks_streams = replica_->has_whole_streams() ? 0 : 1;
   report.term = counts.term;
   report.commit = counts.commit_index;
   report.applied = counts.applied_index;

@@ -94,14 +94,19 @@ void ConsensusLcore::publish(Nanos now) {
   }
   wants_room_.store(replica_->wants_room(), std::memory_order_relaxed);
   snapshot_lacks_room_.store(replica_->snapshot_lacks_room(), std::memory_order_relaxed);
-  endpoint_->publish(counts());
+  const ConsensusCounts present = counts();
+  if (replica_->keeper().is_whole()) {
+    entries_repaired_.store(present.streams.entries_fetched, std::memory_order_relaxed);
+  }
+  entries_lost_.store(present.streams.health.entries_lost, std::memory_order_relaxed);
+  endpoint_->publish(present);
 }
 
 ConsensusCounts ConsensusLcore::counts() const {
   ConsensusCounts counts = replica_->counts();
   counts.not_sent += not_sent_;
   counts.answers_lost = answers_lost_;
-  counts.checks_streams = !replica_->keeper().is_whole();
+  counts.checks_streams = !replica_->has_whole_streams();
   return counts;
 }
 

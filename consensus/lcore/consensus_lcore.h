@@ -79,6 +79,11 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
   const std::string* why_stopped() const { return why_stopped_.load(std::memory_order_acquire); }
   bool wants_room() const { return wants_room_.load(std::memory_order_relaxed); }
   bool snapshot_lacks_room() const { return snapshot_lacks_room_.load(std::memory_order_relaxed); }
+  // Entries of streams that it had fetched when it was last whole, and those that are lost.
+  std::uint64_t entries_repaired() const {
+    return entries_repaired_.load(std::memory_order_relaxed);
+  }
+  std::uint64_t entries_lost() const { return entries_lost_.load(std::memory_order_relaxed); }
 
  private:
   ConsensusLcore(const LcoreConfig& config, Node& node, Loop& io, Loop& loop);
@@ -206,6 +211,7 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
   std::string stopped_;  // constant once why_stopped_ points to it
   std::atomic<const std::string*> why_stopped_{nullptr};
   std::atomic<bool> wants_room_ = false, snapshot_lacks_room_ = false;
+  std::atomic<std::uint64_t> entries_repaired_ = 0, entries_lost_ = 0;
 };
 
 }  // namespace ringroad::consensus

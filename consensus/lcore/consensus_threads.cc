@@ -135,6 +135,14 @@ void ConsensusThreads::look(Member& member) {
           "WARNING  consensus: the disk has no room for a snapshot; the log grows meanwhile, and "
           "another is tried within a minute",
           "log      a snapshot has found room");
+  const auto count = [&](std::uint64_t& before, std::uint64_t now, const std::string& text) {
+    if (now > before) events_.push_back({member.node, text + std::to_string(now - before)});
+    before = now;
+  };
+  count(member.entries_repaired, member.lcore->entries_repaired(),
+        "streams  are repaired; entries fetched from peers: ");
+  count(member.entries_lost, member.lcore->entries_lost(),
+        "WARNING  streams: see ringroad cluster losses; entries that no member has: ");
 }
 
 }  // namespace ringroad::consensus

@@ -380,13 +380,23 @@ absl::Status format(FileSystem& files, const LogConfig& config, const Identity& 
     if (absl::Status status = files.remove(name); !status.ok()) return status;
   }
   if (absl::Status status = files.flush_folder(); !status.ok()) return status;
+  return format_behind(files, config, identity, {.conf = members});
+}
+
+absl::Status format_behind(FileSystem& files, const LogConfig& config, const Identity& identity,
+                           const Snapshot& snapshot) {
   LogWriter log(files, config);
-  log.state_.first_members = log.state_.configuration.state = members;
+  log.state_.first_members = log.state_.configuration.state = snapshot.conf;
   const PoolStep room = log.pool_.ensure(1);
   if (room == PoolStep::kNoRoom) return absl::ResourceExhaustedError("no room for a segment");
   if (room == PoolStep::kFailed) return log.pool_.failure();
   Outcome outcome = log.next_segment();
+  if (outcome == Outcome::kOk && !snapshot.empty()) {
+    outcome = log.append({.hard_state = HardState{.term = snapshot.term, .commit = snapshot.index},
+                          .restored = &snapshot});
+  }
   if (outcome == Outcome::kOk) outcome = log.flush_file();
+  if (outcome == Outcome::kNoRoom) return absl::ResourceExhaustedError("no room for a segment");
   if (outcome != Outcome::kOk) return log.failure();
   return write_identity(files, identity);
 }

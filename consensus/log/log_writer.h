@@ -83,7 +83,8 @@ class LogWriter {
   std::uint64_t entry_bytes_max() const;
 
  private:
-  friend absl::Status format(FileSystem&, const LogConfig&, const Identity&, const ConfState&);
+  friend absl::Status format_behind(FileSystem&, const LogConfig&, const Identity&,
+                                    const Snapshot&);
   LogWriter(FileSystem& files, const LogConfig& config);
 
   std::size_t record_entries(std::span<const Entry> entries) const;
@@ -133,5 +134,8 @@ class LogWriter {
 // and then its identity. Nothing of a folder that has an identity is touched (kAlreadyExists).
 [[nodiscard]] absl::Status format(FileSystem& files, const LogConfig& config,
                                   const Identity& identity, const ConfState& members);
+// Likewise in a folder without a log, behind a snapshot that is durable there, or an empty one.
+[[nodiscard]] absl::Status format_behind(FileSystem& files, const LogConfig& config,
+                                         const Identity& identity, const Snapshot& snapshot);
 
 }  // namespace ringroad::raft::durable

@@ -26,6 +26,7 @@
 //   list sessions  size 2, zero 2, first key; a session has no keys
 //   read stream    as read log; `next` is the position to go on from
 //   list streams   streams (stream_items.h)
+//   list losses    as read log, with the number of lost entries and the stream's name
 #pragma once
 
 #include "consensus/machine/request.h"

@@ -92,6 +92,7 @@ Answer Machine::raise_level(const Request& request) {
     return {.status = Status::kHalted};
   }
   state_->level = std::max(state_->level, request.level);
+  state_->streams.set_level(state_->level);
   return {.value = state_->level.value};
 }
 

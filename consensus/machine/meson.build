@@ -1,6 +1,8 @@
 # Apart, so that a test can put one with planted mistakes in its place.
-stream_index_lib = static_library('ringroad_stream_index', 'streams.cc',
-  cpp_args: request_arguments, dependencies: [base_dep, absl_btree_dep])
+stream_index_sources = files('retention.cc', 'streams.cc')
+stream_index_lib = static_library('ringroad_stream_index', stream_index_sources,
+  cpp_args: request_arguments, override_options: hot_options,
+  dependencies: [base_dep, absl_btree_dep])
 consensus_machine_lib = static_library('ringroad_consensus_machine', 'answer.cc', 'history.cc',
   'machine.cc', 'queries.cc', 'readings.cc', 'registry.cc', 'request.cc',
   'sessions.cc', 'snapshot.cc', 'snapshot_reader.cc',

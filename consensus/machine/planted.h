@@ -15,7 +15,12 @@ enum class Bug : std::uint8_t {
   kResultRepeated,      // a late worker's acknowledgement gives a second result
   kGivenBackByAnother,  // a late worker gives back what another one holds
   kUnreadDropped,       // a topic that waits for its followers drops an entry before they have it
+  // Only whole replicas show the following ones.
+  kCoarseSpans,         // a smaller limit drops spans that were sized for the former one
+  kRemovalUnchecked,    // a member goes before the others have the streams that all members keep
+  kDamageHidesTheRest,  // a file ends at its first damaged entry
 };
+// Those of the index alone.
 inline constexpr std::uint8_t kBugs = static_cast<std::uint8_t>(Bug::kUnreadDropped) + 1;
 
 #ifdef RINGROAD_PLANTED_STREAM_BUGS

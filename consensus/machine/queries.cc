@@ -193,6 +193,15 @@ Answer list_streams(const State& state, const Request& request, AnswerWriter& ou
   return {};
 }
 
+Answer list_losses(const Streams& streams, const Request& request, AnswerWriter& out) {
+  if (streams.lost_entries() == 0) return {};
+  for (auto at = streams.map().lower_bound(request.key); at != streams.map().end(); ++at) {
+    const LogItem item{LogPosition{at->second.lost_entries}, at->first.bytes()};
+    if (at->second.lost_entries > 0 && !out.add(item)) return cut(out);
+  }
+  return {};
+}
+
 Result answer_to(const State& state, const Request& request, AnswerWriter& out) {
   switch (request.kind) {
     case Kind::kGet:
@@ -216,6 +225,8 @@ Result answer_to(const State& state, const Request& request, AnswerWriter& out) 
       return {.answer = await_jobs(state.streams, request)};
     case Kind::kListStreams:
       return {.answer = list_streams(state, request, out)};
+    case Kind::kListLosses:
+      return {.answer = list_losses(state.streams, request, out)};
     default:
       return {.answer = {.status = Status::kBadRequest}};
   }

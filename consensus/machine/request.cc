@@ -31,7 +31,7 @@ std::uint16_t flags_of(Kind kind) {
 }
 
 bool is_kind(std::uint8_t kind) {
-  return (kind >= 1 && kind <= 17) || kind == 32 || kind == 33 || (kind >= 64 && kind <= 74);
+  return (kind >= 1 && kind <= 19) || (kind >= 32 && kind <= 34) || (kind >= 64 && kind <= 76);
 }
 
 template <typename C, typename R>
@@ -168,6 +168,7 @@ bool session_makes_sense(const Request& r) {
     case Kind::kOpenSession:
     case Kind::kAdvanceClock:
     case Kind::kRaiseLevel:
+    case Kind::kRecordLoss:
       return r.session == kNoClient && r.number.value == 0 && r.answered.value == 0;
     case Kind::kKeepSession:
     case Kind::kCloseSession:
@@ -209,10 +210,13 @@ bool is_row(Bytes value, std::size_t items_max) {
                         bit(!r.end.empty(), kEnd) | bit(!r.value.empty(), kValue);
   const auto uses = [used](unsigned must, unsigned may) { return (used & ~may) == must; };
   if (r.kind == Kind::kListStreams) return uses(0, kEnd | kLimit);
+  if (r.kind == Kind::kListLosses) return uses(0, 0);
+  if (r.kind == Kind::kBackUp) return r.key.empty() && (uses(0, 0) || uses(kId | kAt, 0));
   if (r.kind == Kind::kPutWhile) return !r.key.empty() && uses(kEnd | kRevision, kValue);
   if (r.key.empty() || r.key.size() > kStreamNameBytesMax || r.end.size() > kFollowerNameBytesMax) {
     return false;
   }
+  if (r.kind == Kind::kRecordLoss) return uses(kId | kAt | kRevision, 0);
   const std::string_view key = text_in(r.key), end = text_in(r.end);
   if (key.starts_with(kPiecesPrefix)) return false;  // only their entry leads to them
   const auto items_max = [&](std::size_t most) -> std::size_t {
@@ -223,6 +227,8 @@ bool is_row(Bytes value, std::size_t items_max) {
   switch (r.kind) {
     case Kind::kDeclare:
       return uses(kValue, 0) && is_row<Keep>(r.value, 1);
+    case Kind::kConfigure:
+      return uses(kValue | kLimit, 0) && r.limit <= kAllSettings && is_row<Keep>(r.value, 1);
     case Kind::kRemoveStream:
       return uses(0, kEnd);
     case Kind::kPublish:

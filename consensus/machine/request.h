@@ -55,6 +55,14 @@
 //   await jobs        whether take would get any
 //   list streams      those of [key, end), limit
 //
+// Level 3 adds finer retention (retention.h), and these requests in the same layout:
+//
+//   configure         value: a keep, of which only the settings in the mask `limit` count
+//   record loss       after. No member has the entries from `position` to `revision`
+//   accept losses     the operator knows of the stream's losses so far
+//   list losses       the streams from `key` on that have losses which nobody has accepted
+//   back up           page `position` of the backup `after` (consensus/stream/backup_source.h)
+//
 // `delete` and `watch` mean one key, or with kRange all of [key, end), where an empty end is the
 // end of everything; `range` always does. A limit of 0 is the most there is.
 //
@@ -79,8 +87,9 @@ namespace ringroad::machine {
 
 inline constexpr Level kLevelFirst{1};
 inline constexpr Level kLevelStreams{2};
+inline constexpr Level kLevelLosses{3};
 // The highest that this program understands.
-inline constexpr Level kLevelKnown = kLevelStreams;
+inline constexpr Level kLevelKnown = kLevelLosses;
 
 enum class Kind : std::uint8_t {
   kNone = 0,
@@ -101,8 +110,11 @@ enum class Kind : std::uint8_t {
   kSettle = 15,
   kSeek = 16,
   kPutWhile = 17,
+  kConfigure = 18,
+  kAcceptLosses = 19,
   kAdvanceClock = 32,
   kRaiseLevel = 33,
+  kRecordLoss = 34,
   kGet = 64,
   kRange = 65,
   kWatch = 66,
@@ -114,8 +126,14 @@ enum class Kind : std::uint8_t {
   kReadStream = 72,
   kAwaitJobs = 73,
   kListStreams = 74,
+  kListLosses = 75,
+  kBackUp = 76,
 };
 constexpr Level level_of(Kind kind) {
+  if (kind == Kind::kConfigure || kind == Kind::kAcceptLosses || kind == Kind::kRecordLoss ||
+      kind >= Kind::kListLosses) {
+    return kLevelLosses;
+  }
   const bool is_later =
       (kind >= Kind::kDeclare && kind <= Kind::kPutWhile) || kind >= Kind::kReadStream;
   return is_later ? kLevelStreams : kLevelFirst;
@@ -124,7 +142,7 @@ constexpr bool is_query(Kind kind) { return kind >= Kind::kGet; }
 // Proposed by the leader and the operator, never on a client's behalf: the node that takes requests
 // from clients lets none of these in.
 constexpr bool is_internal(Kind kind) {
-  return kind == Kind::kAdvanceClock || kind == Kind::kRaiseLevel;
+  return kind == Kind::kAdvanceClock || kind == Kind::kRaiseLevel || kind == Kind::kRecordLoss;
 }
 
 // Exactly one of the first three in a compare and swap.

@@ -22,7 +22,9 @@
 //   streams        name size 2, name, id 8, keep (stream_items.h), first 8, last 8, next 8, used at
 //                  8, then four rows, each behind its count 4. Spans: last 8, bytes 8, begun 8,
 //                  ended 8. Held: position 8, attempt 4, lease 8, due 8. Returned: position 8,
-//                  attempts 4. Followers: name size 2, name, position 8
+//                  attempts 4. Followers: name size 2, name, position 8. From level 3 on, the
+//                  third byte of the spans' count can be 1. Then follow: lost entries 8, and a
+//                  row of lost ranges: last 8, first 8
 //   trailer        the state's hash 8
 //
 // Leases, sessions, keys and streams stand in ascending order, all once. A time of 2^63 - 1 is

@@ -117,6 +117,7 @@ SnapshotReader::Taken SnapshotReader::take_header(Bytes& rest) {
     header_ = h;
     state_ = std::make_unique<State>(h.limits);
     state_->level = h.level;
+    state_->streams.set_level(h.level);
     state_->applied = h.applied;
     state_->clock = h.clock;
     state_->registry.revision_ = h.revision;

@@ -12,7 +12,8 @@ inline constexpr std::uint64_t kSnapshotMagic = 0x31'48'43'4d'52'52;  // "RRMCH1
 inline constexpr std::size_t kRecordBytesMax = kValueBytesMax + kKeyBytesMax + 128;
 static_assert(kLimitsCeiling.session_window * 32 + 64 <= kRecordBytesMax);
 static_assert(kPayloadBytesMax + 16 <= kRecordBytesMax);
-static_assert(kQueueOpenJobsMax * 28 + kStreamFollowersMax * (kFollowerNameBytesMax + 10) + 4096 <=
+static_assert(kQueueOpenJobsMax * 28 + kStreamFollowersMax * (kFollowerNameBytesMax + 10) +
+                  kSpansMax * 32 + kLostRangesMax * 16 + 4096 <=
               kRecordBytesMax);
 
 struct LeaseItem {
@@ -145,8 +146,11 @@ void code(C& c, R& r) {
   code(c, s.keep);
   for (auto* field : {&s.first, &s.last, &s.next}) c.number(*field);
   code_nanos(c, s.used_at);
-  auto spans = static_cast<std::uint32_t>(s.spans.size());
+  auto spans = static_cast<std::uint16_t>(s.spans.size());
+  bool has_losses = s.lost_entries > 0 || !s.lost.empty();
   c.number(spans);
+  code_flag(c, has_losses);
+  c.zeros(1);
   if constexpr (C::kReads) {
     c.require(spans <= kSpansMax);
     s.spans.resize(std::min<std::size_t>(spans, kSpansMax));
@@ -175,6 +179,13 @@ void code(C& c, R& r) {
     code_name(c, name, kFollowerNameBytesMax);
     c.number(position);
   });
+  if (!has_losses) return;
+  c.number(s.lost_entries);
+  code_map(c, s.lost, kLostRangesMax, [&c](auto& last, auto& first) {
+    c.number(last);
+    c.number(first);
+  });
+  if constexpr (C::kReads) c.require(s.lost_entries > 0 || !s.lost.empty());
 }
 
 template <typename C, Coded<TrailerItem> T>

@@ -49,7 +49,23 @@ struct Keep {
   std::uint64_t bytes_max = 1 << 30;
   Nanos age_max;  // 0: none
   Nanos patience = seconds(30);
+
+  constexpr bool operator==(const Keep&) const = default;
 };
+
+// Bits of a mask that names settings of a Keep.
+inline constexpr std::uint32_t kSetsWhenFull = 1, kSetsCopies = 2, kSetsAttempts = 4,
+                               kSetsBytes = 8, kSetsAge = 16, kSetsPatience = 32, kAllSettings = 63;
+
+constexpr Keep with_settings(Keep keep, const Keep& from, std::uint32_t settings) {
+  if ((settings & kSetsWhenFull) != 0) keep.when_full = from.when_full;
+  if ((settings & kSetsCopies) != 0) keep.copies = from.copies;
+  if ((settings & kSetsAttempts) != 0) keep.attempts_max = from.attempts_max;
+  if ((settings & kSetsBytes) != 0) keep.bytes_max = from.bytes_max;
+  if ((settings & kSetsAge) != 0) keep.age_max = from.age_max;
+  if ((settings & kSetsPatience) != 0) keep.patience = from.patience;
+  return keep;
+}
 
 // What a first job or letter makes.
 inline constexpr Keep kUsualQueue{.is_queue = true, .when_full = WhenFull::kWait, .age_max = {}};
@@ -74,6 +90,19 @@ void code(C& c, K& k) {
   code_nanos(c, k.patience);
   if constexpr (C::kReads) c.require(is_valid(k));
 }
+
+// Of a `declare` or `configure` that was decoded.
+inline Keep keep_in(const Request& request) {
+  Keep keep;
+  Reader reader(request.value);
+  code(reader, keep);
+  return keep;
+}
+
+// What a reader gets instead of an entry that no member has. To libraries that do not know it, it
+// is an entry (dataplane/client/agent/formats.h) whose pieces are gone, so they skip it as missed.
+inline constexpr std::string_view kLostEntry{
+    "\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\1\1\1\15ringroad.lost\1\0\0\0", 49};
 
 struct EntryItem {
   Bytes payload;

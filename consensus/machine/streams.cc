@@ -1,30 +1,26 @@
 #include "consensus/machine/streams.h"
 
 #include <algorithm>
+#include <charconv>
 #include <iterator>
+#include <utility>
 
 #include "consensus/machine/planted.h"
+#include "consensus/machine/retention.h"
 #include "dataplane/base/text_bytes.h"
 
 namespace ringroad::machine {
 
 namespace {
 
-constexpr std::uint64_t kSpansOfLimit = 16;
-// A queue's spans tell the age of its oldest job.
-constexpr Nanos kQueueSpanTime = seconds(1);
-
-// A stream with jobs in work needs each reading, since any lease may have ended.
-Nanos due_of(const Stream& stream) {
-  if (!stream.held.empty()) return Nanos{};
-  if (stream.keep.age_max == Nanos{}) return kNever;
-  if (!stream.spans.empty()) return stream.spans.front().ended + stream.keep.age_max;
-  return stream.keep.is_temporary ? stream.used_at + stream.keep.age_max : kNever;
-}
-
 // Each entry with pieces takes one of the cluster's streams. So it counts as at least this part of
 // its own stream's limit, or of a TiB.
 constexpr std::uint64_t kLargeEntriesOfLimit = 16'384;
+std::uint64_t counted_bytes(std::uint64_t pieces_bytes, const Keep& keep) {
+  const std::uint64_t least =
+      std::min(keep.bytes_max, std::uint64_t{1} << 40) / kLargeEntriesOfLimit;
+  return pieces_bytes == 0 ? 0 : std::max(pieces_bytes, least);
+}
 
 bool is_of_pieces(Bytes name) {
   const std::string_view text = text_in(name);
@@ -40,6 +36,22 @@ Blob pieces_name(StreamId owner, std::uint64_t position) {
   return Blob(std::as_bytes(std::span(name)));
 }
 
+// Lets the entries with pieces count as they would under the new limit.
+void count_pieces_anew(const Streams::Map& map, Stream& stream, const Keep& keep) {
+  auto pieces = map.lower_bound(pieces_name(stream.id, 0));
+  for (Stream::Span& span : stream.spans) {
+    std::uint64_t before = 0, after = 0;
+    for (const Blob end = pieces_name(stream.id, span.last + 1);
+         pieces != map.end() && KeyLess{}(pieces->first, end); ++pieces) {
+      before += counted_bytes(pieces->second.bytes, stream.keep);
+      after += counted_bytes(pieces->second.bytes, keep);
+    }
+    before = std::min(before, span.bytes);
+    span.bytes += after - before;
+    stream.bytes += after - before;
+  }
+}
+
 // A row that begins takes the place of the one that has rested longest. Null: an earlier request of
 // the row is missing, or the row is forgotten.
 Stream::Row* find_row(Stream& stream, const Request& request) {
@@ -53,12 +65,6 @@ Stream::Row* find_row(Stream& stream, const Request& request) {
   return &stream.rows.front();
 }
 
-void drop_span(Stream& stream) {
-  stream.first = std::max(stream.first, stream.spans.front().last + 1);
-  stream.bytes -= stream.spans.front().bytes;
-  stream.spans.erase(stream.spans.begin());
-}
-
 void drop_done_jobs(Stream& queue) {
   queue.first = queue.next;
   if (!queue.held.empty()) queue.first = std::min(queue.first, queue.held.begin()->first);
@@ -67,35 +73,8 @@ void drop_done_jobs(Stream& queue) {
   while (!queue.spans.empty() && queue.spans.front().last < queue.first) drop_span(queue);
 }
 
-// An empty stream takes an entry of any size.
-bool make_room(Stream& stream, std::uint64_t bytes) {
-  while (!stream.spans.empty() && stream.bytes + bytes > stream.keep.bytes_max) {
-    const bool may_drop = stream.keep.when_full == WhenFull::kDropOldest ||
-                          (!stream.followers.empty() &&
-                           stream.slowest()->second + (planted(Bug::kUnreadDropped) ? 1 : 0) >
-                               stream.spans.front().last);
-    if (!may_drop) return false;
-    drop_span(stream);
-  }
-  return true;
-}
-
-bool needs_span(const Stream& stream, Nanos now) {
-  if (stream.spans.empty()) return true;
-  const Stream::Span& span = stream.spans.back();
-  const Nanos time = stream.keep.is_queue ? kQueueSpanTime : stream.keep.age_max / kSpansOfLimit;
-  return span.bytes >= stream.keep.bytes_max / kSpansOfLimit ||
-         (time > Nanos{} && now - span.begun >= time);
-}
-
-void join_smallest_spans(std::vector<Stream::Span>& spans) {
-  auto least = spans.begin();
-  for (auto at = least; at + 1 != spans.end(); ++at) {
-    if (at[0].bytes + at[1].bytes < least[0].bytes + least[1].bytes) least = at;
-  }
-  least[1].bytes += least->bytes;
-  least[1].begun = least->begun;
-  spans.erase(least);
+bool waits_with_age(const Keep& keep) {
+  return keep.when_full == WhenFull::kWait && keep.age_max != Nanos{};
 }
 
 // Most jobs in a row have one worker, so its lease is looked up once.
@@ -115,16 +94,6 @@ class LostJobs {
   LeaseId living_;
 };
 
-bool has_valid_spans(const Stream& stream, Nanos clock) {
-  std::uint64_t last = stream.first - 1;
-  for (const Stream::Span& span : stream.spans) {
-    if (span.last <= last || span.bytes > kKeptBytesMax / kSpansMax * 4) return false;
-    if (span.begun < Nanos{} || span.begun > span.ended || span.ended > clock) return false;
-    last = span.last;
-  }
-  return last == stream.last;
-}
-
 bool has_valid_jobs(const Stream& stream) {
   if (!stream.keep.is_queue) return stream.open_jobs() == 0 && stream.next == 1;
   const auto is_open = [&](std::uint64_t at, std::uint32_t attempt) {
@@ -143,6 +112,21 @@ bool has_valid_jobs(const Stream& stream) {
 
 decltype(Stream::followers)::const_iterator Stream::slowest() const {
   return std::ranges::min_element(followers, {}, [](const auto& one) { return one.second; });
+}
+
+StreamId home_of(Bytes name, StreamId own) {
+  const std::string_view text = text_in(name);
+  if (!text.starts_with(kPiecesPrefix)) return own;
+  const std::string_view digits = text.substr(kPiecesPrefix.size(), 16);
+  std::from_chars(digits.data(), digits.data() + digits.size(), own.value, 16);
+  return own;
+}
+
+Streams::Map::ConstIterator Streams::find(StreamId id) const {
+  const auto has_id = [id](const auto& one) { return one.second.id == id; };
+  const auto pieces = map_.lower_bound(pieces_name({}, 0));
+  if (const auto at = std::find_if(map_.begin(), pieces, has_id); at != pieces) return at;
+  return std::find_if(map_.lower_bound(pieces_name(StreamId{~0ULL}, 0)), map_.end(), has_id);
 }
 
 const Stream* Streams::find(Bytes name) const {
@@ -165,20 +149,39 @@ std::uint64_t Streams::jobs_to_take(const Stream& stream) const {
   return std::min(stream.last + 1 - stream.next, room == 0 && stream.held.empty() ? 1 : room);
 }
 
+Level Streams::level_needed(const Request& command) const {
+  if (command.kind != Kind::kDeclare || command.has(kIfAbsent)) return command.version;
+  const Stream* const stream = find(command.key);
+  const bool drops =
+      stream != nullptr && has_spans_too_large_for(*stream, keep_in(command).bytes_max);
+  return drops ? kLevelLosses : command.version;
+}
+
 // ---- what follows from the map ----
 
+void Streams::set_level(Level level) {
+  level_ = level;
+  absl::erase_if(
+      due_, [&](const auto& due) { return due_of(*find(due.second.bytes()), level) == kNever; });
+}
+
 void Streams::enter(const Blob& name, const Stream& stream) {
-  if (const Nanos due = due_of(stream); due != kNever) due_.insert({due, name});
+  if (const Nanos due = due_of(stream, level_); due != kNever) due_.insert({due, name});
   open_jobs_ += stream.open_jobs();
   followers_ += stream.followers.size();
   few_copies_ += stream.keep.copies == 0 ? 0 : 1;
+  waiting_with_age_ += waits_with_age(stream.keep) ? 1 : 0;
+  lost_entries_ += stream.lost_entries;
 }
 
 void Streams::leave(const Blob& name, const Stream& stream) {
-  if (const Nanos due = due_of(stream); due != kNever) RR_CHECK(due_.erase({due, name}) == 1);
+  if (const Nanos due = due_of(stream, level_); due != kNever)
+    RR_CHECK(due_.erase({due, name}) == 1);
   open_jobs_ -= stream.open_jobs();
   followers_ -= stream.followers.size();
   few_copies_ -= stream.keep.copies == 0 ? 0 : 1;
+  waiting_with_age_ -= waits_with_age(stream.keep) ? 1 : 0;
+  lost_entries_ -= stream.lost_entries;
 }
 
 template <typename With>
@@ -217,12 +220,14 @@ void Streams::take_over(Bytes staged, Bytes owner) {
   if (map_.find(name) != map_.end()) return;
   Stream pieces = from->second;
   pieces.keep = {.copies = stream->keep.copies, .age_max = {}};
+  const bool is_lost = std::exchange(pieces.lost_entries, 0) > 0 || !pieces.lost.empty();
   leave(from->first, from->second);
   map_.erase(from);
   enter(name, pieces);
   news_.changed.push_back({name, pieces.id, pieces.first});
   const auto place = map_.lower_bound(name);
   map_.insert(place, std::move(name), std::move(pieces));
+  if (is_lost) count_lost_entry(map_.find(owner));
 }
 
 // Those of the entries before `first`.
@@ -240,7 +245,7 @@ bool Streams::load(Bytes name, Stream stream, Index applied, Nanos clock) {
       stream.first == 0 || stream.last > kKeptBytesMax || stream.used_at < Nanos{} ||
       stream.used_at > clock || stream.open_jobs() > kQueueOpenJobsMax ||
       followers_ + stream.followers.size() > kFollowersMax || !has_valid_spans(stream, clock) ||
-      !has_valid_jobs(stream)) {
+      !has_valid_jobs(stream) || !has_valid_losses(stream)) {
     return false;
   }
   for (const Stream::Span& span : stream.spans) stream.bytes += span.bytes;
@@ -270,6 +275,16 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
       const bool has_room = followers_ < kFollowersMax;
       return change(at, [&](Stream& stream) { return seek(stream, request, has_room); });
     }
+    case Kind::kConfigure: {
+      const Keep keep = with_settings(at->second.keep, keep_in(request), request.limit);
+      return is_valid(keep) ? configure(at, keep, now) : Answer{.status = Status::kCompareFailed};
+    }
+    case Kind::kRecordLoss:
+      return record_loss(at, request);
+    case Kind::kAcceptLosses:
+      return change(at, [](Stream& stream) {
+        return Answer{.value = std::exchange(stream.lost_entries, 0)};
+      });
     default:
       RR_CHECK(request.kind == Kind::kRemoveStream);
   }
@@ -286,9 +301,7 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
 }
 
 Answer Streams::declare(const Request& request, Index index, Nanos now) {
-  Keep keep;
-  Reader reader(request.value);
-  code(reader, keep);
+  const Keep keep = keep_in(request);
   auto at = map_.lower_bound(request.key);
   if (at == map_.end() || !same_bytes(at->first.bytes(), request.key)) {
     if (map_.size() >= kStreamsMax) return {.status = Status::kNoRoom};
@@ -299,7 +312,11 @@ Answer Streams::declare(const Request& request, Index index, Nanos now) {
     enter(at->first, at->second);
   }
   if (at->second.keep.is_queue != keep.is_queue) return {.status = Status::kCompareFailed};
-  if (!request.has(kIfAbsent) && at->second.keep.copies != keep.copies) {
+  return configure(at, Keep(request.has(kIfAbsent) ? at->second.keep : keep), now);
+}
+
+Answer Streams::configure(Map::Iterator at, const Keep& keep, Nanos now) {
+  if (at->second.keep.copies != keep.copies) {
     news_.has_other_copies = true;
     const Blob end = pieces_name(at->second.id, StreamNews::kAllGone);
     for (auto pieces = map_.lower_bound(pieces_name(at->second.id, 0));
@@ -311,11 +328,33 @@ Answer Streams::declare(const Request& request, Index index, Nanos now) {
     }
   }
   return change(at, [&](Stream& stream) {
-    if (!request.has(kIfAbsent)) stream.keep = keep;
+    if (level_ >= kLevelLosses && stream.keep.bytes_max != keep.bytes_max) {
+      count_pieces_anew(map_, stream, keep);
+    }
+    stream.keep = keep;
     stream.used_at = now;
-    (void)make_room(stream, 0);
+    (void)make_room(stream, 0, level_);
     return Answer{.value = stream.last};
   });
+}
+
+// Lost pieces count as one entry of their owner.
+Answer Streams::record_loss(Map::Iterator at, const Request& request) {
+  const StreamId id = at->second.id, home = home_of(request.key, id);
+  if (id.value != request.after) return {.status = Status::kNotFound};
+  const bool was_whole = at->second.lost.empty();
+  const Answer answer = change(at, [&](Stream& stream) {
+    const std::uint64_t added = add_lost(stream, request.position.value, request.revision.value);
+    if (home == id) stream.lost_entries += added;
+    return Answer{.value = added};
+  });
+  if (home == id || !was_whole || answer.value == 0) return answer;
+  if (const auto owner = find(home); owner != map_.end()) count_lost_entry(map_.find(owner->first));
+  return answer;
+}
+
+void Streams::count_lost_entry(Map::Iterator owner) {
+  change(owner, [](Stream& stream) { return Answer{.value = ++stream.lost_entries}; });
 }
 
 // Takes the entries up to the first one without room.
@@ -344,20 +383,10 @@ Answer Streams::publish(Map::Iterator at, const Request& request, Nanos now) {
 }
 
 bool Streams::append(Stream& stream, Bytes payload, std::uint64_t pieces_bytes, Nanos now) {
-  const std::uint64_t least =
-      std::min(stream.keep.bytes_max, std::uint64_t{1} << 40) / kLargeEntriesOfLimit;
-  const std::uint64_t bytes =
-      payload.size() + (pieces_bytes == 0 ? 0 : std::max(pieces_bytes, least));
-  if (!make_room(stream, bytes)) return false;
-  if (needs_span(stream, now)) {
-    if (stream.spans.size() == kSpansMax) join_smallest_spans(stream.spans);
-    stream.spans.push_back({.begun = now, .ended = now});
-  }
-  Stream::Span& span = stream.spans.back();
-  span.last = ++stream.last;
-  span.bytes += bytes;
-  span.ended = stream.used_at = now;
-  stream.bytes += bytes;
+  const std::uint64_t bytes = payload.size() + counted_bytes(pieces_bytes, stream.keep);
+  if (!make_room(stream, bytes, level_)) return false;
+  add_to_spans(stream, bytes, now, level_);
+  stream.used_at = now;
   news_.appended.push_back({stream.id, stream.last, payload});
   return true;
 }
@@ -475,7 +504,7 @@ void Streams::on_clock(Nanos now, const Leases& leases) {
           stream.returned[job->first] = job->second.attempt;
         job = goes_back ? stream.held.erase(job) : std::next(job);
       }
-      while (!stream.keep.is_queue && !stream.spans.empty() && due_of(stream) <= now) {
+      while (!stream.keep.is_queue && !stream.spans.empty() && due_of(stream, level_) <= now) {
         drop_span(stream);
       }
       return Answer{};

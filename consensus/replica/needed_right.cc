@@ -11,13 +11,6 @@ namespace {
 
 using machine::Kind;
 
-machine::Keep keep_of(const machine::Request& request) {
-  machine::Keep keep;
-  Reader reader(request.value);
-  if (request.kind == Kind::kDeclare) code(reader, keep);
-  return keep;
-}
-
 // As a first job makes it.
 bool is_usual_queue(const machine::Keep& keep) {
   const auto fields = [](const machine::Keep& k) {
@@ -50,10 +43,10 @@ class Asker {
     const std::string_view name = stream.substr(kind.size());
     // Only their writer knows the names of these.
     if (kind == "r/" || kind == machine::kStagedPrefix) {
-      const machine::Keep keep = keep_of(request);
-      return request.kind != Kind::kDeclare ||
-             (keep.is_temporary && keep.age_max <= seconds(3600) &&
-              keep.bytes_max <= machine::kUsualQueue.bytes_max);
+      if (request.kind != Kind::kDeclare) return request.kind != Kind::kConfigure;
+      const machine::Keep keep = keep_in(request);
+      return keep.is_temporary && keep.age_max <= seconds(3600) &&
+             keep.bytes_max <= machine::kUsualQueue.bytes_max;
     }
     if (kind == "t/") {
       const bool reads = request.kind == Kind::kReadStream || request.kind == Kind::kSeek ||
@@ -67,7 +60,7 @@ class Asker {
     if (kind != "q/" && kind != "i/" && kind != "d/") return false;
     const bool submits = request.kind == Kind::kPublish ||
                          (request.kind == Kind::kDeclare && request.has(machine::kIfAbsent) &&
-                          is_usual_queue(keep_of(request)));
+                          is_usual_queue(keep_in(request)));
     if (submits && kind != "d/") return may(Right::kCall, name);
     return may(Right::kServe, name);
   }
@@ -103,6 +96,10 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
       return asker.may(Right::kFollow, kOrderedLogTopic);
     case Kind::kListStreams:
       return !reaches(request, "r/") && !reaches(request, machine::kStagedPrefix);
+    case Kind::kAcceptLosses:
+    case Kind::kListLosses:
+    case Kind::kBackUp:
+      return grant == Rights::kEverything;
     case Kind::kSettle: {
       bool are_results = true;
       machine::for_each_item<machine::Settlement>(request.value, [&](const auto& job) {

@@ -1,7 +1,7 @@
 // When a cluster begins to keep streams (machine/machine.h, "Levels"), and the messages of streams.
 //
 // Members tell each other the level that they know, whenever their link comes up. The first command
-// that needs a higher level waits. Its node proposes the level if it has heard that of all members.
+// that needs a higher level waits. Its node proposes the highest level that all members know.
 // So a cluster that uses no streams can still go back to an earlier release.
 #include <algorithm>
 #include <utility>
@@ -31,13 +31,31 @@ void RaftReplica::on_stream_message(NodeId from, const stream::PeerMessage& mess
   using Type = stream::PeerMessage::Type;
   if (!raft::is_node(from)) return;
   if (message.type == Type::kHello || message.type == Type::kWelcome) {
-    if (message.level >= machine::kLevelStreams) know_streams_.insert(from);
-    if (message.type == Type::kHello) {
-      (void)outbox_.send_bytes(from, stream::encode({.type = Type::kWelcome}));
-    }
+    levels_.at(from.value) = message.level;
+    if (message.type == Type::kHello) keeper_host_.send(from, {.type = Type::kWelcome});
+  } else if (message.type == Type::kSurvey) {
+    keeper_host_.send(from, report_on(message));
+  } else if (message.type == Type::kReport) {
+    if (!changes_.empty()) changes_.front().survey.on_report(from, message);
   } else if (machine_->level() >= machine::kLevelStreams && raft_->tracker().contains(from)) {
     keeper_.on_message(from, message, machine_->state().streams, now_);
   }
+}
+
+// A new member may have no index of streams yet.
+stream::PeerMessage RaftReplica::report_on(const stream::PeerMessage& survey) {
+  stream::PeerMessage report{.type = stream::PeerMessage::Type::kReport,
+                             .first = std::min(survey.token, machine::kKeptBytesMax),
+                             .token = survey.token};
+  if (machine_->level() >= machine::kLevelStreams) report = keeper_.report(survey, now_);
+  if (wants_room() || leader_ == kNoNode) report.last = std::max(report.last, report.first);
+  return report;
+}
+
+// A member knows a new leader before it knows what that has committed.
+bool RaftReplica::is_up_to_date() const {
+  return machine_->applied() >= raft_->committed_by_leader() &&
+         raft_->log().term(machine_->applied()) == raft_->term();
 }
 
 // A member that comes back may run another release. One that is away counts as it was.
@@ -47,32 +65,31 @@ void RaftReplica::greet_members() {
   for (const NodeId id : linked) {
     if (greeted_.contains(id) || !outbox_.send_bytes(id, stream::encode({}))) continue;
     greeted_.insert(id);
-    know_streams_.erase(id);
+    levels_.at(id.value) = {};
     level_unsure_at_ = now_;
   }
 }
 
 void RaftReplica::maybe_raise_level() {
-  if (now_ < level_look_at_ || machine_->level() >= machine::kLevelStreams) return;
+  if (now_ < level_look_at_ || machine_->level() >= machine::kLevelKnown) return;
   level_look_at_ = now_ + kLookInterval;
   greet_members();
   std::erase_if(to_raise_, [this](RequestSlot slot) { return requests_.find(slot) == nullptr; });
-  // A member that is behind may have yet to apply the level. It knows a new leader before it knows
-  // what that has committed.
-  if (!may_propose() || machine_->applied() < raft_->committed_by_leader() ||
-      raft_->log().term(machine_->applied()) != raft_->term()) {
+  // A member that is behind may have yet to apply the level.
+  if (!may_propose() || !is_up_to_date()) {
     level_unsure_at_ = now_;
     return;
   }
-  if (to_raise_.empty()) return;
-  for (const NodeId id : raft_->tracker().members()) {
-    if (id != config_.raft.id && !know_streams_.contains(id)) return refuse_for_level(id);
+  if (to_raise_.empty() && !has_loss_to_record_ &&
+      !machine_->state().streams.has_waiting_with_age()) {
+    return;
   }
-  const auto bytes =
-      own_entry({.kind = machine::Kind::kRaiseLevel, .level = machine::kLevelStreams});
-  const raft::Entry entry{.data = bytes.data(),
-                          .size_bytes = static_cast<std::uint32_t>(bytes.size())};
-  (void)raft_->propose({&entry, 1});  // one that is lost comes again
+  machine::Level common = machine::kLevelKnown;
+  for (const NodeId id : all_members() - raft::NodeSet{config_.raft.id}) {
+    common = std::min(common, levels_.at(id.value));
+    if (common <= machine_->level()) return refuse_for_level(id);
+  }
+  propose_own({.kind = machine::Kind::kRaiseLevel, .level = common});
   level_look_at_ = now_ + config_.raft.election_timeout;
 }
 
@@ -81,10 +98,12 @@ void RaftReplica::refuse_for_level(NodeId member) {
     if (now_ - std::max(requests_.at(slot).asked_at, level_unsure_at_) < kLevelPatience) continue;
     greeted_.erase(member);  // the greeting may have been lost
     refuse(slot, {.status = machine::Status::kUnsupported},
-           absl::StrCat("the first stream needs a word of each member, and node ", member.value,
-                        outbox_.is_connected(member) ? " runs an earlier release; mend: upgrade"
-                                                     : " is away; mend: start",
-                        " it, or ringroad cluster remove ", member.value));
+           absl::StrCat(
+               machine_->level() < machine::kLevelStreams ? "the first stream" : "this change",
+               " needs a word of each member, and node ", member.value,
+               outbox_.is_connected(member) ? " runs an earlier release; mend: upgrade"
+                                            : " is away; mend: start",
+               " it, or ringroad cluster remove ", member.value));
   }
 }
 

@@ -7,7 +7,7 @@
 //
 // A change must leave a majority of voters that work. A node that was halted a moment ago, or whose
 // disk is stuck, still seems to. So an empty entry goes first, and only those count that store it.
-// A removal must also leave a member that has the entries of each stream.
+// A change must also drop no needed copy of a stream (consensus/stream/survey.h).
 //
 // A node that should not lead tells so, and as a leader it hands over to one that minds less.
 #include <algorithm>
@@ -109,14 +109,40 @@ bool RaftReplica::keeps_quorum(WaitingChange& first) {
   return false;
 }
 
-// As keeps_quorum(). Keepers tell every few seconds what they have.
+// As keeps_quorum(), but it never ends the change. Each look asks the members again.
 bool RaftReplica::keeps_streams(WaitingChange& first) {
-  if (first.change.type != raft::ConfChangeType::kRemoveNode || first.was_proposed) return true;
-  const stream::Loss loss = keeper_.loss_without(first.change.node, machine_->state().streams);
-  first.may_lose_stream = loss != stream::Loss::kNone;
-  if (!first.may_lose_stream) return true;
-  first.next_look_at = now_ + config_.raft.election_timeout;
-  if (loss == stream::Loss::kCertain) end_change(0, RegistryOutcome::kLosesStream);
+  const machine::Streams& streams = machine_->state().streams;
+  const NodeId self = config_.raft.id, node = first.change.node;
+  const bool removes = first.change.type == raft::ConfChangeType::kRemoveNode;
+  first.of_streams = {};
+  if (first.change.type == raft::ConfChangeType::kAddLearner || !all_members().contains(node) ||
+      streams.map().size() == 0) {
+    return true;
+  }
+  stream::Survey& survey = first.survey;
+  const Index applied = machine_->applied();
+  survey.require(survey.index() == Index{} ? applied
+                                           : keeper_.placement().placed_at().value_or(applied));
+  const stream::PeerMessage question{.type = stream::PeerMessage::Type::kSurvey,
+                                     .first = removes ? node.value : 0U,
+                                     .last = all_members().bits(),
+                                     .token = survey.index().value};
+  stream::Survey::Members members{.linked = linked_members() | raft::NodeSet{self}};
+  for (const NodeId id : all_members()) {
+    const machine::Level level = levels_.at(id.value);
+    if (level != machine::Level{} && std::max(level, machine_->level()) < machine::kLevelLosses) {
+      members.of_earlier_release.insert(id);
+    }
+  }
+  first.of_streams = removes ? survey.on_removal(node, members, streams, keeper_.placement())
+                             : survey.on_promotion(node, members, streams);
+  if (first.of_streams.is == stream::Finding::Is::kRefused) return false;
+  const raft::NodeSet asked = removes ? members.linked - raft::NodeSet{node} : raft::NodeSet{node};
+  for (const NodeId id : asked - members.of_earlier_release - raft::NodeSet{self})
+    keeper_host_.send(id, question);
+  if (asked.contains(self)) survey.on_report(self, report_on(question));
+  if (first.of_streams.is == stream::Finding::Is::kSafe) return true;
+  first.next_look_at = now_ + config_.raft.heartbeat_interval * 2;
   return false;
 }
 
@@ -162,8 +188,11 @@ std::uint32_t RaftReplica::make_change(WaitingChange& first) {
   // A leader would drop it, and is told when the other one is made.
   if (raft_->role() == raft::Role::kLeader && raft_->has_pending_change()) return 1;
   const bool checks = !change.may_lose_quorum && !durable::planted(durable::Bug::kQuorumNotChecked);
-  if (checks && !(keeps_quorum(first) && keeps_streams(first))) return 1;
+  const bool is_safe = !checks || keeps_streams(first);
+  if (checks && !keeps_quorum(first)) return 1;
   first.loses_quorum_since.reset();
+  if (first.of_streams.is == stream::Finding::Is::kRefused) end_change(0, why_not_changed(0));
+  if (!is_safe) return 1;
   const raft::ConfChange asked(raft::ConfChangeSingle{change.type, change.node});
   const auto result = raft_->propose_conf_change(asked, raft::EntryType::kConfChangeV2);
   first.was_proposed |= result == raft::StepResult::kOk;
@@ -179,6 +208,7 @@ void RaftReplica::on_members_changed() {
   if (changes_.empty()) return;
   WaitingChange& first = changes_.front();
   if (first.was_proposed && shows(first.change)) return end_change(0, RegistryOutcome::kDone);
+  first.survey = {};
   first.next_look_at = now_;
 }
 
@@ -198,21 +228,28 @@ RegistryOutcome RaftReplica::why_not_changed(std::size_t place) const {
   if (changes_[place].was_proposed) return RegistryOutcome::kTimedOut;
   if (!hears_quorum()) return RegistryOutcome::kNoQuorum;
   if (leader_ == kNoNode) return RegistryOutcome::kNoLeader;
-  if (changes_[place].may_lose_stream) return RegistryOutcome::kLosesStream;
+  if (changes_[place].of_streams.is != stream::Finding::Is::kSafe)
+    return RegistryOutcome::kLosesStream;
   return changes_[place].loses_quorum_since ? RegistryOutcome::kLosesQuorum
                                             : RegistryOutcome::kOtherChange;
 }
 
 // Also one whose operator waits no longer.
 Nanos RaftReplica::change_waits_for() const {
-  const Nanos asked_at = changes_.empty() ? now_ : changes_.front().asked_at;
+  const bool needs_voters = !changes_.empty() && changes_.front().of_streams.why.empty();
+  const Nanos asked_at = needs_voters ? changes_.front().asked_at : now_;
   return now_ - std::min(asked_at, change_pending_since_.value_or(now_));
 }
 
 void RaftReplica::end_change(std::size_t place, RegistryOutcome outcome) {
   const std::uint64_t client = changes_[place].client;
+  const stream::Finding finding = std::move(changes_[place].of_streams);
   changes_.erase(changes_.begin() + static_cast<std::ptrdiff_t>(place));
-  sink_.on_answer(client, outcome, {}, {});
+  if (finding.why.empty() || outcome == RegistryOutcome::kDone) {
+    return sink_.on_answer(client, outcome, {}, {});
+  }
+  const machine::Answer result{.more = finding.is == stream::Finding::Is::kInProgress};
+  sink_.on_answer(client, outcome, result, with_reason(machine::Kind::kNone, result, finding.why));
 }
 
 }  // namespace ringroad::consensus

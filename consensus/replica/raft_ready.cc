@@ -96,6 +96,7 @@ void RaftReplica::on_stored(std::size_t place, const durable::LogJob& job) {
     previous_snapshot_ = snapshot_.index;
     snapshot_ = sequel.installed;
     forget_sessions_if_planted(*sequel.state);
+    backup_ = {};
     machine_ = std::make_unique<machine::Machine>(std::move(sequel.state));
     vitals_.on_clock(machine_->cluster_time(), now_);
     on_new_streams();

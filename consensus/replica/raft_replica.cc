@@ -35,6 +35,8 @@ absl::StatusOr<RestoredLog> read_entries(durable::FileSystem& files,
   }
 }
 
+}  // namespace
+
 absl::StatusOr<std::unique_ptr<machine::Machine>> read_machine(durable::FileSystem& files,
                                                                const raft::Snapshot& snapshot,
                                                                const machine::Limits& limits) {
@@ -55,8 +57,6 @@ absl::StatusOr<std::unique_ptr<machine::Machine>> read_machine(durable::FileSyst
   forget_sessions_if_planted(*state);
   return std::make_unique<machine::Machine>(std::move(state));
 }
-
-}  // namespace
 
 void forget_sessions_if_planted(machine::State& state) {
   if (!durable::planted(durable::Bug::kSessionsLostInSnapshot)) return;
@@ -207,6 +207,7 @@ std::uint32_t RaftReplica::poll(Nanos now) {
   work += write_snapshot();
   work += expire();
   work += serve_streams();
+  has_caught_up_ = has_caught_up_ || (leader_ != kNoNode && is_up_to_date());
   vitals_.look({.applied = machine_->applied(),
                 .committed_by_leader = raft_->committed_by_leader(),
                 .needs_clock = needs_clock()},
@@ -252,6 +253,11 @@ ConsensusCounts RaftReplica::counts() const {
   counts.arriving_bytes_total = is_arriving() ? arrival_.size_bytes : 0;
   counts.change_waits_for = change_waits_for();
   return counts;
+}
+
+bool RaftReplica::has_whole_streams() const {
+  return has_caught_up_ && !is_stopped() && !is_arriving() && !is_installing_ &&
+         all_members().contains(config_.raft.id) && keeper_.is_whole();
 }
 
 void RaftReplica::fill_in(host::ConsensusReport& report) const {

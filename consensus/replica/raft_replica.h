@@ -7,6 +7,7 @@
 #include "consensus/core/codec.h"
 #include "consensus/core/raft.h"
 #include "consensus/replica/replica.h"
+#include "consensus/stream/survey.h"
 
 namespace ringroad::consensus {
 
@@ -35,6 +36,7 @@ class RaftReplica final : public Replica {
   ConsensusCounts counts() const override;
   void fill_in(host::ConsensusReport& report) const override;
   NodeId leader() const override { return raft_->leader(); }
+  bool has_whole_streams() const override;
 
   void transfer_leader(NodeId to);
   void set_zone_loss(raft::ZoneLossPolicy policy) { raft_->set_zone_loss(policy); }
@@ -64,7 +66,8 @@ class RaftReplica final : public Replica {
     std::optional<Index> look_at;       // so far
     bool was_proposed = false;          // at least once, so it may take effect
     std::optional<Nanos> loses_quorum_since;
-    bool may_lose_stream = false;  // at the last look
+    stream::Survey survey;
+    stream::Finding of_streams;  // at the last look
     // An entry that was appended after the request came, and the members that have it.
     raft::EntryId probe;
     raft::NodeSet storers;
@@ -95,6 +98,9 @@ class RaftReplica final : public Replica {
   raft::NodeSet linked_members() const override;
   raft::NodeSet all_members() const override { return raft_->tracker().members(); }
   void on_stream_message(NodeId from, const stream::PeerMessage& message);
+  stream::PeerMessage report_on(const stream::PeerMessage& survey);
+  bool is_up_to_date() const;
+  Index log_first() const override { return raft_->log().first_index(); }
   void greet_members();
   void maybe_raise_level();
   void refuse_for_level(NodeId member);
@@ -168,7 +174,9 @@ class RaftReplica final : public Replica {
   Arrival arrival_;
   bool is_installing_ = false;
 
-  raft::NodeSet greeted_, know_streams_;
+  bool has_caught_up_ = false;  // since its start
+  raft::NodeSet greeted_;
+  std::array<machine::Level, kNodesMax + 1> levels_{};  // that the members know; 0: not heard
   Nanos level_look_at_;
   Nanos level_unsure_at_;  // when this node last greeted a member, or was behind
 
@@ -178,6 +186,11 @@ class RaftReplica final : public Replica {
   Nanos clock_since_;
   Nanos clock_proposed_at_;
 };
+
+// The machine of a folder's snapshot; a new one with those limits if the snapshot is empty.
+absl::StatusOr<std::unique_ptr<machine::Machine>> read_machine(durable::FileSystem& files,
+                                                               const raft::Snapshot& snapshot,
+                                                               const machine::Limits& limits);
 
 // A planted bug for tests, on a state from a snapshot (consensus/log/planted.h).
 void forget_sessions_if_planted(machine::State& state);

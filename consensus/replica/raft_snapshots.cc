@@ -148,6 +148,10 @@ std::uint32_t RaftReplica::write_snapshot() {
   if (jobs_ >= kJobsOfABusyDisk || is_installing_) return 0;
   const bool comes_first = durable::planted(durable::Bug::kOwnSnapshotFirst) || !is_arriving();
   if (!is_saving_ && comes_first && wants_snapshot()) {
+    if (backup_.source != nullptr && backup_.source->uses_state()) {
+      backup_.source->copy_state();
+      return 1;
+    }
     const Index applied = machine_->applied();
     arrival_ = {};
     raft_->forget_chunks();

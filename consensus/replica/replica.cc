@@ -75,6 +75,7 @@ void Replica::stop(std::string why) {
   if (is_stopped()) return;
   stopped_ = why.empty() ? "its log could not be written" : std::move(why);
   writing_.reset();
+  backup_ = {};
   reads_.clear();
   watches_ = {};
   for (std::size_t i = 0; i < requests_.slots(); ++i) {
@@ -143,6 +144,7 @@ ConsensusCounts Replica::shared_counts(bool is_member) const {
   counts.leases = {state.registry.leases().size(), state.limits.leases_max};
   counts.sessions = {state.sessions.size(), state.limits.sessions_max};
   counts.program_log_bytes = {state.log.bytes(), state.limits.log_bytes_max};
+  if (is_member && !is_stopped()) counts.streams = keeper_.counts(state.streams, now_);
   for (std::size_t id = 1; id <= kNodesMax; ++id) {
     if (now_ < other_mode_until_[id]) counts.of_other_mode |= std::uint64_t{1} << (id - 1);
   }

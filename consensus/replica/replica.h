@@ -18,7 +18,7 @@
 //
 // Files: replica.cc (start and end, counts), replica_jobs.cc (the log's jobs, its own snapshots),
 // replica_requests.cc (requests of programs), replica_programs.cc (watches, what programs hold),
-// replica_streams.cc (requests that need the disk).
+// replica_streams.cc (requests that need the disk), replica_backup.cc.
 #pragma once
 
 #include <array>
@@ -43,6 +43,7 @@
 #include "consensus/replica/room.h"
 #include "consensus/replica/vitals.h"
 #include "consensus/replica/watches.h"
+#include "consensus/stream/backup_source.h"
 #include "consensus/stream/keeper.h"
 #include "dataplane/base/ids.h"
 #include "dataplane/base/prng.h"
@@ -94,7 +95,7 @@ struct MemberChange {
   raft::ConfChangeType type = raft::ConfChangeType::kAddNode;
   NodeId node;
   // Also if those voters that answer are then no majority: nothing commits before others are back.
-  // And also if the node has the only copy of a stream.
+  // And also if it drops a needed copy of a stream (consensus/stream/survey.h).
   bool may_lose_quorum = false;
 };
 
@@ -156,6 +157,8 @@ class Replica {
   virtual NodeId leader() const = 0;
   const machine::Machine& machine() const { return *machine_; }
   const stream::Keeper& keeper() const { return keeper_; }
+  // It is a member that has caught up once, and has all entries that it has to keep.
+  virtual bool has_whole_streams() const { return true; }
   bool is_stopped() const { return !stopped_.empty(); }
   // Why consensus stopped on this node; empty while it runs.
   const std::string& why_stopped() const { return stopped_; }
@@ -199,6 +202,7 @@ class Replica {
   virtual raft::NodeSet linked_members() const { return {}; }
   // Those that keep streams.
   virtual raft::NodeSet all_members() const { return {}; }
+  virtual Index log_first() const { return {}; }
 
   // replica.cc
   static absl::Status may_take_part(const durable::Recovered& recovered, NodeId self);
@@ -253,6 +257,8 @@ class Replica {
   RegistryOutcome why_not_done(const Request& request) const;
   void propose_again();
   std::span<const std::byte> own_entry(const machine::Request& request);
+  // One that is lost has to come again.
+  void propose_own(const machine::Request& request);
   std::span<const std::byte> clock_entry(Nanos time, Term term);
 
   // replica_streams.cc
@@ -263,8 +269,23 @@ class Replica {
   void finish_errand();
   void read_stream(RequestSlot slot, const machine::AnswerReader& index);
   void on_stream_read(const stream::Read& read);
+  bool stand_in_for_lost(RequestSlot slot, stream::Read& read);
+  void answer_with_entries(RequestSlot slot, const stream::Read& read);
+  void ask_again_soon(RequestSlot slot);
+  static std::uint64_t token_of(RequestSlot slot) {
+    return std::uint64_t{slot.generation} << 32 | slot.index;
+  }
+  void record_loss(const machine::Request& loss);
   void submit_of_streams(RequestSlot slot, const machine::Request& request);
   void refuse(RequestSlot slot, machine::Answer result, const std::string& reason);
+  std::span<const std::byte> with_reason(machine::Kind kind, const machine::Answer& result,
+                                         const std::string& reason);
+
+  // replica_backup.cc
+  void begin_backup(RequestSlot slot);
+  void answer_backup(RequestSlot slot);
+  void on_backup_read(RequestSlot slot, const stream::Read& read);
+  void tend_backup();
 
   ReplicaConfig config_;
   durable::LogChannel& channel_;
@@ -335,10 +356,19 @@ class Replica {
     explicit KeeperHost(Replica& replica) : replica_(replica) {}
     raft::NodeSet peers() const override { return replica_.linked_members(); }
     raft::NodeSet members() const override { return replica_.all_members(); }
+    Index log_first() const override { return replica_.log_first(); }
     void send(NodeId peer, const stream::PeerMessage& message) override {
       (void)replica_.outbox_.send_bytes(peer, stream::encode(message));  // it is asked for again
     }
     void on_read(const stream::Read& read) override { replica_.on_stream_read(read); }
+    void on_loss(machine::Bytes name, machine::StreamId stream, std::uint64_t first,
+                 std::uint64_t last) override {
+      replica_.record_loss({.kind = machine::Kind::kRecordLoss,
+                            .key = name,
+                            .revision = machine::Revision{last},
+                            .position = machine::LogPosition{first},
+                            .after = stream.value});
+    }
 
    private:
     Replica& replica_;
@@ -347,6 +377,12 @@ class Replica {
   std::vector<RequestSlot> to_raise_;  // commands that wait for a higher level
   std::vector<RequestSlot> streams_woken_, at_gaps_;
   Nanos read_gaps_at_ = kNever;
+  bool has_loss_to_record_ = false;  // at a higher level
+  struct Backup {
+    std::uint64_t id = 0;  // 0: there is none
+    Nanos asked_at;
+    std::unique_ptr<stream::BackupSource> source;
+  } backup_;
 
   std::vector<std::byte> own_entry_;
   Nanos expired_at_;

@@ -235,6 +235,10 @@ std::uint32_t Replica::answer_reads() {
 // False: nothing has changed yet, and the request waits.
 bool Replica::answer_query(RequestSlot slot) {
   const Request& request = requests_.at(slot);
+  if (request.kind == machine::Kind::kBackUp) {
+    answer_backup(slot);
+    return true;
+  }
   const std::size_t bytes = machine_->query(request.bytes(), answer_buffer_);
   const auto answer_bytes = std::span<const std::byte>(answer_buffer_).first(bytes);
   const machine::AnswerReader reader(answer_bytes);
@@ -333,6 +337,13 @@ std::span<const std::byte> Replica::own_entry(const machine::Request& request) {
                  std::span(own_entry_).first<kEnvelopeBytes>());
   machine::encode(request, std::span(own_entry_).subspan(kEnvelopeBytes));
   return own_entry_;
+}
+
+void Replica::propose_own(const machine::Request& request) {
+  const auto bytes = own_entry(request);
+  const raft::Entry entry{.data = bytes.data(),
+                          .size_bytes = static_cast<std::uint32_t>(bytes.size())};
+  (void)propose({&entry, 1});
 }
 
 std::span<const std::byte> Replica::clock_entry(Nanos time, Term term) {

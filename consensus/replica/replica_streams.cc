@@ -15,6 +15,8 @@ using machine::Kind;
 
 // A read that has met a gap is tried again after this time.
 constexpr Nanos kGapPause = milliseconds(20);
+// For lost entries, in one answer. So many fit into the smallest message.
+constexpr std::uint64_t kStandInsMax = 56;
 
 // A job ends only when its dead letter, or the pieces of its result, are kept. Until then it keeps
 // the disk of all jobs behind it. So these get half of the reserve.
@@ -28,20 +30,23 @@ bool may_use_reserve(const machine::Request& request, const stream::Keeper::Full
 
 // ---- what the machine has done ----
 
-// The machine is another one, or has just come to know streams.
+// The machine is another one, or has a higher level.
 void Replica::on_new_streams() {
   if (machine_->level() < machine::kLevelStreams) return;
   keeper_.on_index(machine_->state().streams, machine_->applied());
   const std::size_t known = streams_woken_.size();
   watches_.take_of_streams(streams_woken_);
   wake_from(known);
-  std::ranges::copy(std::exchange(to_raise_, {}), std::back_inserter(to_propose_));
+  for (const RequestSlot slot : std::exchange(to_raise_, {})) {
+    if (const Request* const request = requests_.find(slot))
+      submit_of_streams(slot, request->decoded());
+  }
 }
 
 void Replica::take_stream_news() {
   const machine::StreamNews& news = machine_->state().streams.news();
   if (news.changed.empty()) return;
-  keeper_.on_news(news);
+  keeper_.on_news(news, machine_->applied());
   const std::size_t known = streams_woken_.size();
   for (const auto& one : news.changed) watches_.take_of_stream(one.name.bytes(), streams_woken_);
   wake_from(known);
@@ -55,7 +60,7 @@ void Replica::wake_from(std::size_t first) {
 }
 
 std::uint32_t Replica::serve_streams() {
-  if (machine_->level() < machine::kLevelStreams) return 0;
+  if (backup_.id != 0) tend_backup();
   if (now_ >= read_gaps_at_) {
     std::ranges::copy(std::exchange(at_gaps_, {}), std::back_inserter(streams_woken_));
     read_gaps_at_ = kNever;
@@ -65,7 +70,7 @@ std::uint32_t Replica::serve_streams() {
     if (requests_.find(slot) != nullptr && !answer_query(slot)) wait_for_change(slot);
   }
   streams_woken_.clear();
-  if (!can_take_ready()) return work;
+  if (machine_->level() < machine::kLevelStreams || !can_take_ready()) return work;
   if (durable::Errand* const errand =
           keeper_.poll_errand(machine_->state().streams, machine_->applied(), now_)) {
     durable::LogJob& job = claim();
@@ -92,24 +97,50 @@ void Replica::read_stream(RequestSlot slot, const machine::AnswerReader& index) 
   const bool by_time = request.time != Nanos{};
   const std::uint64_t first = index.next().number;
   const machine::Stream& stream = *machine_->state().streams.find_for(request);
-  keeper_.read({.token = std::uint64_t{slot.generation} << 32 | slot.index,
-                .stream = stream.id,
-                .home = request.revision.value == 0 ? stream.id : machine::StreamId{request.after},
-                .copies = stream.keep.copies,
-                .first = first,
-                .last = by_time ? stream.last : first + index.answer().count - 1,
-                .since_ns = static_cast<std::uint64_t>(request.time.count)});
+  keeper_.read(
+      {.token = token_of(slot),
+       .stream = stream.id,
+       .home = request.revision.value == 0 ? stream.id : machine::StreamId{request.after},
+       .copies = stream.keep.copies,
+       .first = first,
+       .last = by_time ? stream.last : first + index.answer().count - 1,
+       .since_ns = static_cast<std::uint64_t>(request.time.count),
+       .is_known_lost = by_time ? !stream.lost.empty() : stream.lost_until(first) > first});
 }
 
 void Replica::on_stream_read(const stream::Read& read) {
   const RequestSlot slot{static_cast<std::uint32_t>(read.token),
                          static_cast<std::uint32_t>(read.token >> 32)};
   if (requests_.find(slot) == nullptr) return;
-  if (read.is_lacking) {
-    at_gaps_.push_back(slot);
-    read_gaps_at_ = std::min(read_gaps_at_, now_ + kGapPause);
-    return;
+  if (requests_.at(slot).kind == Kind::kBackUp) return on_backup_read(slot, read);
+  if (!read.is_lacking) return answer_with_entries(slot, read);
+  stream::Read lost = read;
+  if (stand_in_for_lost(slot, lost)) return answer_with_entries(slot, lost);
+  ask_again_soon(slot);
+}
+
+void Replica::ask_again_soon(RequestSlot slot) {
+  at_gaps_.push_back(slot);
+  read_gaps_at_ = std::min(read_gaps_at_, now_ + kGapPause);
+}
+
+// A reader passes a gap only when the cluster has recorded the loss. Pieces simply end there.
+bool Replica::stand_in_for_lost(RequestSlot slot, stream::Read& read) {
+  const machine::Stream* const stream =
+      machine_->state().streams.find_for(requests_.at(slot).decoded());
+  if (stream == nullptr || stream->id != read.stream) return false;
+  const std::uint64_t lost_until = stream->lost_until(read.first);
+  if (read.since_ns == 0 && read.home == read.stream) {
+    const std::uint64_t end =
+        std::min({lost_until, read.gap_until, read.last + 1, read.first + kStandInsMax});
+    for (machine::LogPosition at{read.first}; at.value < end; at = next(at), ++read.count) {
+      machine::append_item(machine::LogItem{at, bytes_in(machine::kLostEntry)}, read.items);
+    }
   }
+  return lost_until > read.first;
+}
+
+void Replica::answer_with_entries(RequestSlot slot, const stream::Read& read) {
   const machine::Answer result{.more = read.first + read.count <= read.last,
                                .count = read.count,
                                .revision = machine_->revision(),
@@ -122,7 +153,7 @@ void Replica::on_stream_read(const stream::Read& read) {
 
 // ---- commands ----
 
-// Queues a command of level 2, or refuses it. One that a session has done before gets its answer
+// Queues a command above level 1, or refuses it. One that a session has done before gets its answer
 // from the state, also while a disk is full.
 void Replica::submit_of_streams(RequestSlot slot, const machine::Request& request) {
   const auto full = request.kind == Kind::kPublish ? keeper_.full_disk(now_) : std::nullopt;
@@ -137,19 +168,34 @@ void Replica::submit_of_streams(RequestSlot slot, const machine::Request& reques
                                " MiB free, and streams leave ", stream::kReserveBytes >> 20,
                                " to the log; mend: make room, or let streams keep less"));
   }
-  if (machine_->level() >= machine::kLevelStreams) return to_propose_.push_back(slot);
+  if (machine_->level() >= machine_->state().streams.level_needed(request)) {
+    return to_propose_.push_back(slot);
+  }
   if (may_raise_level()) return to_raise_.push_back(slot);
   refuse(slot, {.status = machine::Status::kUnsupported},
          "the Byzantine mode keeps no streams; mend: a cluster with /consensus/mode \"raft\"");
 }
 
-// The reason follows the answer as a text.
+// A member that is behind may not know all members. Under load each is a little behind.
+void Replica::record_loss(const machine::Request& loss) {
+  const bool is_current = vitals_.behind_for(now_) < config_.raft.election_timeout;
+  has_loss_to_record_ = machine_->level() < machine::kLevelLosses;
+  if (!has_loss_to_record_ && may_propose() && is_current) propose_own(loss);
+}
+
 void Replica::refuse(RequestSlot slot, machine::Answer result, const std::string& reason) {
   result.revision = machine_->revision();
+  answer(slot, RegistryOutcome::kDone, result,
+         with_reason(requests_.at(slot).kind, result, reason));
+}
+
+// The reason follows the answer as a text. Valid until the next answer.
+std::span<const std::byte> Replica::with_reason(Kind kind, const machine::Answer& result,
+                                                const std::string& reason) {
   reason_.resize(machine::kAnswerHeaderBytes + reason.size());
-  machine::AnswerWriter(reason_).finish(requests_.at(slot).kind, result);
+  machine::AnswerWriter(reason_).finish(kind, result);
   std::memcpy(reason_.data() + machine::kAnswerHeaderBytes, reason.data(), reason.size());
-  answer(slot, RegistryOutcome::kDone, result, reason_);
+  return reason_;
 }
 
 }  // namespace ringroad::consensus

@@ -7,8 +7,8 @@ namespace ringroad::stream {
 
 namespace {
 
-// Files are removed this rarely, so that a queue that is often empty keeps its file. A disk without
-// room is tried as often.
+// Files are removed this rarely, so that a queue that is often empty keeps its file. The disk's
+// room and the peers' links are looked at as often.
 constexpr Nanos kTidyInterval = seconds(1);
 constexpr Nanos kCopiesInterval = seconds(2);
 // The log waits while a file is read whole. So walk and scrub rest this long after a full file, and
@@ -17,7 +17,10 @@ constexpr Nanos kScanPause = milliseconds(10);
 constexpr Nanos kScrubPause = seconds(1);
 constexpr Nanos kScrubPauseMin = milliseconds(20);
 constexpr Nanos kScrubInterval = seconds(600);  // from the end of a round to the next
-constexpr Nanos kWalkPause = seconds(1);
+constexpr Nanos kHoldTime = seconds(10);
+// A removal counts as going on for so long after its last survey.
+constexpr Nanos kRemovalTime = seconds(30);
+constexpr Nanos kCheckTimeUntold = seconds(2);
 constexpr std::size_t kReadsAtOnce = 64;
 // Of peers. Each has one under way, and repeats it.
 constexpr std::size_t kFetchesWaitingMax = 16'384;
@@ -48,29 +51,38 @@ void Keeper::Work::run(FileSystem& files) {
   for (const auto& [stream, last] : sheds) store->drop(stream, last + 1);
   if (retained) store->drop_others(retained->streams, retained->last);
   is_written = store->write();
-  for (Read& read : reads) {
-    if (read.since_ns == 0) {
-      read.count = store->read(read.stream, read.first, read.last, items_bytes_max, read.items);
-      read.is_lacking = read.count == 0;
-      if (read.is_lacking) read.gap_until = store->gap_until(read.stream, read.first);
-    } else {
-      const auto found = store->first_since(read.stream, read.first, read.last, read.since_ns);
-      read.is_lacking = found <= read.last && store->held_until(read.stream, found) == found;
-      if (!read.is_lacking) read.first = found;
-    }
+  for (const StreamId stream : distrusted) store->distrust(stream);
+  for (Read& read : reads) serve(read);
+  if (check) check->held_until = store->held_until(check->stream, check->position);
+  if (check && check->held_until == check->position) {
+    check->gap_until = store->gap_until(check->stream, check->position);
+    check->may_hold = store->may_hold(check->stream, check->position);
   }
-  if (check) held_until = store->held_until(check->first, check->second);
-  if (check && held_until == check->second) gap_until = store->gap_until(check->first, held_until);
   bytes_checked = store->bytes_scanned() - scanned;
   if (scrubs) {
     if (bytes_scrubbed == 0) store->begin_scrub();
     store->scrub_next();
     bytes_scrubbed = store->bytes_scanned() - scanned - bytes_checked;
   }
-  has_found_damage = store->damages_found() > damages;
+  damaged_files = store->damages_found() - damages;
   if (flush == Flush::kBegin) store->begin_flush();
   is_flushed = flush != Flush::kNone && is_written && store->flush_some();
   free_bytes = files.free_bytes().value_or(kReserveBytes);
+}
+
+void Keeper::Work::serve(Read& read) const {
+  if (read.since_ns != 0) {
+    read.first = store->first_since(read.stream, read.first, read.last, read.since_ns);
+    read.is_lacking = read.first <= read.last &&
+                      store->read(read.stream, read.first, read.first, 0, read.items) == 0;
+    read.items.clear();
+    return;
+  }
+  read.count = store->read(read.stream, read.first, read.last, items_bytes_max, read.items);
+  read.is_lacking = read.count == 0;
+  if (!read.is_lacking) return;
+  read.gap_until = store->gap_until(read.stream, read.first);
+  if (store->may_hold(read.stream, read.first)) read.certain_until = 0;
 }
 
 // ---- inputs ----
@@ -81,12 +93,15 @@ void Keeper::on_index(const machine::Streams& streams, raft::Index applied) {
   for (const auto& [name, stream] : streams.map()) {
     retained_->streams.push_back(stream.id);
     if (stream.first > 1) drops_[stream.id] = stream.first;
+    if (stream.keep.copies != 0) distrusted_.push_back(stream.id);  // the number may be new
   }
   std::ranges::sort(retained_->streams);
-  begin_walk();
+  tidy_at_ = {};
+  place_anew();
 }
 
-void Keeper::on_news(const machine::StreamNews& news) {
+void Keeper::on_news(const machine::StreamNews& news, raft::Index index) {
+  in_log_.add(index, news);
   for (const auto& one : news.appended) {
     appends_.add(one.stream, one.position, one.payload);
     applied_bytes_ += one.payload.size();
@@ -94,10 +109,13 @@ void Keeper::on_news(const machine::StreamNews& news) {
   for (const auto& one : news.changed) {
     if (one.first > 1) drops_[one.stream] = one.first;
     // Pieces that are taken over get a name which the walk may have passed.
-    const bool is_renamed = one.first == 1 && home_of(one.name.bytes(), one.stream) != one.stream;
-    walk_.must_repeat |= walk_.is_on && is_renamed && one.stream <= last_indexed_;
+    const bool is_renamed =
+        one.first == 1 && machine::home_of(one.name.bytes(), one.stream) != one.stream;
+    if (walk_.is_on() && is_renamed && one.stream <= last_indexed_) walk_.repeat();
+    // The other members are about to rely on the keepers' files.
+    if (news.has_other_copies) distrusted_.push_back(one.stream);
   }
-  if (news.has_other_copies) begin_walk();
+  if (news.has_other_copies) place_anew();
 }
 
 void Keeper::on_message(NodeId from, const PeerMessage& message, const machine::Streams& streams,
@@ -105,21 +123,86 @@ void Keeper::on_message(NodeId from, const PeerMessage& message, const machine::
   if (message.type == PeerMessage::Type::kNoRoom) {
     full_peers_[from] = {.free_bytes = message.first, .counts_until = now + kTidyInterval * 2};
   } else if (message.type == PeerMessage::Type::kFetch) {
-    if (reads_.size() >= kFetchesWaitingMax) return;
-    read({.token = message.token,
-          .peer = from,
-          .stream = message.stream,
-          .first = message.first,
-          .last = message.last,
-          .since_ns = message.since_ns});
+    on_fetch(from, message, streams);
   } else if (message.type == PeerMessage::Type::kKept) {
     placement_.on_kept(from, raft::Index{message.first}, raft::NodeSet{message.last});
+  } else if (message.type == PeerMessage::Type::kHold) {
+    holds_until_ = now + kHoldTime;
   } else if (message.token != 0) {
     remote_.on_entries(from, message, now);
-  } else if (from == walk_.asked && message.stream == walk_.stream &&
-             message.first == walk_.position) {
-    take_entries(message, streams);
+  } else {
+    walk_.on_reply(from, message, streams, now, [&](const machine::LogItem& item) {
+      appends_.add(message.stream, item.position.value, item.payload);
+    });
   }
+}
+
+void Keeper::on_fetch(NodeId from, const PeerMessage& fetch, const machine::Streams& streams) {
+  if (reads_.size() >= kFetchesWaitingMax) return;
+  const machine::Stream* const stream = streams.find(fetch.items);
+  const bool is_indexed = stream != nullptr && stream->id == fetch.stream &&
+                          stream->first <= fetch.first && fetch.first <= stream->last;
+  read({.token = fetch.token,
+        .peer = from,
+        .stream = fetch.stream,
+        .first = fetch.first,
+        .last = fetch.last,
+        .since_ns = fetch.since_ns,
+        .certain_until = is_indexed ? stream->last + 1 : 0});
+}
+
+// Damage that nobody has found yet may make the copy of the leaving member the last one.
+PeerMessage Keeper::report(const PeerMessage& survey, Nanos now) {
+  if (const NodeId node{static_cast<std::uint16_t>(survey.first)}; raft::is_node(node)) {
+    if (now >= removal_until_) leaving_ = {};
+    if (!leaving_.contains(node)) {
+      leaving_.insert(node);
+      distrusted_ = {StreamId{}};
+      walk_.restart();
+    }
+    removal_until_ = now + kRemovalTime;
+  }
+  const std::uint64_t behind = survey.token - std::min(survey.token, applied_.value);
+  const bool is_ready = is_whole() && behind == 0 && survey.last == host_.members().bits();
+  const std::uint64_t left =
+      is_ready ? 0 : std::max<std::uint64_t>(walk_.entries_left() + behind, 1);
+  const Walk::Missing missing = walk_.missing(now);
+  return {.type = PeerMessage::Type::kReport,
+          .stream = missing.stream,
+          .first = std::min(left, machine::kKeptBytesMax),
+          .last = std::min(has_unwritten_ ? std::max(left, missing.entries) : missing.entries,
+                           machine::kKeptBytesMax),
+          .token = survey.token};
+}
+
+void Keeper::hold_files(Nanos now) {
+  holds_until_ = now + kHoldTime;
+  if (now < tell_hold_at_) return;
+  tell_hold_at_ = now + kTidyInterval;
+  for (const NodeId peer : host_.peers()) host_.send(peer, {.type = PeerMessage::Type::kHold});
+}
+
+StreamCounts Keeper::counts(const machine::Streams& streams, Nanos now) const {
+  StreamHealth health{.entries_left = walk_.entries_left(),
+                      .entries_missing = walk_.missing(now).entries,
+                      .entries_lost = streams.lost_entries(),
+                      .keepers_away = keepers_away_.bits(),
+                      .free_bytes = tidy_at_ == kNever ? 0 : free_bytes_};
+  const bool works = !is_whole() && health.entries_missing == 0;
+  health.set(StreamState::kChecking,
+             works && !walk_.has_met_gap() && now - whole_at_ >= kCheckTimeUntold);
+  health.set(StreamState::kRepairing, works && walk_.has_met_gap());
+  health.set(StreamState::kUnderReplicated, health.entries_missing > 0 || !keepers_away_.empty());
+  health.set(StreamState::kLost, health.entries_lost > 0);
+  health.set(StreamState::kDiskFull, lacks_room());
+  health.set(StreamState::kLimitReached, streams.map().size() >= machine::kStreamsMax ||
+                                             streams.followers() >= machine::kFollowersMax);
+  return {.health = health,
+          .streams = streams.map().size(),
+          .streams_max = machine::kStreamsMax,
+          .entries_fetched = walk_.entries_fetched(),
+          .damaged_files = damaged_files_,
+          .bytes_scrubbed = bytes_scrubbed_};
 }
 
 std::optional<Keeper::FullDisk> Keeper::full_disk(Nanos now) const {
@@ -138,10 +221,12 @@ raft::durable::Errand* Keeper::poll_errand(const machine::Streams& streams, raft
                                            Nanos now) {
   remote_.on_time(now);
   if (is_out_) return nullptr;
-  errand_.check.reset();
-  tend_copies(streams, applied, now);
+  applied_ = applied;
+  if (is_whole() || scrub_at_ == kNever) whole_at_ = now;
+  const bool tidies = now >= tidy_at_;
+  if (tidies) watch_peers(streams, now);
+  tend_copies(streams, now);
   walk_on(streams, now);
-  const bool tidies = (now >= tidy_at_ && (!drops_.empty() || lacks_room())) || retained_;
   const bool flushes = flush_ == Flush::kBegin || (flush_ == Flush::kGoOn && !has_unwritten_);
   if (scrub_at_ == kNever) scrub_at_ = now + kScrubInterval;
   errand_.scrubs = now >= scrub_at_;
@@ -150,10 +235,12 @@ raft::durable::Errand* Keeper::poll_errand(const machine::Streams& streams, raft
     return nullptr;
   }
   std::swap(errand_.appends, appends_);
-  errand_.retained = std::exchange(retained_, std::nullopt);
-  if (tidies) {
+  errand_.distrusted = std::exchange(distrusted_, {});
+  errand_.retained.reset();
+  if (tidies) tidy_at_ = now + kTidyInterval;
+  if (tidies && !holds_files(now)) {
+    errand_.retained.swap(retained_);
     errand_.drops.swap(drops_);
-    tidy_at_ = now + kTidyInterval;
   }
   for (; !reads_.empty() && errand_.reads.size() < kReadsAtOnce; reads_.pop_front()) {
     errand_.reads.push_back(std::move(reads_.front()));
@@ -167,6 +254,7 @@ raft::durable::Errand* Keeper::poll_errand(const machine::Streams& streams, raft
 absl::Status Keeper::on_errand_done(Nanos now) {
   if (!errand_.store->failure().ok()) return errand_.store->failure();
   is_out_ = false;
+  in_log_.forget_before(host_.log_first());
   has_unwritten_ = !errand_.is_written;
   free_bytes_ = errand_.free_bytes;
   if (lacks_room() && now >= tell_room_at_) {
@@ -177,27 +265,13 @@ absl::Status Keeper::on_errand_done(Nanos now) {
   }
   on_checked(now);
   if (errand_.is_flushed && flush_ == Flush::kGoOn) flush_ = Flush::kNone;
+  if (is_flushed()) awaits_flush_ = false;
+  if (!is_whole()) to_tell_.reset();
   if (to_tell_ && is_flushed()) {
     for (const NodeId peer : host_.peers()) host_.send(peer, *to_tell_);
     to_tell_.reset();
   }
-  for (Read& read : errand_.reads) {
-    if (read.is_lacking && read.peer == kNoNode) {
-      walk_.must_repeat |= placement_.keeps(read.home, read.copies);
-      const raft::NodeSet keepers = placement_.keepers(read.home, read.copies);
-      remote_.begin(std::move(read), keepers, now);
-    } else if (read.peer == kNoNode) {
-      host_.on_read(read);
-    } else {
-      host_.send(read.peer, {.type = PeerMessage::Type::kEntries,
-                             .stream = read.stream,
-                             .first = read.first,
-                             .last = read.is_lacking ? 0U : 1U,
-                             .token = read.token,
-                             .since_ns = read.gap_until,
-                             .items = read.items});
-    }
-  }
+  for (Read& read : errand_.reads) finish_read(read, now);
   errand_.sheds.clear();
   errand_.reads.clear();
   errand_.drops.clear();
@@ -207,129 +281,120 @@ absl::Status Keeper::on_errand_done(Nanos now) {
   return absl::OkStatus();
 }
 
-Nanos Keeper::next_deadline() const {
-  if (is_out_) return remote_.next_deadline();
-  return std::min({remote_.next_deadline(), copies_at_, scrub_at_,
-                   !drops_.empty() || lacks_room() ? tidy_at_ : kNever,
-                   is_whole() ? kNever : walk_.goes_on_at});
+void Keeper::finish_read(Read& read, Nanos now) {
+  if (read.is_lacking) {
+    const bool is_news = read.peer == kNoNode && !read.is_known_lost;
+    if (is_news && placement_.keeps(read.home, read.copies)) walk_.repeat();
+    in_log_.serve(read, errand_.items_bytes_max);
+  }
+  if (read.peer != kNoNode) {
+    const bool is_certain = read.is_lacking && read.certain_until != 0;
+    host_.send(
+        read.peer,
+        {.type = is_certain ? PeerMessage::Type::kLacks : PeerMessage::Type::kEntries,
+         .stream = read.stream,
+         .first = read.first,
+         .last = read.is_lacking ? 0U : 1U,
+         .token = read.token,
+         .since_ns = is_certain ? std::min(read.gap_until, read.certain_until) : read.gap_until,
+         .items = read.items});
+  } else if (read.is_lacking) {
+    const raft::NodeSet keepers = placement_.keepers(read.home, read.copies);
+    remote_.begin(std::move(read), keepers, now);
+  } else {
+    host_.on_read(read);
+  }
 }
 
-// ---- streams that not all members keep ----
+Nanos Keeper::next_deadline() const {
+  if (is_out_) return remote_.next_deadline();
+  return std::min(
+      {remote_.next_deadline(), copies_at_, scrub_at_, tidy_at_, walk_.next_deadline()});
+}
 
-void Keeper::tend_copies(const machine::Streams& streams, raft::Index applied, Nanos now) {
-  if (placement_.set_members(host_.members()) && streams.has_few_copies()) begin_walk();
-  placement_.on_applied(applied);
+// ---- who keeps what ----
+
+void Keeper::watch_peers(const machine::Streams& streams, Nanos now) {
+  const raft::NodeSet before = std::exchange(peers_, host_.peers());
+  if (!(peers_ - before).empty()) walk_.look_for_lost();
+  if (now < removal_until_ && walk_.is_on() && !walk_.has_met_gap())
+    removal_until_ = now + kRemovalTime;
+  const raft::NodeSet away = host_.members() - peers_ - raft::NodeSet{self_};
+  keepers_away_ = {};
+  for (const auto& [name, stream] : streams.map()) {
+    if (keepers_away_ == away) break;
+    if (stream.first > stream.last) continue;
+    keepers_away_ = keepers_away_ | (placement_.keepers(name, stream) & away);
+  }
+}
+
+// Nothing is shed during a removal, since the word of the leaving keeper is worth nothing.
+void Keeper::tend_copies(const machine::Streams& streams, Nanos now) {
+  if (placement_.set_members(host_.members())) {
+    removal_until_ = {};
+    if (streams.has_few_copies()) place_anew();
+  }
+  placement_.on_applied(applied_);
   if (!streams.has_few_copies()) {
     copies_at_ = kNever;
     return;
   }
   if (copies_at_ != kNever && now < copies_at_) return;
   copies_at_ = now + kCopiesInterval;
-  errand_.sheds = placement_.take_sheddable(streams, applied);
+  if (now >= removal_until_ && !holds_files(now)) {
+    errand_.sheds = placement_.take_sheddable(streams, applied_);
+  }
   if (!is_whole() || to_tell_) return;
   to_tell_ = {
-      .type = PeerMessage::Type::kKept, .first = applied.value, .last = host_.members().bits()};
+      .type = PeerMessage::Type::kKept, .first = applied_.value, .last = host_.members().bits()};
   begin_flush();
 }
 
-// ---- the walk ----
-
-void Keeper::begin_walk() {
+void Keeper::place_anew() {
   to_tell_.reset();
   placement_.forget();
-  walk_ = {};
-  walk_.is_on = true;
+  walk_.restart();
 }
 
+// ---- walk and scrub ----
+
+// Fetched entries must not take the log's room.
 void Keeper::walk_on(const machine::Streams& streams, Nanos now) {
-  if (is_whole() || now < walk_.goes_on_at) return;
-  if (!walk_.is_on) {
-    walk_ = {};
-    walk_.is_on = true;
-  }
-  if (find_place(streams)) {
-    if (walk_.is_at_gap) return fetch(now);
-    errand_.check = {walk_.stream, walk_.position};
-  } else {
-    walk_.is_on = walk_.is_at_gap = false;
-    walk_.goes_on_at = now + kWalkPause;
-  }
+  errand_.check.reset();
+  if (walk_.is_done()) return;
+  errand_.check = walk_.poll(streams, !has_unwritten_ && free_bytes_ >= kReserveBytes / 2, now);
+  if (!walk_.is_done()) return;
+  awaits_flush_ = true;
+  begin_flush();
 }
 
-// Moves on to the next position that this member has to keep. False: there is none.
-bool Keeper::find_place(const machine::Streams& streams) {
-  for (auto at = streams.map().lower_bound(walk_.name); at != streams.map().end(); ++at) {
-    const machine::Stream& stream = at->second;
-    const bool is_same = stream.id == walk_.stream;
-    if (!placement_.keeps(home_of(at->first.bytes(), stream.id), stream.keep.copies)) continue;
-    const std::uint64_t position = std::max(is_same ? walk_.position : 0, stream.first);
-    const std::uint64_t last = is_same ? walk_.last : stream.last;
-    if (position > last) continue;
-    if (!is_same || position != walk_.position) {
-      walk_.is_at_gap = false;
-      walk_.asked = kNoNode;
-      walk_.tried = {};
-    }
-    walk_.name = at->first;
-    walk_.stream = stream.id;
-    walk_.position = position;
-    walk_.last = last;
+void Keeper::refill_from_log(Walk::Check& check) {
+  Read read{.stream = check.stream,
+            .first = check.position,
+            .last = check.gap_until - 1,
+            .gap_until = check.gap_until};
+  in_log_.serve(read, errand_.items_bytes_max);
+  machine::for_each_item<machine::LogItem>(read.items, [&](const machine::LogItem& item) {
+    appends_.add(check.stream, item.position.value, item.payload);
     return true;
-  }
-  return false;
+  });
+  check.held_until += read.count;
+  check.gap_until = read.gap_until;
 }
 
 void Keeper::on_checked(Nanos now) {
-  walk_.must_repeat |= errand_.has_found_damage;
+  damaged_files_ += errand_.damaged_files;
+  if (errand_.damaged_files > 0) walk_.on_damage();
   if (errand_.scrubs) {
+    bytes_scrubbed_ += errand_.bytes_scrubbed;
     const Nanos pause = std::max(pause_after(errand_.bytes_scrubbed, kScrubPause), kScrubPauseMin);
     scrub_at_ = now + (errand_.bytes_scrubbed == 0 ? kScrubInterval : pause);
+    if (errand_.bytes_scrubbed == 0) walk_.look_for_lost();
   }
-  if (errand_.check != std::pair(walk_.stream, walk_.position)) return;
-  walk_.is_at_gap = errand_.held_until == walk_.position;
-  walk_.gap_until = walk_.nobody_until = errand_.gap_until;
-  walk_.position = errand_.held_until;
-  walk_.goes_on_at = now + pause_after(errand_.bytes_checked, kScanPause);
-}
-
-// Entries that no peer has wait for the next walk. So do all while they would take the log's room.
-void Keeper::fetch(Nanos now) {
-  if (has_unwritten_ || free_bytes_ < kReserveBytes / 2) walk_.tried = host_.peers();
-  for (const NodeId peer : host_.peers()) {
-    if (walk_.tried.contains(peer)) continue;
-    walk_.tried.insert(peer);
-    walk_.asked = peer;
-    walk_.goes_on_at = now + kFetchPatience;
-    return host_.send(peer, {.type = PeerMessage::Type::kFetch,
-                             .stream = walk_.stream,
-                             .first = walk_.position,
-                             .last = std::min(walk_.last, walk_.gap_until - 1)});
+  if (errand_.check) {
+    if (errand_.check->held_until == errand_.check->position) refill_from_log(*errand_.check);
+    walk_.on_checked(*errand_.check, now + pause_after(errand_.bytes_checked, kScanPause));
   }
-  walk_.must_repeat = true;
-  walk_.is_at_gap = false;
-  walk_.asked = kNoNode;
-  walk_.tried = {};
-  walk_.position = std::max(walk_.nobody_until, walk_.position + 1);
-}
-
-void Keeper::take_entries(const PeerMessage& message, const machine::Streams& streams) {
-  walk_.asked = kNoNode;
-  walk_.goes_on_at = {};
-  const machine::Stream* const stream = streams.find(walk_.name.bytes());
-  if (stream == nullptr || stream->id != walk_.stream) return;
-  // A peer of an earlier release does not tell where its gap ends.
-  if (message.since_ns != 0) walk_.nobody_until = std::min(walk_.nobody_until, message.since_ns);
-  machine::for_each_item<machine::LogItem>(message.items, [&](const machine::LogItem& item) {
-    if (item.position.value != walk_.position || walk_.position > stream->last ||
-        item.payload.size() < machine::kEntryBytesMin) {
-      return false;
-    }
-    if (walk_.position >= stream->first) appends_.add(stream->id, walk_.position, item.payload);
-    ++walk_.position;
-    walk_.is_at_gap = false;
-    walk_.tried = {};
-    return true;
-  });
 }
 
 }  // namespace ringroad::stream

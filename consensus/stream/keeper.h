@@ -2,8 +2,8 @@
 // for programs and peers, and fetches what the store lacks.
 //
 // A snapshot has no payloads. So a node that installs one lacks entries, as does one with a damaged
-// file. One walk finds both: after each start, snapshot and failed read it checks all streams, and
-// asks one peer after the other for each gap. A reader does not wait for it (remote_reads.h).
+// file. One walk (walk.h) finds both, after each start, snapshot and failed read. A reader does not
+// wait for it (remote_reads.h).
 // A scrub reads all files again now and then, so that damage is repaired before anybody needs them.
 //
 // All calls are the replica's thread's. The store is the log writer's: work gathers here, and goes
@@ -18,14 +18,16 @@
 #include "consensus/core/node_set.h"
 #include "consensus/log/log_channel.h"
 #include "consensus/machine/streams.h"
+#include "consensus/stream/log_copies.h"
 #include "consensus/stream/placement.h"
 #include "consensus/stream/remote_reads.h"
 #include "consensus/stream/store.h"
+#include "consensus/stream/walk.h"
+#include "dataplane/core/stream_counts.h"
 
 namespace ringroad::stream {
 
-// Publishers are refused while a member's disk has less room, so that the log can go on.
-inline constexpr std::uint64_t kReserveBytes = 128 << 20;
+inline constexpr std::uint64_t kReserveBytes = StreamHealth::kReserveBytes;
 
 class Keeper {
  public:
@@ -33,12 +35,17 @@ class Keeper {
 
   // `items_bytes_max` limits the items of a read.
   Keeper(Host& host, std::size_t items_bytes_max, NodeId self)
-      : host_(host), errand_(items_bytes_max), remote_(host, items_bytes_max), placement_(self) {}
+      : self_(self),
+        host_(host),
+        errand_(items_bytes_max),
+        remote_(host, items_bytes_max),
+        placement_(self),
+        walk_(host, placement_, self) {}
 
   // The index is new: after a start, or from a snapshot of the entries up to `applied`.
   void on_index(const machine::Streams& streams, raft::Index applied);
-  void on_news(const machine::StreamNews& news);
-  // Any but a greeting.
+  void on_news(const machine::StreamNews& news, raft::Index index);
+  // Any but a greeting, a survey or a report.
   void on_message(NodeId from, const PeerMessage& message, const machine::Streams& streams,
                   Nanos now);
   // Host::on_read() gets it later.
@@ -65,11 +72,14 @@ class Keeper {
   };
   // The fullest of those that have less room than the reserve.
   std::optional<FullDisk> full_disk(Nanos now) const;
-  // The last walk has found every entry, or fetched it.
-  bool is_whole() const { return !walk_.is_on && !walk_.must_repeat; }
-  Loss loss_without(NodeId member, const machine::Streams& streams) const {
-    return placement_.loss_without(member, streams, is_whole());
-  }
+  // It has each entry durably that it has to keep, but for those that are known to be lost.
+  bool is_whole() const { return walk_.is_done() && !awaits_flush_; }
+  const Placement& placement() const { return placement_; }
+  // The reply to a kSurvey.
+  PeerMessage report(const PeerMessage& survey, Nanos now);
+  // For a few seconds, no member removes a file unless its disk is full.
+  void hold_files(Nanos now);
+  StreamCounts counts(const machine::Streams& streams, Nanos now) const;
 
  private:
   enum class Flush : std::uint8_t { kNone, kBegin, kGoOn };
@@ -97,6 +107,7 @@ class Keeper {
   struct Work final : raft::durable::Errand {
     explicit Work(std::size_t bytes_max) : items_bytes_max(bytes_max) {}
     void run(FileSystem& files) override;
+    void serve(Read& read) const;
 
     const std::size_t items_bytes_max;
     std::unique_ptr<Store> store;
@@ -106,44 +117,37 @@ class Keeper {
     std::optional<Retained> retained;
     std::vector<Read> reads;
     Flush flush = Flush::kNone;
-    std::optional<std::pair<StreamId, std::uint64_t>> check;
+    std::vector<StreamId> distrusted;
+    std::optional<Walk::Check> check;
     bool scrubs = false;
     // What it came to.
-    std::uint64_t held_until = 0, gap_until = 0;
     std::uint64_t bytes_checked = 0, bytes_scrubbed = 0;  // the second is 0 at the end of a round
-    bool has_found_damage = false, is_written = false, is_flushed = false;
+    std::uint64_t damaged_files = 0;
+    bool is_written = false, is_flushed = false;
     std::uint64_t free_bytes = 0;
   };
 
-  struct Walk {
-    bool is_on = false;
-    bool must_repeat = false;  // it has left something out
-    machine::Blob name;        // where it is
-    StreamId stream;
-    std::uint64_t position = 0;
-    std::uint64_t last = 0;  // when it came to the stream; later entries came by the log
-    bool is_at_gap = false;
-    std::uint64_t gap_until = 0;     // in this member's store
-    std::uint64_t nobody_until = 0;  // neither this member nor a peer that has answered has those
-    NodeId asked = kNoNode;          // for the gap, and has not answered
-    raft::NodeSet tried;
-    Nanos goes_on_at;
-  };
-
   bool lacks_room() const { return has_unwritten_ || free_bytes_ < kReserveBytes; }
-  void begin_walk();
-  void tend_copies(const machine::Streams& streams, raft::Index applied, Nanos now);
+  bool holds_files(Nanos now) const { return now < holds_until_ && !lacks_room(); }
+  void place_anew();
+  void on_fetch(NodeId from, const PeerMessage& fetch, const machine::Streams& streams);
+  void finish_read(Read& read, Nanos now);
+  void watch_peers(const machine::Streams& streams, Nanos now);
+  void tend_copies(const machine::Streams& streams, Nanos now);
   void walk_on(const machine::Streams& streams, Nanos now);
-  bool find_place(const machine::Streams& streams);
   void on_checked(Nanos now);
-  void fetch(Nanos now);
-  void take_entries(const PeerMessage& message, const machine::Streams& streams);
+  void refill_from_log(Walk::Check& check);
 
+  const NodeId self_;
   Host& host_;
   Work errand_;
   bool is_out_ = false;
   RemoteReads remote_;
   Placement placement_;
+  Walk walk_;
+  LogCopies in_log_;
+  bool awaits_flush_ = false;           // of what the walk has found
+  Nanos whole_at_;                      // the last time
   Nanos copies_at_ = kNever;            // kNever: all members keep all streams
   std::optional<PeerMessage> to_tell_;  // after the flush
 
@@ -151,18 +155,24 @@ class Keeper {
   Appends appends_;
   absl::btree_map<StreamId, std::uint64_t> drops_;
   std::optional<Retained> retained_;
+  std::vector<StreamId> distrusted_;
   std::deque<Read> reads_;
   Flush flush_ = Flush::kNone;
 
   std::uint64_t applied_bytes_ = 0;
-  Walk walk_;
+  raft::Index applied_;
   StreamId last_indexed_;  // later streams have come whole, by the log
-  Nanos tidy_at_;
+  Nanos tidy_at_ = kNever;
   Nanos scrub_at_ = kNever;
   bool has_unwritten_ = false;
   std::uint64_t free_bytes_ = kReserveBytes;
   absl::btree_map<NodeId, PeerRoom> full_peers_;
   Nanos tell_room_at_;
+  Nanos holds_until_, tell_hold_at_;
+  raft::NodeSet leaving_;  // the nodes for whose removal the files were read again
+  Nanos removal_until_;
+  raft::NodeSet peers_, keepers_away_;
+  std::uint64_t damaged_files_ = 0, bytes_scrubbed_ = 0;
 };
 
 }  // namespace ringroad::stream

@@ -22,6 +22,11 @@ struct PeerMessage {
     kEntries,  // those from `first` on. `last` 0: the sender lacks them up to position `since`
     kNoRoom,   // the sender's disk has only `first` bytes free
     kKept,  // it has flushed its share of the entries up to index `first`, among the members `last`
+    // Only members that know level 3 understand the following ones.
+    kLacks,   // as kEntries without items, and for certain. For a kFetch with the name as items
+    kSurvey,  // is it whole at index `token`, among the members `last`? Node `first` is to leave
+    kReport,  // on `token`: `first` entries to go; it cannot get `last`, of `stream` and others
+    kHold,    // a backup runs: remove no file for now
   };
   static constexpr std::uint16_t kFront = 0x0200;
   static constexpr std::size_t kHeadBytes = 48;
@@ -39,7 +44,7 @@ template <typename C, Coded<PeerMessage> M>
 void code(C& c, M& m) {
   std::uint16_t front = PeerMessage::kFront;
   c.number(front);
-  code_enum(c, m.type, 6);
+  code_enum(c, m.type, 10);
   c.zeros(1);
   code_id(c, m.level);
   code_id(c, m.stream);
@@ -49,7 +54,8 @@ void code(C& c, M& m) {
   c.number(m.since_ns);
   if constexpr (C::kReads) {
     c.require(front == PeerMessage::kFront && m.first <= machine::kKeptBytesMax &&
-              (m.last <= machine::kKeptBytesMax || m.type == PeerMessage::Type::kKept));
+              (m.last <= machine::kKeptBytesMax || m.type == PeerMessage::Type::kKept ||
+               m.type == PeerMessage::Type::kSurvey));
     m.items = c.rest();
   } else {
     c.bytes(m.items);

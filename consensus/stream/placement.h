@@ -18,15 +18,6 @@
 
 namespace ringroad::stream {
 
-// The id by which a stream is placed: its own, or for pieces that of their entry's stream.
-machine::StreamId home_of(machine::Bytes name, machine::StreamId own);
-
-enum class Loss : std::uint8_t {
-  kNone,
-  kPossible,  // the other keepers of some stream have not yet said that they have its entries
-  kCertain,   // some stream with entries has no other keeper
-};
-
 class Placement {
  public:
   // Streams, each with a last position.
@@ -37,6 +28,12 @@ class Placement {
   // True: they are others than before.
   bool set_members(raft::NodeSet members);
   raft::NodeSet keepers(machine::StreamId stream, std::uint8_t copies) const;
+  raft::NodeSet keepers(const machine::Blob& name, const machine::Stream& stream) const {
+    return keepers(machine::home_of(name.bytes(), stream.id), stream.keep.copies);
+  }
+  bool keeps(const machine::Blob& name, const machine::Stream& stream) const {
+    return stream.keep.copies == 0 || keepers(name, stream).contains(self_);
+  }
   bool keeps(machine::StreamId stream, std::uint8_t copies) const {
     return copies == 0 || keepers(stream, copies).contains(self_);
   }
@@ -52,8 +49,9 @@ class Placement {
   }
   // Tells the index from which the present keepers hold, unless it is known.
   void on_applied(raft::Index applied) { placed_at_ = placed_at_.value_or(applied); }
-  // What the streams would lose with that member. `is_whole`: this one has all that it must keep.
-  Loss loss_without(NodeId member, const machine::Streams& streams, bool is_whole) const;
+  std::optional<raft::Index> placed_at() const { return placed_at_; }
+  // The peer has said since then that it has its share.
+  bool has_kept(NodeId peer) const { return placed_at_ && kept_.at(peer.value) >= *placed_at_; }
 
  private:
   struct Mark {

@@ -1,8 +1,22 @@
 #include "consensus/stream/remote_reads.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace ringroad::stream {
+
+bool Read::add(const machine::LogItem& item, std::size_t items_bytes_max) {
+  if (item.position.value != first + count || item.position.value > last) return false;
+  const std::size_t before = items.size();
+  machine::append_item(item, items);
+  if (count > 0 && items.size() > items_bytes_max) {
+    items.resize(before);
+    return false;
+  }
+  ++count;
+  is_lacking = false;
+  return true;
+}
 
 void RemoteReads::begin(Read read, raft::NodeSet keepers, Nanos now) {
   ask_next({.read = std::move(read), .keepers = keepers, .tried = {}, .peer = {}, .due = {}}, now);
@@ -31,21 +45,14 @@ void RemoteReads::on_entries(NodeId from, const PeerMessage& message, Nanos now)
   Asked asked = std::move(asked_.extract(at).mapped());
   Read& read = asked.read;
   if (read.since_ns != 0) {
-    read.is_lacking =
-        message.last == 0 || message.first < read.first || message.first > read.last + 1;
-    if (!read.is_lacking) read.first = message.first;
+    const bool is_in_range = message.first >= read.first && message.first <= read.last + 1;
+    read.is_lacking = message.last == 0 || !is_in_range;
+    if (is_in_range) read.first = message.first;
   } else {
     machine::for_each_item<machine::LogItem>(message.items, [&](const machine::LogItem& item) {
-      const std::uint64_t position = read.first + read.count;
-      if (item.position.value != position || position > read.last) return false;
-      const std::size_t before = read.items.size();
-      machine::append_item(item, read.items);
-      const bool fits = read.count == 0 || read.items.size() <= items_bytes_max_;
-      read.items.resize(fits ? read.items.size() : before);
-      read.count += fits ? 1 : 0;
-      return fits;
+      return read.add(item, items_bytes_max_);
     });
-    read.is_lacking = read.count == 0;
+    read.gap_until = std::min(read.gap_until, std::max(message.since_ns, read.first + 1));
   }
   if (read.is_lacking) return ask_next(std::move(asked), now);
   host_.on_read(read);

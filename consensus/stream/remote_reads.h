@@ -18,15 +18,21 @@ inline constexpr Nanos kFetchPatience = milliseconds(500);
 struct Read {
   std::uint64_t token = 0;                   // the asker's
   NodeId peer = kNoNode;                     // that asks; else a program does
-  machine::StreamId stream = {}, home = {};  // see home_of()
+  machine::StreamId stream = {}, home = {};  // see machine::home_of()
   std::uint8_t copies = 0;
   std::uint64_t first = 0, last = 0;
   std::uint64_t since_ns = 0;  // not 0: only moves `first` to the first entry since then
+  bool is_known_lost = false;  // so a gap here is no news
+  // For a peer's walk: this member has applied the entries up to here, and still indexes them.
+  std::uint64_t certain_until = 0;
   // What it came to.
   bool is_lacking = false;
-  std::uint64_t gap_until = 0;  // if lacking: see Store::gap_until()
+  std::uint64_t gap_until = 0;  // if lacking: no member that has answered has those before
   std::uint32_t count = 0;
   std::vector<std::byte> items = {};
+
+  // False: it is not the next one, or does not fit. The first one always fits.
+  bool add(const machine::LogItem& item, std::size_t items_bytes_max);
 };
 
 // The replica, as streams see it.
@@ -35,8 +41,13 @@ class Host {
   virtual raft::NodeSet members() const = 0;
   // Those of them that have a link to this node.
   virtual raft::NodeSet peers() const = 0;
+  // The first entry that the log has in memory.
+  virtual raft::Index log_first() const = 0;
   virtual void send(NodeId peer, const PeerMessage& message) = 0;
   virtual void on_read(const Read& read) = 0;
+  // No member has these entries. It is told again until the index knows.
+  virtual void on_loss(machine::Bytes name, machine::StreamId stream, std::uint64_t first,
+                       std::uint64_t last) = 0;
 
  protected:
   ~Host() = default;

@@ -5,6 +5,8 @@
 #include <limits>
 #include <utility>
 
+#include "consensus/machine/planted.h"
+
 namespace ringroad::stream {
 
 namespace {
@@ -14,7 +16,7 @@ using raft::durable::OpenMode;
 constexpr std::size_t kItemHeadBytes = 16;  // of a LogItem
 constexpr std::uint32_t kLandmarkBytes = 32 * 1024;
 constexpr std::size_t kPageBytes = 4096;
-constexpr std::size_t kOpenFilesMax = 64;
+constexpr std::size_t kOpenFilesMax = 512;
 constexpr std::size_t kFlushesAtOnce = 4;
 constexpr std::uint32_t kNoEntry = std::numeric_limits<std::uint32_t>::max();
 
@@ -45,6 +47,8 @@ void Store::Segment::count(std::uint32_t entry, std::size_t offset, std::size_t 
 void Store::Segment::count_all(const Key& key, Bytes file) {
   EntryScanner scanner(key, file);
   while (const auto entry = scanner.next()) {
+    if (planted(machine::Bug::kDamageHidesTheRest) && entry->position != key.second + entries)
+      break;
     count(static_cast<std::uint32_t>(entry->position - key.second), entry->offset,
           entry->bytes.size());
   }
@@ -66,7 +70,7 @@ Store::Segment::Landmark Store::Segment::landmark_before(std::uint64_t entry) co
   return *std::prev(std::ranges::upper_bound(landmarks, entry, {}, &Landmark::entry));
 }
 
-Store::Store(FileSystem& files) : files_(files) {
+Store::Store(FileSystem& files, OpenMode mode) : files_(files), mode_(mode) {
   const auto names = files_.list();
   fail(names.status());
   if (!names.ok()) return;
@@ -83,19 +87,36 @@ raft::durable::File* Store::open(const Key& key, bool is_new, absl::Status& why)
     open_.splice(open_.begin(), open_, found);
     return found->second.get();
   }
-  if (open_.size() == kOpenFilesMax) open_.pop_back();
-  auto file = files_.open(file_name_of(key), is_new ? OpenMode::kCreate : OpenMode::kWrite);
+  if (open_.size() >= kOpenFilesMax) {
+    const auto clean = std::find_if(open_.rbegin(), open_.rend(),
+                                    [&](const auto& one) { return !dirty_.contains(one.first); });
+    close(Key(clean == open_.rend() ? open_.back().first : clean->first));
+  }
+  const OpenMode mode = is_new ? OpenMode::kCreate : mode_;
+  auto file = files_.open(file_name_of(key), mode);
+  if (absl::IsResourceExhausted(file.status()) && !open_.empty()) {  // perhaps of descriptors
+    while (!open_.empty()) close(Key(open_.back().first));
+    file = files_.open(file_name_of(key), mode);
+  }
   why = file.status();
   return file.ok() ? open_.emplace_front(key, *std::move(file)).second.get() : nullptr;
 }
 
 void Store::close(const Key& key) {
+  for (const auto& [open, file] : open_) {
+    if (open == key && dirty_.contains(key)) fail(file->flush());
+  }
+  discard(key);
+}
+
+void Store::discard(const Key& key) {
+  dirty_.erase(key);
   open_.remove_if([&](const auto& one) { return one.first == key; });
 }
 
 Store::Place Store::remove(Place place) {
   const Key key = place->first;
-  close(key);
+  discard(key);
   patches_.erase(patches_.lower_bound(key),
                  patches_.lower_bound({key.first, key.second + place->second.entries}));
   for (auto* const set : {&to_write_, &unflushed_, &to_flush_, &to_scrub_}) set->erase(key);
@@ -110,7 +131,7 @@ Bytes Store::load(Place place, std::uint32_t offset, std::size_t bytes) {
   const std::size_t written =
       segment.unwritten.empty() ? kFileBytesMax : segment.bytes - segment.unwritten.size();
   const std::size_t end = std::min(offset + bytes, written + segment.unwritten.size());
-  has_load_failed_ = must_load_again_ = false;
+  has_load_failed_ = has_open_failed_ = must_load_again_ = false;
   if (end <= offset) return {};
   if (buffer_.size() < end - offset) buffer_.resize(end - offset);
   const auto from_file =
@@ -122,6 +143,8 @@ Bytes Store::load(Place place, std::uint32_t offset, std::size_t bytes) {
       const auto read = file->read(offset, from_file);
       why = read.status();
       count = read.ok() ? *read : read_by_pages(*file, offset, from_file);
+    } else {
+      has_open_failed_ = !absl::IsNotFound(why);
     }
     has_load_failed_ = !why.ok() && !absl::IsNotFound(why);
     must_load_again_ = absl::IsResourceExhausted(why) || (has_load_failed_ && end > written);
@@ -141,6 +164,7 @@ void Store::scan(Place place) {
   Segment found;
   found.count_all(place->first, file);
   found.is_doubtful = has_load_failed_;
+  found.is_unread = must_load_again_ || has_open_failed_;
   if (found.intact_entries() < known.intact_entries()) ++damages_found_;
   // A killed process may have left the file unflushed.
   if (found.intact_entries() > known.intact_entries()) unflushed_.insert(place->first);
@@ -172,7 +196,17 @@ void Store::begin_scrub() {
 
 void Store::scrub_next() {
   if (to_scrub_.empty()) return;
-  const Place place = segments_.find(to_scrub_.extract(to_scrub_.begin()).value());
+  scan_from_disk(segments_.find(to_scrub_.extract(to_scrub_.begin()).value()));
+}
+
+void Store::distrust(StreamId stream) {
+  for (Place place = segments_.lower_bound({stream, 0});
+       place != segments_.end() && (stream.value == 0 || place->first.first == stream); ++place) {
+    place->second.is_distrusted = true;
+  }
+}
+
+void Store::scan_from_disk(Place place) {
   close(place->first);  // an open file would hide that it was deleted
   absl::Status ignored;
   if (raft::durable::File* const file = open(place->first, false, ignored)) file->drop_cache();
@@ -236,7 +270,7 @@ bool Store::patch(Place place) {
   const auto [stream, first] = place->first;
   const Bytes file = load(place, 0, kFileBytesMax);
   bytes_scanned_ += file.size();
-  if (must_load_again_) return false;
+  if (must_load_again_ || has_open_failed_) return false;
   Segment patched;
   EntryScanner scanner(place->first, file);
   std::optional<EntryScanner::Entry> intact = scanner.next();
@@ -263,14 +297,16 @@ bool Store::patch(Place place) {
 
 absl::Status Store::write_file(const Key& key, const Segment& segment) {
   if (segment.replaces_file) {
-    close(key);
+    discard(key);
     return raft::durable::replace_file(files_, file_name_of(key), segment.unwritten);
   }
   const std::size_t written = segment.bytes - segment.unwritten.size();
   absl::Status status;
   raft::durable::File* file = open(key, segment.grows && written == 0, status);
   if (absl::IsNotFound(status)) file = open(key, true, status);  // deleted: its front is a gap now
-  if (file != nullptr) status = file->write(written, segment.unwritten);
+  if (file == nullptr) return status;
+  dirty_.insert(key);
+  status = file->write(written, segment.unwritten);
   if (status.ok() && segment.bytes >= kFileBytes) file->begin_flush();
   return status;
 }
@@ -312,7 +348,9 @@ bool Store::flush_some() {
   for (std::size_t i = 0; i < kFlushesAtOnce && !to_flush_.empty(); ++i) {
     absl::Status status;
     raft::durable::File* const file = open(*to_flush_.begin(), false, status);
+    if (absl::IsResourceExhausted(status)) return false;  // no descriptor now
     if (!absl::IsNotFound(status)) fail(file == nullptr ? status : file->flush());
+    dirty_.erase(*to_flush_.begin());
     to_flush_.erase(to_flush_.begin());
   }
   if (!to_flush_.empty()) return false;
@@ -350,6 +388,7 @@ std::uint64_t Store::next_file_at(StreamId stream, std::uint64_t position) const
 std::uint64_t Store::held_until(StreamId stream, std::uint64_t position) {
   const Place place = place_of(stream, position);
   if (place == segments_.end()) return position;
+  if (place->second.is_distrusted) scan_from_disk(place);
   const std::uint64_t base = place->first.second;
   return std::clamp(base + place->second.gap_from(position - base).entry, position,
                     next_file_at(stream, position));
@@ -362,6 +401,13 @@ std::uint64_t Store::gap_until(StreamId stream, std::uint64_t position) {
   const std::uint64_t base = place->first.second;
   const std::uint32_t end = place->second.gap_from(position - base).end;
   return end == kNoEntry ? next_file : std::min(next_file, base + end);
+}
+
+bool Store::may_hold(StreamId stream, std::uint64_t position) {
+  if (held_until(stream, position) != position || patches_.contains({stream, position}))
+    return true;
+  const Place place = place_of(stream, position);
+  return place != segments_.end() && place->second.is_unread;
 }
 
 std::uint32_t Store::read(StreamId stream, std::uint64_t first, std::uint64_t last,
@@ -415,9 +461,10 @@ std::uint64_t Store::first_since(StreamId stream, std::uint64_t first, std::uint
   for (std::uint64_t end = last + 1; first < end;) {
     const std::uint64_t middle = first + (end - first) / 2;
     item.clear();
-    if (read(stream, middle, middle, 0, item) == 0) return middle;
-    if (load_le<std::uint64_t>(&item[kItemHeadBytes]) < time_ns) {
-      first = middle + 1;
+    std::uint64_t held = middle;
+    while (held < end && read(stream, held, held, 0, item) == 0) held = gap_until(stream, held);
+    if (held < end && load_le<std::uint64_t>(&item[kItemHeadBytes]) < time_ns) {
+      first = held + 1;
     } else {
       end = middle;
     }

@@ -27,8 +27,8 @@ class Store {
  public:
   static constexpr std::uint64_t kNoPosition = ~std::uint64_t{0};
 
-  // Only lists the folder. `files` outlives this.
-  explicit Store(FileSystem& files);
+  // Only lists the folder. `files` outlives this. With kRead, nothing may be appended or dropped.
+  explicit Store(FileSystem& files, raft::durable::OpenMode mode = raft::durable::OpenMode::kWrite);
 
   // The entry can be read after the next write().
   void append(StreamId stream, std::uint64_t position, Bytes payload);
@@ -48,8 +48,10 @@ class Store {
   std::uint64_t held_until(StreamId stream, std::uint64_t position);
   // The first position behind a lacking one that it may have; else kNoPosition.
   std::uint64_t gap_until(StreamId stream, std::uint64_t position);
+  // It has the entry, or a file that cannot be opened now may have it.
+  bool may_hold(StreamId stream, std::uint64_t position);
   // The first position of [first, last] whose time is not before `time_ns`, if the times ascend.
-  // One behind `last` if there is none, or a lacking one that it would have to look at.
+  // One behind `last` if there is none, or the beginning of a gap that may have it.
   std::uint64_t first_since(StreamId stream, std::uint64_t first, std::uint64_t last,
                             std::uint64_t time_ns);
 
@@ -61,6 +63,8 @@ class Store {
   // Each call of scrub_next() then reads one of the present files from the disk, to find damage.
   void begin_scrub();
   void scrub_next();
+  // held_until() reads each present file of the stream from the disk again. Id 0: of all streams.
+  void distrust(StreamId stream);
 
   // Of the files that it has read whole, to learn what they hold.
   std::uint64_t bytes_scanned() const { return bytes_scanned_; }
@@ -80,6 +84,8 @@ class Store {
     };
     bool is_scanned = false;
     bool is_doubtful = false;  // a read failed, so it may hold more
+    bool is_unread = false;    // and that failure may pass
+    bool is_distrusted = false;
     bool grows = false;
     bool replaces_file = false;          // `unwritten` has all of it
     std::uint32_t entries = 0;           // up to the last intact one
@@ -102,6 +108,7 @@ class Store {
   // The last file of the stream that begins at or before `position`, scanned; else the map's end.
   Place place_of(StreamId stream, std::uint64_t position);
   void scan(Place place);
+  void scan_from_disk(Place place);
   std::uint64_t next_file_at(StreamId stream, std::uint64_t position) const;
   bool has_payload(StreamId stream, std::uint64_t position, Bytes payload);
   void write_again(Place place, std::uint64_t position);
@@ -111,20 +118,24 @@ class Store {
   Bytes load(Place place, std::uint32_t offset, std::size_t bytes);
   // Null: it cannot be opened, and `why` says so.
   raft::durable::File* open(const Key& key, bool is_new, absl::Status& why);
+  // Flushes first, since Linux may forget the write errors of a file that nobody has open.
   void close(const Key& key);
+  void discard(const Key& key);
   Place remove(Place place);
   void fail(const absl::Status& status) { failure_.Update(status); }
 
   FileSystem& files_;
+  const raft::durable::OpenMode mode_;
   absl::btree_map<Key, Segment> segments_;
   absl::btree_set<Key> to_write_, unflushed_, to_flush_, to_scrub_;
+  absl::btree_set<Key> dirty_;  // open files that this process has written and not flushed
   // Payloads for gaps inside of files, by stream and position, until write().
   absl::btree_map<Key, std::vector<std::byte>> patches_;
   // The one used last is the first.
   std::list<std::pair<Key, std::unique_ptr<raft::durable::File>>> open_;
   std::vector<std::byte> buffer_;
   std::vector<std::byte> spare_;  // empty, for the next file with unwritten entries
-  bool has_load_failed_ = false;  // the latest one
+  bool has_load_failed_ = false, has_open_failed_ = false;  // of the latest one
   // Its failure may pass, so its zeros must not replace anything.
   bool must_load_again_ = false;
   bool may_scan_again_ = true;  // one doubtful file between two writes

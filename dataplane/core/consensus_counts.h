@@ -9,6 +9,7 @@
 
 #include "dataplane/base/histogram.h"
 #include "dataplane/base/ids.h"
+#include "dataplane/core/stream_counts.h"
 
 namespace ringroad {
 
@@ -58,6 +59,7 @@ struct ConsensusCounts {
   Nanos change_waits_for;            // the oldest change of members that was asked for here
   // Of the replicated state.
   Room keys, key_bytes, leases, sessions, program_log_bytes;
+  StreamCounts streams;
   // Sets of nodes have bit n - 1 for node n. These have lately sent messages of the other mode.
   std::uint64_t of_other_mode = 0;
 

@@ -13,6 +13,11 @@ std::uint64_t answers(const ConsensusCounts& counts) {
   return counts.answers[kOutcome];
 }
 
+template <std::uint8_t kState>
+std::uint64_t is_in_state(const ConsensusCounts& counts) {
+  return counts.streams.health.is(StreamState{kState});
+}
+
 constexpr Metric<ConsensusCounts> kConsensusMetrics[] = {
     {kGauge, "dist_raft_has_leader", "1 while this node knows a leader.",
      [](const ConsensusCounts& counts) -> std::uint64_t { return counts.leader != kNoNode; }},
@@ -90,6 +95,40 @@ constexpr Metric<ConsensusCounts> kConsensusMetrics[] = {
      [](const ConsensusCounts& counts) { return counts.program_log_bytes.used; }},
     {kGauge, "dist_registry_log_bytes_max", "The limit of dist_registry_log_bytes.",
      [](const ConsensusCounts& counts) { return counts.program_log_bytes.most; }},
+    {kGauge,
+     "dist_streams_state",
+     "1 while this member's streams are in this state, which `ringroad cluster status` explains.",
+     "state",
+     {{kStreamStateNames[0], is_in_state<0>},
+      {kStreamStateNames[1], is_in_state<1>},
+      {kStreamStateNames[2], is_in_state<2>},
+      {kStreamStateNames[3], is_in_state<3>},
+      {kStreamStateNames[4], is_in_state<4>},
+      {kStreamStateNames[5], is_in_state<5>}}},
+    {kGauge, "dist_streams_unchecked_entries",
+     "Entries that this member has yet to check or fetch.",
+     [](const ConsensusCounts& counts) { return counts.streams.health.entries_left; }},
+    {kGauge, "dist_streams_missing_entries",
+     "Entries that this member has to keep, and cannot get.",
+     [](const ConsensusCounts& counts) { return counts.streams.health.entries_missing; }},
+    {kGauge, "dist_streams_lost_entries",
+     "Entries that no member has, until an operator accepts the loss.",
+     [](const ConsensusCounts& counts) { return counts.streams.health.entries_lost; }},
+    {kGauge, "dist_streams_disk_free_bytes",
+     "Room on this member's disk; 0 before the cluster's first stream.",
+     [](const ConsensusCounts& counts) { return counts.streams.health.free_bytes; }},
+    {kGauge, "dist_streams_used", "Streams of all kinds, with one for each large entry.",
+     [](const ConsensusCounts& counts) { return counts.streams.streams; }},
+    {kGauge, "dist_streams_max", "The limit of dist_streams_used.",
+     [](const ConsensusCounts& counts) { return counts.streams.streams_max; }},
+    {kCounter, "dist_streams_fetched_entries_total",
+     "Entries that this member lacked, and fetched from a peer.",
+     [](const ConsensusCounts& counts) { return counts.streams.entries_fetched; }},
+    {kCounter, "dist_streams_damaged_files_total",
+     "Times that a file had lost entries when it was read again.",
+     [](const ConsensusCounts& counts) { return counts.streams.damaged_files; }},
+    {kCounter, "dist_streams_scrubbed_bytes_total", "Bytes that the background scrub has read.",
+     [](const ConsensusCounts& counts) { return counts.streams.bytes_scrubbed; }},
     {kCounter, "dist_raft_leader_elections_total", "Elections that this node won.",
      &ConsensusCounts::elections_won},
     {kCounter, "dist_raft_leader_changes_total",

@@ -64,7 +64,9 @@ enum class RegistryOutcome : std::uint8_t {
   kOtherMode = 17,    // not done: this mode of consensus has no such thing
   kUnknownKey = 18,   // not done: the named node has no key of its own, or an old founding
   // Of streams.
-  kLosesStream = 19,  // not done: no other member is known to have all entries of some stream
+  // Not done: it may drop a needed copy of a stream. An answer follows, with the reason as text,
+  // and `more` if waiting will help. So it may behind kLosesQuorum.
+  kLosesStream = 19,
 };
 inline constexpr std::uint8_t kRegistryOutcomes = 20;
 constexpr const char* name_of(RegistryOutcome outcome) {

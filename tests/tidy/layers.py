@@ -69,7 +69,7 @@ MAY_INCLUDE = {
     # It reaches the disk by the log's writer.
     "consensus/stream": BASE + ["consensus/core/node_set.h", "consensus/log/file_system.h",
                                 "consensus/log/log_channel.h", "consensus/machine",
-                                "dataplane/kernels/crc32c.h"],
+                                "dataplane/core/stream_counts.h", "dataplane/kernels/crc32c.h"],
     # It ends requests with the protocol's outcomes, and counts them.
     "consensus/replica": BASE + ["consensus/byzantine", "consensus/core", "consensus/log",
                                  "consensus/machine", "consensus/stream",
@@ -78,7 +78,7 @@ MAY_INCLUDE = {
     "consensus": ["dataplane", "drivers", "hugepages"],
     # Beacons carry addresses. The counts of consensus show whether it is well.
     "control/core": BASE + ["dataplane/core/consensus_counts.h", "dataplane/net/address.h",
-                            "dataplane/net/source_shares.h"],
+                            "dataplane/core/stream_counts.h", "dataplane/net/source_shares.h"],
     # It asks consensus as a program does, by the client library.
     "control": SYSTEM + READING + ["dataplane/aead/fips.h", "dataplane/client", "dataplane/core",
                                    "dataplane/host", "dataplane/kernels/choose.h",

@@ -22,7 +22,7 @@ void command(Driven& driven, fuzz::Input& input) {
   const std::uint64_t id = stream == nullptr ? 1 : stream->id.value, lease = 2 + small(2);
   const std::uint64_t near = (stream == nullptr ? 1 : stream->first) + small(4);
   const std::string payload = entry_of(std::string(small(50), 'x'));
-  switch (small(9)) {
+  switch (small(12)) {
     case 0:
       driven.apply(declare(name, {.is_queue = small(2) == 0,
                                   .is_temporary = small(8) == 0,
@@ -56,6 +56,15 @@ void command(Driven& driven, fuzz::Input& input) {
       break;
     case 7:
       driven.apply(clock_at(driven.machine().cluster_time() + seconds(small(32))));
+      break;
+    case 9:
+      driven.apply(small(2) == 0 ? raise_level(3) : accept_losses(name));
+      break;
+    case 10:
+      driven.apply(record_loss(name, StreamId{id}, near, near + small(4)));
+      break;
+    case 11:
+      driven.apply(configure(name, {.bytes_max = std::uint64_t{1} << small(12)}, small(64)));
       break;
     default:
       if (small(4) == 0) driven.apply(remove_stream(name));

@@ -68,6 +68,12 @@ class MemoryFileSystem : public FileSystem {
   Image image() const;
   Bytes& bytes_of(const std::string& name) { return *inodes_[names_.at(name)]; }
   bool has(const std::string& name) const { return names_.contains(name); }
+  std::vector<std::string> names_between(const std::string& first, const std::string& last) const {
+    std::vector<std::string> names;
+    for (auto at = names_.lower_bound(first); at != names_.end() && at->first <= last; ++at)
+      names.push_back(at->first);
+    return names;
+  }
   std::uint64_t used_bytes() const;
 
   absl::StatusOr<std::unique_ptr<File>> open(const std::string& name, OpenMode mode) override;

@@ -12,7 +12,6 @@ namespace ringroad::consensus {
 namespace {
 
 constexpr Nanos kFlightTime = microseconds(50);
-constexpr Nanos kStep = microseconds(50);
 constexpr char kCluster[] = "test";
 
 const durable::LogConfig kLogConfig{.segment_bytes = 256 * 1024};
@@ -60,12 +59,8 @@ void ReplicaCluster::Node::on_answer(std::uint64_t client, RegistryOutcome outco
 
 ReplicaCluster::ReplicaCluster(std::uint16_t nodes, const ReplicaConfig& config, std::uint64_t seed)
     : config_(config), prng_(seed) {
-  raft::ConfState members;
-  for (std::uint16_t i = 1; i <= nodes; ++i) members.voters.insert(NodeId{i});
-  for (std::uint16_t i = 1; i <= nodes; ++i) {
-    const Node& node = add_node(i);
-    RR_CHECK(durable::format(*node.files, kLogConfig, {kCluster, node.id, 1}, members).ok());
-  }
+  for (std::uint16_t i = 1; i <= nodes; ++i) first_members_.voters.insert(NodeId{i});
+  for (std::uint16_t i = 1; i <= nodes; ++i) format(i);
   for (std::uint16_t i = 1; i <= nodes; ++i) start(i);
 }
 
@@ -135,6 +130,18 @@ void ReplicaCluster::kill(std::uint16_t id) {
   node.log.reset();
 }
 
+void ReplicaCluster::cut_power(std::uint16_t id, durable::Unflushed unflushed) {
+  kill(id);
+  const auto& operations = files(id).operations;
+  replace_files(
+      id, after_crash(nodes_.at(id)->first_image, operations, operations.size(), unflushed, prng_));
+}
+
+void ReplicaCluster::format(std::uint16_t id) {
+  const Node& node = add_node(id);
+  RR_CHECK(durable::format(*node.files, kLogConfig, {kCluster, node.id, 1}, first_members_).ok());
+}
+
 bool ReplicaCluster::is_cut(NodeId a, NodeId b) const {
   return cut_.contains({std::min(a, b).value, std::max(a, b).value});
 }
@@ -150,7 +157,7 @@ void ReplicaCluster::isolate(std::uint16_t node) {
 }
 
 void ReplicaCluster::step() {
-  now_ = now_ + kStep;
+  now_ = now_ + step_;
   while (!flights_.empty() && flights_.front().at <= now_) {
     const Flight flight = std::move(flights_.front());
     flights_.pop_front();

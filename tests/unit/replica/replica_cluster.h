@@ -68,7 +68,14 @@ class ReplicaCluster {
   // The node must not run.
   void replace_files(std::uint16_t node, const durable::Image& image) {
     nodes_.at(node)->files = std::make_unique<durable::MemoryFileSystem>(image);
+    nodes_.at(node)->first_image = image;
   }
+  // Ends the node, and leaves of its files what a disk may keep.
+  void cut_power(std::uint16_t node, durable::Unflushed unflushed);
+  // A new node of Raft, or a new disk for one that does not run.
+  void format(std::uint16_t node);
+  // Time moves in such steps. Longer ones make minutes cheap.
+  void set_step(Nanos step) { step_ = step; }
   // While its disk is stalled, nothing that the node writes is done.
   void stall_disk(std::uint16_t node, bool is_stalled) { nodes_.at(node)->is_stalled = is_stalled; }
 
@@ -76,7 +83,7 @@ class ReplicaCluster {
   void cut(std::uint16_t a, std::uint16_t b);
   void isolate(std::uint16_t node);
   void heal() { cut_.clear(); }
-  // Sees each message of the Byzantine mode, and may change it.
+  // Sees each message of the Byzantine mode and of streams, and may change it.
   using Tamper = std::function<void(NodeId from, NodeId to, std::vector<std::byte>& message)>;
   void tamper(Tamper with) { tamper_ = std::move(with); }
 
@@ -124,6 +131,7 @@ class ReplicaCluster {
     ReplicaCluster* cluster = nullptr;
     NodeId id;
     std::unique_ptr<durable::MemoryFileSystem> files;
+    durable::Image first_image;  // of `files`
     std::unique_ptr<durable::LogWriter> log;
     std::unique_ptr<durable::LogChannel> channel;
     std::unique_ptr<durable::LogService> service;
@@ -146,7 +154,8 @@ class ReplicaCluster {
   std::optional<byzantine::Founding> founding_;
   Tamper tamper_;
   Prng prng_;
-  Nanos now_ = seconds(1);
+  raft::ConfState first_members_;
+  Nanos now_ = seconds(1), step_ = microseconds(50);
   std::map<std::uint16_t, std::unique_ptr<Node>> nodes_;
   std::set<std::pair<std::uint16_t, std::uint16_t>> cut_;
   std::deque<Flight> flights_;

@@ -3,81 +3,13 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tests/unit/replica/replica_cluster.h"
-#include "tests/unit/stream/requests.h"
+#include "tests/unit/stream/stream_cluster.h"
 
 namespace ringroad::consensus {
 namespace {
 
-using machine::Status;
 using machine::Verdict;
 using testing::HasSubstr;
-using Entries = std::map<std::uint64_t, std::string>;
-constexpr std::array<std::uint16_t, 3> kNodes = {1, 2, 3};
-
-bool is_ok(const Told& told) {
-  return told.outcome == RegistryOutcome::kDone && told.answer.status == Status::kOk;
-}
-std::string reason_in(const Told& told) {
-  return machine::text_of(machine::AnswerReader(told.bytes).rest());
-}
-Entries entries_in(const Told& told) {
-  Entries entries;
-  machine::AnswerReader reader(told.bytes);
-  for (machine::LogItem item; reader.take(item);) {
-    entries[item.position.value] = machine::text_of(item.payload);
-  }
-  return entries;
-}
-
-ReplicaConfig short_log_of_streams() {
-  ReplicaConfig config = short_log();
-  config.compaction_stream_bytes = 256 << 10;
-  return config;
-}
-
-class StreamCluster : public ReplicaCluster {
- public:
-  explicit StreamCluster(std::uint64_t seed = 1)
-      : ReplicaCluster(3, short_log_of_streams(), seed), chance_(seed) {}
-
-  // Each in a request of its own.
-  void add(std::uint16_t node, std::size_t count, std::size_t bytes = 200) {
-    for (std::size_t i = 0; i < count; ++i) {
-      const std::string text = std::to_string(kept.size()) + std::string(bytes, '.');
-      const std::string payload = machine::entry_of(text, 10 * (kept.size() + 1));
-      const Told said = told(node, machine::publish("t", {payload}));
-      ASSERT_TRUE(is_ok(said));
-      kept[said.answer.value] = payload;
-    }
-  }
-  Entries read(std::uint16_t node, std::string_view name = "t") {
-    Entries all;
-    for (std::uint64_t at = 1;; at = all.rbegin()->first + 1) {
-      const Told said = told(node, machine::read_stream(name, at));
-      EXPECT_TRUE(is_ok(said)) << "node " << node << " at " << at << ": " << name_of(said.outcome);
-      if (said.answer.count == 0) return all;
-      all.merge(entries_in(said));
-    }
-  }
-  void cut_power(std::uint16_t node, durable::Unflushed unflushed) {
-    kill(node);
-    const auto& operations = files(node).operations;
-    before_[node] = after_crash(before_[node], operations, operations.size(), unflushed, chance_);
-    replace_files(node, before_[node]);
-  }
-  std::vector<std::string> stream_files(std::uint16_t node) {
-    std::vector<std::string> names = *files(node).list();
-    std::erase_if(names, [](const std::string& name) { return !name.starts_with("stream-"); });
-    return names;
-  }
-
-  Entries kept;
-
- private:
-  Prng chance_;
-  std::map<std::uint16_t, durable::Image> before_;
-};
 
 class Streams : public testing::Test {
  protected:
@@ -192,8 +124,9 @@ TEST_F(Streams, TheScrubRepairsWhatNobodyReadsAlsoBehindAnEntryThatAllHaveLost) 
   const std::string file = cluster_.stream_files(1).at(0);
   for (const auto node : kNodes) cluster_.files(node).bytes_of(file).at(20) ^= std::byte{1};
   cluster_.files(2).bytes_of(file).resize(100);
+  cluster_.set_step(milliseconds(2));
   cluster_.run_for(seconds(610));
-  EXPECT_FALSE(cluster_.any(2).keeper().is_whole());
+  EXPECT_EQ(cluster_.health(2).entries_lost, 1U);
   stream::Store store(cluster_.files(2));
   EXPECT_EQ(store.held_until(stream::file_key_of(file)->first, 2), 301U);
 }
@@ -223,7 +156,7 @@ TEST_F(Streams, AGapThatNobodyCanFillDoesNotKeepOtherStreamsFromTheirRepair) {
   const auto asked = cluster_.ask(2, machine::read_stream("z", 1), seconds(9), Consistency::kStale);
   cluster_.run_until([&] { return cluster_.files(2).bytes_of(file).size() > bytes / 4; },
                      "a repair");
-  EXPECT_EQ(cluster_.await(asked).outcome, RegistryOutcome::kTimedOut);
+  EXPECT_EQ(entries_in(cluster_.await(asked))[1], machine::kLostEntry);
 }
 
 TEST_F(Streams, WhatIsDroppedOrRemovedLeavesTheDisk) {

@@ -2,7 +2,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <numeric>
+
 #include "consensus/replica/room.h"
+#include "dataplane/base/prng.h"
 #include "tests/unit/stream/requests.h"
 
 namespace ringroad::machine {
@@ -82,6 +85,91 @@ TEST_F(StreamIndex, ATopicKeepsNearlyItsLimitAndNoMore) {
   }
   EXPECT_GE(find("t")->bytes, 15'000U);
   EXPECT_LE(find("t")->spans.size(), 17U);
+}
+
+TEST_F(StreamIndex, ASmallerLimitKeepsTheNewestEntriesThatFit) {
+  apply(raise_level(3));
+  for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+    Prng chance(seed);
+    apply(remove_stream("t"));
+    apply(declare("t"));
+    std::vector<std::uint64_t> sizes;
+    for (int run = 0; run < 30; ++run) {
+      const std::size_t bytes = 8 + chance.below(std::uint64_t{8} << chance.below(14));
+      sizes.insert(sizes.end(),
+                   add("t", 1 + chance.below(std::min(4000UL, 200'000 / bytes)), bytes).count,
+                   bytes);
+    }
+    EXPECT_LT(find("t")->spans.size(), 300U);
+    const std::uint64_t limit = 100'000 + chance.below(find("t")->bytes - 100'000);
+    apply(configure("t", {.bytes_max = limit}, kSetsBytes));
+    const auto first = sizes.begin() + static_cast<std::ptrdiff_t>(find("t")->first - 1);
+    const std::uint64_t kept = std::accumulate(first, sizes.end(), std::uint64_t{0});
+    EXPECT_EQ(find("t")->bytes, kept);
+    EXPECT_LE(kept, limit);
+    EXPECT_GT(kept + first[-1], limit - limit / 16) << "seed " << seed;
+  }
+  apply(configure("t", {.bytes_max = 1}, kSetsBytes));
+  EXPECT_EQ(find("t")->first, find("t")->last) << "the newest one stays";
+}
+
+TEST_F(StreamIndex, ASmallerLimitCutsASpanOfLevelTwo) {
+  apply(declare("t"));
+  add("t", 3000);
+  Request smaller;
+  const auto bytes = encoded(declare("t", {.bytes_max = 250'000}));
+  ASSERT_EQ(decode(bytes, kLevelKnown, smaller), Status::kOk);
+  EXPECT_EQ(driven_.machine().state().streams.level_needed(smaller), kLevelLosses);
+  apply(raise_level(3));
+  apply(smaller);
+  EXPECT_EQ(find("t")->first, 501U);
+  add("t", 10);
+  EXPECT_EQ(find("t")->first, 511U);
+}
+
+TEST_F(StreamIndex, ASettingThatIsLeftOutStays) {
+  Keep keep{
+      .when_full = WhenFull::kWait, .copies = 1, .bytes_max = 10ULL << 30, .age_max = seconds(9)};
+  apply(declare("t", keep));
+  apply(declare("q", kQueue));
+  EXPECT_EQ(apply(configure("t", {.copies = 3}, kSetsCopies)).status, Status::kUnsupported);
+  apply(raise_level(3));
+  apply(configure("t", {.copies = 3}, kSetsCopies));
+  keep.copies = 3;
+  EXPECT_TRUE(find("t")->keep == keep);
+  EXPECT_EQ(apply(configure("q", keep, kSetsAge)).status, Status::kCompareFailed);
+}
+
+TEST_F(StreamIndex, AnAgeWaitsForTheFollowersOfATopicThatWaits) {
+  apply(declare("t", {.when_full = WhenFull::kWait, .age_max = seconds(16)}));
+  apply(seek("t", "slow", 1));
+  add("t", 3);
+  apply(raise_level(3));
+  apply(clock_at(seconds(100)));
+  EXPECT_EQ(find("t")->first, 1U);
+  apply(seek("t", "slow", 4, find("t")->id.value));
+  apply(clock_at(seconds(101)));
+  EXPECT_EQ(find("t")->first, 4U);
+}
+
+TEST_F(StreamIndex, EachLostEntryCountsOnceAndAJobThatIsDoneDoesNot) {
+  apply(raise_level(3));
+  apply(declare("q", kQueue));
+  add("q", 20);
+  const std::uint64_t lease = worker();
+  taken(lease, 3);
+  settled(lease, {.position = 2, .attempt = 1});
+  const auto lose = [&](std::uint64_t first, std::uint64_t last) {
+    apply(record_loss("q", find("q")->id, first, last));
+    return driven_.machine().state().streams.lost_entries();
+  };
+  EXPECT_EQ(lose(1, 5), 4U);
+  EXPECT_EQ(lose(9, 9), 5U);
+  EXPECT_EQ(lose(3, 10), 9U);
+  EXPECT_EQ(apply(accept_losses("q")).value, 9U);
+  EXPECT_EQ(lose(1, 10), 0U);
+  EXPECT_EQ(lose(19, 99), 2U);
+  EXPECT_EQ(find("q")->lost, (LostRanges{{10, 1}, {20, 19}}));
 }
 
 TEST_F(StreamIndex, EntriesGoByAgeNotBeforeAndATemporaryStreamWithThem) {

@@ -1,5 +1,5 @@
 test('stream', executable('stream_test', 'index_test.cc', 'cluster_test.cc', 'rights_test.cc',
-    '../replica/replica_cluster.cc',
+    'durability_test.cc', '../replica/replica_cluster.cc',
     override_options: hot_options,
     dependencies: [consensus_replica_dep, memory_files_dep, gtest_dep, gmock_dep]),
   suite: 'sim', protocol: 'gtest', timeout: 300)
@@ -8,7 +8,7 @@ test('stream_store', executable('store_test', 'store_test.cc',
   suite: 'unit', protocol: 'gtest', timeout: 120)
 # With an index of its own, in which mistakes can be planted.
 test('stream_histories', executable('histories_test', 'histories_test.cc',
-    '../../../consensus/machine/streams.cc',
+    stream_index_sources,
     override_options: hot_options,
     cpp_args: '-DRINGROAD_PLANTED_STREAM_BUGS', dependencies: [consensus_machine_dep, gtest_dep]),
   suite: 'sim', protocol: 'gtest', timeout: 600)

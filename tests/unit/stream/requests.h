@@ -29,6 +29,23 @@ inline OfStream declare(std::string_view name, const Keep& keep = {}) {
   append_item(keep, made.value);
   return made;
 }
+inline OfStream configure(std::string_view name, const Keep& keep, std::uint32_t settings) {
+  OfStream made = declare(name, keep);
+  made.request.kind = Kind::kConfigure;
+  made.request.limit = settings;
+  return made;
+}
+inline Request record_loss(std::string_view name, StreamId stream, std::uint64_t first,
+                           std::uint64_t last) {
+  return {.kind = Kind::kRecordLoss,
+          .key = bytes_of(name),
+          .revision = Revision{last},
+          .position = LogPosition{first},
+          .after = stream.value};
+}
+inline Request accept_losses(std::string_view name) {
+  return {.kind = Kind::kAcceptLosses, .key = bytes_of(name)};
+}
 inline OfStream publish(std::string_view name, const std::vector<std::string>& payloads) {
   OfStream made{{.kind = Kind::kPublish, .key = bytes_of(name)}};
   for (const std::string& payload : payloads) append_item(EntryItem{bytes_of(payload)}, made.value);

@@ -1,0 +1,208 @@
+#include "consensus/machine/retention.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "consensus/machine/planted.h"
+
+namespace ringroad::machine {
+
+namespace {
+
+constexpr std::uint64_t kSpansOfLimit = 16;
+constexpr std::size_t kCoarseSpansMax = 64;
+constexpr std::uint64_t kNewSpanBytesMax = 4096;
+constexpr std::uint64_t kEntriesBetweenMerges = 128;
+// A queue's spans tell the age of its oldest job.
+constexpr Nanos kQueueSpanTime = seconds(1);
+
+bool has_fine_spans(const Stream& stream, Level level) {
+  return level >= kLevelLosses && !stream.keep.is_queue && !stream.keep.is_temporary &&
+         !planted(Bug::kCoarseSpans);
+}
+
+bool is_too_long(const Stream& stream, Nanos time) {
+  const Nanos most = stream.keep.is_queue ? kQueueSpanTime : stream.keep.age_max / kSpansOfLimit;
+  return most > Nanos{} && time >= most;
+}
+
+bool needs_span(const Stream& stream, std::uint64_t bytes, Nanos now, bool is_fine) {
+  if (stream.spans.empty()) return true;
+  const Stream::Span& span = stream.spans.back();
+  const std::uint64_t share = stream.keep.bytes_max / kSpansOfLimit;
+  return (is_fine ? span.bytes + bytes > std::min(share, kNewSpanBytesMax) : span.bytes >= share) ||
+         is_too_long(stream, now - span.begun);
+}
+
+void join_smallest_spans(std::vector<Stream::Span>& spans) {
+  auto least = spans.begin();
+  for (auto at = least; at + 1 != spans.end(); ++at) {
+    if (at[0].bytes + at[1].bytes < least[0].bytes + least[1].bytes) least = at;
+  }
+  least[1].bytes += least->bytes;
+  least[1].begun = least->begun;
+  spans.erase(least);
+}
+
+void merge_older_spans(Stream& stream) {
+  std::uint64_t newer_bytes = 0;
+  auto merged = stream.spans.rbegin();
+  for (auto older = merged + 1; older != stream.spans.rend(); ++older) {
+    const std::uint64_t share = std::min(newer_bytes, stream.keep.bytes_max) / kSpansOfLimit;
+    if (older->bytes + merged->bytes <= share &&
+        !is_too_long(stream, merged->ended - older->begun)) {
+      merged->bytes += older->bytes;
+      merged->begun = older->begun;
+    } else {
+      newer_bytes += merged->bytes;
+      *++merged = *older;
+    }
+  }
+  stream.spans.erase(stream.spans.begin(), std::prev(merged.base()));
+}
+
+// False: the whole span has to go.
+bool cut_first_span(Stream& stream, std::uint64_t excess_bytes, bool keeps_last) {
+  Stream::Span& span = stream.spans.front();
+  if (span.bytes <= stream.keep.bytes_max / kSpansOfLimit) return false;
+  const std::uint64_t entries = span.last + 1 - stream.first;
+  const std::uint64_t each = std::max<std::uint64_t>(span.bytes / entries, 1);
+  const std::uint64_t wanted = (excess_bytes + each - 1) / each;
+  if (wanted >= entries && !keeps_last) return false;
+  const std::uint64_t count = std::min(wanted, entries - 1);
+  const std::uint64_t bytes = std::min(count * each, span.bytes);
+  stream.first += count;
+  span.bytes -= bytes;
+  stream.bytes -= bytes;
+  return true;
+}
+
+bool is_first_span_unread(const Stream& stream) {
+  return stream.slowest()->second + (planted(Bug::kUnreadDropped) ? 1 : 0) <=
+         stream.spans.front().last;
+}
+
+std::uint64_t entries_needed(const Stream& stream, std::uint64_t first, std::uint64_t last) {
+  if (first > last) return 0;
+  const auto count = [&](const auto& jobs) {
+    return static_cast<std::uint64_t>(
+        std::distance(jobs.lower_bound(first), jobs.upper_bound(last)));
+  };
+  return count(stream.held) + count(stream.returned) + last + 1 -
+         std::clamp(stream.next, first, last + 1);
+}
+
+void join_closest_losses(Stream& stream) {
+  const auto gap_behind = [](auto range) { return std::next(range)->second - range->first; };
+  auto closest = stream.lost.begin();
+  for (auto at = closest; std::next(at) != stream.lost.end(); ++at) {
+    if (gap_behind(at) < gap_behind(closest)) closest = at;
+  }
+  std::next(closest)->second = closest->second;
+  stream.lost.erase(closest);
+}
+
+}  // namespace
+
+void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, Level level) {
+  const bool is_fine = has_fine_spans(stream, level);
+  if (needs_span(stream, bytes, now, is_fine)) {
+    if (stream.spans.size() >= (is_fine ? kSpansMax : kCoarseSpansMax)) {
+      join_smallest_spans(stream.spans);
+    }
+    stream.spans.push_back({.begun = now, .ended = now});
+  }
+  Stream::Span& span = stream.spans.back();
+  span.last = ++stream.last;
+  span.bytes += bytes;
+  span.ended = now;
+  stream.bytes += bytes;
+  if (is_fine && stream.last % kEntriesBetweenMerges == 0) merge_older_spans(stream);
+}
+
+bool make_room(Stream& stream, std::uint64_t bytes, Level level) {
+  while (!stream.spans.empty() && stream.bytes + bytes > stream.keep.bytes_max) {
+    const bool may_drop = stream.keep.when_full == WhenFull::kDropOldest ||
+                          (!stream.followers.empty() && !is_first_span_unread(stream));
+    if (!may_drop) return false;
+    const bool keeps_last = bytes == 0 && stream.spans.size() == 1;
+    if (has_fine_spans(stream, level) &&
+        cut_first_span(stream, stream.bytes + bytes - stream.keep.bytes_max, keeps_last)) {
+      break;
+    }
+    drop_span(stream);
+  }
+  return true;
+}
+
+void drop_span(Stream& stream) {
+  stream.first = std::max(stream.first, stream.spans.front().last + 1);
+  stream.bytes -= stream.spans.front().bytes;
+  stream.spans.erase(stream.spans.begin());
+  stream.lost.erase(stream.lost.begin(), stream.lost.lower_bound(stream.first));
+}
+
+// A stream with jobs in work needs each reading, since any lease may have ended.
+Nanos due_of(const Stream& stream, Level level) {
+  if (!stream.held.empty()) return Nanos{};
+  const Keep& keep = stream.keep;
+  if (keep.age_max == Nanos{}) return kNever;
+  if (stream.spans.empty()) return keep.is_temporary ? stream.used_at + keep.age_max : kNever;
+  const bool waits = level >= kLevelLosses && keep.when_full == WhenFull::kWait &&
+                     !keep.is_temporary && !stream.followers.empty() &&
+                     is_first_span_unread(stream);
+  return waits ? kNever : stream.spans.front().ended + keep.age_max;
+}
+
+bool has_spans_too_large_for(const Stream& stream, std::uint64_t bytes_max) {
+  const auto is_large = [&](const auto& span) {
+    return span.bytes > bytes_max / kSpansOfLimit * 2;
+  };
+  return has_fine_spans(stream, kLevelLosses) && bytes_max < stream.keep.bytes_max &&
+         std::ranges::any_of(stream.spans, is_large);
+}
+
+bool has_valid_spans(const Stream& stream, Nanos clock) {
+  std::uint64_t last = stream.first - 1, bytes = 0;
+  for (const Stream::Span& span : stream.spans) {
+    if (span.last <= last || span.bytes > 4 * kKeptBytesMax - bytes) return false;
+    if (span.begun < Nanos{} || span.begun > span.ended || span.ended > clock) return false;
+    last = span.last;
+    bytes += span.bytes;
+  }
+  return last == stream.last;
+}
+
+// ---- lost entries ----
+
+std::uint64_t lost_until(const LostRanges& lost, std::uint64_t position) {
+  const auto range = lost.lower_bound(position);
+  return range != lost.end() && range->second <= position ? range->first + 1 : position;
+}
+
+std::uint64_t add_lost(Stream& stream, std::uint64_t first, std::uint64_t last) {
+  first = std::max(first, stream.first);
+  last = std::min(last, stream.last);
+  if (first > last) return 0;
+  std::uint64_t added = entries_needed(stream, first, last), from = first, to = last;
+  for (auto known = stream.lost.lower_bound(first - 1);
+       known != stream.lost.end() && known->second <= last + 1; known = stream.lost.erase(known)) {
+    added -= entries_needed(stream, std::max(first, known->second), std::min(last, known->first));
+    from = std::min(from, known->second);
+    to = std::max(to, known->first);
+  }
+  stream.lost[to] = from;
+  if (stream.lost.size() > kLostRangesMax) join_closest_losses(stream);
+  return added;
+}
+
+bool has_valid_losses(const Stream& stream) {
+  std::uint64_t before = 0;
+  for (const auto& [last, first] : stream.lost) {
+    if (first <= before || first > last) return false;
+    before = last;
+  }
+  return before <= stream.last;
+}
+
+}  // namespace ringroad::machine

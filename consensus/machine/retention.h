@@ -1,0 +1,31 @@
+// Which entries a stream keeps. The index knows their sizes and ages only in spans, and drops a
+// span as a whole. A span holds at most about a sixteenth of the stream's limit.
+//
+// From level 3 on, a topic's span also holds at most a sixteenth of the bytes behind it, or 4 KiB,
+// or one entry (an exponential histogram: Datar, Gionis, Indyk and Motwani, 2002). So the spans fit
+// any smaller limit, too. One that is too large all the same is cut as if its entries were equal.
+//
+// Pure.
+#pragma once
+
+#include "consensus/machine/streams.h"
+
+namespace ringroad::machine {
+
+// Counts a further entry.
+void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, Level level);
+// Drops old entries, as far as it may, until `bytes` more fit. An empty stream takes any size.
+[[nodiscard]] bool make_room(Stream& stream, std::uint64_t bytes, Level level);
+void drop_span(Stream& stream);
+// When the stream next needs a reading of the clock.
+Nanos due_of(const Stream& stream, Level level);
+// Whether the rules of level 2 would drop much more than that limit asks for.
+bool has_spans_too_large_for(const Stream& stream, std::uint64_t bytes_max);
+bool has_valid_spans(const Stream& stream, Nanos clock);
+
+// Enters a range into `stream.lost`. Returns how many of its entries are new there, without jobs
+// that are done.
+std::uint64_t add_lost(Stream& stream, std::uint64_t first, std::uint64_t last);
+bool has_valid_losses(const Stream& stream);
+
+}  // namespace ringroad::machine

@@ -1,0 +1,84 @@
+// Requests for a backup (consensus/stream/backup_source.h). A member makes one at a time.
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "consensus/machine/stream_names.h"
+#include "consensus/replica/replica.h"
+#include "dataplane/base/text_bytes.h"
+
+namespace ringroad::consensus {
+
+namespace {
+
+// A backup that nobody continues gives way to a new one after the first, and ends after the second.
+constexpr Nanos kBackupIdleMin = seconds(3), kBackupIdleMax = seconds(60);
+
+}  // namespace
+
+void Replica::begin_backup(RequestSlot slot) {
+  if (!may_raise_level()) {
+    return refuse(slot, {.status = machine::Status::kUnsupported},
+                  "the Byzantine mode keeps only keys; mend: ringroad registry backup");
+  }
+  const bool is_done = backup_.source != nullptr && backup_.source->is_done();
+  if (backup_.id != 0 && !is_done && now_ - backup_.asked_at < kBackupIdleMin) {
+    return refuse(slot, {.status = machine::Status::kNoRoom},
+                  "this node makes another backup; mend: wait, or ask another node (--node N)");
+  }
+  backup_ = {.id = ++last_context_ % (std::uint64_t{1} << 52) + 1, .asked_at = now_, .source = {}};
+  tend_backup();
+  answer(slot, RegistryOutcome::kDone, {.value = backup_.id});
+}
+
+// The latest page can be asked for again.
+void Replica::answer_backup(RequestSlot slot) {
+  const machine::Request request = requests_.at(slot).decoded();
+  if (request.after == 0) return begin_backup(slot);
+  const std::uint64_t pages = backup_.source == nullptr ? 0 : backup_.source->pages();
+  if (request.after != backup_.id || request.position.value - pages > 1) {
+    return refuse(slot, {.status = machine::Status::kCompacted},
+                  "this backup has ended: the node was restarted, or took over the leader's state, "
+                  "or nobody continued the backup; mend: begin it again");
+  }
+  backup_.asked_at = now_;
+  if (backup_.source == nullptr) {
+    if (writing_ != nullptr) return ask_again_soon(slot);
+    backup_.source = std::make_unique<stream::BackupSource>(
+        machine_->state(), std::min(config_.answer_bytes_max, config_.message_bytes_max) -
+                               machine::kAnswerHeaderBytes);
+  }
+  if (request.position.value > pages) {
+    if (std::optional<stream::Read> read = backup_.source->make_page()) {
+      read->token = token_of(slot);
+      return keeper_.read(*std::move(read));
+    }
+  }
+  const machine::Bytes page = backup_.source->page();
+  answer(slot, RegistryOutcome::kDone, machine::AnswerReader(page).answer(), page);
+}
+
+void Replica::on_backup_read(RequestSlot slot, const stream::Read& read) {
+  const machine::Streams& streams = machine_->state().streams;
+  if (requests_.at(slot).decoded().after != backup_.id || backup_.source->on_read(read, streams)) {
+    return answer_backup(slot);
+  }
+  const auto owner = streams.find(read.home);
+  refuse(slot, {.status = machine::Status::kNotFound},
+         absl::StrCat("no member that answers has some entries of ",
+                      owner == streams.map().end()
+                          ? "a stream that is gone"
+                          : machine::stream_words(text_in(owner->first.bytes())),
+                      "; mend: start or remove the members that are down, make room on full "
+                      "disks, and begin again"));
+}
+
+void Replica::tend_backup() {
+  if (now_ - backup_.asked_at > kBackupIdleMax) {
+    backup_ = {};
+  } else if (machine_->level() >= machine::kLevelStreams &&
+             (backup_.source == nullptr || !backup_.source->is_done())) {
+    keeper_.hold_files(now_);
+  }
+}
+
+}  // namespace ringroad::consensus

@@ -1,0 +1,64 @@
+// A backup of a running member, page by page: the replicated state at one index, and then the
+// entries that its streams had at that index. Meanwhile no member removes a file
+// (Keeper::hold_files()).
+//
+// A `back up` request without an id begins one, and gets the id as its answer's `value`. The state
+// is taken with page 1, when the peers hold their files. In the answer with a page:
+//
+//   value      the stream whose entries follow, as in `read stream`; 0: bytes of a snapshot follow
+//   count      entries that were left out, since they are lost
+//   next       about how many bytes all pages have
+//   more       it is not the last one
+//
+// Pure; the replica's thread's.
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "consensus/machine/snapshot.h"
+#include "consensus/stream/remote_reads.h"
+
+namespace ringroad::stream {
+
+class BackupSource {
+ public:
+  // Invariant: no snapshot of the state is being written. The state outlives this.
+  BackupSource(machine::State& state, std::size_t page_bytes);
+
+  // Makes the next page. Or it returns what has to be read for that, for on_read().
+  std::optional<Read> make_page();
+  // False: entries are lacking that are not known to be lost. A repeated read is ignored.
+  [[nodiscard]] bool on_read(const Read& read, const machine::Streams& now);
+  std::uint64_t pages() const { return pages_; }
+  machine::Bytes page() const { return page_; }  // the latest
+  bool is_done() const { return !uses_state() && state_pages_.empty() && parts_.empty(); }
+
+  // The member can make no snapshot of its own meanwhile.
+  bool uses_state() const { return writer_ != nullptr; }
+  // Puts a further page of the state aside, so that this ends without waiting for the client.
+  void copy_state();
+
+ private:
+  // What is left of a stream.
+  struct Part {
+    machine::Blob name;
+    machine::StreamId id;
+    std::uint8_t copies = 0;
+    std::uint64_t first = 0, last = 0;
+    machine::LostRanges lost;
+  };
+
+  void set_page(machine::StreamId stream, machine::Bytes bytes, std::uint32_t lost);
+
+  const std::size_t page_bytes_;
+  std::unique_ptr<machine::SnapshotWriter> writer_;
+  std::deque<std::vector<std::byte>> state_pages_;
+  std::deque<Part> parts_;
+  std::uint64_t bytes_expected_ = 0, pages_ = 0;
+  std::vector<std::byte> page_;
+};
+
+}  // namespace ringroad::stream

@@ -1,0 +1,36 @@
+// Where the log in memory still has the entries of streams. They are a further copy of the newest
+// entries, for when the files are damaged.
+//
+// Pure; the replica's thread's.
+#pragma once
+
+#include <deque>
+
+#include "consensus/machine/streams.h"
+#include "consensus/stream/remote_reads.h"
+
+namespace ringroad::stream {
+
+class LogCopies {
+ public:
+  // The payloads stay valid while the log has that index.
+  void add(raft::Index index, const machine::StreamNews& news);
+  // Call it before each serve().
+  void forget_before(raft::Index first);
+  // For a read that is lacking: gives it entries, or ends its gap where the log has some.
+  void serve(Read& read, std::size_t items_bytes_max) const;
+
+ private:
+  // Entries that follow each other in one command.
+  struct Run {
+    std::uint64_t first = 0;
+    machine::Bytes payload;  // of the first
+    machine::Bytes others;   // a row of machine::EntryItem
+  };
+  using Key = std::pair<machine::StreamId, std::uint64_t>;  // with the last position
+
+  absl::btree_map<Key, Run> runs_;
+  std::deque<std::pair<raft::Index, Key>> by_index_;
+};
+
+}  // namespace ringroad::stream
