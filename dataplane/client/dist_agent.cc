@@ -141,6 +141,15 @@ dist_agent_error_t dist_agent_next_many(dist_agent_source_t* source, int64_t tim
   });
 }
 
+uint64_t dist_agent_skipped(dist_agent_source_t* follower) {
+  std::uint64_t skipped = 0;
+  (void)with_agent(agent_of(follower), [&](Agent&, Lock&) {
+    skipped = follower->source->skipped();
+    return DIST_AGENT_OK;
+  });
+  return skipped;
+}
+
 void dist_agent_notify(dist_agent_source_t* source, void (*on_ready)(void* context),
                        void* context) {
   (void)with_agent(agent_of(source), [&](Agent&, Lock&) {

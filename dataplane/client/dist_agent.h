@@ -123,6 +123,9 @@ DIST_NET_API dist_agent_error_t dist_agent_next_many(dist_agent_source_t* source
                                                      int64_t timeout_ms,
                                                      const dist_agent_message_t** messages,
                                                      size_t count, size_t* taken);
+/* Events that a follower has skipped behind its latest one, since the cluster has lost them. The
+ * next event counts them as `missed`; this tells of them while none comes. */
+DIST_NET_API uint64_t dist_agent_skipped(dist_agent_source_t* follower);
 /* For an event loop: `on_ready` is called when the source has a message after it had none, and when
  * it ends. It runs in any thread that uses the agent, and must not call this library. Then take
  * messages with a timeout of 0, until there are none. NULL ends the calls. */
@@ -196,7 +199,10 @@ typedef enum {
   DIST_AGENT_REFUSE = 3        /* as WAIT, but DIST_AGENT_FULL comes at once */
 } dist_agent_full_t;
 
-/* 0 is the default of each. */
+#define DIST_AGENT_NO_AGE UINT64_MAX     /* as `age_max_ms`: takes an age away */
+#define DIST_AGENT_ALL_COPIES UINT32_MAX /* as `copies`: all members again */
+
+/* 0 leaves a setting as it is; a new stream gets the default. */
 typedef struct {
   uint64_t bytes_max;  /* default 1 GiB. Each entry counts 32 more, and its sender's name */
   uint64_t age_max_ms; /* of topics; default: none */
@@ -206,7 +212,7 @@ typedef struct {
   uint32_t copies;       /* 1, 3 or 5 members keep it on their disks; default: all members */
 } dist_agent_keep_t;
 
-/* Makes a stream, or gives it new limits. A topic keeps nothing until it is declared. Queues,
+/* Makes a stream, or changes some settings. A topic keeps nothing until it is declared. Queues,
  * inboxes and dead letters are also made by their first entry, with the defaults. */
 DIST_NET_API dist_agent_error_t dist_agent_declare(dist_agent_t* agent, dist_agent_stream_t kind,
                                                    const char* name, const dist_agent_keep_t* keep,

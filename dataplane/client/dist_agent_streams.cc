@@ -9,19 +9,48 @@ dist_agent_error_t read_keep(const dist_agent_keep_t& asked, machine::Keep& keep
   if (const auto error = check_enum(asked.when_full, DIST_AGENT_REFUSE, "when_full")) return error;
   if (asked.bytes_max != 0) keep.bytes_max = std::min(asked.bytes_max, machine::kKeptBytesMax);
   keep.age_max = milliseconds(static_cast<std::int64_t>(std::min(asked.age_max_ms, kMsMax)));
+  if (asked.age_max_ms == DIST_AGENT_NO_AGE) keep.age_max = {};
   if (asked.when_full != DIST_AGENT_FULL_DEFAULT) {
     keep.when_full = static_cast<machine::WhenFull>(asked.when_full - DIST_AGENT_DROP_OLDEST);
   }
   if (asked.attempts_max != 0) keep.attempts_max = asked.attempts_max;
   if (asked.patience_ms != 0) keep.patience = milliseconds(asked.patience_ms);
-  if (asked.copies != 0 && asked.copies != 1 && asked.copies != 3 && asked.copies != 5) {
+  const std::uint32_t copies = asked.copies == DIST_AGENT_ALL_COPIES ? 0 : asked.copies;
+  if (copies != 0 && copies != 1 && copies != 3 && copies != 5) {
     return invalid("a stream has 1, 3 or 5 copies, not " + std::to_string(asked.copies));
   }
-  keep.copies = static_cast<std::uint8_t>(asked.copies);
+  keep.copies = static_cast<std::uint8_t>(copies);
   if (machine::is_valid(keep)) return DIST_AGENT_OK;
   return invalid(keep.attempts_max > machine::kAttemptsMax
                      ? "a job has at most 1000 attempts"
                      : "a queue keeps each job until it is done: it has no age, and drops none");
+}
+
+std::uint32_t settings_in(const dist_agent_keep_t& asked) {
+  const auto bit = [](std::uint64_t value, std::uint32_t setting) { return value ? setting : 0; };
+  return bit(asked.bytes_max, machine::kSetsBytes) | bit(asked.age_max_ms, machine::kSetsAge) |
+         bit(asked.when_full, machine::kSetsWhenFull) | bit(asked.copies, machine::kSetsCopies) |
+         bit(asked.attempts_max, machine::kSetsAttempts) |
+         bit(asked.patience_ms, machine::kSetsPatience);
+}
+
+// It looks first, since a change raises the cluster to level 3. A cluster that cannot have that
+// level gets all settings, so a change by another program at that moment may be undone.
+dist_agent_error_t configure(Agent& agent, Lock& lock, const std::string& stream,
+                             const machine::Keep& asked, std::uint32_t settings, Nanos deadline) {
+  machine::Keep present = asked;
+  const auto error = list_streams(agent, lock, stream, stream + '\0', deadline,
+                                  [&](const auto& item) { present = item.keep; });
+  const machine::Keep wanted = with_settings(present, asked, settings);
+  if (error != DIST_AGENT_OK || wanted == present) return error;
+  Buffer value;
+  const RegistryQuestion all = declaration(stream, wanted, false, value);
+  RegistryQuestion some = all;
+  some.request.kind = Kind::kConfigure;
+  some.request.limit = settings;
+  Reply reply = agent.line().ask(lock, some, deadline);
+  if (reply.error == DIST_REGISTRY_UNSUPPORTED) reply = agent.line().ask(lock, all, deadline);
+  return reply.ok() ? DIST_AGENT_OK : reply.fail(stream_words(stream));
 }
 
 dist_agent_stream_info_t info_of(const machine::StreamItem& item) {
@@ -97,10 +126,12 @@ dist_agent_error_t dist_agent_declare(dist_agent_t* agent, dist_agent_stream_t k
     machine::Keep kept = default_keep(stream);
     if (const auto error = read_keep(keep ? *keep : dist_agent_keep_t{}, kept)) return error;
     Buffer value;
-    const Reply reply =
-        self.line().ask(lock, declaration(stream, kept, false, value), deadline_in(timeout_ms));
+    const Nanos deadline = deadline_in(timeout_ms);
+    const Reply reply = self.line().ask(lock, declaration(stream, kept, true, value), deadline);
     if (kind == DIST_AGENT_TOPIC) self.live_topics.erase(name);
-    return reply.ok() ? DIST_AGENT_OK : reply.fail(stream_words(stream));
+    if (!reply.ok()) return reply.fail(stream_words(stream));
+    const std::uint32_t settings = keep ? settings_in(*keep) : 0;
+    return settings == 0 ? DIST_AGENT_OK : configure(self, lock, stream, kept, settings, deadline);
   });
 }
 

@@ -241,6 +241,8 @@ class Source {
     internal::check(error);
     return Message(source_.get_deleter().agent, message);
   }
+  // See dist_agent_skipped().
+  std::uint64_t skipped() const { return dist_agent_skipped(source_.get()); }
   // Stops serving or following. Its messages live on.
   void close() { source_.reset(); }
   dist_agent_source_t* handle() const { return source_.get(); }
@@ -363,14 +365,15 @@ class [[nodiscard]] Server {
 
 // ---- Streams -----------------------------------------------------------------------------------
 
-// The limits of a stream, as dist_agent_keep_t has them. Zero is the default of each.
+// The limits of a stream, as in dist_agent_keep_t. Zero leaves one as it is, or is the default
+// for a new stream. kForever takes an age away, and DIST_AGENT_ALL_COPIES a number of copies.
 struct Keep {
   std::uint64_t bytes_max = 0;
   Duration age_max{};
   dist_agent_full_t when_full = DIST_AGENT_FULL_DEFAULT;
   std::uint32_t attempts_max = 0;
   Duration patience{};
-  std::uint32_t copies = 0;  // 1, 3 or 5 members keep it on their disks; 0: all
+  std::uint32_t copies = 0;  // 1, 3 or 5 members keep it on their disks; by default all
 };
 
 // As dist_agent_stream_info_t.
@@ -674,10 +677,10 @@ class Agent {
     declare(DIST_AGENT_TOPIC, topic_name, keep, timeout);
     return topic(topic_name);
   }
-  // Makes a stream, or gives it new limits.
+  // Makes a stream, or changes some settings.
   void declare(dist_agent_stream_t kind, std::string_view stream, const Keep& keep = {},
                Duration timeout = kDefaultTimeout) const {
-    const auto age_ms = std::max<std::int64_t>(internal::to_ms(keep.age_max), 0);
+    const auto age_ms = internal::to_ms(keep.age_max);  // -1 is DIST_AGENT_NO_AGE
     const dist_agent_keep_t limits{
         keep.bytes_max,    static_cast<std::uint64_t>(age_ms),   keep.when_full,
         keep.attempts_max, internal::to_short_ms(keep.patience), keep.copies};

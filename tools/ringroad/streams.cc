@@ -22,19 +22,20 @@ const char* word_of(dist_agent_full_t when_full) {
 }
 
 // Throws a WrongValue.
-Keep with_typed_limits(const Given& given, Keep keep) {
-  keep.bytes_max = given.whole("--size", 1, 1'000'000'000'000'000, keep.bytes_max);
-  keep.age_max = duration_of(given.seconds("--age", 0, 3 * kYearSeconds, seconds_of(keep.age_max)));
-  keep.attempts_max =
-      static_cast<std::uint32_t>(given.whole("--attempts", 1, 1'000, keep.attempts_max));
-  keep.patience =
-      duration_of(given.seconds("--patience", 0.001, 7 * 86'400, seconds_of(keep.patience)));
+Keep typed_limits(const Given& given) {
+  Keep keep;
+  keep.bytes_max = given.whole("--size", 1, 1'000'000'000'000'000, 0);
+  keep.age_max = duration_of(given.seconds("--age", 0, 3 * kYearSeconds, 0));
+  if (given.has("--age") && keep.age_max.count() == 0) keep.age_max = ringroad::kForever;
+  keep.attempts_max = static_cast<std::uint32_t>(given.whole("--attempts", 1, 1'000, 0));
+  keep.patience = duration_of(given.seconds("--patience", 0.001, 7 * 86'400, 0));
   for (const auto when_full : {DIST_AGENT_DROP_OLDEST, DIST_AGENT_WAIT, DIST_AGENT_REFUSE}) {
     if (given.text("--when-full") == word_of(when_full)) keep.when_full = when_full;
   }
   if (given.has("--copies")) {
     const bool is_all = given.text("--copies") == "all";
-    keep.copies = is_all ? 0 : static_cast<std::uint32_t>(given.whole("--copies", 1, 5, 0));
+    keep.copies = is_all ? DIST_AGENT_ALL_COPIES
+                         : static_cast<std::uint32_t>(given.whole("--copies", 1, 5, 0));
   }
   return keep;
 }
@@ -117,11 +118,9 @@ Option copies_option() {
 
 absl::StatusOr<ExitCode> declare_stream(Session& session, const Given& given,
                                         dist_agent_stream_t kind, const std::string& name) {
-  with_typed_limits(given, {});  // refuses a wrong value before the node is asked
+  const Keep keep = typed_limits(given);
   return run_agent(session, {}, [&](const Agent& agent) -> absl::StatusOr<ExitCode> {
-    const auto before = find_stream(session, agent, kind, name);
-    agent.declare(kind, name, with_typed_limits(given, before ? before->keep : Keep{}),
-                  timeout_of(session));
+    agent.declare(kind, name, keep, timeout_of(session));
     const auto after = find_stream(session, agent, kind, name);
     if (!after) return absl::AbortedError(cat(printable(name), ": removed meanwhile"));
     const bool is_topic = kind == DIST_AGENT_TOPIC;
@@ -172,18 +171,28 @@ ExitCode print_events(Session& session, const Agent& agent, const std::string& p
   if (!kept) session.tell(cat("follows ", printable(pattern), "; ctrl-C ends it"));
   std::string lines;  // of events that have come at once; they share a write
   const auto flush = [&] { session.out.write(std::exchange(lines, {})); };
-  const Duration turn = kept ? kQuietTurn : ringroad::kForever;
+  std::uint64_t skipped = 0;  // behind the latest event, and told
+  std::uint64_t next = kept ? std::max(kept->first, options.since.at) : 0;
   for (bool is_last = false; !is_last && !until.is_over(session);) {
-    event = until.next(session, source, lines.empty() ? turn : Duration::zero());
+    event = until.next(session, source, lines.empty() ? kQuietTurn : Duration::zero());
     if (!event) {
+      if (const std::uint64_t now = source.skipped(); lines.empty() && now > skipped) {
+        session.tell(cat(printable(pattern), ": ",
+                         plural(now - std::exchange(skipped, now), "event"),
+                         " lost; next: ringroad cluster losses"));
+        if (kept && next + skipped > kept->last) break;
+      }
       // The rest may have been dropped meanwhile.
       const bool is_quiet = kept && lines.empty() && !until.is_over(session);
       is_last = is_quiet && !has_more(find_stream(session, agent, options.kind, pattern));
       flush();
       continue;
     }
-    const bool opens_copy =
-        kept && until.count == 0 && options.since.from == DIST_AGENT_FROM_BEGINNING;
+    const bool opens_copy = kept && until.count == 0 &&
+                            options.since.from == DIST_AGENT_FROM_BEGINNING &&
+                            event->position() <= kept->first;
+    skipped = 0;
+    next = event->position() + 1;
     if (event->missed() != 0 && !opens_copy) {
       flush();
       session.tell(cat(printable(event->name()), ": missed ", plural(event->missed(), "event")));

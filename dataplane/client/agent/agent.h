@@ -45,6 +45,7 @@ struct MessageState {
   // Of an entry whose body has to be read.
   std::uint32_t pieces_bytes = 0, headers_bytes = 0;
   std::string pieces_stream;
+  bool is_lost = false;  // it is a machine::kLostEntry
   std::size_t weight = 0;
 };
 
@@ -84,6 +85,7 @@ class Source : public std::enable_shared_from_this<Source> {
   Agent& agent() const { return *agent_; }
   dist_agent_error_t next(Lock& lock, Nanos deadline, std::unique_ptr<Message>& message);
   bool has_message() const { return !queue_.empty(); }
+  std::uint64_t skipped() const { return queue_.empty() ? lost_ : 0; }
   void notify(std::function<void()> on_ready);
   void close();
   // Of a call or a job. `type` is kPart, kReply or kFailure.

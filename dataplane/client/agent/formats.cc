@@ -10,8 +10,6 @@ namespace ringroad::agent {
 namespace {
 
 constexpr std::uint8_t kFormatVersion = 1;
-// By dist_agent_stream_t, and then staged pieces, results and kept results.
-constexpr std::string_view kStreamLetters = "tqidsrk";
 
 template <typename C>
 void code_version(C& c) {
@@ -169,13 +167,6 @@ std::string stream_name(dist_agent_stream_t kind, std::string_view name) {
 std::string results_name(std::uint64_t results, std::string_view submitter) {
   if (results == kKeptResults) return std::string("k/").append(submitter);
   return std::string("r/").append(std::to_string(results));
-}
-
-std::string stream_words(std::string_view stream) {
-  constexpr std::array<const char*, 7> kWords = {
-      "topic ",      "queue ",       "the inbox of ",  "the dead letters of ",
-      "the pieces ", "the results ", "the results of "};
-  return std::string(kWords.at(kStreamLetters.find(stream[0]))).append(stream.substr(2));
 }
 
 std::string end_of(std::string prefix) {

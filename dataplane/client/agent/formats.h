@@ -7,8 +7,6 @@
 //   entry   time 8 (ns since 1970), id 8, results 8, attempt 2, headers size 2, version 1,
 //           is failure 1, has pieces 1, sender size 1, sender, and then headers and data, or the
 //           size 4 of the pieces that hold them
-//
-// Streams are named by a letter for their kind, a slash, and the program's name for them.
 #pragma once
 
 #include <cstdint>
@@ -18,12 +16,15 @@
 #include <vector>
 
 #include "consensus/machine/stream_items.h"
+#include "consensus/machine/stream_names.h"
 #include "dataplane/base/agent_names.h"
 #include "dataplane/client/dist_agent.h"
 
 namespace ringroad::agent {
 
 using machine::Bytes;
+using machine::kStreamLetters;
+using machine::stream_words;
 using Buffer = std::vector<std::byte>;
 
 inline constexpr std::size_t kNameBytesMax = 255;
@@ -92,8 +93,6 @@ std::string stream_name(dist_agent_stream_t kind, std::string_view name);
 // As a job's `results`: they are kept for its sender. Other streams of results have odd numbers.
 inline constexpr std::uint64_t kKeptResults = 2;
 std::string results_name(std::uint64_t results, std::string_view submitter = {});
-// "topic news"
-std::string stream_words(std::string_view stream);
 // The first text behind all that begin with `prefix`. Invariant: it ends in a byte below 0xff.
 std::string end_of(std::string prefix);
 

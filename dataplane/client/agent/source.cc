@@ -57,7 +57,8 @@ void Message::fill(const Entry& entry, const std::string& of_stream, machine::St
   time_ns = entry.time_ns;
   attempt = entry.attempt;
   results = entry.results;
-  pieces_bytes = entry.pieces_bytes;
+  is_lost = entry.pieces_bytes == 1 && entry.is_failure && entry.time_ns == 0;
+  pieces_bytes = is_lost ? 0 : entry.pieces_bytes;
   headers_bytes = entry.headers_bytes;
   if (pieces_bytes != 0) pieces_stream = of_stream;
   append(entry.body, headers_bytes);
@@ -78,7 +79,7 @@ void Source::push(MessagePointer message) {
 
 void Source::make_ready(MessagePointer message, bool is_whole) {
   if (message->position != 0) {
-    if (!admits(*message, is_whole)) {
+    if (!admits(*message, is_whole && !message->is_lost)) {
       queued_bytes_ -= message->weight;
       lost_ += 1 + message->missed;
       return on_taken();

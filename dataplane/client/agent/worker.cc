@@ -90,9 +90,16 @@ class Worker final : public Source {
 
   bool admits(Message& job, bool is_whole) override {
     if (is_whole && !job.is_spent) return true;
-    conclude(job, false,
-             bytes_in(is_whole ? "the worker of its last attempt died or was late"
-                               : "its pieces are gone"));
+    std::string why = "the worker of its last attempt died or was late";
+    if (!is_whole) {  // the dead letter has the reason instead of the data
+      why = join("entry ", std::to_string(job.position), " of ", stream_words(stream_)) +
+            (job.is_lost ? " is lost" : " is lost: its pieces are gone");
+      job.clear_body();
+      job.append(bytes_in(why));
+      job.is_last_attempt |= job.is_lost;
+      if (job.is_lost) job.time_ns = agent().new_entry(0).time_ns;
+    }
+    conclude(job, false, bytes_in(why));
     return false;
   }
 

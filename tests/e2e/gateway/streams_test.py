@@ -2,6 +2,7 @@
 """JetStream over topics and queues that agents use too, and at the gateway's own limits."""
 
 import json
+import pathlib
 import signal
 import sys
 
@@ -64,6 +65,26 @@ def test_limits_filters_and_refusals_are_those_of_nats_server(scene: Scene) -> N
     for number, config in ((10138, {"filter_subjects": ["*", "a"]}),
                            (10136, {"filter_subjects": ["a"], "filter_subject": "b"})):
         assert wire.api("CONSUMER.CREATE.S", config=config)["error"]["err_code"] == number
+
+
+def test_a_lost_message_hides_no_other(scene: Scene) -> None:
+    gateways = Gateways(scene)
+    wire = connect(scene, gateways.ports[1])
+    make(wire, "S", subjects=["a"])
+    for word in "first", "gone", "third", "gone":
+        wire.request("a", word)
+    # So that the log has them no longer.
+    as_agent(scene, "t = me.topic('f', keep='1 MiB'); "
+             "[t.publish(*[bytes(50_000)] * 20, timeout=60) for _ in range(100)]")
+    gateways.programs[1].kill()
+    gateways.programs[1].finish()
+    file = min(pathlib.Path(scene.path("log-1")).glob("stream-*"))
+    file.write_bytes(file.read_bytes().replace(b"gone", b"lost"))
+    gateways.start(1)
+    wire = connect(scene, gateways.ports[1])
+    wait(lambda: wire.api("STREAM.INFO.S").get("state", {}).get("messages") == 2, 60, "the loss")
+    wire.request("a", "fifth")
+    assert [work_off(wire, "S") for _ in range(3)] == [b"first", b"third", b"fifth"]
 
 
 def test_a_stream_changes_only_those_limits_of_its_topic_that_it_names(scene: Scene) -> None:

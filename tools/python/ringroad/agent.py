@@ -15,9 +15,9 @@ import os
 import threading
 import typing
 
-from ringroad.arguments import (KINDS, WHEN_FULL, Data, Kind, Since, WhenFull, choice_of, count_of,
-                                deadline_in, follow_of, invalid, keep_of, maybe_name_of, name_of,
-                                sized, text_of, timeout_ms)
+from ringroad.arguments import (KINDS, WHEN_FULL, Copies, Data, Kind, Since, WhenFull, choice_of,
+                                count_of, deadline_in, follow_of, invalid, keep_of, maybe_name_of,
+                                name_of, sized, text_of, timeout_ms)
 from ringroad.errors import Closed
 from ringroad.handles import Function, Handle, message_at
 from ringroad.helpers import interruptibly
@@ -225,7 +225,7 @@ class Agent:
     # ---- topics ----
 
     def topic(self, name: str, *, keep: str | None = None, when_full: WhenFull | None = None,
-              copies: int | None = None, timeout: float | None = TIMEOUT) -> Topic:
+              copies: Copies | None = None, timeout: float | None = TIMEOUT) -> Topic:
         """With `keep` it declares the topic. Without, it changes nothing: a topic that nobody has
         declared keeps nothing."""
         if keep is not None:
@@ -270,15 +270,16 @@ class Agent:
 
     def declare(self, kind: Kind, name: str, *, keep: str | None = None,
                 when_full: WhenFull | None = None, attempts: int | None = None,
-                patience: float | None = None, copies: int | None = None,
+                patience: float | None = None, copies: Copies | None = None,
                 timeout: float | None = TIMEOUT) -> None:
-        """Makes a stream, or replaces its limits. What is None gets its default.
+        """Makes a stream, or changes some of its settings. What is left out stays as it is.
 
-        keep       a size, a time, or both: "1 GiB" (the default), "10 min", "1 GiB, 10 min"
+        keep       a size, a time, or both: "1 GiB" (the default), "10 min", "1 GiB, 10 min".
+                   The time "forever" takes an age away
         when_full  "drop" the oldest (the default of topics), "wait" (of the others), or "refuse"
         attempts   of a job, before it goes to the dead letters; by default 5
         patience   a job without an answer is given out again after it; by default 30
-        copies     1, 3 or 5 members keep it on their disks; by default all
+        copies     1, 3 or 5 members keep it on their disks, or "all" (the default)
         """
         self._handle.call(self._library.dist_agent_declare, choice_of(kind, "kind", KINDS),
                           name_of(name), keep_of(keep, when_full, attempts, patience, copies),

@@ -13,6 +13,8 @@ from ringroad.library import AgentFollow, AgentKeep, Buffer, load_agents
 
 Data = Buffer  # or a str, which is sent as UTF-8
 Kind = typing.Literal["topic", "queue", "inbox", "dead letters"]
+_NO_AGE, _ALL_COPIES = (1 << 64) - 1, (1 << 32) - 1
+Copies = int | typing.Literal["all"]
 WhenFull = typing.Literal["drop", "wait", "refuse"]
 Since = typing.Literal["now", "beginning"] | int | datetime.datetime
 
@@ -80,13 +82,15 @@ def deadline_in(seconds: float | None) -> float:
 
 
 def keep_of(keep: str | None, when_full: WhenFull | None, attempts: int | None,
-            patience: float | None, copies: int | None) -> AgentKeep:
+            patience: float | None, copies: Copies | None) -> AgentKeep:
     """`keep` is a size, a time, or both with a comma between them."""
     limits = AgentKeep(when_full=choice_of(when_full, "when_full", WHEN_FULL))
     for part in [] if keep is None else str(keep).split(","):
         match = re.fullmatch(r"\s*([0-9]+(?:\.[0-9]+)?)\s*(\w+)\s*", part)
         number, unit = (float(match[1]), match[2]) if match else (0, "")
-        if unit in _BYTES and not limits.bytes_max:
+        if part.strip() == "forever" and not limits.age_max_ms:
+            limits.age_max_ms = _NO_AGE
+        elif unit in _BYTES and not limits.bytes_max:
             limits.bytes_max = count_of(number * _BYTES[unit], "keep, in bytes,", 1 << 62)
         elif unit in _MILLISECONDS and not limits.age_max_ms:
             limits.age_max_ms = count_of(number * _MILLISECONDS[unit], "keep, in ms,", 1 << 42)
@@ -98,7 +102,7 @@ def keep_of(keep: str | None, when_full: WhenFull | None, attempts: int | None,
     if patience is not None:
         limits.patience_ms = count_of(patience * 1000, "patience, in ms,")
     if copies is not None:
-        limits.copies = count_of(copies, "copies", 5)
+        limits.copies = _ALL_COPIES if copies == "all" else count_of(copies, "copies", 5)
     return limits
 
 

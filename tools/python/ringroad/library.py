@@ -256,6 +256,7 @@ AGENTS: Functions = {
 
 # Each is declared when it is first used.
 LATER: Functions = {
+    "dist_agent_skipped": (c_uint64, c_void_p),
     "dist_net_accepted_nodes": (c_uint64,),
     "dist_registry_lease_hold": (c_int, c_void_p, c_uint64, c_uint32, POINTER(c_uint64)),
     "load_balancer_take_back": (None, c_uint32),

@@ -7,19 +7,22 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import itertools
+import logging
 import math
 import time
 import typing
 
 from ringroad.arguments import Data, bytes_of, deadline_in, text_of, timeout_ms
 from ringroad.attachment import Owned
-from ringroad.errors import AGENT_FAILED, AGENT_TIMEOUT, Closed, Full, NotLast, agent_error
+from ringroad.errors import (AGENT_FAILED, AGENT_TIMEOUT, Closed, Full, NotLast, Unsupported,
+                             agent_error)
 from ringroad.handles import Function, Handle, check, message_at
 from ringroad.helpers import interruptibly
-from ringroad.library import AgentBytes, AgentMessage, AgentPost, AgentWritten, load_agents
+from ringroad.library import AgentBytes, AgentMessage, AgentPost, AgentWritten, later, load_agents
 from ringroad.waiting import SLICE
 
 T = typing.TypeVar("T")
+_log = logging.getLogger("ringroad")
 _PART, _FAILURE, _CAME = 4, 6, 7  # of dist_agent_kind_t
 _IF_LAST = 2  # of a post's flags
 _DROPPED = "it has ended, but its result was dropped: up to 1 GiB of them waits for an hour"
@@ -188,17 +191,30 @@ class Entries(Source[Entry]):
         super().__init__(agent, source)
         self._is_inbox = is_inbox
         self._last: Handle | None = None  # the message that the program works on
+        self.skipped = 0  # lost events behind the latest one; the next counts them as `missed`
 
     def next(self, timeout: float | None = None) -> Entry | None:
         self._acknowledge()
-        if (handle := receive(self._agent, self._source, deadline_in(timeout))) is None:
-            return None
+        deadline = deadline_in(timeout)
+        while (handle := receive(self._agent, self._source, min(deadline, deadline_in(1)))) is None:
+            self._warn_of_skipped()
+            if time.monotonic() >= deadline:
+                return None
+        self.skipped = 0
         with handle as pointer:
             message, data = message_at(pointer)
             entry = Entry(data, text_of(message.name), text_of(message.sender), message.position,
                           message.missed, message.attempt, message.time_ns / 1e9)
         self._last = handle
         return entry
+
+    def _warn_of_skipped(self) -> None:
+        with contextlib.suppress(Unsupported), self._source as source:
+            skipped = 0 if self._is_inbox else later("dist_agent_skipped")(source)
+            if skipped > self.skipped:
+                _log.warning("lost events: %d; next: ringroad cluster losses",
+                             skipped - self.skipped)
+                self.skipped = skipped
 
     def _acknowledge(self) -> None:
         last, self._last = self._last, None

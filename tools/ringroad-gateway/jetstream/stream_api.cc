@@ -128,17 +128,18 @@ std::optional<Refusal> JetStream::declare(const Stream& stream) {
   if (settings.kind == Kind::kBucket) return std::nullopt;
   const auto described = describe(agent_, stream.agent_kind(), stream.topic);
   if (!described) return Refusal{500, 10049, dist_agent_last_error()};
-  dist_agent_keep_t keep = described->keep;
-  const bool is_there = keep.bytes_max != 0, is_queue = settings.kind == Kind::kQueue;
+  dist_agent_keep_t keep{};
+  const bool is_there = described->keep.bytes_max != 0, is_queue = settings.kind == Kind::kQueue;
   // Clients send back the num_replicas that they were shown, though they never asked for it.
   const Stream* const old = is_there ? find_stream(settings.name) : nullptr;
   if (old == nullptr ? settings.copies != 0
                      : old->settings.json["num_replicas"] != settings.json["num_replicas"]) {
-    keep.copies = settings.copies;
+    keep.copies = settings.copies == 0 ? DIST_AGENT_ALL_COPIES : settings.copies;
   }
   if (!is_there && is_queue) keep.attempts_max = kJobAttemptsMax;
   keep.bytes_max = settings.bytes_max == 0 ? UINT64_MAX : settings.bytes_max;
   keep.age_max_ms = static_cast<std::uint64_t>(settings.age_max.count + 999'999) / 1'000'000;
+  if (keep.age_max_ms == 0) keep.age_max_ms = DIST_AGENT_NO_AGE;
   keep.when_full = is_queue ? DIST_AGENT_REFUSE : DIST_AGENT_DROP_OLDEST;
   if (dist_agent_declare(agent_, stream.agent_kind(), stream.topic.c_str(), &keep,
                          kClusterPatienceMs) == DIST_AGENT_OK) {

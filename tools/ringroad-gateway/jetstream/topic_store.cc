@@ -97,6 +97,7 @@ void TopicStore::hide_excess(std::uint64_t last) {
 
 void TopicStore::forget() {
   index_ = {};
+  lost_.clear();
   subjects_.clear();
   latest_ = {};
   latest_bytes_ = 0;
@@ -120,7 +121,9 @@ void TopicStore::rest() {
 
 void TopicStore::drop_before(std::uint64_t first) {
   for (; first_ < first && !index_.empty(); ++first_) {
-    if (index_.front()->second == first_) subjects_.erase(index_.front());
+    const auto subject = index_.front();
+    if (subject != subjects_.end() && subject->second == first_) subjects_.erase(subject);
+    lost_.erase(first_);
     index_.pop_front();
   }
   first_ = std::max(first_, first);
@@ -131,11 +134,25 @@ void TopicStore::drop_before(std::uint64_t first) {
   }
 }
 
+// A follower has passed these. The topic has dropped them, or else the cluster has lost them.
+void TopicStore::skip(std::uint64_t first, std::uint64_t end) {
+  if (first >= end) return;
+  if (const auto now = describe(agent_, DIST_AGENT_TOPIC, topic_))
+    drop_before(std::min(now->first, end));
+  for (first = std::max(first, first_); first < end; ++first, ++losses_) {
+    lost_.insert(first);
+    if (first <= last()) continue;
+    index_.push_back(subjects_.end());
+    latest_.clear();
+    latest_bytes_ = 0;
+  }
+}
+
 void TopicStore::add(const dist_agent_message_t& message) {
   moved_at_ = monotonic_now();
   if (message.position <= std::exchange(tail_position_, message.position)) begin_anew();
   if (message.position <= last()) return;
-  if (message.position > last() + 1) drop_before(message.position);  // the topic has dropped them
+  skip(last() + 1, message.position);
   const Entry& entry = latest_.emplace_back(entry_of(message));
   latest_bytes_ += bytes_in(entry);
   index_.push_back(subjects_.insert_or_assign(entry.subject, entry.sequence).first);
@@ -199,9 +216,13 @@ bool TopicStore::catch_up() {
   while (last() < described_.last) {
     const std::int64_t stuck_ms = (monotonic_now() - moved_at_).count / 1'000'000;
     const Arrival message = next_kept(
-        tail_, static_cast<int>(std::max<std::int64_t>(kClusterPatienceMs - stuck_ms, 0)));
-    if (message == nullptr) return false;
-    add(*message);
+        tail_, static_cast<int>(std::clamp<std::int64_t>(kClusterPatienceMs - stuck_ms, 0, 100)));
+    if (message != nullptr) {
+      add(*message);
+      continue;
+    }
+    skip(last() + 1, tail_position_ + 1 + dist_agent_skipped(tail_.get()));
+    if (stuck_ms >= kClusterPatienceMs) return last() >= described_.last;
   }
   return true;
 }
@@ -235,6 +256,7 @@ std::optional<StoreState> TopicStore::glance() {
 
 StoreState TopicStore::state() {
   StoreState state = state_of(index_.size());
+  state.messages -= lost_.size();
   state.subjects = subjects_.size();
   if (const Entry* const entry = get(first_)) state.first_time = entry->time;
   if (const Entry* const entry = get(last())) state.last_time = entry->time;
@@ -253,12 +275,14 @@ std::uint64_t TopicStore::last_of(std::string_view subject) const {
 
 void TopicStore::visit(std::uint64_t after, const Visitor& visitor) {
   for (std::uint64_t sequence = std::max(after + 1, first_); sequence <= last(); ++sequence) {
-    if (!visitor(sequence, index_[sequence - first_]->first)) return;
+    if (!lost_.contains(sequence) && !visitor(sequence, index_[sequence - first_]->first)) return;
   }
 }
 
 std::optional<std::uint64_t> TopicStore::count(std::uint64_t after) const {
-  return last() - std::clamp(after, first_ - 1, last());
+  const auto lost =
+      static_cast<std::uint64_t>(std::distance(lost_.upper_bound(after), lost_.end()));
+  return last() - std::clamp(after, first_ - 1, last()) - lost;
 }
 
 TopicStore::Reader* TopicStore::reader_for(std::uint64_t sequence) {
@@ -290,9 +314,12 @@ const Entry* TopicStore::get(std::uint64_t sequence) {
     if (message->position < sequence) continue;
     read_ = entry_of(*message);
     if (read_.sequence == sequence) return &read_;
-    drop_before(read_.sequence);
     break;
   }
+  const std::uint64_t passed = reader->next > sequence
+                                   ? read_.sequence
+                                   : reader->next + dist_agent_skipped(reader->source.get());
+  skip(sequence, std::min(passed, last() + 1));
   has_doubt_ = true;
   return nullptr;
 }

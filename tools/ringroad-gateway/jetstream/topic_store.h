@@ -7,6 +7,7 @@
 #pragma once
 
 #include <deque>
+#include <set>
 #include <unordered_map>
 
 #include "tools/ringroad-gateway/cluster/mailbox.h"
@@ -72,10 +73,10 @@ class TopicStore final : public Store {
   void visit(std::uint64_t after, const Visitor& visitor) override;
   std::optional<std::uint64_t> count(std::uint64_t after) const override;
   std::uint64_t removals(std::uint64_t after) const override {
-    return first_ > after + 1 ? first_ : 0;
+    return (first_ > after + 1 ? first_ : 0) + losses_;
   }
   bool has(std::uint64_t sequence) const override {
-    return sequence >= first_ && sequence <= last();
+    return sequence >= first_ && sequence <= last() && !lost_.contains(sequence);
   }
   const Entry* get(std::uint64_t sequence) override;
   std::optional<std::uint64_t> last_before(Nanos time) override;
@@ -97,6 +98,7 @@ class TopicStore final : public Store {
   StoreState state_of(std::uint64_t messages) const;
   void add(const dist_agent_message_t& message);
   void drop_before(std::uint64_t first);
+  void skip(std::uint64_t first, std::uint64_t end);
   Reader* reader_for(std::uint64_t sequence);
 
   dist_agent_t* const agent_;
@@ -111,9 +113,11 @@ class TopicStore final : public Store {
   Nanos used_at_, moved_at_;         // by a request; when the tail was last not stuck
   std::uint64_t first_ = 1;
   Subjects subjects_;
-  std::deque<Subjects::iterator> index_;  // from `first_` on
+  std::deque<Subjects::iterator> index_;  // from `first_` on; the map's end: never read
   std::deque<Entry> latest_;              // the end of the index
   std::size_t latest_bytes_ = 0;
+  std::set<std::uint64_t> lost_;  // of the index
+  std::uint64_t losses_ = 0;
   std::vector<Reader> readers_;
   Entry read_;
   dist_agent_stream_info_t described_{};

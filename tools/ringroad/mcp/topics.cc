@@ -107,7 +107,9 @@ std::string Topics::follow(const std::string& topic, std::optional<std::uint64_t
     collect(topic, *followed);
     if (std::string text = show(*followed, last, wait); !text.empty()) return text;
   }
-  return cat("No new event came within ", time_text(time), ". Later ones wait for you.\n",
+  const std::uint64_t lost = followed->source.skipped();
+  return cat(lost == 0 ? "" : cat("Missed: ", plural(lost, "event"), ", now gone.\n"),
+             "No new event came within ", time_text(time), ". Later ones wait for you.\n",
              member_.remark_on_node(wait), "Next: follow_topic again, or list_streams.");
 }
 
