@@ -13,14 +13,16 @@ namespace {
 
 using Json = nlohmann::json;
 
-// Methods for operators that change nothing.
-constexpr std::array<std::string_view, 3> kLookers = {"capture.stop", "signature.make", "trace"};
+// Methods for operators that change nothing. A backup is logged when it begins.
+constexpr std::array<std::string_view, 4> kLookers = {"backup.read", "capture.stop",
+                                                      "signature.make", "trace"};
 
 // Arrays are logged by their size.
-constexpr std::array<std::string_view, 18> kTold = {
-    "address",     "peer_id",     "node_id",     "version",     "expected_version", "port",
-    "direction",   "packets_max", "key",         "seconds_max", "prefix",           "lease",
-    "ttl_seconds", "if_absent",   "if_revision", "weight",      "draining",         "items"};
+constexpr std::array<std::string_view, 19> kTold = {
+    "address", "peer_id",   "node_id",     "version",   "expected_version",
+    "port",    "direction", "packets_max", "key",       "seconds_max",
+    "prefix",  "lease",     "ttl_seconds", "if_absent", "if_revision",
+    "weight",  "draining",  "items",       "force"};
 
 constexpr std::size_t kValueBytesMax = 256;
 constexpr std::size_t kRefusalKindsMax = 1'024;  // the others count as one

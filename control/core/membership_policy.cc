@@ -36,8 +36,12 @@ MembershipStep MembershipPolicy::look(const MembershipFacts& facts, Nanos now) {
   const bool is_as_before = facts.voters == voters_before_ && facts.learners == learners_before_;
   if (is_waiting_ && is_as_before && now - asked_ < options_.patience) return {};
   is_waiting_ = false;
-  const MembershipStep step = choose(facts, now);
+  // The streams may forbid a change for long. It must not keep the others waiting.
+  if (!is_as_before || choose(facts, ~tried_, now).kind == MembershipStep::Kind::kNone) tried_ = 0;
+  const MembershipStep step = choose(facts, ~tried_, now);
   if (step.kind == MembershipStep::Kind::kNone) return step;
+  if (step == last_step_) tried_ |= node_bit(step.node);
+  last_step_ = step;
   is_waiting_ = true;
   voters_before_ = facts.voters;
   learners_before_ = facts.learners;
@@ -45,17 +49,19 @@ MembershipStep MembershipPolicy::look(const MembershipFacts& facts, Nanos now) {
   return step;
 }
 
-MembershipStep MembershipPolicy::choose(const MembershipFacts& facts, Nanos now) const {
+MembershipStep MembershipPolicy::choose(const MembershipFacts& facts, std::uint64_t nodes,
+                                        Nanos now) const {
   using enum MembershipStep::Kind;
   if (facts.is_joint || !has_living_quorum(facts.voters, facts.living)) return {};
   // Each of them keeps the quorum: one more voter that lives, or one less that does not.
-  const std::uint64_t ready = facts.learners & facts.caught_up & facts.living;
+  const std::uint64_t ready = nodes & facts.learners & facts.caught_up & facts.living;
   if (ready != 0) return {kPromote, lowest_of(ready)};
-  for (std::uint64_t left = missing_ & ~node_bit(facts.leader); left != 0; left &= left - 1) {
+  for (std::uint64_t left = nodes & missing_ & ~node_bit(facts.leader); left != 0;
+       left &= left - 1) {
     const NodeId node = lowest_of(left);
     if (now - missing_since_[node.value] >= options_.missing_max) return {kRemove, node};
   }
-  const std::uint64_t outside = facts.candidates & ~facts.voters & ~facts.learners;
+  const std::uint64_t outside = nodes & facts.candidates & ~facts.voters & ~facts.learners;
   return outside == 0 ? MembershipStep{} : MembershipStep{kAddLearner, lowest_of(outside)};
 }
 

@@ -51,7 +51,7 @@ class MembershipPolicy {
   void reset();
 
  private:
-  MembershipStep choose(const MembershipFacts& facts, Nanos now) const;
+  MembershipStep choose(const MembershipFacts& facts, std::uint64_t nodes, Nanos now) const;
   void note_missing(const MembershipFacts& facts, Nanos now);
 
   Options options_;
@@ -61,6 +61,8 @@ class MembershipPolicy {
   bool is_waiting_ = false;
   std::uint64_t voters_before_ = 0, learners_before_ = 0;
   Nanos asked_;
+  std::uint64_t tried_ = 0;  // nodes whose change was asked for twice in that configuration
+  MembershipStep last_step_;
 };
 
 // A majority of `voters` is among `living`. False without voters.

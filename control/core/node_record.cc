@@ -29,6 +29,7 @@ void for_each_member(auto& record, auto&& take) {
   take(Field::kAudit, record.audit);
   take(Field::kSecondAddress, record.second_addresses);
   take(Field::kHasLeft, record.has_left);
+  take(Field::kStreams, record.streams);
 }
 
 // ---- layouts ----
@@ -123,6 +124,15 @@ void code(C& c, T& trouble) {
   code_time(c, trouble.change_waits_for, milliseconds(1));
   c.number(trouble.silent_voters);
   if constexpr (C::kReads) trouble.problems &= kConsensusProblems;
+}
+
+template <typename C, Coded<StreamHealth> H>
+void code(C& c, H& health) {
+  c.number(health.states);
+  for (auto* figure : {&health.entries_left, &health.entries_missing, &health.entries_lost,
+                       &health.keepers_away, &health.free_bytes}) {
+    c.number(*figure);
+  }
 }
 
 void code(Writer& writer, const BalanceNews& news) { writer.bytes(encode(news)); }

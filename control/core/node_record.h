@@ -41,6 +41,7 @@ enum class Field : std::uint8_t {
   kAudit,
   kSecondAddress,  // once for each
   kHasLeft,
+  kStreams,
 };
 
 struct MemberEndpoint {
@@ -79,6 +80,7 @@ struct NodeRecord {
   AuditMark audit;  // the last line of its audit log that is on the disk
   std::vector<SecondAddress> second_addresses;
   bool has_left = false;  // its control process has ended, and this is its last record
+  StreamHealth streams;   // while they are in some state
 };
 
 // Empty, or up to 63 letters, digits and "._-+~" that begin with a letter or digit.

@@ -81,7 +81,9 @@ NodeState NodeTable::state_of(const NodeEntry& entry, Nanos now) const {
     return witness(entry.node, self_, now) != kNoNode ? NodeState::kDegraded : NodeState::kDown;
   }
   if (!entry.is_fresh(now)) return NodeState::kUnknown;
-  return has_trouble(*entry.record.summary) ? NodeState::kDegraded : NodeState::kUp;
+  return has_trouble(*entry.record.summary) || entry.record.streams.states != 0
+             ? NodeState::kDegraded
+             : NodeState::kUp;
 }
 
 // A link that is down is so since it went down, whatever else we have learnt since. A node that we

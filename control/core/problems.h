@@ -65,6 +65,8 @@ struct ConfigGaps {
 
 // A sentence for each, without the node's name.
 std::vector<std::string> describe(const ConfigGaps& gaps);
+std::string describe_restart(const std::string& processes,
+                             const std::vector<std::string>& pointers);
 
 // Nodes that are known here, compared with the members of consensus; masks of node_bit().
 struct MemberGaps {
@@ -104,6 +106,7 @@ struct LocalFacts {
   bool consensus_stopped = false, consensus_wants_room = false;
   int leaderless_looks = 0;  // in a row, a second apart, at which nobody led
   ConsensusTrouble consensus;
+  StreamHealth streams;
   // Each member learns all evidence itself, so nobody tells of it.
   ConsensusCounts::Byzantine byzantine;
   std::uint64_t of_other_mode = 0;  // peers whose consensus runs in it

@@ -8,6 +8,7 @@
 #include "control/core/partition.h"
 #include "control/methods/byzantine_answers.h"
 #include "control/methods/method.h"
+#include "control/registry/consensus_answer.h"
 #include "dataplane/system/clock.h"
 
 namespace ringroad::control {
@@ -126,6 +127,7 @@ Json status_json(const ConsensusReport& s) {
               {"leases_still_seconds", nullptr},
               {"flush_seconds", nullptr},
               {"disk_slow", nullptr},
+              {"streams", nullptr},
               {"change_waits_seconds", nullptr}};
 }
 
@@ -175,6 +177,17 @@ Json bytes_or_null(std::uint64_t bytes, const ConsensusTrouble& trouble) {
   return trouble.arriving_bytes_total == 0 ? Json(nullptr) : Json(bytes);
 }
 
+Json streams_json(const StreamHealth& health) {
+  Json states = Json::array();
+  for (std::size_t i = 0; i < kStreamStateNames.size(); ++i) {
+    if (health.is(static_cast<StreamState>(i))) states.push_back(kStreamStateNames[i]);
+  }
+  return {{"states", std::move(states)},
+          {"unchecked_entries", health.entries_left},
+          {"missing_entries", health.entries_missing},
+          {"lost_entries", health.entries_lost}};
+}
+
 // What lies behind the problems that cluster.status names, and whom the leader sends a snapshot.
 void add_trouble(const ConsensusTrouble& trouble, const NodeTable& table, Json& result) {
   result["entries_behind"] = trouble.entries_behind;
@@ -183,6 +196,7 @@ void add_trouble(const ConsensusTrouble& trouble, const NodeTable& table, Json& 
   result["leases_still_seconds"] = seconds_of(trouble.clock_still_for);
   result["flush_seconds"] = seconds_of(trouble.flush_time);
   result["disk_slow"] = (trouble.problems & kProblemDiskSlow) != 0;
+  result["streams"] = streams_json(table.find(table.self())->record.streams);
   result["change_waits_seconds"] = seconds_of(trouble.change_waits_for);
   for (Json& member : result["members"]) {
     const NodeId id{member["node_id"].get<std::uint16_t>()};
@@ -281,6 +295,11 @@ RpcError loses_quorum(const ConsensusReport& status, std::uint16_t node, Members
                                          "until they are back"));
 }
 
+std::string reason_in(const RegistryReply& reply) {
+  return std::string(reply.body.empty() ? "it may drop a needed copy of a stream"
+                                        : text_in(reply.reader().rest()));
+}
+
 bool is_explained_by_report(dist_registry_error_t error) {
   return error == DIST_REGISTRY_LOSES_QUORUM || error == DIST_REGISTRY_NEEDS_OTHERS ||
          error == DIST_REGISTRY_UNKNOWN_KEY || error == DIST_REGISTRY_NOT_VOTER ||
@@ -290,7 +309,9 @@ bool is_explained_by_report(dist_registry_error_t error) {
 RpcError why_not_changed(const RegistryReply& reply, const ConsensusReport& report,
                          const host::MembershipRequest& request) {
   if (reply.error == DIST_REGISTRY_LOSES_QUORUM) {
-    return loses_quorum(report, request.node, request.verb);
+    RpcError error = loses_quorum(report, request.node, request.verb);
+    if (!reply.body.empty()) absl::StrAppend(&error.message, "; also, ", reason_in(reply));
+    return error;
   }
   if (!is_byzantine(report)) return error_of(reply);
   if (reply.error == DIST_REGISTRY_UNKNOWN_KEY) return lacks_key(report, request.node);
@@ -305,10 +326,10 @@ Result change(RegistryCall& call, const Json& params, MembershipVerb verb) {
   const bool may_lose_quorum = params.value("may_lose_quorum", false);
   const RegistryReply reply = co_await ask_for_change(call, verb, node, may_lose_quorum);
   if (reply.error == DIST_REGISTRY_LOSES_STREAM) {
-    co_return RpcError::conflict(absl::StrCat(
-        "nothing is changed: no member but node ", node,
-        " is known to have all entries of some stream; mend: declare the streams of one copy with "
-        "--copies 3, let the members fetch them, and try again; or lose them with --force"));
+    if (reply.answer().more) co_return RpcError::conflict(kNotYet + reason_in(reply));
+    co_return RpcError::conflict(
+        absl::StrCat("nothing is changed: ", reason_in(reply), "; or insist with --force",
+                     verb == MembershipVerb::kRemove ? ", and lose what only that node has" : ""));
   }
   if (!reply.ok() && !is_explained_by_report(reply.error)) co_return error_of(reply);
   ConsensusReport report;
@@ -409,6 +430,32 @@ std::string refuses_to_lead(const NodeTable& table, const Json& params) {
                       "ringroad node undrain ", id);
 }
 
+// A drain comes before a stop, and another member may still need this one's entries.
+std::string refuses_to_drain(const NodeTable& table, const Json& params) {
+  if (params.value("force", false)) return "";
+  if (const auto away = table.find(table.self())->record.streams.keepers_away;
+      std::popcount(away) > 1) {
+    return absl::StrCat("nothing is changed: ", describe_nodes(away),
+                        " are away, so this node may have the last copy of a stream; mend: start "
+                        "them, or insist with --force");
+  }
+  for (const NodeEntry& node : table.nodes()) {
+    if (node.node == table.self() || !node.is_fresh(monotonic_now())) continue;
+    const StreamHealth& health = node.record.streams;
+    if (health.entries_missing > 0) {
+      return absl::StrCat("nothing is changed: node ", node.node.value, " lacks ",
+                          health.entries_missing,
+                          " entries of its streams; next: ringroad cluster status; or insist with "
+                          "--force: what only this node has cannot be read while it is down");
+    }
+    if (health.is(StreamState::kChecking) || health.is(StreamState::kRepairing)) {
+      return absl::StrCat(kNotYet, "node ", node.node.value, " has ", health.entries_left,
+                          " entries left to check or fetch");
+    }
+  }
+  return "";
+}
+
 // A drained node that still leads is a state in between, which nobody needs to see.
 template <bool kIsDrained>
 bool shows(const NodeReport& report, NodeId self) {
@@ -429,7 +476,10 @@ std::vector<Method> consensus_methods() {
       {.name = "cluster.promote", .ask = with<change, kAdd>},
       {.name = "cluster.remove", .ask = with<change, kRemove>},
       {.name = "cluster.transfer_leader", .ask = transfer, .refuses = refuses_to_lead},
-      {.name = "node.drain", .ask = with<drain, kDrain>, .shows = shows<true>},
+      {.name = "node.drain",
+       .ask = with<drain, kDrain>,
+       .shows = shows<true>,
+       .refuses = refuses_to_drain},
       {.name = "node.undrain", .ask = with<drain, kUndrain>, .shows = shows<false>},
   };
 }

@@ -40,7 +40,8 @@ Methods::Methods(MethodParts parts) : parts_(std::move(parts)) {
   for (const auto& group :
        {status_methods(), member_methods(), link_methods(), network_methods(), config_methods(),
         capture_methods(), certificate_methods(), consensus_methods(), registry_methods(),
-        signature_methods(), balance_methods(), service_methods(), trace_methods()}) {
+        signature_methods(), balance_methods(), service_methods(), stream_methods(),
+        trace_methods()}) {
     for (const Method& method : group) {
       RR_CHECK(parts_.interface.has_method(method.name));
       methods_.emplace(method.name, method);

@@ -11,6 +11,7 @@
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
+#include "control/core/stream_trouble.h"
 #include "control/methods/byzantine_answers.h"
 #include "control/state/cores.h"
 #include "control/state/counts_by_reason.h"
@@ -535,6 +536,8 @@ std::vector<std::string> warnings(const NodeModel& state) {
   for (const TroubleText& told : describe(state.trouble(), is_on)) {
     if (told.problem != kProblemBehind) texts.push_back(told.text);
   }
+  for (const StreamProblem& told : describe(state.report().consensus.streams.health))
+    texts.push_back(told.text);
   for (const PortFault& fault : state.port_faults())
     texts.push_back(describe(fault, state.report().time));
   return texts;

@@ -409,6 +409,8 @@ void NodeModel::update_own_record(Nanos now) {
   const ConsensusTrouble figures = trouble();
   const bool has_figures = figures.problems != 0 || figures.arriving_bytes_total != 0;
   own.record.trouble = has_figures ? std::optional(figures) : std::nullopt;
+  const bool has_state = is_live() && report_->consensus.streams.health.states != 0;
+  own.record.streams = has_state ? report_->consensus.streams.health : StreamHealth{};
 }
 
 ConsensusTrouble NodeModel::trouble() const {
@@ -511,6 +513,7 @@ LocalFacts NodeModel::local_facts() const {
   facts.consensus_wants_room = report_->consensus.is_here && report_->consensus.wants_room;
   facts.leaderless_looks = consensus_.leaderless_looks();
   facts.consensus = trouble();
+  facts.streams = report_->consensus.streams.health;
   facts.byzantine = report_->consensus.byzantine;
   facts.of_other_mode = report_->consensus.of_other_mode;
   facts.unread_programs = programs_that(&ProgramRates::is_unread);

@@ -69,6 +69,9 @@ DASHBOARDS: dict[str, list[Panel]] = {
                 "max by (stream, follower) (dist_stream_slowest_follower_info * ignoring(follower) "
                 "group_left dist_stream_waiting_entries)"}),
         ("Streams", "none", {"{{kind}}": "max by (kind) (dist_streams)"}),
+        ("Members by state", "none", {"{{state}}": "sum by (state) (dist_streams_state)"}),
+        ("Entries at risk", "none", {"missing": "max(dist_streams_missing_entries)",
+                                     "lost": "max(dist_streams_lost_entries)"}),
         ("Kept", "bytes", {"{{kind}}": "max by (kind) (dist_streams_bytes)"}),
     ],
     "Performance Metrics": [

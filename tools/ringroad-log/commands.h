@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "consensus/log/file_system.h"
+#include "consensus/log/recovery.h"
 
 namespace ringroad::log_tool {
 
@@ -24,6 +24,7 @@ struct Options {
   bool with_records = false;  // inspect
   std::uint64_t from = 0;     // export: indexes, both included; 0: no limit
   std::uint64_t to = 0;
+  std::string file = {};  // of a backup
 };
 
 inline constexpr char kDefaultCluster[] = "ringroad";
@@ -37,8 +38,13 @@ struct FormatOptions {
   std::vector<std::uint32_t> members;  // raft: the first, the same for all nodes
   std::string founding, key;           // byzantine: paths
 };
+// Nothing if they are wrong, which it says.
+std::optional<raft::ConfState> first_members(const FormatOptions& options, std::ostream& err);
+raft::durable::Identity identity_of(const FormatOptions& options);
 int format(const FormatOptions& options, std::ostream& out, std::ostream& err);
 
+// kNotFound if the folder has no log.
+absl::StatusOr<raft::durable::Recovered> recover_log(raft::durable::FileSystem& files);
 int inspect(raft::durable::FileSystem& files, const Options& options, std::ostream& out,
             std::ostream& err);
 int verify(raft::durable::FileSystem& files, const Options& options, std::ostream& out,

@@ -1,11 +1,12 @@
 // ringroad-log: makes the folder where a node keeps its log, and looks into it. Only `format`
-// writes to a folder.
+// and `restore` write to a folder.
 #include <CLI/CLI.hpp>
 #include <csignal>
 #include <iostream>
 
 #include "consensus/log/posix_file_system.h"
 #include "dataplane/system/command_line.h"
+#include "tools/ringroad-log/backup_commands.h"
 #include "tools/ringroad-log/commands.h"
 #include "tools/ringroad-log/founding_commands.h"
 
@@ -28,6 +29,7 @@ constexpr char kEnd[] = R"(Examples:
   ringroad-log inspect --records --json DIR              every record, for programs
   ringroad-log verify DIR && echo intact                 is any byte not as it was written?
   ringroad-log export --from 100 --to 200 DIR | jq .     entries, a JSON object a line
+  ringroad-log restore --node 1 --members 1,2,3 FILE DIR   a new cluster's, from a backup
 
 Exit codes:
   0 intact   1 failed   2 wrong usage   3 no such folder, or no log in it   5 damaged)";
@@ -65,15 +67,10 @@ CLI::App* add_found(CLI::App& app, FoundOptions& options) {
   return command;
 }
 
-CLI::App* add_format(CLI::App& app, FormatOptions& options) {
-  CLI::App* command = app.add_subcommand(
-      "format", "creates the log of a new node; refuses a folder that already has one");
+void add_node_options(CLI::App* command, FormatOptions& options) {
   const CLI::Range node_ids(1u, 64u);
   command->add_option("FOLDER", options.folder, "made if it is not there")->required();
   command->add_option("--node", options.node, "whose log: 1 to 64")->required()->check(node_ids);
-  command->add_option("--mode", options.mode, "as /consensus/mode says")
-      ->capture_default_str()
-      ->check(CLI::IsMember({"raft", "byzantine"}));
   command
       ->add_option("--members", options.members,
                    "raft: the cluster's first members, alike on all its nodes, like 1,2,3")
@@ -81,6 +78,37 @@ CLI::App* add_format(CLI::App& app, FormatOptions& options) {
       ->check(node_ids);
   command->add_option("--cluster", options.cluster,
                       "as /cluster/name says (default: ringroad, or that of the founding)");
+}
+
+CLI::App* add_restore(CLI::App& app, Options& options, FormatOptions& node) {
+  CLI::App* command = app.add_subcommand(
+      "restore", "as format, but the new cluster begins with all that a backup has");
+  command->footer("Checks the whole file first. Restore the same file for each of --members.");
+  command->add_option("FILE", options.file, "from ringroad cluster backup, or ringroad-log backup")
+      ->required();
+  add_node_options(command, node);
+  command->add_flag("--json", options.is_json, "one JSON object");
+  return command;
+}
+
+CLI::App* add_backup(CLI::App& app, Options& options) {
+  CLI::App* command =
+      add(app, "backup", "all keys and streams of a stopped node, into a file", options);
+  command->footer(
+      "For a cluster whose majority is gone for good; else use ringroad cluster backup.\n"
+      "With exit code 5 the file is usable, but lacks the entries that it has named.");
+  command->add_option("FILE", options.file, "is replaced when the backup is complete")->required();
+  command->add_flag("--json", options.is_json, "one JSON object");
+  return command;
+}
+
+CLI::App* add_format(CLI::App& app, FormatOptions& options) {
+  CLI::App* command = app.add_subcommand(
+      "format", "creates the log of a new node; refuses a folder that already has one");
+  add_node_options(command, options);
+  command->add_option("--mode", options.mode, "as /consensus/mode says")
+      ->capture_default_str()
+      ->check(CLI::IsMember({"raft", "byzantine"}));
   command->add_option("--founding", options.founding,
                       "byzantine: the file that ringroad-log found printed");
   command->add_option("--key", options.key,
@@ -89,7 +117,10 @@ CLI::App* add_format(CLI::App& app, FormatOptions& options) {
 }
 
 int run(Command command, const Options& options) {
-  const auto files = ringroad::raft::durable::PosixFileSystem::open_folder(options.folder);
+  using ringroad::raft::durable::PosixFileSystem;
+  // A backup takes the writer's lock, so that no node changes the folder meanwhile.
+  const auto files = command == back_up ? PosixFileSystem::open_for_writing(options.folder)
+                                        : PosixFileSystem::open_folder(options.folder);
   if (!files.ok()) return fail(files.status(), std::cerr);
   const int code = command(**files, options, std::cout, std::cerr);
   std::cout.flush();
@@ -119,11 +150,15 @@ int main(int argc, char** argv) {
   export_command->add_option("--to", options.to, "the last index");
   FormatOptions format_options;
   const CLI::App* format_command = add_format(app, format_options);
+  const CLI::App* backup_command = add_backup(app, options);
+  const CLI::App* restore_command = add_restore(app, options, format_options);
   FoundOptions found_options;
   const CLI::App* found_command = add_found(app, found_options);
   if (const auto code = ringroad::parse_command_line(app, argc, argv)) return *code;
   if (format_command->parsed()) return format(format_options, std::cout, std::cerr);
   if (found_command->parsed()) return found(found_options, std::cout, std::cerr);
+  if (restore_command->parsed()) return restore(options, format_options, std::cout, std::cerr);
+  if (backup_command->parsed()) return run(back_up, options);
   if (inspect_command->parsed()) return run(inspect, options);
   if (verify_command->parsed()) return run(verify, options);
   return run(export_entries, options);

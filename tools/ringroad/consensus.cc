@@ -1,6 +1,7 @@
 #include "tools/ringroad/consensus.h"
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/str_split.h"
 #include "control/registry/consensus_answer.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/attachment.h"
@@ -83,6 +84,32 @@ absl::StatusOr<json> await_consensus(Session& session, const std::string& method
   }
   const auto socket = host_socket(session);
   return socket.ok() ? ask_at(session, *socket, method, params) : answer;
+}
+
+absl::StatusOr<json> ask_until_safe(Session& session, const std::string& method,
+                                    const json& params) {
+  const auto begun = Clock::now();
+  for (;;) {
+    const Deadline next = Clock::now() + std::chrono::seconds(1);
+    auto answer = ask_consensus(session, method, params);
+    const std::string_view why = message_of(answer.status());
+    const auto most = session.settings.timeout_seconds;
+    const std::chrono::duration<double> took = std::max(next, Clock::now()) - begun;
+    if (!why.starts_with(control::kNotYet) || (most && took.count() + 0.1 >= *most)) return answer;
+    session.tell(cat("waits: ", printable(why.substr(sizeof control::kNotYet - 1))));
+    if (session.interrupts.wait(-1, 0, next) == Interrupts::Wake::kStopped) return interrupted();
+  }
+}
+
+bool tell_risk(Session& session, const absl::Status& refusal) {
+  std::string_view text = message_of(refusal);
+  if (!text.starts_with("nothing is changed")) return false;
+  text.remove_prefix(text.find(": ") + 2);
+  const std::vector<std::string> reasons = absl::StrSplit(to_absl(text), "; also, ");
+  for (const std::string& reason : reasons) {
+    session.tell(cat("--force goes on, though ", printable(reason.substr(0, reason.find("; ")))));
+  }
+  return true;
 }
 
 json bytes_json(const std::string& bytes) { return {{"hex", absl::BytesToHexString(bytes)}}; }

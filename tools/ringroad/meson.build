@@ -1,7 +1,7 @@
 # Everything but main is a library, so that tests drive it without a process.
 cli_dependencies = [base_dep, net_dep, cards_dep, config_dep, json_dep, answer_text_dep,
   threads_dep, edit_dep, hugepages_dep, kernels_dep, control_shared_dep, pcap_dep,
-  consensus_byzantine_dep, p256_dep]
+  consensus_byzantine_dep, p256_dep, backup_file_dep]
 version_argument = '-DRINGROAD_VERSION="' + meson.project_version() + '"'
 cli_lib = static_library('ringroad_cli',
   'attachment.cc', 'capture_line.cc', 'capture_sink.cc', 'card_binding.cc', 'complete.cc',
@@ -22,7 +22,7 @@ cli_lib = static_library('ringroad_cli',
   'doctor/certificate.cc', 'doctor/clock.cc', 'doctor/cpu.cc', 'doctor/doctor.cc',
   'doctor/kernels.cc', 'doctor/leaks.cc', 'doctor/limits.cc', 'doctor/machine.cc',
   'doctor/memory.cc', 'doctor/node.cc', 'doctor/port.cc', 'doctor/sockets.cc', 'doctor/storage.cc',
-  'doctor/port_state.cc',
+  'doctor/port_state.cc', 'commands/cluster_data.cc',
   cpp_args: version_argument,
   override_options: large_options, dependencies: cli_dependencies)
 # Apart, since only this needs asio.

@@ -62,6 +62,18 @@ FAULTS = {
         ('dist_stream_untaken_seconds{node="1",instance="a:1",kind="inbox",stream="ann"}',
          "0+15x40", "0+15x40"),
         ('dist_node_info{node="2",instance="a:2",cluster="a"}', ON, ON)],
+    "RingroadStreamsChecking": [
+        ('dist_streams_state{node="1",state="checking"}', OFF, ON)],
+    "RingroadStreamsRepairing": [
+        ('dist_streams_state{node="1",state="repairing"}', OFF, ON)],
+    "RingroadStreamsUnderReplicated": [
+        ('dist_streams_state{node="1",state="under_replicated"}', OFF, ON)],
+    "RingroadStreamsLost": [
+        ('dist_streams_state{node="1",state="lost"}', OFF, ON)],
+    "RingroadStreamsDiskFull": [
+        ('dist_streams_state{node="1",state="disk_full"}', OFF, ON)],
+    "RingroadStreamsLimitReached": [
+        ('dist_streams_state{node="1",state="limit_reached"}', OFF, ON)],
     "RingroadMemberLies": [('dist_byzantine_accused_members{node="1"}', OFF, ON)],
     "RingroadFalseSignatures": [('dist_byzantine_forging_peers{node="1"}', OFF, ON)],
     "RingroadTurnsSkipped": [('dist_byzantine_windows_skipped_total{node="1"}', STAYS, GROWS)],

@@ -1,11 +1,14 @@
 // Files that people hand to the tools: a backup, a founding, evidence, a key. Also a snapshot's
 // ledger and an entry's envelope. A refusal says why, and what is accepted reads the same once
 // written.
+#include <sstream>
+
 #include "consensus/byzantine/founding.h"
 #include "consensus/byzantine/ledger.h"
 #include "consensus/replica/request_table.h"
 #include "dataplane/aead/p256.h"
 #include "dataplane/base/check.h"
+#include "tools/ringroad-log/backup_commands.h"
 #include "tools/ringroad/evidence.h"
 #include "tools/ringroad/registry_backup.h"
 
@@ -16,6 +19,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     RR_CHECK(read.ok() || !read.status().message().empty());
   };
   expect_reason(cli::read_backup(text));
+  std::stringstream file{std::string(text)}, progress;
+  expect_reason(log_tool::check_backup(file, progress));
   expect_reason(cli::check_evidence(nlohmann::json::parse(text, nullptr, false), "input"));
   if (text.starts_with("-----")) {  // OpenSSL takes long to refuse anything
     expect_reason(p256::read_public_key(text));

@@ -68,6 +68,21 @@ TEST(MembershipPolicy, DecidesOneStep) {
   }
 }
 
+TEST(MembershipPolicy, AChangeThatIsRefusedAgainLetsOthersPass) {
+  MembershipPolicy policy({});
+  const MembershipFacts facts{.leader = kOne,
+                              .voters = bits({kOne}),
+                              .learners = bits({kFour}),
+                              .living = bits({kOne, kFour}),
+                              .caught_up = bits({kFour}),
+                              .candidates = bits({kFive})};
+  Nanos now = kStart;
+  for (const NodeId node : {kFour, kFour, kFive, kFive, kFour}) {
+    now = now + seconds(30);
+    EXPECT_EQ(policy.look(facts, now).node, node);
+  }
+}
+
 TEST(MembershipPolicy, WaitsUntilTheLastChangeIsSeenOrGivenUp) {
   MembershipPolicy policy({.missing_max = kMissingMax, .patience = seconds(30)});
   const std::uint64_t all = bits({kOne, kTwo, kThree});

@@ -1,10 +1,12 @@
 // registry backup, registry restore: the registry into a file, and into another cluster.
 #include <chrono>
+#include <filesystem>
 #include <optional>
 #include <utility>
 
 #include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
+#include "tools/ringroad-log/backup_file.h"
 #include "tools/ringroad/commands/commands.h"
 #include "tools/ringroad/consensus.h"
 #include "tools/ringroad/exit_code.h"
@@ -199,6 +201,11 @@ class RegistryWriter {
 
 absl::StatusOr<ExitCode> restore(Session& session, const Given& given) {
   const std::string& path = given.text("FILE");
+  if (std::error_code ignored; std::filesystem::is_regular_file(path, ignored) &&
+                               read_file(path, backup::kMagic.size()) == backup::kMagic) {
+    return absl::FailedPreconditionError(cat(
+        printable(path), ": is a backup of a whole cluster; mend: ringroad-log restore --help"));
+  }
   const auto text = read_whole_file(path, kBackupBytesMax);
   if (!text.ok()) return text.status();
   const auto backup = read_backup(*text);
@@ -238,7 +245,8 @@ std::vector<Command> backup_commands() {
   return {
       {.path = "registry backup",
        .summary = "Writes all keys and values into a file, as they were at one revision.",
-       .details = "Others may go on writing meanwhile. The ordered log of programs is not in it.",
+       .details = "Others may go on writing meanwhile. Streams and the ordered log of programs are "
+                  "not in it: cluster backup has those.",
        .arguments = {{"FILE", "is replaced", Source::kFile}},
        .options = {{"--stale", "read this node's own copy, when no majority can answer"}},
        .examples = {{"ringroad registry backup registry.json", "with a checksum at its end"}},

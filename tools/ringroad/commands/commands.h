@@ -25,6 +25,7 @@ std::vector<Command> message_commands();
 std::vector<Command> registry_commands();
 std::vector<Command> service_commands();
 std::vector<Command> backup_commands();
+std::vector<Command> cluster_data_commands();
 std::vector<Command> raft_commands();
 std::vector<Command> raft_log_commands();
 std::vector<Command> capture_commands();

@@ -39,7 +39,11 @@ absl::StatusOr<ExitCode> drain(Session& session, const Given& given) {
   const std::uint32_t node = choose_node(session, given);
   const auto before = status_before(session, node);
   if (!before.ok()) return before.status();
-  const auto answer = ask_consensus(session, "node.drain");
+  auto answer = given.has("--force") ? ask_consensus(session, "node.drain")
+                                     : ask_until_safe(session, "node.drain", json::object());
+  if (given.has("--force") && tell_risk(session, answer.status())) {
+    answer = ask_consensus(session, "node.drain", {{"force", true}});
+  }
   if (!answer.ok()) return answer.status();
   const std::uint64_t leader = count_of(*answer, "leader_id");
   const std::uint64_t waiting = count_of(*answer, "requests_waiting");
@@ -83,8 +87,10 @@ std::vector<Command> drain_commands() {
            "on to answer reads and watches, to keep leases and services, to delete keys, to vote, "
            "and to carry messages. It stays so until node undrain, or until its dataplane is "
            "restarted. In the Byzantine mode it passes its turns as leader on, and the command "
-           "does not wait.",
+           "does not wait. It first waits while another member checks or repairs its streams, and "
+           "is refused with 1 if one lacks entries that it cannot get.",
        .arguments = {node},
+       .options = {{"--force", "even if another member lacks entries of its streams"}},
        .examples = {{"ringroad node drain 2", "before node 2 is taken down"},
                     {"ringroad node drain 2 --timeout 30 -j", "with half a minute for it"}},
        .run = drain},

@@ -71,6 +71,21 @@ std::string trouble_text(const json& answer, const Fact& fact) {
   return text;
 }
 
+// "repairing; entries unchecked: 1,200". Empty: all is well.
+std::string streams_text(const json& answer) {
+  const json& streams = child_of(answer, "streams");
+  std::string text;
+  for (const json& state : list_of(streams, "states")) {
+    if (state.is_string()) text += cat(text.empty() ? "" : ", ", state.get<std::string>());
+  }
+  for (const char* what : {"unchecked", "missing", "lost"}) {
+    const std::uint64_t count = count_of(streams, cat(what, "_entries").c_str());
+    if (count > 0) text += cat("; entries ", what, ": ", with_commas(count));
+  }
+  return text.empty() && child_of(answer, "streams_whole") == false ? "not known to be whole yet"
+                                                                    : text;
+}
+
 // "node 1  follower, node 2 leads, term 4"
 std::string status_head(const json& answer, const Look& look) {
   const std::uint64_t self = count_of(answer, "node_id"), leader = count_of(answer, "leader_id");
@@ -109,8 +124,8 @@ std::string draw_status(const json& answer, const Look& look) {
   if (flag_of(answer, "wants_room")) {
     text += fact("disk", "no room for another segment of the log: it waits until there is");
   }
-  if (child_of(answer, "streams_whole") == false) {
-    text += fact("streams", "it checks its files, and fetches the entries that it lacks");
+  if (const std::string streams = streams_text(answer); !streams.empty()) {
+    text += fact("streams", streams);
   }
   text += fact("members", cat("voters ", ids_text(child_of(answer, "voters")), "; learners ",
                               ids_text(child_of(answer, "learners")),
@@ -186,11 +201,34 @@ std::string change_text(const json& answer) {
              learners.empty() ? "" : cat("; without a vote: ", ids_text(learners)), "\n", survival);
 }
 
+// Under Raft it first tries without force, to learn what is at stake. In the Byzantine mode that
+// would be a wish of its own.
+absl::StatusOr<json> force_change(Session& session, const std::string& method, json params) {
+  const auto status = ask_consensus(session, "raft.status");
+  if (!status.ok()) return status.status();
+  if (!has_slots(*status)) {
+    auto plain = ask_consensus(session, method, params);
+    if (plain.ok() || absl::IsCancelled(plain.status())) return plain;
+    const std::string_view why = message_of(plain.status());
+    const bool is_of_quorum =
+        why.find("the voters would be") != why.npos && why.find("; also, ") == why.npos;
+    if (!tell_risk(session, plain.status())) {
+      session.tell(
+          cat("--force goes on, though the change could not be checked: ", printable(why)));
+    } else if (!is_of_quorum && method == "cluster.remove") {
+      session.tell(
+          cat("entries that only node ", count_of(params, "node_id"), " has will be lost"));
+    }
+  }
+  params["may_lose_quorum"] = true;
+  return ask_consensus(session, method, std::move(params));
+}
+
 Run changing(const char* method) {
   return [method](Session& session, const Given& given) -> absl::StatusOr<ExitCode> {
-    json params = {{"node_id", given.node("NODE")}};
-    if (given.has("--force")) params["may_lose_quorum"] = true;
-    const auto answer = ask_consensus(session, method, std::move(params));
+    const json params = {{"node_id", given.node("NODE")}};
+    const auto answer = given.has("--force") ? force_change(session, method, params)
+                                             : ask_until_safe(session, method, params);
     if (!answer.ok()) return answer.status();
     return session.print(*answer, session.with_node(change_text(*answer)));
   };
@@ -221,8 +259,7 @@ Command status_command(const char* noun) {
 
 std::vector<Command> raft_commands() {
   const Argument node{"NODE", "the node's id", Source::kNode};
-  const Option force{"--force",
-                     "even if no majority of the voters answers then (may stop all writes)"};
+  const Option force{"--force", "even if that may stop all writes, or lose entries of streams"};
   const std::string waits =
       "Waits for another change that is under way, and until the members are so. Is refused with 1 "
       "if no majority of the new voters answers: until one does, nothing could be written, nor the "
@@ -244,7 +281,8 @@ std::vector<Command> raft_commands() {
        .run = changing("cluster.add")},
       {.path = "cluster promote",
        .summary = "Gives a vote to a node that follows the log.",
-       .details = waits,
+       .details = cat(
+           waits, " It also waits, with progress, until the node has all entries of its streams."),
        .arguments = {node},
        .options = {force},
        .examples = {{"ringroad cluster promote 4", "node 4 votes from then on"}},
@@ -252,8 +290,9 @@ std::vector<Command> raft_commands() {
       {.path = "cluster remove",
        .summary = "Takes a node out of consensus; a leader hands over first.",
        .details = cat(waits,
-                      " It is also refused while the node may have the only copy of a stream. "
-                      "With --force such streams are lost."),
+                      " It also waits, with progress, until the members that stay have checked "
+                      "their streams and have all entries. It is refused if they cannot get them. "
+                      "--force first says what is at stake."),
        .arguments = {node},
        .options = {force},
        .examples = {{"ringroad cluster remove 4", "the others go on without it"},

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "absl/strings/str_format.h"
+#include "dataplane/core/stream_counts.h"
 #include "dataplane/system/file_descriptor.h"
 #include "tools/ringroad/doctor/checks.h"
 
@@ -36,7 +37,8 @@ std::string look_mend(const Machine& machine, const std::string& folder) {
              " | sort -h | tail");
 }
 
-void say_space(const Machine& machine, const std::string& folder, Findings& findings) {
+void say_space(const Machine& machine, const std::string& folder, bool has_log,
+               Findings& findings) {
   struct statvfs space{};
   if (statvfs(machine.real(folder).c_str(), &space) != 0) {
     return findings.warning(
@@ -51,6 +53,11 @@ void say_space(const Machine& machine, const std::string& folder, Findings& find
   }
   if (free < kFreeBytesFull) {
     return findings.wrong(cat(folder, " is full: ", text), look_mend(machine, folder));
+  }
+  if (has_log && free < StreamHealth::kReserveBytes) {
+    return findings.warning(cat(text, ": below ", megabytes(StreamHealth::kReserveBytes),
+                                ", streams refuse publishers"),
+                            look_mend(machine, folder));
   }
   if (free < kFreeBytesLittle) return findings.warning(text, look_mend(machine, folder));
   findings.ok(text);
@@ -99,11 +106,13 @@ double milliseconds(std::chrono::nanoseconds duration) {
 
 void check_free_space(const Machine& machine, Findings& findings) {
   std::set<dev_t> seen;  // two folders of one disk are one finding
+  struct stat log{};
+  const bool has_log = stat(machine.real(machine.state_folder() + "/identity").c_str(), &log) == 0;
   for (const std::string& wanted : {machine.runtime_folder(), machine.state_folder()}) {
     const std::string folder = machine.closest_folder(wanted);
     struct stat status{};
     if (stat(machine.real(folder).c_str(), &status) != 0 || seen.insert(status.st_dev).second) {
-      say_space(machine, folder, findings);
+      say_space(machine, folder, has_log && status.st_dev == log.st_dev, findings);
     }
   }
 }

@@ -1,0 +1,57 @@
+#include "control/core/stream_trouble.h"
+
+#include "absl/strings/str_cat.h"
+#include "control/core/partition.h"
+
+namespace ringroad::control {
+
+std::vector<StreamProblem> describe(const StreamHealth& health) {
+  using absl::StrCat;
+  const auto entries = [](std::uint64_t count) {
+    return StrCat(count, count == 1 ? " entry" : " entries");
+  };
+  std::vector<StreamProblem> all;
+  if (health.is(StreamState::kLost)) {
+    all.push_back({.text = StrCat("streams have lost ", entries(health.entries_lost),
+                                  ": no member has a copy, and readers skip them"),
+                   .is_grave = true,
+                   .is_of_cluster = true,
+                   .next = "cluster losses"});
+  }
+  if (health.is(StreamState::kDiskFull)) {
+    all.push_back(
+        {.text = StrCat("disk full: it has ", health.free_bytes >> 20, " MiB free, and below ",
+                        StreamHealth::kReserveBytes >> 20,
+                        " all publishers are refused; mend: make room, or let streams keep less"),
+         .is_grave = true,
+         .next = "doctor"});
+  }
+  if (health.is(StreamState::kLimitReached)) {
+    all.push_back({.text = "limit reached: the cluster takes no further stream or named follower; "
+                           "mend: remove those that are not needed",
+                   .is_grave = true,
+                   .is_of_cluster = true,
+                   .next = "topic list"});
+  }
+  if (health.entries_missing > 0) {
+    all.push_back(
+        {.text = StrCat("streams are under-replicated: it lacks ", entries(health.entries_missing),
+                        ", and cannot fetch or store them; mend: start or remove the "
+                        "members that are down, or make room on its disk"),
+         .is_grave = true});
+  }
+  if (health.keepers_away != 0) {
+    all.push_back({.text = StrCat("streams are under-replicated: the copies on ",
+                                  describe_nodes(health.keepers_away), " cannot be reached"),
+                   .is_of_cluster = true});
+  }
+  if (health.is(StreamState::kRepairing) || health.is(StreamState::kChecking)) {
+    all.push_back({.text = StrCat(health.is(StreamState::kRepairing)
+                                      ? "it is repairing its streams from peers: "
+                                      : "it is checking the files of its streams: ",
+                                  entries(health.entries_left), " to go")});
+  }
+  return all;
+}
+
+}  // namespace ringroad::control

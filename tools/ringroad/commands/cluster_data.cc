@@ -1,0 +1,122 @@
+// cluster backup, cluster losses, cluster accept-losses.
+#include "absl/strings/escaping.h"
+#include "dataplane/base/text_bytes.h"
+#include "dataplane/system/text.h"
+#include "tools/ringroad-log/backup_file.h"
+#include "tools/ringroad/commands/commands.h"
+#include "tools/ringroad/consensus.h"
+#include "tools/ringroad/draw.h"
+#include "tools/ringroad/exit_code.h"
+#include "tools/ringroad/fields.h"
+#include "tools/ringroad/view.h"
+
+namespace ringroad::cli {
+namespace {
+
+using nlohmann::json;
+
+// Returns how many entries were left out, since the cluster has lost them.
+absl::StatusOr<std::uint64_t> copy_pages(Session& session, backup::FileWriter& file) {
+  const auto begun = ask_consensus(session, "backup.begin");
+  if (!begun.ok()) return begun.status();
+  backup::Meter meter("written", [&](const std::string& line) { session.tell(line); });
+  std::uint64_t next = 1, lost = 0;
+  std::string bytes;
+  for (bool more = true; more;) {
+    if (session.interrupts.stop_signal() != 0) return interrupted();
+    const auto answer = ask_consensus(session, "backup.read",
+                                      {{"backup", count_of(*begun, "backup")}, {"page", next}});
+    if (!answer.ok()) return answer.status();
+    const json& pages = list_of(*answer, "pages");
+    if (pages.empty()) return absl::InternalError("the node has sent no page of the backup");
+    for (const json& page : pages) {
+      const json& text = child_of(page, "base64");
+      if (!text.is_string() || !absl::Base64Unescape(text.get_ref<const std::string&>(), &bytes)) {
+        return absl::InternalError("the node has sent a page that cannot be read");
+      }
+      if (auto status = file.add(count_of(page, "stream"), bytes_in(bytes)); !status.ok())
+        return status;
+      lost += count_of(page, "lost_entries");
+    }
+    next += pages.size();
+    more = flag_of(*answer, "more");
+    meter.show(file.bytes(), count_of(*answer, "expected_bytes"));
+  }
+  return lost;
+}
+
+absl::StatusOr<ExitCode> back_up_cluster(Session& session, const Given& given) {
+  const std::string& path = given.text("FILE");
+  backup::FileWriter file(path);
+  if (auto status = file.open(); !status.ok()) return status;
+  const auto lost = copy_pages(session, file);
+  if (!lost.ok()) return lost.status();
+  const auto checksum = file.finish();
+  if (!checksum.ok()) return checksum.status();
+  if (*lost > 0)
+    session.tell(cat("entries left out, since the cluster has lost them: ", with_commas(*lost)));
+  return session.print({{"schema_version", 1},
+                        {"file", path},
+                        {"bytes", file.bytes()},
+                        {"checksum", *checksum},
+                        {"lost_entries", *lost}},
+                       cat(printable(path), ": ", megabytes(file.bytes()), ", checksum ",
+                           checksum->substr(0, 16), "\n"));
+}
+
+std::string losses_text(const json& answer, const char* last_line) {
+  std::string text;
+  for (const json& row : list_of(answer, "losses")) {
+    const std::uint64_t count = count_of(row, "lost_entries");
+    text += cat(printable(text_of(row, "stream")), ": ", with_commas(count),
+                count == 1 ? " entry" : " entries", " lost\n");
+  }
+  return text.empty() ? "no stream has a loss that was not accepted\n" : text + last_line;
+}
+
+ExitCode judge_losses(const json& answer) {
+  return list_of(answer, "losses").empty() ? ExitCode::kOk : ExitCode::kUnhealthy;
+}
+
+std::string draw_losses(const json& answer, const Look& /*look*/) {
+  return losses_text(answer, "when that is dealt with: ringroad cluster accept-losses\n");
+}
+
+absl::StatusOr<ExitCode> accept_losses(Session& session, const Given& /*given*/) {
+  const auto answer = ask_consensus(session, "cluster.accept_losses");
+  if (!answer.ok()) return answer.status();
+  return session.print(*answer, losses_text(*answer, "these losses are accepted\n"));
+}
+
+}  // namespace
+
+std::vector<Command> cluster_data_commands() {
+  return {
+      {.path = "cluster backup",
+       .summary = "Writes all keys and streams into a file, as they were at one moment.",
+       .details =
+           "With followers' positions, open jobs and the ordered log. Others may go on writing "
+           "meanwhile. ringroad-log restore makes a new cluster's folders from the file. If no "
+           "majority is left, ringroad-log backup makes it from one node's folder.",
+       .arguments = {{"FILE", "is replaced when the backup is complete", Source::kFile}},
+       .examples = {{"ringroad cluster backup cluster.backup", "with a checksum at its end"}},
+       .run = back_up_cluster},
+      {.path = "cluster losses",
+       .summary = "Lists the streams with entries that no member has any more.",
+       .details = "Ends with 5 if there is one. Followers skip such entries, and count them as "
+                  "missed. A lost job becomes a dead letter.",
+       .examples = {{"ringroad cluster losses", "after cluster status has named a loss"}},
+       .run =
+           showing({.fetch = [](Session& asked) { return ask_consensus(asked, "cluster.losses"); },
+                    .draw = draw_losses,
+                    .judge = judge_losses}),
+       .is_view = true},
+      {.path = "cluster accept-losses",
+       .summary = "Lets the cluster count as healthy again after it has lost entries.",
+       .details = "It changes no entry. A further loss is a problem again.",
+       .examples = {{"ringroad cluster accept-losses", "after a look at cluster losses"}},
+       .run = accept_losses},
+  };
+}
+
+}  // namespace ringroad::cli
