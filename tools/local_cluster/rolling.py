@@ -20,7 +20,7 @@ def restart_all(deployment: Deployment, is_forced: bool) -> None:
         if not is_forced:
             _await_health(deployment, f"node {node} stays as it is")
             _await_turn(deployment, node)
-        _drain(deployment, node)
+        _drain(deployment, node, is_forced)
         names = [f"node-{node}-{kind}" for kind in kinds]
         ending.end(deployment, names[::-1])
         for name in names:
@@ -39,19 +39,21 @@ def _with_leader_last(deployment: Deployment) -> list[int]:
 def _await_turn(deployment: Deployment, node: int) -> None:
     if deployment.dry_run or deployment.cluster_size == 1:
         return
-    if not has_cli(deployment):
-        raise Failed("without control processes and the CLI, nothing shows whether the other "
-                     f"members are in sync; node {node} stays as it is",
-                     f"{DEPLOY} restart --rolling --force    accepts an outage")
+    if not starting.is_cli_built(deployment):
+        warn("without the CLI, nothing shows whether the other members are in sync")
+        return
     sync.await_turn(lambda other: ask(deployment, other, "raft", "status"), deployment.nodes,
                     [node], 3 * deployment.patience)
 
 
-def _drain(deployment: Deployment, node: int) -> None:
+def _drain(deployment: Deployment, node: int, is_forced: bool) -> None:
     if deployment.dry_run:
         say(f"would drain node {node}")
     elif has_cli(deployment) and deployment.cluster_size > 1:
-        code, _ = ask(deployment, node, "node", "drain", str(node))
+        code, _ = ask(deployment, node, "node", "drain", str(node), *["--force"] * is_forced)
+        if code == 1 and not is_forced:
+            raise Failed(f"node {node} refuses the drain, and stays as it is",
+                         f"ringroad node drain {node}    says why")
         if code not in (0, sync.NO_CONSENSUS):
             warn(f"node {node}: leadership was not handed over; it tries again as it stops")
 

@@ -255,7 +255,11 @@ def all_run(deployment: Deployment, *kinds: str) -> bool:
 
 
 def has_cli(deployment: Deployment) -> bool:
-    return deployment.with_control and os.access(f"{deployment.build}/{programs.CLI}", os.X_OK)
+    return deployment.with_control and is_cli_built(deployment)
+
+
+def is_cli_built(deployment: Deployment) -> bool:
+    return os.access(f"{deployment.build}/{programs.CLI}", os.X_OK)
 
 
 def ask(deployment: Deployment, node: int, *words: str,
@@ -263,7 +267,9 @@ def ask(deployment: Deployment, node: int, *words: str,
     """The exit code of a command of the CLI, and its JSON; empty without an answer."""
     done = subprocess.run(
         ["timeout", str(seconds), f"{deployment.build}/{programs.CLI}", *words, "-j", "--node",
-         deployment.control_socket_of(node)],
+         deployment.control_socket_of(node) if deployment.with_control else str(node)],
+        env=os.environ | ({} if deployment.with_control  # else the CLI looks for the dataplane
+                          else {"RINGROAD_RUNTIME_DIR": deployment.sockets}),
         stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
         check=False)
     try:

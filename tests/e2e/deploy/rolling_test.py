@@ -9,6 +9,7 @@ from unittest import mock
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "session")]
 import harness  # noqa: E402  pylint: disable=wrong-import-position
+from deployment import Deployment  # noqa: E402  pylint: disable=wrong-import-position
 from session import Session  # noqa: E402  pylint: disable=wrong-import-position
 from steady_load import Load  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster import rolling, sync  # noqa: E402  pylint: disable=wrong-import-position
@@ -21,7 +22,7 @@ IN_SYNC = {"leader_id": 1, "commit_index": 5000, "applied_index": 5000, "voters"
            "learners": [3]}
 
 
-def roll(third, is_forced=False, has_cli=True):
+def roll(third, is_forced=False):
     """Restarts mock nodes, of which node 3 has the status `third`, and node 4 no consensus.
     Returns how many were stopped, and the refusal."""
     def ask(_, node, *words):
@@ -31,7 +32,7 @@ def roll(third, is_forced=False, has_cli=True):
     deployment = mock.MagicMock(nodes=[1, 2, 3, 4], cluster_size=4, patience=0, dry_run=False,
                                 with_control=True)
     ending = mock.Mock()
-    with mock.patch.multiple(rolling, ask=ask, has_cli=lambda _: has_cli, ending=ending,
+    with mock.patch.multiple(rolling, ask=ask, has_cli=lambda _: True, ending=ending,
                              starting=mock.Mock()):
         try:
             rolling.restart_all(deployment, is_forced)
@@ -53,7 +54,6 @@ def test_no_node_stops_while_another_member_is_not_in_sync(_):
         assert stopped == 0 and reason in refusal, (change, stopped, refusal)
     for code in (sync.NO_CONSENSUS, 6, 124):
         assert "node 3 does not answer" in roll((code, {}))[1]
-    assert roll((0, IN_SYNC), has_cli=False)[0] == 0
     assert roll((6, {}), is_forced=True) == (4, "")
 
 
@@ -90,6 +90,14 @@ def test_a_dataplane_that_is_told_to_stop_hands_over_and_leaves_nothing_unknown(
                 session.succeed("restart", node, "dataplane")
 
         restart_under_load(scene, restart)
+
+
+def test_without_control_processes_the_dataplanes_say_whether_they_are_in_sync(scene):
+    with Deployment(scene, scene.build) as deployment:
+        deployment.succeed("deploy", "--cluster-size", 3, "--plain", "--without-control")
+        pid = deployment.pid("node-2-dataplane")
+        deployment.succeed("restart", "--rolling")
+        assert deployment.pid("node-2-dataplane") != pid
 
 
 def test_a_rolling_restart_stops_before_it_makes_things_worse(scene):
