@@ -8,6 +8,7 @@ subdir('consensus')
 subdir('byzantine')
 subdir('gossip')
 subdir('balance')
+subdir('streams')
 
 # Each run is a program and its arguments. The suite sim has a few fixed seeds.
 direct_sim = [consensus_programs['consensus_sim'], '--mode', 'direct', '--from', '1001']

@@ -39,7 +39,7 @@ class FaultCluster:
     """Nodes 1 to `count`, all members. It must be closed, which unmounts its disks. `options` are
     those of Cluster."""
 
-    def __init__(self, scene, count, disk_bytes=DISK_BYTES, **options):
+    def __init__(self, scene, count, disk_bytes=DISK_BYTES, changes=None, **options):
         self.scene = scene
         self.has_disks = may_mount(scene)
         self.disks = []
@@ -47,8 +47,8 @@ class FaultCluster:
             self._mount(scene.path(f"log-{node}"), disk_bytes)
         for node in range(1, count + 1):
             self.set_clock(node, 0)
-        self.cluster = Cluster(scene, count, changes={"limits": {"applications_max": 48}},
-                               prefix=self._preloading, **options)
+        changes = {"limits": {"applications_max": 48}, **(changes or {})}
+        self.cluster = Cluster(scene, count, changes=changes, prefix=self._preloading, **options)
         self.ids = self.cluster.ids
         self.load = None
         self.troubled: set[int] = set()  # nodes that have a fault now

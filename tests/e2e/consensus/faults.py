@@ -238,10 +238,22 @@ def _change_members(cluster: FaultCluster, verb: str, node: int) -> None:
     cluster.insist(first, "cluster", verb, node)
 
 
+def _is_needed(cluster: FaultCluster, node: int) -> bool:
+    """Asks for its removal."""
+    other = next(one for one in cluster.free() if one != node)
+    asked = cluster.cluster.ask(other, "cluster", "remove", node, "--timeout", 10, code=None)
+    return any(words in asked.text() for words in ("left to check", "what only that node has"))
+
+
 def replace_member(cluster: FaultCluster, nodes: Nodes, _: Fault) -> Lasting:
-    """It comes back with an empty log. A Byzantine member must keep its folder."""
+    """It comes back with an empty log. A Byzantine member must keep its folder. Beside another
+    fault, the cluster may need its copies of streams, and then it stays."""
     node = nodes[0]
-    loses_log = cluster.status(node).get("mode") != "byzantine" and node not in cluster.spared
+    is_raft = cluster.status(node).get("mode") != "byzantine"
+    loses_log = is_raft and node not in cluster.spared
+    if is_raft and cluster.troubled and _is_needed(cluster, node):
+        yield
+        return
     _change_members(cluster, "remove", node)
     if loses_log:
         _end_in_order(cluster, node)

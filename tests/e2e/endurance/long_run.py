@@ -13,7 +13,7 @@ import traceback
 import typing
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "consensus")]
+sys.path[:0] = [os.path.join(HERE, "..", name) for name in (".", "consensus", "python")]
 import faults
 import harness
 from fault_cluster import PRELOADED, FaultCluster

@@ -14,4 +14,8 @@ if get_option('sanitize') == 'none' and not get_option('fuzz')
       depends: [client, fabric_exe, dataplane_exe, log_tool_exe, ringroad_exe],
       suite: 'e2e', protocol: 'tap', timeout: 600)
   endforeach
+  test('durability', find_program('../consensus/durability_test.py'),
+    args: ['--build', meson.project_build_root()],
+    depends: [client, control_exe, fabric_exe, dataplane_exe, log_tool_exe, ringroad_exe],
+    suite: 'e2e', protocol: 'tap', timeout: 600)
 endif

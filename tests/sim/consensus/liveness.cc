@@ -39,12 +39,15 @@ NodeSet Liveness::members_with_full_window() const {
   return full;
 }
 
-// The leader sends some member all that a narrow window allows, without a break.
+// The leader sends a lagging member all that a narrow window allows, without a break.
 bool Liveness::is_window_saturated() const {
   if (world_.scenario().replica.raft.inflight_messages_max > kNarrowWindow) return false;
   NodeSet always = full_windows_.back();
   for (const NodeSet full : full_windows_) always = always & full;
-  return !always.empty();
+  for (const NodeId id : always) {
+    if (world_.node(id).is_running() && world_.node(id).applied() < committed_.front()) return true;
+  }
+  return false;
 }
 
 // The leader's log is at its limit, and lacks the entries behind a snapshot that still travels.

@@ -1,0 +1,60 @@
+// Runs world.h. RINGROAD_SEEDS says how many seeds, and RINGROAD_FIRST_SEED from which.
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <iostream>
+
+#include "consensus/machine/planted.h"
+#include "tests/sim/streams/world.h"
+
+namespace ringroad::stream_sim {
+namespace {
+
+constexpr std::uint64_t kUsualSeeds = 60;
+
+std::uint64_t number_in(const char* variable, std::uint64_t usual) {
+  const char* const text = std::getenv(variable);
+  return text == nullptr ? usual : std::strtoull(text, nullptr, 10);
+}
+
+TEST(StreamsSim, KeepsEachAcknowledgedEntryOrReportsItsLoss) {
+  const std::uint64_t first = number_in("RINGROAD_FIRST_SEED", 1),
+                      seeds = number_in("RINGROAD_SEEDS", kUsualSeeds);
+  Tally tally;
+  for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
+    const std::string broken = run_world(seed, tally);
+    EXPECT_TRUE(broken.empty()) << "seed " << seed << ": " << broken;
+  }
+  for (const auto& [what, count] : tally) std::cout << what << ": " << count << "\n";
+  if (seeds < kUsualSeeds) return;
+  for (const char* what :
+       {"removed", "promoted", "change refused", "forced removal", "copies", "limit", "flipped bit",
+        "cut file", "full disk", "power cut", "loss told to a reader", "scrub before any reader"}) {
+    EXPECT_GT(tally[what], 0U) << what;
+  }
+}
+
+// Returns the first seed that breaks that promise; 0: none does.
+std::uint64_t find_planted(machine::Bug bug, std::string_view promise) {
+  machine::planted_bug = bug;
+  Tally tally;
+  std::uint64_t seed = 1;
+  while (seed <= kUsualSeeds && !run_world(seed, tally).starts_with(promise)) ++seed;
+  machine::planted_bug = machine::Bug::kNone;
+  return seed <= kUsualSeeds ? seed : 0;
+}
+
+TEST(StreamsSim, FindsARemovalThatDoesNotWait) {
+  EXPECT_NE(find_planted(machine::Bug::kRemovalUnchecked, "lost though it had a copy"), 0U);
+}
+
+TEST(StreamsSim, FindsASmallerLimitThatDropsTooMuch) {
+  EXPECT_NE(find_planted(machine::Bug::kCoarseSpans, "dropped"), 0U);
+}
+
+TEST(StreamsSim, FindsDamageThatHidesTheRestOfAFile) {
+  EXPECT_NE(find_planted(machine::Bug::kDamageHidesTheRest, "lost though it had a copy"), 0U);
+}
+
+}  // namespace
+}  // namespace ringroad::stream_sim
