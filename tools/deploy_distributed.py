@@ -64,6 +64,9 @@ def run_deploy(deployment: Deployment, options: Options) -> int:
         raise wrong_usage("--discover: control processes find the nodes, so --without-control does "
                           "not go with it")
     deployment.byzantine = "--byzantine" in options
+    deployment.backup = options.get("--restore", "")
+    if deployment.backup and deployment.byzantine:
+        raise wrong_usage("--restore: is not for --byzantine; use ringroad registry restore")
     deployment.fabric = options.get("--fabric", "memif")
     if deployment.fabric == "vhost":
         check_cards(deployment)

@@ -41,6 +41,7 @@ Options of deploy
   --plain             frames are NOT encrypted: for benchmarks
   --enable-tls        frames are encrypted, as they are unless --plain is given
   --byzantine         consensus survives members that lie: 1 of 4 nodes, 2 of 7
+  --restore FILE      the cluster begins with the keys and streams of ringroad cluster backup
   --name NAME         the cluster's name (default: ringroad)
   --build DIR         where the programs are (default: {BUILD if IS_INSTALLED else "build"})
   --without-control   nodes without a control process: no CLI, no metrics, and plain frames
@@ -82,6 +83,7 @@ OPTIONS: dict[str, tuple[str, Kind]] = {
     "--enable-tls": ("deploy", A_FLAG),
     "--plain": ("deploy", A_FLAG),
     "--byzantine": ("deploy", A_FLAG),
+    "--restore": ("deploy", A_DIRECTORY),
     "--name": ("deploy", A_NAME),
     "--build": ("deploy", A_DIRECTORY),
     "--without-control": ("deploy", A_FLAG),

@@ -52,6 +52,7 @@ class Deployment:
     made_mount: bool = False
     # The marker does not have the fields below.
     discovers: bool = False  # the configurations name no peer
+    backup: str = ""  # the file from which the logs are made
     patience: int = 20  # seconds for a process to get ready, or to end
     dry_run: bool = False
     locked: typing.IO[str] | None = None

@@ -73,9 +73,9 @@ def make_certificates(build: str, folder: str, nodes: int, cluster: str) -> list
 
 
 def format_log(build: str, folder: str, node_id: int, members: typing.Iterable[int],
-               *options: str) -> list[str]:
-    """Makes the empty log of a node. All first members need the same list of members."""
-    return [f"{build}/{LOG_TOOL}", "format", "--node", str(node_id), "--members",
+               *options: str, verb: str = "format") -> list[str]:
+    """Makes the log of a node. All first members need the same list of members."""
+    return [f"{build}/{LOG_TOOL}", verb, "--node", str(node_id), "--members",
             ",".join(map(str, members)), *options, folder]
 
 

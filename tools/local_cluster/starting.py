@@ -67,6 +67,13 @@ def _make_log(deployment: Deployment, folder: str, node: int) -> node_files.Json
     if deployment.byzantine:
         return node_files.make_byzantine_log(deployment.build, folder, node,
                                              f"{deployment.directory}/tls")
+    if deployment.backup:
+        say(f"restore  node {node} from {deployment.backup}")
+        programs.run(programs.format_log(deployment.build, folder, node,
+                                         deployment.nodes[:VOTERS_MAX], "--cluster",
+                                         deployment.cluster, deployment.backup, verb="restore"),
+                     f"node {node} is not restored", "")
+        return {"consensus": {"directory": folder}}
     return node_files.make_log(deployment.build, folder, node, deployment.nodes[:VOTERS_MAX],
                                deployment.cluster)
 

@@ -12,11 +12,12 @@ import threading
 from http.client import HTTPConnection
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "python"), HERE]
+sys.path[:0] = [os.path.join(HERE, "..", name) for name in (".", "python", "deploy", "consensus")]
 import harness
 import stream_damage
 from agent_scene import LONG, take
 from consensus_test import Cluster
+from deployment import Deployment
 from fault_cluster import FaultCluster
 from harness import programs, wait
 from python_scene import refuses, use_client
@@ -271,8 +272,11 @@ def test_one_folder_restores_a_cluster_and_a_damaged_file_changes_nothing(scene)
         log_tool(scene, "restore", "--node", 1, "--members", 1, damaged, scene.path("new"),
                  code=DAMAGED)
         assert not os.path.exists(scene.path("new"))
-    restore_all(cluster, file)
-    assert kept(agent(scene, 1), "news", len(events)) == events
+    with harness.Scene(scene.build) as other, Deployment(other, scene.build) as deployment:
+        deployment.succeed("deploy", "--cluster-size", 2, "--restore", file)
+        read = other.run(scene.program(programs.CLI), "topic", "follow", "news", "--kept", "--node",
+                         2, "--timeout", LONG)
+        assert [line.encode() for line in read.out] == events, read.tail()
 
 
 if __name__ == "__main__":

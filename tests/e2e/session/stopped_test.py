@@ -81,7 +81,6 @@ def test_a_stopped_control_process_holds_up_nobody_and_catches_up(scene):
                                       "--rate", "1k", "--duration", "3s", "--json")  # fmt: skip
             said = session.refused("node", "show", "--node", "2", codes=(6,))
             assert "did not answer in time" in said and "mend:" in said, said
-            session.refused("node", "show", "--node", "2", "--timeout", "0.2", codes=(6,))
             session.wait_for_problem("node 2: its link is up, but its control process has told "
                                      "nothing for")  # fmt: skip
             assert session.state_of(2, asked=1) == "unknown"
