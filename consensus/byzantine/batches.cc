@@ -129,10 +129,16 @@ void Simplex::send_batches_again() {
 // ---- of others ----
 
 // Those that are being fetched, and the latest proposal: its batches may come right behind it.
-std::vector<BlockPtr> Simplex::incomplete_blocks() const {
+// No vote backs that header yet. So its batches go to one copy, which the next header replaces.
+std::vector<BlockPtr> Simplex::incomplete_blocks() {
   std::vector<BlockPtr> blocks = wanted_;
   const auto end = open_.lower_bound({after(after(slot_))});
-  if (end != open_.begin()) blocks.push_back(std::prev(end)->second);
+  if (end == open_.begin()) return blocks;
+  const Block& latest = *std::prev(end)->second;
+  if (upcoming_ == nullptr || upcoming_->id != latest.id) {
+    upcoming_ = std::make_shared<Block>(latest);
+  }
+  if (upcoming_->bytes() < Pool::kBytesMax) blocks.push_back(upcoming_);
   return blocks;
 }
 
@@ -153,6 +159,8 @@ void Simplex::on_batch(NodeId from, Bytes item) {
   if (!is_wanted && pool_.has(body->origin, body->number)) return;
   // Fetching it later is quicker than waiting in a long line.
   if (!is_wanted && is_far_behind() && checks_.slow().contains(from)) return;
+  // Each follower may relay a batch to a leader that is late with its checks.
+  if (checks_.has_copy_ahead(from, ledger_.epoch(), item)) return;
   const BatchPtr batch = Batch::of(copy_of(item), signer_);
   if (pool_.find(batch->id) != nullptr) return;
   if (is_wanted && from != body->origin) peers_[body->origin].withheld_at = now_;

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <cstring>
 #include <deque>
 #include <map>
 #include <optional>
@@ -114,6 +115,23 @@ class CheckQueue {
     return std::ranges::any_of(under_way_, is_it) ||
            std::ranges::any_of(lines_, [&](const auto& line) {
              return std::ranges::any_of(line.second.jobs, is_it);
+           });
+  }
+
+  // A batch with these bytes is checked no later than it would be in the sender's line. A copy
+  // that is further back does not count: a liar may keep its own line long.
+  bool has_copy_ahead(NodeId sender, std::uint64_t epoch, Bytes item) const {
+    const auto is_copy = [&](const Job& job) {
+      return job.batch != nullptr && job.epoch == epoch && job.bytes() == item.size() &&
+             std::memcmp(job.item->data(), item.data(), item.size()) == 0;
+    };
+    const auto own = lines_.find(sender);
+    const std::size_t places = 1 + (own == lines_.end() ? 0 : own->second.jobs.size());
+    return std::ranges::any_of(under_way_, is_copy) ||
+           std::ranges::any_of(lines_, [&](const auto& line) {
+             const std::deque<Job>& jobs = line.second.jobs;
+             return std::any_of(jobs.begin(), jobs.begin() + std::min(places, jobs.size()),
+                                is_copy);
            });
   }
 

@@ -2,7 +2,7 @@
 // leaders are also compared with each other. skip.cc acts on the result.
 //
 // A batch is overdue when its leader has surely had it for longer than the allowance. All time with
-// an overdue batch is that leader's delay. A leader may cause delay for an eighth of all time.
+// an overdue batch is that leader's delay. A leader may cause delay for a sixteenth of all time.
 #include <algorithm>
 #include <utility>
 
@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::int64_t kBlocksAveraged = 16;
 // A delay is forgiven after so many times its length.
-constexpr std::int64_t kForgivenAfter = 8;
+constexpr std::int64_t kForgivenAfter = 16;
 
 }  // namespace
 
@@ -33,19 +33,31 @@ void Simplex::time_block(const Block& block) {
   allowance_ = usual > Nanos{} ? usual * 2 : std::min(times[0] * 2, config_.timeout / 3);
 }
 
-// Charges the time since the last pass to that pass's leader.
+// Charges the time since the last pass to that pass's leader. A lost quorum is not its fault.
 void Simplex::charge_delay() {
   const Nanos from = std::max({watch_.overdue_at, watch_.looked_at, now_ - config_.timeout});
   if (from >= now_) return;
+  if (punctual_voters().count() < members().quorum()) {
+    slot_delay_ = {.slot = slot_delay_.slot, .has_lacked_quorum = true};
+  }
+  if (slot_delay_.has_lacked_quorum) return;
+  slot_delay_.time = slot_delay_.time + (now_ - from);
   Peer& peer = peers_[watch_.leader];
-  peer.delay = peer.delay + (now_ - from);
   peer.forgiven_at = std::min(std::max(peer.forgiven_at, from) + (now_ - from) * kForgivenAfter,
                               now_ + config_.timeout * kForgivenAfter);
+}
+
+// A lost quorum shows only after a timeout. So a delay is reported when its slot has ended.
+void Simplex::report_delay() {
+  if (slot_delay_.slot == slot_) return;
+  const Nanos time = std::exchange(slot_delay_, {.slot = slot_}).time;
+  if (time > Nanos{}) peers_[watch_.leader].delay = peers_[watch_.leader].delay + time;
 }
 
 // Follows the next batch of each origin until it is applied.
 void Simplex::watch_batches() {
   charge_delay();
+  report_delay();
   const bool is_new_window = watch_.window != window_end(slot_);
   if (is_new_window) watch_ = {.window = window_end(slot_), .leader = leader()};
   watch_.looked_at = now_;

@@ -64,7 +64,12 @@ BlockPtr Simplex::proposal() {
 void Simplex::maybe_notarize() {
   if (!voted_.allows({.kind = Kind::kNotarize, .slot = slot_})) return;
   const BlockPtr block = proposal();
-  if (block == nullptr || is_behind()) return;
+  if (is_behind()) return;
+  if (block == nullptr) {
+    // This fetches a withheld header while its block is still being finalized.
+    if (const BlockId last = highest_notarized(); last != ledger_.tip) find_or_fetch(last);
+    return;
+  }
   const BlockId& parent = block->header.parent;
   if (!is_notarized(parent)) return;
   if (!are_skipped(after(parent.slot), slot_) && !planted(Bug::kSkipsBelieved)) return;

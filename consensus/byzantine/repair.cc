@@ -20,7 +20,9 @@ constexpr std::size_t kHeadersAtOnce = 512;
 // A member that sends just enough to seem alive serves no longer than so many timeouts.
 constexpr std::int64_t kTimeoutsPerServer = 4;
 // A voter that lacks a batch of the open slot gets its origin's batches unasked for so many more.
-constexpr std::uint64_t kSlotsForwarded = 8;
+constexpr std::uint64_t kSlotsForwarded = 32;
+// A header at most so many slots old is served with its leader's own batches.
+constexpr std::uint64_t kSlotsRecent = 2;
 
 }  // namespace
 
@@ -31,7 +33,10 @@ void Simplex::pass_on(const Item& certificate) {
 void Simplex::beat() {
   if (now_ >= next_beat_at_) {
     next_beat_at_ = now_ + config_.timeout;
-    for (auto& [id, peer] : peers_) peer.repair_bytes = 0;
+    for (auto& [id, peer] : peers_) {
+      peer.repair_bytes = 0;
+      peer.awaited_for = {};
+    }
     send(members().all(), encode(status()));
     // A founder that was removed, and begins with an empty disk, takes itself for a member.
     if (!is_member() || !hears_quorum()) {
@@ -109,6 +114,13 @@ void Simplex::on_want(NodeId from, const Want& want) {
   for (std::size_t i = 0; want.batches == 0 && i < kHeadersAtOnce; ++i) {
     if (block == nullptr || block->id.slot <= want.applied) return;
     repair(from, block->item);
+    // A leader that withholds a header may withhold its batches too. This saves a round trip.
+    const bool is_recent = block->id.slot.value + kSlotsRecent >= slot_.value;
+    for (const BatchPtr& batch : block->batches) {
+      if (is_recent && batch != nullptr && batch->id.origin == leader_of(block->id.slot)) {
+        repair(from, batch->item);
+      }
+    }
     block = find(block->header.parent);
   }
 }
@@ -132,9 +144,12 @@ std::uint32_t Simplex::resolve(const BlockPtr& block) {
   std::uint32_t missing = 0;
   std::uint64_t places = 0;
   NodeSet origins;
+  const bool is_upcoming = upcoming_ != nullptr && upcoming_->id == block->id;
   for (std::size_t i = 0; i < block->batches.size(); ++i) {
     const BatchId& id = block->header.batches[i];
     if (block->batches[i] == nullptr) block->batches[i] = pool_.find(id);
+    if (block->batches[i] == nullptr && is_upcoming) block->batches[i] = upcoming_->batches[i];
+    if (is_upcoming) upcoming_->batches[i] = block->batches[i];
     if (block->batches[i] != nullptr) continue;
     ++missing;
     if (checks_.has(id)) continue;
@@ -150,13 +165,20 @@ std::uint32_t Simplex::resolve(const BlockPtr& block) {
 // What is missing is mostly on its way, by another link. So the first request waits a little,
 // unless one of the `senders` has withheld something lately. It goes to the block's leader. But if
 // the leader should have sent it, and the block is notarized, another voter is asked.
+//
+// A liar may send each item just before the request. So all waits for one sender within a timeout
+// share one grace period.
 void Simplex::ask(Missing& missing, const Want& want, NodeSet senders) {
   missing.since = std::min(missing.since, now_);
   for (const NodeId id : senders) {
-    const Nanos withheld_at = peers_[id].withheld_at;
-    if (withheld_at != kNever && now_ - withheld_at < config_.timeout) missing.since = {};
+    const Peer& peer = peers_[id];
+    missing.since = std::min(missing.since, now_ - peer.awaited_for);
+    if (peer.withheld_at != kNever && now_ - peer.withheld_at < config_.timeout) missing.since = {};
   }
-  if (!has_come(missing.since + config_.timeout / 32)) return;
+  if (!has_come(missing.since + config_.timeout / 32)) {
+    awaited_ = awaited_ | senders;
+    return;
+  }
   if (missing.round != fetch_round_) {
     if (missing.round != 0 && now_ - missing.asked_at >= config_.timeout / 8) {
       avoid_server(missing.server);
@@ -174,7 +196,15 @@ void Simplex::ask(Missing& missing, const Want& want, NodeSet senders) {
   wake_at(std::min(fetch_deadline_, next_server_at_));
 }
 
+void Simplex::charge_awaited() {
+  const Nanos waited = now_ - std::exchange(awaited_at_, now_);
+  for (const NodeId id : std::exchange(awaited_, {})) {
+    peers_[id].awaited_for = peers_[id].awaited_for + waited;
+  }
+}
+
 void Simplex::maybe_ask_another() {
+  if (now_ >= failures_end_at_) failed_servers_ = {};
   if (now_ < fetch_deadline_ && now_ < next_server_at_) return;
   ++fetch_round_;
   fetch_deadline_ = kNever;
@@ -182,9 +212,11 @@ void Simplex::maybe_ask_another() {
   server_ = next_server({});
 }
 
-// It is not chosen again until all others have failed, too.
+// It is not chosen again until all others have failed, too, or for one server's time. Without that
+// limit, a liar that never quite fails would stay the only server.
 void Simplex::avoid_server(NodeId id) {
   if (id == kNoNode) return;
+  if (failed_servers_.empty()) failures_end_at_ = now_ + config_.timeout * kTimeoutsPerServer;
   failed_servers_.insert(id);
   const NodeSet others = (members().voters & heard()) - NodeSet{config_.id};
   if ((others - failed_servers_).empty()) failed_servers_ = {id};

@@ -129,6 +129,7 @@ void Simplex::advance() {
   has_news_ = false;
   wake_at_ = kNever;
   wanted_.clear();
+  charge_awaited();
   maybe_ask_another();
   maybe_commit();
   if (is_member()) maybe_seal();

@@ -168,7 +168,7 @@ class Simplex {
   Slot applied_by(NodeId id) const;
   // Up to where f+1 voters say that they have.
   Slot applied_by_others() const;
-  // How long batches were overdue while that voter led, since this node's start.
+  // How long batches were overdue while that voter led a quorum, since this node's start.
   Nanos delay_by(NodeId id) const;
   // It may have lost a vote of the present slot, and so casts none in it.
   bool abstains() const { return is_voter() && slot_ <= voted_.lost_until; }
@@ -213,6 +213,13 @@ class Simplex {
     Nanos oldest_since = kNever, overdue_at = kNever;
   };
 
+  // The delay in one slot. It is reported only if a quorum was heard throughout.
+  struct SlotDelay {
+    Slot slot;
+    Nanos time = {};
+    bool has_lacked_quorum = false;
+  };
+
   struct Peer {
     Nanos heard_at;
     Status status;
@@ -220,6 +227,7 @@ class Simplex {
     std::uint64_t repair_bytes = 0;  // within this timeout
     Nanos forged_at = kNever;
     Nanos withheld_at = kNever;  // its batch or header had to be fetched from another member
+    Nanos awaited_for;           // how long blocks have lacked its items, within this timeout
     Wait wait;
     // The origins whose batches it lacked. It gets them with this node's blocks, up to that slot.
     NodeSet lacked_origins;
@@ -247,6 +255,10 @@ class Simplex {
   void take_checked(const CheckQueue::Job& job);
   bool is_ignored(const Peer& peer) const;
   NodeSet heard_within(Nanos time) const;
+  // The voters whose status is not overdue.
+  NodeSet punctual_voters() const {
+    return members().voters & heard_within(config_.timeout * 5 / 4);
+  }
   bool hears_quorum() const { return (heard() & members().voters).count() >= members().quorum(); }
   std::uint64_t window_of(Slot slot) const { return (number_of(slot) - 1) / window_slots_; }
   Slot window_end(Slot slot) const;
@@ -292,6 +304,7 @@ class Simplex {
   // delays.cc
   void time_block(const Block& block);
   void charge_delay();
+  void report_delay();
   void watch_batches();
   void maybe_relay(const Batch& batch, Wait& wait);
   Nanos budget_ends_at();
@@ -313,6 +326,7 @@ class Simplex {
   BlockPtr find_or_fetch(const BlockId& id);
   std::uint32_t resolve(const BlockPtr& block);
   void ask(Missing& missing, const Want& want, NodeSet senders);
+  void charge_awaited();
   void avoid_server(NodeId id);
   NodeId next_server(NodeSet avoided) const;
   void maybe_ask_another();
@@ -333,7 +347,7 @@ class Simplex {
   void seal();
   void on_run(NodeId from, const Run& run);
   void publish(const BatchPtr& batch);
-  std::vector<BlockPtr> incomplete_blocks() const;
+  std::vector<BlockPtr> incomplete_blocks();
   void on_batch(NodeId from, Bytes item);
   bool helps_to_catch_up(const BatchId& id) const;
   void take_batch(const BatchPtr& batch);
@@ -381,6 +395,7 @@ class Simplex {
   Nanos entered_at_;
   Nanos waits_since_ = kNever;  // commands, in this slot
   Watch watch_;
+  SlotDelay slot_delay_;
   Nanos allowance_ = config_.timeout / 3;  // how long a batch may wait for a leader that has it
   bool has_bad_block_ = false;
   Slot blamed_window_;  // the end of the last one whose leader has failed
@@ -401,8 +416,13 @@ class Simplex {
   std::optional<BlockId> wanted_header_;
   Missing missing_header_;
   std::vector<BlockPtr> wanted_;
+  // A copy of the latest proposal, for batches that come before it is resolved. Null: none.
+  BlockPtr upcoming_;
+  NodeSet awaited_;  // the senders of what the last pass lacked, and did not ask for yet
+  Nanos awaited_at_;
   NodeId server_ = kNoNode;
   NodeSet failed_servers_;  // they left a request unanswered
+  Nanos failures_end_at_;
   std::uint64_t fetch_round_ = 1;
   Nanos fetch_deadline_ = kNever, next_server_at_;
   Nanos next_beat_at_;

@@ -63,9 +63,7 @@ void Simplex::maybe_skip() {
 bool Simplex::is_hopeless() const {
   const NodeSet skippers = tally_.skippers(slot_, Tally::State::kGood);
   if (skippers.empty()) return false;
-  return skippers.contains(leader()) ||
-         ((members().voters & heard_within(config_.timeout * 5 / 4)) - skippers).count() <
-             members().quorum();
+  return skippers.contains(leader()) || (punctual_voters() - skippers).count() < members().quorum();
 }
 
 bool Simplex::is_suspect(NodeId id) const {

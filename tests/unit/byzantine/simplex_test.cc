@@ -186,6 +186,75 @@ TEST(Simplex, AForgedCopyOfAFetchedBatchIsBlamedOnItsSenderAndNotKept) {
   }
 }
 
+// The others leave one request each unanswered. The liar sends one header every 15 ms.
+TEST(Simplex, ALiarThatTricklesHeadersDoesNotStayTheOnlyServer) {
+  Cluster cluster(kVoters, {}, 1'000);
+  leave_node_four_behind(cluster, 400);
+  NodeSet asked;
+  NodeId liar = kNoNode, server = kNoNode;
+  cluster.is_lost = [&](const Cluster::Sent& one) {
+    if (type_of(*one.item) != ItemType::kWant) return false;
+    server = one.to;
+    asked.insert(server);
+    if (liar == kNoNode && asked.count() == 3) liar = server;
+    return liar == kNoNode || server == liar;
+  };
+  std::size_t next = 400;
+  for (Nanos time; time < kTimeout * 16; time = time + milliseconds(15)) {
+    cluster.pass(milliseconds(15));
+    if (liar == kNoNode || server != liar) continue;
+    cluster[kFour].step(liar, *cluster.committed[kOne][--next]->item);
+  }
+  EXPECT_LT(next, 390U);
+  EXPECT_EQ(cluster.committed[kFour].size(), 400U);
+}
+
+// A member serves each batch that a block or the pool holds.
+TEST(Simplex, HeadersWithoutAVoteHoldNoBatchesBeyondThePool) {
+  Cluster cluster({kTwo}, {}, 64);
+  for (const NodeId id : {kOne, kThree, kFour}) {
+    const Signed vote = cluster.sign(id, {.kind = Kind::kFinalize, .slot = Slot{20}});
+    cluster[kTwo].step(id, *encode(Votes{{vote}}));
+  }
+  cluster.settle();
+  sim::FakeSigner signer(kOne);
+  std::uint64_t count = 0;
+  for (std::uint64_t slot = 1; slot <= 10; ++slot) {
+    Header header{.slot = Slot{slot}};
+    std::vector<BatchPtr> batches;
+    while (batches.size() < Header::kBatchesMax) {
+      batches.push_back(cluster.sign({.origin = kOne, .number = {1, ++count}}));
+      header.batches.push_back(batches.back()->id);
+    }
+    const BlockPtr block = Block::of(encode(header), signer);
+    cluster[kTwo].step(kOne, *block->item);
+    for (const BatchPtr& batch : batches) cluster[kTwo].step(kOne, *batch->item);
+    cluster.settle();
+    cluster[kTwo].step(kThree, *encode(Want{.block = block->id, .batches = UINT64_MAX}));
+  }
+  cluster.settle();
+  EXPECT_EQ(count_sent(cluster, ItemType::kBatch), Pool::kBatchesMax);
+}
+
+TEST(Simplex, CopiesOfABatchAreCheckedOnce) {
+  Cluster cluster({kOne});
+  const Item batch = cluster.sign({.origin = kTwo, .number = {1, 1}})->item;
+  for (const NodeId id : {kTwo, kThree}) cluster[kOne].step(id, *batch);
+  EXPECT_EQ(cluster[kOne].ready().checks.size(), 1U);
+  cluster[kOne].step(kFour, *batch);
+  EXPECT_EQ(cluster[kOne].ready().checks.size(), 0U);
+}
+
+TEST(Simplex, ABatchDoesNotWaitForItsCopyInALiarsLongLine) {
+  Cluster cluster({kOne});
+  for (std::uint64_t count = 1; count <= 100; ++count) {
+    cluster[kOne].step(kFour, *cluster.sign({.origin = kFour, .number = {1, count}})->item);
+  }
+  const Item batch = cluster.sign({.origin = kTwo, .number = {1, 1}})->item;
+  for (const NodeId id : {kFour, kTwo}) cluster[kOne].step(id, *batch);
+  EXPECT_EQ(cluster[kOne].ready().checks.size(), 1U + 6U);
+}
+
 TEST(Simplex, AMemberCatchesUpWithAChangeThatOnlyALaterBlockHasFinalized) {
   Cluster cluster(kVoters);
   cluster.is_lost = [](const Cluster::Sent& one) {

@@ -77,7 +77,7 @@ TEST(Skip, MoreThanFLeadersThatHaveFailedAllGetTheirTime) {
 
 TEST(Skip, ALeaderThatIsJustInTimeInEachSlotLosesItsWindow) {
   Cluster cluster(kVoters, {}, 64);
-  for (int slot = 1; slot <= 3; ++slot) {
+  for (int slot = 1; slot <= 2; ++slot) {
     ASSERT_EQ(cluster[kTwo].leader(), kOne);
     cluster.is_lost = [](const Cluster::Sent& one) { return one.to == kOne; };
     cluster[kTwo].propose(kCommand);
@@ -88,7 +88,7 @@ TEST(Skip, ALeaderThatIsJustInTimeInEachSlotLosesItsWindow) {
     cluster[kOne].step(kTwo, *batch);
     cluster.settle();
   }
-  EXPECT_EQ(cluster[kTwo].ledger().numbers[kTwo.value].count, 3U);
+  EXPECT_EQ(cluster[kTwo].ledger().numbers[kTwo.value].count, 2U);
   EXPECT_EQ(cluster[kTwo].counts().timeouts, 0U);
   EXPECT_EQ(cluster[kTwo].leader(), kTwo);
   EXPECT_GE(cluster[kThree].delay_by(kOne), kTimeout);
@@ -104,6 +104,19 @@ TEST(Skip, ABatchThatALiarHidesFromTheLeaderDoesNotCountAgainstIt) {
   EXPECT_EQ(cluster.committed[kTwo].size(), 20U);
   EXPECT_EQ(cluster[kTwo].voted().of(Kind::kSkip).slot, Slot{});
   EXPECT_EQ(cluster[kTwo].delay_by(kOne), Nanos{});
+}
+
+TEST(Skip, TimeWithoutAQuorumIsNoLeadersDelay) {
+  Cluster cluster(kVoters, {}, 64);
+  cluster.is_lost = [](const Cluster::Sent& one) {
+    return cut_off(kThree)(one) || cut_off(kFour)(one);
+  };
+  cluster[kTwo].propose(kCommand);
+  cluster.pass(kTimeout * 10);
+  cluster.is_lost = leads_badly({});
+  cluster.pass(kTimeout * 10);
+  ASSERT_EQ(cluster[kTwo].ledger().numbers[kTwo.value].count, 1U);
+  EXPECT_LT(cluster[kTwo].delay_by(kOne).count, (kTimeout / 2).count);
 }
 
 // Node 2 commits the blocks of slots 1 and 65 together.

@@ -246,10 +246,19 @@ host::ConsensusReport::Byzantine report_of(ReplicaCluster& cluster, std::uint16_
   return report.byzantine;
 }
 
+TEST(ByzantineReplica, ReportsTheDelayByALeaderThatHasDied) {
+  ReplicaCluster cluster(Mode{});
+  put_many(cluster, 1, 0, 20);
+  cluster.kill(1);
+  put_many(cluster, 2, 0, 1);
+  EXPECT_GT(report_of(cluster, 2).delay_ms[0], 50U);
+}
+
 TEST(ByzantineReplica, DamagedMembersReportThatTheyAbstainInTheOpenSlot) {
   ReplicaCluster cluster(Mode{});
   put_many(cluster, 1, 0, 20);
   cluster.run_for(milliseconds(200));
+  const auto delay_ms = report_of(cluster, 2).delay_ms[0];
   // Nodes 2 and 3 vote to skip a leader that they do not hear. No vote arrives.
   cluster.tamper([](NodeId, NodeId, std::vector<std::byte>& message) {
     message.resize(byzantine::kMessageFront.size());
@@ -257,7 +266,7 @@ TEST(ByzantineReplica, DamagedMembersReportThatTheyAbstainInTheOpenSlot) {
   cluster.ask(2, machine::put("a", "b"));
   cluster.ask(3, machine::put("a", "b"));
   cluster.run_for(seconds(1));
-  EXPECT_GT(report_of(cluster, 2).delay_ms[0], 500U);
+  EXPECT_EQ(report_of(cluster, 2).delay_ms[0], delay_ms) << "no quorum is heard";
   lose_last_vote(cluster, 2);
   lose_last_vote(cluster, 3);
   cluster.tamper(nullptr);
