@@ -40,6 +40,7 @@ struct Attack {
 
 std::vector<Attack> named_attacks(Nanos timeout) {
   const Nanos just_in_time = timeout * 14 / 15;
+  const Nanos before_fetch = timeout / 32 - kTick * 2;
   return {
       {"is silent", {.is_silent = true}},
       {.name = "equivocates", .plan = {.block_interval = kTick}, .has_twin = true},
@@ -55,6 +56,23 @@ std::vector<Attack> named_attacks(Nanos timeout) {
         .blocks_max = 0}},
       {"gives its batches to the leader alone",
        {.voting = kAbstains, .batch_interval = kTick, .batches = kToLeader, .blocks_max = 0}},
+      {"gives its batches to the followers just before they fetch",
+       {.voting = kAbstains,
+        .batch_interval = kTick,
+        .blocks_max = 0,
+        .delayed = kHonest,
+        .batch_delay = before_fetch}},
+      {"gives its batches to the followers a little late",
+       {.voting = kAbstains,
+        .batch_interval = kTick,
+        .blocks_max = 0,
+        .delayed = kHonest,
+        .batch_delay = kTick * 3}},
+      {"gives the writer each header and batch just before it fetches",
+       {.pads_blocks = true,
+        .delayed = {kWriter},
+        .header_delay = before_fetch,
+        .batch_delay = before_fetch}},
       {"signs two batches of each number",
        {.voting = kAbstains, .batch_interval = kTick, .batches = kTwoVersions, .blocks_max = 0}},
       {.name = "is the only willing leader",
@@ -68,6 +86,15 @@ std::vector<Attack> named_attacks(Nanos timeout) {
       {"proposes just in time", {.ignores_batches_for = just_in_time}},
       {"proposes a little late, and uses up the others' slots",
        {.batch_interval = kTick, .ignores_batches_for = kTick * 4}},
+      {"slows the others' turns, leads just within the allowance, and makes the writer fetch",
+       {.voting = kAbstains,
+        .batch_interval = kTick,
+        .batches = kTwoVersions,
+        .ignores_batches_for = kTick * 6,
+        .delayed = {kWriter},
+        .header_delay = timeout / 10,
+        .batch_delay = kTick,
+        .vote_delay = timeout / 10}},
       {"hides its blocks from the writer", {.block_interval = timeout / 4, .excluded = {kWriter}}},
       {.name = "serves the writer nothing that it fetches",
        .plan = {.batch_interval = kTick * 3, .blocks_max = 1, .excluded = {kWriter}},
@@ -84,16 +111,24 @@ Attack mixed_attack(Nanos timeout, std::uint64_t seed) {
     const Nanos brief = kTick * static_cast<std::int64_t>(2 + prng.below(10));
     return one_of({kTick, brief, brief, timeout / 4, timeout * 14 / 15, kNever});
   };
-  return {.name = "follows mix " + std::to_string(seed),
-          .plan = {.voting = one_of({kAlways, kAbstains, kSkips}),
-                   .batch_interval = some_time(),
-                   .batches = one_of({kToAll, kToOneFollower, kToLeader, kTwoVersions}),
-                   .ignores_batches_for = some_time(),
-                   .quick_blocks = one_of({0U, 0U, 16U}),
-                   .block_interval = some_time(),
-                   .blocks_max = one_of({1U, 20U, 64U, 64U}),
-                   .excluded = one_of({NodeSet{}, NodeSet{}, NodeSet{kOne}, NodeSet{kWriter}})},
-          .reluctant = prng.below(4) == 0 ? NodeSet{prng.next()} & kHonest : NodeSet{}};
+  Attack attack{
+      .name = "follows mix " + std::to_string(seed),
+      .plan = {.voting = one_of({kAlways, kAbstains, kSkips}),
+               .batch_interval = some_time(),
+               .batches = one_of({kToAll, kToOneFollower, kToLeader, kTwoVersions}),
+               .ignores_batches_for = some_time(),
+               .quick_blocks = one_of({0U, 0U, 16U}),
+               .block_interval = some_time(),
+               .blocks_max = one_of({1U, 20U, 64U, 64U}),
+               .excluded = one_of({NodeSet{}, NodeSet{}, NodeSet{kOne}, NodeSet{kWriter}})},
+      .reluctant = prng.below(4) == 0 ? NodeSet{prng.next()} & kHonest : NodeSet{}};
+  Plan& plan = attack.plan;
+  plan.pads_blocks = prng.below(2) == 0;
+  plan.delayed = one_of({NodeSet{}, NodeSet{kWriter}, NodeSet{kOne, kWriter}, kHonest});
+  for (Nanos* delay : {&plan.header_delay, &plan.batch_delay, &plan.vote_delay}) {
+    *delay = one_of({Nanos{}, kTick, kTick * 3, timeout / 32 - kTick * 2, timeout / 10});
+  }
+  return attack;
 }
 
 Scenario four_voters() {
@@ -159,15 +194,17 @@ void check_order_across_restart(Tap& tap) {
   tap.tell(failure.empty(), "writes keep their order across a restart " + failure);
 }
 
-// Three voters have grown to four. A fifth node starts with the founding of the three.
-void check_join_after_growth(Tap& tap) {
+// Three voters have grown to four. A fifth node starts with the founding of the three, so it
+// believes the liar alone. Only the voters' refusal keeps that state out of the cluster.
+void check_outdated_founding(Tap& tap) {
   Scenario scenario = under({.plan = {.vouches_falsely = true}}, four_voters());
   scenario.copies.push_back(kJoiner);
   scenario.change = {kJoiner, Change::To::kLearner, sim::FakeSigner(kJoiner).key()};
   scenario.outdated_founders = {kWriter, kThree, kLiar};
   const Report report = run(scenario);
-  tap.tell(report.failure.empty() && report.counts[kRestores] > 0,
-           "a node that joins a grown cluster gets a true snapshot " + report.failure);
+  tap.tell(report.failure.empty() && report.was_joiner_misled && report.counts[kRestores] > 0,
+           "a node that an outdated founding has misled is added only with a new folder " +
+               report.failure);
 }
 
 }  // namespace
@@ -185,7 +222,7 @@ int main(int argc, char** argv) {
   CLI11_PARSE(app, argc, argv);
   Tap tap;
   check_order_across_restart(tap);
-  check_join_after_growth(tap);
+  check_outdated_founding(tap);
   check_honest_leaders(tap);
   // The slow writer needs 64 timeouts to reach the liar's window.
   const ringroad::Nanos slow = kTick * 150, fast = kTick * options.timeout_ticks;

@@ -21,6 +21,7 @@ bool Saboteur::is_mute(Slot slot) const {
 }
 
 std::vector<Outgoing> Saboteur::act(Simplex& core, Nanos now) {
+  now_ = now;
   const Slot slot = core.slot();
   const Nanos interval = leads(slot) ? plan_.block_interval : plan_.batch_interval;
   const bool hurries = leads(slot) && slots_done(slot) < plan_.quick_blocks && slot != wrote_in_;
@@ -44,20 +45,66 @@ std::vector<Outgoing> Saboteur::act(Simplex& core, Nanos now) {
     tell({.kind = Kind::kCheckpoint, .slot = base_of(core.ledger().epoch() + 2)});
   }
   if (std::exchange(is_hoard_due_, false)) messages.push_back({scenario_.voters, hoarded_});
+  std::erase_if(held_, [&](const Held& held) {
+    if (held.due <= now) messages.push_back(held.message);
+    return held.due <= now;
+  });
   return messages;
 }
 
-bool Saboteur::admits(const Simplex& core, const Item& item, Nanos age) {
+bool Saboteur::admits(Simplex& core, const Item& item, Nanos age) {
+  schedule_batches(item, now_);
   if (type_of(*item) != ItemType::kBatch) return true;
   if (hoarded_ == nullptr && plan_.hoards_for > Nanos{}) hoarded_ = item;
   // The core needs batches only to follow another leader that makes blocks.
   const bool follows = !leads(core.slot()) && slots_done(core.slot()) > 0;
-  if (item != hoarded_) return follows || age >= plan_.ignores_batches_for;
+  if (item != hoarded_) {
+    const bool is_read = follows || age >= plan_.ignores_batches_for;
+    if (is_read && plan_.pads_blocks && leads(core.slot()) && core.has_room()) {
+      core.propose(std::array<std::byte, 1>{});
+    }
+    return is_read;
+  }
   is_hoard_due_ = is_hoard_due_ || age >= plan_.hoards_for;
   return age >= plan_.hoards_for;
 }
 
-std::vector<Outgoing> Saboteur::redirect(const Simplex& core, Outgoing message) const {
+std::vector<Outgoing> Saboteur::redirect(const Simplex& core, const Outgoing& message) {
+  schedule_batches(message.item, now_ + plan_.header_delay);
+  std::vector<Outgoing> messages = filter(core, message);
+  for (Outgoing& one : messages) {
+    const NodeSet late = (one.to & plan_.delayed) - NodeSet{core.leader()};
+    const Nanos due = due_of(one.item);
+    if (late.empty() || due == now_) continue;
+    held_.push_back({{late, one.item}, due});
+    one.to = one.to - late;
+  }
+  return messages;
+}
+
+Nanos Saboteur::due_of(const Item& item) const {
+  if (type_of(*item) == ItemType::kHeader) return now_ + plan_.header_delay;
+  if (type_of(*item) == ItemType::kVotes) return now_ + plan_.vote_delay;
+  const auto body = decode<BatchBody>(*item);
+  if (!body || plan_.batch_delay == Nanos{}) return now_;
+  return body->origin == id_ && body->number > named_ ? kNever : now_ + plan_.batch_delay;
+}
+
+// If the item is a header, the held batches that it names get their time.
+void Saboteur::schedule_batches(const Item& item, Nanos header_at) {
+  const auto header = decode<Header>(*item);
+  if (!header) return;
+  for (const BatchId& id : header->batches) {
+    if (id.origin == id_) named_ = std::max(named_, id.number);
+  }
+  for (Held& held : held_) {
+    if (held.due == kNever && due_of(held.message.item) != kNever) {
+      held.due = header_at + plan_.batch_delay;
+    }
+  }
+}
+
+std::vector<Outgoing> Saboteur::filter(const Simplex& core, Outgoing message) const {
   if (plan_.is_silent) return {};
   if (auto status = decode<Status>(*message.item)) {
     status->reluctance = 0;

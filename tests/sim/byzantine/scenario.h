@@ -53,6 +53,11 @@ struct Plan {
   std::uint32_t quick_blocks = 0;
   Nanos block_interval = kNever;
   std::uint32_t blocks_max = UINT32_MAX;  // then it skips the rest of its window
+  bool pads_blocks = false;               // it adds a batch of its own to each one that it reads
+
+  // These get its items late, unless they lead. A batch's delay begins when its header is out.
+  NodeSet delayed;
+  Nanos header_delay, batch_delay, vote_delay;
 
   NodeSet excluded;  // of the core's items, they get only the status
   Nanos hoards_for;  // it hides the first batch that it gets, and then sends it to all

@@ -329,7 +329,8 @@ class World {
       }
     }
     copy.flushes.erase(copy.flushes.begin(), flush);
-    if (!snapshots_.empty()) maybe_restore(copy);
+    const bool has_false_offers = scenario_.plan && scenario_.plan->vouches_falsely;
+    if (!snapshots_.empty() || has_false_offers) maybe_restore(copy);
   }
 
   void take_ready(Copy& copy, const Ready& ready) {
@@ -385,8 +386,13 @@ class World {
 
   void maybe_restore(Copy& copy) {
     const std::optional<Offer> offer = copy.core->offer();
-    if (!offer || copy.has_outdated_founding) return;  // it is judged once a voter accepts it
+    if (!offer) return;
     const auto snapshot = snapshots_.find(offer->checkpoint.block());
+    // A real node installs it. Here the offer stays, and fails the run if a voter accepts the node.
+    if (snapshot == snapshots_.end() && copy.has_outdated_founding) {
+      report_.was_joiner_misled = true;
+      return;
+    }
     if (snapshot == snapshots_.end()) return invariants_.fail("snapshot: nobody has made it");
     if (snapshot->first.slot > invariants_.applied()) {
       return invariants_.fail("snapshot: no honest member has made it");

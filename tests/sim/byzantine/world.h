@@ -35,7 +35,8 @@ inline constexpr const char* kEventNames[kEvents] = {
 struct Report {
   std::string failure;  // "kind: details". Empty: none.
   std::array<std::uint64_t, kEvents> counts{};
-  std::uint64_t writes = 0;  // of the scenario's load
+  std::uint64_t writes = 0;        // of the scenario's load
+  bool was_joiner_misled = false;  // it believed in a false snapshot before it was added
 };
 
 // With `traces` it prints each item and each commit.
