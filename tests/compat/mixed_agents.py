@@ -1,6 +1,7 @@
 """The tests of `run` for releases with agents. Each takes two views of one scene: `old` starts the
 programs of the release, and `new` those of this build."""
 import os
+import pathlib
 
 import agent_data
 import byzantine_data
@@ -23,6 +24,40 @@ def test_work_continues_while_nodes_and_gateways_are_upgraded(old: Scene, new: S
         cluster.restart(node, new)
         gateway_data.resume(cluster.connect(node), batch)
         agent_data.resume(new, node, batch)
+
+
+def topic(scene: Scene, *words: object, code: int = 0) -> str:
+    done = scene.run(scene.program(programs.CLI), "topic", *words, "--node", 1, "--timeout", 60)
+    assert done.code == code, done.tail()
+    return done.text()
+
+
+def test_a_smaller_limit_waits_for_the_upgrade_and_then_keeps_what_fits(old: Scene,
+                                                                        new: Scene) -> None:
+    cluster = members.create(old, IDS)
+    topic(old, "declare", "news")
+    topic(old, "publish", "news", *(f"event{at:03}".ljust(950, ".") for at in range(100)))
+    cluster.restart(1, new)
+    assert "1.1 GB on 3 members" in topic(new, "declare", "news", "--copies", 3)
+    assert "earlier release" in topic(new, "declare", "news", "--size", "50K", code=1)
+    for node in 2, 3:
+        cluster.restart(node, new)
+    topic(new, "declare", "news", "--size", "50K")
+    kept = topic(old, "follow", "news", "--kept")
+    assert "event055" in kept and "event099" in kept and "event045" not in kept, kept
+
+
+def test_an_old_follower_passes_a_lost_event(old: Scene, new: Scene) -> None:
+    cluster = members.create(new, [1])
+    topic(old, "declare", "news")
+    topic(old, "publish", "news", "first", "gone", "third")
+    cluster.force_snapshots()
+    cluster.stop(1)
+    file = min(pathlib.Path(new.path("log-1")).glob("stream-*"))
+    file.write_bytes(file.read_bytes().replace(b"gone", b"lost"))
+    cluster.restart(1, new)
+    told = topic(old, "follow", "news", "--kept").splitlines()
+    assert len(told) == 3 and {"first", "third"} < set(told) and "missed 1" in str(told), told
 
 
 def hand_over(writer: Scene, reader: Scene) -> None:

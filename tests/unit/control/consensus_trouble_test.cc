@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "control/core/problems.h"
+#include "control/core/stream_trouble.h"
 #include "summaries.h"
 
 namespace ringroad::control {
@@ -266,6 +267,19 @@ TEST(InSync, NeedsAQuorumTheLogAndWholeStreams) {
   EXPECT_EQ(reason_with(&ConsensusCounts::entries_behind, kInSyncEntriesMax + 1), behind);
   EXPECT_EQ(reason_with(&ConsensusCounts::arriving_bytes_total, 1u), behind);
   EXPECT_EQ(reason_with(&ConsensusCounts::checks_streams, true), "its streams are not whole yet");
+}
+
+TEST(StreamTrouble, EachStateReachesThePeersAndHasItsOwnWords) {
+  constexpr std::array kWords = {"is checking", "is repairing", "under-replicated",
+                                 "have lost",   "disk full",    "limit reached"};
+  for (std::size_t i = 0; i < kWords.size(); ++i) {
+    NodeRecord record;
+    record.streams.set(static_cast<StreamState>(i));
+    record.streams.entries_missing = record.streams.is(StreamState::kUnderReplicated) ? 3 : 0;
+    const auto told = describe(decode_record(kTwo, encode(record)).value_or(NodeRecord{}).streams);
+    ASSERT_EQ(told.size(), 1U);
+    EXPECT_NE(told[0].text.find(kWords.at(i)), std::string::npos) << told[0].text;
+  }
 }
 
 }  // namespace

@@ -105,7 +105,8 @@ void fill_consensus(ConsensusCounts& counts) {
             .key_bytes = {343, 344},
             .leases = {345, 346},
             .sessions = {347, 348},
-            .program_log_bytes = {349, 350}};
+            .program_log_bytes = {349, 350},
+            .streams = {{0b101010, 351, 352, 353, 0, 354}, 355, 356, 357, 358, 359}};
   counts.log_write.record(2'000'000, 4);
   counts.byzantine = {.is_on = true,
                       .epoch = 361,

@@ -134,7 +134,9 @@ TEST(StreamFamilies, NoNameSpoilsAScrape) {
 TEST(StreamFamilies, AreAbsentWithoutStreams) {
   const auto snapshot = sample_snapshot();
   snapshot->streams = {};
-  EXPECT_THAT(exposition(*snapshot), testing::Not(testing::HasSubstr("dist_stream")));
+  EXPECT_THAT(
+      exposition(*snapshot),
+      testing::Not(testing::ContainsRegex("dist_stream_|dist_streams[ {]|dist_streams_bytes")));
 }
 
 }  // namespace

@@ -81,6 +81,11 @@ TEST(Rights, NoDetourLeadsToAnotherStream) {
   from_start.after = 1;
   EXPECT_FALSE(may(from_start));
   EXPECT_FALSE(may({.kind = Kind::kListStreams}));
+  EXPECT_FALSE(may({.kind = Kind::kBackUp}) || may({.kind = Kind::kListLosses}) ||
+               may(accept_losses("t/news.a")));
+  for (const std::string_view name : {"t/news.a", "t/prices.gold", "q/printer", "r/1", "s/1"}) {
+    EXPECT_EQ(may(configure(name, {}, kSetsBytes)), name == "t/news.a") << name;
+  }
   EXPECT_TRUE(may({.kind = Kind::kListStreams, .key = bytes_of("q/"), .end = bytes_of("q0")}));
 }
 

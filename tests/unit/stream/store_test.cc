@@ -240,5 +240,53 @@ TEST(StreamStore, TheScrubFindsADeletedFile) {
   EXPECT_EQ(written.writer.damages_found(), 1U);
 }
 
+struct Refusing : MemoryFileSystem {
+  absl::StatusOr<std::unique_ptr<raft::durable::File>> open(const std::string& name,
+                                                            raft::durable::OpenMode mode) override {
+    if (refusals-- > 0) return why;
+    return MemoryFileSystem::open(name, mode);
+  }
+  int refusals = 0;
+  absl::Status why = absl::ResourceExhaustedError("too many open files");
+};
+
+TEST(StoreFiles, AWriteErrorIsNotForgottenWithAFileThatIsClosed) {
+  MemoryFileSystem files;
+  Store store(files);
+  files.flushes_fail = true;
+  for (StreamId id{1}; id.value <= 600; ++id.value) store.append(id, 1, Payload(8));
+  store.write();
+  EXPECT_FALSE(store.failure().ok());
+}
+
+TEST(StoreFiles, WantOfDescriptorsIsNoFullDiskAndNoFailure) {
+  Refusing files;
+  Store store(files);
+  store.append(kId, 1, Payload(8));
+  ASSERT_TRUE(store.write());
+  files.refusals = 1;
+  store.append(StreamId{8}, 1, Payload(8));
+  EXPECT_TRUE(store.write());
+  files.refusals = 2;
+  store.begin_flush();
+  EXPECT_FALSE(store.flush_some());
+  EXPECT_TRUE(store.flush_some());
+}
+
+TEST(StoreFiles, OneThatCannotBeOpenedIsNeitherACopyNorALoss) {
+  Refusing files;
+  Store store(files);
+  store.append(kId, 1, Payload(8));
+  ASSERT_TRUE(store.write());
+  files.why = absl::PermissionDeniedError("of another user");
+  files.refusals = 100;
+  store.distrust(kId);
+  EXPECT_EQ(store.held_until(kId, 1), 1U);
+  EXPECT_TRUE(store.may_hold(kId, 1));
+  files.refusals = 0;
+  ASSERT_TRUE(store.write());
+  EXPECT_EQ(store.held_until(kId, 1), 2U);
+}
+
 }  // namespace
 }  // namespace ringroad::stream

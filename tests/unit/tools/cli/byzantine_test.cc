@@ -175,7 +175,7 @@ TEST(Slots, ShowWishesKeysAndEvidence) {
       "no member    node 5 offers the key 04cc...\n"
       "evidence     proves that node 4 lied; is kept against node 6 (removed); next: ringroad "
       "audit evidence\n");
-  EXPECT_THAT(keys_table(answer, {}), ::testing::ContainsRegex("4 +yes +9 +no +proven +04bb"));
+  EXPECT_THAT(keys_table(answer, {}), ::testing::ContainsRegex("4 +yes +9 +no +- +proven +04bb"));
   EXPECT_THAT(cluster_text(answer, {}),
               HasSubstr("\nByzantine mode: epoch 1, slot 1,203; voters 1-4, of which 3 decide\n"));
 }
