@@ -61,7 +61,8 @@ def _drain(deployment: Deployment, node: int, is_forced: bool) -> None:
 def _await_health(deployment: Deployment, otherwise: str) -> None:
     if deployment.dry_run:
         return
-    dead = [name for name in deployment.names() if not deployment.runs(name)]
+    dead = [name for name in deployment.names() if not deployment.runs(name)
+            and (deployment.with_control or not name.endswith("-control"))]
     if dead:
         raise Failed(f"{', '.join(dead)}: not running; {otherwise}",
                      f"{DEPLOY} status")

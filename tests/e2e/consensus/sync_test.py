@@ -9,6 +9,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..")]
 import harness  # noqa: E402
 from consensus_test import Cluster  # noqa: E402
+from durability_test import agent, cut_logs  # noqa: E402
 from local_cluster import sockets, sync  # noqa: E402
 
 IN_SYNC = "in sync"
@@ -38,10 +39,12 @@ class Probed(Cluster):
 
 def test_a_member_needs_a_quorum_and_whole_streams_but_not_all_links(scene):
     cluster = Probed(scene)
-    topics = [f"t{number}" for number in range(8)]
+    topics = [f"t{number}" for number in range(40)]  # so many that each member keeps some
+    me = agent(scene, 1)
     for topic in topics:
-        cluster.ask(1, "topic", "declare", topic, "--copies", 1)
-        cluster.ask(1, "topic", "publish", topic, "x")
+        me.topic(topic, keep="1 MiB", copies=1, timeout=60).publish("x", timeout=60)
+    cut_logs(cluster, me)
+    me.remove("topic", "filler", timeout=60)
     harness.wait(lambda: len(glob.glob(scene.path("log-*/stream-*"))) == len(topics)
                  and glob.glob(scene.path("log-3/stream-*")), 60, "one copy of each topic")
     cluster.expect_unsynced({})
@@ -52,7 +55,8 @@ def test_a_member_needs_a_quorum_and_whole_streams_but_not_all_links(scene):
     cluster.expect_unsynced({3: "does not answer"})
 
     for topic in topics:  # node 3 has the only copy of some
-        cluster.ask(1, "topic", "declare", topic, "--copies", 3)
+        me.declare("topic", topic, copies=3, timeout=60)
+    me.close()
     cluster.expect(1, "its streams are not whole")
     fetches = "still verifies or fetches its streams"
     cluster.expect_unsynced({1: fetches, 2: fetches, 3: "does not answer"})

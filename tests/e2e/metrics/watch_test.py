@@ -223,6 +223,48 @@ def test_a_damaged_snapshot_and_stuck_disks_fire_their_alerts(scene):
                     "--timeout", 600)  # fmt: skip
 
 
+def as_agent(scene, code):
+    scene.offer_python_client()
+    done = scene.run(*scene.python(), "-c", "import concurrent.futures, ringroad\n"
+                     f"with ringroad.Agent(None, 1, timeout=60) as me: {code}", seconds=300)
+    assert done.code == 0, done.tail()
+
+
+def test_each_state_of_streams_fires_its_alert(scene):
+    def empty_files(node, count):
+        for path in sorted(glob.glob(scene.path(f"log-{node}/stream-*")))[:count]:
+            os.truncate(path, 0)
+
+    scene.environment["LD_PRELOAD"] = scene.program("tests/e2e/consensus/libbad_disk.so")
+    cluster = Watched(scene)
+    as_agent(scene, "t = me.topic('news', keep='1 GiB', timeout=60); "
+             "[t.publish(*[b'x' * 50_000] * 20, timeout=60) for _ in range(120)]")
+    with cluster.fault("files are cut behind a slow link", "RingroadStreamsRepairing"):
+        cluster.fabric("set", "2->*", "delay=50ms")
+        empty_files(2, 10)
+        cluster.dataplanes[2].end(60)
+        cluster.dataplanes[2] = scene.dataplane(cluster.configs[2])
+    cluster.fabric("set", "2->*", "none")
+    wait(lambda: not cluster.prometheus.is_firing("RingroadStreamsRepairing"), 60, "the repair")
+    with cluster.fault("a file is cut on all members", "RingroadStreamsLost"):
+        for node in cluster.ids:
+            empty_files(node, 1)
+        cluster.ask("topic", "follow", "news", "--from", "beginning", "--count", 1, "--node", 1,
+                    "--timeout", 60)
+    with cluster.fault("100,000 topics are declared", "RingroadStreamsLimitReached"):
+        as_agent(scene, "list(concurrent.futures.ThreadPoolExecutor(32).map("
+                 "lambda n: me.declare('topic', f't{n}', timeout=60), range(99_999)))")
+    wait(lambda: leads(cluster, 1), 60, "node 1 to lead")
+    with cluster.fault("a member is killed, and a disk is stuck at its removal",
+                       "RingroadStreamsUnderReplicated", "RingroadStreamsChecking"):
+        pathlib.Path(scene.path("log-2.stuck")).touch()
+        cluster.dataplanes[3].kill()
+        scene.run(scene.program(programs.CLI), "registry", "put", "needs", "a flush", "--node", 1,
+                  "--timeout", 1)
+        scene.start("remove", scene.program(programs.CLI), "cluster", "remove", 3, "--node", 1,
+                    "--timeout", 600)
+
+
 def test_a_voter_that_is_down_and_then_lies_fires_its_alerts(scene: harness.Scene) -> None:
     cluster = Watched(scene, ids=(1, 2, 3, 4), byzantine=True, cluster={"name": "ringroad"})
     write_at_node_3(cluster, 300)
@@ -253,8 +295,11 @@ def test_a_flooded_port_and_a_full_disk_fire_their_alerts(scene):
                       eal_extra=["--vdev", "net_null0"])  # fmt: skip
     cluster.await_alerts("packets for others flood the port", "RingroadLcoreBusy")
     if not has_disk:
-        Watched.fired.add("RingroadDiskFull")  # so that the last test does not miss it
+        # So that the last test does not miss them.
+        Watched.fired.update(("RingroadDiskFull", "RingroadStreamsDiskFull"))
         raise Skip("a full disk: this machine mounts no tmpfs")
+    with cluster.fault("a small disk gets a stream", "RingroadStreamsDiskFull"):
+        cluster.ask("topic", "declare", "news", "--node", 1, "--timeout", 60)
     with cluster.fault("the disk of a log is full", "RingroadDiskFull"):
         fill(disk)
         scene.generator("consensus", "--node", cluster.configs[1], "--size", "32000", "--duration",

@@ -25,7 +25,7 @@ ON_A_CLUSTER = {
     "README.md": ["Ringroad", "The first five minutes"],
     "tools/manual/clusters.md": ["On this machine"],
     "tools/manual/operations.md": ["Look at consensus", "Take a node down for maintenance",
-                                   "Back up the registry"],
+                                   "Back up and restore", "Back up the registry"],
     "tools/ringroad/README.md": ["First commands", "Topics, queues and agents"],
     "tools/distributed_network_demo/README.md": ["Run it"],
 }  # fmt: skip
