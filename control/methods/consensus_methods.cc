@@ -127,7 +127,11 @@ Json status_json(const ConsensusReport& s) {
               {"leases_still_seconds", nullptr},
               {"flush_seconds", nullptr},
               {"disk_slow", nullptr},
-              {"streams", nullptr},
+              {"streams",
+               {{"states", nullptr},
+                {"unchecked_entries", nullptr},
+                {"missing_entries", nullptr},
+                {"lost_entries", nullptr}}},
               {"change_waits_seconds", nullptr}};
 }
 

@@ -55,7 +55,7 @@ def test_an_old_follower_passes_a_lost_event(old: Scene, new: Scene) -> None:
     cluster.stop(1)
     file = min(pathlib.Path(new.path("log-1")).glob("stream-*"))
     file.write_bytes(file.read_bytes().replace(b"gone", b"lost"))
-    cluster.restart(1, new)
+    cluster.nodes[1] = new.dataplane(cluster.configs[1])
     told = topic(old, "follow", "news", "--kept").splitlines()
     assert len(told) == 3 and {"first", "third"} < set(told) and "missed 1" in str(told), told
 

@@ -27,7 +27,7 @@ def test_commands_and_verbs(scene):
     assert complete(cli, "cl") == ["cluster"]
     assert complete(cli, "cluster", "") == [
         "status", "members", "partitions", "join", "add", "promote", "remove",
-        "transfer-leader"]  # fmt: skip
+        "transfer-leader", "backup", "losses", "accept-losses"]  # fmt: skip
     assert complete(cli, "config", "r") == ["rollback"]
     first = complete(cli, "")
     assert "doctor" in first and "man" not in first and "complete" not in first, first

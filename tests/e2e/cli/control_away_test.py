@@ -43,7 +43,7 @@ class Node:
 def keys_of(answer):
     """The keys of an answer, with those of the objects in it."""
     if isinstance(answer, list):
-        return [keys_of(one) for one in answer]
+        return [keys_of(one) for one in answer] or None  # an unknown list is null
     return {key: keys_of(value) for key, value in answer.items()} if isinstance(
         answer, dict) else None  # fmt: skip
 
