@@ -18,11 +18,10 @@
 #include "dataplane/core/stream_counts.h"
 #include "dataplane/system/file_descriptor.h"
 #include "tools/ringroad/doctor/checks.h"
+#include "tools/ringroad/interrupts.h"
 
 namespace ringroad::cli {
 namespace {
-
-using Clock = std::chrono::steady_clock;
 
 constexpr std::uint64_t kFreeBytesFull = 1u << 20;
 constexpr std::uint64_t kFreeBytesLittle = 64u << 20;
