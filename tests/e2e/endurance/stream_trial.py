@@ -6,6 +6,7 @@ import collections
 import re
 
 import stream_damage
+from durability_test import cut_logs
 from fault_cluster import PATIENCE
 from harness import wait
 from python_scene import use_client
@@ -64,6 +65,8 @@ class StreamTrial:
         nearly, wholly, cut_at = numbers[len(keepers):]
         flips = [*zip(keepers, numbers), *((node, nearly) for node in keepers[1:])]
         if self.chance.random() < 0.3:
+            with self.agent(keepers[0]) as me:
+                cut_logs(self.cluster.cluster, me)  # they would repair it
             flips += [(node, wholly) for node in keepers]
             self.destroyed.add(wholly)
         for node, number in flips:
@@ -88,7 +91,8 @@ class StreamTrial:
                 assert one, f"node {node} reads nothing behind event {position}"
                 assert (one.data, one.missed) == (event(one.position), one.position - position - 1)
                 missed.update(range(max(position + 1, self.first), position := one.position))
-        assert missed <= self.destroyed, f"node {node} lacks {sorted(missed - self.destroyed)}"
+        expected = {number for number in self.destroyed if number >= self.first}
+        assert missed == expected, f"node {node} lacks {sorted(missed)}, not {sorted(expected)}"
         self.counts.update(events_read_again=self.last + 1 - self.first - len(missed))
         return missed
 
