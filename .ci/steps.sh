@@ -85,7 +85,8 @@ simulation_digests() {
 }
 
 step_clang_full() {
-  run_sanitized --build-dir build-clang -Dfuzz=false scenarios sim pmd
+  run_sanitized --build-dir build-clang -Dfuzz=false scenarios sim pmd \
+    e2e:{udp,client-embedded}
   build consensus_sim_links
   echo "a seed has to give the same run with gcc and with clang"
   simulation_digests build >build-ci/digests
@@ -95,7 +96,7 @@ step_clang_full() {
 step_thread() {
   with_clang run_tests --sanitize thread -Doptimization=0 memif_{transfer,connect,doorbell}_test \
     host-{application,client,control} gen_role loop balance_table node_lanes \
-    e2e:{agents-team,gateway-wire,mcp-tools}
+    e2e:{agents-team,gateway-wire,mcp-tools,client-embedded}
 }
 
 step_fuzz() {

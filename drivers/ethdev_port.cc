@@ -3,6 +3,7 @@
 #include <rte_errno.h>
 #include <rte_log.h>
 #include <rte_timer.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <bit>
@@ -328,7 +329,9 @@ absl::Status EthdevPort::start() {
   if (!device_->is_attached() && !device_->attach()) {
     return failed("it was removed", ENODEV, "put it back, or choose another device");
   }
+  const NewSocket xdp_socket(AF_XDP);
   absl::Status status = start_device();
+  if (options_.kind == "af_xdp") options_.socket = xdp_socket.find();
   if (!status.ok() && !are_queues_fixed_) status = start_with_fewer_queues(status);
   if (!status.ok() && options_.may_wait) {
     capabilities_.absence = std::string(status.message());
@@ -377,7 +380,7 @@ absl::Status EthdevPort::open_queues() {
                                .fills_udp_checksum = capabilities_.fills_udp_checksum,
                                .is_read_by_core = capabilities_.is_read_by_core,
                                .has_vlan = options_.vlan.has_value()});
-    const int error = options_.kind == "tap" ? queue.watch() : 0;
+    const int error = options_.kind == "tap" ? queue.watch_tap() : queue.watch(options_.socket);
     if (error != 0) {
       return failed("watching its queue", error,
                     absl::StrCat("raise the limit on open files (",

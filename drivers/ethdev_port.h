@@ -51,6 +51,7 @@ class EthdevPort final : public Port {
     // Why the device is not attached. Such a port starts without a link, and has one queue.
     std::string absence;
     bool may_wait = false;  // for a card that does not start, instead of failing
+    int socket = -1;        // of af_packet's or af_xdp's driver, to wait on
   };
 
   // Errors name port, value and mend.

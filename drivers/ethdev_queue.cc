@@ -4,6 +4,7 @@
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
 #include <sys/epoll.h>
+#include <sys/socket.h>
 #include <sys/uio.h>
 
 #include <algorithm>
@@ -43,8 +44,13 @@ void EthdevQueue::open(std::uint16_t device, const Limits& limits) {
   is_open_.store(true, std::memory_order_release);
 }
 
-int EthdevQueue::watch() {
-  descriptor_ = rte_eth_dev_rx_intr_ctl_q_get_fd(device_, index_);
+int EthdevQueue::watch_tap() {
+  is_tap_ = true;
+  return watch(rte_eth_dev_rx_intr_ctl_q_get_fd(device_, index_));
+}
+
+int EthdevQueue::watch(int descriptor) {
+  descriptor_ = descriptor;
   if (descriptor_ < 0) return 0;  // its loop sleeps by the clock instead
   waiting_.reset(::epoll_create1(EPOLL_CLOEXEC));
   epoll_event event{};
@@ -148,8 +154,8 @@ std::uint16_t EthdevQueue::transmit_burst(std::span<rte_mbuf*> packets) {
     ask_for_checksums(offered);
   std::size_t sent = hand_over(offered);
   // The driver stops at the first frame it finds too long.
-  while (sent < offered.size() && descriptor_ >= 0 &&
-         offered[sent]->data_len > frame_bytes(limits_.mtu) && write_jumbo(offered[sent])) {
+  while (sent < offered.size() && is_tap_ && offered[sent]->data_len > frame_bytes(limits_.mtu) &&
+         write_jumbo(offered[sent])) {
     ++sent;
     sent += hand_over(offered.subspan(sent));
   }
@@ -199,6 +205,10 @@ bool EthdevQueue::notice_loss() {
       (event.events & (EPOLLERR | EPOLLHUP)) == 0) {
     return false;
   }
+  // A socket reports each time that its interface goes down. Reading the error clears it.
+  int error = 0;
+  socklen_t size = sizeof error;
+  if (::getsockopt(descriptor_, SOL_SOCKET, SO_ERROR, &error, &size) == 0) return false;
   // Level-triggered and never cleared, it would wake the waiting loop for ever.
   (void)::epoll_ctl(waiting_.get(), EPOLL_CTL_DEL, descriptor_, nullptr);
   is_lost_ = true;

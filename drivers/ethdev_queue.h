@@ -1,7 +1,7 @@
 // One queue in and one queue out of a DPDK ethdev. Owned by one io lcore.
 //
-// Waiting: on tap, through an epoll descriptor of our own that watches the queue's; the other
-// drivers have none in DPDK 22.11. Once the tap's interface is deleted its queue reports an error
+// Waiting: through an epoll descriptor of our own. It watches the tap, or the socket of af_packet
+// and af_xdp. Once the tap's interface is deleted its queue reports an error
 // for ever and carries nothing again, so that it leaves the epoll set.
 // Jumbo frames on tap: the driver sends 1,522 bytes at most, whatever the kernel's MTU. Longer
 // frames are written to the queue's descriptor instead. It receives them like all others.
@@ -44,8 +44,9 @@ class EthdevQueue final : public PortQueue {
   };
   // Between the start of DPDK's device `device` and its stop.
   void open(std::uint16_t device, const Limits& limits);
-  // Takes the driver's descriptor, if it has one, to wait on. Returns 0 or an errno.
-  int watch();
+  // Both take a descriptor of the driver's to wait on, unless it is -1. They return 0 or an errno.
+  int watch(int descriptor);
+  int watch_tap();
   void close();
   // Whether the queue's lcore has found it closed, and so is in no burst any more. Any thread.
   bool is_quiet() const { return is_quiet_.load(std::memory_order_acquire); }
@@ -61,7 +62,7 @@ class EthdevQueue final : public PortQueue {
   std::uint16_t transmit_burst(std::span<rte_mbuf*> packets) override;
   bool is_reader_far() const override { return distance_.is_far(); }
   int wait_descriptor() const override { return waiting_.get(); }
-  // tap's descriptor stays readable while packets wait in the driver.
+  // The descriptor stays readable while packets wait in the driver.
   bool arm() override { return ahead_first_ == ahead_end_; }
   void disarm() override {}
   PortStatistics statistics() const override { return statistics_; }
@@ -89,6 +90,7 @@ class EthdevQueue final : public PortQueue {
   // The port's lcore closes queues that belong to others.
   std::atomic<bool> is_open_{false}, is_quiet_{false};
   bool is_lost_ = false;
+  bool is_tap_ = false;
   Limits limits_;
   int descriptor_ = -1;     // the driver's own
   FileDescriptor waiting_;  // our epoll set, with descriptor_ in it

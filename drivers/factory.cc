@@ -1,6 +1,7 @@
 #include "drivers/factory.h"
 
 #include <rte_mbuf.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <bit>
@@ -16,6 +17,7 @@
 #include "drivers/frame_bytes.h"
 #include "drivers/kernel_interface.h"
 #include "drivers/memif_port.h"
+#include "drivers/udp/port.h"
 
 namespace ringroad {
 namespace {
@@ -116,6 +118,7 @@ absl::Status check_need(const PortConfig& config, const std::string& interface) 
       return check_files(config);
     case PortNeed::kMemifSocket:
     case PortNeed::kCard:  // checked before EAL starts
+    case PortNeed::kAddress:
     case PortNeed::kNothing:
       break;
   }
@@ -178,7 +181,8 @@ MacAddress default_mac(std::uint32_t index, NodeId node) {
 absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::uint32_t index,
                                                 NodeId node, rte_mempool* pool,
                                                 const Kernels* kernels, std::uint16_t queues,
-                                                WithoutCard without_card) {
+                                                WithoutCard without_card,
+                                                std::vector<IpEndpoint> local) {
   const PortKindRow& row = row_of(config.kind);
   const std::string interface = row.has_key("interface") ? config.interface : "";
   if (absl::Status status = check_need(config, interface); !status.ok()) return status;
@@ -191,6 +195,10 @@ absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::u
   const MacAddress mac = config.mac.value_or(default_mac(index, node));
   if (config.kind == PortKind::kMemif) return make_memif(config, mac, pool, kernels);
   if (config.kind == PortKind::kNic) return make_nic_port(config, mac, pool, queues, without_card);
+  if (config.kind == PortKind::kUdp) {
+    return make_udp_port(
+        {.local = std::move(local), .mtu = config.mtu, .queues = queues, .mac = mac, .pool = pool});
+  }
 
   std::string arguments = absl::StrCat(row.arguments, interface);
   if (config.kind == PortKind::kAfPacket) {
@@ -198,6 +206,7 @@ absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::u
         af_packet_slots(config.mtu, rte_pktmbuf_data_room_size(pool) - RTE_PKTMBUF_HEADROOM);
   }
   if (config.kind == PortKind::kPcap) arguments = pcap_files(config);
+  const NewSocket packet_socket(AF_PACKET);
   auto device = Ethdev::make_virtual(row.ethdev, arguments);
   if (!device.ok()) {
     return absl::Status(device.status().code(), absl::StrCat("port ", row.name, " ", interface,
@@ -209,7 +218,8 @@ absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::u
                                                  .mtu = config.mtu,
                                                  .mac = mac,
                                                  .use_device_mac = has_own_mac && !config.mac,
-                                                 .pool = pool});
+                                                 .pool = pool,
+                                                 .socket = packet_socket.find()});
 }
 
 std::string print_capabilities(const Port& port) {

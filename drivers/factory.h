@@ -21,12 +21,13 @@ namespace ringroad {
 // the configuration does or the device's own is taken (nic, af_packet, af_xdp). Errors name port,
 // value and mend.
 // `kernels` copy what memif receives, and outlive the port. Cards have `queues`, or as many as they
-// can; other kinds have one.
+// can. So has a udp port, which binds the `local` endpoints. Other kinds have one.
 absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::uint32_t index,
                                                 NodeId node, rte_mempool* pool,
                                                 const Kernels* kernels = nullptr,
                                                 std::uint16_t queues = 1,
-                                                WithoutCard without_card = WithoutCard::kFail);
+                                                WithoutCard without_card = WithoutCard::kFail,
+                                                std::vector<IpEndpoint> local = {});
 
 // An error that names `port` when the pool's buffers are too small for frames of that MTU.
 absl::Status check_buffers(const std::string& port, std::uint32_t mtu, rte_mempool* pool);

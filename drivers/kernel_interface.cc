@@ -13,6 +13,7 @@
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
+#include "dataplane/system/file.h"
 
 namespace ringroad {
 namespace {
@@ -55,12 +56,14 @@ bool is_interface_running(const std::string& name) {
   return (argument.ifr_flags & (IFF_UP | IFF_RUNNING)) == (IFF_UP | IFF_RUNNING);
 }
 
-absl::Status set_interface_mtu(const std::string& name, std::uint32_t mtu) {
+std::uint32_t interface_mtu(const std::string& name) {
   ifreq argument{};
-  if (request(SIOCGIFMTU, name, &argument) == 0 && argument.ifr_mtu == static_cast<int>(mtu)) {
-    return absl::OkStatus();
-  }
-  argument = {};
+  return request(SIOCGIFMTU, name, &argument) == 0 ? argument.ifr_mtu : 0;
+}
+
+absl::Status set_interface_mtu(const std::string& name, std::uint32_t mtu) {
+  if (interface_mtu(name) == mtu) return absl::OkStatus();
+  ifreq argument{};
   argument.ifr_mtu = static_cast<int>(mtu);
   const int error = request(SIOCSIFMTU, name, &argument);
   if (error == 0) return absl::OkStatus();
@@ -81,6 +84,27 @@ FileDescriptor let_multicast_in(const std::string& name) {
     member.reset();
   }
   return member;
+}
+
+std::vector<int> NewSocket::list() const {
+  std::vector<int> found;
+  for (const std::string& name : names_in("/proc/self/fd")) {
+    const int descriptor = std::stoi(name);
+    const auto option = [descriptor](int which) {
+      int value = -1;
+      socklen_t size = sizeof value;
+      (void)::getsockopt(descriptor, SOL_SOCKET, which, &value, &size);
+      return value;
+    };
+    if (option(SO_DOMAIN) == family_ && option(SO_TYPE) == SOCK_RAW) found.push_back(descriptor);
+  }
+  return found;
+}
+
+int NewSocket::find() const {
+  std::vector<int> now = list();
+  std::erase_if(now, [this](int one) { return std::ranges::count(before_, one) != 0; });
+  return now.size() == 1 ? now.front() : -1;
 }
 
 bool has_capability(unsigned bit) {

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "dataplane/system/file_descriptor.h"
@@ -15,10 +16,26 @@ bool is_interface_name(const std::string& name);
 bool interface_exists(const std::string& name);
 std::string interface_names();  // "lo, eth0", for errors
 bool is_interface_running(const std::string& name);
+std::uint32_t interface_mtu(const std::string& name);  // 0: there is no such interface
 absl::Status set_interface_mtu(const std::string& name, std::uint32_t mtu);
 // While the descriptor is open, the interface takes in the packets of all multicast groups. None:
 // it refused, or CAP_NET_RAW is missing.
 FileDescriptor let_multicast_in(const std::string& name);
+
+// Finds the socket that one of DPDK's drivers opens, since the driver does not reveal it.
+class NewSocket {
+ public:
+  // Before the driver opens a raw socket of this address family.
+  explicit NewSocket(int family) : family_(family), before_(list()) {}
+  // Its descriptor, which stays the driver's. -1 unless exactly one was opened since.
+  int find() const;
+
+ private:
+  std::vector<int> list() const;
+
+  int family_;
+  std::vector<int> before_;
+};
 
 // Bits of capabilities(7).
 inline constexpr unsigned kNetAdmin = 12;

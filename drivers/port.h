@@ -1,5 +1,5 @@
 // A port moves packets in and out of a node. It has one or more queues, and a node polls a queue.
-// Behind this interface are DPDK ethdevs, our own memif, and segments.
+// Behind this interface are DPDK ethdevs, our own memif, UDP sockets, and segments.
 //
 // One io lcore owns the port and calls service(). Each queue belongs to one io lcore, the port's or
 // another. start() and stop() may come from any thread while nobody uses the port or its queues. No
@@ -25,12 +25,14 @@ struct PortCapabilities {
   std::string driver;        // DPDK's name, or "ringroad-memif"
   std::uint32_t mtu = 1500;  // largest IP packet, bytes
   bool checksum_offload = false;
-  bool fills_udp_checksum = false;    // where the configuration wants one: the node need not
-  bool has_descriptor = false;        // its queues have a wait_descriptor()
-  bool shared_memory = false;         // never leaves the machine
-  bool is_read_by_core = false;       // another core reads packets where they lie, and no card
-  bool is_relayed = false;            // its packets pass another io lcore, which wakes this one
-  std::uint64_t link_bits_per_s = 0;  // 0: not known or not meaningful
+  bool fills_udp_checksum = false;  // where the configuration wants one: the node need not
+  bool has_descriptor = false;      // its queues have a wait_descriptor()
+  bool shared_memory = false;       // never leaves the machine
+  bool is_read_by_core = false;     // another core reads packets where they lie, and no card
+  bool is_relayed = false;          // its packets pass another io lcore, which wakes this one
+  bool is_socket = false;           // the kernel routes its packets, which are UDP only
+  std::uint32_t receive_buffer_bytes = 0;  // of each socket
+  std::uint64_t link_bits_per_s = 0;       // 0: not known or not meaningful
   // Settings of the configuration that the device lacks, in words. Empty: it has all.
   std::string shortfall;
   // Why the port started without its card, for which it waits. Empty: the card was there.
@@ -88,6 +90,8 @@ class PortQueue {
 
   // A copy of the queue's counters.
   virtual PortStatistics statistics() const = 0;
+  // Packets that the kernel refused to send: for want of a route, by a filter, or in a full queue.
+  virtual std::uint64_t unroutable() const { return 0; }
 
  protected:
   ~PortQueue() = default;  // the port's to destroy

@@ -19,6 +19,7 @@ enum class PortKind : std::uint8_t {
   kAfXdp,
   kPcap,
   kNic,
+  kUdp,
 };
 
 // Files or devices that a port needs on its machine, and the rights for them.
@@ -29,6 +30,7 @@ enum class PortNeed : std::uint8_t {
   kInterface,  // that exists; CAP_NET_RAW and CAP_NET_ADMIN
   kFiles,      // to read, or to write into
   kCard,       // that DPDK may drive; root, or the group of its device
+  kAddress,    // of this host; no rights
 };
 
 struct PortKindRow {
@@ -110,6 +112,11 @@ inline constexpr std::array kPortKinds = {
                 .mtu_default = 1'500,
                 .keys = {"device", "driver_arguments"},
                 .required_key = "device"},
+    PortKindRow{.kind = PortKind::kUdp,
+                .name = "udp",
+                .medium = "through a kernel socket",
+                .need = PortNeed::kAddress,
+                .mtu_default = 1'500},
 };
 
 constexpr const PortKindRow& row_of(PortKind kind) {

@@ -33,6 +33,8 @@ TRAFFIC = {
     "64 B, one way": "run --size 64 --rate 100k --verify full",
     "1,024 B, one way": "run --size 1024 --rate 100k --verify full",
     "16,384 B, one way": "run --size 16384 --rate 10k --verify full",
+    "64 B, highest rate": "run --size 64 --rate max --verify full",
+    "1,024 B, highest rate": "run --size 1024 --rate max --verify full",
     "64 B, round trip": "pingpong --size 64",
 }
 Json = dict[str, typing.Any]
@@ -220,13 +222,13 @@ def print_table(results: dict[str, Json], nodes: str) -> bool:
     say(f"\n{nodes} nodes, one fabric, memif (shared memory), every process on the CPUs of this "
         "machine\nframes are encrypted (AES-256-GCM); plain ones would be copied and "
         f"checksummed by the {kernels} kernels")
-    say(f"{'':<24}{'received':>10}{'bad':>6}{'messages/s':>12}{'Gb/s':>8}{'p50':>11}{'p99':>11}"
+    say(f"{'':<22}{'received':>12}{'bad':>6}{'messages/s':>12}{'Gb/s':>8}{'p50':>11}{'p99':>11}"
         f"{'max':>11}")
     is_good = True
     for title, result in results.items():
         bad = sum(result[key] for key in ("lost", "duplicated", "reordered", "corrupted"))
         p50, p99, most = (duration(result["latency_ns"][key]) for key in ("p50", "p99", "max"))
-        say(f"{title:<24}{result['received']:>10,}{bad:>6}{result['msgs_per_s']:>12,.0f}"
+        say(f"{title:<22}{result['received']:>12,}{bad:>6}{result['msgs_per_s']:>12,.0f}"
             f"{result['goodput_bits_per_s'] / 1e9:>8.3f}{p50:>11}{p99:>11}{most:>11}")
         is_good = is_good and result["received"] > 0 and bad == 0
     say("bad: lost, duplicated, reordered or corrupt; every payload byte was checked on arrival")

@@ -92,6 +92,7 @@ dist_net_error_t dist_net_context::attach() {
   }
   const std::scoped_lock lock{transmit_lock_};  // not during a fork
   connection_ = std::move(connection);
+  embedded_ = hooks_of_node(connection_->attachment.socket());
   is_lost_ = false;
   changes_seen_ = 0;
   return DIST_NET_SUCCESS;
@@ -237,7 +238,9 @@ dist_net_error_t dist_net_context::unbind(std::uint32_t type, dist_net_bind_mode
 
 // --- Messages ------------------------------------------------------------------------------------
 
-std::uint32_t dist_net_context::send(dist_net_outgoing_t* messages, std::uint32_t count) {
+// send_from(first) sends from that message on, and returns how many were accepted.
+template <typename SendFrom>
+std::uint32_t dist_net_context::send_all(std::uint32_t count, SendFrom send_from) {
   std::uint32_t sent = 0;
   bool looks = false;
   {
@@ -246,7 +249,7 @@ std::uint32_t dist_net_context::send(dist_net_outgoing_t* messages, std::uint32_
       looks = true;
     } else {
       do {
-        sent += connection_->transmit->send(messages + sent, count - sent);
+        sent += send_from(sent);
         connection_->transmit->flush();
       } while (sent < count && connection_->transmit->finds_room());
       // A dataplane that died takes nothing more: look now and then before saying "no room".
@@ -254,24 +257,43 @@ std::uint32_t dist_net_context::send(dist_net_outgoing_t* messages, std::uint32_
     }
   }
   if (looks && !check_alive()) fail(DIST_NET_DISCONNECTED);
+  poll_node();
   return sent;
 }
 
-dist_net_error_t dist_net_context::claim(std::size_t size, dist_net_claim_t& claim) {
-  const std::scoped_lock lock{transmit_lock_};
+std::uint32_t dist_net_context::send(dist_net_outgoing_t* messages, std::uint32_t count) {
+  return send_all(count, [&](std::uint32_t first) {
+    return connection_->transmit->send(messages + first, count - first);
+  });
+}
+
+std::int32_t dist_net_context::claim_burst(std::size_t size, std::span<dist_net_claim_t> claims) {
+  std::unique_lock lock{transmit_lock_};
   if (is_lost_ || has_verdict()) return fail(DIST_NET_DISCONNECTED);
-  return connection_->transmit->claim(size, claim);
+  const std::int32_t count = connection_->transmit->claim_burst(size, claims);
+  lock.unlock();
+  if (count < 0) poll_node();
+  return count;
+}
+
+std::uint32_t dist_net_context::commit_burst(std::span<dist_net_claim_t> claims,
+                                             const dist_net_outgoing_t& common) {
+  return send_all(static_cast<std::uint32_t>(claims.size()), [&](std::uint32_t first) {
+    dist_net_outgoing_t rest = common;
+    rest.token += first;
+    return connection_->transmit->commit_burst(claims.subspan(first), rest);
+  });
+}
+
+dist_net_error_t dist_net_context::claim(std::size_t size, dist_net_claim_t& claim) {
+  return static_cast<dist_net_error_t>(std::min(claim_burst(size, {&claim, 1}), 0));
 }
 
 dist_net_error_t dist_net_context::commit(dist_net_claim_t& claim, dist_net_outgoing_t& message) {
-  const std::scoped_lock lock{transmit_lock_};
-  if (is_lost_ || has_verdict()) return fail(DIST_NET_DISCONNECTED);
-  dist_net_error_t error = connection_->transmit->commit(claim, message);
-  if (error == DIST_NET_WOULD_BLOCK && connection_->transmit->finds_room()) {
-    error = connection_->transmit->commit(claim, message);
-  }
-  connection_->transmit->flush();
-  return error;
+  const std::uint32_t sent = send_all(1, [&](std::uint32_t /*first*/) {
+    return connection_->transmit->commit(claim, message) == DIST_NET_SUCCESS ? 1U : 0U;
+  });
+  return sent == 1 ? DIST_NET_SUCCESS : dist_net_error_details().error;
 }
 
 dist_net_error_t dist_net_context::abandon(dist_net_claim_t& claim) {
@@ -287,6 +309,7 @@ std::int32_t dist_net_context::poll_outcomes(dist_net_outcome_report_t* reports,
     const std::uint32_t taken = connection_->transmit->take_outcomes(reports, count);
     if (taken != 0 || count == 0) return static_cast<std::int32_t>(taken);
   }
+  poll_node();
   if (!is_lost_ && (!has_verdict() || check_alive())) return 0;
   // The outcomes that the end has brought.
   const std::scoped_lock lock{transmit_lock_};
@@ -296,7 +319,8 @@ std::int32_t dist_net_context::poll_outcomes(dist_net_outcome_report_t* reports,
 }
 
 std::int32_t dist_net_context::receive(dist_net_message_t* messages, std::uint32_t count) {
-  const std::uint32_t taken = connection_->receive->receive(messages, count);
+  std::uint32_t taken = connection_->receive->receive(messages, count);
+  if (taken == 0 && poll_node()) taken = connection_->receive->receive(messages, count);
   if (taken != 0) return static_cast<std::int32_t>(taken);
   const bool looks = has_verdict() || is_lost_ || ++polls_empty_ % kPollsPerLook == 0;
   if (!looks || check_alive()) return 0;

@@ -14,6 +14,7 @@
 #include "dataplane/client/bell_turn.h"
 #include "dataplane/client/config_file.h"
 #include "dataplane/client/dist_net.h"
+#include "dataplane/client/embedding.h"
 #include "dataplane/client/fork.h"
 #include "dataplane/client/local_channel.h"
 #include "dataplane/client/receive_half.h"
@@ -39,6 +40,7 @@ struct dist_net_context final : ringroad::client::Forkable {
   void after_fork(bool is_child) override;
 
   dist_net_error_t check_address(const char* address, std::uint16_t port) const;
+  raft_node_id_t node_id() const { return connection_->attachment.offer().node_id; }
   void node_info(dist_net_node_info_t& info) const;
   void kernels(char* name) const;  // host::kKernelsNameMax bytes
   bool is_connected(raft_node_id_t node) const;
@@ -55,6 +57,8 @@ struct dist_net_context final : ringroad::client::Forkable {
   dist_net_error_t claim(std::size_t size, dist_net_claim_t& claim);
   dist_net_error_t commit(dist_net_claim_t& claim, dist_net_outgoing_t& message);
   dist_net_error_t abandon(dist_net_claim_t& claim);
+  std::int32_t claim_burst(std::size_t size, std::span<dist_net_claim_t> claims);
+  std::uint32_t commit_burst(std::span<dist_net_claim_t> claims, const dist_net_outgoing_t& common);
   std::int32_t poll_outcomes(dist_net_outcome_report_t* reports, std::uint32_t count);
   std::int32_t receive(dist_net_message_t* messages, std::uint32_t count);
   void release(const dist_net_message_t* messages, std::uint32_t count);
@@ -92,10 +96,22 @@ struct dist_net_context final : ringroad::client::Forkable {
 
   template <typename Request>  // Bind or Unbind
   dist_net_error_t ask_for(std::uint32_t type, dist_net_bind_mode_t mode);
+  template <typename SendFrom>
+  std::uint32_t send_all(std::uint32_t count, SendFrom send_from);
+  // One pass of the node, if it is embedded in this process. Returns whether it had work. While a
+  // thread sleeps on this context, the node's own thread has to poll, since the caller may leave.
+  bool poll_node() const {
+    return embedded_ != nullptr &&
+           connection_->attachment.control().application_asleep.value.load(
+               std::memory_order_relaxed) == 0 &&
+           embedded_->poll();
+  }
+  bool spin_for_room(const Progress& before, ringroad::Nanos time_max);
   // Something happened since the waiting thread's last return.
   bool is_ready();
   std::uint32_t changes() const;
-  void stop_waiting();
+  int sleep(const timespec* limit, bool& is_bell_only);
+  void stop_waiting(bool was_bell_only = false);
   Progress progress() const;
   void sleep_until_progress(const Progress& before, int interrupt, ringroad::Nanos time);
   bool has_verdict() const;
@@ -107,6 +123,7 @@ struct dist_net_context final : ringroad::client::Forkable {
   std::uint32_t flags_;
   std::unique_ptr<Connection> connection_;
   std::unique_ptr<Connection> parents_;  // holds the payloads that were received before a fork
+  ringroad::client::EmbeddedHooks* embedded_ = nullptr;
   std::atomic<bool> is_lost_{false};
   ringroad::client::SpinLock transmit_lock_, release_lock_;
   std::mutex channels_mutex_;

@@ -1,8 +1,11 @@
 // How a context's threads wait: the one that receives, an event loop on its behalf, and any number
 // of others that have no room to send.
 #include <poll.h>
+#include <sys/epoll.h>
 
 #include <algorithm>
+#include <array>
+#include <cerrno>
 #include <iterator>
 
 #include "dataplane/client/context.h"
@@ -53,6 +56,7 @@ bool dist_net_context::is_ready() {
 
 bool dist_net_context::arm() {
   if (is_lost_) return false;
+  if (embedded_ != nullptr) embedded_->release();
   connection_->turn.take();
   connection_->attachment.control().application_asleep.value.store(1, std::memory_order_relaxed);
   bool fences = false;
@@ -78,7 +82,19 @@ void dist_net_context::disarm() {
   changes_seen_ = changes();
 }
 
-void dist_net_context::stop_waiting() {
+// Returns 0 at the limit. `is_bell_only`: the bell alone has ended the sleep.
+int dist_net_context::sleep(const timespec* limit, bool& is_bell_only) {
+  std::array<epoll_event, 2> events;
+  const int count =
+      ::epoll_pwait2(connection_->events.get(), events.data(), events.size(), limit, nullptr);
+  is_bell_only = count == 1 && events[0].data.fd == connection_->attachment.bell() &&
+                 events[0].events == EPOLLIN;
+  if (count >= 0 || errno == EINTR) return count;
+  pollfd waiting{connection_->events.get(), POLLIN, 0};  // Linux before 5.11
+  return ::ppoll(&waiting, 1, limit, nullptr);
+}
+
+void dist_net_context::stop_waiting(bool was_bell_only) {
   connection_->attachment.control().application_asleep.value.store(0, std::memory_order_relaxed);
   host::clear_bell(connection_->attachment.bell());
   {
@@ -86,7 +102,7 @@ void dist_net_context::stop_waiting() {
     for (const auto& local : channels_) local->channel->disarm();
   }
   connection_->turn.give_back();
-  check_alive();
+  if (!was_bell_only || has_verdict()) check_alive();
 }
 
 dist_net_error_t dist_net_context::wait(std::int64_t timeout_us) {
@@ -95,6 +111,7 @@ dist_net_error_t dist_net_context::wait(std::int64_t timeout_us) {
   const std::int64_t spin_us =
       timeout_us < 0 ? spin_.us : std::min<std::int64_t>(spin_.us, timeout_us);
   for (;;) {
+    const bool was_busy = poll_node();
     if (is_ready()) {
       changes_seen_ = changes();
       const bool looks = is_lost_ || has_verdict() || ++waits_short_ % kWaitsPerLook == 0;
@@ -102,19 +119,19 @@ dist_net_error_t dist_net_context::wait(std::int64_t timeout_us) {
     }
     const std::int64_t now = monotonic_now().count;
     if (now - began >= spin_us * 1'000 || spin_.is_over({}, Nanos{now})) break;
-    spin_.pause();
+    if (!was_busy) spin_.pause();
   }
   int woken = 1;
+  bool was_bell_only = false;
   if (arm()) {
     sleeps_.fetch_add(1, std::memory_order_relaxed);
-    pollfd waiting{connection_->events.get(), POLLIN, 0};
     const std::int64_t left =
         std::max<std::int64_t>(0, patience_of(timeout_us).count - (monotonic_now().count - began));
     const timespec limit{static_cast<time_t>(left / 1'000'000'000),
                          static_cast<long>(left % 1'000'000'000)};
-    woken = ::ppoll(&waiting, 1, timeout_us < 0 ? nullptr : &limit, nullptr);
+    woken = sleep(timeout_us < 0 ? nullptr : &limit, was_bell_only);
   }
-  stop_waiting();
+  stop_waiting(was_bell_only);
   if (is_lost_) return fail(DIST_NET_DISCONNECTED);
   // A change that came just now ends the next wait, not this one.
   if (woken == 0) return fail(DIST_NET_TIMEOUT);
@@ -144,10 +161,25 @@ std::uint32_t dist_net_context::send_within(dist_net_outgoing_t* messages, std::
     Nanos left = kTryAgainAfter;
     if (timeout_us >= 0) left = std::min(left, began + patience - monotonic_now());
     if (left <= Nanos{}) return sent;
+    if (spin_for_room(before, left)) continue;
+    if (embedded_ != nullptr) embedded_->release();
     connection_->turn.wait_beside(
         left, [&] { return progress() != before; },
         [&](int interrupt, Nanos time) { sleep_until_progress(before, interrupt, time); });
   }
+}
+
+// True if there may be room now, or `time_max` has passed.
+bool dist_net_context::spin_for_room(const Progress& before, Nanos time_max) {
+  thread_local host::Spin spin{};
+  spin.us = spin_.us;
+  spin.yields = spin_.yields;
+  const Nanos began = monotonic_now();
+  for (Nanos now = began; !spin.is_over(now - began, now); now = monotonic_now()) {
+    if (progress() != before || now - began >= time_max) return true;
+    if (!poll_node()) spin.pause();
+  }
+  return false;
 }
 
 void dist_net_context::sleep_until_progress(const Progress& before, int interrupt, Nanos time) {

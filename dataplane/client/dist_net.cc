@@ -285,6 +285,25 @@ dist_net_error_t dist_net_commit(dist_net_context_t* context, dist_net_claim_t* 
   return found->commit(*claim, *message);
 }
 
+int32_t dist_net_claim_burst(dist_net_context_t* context, size_t size, dist_net_claim_t* claims,
+                             uint32_t count) {
+  dist_net_context* found = find_context(context);
+  if (found == nullptr) return last();
+  if (claims == nullptr && count != 0) return fail(DIST_NET_INVALID_ARGUMENT);
+  return found->claim_burst(size, {claims, count});
+}
+
+uint32_t dist_net_commit_burst(dist_net_context_t* context, dist_net_claim_t* claims,
+                               uint32_t count, const dist_net_outgoing_t* common) {
+  dist_net_context* found = find_context(context);
+  if (found == nullptr) return 0;
+  if ((claims == nullptr && count != 0) || common == nullptr) {
+    fail(DIST_NET_INVALID_ARGUMENT);
+    return 0;
+  }
+  return found->commit_burst({claims, count}, *common);
+}
+
 void dist_net_abandon(dist_net_context_t* context, dist_net_claim_t* claim) {
   dist_net_context* found = find_context(context);
   if (found != nullptr && claim != nullptr) found->abandon(*claim);

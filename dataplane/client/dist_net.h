@@ -10,11 +10,11 @@
  * is a parameter, NULL stands for the default one. dist_net_open() makes further ones.
  *
  * Threads. Sending (send_message, broadcast_message, send, send_within, claim, commit, abandon,
- * poll_outcomes) and dist_net_release() may be called from any thread. dist_net_receive(),
- * dist_net_wait(), dist_net_arm() and dist_net_disarm() may be called by one thread at a time,
- * which may be another than those that send. Each direction of a local channel belongs to one
- * thread at a time. init, start, open, reconnect, stop, shutdown and close must not run beside any
- * other call on the same context. Errors are per thread, like errno.
+ * their bursts, poll_outcomes) and dist_net_release() may be called from any thread.
+ * dist_net_receive(), dist_net_wait(), dist_net_arm() and dist_net_disarm() may be called by one
+ * thread at a time, which may be another than those that send. Each direction of a local channel
+ * belongs to one thread at a time. init, start, open, reconnect, stop, shutdown and close must not
+ * run beside any other call on the same context. Errors are per thread, like errno.
  *
  * Processes. An attachment stays with the process that made it. In a child after fork() its calls
  * return DIST_NET_DISCONNECTED and do nothing, whether the child closes it or just ends. Payloads
@@ -270,6 +270,16 @@ DIST_NET_API dist_net_error_t dist_net_claim(dist_net_context_t* context, size_t
 DIST_NET_API dist_net_error_t dist_net_commit(dist_net_context_t* context, dist_net_claim_t* claim,
                                               dist_net_outgoing_t* message);
 DIST_NET_API void dist_net_abandon(dist_net_context_t* context, dist_net_claim_t* claim);
+/* Claims up to `count` pieces of `size` bytes. Returns their number, or an error if there is no
+ * room for one. Commit or abandon each, in any order. */
+DIST_NET_API int32_t dist_net_claim_burst(dist_net_context_t* context, size_t size,
+                                          dist_net_claim_t* claims, uint32_t count);
+/* Commits the claims in order, and wakes the dataplane once. All get the node, type, priority and
+ * flags of `common`. Message i has the token `common->token + i`, and the size claims[i].size,
+ * which the program may reduce before. Returns the number of committed claims, and clears them.
+ * The others stay claimed, and dist_net_last_error() has the reason for the next one. */
+DIST_NET_API uint32_t dist_net_commit_burst(dist_net_context_t* context, dist_net_claim_t* claims,
+                                            uint32_t count, const dist_net_outgoing_t* common);
 
 typedef struct {
   uint64_t token;

@@ -393,6 +393,38 @@ dist_registry_error_t dist_registry_append(dist_registry_t* registry, const void
   });
 }
 
+dist_registry_error_t dist_registry_put_async(dist_registry_t* registry, const void* key,
+                                              size_t key_size, const void* value, size_t value_size,
+                                              uint64_t lease, uint32_t timeout_ms, uint64_t token) {
+  return with_registry(registry, [&] {
+    return registry->start_write({.request = {.kind = machine::Kind::kPut,
+                                              .key = bytes_of(key, key_size),
+                                              .value = bytes_of(value, value_size),
+                                              .lease = machine::LeaseId{lease}}},
+                                 timeout_ms, token);
+  });
+}
+
+dist_registry_error_t dist_registry_propose_async(dist_registry_t* registry, const void* data,
+                                                  size_t size, uint32_t timeout_ms,
+                                                  uint64_t token) {
+  return with_registry(registry, [&] {
+    return registry->start_write(
+        {.request = {.kind = machine::Kind::kAppend, .value = bytes_of(data, size)}}, timeout_ms,
+        token);
+  });
+}
+
+dist_registry_error_t dist_registry_poll_writes(dist_registry_t* registry, uint32_t wait_ms,
+                                                dist_registry_write_t* writes, uint32_t* count) {
+  const std::uint32_t most = count == nullptr ? 0 : std::exchange(*count, 0);
+  if (writes == nullptr || most == 0) return DIST_REGISTRY_INVALID_ARGUMENT;
+  return with_registry(registry, [&] {
+    *count = registry->poll_writes({writes, most}, wait_ms);
+    return DIST_REGISTRY_OK;
+  });
+}
+
 dist_registry_error_t dist_registry_read_log(dist_registry_t* registry, uint64_t position,
                                              uint32_t timeout_ms, dist_registry_entry_t* entries,
                                              uint32_t* count, uint64_t* compacted) {

@@ -4,8 +4,8 @@
  *
  * A dist_registry_t is an attachment of its own to the node's dataplane, beside those of
  * dist_net.h. Its functions may be called from any thread, one at a time (a lock sees to that).
- * They BLOCK: until there is an answer, or `timeout_ms` is over. None makes progress in the
- * background, but for dist_registry_lease_hold().
+ * They BLOCK, unless their name ends in _async: until there is an answer, or `timeout_ms` is over.
+ * None makes progress in the background, but for dist_registry_lease_hold().
  *
  * Once. Writes belong to a session, which the library opens with the first one and renews with
  * each. A write is done at most once whatever becomes of leaders and connections meanwhile; within
@@ -233,6 +233,44 @@ DIST_NET_API dist_registry_error_t dist_registry_read_log(dist_registry_t* regis
                                                           uint64_t position, uint32_t timeout_ms,
                                                           dist_registry_entry_t* entries,
                                                           uint32_t* count, uint64_t* compacted);
+
+/* ---- Pipelined writes ----------------------------------------------------------------------- */
+
+/* These start a write and return at once, so that many writes share a round trip and a flush. They
+ * copy their bytes. After DIST_REGISTRY_OK, dist_registry_poll_writes() reports the write exactly
+ * once. After any error nothing was started. DIST_REGISTRY_BUSY: the handle has
+ * DIST_REGISTRY_WRITES_MAX writes that are not reported yet. The first write of a handle waits up
+ * to 50 ms for its session.
+ *
+ * Writes in flight may take effect in another order than they were started, as when the leader
+ * changes. They are retried and time out only during calls on their handle, so poll well within
+ * `timeout_ms`. Closing the handle leaves open whether they take effect. */
+#define DIST_REGISTRY_WRITES_MAX 1024u
+
+/* As dist_registry_put(). */
+DIST_NET_API dist_registry_error_t dist_registry_put_async(dist_registry_t* registry,
+                                                           const void* key, size_t key_size,
+                                                           const void* value, size_t value_size,
+                                                           uint64_t lease, uint32_t timeout_ms,
+                                                           uint64_t token);
+/* As dist_net_propose() and dist_registry_append(). */
+DIST_NET_API dist_registry_error_t dist_registry_propose_async(dist_registry_t* registry,
+                                                               const void* data, size_t size,
+                                                               uint32_t timeout_ms, uint64_t token);
+
+typedef struct {
+  uint64_t token;
+  dist_registry_error_t error; /* what the blocking function would have returned */
+  uint64_t revision;           /* the registry's, after it */
+  uint64_t version;            /* of a put's key; else 0 */
+  uint64_t position;           /* of a proposal in the ordered log; else 0 */
+} dist_registry_write_t;
+/* Reports up to `*count` writes that have ended; `*count` becomes how many. Waits up to `wait_ms`
+ * for the first one, unless none is in flight. */
+DIST_NET_API dist_registry_error_t dist_registry_poll_writes(dist_registry_t* registry,
+                                                             uint32_t wait_ms,
+                                                             dist_registry_write_t* writes,
+                                                             uint32_t* count);
 
 /* ---- The cluster ---------------------------------------------------------------------------- */
 

@@ -7,9 +7,9 @@ client_json_lib = static_library('ringroad_client_json',
 # the library itself hides registry_transport.h.
 client_lib = static_library('ringroad_client',
   'attachment.cc', 'balance_source.cc', 'base64.cc', 'context.cc', 'context_waits.cc',
-  'dist_net.cc', 'dist_registry.cc', 'error.cc', 'fork.cc', 'lease_keeper.cc', 'load_balancer.cc',
-  'local_channel.cc', 'names.cc', 'registry.cc', 'registry_transport.cc', 'transmit_admission.cc',
-  'transmit_half.cc', 'transmit_outcomes.cc',
+  'dist_net.cc', 'dist_registry.cc', 'embedding.cc', 'error.cc', 'fork.cc', 'lease_keeper.cc',
+  'load_balancer.cc', 'local_channel.cc', 'names.cc', 'registry.cc', 'registry_transport.cc',
+  'transmit_admission.cc', 'transmit_half.cc', 'transmit_outcomes.cc',
   link_with: [client_json_lib, registry_client_lib],
   include_directories: root_inc, dependencies: [base_dep, threads_dep], pic: true,
   gnu_symbol_visibility: 'hidden')
@@ -26,6 +26,10 @@ agent_lib = static_library('ringroad_agent',
   link_with: agent_formats_lib, cpp_args: request_arguments, include_directories: root_inc,
   dependencies: [base_dep, threads_dep], pic: true, gnu_symbol_visibility: 'hidden')
 
+# Sanitizers and coverage are found in the program that loads a library.
+is_instrumented = get_option('sanitize') != 'none' or get_option('fuzz')
+shared_library_options = is_instrumented ? ['b_lundef=false'] : []
+
 # Hidden visibility, the functions of the installed headers and nothing else. What it shares with
 # the dataplane is compiled in, so that it needs no Abseil.
 client = shared_library('ringroad', '../core/balance_choice.cc', '../host/socket.cc',
@@ -33,15 +37,13 @@ client = shared_library('ringroad', '../core/balance_choice.cc', '../host/socket
   '../../consensus/machine/answer.cc', '../../consensus/machine/request.cc',
   link_whole: [agent_lib, client_lib, client_json_lib],
   include_directories: root_inc, dependencies: [base_dep, threads_dep],
-  # Sanitizers and coverage are found in the program that loads it.
-  override_options: get_option('sanitize') != 'none' or get_option('fuzz')
-                      ? ['b_lundef=false'] : [],
+  override_options: shared_library_options,
   gnu_symbol_visibility: 'hidden',
   link_args: '-Wl,--version-script=' + meson.current_source_dir() / 'exports.map',
   link_depends: 'exports.map', version: meson.project_version(), soversion: '0', install: true)
 client_dep = declare_dependency(link_with: client, include_directories: root_inc)
 install_headers('dist_net.h', 'dist_registry.h', 'load_balancer.h', 'service_discovery.h',
-  'dist_agent.h', 'ringroad.hpp', subdir: 'ringroad')
+  'dist_agent.h', 'ringroad.hpp', 'ringroad_writes.hpp', subdir: 'ringroad')
 
 import('pkgconfig').generate(client, name: 'ringroad', filebase: 'ringroad', subdirs: ['ringroad'],
   description: 'Messages between the programs of a Ringroad cluster')

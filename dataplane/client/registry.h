@@ -1,11 +1,13 @@
-// A registry handle: an attachment and a RegistryClient, for one question at a time. Keeps the
-// promises of dist_registry.h.
+// A registry handle: an attachment and a RegistryClient, for one blocking question at a time and
+// many pipelined writes. Keeps the promises of dist_registry.h.
 #pragma once
 
 #include <unistd.h>
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -29,6 +31,11 @@ struct dist_registry {
   // Blocks until the question has ended. The body is the handle's, until its next question.
   ringroad::RegistryEnd ask(const ringroad::RegistryQuestion& question, std::uint32_t timeout_ms);
 
+  // As dist_registry_put_async() and dist_registry_poll_writes().
+  dist_registry_error_t start_write(const ringroad::RegistryQuestion& question,
+                                    std::uint32_t timeout_ms, std::uint64_t token);
+  std::uint32_t poll_writes(std::span<dist_registry_write_t> writes, std::uint32_t wait_ms);
+
   [[nodiscard]] dist_registry_error_t start_keeper();
   // Null until it is started.
   ringroad::client::LeaseKeeper* keeper() { return keeper_.get(); }
@@ -47,13 +54,22 @@ struct dist_registry {
   void end_when(const std::atomic<bool>& is_given_up) { is_given_up_ = &is_given_up; }
 
  private:
-  void wait(bool is_attached);
+  void wait(bool is_attached, ringroad::Nanos until = ringroad::kNever);
+  void drive_writes(ringroad::Nanos until, const std::function<bool()>& is_done);
+  void on_write_ended(const ringroad::RegistryEnd& end);
+  std::size_t writes_in_flight() const { return tokens_.size() - free_tags_.size(); }
 
   std::mutex mutex_;
   const pid_t process_ = ::getpid();
   dist_net_context_t* context_;
   ringroad::RegistryClient client_{{}};
   std::vector<std::byte> body_;
+  // Pipelined writes have the tags from 1 on.
+  std::vector<std::uint64_t> tokens_;  // by tag - 1
+  std::vector<std::uint64_t> free_tags_;
+  std::deque<dist_registry_write_t> ended_writes_;
+  std::uint32_t writes_started_ = 0;
+  ringroad::Nanos next_reconnect_;
   std::uint64_t revision_ = 0;
   std::string reason_;
   const std::atomic<bool>* is_given_up_ = nullptr;

@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "dataplane/client/context.h"
 #include "dataplane/core/local_service.h"
 #include "dataplane/system/clock.h"
 
@@ -44,8 +45,8 @@ dist_registry_error_t send(dist_net_context_t* context, raft_node_id_t node,
 
 // 0: the context is not attached.
 raft_node_id_t node_of(dist_net_context_t* context) {
-  dist_net_node_info_t info;
-  return dist_net_get_node_info(context, &info) == DIST_NET_SUCCESS ? info.node_id : 0;
+  const dist_net_context* const found = find_context(context);
+  return found == nullptr ? 0 : found->node_id();
 }
 
 void take_outcomes(dist_net_context_t* context, RegistryClient& client, const TakeOthers& others) {

@@ -93,21 +93,26 @@ std::uint32_t TransmitHalf::send_run(dist_net_outgoing_t* messages, std::uint32_
   for (std::uint32_t i = 0; i < run; ++i) {
     std::byte* const to = arena + (blocks[i] & ~BlockAllocator::kOrderMask);
     const auto* const payload = static_cast<const std::byte*>(messages[i].payload);
+    messages[i].accepted = 1;
     if (streams) {
       stream_bytes(to, payload, messages[i].size);
     } else {
       copy_bytes(to, payload, messages[i].size);
     }
   }
-  describe(messages, std::span{blocks}.first(run));  // while what was streamed leaves
+  // While what was streamed leaves.
+  describe(messages[0], messages, std::span{blocks}.first(run),
+           [messages](std::uint32_t i) { return messages[i].token; });
   if (streams) end_stream();
   ask_ahead(run, streams ? 0 : static_cast<std::uint32_t>(first_size));
   return run;
 }
 
 // Writes records and descriptors of a run that lies in these blocks.
-void TransmitHalf::describe(dist_net_outgoing_t* messages, std::span<const std::uint32_t> blocks) {
-  const Kind kind{messages[0]};
+template <typename Sized, typename TokenOf>
+void TransmitHalf::describe(const dist_net_outgoing_t& first, const Sized* messages,
+                            std::span<const std::uint32_t> blocks, TokenOf token_of) {
+  const Kind kind{first};
   const auto count = static_cast<std::uint32_t>(blocks.size());
   std::array<std::uint16_t, kRun> indices;
   take_records(std::span{indices}.first(count));
@@ -128,11 +133,10 @@ void TransmitHalf::describe(dist_net_outgoing_t* messages, std::span<const std::
     const std::uint64_t place = (blocks[i] & ~BlockAllocator::kOrderMask) | length << 32;
     host::write_words(&records[index], place, held | (blocks[i] & BlockAllocator::kOrderMask));
     host::write_words(&ring[(tail + i) % host::kTransmitRing], place, header | index << 32);
-    messages[i].accepted = 1;
     bytes += length;
   }
   if (kind.flags != 0) {
-    for (std::uint32_t i = 0; i < count; ++i) asked_[indices[i]].token = messages[i].token;
+    for (std::uint32_t i = 0; i < count; ++i) asked_[indices[i]].token = token_of(i);
     outcomes_owed_ += count;
   }
   tail_ = tail + count;
@@ -234,7 +238,7 @@ dist_net_error_t TransmitHalf::commit(dist_net_claim_t& claim, dist_net_outgoing
   if (wants_stamps()) [[unlikely]]
     called_ = monotonic_now();
   message.accepted = 0;
-  if (claim.data == nullptr || message.size > claim.size ||
+  if (claim.data == nullptr || message.size > claim.size || message.size > claim.reserved[1] ||
       claim.data != arena_ + claim.reserved[0]) {
     return fail(DIST_NET_INVALID_ARGUMENT);
   }
@@ -244,6 +248,75 @@ dist_net_error_t TransmitHalf::commit(dist_net_claim_t& claim, dist_net_outgoing
   write(message, route, claim.reserved[0], claim.reserved[1]);
   claim = {};
   return DIST_NET_SUCCESS;
+}
+
+std::int32_t TransmitHalf::claim_burst(std::size_t size, std::span<dist_net_claim_t> claims) {
+  if (claims.empty()) return 0;
+  if (should_drain()) drain();
+  if (const dist_net_error_t error = claim(size, claims.front()); error != DIST_NET_SUCCESS) {
+    return error;
+  }
+  const std::uint32_t block_bytes = claims.front().reserved[1];
+  std::byte* const arena = arena_;
+  std::array<std::uint32_t, kRun> offsets;
+  std::size_t count = 1;
+  while (count < claims.size()) {
+    const std::span wanted =
+        std::span(offsets).first(std::min(offsets.size(), claims.size() - count));
+    const std::size_t found = blocks_.allocate_burst(block_bytes, wanted);
+    for (const std::uint32_t offset : wanted.first(found)) {
+      claims[count++] = {arena + offset, size, {offset, block_bytes}};
+    }
+    if (found < wanted.size()) break;
+  }
+  return static_cast<std::int32_t>(count);
+}
+
+std::uint32_t TransmitHalf::commit_burst(std::span<dist_net_claim_t> claims,
+                                         dist_net_outgoing_t common) {
+  if (wants_stamps()) [[unlikely]]
+    called_ = monotonic_now();
+  std::uint32_t done = 0;
+  while (done < claims.size()) {
+    common.size = claims[done].size;
+    std::uint32_t run = 0;
+    if (common.node < DIST_NET_BROADCAST) {
+      Route route;
+      if (admit(common, route) != DIST_NET_SUCCESS) break;
+      run = commit_run(claims.subspan(done), common);
+    }
+    if (run == 0 && commit(claims[done], common) != DIST_NET_SUCCESS) break;
+    done += std::max(run, 1U);
+    common.token += std::max(run, 1U);
+  }
+  return done;
+}
+
+// Commits the valid claims at the front that need the block size of the first, which was admitted.
+std::uint32_t TransmitHalf::commit_run(std::span<dist_net_claim_t> claims,
+                                       const dist_net_outgoing_t& first) {
+  const auto node = static_cast<std::uint16_t>(first.node);
+  auto lengths = BlockAllocator::lengths_like(static_cast<std::uint32_t>(first.size));
+  const std::uint32_t block_bytes = lengths.most, order = BlockAllocator::order_of(block_bytes);
+  lengths.most = std::min(lengths.most, message_bytes_max_);
+  const std::uint32_t worth = bytes_worth(node);
+  const std::uint32_t room = (worth - std::min(worth, used_toward(node).bytes)) / block_bytes;
+  std::array<std::uint32_t, kRun> blocks;
+  std::uint32_t count = 0;
+  for (const dist_net_claim_t& claim :
+       claims.first(std::min<std::size_t>({claims.size(), run_room(first), room}))) {
+    if (!lengths.has(claim.size) || claim.reserved[1] != block_bytes ||
+        claim.data != arena_ + claim.reserved[0]) {
+      break;
+    }
+    blocks[count++] = claim.reserved[0] | order;
+  }
+  block_bytes_ += count * block_bytes;
+  quota_.take_many(node, {count, count * block_bytes});
+  describe(first, claims.data(), std::span(blocks).first(count),
+           [&first](std::uint32_t i) { return first.token + i; });
+  std::ranges::fill(claims.first(count), dist_net_claim_t{});
+  return count;
 }
 
 dist_net_error_t TransmitHalf::abandon(dist_net_claim_t& claim) {

@@ -42,6 +42,9 @@ class TransmitHalf {
   dist_net_error_t claim(std::size_t size, dist_net_claim_t& claim);
   dist_net_error_t commit(dist_net_claim_t& claim, dist_net_outgoing_t& message);
   dist_net_error_t abandon(dist_net_claim_t& claim);
+  // As dist_net_claim_burst() and dist_net_commit_burst().
+  std::int32_t claim_burst(std::size_t size, std::span<dist_net_claim_t> claims);
+  std::uint32_t commit_burst(std::span<dist_net_claim_t> claims, dist_net_outgoing_t common);
   // Publishes all messages since the last flush to the dataplane, and wakes it.
   void flush();
 
@@ -99,7 +102,10 @@ class TransmitHalf {
   std::uint32_t send_run(dist_net_outgoing_t* messages, std::uint32_t count);
   std::uint32_t place_run(const dist_net_outgoing_t* messages, std::uint32_t limit,
                           bool asks_for_lines, std::span<std::uint32_t> blocks);
-  void describe(dist_net_outgoing_t* messages, std::span<const std::uint32_t> blocks);
+  std::uint32_t commit_run(std::span<dist_net_claim_t> claims, const dist_net_outgoing_t& first);
+  template <typename Sized, typename TokenOf>
+  void describe(const dist_net_outgoing_t& first, const Sized* messages,
+                std::span<const std::uint32_t> blocks, TokenOf token_of);
   void ask_ahead(std::uint32_t run, std::uint32_t length);
   std::uint32_t run_room(const dist_net_outgoing_t& first) const;
   void take_records(std::span<std::uint16_t> records);

@@ -76,6 +76,13 @@ bool check_host(const IpNetwork& network, const IpAddress& address, std::string_
   return false;
 }
 
+// With a udp port the kernel routes. So the node knows no network, and may use 127.0.0.0/8.
+bool is_routed_by_kernel(const NodeConfig& config, const IpAddress& address) {
+  if (config.ports[0].kind != PortKind::kUdp) return false;
+  return address.ipv4().value >> 24 == 127 ||
+         why_no_host({.address = address, .prefix_length = 32}, address) == nullptr;
+}
+
 // Whether the node can send there. Adds a fault if not.
 void check_way(const NodeConfig& config, const IpAddress& address, std::string_view pointer,
                ConfigFaults& faults) {
@@ -90,6 +97,7 @@ void check_way(const NodeConfig& config, const IpAddress& address, std::string_v
                                 : "set /local_node/bind_address6"));
     return;
   }
+  if (is_routed_by_kernel(config, address)) return;
   if (!check_host(network, address, pointer, faults)) return;
   if (network.contains(address) || address.is_link_local() || network.gateway) return;
   const NetworkKeys& keys = keys_for(config, address);
@@ -195,7 +203,9 @@ void check_networks(const NodeConfig& config, ConfigFaults& faults) {
                             kFirstKeys.address, "; expected 1 to 32"));
     return;
   }
-  check_host(network, network.address, kFirstKeys.address, faults);
+  if (!is_routed_by_kernel(config, network.address)) {
+    check_host(network, network.address, kFirstKeys.address, faults);
+  }
   check_gateway(network, kFirstKeys, faults);
   check_second_address(config, faults);
   if (config.ipv6().has_address() && config.ports[0].mtu < ipv6::kMtuMin) {
@@ -244,6 +254,13 @@ void check_power_of_two(std::string_view pointer, std::uint32_t value, ConfigFau
 void check_port(const PortConfig& port, const Json& document, const std::string& pointer,
                 ConfigFaults& faults) {
   check_port_keys(document, pointer, port.kind, faults);
+  for (const char* key : {"mac", "vlan", "gateway", "gateway6"}) {
+    if (port.kind != PortKind::kUdp || !document.contains(key)) continue;
+    faults.add(pointer_to(pointer, key),
+               absl::StrCat(quoted(document[key]),
+                            " has no meaning for a port of kind \"udp\", "
+                            "which uses the host's interfaces and routes"));
+  }
   if (port.mac && (port.mac->is_multicast() || *port.mac == MacAddress{})) {
     faults.add(pointer + "/mac", absl::StrCat("\"", to_string(*port.mac),
                                               "\" names no single station; expected a unicast MAC "

@@ -430,6 +430,13 @@ struct NodeConfig {
   Rights rights;
   std::vector<std::string> eal_extra;
 
+  // Where frames arrive on the port with this index.
+  std::vector<IpEndpoint> endpoints_of(std::size_t port) const {
+    if (port != 0) return {{ports[port].address.value_or(IpAddress{}), local_node.bind_port}};
+    std::vector<IpEndpoint> all{{local_node.bind_address, local_node.bind_port}};
+    if (local_node.bind_address6) all.push_back({*local_node.bind_address6, local_node.bind_port});
+    return all;
+  }
   // The node's address of each family, whichever keys hold it. It may have none.
   IpNetwork ipv4() const {
     return local_node.bind_address.is_ipv4() ? first_network() : IpNetwork{};

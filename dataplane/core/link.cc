@@ -3,6 +3,7 @@
 // Timers, all run by on_time():
 //   hello       while connecting: hello_interval, doubling to 16 times or to the keepalive's
 //   ack delay   kAckDelay after an outcome arrived alone, unless a frame leaves before
+//   reply       LinkConfig::reply_wait after a request arrived, unless a frame leaves before
 //   loss        SentPackets::loss_time
 //   probe       probe timeout after the last frame that asks for an acknowledgement, doubling
 //   retry       of a priority whose messages the peer has no room for: SendStream::retry_time
@@ -124,7 +125,7 @@ std::uint32_t Link::offer_burst(std::span<const OutboundMessage> messages, SendR
   if (hello_due_ || reply_source_.value != 0 || close_due_ || proof_due_) return true;
   if (handshake_count_ != 0) return true;
   if (!is_up()) return false;
-  if (ack_due_) return true;
+  if (ack_due_) return reply_deadline_ == kNever || sendable() != 0;
   const bool wants =
       ping_due_ || path_probe_bytes_ != 0 || (outcome_mask_ | window_mask_ | sendable()) != 0;
   return wants && sent_.has_room();
@@ -238,6 +239,7 @@ void Link::on_time(Nanos now) {
     reset(now);
     return;
   }
+  if (now >= reply_deadline_) reply_deadline_ = kNever;
   if (now >= ack_time_) {
     ack_time_ = kNever;
     ack_due_ = true;
@@ -278,7 +280,7 @@ Nanos Link::find_deadline() const {
   if (!is_up()) return secret_time;
   Nanos deadline = std::min(secret_time, ack_time_);
   deadline = std::min(deadline, std::min(sent_.loss_time(), probe_deadline()));
-  deadline = std::min({deadline, retry_time_, repair_time_, open_time_});
+  deadline = std::min({deadline, retry_time_, repair_time_, open_time_, reply_deadline_});
   if (is_owed_) deadline = std::min(deadline, owed_since_ + dead_after_);
   if (sent_.count() == 0 && !(ping_due_ && is_owed_)) {
     deadline = std::min(deadline, last_received_ + keepalive_interval_);
@@ -329,7 +331,7 @@ void Link::end_session(LinkState next, bool is_told_all) {
   retry_time_ = kNever;
   ping_due_ = pings_alone_ = is_owed_ = ack_wanted_ = ack_due_ = false;
   ack_delayed_frames_ = probe_count_ = path_probe_bytes_ = 0;
-  ack_time_ = repair_time_ = kNever;
+  ack_time_ = repair_time_ = reply_deadline_ = kNever;
   postponed_bytes_ = 0;
   ended_ = {};
 }

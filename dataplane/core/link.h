@@ -34,6 +34,7 @@
 #include "dataplane/core/frame_codec.h"
 #include "dataplane/core/held_frames.h"
 #include "dataplane/core/link_types.h"
+#include "dataplane/core/loss_window.h"
 #include "dataplane/core/path_size.h"
 #include "dataplane/core/queue_limit.h"
 #include "dataplane/core/reassembly.h"
@@ -466,8 +467,11 @@ class Link {
   SentPackets sent_;
   RoundTrip round_trip_;
   CongestionWindow congestion_;
-  Nanos pace_time_;           // no message leaves before
-  Nanos open_time_ = kNever;  // when that is all they wait for
+  LossWindow loss_window_;
+  Nanos reply_deadline_ = kNever;          // acknowledgements wait: see LinkConfig::reply_wait
+  std::uint64_t sent_before_request_ = 0;  // messages, when the latest one arrived
+  Nanos pace_time_;                        // no message leaves before
+  Nanos open_time_ = kNever;               // when that is all they wait for
   // Bytes in flight that the peer has no place for: its receiver does not read, which is not the
   // path's doing. Until a packet from `excused_end_` on is acknowledged.
   std::uint64_t excused_bytes_ = 0;

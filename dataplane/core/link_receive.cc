@@ -147,6 +147,13 @@ FrameDisposition Link::settle(Incoming& in) {
 void Link::note_asked(const FrameShape& shape, Nanos now) {
   ack_wanted_ = true;
   asked_ = came_;
+  if (config_.reply_wait > Nanos{} && shape.asks_ack_soon) {
+    // Heartbeats, which have priority 0, are not worth the wake-up for a timer.
+    const bool is_exchange = shape.data_records == 1 && !ack_due_ && !has(outcome_mask_, 0) &&
+                             statistics_.messages_sent == sent_before_request_ + 1;
+    reply_deadline_ = is_exchange ? now + config_.reply_wait : kNever;
+    sent_before_request_ = statistics_.messages_sent;
+  }
   if (shape.asks_ack_soon || ++ack_delayed_frames_ >= kAckDelayFrames) {
     ack_due_ = true;
   } else if (ack_time_ == kNever) {

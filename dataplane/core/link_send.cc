@@ -132,7 +132,7 @@ void Link::put_ack(FrameDraft& draft, SentPacket& packet, Nanos now) {
   if (!ack_wanted_ && !ack_due_) return;
   ack_wanted_ = ack_due_ = false;
   ack_delayed_frames_ = 0;
-  ack_time_ = kNever;
+  ack_time_ = reply_deadline_ = kNever;
   PacketRange ranges[kAckRangesMax];
   const std::size_t slots = draft.room() / kRecordSlotBytes;
   const std::size_t count =

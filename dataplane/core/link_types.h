@@ -40,6 +40,10 @@ struct LinkConfig {
   Nanos initial_rtt = milliseconds(1);
   Nanos probe_timeout_min = milliseconds(1);
   std::uint64_t features = kFeatures;  // offered in hellos; an older release offers fewer
+  bool backs_off_on_loss = false;      // in a session without kFeatureWaits: see loss_window.h
+  // In an exchange of requests and replies, an acknowledgement waits this long to share the frame
+  // of the next message. For ports where each frame costs a system call.
+  Nanos reply_wait{};
   // Encrypt frames, which needs LinkSink::aead() and install_secret(). Otherwise they are plain.
   bool encrypts = false;
   bool accepts_plain = false;  // for an encrypting end: be plain toward a peer that is

@@ -110,6 +110,10 @@ std::uint32_t Application::take_descriptors(Sender& sender) {
   // would look at all of them again each time.
   std::uint32_t singles = 0;
   while (taken < burst && !deaf_) {
+    if (const std::uint32_t sent = take_for_peer(burst - taken, sender); sent != 0) {
+      taken += sent;
+      continue;
+    }
     if (singles == 0) {
       const std::uint32_t delivered = take_local(burst - taken, sender);
       taken += delivered;

@@ -8,8 +8,8 @@
 // kViolationsMax of them, or one impossible index, the verdict is published, and the rings are not
 // read again.
 //
-// Messages to this node go by bursts (application_bursts.cc) as long as they end at once; all
-// others, and those that do not, one at a time.
+// Messages to this node go by bursts (application_bursts.cc) as long as they end at once. So do
+// those to one peer (application_peers.cc). All others go one at a time.
 //
 // If the node's queue has no room for a message, it waits here, in order, and is offered again in
 // every pass. Meanwhile the application sees that peer and priority as blocked. So of what a
@@ -45,9 +45,10 @@
 namespace ringroad::host {
 
 inline constexpr std::uint32_t kViolationsMax = 16;
-inline constexpr std::uint32_t kTransmitBurst = 256;  // descriptors taken in one poll
+inline constexpr std::uint32_t kTransmitBurst = 1024;  // descriptors taken in one poll
 
 inline constexpr std::uint32_t kLocalBurst = 32;  // of those, delivered within the node at a time
+inline constexpr std::uint32_t kPeerBurst = 64;   // or offered to a link at a time
 
 struct ApplicationConfig {
   std::uint16_t index = 0;  // names the endpoint, below kEndpointsMax
@@ -73,6 +74,7 @@ class Application final : public Endpoint {
   std::size_t on_messages(const InboundBurst& burst) override;
   bool has_room(std::uint32_t length) override;
   void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) override;
+  void on_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) override;
   std::uint32_t poll(Nanos now, Sender& sender) override;
   void publish() override;
   bool arm() override;
@@ -153,6 +155,9 @@ class Application final : public Endpoint {
   void ask_for_descriptors();
   void show_to_trace() const;
   std::uint32_t take_local(std::uint32_t limit, Sender& sender);
+  std::uint32_t take_for_peer(std::uint32_t limit, Sender& sender);
+  void offer_burst(std::span<const OutboundMessage> messages, Sender& sender);
+  std::size_t end_run(std::span<const OutboundMessage> messages, Outcome outcome);
   std::uint32_t local_length_max() const;
   std::size_t place(std::span<const std::span<const std::byte>> payloads, bool asks_for_lines,
                     std::span<std::uint32_t> blocks);
@@ -228,7 +233,8 @@ class Application final : public Endpoint {
     std::array<std::span<const std::byte>, kLocalBurst> payloads;
     std::array<TokenRun, kLocalBurst> runs;
   };
-  LocalBurst local_{};  // the one being delivered
+  LocalBurst local_{};                                // the one being delivered
+  std::array<OutboundMessage, kPeerBurst> outbound_;  // the one being offered to a link
 
   CoreDistance distance_;  // of the program's core
   bool is_shown_near_ = false;

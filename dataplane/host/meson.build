@@ -5,8 +5,8 @@ attachment_lib = static_library('ringroad_attachment',
   'control_attachment.cc', 'shared_segment.cc', 'socket.cc', 'socket_path.cc',
   pic: true, dependencies: [base_dep, system_dep, absl_status_dep, threads_dep, ring_headers_dep])
 host_lib = static_library('ringroad_host',
-  'application.cc', 'application_bursts.cc', 'application_lines.cc', 'application_view.cc',
-  'host_places.cc', 'host_requests.cc', 'host_server.cc',
+  'application.cc', 'application_bursts.cc', 'application_lines.cc', 'application_peers.cc',
+  'application_view.cc', 'host_places.cc', 'host_requests.cc', 'host_server.cc',
   link_with: attachment_lib,
   dependencies: [base_dep, system_dep, absl_status_dep, threads_dep, ring_headers_dep])
 # Apart, so that only a program that uses it links DPDK.

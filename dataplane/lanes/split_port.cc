@@ -107,6 +107,7 @@ class SplitPort::Queue final : public PortQueue {
   PortStatistics statistics() const override {
     return queue_ == nullptr ? PortStatistics{} : queue_->statistics();
   }
+  std::uint64_t unroutable() const override { return queue_ == nullptr ? 0 : queue_->unroutable(); }
   bool is_link_up() const { return whole_.is_link_up_.load(std::memory_order_relaxed); }
 
  private:

@@ -7,7 +7,7 @@
 #include <cerrno>
 #include <utility>
 
-#include "dataplane/system/loop_clock.h"
+#include "dataplane/loop/loop_loan.h"
 #include "dataplane/system/prompt_thread.h"
 
 namespace ringroad {
@@ -76,33 +76,42 @@ void Loop::set_idle(IdlePolicy idle) {
 
 // ---- passes ----
 
+[[gnu::hot]] bool Loop::pass() {
+  const Nanos now = clock_.now();
+  count_time(now - started_, was_busy_ ? now - pass_started_ : Nanos{});
+  pass_started_ = now;
+  calls_.poll();
+  std::uint32_t work = 0;
+  for (Pollable* member : members_) work += member->poll(now);
+  was_busy_ = work != 0;
+  count(counters_.passes);
+  if (was_busy_) {
+    last_work_ = now;
+    count(counters_.busy_passes);
+  }
+  return was_busy_;
+}
+
 [[gnu::hot]] void Loop::run() {
   become_prompt();
-  LoopClock clock;
-  Nanos last_work = clock.now();
-  const Nanos started = last_work;
-  Nanos pass_started = last_work;
-  bool was_busy = false;
+  started_ = pass_started_ = last_work_ = clock_.now();
   calls_.begin();
+  if (loan_ != nullptr) loan_->open();
   while (!is_stopping_.load(std::memory_order_relaxed)) {
-    const Nanos now = clock.now();
-    count_time(now - started, was_busy ? now - pass_started : Nanos{});
-    pass_started = now;
-    calls_.poll();
-    std::uint32_t work = 0;
-    for (Pollable* member : members_) work += member->poll(now);
-    was_busy = work != 0;
-    count(counters_.passes);
-    if (was_busy) {
-      last_work = now;
-      count(counters_.busy_passes);
-    } else if (options_.idle == IdlePolicy::kAdaptive) {
-      const bool spins = is_lively(now) && !options_.spin.is_over(now - last_work, now);
+    const bool was_busy = pass();
+    if (loan_ != nullptr && loan_->is_requested()) [[unlikely]] {
+      // The thread that has asked may not be back soon. So what it has sent leaves first.
+      pass();
+      loan_->lend(is_stopping_);
+    } else if (!was_busy && options_.idle == IdlePolicy::kAdaptive) {
+      const Nanos now = pass_started_;
+      const bool spins = is_lively(now) && !options_.spin.is_over(now - last_work_, now);
       if (spins || !sleep(now)) options_.spin.pause();
     }
     // kPoll looks again at once: its CPU is its own, and a pause is 40 to 140 cycles of every
     // message's way (perf/run --only pingpong.memif).
   }
+  if (loan_ != nullptr) loan_->close();
   calls_.end();
 }
 
@@ -135,7 +144,8 @@ bool Loop::sleep(Nanos now) {
   // Either wake() sees the flag, or arm() sees what was published before wake().
   is_asleep_.store(true, std::memory_order_relaxed);
   fence();
-  bool is_idle = !is_stopping_.load(std::memory_order_relaxed) && !calls_.has_waiting();
+  bool is_idle = !is_stopping_.load(std::memory_order_relaxed) && !calls_.has_waiting() &&
+                 (loan_ == nullptr || !loan_->is_requested());
   for (Pollable* member : members_) is_idle = member->arm() && is_idle;
   if (is_idle) block(duration);
   is_asleep_.store(false, std::memory_order_relaxed);

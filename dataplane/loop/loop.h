@@ -18,8 +18,11 @@
 #include "dataplane/loop/loop_report.h"
 #include "dataplane/loop/pollable.h"
 #include "dataplane/system/file_descriptor.h"
+#include "dataplane/system/loop_clock.h"
 
 namespace ringroad {
+
+class LoopLoan;
 
 class Loop {
  public:
@@ -43,6 +46,11 @@ class Loop {
   // Returns after stop(), which any thread and a signal handler may call.
   void run();
   void stop();
+
+  // Before run(): other threads may borrow the loop through `loan`, which outlives it.
+  void lend_through(LoopLoan& loan) { loan_ = &loan; }
+  // Polls each member once, and returns whether any had work. For the thread that has the loop.
+  bool pass();
 
   // From any thread, after it has published work for a member: ends a sleep. Costs a system call
   // only when the loop sleeps.
@@ -78,7 +86,11 @@ class Loop {
 
   Options options_;
   std::vector<Pollable*> members_;
-  Nanos credit_until_;  // see is_lively()
+  LoopLoan* loan_ = nullptr;
+  LoopClock clock_;
+  Nanos started_, pass_started_, last_work_;
+  bool was_busy_ = false;  // the latest pass
+  Nanos credit_until_;     // see is_lively()
   std::uint64_t passes_credited_ = 0;
   LoopCalls calls_;
   std::atomic<bool> is_stopping_{false};

@@ -240,7 +240,7 @@ Inbound Stack::on_datagram(Bytes datagram, const IpAddress& source, const IpAddr
   }
   if (!datagrams_taken_.take(source, now)) return drop(DropReason::kDatagramRate);
   if (has_checksum(datagram) ? !is_checksum_right(datagram, source, destination)
-                             : !source.is_ipv4()) {
+                             : !source.is_ipv4() && !config_.is_behind_kernel) {
     return drop(DropReason::kUdpChecksum);
   }
   return {.kind = Inbound::Kind::kDatagram,
@@ -331,6 +331,7 @@ bool Stack::is_on_link(Ipv4Address address) const {
 // RFC 1122 section 3.2.1.3: addresses that name no single host are no source and no next hop.
 bool Stack::may_be_host(Ipv4Address address) const {
   const std::uint32_t first = address.value >> 24;
+  if (config_.is_behind_kernel) return first != 0 && first < 224;
   if (first == 0 || first == 127 || first >= 224) return false;
   const std::uint32_t host_bits = ~prefix_mask(config_.prefix_length);
   // Networks of 31 and 32 bits have neither a network nor a broadcast address (RFC 3021).

@@ -63,6 +63,8 @@ struct StackConfig {
   std::uint32_t mtu = 1500;   // bytes of the largest IP packet; at most 65,535
   bool fill_udp_checksum = false;
   IpNetwork ipv6;  // without an address: no IPv6
+  // The port is a socket. The kernel routes, finds neighbours, joins groups and verifies checksums.
+  bool is_behind_kernel = false;
 };
 
 enum class DropReason : std::uint8_t {

@@ -54,6 +54,7 @@ std::vector<MacAddress> Stack::groups() const {
 void Stack::listen(bool on, Nanos now) {
   if (on == listens_) return;
   listens_ = on;
+  if (config_.is_behind_kernel) return;
   announcements_due_ &= ~(kIgmpReport | kMldLeave | kIgmpLeave | kMldThird);
   if (on) {
     announcements_due_ |= group_reports();

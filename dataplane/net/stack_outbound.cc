@@ -61,6 +61,13 @@ std::optional<IpAddress> Stack::next_hop(const IpAddress& address) const {
 }
 
 Route Stack::find_route(Destination& destination, Nanos now, NeighbourCache::Use use) {
+  if (config_.is_behind_kernel) {
+    if (destination.is_ipv4_ ? !has_ipv4() : !has_ipv6()) return Route::kUnreachable;
+    build_header(destination, config_.mac);
+    destination.generation_ = neighbours_.generation();
+    destination.fresh_until_ = kNever;
+    return Route::kReady;
+  }
   const std::optional<IpAddress> neighbour = next_hop(destination.address_);
   if (!neighbour) return Route::kUnreachable;
   const NeighbourCache::Resolution resolution = neighbours_.resolve(*neighbour, now, use);
@@ -145,6 +152,7 @@ void Stack::fill_checksum(const Destination& destination, std::span<std::byte> d
 }
 
 void Stack::announce() {
+  if (config_.is_behind_kernel) return;
   if (has_ipv4()) announcements_due_ |= 0b000001;
   if (has_ipv6()) announcements_due_ |= 0b111100;
   announcements_due_ |= group_reports();

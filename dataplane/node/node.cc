@@ -24,6 +24,7 @@ LinkCipher cipher_of(const Link& link) {
 }
 
 constexpr std::uint32_t kOrdinaryMtu = 1'500;  // which most paths carry
+constexpr Nanos kReplyWait = microseconds(100);
 constexpr Nanos kKeepaliveTurn = milliseconds(20);
 
 }  // namespace
@@ -85,6 +86,12 @@ std::unique_ptr<Link> Node::Impl::make_link(const PeerConfig& peer, Prng prng, N
   // does not count. Nor does it count the wait for another lcore.
   if (config.ports.front().kind != PortKind::kNic || port.is_relayed)
     link.features &= ~kFeatureWaits;
+  link.backs_off_on_loss = port.is_socket || (link.features & kFeatureWaits) != 0;
+  if (port.is_socket) {
+    // A peer's first window fits into the socket.
+    link.window_bytes = std::min(limits.window_bytes, port.receive_buffer_bytes);
+    link.reply_wait = kReplyWait;
+  }
   if (config.takes_returns) link.features |= kFeatureReturns;
   link.suite = config.security.suite;
   link.secret_lifetime = seconds(config.security.keys_last_s);
@@ -324,7 +331,10 @@ NodeStatistics Node::statistics() const {
   all.messages_no_receiver = delivered.no_receiver;
   all.deliveries_busy = delivered.busy;
   all.messages_local = delivered.local;
-  impl_->for_each_port([&all](const auto& one) { one.wire.statistics().add_to(all); });
+  impl_->for_each_port([&all](const auto& one) {
+    one.wire.statistics().add_to(all);
+    all.next_hop_unresolved += one.wire.queue().unroutable();
+  });
   return all;
 }
 void Node::report(NodeReport& out) const {

@@ -40,6 +40,9 @@ Stack::Destination Node::Impl::way_to(const Peer& peer) {
   const IpAddress to = is_second ? *ends.second_address : ends.address;
   const std::uint16_t udp_port = is_second ? ends.second_port.value_or(kUdpPortDefault) : ends.port;
   const Stack& stack = wire_of(peer).stack();
+  if (stack.config().is_behind_kernel) {
+    return stack.destination(to, udp_port, stack.config().udp_port);
+  }
   const IpAddress from =
       to.is_ipv4() ? IpAddress{stack.config().address} : stack.config().ipv6.address;
   return stack.destination(to, udp_port, lane_port(lane, from, to, udp_port));

@@ -35,11 +35,15 @@ StackConfig stack_config(const NodeConfig& config, const Port& port, std::size_t
   stack.udp_port = config.local_node.bind_port;
   stack.vlan_id = port_config.vlan.value_or(0);
   stack.mtu = port.capabilities().mtu;
+  stack.is_behind_kernel = port.capabilities().is_socket;
   return stack;
 }
 
 std::uint16_t Wire::burst_limit(const PortCapabilities& port) {
-  return static_cast<std::uint16_t>(std::clamp<std::uint32_t>(kBurstBytes / port.mtu, 1, kBurst));
+  // A socket's burst costs a system call, and shall fill the 64 KB that one takes.
+  const std::uint32_t packets =
+      port.is_socket ? kSocketBurstBytes / port.mtu : std::min(kBurstBytes / port.mtu, kBurst / 2U);
+  return static_cast<std::uint16_t>(std::clamp<std::uint32_t>(packets, 1, kBurst));
 }
 
 Wire::Wire(const Port& port, PortQueue& queue, rte_mempool* pool, const StackConfig& stack)

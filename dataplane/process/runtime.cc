@@ -97,9 +97,10 @@ struct Runtime::Impl {
     // One of two ports is enough.
     const bool has_other =
         index == 0 ? config.ports.size() > 1 : port->capabilities().absence.empty();
-    auto made = make_port(config.ports[index], index, config.local_node.node_id, pool.get(),
-                          plan.kernels, static_cast<std::uint16_t>(queues),
-                          has_other ? WithoutCard::kWait : WithoutCard::kFail);
+    auto made =
+        make_port(config.ports[index], index, config.local_node.node_id, pool.get(), plan.kernels,
+                  static_cast<std::uint16_t>(queues),
+                  has_other ? WithoutCard::kWait : WithoutCard::kFail, config.endpoints_of(index));
     if (!made.ok()) return made.status();
     if (auto status = (*made)->start(); !status.ok()) return status;
     return made;

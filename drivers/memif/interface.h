@@ -45,6 +45,13 @@ class Interface {
 
   // Whole packets, chained buffers joined. Returns how many were filled from the front.
   std::size_t receive(std::span<ReceiveBuffer> packets);
+  // The next packet where it lies, so the peer can still change it. Empty if there is none, or only
+  // receive() can take it. skip() consumes it. The peer gets the buffer back with the next
+  // receive(), which may ask for no packets.
+  std::span<const std::byte> peek() {
+    return is_connected_ ? session_->rings().peek() : std::span<const std::byte>{};
+  }
+  void skip(std::size_t length) { session_->rings().skip(length, &statistics_); }
   // Returns how many from the front were put in the ring; rings the peer's bell if it asked for it.
   std::size_t transmit(std::span<const TransmitBuffer> packets);
   // The same, but the peer sees them only after publish().

@@ -280,6 +280,26 @@ std::size_t Rings::receive_as(std::span<ReceiveBuffer> packets, Statistics* stat
   return filled;
 }
 
+std::span<const std::byte> Rings::peek() {
+  const bool is_slave = role_ == Role::kSlave;
+  if (broken_) return {};
+  if (in_.next == in_.limit &&
+      (is_slave ? refresh_inbound<Role::kSlave>() : refresh_inbound<Role::kMaster>()) == 0) {
+    return {};
+  }
+  const Words words = load(in_, in_.next);
+  const std::byte* const data = is_slave ? received_at<Role::kSlave>(in_.next, words)
+                                         : received_at<Role::kMaster>(in_.next, words);
+  if (data == nullptr || (flags_of(words.low) & kDescriptorNext) != 0) return {};
+  return {data, length_of(words.low)};
+}
+
+void Rings::skip(std::size_t length, Statistics* statistics) {
+  ++in_.next;
+  ++statistics->packets_received;
+  statistics->bytes_received += length;
+}
+
 // Joins the buffers of one packet. A chain is published whole. So one that continues after the last
 // published buffer is malformed, and all its buffers are dropped.
 template <Role kRole>

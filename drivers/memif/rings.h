@@ -86,6 +86,9 @@ class Rings {
   bool attach_as_master(std::span<const Region> regions, const AddRing& s2m, const AddRing& m2s);
 
   std::size_t receive(std::span<ReceiveBuffer> packets, Statistics* statistics);
+  // Reading in place; see Interface.
+  std::span<const std::byte> peek();
+  void skip(std::size_t length, Statistics* statistics);
   // Copies packets into the ring. publish() is to follow.
   std::size_t transmit(std::span<const TransmitBuffer> packets, Statistics* statistics);
   // A packet built in place; see Interface.

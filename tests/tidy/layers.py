@@ -40,6 +40,8 @@ MAY_INCLUDE = {
                               "dataplane/kernels/kernels.h", "dataplane/system/secret_memory.h"],
     "hugepages": SYSTEM + CONFIG,
     "drivers": SYSTEM + CONFIG + ["dataplane/kernels/kernels.h", "dataplane/net", "hugepages"],
+    # It steers frames to lcores by their header.
+    "drivers/udp": SYSTEM + ["dataplane/core/frame.h", "dataplane/net", "drivers"],
     "drivers/memif": SYSTEM + ["dataplane/kernels/kernels.h"],
     # The channel's serving side hands applications to a node as endpoints.
     "dataplane/host": SYSTEM + CONFIG + ["dataplane/core", "dataplane/kernels",

@@ -15,7 +15,6 @@ import perf_stand_ins
 import tap
 from perf_stand_ins import built, figure, script
 
-import consensus
 import figures
 import measure
 import others
@@ -187,15 +186,6 @@ def test_sockperf_percentiles():
     text = "sockperf: ---> percentile 99.000 =    7.785\nsockperf: ---> percentile 50.000 = 4.000\n"
     assert others.parse_percentile(text, 50) == 4000
     expect_not_measured(lambda: others.parse_percentile(text, 95), "no percentile 95")
-
-
-def test_etcd_throughput():
-    """What etcdctl says of throughput is read whether it passed or not."""
-    passed = "60 / 60 Boooo 100.00%\nPASS: Throughput is 150 writes/s\nPASS: Slowest 0.1s\n"
-    failed = "FAIL: Throughput too low: 5321 writes/s\nFAIL\n"
-    assert consensus.parse_check(passed) == 150
-    assert consensus.parse_check(failed) == 5321
-    expect_not_measured(lambda: consensus.parse_check("FAIL: no leader"), "no throughput")
 
 
 def test_a_figure_with_rounds_of_its_own():

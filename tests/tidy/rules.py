@@ -40,7 +40,8 @@ LOOP_FILES = [
     "dataplane/core/held_frames.h", "dataplane/core/received_packets.*",
     "dataplane/net/stack*.cc", "dataplane/net/neighbour_cache.cc",
     "dataplane/host/application.cc", "dataplane/host/application_bursts.cc",
-    "drivers/memif/rings.*",
+    "drivers/memif/rings.*", "drivers/udp/queue.cc", "drivers/udp/receiver.cc",
+    "drivers/udp/sender.cc", "dataplane/host/application_peers.cc",
 ]
 
 
@@ -126,7 +127,8 @@ def include_directions(tree):
 # Programs find these side by side wherever they are installed.
 INSTALLED = ("dataplane/client/dist_net.h", "dataplane/client/dist_registry.h",
              "dataplane/client/load_balancer.h", "dataplane/client/service_discovery.h",
-             "dataplane/client/dist_agent.h", "dataplane/client/ringroad.hpp")
+             "dataplane/client/dist_agent.h", "dataplane/client/ringroad.hpp",
+             "dataplane/client/dist_embedded.h", "dataplane/client/ringroad_writes.hpp")
 
 
 def includes_from_root(tree):

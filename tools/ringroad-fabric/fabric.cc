@@ -117,8 +117,12 @@ std::uint32_t Fabric::release_due(Nanos now) {
 
 std::uint32_t Fabric::receive_from(PortId id, Nanos now) {
   PortState& s = state(id);
-  const std::size_t count = s.port->receive(receive_buffers_);
-  if (count == 0) return 0;
+  std::uint32_t direct = 0;
+  while (direct < kBurst && forward_directly(id, now)) ++direct;
+  // After those, receive() only gives their buffers back.
+  const std::size_t count =
+      s.port->receive(std::span(receive_buffers_).first(direct == 0 ? kBurst : 0));
+  if (count == 0) return direct;
   for (std::size_t i = 0; i < count; ++i) {
     const BufferId buffer = hand_[i];
     pool_.set_length(buffer, receive_buffers_[i].length);
@@ -133,6 +137,30 @@ std::uint32_t Fabric::receive_from(PortId id, Nanos now) {
     receive_buffers_[i].data = pool_.data(hand_[i]);
   }
   return static_cast<std::uint32_t>(count);
+}
+
+// Copies the port's next frame into the ring of its destination. False: it has to take the queues.
+bool Fabric::forward_directly(PortId from, Nanos now) {
+  PortState& source = state(from);
+  const std::span<const std::byte> frame = source.port->peek();
+  if (frame.size() < ethernet::kBytes || frame.size() > limits_.frame_bytes_max) return false;
+  const auto to = table_.find(load_mac(frame.data()), now);
+  if (!to || *to == from || (connected_ & ~waiting_ & set_of(*to)) == 0 ||
+      !faults_.is_clear(from, *to) || capture_.wants_incoming(from) ||
+      capture_.wants_outgoing(*to)) {
+    return false;
+  }
+  PortState& target = state(*to);
+  const memif::TransmitBuffer out{frame.data(), static_cast<std::uint32_t>(frame.size())};
+  if (target.port->transmit({&out, 1}) == 0) return false;
+  table_.learn(load_mac(&frame[ethernet::kSource]), from, now);
+  source.port->skip(frame.size());
+  ++source.counts.frames_received;
+  source.counts.bytes_received += frame.size();
+  ++target.counts.frames_sent;
+  target.counts.bytes_sent += frame.size();
+  fed_ |= set_of(*to);
+  return true;
 }
 
 // Learns where the frame came from and sends it on. The caller's reference stays the caller's.

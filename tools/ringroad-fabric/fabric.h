@@ -8,9 +8,8 @@
 // bounded structure (see pool_size in fabric.cc).
 //
 // A poll releases the delayed frames that are due. For each port it then receives a burst, places
-// every frame (learn, look up, judge, queue), and flushes the queues that it touched. So without
-// faults, a frame is copied out while its buffer is still in the cache. Peers are woken at the end,
-// each once.
+// every frame (learn, look up, judge, queue), and flushes the queues that it touched. A frame that
+// needs none of that is copied straight from ring to ring. Peers are woken at the end, each once.
 #pragma once
 
 #include <array>
@@ -89,6 +88,7 @@ class Fabric {
 
   std::uint32_t release_due(Nanos now);
   std::uint32_t receive_from(PortId id, Nanos now);
+  bool forward_directly(PortId from, Nanos now);
   void place(PortId from, BufferId buffer, Nanos now);
   void send_toward(PortId from, PortId to, BufferId buffer, Nanos now);
   void send_judged(PortId from, PortId to, BufferId buffer, Nanos now);

@@ -25,6 +25,8 @@ class MemifPort final : public Port {
   std::size_t transmit(std::span<const memif::TransmitBuffer> frames) override {
     return interface_->put(frames);
   }
+  std::span<const std::byte> peek() override { return interface_->peek(); }
+  void skip(std::size_t length) override { interface_->skip(length); }
   void publish() override { interface_->publish(); }
   Refused refused() const override {
     const memif::Statistics& s = interface_->statistics();

@@ -23,6 +23,9 @@ class Port {
   [[nodiscard]] virtual std::string peer_name() const = 0;
   // Fills from the front; returns how many.
   [[nodiscard]] virtual std::size_t receive(std::span<memif::ReceiveBuffer> frames) = 0;
+  // As memif::Interface's. A port without them leaves all frames to receive().
+  [[nodiscard]] virtual std::span<const std::byte> peek() { return {}; }
+  virtual void skip(std::size_t /*length*/) {}
   // Takes from the front; returns how many.
   [[nodiscard]] virtual std::size_t transmit(std::span<const memif::TransmitBuffer> frames) = 0;
   // Ends a pass in which it took frames. A port may keep them from its peer until then.

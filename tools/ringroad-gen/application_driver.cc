@@ -175,7 +175,7 @@ absl::Status ApplicationDriver::run(Role& role) {
     if (!resolved.ok()) return resolved.status();
     const std::uint32_t polled = role.poll(now, node);
     for (int i = 0; i < 2; ++i) role.publish();  // twice a pass, as a node does
-    if (*received + *resolved + polled == 0) {
+    if (*received + *resolved + polled == 0 && spin_.us != kSpinsForEver) {
       if (auto status = wait(role); !status.ok()) return status;
     }
   }

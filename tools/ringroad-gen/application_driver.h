@@ -12,6 +12,9 @@
 
 namespace ringroad::gen {
 
+// As `spin_us`: the CPU is its own, so it neither sleeps nor yields.
+inline constexpr std::uint32_t kSpinsForEver = UINT32_MAX;
+
 // `node` is what --node says. kInvalidArgument when it names no node, kUnavailable when nothing
 // answers there.
 absl::StatusOr<std::unique_ptr<Host>> attach_to(const std::string& node,

@@ -2,17 +2,15 @@
 
 #include <iostream>
 
-#include "absl/strings/str_cat.h"
+#include "dataplane/embedded/embedded_node.h"
 #include "dataplane/kernels/choose.h"
 #include "dataplane/net/stack.h"
-#include "dataplane/process/runtime.h"
+#include "hugepages/topology.h"
+#include "tools/ringroad-gen/application_driver.h"
 #include "tools/ringroad-gen/node_choice.h"
 
 namespace ringroad::gen {
 namespace {
-
-// The last place in the node's table, clear of attached programs.
-constexpr std::uint16_t kEndpointIndex = kInlineEndpoint;
 
 // Takes the speed from the kernel, or else from the port. Virtual devices, which the kernel or
 // nothing carries, report a speed without a meaning.
@@ -32,34 +30,38 @@ class InlineHost final : public Host {
               .message_bytes_max = config_.limits.message_bytes_max,
               .medium = medium_of(config_),
               .encrypts = config_.security.tls_enabled,
-              .kernels = kernel_set_name(kernels.set),
-              .index = kEndpointIndex};
-    config_.takes_returns = false;  // a role has no place for them
+              .kernels = kernel_set_name(kernels.set)};
+    config_.consensus.directory.clear();  // a measurement leaves the node's log alone
     for (const PeerConfig& peer : config_.cluster_nodes) facts_.peers.push_back(peer.node_id);
   }
 
   const Surroundings& node() const override { return facts_; }
   absl::Status start() override;
   absl::Status run(Role& role) override;
-  void stop() override { runtime_->stop(); }
+  void stop() override { program_->stop(); }
   PathCounts counts(NodeId peer) override;
   bool set_alone(NodeId peer, bool is_alone) override;
 
  private:
-  absl::Status attach(Role& role);
-
   const Options& options_;
   NodeConfig config_;
   Surroundings facts_;
-  std::unique_ptr<Runtime> runtime_;
+  std::unique_ptr<EmbeddedNode> node_;
+  Runtime* runtime_ = nullptr;  // of node_
+  std::unique_ptr<Host> program_;
 };
 
 absl::Status InlineHost::start() {
-  // A control process brings the links' secrets, by the host channel.
   const bool encrypts = config_.security.tls_enabled;
-  auto runtime = Runtime::create(config_, {.applications = encrypts});
-  if (!runtime.ok()) return runtime.status();
-  runtime_ = *std::move(runtime);
+  auto node = EmbeddedNode::start(config_, [](const std::string& /*text*/) {});
+  if (!node.ok()) return node.status();
+  node_ = *std::move(node);
+  runtime_ = &node_->runtime();
+  auto program =
+      attach_to(config_.host.socket,
+                config_.cpu.idle_of_io() == IdlePolicy::kPoll ? kSpinsForEver : options_.spin_us);
+  if (!program.ok()) return program.status();
+  program_ = *std::move(program);
   std::cerr << describe(runtime_->plan(), config_);
   if (encrypts) {
     std::cerr << "keys     come from control processes: ringroad-control --config "
@@ -77,23 +79,10 @@ absl::Status InlineHost::start() {
   return absl::OkStatus();
 }
 
+// This thread polls the node, so it runs where the io lcore would.
 absl::Status InlineHost::run(Role& role) {
-  const absl::Status attached = attach(role);
-  if (attached.ok()) runtime_->run();
-  runtime_->lanes().detach(kEndpointIndex);
-  return attached;
-}
-
-absl::Status InlineHost::attach(Role& role) {
-  runtime_->lanes().attach(kEndpointIndex, role);
-  for (const Role::Binding& binding : role.bindings()) {
-    const BindMode mode = binding.shared ? BindMode::kShared : BindMode::kExclusive;
-    if (runtime_->lanes().bind(kEndpointIndex, binding.type, mode) != BindResult::kBound) {
-      return absl::AlreadyExistsError(
-          absl::StrCat("--type: type ", binding.type.value, " cannot be bound on this node"));
-    }
-  }
-  return absl::OkStatus();
+  run_on(runtime_->plan().cpus_of(CpuRole::kIo));
+  return program_->run(role);
 }
 
 PathCounts InlineHost::counts(NodeId peer) {

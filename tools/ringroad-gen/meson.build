@@ -33,5 +33,5 @@ report_page_text = custom_target('report_page_text',
 report_page_lib = static_library('ringroad_gen_report_page', report_page_text)
 gen_exe = executable('ringroad-gen', 'main.cc', 'consensus_run.cc', 'inline_host.cc',
   link_with: report_page_lib,
-  dependencies: [gen_driver_dep, gen_consensus_dep, consensus_lcore_dep, heap_dep],
+  dependencies: [gen_driver_dep, gen_consensus_dep, embedded_node_dep, heap_dep],
   install: true, install_rpath: library_rpath)

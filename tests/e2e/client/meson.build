@@ -11,6 +11,14 @@ if get_option('sanitize') == 'none' and not get_option('fuzz')
     depends: [client, dataplane_exe, control_exe, log_tool_exe, ringroad_exe], suite: 'e2e',
     protocol: 'tap', timeout: 300)
 endif
+embedded_program = executable('embedded', 'embedded.cc', link_with: embedded,
+  dependencies: [base_dep, client_dep, threads_dep])
+foreach name : ['embedded', 'writes']
+  test('client-' + name, find_program(name + '_test.py'),
+    args: ['--build', meson.project_build_root()],
+    depends: [embedded_program, dataplane_exe, fabric_exe, log_tool_exe, ringroad_exe, gen_exe],
+    suite: 'e2e', protocol: 'tap', timeout: 600)
+endforeach
 test('client-wrap', find_program('wrap_test.py'),
   args: ['--build', meson.project_build_root()],
   suite: 'e2e', protocol: 'tap', timeout: 900)

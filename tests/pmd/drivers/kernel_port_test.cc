@@ -214,7 +214,6 @@ TEST_F(KernelPortTest, AfPacketMeetsTapOnOneInterface) {
     config.interface = "rrtap0";
     Port* port = make(config);
     ASSERT_NE(port, nullptr);
-    EXPECT_EQ(port->queue(0).wait_descriptor(), -1) << "this driver has none";
     EXPECT_TRUE(eventually([&] { return port->is_link_up(); }));
     for (auto [from, to] : {std::pair(wire, port), std::pair(port, wire)}) {
       std::vector<std::string> sent;
@@ -224,6 +223,7 @@ TEST_F(KernelPortTest, AfPacketMeetsTapOnOneInterface) {
         sent.push_back(bytes_of(one));
         ASSERT_EQ(from->queue(0).transmit_burst({&one, 1}), 1) << one->data_len;
       }
+      EXPECT_TRUE(becomes_readable(to->queue(0).wait_descriptor()));
       EXPECT_TRUE(same(receive(*to, sent.size()), sent))
           << to->capabilities().kind << " mtu " << mtu;
     }
@@ -250,6 +250,7 @@ TEST_F(KernelPortTest, AfXdpMeetsTapOnOneInterface) {
   rte_mbuf* one = packet(200, 1);
   const std::string sent = bytes_of(one);
   ASSERT_EQ(wire->queue(0).transmit_burst({&one, 1}), 1);
+  EXPECT_TRUE(becomes_readable(port->queue(0).wait_descriptor()));
   EXPECT_TRUE(same(receive(*port, 1), {sent}));
 }
 

@@ -85,6 +85,26 @@ TEST(Bottleneck, IsSharedByNodesWhosePortsAreNeverEmpty) {
   expect_shared(wire, kGroups[0], "busy ports");
 }
 
+// As links through kernel sockets, which cannot judge by round trips.
+TEST(Bottleneck, LinksThatBackOffOnLossShareAShortQueueAndLoseLittle) {
+  for (const bool backs_off : {true, false}) {
+    SharedWireOptions options = options_of(kGroups[0]);
+    options.link.features &= ~kFeatureWaits;
+    options.link.backs_off_on_loss = backs_off;
+    options.queue_max = microseconds(100);
+    SharedWire wire(options);
+    wire.stream_all(kLongMessages, milliseconds(1));
+    measure(wire, kGroups[0]);
+    std::uint64_t lost = 0, sent = 0;
+    for (std::size_t i = 0; i < options.links; ++i) {
+      lost += wire.sent(i).frames_lost;
+      sent += wire.sent(i).frames_sent;
+    }
+    EXPECT_EQ(lost * 30 < sent, backs_off) << lost << " of " << sent;
+    if (backs_off) expect_shared(wire, {.tolerance = 0.4}, "by loss");
+  }
+}
+
 TEST(Bottleneck, LongFramesAreSharedLikewise) {
   SharedWireOptions options = options_of(kGroups[0]);
   options.link.frame_bytes_max = 8'972;

@@ -24,6 +24,7 @@ struct SharedWireOptions {
   bool has_busy_ports = false;  // see StreamEnd
   bool heeds_limits = false;    // senders have no more unresolved than Link::queue_bytes()
   std::uint8_t stalled = 0;     // priorities that no receiver reads, a bit each
+  Nanos queue_max = kNever;     // the wire drops frames that would wait longer
   PathFaults faults;            // of frames that have left their sender's port
 };
 
@@ -245,7 +246,11 @@ class SharedWire {
       if (lane->next > now_) continue;
       while (lane->port.next_arrival() <= now_) {
         longest_queue_ = std::max(longest_queue_, wire_.queue(now_));
-        wire_.send(lane->port.arrive(), now_);
+        if (wire_.queue(now_) > options_.queue_max) {
+          wire_.give_back(lane->port.arrive());
+        } else {
+          wire_.send(lane->port.arrive(), now_);
+        }
       }
       while (lane->back.next_arrival() <= now_) {
         lane->sender.receive(lane->back.arrive(), now_, wire_);

@@ -37,6 +37,29 @@ TEST(LinkControls, OfAnAnswerWaitUntilTheNextMessageHasLeft) {
   EXPECT_GT(pair.a->link->next_deadline(), pair.now);
 }
 
+TEST(LinkControls, InAnExchangeAnAcknowledgementWaitsForTheReplyUntilItsDeadline) {
+  Exchange pair({.reply_wait = microseconds(100)});
+  EXPECT_TRUE(pair.b->link->has_work()) << "a first message is no exchange";
+  pair.say("answer", *pair.b, *pair.a);
+  pair.a->link->on_time(pair.now);
+  EXPECT_FALSE(pair.a->link->has_work());
+  pair.say("next", *pair.a, *pair.b);
+  pair.b->link->on_time(pair.now);
+  pair.b->expect_delivered(1);
+
+  EXPECT_FALSE(pair.b->link->has_work());
+  EXPECT_EQ(pair.b->link->next_deadline(), pair.now + microseconds(100));
+  pair.b->link->on_time(pair.now + microseconds(100));
+  EXPECT_TRUE(pair.b->link->has_work());
+}
+
+TEST(LinkControls, ASecondMessageEndsTheWaitForAReply) {
+  Exchange pair({.reply_wait = microseconds(100)});
+  pair.say("answer", *pair.b, *pair.a);
+  pair.say("more", *pair.b, *pair.a);
+  EXPECT_TRUE(pair.a->link->has_work());
+}
+
 TEST(LinkControls, ThatWaitCountWhenTheirSessionEnds) {
   Exchange closed, restarted;
   for (Exchange* pair : {&closed, &restarted}) pair->say("answer", *pair->b, *pair->a);

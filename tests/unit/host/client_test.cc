@@ -273,6 +273,33 @@ TEST_F(OneProgram, ClaimedMemoryIsSentInPlace) {
   EXPECT_EQ(claim.data, nullptr);
 }
 
+TEST_F(OneProgram, ABurstOfClaimsIsSentInOrderUpToAnInvalidOne) {
+  ASSERT_EQ(dist_net_bind(client, 7, DIST_NET_BIND_EXCLUSIVE), DIST_NET_SUCCESS);
+  const dist_net_outgoing_t common{1, 7, 4, DIST_NET_WANT_OUTCOME, 500, nullptr, 0, 0};
+  const auto text_of = [](std::size_t i) {
+    return std::string(i % 40 == 9 ? i : 1'000 - i, static_cast<char>(i));
+  };
+  std::array<dist_net_claim_t, 100> claims;
+  for (int round = 0; round < 50; ++round) {  // several times the arena
+    ASSERT_EQ(dist_net_claim_burst(client, 1'000, claims.data(), 100), 100);
+    for (std::size_t i = 0; i < claims.size(); ++i) {
+      claims[i].size = text_of(i).copy(static_cast<char*>(claims[i].data), 1'000);
+    }
+    claims.back().size = 2'000;
+    ASSERT_EQ(dist_net_commit_burst(client, claims.data(), 100, &common), 99u);
+    EXPECT_EQ(dist_net_error_details().error, DIST_NET_INVALID_ARGUMENT);
+    EXPECT_EQ(dist_net_commit_burst(client, claims.data(), 1, &common), 0u) << "it was cleared";
+    dist_net_abandon(client, &claims.back());
+    for (std::size_t i = 0; i < 99; ++i) {
+      ASSERT_EQ(client.receive(), text_of(i));
+      dist_net_outcome_report_t report{};
+      ASSERT_TRUE(eventually([&] { return dist_net_poll_outcomes(client, &report, 1) == 1; }));
+      ASSERT_EQ(report.token, 500 + i);
+    }
+  }
+  EXPECT_EQ(dist_net_claim_burst(client, 1 << 30, claims.data(), 1), DIST_NET_TOO_LARGE);
+}
+
 TEST_F(OneProgram, AClaimOfMoreThanItsMessageNeedsGivesBackAsMuchAsItTook) {
   ASSERT_EQ(dist_net_bind(client, 7, DIST_NET_BIND_EXCLUSIVE), DIST_NET_SUCCESS);
   for (int i = 0; i < 1'000; ++i) {  // four times the arena

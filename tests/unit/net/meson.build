@@ -10,5 +10,6 @@ test('net', executable('net_test',
   'stack_ipv6_test.cc',
   'stack_outbound_test.cc',
   'stack_test.cc',
+    'socket_packets_test.cc',
   dependencies: [net_dep, gtest_dep]),
   suite: 'unit', protocol: 'gtest', timeout: 30)

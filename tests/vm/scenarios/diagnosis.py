@@ -117,7 +117,7 @@ def late_messages_are_not_called_lost(pair, cards):
     pair.exchange()
     pair.guest.run(f"systemctl stop {pair.one.dataplane}")
     tap = cards[1].name
-    call("tc", "qdisc", "add", "dev", tap, *"root tbf rate 1500kbit burst 16k latency 1s".split())
+    call("tc", "qdisc", "add", "dev", tap, *"root tbf rate 200kbit burst 16k latency 3s".split())
     try:
         code, output, errors = pair.guest.attempt(
             f"prlimit --memlock=unlimited {AS_NODE} ringroad-gen run --inline --to 2 "

@@ -19,7 +19,7 @@ from ringroad.errors import (AgentError, Closed, Denied, Disconnected, Failed, F
                              NotLast, RegistryError, RingroadError, TimedOut, TooLarge, Unavailable,
                              Undelivered, Unsupported, WouldBlock)
 from ringroad.node import HIGH, LOW, NORMAL, Claim, Message, Node, Outcome
-from ringroad.registry import Event, Item, Lease, Registry
+from ringroad.registry import Event, Item, Lease, Registry, Write
 from ringroad.serving import Request, Service
 from ringroad.sources import Change, Done, Entry, Source
 
@@ -29,4 +29,4 @@ __all__ = ["HIGH", "LOW", "NORMAL", "Agent", "AgentError", "AgentInfo", "AsyncAg
            "NoReceiver", "Node", "NotConnected", "NotFound", "NotLast", "Outcome", "Registry",
            "RegistryError", "Request", "RingroadError", "Service", "Source", "StreamInfo", "Term",
            "TimedOut", "TooLarge", "Topic", "Unavailable", "Undelivered", "Unsupported",
-           "WouldBlock"]
+           "WouldBlock", "Write"]

@@ -80,6 +80,11 @@ class RegistryEntry(ctypes.Structure):
     _fields_ = [("position", c_uint64), ("data", c_void_p), ("size", c_size_t)]
 
 
+class RegistryWrite(ctypes.Structure):
+    _fields_ = [("token", c_uint64), ("error", c_int), ("revision", c_uint64),
+                ("version", c_uint64), ("position", c_uint64)]
+
+
 class BalancerRequest(ctypes.Structure):
     _fields_ = [("algorithm", c_int), ("outstanding_max", c_uint32), ("flags", c_uint32),
                 ("session_keys", c_char_p), ("key_len", c_size_t), ("service", c_char_p),
@@ -259,6 +264,10 @@ LATER: Functions = {
     "dist_agent_skipped": (c_uint64, c_void_p),
     "dist_net_accepted_nodes": (c_uint64,),
     "dist_registry_lease_hold": (c_int, c_void_p, c_uint64, c_uint32, POINTER(c_uint64)),
+    "dist_registry_poll_writes": (c_int, c_void_p, c_uint32, POINTER(RegistryWrite),
+                                  POINTER(c_uint32)),
+    "dist_registry_propose_async": (c_int, c_void_p, *_KEY, c_uint32, c_uint64),
+    "dist_registry_put_async": (c_int, c_void_p, *_KEY, *_KEY, c_uint64, c_uint32, c_uint64),
     "load_balancer_take_back": (None, c_uint32),
 }
 

@@ -1,8 +1,8 @@
 """Keys and values that the cluster agrees on, with leases, watches and an ordered log.
 
-Each call blocks until there is an answer, at most `timeout` seconds. In a task, call it by
-asyncio.to_thread(). Threads may share a registry; their calls take turns. A child after os.fork()
-opens a registry of its own.
+Each call but put_nowait() and propose_nowait() blocks until there is an answer, at most `timeout`
+seconds. In a task, call it by asyncio.to_thread(). Threads may share a registry; their calls take
+turns. A child after os.fork() opens a registry of its own.
 """
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ from ringroad.attachment import Owned
 from ringroad.errors import (REGISTRY_COMPACTED, REGISTRY_TIMED_OUT, HistoryLost, RegistryError,
                              Unsupported, last_error, registry_error)
 from ringroad.library import (Options, RegistryCompare, RegistryEntry, RegistryEvent, RegistryItem,
-                              RegistryResult, RegistryWatch, later, load, load_revisions, options)
+                              RegistryResult, RegistryWatch, RegistryWrite, later, load,
+                              load_revisions, options)
 from ringroad.waiting import SLICE, Renewed
 
 LINEARIZABLE, LEASE, STALE = 0, 1, 2  # dist_registry_consistency_t
@@ -26,6 +27,7 @@ _NOT_FOUND, _COMPARE_FAILED, _LEASE_UNKNOWN = 1, 2, 4
 _PASSING = (-1, -2, -3, REGISTRY_TIMED_OUT, -7, -11, -12, -13)
 _IF_REVISION, _IF_VALUE, _IF_ABSENT = 1, 2, 4
 _PAGE = 64
+_WRITES_MAX = 1024
 _KEY_BYTES_MAX = 1024
 _PAUSE = 0.05  # seconds, before a watch asks again that got no answer
 _TURN = 0.001  # ... or an empty one: other threads get their turn
@@ -46,6 +48,28 @@ class Item(typing.NamedTuple):
 class Event(typing.NamedTuple):
     type: str  # "PUT", "DELETED" or "EXPIRED": its lease ended
     item: Item  # `modified` is the event's revision; of a deletion: what it was, see Registry.watch
+
+
+class Write:
+    """A write that put_nowait() or propose_nowait() has started."""
+
+    def __init__(self, collect: typing.Callable[[float], None]) -> None:
+        self._collect = collect
+        self._outcome: int | RegistryError | None = None
+
+    def done(self) -> bool:
+        """Whether it has ended. Does not wait for that."""
+        if self._outcome is None:
+            self._collect(0)
+        return self._outcome is not None
+
+    def result(self) -> int:
+        """Waits for its end. Returns or raises what put() or append() would have."""
+        while self._outcome is None:
+            self._collect(SLICE)
+        if isinstance(self._outcome, RegistryError):
+            raise self._outcome
+        return self._outcome
 
 
 def _bytes(text: Text) -> bytes:
@@ -180,6 +204,9 @@ class Registry(Renewed):
         super().__init__()
         self._library, self._process = load(), os.getpid()
         self._handle: _Handle | None = _Handle(options(node, config, socket))
+        self._writes: dict[int, Write] = {}  # in flight, by token
+        self._last_token = 0
+        self._reports, self._report_count = (RegistryWrite * _WRITES_MAX)(), ctypes.c_uint32()
 
     def renew(self) -> None:
         self.lock = threading.Lock()
@@ -348,6 +375,46 @@ class Registry(Renewed):
             return None
         return [Event(self._library.dist_registry_event_name(event.type).decode().removeprefix(
             "DIST_REGISTRY_"), _item(event.item)) for event in events[:state.count]]
+
+    # ---- pipelined writes ----
+
+    def put_nowait(self, key: Text, value: Text, *, lease: Lease | None = None,
+                   timeout: float = 5) -> Write:
+        """Starts a put. Blocks only while 1,024 writes are in flight.
+
+        Writes in flight may take effect in any order. Take each result before close()."""
+        return self._start("dist_registry_put_async", *_sized(key), *_sized(value),
+                           lease.number if lease else 0, _ms(timeout))
+
+    def propose_nowait(self, data: bytes, *, timeout: float = 5) -> Write:
+        """Starts an append(), as put_nowait() starts a put()."""
+        return self._start("dist_registry_propose_async", *_sized(data), _ms(timeout))
+
+    def _start(self, name: str, *arguments: object) -> Write:
+        later(name)
+        write = Write(self._collect)
+        while True:
+            with self.lock:
+                if len(self._writes) < _WRITES_MAX:
+                    self._last_token += 1
+                    self._call(name, *arguments, self._last_token)
+                    self._writes[self._last_token] = write
+                    return write
+            self._collect(SLICE)
+
+    @_in_turn
+    def _collect(self, wait: float) -> None:
+        later("dist_registry_poll_writes")
+        if not self._report_count:  # else an exception such as KeyboardInterrupt has left some
+            self._report_count.value = _WRITES_MAX
+            self._call("dist_registry_poll_writes", _ms(wait), self._reports, self._report_count)
+        for report in self._reports[:self._report_count.value]:
+            if write := self._writes.get(report.token):
+                write._outcome = (
+                    registry_error(self._library, report.error, ctypes.c_void_p()) if report.error
+                    else report.position or report.revision)
+                del self._writes[report.token]
+        self._report_count.value = 0
 
     # ---- the ordered log ----
 

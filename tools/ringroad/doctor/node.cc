@@ -51,7 +51,8 @@ bool has_status(const Machine& machine, Findings& findings) {
 
 // The size of this node's frames on a link, by its port's configuration. 0: not known.
 std::uint64_t own_frame_bytes(const Machine& machine, const json& link) {
-  if (!machine.config()) return 0;
+  // A udp port takes the MTU of its interface, if that is smaller.
+  if (!machine.config() || machine.config()->ports.front().kind == PortKind::kUdp) return 0;
   const std::uint64_t mtu = machine.config()->ports.front().mtu;
   return std::min<std::uint64_t>(mtu - std::min(mtu, header_bytes(link)), kFrameBytesMax);
 }

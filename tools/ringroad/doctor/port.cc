@@ -5,6 +5,7 @@
 #include "dataplane/config/names.h"
 #include "drivers/card.h"
 #include "drivers/card_checks.h"
+#include "drivers/udp/socket.h"
 #include "tools/ringroad/card_binding.h"
 #include "tools/ringroad/doctor/checks.h"
 
@@ -64,6 +65,15 @@ void check_interface(const Machine& machine, const PortConfig& port, const std::
   if (say_numa(machine, port.interface, interface_file(port, "device"), findings)) return;
   const auto driver = machine.read_link_name(interface_file(port, "device/driver"));
   findings.ok(port.interface, " is up, driver ", driver.value_or("none (a virtual interface)"));
+}
+
+void check_socket_buffers(const Machine& machine, Findings& findings) {
+  constexpr std::uint64_t kWanted = udp_port::kSocketBufferBytes;
+  const std::uint64_t most = machine.read_number("/proc/sys/net/core/rmem_max").value_or(kWanted);
+  if (most >= kWanted) return findings.ok("udp, a kernel socket");
+  findings.warning(cat("udp: without CAP_NET_ADMIN a socket may buffer ", most >> 10,
+                       " KB, which can limit the rate"),
+                   cat(machine.advice().as_root("sysctl net.core.rmem_max="), kWanted));
 }
 
 void check_memif(const Machine& machine, const PortConfig& port, Findings& findings) {
@@ -223,6 +233,9 @@ void check_port(const Machine& machine, Findings& findings) {
         break;
       case PortNeed::kFiles:
         check_files(machine, port, at, findings);
+        break;
+      case PortNeed::kAddress:
+        check_socket_buffers(machine, findings);
         break;
       case PortNeed::kNothing:
         findings.ok(word_of(port.kind), ", which needs nothing");

@@ -1,0 +1,71 @@
+// Pipelined writes in C++20. dist_registry.h has their contract.
+//
+//   ringroad::Writer writer({.node_id = 1});
+//   const auto token = writer.put("greeting", "hello");
+//   for (const auto& write : writer.poll()) { /* write.token == *token, write.error */ }
+//
+// One thread at a time may use a Writer.
+#ifndef RINGROAD_WRITES_HPP
+#define RINGROAD_WRITES_HPP
+
+#include "dist_registry.h"
+#include "ringroad.hpp"
+
+namespace ringroad::inline agents_v1 {
+
+// A write's own failure is in its report. All other failures throw std::runtime_error.
+class Writer {
+ public:
+  // As dist_registry_open().
+  explicit Writer(const dist_net_options_t& options) {
+    dist_registry_t* registry = nullptr;
+    if (dist_registry_open(&options, &registry) != DIST_NET_SUCCESS) {
+      throw std::runtime_error(dist_net_last_error());
+    }
+    registry_.reset(registry);
+  }
+
+  // Both return the write's token, counted from 1. Nothing: too many are unreported, so poll first.
+  [[nodiscard]] std::optional<std::uint64_t> put(Data key, Data value,
+                                                 Duration timeout = kDefaultTimeout,
+                                                 std::uint64_t lease = 0) {
+    return token_of(dist_registry_put_async(handle(), key.data(), key.size(), value.data(),
+                                            value.size(), lease, internal::to_short_ms(timeout),
+                                            next_token_));
+  }
+  [[nodiscard]] std::optional<std::uint64_t> propose(Data data,
+                                                     Duration timeout = kDefaultTimeout) {
+    return token_of(dist_registry_propose_async(handle(), data.data(), data.size(),
+                                                internal::to_short_ms(timeout), next_token_));
+  }
+
+  // The writes that have ended; valid until the next poll(). Waits for one if any is in flight.
+  std::span<const dist_registry_write_t> poll(Duration wait = kForever) {
+    std::uint32_t count = DIST_REGISTRY_WRITES_MAX;
+    ended_.resize(count);
+    check(dist_registry_poll_writes(handle(), internal::to_short_ms(wait), ended_.data(), &count));
+    return {ended_.data(), count};
+  }
+
+  // For the blocking functions of dist_registry.h. The Writer owns it.
+  dist_registry_t* handle() const { return registry_.get(); }
+
+ private:
+  static void check(dist_registry_error_t error) {
+    if (error != DIST_REGISTRY_OK) throw std::runtime_error(dist_registry_strerror(error));
+  }
+  std::optional<std::uint64_t> token_of(dist_registry_error_t error) {
+    if (error == DIST_REGISTRY_BUSY) return std::nullopt;
+    check(error);
+    return next_token_++;
+  }
+
+  std::unique_ptr<dist_registry_t, void (*)(dist_registry_t*)> registry_{nullptr,
+                                                                         dist_registry_close};
+  std::vector<dist_registry_write_t> ended_;
+  std::uint64_t next_token_ = 1;
+};
+
+}  // namespace ringroad::inline agents_v1
+
+#endif

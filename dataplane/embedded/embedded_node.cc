@@ -1,0 +1,120 @@
+#include "dataplane/embedded/embedded_node.h"
+
+#include <pthread.h>
+#include <rte_lcore.h>
+
+#include <atomic>
+#include <chrono>
+#include <utility>
+
+#include "consensus/lcore/consensus_threads.h"
+#include "dataplane/client/embedding.h"
+#include "dataplane/client/signals_blocked.h"
+#include "dataplane/loop/loop_loan.h"
+#include "dataplane/system/clock.h"
+
+namespace ringroad {
+namespace {
+
+class Borrower final : public client::EmbeddedHooks {
+ public:
+  // On the loop's thread, before it runs.
+  void install(Loop& loop) {
+    loop_ = &loop;
+    lcore_ = rte_lcore_id();
+    loop.lend_through(loan_);
+    ringroad_private_embed(this);
+  }
+
+  bool poll() override {
+    bool was_busy = false;
+    loan_.try_pass(
+        [&] {
+          // With the loop comes its lcore's cache of mbufs, and its drivers' timers.
+          unsigned& lcore = RTE_PER_LCORE(_lcore_id);
+          const unsigned own = std::exchange(lcore, lcore_);
+          was_busy = loop_->pass();
+          lcore = own;
+        },
+        [this] { loop_->wake(); });
+    return was_busy;
+  }
+  void release() override { loan_.release(); }
+
+ private:
+  LoopLoan loan_;
+  Loop* loop_ = nullptr;  // valid while the loan is open
+  unsigned lcore_ = 0;
+};
+
+void wait_until(const std::function<bool()>& is_done, Nanos timeout) {
+  const Nanos end = monotonic_now() + timeout;
+  while (!is_done() && monotonic_now() < end) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<EmbeddedNode>> EmbeddedNode::start(const NodeConfig& config,
+                                                                  Log log) {
+  static std::atomic_flag was_called;
+  if (was_called.test_and_set()) {
+    return absl::AbortedError("DPDK starts only once in a process; mend: start the program again");
+  }
+  std::unique_ptr<EmbeddedNode> node(new EmbeddedNode(std::move(log)));
+  std::future<absl::Status> started = node->started_.get_future();
+  {
+    const client::SignalsBlocked blocked;
+    node->thread_ = std::thread([self = node.get(), config] {
+      pthread_setname_np(pthread_self(), "rr-io-0");
+      if (const absl::Status status = self->run(config); !status.ok()) {
+        self->started_.set_value(status);
+      }
+    });
+  }
+  if (absl::Status status = started.get(); !status.ok()) return status;
+  return node;
+}
+
+EmbeddedNode::~EmbeddedNode() {
+  stopping_.set_value();
+  if (thread_.joinable()) thread_.join();
+}
+
+// An error means that the node did not start.
+absl::Status EmbeddedNode::run(const NodeConfig& config) {
+  const auto runtime =
+      Runtime::create(config, {.on_event = [this](const std::string& text) { log(text); }});
+  if (!runtime.ok()) return runtime.status();
+  runtime_ = runtime->get();
+  const auto consensus = consensus::ConsensusThreads::start(config, *runtime_);
+  if (!consensus.ok()) return consensus.status();
+  // Never freed: contexts may outlive the node, and threads may outlive main().
+  static auto* const borrower = new Borrower;
+  borrower->install(runtime_->loop());
+  const std::jthread supervisor([this, &consensus] { supervise(consensus->get()); });
+  started_.set_value(absl::OkStatus());
+  runtime_->run();
+  return absl::OkStatus();
+}
+
+void EmbeddedNode::supervise(consensus::ConsensusThreads* consensus) {
+  const std::future<void> stopping = stopping_.get_future();
+  if (consensus != nullptr) {
+    do {
+      for (const auto& event : consensus->take_events()) log(event.text);
+    } while (stopping.wait_for(std::chrono::seconds(1)) == std::future_status::timeout);
+    wait_until([consensus] { return consensus->hand_over(); }, seconds(1));
+  }
+  stopping.wait();
+  wait_until([this] { return runtime_->finish_messages(); }, milliseconds(500));
+  runtime_->stop();
+}
+
+void EmbeddedNode::log(const std::string& text) {
+  const std::scoped_lock lock{log_mutex_};
+  log_(text);
+}
+
+}  // namespace ringroad

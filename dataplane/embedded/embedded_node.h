@@ -1,0 +1,47 @@
+// A whole node on threads of this process, whose first io loop the process's own contexts borrow
+// (loop_loan.h). libringroad-embedded and `ringroad-gen --inline` are both this class.
+#pragma once
+
+#include <functional>
+#include <future>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <thread>
+
+#include "absl/status/statusor.h"
+#include "dataplane/process/runtime.h"
+
+namespace ringroad {
+namespace consensus {
+class ConsensusThreads;
+}
+
+class EmbeddedNode {
+ public:
+  // Called by the node's threads, one at a time.
+  using Log = std::function<void(const std::string&)>;
+
+  // kAborted: this process has called it before.
+  static absl::StatusOr<std::unique_ptr<EmbeddedNode>> start(const NodeConfig& config, Log log);
+  // Stops the node in order.
+  ~EmbeddedNode();
+
+  Runtime& runtime() { return *runtime_; }
+
+ private:
+  explicit EmbeddedNode(Log log) : log_(std::move(log)) {}
+
+  absl::Status run(const NodeConfig& config);
+  void supervise(consensus::ConsensusThreads* consensus);
+  void log(const std::string& text);
+
+  std::mutex log_mutex_;
+  const Log log_;
+  std::promise<absl::Status> started_;
+  std::promise<void> stopping_;
+  Runtime* runtime_ = nullptr;  // thread_ owns it
+  std::thread thread_;
+};
+
+}  // namespace ringroad

@@ -1,0 +1,95 @@
+#include "drivers/udp/queue.h"
+
+#include <rte_mbuf.h>
+#include <sys/epoll.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <utility>
+
+namespace ringroad::udp_port {
+namespace {
+
+constexpr std::uint32_t kBurstsPerRareCheck = 64;
+
+}  // namespace
+
+absl::Status Queue::add(Socket socket, bool carries_frames) {
+  if (!events_.valid()) events_.reset(::epoll_create1(EPOLL_CLOEXEC));
+  epoll_event event{.events = EPOLLIN, .data = {.u64 = sockets_.size()}};
+  if (!events_.valid() ||
+      ::epoll_ctl(events_.get(), EPOLL_CTL_ADD, socket.descriptor.get(), &event) != 0) {
+    return absl::ErrnoToStatus(errno, "port udp: epoll");
+  }
+  sockets_.push_back(std::move(socket));  // at start
+  if (carries_frames) ++frame_sockets_;
+  return absl::OkStatus();
+}
+
+void Queue::close() {
+  statistics_ = statistics();
+  sockets_.clear();
+  frame_sockets_ = 0;
+  receiver_.discard();
+}
+
+std::uint16_t Queue::receive_burst(std::span<rte_mbuf*> out) {
+  std::size_t count = receiver_.take(out, statistics_);
+  if (count == out.size()) return static_cast<std::uint16_t>(count);
+  if (++bursts_ % kBurstsPerRareCheck == 0) count += receive_rare(out.subspan(count));
+  count += receive_frames(out.subspan(count));
+  if (std::exchange(has_slept_, false) && count == 0) count = receive_rare(out);
+  return static_cast<std::uint16_t>(count);
+}
+
+// The first datagram after a pause is likely to be alone, and to wait for an answer. So the system
+// call that would find the socket empty is left to the next burst.
+std::size_t Queue::receive_frames(std::span<rte_mbuf*> out) {
+  std::size_t count = 0;
+  for (std::size_t i = 0; i < frame_sockets_; ++i) {
+    const Socket& socket = sockets_[(bursts_ + i) % frame_sockets_];
+    for (std::size_t reads = was_idle_ ? 1 : out.size();
+         reads != 0 && count < out.size() && receiver_.read(socket, statistics_); --reads) {
+      count += receiver_.take(out.subspan(count), statistics_);
+    }
+  }
+  was_idle_ = count == 0;
+  return count;
+}
+
+std::size_t Queue::receive_rare(std::span<rte_mbuf*> out) {
+  std::array<epoll_event, 8> events;
+  const int ready = ::epoll_wait(events_.get(), events.data(), events.size(), 0);
+  std::size_t count = 0;
+  for (const epoll_event& event : std::span(events).first(std::max(ready, 0))) {
+    const Socket& socket = sockets_[event.data.u64];
+    if ((event.events & EPOLLERR) != 0) count += receiver_.take_errors(socket, out.subspan(count));
+    if (count == out.size() || event.data.u64 < frame_sockets_) continue;
+    if (!receiver_.read(socket, statistics_)) continue;
+    // The kernel loops our own multicast back, for the other nodes of this host.
+    const auto is_sender = [&](const Socket& own) {
+      return own.local.address == receiver_.sender().address;
+    };
+    if (std::ranges::any_of(sockets_, is_sender)) receiver_.discard();
+    count += receiver_.take(out.subspan(count), statistics_);
+  }
+  return count;
+}
+
+std::uint16_t Queue::transmit_burst(std::span<rte_mbuf*> packets) {
+  if (sockets_.empty()) return 0;
+  const auto count = static_cast<std::uint16_t>(sender_.send(sockets_, packets, statistics_));
+  rte_pktmbuf_free_bulk(packets.data(), count);
+  return count;
+}
+
+PortStatistics Queue::statistics() const {
+  PortStatistics all = statistics_;
+  for (const Socket& socket : std::span(sockets_).first(frame_sockets_)) {
+    all.received_no_buffer += socket.drops();
+  }
+  return all;
+}
+
+}  // namespace ringroad::udp_port

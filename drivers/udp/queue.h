@@ -1,0 +1,49 @@
+// The sockets of one io lcore, as a queue of the udp port. Owned by that lcore.
+//
+// Each burst reads the sockets for frames, one for each address of the node. Discovery and ICMP
+// errors are rare, so epoll is asked about them only after a sleep, and now and then under load.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "drivers/port.h"
+#include "drivers/udp/receiver.h"
+#include "drivers/udp/sender.h"
+
+namespace ringroad::udp_port {
+
+class Queue final : public PortQueue {
+ public:
+  Queue(rte_mempool* pool, MacAddress mac) : receiver_(pool, mac) {}
+
+  // While no lcore uses the queue. Sockets for frames are added first.
+  absl::Status add(Socket socket, bool carries_frames);
+  void close();
+
+  std::uint16_t receive_burst(std::span<rte_mbuf*> out) override;
+  std::uint16_t transmit_burst(std::span<rte_mbuf*> packets) override;
+  int wait_descriptor() const override { return events_.get(); }
+  bool arm() override { return !receiver_.has_datagrams(); }
+  void disarm() override { has_slept_ = true; }
+  PortStatistics statistics() const override;
+  std::uint64_t unroutable() const override { return sender_.unroutable(); }
+
+ private:
+  std::size_t receive_frames(std::span<rte_mbuf*> out);
+  std::size_t receive_rare(std::span<rte_mbuf*> out);
+
+  std::vector<Socket> sockets_;
+  std::size_t frame_sockets_ = 0;  // at the front of sockets_
+  FileDescriptor events_;          // epoll, with all of them
+  std::uint32_t bursts_ = 0;
+  bool has_slept_ = false;
+  bool was_idle_ = true;  // the latest burst had no frames
+  PortStatistics statistics_;
+  Sender sender_;
+  Receiver receiver_;
+};
+
+}  // namespace ringroad::udp_port

@@ -1,0 +1,44 @@
+// Reads UDP sockets, and makes a packet of each datagram. The kernel may hand over many datagrams
+// of one sender as one (GRO). Those that do not fit into a burst wait here for the next one.
+//
+// Owned by one io lcore. It neither blocks nor allocates, except for mbufs from the pool.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <span>
+
+#include "dataplane/net/socket_packets.h"
+#include "drivers/port.h"
+#include "drivers/udp/socket.h"
+
+struct rte_mempool;
+
+namespace ringroad::udp_port {
+
+class Receiver {
+ public:
+  // Packets are addressed to `mac`. The pool outlives this.
+  Receiver(rte_mempool* pool, MacAddress mac) : pool_(pool), mac_(mac) {}
+
+  // Reads the socket once. False if it had nothing. Invariant: !has_datagrams().
+  bool read(const Socket& socket, PortStatistics& statistics);
+  bool has_datagrams() const { return !unread_.payload.empty(); }
+  const IpEndpoint& sender() const { return unread_.from; }
+  void discard() { unread_.payload = {}; }
+  // Fills `out` from the front with what read() got. Returns how many; the caller owns them.
+  std::size_t take(std::span<rte_mbuf*> out, PortStatistics& statistics);
+
+  // Reads up to out.size() ICMP errors. Those about the path MTU become packets, as in take().
+  // Links need no others: they notice an unreachable peer by its silence.
+  std::size_t take_errors(const Socket& socket, std::span<rte_mbuf*> out);
+
+ private:
+  rte_mempool* const pool_;
+  const MacAddress mac_;
+  UdpDatagram unread_;             // its payload lies in buffer_
+  std::size_t segment_bytes_ = 0;  // of each datagram in it, but the last
+  alignas(64) std::array<std::byte, 65'536> buffer_;
+};
+
+}  // namespace ringroad::udp_port

@@ -1,0 +1,57 @@
+#!/usr/bin/env python3
+"""Programs that host their node by libringroad-embedded."""
+import os
+import signal
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import harness
+
+PROGRAM = "tests/e2e/client/embedded"
+NOWHERE = [{"kind": "null"}]
+
+
+def test_threads_share_the_node_whichever_way_they_wait(scene):
+    run = scene.run(scene.program(PROGRAM), scene.config(1, [], ports=NOWHERE), "threads",
+                    seconds=200)
+    assert run.code == 0, run.tail()
+
+
+def test_it_takes_part_in_consensus_and_reports_each_pipelined_write_once(scene):
+    config = scene.config(1, [], ports=NOWHERE, **scene.make_log(1, [1]))
+    run = scene.run(scene.program(PROGRAM), config, "writes", seconds=200)
+    assert run.code == 0, run.tail()
+
+
+def test_the_node_serves_others_while_its_program_makes_no_call(scene):
+    scene.fabric(2)
+    configs = [scene.config(node, (1, 2)) for node in (1, 2)]
+    host = scene.start_ready("host", [scene.program(PROGRAM), configs[0], "idle"])
+    scene.generator("sink", "--node", configs[0], "--verify", "full").wait_for("receives")
+    scene.dataplane(configs[1])
+    host.wait_for("ringroad: link     node 2 is up")
+    run = scene.generator("run", "--node", configs[1], "--to", 1, "--rate", "2k", "--duration",
+                          "200ms", "--verify", "full", "--json")
+    assert run.finish() == 0 and run.json()["received"] > 0, run.tail()
+    host.kill(signal.SIGTERM)
+    assert host.finish() == 0, host.tail()
+    assert not os.path.exists(scene.path("node-1.sock"))
+
+
+def test_a_failed_start_names_its_cause(scene):
+    wrong = scene.run(scene.program(PROGRAM), scene.config(1, [], ports=[{"kind": "upd"}]), "idle")
+    assert "DIST_NET_CONFIGURATION" in wrong.text() and "/ports/0/kind" in wrong.text()
+    config = scene.config(1, [], ports=NOWHERE)
+    scene.dataplane(config)
+    taken = scene.run(scene.program(PROGRAM), config, "idle")
+    assert "DIST_NET_UNAVAILABLE" in taken.text() and "node-1.sock" in taken.text(), taken.tail()
+    assert wrong.code == taken.code == 1
+
+
+def test_the_ordinary_library_stays_free_of_dpdk(scene):
+    assert "librte" in scene.run("ldd", scene.program(PROGRAM)).text()
+    assert "librte" not in scene.run("ldd", scene.program("dataplane/client/libringroad.so")).text()
+
+
+if __name__ == "__main__":
+    harness.main(sys.modules[__name__])

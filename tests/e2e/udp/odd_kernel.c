@@ -1,0 +1,33 @@
+/* Preloaded into a dataplane, to stand for kernels that a test cannot configure.
+ * ODD_KERNEL=small: net.core.rmem_max is 32 KB. ODD_KERNEL=eio: the driver answers GSO with EIO. */
+#include <errno.h>
+#include <netinet/udp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+static int is_mode(const char* name) {
+  const char* const mode = getenv("ODD_KERNEL");
+  return mode != NULL && strcmp(mode, name) == 0;
+}
+
+int setsockopt(int socket, int level, int name, const void* value, socklen_t size) {
+  static const int small = 32 * 1024;
+  if (level == SOL_SOCKET && (name == SO_RCVBUF || name == SO_RCVBUFFORCE) && is_mode("small")) {
+    value = &small;
+  }
+  return (int)syscall(SYS_setsockopt, socket, level, name, value, size);
+}
+
+ssize_t sendmsg(int socket, const struct msghdr* message, int flags) {
+  const struct cmsghdr* const option = CMSG_FIRSTHDR(message);
+  if (option != NULL && option->cmsg_level == SOL_UDP && is_mode("eio")) {
+    fputs("refused GSO\n", stderr);
+    errno = EIO;
+    return -1;
+  }
+  return syscall(SYS_sendmsg, socket, message, flags);
+}

@@ -1,0 +1,229 @@
+#!/usr/bin/env python3
+"""Encrypted nodes on ports of kind udp: on loopback, and on two hosts with a router in between."""
+import json
+import os
+import pathlib
+import random
+import re
+import socket
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import harness
+from local_cluster import programs, sockets
+
+UDP = {"kind": "udp"}
+LOOPBACK = {1: "127.77.0.1", 2: "127.77.0.2"}
+ROUTED = {1: "10.77.1.1", 2: "10.77.2.1"}
+ROUTED6 = {1: "fd77:1::1", 2: "fd77:2::1"}
+SIZES = ("64", "1024", "60000")
+
+
+class Host:
+    """A network namespace."""
+
+    def __init__(self, scene):
+        if os.geteuid() != 0:
+            raise harness.Skip("a network namespace takes root")
+        self.scene = scene
+        self.pid = scene.start_ready(
+            "host", ["unshare", "--net", "sh", "-c", "echo ready; exec sleep 900"]).process.pid
+        self.prefix = ["nsenter", f"--net=/proc/{self.pid}/ns/net"]
+        self.run("ip link set lo up", "echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad")
+
+    def run(self, *commands):
+        done = self.scene.run("sh", "-ec", "\n".join(commands), prefix=self.prefix)
+        assert done.code == 0, done.tail()
+        return done.text()
+
+
+def routed_hosts(scene):
+    """The router's interfaces are to1 and to2. As on a wire, it gets and sends single packets."""
+    router, hosts = Host(scene), {1: Host(scene), 2: Host(scene)}
+    router.run("echo 1 | tee /proc/sys/net/ipv4/ip_forward /proc/sys/net/ipv6/conf/all/forwarding")
+    for n, host in hosts.items():
+        router.run(f"ip link add to{n} type veth peer name wire netns {host.pid}",
+                   f"ip address add 10.77.{n}.254/24 dev to{n}",
+                   f"ip address add fd77:{n}::fe/64 dev to{n}", f"ip link set to{n} up")
+        host.run(f"ip address add {ROUTED[n]}/24 dev wire",
+                 f"ip address add {ROUTED6[n]}/64 dev wire", "ip link set wire up",
+                 "ethtool -K wire tx off", f"ip route add default via 10.77.{n}.254",
+                 f"ip route add default via fd77:{n}::fe")
+    return router, hosts
+
+
+class Pair:
+    """Nodes 1 and 2, each with its control process and a receiver that checks every byte."""
+
+    def __init__(self, scene, addresses, hosts=None, prefix=(), ports=None, **changes):
+        self.scene, self.configs, self.dataplanes = scene, {}, {}
+        self.prefixes = {n: [*(hosts[n].prefix if hosts else []), *prefix] for n in addresses}
+        if not os.path.exists(scene.path("tls")):
+            programs.run(programs.make_certificates(scene.build, scene.path("tls"), 2, "udp"),
+                         "no certificates", "")
+        for n, address in addresses.items():
+            self.configs[n] = scene.config(n, (), **{
+                "local_node": {"node_id": n, "bind_address": address}, "cluster": {"name": "udp"},
+                "cluster_nodes": [{"node_id": 3 - n, "endpoints": [{"address": addresses[3 - n]}]}],
+                "security": {"tls": {"directory": scene.path(f"tls/node-{n}")}},
+                "ports": [(ports or {}).get(n, UDP)], **changes})
+            self.start(n)
+        self.controls = scene.controls(self.configs.values())
+        scene.ready(self.configs.values())
+
+    def start(self, n):
+        self.dataplanes[n] = self.scene.dataplane(self.configs[n], self.prefixes[n])
+        self.scene.generator("sink", "--node", self.configs[n], "--verify", "full",
+                             "--quiet").wait_for("receives")
+
+    def end(self):
+        for program in (*self.controls, *self.dataplanes.values()):
+            program.end()
+
+    def carries(self, *options, sizes=SIZES, senders=(1, 2), duration="200ms"):
+        for n in senders:
+            for size in sizes:
+                run = self.scene.generator(
+                    "run", "--node", self.configs[n], "--to", 3 - n, "--size", size, "--verify",
+                    "full", "--duration", duration, "--warmup", "0s", "--json", "--quiet", *options)
+                assert run.finish() == 0, run.tail()
+                result = run.json()
+                assert result["received"] == result["sent"] > 0, result
+
+    def ask(self, n, method):
+        return sockets.ask_control(self.scene.path(f"node-{n}-control.sock"), method, 60)
+
+    def link(self, n):
+        return self.ask(n, "link.list")["links"][0]
+
+    def count(self, n, name, label=""):
+        """The sum of a metric's rows that have the label."""
+        address = sockets.metrics_address_of(self.controls[n - 1].process.pid,
+                                             self.scene.path(f"node-{n}-control.sock"))
+        rows = re.findall(rf"^{name}{{.*{label}.*}} (\S+)$", sockets.http_get(address, "/metrics"),
+                          re.M)
+        assert rows, f"no metric {name} with {label}"
+        return sum(map(float, rows))
+
+
+METRICS = {"metrics": {"listen": "127.0.0.1:0"}}
+
+
+def odd_kernel(scene, mode):
+    return ["env", f"ODD_KERNEL={mode}",
+            f"LD_PRELOAD={scene.program('tests/e2e/udp/libodd_kernel.so')}"]
+
+
+def test_nodes_without_privileges_link_on_loopback(scene):
+    no_rights = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] * (os.geteuid() == 0)
+    pair = Pair(scene, LOOPBACK, prefix=no_rights)
+    pair.carries()
+    assert "on a descriptor" in pair.dataplanes[1].text()
+
+
+def test_each_io_lcore_receives_its_lane_on_a_socket_of_its_own(scene):
+    pair = Pair(scene, LOOPBACK, dataplane={"io_lcores": 2})
+    harness.wait(lambda: pair.link(1)["lanes"] == 2, 20, "both lanes")
+    pair.carries("--priority", "4,5", sizes=["1024"])
+
+    def both_receive():
+        counts = [queue["packets_received_total"]
+                  for queue in pair.ask(2, "port.list")["ports"][0]["queues"]]
+        return len(counts) == 2 and min(counts) > 100
+    harness.wait(both_receive, 20, "packets on both sockets")
+
+    config = json.loads(pathlib.Path(pair.configs[1]).read_text("utf-8"))
+    config["host"] = {"socket": scene.path("twin.sock")}
+    for address, words in ((LOOPBACK[1], "Address already in use; mend: stop the program"),
+                           ("192.0.2.77", "mend: use an address that this host has")):
+        config["local_node"]["bind_address"] = address
+        pathlib.Path(scene.path("twin.json")).write_text(json.dumps(config), "utf-8")
+        twin = scene.run(*programs.node(scene.build, programs.DATAPLANE, scene.path("twin.json")))
+        assert twin.code == 1 and words in twin.text(), twin.tail()
+
+
+def test_nodes_find_each_other_by_multicast(scene):
+    Pair(scene, LOOPBACK, cluster_nodes=None).carries(sizes=["64"])
+
+
+def test_a_small_receive_buffer_is_named_and_loses_no_message(scene):
+    pair = Pair(scene, LOOPBACK, prefix=odd_kernel(scene, "small"))
+    pair.carries()
+    assert "grants 32 KB" in pair.dataplanes[1].text(), pair.dataplanes[1].tail()
+
+
+def test_a_driver_that_refuses_gso_is_not_asked_again(scene):
+    pair = Pair(scene, LOOPBACK, prefix=odd_kernel(scene, "eio"))
+    pair.carries()
+    assert pair.dataplanes[1].err.count("refused GSO") == 2  # each send is tried twice
+
+
+def test_strange_datagrams_are_counted_and_change_nothing(scene):
+    pair, chance = Pair(scene, LOOPBACK, **METRICS), random.Random(1)
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as stranger:
+        for port in (8801, 8899):
+            for segment, size in ((0, 0), (0, 1), (0, 65_507), (1, 60), (33, 2000), (9000, 27_001)):
+                stranger.setsockopt(socket.SOL_UDP, 103, segment)  # UDP_SEGMENT
+                stranger.sendto(chance.randbytes(size), (LOOPBACK[1], port))
+    for reason in ("received_too_long", "received_malformed"):
+        harness.wait(lambda: pair.count(1, "dist_drops_total", reason) >= 2, 20, reason)
+    pair.carries(sizes=["1024"])
+
+
+def test_a_link_returns_after_icmp_errors_and_a_missing_route(scene):
+    _, hosts = routed_hosts(scene)
+    pair = Pair(scene, ROUTED, hosts)
+    pair.dataplanes[2].kill()
+    harness.wait(lambda: re.search(r"IcmpInDestUnreachs +[1-9]", hosts[1].run("nstat -as")), 20,
+                 "ICMP errors")
+    hosts[1].run("ip route delete default")
+    pair.start(2)
+    harness.wait(lambda: pair.link(1)["state"] != "up", 20, "the link to go down")
+    hosts[1].run("ip route add default via 10.77.1.254")
+    scene.ready(pair.configs.values())
+    pair.carries(sizes=["1024"])
+
+
+def test_frames_shrink_to_the_mtu_that_a_router_reports(scene):
+    router, hosts = routed_hosts(scene)
+    for addresses, headers in ((ROUTED, 28), (ROUTED6, 48)):
+        router.run("ip link set to2 mtu 1500")
+        pair = Pair(scene, addresses, hosts)
+        pair.carries(sizes=["60000"])
+        router.run("ip link set to2 mtu 1333")
+        pair.carries(sizes=["60000"])  # toward node 1 long frames vanish without a report
+        harness.wait(lambda: 1333 - 16 < pair.link(1)["path_frame_bytes"] + headers <= 1333, 20,
+                     "frames of the reported size")
+        pair.end()
+
+
+def test_the_interface_may_have_a_smaller_mtu_from_the_start_or_later(scene):
+    _, hosts = routed_hosts(scene)
+    hosts[1].run("ip link set wire mtu 1450")
+    pair = Pair(scene, ROUTED, hosts)
+    assert "mtu 1500: wire carries 1450" in pair.dataplanes[1].text()
+    pair.carries(sizes=["60000"])
+    hosts[1].run("ip link set wire mtu 1300")
+    pair.carries(sizes=["60000"])
+
+
+def test_a_bottleneck_with_a_short_queue_drops_few_frames(scene):
+    router, hosts = routed_hosts(scene)
+    router.run("tc qdisc add dev to2 root tbf rate 50mbit burst 10k limit 40k")
+    Pair(scene, ROUTED, hosts).carries(sizes=["1024"], senders=[1], duration="2s")
+    queue, = json.loads(router.run("tc -s -j qdisc show dev to2"))
+    assert queue["drops"] < 200 + queue["packets"] / 20, queue
+
+
+def test_it_links_with_a_node_that_has_a_stack_of_its_own(scene):
+    _, hosts = routed_hosts(scene)
+    hosts[2].run("ip address flush dev wire")
+    for addresses, gateway in ((ROUTED, "10.77.2.254"), (ROUTED6, "fd77:2::fe")):
+        pair = Pair(scene, addresses, hosts,
+                    ports={2: {"kind": "af_packet", "interface": "wire", "gateway": gateway}})
+        pair.carries("--rate", "2k")
+        pair.end()
+
+
+if __name__ == "__main__":
+    harness.main(sys.modules[__name__])
