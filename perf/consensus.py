@@ -1,27 +1,17 @@
-"""Figures of consensus: three nodes in one process, three in a process each, and three of etcd.
+"""Figures of consensus: three nodes in one process, and three in a process each.
 
-`ringroad-gen consensus` loads our nodes, and fails when an acknowledged write is lost. `etcdctl
-check perf` loads etcd at several rates, of which the best result counts.
+`ringroad-gen consensus` loads our nodes, and fails when an acknowledged write is lost.
 """
-import contextlib
-import os
-import re
-import socket
-import subprocess
-import tempfile
 import typing
 
 import measure
 import node_pair
-import others
 
 from local_cluster import programs
 from local_cluster.programs import CLI, DATAPLANE, FABRIC, GENERATOR, LIAR, LOG_TOOL
 
 NODES = (1, 2, 3)
 MEMBERS = (1, 2, 3, 4)  # in the Byzantine mode
-ETCD_LOADS = ("m", "l", "xl")  # 1,000, 8,000 and 15,000 writes a second offered
-CHECK_SECONDS = 60             # of one check by etcdctl, with its connection
 # DEPTH fills the batch of each flush. DEPTH_PROMPT allows 180,000 writes a second within 2.1 ms:
 # the three logs share a disk, and rarer flushes delay one another less.
 CLIENTS, DEPTH, DEPTH_PROMPT = 4, 192, 44
@@ -105,55 +95,3 @@ def byzantine(figure: str, lies: bool = False) -> typing.Callable[[measure.Conte
         context.notes[figure] = describe(result, DEPTH)
         return measure.pick(result, "msgs_per_s")
     return sample
-
-
-def parse_check(text):
-    """The throughput that `etcdctl check perf` reports, whether it passed or not."""
-    found = re.findall(r"Throughput (?:is|too low:) (\d+) writes/s", text)
-    if not found:
-        raise measure.NotMeasured(f"etcdctl named no throughput: {text[-200:]!r}")
-    return float(found[-1])
-
-
-def etcd(context):
-    """The best result of etcd. It takes minutes, so it is measured once a run."""
-    if "etcd" not in context.memory:
-        best, told = 0.0, []
-        for load in ETCD_LOADS:
-            rate = etcd_at(load)
-            told.append(f"{load}: {rate:.0f}")
-            best = max(best, rate)
-        context.memory["etcd"] = best
-        context.memory["etcd_loads"] = ", ".join(told)
-    return context.memory["etcd"]
-
-
-def etcd_at(load):
-    ports = {node: tuple(others.free_port(socket.SOCK_STREAM) for _ in range(2))
-             for node in NODES}
-    members = ",".join(f"n{node}=http://127.0.0.1:{ports[node][1]}" for node in NODES)
-    with tempfile.TemporaryDirectory(prefix="ringroad-perf-") as folder, \
-            contextlib.ExitStack() as stack:
-        for node, (client, peer) in ports.items():
-            stack.enter_context(others.start(
-                ["etcd", "--name", f"n{node}", "--data-dir", f"{folder}/{node}",
-                 "--listen-client-urls", f"http://127.0.0.1:{client}",
-                 "--advertise-client-urls", f"http://127.0.0.1:{client}",
-                 "--listen-peer-urls", f"http://127.0.0.1:{peer}",
-                 "--initial-advertise-peer-urls", f"http://127.0.0.1:{peer}",
-                 "--initial-cluster", members, "--logger", "zap"], folder))
-        environment = dict(os.environ, ETCDCTL_API="3")
-        endpoints = ",".join(f"127.0.0.1:{client}" for client, _ in ports.values())
-        command = ["etcdctl", "--endpoints", endpoints, "--dial-timeout=20s",
-                   "--command-timeout=20s"]
-        health = subprocess.run([*command, "endpoint", "health"], env=environment, timeout=60,
-                                capture_output=True, text=True, check=False)
-        if health.returncode != 0:
-            raise measure.NotMeasured(f"etcd did not come up: {health.stderr[-200:]!r}")
-        try:
-            checked = subprocess.run([*command, "check", "perf", f"--load={load}"],
-                                     env=environment, timeout=2 * CHECK_SECONDS,
-                                     capture_output=True, text=True, check=False)
-        except subprocess.TimeoutExpired:
-            raise measure.NotMeasured("etcdctl check perf did not end") from None
-    return parse_check(checked.stdout + checked.stderr)

@@ -14,6 +14,8 @@ import lone_node
 import measure
 import node_pair
 import others
+import program_figures
+import puts
 import scale
 from measure import Figure, program
 
@@ -236,6 +238,7 @@ def leader(*options):
 
 
 FIGURES = [
+    *program_figures.FIGURES,
     frame_build(64, 8192, 1.0),
     frame_build(1024, 8192, 1.1),
     frame_build(16384, 32768, 1.5),
@@ -362,8 +365,8 @@ FIGURES = [
         limit="a flush for each 256 writes on one log: {baseline}", to_reach=0.3),
     Figure(
         name="consensus.cluster.256B", unit="ops/s", ours=consensus.cluster,
-        baseline=consensus.etcd,
-        baseline_name="etcd, three processes over loopback, the best of its check perf loads",
+        baseline=puts.sampler("consensus.cluster.256B", False),
+        baseline_name="etcd, three processes over loopback, as many puts of that size in flight",
         medium="three dataplanes and the fabric on two CPUs; each write flushed by each node",
         limit="two CPUs for all of them", to_reach=10),
     Figure(

@@ -13,7 +13,7 @@
 #include "dataplane/aead/libraries.h"
 #include "dataplane/core/link.h"
 #include "dataplane/kernels/choose.h"
-#include "perf/program.h"
+#include "perf/microbenchmark.h"
 
 namespace {
 
@@ -164,7 +164,7 @@ int main(int argc, char** argv) {
   for (int warm = 0; warm < 100; ++warm) bench.build(burst), bench.absorb();
   bench.cycles = bench.receive_cycles = 0;
   const std::uint64_t ended_before = bench.sender_sink.ended;
-  perf::run_for(run_seconds, [&] {
+  perf::microbenchmark(run_seconds, [&] {
     for (int i = 0; i < 16; ++i) {
       messages += bench.build(burst);
       bench.absorb();

@@ -9,7 +9,7 @@
 
 #include "control/core/handshake_stream.h"
 #include "control/tls/handshake.h"
-#include "perf/program.h"
+#include "perf/microbenchmark.h"
 
 namespace {
 
@@ -71,9 +71,9 @@ int main(int argc, char** argv) {
     credentials[node - 1U] = *std::move(read);
   }
   std::uint32_t count = 0;
-  const double took = perf::run_for(seconds_wanted, [&] {
+  const perf::Cost cost = perf::microbenchmark(seconds_wanted, [&] {
     if (!shake_hands(credentials, ++count, monotonic_now())) std::exit(1);
   });
-  perf::print_result({{"value", count / took}});
+  perf::print_result({{"value", 1 / cost.seconds}});
   return 0;
 }

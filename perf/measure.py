@@ -3,6 +3,7 @@
 Both suffer alike from other load, since they alternate. A higher ratio is better. When a program is
 missing or fails, its row has the reason, and the other rows are measured.
 """
+import contextlib
 import dataclasses
 import json
 import os
@@ -91,7 +92,19 @@ def pinned(cpu: int | None) -> list[str]:
     return [] if cpu is None else ["taskset", "--cpu-list", str(cpu)]
 
 
-def run_json(command: typing.Iterable[object], timeout: float, cpu: int | None = None) -> Json:
+@contextlib.contextmanager
+def confined(cpus: list[int]) -> typing.Iterator[None]:
+    """Processes that start within the block have only these CPUs."""
+    before = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, cpus)
+    try:
+        yield
+    finally:
+        os.sched_setaffinity(0, before)
+
+
+def run_json(command: typing.Iterable[object], timeout: float, cpu: int | None = None,
+             own_session: bool = True) -> Json:
     """Runs a program that prints one JSON object, in a process group of its own.
 
     This process sleeps meanwhile: polling for the end would take the CPU from what is measured.
@@ -99,7 +112,8 @@ def run_json(command: typing.Iterable[object], timeout: float, cpu: int | None =
     words = [str(word) for word in command]
     with subprocess.Popen(pinned(cpu) + words, stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                          start_new_session=True) as process:
+                          start_new_session=own_session,
+                          process_group=None if own_session else 0) as process:
         try:
             output, errors = process.communicate(timeout=timeout)
         except BaseException as reason:

@@ -1,8 +1,9 @@
 # A loop that reads payloads takes a third longer if the linker puts it across two cache lines.
 aligned_loops = ['-falign-loops=32']
+micro_dep = [cli11_dep, dependency('benchmark', include_type: 'system')]
 perf_programs = []
 perf_programs += executable('frame_build', 'frame_build.cc',
-  dependencies: [core_dep, kernels_dep, aead_dep, cli11_dep])
+  dependencies: [core_dep, kernels_dep, aead_dep, micro_dep])
 perf_programs += executable('null_tx', 'null_tx.cc', dependencies: [runtime_dep, cli11_dep])
 single_message_exe = executable('single_message', 'single_message.cc',
   dependencies: [runtime_dep, cli11_dep])
@@ -33,9 +34,10 @@ perf_programs += executable('machine_apply', 'machine_apply.cc', '../tests/sim/o
 perf_programs += executable('embedded_leader', 'embedded_leader.cc',
   dependencies: [consensus_lcore_dep, gen_consensus_dep, heap_dep, cli11_dep])
 perf_programs += executable('raft_step', 'raft_step.cc', '../tests/sim/operator_new.cc',
-  dependencies: [consensus_core_dep, cli11_dep])
+  dependencies: [consensus_core_dep, micro_dep])
 perf_programs += executable('balance_choice', 'balance_choice.cc',
   dependencies: [client_dep, control_core_dep, system_dep, threads_dep, cli11_dep])
 subdir('baselines')
-perf_programs += executable('handshake', 'handshake.cc', dependencies: [control_tls_dep, cli11_dep])
+subdir('programs')
+perf_programs += executable('handshake', 'handshake.cc', dependencies: [control_tls_dep, micro_dep])
 alias_target('perf-programs', perf_programs)

@@ -57,10 +57,10 @@ def certified(cluster: TemporaryCluster) -> typing.Callable[[int], Json]:
 
 @contextlib.contextmanager
 def inline_sink(context: Context, sealed: bool = False, end: End = memif_end,
-                io_cpus: list[list[int]] | None = None
+                io_cpus: list[list[int]] | None = None, both: typing.Sequence[str] = ()
                 ) -> typing.Iterator[tuple[Program, list[str]]]:
     """A sink on node 2. Yields it, and the options for a generator on node 1. Each node has one io
-    lcore, or one on each of its `io_cpus`."""
+    lcore, or one on each of its `io_cpus`. `both` are options for both generators."""
     io_cpus = io_cpus or [[cpu] for cpu in context.cpus]
     lcores = len(io_cpus[0])
     # Builds of the first release don't know the key.
@@ -71,17 +71,19 @@ def inline_sink(context: Context, sealed: bool = False, end: End = memif_end,
             cluster.config(node, (1, 2), cpu={"idle": "poll", "io": io_cpus[node - 1]},
                            **several, **end(cluster.path("pair.sock"), node == 2), **keys_of(node))
             for node in (1, 2)]
-        sink = cluster.generator("sink", "--inline", "--config", configs[1], "--quiet")
+        sink = cluster.generator("sink", "--inline", "--config", configs[1], "--quiet", *both)
         sink.wait_for("receives")
         for config in configs * sealed:
             cluster.start("control", *programs.node(cluster.build, CONTROL, config))
-        yield sink, ["--inline", "--config", configs[0], "--to", "2", "--json", "--warmup", "300ms"]
+        yield sink, ["--inline", "--config", configs[0], "--to", "2", "--json", "--warmup", "300ms",
+                     *both]
 
 
 def inline_pair(context: Context, mode: str, options: list[object], sealed: bool = False,
-                end: End = memif_end, io_cpus: list[list[int]] | None = None) -> Json:
+                end: End = memif_end, io_cpus: list[list[int]] | None = None,
+                both: typing.Sequence[str] = ()) -> Json:
     """Runs `mode` on node 1 against a sink on node 2. Returns the generator's JSON."""
-    with inline_sink(context, sealed, end, io_cpus) as (_, to_sink):
+    with inline_sink(context, sealed, end, io_cpus, both) as (_, to_sink):
         return measure.run(context, GENERATOR, mode, *to_sink, "--quiet", "--duration",
                            f"{context.seconds}s", *options)
 

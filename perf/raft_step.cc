@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "consensus/core/raft.h"
-#include "perf/program.h"
+#include "perf/microbenchmark.h"
 #include "tests/sim/operator_new.h"
 #include "tests/unit/consensus/ready_loop.h"
 
@@ -113,16 +113,16 @@ int main(int argc, char** argv) {
   run(200);
   const std::uint64_t applied_before = cores.applied();
   const std::uint64_t chunks_before = cores.chunk_allocations();
-  const std::uint64_t allocations_before = allocations;
-  std::uint64_t proposed = 0;
-  const double took = perf::run_for(run_seconds, [&] {
+  std::uint64_t proposed = 0, allocated = 0;
+  const perf::Cost cost = perf::microbenchmark(run_seconds, [&] {
+    const std::uint64_t allocations_before = allocations;
     run(16);
+    allocated += allocations - allocations_before;
     proposed += std::uint64_t{16} * batch;
   });
-  const std::uint64_t allocated =
-      allocations - allocations_before + cores.chunk_allocations() - chunks_before;
+  allocated += cores.chunk_allocations() - chunks_before;
   const auto applied = static_cast<double>(cores.applied() - applied_before);
-  perf::print_result({{"value", applied / took},
+  perf::print_result({{"value", 16 * static_cast<double>(batch) / cost.seconds},
                       {"allocations_per_entry", static_cast<double>(allocated) / applied}});
   const bool is_whole = refused == 0 && applied == static_cast<double>(proposed);
   return is_whole ? 0 : perf::fail("some entries were refused, or not applied");

@@ -7,7 +7,7 @@
 #include <cstring>
 #include <vector>
 
-#include "perf/program.h"
+#include "perf/microbenchmark.h"
 
 int main(int argc, char** argv) {
   using namespace ringroad;
@@ -23,17 +23,13 @@ int main(int argc, char** argv) {
   std::vector<std::uint32_t> table(kEntries);
   for (std::size_t i = 0; i < kEntries; ++i) table[i] = static_cast<std::uint32_t>(i * 7);
   std::uint64_t key[2] = {1, 2};
-  std::uint64_t lookups = 0;
-  const Nanos begin = read_clock(CLOCK_THREAD_CPUTIME_ID);
-  perf::run_for(run_seconds, [&] {
+  const perf::Cost cost = perf::microbenchmark(run_seconds, [&] {
     for (int i = 0; i < 1'024; ++i) {
       const std::uint32_t hash = rte_hash_crc(key, sizeof key, 0);
       key[0] += table[hash % kEntries];
     }
     perf::keep(key);
-    lookups += 1'024;
   });
-  const Nanos took = read_clock(CLOCK_THREAD_CPUTIME_ID) - begin;
-  perf::print_result({{"value", static_cast<double>(took.count) / static_cast<double>(lookups)}});
+  perf::print_result({{"value", cost.cpu_seconds * 1e9 / 1'024}});
   return 0;
 }

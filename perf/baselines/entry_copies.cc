@@ -6,7 +6,7 @@
 #include <cstring>
 #include <vector>
 
-#include "perf/program.h"
+#include "perf/microbenchmark.h"
 
 int main(int argc, char** argv) {
   using namespace ringroad;
@@ -25,9 +25,8 @@ int main(int argc, char** argv) {
 
   const std::vector<unsigned char> source(size * batch, 0x5a);
   std::vector<std::vector<unsigned char>> logs(3, std::vector<unsigned char>(size * kept));
-  std::uint64_t entries = 0;
   std::size_t at = 0;
-  const double took = perf::run_for(run_seconds, [&] {
+  const perf::Cost cost = perf::microbenchmark(run_seconds, [&] {
     for (int i = 0; i < 16; ++i) {
       const unsigned char* from = source.data();
       for (auto& log : logs) {
@@ -38,10 +37,9 @@ int main(int argc, char** argv) {
         perf::keep(to);
         from = to;
       }
-      entries += batch;
       at = at + 2 * batch <= kept ? at + batch : 0;
     }
   });
-  perf::print_result({{"value", static_cast<double>(entries) / took}});
+  perf::print_result({{"value", static_cast<double>(16 * batch) / cost.seconds}});
   return 0;
 }

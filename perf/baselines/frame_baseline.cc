@@ -11,12 +11,16 @@
 #include <vector>
 
 #include "perf/baselines/frame_filler.h"
-#include "perf/program.h"
+#include "perf/microbenchmark.h"
 
 namespace {
 
 using namespace ringroad;
 using perf::FrameEmptier, perf::FrameFiller, perf::close_frame, perf::keep;
+
+void print_cost(const perf::Cost& cost, double messages) {
+  perf::print_result({{"value", cost.cycles / messages}, {"ns", cost.seconds * 1e9 / messages}});
+}
 
 struct Options {
   std::size_t size = 1'024;
@@ -56,23 +60,22 @@ class Sealer {
 
 // Both return how many messages they handled in that time.
 template <typename OnFrame>
-double build(const Options& options, std::size_t closing, OnFrame on_frame) {
+void build(const Options& options, std::size_t closing, OnFrame on_frame) {
   std::vector<unsigned char> arena(options.arena_bytes);
   for (std::size_t i = 0; i < arena.size(); ++i) arena[i] = static_cast<unsigned char>(i * 7);
   FrameFiller filler(options.frame_bytes, options.frames, closing);
   const std::uint64_t slots = arena.size() / options.size;
-  std::uint64_t messages = 0, slot = 0;
-  perf::run_for(options.seconds, [&] {
+  std::uint64_t slot = 0;
+  const perf::Cost cost = perf::microbenchmark(options.seconds, [&] {
     for (std::uint64_t i = 0; i < kBatch; ++i) {
       filler.add(arena.data() + slot * options.size, options.size, on_frame);
       slot = slot + 1 == slots ? 0 : slot + 1;
     }
-    messages += kBatch;
   });
-  return static_cast<double>(messages);
+  print_cost(cost, kBatch);
 }
 
-double parse(const Options& options) {
+void parse(const Options& options) {
   FrameFiller filler(options.frame_bytes, options.frames);
   std::vector<const unsigned char*> frames;
   const std::vector<unsigned char> message(options.size, 0x5a);
@@ -85,16 +88,15 @@ double parse(const Options& options) {
   frames.resize(options.frames);  // a long message filled some again, with the same
   FrameEmptier emptier(options.frame_bytes, options.size, options.arena_bytes);
   const std::size_t payload = options.frame_bytes - 4;
-  std::uint64_t bytes = 0;
+  const std::uint64_t bytes = (kBatch * options.size + payload - 1) / payload * payload;
   std::size_t next = 0;
-  perf::run_for(options.seconds, [&] {
-    for (std::uint64_t batch = 0; batch < kBatch * options.size; batch += payload) {
+  const perf::Cost cost = perf::microbenchmark(options.seconds, [&] {
+    for (std::uint64_t batch = 0; batch < bytes; batch += payload) {
       if (!emptier.take(frames[next])) std::abort();
       next = next + 1 == frames.size() ? 0 : next + 1;
-      bytes += payload;
     }
   });
-  return static_cast<double>(bytes) / static_cast<double>(options.size);
+  print_cost(cost, static_cast<double>(bytes) / static_cast<double>(options.size));
 }
 
 }  // namespace
@@ -120,13 +122,12 @@ int main(int argc, char** argv) {
     keep(frame);
   };
 
-  const Nanos begin = monotonic_now();
-  const std::uint64_t start_cycles = __rdtsc();
-  const double messages = options.parse  ? parse(options)
-                          : options.seal ? build(options, Sealer::kTagBytes, seal)
-                                         : build(options, 4, checksum);
-  const auto cycles = static_cast<double>(__rdtsc() - start_cycles);
-  const double nanos = perf::seconds_since(begin) * 1e9;
-  perf::print_result({{"value", cycles / messages}, {"ns", nanos / messages}});
+  if (options.parse) {
+    parse(options);
+  } else if (options.seal) {
+    build(options, Sealer::kTagBytes, seal);
+  } else {
+    build(options, 4, checksum);
+  }
   return 0;
 }

@@ -8,7 +8,7 @@
 #include <array>
 #include <string>
 
-#include "perf/program.h"
+#include "perf/microbenchmark.h"
 
 namespace {
 
@@ -62,11 +62,9 @@ int main(int argc, char** argv) {
   if (contexts[0] == nullptr || contexts[1] == nullptr) {
     return perf::fail(directory + ": no certificates that fit");
   }
-  int count = 0;
-  const double took = perf::run_for(seconds, [&] {
+  const perf::Cost cost = perf::microbenchmark(seconds, [&] {
     if (!shake_hands(contexts)) std::exit(perf::fail("a handshake failed"));
-    ++count;
   });
-  perf::print_result({{"value", count / took}});
+  perf::print_result({{"value", 1 / cost.seconds}});
   return 0;
 }

@@ -1,0 +1,148 @@
+#include "perf/programs/load.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <getopt.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+enum { kBucketNs = 50, kBuckets = 1 << 21 };
+static uint32_t latencies[kBuckets];
+static uint64_t latency_count;
+static bool is_measuring;
+
+void die(const char* what, const char* why) {
+  fprintf(stderr, "%s: %s: %s\n", program_invocation_short_name, what, why);
+  _Exit(1);
+}
+
+struct options read_options(int argc, char** argv) {
+  static const struct option known[] = {{"address", 1, NULL, 'a'}, {"peer", 1, NULL, 'n'},
+                                        {"size", 1, NULL, 'b'},    {"seconds", 1, NULL, 's'},
+                                        {"warmup", 1, NULL, 'u'},  {"rate", 1, NULL, 'r'},
+                                        {"window", 1, NULL, 'w'},  {"poll", 0, NULL, 'p'},
+                                        {"pid", 1, NULL, 'i'},     {0}};
+  struct options options = {.size = 64, .seconds = 1, .warmup_seconds = 0.2, .window = 1000};
+  bool is_wrong = false;
+  for (int key; (key = getopt_long(argc, argv, "", known, NULL)) != -1;) {
+    const double number = optarg == NULL ? 0 : strtod(optarg, NULL);
+    if (key == 'a') options.address = optarg;
+    if (key == 'n') options.peer = (uint32_t)number;
+    if (key == 'b') options.size = (size_t)number;
+    if (key == 's') options.seconds = number;
+    if (key == 'u') options.warmup_seconds = number;
+    if (key == 'r') options.rate = number;
+    if (key == 'w') options.window = (uint32_t)number;
+    if (key == 'p') options.polls = true;
+    is_wrong = is_wrong || key == '?' || (key == 'i' && options.pid_count == kPidsMax);
+    if (key == 'i' && !is_wrong) options.pids[options.pid_count++] = (int)number;
+  }
+  if (is_wrong || optind + 1 != argc || options.address == NULL || options.size == 0 ||
+      options.size % 32 != 0 || options.size > 8192) {
+    die("usage",
+        "source|sink|ping|pong|put --address A [--peer NODE] [--size 32,64,...,8192] [--seconds S] "
+        "[--warmup S] [--rate N] [--window N] [--poll] [--pid PID]...");
+  }
+  options.role = argv[optind];
+  return options;
+}
+
+static uint64_t read_clock(clockid_t clock) {
+  struct timespec time;
+  if (clock_gettime(clock, &time) != 0) die("a measured process has ended", strerror(errno));
+  return (uint64_t)time.tv_sec * 1000000000 + (uint64_t)time.tv_nsec;
+}
+
+uint64_t now_ns(void) { return read_clock(CLOCK_MONOTONIC); }
+
+static uint64_t cpu_ns(const struct options* options) {
+  uint64_t sum = read_clock(CLOCK_PROCESS_CPUTIME_ID);
+  for (int i = 0; i < options->pid_count; ++i) {
+    clockid_t clock;
+    if (clock_getcpuclockid(options->pids[i], &clock) != 0) die("--pid", "no such process");
+    sum += read_clock(clock);
+  }
+  return sum;
+}
+
+int open_tcp(const struct options* options, bool listens) {
+  char host[16] = "", port[6] = "";
+  struct sockaddr_in at = {.sin_family = AF_INET};
+  if (sscanf(options->address, "%15[^:]:%5s", host, port) != 2 ||
+      inet_pton(AF_INET, host, &at.sin_addr) != 1) {
+    die(options->address, "is not HOST:PORT");
+  }
+  at.sin_port = htons((uint16_t)strtoul(port, NULL, 10));
+  const int on = 1;
+  int stream = socket(AF_INET, SOCK_STREAM, 0);
+  if (stream < 0) die("socket", strerror(errno));
+  setsockopt(stream, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+  setsockopt(stream, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  if (listens) {
+    if (bind(stream, (struct sockaddr*)&at, sizeof at) != 0 || listen(stream, 1) != 0) {
+      die(options->address, strerror(errno));
+    }
+    fputs("ready\n", stderr);
+    stream = accept(stream, NULL, NULL);
+  }
+  if (stream < 0 || (!listens && connect(stream, (struct sockaddr*)&at, sizeof at) != 0)) {
+    die(options->address, strerror(errno));
+  }
+  return stream;
+}
+
+/* Each word depends on the message's number and on its position. */
+typedef uint64_t words __attribute__((vector_size(16), aligned(1), may_alias));
+static const uint64_t kStep = 0x9e3779b97f4a7c15;
+
+void write_message(void* message, size_t size, uint64_t number) {
+  words next = {number, ~number * kStep};
+  for (words *at = message, *end = at + size / sizeof next; at != end; at += 2, next += kStep) {
+    at[0] = next;
+    at[1] = ~next;
+  }
+}
+
+void check_message(const void* message, size_t size, uint64_t number) {
+  words next = {number, ~number * kStep}, wrong = {0, 0};
+  for (const words *at = message, *end = at + size / sizeof next; at != end;
+       at += 2, next += kStep) {
+    wrong |= (at[0] ^ next) | (at[1] ^ ~next);
+  }
+  if ((wrong[0] | wrong[1]) != 0) die("a message", "was lost, reordered or damaged");
+}
+
+void record_latency(uint64_t ns) {
+  if (!is_measuring) return;
+  ++latencies[ns / kBucketNs < kBuckets ? ns / kBucketNs : kBuckets - 1];
+  ++latency_count;
+}
+
+/* Rounded up. 0 without samples. */
+static unsigned percentile_ns(uint64_t percent) {
+  unsigned bucket = 0;
+  for (uint64_t seen = 0; seen * 100 < latency_count * percent;) seen += latencies[bucket++];
+  return bucket * kBucketNs;
+}
+
+static uint64_t run_for(double seconds, uint64_t (*step)(void)) {
+  const uint64_t end = now_ns() + (uint64_t)(seconds * 1e9);
+  uint64_t count = 0;
+  while (count == 0 || now_ns() < end) count += step();
+  return count;
+}
+
+void measure(const struct options* options, uint64_t (*step)(void)) {
+  run_for(0, step); /* the connection may take a while */
+  run_for(options->warmup_seconds, step);
+  is_measuring = true;
+  const uint64_t cpu_before = cpu_ns(options), began = now_ns();
+  const double count = (double)run_for(options->seconds, step);
+  const double took = (double)(now_ns() - began), cpu = (double)(cpu_ns(options) - cpu_before);
+  printf("{\"per_s\": %.0f, \"cpu_ns\": %.1f, \"p50_ns\": %u, \"p95_ns\": %u, \"p99_ns\": %u}\n",
+         count * 1e9 / took, cpu / count, percentile_ns(50), percentile_ns(95), percentile_ns(99));
+  fflush(stdout);
+}

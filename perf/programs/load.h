@@ -1,0 +1,40 @@
+/* Shared by the programs that perf/user_programs.py compares: options, clocks and payloads. */
+#ifndef RINGROAD_PERF_LOAD_H
+#define RINGROAD_PERF_LOAD_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum { kPidsMax = 32 };
+
+struct options {
+  const char* role;
+  const char* address; /* a node's configuration, or HOST:PORT */
+  uint32_t peer;       /* a node id */
+  size_t size;         /* of a message: a multiple of 32 bytes */
+  double seconds, warmup_seconds;
+  double rate;                   /* messages a second; 0: as many as it can */
+  uint32_t window;               /* writes in flight, or ZeroMQ's high-water mark */
+  bool polls;                    /* it never sleeps */
+  int pids[kPidsMax], pid_count; /* other processes whose CPU time counts */
+};
+
+/* Exits on a wrong command line. */
+struct options read_options(int argc, char** argv);
+_Noreturn void die(const char* what, const char* why);
+
+uint64_t now_ns(void);
+/* A TCP connection with options->address, without Nagle's algorithm. */
+int open_tcp(const struct options* options, bool listens);
+
+/* Writes each byte of the message with this number. Another function compares each, or exits. */
+void write_message(void* message, size_t size, uint64_t number);
+void check_message(const void* message, size_t size, uint64_t number);
+
+/* Calls step() through the warm-up and the measured time, and prints the result as JSON. step()
+ * returns how many messages it has finished, and may call record_latency(). */
+void measure(const struct options* options, uint64_t (*step)(void));
+void record_latency(uint64_t ns);
+
+#endif

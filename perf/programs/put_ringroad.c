@@ -1,0 +1,32 @@
+/* Ringroad's registry by its installed header: one handle, one thread. */
+#include <dist_registry.h>
+
+#include "perf/programs/puts.h"
+
+static dist_registry_t* registry;
+
+static void must(dist_registry_error_t error) {
+  if (error != DIST_REGISTRY_OK) die("ringroad", dist_registry_strerror(error));
+}
+
+void open_store(const struct options* options) {
+  if (dist_registry_open(&(dist_net_options_t){.config_file = options->address}, &registry) !=
+      DIST_NET_SUCCESS) {
+    die("ringroad", dist_net_last_error());
+  }
+}
+
+void start_put(uint32_t slot, const char* key, const void* value, size_t size) {
+  must(dist_registry_put_async(registry, key, kKeyBytes, value, size, 0, 30000, slot));
+}
+
+uint32_t finish_puts(uint32_t slots[kSlotsMax]) {
+  static dist_registry_write_t writes[kSlotsMax];
+  uint32_t count = kSlotsMax;
+  must(dist_registry_poll_writes(registry, 60000, writes, &count));
+  for (uint32_t i = 0; i < count; ++i) {
+    must(writes[i].error);
+    slots[i] = (uint32_t)writes[i].token;
+  }
+  return count;
+}

@@ -1,0 +1,138 @@
+"""Sets up what two programs talk through: hosts, nodes and servers. All of it ends with its block.
+
+Ringroad's frames are always encrypted, and those of its peers never.
+"""
+import contextlib
+import dataclasses
+import os
+import socket
+import subprocess
+import typing
+
+import measure
+import node_pair
+import others
+import scale
+from measure import Context, Json
+
+from local_cluster import programs
+from local_cluster.deployment import Deployment
+from local_cluster.programs import CLI, CONTROL, DATAPLANE
+from local_cluster.temporary_cluster import TemporaryCluster
+
+NODES = (1, 2)
+FIRST_HOST = "10.77.0.1"
+
+
+@dataclasses.dataclass
+class Side:
+    """One of the two hosts."""
+    prefix: list[str] = dataclasses.field(default_factory=list)  # runs a command there
+    options: list[object] = dataclasses.field(default_factory=list)  # for its program
+    pids: list[int] = dataclasses.field(default_factory=list)  # that serve its program
+
+
+@dataclasses.dataclass
+class Topology:
+    cluster: TemporaryCluster
+    program: str  # in perf/programs
+    sides: list[Side]
+    tunings: typing.Sequence[tuple[object, ...]] = ((),)  # options to try for both programs
+    may_pin: bool = True
+
+
+Opener = typing.Callable[[Context], typing.ContextManager[Topology]]
+Hosts = typing.Callable[[TemporaryCluster], list[Side]]
+
+
+def one_host(_: TemporaryCluster) -> list[Side]:
+    return [Side(), Side()]
+
+
+def veth(cluster: TemporaryCluster, offload: bool = True) -> list[Side]:
+    """Two network namespaces, joined by a veth with an MTU of 1,500."""
+    if os.geteuid() != 0:
+        raise measure.NotMeasured("network namespaces need root")
+    holder = ["unshare", "--net", "sh", "-c", "echo ready; exec sleep 3600"]
+    pids = [cluster.start_ready("host", holder).process.pid for _ in NODES]
+    sides = [Side(["nsenter", f"--net=/proc/{pid}/ns/net"]) for pid in pids]
+    for node, side in zip(NODES, sides):
+        script = [f"ip link add wire type veth peer name wire netns {pids[1]}"] * (node == 1)
+        script += [f"ip address add 10.77.0.{node}/24 dev wire", "ip link set wire up",
+                   "ip link set lo up"]
+        script += ["ethtool -K wire tso off tx-udp-segmentation off"] * (not offload)
+        done = subprocess.run([*side.prefix, "sh", "-ec", "\n".join(script)], capture_output=True,
+                              text=True, timeout=60, check=False)
+        if done.returncode != 0:
+            raise measure.NotMeasured(f"no veth: {done.stderr.strip()}")
+    return sides
+
+
+def veth_without_offload(cluster: TemporaryCluster) -> list[Side]:
+    """The kernel splits each large packet of TCP and UDP, and nothing joins the parts again."""
+    return veth(cluster, offload=False)
+
+
+def _port(kind: str, cluster: TemporaryCluster, node: int) -> Json:
+    if kind == "memif":
+        return node_pair.memif_end(cluster.path("pair.sock"), node == 1)
+    return {"ports": [{"kind": kind} | ({} if kind == "udp" else {"interface": "wire"})]}
+
+
+def ringroad(hosts: Hosts, kind: str, embedded: bool = False) -> Opener:
+    """Two nodes with default settings on a port of that kind, each with its control process."""
+    @contextlib.contextmanager
+    def opened(context: Context) -> typing.Iterator[Topology]:
+        with node_pair.open_cluster(context, CLI, CONTROL, DATAPLANE) as cluster:
+            sides, keys_of = hosts(cluster), node_pair.certified(cluster)
+            for node, side in zip(NODES, sides):
+                config = cluster.config(node, NODES, **_port(kind, cluster, node), **keys_of(node))
+                side.options = ["--address", config, "--peer", 3 - node]
+                if kind.startswith("af_"):  # the address is the node's alone
+                    cluster.run("ip", "address", "flush", "dev", "wire", prefix=side.prefix)
+                if not embedded:
+                    side.pids.append(cluster.dataplane(config, side.prefix).process.pid)
+                side.pids.append(cluster.start(
+                    "control", *programs.node(cluster.build, CONTROL, config),
+                    prefix=side.prefix).process.pid)
+            yield (Topology(cluster, "over_embedded", sides, ((), ("--poll",))) if embedded else
+                   Topology(cluster, "over_ringroad", sides))
+    return opened
+
+
+@contextlib.contextmanager
+def deployed(context: Context) -> typing.Iterator[Topology]:
+    """Three nodes and the fabric, as `deploy` leaves them. Each side is one of the nodes."""
+    with scale.deployed(context, 3) as cluster:
+        deployment = Deployment.at(cluster.path("deployment"))
+        names = [f"node-{node}-{kind}" for node in (1, 2, 3) for kind in ("dataplane", "control")]
+        sides = [Side(options=["--address", deployment.config_of(node), "--peer", 3 - node])
+                 for node in NODES]
+        sides[0].pids = [process.pid for process in map(deployment.process, [*names, "fabric"])
+                         if process]
+        yield Topology(cluster, "over_ringroad", sides, may_pin=False)
+
+
+_TUNINGS: dict[str, typing.Sequence[tuple[object, ...]]] = {
+    "zeromq": ((), ("--window", 20_000), ("--poll",)),
+    "nats": ((), ("--window", 8000)),
+    "tcp": ((), ("--poll",)),
+}
+
+
+def peer(hosts: Hosts, name: str) -> Opener:
+    """ZeroMQ, NATS or TCP. The first host listens."""
+    @contextlib.contextmanager
+    def opened(context: Context) -> typing.Iterator[Topology]:
+        with node_pair.open_cluster(context) as cluster:
+            sides = hosts(cluster)
+            host = FIRST_HOST if sides[0].prefix else "127.0.0.1"
+            port = others.free_port(socket.SOCK_STREAM)
+            for side in sides:
+                side.options = ["--address", f"{host}:{port}"]
+            if name == "nats":
+                sides[0].pids.append(cluster.start_ready(
+                    "nats-server", ["nats-server", "--addr", host, "--port", str(port)],
+                    prefix=sides[0].prefix).process.pid)
+            yield Topology(cluster, f"over_{name}", sides, _TUNINGS[name])
+    return opened
