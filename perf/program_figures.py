@@ -32,6 +32,7 @@ ZEROMQ_SPLIT = System("ZeroMQ", peer(veth_without_offload, "zeromq"))
 ZEROMQ_LOOPBACK = System("ZeroMQ on loopback", peer(one_host, "zeromq"))
 NATS = System("NATS", peer(veth, "nats"))
 TCP = System("bare TCP", peer(veth, "tcp"))
+POLLING_TCP = System("polling TCP", peer(veth, "tcp", always_polls=True))
 
 
 def stream(size: int) -> Load:
@@ -95,7 +96,7 @@ FIGURES = [
     compared("deploy.1024B", stream(1024), DEPLOYED, ZEROMQ_LOOPBACK, 2.5),
     compared("deploy.trip", TRIP, DEPLOYED, ZEROMQ_LOOPBACK),
     embedded(64), embedded(1024),
-    compared("embedded.trip", TRIP, EMBEDDED_UDP, TCP, 0.9),
+    compared("embedded.trip", TRIP, EMBEDDED_UDP, POLLING_TCP, 0.9),
     headline("64B", 64, UDP), headline("1024B", 1024, EMBEDDED),
     Figure(
         name="program.put.256B", unit="writes/s", ours=puts.sampler("program.put.256B", True),

@@ -33,12 +33,12 @@ def ringroad(context: Context) -> typing.Iterator[Store]:
                topology.sides[0].pids)
 
 
-def _etcd_leader(addresses: typing.Iterable[str]) -> str | None:
+def _etcd_leader(addresses: typing.Iterable[str]) -> str:
     asked = subprocess.run(
         ["etcdctl", "--endpoints", ",".join(addresses), "endpoint", "status", "-w", "json"],
         env=dict(os.environ, ETCDCTL_API="3"), timeout=60, capture_output=True, check=False)
     return next((row["Endpoint"] for row in json.loads(asked.stdout or "null") or []
-                 if row["Status"].get("leader") == row["Status"]["header"]["member_id"]), None)
+                 if row["Status"].get("leader") == row["Status"]["header"]["member_id"]), "")
 
 
 @contextlib.contextmanager

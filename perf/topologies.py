@@ -120,7 +120,7 @@ _TUNINGS: dict[str, typing.Sequence[tuple[object, ...]]] = {
 }
 
 
-def peer(hosts: Hosts, name: str) -> Opener:
+def peer(hosts: Hosts, name: str, always_polls: bool = False) -> Opener:
     """ZeroMQ, NATS or TCP. The first host listens."""
     @contextlib.contextmanager
     def opened(context: Context) -> typing.Iterator[Topology]:
@@ -134,5 +134,6 @@ def peer(hosts: Hosts, name: str) -> Opener:
                 sides[0].pids.append(cluster.start_ready(
                     "nats-server", ["nats-server", "--addr", host, "--port", str(port)],
                     prefix=sides[0].prefix).process.pid)
-            yield Topology(cluster, f"over_{name}", sides, _TUNINGS[name])
+            yield Topology(cluster, f"over_{name}", sides,
+                           [("--poll",)] if always_polls else _TUNINGS[name])
     return opened

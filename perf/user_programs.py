@@ -22,6 +22,7 @@ PLACEMENTS: dict[str, tuple[tuple[int | None, int | None], ...]] = {
     "unpinned": ((None, None), (None, None)),
     "a CPU for each host": ((0, 0), (1, 1)),
     "programs share a CPU": ((0, 1), (0, 1)),
+    "all on one CPU": ((0, 0), (0, 0)),
 }
 Setting = tuple[str, tuple[object, ...]]  # a placement and a tuning
 
@@ -69,10 +70,11 @@ def run_pair(context: Context, topology: Topology, load: Load, setting: Setting,
                                                        prefix=measure.pinned(cpu)))
         pids = [first.process.pid, *(pid for side in topology.sides for pid in side.pids)]
         try:
-            return measure.run_json([*commands[1], "--seconds", seconds, *pid_options(pids)],
-                                    timeout=seconds + 60, own_session=False)
+            result = measure.run_json([*commands[1], "--seconds", seconds, *pid_options(pids)],
+                                      timeout=seconds + 60, own_session=False)
         except Failed as failed:
             raise measure.NotMeasured(f"{failed}; the other end: {first.err[-1]}") from None
+    return result
 
 
 def _best_setting(context: Context, topology: Topology, load: Load) -> Setting:

@@ -2,6 +2,7 @@
 // of others that have no room to send.
 #include <poll.h>
 #include <sys/epoll.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <array>
@@ -96,7 +97,12 @@ int dist_net_context::sleep(const timespec* limit, bool& is_bell_only) {
 
 void dist_net_context::stop_waiting(bool was_bell_only) {
   connection_->attachment.control().application_asleep.value.store(0, std::memory_order_relaxed);
-  host::clear_bell(connection_->attachment.bell());
+  if (was_bell_only) {
+    char ring = 0;  // a second one is rare, and only ends the next sleep early
+    (void)::recv(connection_->attachment.bell(), &ring, sizeof ring, MSG_DONTWAIT);
+  } else {
+    host::clear_bell(connection_->attachment.bell());
+  }
   {
     const std::scoped_lock lock{channels_mutex_};
     for (const auto& local : channels_) local->channel->disarm();

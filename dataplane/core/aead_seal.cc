@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "dataplane/base/byte_order.h"
 #include "dataplane/base/check.h"
 #include "dataplane/base/copy_bytes.h"
 #include "dataplane/base/wipe.h"
@@ -120,11 +121,12 @@ void AeadSeal::derive(Key& key, const KeyName& name, const LinkSecret& secret, b
 }
 
 AeadNonce AeadSeal::nonce_of(const Key& key, std::uint64_t packet_number) {
-  AeadNonce nonce = key.iv;
-  std::uint64_t low;
-  std::memcpy(&low, nonce.data() + 4, sizeof low);
-  low ^= __builtin_bswap64(packet_number);
-  std::memcpy(nonce.data() + 4, &low, sizeof low);
+  // In the two words that a nonce is returned in: a store across both would stall their loads.
+  const std::uint64_t number = __builtin_bswap64(packet_number);
+  AeadNonce nonce;
+  store_le(nonce.data(), load_le<std::uint64_t>(key.iv.data()) ^ number << 32);
+  store_le(&nonce[8],
+           load_le<std::uint32_t>(&key.iv[8]) ^ static_cast<std::uint32_t>(number >> 32));
   return nonce;
 }
 

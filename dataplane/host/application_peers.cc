@@ -6,6 +6,16 @@
 #include "dataplane/host/application.h"
 
 namespace ringroad::host {
+namespace {
+
+// gcc would otherwise rebuild the value field by field for each copy, which stalls the copy's
+// loads.
+template <typename T>
+void keep_in_memory(const T& value) {
+  asm volatile("" : : "r"(&value) : "memory");
+}
+
+}  // namespace
 
 // Sends the well-formed messages of one peer, type and priority at the ring's head. Returns how
 // many it took.
@@ -37,6 +47,8 @@ std::uint32_t Application::take_for_peer(std::uint32_t limit, Sender& sender) {
                                       .type = MessageType{first.type()},
                                       .priority = Priority{priority},
                                       .owner = config_.index};
+  keep_in_memory(unit_model);
+  keep_in_memory(message_model);
   const std::uint32_t length_max = config_.message_bytes_max, number = number_;
   const std::uint32_t arena_bytes = geometry_.transmit_arena_bytes;
   const std::uint32_t room = quota_.quota().bytes - quota_.used(to).bytes;

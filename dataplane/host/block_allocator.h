@@ -43,9 +43,11 @@ class BlockAllocator {
         free_order_(blocks_, kNotFree) {
     heads_.fill(kNone);
     for (unsigned order = 0; order < kOrders; ++order) {
-      // No more than a sixteenth of the arena waits in any one cache.
-      const std::uint32_t depth = std::min(kCacheDepthMax, (blocks_ / 16) >> order);
+      // No more than a quarter of the arena waits in any one cache.
+      const std::uint32_t depth = std::min(kCacheDepthMax, (blocks_ / 4) >> order);
       caches_[order].depth = depth;
+      caches_[order].offsets.resize(std::bit_ceil(depth));
+      caches_[order].mask = std::bit_ceil(depth) - 1;
       caches_[order].is_fifo = order <= kFifoOrderMax;
     }
     std::uint32_t block = 0;
@@ -82,7 +84,7 @@ class BlockAllocator {
     if (order >= kOrders) return kNone;
     Cache& cache = caches_[order];
     if (cache.count != 0) [[likely]] {
-      return cache.offsets[cache.take(1) % kCacheDepthMax];
+      return cache.offsets[cache.take(1) & cache.mask];
     }
     std::uint32_t block = take(order);
     if (block == kNone) {
@@ -98,8 +100,8 @@ class BlockAllocator {
     if (order >= kOrders) return 0;
     Cache& cache = caches_[order];
     const std::uint32_t cached = std::min(static_cast<std::uint32_t>(offsets.size()), cache.count);
-    const std::uint32_t first = cache.take(cached) % kCacheDepthMax;
-    const std::uint32_t straight = std::min(cached, kCacheDepthMax - first);
+    const std::uint32_t first = cache.take(cached) & cache.mask;
+    const std::uint32_t straight = std::min(cached, cache.mask + 1 - first);
     copy_offsets(offsets.data(), &cache.offsets[first], straight);
     copy_offsets(offsets.data() + straight, cache.offsets.data(), cached - straight);
     std::size_t count = cached;
@@ -116,7 +118,7 @@ class BlockAllocator {
     const Order order = order_of(bytes);
     Cache& cache = caches_[order];
     if (cache.count < cache.depth) [[likely]] {
-      cache.offsets[(cache.first + cache.count++) % kCacheDepthMax] = offset;
+      cache.offsets[(cache.first + cache.count++) & cache.mask] = offset;
     } else {
       merge(offset / kBlockBytes, order);
     }
@@ -125,8 +127,8 @@ class BlockAllocator {
     Cache& cache = caches_[order];
     const std::uint32_t cached =
         std::min(static_cast<std::uint32_t>(offsets.size()), cache.depth - cache.count);
-    const std::uint32_t next = (cache.first + cache.count) % kCacheDepthMax;
-    const std::uint32_t straight = std::min(cached, kCacheDepthMax - next);
+    const std::uint32_t next = (cache.first + cache.count) & cache.mask;
+    const std::uint32_t straight = std::min(cached, cache.mask + 1 - next);
     copy_offsets(&cache.offsets[next], offsets.data(), straight);
     copy_offsets(cache.offsets.data(), offsets.data() + straight, cached - straight);
     cache.count += cached;
@@ -145,23 +147,22 @@ class BlockAllocator {
     const Cache& cache = caches_[order_of(bytes)];
     const std::uint32_t known = std::min(count, cache.count);
     for (std::uint32_t i = 0; i < known; ++i) {
-      function(cache.offsets[(cache.first + i) % kCacheDepthMax]);
+      function(cache.offsets[(cache.first + i) & cache.mask]);
     }
   }
 
  private:
   static constexpr unsigned kOrders = 19;  // 64 B to 16 MB
   static_assert(kOrders <= kOrderMask);
-  static constexpr std::uint32_t kCacheDepthMax = 256;
-  static_assert((kCacheDepthMax & (kCacheDepthMax - 1)) == 0);
+  static constexpr std::uint32_t kCacheDepthMax = 4'096;  // all that a program has in flight
   static constexpr unsigned kFifoOrderMax = 2;
   static constexpr std::uint8_t kNotFree = 0xff;
   struct Links {
     std::uint32_t next, previous;
   };
   struct Cache {
-    std::array<std::uint32_t, kCacheDepthMax> offsets;  // of its blocks: a ring
-    std::uint32_t first = 0, count = 0, depth = 0;
+    std::vector<std::uint32_t> offsets;  // of its blocks: a ring
+    std::uint32_t first = 0, count = 0, depth = 0, mask = 0;
     bool is_fifo = false;
 
     // Where `n` of its blocks begin, which are not its own any more.
@@ -228,7 +229,7 @@ class BlockAllocator {
       Cache& cache = caches_[order];
       any = any || cache.count != 0;
       while (cache.count != 0) {
-        merge(cache.offsets[cache.take(1) % kCacheDepthMax] / kBlockBytes, order);
+        merge(cache.offsets[cache.take(1) & cache.mask] / kBlockBytes, order);
       }
     }
     return any;

@@ -2,6 +2,7 @@
 
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/timerfd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -32,7 +33,11 @@ absl::Status Loop::open() {
   if (epoll_.valid()) return absl::OkStatus();
   epoll_.reset(epoll_create1(EPOLL_CLOEXEC));
   bell_.reset(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
-  if (!epoll_.valid() || !bell_.valid()) return absl::ErrnoToStatus(errno, "epoll for an lcore");
+  timer_.reset(timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK));
+  if (!epoll_.valid() || !bell_.valid() || !timer_.valid()) {
+    return absl::ErrnoToStatus(errno, "epoll for an lcore");
+  }
+  if (auto status = watch(timer_.get(), nullptr); !status.ok()) return status;
   return watch(bell_.get(), nullptr);
 }
 
@@ -168,8 +173,16 @@ Nanos Loop::wake_time(Nanos now) const {
 void Loop::block(Nanos duration) {
   const Nanos before = monotonic_now();
   const timespec timeout{duration.count / 1'000'000'000, duration.count % 1'000'000'000};
+  // A near timeout reprograms the CPU's timer twice, which takes microseconds in a virtual machine.
+  // So a lively loop leaves one timer running over many sleeps, and sometimes wakes early.
+  const bool uses_timer = timer_.valid() && is_lively(before);
+  if (uses_timer && (timer_due_ <= before || timer_due_ > before + duration)) {
+    timer_due_ = before + duration;
+    const itimerspec setting{.it_value = timeout};
+    timerfd_settime(timer_.get(), 0, &setting, nullptr);
+  }
   epoll_event events[8];
-  const int ready = epoll_pwait2(epoll_.get(), events, 8, &timeout, nullptr);
+  const int ready = epoll_pwait2(epoll_.get(), events, 8, uses_timer ? nullptr : &timeout, nullptr);
   // Where waiting fails (a kernel before 5.11), sleep by the clock rather than not at all.
   if (ready < 0 && errno != EINTR) {
     const timespec moment{0, options_.sleep_without_signal.count};

@@ -95,7 +95,8 @@ class Loop {
   LoopCalls calls_;
   std::atomic<bool> is_stopping_{false};
   std::atomic<bool> is_asleep_{false};
-  FileDescriptor epoll_, bell_;
+  FileDescriptor epoll_, bell_, timer_;
+  Nanos timer_due_;  // it does not fire earlier
   // Written in each pass. So they are not in the line of is_asleep_, which wake() reads elsewhere.
   alignas(64) Counters counters_;
 };

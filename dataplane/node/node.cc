@@ -24,7 +24,7 @@ LinkCipher cipher_of(const Link& link) {
 }
 
 constexpr std::uint32_t kOrdinaryMtu = 1'500;  // which most paths carry
-constexpr Nanos kReplyWait = microseconds(100);
+constexpr Nanos kReplyWait = microseconds(250);
 constexpr Nanos kKeepaliveTurn = milliseconds(20);
 
 }  // namespace

@@ -40,10 +40,12 @@ std::size_t collect_run(std::span<rte_mbuf* const> packets, const UdpDatagram& f
   std::size_t count = 0;
   do {
     auto* const bytes = rte_pktmbuf_mtod(packets[count], std::byte*);
-    if (bytes[ethernet::kType] != model[ethernet::kType] ||
-        std::memcmp(bytes + addresses_at, model + addresses_at, length_at - addresses_at) != 0) {
-      break;
+    auto differences =
+        std::to_integer<std::uint32_t>(bytes[ethernet::kType] ^ model[ethernet::kType]);
+    for (std::size_t at = addresses_at; at < length_at; at += sizeof differences) {
+      differences |= load_le<std::uint32_t>(bytes + at) ^ load_le<std::uint32_t>(model + at);
     }
+    if (differences != 0) break;
     const std::size_t length = load_be<std::uint16_t>(bytes + length_at) - udp::kBytes;
     if (length > size) break;
     payloads[count++] = {bytes + headers, length};
