@@ -126,6 +126,9 @@ static_assert(std::ranges::all_of(kPortKinds, [](const PortKindRow& row) {
   return &row_of(row.kind) == &row;
 }));
 
+// The most packets that a node sends or receives at a time on a udp port: four full system calls.
+inline constexpr std::uint16_t kSocketBurst = 176;
+
 // A device that /eal_extra makes ("--vdev net_vhost0,..."), and no card.
 constexpr bool is_virtual_device(std::string_view device) { return device.starts_with("net_"); }
 

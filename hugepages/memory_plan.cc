@@ -54,7 +54,7 @@ std::uint32_t derive_buffers(const NodeConfig& config, std::uint32_t loops) {
     const bool is_ethdev = row_of(port.kind).ethdev != nullptr;
     if (is_ethdev) count += std::uint64_t{2} * port.ring_slots * loops;
     // A burst received and not yet looked at, one built and not yet taken.
-    count += std::uint64_t{2} * kPortBurst * loops;
+    count += std::uint64_t{2} * (port.kind == PortKind::kUdp ? kSocketBurst : kPortBurst) * loops;
   }
   // Frames that links keep, for reordering and reassembly.
   const std::uint64_t links = config.cluster_nodes.size();

@@ -70,18 +70,14 @@ def replay(size: int, is_cached: bool) -> Sample:
     return sample
 
 
-def round_trip(context: Context, start: node_pair.Start) -> float:
-    """As node_pair.applications_round_trip(), by calls."""
-    with node_pair.open_cluster(context, LOG_TOOL, node_pair.CLUSTER, FABRIC, DATAPLANE) as nodes:
+def call(context: Context) -> float:
+    """As node_pair.fabric_round_trip(), by calls."""
+    with node_pair.open_cluster(context, LOG_TOOL, FABRIC, DATAPLANE) as nodes:
         configs = [nodes.config(node, (1, 2), **nodes.make_log(node, (1, 2))) for node in (1, 2)]
-        start(nodes, configs)
+        node_pair.start_apart(nodes, configs)
         return measure.pick(measure.run(
             context, "agent_load", "call", "--node", configs[0], "--other", configs[1], "--size",
             64, "--seconds", context.seconds, cpu=context.cpus[1]), "value")
-
-
-def call(context: Context) -> float:
-    return node_pair.fabric_round_trip(context, "agent.call.64B", round_trip)
 
 
 def live(at_once: int) -> Sample:

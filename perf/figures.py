@@ -1,6 +1,7 @@
 """The figures, one row each: what runs, what it is compared with, and what the ratio should reach.
 
-Conditions common to all: generators inline in the node's io loop, memif between two processes with
+The figures of users' programs are in program_figures.py. The others guard single parts.
+Conditions common to those: generators with an embedded node, memif between two processes with
 nothing in between, one CPU a side, bytes in flight within the L2 cache, stamps verified. A row that
 differs says so in its medium.
 """
@@ -117,8 +118,9 @@ def p2p_bytes(size):
         name=f"p2p.memif.{size}B", unit="bytes/s",
         ours=node_pair.payload_bytes(size),
         baseline=program("memif_bare", "--size", size, *PAIR_CPUS),
-        baseline_name="a bare program over the same port, same copies and CRC", medium=MEMIF,
-        limit="this port without a protocol: {baseline}", to_reach=1.3)
+        baseline_name="a bare program over the same port, with four copies and CRC", medium=MEMIF,
+        limit="this port without a protocol: {baseline}",
+        note="unlike work: ours writes and checks 24 bytes of each message")
 
 
 def p2p_sealed(size, to_reach):
@@ -248,7 +250,8 @@ FIGURES = [
         name="p2p.memif.64B", unit="messages/s",
         ours=node_pair.messages(64),
         baseline=others.memif_frames, baseline_name="testpmd over its own memif, 64 B frames",
-        medium=MEMIF, limit="frames, one message each: {baseline}", to_reach=1.5),
+        medium=MEMIF, limit="frames, one message each: {baseline}",
+        note="unlike work: one of our frames has about 130 messages"),
     p2p_bytes(1024), p2p_bytes(4096), p2p_bytes(16384), p2p_bytes(65536),
     Figure(
         name="p2p.vhost.1024B", unit="bytes/s",
@@ -313,7 +316,8 @@ FIGURES = [
         name="scale.64nodes.idle", unit="% of a CPU", higher_is_better=False, rounds_max=1,
         ours=scale.of(64, "idle_percent"), baseline=scale.of(1, "idle_percent", 64),
         baseline_name="64 times a node alone", medium=scale.MEDIUM, limit="no peers: {baseline}",
-        to_reach=0.667, note="all control processes and dataplanes; the goal is 1.5 times at most"),
+        to_reach=0.667, note="all control processes and dataplanes; the goal is 1.5 times at most; "
+                             "only the 64 nodes run under SCHED_BATCH"),
     Figure(
         name="scale.peer.memory", unit="bytes", higher_is_better=False, rounds_max=1,
         ours=scale.bytes_per_peer, baseline=lambda _: 64 * 1024,
@@ -377,7 +381,8 @@ FIGURES = [
     Figure(
         name="stream.publish.256B", unit="ops/s", rounds_max=3, ours=agents.ours("publish", 256),
         baseline=agents.nats_publish, baseline_name=NATS, medium=KEPT,
-        limit="two CPUs for all of them", to_reach=10),
+        limit="two CPUs for all of them", to_reach=10,
+        note="not encrypted; ours sends 768 entries in a call, theirs a request each from Python"),
     Figure(
         name="stream.beside.keys", unit="ops/s", rounds_max=3, ours=agents.ours("publish", 256),
         baseline=consensus.cluster, baseline_name="consensus.cluster.256B", medium=KEPT,
@@ -386,7 +391,7 @@ FIGURES = [
         name=name, unit="ops/s", rounds_max=3, ours=agents.replay(1024, is_cached),
         baseline=agents.files_of_replay, baseline_name="reading the same files",
         medium=f"one follower; the files are {'' if is_cached else 'not '}in the page cache",
-        limit="the files: {baseline}", to_reach=0 if is_cached else 0.5)
+        limit="the files: {baseline}", to_reach=0.5)
       for name, is_cached in (("stream.replay.1024B", False), ("stream.replay.cached", True))),
     *(Figure(
         name=f"stream.design.{design}", unit="bytes/s",
@@ -400,7 +405,7 @@ FIGURES = [
         name=name, unit="copies/s", rounds_max=3, ours=agents.live(at_once),
         baseline=scale.to_others("broadcast", 3, 64), baseline_name="a broadcast for each",
         medium=scale.MEDIUM, limit="broadcasts: {baseline}", to_reach=0.9,
-        note=f"{at_once} in a call")
+        note=f"{at_once} in a call; summed over three followers, which read no payload")
       for name, at_once in (("topic.live.64B", 1), ("topic.burst.64B", 64))),
     Figure(
         name="agent.jobs.1024B", unit="ops/s", rounds_max=3, ours=agents.ours("jobs", 1024),

@@ -7,7 +7,6 @@ applications share two CPUs and sleep when idle.
 """
 import contextlib
 import os
-import statistics
 import typing
 
 import measure
@@ -25,8 +24,6 @@ BUSY_OFFERED = 10_000  # messages a second, of 16 KB
 
 # The keys for an end of what joins two nodes, by its socket and by whether it listens there.
 End = typing.Callable[[str, bool], Json]
-# Starts the nodes with these configurations, and the fabric.
-Start = typing.Callable[[TemporaryCluster, list[str]], None]
 
 
 def memif_end(socket: str, listens: bool) -> Json:
@@ -135,11 +132,6 @@ def handshakes(name: str) -> typing.Callable[[Context], float]:
     return sample
 
 
-def start_together(cluster: TemporaryCluster, configs: list[str]) -> None:
-    """Starts the nodes and the fabric in one process."""
-    cluster.start("cluster", cluster.program(CLUSTER), *configs).wait_for("ready")
-
-
 def start_apart(cluster: TemporaryCluster, configs: list[str]) -> None:
     """Starts a process for each node and one for the fabric."""
     cluster.fabric(len(configs))
@@ -147,28 +139,17 @@ def start_apart(cluster: TemporaryCluster, configs: list[str]) -> None:
         cluster.dataplane(config)
 
 
-def applications_round_trip(context: Context, start: Start) -> float:
+def fabric_round_trip(context: Context) -> float:
     """The p50 between two applications on one CPU. The nodes may use any CPU."""
-    with open_cluster(context, GENERATOR, CLUSTER, FABRIC, DATAPLANE) as cluster:
+    with open_cluster(context, GENERATOR, FABRIC, DATAPLANE) as cluster:
         configs = [cluster.config(node, (1, 2)) for node in (1, 2)]
-        start(cluster, configs)
+        start_apart(cluster, configs)
         cluster.generator("sink", "--node", configs[1], "--quiet",
                           prefix=measure.pinned(context.cpus[1])).wait_for("receives")
         result = measure.run(
             context, GENERATOR, "pingpong", "--node", configs[0], "--to", 2, "--quiet", "--json",
             "--duration", f"{context.seconds}s", cpu=context.cpus[1])
     return measure.pick(result["latency_ns"], "p50")
-
-
-def fabric_round_trip(
-        context: Context, figure: str = "pingpong.fabric.64B",
-        trip: typing.Callable[[Context, Start], float] = applications_round_trip) -> float:
-    """All in one process. The note has the result with a process for each."""
-    apart = context.memory.setdefault(f"{figure} apart", [])
-    apart.append(trip(context, start_apart))
-    context.notes[figure] = (
-        f"nodes and fabric in one process; with one each {statistics.median(apart) / 1e3:.0f} us")
-    return trip(context, start_together)
 
 
 def run_beside_slow(context: Context, size: int) -> measure.Json:

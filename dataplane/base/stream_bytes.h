@@ -1,13 +1,14 @@
 // Copying a burst of payloads toward another core. Whole cache lines go past this core's cache: an
 // ordinary store would first fetch each line from the other core, only to overwrite it. Short
 // payloads, few bytes that are waited for, and those for a near core (CoreDistance) are sooner
-// there by copy_bytes().
+// there by copy_payload(). So are those of a loop that sleeps, since it keeps changing its core.
 #pragma once
 
 #include <emmintrin.h>
 
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 
 #include "dataplane/base/copy_bytes.h"
 
@@ -34,6 +35,16 @@ inline void stream_bytes(std::byte* to, const std::byte* from, std::size_t size)
     _mm_stream_si128(target + 3, d);
   }
   copy_bytes(to + at, from + at, size - at);
+}
+
+// For payloads that are not streamed. libc's copy has the widest vectors of the machine.
+[[gnu::always_inline]] inline void copy_payload(std::byte* to, const std::byte* from,
+                                                std::size_t size) {
+  if (size > kCopyInlineBytesMax) {
+    std::memcpy(to, from, size);
+  } else {
+    copy_bytes(to, from, size);
+  }
 }
 
 inline void end_stream() { _mm_sfence(); }

@@ -97,7 +97,7 @@ std::uint32_t TransmitHalf::send_run(dist_net_outgoing_t* messages, std::uint32_
     if (streams) {
       stream_bytes(to, payload, messages[i].size);
     } else {
-      copy_bytes(to, payload, messages[i].size);
+      copy_payload(to, payload, messages[i].size);
     }
   }
   // While what was streamed leaves.

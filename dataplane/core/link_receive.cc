@@ -180,7 +180,8 @@ void Link::process_records(const FrameShape& shape, Incoming& in, Nanos now) {
   const std::byte* at = in.frame.bytes.data() + kFrameHeaderBytes;
   const std::byte* const end = at + shape.header.record_slots * kRecordSlotBytes;
   const std::byte* payload = end;
-  if (in.is_sole) at = postpone_controls(at, end, now);
+  // Behind a socket, a second wake-up for the outcome would cost more than postponing saves.
+  if (in.is_sole && config_.reply_wait == Nanos{}) at = postpone_controls(at, end, now);
   while (at < end) {
     std::size_t used = 1;
     switch (static_cast<RecordKind>(*at)) {

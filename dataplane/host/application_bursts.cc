@@ -131,7 +131,7 @@ std::size_t Application::on_messages(const InboundBurst& burst) {
   if (room == 0) return 0;
   const std::span payloads = burst.payloads.first(room);
   // Judged by the first payload; the others are mostly like it.
-  const bool streams = distance_.is_far() && is_worth_streaming(room, payloads.front().size());
+  const bool streams = !is_shown_near_ && is_worth_streaming(room, payloads.front().size());
   std::array<std::uint32_t, kLocalBurst> blocks;
   const std::size_t count = place(payloads, !streams, blocks);
   if (count == 0) return 0;
@@ -141,7 +141,7 @@ std::size_t Application::on_messages(const InboundBurst& burst) {
     if (streams) {
       stream_bytes(to, payloads[i].data(), payloads[i].size());
     } else {
-      copy_bytes(to, payloads[i].data(), payloads[i].size());
+      copy_payload(to, payloads[i].data(), payloads[i].size());
     }
   }
   describe(burst, std::span{blocks}.first(count));  // while what was streamed leaves

@@ -66,7 +66,7 @@ void Application::show_worth(Sender& sender) {
 
 // The program copies by it, too. It asks in each call, so the line is written for news only.
 void Application::show_distance() {
-  const bool is_near = !distance_.is_far();
+  const bool is_near = !config_.never_rings || !distance_.is_far();
   if (is_near == is_shown_near_) return;
   is_shown_near_ = is_near;
   control().verdict.is_near.store(is_near ? 1 : 0, std::memory_order_relaxed);

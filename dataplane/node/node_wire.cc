@@ -40,9 +40,9 @@ StackConfig stack_config(const NodeConfig& config, const Port& port, std::size_t
 }
 
 std::uint16_t Wire::burst_limit(const PortCapabilities& port) {
-  // A socket's burst costs a system call, and shall fill the 64 KB that one takes.
+  // On a socket, each acknowledgement costs a system call at both ends, so bursts are longer.
   const std::uint32_t packets =
-      port.is_socket ? kSocketBurstBytes / port.mtu : std::min(kBurstBytes / port.mtu, kBurst / 2U);
+      port.is_socket ? kSocketBurstBytes / port.mtu : std::min(kBurstBytes / port.mtu, 32U);
   return static_cast<std::uint16_t>(std::clamp<std::uint32_t>(packets, 1, kBurst));
 }
 

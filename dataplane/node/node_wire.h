@@ -92,11 +92,11 @@ class Wire {
   const WireStatistics& statistics() const { return statistics_; }
 
  private:
-  static constexpr std::uint16_t kBurst = 64;
+  static constexpr std::uint16_t kBurst = kSocketBurst;
   // A pass receives about this much, and sends as much for each link. More would make the two ends
   // of a link work in turns, and would push buffers out of the cache. Less would not spread the
   // fixed cost of a pass.
-  static constexpr std::uint32_t kBurstBytes = 48 * 1024, kSocketBurstBytes = 65 * 1024;
+  static constexpr std::uint32_t kBurstBytes = 48 * 1024, kSocketBurstBytes = 260 * 1024;
 
   static std::uint16_t burst_limit(const PortCapabilities& port);
   void send_frames(Link& link, const Stack::Destination& to, Nanos now);

@@ -39,13 +39,19 @@ std::uint16_t Queue::receive_burst(std::span<rte_mbuf*> out) {
   if (count == out.size()) return static_cast<std::uint16_t>(count);
   if (++bursts_ % kBurstsPerRareCheck == 0) count += receive_rare(out.subspan(count));
   count += receive_frames(out.subspan(count));
-  if (std::exchange(has_slept_, false) && count == 0) count = receive_rare(out);
+  // One wake-up without frames is usually a program's, which wants to send.
+  if (count != 0 || wakeups_ > 1) {
+    wakeups_ = 0;
+    if (count == 0) count = receive_rare(out);
+  }
   return static_cast<std::uint16_t>(count);
 }
 
 // The first datagram after a pause is likely to be alone, and to wait for an answer. So the system
-// call that would find the socket empty is left to the next burst.
+// call that would find the socket empty is left out, also in the next burst, which may send that
+// answer.
 std::size_t Queue::receive_frames(std::span<rte_mbuf*> out) {
+  if (std::exchange(skips_read_, false)) return 0;
   std::size_t count = 0;
   for (std::size_t i = 0; i < frame_sockets_; ++i) {
     const Socket& socket = sockets_[(bursts_ + i) % frame_sockets_];
@@ -54,6 +60,7 @@ std::size_t Queue::receive_frames(std::span<rte_mbuf*> out) {
       count += receiver_.take(out.subspan(count), statistics_);
     }
   }
+  skips_read_ = was_idle_ && count == 1;
   was_idle_ = count == 0;
   return count;
 }

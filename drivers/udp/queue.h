@@ -1,7 +1,8 @@
 // The sockets of one io lcore, as a queue of the udp port. Owned by that lcore.
 //
 // Each burst reads the sockets for frames, one for each address of the node. Discovery and ICMP
-// errors are rare, so epoll is asked about them only after a sleep, and now and then under load.
+// errors are rare, so epoll is asked about them only after wake-ups without frames, and now and
+// then under load.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +28,7 @@ class Queue final : public PortQueue {
   std::uint16_t transmit_burst(std::span<rte_mbuf*> packets) override;
   int wait_descriptor() const override { return events_.get(); }
   bool arm() override { return !receiver_.has_datagrams(); }
-  void disarm() override { has_slept_ = true; }
+  void disarm() override { ++wakeups_; }
   PortStatistics statistics() const override;
   std::uint64_t unroutable() const override { return sender_.unroutable(); }
 
@@ -39,7 +40,8 @@ class Queue final : public PortQueue {
   std::size_t frame_sockets_ = 0;  // at the front of sockets_
   FileDescriptor events_;          // epoll, with all of them
   std::uint32_t bursts_ = 0;
-  bool has_slept_ = false;
+  std::uint32_t wakeups_ = 0;  // since frames arrived, or epoll was asked
+  bool skips_read_ = false;
   bool was_idle_ = true;  // the latest burst had no frames
   PortStatistics statistics_;
   Sender sender_;

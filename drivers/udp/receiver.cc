@@ -3,6 +3,8 @@
 #include <netinet/udp.h>
 #include <rte_mbuf.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -33,7 +35,8 @@ std::optional<Reading<Option>> read_socket(const Socket& socket, std::span<std::
   iovec room{buffer.data(), buffer.size()};
   alignas(cmsghdr) std::array<std::byte, CMSG_SPACE(sizeof(Option) + sizeof peer)> control;
   msghdr message{&peer, sizeof peer, &room, 1, control.data(), control.size(), 0};
-  const ssize_t size = ::recvmsg(socket.descriptor.get(), &message, flags);
+  // Not by libc, whose two locked instructions for cancellation would be a tenth of an empty poll.
+  const ssize_t size = ::syscall(SYS_recvmsg, socket.descriptor.get(), &message, flags);
   if (size < 0) return std::nullopt;
   Reading<Option> reading{endpoint_of(peer), buffer.first(static_cast<std::size_t>(size))};
   const cmsghdr* const header = CMSG_FIRSTHDR(&message);

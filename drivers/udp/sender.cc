@@ -55,27 +55,36 @@ std::size_t collect_run(std::span<rte_mbuf* const> packets, const UdpDatagram& f
 }
 
 // One datagram for each payload. Returns 0 or the errno.
-int send_datagrams(const Socket& socket, const IpEndpoint& to, std::span<iovec> payloads) {
+int send_once(const Socket& socket, const IpEndpoint& to, std::span<iovec> payloads) {
   SocketAddress address = socket_address(to, socket.interface);
+  const int descriptor = socket.descriptor.get();
+  if (payloads.size() == 1) {
+    const iovec& only = payloads.front();
+    return ::sendto(descriptor, only.iov_base, only.iov_len, 0, &address.any, sizeof address) >= 0
+               ? 0
+               : errno;
+  }
   msghdr message{.msg_name = &address,
                  .msg_namelen = sizeof address,
                  .msg_iov = payloads.data(),
                  .msg_iovlen = payloads.size()};
   const auto size = static_cast<std::uint16_t>(payloads.front().iov_len);
   alignas(cmsghdr) std::array<std::byte, CMSG_SPACE(sizeof size)> control{};
-  if (payloads.size() > 1) {
-    message.msg_control = control.data();
-    message.msg_controllen = control.size();
-    cmsghdr* const option = CMSG_FIRSTHDR(&message);
-    option->cmsg_len = CMSG_LEN(sizeof size);
-    option->cmsg_level = SOL_UDP;
-    option->cmsg_type = UDP_SEGMENT;
-    std::memcpy(CMSG_DATA(option), &size, sizeof size);
-  }
-  if (::sendmsg(socket.descriptor.get(), &message, 0) >= 0) return 0;
-  if (errno == EAGAIN || errno == ENOBUFS) return errno;
-  // An ICMP error about an earlier datagram, to any peer, fails the next call once.
-  return ::sendmsg(socket.descriptor.get(), &message, 0) >= 0 ? 0 : errno;
+  message.msg_control = control.data();
+  message.msg_controllen = control.size();
+  cmsghdr* const option = CMSG_FIRSTHDR(&message);
+  option->cmsg_len = CMSG_LEN(sizeof size);
+  option->cmsg_level = SOL_UDP;
+  option->cmsg_type = UDP_SEGMENT;
+  std::memcpy(CMSG_DATA(option), &size, sizeof size);
+  return ::sendmsg(descriptor, &message, 0) >= 0 ? 0 : errno;
+}
+
+// An ICMP error about an earlier datagram, to any peer, fails the next call once.
+int send_datagrams(const Socket& socket, const IpEndpoint& to, std::span<iovec> payloads) {
+  const int error = send_once(socket, to, payloads);
+  return error == 0 || error == EAGAIN || error == ENOBUFS ? error
+                                                           : send_once(socket, to, payloads);
 }
 
 }  // namespace

@@ -35,7 +35,11 @@ void exchange(const dist_net_options_t& options, std::uint32_t type) {
     while (dist_net_receive(context, &in, 1) != 1) wait_somehow(context, number % 3);
     RR_CHECK(in.size == sizeof number && std::memcmp(in.payload, &number, in.size) == 0);
     dist_net_release(context, &in, 1);
-    if (number % 500 == 0) std::this_thread::sleep_for(std::chrono::milliseconds(5));
+    // This call blocks without polling, until the node's own thread has answered.
+    if (number % 100 == 0) {
+      RR_CHECK(dist_net_bind(context, 10 + type + number, DIST_NET_BIND_SHARED) ==
+               DIST_NET_SUCCESS);
+    }
   }
   dist_net_close(context);
 }

@@ -34,10 +34,12 @@ with ringroad.Registry(1) as registry:
     assert registry.read_log(position) == [(position, b"entry")]
     assert error_of(large).code == 8  # DIST_REGISTRY_TOO_LARGE
     print("written", flush=True)
-    while not os.path.exists(sys.argv[1]):
+    deadline = time.monotonic() + 120
+    while not os.path.exists(sys.argv[1]) and time.monotonic() < deadline:
         time.sleep(0.01)
     hopeless = registry.put_nowait("key", "value", timeout=0.5)
     while not hopeless.done():
+        assert time.monotonic() < deadline
         time.sleep(0.01)
     assert error_of(hopeless)
 """
