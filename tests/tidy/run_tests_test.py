@@ -136,7 +136,7 @@ def test_list_of_skips():
     rules, holds = allowed_skips.read_rules(), allowed_skips.conditions(False)
     assert {rule.condition for rule in rules} == set(holds)
     for is_user in (False, True):
-        here = holds | {"not-root": is_user}
+        here = holds | {"not-root": is_user, "not-ci": False}
         assert allowed_skips.is_allowed("making a tap takes root", rules, here) == is_user
     for reason in ("", "tshark is not installed"):
         assert not allowed_skips.is_allowed(reason, rules, dict.fromkeys(holds, True))
