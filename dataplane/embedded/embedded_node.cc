@@ -56,8 +56,8 @@ void wait_until(const std::function<bool()>& is_done, Nanos timeout) {
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<EmbeddedNode>> EmbeddedNode::start(const NodeConfig& config,
-                                                                  Log log) {
+absl::StatusOr<std::unique_ptr<EmbeddedNode>> EmbeddedNode::start(const NodeConfig& config, Log log,
+                                                                  bool is_held) {
   static std::atomic_flag was_called;
   if (was_called.test_and_set()) {
     return absl::AbortedError("DPDK starts only once in a process; mend: start the program again");
@@ -66,9 +66,9 @@ absl::StatusOr<std::unique_ptr<EmbeddedNode>> EmbeddedNode::start(const NodeConf
   std::future<absl::Status> started = node->started_.get_future();
   {
     const client::SignalsBlocked blocked;
-    node->thread_ = std::thread([self = node.get(), config] {
+    node->thread_ = std::thread([self = node.get(), config, is_held] {
       pthread_setname_np(pthread_self(), "rr-io-0");
-      if (const absl::Status status = self->run(config); !status.ok()) {
+      if (const absl::Status status = self->run(config, is_held); !status.ok()) {
         self->started_.set_value(status);
       }
     });
@@ -83,13 +83,14 @@ EmbeddedNode::~EmbeddedNode() {
 }
 
 // An error means that the node did not start.
-absl::Status EmbeddedNode::run(const NodeConfig& config) {
+absl::Status EmbeddedNode::run(const NodeConfig& config, bool is_held) {
   const auto runtime =
       Runtime::create(config, {.on_event = [this](const std::string& text) { log(text); }});
   if (!runtime.ok()) return runtime.status();
   runtime_ = runtime->get();
   const auto consensus = consensus::ConsensusThreads::start(config, *runtime_);
   if (!consensus.ok()) return consensus.status();
+  if (is_held) runtime_->loop().remove(runtime_->node());
   // Never freed: contexts may outlive the node, and threads may outlive main().
   static auto* const borrower = new Borrower;
   borrower->install(runtime_->loop());

@@ -22,8 +22,11 @@ class EmbeddedNode {
   // Called by the node's threads, one at a time.
   using Log = std::function<void(const std::string&)>;
 
-  // kAborted: this process has called it before.
-  static absl::StatusOr<std::unique_ptr<EmbeddedNode>> start(const NodeConfig& config, Log log);
+  // kAborted: this process has called it before. A node that `is_held` lets programs attach and
+  // bind, but has no links until resume().
+  static absl::StatusOr<std::unique_ptr<EmbeddedNode>> start(const NodeConfig& config, Log log,
+                                                             bool is_held = false);
+  absl::Status resume() { return runtime_->loop().add(runtime_->node()); }
   // Stops the node in order.
   ~EmbeddedNode();
 
@@ -32,7 +35,7 @@ class EmbeddedNode {
  private:
   explicit EmbeddedNode(Log log) : log_(std::move(log)) {}
 
-  absl::Status run(const NodeConfig& config);
+  absl::Status run(const NodeConfig& config, bool is_held);
   void supervise(consensus::ConsensusThreads* consensus);
   void log(const std::string& text);
 

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <span>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -42,12 +43,12 @@ class ApplicationDriver final : public Host {
 
   absl::Status learn(const NodeChoice& choice, std::optional<std::uint32_t> spin_us);
   const Surroundings& node() const override { return facts_; }
+  absl::Status bind(const Role& role) override;
   absl::Status run(Role& role) override;
   void stop() override { stop_.store(true, std::memory_order_relaxed); }
 
  private:
   class Attached;
-  absl::Status bind(const Role& role);
   absl::StatusOr<std::uint32_t> receive(Role& role);
   bool give_next(Role& role);
   absl::StatusOr<std::uint32_t> collect_outcomes(Role& role);
@@ -58,6 +59,7 @@ class ApplicationDriver final : public Host {
   dist_net_context_t* context_;
   Surroundings facts_;
   host::Spin spin_ = host::spin_on(std::thread::hardware_concurrency());
+  bool is_bound_ = false;
   std::atomic<bool> stop_{false};
   std::vector<dist_net_message_t> received_;  // taken from the node, not all given to the role yet
   std::size_t received_from_ = 0, received_end_ = 0;  // those of them that it has not had
@@ -151,6 +153,7 @@ absl::Status ApplicationDriver::learn(const NodeChoice& choice,
 }
 
 absl::Status ApplicationDriver::bind(const Role& role) {
+  if (std::exchange(is_bound_, true)) return absl::OkStatus();
   for (const Role::Binding& binding : role.bindings()) {
     const auto mode = binding.shared ? DIST_NET_BIND_SHARED : DIST_NET_BIND_EXCLUSIVE;
     const auto error = dist_net_bind(context_, binding.type.value, mode);

@@ -40,6 +40,8 @@ class Host {
   virtual const Surroundings& node() const = 0;
   // Once, before run(). node() may tell more after it.
   virtual absl::Status start() { return absl::OkStatus(); }
+  // Binds the role's types ahead of run(), which does it otherwise.
+  virtual absl::Status bind(const Role& /*role*/) { return absl::OkStatus(); }
   // Drives the role in the calling thread until it is done, or stop(). An error if the dataplane
   // went away, or a type is taken.
   virtual absl::Status run(Role& role) = 0;

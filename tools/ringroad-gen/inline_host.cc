@@ -53,7 +53,7 @@ class InlineHost final : public Host {
 
 absl::Status InlineHost::start() {
   const bool encrypts = config_.security.tls_enabled;
-  auto node = EmbeddedNode::start(config_, [](const std::string& /*text*/) {});
+  auto node = EmbeddedNode::start(config_, [](const std::string& /*text*/) {}, /*is_held=*/true);
   if (!node.ok()) return node.status();
   node_ = *std::move(node);
   runtime_ = &node_->runtime();
@@ -82,6 +82,9 @@ absl::Status InlineHost::start() {
 // This thread polls the node, so it runs where the io lcore would.
 absl::Status InlineHost::run(Role& role) {
   run_on(runtime_->plan().cpus_of(CpuRole::kIo));
+  // A peer sends as soon as the link is up.
+  if (auto status = program_->bind(role); !status.ok()) return status;
+  if (auto status = node_->resume(); !status.ok()) return status;
   return program_->run(role);
 }
 

@@ -15,6 +15,14 @@ from local_cluster.program import Program  # noqa: E402  pylint: disable=wrong-i
 # Nothing is downloaded: the packages were built here, so that their dependencies are installed.
 APT = ("apt-get -qq -y --no-install-recommends -o Dpkg::Use-Pty=0 "
        "-o Dpkg::Options::=--force-unsafe-io -o Dpkg::Options::=--path-include=/usr/share/doc/*")
+EMBEDDED_PROGRAM = """#include <dist_embedded.h>
+#include <stdio.h>
+int main(void) {
+  dist_embedded_t* node;
+  if (dist_embedded_start("node-1.json", NULL, NULL, &node)) return puts(dist_net_last_error()), 1;
+  dist_embedded_stop(node);
+}
+"""
 PROGRAM = """#include <dist_net.h>
 #include <stdio.h>
 int main(void) { return puts(dist_net_strerror(DIST_NET_SUCCESS)) < 0; }
@@ -97,6 +105,14 @@ def test_packages_install_run_and_go(scene: harness.Scene) -> None:
     told = in_root(scene, "cc main.c -o /tmp/main $(pkg-config --cflags --libs ringroad); "
                           "/tmp/main; /usr/bin/python3 -c 'import ringroad; ringroad.Node(9)' || :")
     assert "DIST_NET_SUCCESS" in told and "DIST_NET_UNAVAILABLE" in told, told
+
+    with open(scene.path("packages/host.c"), "w", encoding="ascii") as file:
+        file.write(EMBEDDED_PROGRAM)
+    scene.config(1, [], ports=[{"kind": "null"}], host={"socket": "/tmp/embedded.sock"})
+    shutil.move(scene.path("node-1.json"), scene.path("packages"))
+    in_root(scene, f"{APT} install ./embedded/*.deb; "
+                   "cc host.c -o /tmp/host $(pkg-config --cflags --libs ringroad-embedded); "
+                   "/tmp/host")
 
     in_root(scene, "cd /usr/share/doc/ringroad/examples; "
                    "cc -fsyntax-only *.c $(pkg-config --cflags ringroad); "
