@@ -54,6 +54,9 @@ class StreamTrial:
                            for number in re.findall(rb"on trial (\d+) ", data)}
                     for node in self.cluster.ids}
             whole = [node for node in held if held[node] >= self.needed()]
+            for node in (node for node in held if held[node] and node not in whole):
+                # A peer's batch for a gap may have covered damage behind it. The scrub is slow.
+                self.read(node)
             return len(whole) == sum(map(bool, held.values())) == self.copies and whole
 
         return wait(keepers, LONG, f"{self.copies} whole copies of the topic on trial")

@@ -108,7 +108,7 @@ def test_packages_install_run_and_go(scene: harness.Scene) -> None:
 
     with open(scene.path("packages/host.c"), "w", encoding="ascii") as file:
         file.write(EMBEDDED_PROGRAM)
-    scene.config(1, [], ports=[{"kind": "null"}], host={"socket": "/tmp/embedded.sock"})
+    scene.config(1, [], sockets="/tmp")
     shutil.move(scene.path("node-1.json"), scene.path("packages"))
     in_root(scene, f"{APT} install ./embedded/*.deb; "
                    "cc host.c -o /tmp/host $(pkg-config --cflags --libs ringroad-embedded); "
