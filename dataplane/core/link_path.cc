@@ -23,6 +23,21 @@ std::uint32_t frames_due(std::uint32_t share) {
   return std::min(share, kMost) * kHeldFramesShares / static_cast<std::uint32_t>(kPriorities);
 }
 
+// Whether a message and the unresolved ones before it take at most `due` frames. The oldest fits.
+bool fits_behind_older(const SendStream& stream, std::uint64_t sequence, bool is_whole,
+                       std::uint32_t fragment_bytes, std::uint64_t due) {
+  const std::uint32_t each =
+      stream.has_cut() ? std::min(stream.cut_bytes, fragment_bytes) : fragment_bytes;
+  const auto frames_of = [&](std::uint64_t at) { return stream.length(at) / each + 1; };
+  std::uint64_t frames = is_whole ? 1 : frames_of(sequence);
+  std::uint64_t at = stream.first_unresolved(stream.base, sequence);
+  for (; at < sequence; at = stream.first_unresolved(at + 1, sequence)) {
+    frames += frames_of(at);
+    if (frames > due) return false;
+  }
+  return true;
+}
+
 }  // namespace
 
 // Both ends come to the same sizes, so what one sends is cut as the other has reserved room for.
@@ -134,20 +149,12 @@ bool Link::may_begin(const SendStream& stream) const {
   const bool is_whole = message.length <= whole_bytes_max_;
   if (is_whole && !stream.has_cut()) return true;
   if (!is_keepable(message)) return false;
-  const std::uint32_t each =
-      stream.has_cut() ? std::min(stream.cut_bytes, fragment_bytes_) : fragment_bytes_;
-  const auto frames_of = [each](std::uint32_t bytes) { return bytes / each + 1; };
-  const std::uint64_t due = frames_due(peer_limits_.message_fragments_max);
-  std::uint64_t frames = is_whole ? 1 : frames_of(message.length);
-  std::uint64_t at = stream.first_unresolved(stream.base, stream.next);
-  for (; at < stream.next; at = stream.first_unresolved(at + 1, stream.next)) {
-    frames += frames_of(stream.length(at));
-    if (frames > due) return false;
-  }
-  return true;
+  return fits_behind_older(stream, stream.next, is_whole, fragment_bytes_,
+                           frames_due(peer_limits_.message_fragments_max));
 }
 
-// Whether the oldest of what was lost fits the path now.
+// Whether the oldest of what was lost fits the path now. Its parts must not take the peer's room
+// from an older message, whose loss may be found later.
 bool Link::may_repeat(SendStream& stream) const {
   std::uint64_t sequence = stream.first_lost();
   if (const LostFragment* fragment = stream.first_lost_fragment()) {
@@ -155,7 +162,11 @@ bool Link::may_repeat(SendStream& stream) const {
   } else if (sequence == stream.next) {
     return true;
   }
-  return is_keepable(stream.messages().traits(sequence));
+  const MessageTraits& message = stream.messages().traits(sequence);
+  return is_keepable(message) &&
+         (!stream.has_cut() ||
+          fits_behind_older(stream, sequence, message.length <= whole_bytes_max_, fragment_bytes_,
+                            frames_due(peer_limits_.message_fragments_max)));
 }
 
 // Whether the peer may have left the frame for want of room: then the path did not lose it.
