@@ -92,7 +92,7 @@ absl::Status EmbeddedNode::run(const NodeConfig& config, bool is_held) {
   if (!consensus.ok()) return consensus.status();
   if (is_held) runtime_->loop().remove(runtime_->node());
   // Never freed: contexts may outlive the node, and threads may outlive main().
-  static auto* const borrower = new Borrower;
+  static auto* borrower = new Borrower;
   borrower->install(runtime_->loop());
   const std::jthread supervisor([this, &consensus] { supervise(consensus->get()); });
   started_.set_value(absl::OkStatus());

@@ -19,15 +19,15 @@ void die(const char* what, const char* why) {
   _Exit(1);
 }
 
-struct options read_options(int argc, char** argv) {
-  static const struct option known[] = {{"address", 1, NULL, 'a'}, {"peer", 1, NULL, 'n'},
-                                        {"size", 1, NULL, 'b'},    {"seconds", 1, NULL, 's'},
-                                        {"warmup", 1, NULL, 'u'},  {"rate", 1, NULL, 'r'},
-                                        {"window", 1, NULL, 'w'},  {"poll", 0, NULL, 'p'},
-                                        {"pid", 1, NULL, 'i'},     {0}};
-  struct options options = {.size = 64, .seconds = 1, .warmup_seconds = 0.2, .window = 1000};
+struct Options read_options(int argc, char** argv) {
+  static const struct option kKnown[] = {{"address", 1, NULL, 'a'}, {"peer", 1, NULL, 'n'},
+                                         {"size", 1, NULL, 'b'},    {"seconds", 1, NULL, 's'},
+                                         {"warmup", 1, NULL, 'u'},  {"rate", 1, NULL, 'r'},
+                                         {"window", 1, NULL, 'w'},  {"poll", 0, NULL, 'p'},
+                                         {"pid", 1, NULL, 'i'},     {0}};
+  struct Options options = {.size = 64, .seconds = 1, .warmup_seconds = 0.2, .window = 1000};
   bool is_wrong = false;
-  for (int key; (key = getopt_long(argc, argv, "", known, NULL)) != -1;) {
+  for (int key; (key = getopt_long(argc, argv, "", kKnown, NULL)) != -1;) {
     const double number = optarg == NULL ? 0 : strtod(optarg, NULL);
     if (key == 'a') options.address = optarg;
     if (key == 'n') options.peer = (uint32_t)number;
@@ -58,7 +58,7 @@ static uint64_t read_clock(clockid_t clock) {
 
 uint64_t now_ns(void) { return read_clock(CLOCK_MONOTONIC); }
 
-static uint64_t cpu_ns(const struct options* options) {
+static uint64_t cpu_ns(const struct Options* options) {
   uint64_t sum = read_clock(CLOCK_PROCESS_CPUTIME_ID);
   for (int i = 0; i < options->pid_count; ++i) {
     clockid_t clock;
@@ -68,7 +68,7 @@ static uint64_t cpu_ns(const struct options* options) {
   return sum;
 }
 
-int open_tcp(const struct options* options, bool listens) {
+int open_tcp(const struct Options* options, bool listens) {
   char host[16] = "", port[6] = "";
   struct sockaddr_in at = {.sin_family = AF_INET};
   if (sscanf(options->address, "%15[^:]:%5s", host, port) != 2 ||
@@ -135,7 +135,7 @@ static uint64_t run_for(double seconds, uint64_t (*step)(void)) {
   return count;
 }
 
-void measure(const struct options* options, uint64_t (*step)(void)) {
+void measure(const struct Options* options, uint64_t (*step)(void)) {
   run_for(0, step); /* the connection may take a while */
   run_for(options->warmup_seconds, step);
   is_measuring = true;

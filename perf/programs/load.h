@@ -8,7 +8,7 @@
 
 enum { kPidsMax = 32 };
 
-struct options {
+struct Options {
   const char* role;
   const char* address; /* a node's configuration, or HOST:PORT */
   uint32_t peer;       /* a node id */
@@ -21,12 +21,12 @@ struct options {
 };
 
 /* Exits on a wrong command line. */
-struct options read_options(int argc, char** argv);
+struct Options read_options(int argc, char** argv);
 _Noreturn void die(const char* what, const char* why);
 
 uint64_t now_ns(void);
 /* A TCP connection with options->address, without Nagle's algorithm. */
-int open_tcp(const struct options* options, bool listens);
+int open_tcp(const struct Options* options, bool listens);
 
 /* Writes each byte of the message with this number. Another function compares each, or exits. */
 void write_message(void* message, size_t size, uint64_t number);
@@ -34,7 +34,7 @@ void check_message(const void* message, size_t size, uint64_t number);
 
 /* Calls step() through the warm-up and the measured time, and prints the result as JSON. step()
  * returns how many messages it has finished, and may call record_latency(). */
-void measure(const struct options* options, uint64_t (*step)(void));
+void measure(const struct Options* options, uint64_t (*step)(void));
 void record_latency(uint64_t ns);
 
 #endif

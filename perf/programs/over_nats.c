@@ -7,7 +7,7 @@
 #include "perf/programs/transport.h"
 
 enum { kGrantsAhead = 4 };
-static const struct options* given;
+static const struct Options* given;
 static natsConnection* connection;
 static natsSubscription* subscription;
 static const char* peer_subject;
@@ -17,7 +17,7 @@ static void must(natsStatus status) {
   if (status != NATS_OK) die("nats", natsStatus_GetText(status));
 }
 
-void open_transport(const struct options* options, bool listens) {
+void open_transport(const struct Options* options, bool listens) {
   given = options;
   is_stream = strcmp(options->role, "source") == 0 || strcmp(options->role, "sink") == 0;
   peer_subject = listens ? "b" : "a";

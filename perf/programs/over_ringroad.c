@@ -6,7 +6,7 @@
 
 #include "perf/programs/transport.h"
 
-static const struct options* given;
+static const struct Options* given;
 static dist_net_context_t* context;
 static dist_net_outgoing_t outgoing[kBatchMax];
 
@@ -18,7 +18,7 @@ static void wait_for_event(void) {
   if (!given->polls) must(dist_net_wait(context, -1) == DIST_NET_SUCCESS);
 }
 
-void open_transport(const struct options* options, bool listens) {
+void open_transport(const struct Options* options, bool listens) {
   static _Alignas(64) char payloads[kBatchBytes];
   enum { kType = 7 };
   given = options;

@@ -5,10 +5,10 @@
 
 #include "perf/programs/transport.h"
 
-static const struct options* given;
+static const struct Options* given;
 static int stream;
 
-void open_transport(const struct options* options, bool listens) {
+void open_transport(const struct Options* options, bool listens) {
   given = options;
   stream = open_tcp(options, listens);
 }

@@ -5,14 +5,14 @@
 
 #include "perf/programs/transport.h"
 
-static const struct options* given;
+static const struct Options* given;
 static void* pair;
 
 static void must(bool is_done) {
   if (!is_done) die("zeromq", zmq_strerror(errno));
 }
 
-void open_transport(const struct options* options, bool listens) {
+void open_transport(const struct Options* options, bool listens) {
   given = options;
   char address[64];
   snprintf(address, sizeof address, "tcp://%s", options->address);

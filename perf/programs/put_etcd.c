@@ -8,7 +8,7 @@
 
 #include "perf/programs/puts.h"
 
-static struct request {
+static struct Request {
   uint8_t bytes[8192 + 32];
   size_t size, sent;
 } requests[kSlotsMax];
@@ -19,7 +19,7 @@ static uint32_t finished[kSlotsMax], finished_count;
 static ssize_t read_body(nghttp2_session* unused, int32_t stream, uint8_t* out, size_t room,
                          uint32_t* flags, nghttp2_data_source* source, void* user) {
   (void)unused, (void)stream, (void)user;
-  struct request* const request = source->ptr;
+  struct Request* const request = source->ptr;
   const size_t left = request->size - request->sent, size = left < room ? left : room;
   memcpy(out, request->bytes + request->sent, size);
   request->sent += size;
@@ -33,13 +33,13 @@ static int on_header(nghttp2_session* own, const nghttp2_frame* frame, const uin
   (void)name_size, (void)value_size, (void)flags, (void)user;
   if (strcmp((const char*)name, "grpc-status") != 0) return 0;
   if (strcmp((const char*)value, "0") != 0) die("etcd: gRPC status", (const char*)value);
-  const struct request* const request =
+  const struct Request* const request =
       nghttp2_session_get_stream_user_data(own, frame->hd.stream_id);
   finished[finished_count++] = (uint32_t)(request - requests);
   return 0;
 }
 
-void open_store(const struct options* options) {
+void open_store(const struct Options* options) {
   static char buffer[1 << 16];
   connection = fdopen(open_tcp(options, false), "w");
   if (connection == NULL) die("fdopen", strerror(errno));
@@ -64,14 +64,14 @@ static uint8_t* write_field(uint8_t* at, unsigned field, const void* bytes, size
   {(uint8_t*)(name), (uint8_t*)(value), sizeof(name) - 1, sizeof(value) - 1, 0}
 
 void start_put(uint32_t slot, const char* key, const void* value, size_t size) {
-  static const nghttp2_nv headers[] = {HEADER(":method", "POST"),
-                                       HEADER(":scheme", "http"),
-                                       HEADER(":authority", "etcd"),
-                                       HEADER(":path", "/etcdserverpb.KV/Put"),
-                                       HEADER("content-type", "application/grpc"),
-                                       HEADER("te", "trailers")};
+  static const nghttp2_nv kHeaders[] = {HEADER(":method", "POST"),
+                                        HEADER(":scheme", "http"),
+                                        HEADER(":authority", "etcd"),
+                                        HEADER(":path", "/etcdserverpb.KV/Put"),
+                                        HEADER("content-type", "application/grpc"),
+                                        HEADER("te", "trailers")};
   enum { kPrefixBytes = 5 }; /* of gRPC: a flag, and the length */
-  struct request* const request = &requests[slot];
+  struct Request* const request = &requests[slot];
   uint8_t* const body = request->bytes + kPrefixBytes;
   const size_t length =
       (size_t)(write_field(write_field(body, 1, key, kKeyBytes), 2, value, size) - body);
@@ -80,8 +80,8 @@ void start_put(uint32_t slot, const char* key, const void* value, size_t size) {
   request->size = kPrefixBytes + length;
   request->sent = 0;
   const nghttp2_data_provider provider = {{.ptr = request}, read_body};
-  const int stream = nghttp2_submit_request(session, NULL, headers,
-                                            sizeof headers / sizeof *headers, &provider, request);
+  const int stream = nghttp2_submit_request(session, NULL, kHeaders,
+                                            sizeof kHeaders / sizeof *kHeaders, &provider, request);
   if (stream < 0) die("etcd", nghttp2_strerror(stream));
 }
 

@@ -9,7 +9,7 @@ static void must(dist_registry_error_t error) {
   if (error != DIST_REGISTRY_OK) die("ringroad", dist_registry_strerror(error));
 }
 
-void open_store(const struct options* options) {
+void open_store(const struct Options* options) {
   if (dist_registry_open(&(dist_net_options_t){.config_file = options->address}, &registry) !=
       DIST_NET_SUCCESS) {
     die("ringroad", dist_net_last_error());

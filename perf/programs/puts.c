@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-static struct options options;
+static struct Options options;
 static char keys[kSlotsMax][16];
 static uint64_t started_ns[kSlotsMax];
 

@@ -6,7 +6,7 @@
 
 enum { kSlotsMax = 1024, kKeyBytes = 9 };
 
-void open_store(const struct options* options);
+void open_store(const struct Options* options);
 /* Copies key and value. A slot has one put in flight. */
 void start_put(uint32_t slot, const char* key, const void* value, size_t size);
 /* Waits until puts have succeeded, and writes their slots. Returns how many. */

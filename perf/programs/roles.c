@@ -10,7 +10,7 @@
 
 #include "perf/programs/transport.h"
 
-static struct options options;
+static struct Options options;
 static uint64_t next;     /* the number of the next message */
 static uint64_t start_ns; /* when message 0 is due */
 

@@ -15,9 +15,9 @@ static int is_mode(const char* name) {
 }
 
 int setsockopt(int socket, int level, int name, const void* value, socklen_t size) {
-  static const int small = 32 * 1024;
+  static const int kSmall = 32 * 1024;
   if (level == SOL_SOCKET && (name == SO_RCVBUF || name == SO_RCVBUFFORCE) && is_mode("small")) {
-    value = &small;
+    value = &kSmall;
   }
   return (int)syscall(SYS_setsockopt, socket, level, name, value, size);
 }
