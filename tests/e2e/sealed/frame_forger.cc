@@ -10,6 +10,7 @@
 #include <sys/prctl.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cinttypes>
@@ -147,8 +148,10 @@ int run(const memif::Config& config, std::int64_t rate) {
     (void)port.service(now);
     if (port.is_connected()) {
       if (begun == kNever) begun = now;
-      // Frames without room in the ring go in the next turn.
-      const std::int64_t due = (now - begun).count / 1'000 * rate / 1'000'000;
+      // Frames without room in the ring go in the next turn. A turn is bounded: in a slow build
+      // the backlog only grows, and a signal would go unnoticed.
+      const std::int64_t due =
+          std::min((now - begun).count / 1'000 * rate / 1'000'000, sent + 1'000);
       for (; sent < due; ++sent) {
         const memif::TransmitBuffer packet = forger.make();
         if (port.transmit({&packet, 1}) == 0) break;
