@@ -17,7 +17,8 @@ namespace {
 // A full fence that g++ takes under ThreadSanitizer, too.
 void fence() { __sync_synchronize(); }
 
-constexpr std::int64_t kCrowdedSleeps = 20;  // as many sleeps without a signal in one
+constexpr std::int64_t kCrowdedSleeps = 20;    // as many sleeps without a signal in one
+constexpr std::uint32_t kExchangeWorkMax = 4;  // of a pass that handles a single message
 constexpr Nanos kPassCredit = milliseconds(1), kLivelyCredit = milliseconds(100);
 
 // One writer: a load and a store, not a locked instruction.
@@ -83,18 +84,18 @@ void Loop::set_idle(IdlePolicy idle) {
 
 [[gnu::hot]] bool Loop::pass() {
   const Nanos now = clock_.now();
-  count_time(now - started_, was_busy_ ? now - pass_started_ : Nanos{});
+  count_time(now - started_, work_ != 0 ? now - pass_started_ : Nanos{});
   pass_started_ = now;
   calls_.poll();
   std::uint32_t work = 0;
   for (Pollable* member : members_) work += member->poll(now);
-  was_busy_ = work != 0;
+  work_ = work;
   count(counters_.passes);
-  if (was_busy_) {
+  if (work != 0) {
     last_work_ = now;
     count(counters_.busy_passes);
   }
-  return was_busy_;
+  return work != 0;
 }
 
 [[gnu::hot]] void Loop::run() {
@@ -103,15 +104,13 @@ void Loop::set_idle(IdlePolicy idle) {
   calls_.begin();
   if (loan_ != nullptr) loan_->open();
   while (!is_stopping_.load(std::memory_order_relaxed)) {
-    const bool was_busy = pass();
+    pass();
     if (loan_ != nullptr && loan_->is_requested()) [[unlikely]] {
       // The thread that has asked may not be back soon. So what it has sent leaves first.
       pass();
       loan_->lend(is_stopping_);
-    } else if (!was_busy && options_.idle == IdlePolicy::kAdaptive) {
-      const Nanos now = pass_started_;
-      const bool spins = is_lively(now) && !options_.spin.is_over(now - last_work_, now);
-      if (spins || !sleep(now)) options_.spin.pause();
+    } else if (options_.idle == IdlePolicy::kAdaptive) {
+      rest(pass_started_);
     }
     // kPoll looks again at once: its CPU is its own, and a pause is 40 to 140 cycles of every
     // message's way (perf/run --only pingpong.memif).
@@ -126,6 +125,21 @@ void Loop::count_time(Nanos run, Nanos busy) {
 }
 
 // ---- sleep ----
+
+// After a pass of an adaptive loop: continues, spins or sleeps.
+void Loop::rest(Nanos now) {
+  if (work_ > kExchangeWorkMax) return;
+  host::Spin& spin = options_.spin;
+  const bool may_spin = is_lively(now) && now >= spin.crowded_until;
+  // Programs have the default slice, and a loop that yields to them needs the same.
+  const bool yields = may_spin && spin.yields;
+  if (std::exchange(has_default_slice_, yields) != yields) set_slice(yields ? 0 : kSliceNs);
+  if (work_ != 0) {
+    if (yields) spin.pause();  // the receiver of that one message may be waiting for this CPU
+  } else if ((may_spin && !spin.is_over(now - last_work_, now)) || !sleep(now)) {
+    spin.pause();
+  }
+}
 
 // Whether more than a thousand passes a second had work lately. Each earns credit, which runs out.
 bool Loop::is_lively(Nanos now) {

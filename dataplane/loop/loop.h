@@ -78,6 +78,7 @@ class Loop {
   absl::Status open();
   absl::Status admit(Pollable& member);
   absl::Status watch(int descriptor, Pollable* member);
+  void rest(Nanos now);
   bool is_lively(Nanos now);
   bool sleep(Nanos now);
   Nanos wake_time(Nanos now) const;
@@ -89,8 +90,9 @@ class Loop {
   LoopLoan* loan_ = nullptr;
   LoopClock clock_;
   Nanos started_, pass_started_, last_work_;
-  bool was_busy_ = false;  // the latest pass
-  Nanos credit_until_;     // see is_lively()
+  std::uint32_t work_ = 0;  // of the latest pass
+  bool has_default_slice_ = false;
+  Nanos credit_until_;  // see is_lively()
   std::uint64_t passes_credited_ = 0;
   LoopCalls calls_;
   std::atomic<bool> is_stopping_{false};

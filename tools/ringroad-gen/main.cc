@@ -56,7 +56,7 @@ int main(int argc, char** argv) {
   if (!options.report.folder.empty()) return write_report(options.report);
   block_stop_signals();
   signal(SIGPIPE, SIG_IGN);
-  become_prompt();
+  use_exact_timers();
   if (options.mode == Mode::kConsensus) return run_consensus(options);
   const auto host =
       options.is_inline ? host_inline(options) : attach_to(options.node, options.spin_us);
