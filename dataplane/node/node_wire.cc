@@ -51,6 +51,7 @@ Wire::Wire(const Port& port, PortQueue& queue, rte_mempool* pool, const StackCon
       pool_(pool),
       stack_(stack),
       burst_limit_(burst_limit(port.capabilities())),
+      is_socket_(port.capabilities().is_socket),
       // A checksum of the stack's reads all of the packet again.
       is_read_by_core_(port.capabilities().is_read_by_core && !stack.fill_udp_checksum) {}
 
@@ -114,7 +115,8 @@ bool Wire::fill_in_place(Link& link, const Stack::Destination& to, Nanos now) {
       case PortQueue::Claim::kNotHere:
         return false;
     }
-    const std::size_t bytes = link.poll_frame(now, room.subspan(headroom), reader_);
+    const std::size_t bytes =
+        link.poll_frame(now, room.subspan(headroom), is_socket_ ? FrameReader::kThisCore : reader_);
     if (bytes == 0) return true;
     stack_.encapsulate(to, room.data(), bytes);
     if (tap_ != nullptr) [[unlikely]]

@@ -108,7 +108,8 @@ class Wire {
   PortQueue& queue_;
   rte_mempool* const pool_;
   Stack stack_;
-  const std::uint16_t burst_limit_;             // packets, at most kBurst
+  const std::uint16_t burst_limit_;  // packets, at most kBurst
+  const bool is_socket_;
   const bool is_read_by_core_;                  // another one, where packets lie
   FrameReader reader_ = FrameReader::kFarCore;  // of frames at the other end of shared memory
   PacketTap* tap_ = nullptr;

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstring>
 #include <utility>
 
 namespace ringroad::udp_port {
@@ -29,12 +30,14 @@ absl::Status Queue::add(Socket socket, bool carries_frames) {
 
 void Queue::close() {
   statistics_ = statistics();
+  sender_.discard();
   sockets_.clear();
   frame_sockets_ = 0;
   receiver_.discard();
 }
 
 std::uint16_t Queue::receive_burst(std::span<rte_mbuf*> out) {
+  if (sender_.full_socket() != nullptr) sender_.flush();
   std::size_t count = receiver_.take(out, statistics_);
   if (count == out.size()) return static_cast<std::uint16_t>(count);
   if (++bursts_ % kBurstsPerRareCheck == 0) count += receive_rare(out.subspan(count));
@@ -84,11 +87,39 @@ std::size_t Queue::receive_rare(std::span<rte_mbuf*> out) {
   return count;
 }
 
+PortQueue::Claim Queue::claim(std::span<std::byte>& room) {
+  room = sender_.claim();
+  if (!room.empty() && !sockets_.empty()) return Claim::kReady;
+  ++statistics_.send_ring_full;
+  return Claim::kFull;
+}
+
 std::uint16_t Queue::transmit_burst(std::span<rte_mbuf*> packets) {
-  if (sockets_.empty()) return 0;
-  const auto count = static_cast<std::uint16_t>(sender_.send(sockets_, packets, statistics_));
+  std::uint16_t count = 0;
+  for (std::span<std::byte> room; count < packets.size() && claim(room) == Claim::kReady; ++count) {
+    std::memcpy(room.data(), rte_pktmbuf_mtod(packets[count], void*), packets[count]->data_len);
+    commit(packets[count]->data_len);
+  }
+  publish();
   rte_pktmbuf_free_bulk(packets.data(), count);
   return count;
+}
+
+bool Queue::arm() {
+  watch_full_socket(EPOLLIN | EPOLLOUT);
+  return !receiver_.has_datagrams();
+}
+
+void Queue::disarm() {
+  watch_full_socket(EPOLLIN);
+  ++wakeups_;
+}
+
+void Queue::watch_full_socket(std::uint32_t events) {
+  const Socket* const full = sender_.full_socket();
+  if (full == nullptr) return;
+  epoll_event event{events, {.u64 = static_cast<std::uint64_t>(full - sockets_.data())}};
+  (void)::epoll_ctl(events_.get(), EPOLL_CTL_MOD, full->descriptor.get(), &event);
 }
 
 PortStatistics Queue::statistics() const {

@@ -26,13 +26,17 @@ class Queue final : public PortQueue {
 
   std::uint16_t receive_burst(std::span<rte_mbuf*> out) override;
   std::uint16_t transmit_burst(std::span<rte_mbuf*> packets) override;
+  Claim claim(std::span<std::byte>& room) override;
+  void commit(std::uint32_t bytes) override { sender_.commit(bytes); }
+  void publish() override { sender_.flush(); }
   int wait_descriptor() const override { return events_.get(); }
-  bool arm() override { return !receiver_.has_datagrams(); }
-  void disarm() override { ++wakeups_; }
+  bool arm() override;
+  void disarm() override;
   PortStatistics statistics() const override;
   std::uint64_t unroutable() const override { return sender_.unroutable(); }
 
  private:
+  void watch_full_socket(std::uint32_t events);
   std::size_t receive_frames(std::span<rte_mbuf*> out);
   std::size_t receive_rare(std::span<rte_mbuf*> out);
 
@@ -44,7 +48,7 @@ class Queue final : public PortQueue {
   bool skips_read_ = false;
   bool was_idle_ = true;  // the latest burst had no frames
   PortStatistics statistics_;
-  Sender sender_;
+  Sender sender_{sockets_, statistics_};
   Receiver receiver_;
 };
 

@@ -1,8 +1,9 @@
 #include "drivers/udp/sender.h"
 
 #include <netinet/udp.h>
-#include <rte_mbuf.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -11,10 +12,12 @@
 
 #include "dataplane/net/headers.h"
 #include "dataplane/net/socket_packets.h"
-#include "dataplane/net/stack.h"
 
 namespace ringroad::udp_port {
 namespace {
+
+// The kernel's limits for one send.
+constexpr std::size_t kSegmentsMax = 64, kDatagramsBytesMax = 65'000;
 
 // The socket at `from`, or else the first one with its address.
 const Socket* socket_for(std::span<const Socket> sockets, const IpEndpoint& from) {
@@ -27,48 +30,20 @@ const Socket* socket_for(std::span<const Socket> sockets, const IpEndpoint& from
   return found;
 }
 
-// Collects the payloads of the packets at the front that one send can carry. They have the first
-// one's addresses and ports. Only the last may be shorter than the first.
-std::size_t collect_run(std::span<rte_mbuf* const> packets, const UdpDatagram& first,
-                        std::span<iovec> payloads) {
-  const auto* const model = rte_pktmbuf_mtod(packets.front(), const std::byte*);
-  const auto headers = static_cast<std::size_t>(first.payload.data() - model);
-  const std::size_t size = first.payload.size(), length_at = headers - udp::kBytes + udp::kLength;
-  const std::size_t addresses_at =
-      ethernet::kBytes + (first.to.address.is_ipv4() ? ipv4::kSource : ipv6::kSource);
-  const std::size_t most = std::min({packets.size(), payloads.size(), kDatagramsBytesMax / size});
-  std::size_t count = 0;
-  do {
-    auto* const bytes = rte_pktmbuf_mtod(packets[count], std::byte*);
-    auto differences =
-        std::to_integer<std::uint32_t>(bytes[ethernet::kType] ^ model[ethernet::kType]);
-    for (std::size_t at = addresses_at; at < length_at; at += sizeof differences) {
-      differences |= load_le<std::uint32_t>(bytes + at) ^ load_le<std::uint32_t>(model + at);
-    }
-    if (differences != 0) break;
-    const std::size_t length = load_be<std::uint16_t>(bytes + length_at) - udp::kBytes;
-    if (length > size) break;
-    payloads[count++] = {bytes + headers, length};
-    if (length < size) break;
-  } while (count < most);
-  return count;
-}
-
-// One datagram for each payload. Returns 0 or the errno.
-int send_once(const Socket& socket, const IpEndpoint& to, std::span<iovec> payloads) {
+// Returns 0 or the errno.
+int send_once(const Socket& socket, const IpEndpoint& to, std::span<std::byte> bytes,
+              std::size_t segment_bytes) {
   SocketAddress address = socket_address(to, socket.interface);
   const int descriptor = socket.descriptor.get();
-  if (payloads.size() == 1) {
-    const iovec& only = payloads.front();
-    return ::sendto(descriptor, only.iov_base, only.iov_len, 0, &address.any, sizeof address) >= 0
-               ? 0
-               : errno;
+  if (bytes.size() <= segment_bytes) {
+    const auto sent =
+        ::syscall(SYS_sendto, descriptor, bytes.data(), bytes.size(), 0, &address, sizeof address);
+    return sent >= 0 ? 0 : errno;
   }
-  msghdr message{.msg_name = &address,
-                 .msg_namelen = sizeof address,
-                 .msg_iov = payloads.data(),
-                 .msg_iovlen = payloads.size()};
-  const auto size = static_cast<std::uint16_t>(payloads.front().iov_len);
+  iovec all{bytes.data(), bytes.size()};
+  msghdr message{
+      .msg_name = &address, .msg_namelen = sizeof address, .msg_iov = &all, .msg_iovlen = 1};
+  const auto size = static_cast<std::uint16_t>(segment_bytes);
   alignas(cmsghdr) std::array<std::byte, CMSG_SPACE(sizeof size)> control{};
   message.msg_control = control.data();
   message.msg_controllen = control.size();
@@ -81,58 +56,106 @@ int send_once(const Socket& socket, const IpEndpoint& to, std::span<iovec> paylo
 }
 
 // An ICMP error about an earlier datagram, to any peer, fails the next call once.
-int send_datagrams(const Socket& socket, const IpEndpoint& to, std::span<iovec> payloads) {
-  const int error = send_once(socket, to, payloads);
-  return error == 0 || error == EAGAIN || error == ENOBUFS ? error
-                                                           : send_once(socket, to, payloads);
+int send_datagrams(const Socket& socket, const IpEndpoint& to, std::span<std::byte> bytes,
+                   std::size_t segment_bytes) {
+  const int error = send_once(socket, to, bytes, segment_bytes);
+  if (error == 0 || error == EAGAIN || error == ENOBUFS) return error;
+  return send_once(socket, to, bytes, segment_bytes);
 }
 
 }  // namespace
 
-std::size_t Sender::send(std::span<const Socket> sockets, std::span<rte_mbuf* const> packets,
-                         PortStatistics& statistics) {
-  std::array<iovec, kSegmentsMax> room;
-  std::size_t done = 0;
-  while (done < packets.size()) {
-    const auto first =
-        datagram_in({rte_pktmbuf_mtod(packets[done], const std::byte*), packets[done]->data_len});
-    const Socket* const socket = first ? socket_for(sockets, first->from) : nullptr;
-    if (!first || socket == nullptr || first->payload.empty()) {
-      ++unroutable_;
-      ++done;
-      continue;
-    }
-    const std::span payloads = std::span(room).first(can_segment_ ? room.size() : 1);
-    const std::size_t count = collect_run(packets.subspan(done), *first, payloads);
-    const std::size_t taken = send_run(*socket, first->to, payloads.first(count), statistics);
-    if (taken == 0) break;
-    done += taken;
-  }
-  statistics.send_ring_full += packets.size() - done;
-  return done;
+std::span<std::byte> Sender::claim() {
+  if (full_socket_ != nullptr) return {};
+  std::memcpy(overlapped_.data(), end() - sizeof overlapped_, sizeof overlapped_);
+  return {end() - header_bytes_, kPacketBytesMax};
 }
 
-// Returns how many were sent or dropped.
-std::size_t Sender::send_run(const Socket& socket, const IpEndpoint& to, std::span<iovec> payloads,
-                             PortStatistics& statistics) {
-  int error = send_datagrams(socket, to, payloads);
+void Sender::commit(std::size_t bytes) {
+  std::byte* const payload = end();
+  if (!extend_run(payload - header_bytes_)) begin_run({payload - header_bytes_, bytes});
+  std::memcpy(payload - sizeof overlapped_, overlapped_.data(), sizeof overlapped_);
+  if (run_count_ == 0) return;
+  const bool is_full = used_ + runs_[run_count_ - 1].segment_bytes > kDatagramsBytesMax;
+  if (is_full || run_count_ == runs_.size()) flush();
+}
+
+// False unless the packet has the addresses and ports of the latest run, and fits into it.
+bool Sender::extend_run(const std::byte* packet) {
+  if (segments_left_ == 0) return false;
+  Run& run = runs_[run_count_ - 1];
+  const std::size_t length_at = header_bytes_ - udp::kBytes + udp::kLength;
+  auto differences =
+      std::to_integer<std::uint32_t>(packet[ethernet::kType] ^ headers_[ethernet::kType]);
+  for (std::size_t at =
+           ethernet::kBytes + (run.to.address.is_ipv4() ? ipv4::kSource : ipv6::kSource);
+       at < length_at; at += sizeof differences) {
+    differences |= load_le<std::uint32_t>(packet + at) ^ load_le<std::uint32_t>(&headers_[at]);
+  }
+  const std::size_t length = load_be<std::uint16_t>(packet + length_at) - udp::kBytes;
+  if (differences != 0 || length == 0 || length > run.segment_bytes) return false;
+  run.bytes = {run.bytes.data(), run.bytes.size() + length};
+  used_ += length;
+  segments_left_ = length < run.segment_bytes ? 0 : segments_left_ - 1;
+  return true;
+}
+
+void Sender::begin_run(std::span<std::byte> packet) {
+  const auto datagram = datagram_in(packet);
+  const Socket* const socket = datagram ? socket_for(sockets_, datagram->from) : nullptr;
+  if (!datagram || socket == nullptr || datagram->payload.empty()) {
+    ++unroutable_;
+    return;
+  }
+  const std::span<const std::byte> payload = datagram->payload;
+  std::memcpy(headers_.data(), packet.data(), sizeof headers_);
+  header_bytes_ = static_cast<std::size_t>(payload.data() - packet.data());
+  // The previous packet was of the other address family.
+  if (payload.data() != end()) std::memmove(end(), payload.data(), payload.size());
+  runs_[run_count_++] = {socket, datagram->to, {end(), payload.size()}, payload.size()};
+  used_ += payload.size();
+  segments_left_ = kSegmentsMax - 1;
+}
+
+void Sender::flush() {
+  for (Run& run : std::span(runs_).first(run_count_)) {
+    while (!run.bytes.empty()) {
+      if (send(run)) continue;
+      full_socket_ = run.socket;
+      return;
+    }
+  }
+  discard();
+}
+
+void Sender::discard() {
+  run_count_ = segments_left_ = used_ = 0;
+  full_socket_ = nullptr;
+}
+
+// Sends or drops the run, or at least its first datagram. False: the socket is full.
+bool Sender::send(Run& run) {
+  const std::span first = run.bytes.first(std::min(run.bytes.size(), run.segment_bytes));
+  std::span bytes = can_segment_ ? run.bytes : first;
+  int error = send_datagrams(*run.socket, run.to, bytes, run.segment_bytes);
   // The driver cannot segment, or the segments exceed the interface's MTU. One alone tells which.
-  if (payloads.size() > 1 && (error == EIO || error == EINVAL || error == EMSGSIZE)) {
+  if (bytes.size() > first.size() && (error == EIO || error == EINVAL || error == EMSGSIZE)) {
     const bool may_be_driver = error != EMSGSIZE;
-    payloads = payloads.first(1);
-    error = send_datagrams(socket, to, payloads);
+    bytes = first;
+    error = send_datagrams(*run.socket, run.to, bytes, run.segment_bytes);
     if (error == 0 && may_be_driver) can_segment_ = false;
   }
   // ENOBUFS is a drop, which may last for one peer. Waiting would hold up all others.
-  if (error == EAGAIN) return 0;
+  if (error == EAGAIN) return false;
+  const std::size_t count = (bytes.size() + run.segment_bytes - 1) / run.segment_bytes;
   if (error == 0) {
-    statistics.packets_sent += payloads.size();
-    statistics.bytes_sent += payloads.size() * Stack::headroom_bytes(0, to.address);
-    for (const iovec& payload : payloads) statistics.bytes_sent += payload.iov_len;
+    statistics_.packets_sent += count;
+    statistics_.bytes_sent += count * Stack::headroom_bytes(0, run.to.address) + bytes.size();
   } else {
-    (error == EMSGSIZE ? statistics.send_too_long : unroutable_) += payloads.size();
+    (error == EMSGSIZE ? statistics_.send_too_long : unroutable_) += count;
   }
-  return payloads.size();
+  run.bytes = run.bytes.subspan(bytes.size());
+  return true;
 }
 
 }  // namespace ringroad::udp_port
