@@ -197,7 +197,7 @@ absl::Status EthdevPort::configure_device() {
 int EthdevPort::try_to_configure() {
   rte_eth_conf conf = plan_.conf;
   if (!plan_.rss_key.empty()) conf.rx_adv_conf.rss_conf.rss_key = plan_.rss_key.data();
-  conf.intr_conf.rxq = options_.kind == "tap";
+  conf.intr_conf.rxq = options_.kind == "tap" || options_.wants_interrupts;
   return device_->calls().configure(device_->id(), plan_.queues, plan_.queues, &conf);
 }
 
@@ -236,7 +236,17 @@ absl::Status EthdevPort::set_up_queues() {
   return absl::OkStatus();
 }
 
+// Drivers do not report whether they have receive interrupts. Some refuse to start with them.
 absl::Status EthdevPort::start_device() {
+  absl::Status status = try_to_start();
+  if (status.ok() || !options_.wants_interrupts || started_) return status;
+  options_.wants_interrupts = false;
+  status = try_to_start();
+  options_.wants_interrupts = !status.ok();  // then they were not the cause
+  return status;
+}
+
+absl::Status EthdevPort::try_to_start() {
   if (absl::Status status = configure(); !status.ok()) return status;
   if (options_.is_card) take_mac();
   const DeviceCalls& calls = device_->calls();
@@ -316,6 +326,7 @@ void EthdevPort::join(std::span<const MacAddress> groups) {
 }
 
 absl::Status EthdevPort::start_without_card() {
+  options_.wants_interrupts = false;  // loops take their descriptors only at the start
   started_ = are_queues_fixed_ = true;
   mending_ = Mending::kRunning;
   is_removed_ = true;
@@ -374,6 +385,7 @@ absl::Status EthdevPort::open_queues() {
     if (options_.kind != "tap") multicast_ = let_multicast_in(options_.interface);
   }
   for (EthdevQueue& queue : queues_) {
+    if (options_.wants_interrupts) queue.watch_interrupt(device_->id(), is_masking_);
     queue.open(device_->id(), {.mtu = plan_.mtu_max,
                                .receive_burst = plan_.receive_burst,
                                .transmit_burst = plan_.transmit_burst,

@@ -50,8 +50,9 @@ class EthdevPort final : public Port {
     std::optional<std::uint16_t> vlan;  // that a card has to let in
     // Why the device is not attached. Such a port starts without a link, and has one queue.
     std::string absence;
-    bool may_wait = false;  // for a card that does not start, instead of failing
-    int socket = -1;        // of af_packet's or af_xdp's driver, to wait on
+    bool may_wait = false;          // for a card that does not start, instead of failing
+    bool wants_interrupts = false;  // of a card's receive queues
+    int socket = -1;                // of af_packet's or af_xdp's driver, to wait on
   };
 
   // Errors name port, value and mend.
@@ -82,6 +83,7 @@ class EthdevPort final : public Port {
   absl::Status start_without_card();
   absl::Status start_with_fewer_queues(const absl::Status& refusal);
   absl::Status start_device();
+  absl::Status try_to_start();
   void let_vlan_in();
   void take_mac();
   void let_groups_in();
@@ -115,6 +117,7 @@ class EthdevPort final : public Port {
   std::deque<EthdevQueue> queues_;
   PortCapabilities capabilities_;
   DevicePlan plan_;
+  std::atomic_flag is_masking_;  // see EthdevQueue::watch_interrupt()
   bool promiscuous_ = false;
   std::vector<MacAddress> groups_;  // see join()
   FileDescriptor multicast_;        // open while the kernel's interface lets it in

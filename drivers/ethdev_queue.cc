@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <utility>
 
 #include "dataplane/net/headers.h"
 #include "drivers/frame_bytes.h"
@@ -60,8 +61,51 @@ int EthdevQueue::watch(int descriptor) {
   return is_watched ? 0 : errno;
 }
 
+// The loop keeps the epoll set over restarts of the card. The driver's descriptor leaves the set
+// when the driver closes it.
+void EthdevQueue::watch_interrupt(std::uint16_t device, std::atomic_flag& is_masking) {
+  if (!waiting_.valid()) waiting_.reset(::epoll_create1(EPOLL_CLOEXEC));
+  is_masking_ = &is_masking;
+  trust_ = {};
+  epoll_event event{.events = EPOLLIN | EPOLLET};  // some drivers read the descriptor themselves
+  (void)::epoll_ctl(waiting_.get(), EPOLL_CTL_ADD, rte_eth_dev_rx_intr_ctl_q_get_fd(device, index_),
+                    &event);
+}
+
+bool EthdevQueue::has_signal() const {
+  return is_open_.load(std::memory_order_acquire) &&
+         (is_masking_ == nullptr ? waiting_.valid() : trust_.is_reliable());
+}
+
+// False: another lcore is changing a mask.
+bool EthdevQueue::set_interrupt(bool is_wanted) {
+  if (is_masking_->test_and_set(std::memory_order_acquire)) return false;
+  (void)(is_wanted ? rte_eth_dev_rx_intr_enable : rte_eth_dev_rx_intr_disable)(device_, index_);
+  is_masking_->clear(std::memory_order_release);
+  return true;
+}
+
+// A socket stays readable while packets wait. An interrupt announces only those that come later.
+bool EthdevQueue::arm() {
+  if (!may_pass()) return true;
+  if (is_masking_ == nullptr || trust_.is_useless()) return ahead_first_ == ahead_end_;
+  is_armed_ = set_interrupt(true);
+  was_empty_when_armed_ = is_armed_ && !take_ahead();
+  return was_empty_when_armed_;
+}
+
+void EthdevQueue::disarm() {
+  const bool is_open = may_pass(), was_armed = std::exchange(is_armed_, false) && is_open;
+  if (is_open && is_masking_ == nullptr) return;
+  const bool has_packets = was_armed && was_empty_when_armed_ && take_ahead();
+  epoll_event event{};
+  const bool has_fired = ::epoll_wait(waiting_.get(), &event, 1, 0) == 1;  // clears the edge
+  if (has_packets) trust_.on_packets(has_fired);
+  if (was_armed) (void)set_interrupt(false);
+}
+
 void EthdevQueue::close() {
-  waiting_.reset();
+  if (descriptor_ >= 0) waiting_.reset();
   descriptor_ = -1;
   is_lost_ = false;
   // In this order: a thread that is seen to be quiet from now on has found it closed.
@@ -85,15 +129,17 @@ std::uint16_t EthdevQueue::receive_burst(std::span<rte_mbuf*> out) {
   if (out.size() >= kAheadMost && ahead_first_ == ahead_end_) [[likely]]
     return take(out);
   std::size_t given = 0;
-  while (given < out.size()) {
-    if (ahead_first_ == ahead_end_) {
-      ahead_first_ = 0;
-      ahead_end_ = take(ahead_);
-      if (ahead_end_ == 0) break;
-    }
-    out[given++] = ahead_[ahead_first_++];
-  }
+  while (given < out.size() && take_ahead()) out[given++] = ahead_[ahead_first_++];
   return static_cast<std::uint16_t>(given);
+}
+
+// Whether ahead_ has packets now.
+bool EthdevQueue::take_ahead() {
+  if (ahead_first_ == ahead_end_) {
+    ahead_first_ = 0;
+    ahead_end_ = take(ahead_);
+  }
+  return ahead_end_ != 0;
 }
 
 std::uint16_t EthdevQueue::take(std::span<rte_mbuf*> out) {
@@ -199,7 +245,7 @@ bool EthdevQueue::write_jumbo(rte_mbuf* packet) {
 }
 
 bool EthdevQueue::notice_loss() {
-  if (!waiting_.valid() || is_lost_) return false;
+  if (descriptor_ < 0 || is_lost_) return false;
   epoll_event event{};
   if (::epoll_wait(waiting_.get(), &event, 1, 0) != 1 ||
       (event.events & (EPOLLERR | EPOLLHUP)) == 0) {

@@ -1,15 +1,14 @@
 // One queue in and one queue out of a DPDK ethdev. Owned by one io lcore.
 //
-// Waiting: through an epoll descriptor of our own. It watches the tap, or the socket of af_packet
-// and af_xdp. Once the tap's interface is deleted its queue reports an error
-// for ever and carries nothing again, so that it leaves the epoll set.
-// Jumbo frames on tap: the driver sends 1,522 bytes at most, whatever the kernel's MTU. Longer
-// frames are written to the queue's descriptor instead. It receives them like all others.
-// Packets in several buffers, which some drivers make, are copied into their first one.
-// Drivers with vector code give packets by fours or eights, and none where fewer are wanted: so a
-// short burst is served from one of kAheadMost packets that were taken before.
-// Behind a virtio device is a core that copies our packets. How far away it is shows in those that
-// it sends.
+// Waiting: through an epoll descriptor of our own. It watches the tap, the socket of af_packet
+// and af_xdp, or a card's receive interrupt. Once the tap's interface is deleted its queue reports
+// an error for ever and carries nothing again, so that it leaves the epoll set. Jumbo frames on
+// tap: the driver sends 1,522 bytes at most, whatever the kernel's MTU. Longer frames are written
+// to the queue's descriptor instead. It receives them like all others. Packets in several buffers,
+// which some drivers make, are copied into their first one. Drivers with vector code give packets
+// by fours or eights, and none where fewer are wanted: so a short burst is served from one of
+// kAheadMost packets that were taken before. Behind a virtio device is a core that copies our
+// packets. How far away it is shows in those that it sends.
 #pragma once
 
 #include <array>
@@ -19,6 +18,7 @@
 
 #include "dataplane/system/core_distance.h"
 #include "dataplane/system/file_descriptor.h"
+#include "drivers/interrupt_trust.h"
 #include "drivers/port.h"
 
 namespace ringroad {
@@ -47,6 +47,9 @@ class EthdevQueue final : public PortQueue {
   // Both take a descriptor of the driver's to wait on, unless it is -1. They return 0 or an errno.
   int watch(int descriptor);
   int watch_tap();
+  // Before each open() of a card that was started with receive interrupts. Drivers keep the masks
+  // of all queues in one register, so the port's queues share `is_masking`. Nobody waits for it.
+  void watch_interrupt(std::uint16_t device, std::atomic_flag& is_masking);
   void close();
   // Whether the queue's lcore has found it closed, and so is in no burst any more. Any thread.
   bool is_quiet() const { return is_quiet_.load(std::memory_order_acquire); }
@@ -62,15 +65,17 @@ class EthdevQueue final : public PortQueue {
   std::uint16_t transmit_burst(std::span<rte_mbuf*> packets) override;
   bool is_reader_far() const override { return distance_.is_far(); }
   int wait_descriptor() const override { return waiting_.get(); }
-  // The descriptor stays readable while packets wait in the driver.
-  bool arm() override { return ahead_first_ == ahead_end_; }
-  void disarm() override {}
+  bool has_signal() const override;
+  bool arm() override;
+  void disarm() override;
   PortStatistics statistics() const override { return statistics_; }
 
  private:
   static constexpr std::size_t kAheadMost = 32;
 
   std::uint16_t take(std::span<rte_mbuf*> out);
+  bool take_ahead();
+  bool set_interrupt(bool is_wanted);
   std::size_t keep_good(std::span<rte_mbuf*> packets);
   bool mend(rte_mbuf* packet);
   void ask_for_checksums(std::span<rte_mbuf*> packets) const;
@@ -92,8 +97,11 @@ class EthdevQueue final : public PortQueue {
   bool is_lost_ = false;
   bool is_tap_ = false;
   Limits limits_;
-  int descriptor_ = -1;     // the driver's own
-  FileDescriptor waiting_;  // our epoll set, with descriptor_ in it
+  int descriptor_ = -1;                     // the driver's own
+  FileDescriptor waiting_;                  // our epoll set, with descriptor_ in it
+  std::atomic_flag* is_masking_ = nullptr;  // null: it has no interrupt
+  InterruptTrust trust_;
+  bool is_armed_ = false, was_empty_when_armed_ = false;
   PortStatistics statistics_;
   CoreDistance distance_;
   std::array<rte_mbuf*, kAheadMost> ahead_{};

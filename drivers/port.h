@@ -84,6 +84,8 @@ class PortQueue {
   // A descriptor that becomes readable when there may be packets, or -1. That of queue 0 also wakes
   // for service().
   virtual int wait_descriptor() const = 0;
+  // False while packets may arrive without making it readable.
+  virtual bool has_signal() const { return wait_descriptor() >= 0; }
   // Asks for wake-ups through that descriptor. False when packets are there already.
   virtual bool arm() = 0;
   virtual void disarm() = 0;

@@ -104,6 +104,8 @@ struct PortConfig {  // /ports/*
   // nic: a PCI address, the name of an interface on the card, or a device that eal_extra makes
   std::string device;
   std::optional<std::string> driver_arguments;  // nic: DPDK's devargs, "key=value,key=value"
+  // No key: its loops start with the idle policy adaptive.
+  bool is_waited_on = false;
 
   bool is_pci_card() const { return kind == PortKind::kNic && !is_virtual_device(device); }
 

@@ -103,6 +103,7 @@ class SplitPort::Queue final : public PortQueue {
   int wait_descriptor() const override {
     return queue_ == nullptr ? -1 : queue_->wait_descriptor();
   }
+  bool has_signal() const override { return queue_ == nullptr || queue_->has_signal(); }
   bool is_reader_far() const override { return queue_ == nullptr || queue_->is_reader_far(); }
   PortStatistics statistics() const override {
     return queue_ == nullptr ? PortStatistics{} : queue_->statistics();

@@ -35,9 +35,7 @@ struct Node::Impl final : Sender, LinkSink {
     void disarm() override { wire.queue().disarm(); }
     Nanos next_deadline() const override { return kNever; }
     int wait_descriptor() const override { return wire.queue().wait_descriptor(); }
-    bool has_signal() const override {
-      return wait_descriptor() >= 0 || port.capabilities().is_relayed;
-    }
+    bool has_signal() const override { return wire.queue().has_signal(); }
 
     Port& port;
     Wire wire;

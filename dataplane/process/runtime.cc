@@ -97,8 +97,10 @@ struct Runtime::Impl {
     // One of two ports is enough.
     const bool has_other =
         index == 0 ? config.ports.size() > 1 : port->capabilities().absence.empty();
+    PortConfig wanted = config.ports[index];
+    wanted.is_waited_on = config.cpu.idle_of_io() == IdlePolicy::kAdaptive;
     auto made =
-        make_port(config.ports[index], index, config.local_node.node_id, pool.get(), plan.kernels,
+        make_port(wanted, index, config.local_node.node_id, pool.get(), plan.kernels,
                   static_cast<std::uint16_t>(queues),
                   has_other ? WithoutCard::kWait : WithoutCard::kFail, config.endpoints_of(index));
     if (!made.ok()) return made.status();

@@ -142,8 +142,9 @@ class Pair:
         for node in self.nodes:
             node.await_link()
 
-    def send(self, options=""):
-        result = self.guest.run(f"ringroad-gen run --node 1 --to 2 {TRAFFIC} {options}")
+    def send(self, options="", sender=1):
+        result = self.guest.run(
+            f"ringroad-gen run --node {sender} --to {3 - sender} {TRAFFIC} {options}")
         check_traffic(json.loads(result))
 
     def exchange(self):

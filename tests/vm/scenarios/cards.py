@@ -95,6 +95,50 @@ def rss_gives_each_lane_its_own_queue(pair, cards):
     assert seen == {0, 1, 2, 3}, seen
 
 
+def interrupts_wake_its_loop(pair, cards):
+    """Without them, an idle loop wakes hundreds of times for each packet."""
+    def counts():
+        return (pair.one.ask("node show")["loops"][0]["sleeps_total"],
+                pair.one.ports()[0]["packets_received_total"])
+
+    def sleeps_until_packets_come():
+        before = counts()
+        after = wait(lambda: (now := counts())[1] >= before[1] + 20 and now, "packets")
+        return after[0] - before[0] < 10 * (after[1] - before[1])
+
+    pair.start(cards)
+    pair.exchange()
+    wait(sleeps_until_packets_come, "long sleeps", 40)
+    pair.send()
+
+
+def links_with_a_udp_port(pair, cards):
+    pair.stop()
+    name = cards[1].interface
+    pair.guest.run(f"ringroad port unbind {name}; udevadm settle\n"
+                   f"ip address add 10.77.0.2/24 dev {name}; ip link set {name} up")
+    try:
+        pair.start_with(nodes.configuration(1, [cards[0].address]),
+                        nodes.configuration(2, [""], ports=[{"kind": "udp"}]))
+        pair.exchange()
+        pair.one.start_sink()
+        pair.send(sender=2)
+    finally:
+        pair.stop()
+        pair.guest.run(f"ip address flush dev {name}; ip link set {name} down")
+        pair.bind(cards[1])
+
+
+def carries_messages_of_an_embedded_node(pair, cards):
+    pair.start(cards)
+    pair.guest.run(f"systemctl stop {pair.two.units}")
+    both = (f"ringroad-control --config {pair.two.file} & "
+            f"ringroad-gen sink --inline --config {pair.two.file} --verify full")
+    pair.two.start_sink(f"-p User=ringroad -p LimitMEMLOCK=infinity sh -c '{both}'")
+    pair.one.await_link()
+    pair.send()
+
+
 def carries_messages_without_hugepages(pair, cards):
     pair.start(cards, memory={"mode": "none"})
     pair.exchange()
@@ -131,9 +175,10 @@ CASES = (testpmd_passes_packets, carries_messages_at_mtu_1500, carries_messages_
          carries_a_vlan_with_udp_checksums, runs_two_io_lcores, its_state_follows_the_cable)
 FURTHER_CASES = {
     "e1000e": (carries_messages_without_hugepages, carries_messages_with_idle_poll),
-    "virtio": (rss_gives_each_lane_its_own_queue,),
-    "vmxnet3": (takes_fewer_queues_for_three_io_lcores,),
-    "igb": (rss_gives_each_lane_its_own_queue,),
+    "virtio": (rss_gives_each_lane_its_own_queue, interrupts_wake_its_loop,
+               carries_messages_of_an_embedded_node, links_with_a_udp_port),
+    "vmxnet3": (takes_fewer_queues_for_three_io_lcores, interrupts_wake_its_loop),
+    "igb": (rss_gives_each_lane_its_own_queue, interrupts_wake_its_loop),
 }
 
 

@@ -1,0 +1,25 @@
+// Decides whether a loop may rely on a receive interrupt. Drivers accept requests for interrupts
+// that never come, so an interrupt first has to announce packets while the loop still wakes by the
+// clock. A few misses are normal: the packet can be ahead of its interrupt. Pure.
+#pragma once
+
+#include <algorithm>
+
+namespace ringroad {
+
+class InterruptTrust {
+ public:
+  // Packets have arrived during a sleep.
+  void on_packets(bool was_announced) {
+    score_ = std::min(kScoreMax, score_ + (was_announced ? 1 : -kMissCost));
+  }
+  bool is_reliable() const { return score_ >= kScoreMax / 2; }
+  // It is not worth asking for any more.
+  bool is_useless() const { return score_ <= -256 * kMissCost; }
+
+ private:
+  static constexpr int kScoreMax = 32, kMissCost = 4;
+  int score_ = 0;
+};
+
+}  // namespace ringroad
