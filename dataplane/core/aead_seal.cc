@@ -15,7 +15,7 @@ namespace {
 constexpr std::size_t kHeader = kFrameHeaderBytes;
 // Payloads of at least this length are encrypted from where they lie; shorter ones are packed
 // first. Each piece costs a library a start, and the cipher for shared memory a few instructions.
-constexpr std::size_t kPackedBytesMax = 2'048, kPackedToShareBytesMax = 256;
+constexpr std::size_t kPackedBytesMax = 1'024, kPackedToShareBytesMax = 256;
 constexpr std::size_t kPiecesMax = 64;
 
 }  // namespace

@@ -13,17 +13,16 @@ namespace ringroad::udp_port {
 namespace {
 
 constexpr std::uint32_t kBurstsPerRareCheck = 64;
+constexpr std::uint32_t kBurstsToUnwatch = 4'096;
 
 }  // namespace
 
 absl::Status Queue::add(Socket socket, bool carries_frames) {
   if (!events_.valid()) events_.reset(::epoll_create1(EPOLL_CLOEXEC));
-  epoll_event event{.events = EPOLLIN, .data = {.u64 = sockets_.size()}};
-  if (!events_.valid() ||
-      ::epoll_ctl(events_.get(), EPOLL_CTL_ADD, socket.descriptor.get(), &event) != 0) {
+  sockets_.push_back(std::move(socket));  // at start
+  if (!events_.valid() || !watch(EPOLL_CTL_ADD, &sockets_.back(), EPOLLIN)) {
     return absl::ErrnoToStatus(errno, "port udp: epoll");
   }
-  sockets_.push_back(std::move(socket));  // at start
   if (carries_frames) ++frame_sockets_;
   return absl::OkStatus();
 }
@@ -32,7 +31,7 @@ void Queue::close() {
   statistics_ = statistics();
   sender_.discard();
   sockets_.clear();
-  frame_sockets_ = 0;
+  frame_sockets_ = unwatched_ = 0;
   receiver_.discard();
 }
 
@@ -71,7 +70,13 @@ std::size_t Queue::receive_frames(std::span<rte_mbuf*> out) {
 std::size_t Queue::receive_rare(std::span<rte_mbuf*> out) {
   std::array<epoll_event, 8> events;
   const int ready = ::epoll_wait(events_.get(), events.data(), events.size(), 0);
+  if (bursts_ - armed_at_ >= kBurstsToUnwatch && unwatched_ < frame_sockets_) {
+    watch(EPOLL_CTL_DEL, &sockets_[unwatched_++], 0);
+  }
   std::size_t count = 0;
+  for (const Socket& socket : std::span(sockets_).first(unwatched_)) {
+    count += receiver_.take_errors(socket, out.subspan(count));
+  }
   for (const epoll_event& event : std::span(events).first(std::max(ready, 0))) {
     const Socket& socket = sockets_[event.data.u64];
     if ((event.events & EPOLLERR) != 0) count += receiver_.take_errors(socket, out.subspan(count));
@@ -106,20 +111,22 @@ std::uint16_t Queue::transmit_burst(std::span<rte_mbuf*> packets) {
 }
 
 bool Queue::arm() {
-  watch_full_socket(EPOLLIN | EPOLLOUT);
-  return !receiver_.has_datagrams();
+  armed_at_ = bursts_;
+  while (unwatched_ != 0 && watch(EPOLL_CTL_ADD, &sockets_[unwatched_ - 1], EPOLLIN)) --unwatched_;
+  watch(EPOLL_CTL_MOD, sender_.full_socket(), EPOLLIN | EPOLLOUT);
+  return unwatched_ == 0 && !receiver_.has_datagrams();
 }
 
 void Queue::disarm() {
-  watch_full_socket(EPOLLIN);
+  watch(EPOLL_CTL_MOD, sender_.full_socket(), EPOLLIN);
   ++wakeups_;
 }
 
-void Queue::watch_full_socket(std::uint32_t events) {
-  const Socket* const full = sender_.full_socket();
-  if (full == nullptr) return;
-  epoll_event event{events, {.u64 = static_cast<std::uint64_t>(full - sockets_.data())}};
-  (void)::epoll_ctl(events_.get(), EPOLL_CTL_MOD, full->descriptor.get(), &event);
+// As epoll_ctl(), for one of sockets_. Null changes nothing.
+bool Queue::watch(int operation, const Socket* socket, std::uint32_t events) {
+  if (socket == nullptr) return true;
+  epoll_event event{events, {.u64 = static_cast<std::uint64_t>(socket - sockets_.data())}};
+  return ::epoll_ctl(events_.get(), operation, socket->descriptor.get(), &event) == 0;
 }
 
 PortStatistics Queue::statistics() const {

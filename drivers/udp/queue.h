@@ -2,7 +2,8 @@
 //
 // Each burst reads the sockets for frames, one for each address of the node. Discovery and ICMP
 // errors are rare, so epoll is asked about them only after wake-ups without frames, and now and
-// then under load.
+// then under load. Epoll costs each packet a callback in the kernel, so the sockets for frames
+// leave it while the loop does not sleep.
 #pragma once
 
 #include <cstdint>
@@ -36,14 +37,15 @@ class Queue final : public PortQueue {
   std::uint64_t unroutable() const override { return sender_.unroutable(); }
 
  private:
-  void watch_full_socket(std::uint32_t events);
+  bool watch(int operation, const Socket* socket, std::uint32_t events);
   std::size_t receive_frames(std::span<rte_mbuf*> out);
   std::size_t receive_rare(std::span<rte_mbuf*> out);
 
   std::vector<Socket> sockets_;
   std::size_t frame_sockets_ = 0;  // at the front of sockets_
   FileDescriptor events_;          // epoll, with all of them
-  std::uint32_t bursts_ = 0;
+  std::size_t unwatched_ = 0;      // except so many at the front
+  std::uint32_t bursts_ = 0, armed_at_ = 0;
   std::uint32_t wakeups_ = 0;  // since frames arrived, or epoll was asked
   bool skips_read_ = false;
   bool was_idle_ = true;  // the latest burst had no frames
