@@ -12,6 +12,7 @@ import busy_registry
 import consensus
 import gateway
 import lone_node
+import lcores
 import measure
 import node_pair
 import others
@@ -240,7 +241,7 @@ def leader(*options):
 
 
 FIGURES = [
-    *program_figures.FIGURES,
+    *program_figures.FIGURES, *lcores.FIGURES,
     frame_build(64, 8192, 1.0),
     frame_build(1024, 8192, 1.1),
     frame_build(16384, 32768, 1.5),
@@ -260,13 +261,6 @@ FIGURES = [
         medium="DPDK's net_virtio_user and net_vhost, shared memory, MTU 9000; one CPU a node",
         limit="frames, one message each: {baseline}", to_reach=0.8),
     p2p_sealed(64, 0.8), p2p_sealed(1024, 0.75),
-    Figure(
-        name="p2p.memif.1024B.2cores", unit="messages/s",
-        ours=node_pair.messages_by_cores(2), baseline=node_pair.messages_by_cores(1),
-        baseline_name="the same with one io lcore a node",
-        medium="memif, shared memory, jumbo frames; two CPUs a node",
-        limit="one core: {baseline}", to_reach=1.8,
-        note="two flows; a memif has one queue, so the first core moves the frames of both"),
     Figure(
         name="trace.off", unit="messages/s",
         ours=program("single_message", *SINGLE),

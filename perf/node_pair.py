@@ -54,19 +54,14 @@ def certified(cluster: TemporaryCluster) -> typing.Callable[[int], Json]:
 
 @contextlib.contextmanager
 def inline_sink(context: Context, sealed: bool = False, end: End = memif_end,
-                io_cpus: list[list[int]] | None = None, both: typing.Sequence[str] = ()
-                ) -> typing.Iterator[tuple[Program, list[str]]]:
-    """A sink on node 2. Yields it, and the options for a generator on node 1. Each node has one io
-    lcore, or one on each of its `io_cpus`. `both` are options for both generators."""
-    io_cpus = io_cpus or [[cpu] for cpu in context.cpus]
-    lcores = len(io_cpus[0])
-    # Builds of the first release don't know the key.
-    several = {"dataplane": {"io_lcores": lcores}} if lcores > 1 else {}
+                both: typing.Sequence[str] = ()) -> typing.Iterator[tuple[Program, list[str]]]:
+    """A sink on node 2. Yields it, and the options for a generator on node 1. `both` are options
+    for both generators."""
     with open_cluster(context, GENERATOR, *[CLI, CONTROL] * sealed) as cluster:
         keys_of = certified(cluster) if sealed else lambda _: {}
         configs = [
-            cluster.config(node, (1, 2), cpu={"idle": "poll", "io": io_cpus[node - 1]},
-                           **several, **end(cluster.path("pair.sock"), node == 2), **keys_of(node))
+            cluster.config(node, (1, 2), cpu={"idle": "poll", "io": [context.cpus[node - 1]]},
+                           **end(cluster.path("pair.sock"), node == 2), **keys_of(node))
             for node in (1, 2)]
         sink = cluster.generator("sink", "--inline", "--config", configs[1], "--quiet", *both)
         sink.wait_for("receives")
@@ -77,10 +72,9 @@ def inline_sink(context: Context, sealed: bool = False, end: End = memif_end,
 
 
 def inline_pair(context: Context, mode: str, options: list[object], sealed: bool = False,
-                end: End = memif_end, io_cpus: list[list[int]] | None = None,
-                both: typing.Sequence[str] = ()) -> Json:
+                end: End = memif_end, both: typing.Sequence[str] = ()) -> Json:
     """Runs `mode` on node 1 against a sink on node 2. Returns the generator's JSON."""
-    with inline_sink(context, sealed, end, io_cpus, both) as (_, to_sink):
+    with inline_sink(context, sealed, end, both) as (_, to_sink):
         return measure.run(context, GENERATOR, mode, *to_sink, "--quiet", "--duration",
                            f"{context.seconds}s", *options)
 
@@ -93,19 +87,6 @@ def p2p(context: Context, size: int, rate: int | str = "max", sealed: bool = Fal
 def messages(size: int, sealed: bool = False,
              end: End = memif_end) -> typing.Callable[[Context], float]:
     return lambda context: measure.pick(p2p(context, size, sealed=sealed, end=end), "msgs_per_s")
-
-
-def messages_by_cores(lcores: int) -> typing.Callable[[Context], float]:
-    """Messages of 1,024 B a second, in two flows, between nodes of so many io lcores."""
-    def sample(context: Context) -> float:
-        cpus = [*context.cpus, *sorted(os.sched_getaffinity(0) - set(context.cpus))]
-        if len(cpus) < 4:
-            raise measure.NotMeasured("needs 4 CPUs")
-        io_cpus = [[cpus[0], cpus[2]][:lcores], [cpus[1], cpus[3]][:lcores]]
-        return measure.pick(
-            inline_pair(context, "run", ["--size", 1024, "--priority", "4,5"], io_cpus=io_cpus),
-            "msgs_per_s")
-    return sample
 
 
 def payload_bytes(size: int, end: End = memif_end) -> typing.Callable[[Context], float]:

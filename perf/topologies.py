@@ -79,14 +79,15 @@ def _port(kind: str, cluster: TemporaryCluster, node: int) -> Json:
     return {"ports": [{"kind": kind} | ({} if kind == "udp" else {"interface": "wire"})]}
 
 
-def ringroad(hosts: Hosts, kind: str, embedded: bool = False) -> Opener:
+def ringroad(hosts: Hosts, kind: str, embedded: bool = False, **keys: Json) -> Opener:
     """Two nodes with default settings on a port of that kind, each with its control process."""
     @contextlib.contextmanager
     def opened(context: Context) -> typing.Iterator[Topology]:
         with node_pair.open_cluster(context, CLI, CONTROL, DATAPLANE) as cluster:
             sides, keys_of = hosts(cluster), node_pair.certified(cluster)
             for node, side in zip(NODES, sides):
-                config = cluster.config(node, NODES, **_port(kind, cluster, node), **keys_of(node))
+                config = cluster.config(node, NODES, **_port(kind, cluster, node), **keys_of(node),
+                                        **keys)
                 side.options = ["--address", config, "--peer", 3 - node]
                 if kind.startswith("af_"):  # the address is the node's alone
                     cluster.run("ip", "address", "flush", "dev", "wire", prefix=side.prefix)

@@ -191,6 +191,7 @@ Json application_json(const NodeModel& state, const host::ApplicationsReport::Ro
           {"process_id", row.process_id},
           {"user_id", row.user_id},
           {"attached_seconds", seconds_of(now - Nanos{static_cast<std::int64_t>(row.attached)})},
+          {"lcore", row.lcore},
           {"bindings", row.binding_count},
           {"messages_sent_total", counts.messages_taken},
           {"messages_received_total", counts.messages_received},
@@ -323,16 +324,30 @@ Json dataplane_json(const NodeModel& state, const ProcessFacts& process,
   return json;
 }
 
+Json programs_json(const host::ApplicationsReport& report, std::size_t lcore) {
+  Json names = Json::array();
+  for (const auto& row : std::span(report.rows).first(std::min(report.count, kEndpointsMax))) {
+    if (row.lcore == lcore)
+      names.push_back(std::string(row.name, ::strnlen(row.name, sizeof row.name)));
+  }
+  return names;
+}
+
 Json loops_json(const NodeModel& state) {
   if (!state.is_live()) return Json::array();
   Json loops = Json::array();
   for (const LoopReport& loop : state.report().present_loops()) {
     const LoopRates& rates = state.loop_rates(loops.size());
-    loops.push_back({{"name", absl::StrCat("io-", loops.size())},
-                     {"busy_share", rates.busy_share},
-                     {"asleep_share", rates.asleep_share},
-                     {"passes_per_second", rates.passes},
-                     {"sleeps_total", loop.sleeps}});
+    loops.push_back(
+        {{"name", absl::StrCat("io-", loops.size())},
+         {"busy_share", rates.busy_share},
+         {"asleep_share", rates.asleep_share},
+         {"passes_per_second", rates.passes},
+         {"sleeps_total", loop.sleeps},
+         {"busy_seconds_total", seconds_of(Nanos{static_cast<std::int64_t>(loop.busy_ns)})},
+         {"messages_crossed_total", loop.messages_crossed},
+         {"packets_crossed_total", loop.packets_crossed},
+         {"programs", programs_json(state.applications(), loops.size())}});
   }
   return loops;
 }

@@ -187,6 +187,7 @@ struct ApplicationsReport {
     std::uint32_t process_id;
     std::uint32_t user_id;
     std::uint32_t binding_count;
+    std::uint64_t lcore;     // its home
     std::uint64_t attached;  // when: nanoseconds of the monotonic clock
     char name[kApplicationNameMax];
     ChannelCounts counts;

@@ -49,6 +49,7 @@ std::uint32_t LaneRelay::send(std::span<const OutboundMessage> flow) {
   const std::uint32_t count =
       std::min({static_cast<std::uint32_t>(flow.size()), most - std::min(most, queued), left});
   for (const OutboundMessage& message : flow.first(count)) RR_CHECK(sent_.push(message));
+  first_loop_.count_crossed(count, 0);
   given += count;
   under_way_ += count;
   return count;

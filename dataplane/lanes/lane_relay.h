@@ -135,11 +135,13 @@ class LaneRelay::Program final : public Endpoint {
   DeliverResult on_message(const InboundMessage& message) override {
     const DeliverResult result = inbox_.put(message, relay_.long_messages_, index_);
     (result == DeliverResult::kBusy ? relay_.is_inbox_full_ : relay_.has_delivered_) = true;
+    if (result != DeliverResult::kBusy) relay_.loop_.count_crossed(1, 0);
     return result;
   }
   std::size_t on_messages(const InboundBurst& burst) override {
     const std::size_t count = inbox_.put(burst);
     relay_.has_delivered_ |= count != 0;
+    relay_.loop_.count_crossed(count, 0);
     return count;
   }
   bool has_room(std::uint32_t /*length*/) override {

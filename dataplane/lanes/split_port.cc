@@ -63,6 +63,7 @@ class SplitPort::Queue final : public PortQueue {
     std::uint16_t count = 0;
     if (queue_ == nullptr) {
       while (count < packets.size() && outgoing_.push(packets[count])) ++count;
+      loop_.count_crossed(0, count);
       if (outgoing_.publish()) whole_.queues_.front()->loop_.wake();
       return count;
     }
@@ -147,6 +148,7 @@ class SplitPort::Queue final : public PortQueue {
     }
     for (std::uint32_t left = others; left != 0; left &= left - 1) {
       ++moved_;
+      loop_.count_crossed(0, 1);
       if (whole_.queues_[std::countr_zero(left)]->handed_[number_].push(packet)) continue;
       whole_.dropped_.fetch_add(1, std::memory_order_relaxed);  // the sender repeats it
       rte_pktmbuf_free(packet);

@@ -124,6 +124,11 @@ void Loop::count_time(Nanos run, Nanos busy) {
   if (busy > Nanos{}) count(counters_.busy_ns, static_cast<std::uint64_t>(busy.count));
 }
 
+void Loop::count_crossed(std::uint64_t messages, std::uint64_t packets) {
+  count(counters_.messages_crossed, messages);
+  count(counters_.packets_crossed, packets);
+}
+
 // ---- sleep ----
 
 // After a pass of an adaptive loop: continues, spins or sleeps.
@@ -227,7 +232,9 @@ LoopReport Loop::report() const {
           .sleeps = read(counters_.sleeps),
           .busy_ns = read(counters_.busy_ns),
           .sleep_ns = read(counters_.sleep_ns),
-          .run_ns = read(counters_.run_ns)};
+          .run_ns = read(counters_.run_ns),
+          .messages_crossed = read(counters_.messages_crossed),
+          .packets_crossed = read(counters_.packets_crossed)};
 }
 
 }  // namespace ringroad

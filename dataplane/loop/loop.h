@@ -63,6 +63,7 @@ class Loop {
 
   // From the loop's thread.
   void set_idle(IdlePolicy idle);
+  void count_crossed(std::uint64_t messages, std::uint64_t packets);  // see LoopReport
   IdlePolicy idle() const { return options_.idle; }
 
   // From any thread.
@@ -73,6 +74,7 @@ class Loop {
   struct Counters {
     std::atomic<std::uint64_t> passes{0}, busy_passes{0}, sleeps{0};
     std::atomic<std::uint64_t> busy_ns{0}, sleep_ns{0}, run_ns{0};
+    std::atomic<std::uint64_t> messages_crossed{0}, packets_crossed{0};
   };
 
   absl::Status open();

@@ -12,6 +12,8 @@ namespace ringroad {
 struct LoopReport {
   std::uint64_t passes = 0, busy_passes = 0, sleeps = 0;
   std::uint64_t busy_ns = 0, sleep_ns = 0, run_ns = 0;
+  // Of an io lcore: what it has passed to other io lcores.
+  std::uint64_t messages_crossed = 0, packets_crossed = 0;
 
   void add(const LoopReport& other) { add_counters(*this, other); }
 };

@@ -20,17 +20,24 @@ void die(const char* what, const char* why) {
 }
 
 struct Options read_options(int argc, char** argv) {
-  static const struct option kKnown[] = {{"address", 1, NULL, 'a'}, {"peer", 1, NULL, 'n'},
-                                         {"size", 1, NULL, 'b'},    {"seconds", 1, NULL, 's'},
-                                         {"warmup", 1, NULL, 'u'},  {"rate", 1, NULL, 'r'},
-                                         {"window", 1, NULL, 'w'},  {"poll", 0, NULL, 'p'},
-                                         {"pid", 1, NULL, 'i'},     {0}};
+  static const struct option kKnown[] = {{"address", 1, NULL, 'a'},
+                                         {"peer", 1, NULL, 'n'},
+                                         {"size", 1, NULL, 'b'},
+                                         {"seconds", 1, NULL, 's'},
+                                         {"warmup", 1, NULL, 'u'},
+                                         {"rate", 1, NULL, 'r'},
+                                         {"window", 1, NULL, 'w'},
+                                         {"poll", 0, NULL, 'p'},
+                                         {"pid", 1, NULL, 'i'},
+                                         {"pair", 1, NULL, 't'},
+                                         {0}};
   struct Options options = {.size = 64, .seconds = 1, .warmup_seconds = 0.2, .window = 1000};
   bool is_wrong = false;
   for (int key; (key = getopt_long(argc, argv, "", kKnown, NULL)) != -1;) {
     const double number = optarg == NULL ? 0 : strtod(optarg, NULL);
     if (key == 'a') options.address = optarg;
     if (key == 'n') options.peer = (uint32_t)number;
+    if (key == 't') options.pair = (uint32_t)number;
     if (key == 'b') options.size = (size_t)number;
     if (key == 's') options.seconds = number;
     if (key == 'u') options.warmup_seconds = number;
@@ -44,7 +51,7 @@ struct Options read_options(int argc, char** argv) {
       options.size % 32 != 0 || options.size > 8192) {
     die("usage",
         "source|sink|ping|pong|put --address A [--peer NODE] [--size 32,64,...,8192] [--seconds S] "
-        "[--warmup S] [--rate N] [--window N] [--poll] [--pid PID]...");
+        "[--warmup S] [--rate N] [--window N] [--poll] [--pair N] [--pid PID]...");
   }
   options.role = argv[optind];
   return options;

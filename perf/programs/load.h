@@ -12,6 +12,7 @@ struct Options {
   const char* role;
   const char* address; /* a node's configuration, or HOST:PORT */
   uint32_t peer;       /* a node id */
+  uint32_t pair;       /* tells apart programs that share their nodes */
   size_t size;         /* of a message: a multiple of 32 bytes */
   double seconds, warmup_seconds;
   double rate;                   /* messages a second; 0: as many as it can */

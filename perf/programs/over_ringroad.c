@@ -20,7 +20,7 @@ static void wait_for_event(void) {
 
 void open_transport(const struct Options* options, bool listens) {
   static _Alignas(64) char payloads[kBatchBytes];
-  enum { kType = 7 };
+  const uint32_t type = 7 + options->pair;
   given = options;
 #ifdef EMBEDDED
   dist_embedded_t* node;
@@ -28,10 +28,10 @@ void open_transport(const struct Options* options, bool listens) {
 #endif
   must(dist_net_open(&(dist_net_options_t){.config_file = options->address}, &context) ==
        DIST_NET_SUCCESS);
-  must(dist_net_bind(context, kType, DIST_NET_BIND_EXCLUSIVE) == DIST_NET_SUCCESS);
+  must(dist_net_bind(context, type, DIST_NET_BIND_EXCLUSIVE) == DIST_NET_SUCCESS);
   for (size_t i = 0; i < kBatchMax && i < kBatchBytes / options->size; ++i) {
     outgoing[i] = (dist_net_outgoing_t){.node = options->peer,
-                                        .type = kType,
+                                        .type = type,
                                         .priority = DIST_NET_PRIORITY_NORMAL,
                                         .payload = payloads + i * options->size,
                                         .size = options->size};

@@ -115,9 +115,9 @@ def test_names_are_unique():
 
 
 def test_more_cores_need_more_cpus():
-    """Where there are 2 CPUs, the figure of two cores says once that it needs 4."""
-    with mock.patch.object(figures.node_pair.os, "sched_getaffinity", lambda _: {0, 1}):
-        row = measure.measure(*measure.select(figures.FIGURES, ["p2p.memif.1024B.2cores"]),
+    """Where there are 2 CPUs, the real rate of an lcore says once that it needs 4."""
+    with mock.patch.object(figures.lcores.os, "sched_getaffinity", lambda _: {0, 1}):
+        row = measure.measure(*measure.select(figures.FIGURES, ["lcores.rate.1"]),
                               measure.Context("nowhere", [0, 1]), 1)
     assert row["value"] is None and row["note"].count("needs 4 CPUs") == 1, row["note"]
 

@@ -223,6 +223,14 @@ ExitCode judge_problems(const json& answer) {
 
 std::string loops_table(const json& answer, const Look& look) {
   const auto busy = [](const json& loop) { return number_of(loop, "busy_share").value_or(0); };
+  const auto programs = [](const json& loop) {
+    std::string names;
+    for (const json& name : list_of(loop, "programs")) {
+      if (name.is_string())
+        names += cat(names.empty() ? "" : ", ", printable(name.get<std::string>()));
+    }
+    return names.empty() ? "-" : cat(list_of(loop, "programs").size(), ": ", names);
+  };
   const Table table =
       table_of(list_of(answer, "loops"),
                {{{"LOOP", false, 6}, field("name")},
@@ -234,7 +242,8 @@ std::string loops_table(const json& answer, const Look& look) {
                  [&](const json& loop) { return share_text(std::max(0.0, 1 - busy(loop))); }},
                 {{"ASLEEP", true}, field("asleep_share", share_text)},
                 {{"PASSES/s", true}, field("passes_per_second", rate_text)},
-                {{"SLEEPS", true}, field("sleeps_total", figure_text)}});
+                {{"SLEEPS", true}, field("sleeps_total", figure_text)},
+                {{"PROGRAMS", false, 8}, programs}});
   return table.is_empty() ? std::string{} : table.text(look);
 }
 
