@@ -225,7 +225,8 @@ absl::Status EthdevPort::set_up_queues() {
   }
   const auto socket = static_cast<unsigned>(calls.get_numa_node(device));
   for (std::uint16_t i = 0; i < plan_.queues; ++i) {
-    int error = calls.set_up_receive(device, i, receive, socket, &plan_.receive, options_.pool);
+    int error =
+        calls.set_up_receive(device, i, receive, socket, &plan_.receive, options_.pool.of(i));
     if (error == 0) error = calls.set_up_transmit(device, i, transmit, socket, &plan_.transmit);
     if (error != 0) {
       return failed(
@@ -560,7 +561,7 @@ bool EthdevPort::is_silent(Nanos now) {
 
 PortStatistics EthdevPort::statistics() const {
   PortStatistics sum = before_mending_;
-  for (const EthdevQueue& queue : queues_) sum.add(queue.statistics());
+  sum.add(queues_.front().statistics());
   sum.link_changes = link_changes_;
   if (mending_ == Mending::kNo && device_->is_attached()) sum.add(device_statistics());
   return sum;

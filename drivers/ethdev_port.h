@@ -46,7 +46,7 @@ class EthdevPort final : public Port {
     bool fill_udp_checksum = false;
     MacAddress mac;               // ours
     bool use_device_mac = false;  // take the device's own instead
-    rte_mempool* pool = nullptr;
+    QueuePools pool;
     std::optional<std::uint16_t> vlan;  // that a card has to let in
     // Why the device is not attached. Such a port starts without a link, and has one queue.
     std::string absence;

@@ -23,7 +23,8 @@ namespace ringroad {
 namespace {
 
 absl::StatusOr<std::unique_ptr<Port>> make_memif(const PortConfig& config, MacAddress mac,
-                                                 rte_mempool* pool, const Kernels* kernels) {
+                                                 const QueuePools& pools, std::uint16_t queues,
+                                                 const Kernels* kernels) {
   if (!std::has_single_bit(config.ring_slots) || config.ring_slots < 2) {
     return absl::InvalidArgumentError(absl::StrCat("port memif \"", config.socket,
                                                    "\": ring_slots is ", config.ring_slots,
@@ -37,8 +38,9 @@ absl::StatusOr<std::unique_ptr<Port>> make_memif(const PortConfig& config, MacAd
   memif.log2_ring_size = static_cast<std::uint16_t>(std::countr_zero(config.ring_slots));
   memif.buffer_bytes =
       config.buffer_bytes != 0 ? config.buffer_bytes : (frame_bytes(config.mtu) + 63) / 64 * 64;
+  memif.queues = queues;
   memif.kernels = kernels;
-  return std::make_unique<MemifPort>(std::move(memif), mac, config.mtu, pool);
+  return std::make_unique<MemifPort>(std::move(memif), mac, config.mtu, pools);
 }
 
 const char* rights_mend() {
@@ -179,7 +181,7 @@ MacAddress default_mac(std::uint32_t index, NodeId node) {
 }
 
 absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::uint32_t index,
-                                                NodeId node, rte_mempool* pool,
+                                                NodeId node, const QueuePools& pools,
                                                 const Kernels* kernels, std::uint16_t queues,
                                                 WithoutCard without_card,
                                                 std::vector<IpEndpoint> local) {
@@ -190,14 +192,18 @@ absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::u
   if (config.kind == PortKind::kMemif) {
     absl::StrAppend(&name, " \"", config.socket, "\" id ", config.id);
   }
+  rte_mempool* const pool = pools.of(0);
   const auto buffers = check_buffers(name, config.mtu, pool);
   if (!buffers.ok()) return buffers;
   const MacAddress mac = config.mac.value_or(default_mac(index, node));
-  if (config.kind == PortKind::kMemif) return make_memif(config, mac, pool, kernels);
-  if (config.kind == PortKind::kNic) return make_nic_port(config, mac, pool, queues, without_card);
+  if (config.kind == PortKind::kMemif) return make_memif(config, mac, pools, queues, kernels);
+  if (config.kind == PortKind::kNic) return make_nic_port(config, mac, pools, queues, without_card);
   if (config.kind == PortKind::kUdp) {
-    return make_udp_port(
-        {.local = std::move(local), .mtu = config.mtu, .queues = queues, .mac = mac, .pool = pool});
+    return make_udp_port({.local = std::move(local),
+                          .mtu = config.mtu,
+                          .queues = queues,
+                          .mac = mac,
+                          .pool = pools});
   }
 
   std::string arguments = absl::StrCat(row.arguments, interface);

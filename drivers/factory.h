@@ -21,9 +21,9 @@ namespace ringroad {
 // the configuration does or the device's own is taken (nic, af_packet, af_xdp). Errors name port,
 // value and mend.
 // `kernels` copy what memif receives, and outlive the port. Cards have `queues`, or as many as they
-// can. So has a udp port, which binds the `local` endpoints. Other kinds have one.
+// can. So have memif and udp, which binds the `local` endpoints. Other kinds have one.
 absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::uint32_t index,
-                                                NodeId node, rte_mempool* pool,
+                                                NodeId node, const QueuePools& pools,
                                                 const Kernels* kernels = nullptr,
                                                 std::uint16_t queues = 1,
                                                 WithoutCard without_card = WithoutCard::kFail,

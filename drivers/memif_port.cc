@@ -11,38 +11,17 @@
 
 namespace ringroad {
 
-MemifPort::MemifPort(memif::Config config, MacAddress mac, std::uint32_t mtu, rte_mempool* pool)
-    : config_(std::move(config)), mac_(mac), pool_(pool) {
-  capabilities_.kind = "memif";
-  capabilities_.driver = "ringroad-memif";
-  capabilities_.mtu = mtu;
-  capabilities_.has_descriptor = true;
-  capabilities_.shared_memory = true;
-}
-
-MemifPort::~MemifPort() { stop(); }
-
-absl::Status MemifPort::start() {
-  auto made = memif::Interface::create(config_);
-  if (!made.ok()) return made.status();
-  interface_ = *std::move(made);
-  return absl::OkStatus();
-}
-
-void MemifPort::stop() {
-  if (interface_ != nullptr) {
-    before_ = statistics();
-    no_buffer_ = link_changes_ = 0;
-    was_up_ = false;
-    interface_.reset();
-  }
+void MemifQueue::close() {
+  before_ = statistics();
+  no_buffer_ = 0;
+  queue_ = nullptr;
   rte_pktmbuf_free_bulk(spare_.data() + spare_first_,
                         static_cast<unsigned>(spare_end_ - spare_first_));
   spare_first_ = spare_end_ = 0;
 }
 
 // Takes `count` mbufs of the pool, or none.
-bool MemifPort::take(std::size_t count) {
+bool MemifQueue::take(std::size_t count) {
   rte_mbuf** const buffers = spare_.data() + spare_end_;
   if (rte_pktmbuf_alloc_bulk(pool_, buffers, static_cast<unsigned>(count)) != 0) return false;
   for (const std::size_t end = spare_end_ + count; spare_end_ < end; ++spare_end_) {
@@ -54,7 +33,7 @@ bool MemifPort::take(std::size_t count) {
 
 // Tries to have `wanted` spare mbufs; returns how many there are. Takes twice that many at a time
 // and no more: buffers that lie idle push those in use out of the cache.
-std::size_t MemifPort::refill(std::size_t wanted) {
+std::size_t MemifQueue::refill(std::size_t wanted) {
   if (spare_end_ - spare_first_ >= wanted) return wanted;
   std::copy(spare_.begin() + spare_first_, spare_.begin() + spare_end_, spare_.begin());
   std::copy(places_.begin() + spare_first_, places_.begin() + spare_end_, places_.begin());
@@ -65,13 +44,14 @@ std::size_t MemifPort::refill(std::size_t wanted) {
   return std::min(spare_end_, wanted);
 }
 
-[[gnu::hot]] std::uint16_t MemifPort::receive_burst(std::span<rte_mbuf*> out) {
-  if (interface_ == nullptr || !interface_->is_connected()) return 0;
+[[gnu::hot]] std::uint16_t MemifQueue::receive_burst(std::span<rte_mbuf*> out) {
+  if (!is_first_ && queue_ != nullptr) queue_->refresh();
+  if (!has_peer()) return 0;
   std::size_t total = 0;
   while (total < out.size()) {
     const std::size_t offered = refill(std::min(out.size() - total, kSpareMax));
     const std::size_t first = spare_first_;
-    const std::size_t count = interface_->receive({places_.data() + first, offered});
+    const std::size_t count = queue_->receive({places_.data() + first, offered});
     if (count == 0) break;  // as in most passes
     for (std::size_t i = 0; i < count; ++i) {
       rte_mbuf* const packet = spare_[first + i];
@@ -87,8 +67,8 @@ std::size_t MemifPort::refill(std::size_t wanted) {
   return static_cast<std::uint16_t>(total);
 }
 
-std::uint16_t MemifPort::transmit_burst(std::span<rte_mbuf*> packets) {
-  if (interface_ == nullptr || packets.empty()) return 0;
+std::uint16_t MemifQueue::transmit_burst(std::span<rte_mbuf*> packets) {
+  if (queue_ == nullptr || packets.empty()) return 0;
   std::size_t total = 0;
   while (total < packets.size()) {
     const std::size_t offered = std::min(packets.size() - total, kSpareMax);
@@ -97,7 +77,7 @@ std::uint16_t MemifPort::transmit_burst(std::span<rte_mbuf*> packets) {
       RR_CHECK(mbuf->nb_segs == 1);
       outgoing_[i] = {rte_pktmbuf_mtod(mbuf, const std::byte*), mbuf->data_len};
     }
-    const std::size_t count = interface_->transmit({outgoing_.data(), offered});
+    const std::size_t count = queue_->transmit({outgoing_.data(), offered});
     rte_pktmbuf_free_bulk(packets.data() + total, static_cast<unsigned>(count));
     total += count;
     if (count < offered) break;
@@ -105,9 +85,9 @@ std::uint16_t MemifPort::transmit_burst(std::span<rte_mbuf*> packets) {
   return static_cast<std::uint16_t>(total);
 }
 
-[[gnu::hot]] PortQueue::Claim MemifPort::claim(std::span<std::byte>& room) {
-  if (interface_ == nullptr || !interface_->is_connected()) return Claim::kNotHere;
-  switch (interface_->claim(frame_bytes(capabilities_.mtu), &room)) {
+[[gnu::hot]] PortQueue::Claim MemifQueue::claim(std::span<std::byte>& room) {
+  if (!has_peer()) return Claim::kNotHere;
+  switch (queue_->claim(frame_bytes(mtu_), &room)) {
     case memif::Claim::kReady:
       return Claim::kReady;
     case memif::Claim::kFull:
@@ -118,12 +98,68 @@ std::uint16_t MemifPort::transmit_burst(std::span<rte_mbuf*> packets) {
   return Claim::kNotHere;
 }
 
-[[gnu::hot]] void MemifPort::commit(std::uint32_t bytes) { interface_->commit(bytes); }
+[[gnu::hot]] void MemifQueue::commit(std::uint32_t bytes) { queue_->commit(bytes); }
 
-bool MemifPort::is_reader_far() const { return interface_ != nullptr && interface_->is_peer_far(); }
+bool MemifQueue::is_reader_far() const { return queue_ != nullptr && queue_->is_peer_far(); }
 
-[[gnu::hot]] void MemifPort::publish() {
-  if (interface_ != nullptr) interface_->publish();
+[[gnu::hot]] void MemifQueue::publish() {
+  if (queue_ != nullptr) queue_->publish();
+}
+
+int MemifQueue::wait_descriptor() const {
+  return queue_ == nullptr ? -1 : queue_->wait_descriptor();
+}
+
+bool MemifQueue::arm() { return queue_ == nullptr || queue_->arm(); }
+
+void MemifQueue::disarm() {
+  if (queue_ != nullptr) queue_->disarm();
+}
+
+PortStatistics MemifQueue::statistics() const {
+  PortStatistics sum = before_;
+  sum.received_no_buffer += no_buffer_;
+  if (queue_ == nullptr) return sum;
+  const memif::Statistics& now = queue_->statistics();
+  sum.packets_received += now.packets_received;
+  sum.packets_sent += now.packets_sent;
+  sum.bytes_received += now.bytes_received;
+  sum.bytes_sent += now.bytes_sent;
+  sum.received_too_long += now.received_too_long;
+  sum.received_malformed += now.received_malformed;
+  sum.send_ring_full += now.send_ring_full;
+  sum.send_too_long += now.send_too_long;
+  return sum;
+}
+
+// ---- the port ----
+
+MemifPort::MemifPort(memif::Config config, MacAddress mac, std::uint32_t mtu,
+                     const QueuePools& pools)
+    : config_(std::move(config)), mac_(mac) {
+  config_.has_thread_per_queue = true;
+  for (std::size_t i = 0; i < config_.queues; ++i) queues_.emplace_back(mtu, pools.of(i), i == 0);
+  capabilities_.kind = "memif";
+  capabilities_.driver = "ringroad-memif";
+  capabilities_.mtu = mtu;
+  capabilities_.has_descriptor = true;
+  capabilities_.shared_memory = true;
+}
+
+MemifPort::~MemifPort() { stop(); }
+
+absl::Status MemifPort::start() {
+  auto made = memif::Interface::create(config_);
+  if (!made.ok()) return made.status();
+  interface_ = *std::move(made);
+  for (std::size_t i = 0; i < queues_.size(); ++i) queues_[i].open(interface_->queue(i));
+  return absl::OkStatus();
+}
+
+void MemifPort::stop() {
+  for (MemifQueue& queue : queues_) queue.close();
+  was_up_ = false;
+  interface_.reset();
 }
 
 [[gnu::hot]] std::uint32_t MemifPort::service(Nanos now) {
@@ -140,30 +176,9 @@ bool MemifPort::is_reader_far() const { return interface_ != nullptr && interfac
   return interface_ != nullptr && interface_->is_connected();
 }
 
-int MemifPort::wait_descriptor() const {
-  return interface_ == nullptr ? -1 : interface_->wait_descriptor();
-}
-
-bool MemifPort::arm() { return interface_ == nullptr || interface_->arm(); }
-
-void MemifPort::disarm() {
-  if (interface_ != nullptr) interface_->disarm();
-}
-
 PortStatistics MemifPort::statistics() const {
-  PortStatistics sum = before_;
-  sum.received_no_buffer += no_buffer_;
-  sum.link_changes += link_changes_;
-  if (interface_ == nullptr) return sum;
-  const memif::Statistics& now = interface_->statistics();
-  sum.packets_received += now.packets_received;
-  sum.packets_sent += now.packets_sent;
-  sum.bytes_received += now.bytes_received;
-  sum.bytes_sent += now.bytes_sent;
-  sum.received_too_long += now.received_too_long;
-  sum.received_malformed += now.received_malformed;
-  sum.send_ring_full += now.send_ring_full;
-  sum.send_too_long += now.send_too_long;
+  PortStatistics sum = queues_.front().statistics();
+  sum.link_changes = link_changes_;
   return sum;
 }
 

@@ -60,7 +60,7 @@ absl::StatusOr<std::unique_ptr<Ethdev>> open_virtual_card(const std::string& nam
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Port>> make_nic_port(const PortConfig& config, MacAddress mac,
-                                                    rte_mempool* pool, std::uint16_t queues,
+                                                    const QueuePools& pool, std::uint16_t queues,
                                                     WithoutCard without_card) {
   const bool is_pci = config.is_pci_card();
   const auto found = find_card(config.device);

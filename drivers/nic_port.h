@@ -19,7 +19,7 @@ enum class WithoutCard : std::uint8_t {
 
 // Not started yet. `mac` is the configured address, or else the one to use without a card.
 absl::StatusOr<std::unique_ptr<Port>> make_nic_port(const PortConfig& config, MacAddress mac,
-                                                    rte_mempool* pool, std::uint16_t queues,
+                                                    const QueuePools& pool, std::uint16_t queues,
                                                     WithoutCard without_card);
 
 }  // namespace ringroad

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "dataplane/base/add_counters.h"
@@ -17,6 +18,7 @@
 #include "dataplane/net/address.h"
 
 struct rte_mbuf;
+struct rte_mempool;
 
 namespace ringroad {
 
@@ -54,6 +56,20 @@ struct PortStatistics {
   void add(const PortStatistics& other) { add_counters(*this, other); }
 };
 
+// The pools of a port's queues, with buffers of one size. They outlive the port.
+class QueuePools {
+ public:
+  QueuePools() = default;
+  QueuePools(rte_mempool* for_all) : pools_{for_all} {}  // NOLINT(google-explicit-constructor)
+  void add(rte_mempool* pool) { pools_.push_back(pool); }
+  rte_mempool* of(std::size_t queue) const {
+    return pools_.empty() ? nullptr : pools_[queue % pools_.size()];
+  }
+
+ private:
+  std::vector<rte_mempool*> pools_;
+};
+
 // One queue in and one queue out.
 class PortQueue {
  public:
@@ -62,6 +78,9 @@ class PortQueue {
 
   // Takes ownership of the first N packets and returns N; the caller keeps the rest.
   virtual std::uint16_t transmit_burst(std::span<rte_mbuf*> packets) = 0;
+
+  // False while the other end of a memif lacks this queue. receive_burst() updates it.
+  virtual bool has_peer() const { return true; }
 
   // Building in place, for ports that would copy a packet into memory of their own. claim() offers
   // room for one packet of the full MTU and its Ethernet header. commit() makes a packet of the
@@ -120,7 +139,7 @@ class Port {
   virtual bool is_link_up() const = 0;
   virtual MacAddress mac() const = 0;
   virtual const PortCapabilities& capabilities() const = 0;
-  // The sum of all queues, and what only the port can count.
+  // Those of queue 0, and what only the port can count. Other lcores write those of their queues.
   virtual PortStatistics statistics() const = 0;
 };
 

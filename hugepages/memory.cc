@@ -174,10 +174,9 @@ void add_demand(const MemoryDemand& more, std::vector<MemoryDemand>& demands) {
 
 std::vector<MemoryDemand> memory_demands(const MemoryPlan& plan) {
   std::vector<MemoryDemand> demands;
-  for (const PoolPlan& pool : plan.pools) {
-    const std::uint64_t bytes = pool.bytes + plan.eal_bytes_per_pool_node;
+  for (const PoolPlan& pool : plan.pools_by_numa_node()) {
     demands.push_back(
-        {pool.numa_node, (bytes + kHugepageBytes - 1) / kHugepageBytes * kHugepageBytes});
+        {pool.numa_node, (pool.bytes + kHugepageBytes - 1) / kHugepageBytes * kHugepageBytes});
   }
   for (const MemoryDemand& more : plan.drivers) add_demand(more, demands);
   return demands;

@@ -18,10 +18,7 @@ constexpr std::uint32_t kPortBurst = 64;
 
 // An lcore's own stock of buffers. It is last in, first out: a loop that moves few packets keeps
 // using the same few buffers, which stay in its L2.
-constexpr std::uint32_t kPoolCache = 256;
-
-// rte_mempool lets a cache grow to one and a half times its size before it gives back.
-constexpr std::uint32_t kPoolCacheMost = kPoolCache + kPoolCache / 2;
+constexpr std::uint32_t pool_cache(std::uint32_t lanes) { return lanes == 1 ? 256 : 64; }
 
 // The largest packet, and the node's needs beside it: Ethernet header, VLAN tag, slack for packing
 // kernels that store whole vectors.
@@ -45,16 +42,16 @@ std::uint32_t largest_buffer(const NodeConfig& config) {
   return std::min<std::uint32_t>(rounded, 65'535 - 128);
 }
 
-// Buffers in use at the worst moment, with `loops` io loops.
-std::uint32_t derive_buffers(const NodeConfig& config, std::uint32_t loops) {
+// Buffers of a lane's pool that are in use at the worst moment. Lane 0 may receive for all lanes,
+// since some ports have one queue, and some cards spread nothing.
+std::uint32_t derive_buffers(const NodeConfig& config, std::uint32_t lanes, std::uint32_t lane) {
   std::uint64_t count = 0;
   for (const PortConfig& port : config.ports) {
-    // An ethdev's descriptors hold a buffer each. Both directions may be full, on every loop: a
-    // queue pair a loop.
+    // An ethdev's descriptors hold a buffer each. Both directions may be full.
     const bool is_ethdev = row_of(port.kind).ethdev != nullptr;
-    if (is_ethdev) count += std::uint64_t{2} * port.ring_slots * loops;
+    if (is_ethdev) count += std::uint64_t{2} * port.ring_slots;
     // A burst received and not yet looked at, one built and not yet taken.
-    count += std::uint64_t{2} * (port.kind == PortKind::kUdp ? kSocketBurst : kPortBurst) * loops;
+    count += std::uint64_t{2} * (port.kind == PortKind::kUdp ? kSocketBurst : kPortBurst);
   }
   // Frames that links keep, for reordering and reassembly.
   const std::uint64_t links = config.cluster_nodes.size();
@@ -63,19 +60,15 @@ std::uint32_t derive_buffers(const NodeConfig& config, std::uint32_t loops) {
   const std::uint64_t held = config.limits.held_frames;
   // A quarter for each further lane: they seldom all keep many.
   const std::uint64_t held_by_all =
-      held * std::max(links, links_to_come) + held * links * (config.lanes() - 1) / 4;
-  count += std::min(held_by_all,
-                    std::max(kHeldBytesOfAll / largest_buffer(config), held * links_to_come));
-  // Packets handed from lcore to lcore: a full ring to each one and another from it. More are full
-  // only while several lcores stand still. And packets in the inboxes of programs that do not read
-  // (dataplane/lanes/program_inbox.h).
-  if (loops > 1) {
-    count += std::uint64_t{2} * kLcoreRingPackets * loops;
-    count +=
-        std::min<std::uint64_t>(kInboxFrames * config.limits.applications_max, kInboxFramesOfAll);
-  }
-  // Buffers in a loop's cache are not free for the others.
-  count += std::uint64_t{kPoolCacheMost} * loops;
+      held * std::max(links, links_to_come) + held * links * (lanes - 1) / 4;
+  const std::uint64_t least = held * links_to_come;
+  count += lane != 0
+               ? least
+               : std::min(held_by_all, std::max(kHeldBytesOfAll / largest_buffer(config), least));
+  // Packets handed from lcore to lcore: a full ring from lane 0 to each, and one back.
+  count += std::uint64_t{kLcoreRingPackets} * (lane == 0 ? lanes - 1 : 1);
+  // Each lcore that frees buffers has a cache of them, which may grow by half before it gives back.
+  count += std::uint64_t{pool_cache(lanes)} * 3 / 2 * lanes;
   return static_cast<std::uint32_t>(std::min<std::uint64_t>(count, 1u << 24));
 }
 
@@ -96,19 +89,27 @@ std::uint64_t application_bytes(const LimitsConfig& limits, const MemorySizes& s
   return 2 * (limits.application_arena_bytes + ring) + sizes.application;
 }
 
-PoolPlan plan_pool(const NodeConfig& config, const CpuPlan& cpus) {
-  const auto loops = static_cast<std::uint32_t>(
-      std::ranges::count(cpus.placements, CpuRole::kIo, &Placement::role));
-  PoolPlan pool{.buffer_bytes = largest_buffer(config), .cache = kPoolCache};
-  pool.numa_node =
-      cpus.cards.empty() ? cpus.placements.front().numa_node : cpus.cards.front().numa_node;
-  pool.buffers = round_to_ring(config.memory.buffers > 0 ? config.memory.buffers
-                                                         : derive_buffers(config, loops));
-  pool.may_cross_pages = std::ranges::count(config.ports, PortKind::kAfXdp, &PortConfig::kind) == 0;
-  // With its headers, a buffer of this size fills a 4 KB page.
-  const std::uint32_t least = pool.may_cross_pages ? 0 : 4'096 - 384;
-  pool.bytes = packet_pool_bytes(pool.buffers, std::max(pool.buffer_bytes, least));
-  return pool;
+std::vector<PoolPlan> plan_pools(const NodeConfig& config, const CpuPlan& cpus) {
+  const std::uint32_t lanes = lanes_in(config, cpus);
+  const std::uint32_t first = derive_buffers(config, lanes, 0),
+                      other = derive_buffers(config, lanes, 1);
+  const std::uint32_t derived = first + other * (lanes - 1);
+  std::uint64_t total = lanes == 1 ? round_to_ring(derived) : derived;
+  if (config.memory.buffers > 0) total = round_to_ring(config.memory.buffers);
+  std::vector<PoolPlan> pools;
+  for (const Placement& lcore : cpus.placements) {
+    if (lcore.role != CpuRole::kIo || lcore.index >= lanes) continue;
+    PoolPlan pool{.buffer_bytes = largest_buffer(config), .cache = pool_cache(lanes)};
+    pool.numa_node = cpus.cards.empty() ? lcore.numa_node : cpus.cards.front().numa_node;
+    pool.buffers = static_cast<std::uint32_t>(total * (pools.empty() ? first : other) / derived);
+    pool.may_cross_pages =
+        std::ranges::count(config.ports, PortKind::kAfXdp, &PortConfig::kind) == 0;
+    // With its headers, a buffer of this size fills a 4 KB page.
+    const std::uint32_t least = pool.may_cross_pages ? 0 : 4'096 - 384;
+    pool.bytes = packet_pool_bytes(pool.buffers, std::max(pool.buffer_bytes, least));
+    pools.push_back(pool);
+  }
+  return pools;
 }
 
 std::vector<MemoryDemand> plan_drivers(const NodeConfig& config, const CpuPlan& cpus,
@@ -144,13 +145,23 @@ std::uint64_t packet_pool_bytes(std::uint32_t count, std::uint32_t buffer_bytes)
   return pages * page + ring + caches + (64ull << 10);
 }
 
+// /cpu/io and /cpu/io_lcores only planned CPUs in the first release, and one lcore ran. So it
+// stays.
+std::uint32_t lanes_in(const NodeConfig& config, const CpuPlan& cpus) {
+  const auto planned = static_cast<std::uint32_t>(
+      std::ranges::count(cpus.placements, CpuRole::kIo, &Placement::role));
+  if (!config.dataplane.io_lcores) return 1;
+  return std::min(planned, config.limits.lanes_max.value_or(planned));
+}
+
 MemoryPlan plan_memory(const NodeConfig& config, const CpuPlan& cpus, const MemorySizes& sizes) {
   MemoryPlan plan;
   plan.base = sizes.base;
   plan.per_link = link_bytes(config.limits, sizes);
   plan.per_quiet_link = std::min(sizes.quiet_link, plan.per_link);
   plan.links = static_cast<std::uint32_t>(config.cluster_nodes.size());
-  plan.lanes = config.lanes();
+  plan.lanes = lanes_in(config, cpus);
+  plan.relays = plan.lanes * plan.lanes / 4 * sizes.relay;
   if (!config.consensus.directory.empty()) {
     plan.consensus =
         sizes.consensus_base + sizes.consensus_messages * config.limits.message_bytes_max;
@@ -158,10 +169,13 @@ MemoryPlan plan_memory(const NodeConfig& config, const CpuPlan& cpus, const Memo
     plan.consensus_state = sizes.consensus_state;
   }
   plan.per_application = application_bytes(config.limits, sizes);
+  // A receive arena for each further lane, and a sixth of that for its ring and its allocator.
+  plan.per_application +=
+      std::uint64_t{config.limits.application_arena_bytes} * 7 / 6 * (plan.lanes - 1);
   plan.applications_max = config.limits.applications_max;
   plan.eal_bytes_per_pool_node = sizes.eal;
 
-  plan.pools = {plan_pool(config, cpus)};
+  plan.pools = plan_pools(config, cpus);
   plan.drivers = plan_drivers(config, cpus, plan.pools.front().numa_node, sizes);
   return plan;
 }
@@ -171,12 +185,26 @@ bool has_buffers_for(const NodeConfig& config, std::uint32_t buffers, std::size_
   alone.cluster_nodes.clear();
   alone.limits.nodes_max = 1;
   const std::uint64_t links = std::uint64_t{config.limits.held_frames} * peers / 4;
-  return buffers >= derive_buffers(alone, config.cpu.io_lcores) + links;
+  return buffers >= derive_buffers(alone, config.lanes(), 0) + links;
+}
+
+std::vector<PoolPlan> MemoryPlan::pools_by_numa_node() const {
+  std::vector<PoolPlan> sums;
+  for (const PoolPlan& pool : pools) {
+    const auto same = std::ranges::find(sums, pool.numa_node, &PoolPlan::numa_node);
+    if (same == sums.end()) {
+      sums.emplace_back(pool).bytes += eal_bytes_per_pool_node;
+    } else {
+      same->buffers += pool.buffers;
+      same->bytes += pool.bytes;
+    }
+  }
+  return sums;
 }
 
 std::uint64_t MemoryPlan::buffer_bytes() const {
   std::uint64_t total = 0;
-  for (const PoolPlan& pool : pools) total += pool.bytes + eal_bytes_per_pool_node;
+  for (const PoolPlan& pool : pools_by_numa_node()) total += pool.bytes;
   for (const MemoryDemand& demand : drivers) total += demand.bytes;
   return total;
 }
@@ -196,11 +224,11 @@ std::string describe(const MemoryPlan& plan) {
     line("lanes", absl::StrFormat("%u more a link", plan.lanes - 1), plan.lane_bytes());
   }
   if (plan.consensus > 0) line("consensus", "without its log and keys", plan.consensus);
-  for (const PoolPlan& pool : plan.pools) {
+  for (const PoolPlan& pool : plan.pools_by_numa_node()) {
     line("buffers",
          absl::StrFormat("%s x %s bytes, NUMA node %u", with_commas(pool.buffers),
                          with_commas(pool.buffer_bytes), pool.numa_node),
-         pool.bytes + plan.eal_bytes_per_pool_node);
+         pool.bytes);
   }
   for (const MemoryDemand& demand : plan.drivers) {
     line("drivers", cat("queues and tables, NUMA node ", demand.numa_node), demand.bytes);

@@ -2,9 +2,9 @@
 // application. A pure function of the configuration and of a table of sizes. The node allocates
 // these numbers, also the elements of its mempools.
 //
-// Buffers live in EAL memory (hugepages, or one plain mapping under no-huge), in one pool. It is
-// on the NUMA node of the first card, or else of the first io loop. Everything else is ordinary
-// memory.
+// Buffers live in EAL memory (hugepages, or one plain mapping under no-huge), in a pool for each
+// io lcore. It is on the NUMA node of the first card, or else of its lcore. Everything else is
+// ordinary memory.
 #pragma once
 
 #include <cstdint>
@@ -40,6 +40,8 @@ struct MemorySizes {
   std::uint64_t link = 28ull << 10;
   // The pages of all this that a link writes while only control processes talk (core/table.h).
   std::uint64_t quiet_link = 64ull << 10;
+  // A LaneRelay. A node of n lanes has n * n / 4 of them.
+  std::uint64_t relay = 700ull << 10;
 
   // Consensus: messages of the largest size between its lcore and the io lcore (two pools of 256,
   // consensus/lcore/consensus_lcore.cc), and memory of the log's writer and of recovery.
@@ -64,10 +66,10 @@ struct MemoryDemand {
   std::uint64_t bytes = 0;  // whole hugepages
 };
 
-// A node's packet pool.
+// The packet pool of an io lcore.
 struct PoolPlan {
   std::uint32_t numa_node = 0;
-  std::uint32_t buffers = 0;       // one less than a power of two: what an rte_ring holds
+  std::uint32_t buffers = 0;
   std::uint32_t buffer_bytes = 0;  // room for one packet, headroom not counted
   std::uint32_t cache = 0;         // buffers an lcore keeps to itself
   std::uint64_t bytes = 0;         // what the pool takes in all
@@ -84,8 +86,9 @@ struct MemoryPlan {
   std::uint64_t consensus = 0;                // without log and keys; 0: none here
   std::uint64_t consensus_log = 0;            // at most, when this node leads
   std::uint64_t consensus_state = 0;          // at most, when the registry is full
-  std::vector<PoolPlan> pools;                // exactly one
-  std::uint64_t eal_bytes_per_pool_node = 0;  // beside the pool, on its node
+  std::vector<PoolPlan> pools;                // by lane
+  std::uint64_t eal_bytes_per_pool_node = 0;  // on each NUMA node with pools
+  std::uint64_t relays = 0;                   // between lanes
   // Further EAL memory, by ascending NUMA node. Drivers allocate on their card's node, and DPDK on
   // that of its main lcore.
   std::vector<MemoryDemand> drivers;
@@ -93,13 +96,15 @@ struct MemoryPlan {
   std::uint32_t applications_max = 0;
 
   // Memory of all further lanes. Each takes as much as a link.
-  std::uint64_t lane_bytes() const { return per_quiet_link * links * (lanes - 1); }
+  std::uint64_t lane_bytes() const { return per_quiet_link * links * (lanes - 1) + relays; }
   // What traffic can add to all links and lanes.
   std::uint64_t busy_bytes() const { return (per_link - per_quiet_link) * links * lanes; }
   // From the start on, without applications.
   std::uint64_t node_bytes() const {
     return base + per_quiet_link * links + lane_bytes() + consensus;
   }
+  // Their sums, each with eal_bytes_per_pool_node.
+  std::vector<PoolPlan> pools_by_numa_node() const;
   std::uint64_t buffer_bytes() const;
   std::uint64_t start_bytes() const { return node_bytes() + buffer_bytes(); }
   std::uint64_t most_bytes() const {
@@ -108,6 +113,9 @@ struct MemoryPlan {
   }
 };
 
+// How many of the planned io lcores run.
+std::uint32_t lanes_in(const NodeConfig& config, const CpuPlan& cpus);
+
 MemoryPlan plan_memory(const NodeConfig& config, const CpuPlan& cpus,
                        const MemorySizes& sizes = {});
 
@@ -115,8 +123,8 @@ MemoryPlan plan_memory(const NodeConfig& config, const CpuPlan& cpus,
 // for the allocator's rounding.
 std::uint64_t packet_pool_bytes(std::uint32_t count, std::uint32_t buffer_bytes);
 
-// Whether a pool of `buffers` carries `peers` links. An empty pool only delays frames. So a node
-// takes further peers while each has a quarter of the frames that it may keep.
+// Whether lane 0's pool of `buffers` carries `peers` links. An empty pool only delays frames. So a
+// node takes further peers while each has a quarter of the frames that it may keep.
 bool has_buffers_for(const NodeConfig& config, std::uint32_t buffers, std::size_t peers);
 
 // A table: base, links, buffers, applications, totals.

@@ -1,5 +1,5 @@
-// A node's packet pool: one rte_mempool of single-segment mbufs, each with a bus address for DMA.
-// Made once at start from a PoolPlan, shared by the io lcores, freed after they stopped.
+// An lcore's pool: one rte_mempool of single-segment mbufs, each with a bus address for DMA.
+// Made once at start from a PoolPlan, and freed after all io lcores have stopped.
 //
 // EAL must be up. Only EAL lcores have a cache in the pool; other threads may use it, slower.
 #pragma once

@@ -24,8 +24,8 @@ LcoreBuffer* take_warm(LcoreBuffers& buffers) {
 }  // namespace
 
 ConsensusEndpoint::ConsensusEndpoint(Node& node, LcoreBuffers& inbound, LcoreBuffers& outbound,
-                                     Loop& loop)
-    : node_(node), inbound_(inbound), outbound_(outbound), loop_(loop) {
+                                     Loop& loop, ProgramTable& programs)
+    : node_(node), inbound_(inbound), outbound_(outbound), loop_(loop), programs_(programs) {
   node_.attach_consensus(*this, *this);
 }
 
@@ -62,7 +62,7 @@ DeliverResult ConsensusEndpoint::on_request(std::uint16_t owner, const InboundMe
     requests_->length = requests_->taken = 0;
   }
   const BufferRecord record{
-      .length = message.length, .owner = owner, .generation = generation(owner)};
+      .length = message.length, .owner = owner, .generation = programs_.generation(owner)};
   std::memcpy(requests_->data + requests_->length, &record, sizeof record);
   message.copy_to(requests_->data + requests_->length + sizeof record);
   requests_->length += bytes;
@@ -92,13 +92,11 @@ void ConsensusEndpoint::trace_answer(const BufferItem& item) {
 }
 
 void ConsensusEndpoint::on_attached(std::uint16_t owner, const ProgramFacts& facts) {
-  if (owner < kPlaces) seats_[owner].write({.generation = generation(owner), .facts = facts});
+  programs_.attach(owner, facts);
 }
 
 void ConsensusEndpoint::on_detached(std::uint16_t owner) {
-  if (owner >= kPlaces) return;
-  generations_[owner].store(generation(owner) + 1, std::memory_order_relaxed);
-  has_gone_.store(true, std::memory_order_release);
+  programs_.detach(owner);
   has_news_ = true;
 }
 
@@ -166,7 +164,7 @@ bool ConsensusEndpoint::answer(LcoreBuffer* buffer) {
   BufferItem item;
   for (; peek(*buffer, item); take(*buffer, item)) {
     DeliverResult result = DeliverResult::kNoReceiver;
-    if (generation(buffer->owner) == item.record.generation) {
+    if (programs_.generation(buffer->owner) == item.record.generation) {
       result = node_.answer(buffer->owner, {.from = node_.config().local_node.node_id,
                                             .type = kRegistryReply,
                                             .priority = kAnswerPriority,

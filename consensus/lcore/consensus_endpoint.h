@@ -1,8 +1,8 @@
 // The io lcore's end of consensus. It passes messages and requests to the consensus lcore, sends
 // its messages and answers, and reports peers that messages do not reach.
 //
-// Owned by the io lcore. Nothing is allocated after construction. The other end is a ConsensusLcore
-// on another thread.
+// Each io lcore has one for its programs; only lane 0's talks to peers. Nothing is allocated after
+// construction. The other end is a ConsensusLcore on another thread.
 //
 // A buffer stays with its link until the message's outcome. Answers wait in a queue while their
 // program has no room; a full queue drops the oldest, and the program's request times out. A peer's
@@ -14,6 +14,7 @@
 #include <cstdint>
 
 #include "consensus/lcore/lcore_buffer.h"
+#include "consensus/lcore/program_table.h"
 #include "dataplane/base/endpoint_set.h"
 #include "dataplane/base/sequence_lock.h"
 #include "dataplane/core/endpoint.h"
@@ -25,8 +26,9 @@ namespace ringroad::consensus {
 
 class ConsensusEndpoint final : public Endpoint, public LocalService {
  public:
-  // Both pools outlive it. It fills `inbound` and empties `outbound`.
-  ConsensusEndpoint(Node& node, LcoreBuffers& inbound, LcoreBuffers& outbound, Loop& loop);
+  // All outlive it. It fills `inbound` and empties `outbound`.
+  ConsensusEndpoint(Node& node, LcoreBuffers& inbound, LcoreBuffers& outbound, Loop& loop,
+                    ProgramTable& programs);
 
   DeliverResult on_message(const InboundMessage& message) override;
   void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) override;
@@ -47,24 +49,6 @@ class ConsensusEndpoint final : public Endpoint, public LocalService {
     // A write would take the line from the io lcore in each pass.
     if (unreachable_.load(std::memory_order_relaxed) == 0) return 0;
     return unreachable_.exchange(0, std::memory_order_relaxed);
-  }
-  // From the loop's thread: the program attached at a place, or the one before it.
-  struct Seat {
-    std::uint64_t generation = 0;  // of the program among those of this place
-    ProgramFacts facts;
-  };
-  static constexpr std::size_t kPlaces = kEndpointsMax;
-  Seat seat(std::uint16_t owner) const {
-    Seat seat;
-    return seats_[owner].read(seat) ? seat : Seat{};
-  }
-  // Whether a program has gone since the last call.
-  bool take_gone() {
-    return has_gone_.load(std::memory_order_relaxed) && has_gone_.exchange(false);
-  }
-  // The generation of the program that is, or will be, at a place.
-  std::uint32_t generation(std::size_t owner) const {
-    return generations_[owner].load(std::memory_order_relaxed);
   }
   // From the loop's thread: messages to the peer without an outcome yet.
   std::uint32_t buffers_toward(NodeId peer) const {
@@ -89,16 +73,14 @@ class ConsensusEndpoint final : public Endpoint, public LocalService {
   Node& node_;
   LcoreBuffers& inbound_;
   LcoreBuffers& outbound_;
-  Loop& loop_;                       // the consensus lcore's
-  bool has_news_ = false;            // wake the loop after this pass
-  LcoreBuffer* requests_ = nullptr;  // of this pass
-  std::array<std::atomic<std::uint32_t>, kPlaces> generations_{};
-  std::array<SequenceLocked<Seat>, kPlaces> seats_;
+  Loop& loop_;  // the consensus lcore's
+  ProgramTable& programs_;
+  bool has_news_ = false;                                // wake the loop after this pass
+  LcoreBuffer* requests_ = nullptr;                      // of this pass
   std::array<LcoreBuffer*, kAnswersWaiting> waiting_{};  // answers, in order
   std::size_t waiting_count_ = 0;
   // Both lcores write these. The first seldom changes, and the loop reads it in each pass.
   alignas(64) std::atomic<std::uint64_t> unreachable_{0};
-  std::atomic<bool> has_gone_{false};
   alignas(64) std::array<std::atomic<std::uint32_t>, kNodesMax> toward_{};
   alignas(64) ConsensusCounts own_;            // counted by the io lcore
   SequenceLocked<ConsensusCounts> published_;  // by the loop

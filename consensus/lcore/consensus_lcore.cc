@@ -54,7 +54,8 @@ std::uint32_t ConsensusLcore::poll(Nanos) {
 
 bool ConsensusLcore::arm() {
   const bool has_results = checker_ != nullptr && !replica_->is_stopped() && checker_->has_result();
-  return !inbound_->has_full() && !channel_.has_done() && !has_results;
+  const auto has_sent = [](const IoLcore& io) { return io.inbound->has_full(); };
+  return std::ranges::none_of(io_, has_sent) && !channel_.has_done() && !has_results;
 }
 
 Nanos ConsensusLcore::next_deadline() const {
@@ -64,17 +65,19 @@ Nanos ConsensusLcore::next_deadline() const {
 std::uint32_t ConsensusLcore::pass(std::size_t taken, Nanos now) {
   take_back();
   replica_->tick(now);
-  for (LcoreBuffer* const buffer : std::span(taken_).first(taken)) {
-    if (buffer->kind == LcoreBuffer::Kind::kPeerMessage) {
-      replica_->on_message(buffer->node, buffer->bytes());
-    } else {
-      BufferItem item;
-      for (; peek(*buffer, item); take(*buffer, item)) take_request(item, now);
+  for (const IoLcore& io : io_) {
+    for (LcoreBuffer* const buffer : std::span(io.taken).first(io.taken_count)) {
+      if (buffer->kind == LcoreBuffer::Kind::kPeerMessage) {
+        replica_->on_message(buffer->node, buffer->bytes());
+      } else {
+        BufferItem item;
+        for (; peek(*buffer, item); take(*buffer, item)) take_request(item, buffer->lane, now);
+      }
+      io.inbound->give_empty(buffer);
     }
-    inbound_->give_empty(buffer);
   }
   auto work = static_cast<std::uint32_t>(taken);
-  if (endpoint_->take_gone()) end_programs(now);
+  if (attached_.take_gone()) end_programs(now);
   for (std::uint64_t lost = endpoint_->take_unreachable(); lost != 0; lost &= lost - 1) {
     replica_->on_unreachable(NodeId{static_cast<std::uint16_t>(std::countr_zero(lost) + 1)});
   }
@@ -82,7 +85,9 @@ std::uint32_t ConsensusLcore::pass(std::size_t taken, Nanos now) {
   hand_over_answers();
   if (!std::exchange(has_sent_, false) && work == 0) return 0;
   // If the io lcore waits for an empty buffer, it has filled more than a pass takes.
-  if (outbound_->has_full() || taken == taken_.size()) io_.wake();
+  for (const IoLcore& io : io_) {
+    if (io.outbound->has_full() || io.taken_count == kBuffersPerPass) io.loop->wake();
+  }
   return work;
 }
 
@@ -112,14 +117,21 @@ ConsensusCounts ConsensusLcore::counts() const {
 
 std::size_t ConsensusLcore::take_buffers() {
   std::size_t taken = 0;
-  while (taken < taken_.size() && (taken_[taken] = inbound_->take_full()) != nullptr) ++taken;
+  for (IoLcore& io : io_) {
+    std::size_t& count = io.taken_count = 0;
+    while (count < kBuffersPerPass && (io.taken[count] = io.inbound->take_full()) != nullptr)
+      ++count;
+    taken += count;
+  }
   return taken;
 }
 
 // ---- what leaves ----
 
 void ConsensusLcore::take_back() {
-  outbound_->take_back([this](LcoreBuffer& buffer) { let_go(buffer); });
+  for (const IoLcore& io : io_) {
+    io.outbound->take_back([this](LcoreBuffer& buffer) { let_go(buffer); });
+  }
 }
 
 // The first piece is the head, which lies in the buffer.
@@ -130,10 +142,10 @@ void ConsensusLcore::let_go(LcoreBuffer& buffer) {
   buffer.pieces.clear();
 }
 
-LcoreBuffer* ConsensusLcore::take_empty() {
-  if (LcoreBuffer* const buffer = outbound_->take_empty()) return buffer;
+LcoreBuffer* ConsensusLcore::take_empty(std::size_t lane) {
+  if (LcoreBuffer* const buffer = io_[lane].outbound->take_empty()) return buffer;
   take_back();
-  return outbound_->take_empty();
+  return io_[lane].outbound->take_empty();
 }
 
 // ---- peers ----
@@ -141,7 +153,7 @@ LcoreBuffer* ConsensusLcore::take_empty() {
 LcoreBuffer* ConsensusLcore::take_empty_for(NodeId peer, std::size_t bytes) {
   const bool may_take = bytes <= node_.config().limits.message_bytes_max &&
                         endpoint_->buffers_toward(peer) < buffers_per_peer_;
-  LcoreBuffer* const buffer = may_take ? take_empty() : nullptr;
+  LcoreBuffer* const buffer = may_take ? take_empty(0) : nullptr;
   if (buffer == nullptr) return nullptr;
   buffer->kind = LcoreBuffer::Kind::kPeerMessage;
   buffer->node = peer;
@@ -191,8 +203,11 @@ bool ConsensusLcore::is_connected(NodeId peer) const {
 
 // ---- programs ----
 
-void ConsensusLcore::take_request(const BufferItem& item, Nanos now) {
+void ConsensusLcore::take_request(const BufferItem& item, std::uint8_t lane, Nanos now) {
+  // Its program has gone, and the next one with that index has overtaken it on another lane.
+  if (item.record.generation < programs_[item.record.owner].generation) return;
   ProgramRequest request{.from = {.owner = static_cast<std::uint16_t>(item.record.owner),
+                                  .lane = lane,
                                   .generation = item.record.generation},
                          .header = {},
                          .body = item.bytes.subspan(sizeof(host::RegistryRequestHeader))};
@@ -234,11 +249,12 @@ std::span<std::byte> ConsensusLcore::begin_answer(const ProgramName& to, std::si
   LcoreBuffer*& buffer = answers_[to.owner];
   const std::uint32_t bytes = record_bytes(static_cast<std::uint32_t>(bytes_max));
   RR_CHECK(bytes <= outbound_->bytes_each());
-  if (buffer != nullptr && buffer->length + bytes > outbound_->bytes_each()) {
-    outbound_->give_full(std::exchange(buffer, nullptr));
+  if (buffer != nullptr &&
+      (buffer->lane != to.lane || buffer->length + bytes > outbound_->bytes_each())) {
+    give_full(std::exchange(buffer, nullptr));
   }
   if (buffer == nullptr) {
-    buffer = take_empty();
+    buffer = take_empty(to.lane);
     if (buffer == nullptr) {
       ++answers_lost_;
       return {};
@@ -266,7 +282,7 @@ void ConsensusLcore::finish_answer(const ProgramName& to, std::size_t length) {
 void ConsensusLcore::hand_over_answers() {
   has_answers_.for_each([&](std::size_t owner) {
     LcoreBuffer*& buffer = answers_[owner];
-    if (buffer != nullptr) outbound_->give_full(std::exchange(buffer, nullptr));
+    if (buffer != nullptr) give_full(std::exchange(buffer, nullptr));
   });
   has_answers_ = {};
 }
@@ -343,7 +359,7 @@ void ConsensusLcore::on_answer(std::uint64_t client, RegistryOutcome outcome,
   RR_CHECK(waiting.is_used && waiting.generation == client >> 32);
   waiting.is_used = false;
   free_places_.push_back(place);
-  if (endpoint_ != nullptr && endpoint_->generation(waiting.from.owner) != waiting.from.generation)
+  if (attached_.generation(waiting.from.owner) != waiting.from.generation)
     return;  // the program is gone
   const auto reply = reply_header(waiting.token, waiting.verb, outcome);
   const bool fits = sizeof reply + bytes.size() <= node_.config().limits.message_bytes_max;

@@ -1,5 +1,5 @@
 // A node's consensus on the consensus lcore: the replica, the channel to its log writer, and the
-// buffers to and from the node's io lcore.
+// buffers to and from the node's io lcores.
 //
 // create() recovers the node's folder and opens its log. A Loop polls the object; the loop's thread
 // makes all calls but create() and the destructor.
@@ -23,8 +23,7 @@
 #include "dataplane/base/endpoint_set.h"
 #include "dataplane/config/config.h"
 #include "dataplane/host/registry_protocol.h"
-#include "dataplane/loop/loop.h"
-#include "dataplane/node/node.h"
+#include "dataplane/lanes/lanes.h"
 
 namespace ringroad::consensus {
 
@@ -46,10 +45,10 @@ LcoreConfig lcore_config(const NodeConfig& config);
 class ConsensusLcore final : public Pollable, private Outbox, private RequestSink {
  public:
   // The folder was formatted for this node. If it is damaged beyond use, consensus is stopped from
-  // the start (why_stopped). The node, both loops and the writer outlive this object. No loop polls
+  // the start (why_stopped). The lanes, the loop and the writer outlive this object. No loop polls
   // the node during create() and the destructor.
   static absl::StatusOr<std::unique_ptr<ConsensusLcore>> create(const LcoreConfig& config,
-                                                                Node& node, Loop& io, Loop& loop,
+                                                                Lanes& lanes, Loop& loop,
                                                                 durable::WriterThread& writer,
                                                                 std::uint64_t seed, Nanos now);
   ~ConsensusLcore() override;
@@ -86,7 +85,11 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
   std::uint64_t entries_lost() const { return entries_lost_.load(std::memory_order_relaxed); }
 
  private:
-  ConsensusLcore(const LcoreConfig& config, Node& node, Loop& io, Loop& loop);
+  static constexpr std::size_t kBuffersPerPass = 64;  // of each io lcore
+
+  ConsensusLcore(const LcoreConfig& config, Node& node, Loop& loop);
+
+  absl::Status add_lane(Lane& lane);
 
   void start(const durable::Recovered& recovered, durable::WriterThread& writer, Prng prng,
              Nanos now);
@@ -105,6 +108,7 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
   // A program: its index, and its generation among the programs with that index.
   struct ProgramName {
     std::uint16_t owner = 0;
+    std::uint8_t lane = 0;  // its home
     std::uint32_t generation = 0;
   };
   // What this lcore knows of it.
@@ -129,8 +133,9 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
     machine::Kind kind = machine::Kind::kNone;
   };
 
-  // An empty buffer for the io lcore; nullptr when all are in use.
-  LcoreBuffer* take_empty();
+  // An empty buffer for that io lcore; nullptr when all are in use.
+  LcoreBuffer* take_empty(std::size_t lane);
+  void give_full(LcoreBuffer* buffer) { io_[buffer->lane].outbound->give_full(buffer); }
   // One for a message of that size; nullptr also when the peer has its share of them.
   LcoreBuffer* take_empty_for(NodeId peer, std::size_t bytes);
   // Takes back sent buffers and releases their payloads.
@@ -139,7 +144,7 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
 
   std::uint32_t pass(std::size_t taken, Nanos now);
   std::size_t take_buffers();
-  void take_request(const BufferItem& item, Nanos now);
+  void take_request(const BufferItem& item, std::uint8_t lane, Nanos now);
   void submit(const ProgramRequest& request, Nanos now);
   // Its share of the replicated state's room. Learns who the program is.
   Share share_of(const ProgramRequest& request);
@@ -171,7 +176,6 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
 
   LcoreConfig config_;
   Node& node_;
-  Loop& io_;
   Loop& loop_;
   class LogDone final : public durable::Waker {
    public:
@@ -181,8 +185,18 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
    private:
     Loop& loop_;
   } log_done_;
-  std::unique_ptr<LcoreBuffers> inbound_, outbound_;
-  std::unique_ptr<ConsensusEndpoint> endpoint_;
+  ProgramTable attached_;
+  struct IoLcore {
+    Loop* loop = nullptr;
+    std::unique_ptr<LcoreBuffers> inbound, outbound;
+    std::unique_ptr<ConsensusEndpoint> endpoint;
+    std::array<LcoreBuffer*, kBuffersPerPass> taken{};  // in this pass
+    std::size_t taken_count = 0;
+  };
+  std::vector<IoLcore> io_;  // by lane
+  // Those of lane 0, for the messages to peers.
+  LcoreBuffers* outbound_ = nullptr;
+  ConsensusEndpoint* endpoint_ = nullptr;
   std::unique_ptr<durable::PosixFileSystem> files_;
   std::unique_ptr<durable::LogWriter> log_;
   durable::LogChannel channel_{Replica::kJobs};
@@ -196,12 +210,11 @@ class ConsensusLcore final : public Pollable, private Outbox, private RequestSin
   RaftReplica* raft_ = nullptr;
   ByzantineReplica* byzantine_ = nullptr;
   std::vector<std::string> findings_;
-  std::uint32_t buffers_per_peer_ = 0;    // most buffers on one link
-  std::array<LcoreBuffer*, 64> taken_{};  // in this pass
+  std::uint32_t buffers_per_peer_ = 0;  // most buffers on one link
   // Answers of this pass, by program, and which programs have some.
   std::array<LcoreBuffer*, kEndpointsMax> answers_{};
   EndpointSet has_answers_;
-  std::array<KnownProgram, ConsensusEndpoint::kPlaces> programs_{};
+  std::array<KnownProgram, kEndpointsMax> programs_{};
   std::vector<WaitingRequest> waiting_;
   std::vector<std::uint32_t> free_places_;
   // Messages to peers, and answers, that found no free buffer.

@@ -9,10 +9,10 @@
 namespace ringroad::consensus {
 
 Share ConsensusLcore::share_of(const ProgramRequest& request) {
-  const auto [owner, generation] = request.from;
+  const auto [owner, lane, generation] = request.from;
   KnownProgram& program = programs_[owner];
   if (!program.is_known || program.generation != generation) {
-    const ConsensusEndpoint::Seat seat = endpoint_->seat(owner);
+    const ProgramTable::Entry seat = attached_.entry(owner);
     program = {.is_known = true, .generation = generation, .is_owner = false};
     // A program that is gone has left no facts, if another one has its place already.
     const bool is_open = node_.config().rights.rules.empty() || owner == kInlineEndpoint;
@@ -59,7 +59,7 @@ void ConsensusLcore::show_rights(const ProgramRequest& request) {
 
 void ConsensusLcore::end_programs(Nanos now) {
   for (std::uint16_t owner = 0; owner < kEndpointsMax; ++owner) {
-    const std::uint32_t generation = endpoint_->generation(owner);
+    const std::uint32_t generation = attached_.generation(owner);
     KnownProgram& program = programs_[owner];
     if (!program.is_known || program.generation >= generation) continue;
     program.is_known = false;

@@ -1,4 +1,6 @@
 // How a ConsensusLcore starts from its configuration and its folder, in either mode, and ends.
+#include <rte_mempool.h>
+
 #include <algorithm>
 #include <map>
 #include <string>
@@ -123,10 +125,9 @@ LcoreConfig lcore_config(const NodeConfig& config) {
   return lcore;
 }
 
-ConsensusLcore::ConsensusLcore(const LcoreConfig& config, Node& node, Loop& io, Loop& loop)
+ConsensusLcore::ConsensusLcore(const LcoreConfig& config, Node& node, Loop& loop)
     : config_(config),
       node_(node),
-      io_(io),
       loop_(loop),
       log_done_(loop),
       waiting_(config.replica.requests.requests_max) {
@@ -137,9 +138,10 @@ ConsensusLcore::ConsensusLcore(const LcoreConfig& config, Node& node, Loop& io, 
 }
 
 absl::StatusOr<std::unique_ptr<ConsensusLcore>> ConsensusLcore::create(
-    const LcoreConfig& config, Node& node, Loop& io, Loop& loop, durable::WriterThread& writer,
+    const LcoreConfig& config, Lanes& lanes, Loop& loop, durable::WriterThread& writer,
     std::uint64_t seed, Nanos now) {
-  std::unique_ptr<ConsensusLcore> made(new ConsensusLcore(config, node, io, loop));
+  Node& node = lanes.first();
+  std::unique_ptr<ConsensusLcore> made(new ConsensusLcore(config, node, loop));
   auto files = durable::PosixFileSystem::open_for_writing(config.directory);
   if (absl::IsNotFound(files.status())) return no_log(config, files.status().message());
   if (!files.ok()) return refuse(config, files.status().code(), files.status().message());
@@ -160,16 +162,10 @@ absl::StatusOr<std::unique_ptr<ConsensusLcore>> ConsensusLcore::create(
         absl::StrCat(damage.file, " at byte ", damage.offset, ": ", damage.what));
   }
 
-  // Invariant: while the io lcore waits for a buffer, a full pass comes, which wakes it.
-  static_assert(kBuffers > 2 * std::tuple_size_v<decltype(taken_)>);
-  const std::string name = absl::StrCat("consensus-", config.replica.raft.id.value);
-  const std::uint32_t bytes = record_bytes(node.config().limits.message_bytes_max);
-  auto inbound = LcoreBuffers::create(absl::StrCat(name, "-in").c_str(), kBuffers, bytes);
-  if (!inbound.ok()) return inbound.status();
-  made->inbound_ = *std::move(inbound);
-  auto outbound = LcoreBuffers::create(absl::StrCat(name, "-out").c_str(), kBuffers, bytes);
-  if (!outbound.ok()) return outbound.status();
-  made->outbound_ = *std::move(outbound);
+  for (std::size_t lane = 0; lane < lanes.count(); ++lane) {
+    if (auto status = made->add_lane(lanes.lane(lane)); !status.ok()) return status;
+  }
+  made->outbound_ = made->io_.front().outbound.get();
   for (LcoreBuffer& buffer : made->outbound_->all()) {
     buffer.pieces.reserve(config.replica.raft.append_entries_max + 1);
   }
@@ -187,9 +183,32 @@ absl::StatusOr<std::unique_ptr<ConsensusLcore>> ConsensusLcore::create(
                made->config_.replica.raft.inflight_messages_max);
   made->channel_.set_owner(&made->log_done_);
   made->start(*recovered, writer, Prng{seed}, now);
-  made->endpoint_ =
-      std::make_unique<ConsensusEndpoint>(node, *made->inbound_, *made->outbound_, loop);
+  for (std::size_t lane = 0; lane < lanes.count(); ++lane) {
+    IoLcore& io = made->io_[lane];
+    io.endpoint = std::make_unique<ConsensusEndpoint>(lanes.lane(lane).node(), *io.inbound,
+                                                      *io.outbound, loop, made->attached_);
+  }
+  made->endpoint_ = made->io_.front().endpoint.get();
   return made;
+}
+
+absl::Status ConsensusLcore::add_lane(Lane& lane) {
+  // Invariant: while the io lcore waits for a buffer, a full pass comes, which wakes it.
+  static_assert(kBuffers > 2 * kBuffersPerPass);
+  IoLcore& io = io_.emplace_back();
+  io.loop = &lane.loop();
+  for (const auto& [direction, pool] : {std::pair{"-in", &io.inbound}, {"-out", &io.outbound}}) {
+    const std::string name =
+        absl::StrCat("consensus-", config_.replica.raft.id.value, "-", lane.number(), direction);
+    auto made = LcoreBuffers::create(name.c_str(), kBuffers,
+                                     record_bytes(node_.config().limits.message_bytes_max),
+                                     lane.node().pool()->socket_id);
+    if (!made.ok()) return made.status();
+    *pool = *std::move(made);
+    for (LcoreBuffer& buffer : (*pool)->all())
+      buffer.lane = static_cast<std::uint8_t>(lane.number());
+  }
+  return absl::OkStatus();
 }
 
 // If the log cannot be opened, consensus stops on this node. Messaging continues.

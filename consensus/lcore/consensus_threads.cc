@@ -59,8 +59,8 @@ absl::StatusOr<ConsensusLcore*> ConsensusThreads::add(const NodeConfig& config, 
   LcoreConfig lcore_config = consensus::lcore_config(config);
   lcore_config.log = log;
   lcore_config.checker_cpus = runtime.plan().cpus_of(CpuRole::kBackground);
-  auto lcore = ConsensusLcore::create(lcore_config, runtime.node(), runtime.loop(), loop_,
-                                      *member.writer, seed, monotonic_now());
+  auto lcore = ConsensusLcore::create(lcore_config, runtime.lanes(), loop_, *member.writer, seed,
+                                      monotonic_now());
   if (!lcore.ok()) return lcore.status();
   member.lcore = *std::move(lcore);
   if (auto status = loop_.add(*member.lcore); !status.ok()) return status;

@@ -11,8 +11,8 @@ namespace ringroad::consensus {
 
 namespace {
 
-rte_ring* make_ring(const std::string& name, std::uint32_t count) {
-  return rte_ring_create(name.c_str(), count, SOCKET_ID_ANY,
+rte_ring* make_ring(const std::string& name, std::uint32_t count, int numa_node) {
+  return rte_ring_create(name.c_str(), count, numa_node,
                          RING_F_SP_ENQ | RING_F_SC_DEQ | RING_F_EXACT_SZ);
 }
 
@@ -29,11 +29,12 @@ void enqueue(rte_ring* ring, LcoreBuffer* buffer) {
 
 absl::StatusOr<std::unique_ptr<LcoreBuffers>> LcoreBuffers::create(const char* name,
                                                                    std::uint32_t count,
-                                                                   std::uint32_t bytes_each) {
+                                                                   std::uint32_t bytes_each,
+                                                                   int numa_node) {
   std::unique_ptr<LcoreBuffers> made(new LcoreBuffers);
   made->bytes_each_ = bytes_each;
-  made->empty_ = make_ring(absl::StrCat(name, "-empty"), count);
-  made->full_ = make_ring(absl::StrCat(name, "-full"), count);
+  made->empty_ = make_ring(absl::StrCat(name, "-empty"), count, numa_node);
+  made->full_ = make_ring(absl::StrCat(name, "-full"), count, numa_node);
   if (made->empty_ == nullptr || made->full_ == nullptr) {
     return absl::InternalError(absl::StrCat("no ring for consensus: ", rte_strerror(rte_errno)));
   }

@@ -33,6 +33,7 @@ struct LcoreBuffer {
   };
 
   Kind kind = Kind::kPeerMessage;
+  std::uint8_t lane = 0;  // of the io lcore whose pool it belongs to
   NodeId node;
   std::uint16_t owner = 0;
   std::uint32_t length = 0;
@@ -74,7 +75,8 @@ class LcoreBuffers {
  public:
   // `count` is a power of two. Rings are named after `name`, which is the process's own.
   static absl::StatusOr<std::unique_ptr<LcoreBuffers>> create(const char* name, std::uint32_t count,
-                                                              std::uint32_t bytes_each);
+                                                              std::uint32_t bytes_each,
+                                                              int numa_node);
   ~LcoreBuffers();
   LcoreBuffers(const LcoreBuffers&) = delete;
   LcoreBuffers& operator=(const LcoreBuffers&) = delete;

@@ -15,9 +15,6 @@ inline constexpr std::size_t kProgramsMax = 256;
 inline constexpr std::size_t kEndpointsMax = 320;
 // The last is for a program within the dataplane's own process.
 inline constexpr std::uint16_t kInlineEndpoint = kEndpointsMax - 1;
-// Received on other lcores for programs that do not read: for all of them together. One alone may
-// have kInboxFrames.
-inline constexpr std::uint32_t kInboxFramesOfAll = 2'048;
 
 class EndpointSet {
  public:

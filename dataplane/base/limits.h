@@ -9,8 +9,6 @@ namespace ringroad {
 inline constexpr std::size_t kNodesMax = 64;
 inline constexpr std::size_t kPriorities = 8;
 inline constexpr std::size_t kLanesMax = 16;  // of a link
-// Received on other lcores for one program that does not read. The last message may exceed it.
-inline constexpr std::uint32_t kInboxFrames = 128;
 // Packets in a ring from one io lcore to another; a power of two.
 inline constexpr std::uint32_t kLcoreRingPackets = 512;
 

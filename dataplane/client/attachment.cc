@@ -7,7 +7,9 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 #include <cstring>
 #include <iterator>
 #include <utility>
@@ -53,7 +55,7 @@ dist_net_error_t Attachment::attach(const std::string& socket, const std::string
   auto hello = host::make_message<host::Hello>();
   hello.protocol_version = host::kProtocolVersion;
   hello.layout_version = host::kLayoutVersion;
-  hello.flags = flags;
+  hello.flags = flags & ~kLcoreFlags;
   std::memcpy(hello.name, name.data(), name.size());
   // A dataplane without room may have hung up already: its reason can still be read.
   (void)host::send_message(socket_.get(), hello);
@@ -65,7 +67,28 @@ dist_net_error_t Attachment::attach(const std::string& socket, const std::string
     return error == DIST_NET_SUCCESS ? lost() : error;
   }
   error = map(message);
-  return error == DIST_NET_SUCCESS ? ask(host::make_message<host::Mapped>(), true) : error;
+  return error == DIST_NET_SUCCESS ? confirm_mapping(flags) : error;
+}
+
+dist_net_error_t Attachment::confirm_mapping(std::uint32_t flags) {
+  auto mapped = host::make_message<host::MappedLanes>();
+  mapped.home = host::MappedLanes::kAnyHome;
+  const char* const variable =
+      (flags & DIST_NET_TOOL) == 0 ? std::getenv("RINGROAD_LCORE") : nullptr;
+  const std::uint32_t flagged = (flags & kLcoreFlags) / DIST_NET_ON_LCORE(0);
+  std::string asked = variable == nullptr ? "" : variable;
+  if (flagged != 0) asked = std::to_string(flagged - 1);
+  const std::uint32_t count = std::max(lanes(), 1U);
+  for (std::uint32_t lcore = 0; lcore < count; ++lcore) {
+    if (asked == std::to_string(lcore)) mapped.home = lcore;
+  }
+  if (!asked.empty() && mapped.home == host::MappedLanes::kAnyHome) {
+    return fail(DIST_NET_CONFIGURATION,
+                (flagged != 0 ? "the program asks for io lcore " : "RINGROAD_LCORE is ") + asked +
+                    ", but the node's last one is " + std::to_string(count - 1) +
+                    "; ask for another, or raise /dataplane/io_lcores");
+  }
+  return lanes() != 0 ? ask(mapped, true) : ask(host::make_message<host::Mapped>(), true);
 }
 
 dist_net_error_t Attachment::map(host::SocketMessage& message) {
@@ -160,14 +183,14 @@ bool Attachment::take_incoming(IncomingChannel& incoming) {
   return true;
 }
 
-void Attachment::before_fork(bool holds_payloads) {
-  const host::ChannelGeometry& geometry = offer_.geometry;
-  if (holds_payloads) payloads_.copy(data_ + geometry.receive_arena, geometry.receive_arena_bytes);
+void Attachment::before_fork(std::span<std::byte> held) {
+  payloads_at_ = held.data();
+  if (!held.empty()) payloads_.copy(held.data(), held.size());
 }
 
 void Attachment::after_fork(bool is_child) {
   if (is_child) {
-    payloads_.replace(data_, offer_.geometry.segment_bytes, data_ + offer_.geometry.receive_arena);
+    payloads_.replace(data_, offer_.geometry.segment_bytes, payloads_at_);
     // Else the dataplane would not notice that the parent has ended.
     socket_.reset();
     dataplane_bell_.reset();

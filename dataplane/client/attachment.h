@@ -6,6 +6,7 @@
 
 #include <deque>
 #include <mutex>
+#include <span>
 #include <string>
 
 #include "dataplane/client/dist_net.h"
@@ -16,6 +17,8 @@
 #include "dataplane/system/file_descriptor.h"
 
 namespace ringroad::client {
+
+inline constexpr std::uint32_t kLcoreFlags = 0x1f00;  // of DIST_NET_ON_LCORE()
 
 // A local channel somebody opened to us: its segment and our end of its bell.
 struct IncomingChannel {
@@ -71,6 +74,8 @@ class Attachment {
     return reinterpret_cast<T*>(data_ + offset);
   }
   const host::Offer& offer() const { return offer_; }
+  std::uint32_t lanes() const { return control().verdict.lanes.load(); }
+  std::uint32_t home() const { return control().verdict.home.load(); }
   int socket() const { return socket_.get(); }
   int bell() const { return bell_.get(); }
   // Wakes the dataplane if it sleeps and wants to be woken for any of `reasons`. It sees what was
@@ -83,7 +88,7 @@ class Attachment {
 
   // A fork leaves the attachment to the parent. In the child, payloads that the program holds stay
   // readable as they are, and nothing that is written to the segment gets out.
-  void before_fork(bool holds_payloads);
+  void before_fork(std::span<std::byte> held);
   void after_fork(bool is_child);
 
  private:
@@ -97,6 +102,7 @@ class Attachment {
   dist_net_error_t wait_for_message(host::SocketMessage& message);
   std::string receive_reason();
   dist_net_error_t map(host::SocketMessage& message);
+  dist_net_error_t confirm_mapping(std::uint32_t flags);
   bool take_unasked(host::SocketMessage& message);
 
   std::mutex mutex_;
@@ -106,6 +112,7 @@ class Attachment {
   std::deque<IncomingChannel> incoming_;
   bool is_closed_ = false;
   KeptPages payloads_;  // during a fork
+  std::byte* payloads_at_ = nullptr;
 };
 
 }  // namespace ringroad::client

@@ -92,7 +92,7 @@ dist_net_error_t dist_net_context::attach() {
   }
   const std::scoped_lock lock{transmit_lock_};  // not during a fork
   connection_ = std::move(connection);
-  embedded_ = hooks_of_node(connection_->attachment.socket());
+  embedded_ = hooks_of_node(connection_->attachment.socket(), connection_->attachment.home());
   is_lost_ = false;
   changes_seen_ = 0;
   return DIST_NET_SUCCESS;
@@ -126,7 +126,7 @@ void dist_net_context::before_fork() {
   channels_mutex_.lock();
   bindings_mutex_.lock();
   if (connection_ == nullptr) return;
-  connection_->attachment.before_fork(connection_->receive->holds_messages());
+  connection_->attachment.before_fork(connection_->receive->held_memory());
   for (const auto& local : channels_) local->channel->before_fork();
 }
 

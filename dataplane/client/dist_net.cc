@@ -55,7 +55,8 @@ static_assert(std::has_unique_object_representations_v<dist_net_options_t>);
 // False if a flag or a member is set that this release does not know.
 bool read_options(const dist_net_options_t* given, dist_net_options_t& options) {
   constexpr std::size_t kFirstSize = offsetof(dist_net_options_t, flags) + sizeof options.flags;
-  constexpr std::uint32_t kFlags = DIST_NET_ACCEPT_LOCAL | DIST_NET_BY_REFERENCE | DIST_NET_TOOL;
+  constexpr std::uint32_t kFlags =
+      DIST_NET_ACCEPT_LOCAL | DIST_NET_BY_REFERENCE | DIST_NET_TOOL | ringroad::client::kLcoreFlags;
   const std::size_t told = given->flags >> 16;  // see DIST_NET_SIZED
   const std::size_t size = told != 0 ? told : kFirstSize;
   if (size < kFirstSize) return false;

@@ -162,13 +162,17 @@ DIST_NET_API void dist_net_shutdown(void);
  * of theirs, and may lose it when many other tools come. Nodes of earlier releases give it a
  * program's. */
 #define DIST_NET_TOOL 4u
+/* Asks for io lcore n, 0 to 15, as the context's home: the lcore that sends its messages. Without
+ * this, the variable RINGROAD_LCORE may name one; else the node chooses the least used. Attaching
+ * fails with DIST_NET_CONFIGURATION if the node has no such lcore. */
+#define DIST_NET_ON_LCORE(n) (((uint32_t)(n) + 1u) << 8)
 
 typedef struct {
   const char* config_file; /* as for dist_net_init(), or NULL */
   const char* socket;      /* the node's socket; NULL: as the configuration or the default says */
   const char* name;        /* up to 31 bytes, unique on the node; NULL: the process's */
   raft_node_id_t node_id;  /* or DIST_NET_ANY_NODE, when one of the above says it */
-  uint32_t flags;          /* DIST_NET_ACCEPT_LOCAL, _BY_REFERENCE, _TOOL, DIST_NET_SIZED */
+  uint32_t flags;          /* DIST_NET_ACCEPT_LOCAL, _BY_REFERENCE, _TOOL, _ON_LCORE(), _SIZED */
 } dist_net_options_t;
 
 /* Later releases add members behind `flags`. The library reads them only if `flags` has this value,

@@ -18,12 +18,13 @@ std::atomic<EmbeddedHooks*>& installed_hooks() {
 
 }  // namespace
 
-EmbeddedHooks* hooks_of_node(int socket) {
+EmbeddedHooks* hooks_of_node(int socket, std::uint32_t lane) {
   ucred peer{};
   socklen_t size = sizeof peer;
   const bool is_here =
       ::getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 && peer.pid == ::getpid();
-  return is_here ? installed_hooks().load() : nullptr;
+  EmbeddedHooks* const hooks = is_here ? installed_hooks().load() : nullptr;
+  return hooks == nullptr ? nullptr : hooks->of_lane(lane);
 }
 
 }  // namespace ringroad::client

@@ -2,6 +2,8 @@
 // libraries must be of one release.
 #pragma once
 
+#include <cstdint>
+
 #include "dataplane/client/dist_net.h"
 
 namespace ringroad::client {
@@ -13,13 +15,15 @@ class EmbeddedHooks {
   virtual bool poll() = 0;
   // The caller is about to sleep, so the node's own thread has to poll.
   virtual void release() = 0;
+  // The hooks of that io lcore.
+  virtual EmbeddedHooks* of_lane(std::uint32_t lane) = 0;
 
  protected:
   ~EmbeddedHooks() = default;
 };
 
 // Null unless the node at the other end of this connected socket is embedded in this process.
-EmbeddedHooks* hooks_of_node(int socket);
+EmbeddedHooks* hooks_of_node(int socket, std::uint32_t lane);
 
 }  // namespace ringroad::client
 

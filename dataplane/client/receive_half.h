@@ -8,7 +8,7 @@
 
 #include "dataplane/client/attachment.h"
 #include "dataplane/client/dist_net.h"
-#include "dataplane/host/layout.h"
+#include "dataplane/host/lane_reader.h"
 
 namespace ringroad::client {
 
@@ -19,63 +19,97 @@ class ReceiveHalf {
         control_(attachment.control()),
         ring_(attachment.at<host::ReceiveDescriptor>(attachment.offer().geometry.receive_ring)),
         returns_(attachment.at<std::uint32_t>(attachment.offer().geometry.return_ring)),
-        arena_(attachment.at<std::byte>(attachment.offer().geometry.receive_arena)) {}
+        arena_(attachment.at<std::byte>(attachment.offer().geometry.receive_arena)),
+        lanes_(host::LaneArea::in(attachment.at<std::byte>(0), attachment.offer().geometry,
+                                  attachment.lanes())) {}
 
   bool has_messages() const {
+    if (has_lanes()) return lanes_.has_messages();
     return control_.dataplane.receive_tail.load(std::memory_order_acquire) != head_;
   }
 
   std::uint32_t receive(dist_net_message_t* messages, std::uint32_t count) {
+    if (has_lanes()) return receive_from_lanes(messages, count);
     // The dataplane writes the tail's cache line, so it is read only when the known messages are
     // too few.
     if (tail_seen_ - head_ < count) {
       tail_seen_ = control_.dataplane.receive_tail.load(std::memory_order_acquire);
     }
-    // Locals, since `messages` might be any of ours as far as the compiler knows.
-    const std::uint32_t head = head_, taken = std::min(count, tail_seen_ - head);
-    std::uint64_t bytes = 0;
-    for (std::uint32_t i = 0; i < taken; ++i) {
-      const host::ReceiveDescriptor descriptor = ring_[(head + i) % host::kReceiveSlots];
-      messages[i] = {.payload = arena_ + descriptor.offset,
-                     .size = descriptor.length,
-                     .from = descriptor.from(),
-                     .type = descriptor.type,
-                     .priority = descriptor.priority(),
-                     .handle = descriptor.handle()};
-      __builtin_prefetch(messages[i].payload);
-      bytes += descriptor.length;
-    }
-    head_ = head + taken;
-    messages_.store(messages_received() + taken, std::memory_order_relaxed);
-    bytes_.store(bytes_received() + bytes, std::memory_order_relaxed);
+    const std::uint32_t taken = std::min(count, tail_seen_ - head_);
+    read(ring_, head_, arena_, 0, {messages, taken});
+    head_ += taken;
     return taken;
   }
 
   // Returns whether the dataplane had to be woken.
   bool release(const dist_net_message_t* messages, std::uint32_t count) {
-    const std::uint32_t tail = return_tail_;
-    for (std::uint32_t i = 0; i < count; ++i) {
-      returns_[(tail + i) % host::kReceiveSlots] = messages[i].handle;
+    const std::uint32_t tail = std::exchange(return_tail_, return_tail_ + count);
+    if (has_lanes()) {
+      for (const dist_net_message_t& message : std::span(messages, count)) {
+        // A wrong handle stays wrong, so that the dataplane counts it.
+        const std::uint32_t lane = std::min(message.handle >> kLaneShift, lanes_.area().lanes - 1);
+        lanes_.give_back(lane, message.handle - (lane << kLaneShift));
+      }
+      lanes_.publish_returns();
+    } else {
+      for (std::uint32_t i = 0; i < count; ++i) {
+        returns_[(tail + i) % host::kReceiveSlots] = messages[i].handle;
+      }
+      control_.application.return_tail.store(return_tail_, std::memory_order_release);
     }
-    return_tail_ = tail + count;
-    control_.application.return_tail.store(return_tail_, std::memory_order_release);
     return attachment_.wake_dataplane(host::kWakeForReturns);
   }
 
-  // From any thread, under the lock of release().
-  bool holds_messages() const {
-    return static_cast<std::uint32_t>(messages_received()) != return_tail_;
+  // Pages with all payloads that the program holds. From any thread, under the lock of release().
+  std::span<std::byte> held_memory() const {
+    if (static_cast<std::uint32_t>(messages_received()) == return_tail_) return {};
+    return has_lanes() ? lanes_.memory_in_use() : std::span(arena_, lanes_.area().arena_bytes);
   }
 
   std::uint64_t messages_received() const { return messages_.load(std::memory_order_relaxed); }
   std::uint64_t bytes_received() const { return bytes_.load(std::memory_order_relaxed); }
 
  private:
+  static constexpr unsigned kLaneShift = host::ReceiveDescriptor::kHandleBits;  // in a handle
+
+  bool has_lanes() const { return lanes_.area().lanes != 0; }
+
+  std::uint32_t receive_from_lanes(dist_net_message_t* messages, std::uint32_t count) {
+    std::uint32_t taken = 0;
+    while (taken < count) {
+      const auto [lane, run] = lanes_.peek(count - taken);
+      if (run.empty()) break;
+      read(run.data(), 0, lanes_.area().arena(lane), lane, {messages + taken, run.size()});
+      lanes_.pop(lane, run.size());
+      taken += static_cast<std::uint32_t>(run.size());
+    }
+    return taken;
+  }
+
+  void read(const host::ReceiveDescriptor* ring, std::uint32_t head, const std::byte* arena,
+            std::uint32_t lane, std::span<dist_net_message_t> messages) {
+    std::uint64_t bytes = 0;
+    for (dist_net_message_t& message : messages) {
+      const host::ReceiveDescriptor descriptor = ring[head++ % host::kReceiveSlots];
+      message = {.payload = arena + descriptor.offset,
+                 .size = descriptor.length,
+                 .from = descriptor.from(),
+                 .type = descriptor.type,
+                 .priority = descriptor.priority(),
+                 .handle = descriptor.handle() | lane << kLaneShift};
+      __builtin_prefetch(message.payload);
+      bytes += descriptor.length;
+    }
+    messages_.store(messages_received() + messages.size(), std::memory_order_relaxed);
+    bytes_.store(bytes_received() + bytes, std::memory_order_relaxed);
+  }
+
   Attachment& attachment_;
   host::ChannelControl& control_;
   const host::ReceiveDescriptor* ring_;
   std::uint32_t* returns_;
-  const std::byte* arena_;
+  std::byte* arena_;
+  host::LaneReader lanes_;  // in place of those three, on a node with several io lcores
   std::uint32_t head_ = 0, tail_seen_ = 0, return_tail_ = 0;
   std::atomic<std::uint64_t> messages_{0}, bytes_{0};  // written by receive() alone
 };

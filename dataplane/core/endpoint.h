@@ -96,6 +96,9 @@ class Endpoint {
   // them, and which of them are connected.
   virtual void on_peers(const Sender& /*sender*/) {}
 
+  // The endpoint by which another io lcore delivers to this program. Null: it has none.
+  virtual Endpoint* on_lane(std::size_t /*lane*/) { return nullptr; }
+
   // Null: it is no program of a user's.
   virtual const ProgramFacts* facts() const { return nullptr; }
 

@@ -68,7 +68,6 @@ class HeldFrames {
     return index;
   }
   void add_reference(std::uint32_t index) { ++entries_[index].references; }
-  std::uintptr_t handle(std::uint32_t index) const { return entries_[index].handle; }
   std::uint32_t references(std::uint32_t index) const { return entries_[index].references; }
 
   // Drops a reference; with the last one calls release(handle).

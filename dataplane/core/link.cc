@@ -57,8 +57,7 @@ Link::Link(const LinkConfig& config, LinkSink& sink, Prng prng, Nanos now,
       queue_limit_(std::uint64_t{4} * config.message_bytes_max),
       held_(config.held_frames_max, memory_.get()),
       pieces_(config.held_frames_max, memory_.get()),
-      gathered_(config.held_frames_max, memory_.get()),
-      gathered_frames_(config.names_frames ? config.held_frames_max : 0, memory_.get()) {
+      gathered_(config.held_frames_max, memory_.get()) {
   RR_CHECK(config_.frame_bytes_max >= kFrameBytesMaxLeast &&
            config_.frame_bytes_max <= kFrameBytesMax);
   RR_CHECK(config_.lane < kLanesMax);

@@ -325,8 +325,7 @@ class Link {
   std::size_t on_message_records(const std::byte* at, const std::byte* end,
                                  const std::byte*& payload, Incoming& in);
   void on_run_record(const RunRecord& record, const std::byte*& payload, Incoming& in);
-  std::size_t deliver_burst(std::uint8_t priority, std::uint32_t type, std::size_t count,
-                            const Incoming& in);
+  std::size_t deliver_burst(std::uint8_t priority, std::uint32_t type, std::size_t count);
   [[gnu::cold]] void on_busy(std::uint8_t priority, const MessageRecord& record,
                              const std::byte* payload, Incoming& in);
   void on_message_record(const MessageRecord& record, const std::byte* payload, Incoming& in);
@@ -340,8 +339,7 @@ class Link {
   FrameDisposition settle(Incoming& in);
   [[gnu::cold]] void note_silence(Nanos now);
   DeliverResult deliver(std::uint8_t priority, std::uint32_t type, std::uint16_t flags,
-                        std::uint32_t length, std::span<const std::span<const std::byte>> pieces,
-                        const std::uintptr_t* frames);
+                        std::uint32_t length, std::span<const std::span<const std::byte>> pieces);
   void consume(std::uint8_t priority, ReceiveStream& stream, std::uint32_t count,
                std::uint64_t bytes, Outcome outcome);
   std::uint32_t drain(std::uint8_t priority, ReceiveStream& stream);
@@ -496,7 +494,6 @@ class Link {
   HeldFrames held_;
   PiecePool pieces_;
   Table<std::span<const std::byte>> gathered_;
-  Table<std::uintptr_t> gathered_frames_;  // of those; empty: the sink is not told
   std::array<std::span<const std::byte>, kDeliverBurst> burst_;  // scratch of on_message_records
   // Controls of the latest frame that still wait, and since when.
   std::array<std::byte, kPostponedSlots * kRecordSlotBytes> postponed_;

@@ -217,8 +217,7 @@ void Link::process_records(const FrameShape& shape, Incoming& in, Nanos now) {
 
 [[gnu::hot]] DeliverResult Link::deliver(std::uint8_t priority, std::uint32_t type,
                                          std::uint16_t flags, std::uint32_t length,
-                                         std::span<const std::span<const std::byte>> pieces,
-                                         const std::uintptr_t* frames) {
+                                         std::span<const std::span<const std::byte>> pieces) {
   // It waits until the peer knows of earlier ones: a return takes a note.
   if (returns_ && !receive_[priority].may_return(ended_.count)) [[unlikely]]
     return DeliverResult::kBusy;
@@ -227,7 +226,6 @@ void Link::process_records(const FrameShape& shape, Incoming& in, Nanos now) {
                                .priority = Priority{priority},
                                .length = length,
                                .pieces = pieces,
-                               .frames = frames,
                                .is_returnable = returns_,
                                .marks = marks_of(flags),
                                .owner = sender_of(flags)};
@@ -263,7 +261,7 @@ std::size_t Link::on_message_records(const std::byte* at, const std::byte* end,
   }
   std::size_t done = 0;
   if (count > 1) {
-    done = deliver_burst(first.priority, first.type, count, in);
+    done = deliver_burst(first.priority, first.type, count);
     for (std::size_t i = 0; i < done; ++i) payload += burst_[i].size();
     if (done == count) return done;
   }
@@ -279,10 +277,9 @@ std::size_t Link::on_message_records(const std::byte* at, const std::byte* end,
 }
 
 // Hands over the first `count` of burst_, which are next in order. Returns how many were taken.
-std::size_t Link::deliver_burst(std::uint8_t priority, std::uint32_t type, std::size_t count,
-                                const Incoming& in) {
-  const std::size_t done = sink_.on_messages({config_.peer, MessageType{type}, Priority{priority},
-                                              std::span(burst_).first(count), in.frame.handle});
+std::size_t Link::deliver_burst(std::uint8_t priority, std::uint32_t type, std::size_t count) {
+  const std::size_t done = sink_.on_messages(
+      {config_.peer, MessageType{type}, Priority{priority}, std::span(burst_).first(count)});
   RR_CHECK(done <= count);
   if (done == 0) return 0;
   std::uint64_t bytes = 0;
@@ -311,8 +308,7 @@ void Link::on_run_record(const RunRecord& record, const std::byte*& payload, Inc
       for (std::size_t i = 0; i < count; ++i) {
         burst_[i] = {payload + i * record.length, record.length};
       }
-      const std::size_t done =
-          count < 2 ? 0 : deliver_burst(record.priority, record.type, count, in);
+      const std::size_t done = count < 2 ? 0 : deliver_burst(record.priority, record.type, count);
       payload += done * record.length;
       at += static_cast<std::uint32_t>(done);
       if (done == count && done != 0) continue;
@@ -345,8 +341,8 @@ void Link::on_busy(std::uint8_t priority, const MessageRecord& record, const std
     return;
   }
   const std::span<const std::byte> piece{payload, record.length};
-  const DeliverResult result = deliver(record.priority, record.type, record.flags, record.length,
-                                       {&piece, 1}, &in.frame.handle);
+  const DeliverResult result =
+      deliver(record.priority, record.type, record.flags, record.length, {&piece, 1});
   if (result == DeliverResult::kBusy) [[unlikely]] {
     on_busy(record.priority, record, payload, in);
     return;
@@ -483,17 +479,13 @@ std::uint32_t Link::drain(std::uint8_t priority, ReceiveStream& stream) {
     DeliverResult result = DeliverResult::kNoReceiver;
     if (const auto* whole = std::get_if<WholeMessage>(&slot.content)) {
       const std::span<const std::byte> piece{whole->data, slot.length};
-      const std::uintptr_t frame = held_.handle(whole->frame);
-      result = deliver(priority, slot.type, slot.flags, slot.length, {&piece, 1}, &frame);
+      result = deliver(priority, slot.type, slot.flags, slot.length, {&piece, 1});
     } else if (const auto* pieces = std::get_if<PieceList>(&slot.content)) {
       std::size_t count = 0;
-      pieces_.for_each(*pieces, [&](std::span<const std::byte> payload, std::uint32_t frame) {
-        if (!gathered_frames_.empty()) [[unlikely]]
-          gathered_frames_[count] = held_.handle(frame);
+      pieces_.for_each(*pieces, [&](std::span<const std::byte> payload, std::uint32_t /*frame*/) {
         gathered_[count++] = payload;
       });
-      result = deliver(priority, slot.type, slot.flags, slot.length, {gathered_.data(), count},
-                       gathered_frames_.data());
+      result = deliver(priority, slot.type, slot.flags, slot.length, {gathered_.data(), count});
     }
     if (result == DeliverResult::kBusy) {
       put(waiting_mask_, priority, true);

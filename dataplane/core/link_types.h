@@ -50,9 +50,6 @@ struct LinkConfig {
   AeadSuite suite = AeadSuite::kAes256Gcm;
   // Lifetime of a secret that is not renewed. Its link ends with it.
   Nanos secret_lifetime = seconds(86'400);
-  // Tell the sink which frames a message lies in. It may count references to them, so that they
-  // outlive release_frame().
-  bool names_frames = false;
   // Forged frames under a secret, after which the link asks for another (RFC 9001, 6.6).
   std::uint64_t forged_frames_max = std::uint64_t{1} << 36;
 };

@@ -106,8 +106,6 @@ struct InboundMessage {
   Priority priority;
   std::uint32_t length = 0;
   std::span<const std::span<const std::byte>> pieces;
-  // With LinkConfig::names_frames: the handle of the frame that each piece lies in.
-  const std::uintptr_t* frames = nullptr;
   bool is_returnable = false;  // its sender takes it back
   std::uint8_t marks = 0;      // kMarkInLine, kMarkBeginsLine
   std::uint16_t owner = 0;     // in a line: the index of its sender over there
@@ -128,7 +126,6 @@ struct InboundBurst {
   MessageType type;
   Priority priority;
   std::span<const std::span<const std::byte>> payloads;
-  std::uintptr_t frame = 0;  // with LinkConfig::names_frames: that all of them lie in
 };
 
 enum class DeliverResult : std::uint16_t {

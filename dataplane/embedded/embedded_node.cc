@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <rte_lcore.h>
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <utility>
@@ -16,14 +17,20 @@
 namespace ringroad {
 namespace {
 
-class Borrower final : public client::EmbeddedHooks {
+class alignas(kCacheLineBytes) Borrower final : public client::EmbeddedHooks {
  public:
+  // Never freed: contexts may outlive the node, and threads may outlive main().
+  static Borrower& of(std::size_t lane) {
+    static auto* all = new std::array<Borrower, kLanesMax>;
+    return (*all)[lane % kLanesMax];
+  }
+  EmbeddedHooks* of_lane(std::uint32_t lane) override { return &of(lane); }
+
   // On the loop's thread, before it runs.
   void install(Loop& loop) {
     loop_ = &loop;
     lcore_ = rte_lcore_id();
     loop.lend_through(loan_);
-    ringroad_private_embed(this);
   }
 
   bool poll() override {
@@ -91,12 +98,10 @@ absl::Status EmbeddedNode::run(const NodeConfig& config, bool is_held) {
   const auto consensus = consensus::ConsensusThreads::start(config, *runtime_);
   if (!consensus.ok()) return consensus.status();
   if (is_held) runtime_->loop().remove(runtime_->node());
-  // Never freed: contexts may outlive the node, and threads may outlive main().
-  static auto* borrower = new Borrower;
-  borrower->install(runtime_->loop());
+  ringroad_private_embed(&Borrower::of(0));
   const std::jthread supervisor([this, &consensus] { supervise(consensus->get()); });
   started_.set_value(absl::OkStatus());
-  runtime_->run();
+  runtime_->run([](std::size_t lane, Loop& loop) { Borrower::of(lane).install(loop); });
   return absl::OkStatus();
 }
 

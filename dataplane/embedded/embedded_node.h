@@ -1,4 +1,4 @@
-// A whole node on threads of this process, whose first io loop the process's own contexts borrow
+// A whole node on threads of this process. Each of the process's contexts borrows its home's loop
 // (loop_loan.h). libringroad-embedded and `ringroad-gen --inline` are both this class.
 #pragma once
 

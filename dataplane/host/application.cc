@@ -20,13 +20,6 @@ std::uint8_t worse(std::uint8_t a, std::uint8_t b) {
   return rank(b) > rank(a) ? b : a;
 }
 
-constexpr std::uint32_t kReturnsALine = kCacheLineBytes / sizeof(std::uint32_t);
-
-// The slot's handle for its next message.
-constexpr std::uint32_t next_handle(std::uint32_t handle) {
-  return (handle + kReceiveSlots) & ((1U << ReceiveDescriptor::kHandleBits) - 1);
-}
-
 // `is_chosen`: the message's node was chosen here, and not named by the program.
 constexpr std::uint8_t final_flags(bool is_chosen) {
   return is_chosen ? kCompletionFinal | kCompletionChosen : kCompletionFinal;
@@ -47,28 +40,27 @@ Application::Application(const ApplicationConfig& config, const ChannelGeometry&
       transmit_ring_(segment_.at<TransmitDescriptor>(geometry.transmit_ring)),
       transmit_masks_(segment_.at<std::uint64_t>(transmit_masks(geometry))),
       completion_ring_(segment_.at<Completion>(geometry.completion_ring)),
-      receive_ring_(segment_.at<ReceiveDescriptor>(geometry.receive_ring)),
-      return_ring_(segment_.at<std::uint32_t>(geometry.return_ring)),
       transmit_arena_(segment_.data() + geometry.transmit_arena),
-      receive_arena_(segment_.data() + geometry.receive_arena),
       units_(kTransmitUnits),
       quota_(
           Quota::of(config.quota_percent, geometry.transmit_arena_bytes, config.message_bytes_max)),
       lines_(kTransmitUnits, geometry.transmit_arena_bytes),
-      receive_blocks_(geometry.receive_arena_bytes),
-      slots_(kReceiveSlots) {
+      receiving_(config.lanes == 0 ? ReceiveRing(segment_.data(), geometry, *this)
+                                   : ReceiveRing(lane_area(), config.home, *this)) {
   RR_CHECK(segment_.bytes() >= geometry.segment_bytes);
   RR_CHECK(config.kernels.size() < kKernelsNameMax);
   std::ranges::copy(config.kernels, control_->kernels);
   control_->verdict.gives_reasons.store(1, std::memory_order_relaxed);
+  control_->verdict.home.store(config.home, std::memory_order_relaxed);
+  for (std::uint32_t lane = 0; lane < config.lanes; ++lane) {
+    if (lane == config.home) continue;
+    on_lanes_[lane] =
+        std::make_unique<LaneReceiver>(lane_area(), lane, *this, config.never_rings);  // at start
+  }
   // Last in, first out, lowest index first.
   free_units_.reserve(kTransmitUnits);  // at start
   for (std::uint32_t i = kTransmitUnits; i-- > 0;) {
     free_units_.push_back(static_cast<std::uint16_t>(i));  // at start
-  }
-  for (std::uint32_t i = 0; i < kReceiveSlots; ++i) {
-    free_handles_[i] = kReceiveSlots - 1 - i;
-    slots_[i].handle = ~i;
   }
   parked_queues_.reserve(queues_.size());  // at start
   config_.peers.reserve(kNodesMax);        // at start: on_peers() allocates nothing
@@ -78,13 +70,13 @@ Application::Application(const ApplicationConfig& config, const ChannelGeometry&
 // --- Sending -----------------------------------------------------------------------------------
 
 std::uint32_t Application::poll(Nanos now, Sender& sender) {
-  if (deaf_) return 0;
+  if (is_broken()) return 0;
   now_ = now;
   sender_ = &sender;
   ask_for_descriptors();
   show_distance();
   show_worth(sender);  // before more is taken: what could leave, has left
-  std::uint32_t work = take_returns();
+  std::uint32_t work = receiving_.take_returns();
   if (!parked_queues_.empty()) work += retry_parked(sender);
   if (!lines_.empty()) [[unlikely]]
     work += poll_lines(sender);
@@ -109,7 +101,7 @@ std::uint32_t Application::take_descriptors(Sender& sender) {
   // After a burst of which no message could be delivered, takes this many one by one. Another burst
   // would look at all of them again each time.
   std::uint32_t singles = 0;
-  while (taken < burst && !deaf_) {
+  while (taken < burst && !is_broken()) {
     if (const std::uint32_t sent = take_for_peer(burst - taken, sender); sent != 0) {
       taken += sent;
       continue;
@@ -243,8 +235,9 @@ std::uint16_t Application::choose_node(const Descriptor& descriptor, const Sende
                                      sender) == ReceiverLines::kNone);
     if (has_room) with_room |= left & -left;
   }
-  return config_.chooser == nullptr ? 0
-                                    : config_.chooser->choose(with_room != 0 ? with_room : linked);
+  return config_.chooser == nullptr
+             ? 0
+             : config_.chooser->choose(with_room != 0 ? with_room : linked, config_.home);
 }
 
 std::uint16_t Application::new_unit(const Descriptor& descriptor) {
@@ -412,83 +405,6 @@ bool Application::read_completion_head() {
   completion_head_ = control().application.completion_head.load(std::memory_order_acquire);
   return completion_tail_ - completion_head_ <= kCompletionRing &&
          shown_completion_tail_ - completion_head_ <= kCompletionRing;
-}
-
-// --- Receiving ---------------------------------------------------------------------------------
-
-bool Application::has_room(std::uint32_t length) {
-  if (deaf_) return true;  // it refuses for good
-  if (free_slot_count_ == 0) take_returns();
-  const std::uint32_t offset =
-      free_slot_count_ == 0 ? BlockAllocator::kNone : receive_blocks_.allocate(length);
-  if (offset != BlockAllocator::kNone) {
-    receive_blocks_.release(offset, length);
-    return true;
-  }
-  stalled_ = true;
-  add(counters_.receive_busy);
-  return false;
-}
-
-DeliverResult Application::on_message(const InboundMessage& message) {
-  if (deaf_) return DeliverResult::kNoReceiver;
-  if (free_slot_count_ == 0) take_returns();
-  const std::uint32_t offset =
-      free_slot_count_ == 0 ? BlockAllocator::kNone : receive_blocks_.allocate(message.length);
-  if (offset == BlockAllocator::kNone) {
-    stalled_ = true;
-    add(counters_.receive_busy);
-    return DeliverResult::kBusy;
-  }
-  message.copy_to(receive_arena_ + offset);
-  const std::span<const std::byte> payload{receive_arena_ + offset, message.length};
-  const std::uint32_t block = offset | BlockAllocator::order_of(message.length);
-  describe({message.from, message.type, message.priority, {&payload, 1}}, {&block, 1});
-  return DeliverResult::kDelivered;
-}
-
-std::uint32_t Application::take_returns() {
-  if (deaf_) return 0;
-  const std::uint32_t tail = control().application.return_tail.load(std::memory_order_acquire);
-  const std::uint32_t count = tail - return_head_;
-  if (count == 0) return 0;
-  if (count > kReceiveSlots) {
-    violation(kViolationsMax);
-    return 0;
-  }
-  for (std::uint32_t i = 0; i < count; i += kReturnsALine) {
-    __builtin_prefetch(&return_ring_[(return_head_ + i) % kReceiveSlots]);
-  }
-  while (return_head_ != tail && !deaf_) take_return_run(tail);
-  return count;
-}
-
-// Some of the returns before `tail`: those with blocks of one size, which go back together, or one
-// that names no slot.
-void Application::take_return_run(std::uint32_t tail) {
-  std::array<std::uint32_t, kLocalBurst> offsets;
-  Slot* const slots = slots_.data();
-  std::uint32_t head = return_head_, free_slots = free_slot_count_, run = 0, order = 0;
-  bool is_bad = false;
-  for (; head != tail && run < kLocalBurst; ++head) {
-    const auto handle = word_once<std::uint32_t>(&return_ring_[head % kReceiveSlots]);
-    Slot& slot = slots[handle % kReceiveSlots];
-    is_bad = slot.handle != handle;
-    if (is_bad) break;
-    if (run == 0) order = slot.block & BlockAllocator::kOrderMask;
-    if ((slot.block & BlockAllocator::kOrderMask) != order) break;
-    offsets[run++] = slot.block - order;
-    slot.handle = ~handle;  // names another slot, so that nothing returned here is like it
-    free_handles_[free_slots++] = next_handle(handle);
-  }
-  return_head_ = head;
-  free_slot_count_ = free_slots;
-  receive_blocks_.release_burst(std::span{offsets}.first(run),
-                                static_cast<BlockAllocator::Order>(order));
-  if (is_bad) {
-    ++return_head_;
-    violation(1);
-  }
 }
 
 }  // namespace ringroad::host

@@ -1,6 +1,6 @@
 // The io lcore's side of an attached application: takes its descriptors, copies arriving messages
 // to it, and reports outcomes. Made and destroyed by the slow path (HostServer); between attach and
-// detach owned by the io lcore, which alone calls the Endpoint functions. Nothing is allocated
+// detach owned by its home lcore, which alone calls the Endpoint functions. Nothing is allocated
 // after construction.
 //
 // The application is not trusted. All bookkeeping is in private memory. Each value in the shared
@@ -21,12 +21,13 @@
 // ring that was full.
 //
 // Invariants: units in use + free units = kTransmitUnits. Unread completions + those still owed
-// never exceed kCompletionRing. Delivered and not returned never exceeds kReceiveSlots.
+// never exceed kCompletionRing.
 #pragma once
 
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -35,6 +36,7 @@
 #include "dataplane/core/local_service.h"
 #include "dataplane/core/receiver_lines.h"
 #include "dataplane/host/block_allocator.h"
+#include "dataplane/host/lane_receiver.h"
 #include "dataplane/host/layout.h"
 #include "dataplane/host/node_chooser.h"
 #include "dataplane/host/protocol.h"
@@ -44,11 +46,8 @@
 
 namespace ringroad::host {
 
-inline constexpr std::uint32_t kViolationsMax = 16;
 inline constexpr std::uint32_t kTransmitBurst = 1024;  // descriptors taken in one poll
-
-inline constexpr std::uint32_t kLocalBurst = 32;  // of those, delivered within the node at a time
-inline constexpr std::uint32_t kPeerBurst = 64;   // or offered to a link at a time
+inline constexpr std::uint32_t kPeerBurst = 64;        // of those, offered to a link at a time
 
 struct ApplicationConfig {
   std::uint16_t index = 0;  // names the endpoint, below kEndpointsMax
@@ -62,17 +61,24 @@ struct ApplicationConfig {
   std::string kernels;       // the node's, for people; below kKernelsNameMax bytes
   NodeChooser* chooser = nullptr;  // of messages to a service; outlives this
   ProgramFacts program;
+  std::uint32_t home = 0;   // the io lcore that serves it
+  std::uint32_t lanes = 0;  // that have a receive ring each; 0: it has only one
 };
 
-class Application final : public Endpoint {
+class Application final : public Endpoint, public RingReader {
  public:
   // `segment` is mapped and populated, laid out as `geometry` says.
   Application(const ApplicationConfig& config, const ChannelGeometry& geometry,
               SharedSegment segment);
 
-  DeliverResult on_message(const InboundMessage& message) override;
-  std::size_t on_messages(const InboundBurst& burst) override;
-  bool has_room(std::uint32_t length) override;
+  DeliverResult on_message(const InboundMessage& message) override {
+    return receiving_.put(message);
+  }
+  std::size_t on_messages(const InboundBurst& burst) override {
+    return receiving_.put(burst, !is_shown_near_);
+  }
+  bool has_room(std::uint32_t length) override { return receiving_.has_room(length); }
+  Endpoint* on_lane(std::size_t lane) override { return on_lanes_[lane].get(); }
   void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) override;
   void on_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) override;
   std::uint32_t poll(Nanos now, Sender& sender) override;
@@ -85,8 +91,6 @@ class Application final : public Endpoint {
   const ProgramFacts* facts() const override { return &config_.program; }
 
   std::uint16_t index() const { return config_.index; }
-  // From any thread. It sent garbage, and must be detached.
-  bool is_broken() const { return broken_.load(std::memory_order_acquire); }
   // On the slow thread, once the io lcore no longer uses it: publishes the reason, and wakes the
   // application.
   void publish_verdict(Verdict verdict);
@@ -96,7 +100,7 @@ class Application final : public Endpoint {
   std::uint32_t units_in_use() const {
     return kTransmitUnits - static_cast<std::uint32_t>(free_units_.size());
   }
-  std::uint32_t slots_in_use() const { return kReceiveSlots - free_slot_count_; }
+  std::uint32_t slots_in_use() const { return receiving_.slots_in_use(); }
 
  private:
   static constexpr std::uint16_t kNoUnit = 0xffff;
@@ -136,20 +140,12 @@ class Application final : public Endpoint {
 
   struct LineCarrier;
 
-  // Holds a message that was delivered and not returned.
-  struct Slot {
-    std::uint32_t handle;  // that the program returns; without a message, one of another slot
-    std::uint32_t block;   // its offset, and in the bits below that its order
-  };
-
   // Messages of a burst with consecutive tokens.
   struct TokenRun {
     std::uint32_t begin;  // its first message
     std::uint16_t token;
   };
 
-  std::uint32_t take_returns();
-  void take_return_run(std::uint32_t tail);
   std::uint32_t retry_parked(Sender& sender);
   std::uint32_t take_descriptors(Sender& sender);
   void ask_for_descriptors();
@@ -159,9 +155,6 @@ class Application final : public Endpoint {
   void offer_burst(std::span<const OutboundMessage> messages, Sender& sender);
   std::size_t end_run(std::span<const OutboundMessage> messages, Outcome outcome);
   std::uint32_t local_length_max() const;
-  std::size_t place(std::span<const std::span<const std::byte>> payloads, bool asks_for_lines,
-                    std::span<std::uint32_t> blocks);
-  void describe(const InboundBurst& burst, std::span<const std::uint32_t> blocks);
   Descriptor read_descriptor() const;
   bool take(Descriptor& descriptor, Sender& sender);
   void take_broadcast(const Descriptor& descriptor, Sender& sender);
@@ -188,10 +181,6 @@ class Application final : public Endpoint {
   std::size_t queue_index(std::uint16_t node, std::uint8_t priority) const {
     return std::size_t{node} * kPriorities + priority;
   }
-  // Counters have one writer at a time; readers may be elsewhere.
-  static void add(std::uint64_t& counter, std::uint64_t n = 1) {
-    std::atomic_ref{counter}.store(counter + n, std::memory_order_relaxed);
-  }
   void refresh_state(NodeId node, std::uint8_t priority, const Sender& sender);
   bool is_shown_right(NodeId node, const Sender& sender) const;
   bool is_all_shown_right() const;
@@ -199,8 +188,9 @@ class Application final : public Endpoint {
   void show_distance();
   void show_worth(Sender& sender);
   void show_peers();
-  void wake();
-  void violation(std::uint32_t weight);
+  void wake() override;
+  void violation(std::uint32_t weight) override;
+  LaneArea lane_area() const { return LaneArea::in(segment_.data(), geometry_, config_.lanes); }
   bool read_completion_head();
   ChannelControl& control() const { return *control_; }
 
@@ -211,10 +201,7 @@ class Application final : public Endpoint {
   const TransmitDescriptor* transmit_ring_;
   const std::uint64_t* transmit_masks_;
   Completion* completion_ring_;
-  ReceiveDescriptor* receive_ring_;
-  std::uint32_t* return_ring_;
   const std::byte* transmit_arena_;
-  std::byte* receive_arena_;
 
   // Sending.
   std::uint32_t transmit_head_ = 0;
@@ -238,26 +225,19 @@ class Application final : public Endpoint {
 
   CoreDistance distance_;  // of the program's core
   bool is_shown_near_ = false;
-  std::uint32_t receive_tail_ = 0;
-  std::uint32_t return_head_ = 0;
-  BlockAllocator receive_blocks_;
-  std::vector<Slot> slots_;
-  std::array<std::uint32_t, kReceiveSlots> free_handles_;  // of free slots, for their next message
-  std::uint32_t free_slot_count_ = kReceiveSlots;
+  ReceiveRing receiving_;
+  std::array<std::unique_ptr<LaneReceiver>, kLanesMax> on_lanes_;  // those lanes own them
 
   // The values that the application sees now. publish() compares them.
-  std::uint32_t shown_transmit_head_ = 0, shown_completion_tail_ = 0, shown_receive_tail_ = 0;
+  std::uint32_t shown_transmit_head_ = 0, shown_completion_tail_ = 0;
   std::array<std::uint8_t, (kNodesMax + 1) * kPriorities> shown_states_{};
   std::uint32_t changes_ = 0;
   bool state_changed_ = false;
   const Sender* sender_ = nullptr;  // the node that polls; outlives being attached to it
-  bool stalled_ = false;            // the last delivery found no room
   bool stuck_ = false;  // a descriptor waits for units or for room among the completions
   std::size_t next_peer_ = 0;
   MessageTrace* trace_ = nullptr;
-  std::uint32_t violations_ = 0;
-  bool deaf_ = false;  // the io lcore's own copy of broken_
-  std::atomic<bool> broken_{false};
+  std::atomic<std::uint32_t> violations_{0};
   ChannelCounts counters_{};
 };
 

@@ -1,15 +1,12 @@
-// Bursts of messages: those between programs of this node (take_local), and all that arrive
-// (on_messages). A message between programs ends in the pass that takes it, so a burst needs no
-// units and no quota. Messages that a burst does not take are handled one by one. Only that path
-// refuses, parks and counts violations.
+// Bursts of messages between programs of this node. Such a message ends in the pass that takes it,
+// so a burst needs no units and no quota. Messages that a burst does not take are handled one by
+// one. Only that path refuses, parks and counts violations.
 //
 // Each step handles the whole burst before the next step begins. So the cache lines that it needs
 // come from the other core together, and not one after the other.
 #include <algorithm>
 #include <bit>
 
-#include "dataplane/base/copy_bytes.h"
-#include "dataplane/base/stream_bytes.h"
 #include "dataplane/host/application.h"
 
 namespace ringroad::host {
@@ -26,8 +23,7 @@ void Application::ask_for_descriptors() {
   // The first look of a pass at the line that has all the program's indices.
   const ApplicationIndices& indices = control().application;
   (void)distance_.read([&] {
-    return indices.transmit_tail.load(std::memory_order_acquire) +
-           indices.return_tail.load(std::memory_order_acquire);
+    return indices.transmit_tail.load(std::memory_order_acquire) + receiving_.return_tail();
   });
   const std::uint32_t tail = indices.transmit_tail.load(std::memory_order_acquire);
   if (tail == transmit_head_) return;
@@ -95,96 +91,6 @@ void Application::complete_delivered(std::span<const TokenRun> runs, std::uint32
     complete({runs[i].token, end - runs[i].begin, config_.self.value,
               static_cast<std::uint8_t>(Outcome::kDelivered), kCompletionFinal});
   }
-}
-
-// Finds a block for each payload, as far as there are any: its offset, and in the bits below that
-// its order.
-std::size_t Application::place(std::span<const std::span<const std::byte>> payloads,
-                               bool asks_for_lines, std::span<std::uint32_t> blocks) {
-  std::size_t placed = 0;
-  while (placed < payloads.size()) {
-    // Blocks of one size at a time.
-    const auto length = static_cast<std::uint32_t>(payloads[placed].size());
-    const auto lengths = BlockAllocator::lengths_like(length);
-    std::size_t end = placed + 1;
-    while (end < payloads.size() && lengths.has(payloads[end].size())) ++end;
-    const std::span found = blocks.subspan(
-        placed, receive_blocks_.allocate_burst(length, blocks.subspan(placed, end - placed)));
-    if (asks_for_lines && !BlockAllocator::can_foresee(length)) {
-      for (const std::uint32_t offset : found) prefetch_to_write(receive_arena_ + offset);
-    }
-    const std::uint32_t order = BlockAllocator::order_of(length);
-    if (order != 0) {
-      for (std::uint32_t& block : found) block |= order;
-    }
-    placed += found.size();
-    if (placed != end) break;
-  }
-  return placed;
-}
-
-std::size_t Application::on_messages(const InboundBurst& burst) {
-  if (deaf_) return 0;
-  if (free_slot_count_ < burst.payloads.size()) take_returns();
-  const std::size_t room =
-      std::min<std::size_t>({burst.payloads.size(), free_slot_count_, kLocalBurst});
-  if (room == 0) return 0;
-  const std::span payloads = burst.payloads.first(room);
-  // Judged by the first payload; the others are mostly like it.
-  const bool streams = !is_shown_near_ && is_worth_streaming(room, payloads.front().size());
-  std::array<std::uint32_t, kLocalBurst> blocks;
-  const std::size_t count = place(payloads, !streams, blocks);
-  if (count == 0) return 0;
-  std::byte* const arena = receive_arena_;
-  for (std::size_t i = 0; i < count; ++i) {
-    std::byte* const to = arena + (blocks[i] & ~BlockAllocator::kOrderMask);
-    if (streams) {
-      stream_bytes(to, payloads[i].data(), payloads[i].size());
-    } else {
-      copy_payload(to, payloads[i].data(), payloads[i].size());
-    }
-  }
-  describe(burst, std::span{blocks}.first(count));  // while what was streamed leaves
-  if (streams) end_stream();
-  // The next burst is likely to be as this one: asks for the lines it will write.
-  for (std::size_t i = 0; i < count; i += kDescriptorsALine) {
-    prefetch_to_write(&receive_ring_[(receive_tail_ + i) % kReceiveSlots]);
-  }
-  if (streams) return count;
-  receive_blocks_.foresee(
-      static_cast<std::uint32_t>(payloads.front().size()), static_cast<std::uint32_t>(count),
-      [this](std::uint32_t offset) { prefetch_to_write(receive_arena_ + offset); });
-  return count;
-}
-
-// Gives a slot and a descriptor to the first messages of the burst, which lie in these blocks.
-void Application::describe(const InboundBurst& burst, std::span<const std::uint32_t> blocks) {
-  // Locals, since the program's memory might be any of ours as far as the compiler knows.
-  ReceiveDescriptor* const ring = receive_ring_;
-  Slot* const slots = slots_.data();
-  const std::uint32_t* const handles = free_handles_.data() + free_slot_count_ - 1;
-  const std::uint32_t tail = receive_tail_;
-  const std::uint64_t header =
-      burst.type.value |
-      std::uint64_t{ReceiveDescriptor::rest_of(burst.from.value, burst.priority.value)} << 32;
-  const auto count = static_cast<std::uint32_t>(blocks.size());
-  std::uint64_t bytes = 0;
-  for (std::uint32_t i = 0; i < count; ++i) {
-    const std::uint64_t length = burst.payloads[i].size();
-    const std::uint32_t handle = *(handles - i);
-    Slot& slot = slots[handle % kReceiveSlots];
-    slot.handle = handle;
-    slot.block = blocks[i];
-    write_words(&ring[(tail + i) % kReceiveSlots],
-                (blocks[i] & ~BlockAllocator::kOrderMask) | length << 32,
-                header | std::uint64_t{handle} << 32);
-    bytes += length;
-  }
-  receive_tail_ = tail + count;
-  free_slot_count_ -= count;
-  stalled_ = false;
-  add(counters_.messages_received, count);
-  add(counters_.bytes_received, bytes);
 }
 
 }  // namespace ringroad::host

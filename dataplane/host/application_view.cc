@@ -100,20 +100,16 @@ void Application::show_peers() {
 void Application::publish() {
   const std::uint32_t head_before = shown_transmit_head_;
   const bool has_taken = transmit_head_ != head_before;
-  const bool has_news =
-      completion_tail_ != shown_completion_tail_ || receive_tail_ != shown_receive_tail_;
+  const bool has_news = completion_tail_ != shown_completion_tail_ || receiving_.has_unpublished();
   if (!has_taken && !has_news && !state_changed_) return;
   DataplaneIndices& shown = control().dataplane;
   if (has_taken) shown.transmit_head.store(transmit_head_, std::memory_order_release);
   if (completion_tail_ != shown_completion_tail_) {
     shown.completion_tail.store(completion_tail_, std::memory_order_release);
   }
-  if (receive_tail_ != shown_receive_tail_) {
-    shown.receive_tail.store(receive_tail_, std::memory_order_release);
-  }
   shown_transmit_head_ = transmit_head_;
   shown_completion_tail_ = completion_tail_;
-  shown_receive_tail_ = receive_tail_;
+  receiving_.publish();
   // Pairs with the application's fences: between filling its ring and looking at the head once
   // more, and between setting its flag and looking at everything again.
   full_fence();
@@ -133,9 +129,8 @@ void Application::publish() {
 
 void Application::wake() {
   std::atomic<std::uint32_t>& asleep = control().application_asleep.value;
-  if (asleep.load(std::memory_order_relaxed) == 0) return;
-  asleep.store(0, std::memory_order_relaxed);
-  add(counters_.bells);
+  if (asleep.load(std::memory_order_relaxed) == 0 || asleep.exchange(0) == 0) return;
+  std::atomic_ref{counters_.bells}.fetch_add(1, std::memory_order_relaxed);
   ring_bell(config_.bell);
 }
 
@@ -143,10 +138,10 @@ void Application::wake() {
 // work, and returns only if a delivery waits for them. A link's change that is not published yet is
 // work, since a program may wait for it.
 bool Application::arm() {
-  if (deaf_) return true;
+  if (is_broken()) return true;
   if (config_.never_rings) return false;
   std::uint32_t wanted = kWakeForSends;
-  if (stalled_) wanted |= kWakeForReturns;
+  if (receiving_.is_stalled()) wanted |= kWakeForReturns;
   if (stuck_) wanted |= kWakeForCompletions;
   control().dataplane_asleep.value.store(wanted, std::memory_order_relaxed);
   full_fence();
@@ -154,8 +149,7 @@ bool Application::arm() {
   const bool can_take =
       written.transmit_tail.load(std::memory_order_relaxed) != transmit_head_ &&
       (!stuck_ || written.completion_head.load(std::memory_order_relaxed) != completion_head_);
-  const bool can_deliver =
-      stalled_ && written.return_tail.load(std::memory_order_relaxed) != return_head_;
+  const bool can_deliver = receiving_.is_stalled() && receiving_.has_returns();
   return !can_take && !can_deliver && is_all_shown_right();
 }
 
@@ -168,12 +162,9 @@ bool Application::is_all_shown_right() const {
 void Application::disarm() { control().dataplane_asleep.value.store(0, std::memory_order_relaxed); }
 
 void Application::violation(std::uint32_t weight) {
-  add(counters_.violations);
-  violations_ += weight;
-  if (violations_ < kViolationsMax || deaf_) return;
-  deaf_ = true;
+  std::atomic_ref{counters_.violations}.fetch_add(1, std::memory_order_relaxed);
+  if ((violations_ += weight) < kViolationsMax || !mark_broken()) return;
   publish_verdict(Verdict::kGarbage);
-  broken_.store(true, std::memory_order_release);
   // An eventfd of ours alone: one write cannot block.
   ::eventfd_write(config_.notice, 1);
 }
@@ -184,7 +175,12 @@ ChannelCounts Application::counts() {
   for (std::size_t i = 0; i < words.size(); ++i) {
     words[i] = std::atomic_ref{counters[i]}.load(std::memory_order_relaxed);
   }
-  return std::bit_cast<ChannelCounts>(words);
+  auto sum = std::bit_cast<ChannelCounts>(words);
+  receiving_.add_counts_to(sum);
+  for (const auto& lane : on_lanes_) {
+    if (lane != nullptr) lane->ring().add_counts_to(sum);
+  }
+  return sum;
 }
 
 void Application::set_trace(MessageTrace* trace) {

@@ -44,6 +44,7 @@ struct Client {
   std::string name;
   std::uint32_t flags = 0;
   std::uint16_t index = kNoIndex;
+  std::uint32_t home = 0;    // the io lcore that serves it
   bool has_place = false;    // of those that /limits/applications_max counts
   bool never_rings = false;  // was told that it need not
   // The types that the io lcore has bound for it, without the catch-all: a copy of its part of the

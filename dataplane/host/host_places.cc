@@ -10,6 +10,7 @@
 #include <sys/resource.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <functional>
@@ -116,6 +117,21 @@ bool HostServer::find_place(Client& client) {
   client.index = static_cast<std::uint16_t>(index);
   client.has_place = true;
   return true;
+}
+
+// The io lcore with the fewest programs. The further attachments of a process spread over the
+// lcores too, but they are often idle, so they count last. Tools do not count.
+std::uint32_t HostServer::choose_home(const Client& client) const {
+  if (is_tool(client)) return 0;
+  std::vector<std::array<int, 3>> loads(config_.lanes);
+  for (const auto& other : clients_) {
+    if (other->state != Client::State::kLive || other->is_control() || is_tool(*other)) continue;
+    auto& [of_process, programs, attachments] = loads[other->home];
+    if (other->process == client.process) ++of_process;
+    if (other->has_place) ++programs;
+    ++attachments;
+  }
+  return static_cast<std::uint32_t>(std::ranges::min_element(loads) - loads.begin());
 }
 
 // The highest free one below `end`; there is one.

@@ -133,7 +133,10 @@ bool HostServer::handle(Client& client, SocketMessage& message, Nanos now) {
       if (const auto* hello = message.as<ControlHello>()) return on_control_hello(client, *hello);
       return false;
     case Client::State::kMapping:
-      return message.as<Mapped>() != nullptr && on_mapped(client);
+      if (const auto* lanes = message.as<MappedLanes>()) {
+        return config_.lanes > 1 && on_mapped(client, lanes);
+      }
+      return message.as<Mapped>() != nullptr && on_mapped(client, nullptr);
     case Client::State::kLive:
       break;
     default:
@@ -213,10 +216,17 @@ HostServer::Refusal HostServer::admit(Client& client, const Hello& hello) {
 HostServer::Refusal HostServer::make_channel(Client& client) {
   const LimitsConfig& limits = config_.limits;
   client.geometry = channel_geometry(limits.application_arena_bytes, limits.message_bytes_max);
+  const LaneArea area{.lanes = config_.lanes > 1 ? config_.lanes : 0,
+                      .arena_bytes = client.geometry.receive_arena_bytes};
+  client.geometry.segment_bytes += area.bytes();
   errno = 0;
   auto segment = SharedSegment::create("ringroad-application", client.geometry.segment_bytes);
   if (!segment.ok() || !segment->map().ok()) return {Reply::kNoMemory, missing_text(errno)};
   client.segment = std::move(*segment);
+  if (!client.segment.populate(0, sizeof(ChannelControl)).ok()) {
+    return {Reply::kNoMemory, missing_text(errno)};
+  }
+  client.segment.at<ChannelControl>(0)->verdict.lanes.store(area.lanes);
   client.application = FileDescriptor{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
   if (!client.application.valid()) return {Reply::kNoMemory, missing_text(errno)};
   return {};
@@ -265,7 +275,7 @@ bool HostServer::on_control_hello(Client& client, const ControlHello& hello) {
   if (control_ != nullptr) return turn_away(client, Reply::kTaken);
   BellPair bell;
   client.application = FileDescriptor{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
-  if (!client.application.valid() || !make_bell(bell) || !wake_by(client.application.get())) {
+  if (!client.application.valid() || !make_bell(bell) || !wake_by(client)) {
     return turn_away(client, Reply::kNoMemory);
   }
   auto channel =
@@ -290,11 +300,13 @@ bool HostServer::on_control_hello(Client& client, const ControlHello& hello) {
 
 // The application has its mapping, so nobody else gets a writable one. The pages come after the
 // seal: no hole can be punched into them any more.
-bool HostServer::on_mapped(Client& client) {
+bool HostServer::on_mapped(Client& client, const MappedLanes* lanes) {
+  const bool asks = lanes != nullptr && lanes->home != MappedLanes::kAnyHome;
+  if (asks && lanes->home >= config_.lanes) return false;
+  client.home = asks ? lanes->home : choose_home(client);
   errno = 0;
   const bool is_ready = client.segment.close_to_writers().ok() &&
-                        populate(client.segment, client.geometry) &&
-                        wake_by(client.application.get());
+                        populate(client.segment, client.geometry) && wake_by(client);
   if (!is_ready) return turn_away(client, Reply::kNoMemory, missing_text(errno));
   client.segment.close_descriptor();
   const ApplicationConfig application{.index = client.index,
@@ -307,10 +319,12 @@ bool HostServer::on_mapped(Client& client) {
                                       .notice = notice_bell_.get(),
                                       .kernels = config_.kernels,
                                       .chooser = &chooser_,
-                                      .program = facts_of(client, config_.rights)};
+                                      .program = facts_of(client, config_.rights),
+                                      .home = client.home,
+                                      .lanes = lanes != nullptr ? config_.lanes : 0};
   client.endpoint =
       std::make_unique<Application>(application, client.geometry, std::move(client.segment));
-  node_->attach(client.index, *client.endpoint);
+  node_->attach(client.index, *client.endpoint, client.home);
   client.state = Client::State::kLive;
   ++statistics_.attached;
   return answer(client, Reply::kDone);

@@ -54,10 +54,11 @@ absl::Status HostServer::open() {
   if (!listening.ok()) return listening.status();
   listener_ = std::move(*listening);
   events_ = FileDescriptor{::epoll_create1(EPOLL_CLOEXEC)};
-  wake_ = FileDescriptor{::epoll_create1(EPOLL_CLOEXEC)};
+  while (wakes_.size() < config_.lanes) wakes_.emplace_back(::epoll_create1(EPOLL_CLOEXEC));
   notice_bell_ = FileDescriptor{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
   ends_ = FileDescriptor{::epoll_create1(EPOLL_CLOEXEC)};
-  const bool watched = events_.valid() && wake_.valid() && notice_bell_.valid() && ends_.valid() &&
+  const bool watched = events_.valid() && std::ranges::all_of(wakes_, &FileDescriptor::valid) &&
+                       notice_bell_.valid() && ends_.valid() &&
                        watch(listener_.get(), &listener_) &&
                        watch(notice_bell_.get(), &notice_bell_) && watch(ends_.get(), &ends_);
   return watched ? absl::OkStatus() : absl::ErrnoToStatus(errno, "descriptors of the host channel");
@@ -70,16 +71,17 @@ bool HostServer::watch(int descriptor, void* what) {
 
 // Edge-triggered and never read: a program that shares an eventfd can neither swallow the wake-up
 // of another nor make a reader block.
-bool HostServer::wake_by(int bell) {
+bool HostServer::wake_by(const Client& client) {
   epoll_event ring{.events = EPOLLIN | EPOLLET, .data = {.ptr = nullptr}};
-  return ::epoll_ctl(wake_.get(), EPOLL_CTL_ADD, bell, &ring) == 0;
+  return ::epoll_ctl(wake_descriptor(client.home), EPOLL_CTL_ADD, client.application.get(),
+                     &ring) == 0;
 }
 
 // --- The io lcore's side -------------------------------------------------------------------------
 
-void HostServer::clear_wake() {
+void HostServer::clear_wake(std::size_t lane) {
   std::array<epoll_event, kEndpointsMax + 1> rung;
-  while (::epoll_wait(wake_.get(), rung.data(), static_cast<int>(rung.size()), 0) < 0 &&
+  while (::epoll_wait(wake_descriptor(lane), rung.data(), static_cast<int>(rung.size()), 0) < 0 &&
          errno == EINTR) {
   }
 }
@@ -236,6 +238,7 @@ void HostServer::report_applications(Nanos now) {
     row.process_id = static_cast<std::uint32_t>(client->process);
     row.user_id = client->user;
     row.binding_count = static_cast<std::uint32_t>(client->bindings.size());
+    row.lcore = client->home;
     row.attached = static_cast<std::uint64_t>(client->attached.count);
     client->name.copy(row.name, sizeof row.name - 1);
     row.counts = client->endpoint->counts();
@@ -261,7 +264,7 @@ void HostServer::hang_up(Client& client) {
   client.process_end.reset();
   // The application still holds its end: the registration would outlive our descriptor.
   if (client.application.valid()) {
-    ::epoll_ctl(wake_.get(), EPOLL_CTL_DEL, client.application.get(), nullptr);
+    ::epoll_ctl(wake_descriptor(client.home), EPOLL_CTL_DEL, client.application.get(), nullptr);
   }
   std::erase_if(channels_, [&](const ClientPair& channel) { return channel.is_of(client); });
   if (client.is_control()) {

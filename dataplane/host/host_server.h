@@ -34,7 +34,7 @@ namespace ringroad::host {
 // They do not touch what was detached from then on. `index` is below kEndpointsMax.
 class HostedNode {
  public:
-  virtual void attach(std::uint16_t index, Endpoint& program) = 0;
+  virtual void attach(std::uint16_t index, Endpoint& program, std::size_t home) = 0;
   virtual void detach(std::uint16_t index) = 0;
   virtual BindResult bind(std::uint16_t index, MessageType type, BindMode mode) = 0;
   virtual void unbind(std::uint16_t index, MessageType type, BindMode mode) = 0;
@@ -57,6 +57,7 @@ struct HostServerConfig {
   bool never_sleeps = false;   // the io lcore polls always: applications need not ring
   std::string started_config;  // the node's whole configuration as text, for control
   std::string kernels;         // which the node uses, for people; below kKernelsNameMax bytes
+  std::uint32_t lanes = 1;     // io lcores
 };
 
 // `config.host.socket` is already filled in.
@@ -78,9 +79,9 @@ class HostServer final {
   // When service() is next due unasked.
   Nanos next_deadline() const;
 
-  // Readable when an application rang. Not to be read: clear_wake() after waking.
-  int wake_descriptor() const { return wake_.get(); }
-  void clear_wake();
+  // Readable when a program with that home rang. Not to be read: clear_wake() after waking.
+  int wake_descriptor(std::size_t lane = 0) const { return wakes_[lane].get(); }
+  void clear_wake(std::size_t lane = 0);
 
   // From the slow thread: the peers that applications get when they attach.
   void set_peers(std::vector<NodeId> peers) { config_.peers = std::move(peers); }
@@ -98,13 +99,13 @@ class HostServer final {
  private:
   explicit HostServer(const HostServerConfig& config)
       : config_(config),
-        chooser_(balance_file(config.socket)),
+        chooser_(balance_file(config.socket), config.lanes),
         never_sleeps_(config.never_sleeps) {}
 
   // host_server.cc: lifecycle, the io lcore's side, the event loop
   absl::Status open();
   bool watch(int descriptor, void* what);
-  bool wake_by(int bell);
+  bool wake_by(const Client& client);
   std::uint32_t accept_all(Nanos now);
   void take_in(FileDescriptor socket, Nanos now);
   void listen_again(Nanos now);
@@ -120,6 +121,7 @@ class HostServer final {
   bool is_further(const Client& client) const;
   bool is_tool(const Client& client) const;
   bool find_place(Client& client);
+  std::uint32_t choose_home(const Client& client) const;
   void take_index(Client& client, std::size_t end);
   void displace(const std::vector<Client*>& candidates);
   void displace_tool(const Client& newcomer);
@@ -147,7 +149,7 @@ class HostServer final {
   };
   Refusal admit(Client& client, const Hello& hello);
   Refusal make_channel(Client& client);
-  bool on_mapped(Client& client);
+  bool on_mapped(Client& client, const MappedLanes* lanes);
   bool on_bind(Client& client, std::uint32_t type, std::uint32_t mode);
   bool on_unbind(Client& client, std::uint32_t type, std::uint32_t mode);
   bool has_channel_room(const Client& client) const;
@@ -160,9 +162,10 @@ class HostServer final {
   HostStatistics statistics_;
   UnixListener listener_;
   HostedNode* node_ = nullptr;
-  FileDescriptor events_, wake_;
-  FileDescriptor notice_bell_;  // an Application rings it when it is broken
-  FileDescriptor ends_;         // of clients' processes
+  FileDescriptor events_;
+  std::vector<FileDescriptor> wakes_;  // by lane
+  FileDescriptor notice_bell_;         // an Application rings it when it is broken
+  FileDescriptor ends_;                // of clients' processes
   SpareDescriptor spare_;
   Nanos deaf_until_ = kNever;  // no descriptor is left: nobody is let in before
   std::vector<std::unique_ptr<Client>> clients_;

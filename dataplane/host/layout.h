@@ -9,6 +9,7 @@
 //                   returns                application -> dataplane (slots of read messages)
 //   then            transmit arena         written by the application
 //                   receive arena          written by the dataplane
+//   then            with several io lcores: lane_layout.h
 //
 // Rings are single producer, single consumer, a power of two long, with free-running 32-bit
 // indices: the producer's tail is stored with release, and everything before it is then readable.
@@ -156,6 +157,10 @@ struct alignas(kCacheLineBytes) VerdictLine {
   std::atomic<std::uint32_t> lines;
   // Not 0: a refused request may ask why (protocol.h). Likewise.
   std::atomic<std::uint32_t> gives_reasons;
+  // Not 0: the node has so many io lcores, and the segment a receive ring for each (lane_layout.h).
+  // Written before the offer. Always 0 with one lcore, and in releases without.
+  std::atomic<std::uint32_t> lanes;
+  std::atomic<std::uint32_t> home;  // the io lcore that serves the program
 };
 
 struct ChannelControl {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "dataplane/base/balance_table.h"
 #include "dataplane/base/ids.h"
@@ -15,7 +16,8 @@ namespace ringroad::host {
 
 class NodeChooser {
  public:
-  explicit NodeChooser(std::string file) : view_(std::move(file)) {}
+  explicit NodeChooser(std::string file, std::size_t lanes = 1)
+      : view_(std::move(file)), turns_(lanes) {}
 
   // The slow thread's, as often as it likes: takes control's table once it is there.
   void look(Nanos now) {
@@ -26,28 +28,32 @@ class NodeChooser {
     [[maybe_unused]] const BalanceView::Opened result = view_.open();
   }
 
-  // The io lcore's. One of the nodes of the mask (bit n: node n + 1), which all have a link; 0:
+  // That lane's. One of the nodes of the mask (bit n: node n + 1), which all have a link; 0:
   // none of them shall get work.
-  std::uint16_t choose(std::uint64_t among) {
+  std::uint16_t choose(std::uint64_t among, std::size_t lane = 0) {
+    auto& [nodes, cursor] = turns_[lane];
     const BalanceTable* table = view_.table();
     if (among == 0) return 0;
     // Before control has published anything, links are all that is known.
     if (table == nullptr) return static_cast<std::uint16_t>(std::countr_zero(among) + 1);
-    if (table->version() != nodes_.version) {
+    if (table->version() != nodes.version) {
       BalanceNodes latest;
       // If control is writing all the time, the old copy serves once more.
-      if (table->read(latest)) nodes_ = latest;
-      if (cursor_ >= nodes_.schedule_length) cursor_ = 0;
+      if (table->read(latest)) nodes = latest;
+      if (cursor >= nodes.schedule_length) cursor = 0;
     }
-    const std::uint64_t usable = among & nodes_.usable, near = usable & nodes_.near;
-    return static_cast<std::uint16_t>(next_scheduled(nodes_, cursor_, near != 0 ? near : usable));
+    const std::uint64_t usable = among & nodes.usable, near = usable & nodes.near;
+    return static_cast<std::uint16_t>(next_scheduled(nodes, cursor, near != 0 ? near : usable));
   }
 
  private:
   BalanceView view_;
   Nanos look_at_;
-  BalanceNodes nodes_;
-  std::uint32_t cursor_ = 0;
+  struct alignas(kCacheLineBytes) Turn {
+    BalanceNodes nodes;
+    std::uint32_t cursor = 0;
+  };
+  std::vector<Turn> turns_;  // by lane
 };
 
 }  // namespace ringroad::host

@@ -45,6 +45,7 @@ enum class Kind : std::uint32_t {
   kControlHello,  // of the control process: control_protocol.h
   kControlOffer,
   kReason,
+  kMappedLanes,
 };
 
 struct Header {
@@ -85,6 +86,14 @@ struct Offer {
 struct Mapped {
   static constexpr Kind kKind = Kind::kMapped;
   Header header;
+};
+
+// In place of Mapped, where VerdictLine::lanes is not 0: the library reads a ring for each lane.
+struct MappedLanes {
+  static constexpr Kind kKind = Kind::kMappedLanes;
+  static constexpr std::uint32_t kAnyHome = ~std::uint32_t{0};
+  Header header;
+  std::uint32_t home;  // the io lcore that it asks for
 };
 
 enum class Reply : std::uint32_t {

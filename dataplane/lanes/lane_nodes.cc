@@ -7,8 +7,8 @@ namespace ringroad {
 absl::StatusOr<std::unique_ptr<LaneNodes>> LaneNodes::create(const NodeConfig& config,
                                                              std::span<Port* const> ports,
                                                              std::span<Loop* const> loops,
-                                                             rte_mempool* pool, std::uint64_t seed,
-                                                             Nanos now) {
+                                                             const QueuePools& pools,
+                                                             std::uint64_t seed, Nanos now) {
   RR_CHECK(loops.size() == config.lanes());
   auto all = std::make_unique<LaneNodes>();
   all->loops_.assign(loops.begin(), loops.end());
@@ -21,14 +21,14 @@ absl::StatusOr<std::unique_ptr<LaneNodes>> LaneNodes::create(const NodeConfig& c
       return all->splits_.empty() ? *ports[i] : all->splits_[i]->lane(lane);
     };
     Node& node = *all->nodes_.emplace_back(std::make_unique<Node>(
-        config, port(0), pool, seed + lane, now, static_cast<std::uint8_t>(lane)));
+        config, port(0), pools.of(lane), seed + lane, now, static_cast<std::uint8_t>(lane)));
     if (ports.size() > 1) {
       if (auto status = node.add_port(port(1)); !status.ok()) return status;
     }
     if (lane == 0) {
       all->lanes_ = std::make_unique<Lanes>(node, *loops[0]);
     } else {
-      all->lanes_->add(node, *loops[lane], pool);
+      all->lanes_->add(node, *loops[lane]);
     }
   }
   return all;
@@ -40,6 +40,8 @@ absl::Status LaneNodes::join() {
     if (Pollable* const second = nodes_[i]->second_port()) {
       if (auto status = loops_[i]->add(*second); !status.ok()) return status;
     }
+    if (nodes_.size() == 1) break;
+    if (auto status = loops_[i]->add(lanes_->lane(i)); !status.ok()) return status;
   }
   return absl::OkStatus();
 }
@@ -48,6 +50,7 @@ void LaneNodes::leave() {
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     if (Pollable* const second = nodes_[i]->second_port()) loops_[i]->remove(*second);
     loops_[i]->remove(*nodes_[i]);
+    loops_[i]->remove(lanes_->lane(i));
   }
 }
 

@@ -15,12 +15,12 @@ namespace ringroad {
 class LaneNodes {
  public:
   // A lane for each of `loops`: config.lanes() of them. `ports` are started, as /ports has them.
-  // Loops, ports and `pool` outlive it. No node is a member of its loop yet.
+  // Loops, ports and pools outlive it. No node is a member of its loop yet.
   static absl::StatusOr<std::unique_ptr<LaneNodes>> create(const NodeConfig& config,
                                                            std::span<Port* const> ports,
                                                            std::span<Loop* const> loops,
-                                                           rte_mempool* pool, std::uint64_t seed,
-                                                           Nanos now);
+                                                           const QueuePools& pools,
+                                                           std::uint64_t seed, Nanos now);
 
   // The loops poll the nodes from join() to leave().
   absl::Status join();

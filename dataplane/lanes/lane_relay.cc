@@ -1,202 +1,128 @@
 #include "dataplane/lanes/lane_relay.h"
 
-#include <rte_mbuf.h>
-
 #include <algorithm>
-#include <bit>
-#include <cstring>
+#include <numeric>
 #include <utility>
 
 #include "dataplane/base/check.h"
-#include "dataplane/net/headers.h"
-#include "dataplane/node/node_wire.h"
 
 namespace ringroad {
-namespace {
 
-constexpr Nanos kShowInterval = milliseconds(100);
-constexpr Nanos kInboxRetry = microseconds(200);
-
-std::uint64_t bit_of(NodeId peer) { return std::uint64_t{1} << (peer.value - 1); }
-
-}  // namespace
-
-LaneRelay::LaneRelay(Node& node, Loop& loop, Loop& first_loop, rte_mempool* pool)
-    : node_(node),
-      loop_(loop),
-      first_loop_(first_loop),
-      pool_(pool),
-      queue_messages_max_(node.config().limits.queue_messages),
-      long_messages_(node.config().limits.held_frames) {
-  node.attach_system(*this);
+LaneRelay::LaneRelay(Loop& home, Loop& lane, Sender& node)
+    : home_(home), lane_(lane), node_(node), free_(kSlots) {
+  std::iota(free_.rbegin(), free_.rend(), Slot{0});
+  waiting_.reserve(kQueues);  // at start
 }
 
-LaneRelay::~LaneRelay() {
-  (void)tapped_.publish();
-  (void)pass_captured_packets(nullptr);
-}
+// ---- the home lcore ----
 
-// ---- lcore 0 ----
-
-// No more than the link's queue holds: so no message waits in the ring, in front of other peers'.
 std::uint32_t LaneRelay::send(std::span<const OutboundMessage> flow) {
-  const std::uint16_t peer = flow.front().to.value;
-  const std::uint8_t priority = flow.front().priority.value;
-  std::uint32_t& given = given_[peer][priority];
-  const std::uint32_t queued = given - shown_[peer].freed[priority].load(std::memory_order_acquire);
-  const std::uint32_t left = kUnderWayMax - under_way_;
-  const std::uint32_t most = std::min(queue_messages_max_, (left + queued + kShare - 1) / kShare);
+  std::uint32_t& in_flight = in_flight_[queue_of(flow.front())];
+  const auto left = static_cast<std::uint32_t>(free_.size());
+  const std::uint32_t share = (left + in_flight + kShare - 1) / kShare;
   const std::uint32_t count =
-      std::min({static_cast<std::uint32_t>(flow.size()), most - std::min(most, queued), left});
-  for (const OutboundMessage& message : flow.first(count)) RR_CHECK(sent_.push(message));
-  first_loop_.count_crossed(count, 0);
-  given += count;
-  under_way_ += count;
+      std::min({static_cast<std::uint32_t>(flow.size()), share - std::min(share, in_flight), left});
+  for (const OutboundMessage& message : flow.first(count)) {
+    messages_[free_.back()] = message;
+    RR_CHECK(sent_.push(free_.back()));
+    free_.pop_back();
+  }
+  in_flight += count;
+  home_.count_crossed(count, 0);
   return count;
 }
 
-std::uint32_t LaneRelay::exchange(std::span<Endpoint* const> programs, PacketTap* tap) {
-  if (sent_.publish()) loop_.wake();
-  const std::uint64_t links_up = links_up_.load(std::memory_order_acquire);
-  const bool has_changed = std::exchange(links_seen_up_, links_up) != links_up;
-  return (has_changed ? 1 : 0) + report_outcomes(programs) + pass_captured_packets(tap);
-}
-
-bool LaneRelay::has_news() const {
-  return !ended_.empty() || !tapped_.empty() ||
-         links_up_.load(std::memory_order_relaxed) != links_seen_up_;
-}
-
-std::uint32_t LaneRelay::report_outcomes(std::span<Endpoint* const> programs) {
-  std::uint32_t told = 0;
+std::uint32_t LaneRelay::poll_home(std::span<Endpoint* const> programs) {
+  std::uint32_t reported = 0;
   for (auto ended = ended_.peek(); !ended.empty(); ended = ended_.peek()) {
-    std::array<OutboundMessage, 64> burst;
+    std::array<OutboundMessage, kBurst> burst;
     const Outcome outcome = ended.front().outcome;
-    const std::size_t most = std::min(ended.size(), burst.size());
     std::uint32_t count = 0;
-    for (; count < most && ended[count].outcome == outcome; ++count) {
-      burst[count] = ended[count].message;
+    for (; count < std::min(ended.size(), kBurst) && ended[count].outcome == outcome; ++count) {
+      burst[count] = messages_[ended[count].slot];
+      --in_flight_[queue_of(burst[count])];
+      free_.push_back(ended[count].slot);  // has room
     }
     ended_.pop(count);
-    under_way_ -= count;
-    told += count;
+    reported += count;
     for_each_flow(std::span(burst).first(count), [&](std::span<const OutboundMessage> flow) {
-      if (Endpoint* program = programs[flow.front().owner]) program->on_outcomes(flow, outcome);
+      programs[flow.front().owner]->on_outcomes(flow, outcome);
     });
   }
-  return told;
-}
-
-std::uint32_t LaneRelay::pass_captured_packets(PacketTap* tap) {
-  std::uint32_t told = 0;
-  for (int part = 0; part < 2 && !tapped_.empty(); ++part) {  // of a ring that wraps
-    const std::span<const Tapped> packets = tapped_.peek();
-    for (const auto& [copy, time, is_outgoing] : packets) {
-      if (tap != nullptr) tap->on_packet(is_outgoing, packet_bytes(copy), time);
-      rte_pktmbuf_free(copy);
-    }
-    tapped_.pop(packets.size());
-    told += static_cast<std::uint32_t>(packets.size());
-  }
-  if (taps_missed_.load(std::memory_order_relaxed) != 0) {
-    const std::uint64_t missed = taps_missed_.exchange(0, std::memory_order_relaxed);
-    if (tap != nullptr) tap->on_missed(missed);
-  }
-  return told;
-}
-
-const NodeReport& LaneRelay::report() {
-  shown_report_.update(report_read_);
-  return report_read_;
+  if (sent_.publish()) lane_.wake();
+  return reported;
 }
 
 // ---- the lane's lcore ----
 
-std::uint32_t LaneRelay::poll(Nanos now, Sender& /*sender*/) {
-  now_ = now;
-  is_inbox_full_ = false;  // links with messages for it try again later in each pass
-  if (now >= report_time_) [[unlikely]] {
-    report_time_ = now + kShowInterval;
-    touched_ = ~std::uint64_t{0};  // cancelled messages leave their queue without an outcome
-    show_report();
-  }
-  return take_sent();
-}
-
-std::uint32_t LaneRelay::take_sent() {
-  std::uint32_t taken = 0;
+std::uint32_t LaneRelay::poll_lane() {
   for (auto sent = sent_.peek(); !sent.empty(); sent = sent_.peek()) {
-    for_each_flow(sent, [this](std::span<const OutboundMessage> flow) {
-      const auto count = static_cast<std::uint32_t>(flow.size());
-      taken_[flow.front().to.value][flow.front().priority.value] += count;
-      touched_ |= bit_of(flow.front().to);
-      // The link has gone down meanwhile, or the node is leaving.
-      SendResult refusal{};
-      const std::uint32_t accepted = node_.sender().send_burst(flow, refusal);
-      if (accepted != count) end(flow.subspan(accepted), Outcome::kNotSent);
-    });
+    for (const Slot slot : sent) {
+      Queue& queue = queues_[queue_of(messages_[slot])];
+      if (queue.first == kNoSlot) waiting_.push_back(&queue);  // has room
+      append(queue, slot);
+    }
     sent_.pop(sent.size());
-    taken += static_cast<std::uint32_t>(sent.size());
   }
-  return taken;
+  const std::uint32_t offered = offer();
+  if (ended_.publish()) home_.wake();
+  return offered;
 }
 
-void LaneRelay::end(std::span<const OutboundMessage> messages, Outcome outcome) {
-  // There is room: lcore 0 has no more under way.
-  for (const OutboundMessage& message : messages) RR_CHECK(ended_.push({message, outcome}));
-  touched_ |= bit_of(messages.front().to);
+void LaneRelay::append(Queue& queue, Slot slot) {
+  (queue.first == kNoSlot ? queue.first : next_[queue.last]) = slot;
+  queue.last = slot;
+  next_[slot] = kNoSlot;
 }
 
-// Room and states first: a program may send again as soon as it has an outcome.
-void LaneRelay::publish() {
-  for (std::uint64_t left = std::exchange(touched_, 0); left != 0; left &= left - 1) {
-    show(NodeId{static_cast<std::uint16_t>(std::countr_zero(left) + 1)});
+std::uint32_t LaneRelay::offer() {
+  if (waiting_.empty()) return 0;
+  std::uint32_t offered = 0;
+  for (Queue* const queue : waiting_) offered += offer(*queue);
+  std::erase_if(waiting_, [](const Queue* queue) { return queue->first == kNoSlot; });
+  return offered;
+}
+
+std::uint32_t LaneRelay::offer(Queue& queue) {
+  const NodeId peer = messages_[queue.first].to;
+  queue_bytes_[peer.value].store(node_.queue_bytes(peer), std::memory_order_relaxed);
+  std::uint32_t offered = 0;
+  std::array<OutboundMessage, kBurst> burst;
+  while (queue.first != kNoSlot) {
+    std::uint32_t count = 0;
+    for (Slot slot = queue.first; slot != kNoSlot && count < kBurst; slot = next_[slot]) {
+      burst[count] = messages_[slot];
+      burst[count++].token = slot;
+    }
+    SendResult refusal = SendResult::kAccepted;
+    std::uint32_t done = node_.send_burst(std::span(burst).first(count), refusal);
+    // The link has gone down meanwhile, or the node is leaving.
+    if (done < count && refusal != SendResult::kQueueFull) {
+      on_outcome(burst[done++].token, Outcome::kNotSent);
+    }
+    if (done == 0) break;
+    queue.first = next_[burst[done - 1].token];
+    offered += done;
   }
-  bool has_news = std::exchange(has_delivered_, false);
-  if (const std::uint64_t up = node_.links_up(); up != links_up_.load(std::memory_order_relaxed)) {
-    links_up_.store(up, std::memory_order_release);
-    has_news = true;
+  return offered;
+}
+
+void LaneRelay::on_outcome(std::uint64_t token, Outcome outcome) {
+  RR_CHECK(token < kSlots && ended_.push({static_cast<Slot>(token), outcome}));
+}
+
+void LaneRelay::cancel(std::uint16_t owner) {
+  for (Queue* const queue : waiting_) {
+    for (Slot next = std::exchange(*queue, {}).first; next != kNoSlot;) {
+      const Slot slot = std::exchange(next, next_[next]);
+      if (messages_[slot].owner == owner) {
+        on_outcome(slot, Outcome::kNotSent);
+      } else {
+        append(*queue, slot);
+      }
+    }
   }
-  has_news |= ended_.publish();
-  has_news |= tapped_.publish();
-  if (has_news) first_loop_.wake();
-}
-
-void LaneRelay::show(NodeId peer) {
-  Link* const link = node_.link(peer);
-  Shown& shown = shown_[peer.value];
-  bool has_messages = false;
-  for (std::uint8_t p = 0; p < kPriorities; ++p) {
-    const std::uint32_t queued = link == nullptr ? 0 : link->unresolved(Priority{p});
-    shown.freed[p].store(taken_[peer.value][p] - queued, std::memory_order_release);
-    has_messages |= queued != 0;
-  }
-  // An idle lane makes no room for the messages of others.
-  shown.queue_bytes.store(has_messages ? link->queue_bytes(now_) : 0, std::memory_order_relaxed);
-}
-
-void LaneRelay::show_report() {
-  node_.report(report_);
-  shown_report_.write(report_);
-}
-
-// A full inbox tells nobody when it has room again.
-Nanos LaneRelay::next_deadline() const {
-  return is_inbox_full_ ? std::min(report_time_, now_ + kInboxRetry) : report_time_;
-}
-
-void LaneRelay::on_packet(bool is_outgoing, std::span<const std::byte> bytes, Nanos now) {
-  if (!is_outgoing && find_udp(bytes.data()) == 0) return;  // lane 0 has it, too
-  rte_mbuf* const copy = rte_pktmbuf_alloc(pool_);
-  char* const room = copy == nullptr
-                         ? nullptr
-                         : rte_pktmbuf_append(copy, static_cast<std::uint16_t>(bytes.size()));
-  if (room != nullptr) {
-    std::memcpy(room, bytes.data(), bytes.size());
-    if (tapped_.push({copy, now, is_outgoing})) return;
-  }
-  rte_pktmbuf_free(copy);
-  taps_missed_.fetch_add(1, std::memory_order_relaxed);
+  std::erase_if(waiting_, [](const Queue* queue) { return queue->first == kNoSlot; });
 }
 
 }  // namespace ringroad

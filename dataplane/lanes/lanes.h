@@ -1,6 +1,6 @@
 // The io lcores of a node, as one. Each runs a Node in a Loop: its lane of each link, with its part
-// of the port (split_port.h). Control, consensus and the programs' rings are lane 0's. A relay
-// joins each further lane to them (lane_relay.h).
+// of the port (split_port.h). Each program has one of them as its home (spread_program.h).
+// Control, and the messages between members of consensus, stay on lane 0.
 //
 // The further lanes follow lane 0: its sessions, secrets and settings. The slow thread carries
 // these over. With one lane, programs are attached to its node directly.
@@ -11,12 +11,12 @@
 #include <memory>
 #include <vector>
 
+#include "dataplane/lanes/lane.h"
 #include "dataplane/loop/loop.h"
 #include "dataplane/node/node.h"
 
 namespace ringroad {
 
-class LaneRelay;
 class SpreadProgram;
 
 class Lanes {
@@ -24,16 +24,19 @@ class Lanes {
   // Nodes and loops outlive it. Nothing polls the nodes after its end.
   Lanes(Node& first, Loop& loop);
   ~Lanes();
-  // The next lane, before a program is attached or a loop runs. `pool`: of its packets.
-  void add(Node& node, Loop& loop, rte_mempool* pool);
+  // The next lane, before a program is attached or a loop runs.
+  void add(Node& node, Loop& loop);
 
   Node& first() const { return first_; }
   Loop& loop() const { return loop_; }  // of `first`
+  std::size_t count() const { return lanes_.size(); }
+  // With more than one, each has to be a member of its loop.
+  Lane& lane(std::size_t number) const { return *lanes_[number]; }
 
   // ---- One thread that runs none of the loops. Each call returns when all lanes have changed.
 
   // As of Node.
-  void attach(std::uint16_t index, Endpoint& program);
+  void attach(std::uint16_t index, Endpoint& program, std::size_t home = 0);
   void detach(std::uint16_t index);
   BindResult bind(std::uint16_t index, MessageType type, BindMode mode);
   void unbind(std::uint16_t index, MessageType type, BindMode mode);
@@ -50,12 +53,8 @@ class Lanes {
 
   // ---- Lane 0's loop.
 
-  // After each pass of its node. Returns how much it did.
-  std::uint32_t poll();
-  bool is_idle() const;
   bool must_follow() const {
-    return !relays_.empty() &&
-           (first_.changes() != followed_changes_ || loop_.idle() != followed_idle_);
+    return count() > 1 && (first_.changes() != followed_changes_ || loop_.idle() != followed_idle_);
   }
   // Sums of all lanes.
   void report(NodeReport& out);
@@ -64,18 +63,16 @@ class Lanes {
   void close(Nanos now);
 
  private:
-  // Calls change(relay) in the loop of each further lane.
+  // Calls change(lane) in the loop of each lane but one.
   template <typename Change>
-  void change_others(Change&& change);
-  void share_inbox_frames();
+  void change_others(Change&& change, std::size_t except = 0);
 
   Node& first_;
   Loop& loop_;
-  std::vector<std::unique_ptr<LaneRelay>> relays_;                    // from lane 1 on
+  Lane::All lanes_;
   std::array<std::unique_ptr<SpreadProgram>, kEndpointsMax> spread_;  // the changing thread's
 
   // Lane 0's.
-  std::array<Endpoint*, kEndpointsMax> programs_{};  // of `spread_`
   std::uint64_t followed_changes_ = 0;
   IdlePolicy followed_idle_;
 };

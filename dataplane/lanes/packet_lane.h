@@ -22,7 +22,8 @@ inline bool tells_a_neighbour(std::span<const std::byte> arp_packet) {
               load_ipv4(&arp_packet[arp::kTargetAddress]));
 }
 
-// Of an Ethernet frame; those of links come to `udp_port`. A number up to 255, or kAllLanes.
+// Of an Ethernet frame; those of links come to `udp_port` (0: any). A number up to 255, or
+// kAllLanes.
 inline std::size_t lane_of(std::span<const std::byte> packet, std::uint16_t udp_port) {
   if (packet.size() < Stack::kHeadroomBytes) return 0;
   const bool has_tag = load_be<std::uint16_t>(&packet[ethernet::kType]) == ethernet::kTypeVlan;
@@ -39,8 +40,9 @@ inline std::size_t lane_of(std::span<const std::byte> packet, std::uint16_t udp_
   const auto protocol =
       std::to_integer<std::uint8_t>(ip[is_ipv4 ? ipv4::kProtocol : ipv6::kNextHeader]);
   if (protocol == ipv4::kProtocolUdp) {
-    const bool is_frame = load_be<std::uint16_t>(&body[udp::kDestinationPort]) == udp_port &&
-                          !load_mac(&packet[ethernet::kDestination]).is_multicast();
+    const bool is_frame =
+        (udp_port == 0 || load_be<std::uint16_t>(&body[udp::kDestinationPort]) == udp_port) &&
+        !load_mac(&packet[ethernet::kDestination]).is_multicast();
     return is_frame ? std::to_integer<std::size_t>(body[kLaneAt]) : 0;
   }
   const auto kind = std::to_integer<std::uint8_t>(body[icmp::kType]);

@@ -61,7 +61,7 @@ class SplitPort::Queue final : public PortQueue {
 
   std::uint16_t transmit_burst(std::span<rte_mbuf*> packets) override {
     std::uint16_t count = 0;
-    if (queue_ == nullptr) {
+    if (is_relayed()) {
       while (count < packets.size() && outgoing_.push(packets[count])) ++count;
       loop_.count_crossed(0, count);
       if (outgoing_.publish()) whole_.queues_.front()->loop_.wake();
@@ -74,6 +74,15 @@ class SplitPort::Queue final : public PortQueue {
     return count;
   }
 
+  // While packets of another lane wait for room, transmit_burst() has to give them their turn.
+  Claim claim(std::span<std::byte>& room) override {
+    return is_relayed() || !held_.empty() ? Claim::kNotHere : queue_->claim(room);
+  }
+  void commit(std::uint32_t bytes) override { queue_->commit(bytes); }
+  void publish() override {
+    if (queue_ != nullptr) queue_->publish();
+  }
+
   // As Port::service().
   std::uint32_t service(Nanos now) {
     if (number_ != 0) return std::exchange(moved_, 0);
@@ -82,9 +91,9 @@ class SplitPort::Queue final : public PortQueue {
       whole_.is_link_up_.store(is_up, std::memory_order_relaxed);
       wake(~0u);
     }
-    for (std::size_t i = port_queues_; i < whole_.queues_.size() && send_held() && !is_refused_;
-         ++i) {
+    for (std::size_t i = 1; i < whole_.queues_.size() && send_held() && !is_refused_; ++i) {
       hold_next();
+      if (held_.empty()) break;
     }
     (void)send_held();
     return changes + std::exchange(moved_, 0);
@@ -115,11 +124,13 @@ class SplitPort::Queue final : public PortQueue {
  private:
   static constexpr std::size_t kBurst = 32;
 
+  bool is_relayed() const { return number_ != 0 && (queue_ == nullptr || !queue_->has_peer()); }
+
   // Returns how many packets are this lane's. Lanes without a queue send a burst each in a pass,
   // and as much comes back.
   std::size_t receive_from_queue(std::span<rte_mbuf*> out) {
     const std::size_t lanes = whole_.queues_.size();
-    std::size_t kept = 0, bursts = queue_ == nullptr ? 0 : 1 + lanes - port_queues_;
+    std::size_t kept = 0, bursts = queue_ == nullptr ? 0 : lanes;
     std::uint32_t handed_to = 0;
     for (; bursts != 0 && kept < out.size(); --bursts) {
       const std::span<rte_mbuf*> room = out.subspan(kept);
@@ -164,9 +175,9 @@ class SplitPort::Queue final : public PortQueue {
 
   // Lane 0 takes a burst of the next lane without a queue. It holds none.
   void hold_next() {
-    const std::size_t relayed = whole_.queues_.size() - port_queues_;
+    const std::size_t relayed = whole_.queues_.size() - 1;
     for (std::size_t i = 0; number_ == 0 && i < relayed && held_.empty(); ++i) {
-      Queue& from = *whole_.queues_[port_queues_ + next_relayed_++ % relayed];
+      Queue& from = *whole_.queues_[1 + next_relayed_++ % relayed];
       held_ = std::span(burst_).first(take(from.outgoing_, burst_));
     }
   }
@@ -225,9 +236,8 @@ class SplitPort::Part final : public Port {
   const PortCapabilities& capabilities() const override {
     return is_first_ ? port_.capabilities() : capabilities_;
   }
-  // Lane 0 counts for the whole port.
   PortStatistics statistics() const override {
-    if (!is_first_) return {};
+    if (!is_first_) return queue_.statistics();
     PortStatistics all = port_.statistics();
     all.received_no_buffer += whole_.dropped_.load(std::memory_order_relaxed);
     return all;

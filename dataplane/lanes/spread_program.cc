@@ -5,18 +5,59 @@
 #include "dataplane/core/receiver_lines.h"
 
 namespace ringroad {
+namespace {
 
-SpreadProgram::SpreadProgram(Endpoint& program, std::uint16_t index, Node& first,
-                             std::span<const std::unique_ptr<LaneRelay>> relays)
-    : program_(program), index_(index), first_(first), node_(first.sender()), relays_(relays) {
-  for (const auto& relay : relays) on_lanes_.emplace_back(*relay, inbox_, index);  // at start
+class Guest final : public Endpoint {
+ public:
+  // `relay` comes from the program's home, and may be null.
+  Guest(Endpoint& receiver, LaneRelay* relay) : receiver_(receiver), relay_(relay) {}
+
+  DeliverResult on_message(const InboundMessage& message) override {
+    return receiver_.on_message(message);
+  }
+  std::size_t on_messages(const InboundBurst& burst) override {
+    return receiver_.on_messages(burst);
+  }
+  bool has_room(std::uint32_t length) override { return receiver_.has_room(length); }
+  void on_outcome(NodeId /*peer*/, std::uint64_t token, Outcome outcome) override {
+    relay_->on_outcome(token, outcome);
+  }
+  // Relayed messages compete for a link in the same turn as the programs of this lane.
+  std::uint32_t poll(Nanos now, Sender& sender) override {
+    return receiver_.poll(now, sender) + (relay_ == nullptr ? 0 : relay_->offer());
+  }
+  void publish() override { receiver_.publish(); }
+  bool arm() override { return receiver_.arm(); }
+  void disarm() override { receiver_.disarm(); }
+  Nanos next_deadline() const override { return receiver_.next_deadline(); }
+
+ private:
+  Endpoint& receiver_;
+  LaneRelay* const relay_;
+};
+
+}  // namespace
+
+SpreadProgram::SpreadProgram(Endpoint& program, Lane& home, std::uint32_t lanes)
+    : program_(program), home_(home), node_(home.node().sender()) {
+  if (program.on_lane((home.number() + 1) % lanes) == nullptr) {
+    const std::uint32_t bytes_max = home.node().config().limits.message_bytes_max;
+    inbox_ =
+        std::make_unique<ProgramInbox>(program, home.loop(), lanes - 1, bytes_max);  // at start
+  }
+  for (std::size_t i = 0; i + 1 < lanes; ++i) {
+    const std::size_t lane = (home.number() + 1 + i) % lanes;
+    Endpoint& receiver = inbox_ == nullptr ? *program.on_lane(lane) : inbox_->receiver(i);
+    guests_[lane] = std::make_unique<Guest>(receiver, home.relay_to(lane));  // at start
+  }
 }
 
+// The inbox comes last, since the program's poll makes room for it.
 std::uint32_t SpreadProgram::poll(Nanos now, Sender& /*sender*/) {
   now_ = now;
-  (void)inbox_.drain();
-  const std::uint32_t work = program_.poll(now, *this);
-  return work + inbox_.take_delivered();
+  const std::uint32_t work = program_.poll(now, sender());
+  (void)drain();
+  return work + (inbox_ == nullptr ? 0 : inbox_->take_delivered());
 }
 
 std::uint32_t SpreadProgram::send_burst(std::span<const OutboundMessage> messages,
@@ -29,35 +70,39 @@ std::uint32_t SpreadProgram::send_burst(std::span<const OutboundMessage> message
   return accepted;
 }
 
+std::uint8_t SpreadProgram::wanted_lane(NodeId peer) const {
+  const auto own = static_cast<std::uint8_t>(home_.number() % std::max(home_.lanes_to(peer), 1U));
+  return !is_traced_ && home_.is_up(own, peer) ? own : 0;
+}
+
 std::uint32_t SpreadProgram::send_flow(std::span<const OutboundMessage> flow, SendResult& refusal) {
   const NodeId peer = flow.front().to;
   const std::uint8_t priority = flow.front().priority.value;
-  const Link* const link = first_.link(peer);
   // The node delivers these itself, or says why it refuses them.
-  if (link == nullptr || link->lanes() == 0 || priority >= kPriorities) {
+  if (home_.node().link(peer) == nullptr || priority >= kPriorities) {
     return node_.send_burst(flow, refusal);
   }
-  const auto is_up = [&](std::size_t lane) {
-    return lane == 0 || relays_[lane - 1]->carries(*link);
-  };
-  const auto own = static_cast<std::uint8_t>((index_ + priority) % link->lanes());
-  const std::uint8_t wanted = priority != 0 && !is_traced_ && is_up(own) ? own : 0;
+  if (!is_connected(peer)) {
+    refusal = SendResult::kNotConnected;
+    return 0;
+  }
   FlowLane& way = flows_[peer.value][priority];
-  if (!way.may_send(wanted, is_up(way.lane()), now_)) {
+  const bool is_up = home_.is_up(way.lane(), peer);
+  if (!way.may_send(wanted_lane(peer), is_up, now_)) {
     // A line ends with the session that has its gate.
-    const bool ends_line = (flow.front().marks & kMarkInLine) != 0 && !is_up(way.lane());
+    const bool ends_line = (flow.front().marks & kMarkInLine) != 0 && !is_up;
     refusal = ends_line ? SendResult::kNotConnected : SendResult::kQueueFull;
     return 0;
   }
   std::uint32_t accepted = 0;
-  if (way.lane() == 0) {
+  if (way.lane() == home_.number()) {
     accepted = node_.send_burst(flow, refusal);
   } else {
-    const auto too_large = std::ranges::find_if(flow, [link](const OutboundMessage& message) {
-      return message.length > link->message_bytes_max();
-    });
+    const std::uint32_t bytes_max = home_.message_bytes_max(peer);
+    const auto too_large = std::ranges::find_if(
+        flow, [bytes_max](const OutboundMessage& message) { return message.length > bytes_max; });
     const std::span<const OutboundMessage> fitting{flow.begin(), too_large};
-    if (!fitting.empty()) accepted = relays_[way.lane() - 1]->send(fitting);
+    if (!fitting.empty()) accepted = home_.relay_to(way.lane())->send(fitting);
     if (accepted < flow.size()) {
       refusal = accepted < fitting.size() ? SendResult::kQueueFull : SendResult::kTooLarge;
     }
@@ -67,11 +112,12 @@ std::uint32_t SpreadProgram::send_flow(std::span<const OutboundMessage> flow, Se
 }
 
 void SpreadProgram::on_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) {
+  if (home_.number() == 0) return program_.on_outcomes(messages, outcome);
   for_each_flow(messages, [&](std::span<const OutboundMessage> flow) {
     FlowLane& way = flows_[flow.front().to.value][flow.front().priority.value];
     way.on_ended(static_cast<std::uint32_t>(flow.size()));
     // By then the peer has noticed, too, that the lane's session is over.
-    if (outcome == Outcome::kUnknown) way.stay_until(now_ + first_.dead_after() * 2);
+    if (outcome == Outcome::kUnknown) way.stay_until(now_ + home_.node().dead_after() * 2);
     // Messages wait in a line, and its gate is on this lane (core/receiver_gates.h).
     if (is_returned(outcome) || (flow.back().marks & kMarkInLine) != 0) {
       way.stay_until(now_ + ReceiverLines::kForgotten);
@@ -81,10 +127,9 @@ void SpreadProgram::on_outcomes(std::span<const OutboundMessage> messages, Outco
 }
 
 std::uint64_t SpreadProgram::queue_bytes(NodeId peer) {
-  std::uint64_t bytes = node_.queue_bytes(peer);
-  if (first_.link(peer) == nullptr) return bytes;
-  for (const auto& relay : relays_) bytes += relay->queue_bytes(peer);
-  return bytes;
+  const LaneRelay* const relay = home_.relay_to(wanted_lane(peer));
+  const std::uint64_t relayed = relay == nullptr ? 0 : relay->queue_bytes(peer);
+  return relayed != 0 ? relayed : node_.queue_bytes(peer);
 }
 
 }  // namespace ringroad

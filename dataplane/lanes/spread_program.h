@@ -1,43 +1,39 @@
-// A program on a node with several lanes. It stands between the program and the node of lane 0. It
-// gives each of the program's flows to one lane, and the program what other lanes have received.
+// A program on a node with several lanes. It stands between the program and the node of its home
+// lcore, which owns it. Each other lane has a Guest, by which it delivers to the program.
 //
-// The lane of a flow follows from the program's index and the priority. While that lane is not up,
-// or the program is traced, the flow takes lane 0. Owned by lcore 0.
+// The program sends on its home's lane. If the link has fewer lanes, it takes the one with the
+// remainder as its number. While that lane is not up, or the program is traced, it takes lane 0.
 #pragma once
 
 #include <array>
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <span>
 
 #include "dataplane/core/flow_lane.h"
-#include "dataplane/lanes/lane_relay.h"
+#include "dataplane/lanes/lane.h"
 #include "dataplane/lanes/program_inbox.h"
-#include "dataplane/node/node.h"
 
 namespace ringroad {
 
 class SpreadProgram final : public Endpoint, private Sender {
  public:
-  // All outlive it. `relays` are those of the lanes from 1 on.
-  SpreadProgram(Endpoint& program, std::uint16_t index, Node& first,
-                std::span<const std::unique_ptr<LaneRelay>> relays);
+  // `program` and `home` outlive it. The node has so many `lanes`.
+  SpreadProgram(Endpoint& program, Lane& home, std::uint32_t lanes);
 
-  // For the node of the lane with that relay.
-  Endpoint& for_relay(std::size_t index) { return on_lanes_[index]; }
-  ProgramInbox& inbox() { return inbox_; }
+  Lane& home() const { return home_; }
+  // The Guest, for a lane other than the home.
+  Endpoint* on_lane(std::size_t lane) override { return guests_[lane].get(); }
+  // As ProgramInbox::drain().
+  bool drain() { return inbox_ == nullptr || inbox_->drain(); }
 
-  // What another lane has received goes first: its flow may have moved since.
   DeliverResult on_message(const InboundMessage& message) override {
-    return inbox_.drain() ? program_.on_message(message) : DeliverResult::kBusy;
+    return drain() ? program_.on_message(message) : DeliverResult::kBusy;
   }
   std::size_t on_messages(const InboundBurst& burst) override {
-    return inbox_.drain() ? program_.on_messages(burst) : 0;
+    return drain() ? program_.on_messages(burst) : 0;
   }
-  bool has_room(std::uint32_t length) override {
-    return inbox_.drain() && program_.has_room(length);
-  }
+  bool has_room(std::uint32_t length) override { return drain() && program_.has_room(length); }
   // Only messages within the node end alone.
   void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) override {
     program_.on_outcome(peer, token, outcome);
@@ -45,9 +41,9 @@ class SpreadProgram final : public Endpoint, private Sender {
   void on_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) override;
   std::uint32_t poll(Nanos now, Sender& sender) override;
   void publish() override { program_.publish(); }
-  bool arm() override { return program_.arm() && inbox_.is_idle(); }
+  bool arm() override { return program_.arm() && (inbox_ == nullptr || inbox_->is_idle()); }
   void disarm() override { program_.disarm(); }
-  void on_peers(const Sender& /*sender*/) override { program_.on_peers(*this); }
+  void on_peers(const Sender& /*sender*/) override { program_.on_peers(sender()); }
   const ProgramFacts* facts() const override { return program_.facts(); }
   void set_trace(MessageTrace* trace) override {
     is_traced_ = trace != nullptr;
@@ -67,22 +63,25 @@ class SpreadProgram final : public Endpoint, private Sender {
   }
   NodeId self() const override { return node_.self(); }
   std::span<const NodeId> peers() const override { return node_.peers(); }
-  bool is_connected(NodeId peer) const override { return node_.is_connected(peer); }
+  bool is_connected(NodeId peer) const override {
+    return peer == self() || home_.lanes_to(peer) != 0;
+  }
   std::uint64_t queue_bytes(NodeId peer) override;
   std::uint16_t receiver_of(MessageType type) const override { return node_.receiver_of(type); }
   Backpressure backpressure(NodeId peer, Priority priority) const override {
     return node_.backpressure(peer, priority);
   }
 
+  // Each link has lane 0, so a program at home there needs only its node.
+  Sender& sender() { return home_.number() == 0 ? node_ : *this; }
+  std::uint8_t wanted_lane(NodeId peer) const;
   std::uint32_t send_flow(std::span<const OutboundMessage> flow, SendResult& refusal);
 
   Endpoint& program_;
-  const std::uint16_t index_;
-  const Node& first_;
-  Sender& node_;  // of `first_`
-  const std::span<const std::unique_ptr<LaneRelay>> relays_;
-  ProgramInbox inbox_{program_};
-  std::deque<LaneRelay::Program> on_lanes_;
+  Lane& home_;
+  Sender& node_;                         // of `home_`
+  std::unique_ptr<ProgramInbox> inbox_;  // null: the program has a ring for each lane
+  std::array<std::unique_ptr<Endpoint>, kLanesMax> guests_;
   std::array<std::array<FlowLane, kPriorities>, kNodesMax + 1> flows_;  // by peer
   Nanos now_;
   bool is_traced_ = false;

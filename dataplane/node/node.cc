@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <utility>
 
 #include "dataplane/aead/libraries.h"
 #include "dataplane/base/add_counters.h"
@@ -67,7 +68,6 @@ std::unique_ptr<Link> Node::Impl::make_link(const PeerConfig& peer, Prng prng, N
   link.self = config.local_node.node_id;
   link.peer = peer.node_id;
   link.lane = lane;
-  link.names_frames = lane != 0;  // for the inboxes of programs
   link.frame_bytes_max =
       static_cast<std::uint32_t>(std::min<std::size_t>(port.mtu - header_bytes, kFrameBytesMax));
   link.ordinary_frame_bytes = kOrdinaryMtu - header_bytes;
@@ -237,11 +237,14 @@ PacketTap* Node::tap() const { return impl_->first_port.wire.tap(); }
 
 void Node::set_trace(MessageTrace* trace, bool of_programs) {
   impl_->trace = trace;
-  impl_->program_trace = of_programs ? trace : nullptr;
+  MessageTrace* const wanted = of_programs ? trace : nullptr;
+  if (std::exchange(impl_->program_trace, wanted) != wanted) ++impl_->changes;
   for (Impl::Peer& peer : impl_->peers_) peer.link->set_trace(trace);
   impl_->delivery.for_each_endpoint(
       [this](Endpoint& endpoint) { endpoint.set_trace(impl_->program_trace); });
 }
+
+MessageTrace* Node::program_trace() const { return impl_->program_trace; }
 
 void Node::set_datagram_sink(DatagramSink* sink) {
   impl_->datagram_sink = sink;
@@ -399,6 +402,7 @@ bool Node::is_second_port_up() const {
 }
 std::uint64_t Node::links_up() const { return impl_->links_up.load(std::memory_order_relaxed); }
 Port& Node::port() { return impl_->first_port.port; }
+rte_mempool* Node::pool() const { return impl_->pool; }
 int Node::wait_descriptor() const { return impl_->first_port.wait_descriptor(); }
 bool Node::has_signal() const { return impl_->first_port.has_signal(); }
 

@@ -110,6 +110,7 @@ class Node final : public Pollable {
   // the programs of this node on, whenever they come. Links that come later are left out until
   // the next call.
   void set_trace(MessageTrace* trace, bool of_programs);
+  MessageTrace* program_trace() const;
   // While there is one, the first port is in the discovery groups. Null: none.
   void set_datagram_sink(DatagramSink* sink);
   // Null: none.
@@ -133,7 +134,7 @@ class Node final : public Pollable {
   [[nodiscard]] bool install_secret(NodeId peer, const LinkSecret& secret, bool sends, Nanos now);
   [[nodiscard]] bool end_secrets(NodeId peer, Nanos now);
   void follow(NodeId peer, const LinkLead& first);
-  // Counts changes of its links' leads, and of its tap.
+  // Counts changes of its links' leads, of its tap, and of program_trace().
   std::uint64_t changes() const;
 
   // A second port, of /ports/1; before the loop runs. It outlives the node. Its queue's signals
@@ -162,6 +163,7 @@ class Node final : public Pollable {
   bool is_second_port_up() const;
   std::uint64_t links_up() const;
   Port& port();
+  rte_mempool* pool() const;
 
  private:
   struct Impl;

@@ -83,7 +83,9 @@ struct Node::Impl final : Sender, LinkSink {
     delivery.on_outcomes(messages, outcome);
   }
   void release_frame(std::uintptr_t handle) override;
-  bool can_spare_frames() const override { return spare_buffers.has_any(); }
+  bool can_spare_frames() const override {
+    return (frame_pool == pool ? spare_buffers : SpareBuffers(frame_pool, config)).has_any();
+  }
   void on_link_state(NodeId peer, LinkState state) override;
   void on_handshake(NodeId peer, std::span<const std::byte> bytes) override {
     if (Endpoint* system = delivery.system()) system->on_handshake(peer, bytes);
@@ -139,6 +141,8 @@ struct Node::Impl final : Sender, LinkSink {
   Nanos started;
   NodeConfig config;
   rte_mempool* pool;
+  const rte_mempool* frame_pool =
+      pool;  // of the latest frame, which another lane may have received
   const SpareBuffers spare_buffers;
   const std::unique_ptr<AeadLibrary> library;  // null: frames are plain
   NodePort first_port;

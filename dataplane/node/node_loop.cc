@@ -129,6 +129,7 @@ void Node::Impl::on_unknown_source(NodeId named, const Inbound& inbound, Nanos n
       on_unknown_source(source, inbound, now);
     } else {
       std::byte* const start = rte_pktmbuf_mtod(packet, std::byte*);
+      frame_pool = packet->pool;
       disposition = peer->link->on_frame({.bytes = {start + (header - start), bytes.size()},
                                           .handle = reinterpret_cast<std::uintptr_t>(packet),
                                           .silence = receiving->wire.silence(),

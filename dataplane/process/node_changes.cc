@@ -11,7 +11,10 @@
 namespace ringroad {
 
 NodeChanges::NodeChanges(Parts parts)
-    : parts_(std::move(parts)), node_(parts_.lanes.first()), loop_(parts_.lanes.loop()) {
+    : ProgramBells(parts.server, 0),
+      parts_(std::move(parts)),
+      node_(parts_.lanes.first()),
+      loop_(parts_.lanes.loop()) {
   for (const PeerConfig& peer : node_.config().cluster_nodes) peers_.push_back(peer.node_id);
   if (parts_.server != nullptr) parts_.server->set_node(*this);
 }
@@ -22,15 +25,7 @@ std::uint32_t NodeChanges::poll(Nanos /*now*/) {
   const bool is_due = parts_.lanes.must_follow() ||
                       (parts_.control != nullptr && parts_.control->has_peer_change());
   if (is_due && !is_rung_.exchange(true)) ::eventfd_write(parts_.slow_bell, 1);
-  return parts_.lanes.poll();
-}
-
-int NodeChanges::wait_descriptor() const {
-  return parts_.server == nullptr ? -1 : parts_.server->wake_descriptor();
-}
-
-void NodeChanges::on_signal() {
-  if (parts_.server != nullptr) parts_.server->clear_wake();
+  return 0;
 }
 
 void NodeChanges::on_idle(IdlePolicy idle) {
@@ -39,8 +34,8 @@ void NodeChanges::on_idle(IdlePolicy idle) {
 
 // ---- programs ----
 
-void NodeChanges::attach(std::uint16_t index, Endpoint& program) {
-  parts_.lanes.attach(index, program);
+void NodeChanges::attach(std::uint16_t index, Endpoint& program, std::size_t home) {
+  parts_.lanes.attach(index, program, home);
 }
 void NodeChanges::detach(std::uint16_t index) { parts_.lanes.detach(index); }
 BindResult NodeChanges::bind(std::uint16_t index, MessageType type, BindMode mode) {

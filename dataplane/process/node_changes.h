@@ -14,10 +14,11 @@
 #include "dataplane/host/host_server.h"
 #include "dataplane/lanes/lanes.h"
 #include "dataplane/process/control_endpoint.h"
+#include "dataplane/process/program_bells.h"
 
 namespace ringroad {
 
-class NodeChanges final : public host::HostedNode, public Pollable {
+class NodeChanges final : public host::HostedNode, public ProgramBells {
  public:
   // What it points to outlives the object.
   struct Parts {
@@ -35,18 +36,13 @@ class NodeChanges final : public host::HostedNode, public Pollable {
   // The slow thread's, after its bell.
   void serve(Nanos now);
 
-  void attach(std::uint16_t index, Endpoint& program) override;
+  void attach(std::uint16_t index, Endpoint& program, std::size_t home) override;
   void detach(std::uint16_t index) override;
   BindResult bind(std::uint16_t index, MessageType type, BindMode mode) override;
   void unbind(std::uint16_t index, MessageType type, BindMode mode) override;
   void set_control(host::ControlChannel* channel) override;
 
   std::uint32_t poll(Nanos now) override;
-  bool arm() override { return parts_.lanes.is_idle(); }
-  void disarm() override {}
-  void on_signal() override;
-  Nanos next_deadline() const override { return kNever; }
-  int wait_descriptor() const override;
   void on_idle(IdlePolicy idle) override;
 
  private:

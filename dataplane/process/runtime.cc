@@ -9,6 +9,7 @@
 #include <atomic>
 #include <bit>
 #include <cerrno>
+#include <deque>
 #include <optional>
 #include <thread>
 #include <utility>
@@ -55,7 +56,8 @@ std::string port_mend_of(const PortConfig& port) {
 struct Runtime::Impl {
   RuntimePlan plan;
   std::unique_ptr<Eal> eal;
-  Mempool pool;
+  std::vector<Mempool> own_pools;  // by lane; none with a shared port
+  QueuePools pools;
   std::unique_ptr<Port> port, second_port;
   std::uint32_t io_lcores = 1;  // that run this node, a lane each
   std::vector<std::unique_ptr<Loop>> own_loops;
@@ -65,6 +67,7 @@ struct Runtime::Impl {
   std::unique_ptr<ControlEndpoint> control;
   std::unique_ptr<NodeChanges> changes;    // null: nothing changes, and there is no slow thread
   std::vector<std::thread> lcore_threads;  // from lane 1 on
+  std::deque<ProgramBells> bells;          // likewise
   std::thread slow;
   std::atomic<bool> slow_stop{false};
   FileDescriptor slow_bell;
@@ -88,7 +91,7 @@ struct Runtime::Impl {
     second_port.reset();
     if (port) port->stop();
     port.reset();
-    pool.reset();
+    own_pools.clear();
     eal.reset();
   }
 
@@ -100,7 +103,7 @@ struct Runtime::Impl {
     PortConfig wanted = config.ports[index];
     wanted.is_waited_on = config.cpu.idle_of_io() == IdlePolicy::kAdaptive;
     auto made =
-        make_port(wanted, index, config.local_node.node_id, pool.get(), plan.kernels,
+        make_port(wanted, index, config.local_node.node_id, pools, plan.kernels,
                   static_cast<std::uint16_t>(queues),
                   has_other ? WithoutCard::kWait : WithoutCard::kFail, config.endpoints_of(index));
     if (!made.ok()) return made.status();
@@ -108,12 +111,17 @@ struct Runtime::Impl {
     return made;
   }
 
-  // The configured port, with a pool for its packets.
+  // The configured port, with a pool for each of its queues.
   absl::Status open_port(const NodeConfig& config) {
-    auto made = create_packet_pool(absl::StrCat("packets-", config.local_node.node_id.value),
-                                   plan.memory.pools.front());
-    if (!made.ok()) return made.status();
-    pool = *std::move(made);
+    for (const PoolPlan& wanted : std::span(plan.memory.pools).first(io_lcores)) {
+      // Without hugepages, a page lands where it is first written.
+      std::optional<PreferredNumaNode> near_lcore;
+      if (io_lcores > 1 && plan.cpus.cards.empty()) near_lcore.emplace(wanted.numa_node);
+      auto made = create_packet_pool(
+          absl::StrCat("packets-", config.local_node.node_id.value, "-", own_pools.size()), wanted);
+      if (!made.ok()) return made.status();
+      pools.add(own_pools.emplace_back(*std::move(made)).get());
+    }
     auto started_port = start_port(config, 0, io_lcores);
     if (!started_port.ok()) return started_port.status();
     port = *std::move(started_port);
@@ -149,6 +157,7 @@ struct Runtime::Impl {
     host::HostServerConfig host_config = host::host_server_config(config);
     host_config.started_config = print_started_config(config);
     host_config.kernels = kernel_set_name(plan.kernels->set);
+    host_config.lanes = io_lcores;
     auto created = host::HostServer::create(host_config);
     if (!created.ok()) return created.status();
     server = *std::move(created);
@@ -164,13 +173,14 @@ struct Runtime::Impl {
     }
   }
 
-  void run_lcores() {
+  void run_lcores(const Prepare& prepare) {
     for (std::uint32_t i = 1; i < io_lcores; ++i) {
-      lcore_threads.emplace_back([this, i] {
+      lcore_threads.emplace_back([this, i, prepare] {
         run_on(plan.cpus_of(CpuRole::kIo, i));
         pthread_setname_np(pthread_self(), absl::StrCat("rr-io-", i).c_str());
         // For a cache of packet buffers; without one it is slower, not wrong.
         const bool is_registered = rte_thread_register() == 0;
+        if (prepare) prepare(i, *loops[i]);
         loops[i]->run();
         if (is_registered) rte_thread_unregister();
       });
@@ -195,7 +205,7 @@ struct Runtime::Impl {
     node_config.kernels = plan.kernels;
     node_config.cpu.io_lcores = io_lcores;
     auto made =
-        LaneNodes::create(node_config, ports, loops, pool != nullptr ? pool.get() : shared->pool,
+        LaneNodes::create(node_config, ports, loops, own_pools.empty() ? shared->pool : pools,
                           options.seed != 0 ? options.seed : random_seed(), monotonic_now());
     if (!made.ok()) return made.status();
     nodes = *std::move(made);
@@ -230,6 +240,10 @@ struct Runtime::Impl {
 
   absl::Status join_loops() {
     if (auto status = nodes->join(); !status.ok()) return status;
+    for (std::size_t lane = 1; lane < loops.size(); ++lane) {
+      absl::Status status = loops[lane]->add(bells.emplace_back(server.get(), lane));
+      if (!status.ok()) return status;
+    }
     return changes == nullptr ? absl::OkStatus() : loops[0]->add(*changes);
   }
   // The shared one.
@@ -360,8 +374,9 @@ absl::StatusOr<std::unique_ptr<Runtime>> Runtime::create(const NodeConfig& confi
 
 Runtime::Runtime(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Runtime::~Runtime() = default;
-void Runtime::run() {
-  impl_->run_lcores();
+void Runtime::run(const Prepare& prepare) {
+  impl_->run_lcores(prepare);
+  if (prepare) prepare(0, loop());
   impl_->start_slow_thread();
   impl_->loops[0]->run();
   RR_CHECK(impl_->changes == nullptr || impl_->slow_stop.load());  // only stop() ends it
@@ -393,7 +408,7 @@ Lanes& Runtime::lanes() { return impl_->nodes->lanes(); }
 Node& Runtime::node() { return lanes().first(); }
 Loop& Runtime::loop() { return lanes().loop(); }
 const Port* Runtime::second_port() const { return impl_->second_port.get(); }
-rte_mempool* Runtime::pool() { return impl_->pool.get(); }
+rte_mempool* Runtime::pool() { return impl_->pools.of(0); }
 const RuntimePlan& Runtime::plan() const { return impl_->plan; }
 
 }  // namespace ringroad

@@ -47,7 +47,9 @@ class Runtime {
   Runtime& operator=(const Runtime&) = delete;
 
   // Runs the other io lcores, too, each on a thread of its own. Returns after stop() and close().
-  void run();
+  // `prepare` runs on the thread of each, before its loop.
+  using Prepare = std::function<void(std::size_t lane, Loop& loop)>;
+  void run(const Prepare& prepare = nullptr);
   void stop();
   // After the loop's end: says goodbye to the peers, and reports to programs the outcomes of their
   // messages.
@@ -68,7 +70,7 @@ class Runtime {
   Node& node();
   Loop& loop();
   const Port* second_port() const;  // null: there is one port
-  rte_mempool* pool();              // null where nodes share one
+  rte_mempool* pool();              // of lane 0; null where nodes share one
   const RuntimePlan& plan() const;
 
  private:

@@ -104,12 +104,10 @@ absl::Status plan_eal(const NodeConfig& config, std::span<const NodeConfig> othe
   return absl::OkStatus();
 }
 
-// /cpu/io and /cpu/io_lcores only planned CPUs in the first release, and one lcore ran. So it
-// stays.
 void count_lanes(const NodeConfig& config, RuntimePlan& plan) {
   const std::uint32_t planned = plan.io_lcores();
   const bool is_asked = config.dataplane.io_lcores.has_value();
-  plan.lanes = is_asked ? std::min(planned, config.limits.lanes_max.value_or(planned)) : 1;
+  plan.lanes = lanes_in(config, plan.cpus);
   if (plan.lanes == planned) return;
   plan.cpus.warnings.push_back(
       cat("only ", plan.lanes, " of these ", planned, " io lcores will run; set ",

@@ -43,6 +43,7 @@ absl::Status check(const Config& config) {
                                                    config.id, ": ", what, " is ", value, "; ",
                                                    range));
   };
+  if (config.queues == 0) return wrong("queues", 0, "at least 1");
   if (config.secret.size() > kSecretBytes) {
     return wrong("length of the secret", config.secret.size(), "at most 24 bytes");
   }
@@ -68,6 +69,10 @@ absl::StatusOr<std::unique_ptr<Interface>> Interface::create(const Config& confi
 
 absl::Status Interface::open() {
   epoll_.reset(::epoll_create1(EPOLL_CLOEXEC));
+  for (Queue& other : further_) {
+    other.has_own_thread_ = config_.has_thread_per_queue;
+    if (other.has_own_thread_) other.epoll_.reset(::epoll_create1(EPOLL_CLOEXEC));
+  }
   timer_.reset(::timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC));
   if (absl::Status status = watch(timer_.get(), Source::kTimer); !status.ok()) return status;
   if (config_.role == Role::kSlave) return absl::OkStatus();
@@ -75,7 +80,7 @@ absl::Status Interface::open() {
   absl::StatusOr<std::shared_ptr<Listener>> opened = Listener::open(config_.socket_path);
   if (!opened.ok()) return opened.status();
   listener_ = *std::move(opened);
-  auto box = std::make_shared<Mailbox>(config_.id);
+  auto box = std::make_shared<Mailbox>(config_.id, config_.queues);
   if (absl::Status status = listener_->add(box); !status.ok()) return status;
   mailbox_ = std::move(box);
   if (absl::Status status = watch(mailbox_->descriptor(), Source::kMailbox); !status.ok()) {
@@ -84,12 +89,16 @@ absl::Status Interface::open() {
   return config_.accepts ? watch(listener_->descriptor(), Source::kListener) : absl::OkStatus();
 }
 
-absl::Status Interface::watch(int fd, Source source) const {
+int Interface::epoll_of(std::size_t index) {
+  return queue(config_.has_thread_per_queue ? index : 0).wait_descriptor();
+}
+
+absl::Status Interface::watch(int fd, Source source, std::size_t index) {
   epoll_event event{};
   event.events = EPOLLIN | EPOLLRDHUP;
   if (source == Source::kBell) event.events |= EPOLLET;  // so it need not be read
   event.data.u64 = static_cast<std::uint64_t>(source);
-  if (::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, fd, &event) == 0) return absl::OkStatus();
+  if (::epoll_ctl(epoll_of(index), EPOLL_CTL_ADD, fd, &event) == 0) return absl::OkStatus();
   return absl::ResourceExhaustedError(absl::StrCat("memif socket \"", config_.socket_path,
                                                    "\": epoll: ", std::strerror(errno),
                                                    "; raise the limit of open files"));
@@ -103,9 +112,9 @@ Interface::~Interface() {
 // ---- service ----------------------------------------------------------------------------------
 
 bool Interface::is_time_to_look(Nanos now) {
-  const bool broken = is_connected_ && session_->rings().is_broken();
-  const Nanos interval = is_connected_ ? kLookIntervalConnected : kLookIntervalUnconnected;
-  const std::uint32_t calls = is_connected_ ? kLookCallsConnected : kLookCallsUnconnected;
+  const bool broken = is_broken();
+  const Nanos interval = is_connected() ? kLookIntervalConnected : kLookIntervalUnconnected;
+  const std::uint32_t calls = is_connected() ? kLookCallsConnected : kLookCallsUnconnected;
   ++calls_since_look_;
   if (!slept_ && !broken && calls_since_look_ < calls && now >= looked_at_ &&
       now - looked_at_ < interval) {
@@ -115,6 +124,15 @@ bool Interface::is_time_to_look(Nanos now) {
   calls_since_look_ = 0;
   looked_at_ = now;
   return true;
+}
+
+bool Interface::has_broken_queue() {
+  for (std::size_t i = 0; i < connected_queues(); ++i) {
+    if (queue(i).has_own_thread_ ? session_->pairs()[i]->is_broken.load() : queue(i).is_broken()) {
+      return true;
+    }
+  }
+  return false;
 }
 
 std::uint32_t Interface::look(Nanos now) {
@@ -140,14 +158,14 @@ std::uint32_t Interface::look(Nanos now) {
         break;
     }
   }
-  if (is_connected_ && session_->rings().is_broken()) {
+  if (has_broken_queue()) {
     drop(absl::InvalidArgumentError("Ring index out of range"), true, now);
     ++work;
   } else if (readable) {
     work += read_socket(now);
   }
   if (mailbox_ != nullptr) work += read_letter(now);
-  if (session_ && !is_connected_ && (now >= handshake_deadline_ || timer_fired_)) {
+  if (session_ && !is_connected() && (now >= handshake_deadline_ || timer_fired_)) {
     drop(absl::DeadlineExceededError("the peer did not finish its handshake"), true, now);
     ++work;
   }
@@ -198,7 +216,7 @@ std::uint32_t Interface::read_socket(Nanos now) {
       drop(status, true, now);
     } else if (!session_->is_connected()) {
       await_peer(now);
-    } else if (!is_connected_) {
+    } else if (!is_connected()) {
       on_connected();
     }
   }
@@ -233,27 +251,31 @@ void Interface::await_peer(Nanos now) {
 }
 
 void Interface::on_connected() {
-  is_connected_ = true;
   handshake_deadline_ = kNever;
   set_timer(Nanos{0});
   ++statistics_.connects;
   last_error_.clear();
   // Without it we could be fed but never woken: not worth a connection.
-  if (absl::Status status = watch(session_->inbound_bell(), Source::kBell); !status.ok()) {
-    drop(status, true, looked_at_);
+  absl::Status status;
+  for (std::size_t i = 0; i < session_->pairs().size(); ++i) {
+    status.Update(watch(session_->pairs()[i]->inbound_bell.get(), Source::kBell, i));
+    queue(i).hand_over(session_->pairs()[i]);
   }
+  if (!status.ok()) drop(status, true, looked_at_);
 }
 
 void Interface::drop(const absl::Status& why, bool notify_peer, Nanos now) {
   if (notify_peer && !absl::IsAborted(why)) session_->disconnect(why.message());
   last_error_ = std::string(why.message());
-  statistics_.disconnects += is_connected_;
+  statistics_.disconnects += is_connected();
   statistics_.protocol_errors += absl::IsInvalidArgument(why);
   // By hand: the peer may hold a bell open, and then closing ours would not end the watch.
   ::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, session_->socket(), nullptr);
-  if (is_connected_) ::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, session_->inbound_bell(), nullptr);
-  is_connected_ = false;
-  session_.reset();  // closes its descriptors and unmaps its regions
+  for (std::size_t i = connected_queues(); i-- > 0;) {
+    ::epoll_ctl(epoll_of(i), EPOLL_CTL_DEL, session_->pairs()[i]->inbound_bell.get(), nullptr);
+    queue(i).hand_over(nullptr);
+  }
+  session_.reset();  // the last queue to let go closes its descriptors and unmaps its regions
   handshake_deadline_ = kNever;
   if (config_.role == Role::kSlave) {
     set_timer(std::max(Nanos{1}, std::min(connect_at_ - now, config_.reconnect_interval)));
@@ -266,34 +288,6 @@ void Interface::set_timer(Nanos delay) const {
   spec.it_value.tv_sec = delay.count / seconds(1).count;
   spec.it_value.tv_nsec = delay.count % seconds(1).count;
   RR_CHECK(::timerfd_settime(timer_.get(), 0, &spec, nullptr) == 0);
-}
-
-// ---- packets ----------------------------------------------------------------------------------
-
-[[gnu::hot]] std::size_t Interface::receive(std::span<ReceiveBuffer> packets) {
-  return is_connected_ ? session_->rings().receive(packets, &statistics_) : 0;
-}
-
-std::size_t Interface::transmit(std::span<const TransmitBuffer> packets) {
-  const std::size_t sent = put(packets);
-  if (sent != 0) publish();
-  return sent;
-}
-
-[[gnu::hot]] void Interface::publish() {
-  if (!is_connected_ || !session_->rings().publish()) [[likely]]
-    return;
-  // Fails only when the bell has been ringing all the while.
-  [[maybe_unused]] const int rung = ::eventfd_write(session_->outbound_bell(), 1);
-}
-
-bool Interface::arm() {
-  slept_ = true;
-  return !is_connected_ || session_->rings().arm();
-}
-
-void Interface::disarm() {
-  if (is_connected_) session_->rings().disarm();
 }
 
 }  // namespace ringroad::memif

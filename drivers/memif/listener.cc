@@ -36,7 +36,8 @@ bool watch(int epoll, int fd) {
 
 }  // namespace
 
-Mailbox::Mailbox(std::uint32_t id) : id_(id), event_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {}
+Mailbox::Mailbox(std::uint32_t id, std::uint16_t queues)
+    : id_(id), queues_(queues), event_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {}
 
 bool Mailbox::put(Connection& connection) {
   const std::lock_guard lock(mutex_);
@@ -120,7 +121,10 @@ bool Listener::greet(FileDescriptor peer) {
   set_field(&hello.hello.name, "ringroad");
   hello.hello.version_min = hello.hello.version_max = kProtocolVersion;
   hello.hello.region_index_max = kRegionsMax - 1;
-  hello.hello.m2s_ring_index_max = hello.hello.s2m_ring_index_max = 0;
+  // The slave has not named its interface yet.
+  const auto fewest = std::ranges::min_element(mailboxes_, {}, &Mailbox::queues);
+  hello.hello.m2s_ring_index_max = hello.hello.s2m_ring_index_max =
+      static_cast<std::uint16_t>(fewest == mailboxes_.end() ? 0 : (*fewest)->queues() - 1);
   hello.hello.ring_size_log2_max = kRingSizeLog2Max;
   if (!send_message(peer.get(), hello) || !watch(epoll_.get(), peer.get())) return true;
   if (pending_.size() == kPendingMax) pending_.erase(pending_.begin());

@@ -28,7 +28,8 @@ class Mailbox {
     Init init;
   };
 
-  explicit Mailbox(std::uint32_t id);
+  Mailbox(std::uint32_t id, std::uint16_t queues);
+  std::uint16_t queues() const { return queues_; }
   std::uint32_t id() const { return id_; }
   int descriptor() const { return event_.get(); }
   bool put(Connection& connection);  // false, and untouched: the last one was not fetched yet
@@ -36,6 +37,7 @@ class Mailbox {
 
  private:
   std::uint32_t id_;
+  std::uint16_t queues_;
   FileDescriptor event_;
   std::mutex mutex_;
   std::optional<Connection> connection_;

@@ -1,6 +1,6 @@
 // The two packet rings of a connected memif and the copies in and out of them: the fast path.
 //
-// Owned by the interface's thread. Invariants: our own indices are private; they are written to
+// Owned by its queue's thread. Invariants: our own indices are private; they are written to
 // shared memory, and never read back. A slave finds every buffer by its own layout. A master reads
 // each descriptor once, and then checks its region, offset and length. A peer's index that claims
 // more than a ring of packets breaks the pair: nothing moves any more and the interface disconnects
@@ -56,11 +56,12 @@ enum class Claim : std::uint8_t {
 struct SlaveLayout {
   std::uint8_t ring_size_log2;
   std::uint32_t buffer_bytes;
+  std::uint32_t base = 0;  // each queue begins where the one before it ends
 
   std::uint32_t slots() const { return std::uint32_t{1} << ring_size_log2; }
   std::uint32_t stride() const { return (buffer_bytes + 63) / 64 * 64 + 64; }
-  std::uint32_t s2m_offset() const { return 0; }
-  std::uint32_t m2s_offset() const { return (ring_bytes_32() + 63) / 64 * 64; }
+  std::uint32_t s2m_offset() const { return base; }
+  std::uint32_t m2s_offset() const { return base + (ring_bytes_32() + 63) / 64 * 64; }
   std::uint32_t s2m_buffers() const { return (m2s_offset() + ring_bytes_32() + 63) / 64 * 64; }
   std::uint32_t m2s_buffers() const { return s2m_buffers() + slots() * stride(); }
   std::uint64_t region_bytes() const {

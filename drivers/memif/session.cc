@@ -91,28 +91,41 @@ absl::Status Session::on_hello(const Hello& hello) {
   const auto ring_size_log2 = static_cast<std::uint8_t>(
       std::min<unsigned>({hello.ring_size_log2_max, config_.log2_ring_size, kRingSizeLog2Max}));
   if (ring_size_log2 == 0) return protocol_error("Ring size too small");
-  if (absl::Status status = build_memory(ring_size_log2); !status.ok()) return status;
-  queue_handshake(ring_size_log2);
+  const auto queues = std::min<unsigned>(
+      {config_.queues, hello.s2m_ring_index_max + 1U, hello.m2s_ring_index_max + 1U});
+  if (absl::Status status = build_memory(ring_size_log2, queues); !status.ok()) return status;
+  queue_handshake();
   return on_ack();
 }
 
-absl::Status Session::build_memory(std::uint8_t ring_size_log2) {
-  const SlaveLayout layout{ring_size_log2, config_.buffer_bytes};
-  absl::StatusOr<Region> region = Region::create(layout.region_bytes());
+RingPair& Session::add_pair() {
+  return *pairs_.emplace_back(std::make_shared<RingPair>(regions_, config_.kernels));
+}
+
+absl::Status Session::build_memory(std::uint8_t ring_size_log2, std::uint64_t queues) {
+  SlaveLayout layout{ring_size_log2, config_.buffer_bytes};
+  const std::uint64_t queue_bytes = layout.region_bytes();
+  queues = std::min(queues, kRegionBytesMax / queue_bytes);
+  absl::StatusOr<Region> region = Region::create(queues * queue_bytes);
   if (!region.ok()) return region.status();
-  regions_.push_back(*std::move(region));
-  rings_.attach_as_slave(regions_.front(), layout);
-  outbound_bell_.reset(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
-  inbound_bell_.reset(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
-  if (!outbound_bell_.valid() || !inbound_bell_.valid()) {
-    return absl::ResourceExhaustedError(
-        absl::StrCat("eventfd: ", std::strerror(errno), "; raise the limit of open files"));
+  regions_->push_back(*std::move(region));
+  for (std::uint16_t index = 0; index < queues; ++index) {
+    layout.base = static_cast<std::uint32_t>(index * queue_bytes);
+    RingPair& pair = add_pair();
+    pair.rings.attach_as_slave(regions_->front(), layout);
+    pair.s2m = AddRing{kAddRingSlaveToMaster, index, 0, layout.s2m_offset(), ring_size_log2, 0};
+    pair.m2s = AddRing{0, index, 0, layout.m2s_offset(), ring_size_log2, 0};
+    pair.outbound_bell.reset(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
+    pair.inbound_bell.reset(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
+    if (!pair.outbound_bell.valid() || !pair.inbound_bell.valid()) {
+      return absl::ResourceExhaustedError(
+          absl::StrCat("eventfd: ", std::strerror(errno), "; raise the limit of open files"));
+    }
   }
   return absl::OkStatus();
 }
 
-void Session::queue_handshake(std::uint8_t ring_size_log2) {
-  const SlaveLayout layout{ring_size_log2, config_.buffer_bytes};
+void Session::queue_handshake() {
   Message init = make_message(MessageKind::kInit);
   init.init.version = kProtocolVersion;
   init.init.id = config_.id;
@@ -122,20 +135,16 @@ void Session::queue_handshake(std::uint8_t ring_size_log2) {
   outgoing_.push_back({init, -1});
 
   Message region = make_message(MessageKind::kAddRegion);
-  region.add_region = {.index = 0, .size = regions_.front().size()};
-  outgoing_.push_back({region, regions_.front().fd()});
+  region.add_region = {.index = 0, .size = regions_->front().size()};
+  outgoing_.push_back({region, regions_->front().fd()});
 
   Message ring = make_message(MessageKind::kAddRing);
-  ring.add_ring = {.flags = kAddRingSlaveToMaster,
-                   .index = 0,
-                   .region = 0,
-                   .offset = layout.s2m_offset(),
-                   .ring_size_log2 = ring_size_log2,
-                   .private_header_size = 0};
-  outgoing_.push_back({ring, outbound_bell_.get()});
-  ring.add_ring.flags = 0;
-  ring.add_ring.offset = layout.m2s_offset();
-  outgoing_.push_back({ring, inbound_bell_.get()});
+  for (const auto& pair : pairs_) {
+    ring.add_ring = pair->s2m.value_or(AddRing{});
+    outgoing_.push_back({ring, pair->outbound_bell.get()});
+    ring.add_ring = pair->m2s.value_or(AddRing{});
+    outgoing_.push_back({ring, pair->inbound_bell.get()});
+  }
 
   Message connect = make_message(MessageKind::kConnect);
   set_field(&connect.connect.interface_name, config_.name);
@@ -153,7 +162,7 @@ absl::Status Session::on_connected(const Connect& connected) {
   if (!greeted_ || !outgoing_.empty()) return protocol_error("Unexpected message");
   const std::string name = field_text(connected.interface_name);
   if (!name.empty()) peer_name_ = name;
-  rings_.offer_buffers();
+  for (const auto& pair : pairs_) pair->rings.offer_buffers();
   connected_ = true;
   return absl::OkStatus();
 }
@@ -177,12 +186,12 @@ absl::Status Session::accept(const Init& init) {
 
 absl::Status Session::on_add_region(const AddRegion& add, FileDescriptor fd) {
   if (!fd.valid()) return protocol_error("Missing region fd");
-  if (add.index != regions_.size() || regions_.size() == kRegionsMax) {
+  if (add.index != regions_->size() || regions_->size() == kRegionsMax) {
     return protocol_error("Invalid region index");
   }
   absl::StatusOr<Region> region = Region::map(std::move(fd), add.size);
   if (!region.ok()) return region.status();
-  regions_.push_back(*std::move(region));
+  regions_->push_back(*std::move(region));
   return send(make_message(MessageKind::kAck));
 }
 
@@ -190,16 +199,25 @@ absl::Status Session::on_add_ring(const AddRing& add, FileDescriptor fd) {
   if (!fd.valid()) return protocol_error("Missing interrupt fd");
   if (!make_bell(fd.get())) return protocol_error("Interrupt fd is no eventfd");
   const bool inbound = (add.flags & kAddRingSlaveToMaster) != 0;
-  std::optional<AddRing>& ring = inbound ? s2m_ : m2s_;
-  if (add.index != 0 || ring.has_value()) return protocol_error("Invalid ring index");
+  if (add.index >= config_.queues) return protocol_error("Invalid ring index");
+  while (pairs_.size() <= add.index) add_pair();
+  RingPair& pair = *pairs_[add.index];
+  std::optional<AddRing>& ring = inbound ? pair.s2m : pair.m2s;
+  if (ring.has_value()) return protocol_error("Invalid ring index");
   ring = add;
-  (inbound ? inbound_bell_ : outbound_bell_) = std::move(fd);
+  (inbound ? pair.inbound_bell : pair.outbound_bell) = std::move(fd);
   return send(make_message(MessageKind::kAck));
 }
 
 absl::Status Session::on_connect(const Connect& connect) {
-  if (!s2m_.has_value() || !m2s_.has_value()) return protocol_error("Rings are missing");
-  if (!rings_.attach_as_master(regions_, *s2m_, *m2s_)) return protocol_error("Wrong ring");
+  // We need not send on each ring that the slave reads.
+  while (!pairs_.empty() && !pairs_.back()->s2m) pairs_.pop_back();
+  if (pairs_.empty()) return protocol_error("Rings are missing");
+  for (const auto& pair : pairs_) {
+    const std::optional<AddRing>&s2m = pair->s2m, &m2s = pair->m2s;
+    if (!s2m || !m2s) return protocol_error("Rings are missing");
+    if (!pair->rings.attach_as_master(*regions_, *s2m, *m2s)) return protocol_error("Wrong ring");
+  }
   const std::string name = field_text(connect.interface_name);
   if (!name.empty()) peer_name_ = name;
   connected_ = true;

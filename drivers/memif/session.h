@@ -2,13 +2,15 @@
 // rings. The handshake is lock-step, as DPDK's is:
 //
 //   master  HELLO                                 ACK          ACK     ACK     CONNECTED
-//   slave         INIT (id, secret), ADD_REGION (memfd), ADD_RING x2 (eventfd), CONNECT
+//   slave         INIT (id, secret), ADD_REGION (memfd), ADD_RING x2 a queue (eventfd), CONNECT
 //
 // A master's session begins when its listener has read INIT. Every error is final: the owner sends
 // the reason and drops the session, which unmaps the memory; hence only between bursts.
 #pragma once
 
+#include <atomic>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -35,6 +37,20 @@ struct Config {
   // False: another master on this path accepts for it. Linux lets one epoll descriptor reach a
   // socket on 50 deeply nested paths at most.
   bool accepts = true;
+  std::uint16_t queues = 1;  // a connection has as many as the end with fewer
+  bool has_thread_per_queue = false;
+};
+
+// The rings of one queue. They stay mapped until the queue's thread has let go of them, too.
+struct alignas(64) RingPair {
+  RingPair(std::shared_ptr<std::vector<Region>> memory, const Kernels* kernels)
+      : regions(std::move(memory)), rings(kernels) {}
+
+  std::shared_ptr<std::vector<Region>> regions;
+  Rings rings;
+  FileDescriptor inbound_bell, outbound_bell;
+  std::optional<AddRing> s2m, m2s;     // as the slave announces them
+  std::atomic<bool> is_broken{false};  // for the interface's thread
 };
 
 class Session {
@@ -54,11 +70,8 @@ class Session {
   bool is_connected() const { return connected_; }
   int socket() const { return socket_.get(); }
   const std::string& peer_name() const { return peer_name_; }
-  Rings& rings() { return rings_; }
-  const Rings& rings() const { return rings_; }
-  // The bell the peer rings for us, and the one we ring for it; valid once connected.
-  int inbound_bell() const { return inbound_bell_.get(); }
-  int outbound_bell() const { return outbound_bell_.get(); }
+  // By queue; valid once connected.
+  const std::vector<std::shared_ptr<RingPair>>& pairs() const { return pairs_; }
 
  private:
   struct Outgoing {
@@ -72,8 +85,9 @@ class Session {
   absl::Status on_add_ring(const AddRing& add, FileDescriptor fd);
   absl::Status on_connect(const Connect& connect);
   absl::Status on_connected(const Connect& connected);
-  absl::Status build_memory(std::uint8_t ring_size_log2);
-  void queue_handshake(std::uint8_t ring_size_log2);
+  absl::Status build_memory(std::uint8_t ring_size_log2, std::uint64_t queues);
+  RingPair& add_pair();
+  void queue_handshake();
   absl::Status send(const Message& message, int fd = -1);
 
   Config config_;
@@ -82,10 +96,8 @@ class Session {
   bool greeted_ = false;  // slave: HELLO was read
   bool connected_ = false;
   std::deque<Outgoing> outgoing_;  // slave: one leaves for every ACK
-  std::vector<Region> regions_;
-  std::optional<AddRing> s2m_, m2s_;  // master: as announced
-  FileDescriptor inbound_bell_, outbound_bell_;
-  Rings rings_{config_.kernels};
+  std::shared_ptr<std::vector<Region>> regions_ = std::make_shared<std::vector<Region>>();
+  std::vector<std::shared_ptr<RingPair>> pairs_;
 };
 
 }  // namespace ringroad::memif

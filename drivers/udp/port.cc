@@ -14,7 +14,9 @@ namespace {
 class UdpPort final : public Port {
  public:
   explicit UdpPort(UdpPortOptions options) : options_(std::move(options)) {
-    while (queues_.size() < options_.queues) queues_.emplace_back(options_.pool, options_.mac);
+    while (queues_.size() < options_.queues) {
+      queues_.emplace_back(options_.pool.of(queues_.size()), options_.mac);
+    }
     capabilities_ = {.kind = "udp",
                      .driver = "kernel socket",
                      .mtu = options_.mtu,
@@ -59,11 +61,7 @@ class UdpPort final : public Port {
   bool is_link_up() const override { return is_started_; }
   MacAddress mac() const override { return options_.mac; }
   const PortCapabilities& capabilities() const override { return capabilities_; }
-  PortStatistics statistics() const override {
-    PortStatistics sum;
-    for (const udp_port::Queue& queue : queues_) sum.add(queue.statistics());
-    return sum;
-  }
+  PortStatistics statistics() const override { return queues_.front().statistics(); }
 
  private:
   absl::Status open_for_frames(const IpEndpoint& local) {

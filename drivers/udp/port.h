@@ -8,16 +8,14 @@
 
 #include "drivers/port.h"
 
-struct rte_mempool;
-
 namespace ringroad {
 
 struct UdpPortOptions {
   std::vector<IpEndpoint> local;  // at most one of each family
   std::uint32_t mtu = 1'500;      // lowered to that of the interface
   std::uint16_t queues = 1;
-  MacAddress mac;               // appears only in captures
-  rte_mempool* pool = nullptr;  // outlives the port
+  MacAddress mac;  // appears only in captures
+  QueuePools pool;
 };
 
 // start() binds the sockets, and completes the capabilities.

@@ -56,7 +56,7 @@ MAY_INCLUDE = {
                                          "dataplane/kernels", "dataplane/loop", "dataplane/net",
                                          "drivers", "hugepages"],
     "dataplane/lanes": SYSTEM + CONFIG + ["dataplane/core", "dataplane/loop", "dataplane/net",
-                                          "dataplane/node", "drivers/port.h"],
+                                          "dataplane/host", "dataplane/node", "drivers/port.h"],
     "dataplane/process": ["dataplane", "drivers", "hugepages"],
     # Its main starts the node's consensus.
     "dataplane": ["drivers", "hugepages", "consensus/lcore", "consensus/log"],

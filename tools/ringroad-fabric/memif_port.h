@@ -1,4 +1,5 @@
-// A switch port over one memif interface, and opening a row of them.
+// A switch port over one memif interface, and opening a row of them. It reads the node's queues in
+// turn, and gives each frame to the queue of its lane, as a card does by RSS.
 #pragma once
 
 #include <memory>
@@ -19,25 +20,22 @@ class MemifPort final : public Port {
   std::uint32_t service(Nanos now) override { return interface_->service(now); }
   bool is_connected() const override { return interface_->is_connected(); }
   std::string peer_name() const override { return interface_->peer_name(); }
-  std::size_t receive(std::span<memif::ReceiveBuffer> frames) override {
-    return interface_->receive(frames);
-  }
-  std::size_t transmit(std::span<const memif::TransmitBuffer> frames) override {
-    return interface_->put(frames);
-  }
-  std::span<const std::byte> peek() override { return interface_->peek(); }
-  void skip(std::size_t length) override { interface_->skip(length); }
-  void publish() override { interface_->publish(); }
-  Refused refused() const override {
-    const memif::Statistics& s = interface_->statistics();
-    return {s.received_too_long, s.received_malformed};
-  }
+  std::size_t receive(std::span<memif::ReceiveBuffer> frames) override;
+  std::size_t transmit(std::span<const memif::TransmitBuffer> frames) override;
+  std::span<const std::byte> peek() override;
+  void skip(std::size_t length) override { interface_->queue(current_).skip(length); }
+  void publish() override;
+  Refused refused() const override;
   int wait_descriptor() const override { return interface_->wait_descriptor(); }
-  bool arm() override { return interface_->arm(); }
-  void disarm() override { interface_->disarm(); }
+  bool arm() override;
+  void disarm() override;
 
  private:
+  std::size_t queues() const { return interface_->connected_queues(); }
+  void advance() { current_ = current_ + 1 < queues() ? current_ + 1 : 0; }
+
   std::unique_ptr<memif::Interface> interface_;
+  std::size_t current_ = 0;  // the queue that is read next
 };
 
 struct MemifPorts {

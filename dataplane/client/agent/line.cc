@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "consensus/client/registry_words.h"
+#include "dataplane/client/attachment.h"
 #include "dataplane/client/config_file.h"
 #include "dataplane/client/registry_transport.h"
 #include "dataplane/client/signals_blocked.h"
@@ -90,7 +91,7 @@ dist_agent_error_t Line::start(const dist_net_options_t* where, Listener& listen
     options.config_file = where->config_file;
     options.socket = where->socket;
     options.node_id = where->node_id;
-    options.flags = where->flags & DIST_NET_TOOL;
+    options.flags = where->flags & (DIST_NET_TOOL | client::kLcoreFlags);
   }
   dist_net_error_t error = DIST_NET_SUCCESS;
   client::ConfigFile here;

@@ -19,7 +19,7 @@ using namespace ringroad::host;
 
 class CheckingNode final : public HostedNode {
  public:
-  void attach(std::uint16_t index, Endpoint&) override {
+  void attach(std::uint16_t index, Endpoint&, std::size_t) override {
     RR_CHECK(!attached.test(index));
     attached.set(index);
   }

@@ -69,7 +69,7 @@ class Peer {
   // A pass of our end.
   void move_packets(std::uint16_t size) {
     if (!session_->is_connected()) return;
-    Rings& rings = session_->rings();
+    Rings& rings = session_->pairs().front()->rings;
     Statistics statistics;
     std::vector<std::byte> packet(size % 1'024 + 1);  // a sanitizer knows its end
     const auto length = static_cast<std::uint32_t>(packet.size());

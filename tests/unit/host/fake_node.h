@@ -232,7 +232,7 @@ class FakeChanges final : public HostedNode {
  public:
   explicit FakeChanges(FakeNode& node) : node_(node) {}
 
-  void attach(std::uint16_t index, Endpoint& program) override {
+  void attach(std::uint16_t index, Endpoint& program, std::size_t /*home*/) override {
     call([&] { node_.attach(index, program); });
   }
   void detach(std::uint16_t index) override {

@@ -52,11 +52,16 @@ class Node:
     config   the node's configuration file, instead of the default socket
     socket   the node's socket
     name     of this program, unique on the node; the process's when None
+    lcore    the io lcore that sends its messages, 0 to 15; the node chooses when None
     """
 
     def __init__(self, node: int = 0, *, config: str | None = None, socket: str | None = None,
-                 name: str | None = None) -> None:
+                 name: str | None = None, lcore: int | None = None) -> None:
         self._options = options(node, config, socket, name)
+        if lcore is not None:
+            if lcore not in range(16):
+                raise ValueError(f"lcore is {lcore!r}; it must be 0 to 15")
+            self._options.flags = (lcore + 1) << 8  # DIST_NET_ON_LCORE()
         self._bound: dict[int | None, int] = {}  # how, by type; None: all others
         self._reconnecting = threading.Lock()
         self._numbers = itertools.count(time.monotonic_ns() // 1000)  # not those of an earlier run

@@ -1,0 +1,232 @@
+// Each step handles a whole burst before the next step begins. So the cache lines that it needs
+// come from the other core together.
+#include "dataplane/host/receive_ring.h"
+
+#include <algorithm>
+
+#include "dataplane/base/copy_bytes.h"
+#include "dataplane/base/stream_bytes.h"
+
+namespace ringroad::host {
+namespace {
+
+constexpr std::uint32_t kReturnsALine = kCacheLineBytes / sizeof(std::uint32_t);
+
+// The slot's handle for its next message.
+constexpr std::uint32_t next_handle(std::uint32_t handle) {
+  return (handle + kReceiveSlots) & ((1U << ReceiveDescriptor::kHandleBits) - 1);
+}
+
+}  // namespace
+
+ReceiveRing::ReceiveRing(std::byte* segment, const ChannelGeometry& geometry, RingReader& reader)
+    : reader_(reader),
+      shared_tail_(reinterpret_cast<ChannelControl*>(segment)->dataplane.receive_tail),
+      return_tail_(reinterpret_cast<ChannelControl*>(segment)->application.return_tail),
+      receive_ring_(reinterpret_cast<ReceiveDescriptor*>(segment + geometry.receive_ring)),
+      return_ring_(reinterpret_cast<std::uint32_t*>(segment + geometry.return_ring)),
+      receive_arena_(segment + geometry.receive_arena),
+      receive_blocks_(geometry.receive_arena_bytes) {
+  free_all_slots();
+}
+
+ReceiveRing::ReceiveRing(const LaneArea& area, std::size_t lane, RingReader& reader)
+    : reader_(reader),
+      shared_tail_(area.rings(lane).receive_tail.value),
+      return_tail_(area.rings(lane).return_tail.value),
+      receive_ring_(area.rings(lane).descriptors.data()),
+      return_ring_(area.rings(lane).returns.data()),
+      tickets_(area.rings(lane).tickets.data()),
+      receive_arena_(area.arena(lane)),
+      receive_blocks_(area.arena_bytes) {
+  free_all_slots();
+}
+
+void ReceiveRing::free_all_slots() {
+  for (std::uint32_t i = 0; i < kReceiveSlots; ++i) {
+    free_handles_[i] = kReceiveSlots - 1 - i;
+    slots_[i].handle = ~i;
+  }
+}
+
+// A block, if there is a slot too. Else BlockAllocator::kNone.
+std::uint32_t ReceiveRing::allocate(std::uint32_t length) {
+  if (free_slot_count_ == 0) take_returns();
+  const std::uint32_t offset =
+      free_slot_count_ == 0 ? BlockAllocator::kNone : receive_blocks_.allocate(length);
+  if (offset == BlockAllocator::kNone) {
+    stalled_ = true;
+    add(refusals_);
+  }
+  return offset;
+}
+
+bool ReceiveRing::has_room(std::uint32_t length) {
+  if (reader_.is_broken()) return true;  // it refuses for good
+  const std::uint32_t offset = allocate(length);
+  if (offset != BlockAllocator::kNone) receive_blocks_.release(offset, length);
+  return offset != BlockAllocator::kNone;
+}
+
+DeliverResult ReceiveRing::put(const InboundMessage& message) {
+  if (reader_.is_broken()) return DeliverResult::kNoReceiver;
+  const std::uint32_t offset = allocate(message.length);
+  if (offset == BlockAllocator::kNone) return DeliverResult::kBusy;
+  message.copy_to(receive_arena_ + offset);
+  const std::span<const std::byte> payload{receive_arena_ + offset, message.length};
+  const std::uint32_t block = offset | BlockAllocator::order_of(message.length);
+  describe({message.from, message.type, message.priority, {&payload, 1}}, {&block, 1});
+  return DeliverResult::kDelivered;
+}
+
+// Finds a block for each payload, as far as there are any: its offset, and in the bits below that
+// its order.
+std::size_t ReceiveRing::place(std::span<const std::span<const std::byte>> payloads,
+                               bool asks_for_lines, std::span<std::uint32_t> blocks) {
+  std::size_t placed = 0;
+  while (placed < payloads.size()) {
+    // Blocks of one size at a time.
+    const auto length = static_cast<std::uint32_t>(payloads[placed].size());
+    const auto lengths = BlockAllocator::lengths_like(length);
+    std::size_t end = placed + 1;
+    while (end < payloads.size() && lengths.has(payloads[end].size())) ++end;
+    const std::span found = blocks.subspan(
+        placed, receive_blocks_.allocate_burst(length, blocks.subspan(placed, end - placed)));
+    if (asks_for_lines && !BlockAllocator::can_foresee(length)) {
+      for (const std::uint32_t offset : found) prefetch_to_write(receive_arena_ + offset);
+    }
+    const std::uint32_t order = BlockAllocator::order_of(length);
+    if (order != 0) {
+      for (std::uint32_t& block : found) block |= order;
+    }
+    placed += found.size();
+    if (placed != end) break;
+  }
+  return placed;
+}
+
+std::size_t ReceiveRing::put(const InboundBurst& burst, bool is_far) {
+  if (reader_.is_broken()) return 0;
+  if (free_slot_count_ < burst.payloads.size()) take_returns();
+  const std::size_t room =
+      std::min<std::size_t>({burst.payloads.size(), free_slot_count_, kLocalBurst});
+  if (room == 0) return 0;
+  const std::span payloads = burst.payloads.first(room);
+  // Judged by the first payload; the others are mostly like it.
+  const bool streams = is_far && is_worth_streaming(room, payloads.front().size());
+  std::array<std::uint32_t, kLocalBurst> blocks;
+  const std::size_t count = place(payloads, !streams, blocks);
+  if (count == 0) return 0;
+  std::byte* const arena = receive_arena_;
+  for (std::size_t i = 0; i < count; ++i) {
+    std::byte* const to = arena + (blocks[i] & ~BlockAllocator::kOrderMask);
+    if (streams) {
+      stream_bytes(to, payloads[i].data(), payloads[i].size());
+    } else {
+      copy_payload(to, payloads[i].data(), payloads[i].size());
+    }
+  }
+  describe(burst, std::span{blocks}.first(count));  // while what was streamed leaves
+  if (streams) end_stream();
+  // The next burst is likely to be as this one: asks for the lines it will write.
+  for (std::size_t i = 0; i < count; i += kDescriptorsALine) {
+    prefetch_to_write(&receive_ring_[(receive_tail_ + i) % kReceiveSlots]);
+  }
+  if (streams) return count;
+  receive_blocks_.foresee(
+      static_cast<std::uint32_t>(payloads.front().size()), static_cast<std::uint32_t>(count),
+      [this](std::uint32_t offset) { prefetch_to_write(receive_arena_ + offset); });
+  return count;
+}
+
+// Gives a slot and a descriptor to the first messages of the burst, which lie in these blocks.
+void ReceiveRing::describe(const InboundBurst& burst, std::span<const std::uint32_t> blocks) {
+  // Locals, since the program's memory might be any of ours as far as the compiler knows.
+  ReceiveDescriptor* const ring = receive_ring_;
+  Slot* const slots = slots_.data();
+  const std::uint32_t* const handles = free_handles_.data() + free_slot_count_ - 1;
+  const std::uint32_t tail = receive_tail_;
+  const std::uint64_t header =
+      burst.type.value |
+      std::uint64_t{ReceiveDescriptor::rest_of(burst.from.value, burst.priority.value)} << 32;
+  const auto count = static_cast<std::uint32_t>(blocks.size());
+  std::uint64_t bytes = 0;
+  for (std::uint32_t i = 0; i < count; ++i) {
+    const std::uint64_t length = burst.payloads[i].size();
+    const std::uint32_t handle = *(handles - i);
+    Slot& slot = slots[handle % kReceiveSlots];
+    slot.handle = handle;
+    slot.block = blocks[i];
+    write_words(&ring[(tail + i) % kReceiveSlots],
+                (blocks[i] & ~BlockAllocator::kOrderMask) | length << 32,
+                header | std::uint64_t{handle} << 32);
+    bytes += length;
+  }
+  receive_tail_ = tail + count;
+  free_slot_count_ -= count;
+  stalled_ = false;
+  add(messages_, count);
+  add(bytes_, bytes);
+}
+
+std::uint32_t ReceiveRing::take_returns() {
+  if (reader_.is_broken()) return 0;
+  const std::uint32_t tail = return_tail();
+  const std::uint32_t count = tail - return_head_;
+  if (count == 0) return 0;
+  if (count > kReceiveSlots) {
+    reader_.violation(kViolationsMax);
+    return 0;
+  }
+  for (std::uint32_t i = 0; i < count; i += kReturnsALine) {
+    __builtin_prefetch(&return_ring_[(return_head_ + i) % kReceiveSlots]);
+  }
+  while (return_head_ != tail && !reader_.is_broken()) take_return_run(tail);
+  return count;
+}
+
+// Some of the returns before `tail`: those with blocks of one size, which go back together, or one
+// that names no slot.
+void ReceiveRing::take_return_run(std::uint32_t tail) {
+  std::array<std::uint32_t, kLocalBurst> offsets;
+  Slot* const slots = slots_.data();
+  std::uint32_t head = return_head_, free_slots = free_slot_count_, run = 0, order = 0;
+  bool is_bad = false;
+  for (; head != tail && run < kLocalBurst; ++head) {
+    const auto handle = word_once<std::uint32_t>(&return_ring_[head % kReceiveSlots]);
+    Slot& slot = slots[handle % kReceiveSlots];
+    is_bad = slot.handle != handle;
+    if (is_bad) break;
+    if (run == 0) order = slot.block & BlockAllocator::kOrderMask;
+    if ((slot.block & BlockAllocator::kOrderMask) != order) break;
+    offsets[run++] = slot.block - order;
+    slot.handle = ~handle;  // names another slot, so that nothing returned here is like it
+    free_handles_[free_slots++] = next_handle(handle);
+  }
+  return_head_ = head;
+  free_slot_count_ = free_slots;
+  receive_blocks_.release_burst(std::span{offsets}.first(run),
+                                static_cast<BlockAllocator::Order>(order));
+  if (is_bad) {
+    ++return_head_;
+    reader_.violation(1);
+  }
+}
+
+void ReceiveRing::publish() {
+  if (!has_unpublished()) return;
+  if (tickets_ != nullptr) {
+    const std::uint32_t ticket = reader_.draw_ticket(), end = receive_tail_;
+    for (std::uint32_t at = published_tail_; at != end; ++at) tickets_[at % kReceiveSlots] = ticket;
+  }
+  published_tail_ = receive_tail_;
+  shared_tail_.store(receive_tail_, std::memory_order_release);
+}
+
+void ReceiveRing::add_counts_to(ChannelCounts& sum) {
+  sum.messages_received += std::atomic_ref{messages_}.load(std::memory_order_relaxed);
+  sum.bytes_received += std::atomic_ref{bytes_}.load(std::memory_order_relaxed);
+  sum.receive_busy += std::atomic_ref{refusals_}.load(std::memory_order_relaxed);
+}
+
+}  // namespace ringroad::host
