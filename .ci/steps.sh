@@ -96,7 +96,7 @@ step_clang_full() {
 step_thread() {
   with_clang run_tests --sanitize thread -Doptimization=0 memif_{transfer,connect,doorbell}_test \
     host-{application,client,control} gen_role loop balance_table node_lanes \
-    e2e:{agents-team,gateway-wire,mcp-tools,client-embedded}
+    e2e:{agents-team,gateway-wire,mcp-tools,client-embedded,lcores}
 }
 
 step_fuzz() {

@@ -237,10 +237,14 @@ absl::Status EthdevPort::set_up_queues() {
   return absl::OkStatus();
 }
 
-// Drivers do not report whether they have receive interrupts. Some refuse to start with them.
+// Receive interrupts change how a card receives while it is polled: ixgbe holds them back for
+// 500 us, and a masked queue of iavf may report packets only in groups. So only the drivers that
+// tests/vm runs get them. Those may still refuse to start with them.
 absl::Status EthdevPort::start_device() {
+  constexpr std::array kTested = {"net_virtio", "net_vmxnet3", "net_e1000_igb"};
+  if (std::ranges::count(kTested, capabilities_.driver) == 0) options_.wants_interrupts = false;
   absl::Status status = try_to_start();
-  if (status.ok() || !options_.wants_interrupts || started_) return status;
+  if (status.ok() || !options_.wants_interrupts) return status;
   options_.wants_interrupts = false;
   status = try_to_start();
   options_.wants_interrupts = !status.ok();  // then they were not the cause
@@ -386,7 +390,9 @@ absl::Status EthdevPort::open_queues() {
     if (options_.kind != "tap") multicast_ = let_multicast_in(options_.interface);
   }
   for (EthdevQueue& queue : queues_) {
-    if (options_.wants_interrupts) queue.watch_interrupt(device_->id(), is_masking_);
+    if (options_.wants_interrupts || queue.had_interrupt()) {
+      queue.watch_interrupt(device_->id(), is_masking_);
+    }
     queue.open(device_->id(), {.mtu = plan_.mtu_max,
                                .receive_burst = plan_.receive_burst,
                                .transmit_burst = plan_.transmit_burst,

@@ -68,8 +68,10 @@ void EthdevQueue::watch_interrupt(std::uint16_t device, std::atomic_flag& is_mas
   is_masking_ = &is_masking;
   trust_ = {};
   epoll_event event{.events = EPOLLIN | EPOLLET};  // some drivers read the descriptor themselves
-  (void)::epoll_ctl(waiting_.get(), EPOLL_CTL_ADD, rte_eth_dev_rx_intr_ctl_q_get_fd(device, index_),
-                    &event);
+  const int interrupt = rte_eth_dev_rx_intr_ctl_q_get_fd(device, index_);
+  if (::epoll_ctl(waiting_.get(), EPOLL_CTL_ADD, interrupt, &event) != 0 && errno != EEXIST) {
+    trust_.give_up();
+  }
 }
 
 bool EthdevQueue::has_signal() const {
@@ -80,7 +82,11 @@ bool EthdevQueue::has_signal() const {
 // False: another lcore is changing a mask.
 bool EthdevQueue::set_interrupt(bool is_wanted) {
   if (is_masking_->test_and_set(std::memory_order_acquire)) return false;
-  (void)(is_wanted ? rte_eth_dev_rx_intr_enable : rte_eth_dev_rx_intr_disable)(device_, index_);
+  if (!is_wanted) {
+    (void)rte_eth_dev_rx_intr_disable(device_, index_);
+  } else if (rte_eth_dev_rx_intr_enable(device_, index_) != 0) {
+    trust_.give_up();
+  }
   is_masking_->clear(std::memory_order_release);
   return true;
 }

@@ -2,13 +2,17 @@
 //
 // Waiting: through an epoll descriptor of our own. It watches the tap, the socket of af_packet
 // and af_xdp, or a card's receive interrupt. Once the tap's interface is deleted its queue reports
-// an error for ever and carries nothing again, so that it leaves the epoll set. Jumbo frames on
-// tap: the driver sends 1,522 bytes at most, whatever the kernel's MTU. Longer frames are written
-// to the queue's descriptor instead. It receives them like all others. Packets in several buffers,
-// which some drivers make, are copied into their first one. Drivers with vector code give packets
-// by fours or eights, and none where fewer are wanted: so a short burst is served from one of
-// kAheadMost packets that were taken before. Behind a virtio device is a core that copies our
-// packets. How far away it is shows in those that it sends.
+// an error for ever and carries nothing again, so that it leaves the epoll set.
+//
+// Jumbo frames on tap: the driver sends 1,522 bytes at most, whatever the kernel's MTU. Longer
+// frames are written to the queue's descriptor instead. It receives them like all others.
+//
+// Packets in several buffers, which some drivers make, are copied into their first one. Drivers
+// with vector code give packets by fours or eights, and none where fewer are wanted: so a short
+// burst is served from one of kAheadMost packets that were taken before.
+//
+// Behind a virtio device is a core that copies our packets. How far away it is shows in those that
+// it sends.
 #pragma once
 
 #include <array>
@@ -50,6 +54,7 @@ class EthdevQueue final : public PortQueue {
   // Before each open() of a card that was started with receive interrupts. Drivers keep the masks
   // of all queues in one register, so the port's queues share `is_masking`. Nobody waits for it.
   void watch_interrupt(std::uint16_t device, std::atomic_flag& is_masking);
+  bool had_interrupt() const { return is_masking_ != nullptr; }
   void close();
   // Whether the queue's lcore has found it closed, and so is in no burst any more. Any thread.
   bool is_quiet() const { return is_quiet_.load(std::memory_order_acquire); }

@@ -15,10 +15,11 @@ class InterruptTrust {
   }
   bool is_reliable() const { return score_ >= kScoreMax / 2; }
   // It is not worth asking for any more.
-  bool is_useless() const { return score_ <= -256 * kMissCost; }
+  bool is_useless() const { return score_ <= kUseless; }
+  void give_up() { score_ = 2 * kUseless; }
 
  private:
-  static constexpr int kScoreMax = 32, kMissCost = 4;
+  static constexpr int kScoreMax = 32, kMissCost = 4, kUseless = -256 * kMissCost;
   int score_ = 0;
 };
 

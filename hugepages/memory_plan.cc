@@ -96,12 +96,14 @@ std::vector<PoolPlan> plan_pools(const NodeConfig& config, const CpuPlan& cpus) 
   const std::uint32_t derived = first + other * (lanes - 1);
   std::uint64_t total = lanes == 1 ? round_to_ring(derived) : derived;
   if (config.memory.buffers > 0) total = round_to_ring(config.memory.buffers);
+  const bool is_shared = total < derived;  // too few were configured for a pool each
   std::vector<PoolPlan> pools;
   for (const Placement& lcore : cpus.placements) {
-    if (lcore.role != CpuRole::kIo || lcore.index >= lanes) continue;
+    if (lcore.role != CpuRole::kIo || lcore.index >= (is_shared ? 1 : lanes)) continue;
     PoolPlan pool{.buffer_bytes = largest_buffer(config), .cache = pool_cache(lanes)};
     pool.numa_node = cpus.cards.empty() ? lcore.numa_node : cpus.cards.front().numa_node;
-    pool.buffers = static_cast<std::uint32_t>(total * (pools.empty() ? first : other) / derived);
+    pool.buffers = static_cast<std::uint32_t>(
+        is_shared ? total : total * (pools.empty() ? first : other) / derived);
     pool.may_cross_pages =
         std::ranges::count(config.ports, PortKind::kAfXdp, &PortConfig::kind) == 0;
     // With its headers, a buffer of this size fills a 4 KB page.
@@ -163,8 +165,8 @@ MemoryPlan plan_memory(const NodeConfig& config, const CpuPlan& cpus, const Memo
   plan.lanes = lanes_in(config, cpus);
   plan.relays = plan.lanes * plan.lanes / 4 * sizes.relay;
   if (!config.consensus.directory.empty()) {
-    plan.consensus =
-        sizes.consensus_base + sizes.consensus_messages * config.limits.message_bytes_max;
+    plan.consensus = sizes.consensus_base +
+                     sizes.consensus_messages * plan.lanes * config.limits.message_bytes_max;
     plan.consensus_log = sizes.consensus_log;
     plan.consensus_state = sizes.consensus_state;
   }

@@ -125,9 +125,18 @@ def p2p_bytes(size):
 
 
 def p2p_sealed(size, to_reach):
+    name = f"p2p.memif.{size}B.sealed"
+
+    def side(sealed):
+        def sample(context):
+            rate = node_pair.messages(size, sealed=sealed)(context)
+            notes = context.notes if sealed else context.baseline_notes
+            notes[name] = f"{'encrypted' if sealed else 'plain'}: {2e9 / rate:,.0f} ns of CPU each"
+            return rate
+        return sample
+
     return Figure(
-        name=f"p2p.memif.{size}B.sealed", unit="messages/s",
-        ours=node_pair.messages(size, sealed=True), baseline=node_pair.messages(size),
+        name=name, unit="messages/s", ours=side(True), baseline=side(False),
         baseline_name="the same with plain frames", medium=MEMIF,
         limit="plain frames: {baseline}", to_reach=to_reach)
 
@@ -259,7 +268,8 @@ FIGURES = [
         ours=node_pair.payload_bytes(1024, node_pair.vhost_end), baseline=others.vhost_bytes(1024),
         baseline_name="testpmd on the same pair, frames of 1,024 B",
         medium="DPDK's net_virtio_user and net_vhost, shared memory, MTU 9000; one CPU a node",
-        limit="frames, one message each: {baseline}", to_reach=0.8),
+        limit="frames, one message each: {baseline}",
+        note="unlike work: one of our frames has 8 messages"),
     p2p_sealed(64, 0.8), p2p_sealed(1024, 0.75),
     Figure(
         name="trace.off", unit="messages/s",
@@ -273,12 +283,13 @@ FIGURES = [
     Figure(
         name="headline.memif.1024B", unit="ns", higher_is_better=False, ours=headline,
         baseline=goal_p99, baseline_name="the goal, a p99 of 250 us",
-        medium=MEMIF, limit="offered: 4.2 M/s or 70 % of p2p.memif.1024B", to_reach=1.0),
+        medium=MEMIF, limit="offered: 4.2 M/s or 70 % of p2p.memif.1024B",
+        note="plain frames, and maybe a lower rate: see program.headline"),
     pingpong("pingpong.memif.64B", node_pair.round_trip, "memif, both ends polling", bounce(1.0),
              "two threads bounce a cache line there and back", 0.083),
     pingpong("pingpong.memif.64B.kernel", node_pair.round_trip, "memif, both ends polling",
              others.polling_udp_round_trip,
-             "kernel UDP over loopback, both ends busy polling", 5),
+             "unlike medium: kernel UDP over loopback, both ends busy polling", 0),
     pingpong("pingpong.memif.64B.sealed", node_pair.sealed_round_trip,
              "memif, both ends polling", node_pair.round_trip, "the same with plain frames", 0.75),
     Figure(
@@ -366,7 +377,8 @@ FIGURES = [
         baseline=puts.sampler("consensus.cluster.256B", False),
         baseline_name="etcd, three processes over loopback, as many puts of that size in flight",
         medium="three dataplanes and the fabric on two CPUs; each write flushed by each node",
-        limit="two CPUs for all of them", to_reach=10),
+        limit="two CPUs for all of them",
+        note="an internal client, not encrypted: see program.put.256B"),
     Figure(
         name="consensus.read", unit="ops/s", ours=consensus.embedded("consensus.read", 100),
         baseline=consensus.embedded("consensus.read.writes"),
@@ -444,7 +456,7 @@ FIGURES = [
         baseline=lambda context: ELECTION_TIMEOUT_MAX_NS,
         baseline_name="the longest election timeout, 300 ms", medium=EMBEDDED,
         limit="an election timeout of 150 to 300 ms", to_reach=0.75,
-        note="p99 of 200 leaders killed: until the first commit of what was asked after"),
+        note="p99 of 200 leaders stopped within one process: until the next commit"),
     Figure(
         name="byzantine.cluster.256B", unit="ops/s",
         ours=consensus.byzantine("byzantine.cluster.256B"), baseline=consensus.cluster,

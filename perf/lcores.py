@@ -53,7 +53,18 @@ def _ask(topology: topologies.Topology, node: int, noun: str) -> Json:
     return answer
 
 
-def _load(context: Context, topology: topologies.Topology, pairs: int, seconds: float) -> None:
+def _next_count(topology: topologies.Topology) -> tuple[int, float]:
+    """Waits for the receiver's next report. Returns its messages and its time."""
+    def delivered() -> int:
+        return int(_ask(topology, 2, "node")["messages_delivered_total"])
+
+    old = delivered()
+    until(lambda: delivered() != old, 60, "messages")
+    return delivered(), time.monotonic()
+
+
+def _load(context: Context, topology: topologies.Topology, pairs: int, seconds: float) -> float:
+    """Returns the messages a second while all pairs run."""
     program = measure.find_program(context, f"perf/programs/{topology.program}")
 
     def command(role: str, side: topologies.Side, pair: int) -> list[object]:
@@ -65,10 +76,13 @@ def _load(context: Context, topology: topologies.Topology, pairs: int, seconds: 
                 "source", *command("source", topology.sides[0], pair))).wait_for("ready")
         checking = [sinks.enter_context(topology.cluster.start(
             "sink", *command("sink", topology.sides[1], pair))) for pair in range(pairs)]
+        before, began = _next_count(topology)
         time.sleep(seconds)
+        after, ended = _next_count(topology)
         for sink in checking:
             if sink.err:
                 raise measure.NotMeasured(f"a sink failed: {sink.err[-1]}")
+    return (after - before) / (ended - began)
 
 
 def run(context: Context, lcores: int) -> Run:
@@ -77,7 +91,7 @@ def run(context: Context, lcores: int) -> Run:
     with _without_preemption(), opener(context) as topology:
         until(lambda: [link.get("lanes") for link in _ask(topology, 1, "link").get("links", [])]
               == [lcores], 60, "all lanes")
-        _load(context, topology, lcores, seconds)
+        per_s = _load(context, topology, lcores, seconds)
         time.sleep(REPORT_SECONDS)
         nodes = [_ask(topology, node, "node") for node in topologies.NODES]
         port = _ask(topology, 1, "port")["ports"][0]
@@ -90,8 +104,8 @@ def run(context: Context, lcores: int) -> Run:
         return float(1 - max(sum(loop[key] for loop in node["loops"]) for node in nodes) / total)
 
     packets = port["packets_sent_total"] + port["packets_received_total"]
-    return Run(messages / seconds, min(stayed("messages_crossed_total", messages),
-                                       stayed("packets_crossed_total", packets)), busy_ns)
+    return Run(per_s, min(stayed("messages_crossed_total", messages),
+                          stayed("packets_crossed_total", packets)), busy_ns)
 
 
 def balance(context: Context) -> float:

@@ -76,7 +76,8 @@ def embedded(size: int) -> Figure:
 def headline(name: str, size: int, ours: System) -> Figure:
     load = Load(("source", "sink"), "p99_ns", size, HEADLINE_RATE)
     return figure(f"program.headline.{name}", load, ours,
-                  "the goal at 4.2 M/s: p99 250 us, and p95 150 us", lambda _: HEADLINE_P99_NS, 1)
+                  "the goal at 4.2 M/s: p99 250 us; compare p95 with 150 us, too",
+                  lambda _: HEADLINE_P99_NS, 1)
 
 
 FIGURES = [
@@ -84,6 +85,8 @@ FIGURES = [
     compared("udp.1024B", stream(1024), UDP, ZEROMQ, 2),
     compared("udp.trip", TRIP, UDP, ZEROMQ, 2),
     compared("udp.trip.busy", dataclasses.replace(TRIP, is_busy=True), UDP, ZEROMQ, 1),
+    compared("udp.split.trip.busy", dataclasses.replace(TRIP, is_busy=True), UDP_SPLIT,
+             ZEROMQ_SPLIT),
     compared("udp.trip.paced", dataclasses.replace(TRIP, rate=1000), UDP, ZEROMQ),
     *(compared(f"{group}.{name}", load, ours, theirs)
       for group, ours, theirs in (("udp.split", UDP_SPLIT, ZEROMQ_SPLIT), ("nats", UDP, NATS),

@@ -83,10 +83,11 @@ dist_net_error_t Attachment::confirm_mapping(std::uint32_t flags) {
     if (asked == std::to_string(lcore)) mapped.home = lcore;
   }
   if (!asked.empty() && mapped.home == host::MappedLanes::kAnyHome) {
-    return fail(DIST_NET_CONFIGURATION,
-                (flagged != 0 ? "the program asks for io lcore " : "RINGROAD_LCORE is ") + asked +
-                    ", but the node's last one is " + std::to_string(count - 1) +
-                    "; ask for another, or raise /dataplane/io_lcores");
+    return fail(
+        DIST_NET_CONFIGURATION,
+        (flagged != 0 ? "the program asks for io lcore " : "RINGROAD_LCORE is ") + asked +
+            ", but the node's last one is " + std::to_string(count - 1) +
+            "; ask for another, or raise /dataplane/io_lcores (an older node offers only 0)");
   }
   return lanes() != 0 ? ask(mapped, true) : ask(host::make_message<host::Mapped>(), true);
 }

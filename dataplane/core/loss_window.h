@@ -1,6 +1,6 @@
 // Congestion control by loss, for links through a kernel socket. There, round trips vary with the
 // scheduler by far more than CongestionWindow allows for a queue. This window also notices the
-// peer's full socket buffer, and shares a bottleneck with TCP.
+// peer's full socket buffer.
 //
 // It follows NewReno (RFC 9002, section 7.3), with CUBIC's milder cut (RFC 9438, section 4.6). Only
 // the sender takes part. Owned by a link.

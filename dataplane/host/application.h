@@ -189,6 +189,7 @@ class Application final : public Endpoint, public RingReader {
   void show_worth(Sender& sender);
   void show_peers();
   void wake() override;
+  NodeId node() const override { return config_.self; }
   void violation(std::uint32_t weight) override;
   LaneArea lane_area() const { return LaneArea::in(segment_.data(), geometry_, config_.lanes); }
   bool read_completion_head();

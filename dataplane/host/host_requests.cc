@@ -55,12 +55,19 @@ bool is_memory_strict() {
 
 // The rings' pages, and those that a program of few messages uses. Linux adds the others when they
 // are first written, so that a program takes no more memory than it needs.
-bool populate(SharedSegment& segment, const ChannelGeometry& geometry) {
+bool populate(SharedSegment& segment, const ChannelGeometry& geometry, std::uint32_t lanes) {
   constexpr std::uint32_t kFrontBytes = 256 * 1024;
   if (is_memory_strict()) return segment.populate(0, segment.bytes()).ok();
   const std::uint32_t front = std::min(kFrontBytes, geometry.receive_arena_bytes);
-  return segment.populate(0, geometry.transmit_arena + front).ok() &&
-         segment.populate(geometry.receive_arena, front).ok();
+  absl::Status status = segment.populate(0, geometry.transmit_arena + front);
+  if (lanes <= 1) return status.ok() && segment.populate(geometry.receive_arena, front).ok();
+  std::byte* const start = segment.at<std::byte>(0);
+  const LaneArea area = LaneArea::in(start, geometry, lanes);
+  for (std::uint32_t lane = 0; lane < lanes; ++lane) {
+    const auto offset = static_cast<std::size_t>(area.start(lane) - start);
+    status.Update(segment.populate(offset, LaneArea::kRingsBytes + front));
+  }
+  return status.ok();
 }
 
 // As people know it: by the whole name of its file, and a script of Python's by its own.
@@ -305,8 +312,10 @@ bool HostServer::on_mapped(Client& client, const MappedLanes* lanes) {
   if (asks && lanes->home >= config_.lanes) return false;
   client.home = asks ? lanes->home : choose_home(client);
   errno = 0;
-  const bool is_ready = client.segment.close_to_writers().ok() &&
-                        populate(client.segment, client.geometry) && wake_by(client);
+  const bool is_ready =
+      client.segment.close_to_writers().ok() &&
+      populate(client.segment, client.geometry, lanes == nullptr ? 0 : config_.lanes) &&
+      wake_by(client);
   if (!is_ready) return turn_away(client, Reply::kNoMemory, missing_text(errno));
   client.segment.close_descriptor();
   const ApplicationConfig application{.index = client.index,

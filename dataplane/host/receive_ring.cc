@@ -76,6 +76,7 @@ DeliverResult ReceiveRing::put(const InboundMessage& message) {
   const std::span<const std::byte> payload{receive_arena_ + offset, message.length};
   const std::uint32_t block = offset | BlockAllocator::order_of(message.length);
   describe({message.from, message.type, message.priority, {&payload, 1}}, {&block, 1});
+  show_if_local(message.from);
   return DeliverResult::kDelivered;
 }
 
@@ -128,6 +129,7 @@ std::size_t ReceiveRing::put(const InboundBurst& burst, bool is_far) {
   }
   describe(burst, std::span{blocks}.first(count));  // while what was streamed leaves
   if (streams) end_stream();
+  show_if_local(burst.from);
   // The next burst is likely to be as this one: asks for the lines it will write.
   for (std::size_t i = 0; i < count; i += kDescriptorsALine) {
     prefetch_to_write(&receive_ring_[(receive_tail_ + i) % kReceiveSlots]);
@@ -213,13 +215,23 @@ void ReceiveRing::take_return_run(std::uint32_t tail) {
   }
 }
 
+// The sender may learn the outcome before this ring's turn to publish.
+void ReceiveRing::show_if_local(NodeId from) {
+  if (tickets_ != nullptr && from == reader_.node()) show();
+}
+
 void ReceiveRing::publish() {
-  if (!has_unpublished()) return;
+  published_tail_ = receive_tail_;
+  show();
+}
+
+void ReceiveRing::show() {
+  if (shown_tail_ == receive_tail_) return;
   if (tickets_ != nullptr) {
     const std::uint32_t ticket = reader_.draw_ticket(), end = receive_tail_;
-    for (std::uint32_t at = published_tail_; at != end; ++at) tickets_[at % kReceiveSlots] = ticket;
+    for (std::uint32_t at = shown_tail_; at != end; ++at) tickets_[at % kReceiveSlots] = ticket;
   }
-  published_tail_ = receive_tail_;
+  shown_tail_ = receive_tail_;
   shared_tail_.store(receive_tail_, std::memory_order_release);
 }
 

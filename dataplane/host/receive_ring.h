@@ -33,6 +33,8 @@ class RingReader {
   virtual void wake() = 0;
   // It has written what no library writes. A sum of kViolationsMax breaks it.
   virtual void violation(std::uint32_t weight) = 0;
+  // Its node.
+  virtual NodeId node() const = 0;
   bool is_broken() const { return is_broken_.load(std::memory_order_acquire); }
   std::uint32_t draw_ticket() { return ticket_.value.fetch_add(1, std::memory_order_relaxed); }
 
@@ -75,6 +77,8 @@ class ReceiveRing {
   };
 
   void free_all_slots();
+  void show();
+  void show_if_local(NodeId from);
   std::uint32_t allocate(std::uint32_t length);
   void take_return_run(std::uint32_t tail);
   std::size_t place(std::span<const std::span<const std::byte>> payloads, bool asks_for_lines,
@@ -89,7 +93,7 @@ class ReceiveRing {
   std::uint32_t* const tickets_ = nullptr;
   std::byte* const receive_arena_;
 
-  std::uint32_t receive_tail_ = 0, published_tail_ = 0, return_head_ = 0;
+  std::uint32_t receive_tail_ = 0, shown_tail_ = 0, published_tail_ = 0, return_head_ = 0;
   std::uint32_t free_slot_count_ = kReceiveSlots;
   bool stalled_ = false;
   std::uint64_t messages_ = 0, bytes_ = 0, refusals_ = 0;

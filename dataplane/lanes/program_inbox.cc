@@ -2,9 +2,9 @@
 
 namespace ringroad {
 
-ProgramInbox::ProgramInbox(Endpoint& program, Loop& home, std::uint32_t rings,
+ProgramInbox::ProgramInbox(Endpoint& program, Loop& home, NodeId node, std::uint32_t rings,
                            std::uint32_t message_bytes_max)
-    : program_(program), home_(home), reader_(make_area(rings, message_bytes_max)) {
+    : program_(program), home_(home), node_(node), reader_(make_area(rings, message_bytes_max)) {
   for (std::uint32_t ring = 0; ring < rings; ++ring) {
     std::construct_at(&reader_.area().rings(ring));
     receivers_.push_back(std::make_unique<host::LaneReceiver>(reader_.area(), ring, *this, false));

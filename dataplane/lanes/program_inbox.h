@@ -2,8 +2,8 @@
 // libraries have. The lanes' rings then lie in the dataplane's memory, and the program's home lcore
 // copies their messages on.
 //
-// These count as delivered, since the inbox is a part of the program's queue. The home empties it
-// before it delivers a message itself, which keeps the order of host/lane_layout.h.
+// These count as delivered, since the inbox is a part of the program's queue. The home delivers
+// past it only while it is empty, which keeps the order of host/lane_layout.h.
 #pragma once
 
 #include <array>
@@ -20,8 +20,9 @@ namespace ringroad {
 
 class ProgramInbox final : public host::RingReader {
  public:
-  // `program` and `home`, its loop, outlive this. `rings`: one for each other lane.
-  ProgramInbox(Endpoint& program, Loop& home, std::uint32_t rings, std::uint32_t message_bytes_max);
+  // `program` and `home`, its loop, outlive this. `rings`: one for each lane.
+  ProgramInbox(Endpoint& program, Loop& home, NodeId node, std::uint32_t rings,
+               std::uint32_t message_bytes_max);
 
   // For the lcore that has this ring.
   Endpoint& receiver(std::size_t ring) { return *receivers_[ring]; }
@@ -42,11 +43,13 @@ class ProgramInbox final : public host::RingReader {
 
   host::LaneArea make_area(std::uint32_t rings, std::uint32_t message_bytes_max);
   std::size_t deliver(const host::LaneReader::Run& run);
+  NodeId node() const override { return node_; }
   void wake() override { home_.wake(); }
   void violation(std::uint32_t /*weight*/) override { RR_CHECK(false); }
 
   Endpoint& program_;
   Loop& home_;
+  const NodeId node_;
   std::unique_ptr<CacheLine[]> memory_;
   host::LaneReader reader_;
   std::vector<std::unique_ptr<host::LaneReceiver>> receivers_;

@@ -42,12 +42,12 @@ SpreadProgram::SpreadProgram(Endpoint& program, Lane& home, std::uint32_t lanes)
     : program_(program), home_(home), node_(home.node().sender()) {
   if (program.on_lane((home.number() + 1) % lanes) == nullptr) {
     const std::uint32_t bytes_max = home.node().config().limits.message_bytes_max;
-    inbox_ =
-        std::make_unique<ProgramInbox>(program, home.loop(), lanes - 1, bytes_max);  // at start
+    inbox_ = std::make_unique<ProgramInbox>(  // at start
+        program, home.loop(), node_.self(), lanes, bytes_max);
   }
   for (std::size_t i = 0; i + 1 < lanes; ++i) {
     const std::size_t lane = (home.number() + 1 + i) % lanes;
-    Endpoint& receiver = inbox_ == nullptr ? *program.on_lane(lane) : inbox_->receiver(i);
+    Endpoint& receiver = inbox_ == nullptr ? *program.on_lane(lane) : inbox_->receiver(lane);
     guests_[lane] = std::make_unique<Guest>(receiver, home.relay_to(lane));  // at start
   }
 }
@@ -56,8 +56,9 @@ SpreadProgram::SpreadProgram(Endpoint& program, Lane& home, std::uint32_t lanes)
 std::uint32_t SpreadProgram::poll(Nanos now, Sender& /*sender*/) {
   now_ = now;
   const std::uint32_t work = program_.poll(now, sender());
+  if (inbox_ == nullptr) return work;
   (void)drain();
-  return work + (inbox_ == nullptr ? 0 : inbox_->take_delivered());
+  return work + own_ring().poll(now, node_) + inbox_->take_delivered();
 }
 
 std::uint32_t SpreadProgram::send_burst(std::span<const OutboundMessage> messages,
@@ -97,6 +98,8 @@ std::uint32_t SpreadProgram::send_flow(std::span<const OutboundMessage> flow, Se
   std::uint32_t accepted = 0;
   if (way.lane() == home_.number()) {
     accepted = node_.send_burst(flow, refusal);
+    // The lane went down in this pass. The next one knows whether the link did, too.
+    if (refusal == SendResult::kNotConnected) refusal = SendResult::kQueueFull;
   } else {
     const std::uint32_t bytes_max = home_.message_bytes_max(peer);
     const auto too_large = std::ranges::find_if(

@@ -25,22 +25,29 @@ class SpreadProgram final : public Endpoint, private Sender {
   // The Guest, for a lane other than the home.
   Endpoint* on_lane(std::size_t lane) override { return guests_[lane].get(); }
   // As ProgramInbox::drain().
-  bool drain() { return inbox_ == nullptr || inbox_->drain(); }
+  bool drain() {
+    if (inbox_ == nullptr) return true;
+    own_ring().publish();
+    return inbox_->drain();
+  }
 
   DeliverResult on_message(const InboundMessage& message) override {
-    return drain() ? program_.on_message(message) : DeliverResult::kBusy;
+    return receiver().on_message(message);
   }
   std::size_t on_messages(const InboundBurst& burst) override {
-    return drain() ? program_.on_messages(burst) : 0;
+    return receiver().on_messages(burst);
   }
-  bool has_room(std::uint32_t length) override { return drain() && program_.has_room(length); }
+  bool has_room(std::uint32_t length) override { return receiver().has_room(length); }
   // Only messages within the node end alone.
   void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) override {
     program_.on_outcome(peer, token, outcome);
   }
   void on_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) override;
   std::uint32_t poll(Nanos now, Sender& sender) override;
-  void publish() override { program_.publish(); }
+  void publish() override {
+    if (inbox_ != nullptr) own_ring().publish();
+    program_.publish();
+  }
   bool arm() override { return program_.arm() && (inbox_ == nullptr || inbox_->is_idle()); }
   void disarm() override { program_.disarm(); }
   void on_peers(const Sender& /*sender*/) override { program_.on_peers(sender()); }
@@ -72,6 +79,9 @@ class SpreadProgram final : public Endpoint, private Sender {
     return node_.backpressure(peer, priority);
   }
 
+  Endpoint& own_ring() { return inbox_->receiver(home_.number()); }
+  // Behind a backlog the home queues like the other lanes, or they would take all the room.
+  Endpoint& receiver() { return drain() ? program_ : own_ring(); }
   // Each link has lane 0, so a program at home there needs only its node.
   Sender& sender() { return home_.number() == 0 ? node_ : *this; }
   std::uint8_t wanted_lane(NodeId peer) const;

@@ -1,4 +1,4 @@
-// Nothing here allocates (mbufs come from the pool), locks, logs or calls the system.
+// Nothing here allocates (mbufs come from the pool), locks or logs.
 #include "dataplane/node/node_wire.h"
 
 #include "dataplane/base/check.h"

@@ -113,7 +113,8 @@ struct Runtime::Impl {
 
   // The configured port, with a pool for each of its queues.
   absl::Status open_port(const NodeConfig& config) {
-    for (const PoolPlan& wanted : std::span(plan.memory.pools).first(io_lcores)) {
+    const std::size_t count = std::min<std::size_t>(io_lcores, plan.memory.pools.size());
+    for (const PoolPlan& wanted : std::span(plan.memory.pools).first(count)) {
       // Without hugepages, a page lands where it is first written.
       std::optional<PreferredNumaNode> near_lcore;
       if (io_lcores > 1 && plan.cpus.cards.empty()) near_lcore.emplace(wanted.numa_node);

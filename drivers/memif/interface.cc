@@ -232,7 +232,9 @@ std::uint32_t Interface::maybe_connect(Nanos now) {
     set_timer(config_.reconnect_interval);
     return 0;
   }
-  begin(Session(config_, *std::move(socket)), now);
+  Config offer = config_;
+  offer.queues = queues_offered_;
+  begin(Session(offer, *std::move(socket)), now);
   return 1;
 }
 
@@ -267,6 +269,9 @@ void Interface::on_connected() {
 void Interface::drop(const absl::Status& why, bool notify_peer, Nanos now) {
   if (notify_peer && !absl::IsAborted(why)) session_->disconnect(why.message());
   last_error_ = std::string(why.message());
+  // DPDK's master announces 255 queues, and then refuses those that it does not have.
+  if (last_error_.ends_with("Invalid ring index") && queues_offered_ > 1) --queues_offered_;
+  if (is_connected()) queues_offered_ = config_.queues;
   statistics_.disconnects += is_connected();
   statistics_.protocol_errors += absl::IsInvalidArgument(why);
   // By hand: the peer may hold a bell open, and then closing ours would not end the watch.

@@ -74,6 +74,7 @@ class Interface : public Queue {
   const Config config_;
   std::vector<Queue> further_;
   std::string last_error_;
+  std::uint16_t queues_offered_ = config_.queues;  // slave
 
   FileDescriptor timer_;
   std::shared_ptr<Listener> listener_;  // master

@@ -1,5 +1,5 @@
-// memif_bare: what a pair of processes moves over our memif with the same copies and checksums as
-// Ringroad and no protocol. The sender fills frames from an L2-sized arena, closes each with a
+// memif_bare: what a pair of processes moves over our memif with four copies, checksums
+// and no protocol. The sender fills frames from an L2-sized arena, closes each with a
 // CRC32C and transmits. The receiver receives them (a copy), checks the CRC, and copies the
 // messages to an L2-sized arena. One CPU each; bytes in flight fit L2. Prints bytes a second,
 // counted by the receiver.

@@ -142,9 +142,9 @@ class Pair:
         for node in self.nodes:
             node.await_link()
 
-    def send(self, options="", sender=1):
-        result = self.guest.run(
-            f"ringroad-gen run --node {sender} --to {3 - sender} {TRAFFIC} {options}")
+    def send(self, options="", sender=1, lcore=""):
+        result = self.guest.run(f"RINGROAD_LCORE={lcore} ringroad-gen run --node {sender} "
+                                f"--to {3 - sender} {TRAFFIC} {options}")
         check_traffic(json.loads(result))
 
     def exchange(self):

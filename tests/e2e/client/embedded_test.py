@@ -12,9 +12,10 @@ NOWHERE = [{"kind": "null"}]
 
 
 def test_threads_share_the_node_whichever_way_they_wait(scene):
-    run = scene.run(scene.program(PROGRAM), scene.config(1, [], ports=NOWHERE), "threads",
-                    seconds=200)
-    assert run.code == 0, run.tail()
+    for lcores in (1, 2):
+        config = scene.config(1, [], ports=NOWHERE, dataplane={"io_lcores": lcores})
+        run = scene.run(scene.program(PROGRAM), config, "threads", seconds=200)
+        assert run.code == 0, run.tail()
 
 
 def test_it_takes_part_in_consensus_and_reports_each_pipelined_write_once(scene):

@@ -98,6 +98,7 @@ def test_all_lanes_take_new_secrets_and_come_back_with_a_node(scene):
     wait(lambda: lanes(nodes, 1) == {2: 2, 3: 1}, 20, "a lane for each lcore of the smaller end")
     sinks = [nodes.sink(2), nodes.sink(3)]
     given = renewals(scene)
+    scene.environment["RINGROAD_LCORE"] = "1"
     traffic = nodes.start_traffic(1, "2,3", "10m", "--priority", "4,5")
     sinks[0].kill(signal.SIGSTOP)
     for renewed in 2, 4:  # the first time beside a halted receiver

@@ -1,5 +1,6 @@
 /* Preloaded into a dataplane, to stand for kernels that a test cannot configure.
- * ODD_KERNEL=small: net.core.rmem_max is 32 KB. ODD_KERNEL=eio: the driver answers GSO with EIO. */
+ * ODD_KERNEL=small: net.core.rmem_max and wmem_max are 32 KB.
+ * ODD_KERNEL=eio: the driver answers GSO with EIO. */
 #include <errno.h>
 #include <netinet/udp.h>
 #include <stdio.h>
@@ -16,7 +17,9 @@ static int is_mode(const char* name) {
 
 int setsockopt(int socket, int level, int name, const void* value, socklen_t size) {
   static const int kSmall = 32 * 1024;
-  if (level == SOL_SOCKET && (name == SO_RCVBUF || name == SO_RCVBUFFORCE) && is_mode("small")) {
+  const int is_size =
+      name == SO_RCVBUF || name == SO_RCVBUFFORCE || name == SO_SNDBUF || name == SO_SNDBUFFORCE;
+  if (level == SOL_SOCKET && is_size && is_mode("small")) {
     value = &kSmall;
   }
   return (int)syscall(SYS_setsockopt, socket, level, name, value, size);

@@ -124,7 +124,9 @@ def test_nodes_without_privileges_link_on_loopback(scene):
 def test_each_io_lcore_receives_its_lane_on_a_socket_of_its_own(scene):
     pair = Pair(scene, LOOPBACK, dataplane={"io_lcores": 2})
     harness.wait(lambda: pair.link(1)["lanes"] == 2, 20, "both lanes")
-    pair.carries("--priority", "4,5", sizes=["1024"])
+    for lcore in "01":
+        scene.environment["RINGROAD_LCORE"] = lcore
+        pair.carries(sizes=["1024"])
 
     def both_receive():
         counts = [queue["packets_received_total"]
@@ -213,6 +215,17 @@ def test_a_bottleneck_with_a_short_queue_drops_few_frames(scene):
     Pair(scene, ROUTED, hosts).carries(sizes=["1024"], senders=[1], duration="2s")
     queue, = json.loads(router.run("tc -s -j qdisc show dev to2"))
     assert queue["drops"] < 200 + queue["packets"] / 20, queue
+
+
+def test_a_full_socket_keeps_its_frames(scene):
+    _, hosts = routed_hosts(scene)
+    hosts[1].run("tc qdisc add dev wire root tbf rate 50mbit burst 100k limit 8m")
+    pair = Pair(scene, ROUTED, hosts, prefix=odd_kernel(scene, "small"), **METRICS)
+
+    def was_full():
+        pair.carries(sizes=["1024"], senders=[1], duration="1s")
+        return pair.count(1, "dist_waits_total", "port_send_ring_full")
+    harness.wait(was_full, 30, "a full socket")
 
 
 def test_it_links_with_a_node_that_has_a_stack_of_its_own(scene):

@@ -19,8 +19,8 @@ using namespace ringroad::host;
 
 class CheckingNode final : public HostedNode {
  public:
-  void attach(std::uint16_t index, Endpoint&, std::size_t) override {
-    RR_CHECK(!attached.test(index));
+  void attach(std::uint16_t index, Endpoint&, std::size_t home) override {
+    RR_CHECK(home < 2 && !attached.test(index));
     attached.set(index);
   }
   void detach(std::uint16_t index) override {
@@ -43,7 +43,7 @@ class CheckingNode final : public HostedNode {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   static const TemporaryDirectory kDirectory;
-  HostServerConfig config{.socket = kDirectory / "node.sock", .self = NodeId{1}};
+  HostServerConfig config{.socket = kDirectory / "node.sock", .self = NodeId{1}, .lanes = 2};
   config.limits.applications_max = 3;
   config.limits.message_bytes_max = 1'024;
   config.limits.application_arena_bytes = 64 * 1'024;

@@ -14,3 +14,6 @@ test('device_test', executable('device_test', 'device_test.cc',
     cpp_args: '-DALLOW_EXPERIMENTAL_API',  # rte_dev_event_callback_process
     dependencies: [drivers_dep, dependency('gtest', include_type: 'system')]),
   suite: 'pmd', protocol: 'gtest', timeout: 180)
+test('udp_sender',
+  executable('udp_sender_test', 'udp_sender_test.cc', dependencies: [drivers_dep, gtest_dep]),
+  suite: 'pmd', protocol: 'gtest', timeout: 120)

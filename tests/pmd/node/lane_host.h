@@ -34,31 +34,32 @@ struct LaneHost {
     for (std::uint16_t i = 0; i < kPrograms; ++i)
       attach(i, programs.emplace_back(peer, i, type_of(i)));
   }
+  std::size_t home_of(std::size_t index) const { return (index + 1) % loops.size(); }
   void attach(std::uint16_t index, Endpoint& program) {
-    lanes().attach(index, program);
+    lanes().attach(index, program, home_of(index));
     EXPECT_EQ(lanes().bind(index, type_of(index), BindMode::kExclusive), BindResult::kBound);
   }
   Lanes& lanes() { return nodes->lanes(); }
 
-  // These run between two passes of lane 0.
+  // Between two passes of its home.
+  void for_each_program(const std::function<void(BusyProgram&)>& visit) {
+    for (std::size_t i = 0; i < programs.size(); ++i)
+      loops[home_of(i)].call([&] { visit(programs[i]); });
+  }
   void set_sending(bool is_sending) {
-    loops[0].call([&] {
-      for (BusyProgram& program : programs) program.is_sending = is_sending;
-    });
+    for_each_program([&](BusyProgram& program) { program.is_sending = is_sending; });
   }
   struct Counts {
     std::uint64_t sent = 0, received = 0, ended = 0, delivered = 0, unknown = 0;
   };
   Counts counts() {
     Counts sum;
-    loops[0].call([&] {
-      for (const BusyProgram& program : programs) {
-        sum.sent += program.sent;
-        sum.received += program.received;
-        sum.ended += program.ended();
-        sum.delivered += program.outcomes[static_cast<std::size_t>(Outcome::kDelivered)];
-        sum.unknown += program.outcomes[static_cast<std::size_t>(Outcome::kUnknown)];
-      }
+    for_each_program([&](const BusyProgram& program) {
+      sum.sent += program.sent;
+      sum.received += program.received;
+      sum.ended += program.ended();
+      sum.delivered += program.outcomes[static_cast<std::size_t>(Outcome::kDelivered)];
+      sum.unknown += program.outcomes[static_cast<std::size_t>(Outcome::kUnknown)];
     });
     return sum;
   }

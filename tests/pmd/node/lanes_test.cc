@@ -11,6 +11,7 @@
 
 #include "dataplane/base/byte_order.h"
 #include "dataplane/core/frame.h"
+#include "dataplane/lanes/spread_program.h"
 #include "dataplane/node/node_wire.h"
 #include "tests/pmd/node/lane_host.h"
 #include "tests/unit/core/quiet_trace.h"
@@ -57,10 +58,12 @@ class NodeLanes : public ::testing::Test {
     for (std::size_t i = 0; i < 2; ++i) {
       LaneHost& host = *hosts_[i];
       host.nodes->node(0).poll(now_);
-      host.lanes().poll();
+      host.lanes().lane(0).poll(now_);
       if (host.lanes().must_follow() && !is_slow_thread_late_) host.lanes().follow();
       for (std::size_t lane = 1; lane < host.loops.size(); ++lane) {
-        if (i != 1 || lane != lane_at_rest_) host.nodes->node(lane).poll(now_);
+        if (i == 1 && lane == lane_at_rest_) continue;
+        host.nodes->node(lane).poll(now_);
+        host.lanes().lane(lane).poll(now_);
       }
     }
   }
@@ -233,14 +236,43 @@ TEST_F(NodeLanes, AProgramThatGoesLeavesNoOutcomeToTheNextInItsPlace) {
   host.lanes().detach(1);
 }
 
+TEST_F(NodeLanes, AProgramThatGoesEndsItsRelayedMessagesAndNoOthers) {
+  start(3, 1);
+  LaneHost& host = *hosts_[0];
+  host.set_sending(true);
+  run_for(milliseconds(5));
+  ASSERT_LT(host.programs[1].ended(), host.programs[1].sent);
+  host.lanes().detach(1);
+  EXPECT_EQ(host.programs[1].ended(), host.programs[1].sent);
+  drain();
+  EXPECT_EQ(hosts_[1]->programs[0].received, host.programs[0].sent);
+}
+
+TEST_F(NodeLanes, OnlyProgramsWhoseLaneTheLinkLacksCrossLcores) {
+  start(4, 2);
+  hosts_[0]->set_sending(true);
+  run_for(milliseconds(5));
+  expect_all_delivered();
+  const auto sent_on = [&](std::size_t lane) {
+    return hosts_[0]->nodes->node(lane).link(NodeId{2})->statistics().messages_sent;
+  };
+  const auto& programs = hosts_[0]->programs;  // at home on 1, 2 and 3
+  EXPECT_EQ(sent_on(0), programs[1].sent);
+  EXPECT_EQ(sent_on(1), programs[0].sent + programs[2].sent);
+  EXPECT_EQ(hosts_[0]->report().sum_of_loops().messages_crossed,
+            programs[1].sent + programs[2].sent);
+}
+
 TEST_F(NodeLanes, AProgramThatDoesNotReadHoldsUpItsMessagesAndLosesNone) {
   start();
   RecordingEndpoint halted;
   halted.busy = true;
   hosts_[1]->lanes().detach(0);
-  hosts_[1]->attach(0, halted);
+  hosts_[1]->lanes().attach(0, halted, 2);  // so lane 1 fills its inbox
+  ASSERT_EQ(hosts_[1]->lanes().bind(0, LaneHost::type_of(0), BindMode::kExclusive),
+            BindResult::kBound);
   BusyProgram& sender = hosts_[0]->programs[0];
-  sender.priorities = 1u << 1;  // by lane 1
+  sender.priorities = 1u << 1;
   sender.is_sending = true;
   run_for(milliseconds(200));
   EXPECT_LT(sender.ended(), sender.sent);
@@ -249,16 +281,35 @@ TEST_F(NodeLanes, AProgramThatDoesNotReadHoldsUpItsMessagesAndLosesNone) {
   hosts_[1]->lanes().detach(0);
 }
 
-// Seven programs send by lane 1, the last alone at its priority. Only that one's receiver reads.
-TEST_F(NodeLanes, ReceiversThatDoNotReadLeaveRoomInTheLane) {
-  start(2, 2);
+// Seven programs share a relay, the last alone at its priority. Only that one's receiver reads.
+TEST_F(NodeLanes, TheHomeLaneQueuesBehindTheBacklogOfAnother) {
+  start();
+  RecordingEndpoint slow;
+  slow.busy = true;
+  SpreadProgram spread{slow, hosts_[1]->lanes().lane(0), kLanes};
+  const auto deliver = [](Endpoint& lane, std::string_view text) {
+    const std::span<const std::byte> bytes = std::as_bytes(std::span(text));
+    EXPECT_EQ(lane.on_message({.from = NodeId{1}, .length = 1, .pieces = {&bytes, 1}}),
+              DeliverResult::kDelivered);
+    lane.publish();
+  };
+  deliver(*spread.on_lane(1), "a");
+  deliver(spread, "b");
+  deliver(*spread.on_lane(1), "c");
+  slow.busy = false;
+  EXPECT_TRUE(spread.drain());
+  EXPECT_EQ(slow.received, (std::vector<std::string>{"a", "b", "c"}));
+}
+
+TEST_F(NodeLanes, ReceiversThatDoNotReadLeaveRoomInTheRelay) {
+  start(2, 1);
   std::deque<BusyProgram> senders;
   std::deque<RecordingEndpoint> receivers;
   for (std::uint16_t index = 4; index < 11; ++index) {
     BusyProgram& sender = senders.emplace_back(NodeId{2}, index, LaneHost::type_of(index));
     sender.priorities = index == 10 ? 1u << 7 : index % 2 == 0 ? 0b0010'1010 : 0b0101'0100;
     sender.is_sending = index != 10;
-    hosts_[0]->attach(index, sender);
+    hosts_[0]->lanes().attach(index, sender, 1);
     hosts_[1]->attach(index, receivers.emplace_back());
     receivers.back().busy = index != 10;
   }
@@ -394,6 +445,7 @@ class NodeLanesWithReturns : public NodeLanes {
 
 TEST_F(NodeLanesWithReturns, AFlowWithALineStaysWhereItsGateIs) {
   hosts_[0]->lanes().first().set_trace(&trace_, true);
+  pass();
   ASSERT_EQ(send(0), SendResult::kAccepted);
   EXPECT_EQ(lanes_in_use(*cable_), std::set{1});
   run_for(seconds(1));

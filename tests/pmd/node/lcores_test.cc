@@ -16,7 +16,6 @@
 #include <thread>
 #include <vector>
 
-#include "dataplane/lanes/program_inbox.h"
 #include "dataplane/process/node_changes.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/file_descriptor.h"
@@ -100,11 +99,12 @@ ManyQueuePort port_at(std::size_t end, std::span<const std::unique_ptr<Segment>>
 struct LcoresCase {
   std::uint32_t lcores;
   std::size_t queues, shift;
+  std::uint32_t more = 0;  // lcores that only node 2 has
 };
 class Lcores : public ::testing::TestWithParam<LcoresCase> {};
 
 TEST_P(Lcores, KeepAllMessagesInOrderAndLoseNone) {
-  const auto [lcores, queues, shift] = GetParam();
+  const auto [lcores, queues, shift, more] = GetParam();
   // A thread that is preempted in the pool's ring holds up all others there.
   const BufferPool pool("lcores_test", 32'767, 1'500 + 64, 512);
   std::vector<std::unique_ptr<Segment>> wires;
@@ -117,7 +117,7 @@ TEST_P(Lcores, KeepAllMessagesInOrderAndLoseNone) {
   std::array<std::unique_ptr<RunningHost>, 2> hosts;
   for (Port& port : ports) ASSERT_TRUE(port.start().ok());
   for (std::uint16_t i = 0; i < 2; ++i) {
-    NodeConfig config = lanes_config(static_cast<std::uint16_t>(i + 1), lcores);
+    NodeConfig config = lanes_config(static_cast<std::uint16_t>(i + 1), lcores + i * more);
     config.limits.dead_after_ms = 60'000;  // the threads are many, the CPUs few
     hosts[i] = std::make_unique<RunningHost>(config, ports[i], pool);
   }
@@ -137,55 +137,11 @@ TEST_P(Lcores, KeepAllMessagesInOrderAndLoseNone) {
   EXPECT_EQ(hosts[0]->report().loop_count, lcores);
 }
 
-// A message in two frames, of which the caller keeps a reference each.
-struct LongMessage {
-  explicit LongMessage(rte_mempool* pool) {
-    for (std::size_t i = 0; i < 2; ++i) {
-      packets[i] = rte_pktmbuf_alloc(pool);
-      frames[i] = reinterpret_cast<std::uintptr_t>(packets[i]);
-      pieces[i] = {rte_pktmbuf_mtod(packets[i], const std::byte*), 100};
-    }
-  }
-  ~LongMessage() {
-    for (rte_mbuf* packet : packets) rte_pktmbuf_free(packet);
-  }
-  InboundMessage message() const {
-    return {NodeId{2}, MessageType{7}, Priority{1}, 200, pieces, frames.data()};
-  }
-
-  std::array<rte_mbuf*, 2> packets{};
-  std::array<std::uintptr_t, 2> frames{};
-  std::array<std::span<const std::byte>, 2> pieces;
-};
-
-TEST(ProgramInbox, AProgramThatDoesNotReadLeavesRoomForTheOthers) {
-  const BufferPool pool("inbox_test", 1'023, 1'500);
-  LongMessages long_messages(2);
-  RecordingEndpoint programs[2];
-  ProgramInbox idle(programs[0]), other(programs[1]);
-  const LongMessage sent(pool);
-  int taken = 0;
-  while (taken < 1'000 && idle.put(sent.message(), long_messages, 0) == DeliverResult::kDelivered) {
-    ++taken;
-  }
-  EXPECT_GT(taken, 1);
-  EXPECT_LT(taken, 1'000);
-  EXPECT_EQ(other.put(sent.message(), long_messages, 1), DeliverResult::kDelivered);
-
-  const std::array<std::span<const std::byte>, 1> payload{sent.pieces[0]};
-  const InboundBurst burst{NodeId{2}, MessageType{7}, Priority{1}, payload, sent.frames[0]};
-  std::uint32_t frames = 0;
-  while (frames < 1'000 && other.put(burst) == 1) ++frames;
-  EXPECT_GT(frames, 1u);
-  EXPECT_LE(frames, kInboxFrames) << "more than the memory plan has";
-  EXPECT_TRUE(other.drain());
-  EXPECT_EQ(programs[1].received.size(), frames + 1);
-  EXPECT_EQ(other.put(burst), 1u) << "there is room again";
-}
-
 INSTANTIATE_TEST_SUITE_P(OneQueue, Lcores,
                          ::testing::Values(LcoresCase{2, 1, 0}, LcoresCase{4, 1, 0},
                                            LcoresCase{16, 1, 0}));
+INSTANTIATE_TEST_SUITE_P(Unequal, Lcores,
+                         ::testing::Values(LcoresCase{1, 1, 0, 2}, LcoresCase{2, 2, 0, 2}));
 INSTANTIATE_TEST_SUITE_P(AQueueEach, Lcores,
                          ::testing::Values(LcoresCase{2, 2, 0}, LcoresCase{3, 3, 1},
                                            LcoresCase{4, 2, 0}));

@@ -9,6 +9,7 @@
 #include <string>
 #include <thread>
 
+#include "dataplane/loop/loop_loan.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/file_descriptor.h"
 
@@ -169,6 +170,29 @@ TEST(IdleLoopWithoutASignal, SleepsLongerBesideACpuBoundThread) {
     lcore.join();
   }).join();
   EXPECT_TRUE(sleeps_long);
+}
+
+TEST(LentLoop, AThreadThatPollsMakesThePassesAndTheLoopTakesOverWhenItStops) {
+  Member member;
+  LoopLoan loan;
+  Loop loop{{}};
+  loop.lend_through(loan);
+  ASSERT_TRUE(loop.add(member).ok());
+  std::thread lcore([&] { loop.run(); });
+  int passes = 0;
+  const auto pass = [&] {
+    loop.pass();
+    ++passes;
+  };
+  for (const Nanos end = monotonic_now() + kPatience; passes < 1'000 && monotonic_now() < end;) {
+    loan.try_pass(pass, [&] { loop.wake(); });
+  }
+  EXPECT_EQ(passes, 1'000);
+  std::thread::id polling;
+  EXPECT_TRUE(loop.call([&] { polling = std::this_thread::get_id(); }, kPatience));
+  EXPECT_EQ(polling, lcore.get_id());
+  loop.stop();
+  lcore.join();
 }
 
 // ThreadSanitizer sees it if a call meets a pass, or another call.

@@ -1,5 +1,5 @@
 host_tests = {
-  'application': ['application_test.cc'],
+  'application': ['application_test.cc', 'lane_rings_test.cc'],
   'client': ['client_attach_test.cc', 'client_fork_test.cc', 'client_test.cc',
              'client_wait_test.cc', 'local_test.cc', 'options_test.cc'],
   'control': ['control_test.cc'],

@@ -96,20 +96,28 @@ TEST(MemoryPlan, FurtherLanesAreCountedWhereLinksMayHaveThem) {
   const MemoryPlan without = plan_memory(config, cpus_on({0}));
   EXPECT_EQ(without.lane_bytes(), 0u);
   EXPECT_EQ(describe(without).find("lanes"), std::string::npos);
-  config.cpu.io_lcores = 9;
-  const MemoryPlan with = plan_memory(config, cpus_on({0}));
-  EXPECT_EQ(with.lane_bytes(), 8 * 2 * with.per_quiet_link);
+  config.dataplane.io_lcores = LcoreCount{};
+  const MemoryPlan with = plan_memory(config, cpus_on({0, 0, 0, 0}));
+  EXPECT_EQ(with.lane_bytes(), 6 * with.per_quiet_link + 4 * MemorySizes{}.relay);
   EXPECT_EQ(with.node_bytes(), without.node_bytes() + with.lane_bytes());
-  // 1,536 buffers without them, and a quarter of 512 for each of 16.
-  EXPECT_EQ(with.pools[0].buffers, 4'095u);
-  EXPECT_NE(describe(with).find("8 more a link"), std::string::npos) << describe(with);
+  EXPECT_GT(with.per_application, without.per_application + (12 << 20)) << "three more arenas";
+  EXPECT_NE(describe(with).find("3 more a link"), std::string::npos) << describe(with);
 }
 
-TEST(MemoryPlan, FullRingsBetweenLcoresLeaveBuffersForPorts) {
+TEST(MemoryPlan, TheFirstPoolCanReceiveForAllLanes) {
   NodeConfig config = node_with_peers(2);
-  config.limits.applications_max = 1;
-  // 4,224 buffers, of which 2,048 are in two rings of 512 an lcore.
-  EXPECT_EQ(plan_memory(config, cpus_on({0, 0})).pools[0].buffers, 8'191u);
+  config.dataplane.io_lcores = LcoreCount{};
+  const auto buffers = [&](std::size_t lane) {
+    return plan_memory(config, cpus_on({0, 0, 0})).pools.at(lane).buffers;
+  };
+  // Bursts, held frames, rings between lcores, and caches.
+  EXPECT_EQ(buffers(0), 128u + 1'536 + 1'024 + 288);
+  EXPECT_EQ(buffers(1), 128u + 512 + 512 + 288);
+  config.memory.buffers = 8'191;
+  EXPECT_NEAR(buffers(0) + buffers(1) + buffers(2), 8'190, 1) << "they divide a configured number";
+  config.memory.buffers = 4'095;
+  EXPECT_EQ(buffers(0), 4'095u) << "too few to divide";
+  EXPECT_EQ(plan_memory(config, cpus_on({0, 0, 0})).pools.size(), 1u);
 }
 
 TEST(MemoryPlan, BuffersAreSetAsideForNodesThatMayBeDiscovered) {
@@ -253,16 +261,20 @@ TEST(MemoryPlan, BuffersHoldWhatLinksAndLoopsKeep) {
   EXPECT_EQ(plan_memory(config, cpus_on({0})).pools[0].buffers, 511u) << "as configured";
 }
 
-TEST(MemoryPlan, OnePoolServesTheLoopsOfAllNumaNodes) {
-  const MemoryPlan plan = plan_memory(node_with_peers(1), cpus_on({1, 0, 1}));
-  ASSERT_EQ(plan.pools.size(), 1u);
-  EXPECT_EQ(plan.pools[0].numa_node, 1u);
-  EXPECT_EQ(plan.pools[0].buffers,
-            plan_memory(node_with_peers(1), cpus_on({0, 0, 0})).pools[0].buffers);
+TEST(MemoryPlan, EachLcoreHasAPoolOnItsNumaNodeOrAtTheCard) {
+  NodeConfig config = node_with_peers(1);
+  config.dataplane.io_lcores = LcoreCount{};
+  CpuPlan cpus = cpus_on({1, 0, 1});
+  const MemoryPlan plan = plan_memory(config, cpus);
+  ASSERT_EQ(plan.pools.size(), 3u);
+  EXPECT_EQ(plan.pools[1].numa_node, 0u);
   const auto demands = memory_demands(plan);
-  ASSERT_EQ(demands.size(), 1u);
+  ASSERT_EQ(demands.size(), 2u);
+  EXPECT_EQ(demands[0].numa_node, 1u);
   EXPECT_EQ(demands[0].bytes % kHugepageBytes, 0u);
-  EXPECT_GE(demands[0].bytes, plan.pools[0].bytes);
+  EXPECT_GE(demands[0].bytes, plan.pools[0].bytes + plan.pools[2].bytes);
+  cpus.cards = {{"0000:3b:00.0", 1}};
+  EXPECT_EQ(plan_memory(config, cpus).pools[1].numa_node, 1u);
 }
 
 TEST(MemoryPlan, ThePoolIsAtTheFirstCardAndEachDriverHasMemoryAtItsOwn) {

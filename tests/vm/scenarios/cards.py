@@ -60,7 +60,7 @@ def carries_a_vlan_with_udp_checksums(pair, cards):
 def runs_two_io_lcores(pair, cards, lcores=2):
     pair.start(cards, dataplane={"io_lcores": lcores})
     pair.exchange()
-    pair.send("--priority 2,3,4,5")
+    pair.send(lcore=lcores - 1)
     assert len(pair.one.ask("node show")["loops"]) == lcores
 
 
@@ -85,14 +85,11 @@ def rss_gives_each_lane_its_own_queue(pair, cards):
     pair.start(cards, dataplane={"io_lcores": 4})
     pair.exchange()
     ends = ((pair.one, "bytes_sent_total"), (pair.two, "bytes_received_total"))
-    seen = set()
-    for priority in (2, 3, 4, 5):
+    for lcore in range(4):
         before = [counts(*end) for end in ends]
-        pair.send(f"--priority {priority} --seed {priority}")
+        pair.send(f"--seed {lcore + 2}", lcore=lcore)
         sent, received = (busy_queue(*end, old) for end, old in zip(ends, before))
-        assert sent == received, (sent, received)
-        seen.add(sent)
-    assert seen == {0, 1, 2, 3}, seen
+        assert sent == received == lcore, (sent, received)
 
 
 def interrupts_wake_its_loop(pair, cards):

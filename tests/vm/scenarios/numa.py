@@ -1,8 +1,9 @@
 """Two NUMA nodes, with CPUs 0-1 and 2-3. The cards are on node 1."""
+import json
 import re
 
 import nodes
-from machine import Card
+from machine import Card, wait
 
 HARDWARE = """-smp 4,sockets=2,cores=2
     -object memory-backend-ram,id=m0,size=1536M -numa node,nodeid=0,cpus=0-1,memdev=m0
@@ -69,11 +70,34 @@ def the_plan_is_true_with_lcores_on_both_nodes(pair, mode):
     assert "every packet crosses over" in pair.one.findings("port 0")
 
 
+def four_lcores_keep_each_message_on_its_queue(pair):
+    """Two lcores are on each NUMA node. Four programs send at once, and four check every byte."""
+    set_hugepages(pair, 256, 256)
+    pair.start(pair.guest.cards, dataplane={"io_lcores": 4}, cpu={"io": [2, 3, 0, 1]})
+    pair.await_links()
+    for node in pair.nodes:
+        wait(lambda: node.ask("link show")["links"][0]["lanes"] == 4, "four lanes")
+    sinks = "for n in 0 1 2 3; do ringroad-gen sink --node 2 --verify full --type 1$$n\\0 & done"
+    pair.two.start_sink(f"sh -c '{sinks}; wait'")
+    wait(lambda: pair.guest.run("cat /tmp/sink.log").count("receives") == 4, "four sinks")
+    pair.guest.run("for n in 0 1 2 3; do RINGROAD_LCORE=$n ringroad-gen run --node 1 --to 2 "
+                   f"--type 1${{n}}0 {nodes.TRAFFIC} >/tmp/run$n & done; wait", seconds=300)
+    for lcore in range(4):
+        nodes.check_traffic(json.loads(pair.guest.run(f"cat /tmp/run{lcore}")))
+    wait(lambda: [queue["bytes_received_total"] > 500_000
+                  for queue in pair.two.ports()[0]["queues"]] == [True] * 4, "four busy queues")
+    for node in pair.nodes:
+        loops = node.ask("node show")["loops"]
+        assert not any(loop["messages_crossed_total"] for loop in loops), loops
+        assert sum(loop["packets_crossed_total"] for loop in loops) < 200, loops  # ARP
+
+
 def run(rig):
-    cards = [Card(model, "wire", bus="far") for model in ("e1000e", "virtio")]
+    cards = [Card(model, "wire", bus="far") for model in ("igb", "virtio")]
     pair = nodes.Pair(rig.boot(cards, hardware=HARDWARE))
     pair.bind(*cards)
     rig.case(lcores_and_buffers_are_on_the_node_of_the_card, pair)
+    rig.case(four_lcores_keep_each_message_on_its_queue, pair)
     rig.case(missing_hugepages_on_that_node_are_named, pair)
     for mode in ("huge", "none"):
         rig.case(the_plan_is_true_with_lcores_on_both_nodes, pair, mode, label=f"memory {mode}")

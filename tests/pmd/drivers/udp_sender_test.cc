@@ -1,0 +1,62 @@
+// The udp port's sender against the kernel's sockets, on loopback.
+#include <gtest/gtest.h>
+#include <poll.h>
+
+#include <memory>
+
+#include "dataplane/base/prng.h"
+#include "dataplane/net/socket_packets.h"
+#include "drivers/udp/sender.h"
+
+namespace ringroad::udp_port {
+namespace {
+
+// On a free port. Adds nothing if the host lacks that address.
+void add_socket(std::vector<Socket>& all, const IpAddress& address) {
+  SocketAddress name = socket_address({address, 0}, 0);
+  socklen_t size = sizeof name;
+  FileDescriptor descriptor{::socket(name.any.sa_family, SOCK_DGRAM, 0)};
+  if (::bind(descriptor.get(), &name.any, size) != 0) return;
+  ::getsockname(descriptor.get(), &name.any, &size);
+  all.push_back({std::move(descriptor), endpoint_of(name)});
+}
+
+std::vector<std::byte> next_datagram(const Socket& socket) {
+  pollfd readable{socket.descriptor.get(), POLLIN, 0};
+  std::vector<std::byte> bytes(2'000);
+  bytes.resize(::poll(&readable, 1, 60'000) == 1 ? ::read(readable.fd, bytes.data(), bytes.size())
+                                                 : 0);
+  return bytes;
+}
+
+// Headers overlap the payload before them, and their length changes with the family.
+TEST(UdpSender, AnyMixOfSizesAndFamiliesArrivesUnchanged) {
+  std::vector<Socket> sockets;
+  add_socket(sockets, Ipv4Address{INADDR_LOOPBACK});
+  add_socket(sockets, Ipv4Address{INADDR_LOOPBACK});
+  add_socket(sockets, std::bit_cast<IpAddress>(in6addr_loopback));
+  PortStatistics statistics;
+  const auto sender = std::make_unique<Sender>(sockets, statistics);
+  Prng prng{1};
+  for (std::uint64_t round = 1; round <= 200; ++round) {
+    std::vector<std::pair<const Socket*, std::vector<std::byte>>> sent;
+    const Socket* socket = &sockets.front();
+    for (std::size_t size = 1 + prng.below(1'400); sent.size() < 70;) {
+      if (prng.below(round) == 0) socket = &sockets[prng.below(sockets.size())];
+      if (prng.below(round) == 0) size = 1 + prng.below(prng.below(2) == 0 ? 70 : 1'400);
+      std::vector<std::byte>& payload = sent.emplace_back(socket, size).second;
+      for (std::byte& byte : payload) byte = static_cast<std::byte>(prng.below(256));
+      const std::span<std::byte> room = sender->claim();
+      const std::size_t at =
+          write_datagram_headers(room, {socket->local, socket->local, payload}, {});
+      std::ranges::copy(payload, room.subspan(at).begin());
+      sender->commit(at + size);
+    }
+    sender->flush();
+    for (const auto& [to, payload] : sent) ASSERT_EQ(next_datagram(*to), payload) << round;
+    EXPECT_EQ(statistics.packets_sent, round * sent.size());
+  }
+}
+
+}  // namespace
+}  // namespace ringroad::udp_port
