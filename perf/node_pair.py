@@ -6,7 +6,6 @@ processes, which give the link its secret. For `fabric_round_trip` two nodes, th
 applications share two CPUs and sleep when idle.
 """
 import contextlib
-import os
 import typing
 
 import measure

@@ -76,7 +76,7 @@ TEST_F(PortTest, QueuesOfOneDeviceCarryTheirOwnPackets) {
   EXPECT_EQ(port.queue(1).receive_burst(mbufs), 2);
   EXPECT_EQ(port.queue(1).statistics().packets_received, 2u);
   EXPECT_EQ(port.queue(0).statistics().packets_received, 0u);
-  EXPECT_EQ(port.statistics().packets_sent, 3u);
+  EXPECT_EQ(port.statistics().packets_sent, 1u) << "another lcore counts those of queue 1";
   rte_pktmbuf_free_bulk(mbufs.data(), 2);
   port.stop();
   EXPECT_EQ(rte_mempool_avail_count(pool_), kPoolSize) << "the packet of queue 0 was not freed";

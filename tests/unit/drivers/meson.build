@@ -7,7 +7,8 @@ foreach name : ['memif_transfer_test', 'memif_connect_test', 'memif_hostile_slav
     suite: 'unit', protocol: 'gtest', timeout: 120)
 endforeach
 
-test('card', executable('card_test', 'card_test.cc', 'card_checks_test.cc', 'interrupt_trust_test.cc',
+test('card', executable('card_test', 'card_test.cc', 'card_checks_test.cc',
+    'interrupt_trust_test.cc',
     dependencies: [cards_dep, gtest_dep, gmock_dep]),
   suite: 'unit', protocol: 'gtest', timeout: 60)
 test('vhost_socket',
