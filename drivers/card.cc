@@ -227,15 +227,6 @@ std::uint64_t card_speed(const Card& card, const std::string& root) {
   return speed;
 }
 
-bool has_vectors(const Card& card, const std::string& root) {
-  const std::string folder = folder_of(card.address, root) + "/msi_irqs/";
-  const auto is_msix = [&](const std::string& number) {
-    return read_attribute(folder + number).starts_with("msix");
-  };
-  return (card.driver == "vfio-pci" || card.is_bifurcated()) &&
-         std::ranges::any_of(names_in(folder), is_msix);
-}
-
 std::uint64_t card_speed_max(const Card& card, const std::string& root) {
   constexpr std::array<std::uint64_t, 7> kEthernets = {400, 200, 100, 50, 40, 25, 10};  // Gb/s
   const double most = pcie_bits_per_s(folder_of(card.address, root));

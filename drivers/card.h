@@ -76,10 +76,6 @@ std::uint64_t card_speed(const Card& card, const std::string& root = "");
 // The fastest Ethernet that its PCIe link keeps up with; 0: not known.
 std::uint64_t card_speed_max(const Card& card, const std::string& root = "");
 
-// Whether each queue of a probed card can get an interrupt of its own (MSI-X). A single one would
-// be taken from the card's link events.
-bool has_vectors(const Card& card, const std::string& root = "");
-
 // The address of the card under an interface; none when it is virtual.
 std::optional<std::string> card_under(const std::string& interface, const std::string& root = "");
 

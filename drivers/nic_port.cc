@@ -77,20 +77,20 @@ absl::StatusOr<std::unique_ptr<Port>> make_nic_port(const PortConfig& config, Ma
     device = Ethdev::absent(name, port_on(card), config.driver_arguments.value_or(""));
   }
   // Virtual cards leave the checksum to the receiver's driver, and filter no VLANs.
-  return EthdevPort::create(
-      *std::move(device), {.kind = "nic",
-                           .device = name,
-                           .mtu = config.mtu,
-                           .queues = queues,
-                           .is_card = true,
-                           .fill_udp_checksum = is_pci && config.udp_checksum.value_or(false),
-                           .mac = mac,
-                           .use_device_mac = !config.mac,
-                           .pool = pool,
-                           .vlan = is_pci ? config.vlan : std::nullopt,
-                           .absence = std::move(absence),
-                           .may_wait = may_wait,
-                           .wants_interrupts = is_pci && config.is_waited_on && has_vectors(card)});
+  return EthdevPort::create(*std::move(device),
+                            {.kind = "nic",
+                             .device = name,
+                             .mtu = config.mtu,
+                             .queues = queues,
+                             .is_card = true,
+                             .fill_udp_checksum = is_pci && config.udp_checksum.value_or(false),
+                             .mac = mac,
+                             .use_device_mac = !config.mac,
+                             .pool = pool,
+                             .vlan = is_pci ? config.vlan : std::nullopt,
+                             .absence = std::move(absence),
+                             .may_wait = may_wait,
+                             .wants_interrupts = config.is_waited_on && card.driver == "vfio-pci"});
 }
 
 }  // namespace ringroad

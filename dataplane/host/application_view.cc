@@ -163,7 +163,7 @@ void Application::disarm() { control().dataplane_asleep.value.store(0, std::memo
 
 void Application::violation(std::uint32_t weight) {
   std::atomic_ref{counters_.violations}.fetch_add(1, std::memory_order_relaxed);
-  if ((violations_ += weight) < kViolationsMax || !mark_broken()) return;
+  if (violations_.fetch_add(weight) + weight < kViolationsMax || !mark_broken()) return;
   publish_verdict(Verdict::kGarbage);
   // An eventfd of ours alone: one write cannot block.
   ::eventfd_write(config_.notice, 1);
