@@ -109,7 +109,7 @@ absl::Status Session::build_memory(std::uint8_t ring_size_log2, std::uint64_t qu
   absl::StatusOr<Region> region = Region::create(queues * queue_bytes);
   if (!region.ok()) return region.status();
   regions_->push_back(*std::move(region));
-  for (std::uint16_t index = 0; index < queues; ++index) {
+  for (std::uint16_t index = 0; index < static_cast<std::uint16_t>(queues); ++index) {
     layout.base = static_cast<std::uint32_t>(index * queue_bytes);
     RingPair& pair = add_pair();
     pair.rings.attach_as_slave(regions_->front(), layout);
