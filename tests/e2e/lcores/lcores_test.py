@@ -121,6 +121,9 @@ def test_a_halted_program_delays_no_other_and_loses_nothing(scene):
 
 
 def test_a_delivered_message_is_never_overtaken_by_another_lane(scene):
+    with open(scene.program(programs.DATAPLANE), "rb") as file:
+        if b"__tsan_init" in file.read():
+            raise harness.Skip("a sanitizer of threads keeps Python from loading the library")
     nodes = Nodes(scene, 3, 3)
     scene.offer_python_client()
     run = scene.run(*scene.python(), f"{HERE}/relay_race.py", *nodes.configs.values(), seconds=200)
