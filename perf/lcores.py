@@ -114,7 +114,7 @@ def balance(context: Context) -> float:
 
 
 def cost(context: Context, lcores: int) -> float:
-    sending, receiving = map(sum, run(context, lcores).busy_ns)
+    sending, receiving = (sum(node) for node in run(context, lcores).busy_ns)
     notes = context.baseline_notes if lcores == 1 else context.notes
     notes["lcores.cost"] = f"with {lcores}: {sending:.0f} ns to send, {receiving:.0f} ns to receive"
     return float(sending + receiving)
