@@ -1,5 +1,6 @@
 // balance_choice: what a choice of load_balancer.h costs, through the library as a program calls
-// it. The table is written here, for a node that is not there. Turns of a few milliseconds follow
+// it. The table is written here, for a node that is not there. Google Benchmark times one thread.
+// With several, turns of a few milliseconds follow
 // each other: in one all threads choose, and then each is alone. Prints one JSON object: the median
 // nanoseconds a choice, of the thread that the others slow most, and what it takes alone.
 // `busiest` is from busiest_share().
@@ -20,6 +21,7 @@
 #include "control/core/balance_tables.h"
 #include "dataplane/client/load_balancer.h"
 #include "perf/dataplane_child.h"
+#include "perf/microbenchmark.h"
 
 namespace {
 
@@ -54,18 +56,22 @@ void write_table(const std::string& path, std::size_t nodes) {
   ::munmap(at, sizeof(BalanceTable));
 }
 
+void choose_some(int algorithm, std::uint64_t& choices) {
+  char key[16] = {};
+  for (int i = 0; i < kChoicesAtOnce; ++i) {
+    const std::uint64_t session = choices + static_cast<std::uint64_t>(i);
+    std::memcpy(key, &session, sizeof session);
+    if (load_balancer_select_node(algorithm, key, sizeof key) == 0) fail_call("a choice");
+  }
+  choices += kChoicesAtOnce;
+}
+
 // Returns nanoseconds a choice.
 double choose_until(Nanos end, int algorithm) {
-  char key[16] = {};
   std::uint64_t choices = 0;
   const Nanos begin = read_clock(CLOCK_THREAD_CPUTIME_ID);
   do {
-    for (int i = 0; i < kChoicesAtOnce; ++i) {
-      const std::uint64_t session = choices + static_cast<std::uint64_t>(i);
-      std::memcpy(key, &session, sizeof session);
-      if (load_balancer_select_node(algorithm, key, sizeof key) == 0) fail_call("a choice");
-    }
-    choices += kChoicesAtOnce;
+    choose_some(algorithm, choices);
   } while (monotonic_now() < end);
   const Nanos took = read_clock(CLOCK_THREAD_CPUTIME_ID) - begin;
   return static_cast<double>(took.count) / static_cast<double>(choices);
@@ -137,6 +143,14 @@ int main(int argc, char** argv) {
     load_balancer_report_request_result(node, true, 1'000'000);
   }
   const double busiest = busiest_share(algorithm, nodes);
+  if (cpus.size() == 1) {
+    perf::pin_to(cpus[0]);
+    std::uint64_t choices = 0;
+    const auto cost = perf::microbenchmark(run_seconds, [&] { choose_some(algorithm, choices); });
+    const double ns = cost.cpu_seconds * 1e9 / kChoicesAtOnce;
+    perf::print_result({{"busiest", busiest}, {"value", ns}, {"alone", ns}});
+    return 0;
+  }
   std::vector<Times> times(cpus.size());
   std::vector<std::thread> threads;
   const Nanos begin = monotonic_now();

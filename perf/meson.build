@@ -4,9 +4,9 @@ micro_dep = [cli11_dep, dependency('benchmark', include_type: 'system')]
 perf_programs = []
 perf_programs += executable('frame_build', 'frame_build.cc',
   dependencies: [core_dep, kernels_dep, aead_dep, micro_dep])
-perf_programs += executable('null_tx', 'null_tx.cc', dependencies: [runtime_dep, cli11_dep])
+perf_programs += executable('null_tx', 'null_tx.cc', dependencies: [runtime_dep, micro_dep])
 single_message_exe = executable('single_message', 'single_message.cc',
-  dependencies: [runtime_dep, cli11_dep])
+  dependencies: [runtime_dep, micro_dep])
 perf_programs += single_message_exe
 # The same, but its nodes never look for a trace. These libraries are linked in whole, so that
 # nothing is taken from the usual ones.
@@ -16,7 +16,7 @@ untraced_dataplane_lib = static_library('untraced_dataplane', node_sources,
   cpp_args: '-DRINGROAD_UNTRACED', override_options: hot_options, dependencies: node_deps)
 perf_programs += executable('untraced_pair',
   objects: single_message_exe.extract_all_objects(recursive: false),
-  link_whole: [untraced_core_lib, untraced_dataplane_lib], dependencies: [runtime_dep, cli11_dep])
+  link_whole: [untraced_core_lib, untraced_dataplane_lib], dependencies: [runtime_dep, micro_dep])
 perf_programs += executable('api_loop', 'api_loop.cc', dependencies: [client_dep, cli11_dep])
 perf_programs += executable('api_calls', 'api_calls.cc', dependencies: [client_dep, cli11_dep])
 perf_programs += executable('agent_load', 'agent_load.cc',
@@ -29,14 +29,12 @@ perf_programs += executable('local_pair', 'local_pair.cc', cpp_args: aligned_loo
   dependencies: [client_dep, cli11_dep])
 perf_programs += executable('log_append', 'log_append.cc',
   dependencies: [consensus_log_dep, consensus_stream_dep, cli11_dep])
-perf_programs += executable('machine_apply', 'machine_apply.cc', '../tests/sim/operator_new.cc',
-  dependencies: [consensus_machine_dep, cli11_dep])
 perf_programs += executable('embedded_leader', 'embedded_leader.cc',
   dependencies: [consensus_lcore_dep, gen_consensus_dep, heap_dep, cli11_dep])
 perf_programs += executable('raft_step', 'raft_step.cc', '../tests/sim/operator_new.cc',
   dependencies: [consensus_core_dep, micro_dep])
 perf_programs += executable('balance_choice', 'balance_choice.cc',
-  dependencies: [client_dep, control_core_dep, system_dep, threads_dep, cli11_dep])
+  dependencies: [client_dep, control_core_dep, system_dep, threads_dep, micro_dep])
 subdir('baselines')
 subdir('programs')
 perf_programs += executable('handshake', 'handshake.cc', dependencies: [control_tls_dep, micro_dep])

@@ -11,7 +11,7 @@
 
 #include "dataplane/net/stack.h"
 #include "dataplane/process/runtime.h"
-#include "perf/program.h"
+#include "perf/microbenchmark.h"
 
 namespace {
 
@@ -74,8 +74,9 @@ int main(int argc, char** argv) {
   if (!resolve(stack, to, monotonic_now())) return perf::fail("the neighbour was not learnt");
   const std::size_t payload_bytes = packet_bytes - Stack::kHeadroomBytes;
   std::array<rte_mbuf*, kBurst> burst;
-  std::uint64_t sent = 0, sequence = 0;
-  const double took = perf::run_for(run_seconds, [&] {
+  std::uint64_t sent = 0, sequence = 0, calls = 0;
+  const perf::Cost cost = perf::microbenchmark(run_seconds, [&] {
+    ++calls;
     const Nanos now = monotonic_now();
     for (int i = 0; i < 64; ++i) {
       if (rte_pktmbuf_alloc_bulk(pool, burst.data(), kBurst) != 0) break;
@@ -92,6 +93,7 @@ int main(int argc, char** argv) {
       for (std::uint16_t k = taken; k < kBurst; ++k) rte_pktmbuf_free(burst[k]);
     }
   });
-  perf::print_result({{"value", static_cast<double>(sent) / took}});
+  perf::print_result(
+      {{"value", static_cast<double>(sent) / static_cast<double>(calls) / cost.seconds}});
   return 0;
 }

@@ -12,7 +12,7 @@
 
 #include "dataplane/node/node.h"
 #include "drivers/segment.h"
-#include "perf/program.h"
+#include "perf/microbenchmark.h"
 #include "tests/pmd/eal_start.h"
 
 namespace {
@@ -119,10 +119,13 @@ int main(int argc, char** argv) {
   if (receiver.received == 0) return perf::fail("no message has arrived");
 
   const std::uint64_t before = receiver.received;
-  const double took = perf::run_for(run_seconds, [&] {
+  double calls = 0;
+  const perf::Cost cost = perf::microbenchmark(run_seconds, [&] {
+    ++calls;
     for (int i = 0; i < 64; ++i) pass();
   });
-  perf::print_result({{"value", static_cast<double>(receiver.received - before) / took}});
+  perf::print_result(
+      {{"value", static_cast<double>(receiver.received - before) / calls / cost.seconds}});
   for (auto& node : nodes) node.reset();
   return 0;
 }
