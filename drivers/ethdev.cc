@@ -158,9 +158,9 @@ absl::StatusOr<std::unique_ptr<Ethdev>> Ethdev::make_virtual(const std::string& 
   const auto lock = lock_buses();
   std::string name = free_name(driver);
   if (!has_driver(name)) {
-    return absl::FailedPreconditionError(absl::StrCat("the installed DPDK has no driver ", driver,
-                                                      "; install it (", Advice().install_drivers(),
-                                                      "), or choose another kind of port"));
+    return absl::FailedPreconditionError(
+        absl::StrCat("the installed DPDK has no driver ", driver, "; install it (",
+                     Advice().install_driver(driver), "), or choose another kind of port"));
   }
   const int error = rte_vdev_init(name.c_str(), arguments.c_str());
   std::uint16_t id = 0;

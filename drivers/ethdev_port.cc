@@ -1,3 +1,4 @@
+// A long file: a first start, a restart and a replaced device share each step of the set-up.
 #include "drivers/ethdev_port.h"
 
 #include <rte_errno.h>

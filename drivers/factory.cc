@@ -11,6 +11,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "dataplane/system/advice.h"
+#include "dataplane/system/open_file.h"
+#include "drivers/capture_file.h"
 #include "drivers/card.h"
 #include "drivers/ethdev.h"
 #include "drivers/ethdev_port.h"
@@ -88,10 +90,16 @@ absl::Status check_files(const PortConfig& config) {
     return absl::InvalidArgumentError(
         "port pcap: it has no file; set its read_file, its write_file, or both");
   }
-  if (!config.read_file || ::access(config.read_file->c_str(), R_OK) == 0) return absl::OkStatus();
-  return absl::NotFoundError(absl::StrCat("port pcap: read_file \"", *config.read_file,
-                                          "\": ", std::strerror(errno),
-                                          "; name a capture that this user may read"));
+  if (config.write_file && *config.write_file != "/dev/null") {
+    if (const auto fault = file_type_fault(*config.write_file, Pipes::kRefused); !fault.empty()) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("port pcap: write_file \"", *config.write_file, "\": ", fault));
+    }
+  }
+  if (!config.read_file) return absl::OkStatus();
+  const absl::Status status = check_capture_file(*config.read_file);
+  return {status.code(),
+          absl::StrCat("port pcap: read_file \"", *config.read_file, "\": ", status.message())};
 }
 
 // net_pcap receives nothing without the one, and swallows what is sent without the other.

@@ -8,7 +8,7 @@ memif_dep = declare_dependency(link_with: memif_lib,
 
 # Network cards as the kernel shows them, and the sockets of virtual ones, without DPDK.
 cards_lib = static_library('cards', 'card.cc', 'card_checks.cc', 'kernel_interface.cc',
-  'vhost_socket.cc',
+  'capture_file.cc', 'vhost_socket.cc',
   dependencies: [system_dep, absl_status_dep])
 cards_dep = declare_dependency(link_with: cards_lib, dependencies: [system_dep, absl_status_dep])
 

@@ -8,13 +8,13 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "dataplane/base/edited_text.h"
 #include "dataplane/base/hex.h"
 
 namespace ringroad::byzantine {
 namespace {
 
 constexpr char kFormat[] = "ringroad-byzantine";
-constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 constexpr std::uint64_t kWindowSlotsMax = 1'024;
 constexpr std::uint64_t kCheckpointBytesMin = 4'096, kCheckpointBytesMax = 128 << 20;
 
@@ -81,13 +81,11 @@ std::string text_of(const Founding& founding) {
 }
 
 absl::StatusOr<Founding> read_founding(std::string_view text) {
-  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
   Founding founding;
   std::set<std::string> seen;
   std::size_t number = 0;
-  const bool has_feeds = text.find('\n') != std::string_view::npos;
-  const absl::string_view whole(text.data(), text.size());
-  for (const absl::string_view line : absl::StrSplit(whole, has_feeds ? '\n' : '\r')) {
+  const std::string whole = normalized_text(text);
+  for (const absl::string_view line : absl::StrSplit(whole, '\n')) {
     ++number;
     const std::vector<std::string> words =
         absl::StrSplit(line, absl::ByAnyChar(" \t\r"), absl::SkipEmpty());

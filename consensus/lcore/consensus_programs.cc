@@ -28,10 +28,11 @@ Share ConsensusLcore::share_of(const ProgramRequest& request) {
     }
   }
   // A program of another user may claim what it likes.
-  if (!program.is_owner) return Share::kPrograms;
   const std::uint8_t flags = request.header.flags;
-  if ((flags & host::kOfService) != 0) return Share::kServices;
-  return (flags & host::kOfOperator) != 0 ? Share::kOperators : Share::kPrograms;
+  if (program.is_owner && (flags & host::kOfService) != 0) return Share::kServices;
+  if (program.is_owner && (flags & host::kOfOperator) != 0) return Share::kOperators;
+  // The library sets this flag only for agents, also in earlier releases.
+  return (flags & host::kGoesOn) != 0 ? Share::kAgents : Share::kPrograms;
 }
 
 bool ConsensusLcore::is_denied(const ProgramRequest& request) {

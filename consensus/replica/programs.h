@@ -32,8 +32,9 @@ struct Program {
 // Whose request it is. The next one may use what the one before may not.
 enum class Share : std::uint8_t {
   kPrograms = 0,
-  kOperators = 1,  // sessions, too
-  kServices = 2,   // all of it
+  kAgents = 1,     // the lease of an agent. Only this share and the last one may use that reserve
+  kOperators = 2,  // sessions, too
+  kServices = 3,   // all of it
 };
 
 class Programs {

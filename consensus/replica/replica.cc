@@ -138,12 +138,8 @@ ConsensusCounts Replica::shared_counts(bool is_member) const {
   counts.flush_time = vitals_.flush_time();
   counts.is_disk_slow = vitals_.is_disk_slow();
   const machine::State& state = machine_->state();
-  const machine::KeyTable& keys = state.registry.keys();
-  counts.keys = {keys.map().size(), state.limits.keys_max};
-  counts.key_bytes = {keys.bytes(), state.limits.registry_bytes_max};
-  counts.leases = {state.registry.leases().size(), state.limits.leases_max};
-  counts.sessions = {state.sessions.size(), state.limits.sessions_max};
-  counts.program_log_bytes = {state.log.bytes(), state.limits.log_bytes_max};
+  count_room(state, counts);
+  counts.members = all_members().bits();
   if (is_member && !is_stopped()) counts.streams = keeper_.counts(state.streams, now_);
   for (std::size_t id = 1; id <= kNodesMax; ++id) {
     if (now_ < other_mode_until_[id]) counts.of_other_mode |= std::uint64_t{1} << (id - 1);

@@ -5,6 +5,7 @@
 #include "absl/container/btree_map.h"
 #include "absl/strings/str_cat.h"
 #include "consensus/machine/holder.h"
+#include "dataplane/base/agent_names.h"
 #include "dataplane/base/text_bytes.h"
 
 namespace ringroad::consensus {
@@ -22,6 +23,22 @@ constexpr std::uint64_t kSessionsPart = 8;
 constexpr std::uint64_t kLeasesPart = 16;
 constexpr std::uint64_t kKeysPart = 64;
 constexpr std::uint64_t kBytesPart = 32;
+
+// Below the services' part, a further one is left to agents: their leases, names and patterns.
+constexpr std::uint64_t kAgentsPart = 64, kAgentsLeasesPart = 16;
+constexpr std::size_t kAgentValueBytesMax = 512;
+
+constexpr std::uint64_t left_by_agents(std::uint64_t limit, std::uint64_t part) {
+  return left_to_programs(limit, part) -
+         limit / (part == kLeasesPart ? kAgentsLeasesPart : kAgentsPart);
+}
+
+bool is_of_agent(const machine::Request& request, Share share) {
+  if (request.kind == Kind::kGrantLease) return share == Share::kAgents;
+  const std::string_view key = text_in(request.key);
+  return request.lease != machine::kNoLease && request.value.size() <= kAgentValueBytesMax &&
+         (key.starts_with(kAgentKeys) || key.starts_with(kAgentLeaders));
+}
 
 bool writes_value(const machine::Request& request) {
   return request.kind == Kind::kPut || request.kind == Kind::kPutWhile ||
@@ -69,8 +86,10 @@ std::uint64_t growth_of(const machine::State& state, const machine::Request& req
 Limit limit_met(const machine::State& state, const machine::Request& request, Share share,
                 std::uint64_t growth) {
   const machine::Limits& limits = state.limits;
-  const auto room = [share](std::uint64_t limit, std::uint64_t part, Share needed) {
-    return share >= needed ? limit : left_to_programs(limit, part);
+  const auto room = [&](std::uint64_t limit, std::uint64_t part, Share needed) {
+    if (share >= needed) return limit;
+    const bool has_agents_part = needed == Share::kOperators || is_of_agent(request, share);
+    return has_agents_part ? left_to_programs(limit, part) : left_by_agents(limit, part);
   };
   if (request.kind == Kind::kOpenSession) {
     const auto most = room(limits.sessions_max, kSessionsPart, Share::kOperators);
@@ -96,6 +115,24 @@ Limit limit_met(const machine::State& state, const machine::Request& request, Sh
   return registry.keys().bytes() + growth + own > bytes_most ? Limit::kBytes : Limit::kNone;
 }
 
+void count_room(const machine::State& state, ConsensusCounts& counts) {
+  const machine::Limits& limits = state.limits;
+  const machine::KeyTable& keys = state.registry.keys();
+  const auto room = [](std::uint64_t used, std::uint64_t most, std::uint64_t part) {
+    return ConsensusCounts::Room{used, most, used >= left_by_agents(most, part)};
+  };
+  counts.keys = room(keys.map().size(), limits.keys_max, kKeysPart);
+  counts.leases = room(state.registry.leases().size(), limits.leases_max, kLeasesPart);
+  // Full as soon as the largest value would be refused.
+  const std::uint64_t bytes_max = limits.registry_bytes_max;
+  const std::uint64_t slack = std::min<std::uint64_t>(machine::kValueBytesMax, bytes_max / 16);
+  counts.key_bytes = {keys.bytes(), bytes_max,
+                      keys.bytes() + slack > left_by_agents(bytes_max, kBytesPart)};
+  counts.sessions = {state.sessions.size(), limits.sessions_max,
+                     state.sessions.size() >= left_to_programs(limits.sessions_max, kSessionsPart)};
+  counts.program_log_bytes = {state.log.bytes(), limits.log_bytes_max};
+}
+
 std::string describe(Limit limit, const machine::State& state, machine::LeaseId lease,
                      const Programs& programs) {
   const machine::Limits& limits = state.limits;
@@ -108,7 +145,7 @@ std::string describe(Limit limit, const machine::State& state, machine::LeaseId 
                           "; next: ringroad registry session list");
     case Limit::kLeases:
       return absl::StrCat("the cluster has ", registry.leases().size(), " leases of at most ",
-                          limits.leases_max, ", some of them left to services",
+                          limits.leases_max, ", some of them left to services and agents",
                           most_of(registry.leases().map(), programs),
                           "; next: ringroad registry lease list");
     case Limit::kLeaseKeys:
@@ -117,11 +154,11 @@ std::string describe(Limit limit, const machine::State& state, machine::LeaseId 
     case Limit::kKeys:
       return absl::StrCat("the registry has ", registry.keys().map().size(), " keys of at most ",
                           limits.keys_max,
-                          ", some of them left to services; mend: delete some of them");
+                          ", some of them left to services and agents; mend: delete some of them");
     case Limit::kBytes:
       return absl::StrCat("the registry's keys and values take ", registry.keys().bytes(),
                           " bytes of at most ", limits.registry_bytes_max,
-                          ", some of them left to services; mend: delete some of them");
+                          ", some of them left to services and agents; mend: delete some of them");
     case Limit::kNone:
       break;
   }

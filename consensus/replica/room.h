@@ -2,8 +2,8 @@
 // none.
 //
 // All nodes refuse the same requests beyond the limits (machine/bounds.h). Below them, each node
-// leaves a share to the cluster's own services, so that no program can keep them out. Writes of
-// several nodes at once may take a little of that share.
+// leaves a share to the cluster's own services and one to agents, so that no program can keep them
+// out. Writes of several nodes at once may take a little of that share.
 #pragma once
 
 #include <cstdint>
@@ -11,6 +11,7 @@
 
 #include "consensus/machine/state.h"
 #include "consensus/replica/programs.h"
+#include "dataplane/core/consensus_counts.h"
 
 namespace ringroad::consensus {
 
@@ -23,6 +24,9 @@ std::uint64_t growth_of(const machine::State& state, const machine::Request& req
 // The limit that the request would exceed, while others that are under way add `growth` bytes.
 Limit limit_met(const machine::State& state, const machine::Request& request, Share share,
                 std::uint64_t growth);
+
+// Fills in the use of each limit.
+void count_room(const machine::State& state, ConsensusCounts& counts);
 
 // How much of it there is, who has most of it, and what helps. `lease` is the request's.
 std::string describe(Limit limit, const machine::State& state, machine::LeaseId lease,

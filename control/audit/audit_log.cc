@@ -13,6 +13,7 @@
 
 #include "control/tls/sha256.h"
 #include "dataplane/system/clock.h"
+#include "dataplane/system/open_file.h"
 #include "dataplane/system/text.h"
 
 namespace ringroad::control {
@@ -76,14 +77,16 @@ bool AuditLog::is_moved() const {
 }
 
 absl::Status AuditLog::open() {
+  if (const std::string fault = file_type_fault(path_, Pipes::kRefused); !fault.empty()) {
+    file_.reset();
+    return absl::FailedPreconditionError("it " + fault);
+  }
   file_.reset(::open(path_.c_str(), O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC, 0600));
   if (!file_.valid()) return failure("it cannot be opened");
   struct stat facts{};
   absl::Status status;
   if (::fstat(file_.get(), &facts) != 0) {
     status = failure("it cannot be read");
-  } else if (!S_ISREG(facts.st_mode)) {
-    status = absl::FailedPreconditionError("it is no ordinary file");
   } else if (::flock(file_.get(), LOCK_EX | LOCK_NB) != 0) {
     status = absl::FailedPreconditionError("another process writes it");
   } else {

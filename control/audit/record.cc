@@ -8,6 +8,7 @@
 #include "absl/time/time.h"
 #include "control/tls/sha256.h"
 #include "dataplane/base/limits.h"
+#include "dataplane/system/file.h"
 #include "dataplane/system/file_descriptor.h"
 #include "dataplane/system/text.h"
 
@@ -63,11 +64,11 @@ std::optional<AuditRecord> read_audit_record(std::string_view line) {
 
 absl::Status for_each_line(const std::string& path,
                            const std::function<bool(std::string_view, bool)>& take) {
-  const FileDescriptor file{::open(path.c_str(), O_RDONLY | O_CLOEXEC)};
-  if (!file.valid()) return absl::ErrnoToStatus(errno, to_absl(printable(path)));
+  const auto file = open_named_file(path, O_RDONLY, Pipes::kAllowed);
+  if (!file.ok()) return file.status();
   std::string text, chunk(64 * 1024, '\0');
   while (true) {
-    const ssize_t got = ::read(file.get(), chunk.data(), chunk.size());
+    const ssize_t got = ::read(file->get(), chunk.data(), chunk.size());
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) return absl::ErrnoToStatus(errno, to_absl(printable(path)));
     if (got == 0) break;

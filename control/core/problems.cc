@@ -155,6 +155,21 @@ class Finder {
     trouble(self, local_.consensus);
     streams(self, local_.streams);
     find_members(self);
+    find_full_limits(self);
+  }
+
+  void find_full_limits(NodeId self) {
+    const auto check = [&](const ConsensusCounts::Room& room, const char* unit, const char* next) {
+      if (!room.is_full) return;
+      add(kWarning, kNode, self, kNoNode,
+          absl::StrCat("the registry has reached its limit of ", unit, ": ", room.used, " of ",
+                       room.most, " are used and the rest is reserved, so programs get no more"),
+          {at_node(next, self)});
+    };
+    check(local_.keys, "keys", "registry list");
+    check(local_.key_bytes, "bytes", "registry list");
+    check(local_.leases, "leases", "registry lease list");
+    check(local_.sessions, "sessions", "registry session list");
   }
 
   void find_other_mode(NodeId self) {
@@ -463,6 +478,7 @@ class Finder {
 
   // Each is sent again: the link works, and is slower than it could be.
   void loses(NodeId node, NodeId peer, const LossWindow::Counts& loss) {
+    if (has_unread(peer)) return;  // it refuses frames for that program, which is named itself
     if (!loss.loses_much()) return resends(node, peer, loss);
     add(kWarning, kLink, node, peer,
         absl::StrFormat("link to node %d loses %.1f %% of its frames (%d of %d in %d s), and sends "
@@ -489,6 +505,9 @@ class Finder {
   }
 
   void loses_somewhere(NodeId node) {
+    for (const NodeEntry& peer : table_.nodes()) {
+      if (peer.node != node && has_unread(peer.node)) return;
+    }
     add(kWarning, kNode, node, kNoNode,
         "one of its links loses much of what it sends, and sends it again",
         {at_node("link show", node), at_node("port show", node)});

@@ -106,6 +106,7 @@ struct LocalFacts {
   bool consensus_stopped = false, consensus_wants_room = false;
   int leaderless_looks = 0;  // in a row, a second apart, at which nobody led
   ConsensusTrouble consensus;
+  ConsensusCounts::Room keys, key_bytes, leases, sessions;
   StreamHealth streams;
   // Each member learns all evidence itself, so nobody tells of it.
   ConsensusCounts::Byzantine byzantine;

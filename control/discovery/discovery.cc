@@ -24,7 +24,7 @@ namespace {
 constexpr std::uint32_t kAskingBeacons = 3, kBeaconsBetweenRounds = 4;
 constexpr std::size_t kPassedOnMost = 32;
 constexpr Nanos kPassedOnYoungerThan = seconds(240);  // older ones would not be believed
-constexpr Nanos kFileInterval = seconds(5);
+constexpr Nanos kFileInterval = seconds(1);
 constexpr Nanos kAnswersWithin = seconds(15);  // several are asked for
 constexpr int kFoundLinesMax = 16;  // in the log of one second: anybody can make up nodes
 constexpr Nanos kFamilyPatience = seconds(60);  // twice the longest interval of beacons
@@ -386,16 +386,17 @@ void Discovery::on_attached(Nanos now) {
   tell(now);
 }
 
-void Discovery::tick(Nanos now, std::span<const PeerLink> links) {
+void Discovery::tick(Nanos now, std::span<const PeerLink> links, std::uint64_t kept) {
   if (!is_on()) return;
   found_ = 0;
   dns_.tick(now);
   if (times_.is_due(now)) tell(now);
   std::uint64_t links_up = 0;
   for (const PeerLink& link : links) links_up |= node_bit(link.peer);
-  has_links_ = !links.empty();
+  is_content_ = !links.empty() || kept == node_bit(config_.local_node.node_id);
   const bool has_moved = book_.note_links(links, now);
-  const bool has_forgotten = book_.forget(seconds(config_.discovery.forget_after_s), links_up, now);
+  const bool has_forgotten =
+      book_.forget(seconds(config_.discovery.forget_after_s), links_up | kept, now);
   if (has_moved || has_forgotten) on_news();
   if (!is_file_old_ || now < next_file_) return;
   is_file_old_ = false;
@@ -426,7 +427,7 @@ const DiscoveredPeer* Discovery::find(NodeId node) const {
 // One of them must answer, unless others are known. Empty: nothing is wrong.
 std::string Discovery::silence_of_addresses(Nanos now) const {
   constexpr std::size_t kShown = 4;
-  const bool is_alone = book_.peers().empty() && !has_links_;
+  const bool is_alone = book_.peers().empty() && !is_content_;
   if (!is_alone || !asked_ || now - *asked_ < kAnswersWithin) return "";
   std::vector<std::string> texts;
   for (const IpAddress& address : listed_addresses()) {

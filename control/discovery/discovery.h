@@ -55,8 +55,9 @@ class Discovery {
   void set_config(const NodeConfig& config);
   // A dataplane is attached anew.
   void on_attached(Nanos now);
-  // Once a second while a dataplane runs, with all links that are up.
-  void tick(Nanos now, std::span<const PeerLink> links);
+  // Once a second while a dataplane runs, with all links that are up. Nodes in the mask `kept` are
+  // not forgotten.
+  void tick(Nanos now, std::span<const PeerLink> links, std::uint64_t kept = 0);
   void on_datagram(const IpAddress& from, std::span<const std::byte> datagram, Nanos now);
   // Asks whether a machine there runs as this same node. If so, duplicates() has it after two
   // answers.
@@ -114,7 +115,7 @@ class Discovery {
   int found_ = 0;              // nodes, since the last tick
   std::string signing_fault_;
   std::optional<Nanos> asked_;  // when a listed address was asked first
-  bool has_links_ = false;
+  bool is_content_ = false;     // it has links, or is the only member
   bool is_file_old_ = false;
   Nanos next_file_;
 };

@@ -1,4 +1,9 @@
-// The first certificate of a new machine: an invitation, and its use.
+// The first certificate of a new machine: an invitation, and its use. A new member is then
+// added to consensus by the same secret.
+#include <bit>
+#include <cstdlib>
+#include "absl/strings/str_cat.h"
+#include "control/core/partition.h"
 #include "control/methods/method.h"
 #include "dataplane/system/clock.h"
 
@@ -7,11 +12,26 @@ namespace {
 
 using Json = nlohmann::json;
 
+// Well within what beacons and certificates tolerate, also between two later members.
+constexpr std::int64_t kClockOffsetSecondsMax = 120;
+
+std::uint64_t members_of(const MethodParts& parts) {
+  return parts.state.is_live() ? parts.state.report().consensus.members : 0;
+}
+
+bool has_link(const MethodParts& parts, NodeId node) {
+  const NodeReport::LinkRow* const link = parts.state.find_link(node);
+  return link != nullptr && link->state == LinkState::kUp;
+}
+
 Issuer issuer_of(const MethodParts& parts) {
   const NodeConfig& config = parts.state.config();
+  std::uint64_t taken = node_bit(config.local_node.node_id) | members_of(parts);
+  for (const PeerConfig& peer : config.cluster_nodes) taken |= node_bit(peer.node_id);
   return {.directory = config.security.tls_issuer,
           .cluster = config.cluster_name,
-          .own = config.security.tls_directory};
+          .own = config.security.tls_directory,
+          .taken = taken};
 }
 
 RpcResult invite(MethodParts& parts, const Json& params) {
@@ -20,8 +40,16 @@ RpcResult invite(MethodParts& parts, const Json& params) {
     return RpcError::failed(
         "no other machine can ask this node; mend: an address and port in /control/remote/listen");
   }
-  const auto invitation = parts.joining.invite(
-      issuer_of(parts), NodeId{params.at("node_id").get<std::uint16_t>()}, monotonic_now());
+  std::uint64_t first = 0;
+  for (const Json& id : params.value("first_members", Json::array()))
+    first |= node_bit(NodeId{id.get<std::uint16_t>()});
+  if (params.contains("node_id") == (first != 0))
+    return RpcError::invalid_params("/params: expected node_id or first_members");
+  const auto invitation =
+      first != 0 ? parts.joining.invite_member(issuer_of(parts), first, monotonic_now())
+                 : parts.joining.invite(issuer_of(parts),
+                                        NodeId{params.at("node_id").get<std::uint16_t>()},
+                                        monotonic_now());
   if (!invitation.ok()) return RpcError::of(invitation.status());
   return Json{{"schema_version", 1},
               {"secret", invitation->secret},
@@ -30,22 +58,92 @@ RpcResult invite(MethodParts& parts, const Json& params) {
               {"valid_seconds", kInvitationLasts.count / 1'000'000'000}};
 }
 
+// Why no member can join now. Empty: one can.
+std::string refusal_of_member(const MethodParts& parts, std::int64_t its_seconds) {
+  const std::int64_t offset = its_seconds - wall_clock_now().count / seconds(1).count;
+  if (std::abs(offset) > kClockOffsetSecondsMax) {
+    return absl::StrCat("this machine's clock is ", std::abs(offset), " s ",
+                        offset > 0 ? "ahead of" : "behind", " that of the inviting node, and ",
+                        kClockOffsetSecondsMax,
+                        " s are allowed; mend: set both clocks, as by timedatectl set-ntp true");
+  }
+  if (members_of(parts) == 0 || parts.state.report().consensus.leader == kNoNode) {
+    return "the cluster has no leader; mend: start its nodes, as ringroad cluster status says "
+           "there";
+  }
+  const std::size_t nodes_max = parts.configuration.running().peers_planned() + 1;
+  if (static_cast<std::size_t>(std::popcount(members_of(parts))) < nodes_max) return "";
+  return absl::StrCat(
+      "the cluster has its limit of ", nodes_max,
+      " nodes; mend: raise /limits/nodes_max on each node, up to 64, and restart it");
+}
+
+// What a new member needs for its configuration.
+Json cluster_json(const MethodParts& parts, const Joining::Joined& joined) {
+  const NodeConfig& config = parts.state.config();
+  Json members = Json::array();
+  const auto add = [&](NodeId node, const IpAddress& address, bool is_up) {
+    if (!has_node(members_of(parts), node)) return;
+    members.push_back({{"node_id", node.value}, {"address", to_string(address)}, {"is_up", is_up}});
+  };
+  add(config.local_node.node_id, config.local_node.bind_address, true);
+  for (const PeerConfig& peer : config.cluster_nodes)
+    add(peer.node_id, peer.address, has_link(parts, peer.node_id));
+  return {{"name", config.cluster_name},
+          {"node_id", joined.node.value},
+          {"first_members", ids_of(joined.first_members)},
+          {"members", members},
+          {"mtu", config.ports[0].mtu},
+          {"nodes_max", parts.configuration.running().peers_planned() + 1}};
+}
+
 RpcResult join(MethodParts& parts, const Json& params) {
-  const auto joined = parts.joining.join(issuer_of(parts), params.at("secret").get<std::string>(),
-                                         params.at("request").get<std::string>(), monotonic_now());
+  const auto secret = params.at("secret").get<std::string>();
+  const auto request = params.at("request").get<std::string>();
+  const bool as_member = params.contains("clock_seconds");
+  if (as_member && parts.joining.knows(secret)) {
+    const std::string refusal =
+        refusal_of_member(parts, params["clock_seconds"].get<std::int64_t>());
+    if (!refusal.empty()) return RpcError::failed(refusal);
+  }
+  const auto joined =
+      parts.joining.join(issuer_of(parts), secret, request, monotonic_now(), as_member);
   if (!joined.ok()) return RpcError::of(joined.status());
-  return Json{{"schema_version", 1},
-              {"certificate", joined->certificate},
-              {"authority", joined->authority},
-              {"above", joined->above},
-              {"revocations", joined->revocations}};
+  Json result = {{"schema_version", 1},
+                 {"certificate", joined->certificate},
+                 {"authority", joined->authority},
+                 {"above", joined->above},
+                 {"revocations", joined->revocations}};
+  if (as_member) result["cluster"] = cluster_json(parts, *joined);
+  return result;
+}
+
+asio::awaitable<RpcResult> enroll(MethodParts& parts, Json params, std::shared_ptr<RpcClient>) {
+  constexpr int kTimeoutSeconds = 4;  // a client without a certificate is served for five
+  const auto node =
+      parts.joining.member_of(params.at("secret").get<std::string>(),
+                              params.at("request").get<std::string>(), monotonic_now());
+  if (!node.ok()) co_return RpcError::of(node.status());
+  parts.refresh();
+  // Adding a voter again would make it a learner.
+  if (!has_node(members_of(parts), *node)) {
+    if (members_of(parts) == 0 || !has_link(parts, *node))
+      co_return RpcError::failed("the inviting node has no link to this one");
+    Json change = {{"node_id", node->value}, {"timeout_seconds", kTimeoutSeconds}};
+    RpcResult added = co_await parts.registry.run(add_learner, std::move(change), nullptr);
+    if (const auto* error = std::get_if<RpcError>(&added))
+      co_return RpcError::failed(error->message);
+  }
+  Json result = {{"schema_version", 1}, {"node_id", node->value}};
+  co_return result;
 }
 
 }  // namespace
 
 std::vector<Method> certificate_methods() {
   return {{.name = "certificate.invite", .read = invite},
-          {.name = "certificate.join", .read = join}};
+          {.name = "certificate.join", .read = join},
+          {.name = "cluster.enroll", .act = enroll}};
 }
 
 }  // namespace ringroad::control

@@ -379,13 +379,12 @@ bool has_handed_over(const ConsensusReport& status) {
 }
 
 RpcError still_leads(const ConsensusReport& status) {
-  return RpcError::timed_out(
-      absl::StrCat("node ", status.node, " takes no new work, and ",
-                   has_handed_over(status) ? "nobody leads yet"
-                                           : "still leads: no other voter answers that has all of "
-                                             "its log",
-                   "; next: ringroad raft status --node ", status.node,
-                   "; undo: ringroad node undrain ", status.node));
+  return RpcError::timed_out(absl::StrCat(
+      "node ", status.node, " takes no new work, and ",
+      has_handed_over(status) ? "nobody leads yet"
+                              : "still leads: each other voter is drained, down or behind",
+      "; next: ringroad raft status --node ", status.node, "; undo: ringroad node undrain ",
+      status.node));
 }
 
 // Drains this node, or ends that. A node that led has handed over when another one leads. In the
@@ -470,13 +469,17 @@ bool shows(const NodeReport& report, NodeId self) {
 
 }  // namespace
 
+Result add_learner(RegistryCall& call, const Json& params) {
+  return change(call, params, MembershipVerb::kAddLearner);
+}
+
 std::vector<Method> consensus_methods() {
   using enum MembershipVerb;
   return {
       {.name = "raft.status", .ask = status, .adds = add_trouble},
       {.name = "raft.log", .ask = log},
       {.name = "consensus.evidence", .ask = evidence},
-      {.name = "cluster.add", .ask = with<change, kAddLearner>},
+      {.name = "cluster.add", .ask = add_learner},
       {.name = "cluster.promote", .ask = with<change, kAdd>},
       {.name = "cluster.remove", .ask = with<change, kRemove>},
       {.name = "cluster.transfer_leader", .ask = transfer, .refuses = refuses_to_lead},

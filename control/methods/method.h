@@ -86,6 +86,9 @@ std::vector<Method> stream_methods();
 std::vector<Method> signature_methods();
 std::vector<Method> balance_methods();
 
+// The function of cluster.add.
+asio::awaitable<RpcResult> add_learner(RegistryCall& call, const nlohmann::json& params);
+
 // A time among the parameters, or `missing` seconds.
 inline Nanos seconds_in(const nlohmann::json& params, const char* key, double missing) {
   return Nanos{static_cast<std::int64_t>(params.value(key, missing) * 1e9)};

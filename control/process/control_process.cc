@@ -244,7 +244,14 @@ void ControlProcess::tick() {
   balancing_.set_quorum(state_.network().with_quorum());
   membership_manager_.tick(now);
   maybe_reconcile(now);
-  if (state_.is_live()) discovery_.tick(now, state_.peer_links());
+  if (state_.is_live()) {
+    // Without a leader, this node's list of members may be outdated.
+    const ConsensusCounts& consensus = state_.report().consensus;
+    const bool is_unsure = consensus.is_here &&
+                           (consensus.leader == kNoNode || consensus.behind_for > kInSyncBehindMax);
+    discovery_.tick(now, state_.peer_links(),
+                    is_unsure ? ~std::uint64_t{0} : consensus.members | consensus.byzantine.voters);
+  }
   state_.known().discovery = duplicates_.tick(state_, now);
   publish_own_record(now);
   note_changes();

@@ -141,7 +141,7 @@ std::string RemoteListener::address() const {
   asio::error_code error;
   const tcp::endpoint endpoint = acceptor_.local_endpoint(error);
   if (error) return "";
-  return absl::StrCat(endpoint.address().to_string(), ":", endpoint.port());
+  return to_string(parse_ip(endpoint.address().to_string()).value_or(IpAddress{}), endpoint.port());
 }
 
 // Wrong files leave the old ones in force, as they do for links (tls/link_keys.h).
@@ -221,7 +221,7 @@ void RemoteListener::note_refusal(const Guest& guest, const std::string& reason)
 }
 
 // Its first line is read before it is answered: a connection closed with bytes unread takes the
-// answer with it. One method may be asked so, for a machine's first certificate.
+// answer with it. Only the methods of joining may be asked so.
 asio::awaitable<void> RemoteListener::refuse(GuestPointer guest) {
   TlsStream& stream = *guest->stream;
   const std::string reason = refusal_of(stream.peer(), false);

@@ -513,6 +513,10 @@ LocalFacts NodeModel::local_facts() const {
   facts.consensus_wants_room = report_->consensus.is_here && report_->consensus.wants_room;
   facts.leaderless_looks = consensus_.leaderless_looks();
   facts.consensus = trouble();
+  facts.keys = report_->consensus.keys;
+  facts.key_bytes = report_->consensus.key_bytes;
+  facts.leases = report_->consensus.leases;
+  facts.sessions = report_->consensus.sessions;
   facts.streams = report_->consensus.streams.health;
   facts.byzantine = report_->consensus.byzantine;
   facts.of_other_mode = report_->consensus.of_other_mode;

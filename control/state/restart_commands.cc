@@ -15,6 +15,7 @@ namespace {
 constexpr char kMarker[] = "deployment";
 constexpr char kScript[] = "tools/deploy_distributed.sh ";
 constexpr char kInstalledScript[] = "ringroad-deploy ";
+constexpr char kSystemDeployment[] = "/var/lib/ringroad-deploy";
 constexpr char kHostConfig[] = "/node.json";
 constexpr std::size_t kMarkerBytesMax = 4096;
 // As tools/systemd installs the units.
@@ -29,10 +30,14 @@ bool is_file(const std::string& path) {
   return std::filesystem::is_regular_file(path, ignored);
 }
 
+bool has_line(const std::string& marker, const char* line) {
+  return read_file(marker, kMarkerBytesMax).value_or("").find(cat("\n", line, "\n")) !=
+         std::string::npos;
+}
+
 // The marker tells which of the two scripts made it. Nothing else of its text is taken over.
 const char* script_of(const std::string& marker) {
-  const std::string text = read_file(marker, kMarkerBytesMax).value_or("");
-  return text.find("\ncommand=ringroad-deploy\n") != std::string::npos ? kInstalledScript : kScript;
+  return has_line(marker, "command=ringroad-deploy") ? kInstalledScript : kScript;
 }
 
 }  // namespace
@@ -46,6 +51,8 @@ std::optional<RestartCommands::Deployment> RestartCommands::find_deployment(Node
            is_file(absl::StrCat(root_, directory, config_name(node)));
   };
   if (is_deployment(below)) return Deployment{.directory = below, .option = ""};
+  if (folder_ == kUnitSockets && is_deployment(kSystemDeployment))
+    return Deployment{.directory = kSystemDeployment, .option = ""};
   if (!is_deployment(folder_)) return std::nullopt;
   return Deployment{.directory = folder_,
                     .option = absl::StrCat(" --directory ", shell_word(folder_))};
@@ -70,6 +77,7 @@ std::string RestartCommands::command(const char* verb, NodeId node, Restart rest
     const std::string what =
         is_network ? "fabric" : absl::StrCat(node.value, " ", restart_name(restart));
     const std::string marker = absl::StrCat(root_, deployment->directory, "/", kMarker);
+    if (is_network && has_line(marker, "fabric=none")) return "";
     return absl::StrCat(script_of(marker), verb, " ", what, deployment->option);
   }
   if (is_network) return "";
@@ -77,8 +85,11 @@ std::string RestartCommands::command(const char* verb, NodeId node, Restart rest
     return cat(verb, " the container of ringroad-", restart_name(restart));
   }
   if (is_file(absl::StrCat(root_, host_directory(), kHostConfig))) {
-    return absl::StrCat("sudo systemctl ", verb, " ringroad-node-", node.value, "-",
-                        restart_name(restart));
+    const std::string unit = cat("ringroad-node-", node.value, "-", restart_name(restart));
+    if (is_file(cat(root_, kUnitFolders[0], "/", unit, ".service")))
+      return cat("sudo systemctl ", verb, " ", unit);
+    return cat(std::string_view(verb) == "start" ? "" : "end that process, then ",
+               "run deploy --hosts again");
   }
   const std::string program = cat("ringroad-", restart_name(restart));
   if (has_unit(program)) return cat("sudo systemctl ", verb, " ", program, "@", node.value);

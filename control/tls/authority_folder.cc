@@ -133,7 +133,7 @@ absl::StatusOr<bool> AuthorityFolder::has_revoked(NodeId node) const {
 }
 
 absl::StatusOr<std::vector<AuthorityFolder::Issued>> AuthorityFolder::issued() const {
-  const auto text = read_whole_file(path("issued.txt"), kRecordBytesMax);
+  const auto text = read_text_file(path("issued.txt"), kRecordBytesMax);
   if (!text.ok()) return text.status();
   std::vector<Issued> all;
   std::istringstream lines(*text);

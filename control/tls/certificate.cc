@@ -44,17 +44,10 @@ std::string written(Write&& write) {
 // Whether each block has its first and its last line. The library passes over others in silence.
 bool has_whole_blocks(std::string_view pem) {
   constexpr std::string_view kFirst = "-----BEGIN ", kLast = "-----END ", kDashes = "-----";
-  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
   std::string_view open;  // the name of the block
-  // The library drops that mark only where it begins to read: at the start, and behind a block.
-  bool may_have_mark = true;
   while (!pem.empty()) {
     std::string_view line = pem.substr(0, pem.find('\n'));
     pem.remove_prefix(std::min(line.size() + 1, pem.size()));
-    if (std::exchange(may_have_mark, false) && line.starts_with(kByteOrderMark)) {
-      line.remove_prefix(kByteOrderMark.size());
-    }
-    line = line.substr(0, line.find_last_not_of(" \t\r") + 1);
     const bool is_marker = line.starts_with('-') &&
                            (line.find("-BEGIN") != line.npos || line.find("-END") != line.npos);
     if (!is_marker) continue;
@@ -63,7 +56,6 @@ bool has_whole_blocks(std::string_view pem) {
     line.remove_prefix(is_first ? kFirst.size() : kLast.size());
     if (is_first ? !open.empty() : open != line) return false;
     open = is_first ? line : "";
-    may_have_mark = !is_first;
   }
   return open.empty();
 }
@@ -72,7 +64,7 @@ bool has_whole_blocks(std::string_view pem) {
 template <typename Kind, typename Read>
 absl::StatusOr<std::vector<Kind>> read_all(const std::string& path, const char* name,
                                            Read read_next) {
-  const auto pem = read_whole_file(path, kPemBytesMax);
+  const auto pem = read_text_file(path, kPemBytesMax);
   if (!pem.ok()) return pem.status();
   const Bio bio = reader_of(*pem);
   std::vector<Kind> all;
@@ -245,16 +237,16 @@ absl::Status check_rights(const std::string& path) {
   const bool is_fixed = ::statvfs(path.c_str(), &place) == 0 && (place.f_flag & ST_RDONLY) != 0;
   return absl::PermissionDeniedError(absl::StrCat(
       path, ": others can read this key\n  mend: ",
-      is_fixed ? "mount it with mode 0440 and the node's group (a Kubernetes secret's defaultMode, "
-                 "and fsGroup)"
-               : absl::StrCat("chmod 600 ", path)));
+      is_fixed ? "" : absl::StrCat("chmod 600 ", path, "    or, for a mounted secret: "),
+      "mount it with mode 0440 and the node's group (a Kubernetes secret's defaultMode, and "
+      "fsGroup)"));
 }
 
 }  // namespace
 
 absl::StatusOr<PrivateKey> read_private_key(const std::string& path) {
   if (auto status = check_rights(path); !status.ok()) return status;
-  auto pem = read_whole_file(path, kPemBytesMax);
+  auto pem = read_text_file(path, kPemBytesMax);
   if (!pem.ok()) return pem.status();
   const Bio bio = reader_of(*pem);
   // No password is asked for: nobody is there to give it.

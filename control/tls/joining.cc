@@ -9,14 +9,16 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "control/core/summary.h"
 #include "control/tls/authority_folder.h"
 #include "control/tls/signing_request.h"
 #include "dataplane/base/hex.h"
+#include "dataplane/base/limits.h"
 
 namespace ringroad::control {
 namespace {
 
-constexpr std::size_t kSecretBytes = 16;
+constexpr std::size_t kSecretBytes = 16, kTokensMax = 256;
 
 absl::StatusOr<AuthorityFolder> open_authority(const Issuer& issuer) {
   if (!issuer.directory.empty()) return AuthorityFolder::open(issuer.directory);
@@ -48,6 +50,19 @@ bool is_same(const std::string& a, const std::string& b) {
 }  // namespace
 
 absl::StatusOr<Joining::Invitation> Joining::invite(const Issuer& issuer, NodeId node, Nanos now) {
+  std::erase_if(tokens_, [node](const Token& token) { return token.node == node; });
+  return add(issuer, {.secret = {}, .ends = now + kInvitationLasts, .node = node});
+}
+
+absl::StatusOr<Joining::Invitation> Joining::invite_member(const Issuer& issuer,
+                                                           std::uint64_t first_members, Nanos now) {
+  return add(issuer, {.secret = {},
+                      .ends = now + kInvitationLasts,
+                      .node = kNoNode,
+                      .first_members = first_members});
+}
+
+absl::StatusOr<Joining::Invitation> Joining::add(const Issuer& issuer, Token token) {
   const auto authority = open_authority(issuer);
   if (!authority.ok()) return authority.status();
   std::array<unsigned char, kSecretBytes> bytes{};
@@ -55,37 +70,105 @@ absl::StatusOr<Joining::Invitation> Joining::invite(const Issuer& issuer, NodeId
     return absl::InternalError(absl::StrCat("no random bytes: ", take_openssl_error()));
   }
   const std::string secret = hex_of(bytes);
-  open_[node] = {.secret = secret, .ends = now + kInvitationLasts};
+  token.secret = secret;
+  if (tokens_.size() == kTokensMax) tokens_.pop_front();
+  tokens_.push_back(std::move(token));
   return Invitation{.secret = secret, .authority = hex_hash(authority->certificate())};
 }
 
-absl::StatusOr<Joining::Joined> Joining::join(const Issuer& issuer, const std::string& secret,
-                                              const std::string& request, Nanos now) {
-  std::erase_if(open_, [&](const auto& entry) { return now >= entry.second.ends; });
+absl::StatusOr<Joining::Token*> Joining::find(const std::string& secret, const std::string& request,
+                                              Nanos now, PrivateKey& key) {
+  const auto refuse = [](const char* why) {
+    return absl::PermissionDeniedError(absl::StrCat(
+        "this token ", why, "; mend: get another one, by the command that printed it"));
+  };
   const auto found = std::ranges::find_if(
-      open_, [&](const auto& entry) { return is_same(entry.second.secret, secret); });
-  if (found == open_.end()) {
-    return absl::PermissionDeniedError(
-        "this token is used, older than an hour, or from before a restart; mend: another one, from "
-        "ringroad cert invite N on the machine that signs");
-  }
-  const auto authority = open_authority(issuer);
-  if (!authority.ok()) return authority.status();
+      tokens_, [&](const Token& token) { return is_same(token.secret, secret); });
+  if (found == tokens_.end())
+    return refuse("is unknown: it is mistyped, replaced, or from before a restart of the node");
+  if (now >= found->ends) return refuse("has expired: it is older than an hour");
   std::string bytes;
   if (!absl::Base64Unescape(request, &bytes)) {
     return absl::InvalidArgumentError("what was sent is no signing request in base64");
   }
-  const auto key = requested_key(std::as_bytes(std::span(bytes)), "");
-  if (!key.ok()) return key.status();
+  auto requested = requested_key(std::as_bytes(std::span(bytes)), "");
+  if (!requested.ok()) return requested.status();
+  key = *std::move(requested);
+  if (found->key != nullptr &&
+      (found->first_members == 0 || EVP_PKEY_eq(found->key.get(), key.get()) != 1)) {
+    return refuse("is used already");
+  }
+  return &*found;
+}
+
+// Never a first member's id: with an empty log, that node could found a second cluster. An id that
+// still has a valid certificate is the last choice.
+absl::StatusOr<NodeId> Joining::choose_id(const Issuer& issuer, const AuthorityFolder& authority,
+                                          const Token& token, const EVP_PKEY* key,
+                                          Nanos now) const {
+  std::uint64_t taken = issuer.taken | token.first_members;
+  for (const Token& other : tokens_) {
+    if (other.node == kNoNode || now >= other.ends) continue;
+    if (other.first_members != 0 && EVP_PKEY_eq(other.key.get(), key) == 1) return other.node;
+    taken |= node_bit(other.node);
+  }
+  NodeId reused = kNoNode;
+  for (std::uint16_t id = 1; id <= kNodesMax; ++id) {
+    if ((taken & node_bit(NodeId{id})) != 0) continue;
+    const auto numbers = authority.numbers_of(NodeId{id});
+    if (!numbers.ok() || numbers->empty()) return NodeId{id};
+    if (reused == kNoNode && !authority.has_revoked(NodeId{id}).value_or(true)) reused = NodeId{id};
+  }
+  if (reused != kNoNode) return reused;
+  return absl::FailedPreconditionError("all 64 node ids are in use or revoked");
+}
+
+absl::StatusOr<Joining::Joined> Joining::join(const Issuer& issuer, const std::string& secret,
+                                              const std::string& request, Nanos now,
+                                              bool as_member) {
+  PrivateKey key;
+  const auto found = find(secret, request, now, key);
+  if (!found.ok()) return found.status();
+  Token& token = **found;
+  if (as_member != (token.first_members != 0)) {
+    return absl::PermissionDeniedError(
+        as_member ? "this token is for ringroad cert join; mend: one of ringroad-deploy invite"
+                  : "this token is for ringroad-deploy join; mend: one of ringroad cert invite N");
+  }
+  const auto authority = open_authority(issuer);
+  if (!authority.ok()) return authority.status();
   auto revocations = revocations_of(issuer);
   if (!revocations.ok()) return revocations.status();
-  const auto certificate = authority->certify(key->get(), node_uri(issuer.cluster, found->first));
+  const auto node =
+      token.node != kNoNode ? token.node : choose_id(issuer, *authority, token, key.get(), now);
+  if (!node.ok()) return node.status();
+  if (as_member && authority->has_revoked(*node).value_or(true)) {
+    return absl::PermissionDeniedError("the certificate of this key was revoked");
+  }
+  const auto certificate = authority->certify(key.get(), node_uri(issuer.cluster, *node));
   if (!certificate.ok()) return certificate.status();
-  open_.erase(found);
+  token.node = *node;
+  token.key = std::move(key);
   return Joined{.certificate = authority->identity_pem(certificate->get()),
                 .authority = authority->authority_pem(),
                 .revocations = *std::move(revocations),
-                .above = authority->above_pem()};
+                .above = authority->above_pem(),
+                .node = *node,
+                .first_members = token.first_members};
+}
+
+bool Joining::knows(const std::string& secret) const {
+  return std::ranges::any_of(tokens_,
+                             [&](const Token& token) { return is_same(token.secret, secret); });
+}
+
+absl::StatusOr<NodeId> Joining::member_of(const std::string& secret, const std::string& request,
+                                          Nanos now) {
+  PrivateKey key;
+  const auto found = find(secret, request, now, key);
+  if (!found.ok()) return found.status();
+  if ((*found)->key != nullptr) return (*found)->node;
+  return absl::PermissionDeniedError("this token has fetched no certificate yet");
 }
 
 std::string hex_hash(const X509* certificate) { return hex_of(hash_of(certificate)); }

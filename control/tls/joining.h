@@ -1,14 +1,18 @@
 // Lets a new machine fetch its first certificate, by a secret that somebody carries there.
 //
 // A secret is good for one certificate of one node, within an hour; an invitation anew replaces it.
+// The secret for a new member names no node: that gets a free id, and may then be added to
+// consensus. It may repeat both requests with the same key, since a reply can be lost.
 // It is kept in memory only, so none outlives the process. One thread's.
 #pragma once
 
-#include <map>
+#include <cstdint>
+#include <deque>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "control/tls/authority_folder.h"
 #include "control/tls/certificate.h"
 
 namespace ringroad::control {
@@ -18,7 +22,8 @@ inline constexpr Nanos kInvitationLasts = seconds(3'600);
 // Where certificates are signed: the folder of ca.pem and ca.key, and the cluster's name.
 struct Issuer {
   std::string directory, cluster;
-  std::string own{};  // the folder of the signing node's own certificate
+  std::string own{};        // the folder of the signing node's own certificate
+  std::uint64_t taken = 0;  // a mask of the node ids in use
 };
 
 class Joining {
@@ -29,23 +34,42 @@ class Joining {
   };
   // Errors are for people, here and below.
   absl::StatusOr<Invitation> invite(const Issuer& issuer, NodeId node, Nanos now);
+  // `first_members` is the mask of the nodes that founded the cluster, and is not 0.
+  absl::StatusOr<Invitation> invite_member(const Issuer& issuer, std::uint64_t first_members,
+                                           Nanos now);
 
   struct Joined {
     // In PEM. The lists are the authority's and those of the signing node; empty: there are none.
     std::string certificate, authority, revocations;
     std::string above;  // see AuthorityFolder::above_pem()
+    NodeId node;
+    std::uint64_t first_members = 0;
   };
   // `request` is make_request()'s. Anybody may have sent both. Only a certificate uses the secret
   // up.
   absl::StatusOr<Joined> join(const Issuer& issuer, const std::string& secret,
-                              const std::string& request, Nanos now);
+                              const std::string& request, Nanos now, bool as_member = false);
+  bool knows(const std::string& secret) const;
+  // The new member that has used this secret, with the key of this request.
+  absl::StatusOr<NodeId> member_of(const std::string& secret, const std::string& request,
+                                   Nanos now);
 
  private:
-  struct Open {
+  struct Token {
     std::string secret;
     Nanos ends;
+    NodeId node;                      // of a new member: none until it is used
+    std::uint64_t first_members = 0;  // 0: for a certificate only
+    PrivateKey key = {};              // the public key that has used it
   };
-  std::map<NodeId, Open> open_;
+  absl::StatusOr<Invitation> add(const Issuer& issuer, Token token);
+  // Also returns the request's key.
+  absl::StatusOr<Token*> find(const std::string& secret, const std::string& request, Nanos now,
+                              PrivateKey& key);
+  absl::StatusOr<NodeId> choose_id(const Issuer& issuer, const AuthorityFolder& authority,
+                                   const Token& token, const EVP_PKEY* key, Nanos now) const;
+
+  std::deque<Token> tokens_;  // the latest ones, also if used or expired
 };
 
 // SHA-256 of a certificate, in hexadecimal.

@@ -1,29 +1,29 @@
 #include "dataplane/client/config_file.h"
 
-#include <fstream>
+#include <fcntl.h>
+
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "dataplane/base/edited_text.h"
 #include "dataplane/base/limits.h"
 #include "dataplane/client/error.h"
 #include "dataplane/host/socket_path.h"
-#include "dataplane/system/utf16.h"
+#include "dataplane/system/open_file.h"
 
 namespace ringroad::client {
 namespace {
 
 dist_net_error_t read_config_file(const std::string& path, ConfigFile& config) {
-  std::ifstream file{path};
-  if (!file) return fail(DIST_NET_CONFIGURATION, path + ": cannot be read");
-  const auto json = nlohmann::json::parse(file, nullptr, /*allow_exceptions=*/false);
-  if (!json.is_object()) {
-    char front[2] = {'{', '{'};
-    file.clear();
-    file.seekg(0).read(front, sizeof front);
-    const bool is_wide = is_utf16({front, sizeof front});
-    return fail(DIST_NET_CONFIGURATION,
-                path + (is_wide ? std::string{": "} + kUtf16Fault : ": is not a JSON object"));
-  }
+  constexpr std::size_t kFileBytesMax = 16 << 20;
+  const OpenedFile opened = open_file(path, O_RDONLY, Pipes::kAllowed);
+  if (!opened.file.valid())
+    return fail(DIST_NET_CONFIGURATION, path + ": cannot be read: " + opened.fault);
+  const std::string text = read_to_end(opened.file.get(), kFileBytesMax).value_or("");
+  if (is_utf16(text)) return fail(DIST_NET_CONFIGURATION, path + ": " + kUtf16Fault);
+  const auto json =
+      nlohmann::json::parse(normalized_text(text), nullptr, /*allow_exceptions=*/false);
+  if (!json.is_object()) return fail(DIST_NET_CONFIGURATION, path + ": is not a JSON object");
   const nlohmann::json::json_pointer node_at{"/local_node/node_id"};
   if (json.contains(node_at)) {
     const auto& node = json[node_at];

@@ -63,6 +63,10 @@ typedef struct {
 
 /* ---- The agent ------------------------------------------------------------------------------ */
 
+/* A flag of `where`: the agent takes its lease and its name only when it first serves, follows or
+ * leads. So it can list streams and agents while the registry is full. */
+#define DIST_AGENT_LAZY 128u
+
 /* `name` NULL: a random one. Of `where` it reads `config_file`, `socket`, `node_id` and the flag
  * DIST_NET_TOOL. If they name no node, it is that of dist_net_init(), else the only one here. The
  * cluster takes the agent for gone when it has not heard of it for `lease_ms` (0: 3,000; at least
@@ -251,7 +255,9 @@ typedef struct {
   uint64_t at;
   const char* follower; /* NULL, or a name whose position is kept. That comes before `from` */
 } dist_agent_follow_t;
-/* Follows the topics that match, also those that come later. `how` NULL: topics, from now on. */
+/* Follows the topics that match, also those that come later. `how` NULL: topics, from now on.
+ * DIST_AGENT_NOT_FOUND: the position lies beyond the next one of each topic, as after a restore. A
+ * new named follower begins with the next event then. */
 DIST_NET_API dist_agent_error_t dist_agent_follow(dist_agent_t* agent, const char* pattern,
                                                   const dist_agent_follow_t* how,
                                                   int64_t timeout_ms, dist_agent_source_t** source);

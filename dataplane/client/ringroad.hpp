@@ -523,6 +523,7 @@ struct AgentOptions {
   bool is_tool = false;
   Duration lease{};
   Duration timeout = kDefaultTimeout;  // for the node, and for a name that is taken
+  bool is_lazy = false;                // see DIST_AGENT_LAZY
 };
 
 struct AgentInfo {
@@ -540,7 +541,7 @@ class Agent {
     where.config_file = config_file.or_null();
     where.socket = socket.or_null();
     where.node_id = options.node;
-    where.flags = options.is_tool ? DIST_NET_TOOL : 0;
+    where.flags = (options.is_tool ? DIST_NET_TOOL : 0) | (options.is_lazy ? DIST_AGENT_LAZY : 0);
     dist_agent_t* agent = nullptr;
     internal::check(dist_agent_open(internal::Name(own_name).or_null(), &where,
                                     internal::to_short_ms(options.lease),

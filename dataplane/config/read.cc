@@ -1,6 +1,7 @@
 // Reading a configuration: text -> strict JSON -> schema -> values with their defaults -> how the
 // values fit each other. Each step runs only on what the one before found right, and reports all
 // its faults. Runs once, at start.
+#include <fcntl.h>
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
@@ -62,10 +63,11 @@ void fill_in_defaults(const Json& document, NodeConfig& config) {
 
 absl::StatusOr<NodeConfig> parse_config(std::string_view json, std::string_view file_name) {
   ConfigFaults faults(file_name);
-  const Json document = parse_strict_json(json, faults);
+  Json document = parse_strict_json(json, faults);
   if (!faults.empty()) return faults.status();
   check_schema(document, faults);
   if (!faults.empty()) return faults.status();
+  if (!document.contains("ports")) document["ports"][0]["kind"] = row_of(PortKind::kUdp).name;
   NodeConfig config = document.get<NodeConfig>();
   fill_in_defaults(document, config);
   check_config(document, config, faults);
@@ -75,10 +77,12 @@ absl::StatusOr<NodeConfig> parse_config(std::string_view json, std::string_view 
 }
 
 absl::StatusOr<NodeConfig> read_config(const std::string& path) {
-  const auto text = read_file(path, kConfigBytesMax + 1);
-  if (!text) {
-    return absl::NotFoundError(absl::StrCat(path, ": cannot be opened: ", std::strerror(errno)));
-  }
+  const OpenedFile opened = open_file(path, O_RDONLY, Pipes::kAllowed);
+  if (!opened.file.valid())
+    return absl::NotFoundError(absl::StrCat(path, ": cannot be opened: ", opened.fault));
+  const auto text = read_to_end(opened.file.get(), kConfigBytesMax + 1);
+  if (!text)
+    return absl::NotFoundError(absl::StrCat(path, ": cannot be read: ", std::strerror(errno)));
   return parse_config(*text, path);
 }
 

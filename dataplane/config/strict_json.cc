@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_format.h"
-#include "dataplane/system/utf16.h"
+#include "dataplane/base/edited_text.h"
 
 namespace ringroad {
 namespace {

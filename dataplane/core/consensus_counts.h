@@ -17,6 +17,7 @@ struct ConsensusCounts {
   // A part of the replicated state that has a limit.
   struct Room {
     std::uint64_t used = 0, most = 0;
+    bool is_full = false;  // for programs: only the reserves are left
   };
   // How a request ended, in the order of the replica's outcomes.
   static constexpr std::size_t kOutcomes = 8;
@@ -62,6 +63,7 @@ struct ConsensusCounts {
   StreamCounts streams;
   // Sets of nodes have bit n - 1 for node n. These have lately sent messages of the other mode.
   std::uint64_t of_other_mode = 0;
+  std::uint64_t members = 0;  // Raft's voters and learners
 
   // There, `leader` leads the present slot, `term` is the epoch, and nobody is elected. The indexes
   // of the log count this node's records, `commit_index` and `applied_index` the cluster's commands

@@ -71,6 +71,7 @@ inline constexpr std::uint16_t kDontFragment = 0x4000;
 inline constexpr std::uint16_t kFragmentMask = 0x3fff;  // more fragments, and the offset
 inline constexpr std::uint8_t kProtocolIcmp = 1;
 inline constexpr std::uint8_t kProtocolIgmp = 2;
+inline constexpr std::uint8_t kProtocolTcp = 6;
 inline constexpr std::uint8_t kProtocolUdp = 17;
 }  // namespace ipv4
 

@@ -171,7 +171,9 @@ Inbound Stack::on_ipv4(Bytes packet, MacAddress from, Nanos now) {
   // Ethernet pads short packets, so the total length may be less than what came; never more.
   if (version_and_words >> 4 != 4 || header_bytes < ipv4::kBytes || header_bytes > total_bytes ||
       total_bytes > packet.size()) {
-    return drop(DropReason::kIpv4Malformed);
+    // A shared interface also shows the kernel's merged TCP segments, cut to the buffer's size.
+    const bool is_tcp = packet[ipv4::kProtocol] == std::byte{ipv4::kProtocolTcp};
+    return drop(is_tcp ? DropReason::kIpv4Protocol : DropReason::kIpv4Malformed);
   }
   if (internet_checksum(packet.first(header_bytes)) != 0) return drop(DropReason::kIpv4Checksum);
   const Bytes body = packet.subspan(header_bytes, total_bytes - header_bytes);

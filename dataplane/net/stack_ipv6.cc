@@ -46,7 +46,9 @@ Inbound Stack::on_ipv6(std::span<const std::byte> packet, MacAddress from, Nanos
   // Ethernet pads short packets, so the payload may be shorter than what came; never longer.
   if (std::to_integer<unsigned>(packet[ipv6::kVersionAndFlow]) >> 4 != 6 ||
       payload_bytes > packet.size() - ipv6::kBytes) {
-    return drop(DropReason::kIpv6Malformed);
+    const bool is_tcp =
+        packet[ipv6::kNextHeader] == std::byte{ipv4::kProtocolTcp};  // see on_ipv4()
+    return drop(is_tcp ? DropReason::kIpv6Protocol : DropReason::kIpv6Malformed);
   }
   const Ipv6Packet parts{.source = load_ipv6(&packet[ipv6::kSource]),
                          .destination = load_ipv6(&packet[ipv6::kDestination]),

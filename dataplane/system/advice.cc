@@ -3,6 +3,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdlib>
 #include <filesystem>
@@ -92,6 +93,14 @@ std::string Advice::bind_card(std::string_view address) const {
 
 std::string Advice::install_drivers() const {
   return is_in_container_ ? "an image of tools/container --cards" : "apt install librte-meta-net";
+}
+
+// Debian's packages end with the number of DPDK's ABI.
+std::string Advice::install_driver(std::string_view driver) const {
+  if (is_in_container_) return install_drivers();
+  std::string name(driver);
+  std::ranges::replace(name, '_', '-');
+  return cat("sudo apt install 'librte-", name, "*'");
 }
 
 std::string Advice::add_group(const std::string& name) const {

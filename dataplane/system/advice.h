@@ -32,6 +32,7 @@ class Advice {
   std::string reserve_hugepages(std::uint64_t mb, std::string_view options = "") const;
   std::string bind_card(std::string_view address) const;
   std::string install_drivers() const;
+  std::string install_driver(std::string_view driver) const;  // such as "net_tap"
   std::string add_group(const std::string& name) const;
   std::string add_tun_device() const;
   // Only for a container: how it gets the rights of a file's owner, or of its group.

@@ -11,6 +11,8 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "dataplane/base/edited_text.h"
+#include "dataplane/base/wipe.h"
 #include "dataplane/system/file_descriptor.h"
 #include "dataplane/system/text.h"
 
@@ -49,19 +51,19 @@ absl::Status write_new(const std::string& path, const NewFile& file) {
 }  // namespace
 
 std::optional<std::string> read_file(const std::string& path, std::size_t bytes_max) {
-  constexpr std::size_t kPartBytes = 64 * 1024;
-  const FileDescriptor file{::open(path.c_str(), O_RDONLY | O_CLOEXEC)};
-  if (!file.valid()) return std::nullopt;
-  std::string text;
-  while (text.size() < bytes_max) {
-    const std::size_t size = text.size();
-    text.resize(std::min(bytes_max, size + kPartBytes));
-    const ssize_t count = ::read(file.get(), text.data() + size, text.size() - size);
-    if (count < 0 && errno != EINTR) return std::nullopt;
-    text.resize(size + static_cast<std::size_t>(std::max<ssize_t>(count, 0)));
-    if (count == 0) break;
-  }
-  return text;
+  const OpenedFile opened = open_file(path, O_RDONLY, Pipes::kAllowed);
+  return opened.file.valid() ? read_to_end(opened.file.get(), bytes_max) : std::nullopt;
+}
+
+absl::StatusOr<FileDescriptor> open_named_file(const std::string& path, int flags, Pipes pipes,
+                                               mode_t mode) {
+  OpenedFile opened = open_file(path, flags, pipes, mode);
+  if (opened.file.valid()) return std::move(opened.file);
+  const int error = errno;
+  const bool is_of_type = error == ENXIO || error == EINVAL;
+  return absl::Status(
+      is_of_type ? absl::StatusCode::kFailedPrecondition : absl::ErrnoToStatusCode(error),
+      cat(printable(path), ": ", opened.fault));
 }
 
 // A file that says how large it is need not be read for that.
@@ -69,12 +71,22 @@ absl::StatusOr<std::string> read_whole_file(const std::string& path, std::size_t
   std::error_code none;
   const std::uintmax_t told = std::filesystem::file_size(path, none);
   if (none || told <= bytes_max) {
-    auto text = read_file(path, bytes_max + 1);
+    const auto file = open_named_file(path, O_RDONLY, Pipes::kAllowed);
+    if (!file.ok()) return file.status();
+    auto text = read_to_end(file->get(), bytes_max + 1);
     if (!text) return absl::ErrnoToStatus(errno, to_absl(printable(path)));
     if (text->size() <= bytes_max) return *std::move(text);
   }
   return absl::FailedPreconditionError(
       cat(printable(path), ": larger than ", megabytes(bytes_max)));
+}
+
+absl::StatusOr<std::string> read_text_file(const std::string& path, std::size_t bytes_max) {
+  auto bytes = read_whole_file(path, bytes_max);
+  if (!bytes.ok()) return bytes;
+  const absl::Cleanup may_be_secret = [&bytes] { wipe(bytes->data(), bytes->size()); };
+  if (is_utf16(*bytes)) return absl::InvalidArgumentError(cat(printable(path), ": ", kUtf16Fault));
+  return normalized_text(*bytes);
 }
 
 std::vector<std::string> names_in(const std::string& folder) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "dataplane/system/open_file.h"
 
 namespace ringroad {
 
@@ -19,6 +20,13 @@ std::optional<std::string> read_file(const std::string& path, std::size_t bytes_
 // As read_file(), but a longer file is an error. All errors begin with the path. kNotFound: there
 // is no such file.
 absl::StatusOr<std::string> read_whole_file(const std::string& path, std::size_t bytes_max);
+
+// For files that people edit: as read_whole_file(), then normalized_text(). UTF-16 is refused.
+absl::StatusOr<std::string> read_text_file(const std::string& path, std::size_t bytes_max);
+
+// open_file(), with an error that begins with the path.
+absl::StatusOr<FileDescriptor> open_named_file(const std::string& path, int flags, Pipes pipes,
+                                               mode_t mode = 0);
 
 // The names in a folder, ascending. None when it cannot be read.
 std::vector<std::string> names_in(const std::string& folder);

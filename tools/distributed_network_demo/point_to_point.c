@@ -159,6 +159,12 @@ static uint64_t resolved(const PointToPoint* run) {
   return run->delivered + run->no_receiver + run->not_sent + run->unknown;
 }
 
+/* A health check runs on one node alone. "No receiver" is the other node's reply, too. */
+static bool is_healthy_alone(const PointToPoint* run) {
+  return !run->balances && run->failed == 0 && run->no_receiver > 0 &&
+         run->no_receiver == resolved(run) && dist_net_is_connected(NULL, run->to);
+}
+
 static void print_line(PointToPoint* run, uint32_t second) {
   NumberText sent, delivered, answers, received;
   TimeText median;
@@ -211,7 +217,11 @@ static void print_summary(PointToPoint* run) {
          time_text(percentile_ns(&run->trips, 99), &p99),
          time_text(percentile_ns(&run->trips, 100), &most));
   if (run->failed != 0) printf("! the node is gone: %s\n", dist_net_last_error());
-  if (run->delivered == 0) printf("nothing was delivered\n");
+  if (is_healthy_alone(run)) {
+    printf("healthy: node %u confirmed each message; only answers need a demo there\n", run->to);
+  } else if (run->delivered == 0) {
+    printf("nothing was delivered\n");
+  }
 }
 
 static void explain(const PointToPoint* run) {
@@ -249,5 +259,5 @@ int run_point_to_point(Demo* demo, bool balances) {
   print_summary(&run);
   free_round_trips(&run.trips);
   if (run.failed != 0) return run.failed;
-  return run.delivered > 0 ? kExitOk : kExitFailed;
+  return run.delivered > 0 || is_healthy_alone(&run) ? kExitOk : kExitFailed;
 }

@@ -9,6 +9,7 @@
 #include <cstring>
 #include <utility>
 
+#include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
 
 namespace ringroad::fabric {
@@ -49,15 +50,12 @@ absl::Status Capture::start(const CaptureRequest& request, std::uint32_t frame_b
                             Nanos wall_clock_offset) {
   stop();
   // Not blocking: a pipe without a reader is an error here, and a full one when written to.
-  FileDescriptor file{::open(request.path.c_str(),
-                             O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NONBLOCK | O_NOCTTY,
-                             0644)};
-  if (!file.valid()) {
-    const int error = errno;
-    return absl::ErrnoToStatus(error, cat("cannot write the capture to ", request.path));
-  }
+  auto file = open_named_file(request.path, O_WRONLY | O_CREAT | O_TRUNC | O_NONBLOCK,
+                              Pipes::kAllowed, 0644);
+  if (!file.ok())
+    return {file.status().code(), cat("cannot write the capture to ", message_of(file.status()))};
   request_ = request;
-  file_ = std::move(file);
+  file_ = *std::move(file);
   wall_clock_offset_ = wall_clock_offset;
   buffer_.resize(std::max(kBufferBytes, 2 * (sizeof(FrameHeader) + frame_bytes_max)));
   FileHeader header;

@@ -4,11 +4,15 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include <fcntl.h>
+#include <sys/resource.h>
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstdio>
 #include <string_view>
 
+#include "dataplane/system/advice.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/stop_signals.h"
 #include "tools/ringroad-fabric/commands.h"
@@ -69,6 +73,7 @@ std::uint32_t PolledFabric::service(Nanos now) {
     has_commands = has_commands || events[i].data.u64 == 0;
   }
   const std::uint32_t work = fabric_.service(now, ports);
+  if (ready > 0 && now >= files_check_at_) check_open_files(now);
   return work + (has_commands ? serve_commands(now) : 0);
 }
 
@@ -84,6 +89,20 @@ std::uint32_t PolledFabric::serve_commands(Nanos now) {
   const std::uint32_t work = control_.service(now, handler);
   print_capture_failure();
   return work;
+}
+
+// A connection can fail for lack of a descriptor at any step, and then closes those that it had.
+void PolledFabric::check_open_files(Nanos now) {
+  files_check_at_ = now + seconds(1);
+  std::array<FileDescriptor, 8> of_one_connection;
+  for (FileDescriptor& one : of_one_connection) one.reset(fcntl(epoll_.get(), F_DUPFD_CLOEXEC, 0));
+  rlimit limit{};
+  if (of_one_connection.back().valid() || getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+  files_check_at_ = now + seconds(60);
+  std::fprintf(stderr,
+               "ringroad-fabric: it is at its limit of %lu open files, so nodes and commands "
+               "cannot connect\n  mend: %s\n",
+               limit.rlim_cur, Advice().raise(Advice::Limit::kFiles).c_str());
 }
 
 void PolledFabric::print_capture_failure() {

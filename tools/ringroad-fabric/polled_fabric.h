@@ -51,6 +51,7 @@ class PolledFabric final : public Pollable {
   absl::Status open_descriptors();
   std::uint32_t service(Nanos now);
   std::uint32_t serve_commands(Nanos now);
+  void check_open_files(Nanos now);
 
   Fabric& fabric_;
   ControlServer& control_;
@@ -59,7 +60,7 @@ class PolledFabric final : public Pollable {
   bool has_signal_ = true;  // of each port
   bool is_over_ = false;
   Nanos stop_at_ = kNever;
-  Nanos service_at_, sweep_at_;
+  Nanos service_at_, sweep_at_, files_check_at_;
   bool is_signalled_ = false;
 };
 

@@ -36,9 +36,8 @@ std::optional<std::uint32_t> size_in(std::string_view name) {
 }  // namespace
 
 absl::StatusOr<Limits> Limits::read(const std::string& path) {
-  const auto text = read_file(path, kFileBytesMax + 1);
-  if (!text) return refuse(path, absl::StrCat("cannot be read: ", std::strerror(errno)));
-  if (text->size() > kFileBytesMax) return refuse(path, "is longer than any file of perf/run's");
+  const auto text = read_text_file(path, kFileBytesMax);
+  if (!text.ok()) return absl::InvalidArgumentError(text.status().message());
   return parse(*text, path);
 }
 

@@ -1,5 +1,6 @@
 #include "tools/ringroad-gen/options.h"
 
+#include <fcntl.h>
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cerrno>
@@ -9,6 +10,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 #include "dataplane/system/command_line.h"
+#include "dataplane/system/open_file.h"
 #include "dataplane/system/quantity.h"
 #include "tools/ringroad-gen/complaint.h"
 
@@ -172,13 +174,19 @@ void understand_qualify(const Typed& typed, bool has_sizes, Options& options) {
   }
 }
 
+// While the result is open, a stream on the same pipe opens without waiting.
+FileDescriptor open_output(const char* option, const std::string& path) {
+  OpenedFile opened = open_file(path, O_WRONLY | O_CREAT | O_APPEND, Pipes::kAllowed, 0666);
+  if (!opened.file.valid()) refuse(option, path, "cannot be written: " + opened.fault);
+  return std::move(opened.file);
+}
+
 // Found out before the run, not after it.
 void open_files(const Typed& typed, Options& options) {
   const std::string& result = options.qualify.json_path;
   // Appending leaves an earlier result alone until there is a new one.
-  if (!result.empty() && !std::ofstream{result, std::ios::app}) {
-    refuse("--json", result, std::string{"cannot be written: "} + std::strerror(errno));
-  }
+  if (!result.empty())
+    options.json_file = std::make_shared<FileDescriptor>(open_output("--json", result));
   const bool uses_limits = options.mode == Mode::kRun || options.mode == Mode::kQualify;
   const char* const usual = std::getenv("RINGROAD_LIMITS");
   const std::string path = typed.limits.empty() && usual != nullptr ? usual : typed.limits;
@@ -189,6 +197,7 @@ void open_files(const Typed& typed, Options& options) {
   }
   if (options.hdr_path.empty()) return;
   // Appending leaves an earlier run's figures alone until there are new ones.
+  const FileDescriptor checked = open_output("--hdr", options.hdr_path);
   options.hdr_file = std::make_shared<std::ofstream>(options.hdr_path, std::ios::app);
   if (!*options.hdr_file) {
     refuse("--hdr", options.hdr_path, std::string{"cannot be written: "} + std::strerror(errno));

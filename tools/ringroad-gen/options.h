@@ -10,6 +10,7 @@
 #include <variant>
 #include <vector>
 
+#include "dataplane/system/file_descriptor.h"
 #include "tools/ringroad-gen/consensus_load.h"
 #include "tools/ringroad-gen/measured_limits.h"
 #include "tools/ringroad-gen/summary.h"
@@ -65,9 +66,10 @@ struct Options {
   bool json = false;
   bool quiet = false;
   std::string hdr_path;
-  std::shared_ptr<std::ofstream> hdr_file;  // open for writing; none without a path
-  Limits limits;                            // of --limits
-  double limit_msgs = 0;                    // of --limit-msgs, which goes before
+  std::shared_ptr<FileDescriptor> json_file;  // stays open, so that a pipe keeps its reader
+  std::shared_ptr<std::ofstream> hdr_file;    // open for writing; none without a path
+  Limits limits;                              // of --limits
+  double limit_msgs = 0;                      // of --limit-msgs, which goes before
   std::string limit_source;
 };
 

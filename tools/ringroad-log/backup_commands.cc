@@ -9,6 +9,7 @@
 #include "consensus/log/snapshot_store.h"
 #include "consensus/machine/snapshot.h"
 #include "dataplane/system/file.h"
+#include "dataplane/system/open_file.h"
 #include "dataplane/system/text.h"
 #include "nlohmann/json.hpp"
 #include "tools/ringroad-log/backup_file.h"
@@ -252,8 +253,8 @@ int restore(const Options& options, const FormatOptions& node, std::ostream& out
   const std::optional<raft::ConfState> members = first_members(node, err);
   if (!members) return kExitUsage;
   if (absl::Status status = check_empty(node.folder); !status.ok()) return fail(status, err);
-  if (std::error_code error; !std::filesystem::is_regular_file(options.file, error) && !error) {
-    return refuse_file(options.file, absl::FailedPreconditionError("is no plain file"), err);
+  if (const std::string fault = file_type_fault(options.file, Pipes::kRefused); !fault.empty()) {
+    return refuse_file(options.file, absl::FailedPreconditionError(fault), err);
   }
   std::ifstream file(options.file, std::ios::binary);
   if (!file) return fail(absl::ErrnoToStatus(errno, printable(options.file)), err);

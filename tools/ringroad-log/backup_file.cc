@@ -17,6 +17,7 @@
 #include "dataplane/base/hex.h"
 #include "dataplane/base/text_bytes.h"
 #include "dataplane/system/file_descriptor.h"
+#include "dataplane/system/open_file.h"
 #include "dataplane/system/text.h"
 
 namespace ringroad::backup {
@@ -82,10 +83,13 @@ absl::Status FileWriter::failure() const {
 }
 
 absl::Status FileWriter::open() {
-  if (struct stat old{}; ::lstat(path_.c_str(), &old) == 0 && !S_ISREG(old.st_mode)) {
+  std::error_code ignored;
+  const std::string fault = std::filesystem::is_symlink(path_, ignored)
+                                ? "is a link, not a regular file"
+                                : file_type_fault(path_, Pipes::kRefused);
+  if (!fault.empty())
     return absl::FailedPreconditionError(
-        cat(printable(path_), ": is no plain file; mend: another name"));
-  }
+        cat(printable(path_), ": ", fault, "; mend: another name"));
   std::string draft = path_ + ".part-XXXXXX";
   const int descriptor = ::mkostemp(draft.data(), O_CLOEXEC);
   if (descriptor < 0) return failure();

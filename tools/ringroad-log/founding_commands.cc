@@ -10,7 +10,6 @@
 #include "dataplane/system/file.h"
 #include "dataplane/system/random_seed.h"
 #include "dataplane/system/text.h"
-#include "dataplane/system/utf16.h"
 #include "tools/ringroad/survival.h"
 
 namespace ringroad::log_tool {
@@ -29,11 +28,7 @@ absl::Status wrong(std::string_view what, std::string_view why, std::string_view
 
 // Errors begin with the path.
 absl::StatusOr<std::string> read_text(const std::string& path) {
-  auto text = read_whole_file(path, byzantine::kFoundingBytesMax);
-  if (text.ok() && is_utf16(*text)) {
-    return absl::InvalidArgumentError(cat(path, ": it is UTF-16 text, and has to be UTF-8"));
-  }
-  return text;
+  return read_text_file(path, byzantine::kFoundingBytesMax);
 }
 
 NodeId owner_of(const byzantine::PublicKey& key, const Members& members) {

@@ -92,9 +92,11 @@ absl::StatusOr<ExitCode> open_and_work(Session& session, const AgentPlan& plan,
   if (!socket.ok()) return socket.status();
   if (access(socket->c_str(), W_OK) != 0 && errno == EACCES) return socket_denied(*socket);
   try {
-    const auto agent =
-        open_agent(session, plan.name,
-                   {.socket = *socket, .is_tool = plan.is_tool, .timeout = timeout_of(session)});
+    const auto agent = open_agent(session, plan.name,
+                                  {.socket = *socket,
+                                   .is_tool = plan.is_tool,
+                                   .timeout = timeout_of(session),
+                                   .is_lazy = plan.is_lazy});
     if (!agent || session.interrupts.stop_signal() != 0) return interrupted();
     const Interrupter interrupter(*agent, plan.ends_with_reader);
     return work(*agent);

@@ -16,6 +16,7 @@ struct AgentPlan {
   bool is_tool = true;            // it asks and ends; otherwise it takes a program's place
   bool ends_with_reader = false;  // the agent is also interrupted when nobody reads the output
   bool is_endless = false;        // ctrl-C is its normal end
+  bool is_lazy = false;           // it needs no lease and no key
 };
 
 using AgentWork = std::function<absl::StatusOr<ExitCode>(const Agent&)>;

@@ -9,6 +9,7 @@
 #include <cstring>
 
 #include "absl/strings/str_format.h"
+#include "dataplane/system/open_file.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/capture_line.h"
 #include "tools/ringroad/fields.h"
@@ -41,10 +42,16 @@ absl::StatusOr<CaptureSink> CaptureSink::open(Session& session, const std::strin
         "a file");
   }
   if (path.empty()) return sink;
-  sink.file_ =
-      path == "-"
-          ? FileDescriptor{fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0)}
-          : FileDescriptor{::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640)};
+  if (path == "-") sink.file_.reset(fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0));
+  for (bool is_first = true; path != "-" && !sink.file_.valid(); is_first = false) {
+    OpenedFile opened = open_file(path, O_WRONLY | O_CREAT | O_TRUNC, Pipes::kAllowed, 0640);
+    if (!opened.file.valid()) {
+      if (errno != ENXIO) return absl::InternalError(cat(sink_name_of(path), ": ", opened.fault));
+      if (is_first) session.tell(cat("waiting: ", printable(path), " ", opened.fault));
+      if (session.interrupts.stop_signal() != 0) return interrupted();
+    }
+    sink.file_ = std::move(opened.file);
+  }
   if (!sink.file_.valid()) {
     return absl::InternalError(cat(sink_name_of(path), ": ", std::strerror(errno)));
   }

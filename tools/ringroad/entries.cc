@@ -9,7 +9,10 @@
 #include <cerrno>
 #include <cstring>
 
+#include "absl/strings/ascii.h"
+#include "dataplane/base/edited_text.h"
 #include "dataplane/base/hex.h"
+#include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/draw.h"
 #include "tools/ringroad/fields.h"
@@ -20,6 +23,7 @@ namespace {
 using nlohmann::json;
 
 constexpr std::size_t kInputPieceBytes = 64 * 1024;
+constexpr std::size_t kBlankBytesMax = 1024;  // around the largest entry
 
 Option form_option(const std::string& help) {
   return {"--as", help, "FORM", Source::kNothing, {"text", "hex"}};
@@ -50,13 +54,10 @@ absl::StatusOr<std::string> content_of(Session& session, const std::string& path
   const std::string name = is_input ? "standard input" : printable(path);
   FileDescriptor file;
   // Without O_NONBLOCK, a named pipe would wait for its writer here, deaf to ctrl-C.
-  if (!is_input) file.reset(open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
-  if (!is_input && !file.valid()) {
-    const int error = errno;
-    const auto code = error == ENOENT   ? absl::StatusCode::kNotFound
-                      : error == EACCES ? absl::StatusCode::kPermissionDenied
-                                        : absl::StatusCode::kInternal;
-    return absl::Status(code, cat(name, ": ", std::strerror(error)));
+  if (!is_input) {
+    auto opened = open_named_file(path, O_RDONLY | O_NONBLOCK, Pipes::kAllowed);
+    if (!opened.ok()) return opened.status();
+    file = *std::move(opened);
   }
   if (is_input && isatty(STDIN_FILENO) == 1) {
     session.tell("reads standard input until its end (ctrl-D)");
@@ -169,9 +170,8 @@ absl::Status EntryReader::add_whole(std::size_t bytes_max, std::vector<std::stri
   for (std::size_t bytes = 0; count_ < words.size() && bytes < kInputPieceBytes;) {
     absl::StatusOr<std::string> entry = words[count_];
     if (!files_.empty() || *entry == "-") {
-      entry = content_of(session_, words[count_], 2 * bytes_max + 1);
+      entry = content_of(session_, words[count_], 2 * bytes_max + kBlankBytesMax);
       if (!entry.ok()) return entry.status();
-      if (is_hex_ && entry->ends_with('\n')) entry->pop_back();
     }
     bytes += entry->size();
     if (auto status = add(*std::move(entry), bytes_max, entries); !status.ok()) return status;
@@ -184,22 +184,36 @@ absl::Status EntryReader::add_lines(std::size_t bytes_max, std::vector<std::stri
   const std::size_t searched = line_.size();  // a line may have 16 MiB
   const auto has_more = append_input(session_, STDIN_FILENO, "standard input", line_);
   if (!has_more.ok()) return has_more.status();
+  is_at_end_ = !*has_more;
+  const bool is_first = count_ == 0;
+  if (is_first && line_.size() >= 4 && is_utf16(line_)) return refuse(kUtf16Fault);
+  const auto add_line = [&](std::string_view line) {
+    if (line.ends_with('\r')) line.remove_suffix(1);
+    return add(std::string(count_ == 0 ? without_byte_order_mark(line) : line), bytes_max, entries);
+  };
+  const char line_end = is_first && is_at_end_ ? line_end_of(line_) : '\n';
+  const std::size_t from = line_end == '\n' ? searched : 0;
   std::size_t begin = 0;
-  for (std::size_t end = 0; (end = line_.find('\n', std::max(begin, searched))) != line_.npos;
+  for (std::size_t end = 0; (end = line_.find(line_end, std::max(begin, from))) != line_.npos;
        begin = end + 1) {
-    auto status = add(line_.substr(begin, end - begin), bytes_max, entries);
+    auto status = add_line(std::string_view(line_).substr(begin, end - begin));
     if (!status.ok()) return status;
   }
   line_.erase(0, begin);
-  is_at_end_ = !*has_more;
   // A line without an end is the last one, or one that add() refuses.
-  const bool is_too_long = line_.size() > (is_hex_ ? 2 : 1) * bytes_max;
-  if (line_.empty() || !(is_at_end_ || is_too_long)) return absl::OkStatus();
-  return add(std::exchange(line_, {}), bytes_max, entries);
+  const bool is_too_long = line_.size() > (is_hex_ ? 2 : 1) * bytes_max + kBlankBytesMax;
+  if (is_too_long) return add(std::exchange(line_, {}), bytes_max, entries);
+  if (!is_at_end_ || without_byte_order_mark(line_).empty()) return absl::OkStatus();
+  return add_line(std::exchange(line_, {}));
 }
 
 absl::Status EntryReader::add(std::string entry, std::size_t bytes_max,
                               std::vector<std::string>& entries) {
+  if (is_hex_ && entry.size() <= 2 * bytes_max + kBlankBytesMax) {
+    if (is_utf16(entry)) return refuse(kUtf16Fault);
+    entry = normalized_text(entry);
+    absl::StripAsciiWhitespace(&entry);
+  }
   if (entry.size() > (is_hex_ ? 2 : 1) * bytes_max) {
     return refuse(cat("larger than ", with_commas(bytes_max), " bytes; mend: split it"));
   }

@@ -75,6 +75,7 @@ absl::Status read_item(const json& line, std::uint64_t number, RegistryBackup& b
   auto key = bytes_of_backup(child_of(line, "key"), machine::kKeyBytesMax);
   auto value = bytes_of_backup(child_of(line, "value"), machine::kValueBytesMax);
   if (!key) return wrong_line(number, "/key: expected a text or {\"hex\": ...}, up to 1,024 bytes");
+  if (key->empty()) return wrong_line(number, "/key: it is empty");
   if (!value) return wrong_line(number, "/value: expected a text or {\"hex\": ...}, up to 1 MiB");
   if (!backup.keys.empty() && *key <= backup.keys.rbegin()->first) {
     return wrong_line(number, "/key: it does not follow the key before it");

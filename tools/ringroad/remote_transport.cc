@@ -5,6 +5,8 @@
 #include <poll.h>
 #include <sys/socket.h>
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <algorithm>
 #include <cerrno>
 #include <limits>
@@ -45,11 +47,12 @@ absl::StatusOr<Addresses> look_up(const std::string& text) {
 }
 
 // 0 or an errno.
-int connect_one(const addrinfo& address, Deadline deadline, Interrupts& interrupts,
-                FileDescriptor& descriptor) {
+int connect_one(const addrinfo& address, int segment_bytes, Deadline deadline,
+                Interrupts& interrupts, FileDescriptor& descriptor) {
   descriptor = FileDescriptor{::socket(
       address.ai_family, address.ai_socktype | SOCK_NONBLOCK | SOCK_CLOEXEC, address.ai_protocol)};
   if (!descriptor.valid()) return errno;
+  ::setsockopt(descriptor.get(), IPPROTO_TCP, TCP_MAXSEG, &segment_bytes, sizeof segment_bytes);
   if (::connect(descriptor.get(), address.ai_addr, address.ai_addrlen) == 0) return 0;
   if (errno != EINPROGRESS) return errno;
   const auto wake = interrupts.wait(descriptor.get(), POLLOUT, deadline);
@@ -60,14 +63,15 @@ int connect_one(const addrinfo& address, Deadline deadline, Interrupts& interrup
   return ::getsockopt(descriptor.get(), SOL_SOCKET, SO_ERROR, &error, &size) == 0 ? error : errno;
 }
 
-absl::StatusOr<FileDescriptor> connect_tcp(const std::string& text, Deadline deadline,
-                                           Interrupts& interrupts) {
+// `segment_bytes` 0: the kernel's choice.
+absl::StatusOr<FileDescriptor> connect_tcp(const std::string& text, int segment_bytes,
+                                           Deadline deadline, Interrupts& interrupts) {
   const auto addresses = look_up(text);
   if (!addresses.ok()) return addresses.status();
   int error = EADDRNOTAVAIL;
   for (const addrinfo* one = addresses->get(); one != nullptr; one = one->ai_next) {
     FileDescriptor descriptor;
-    error = connect_one(*one, deadline, interrupts, descriptor);
+    error = connect_one(*one, segment_bytes, deadline, interrupts, descriptor);
     if (error == 0) return descriptor;
     if (error == ECANCELED) return interrupted();
   }
@@ -157,7 +161,10 @@ absl::StatusOr<std::unique_ptr<Transport>> connect(const std::string& address,
                                                    const control::Credentials* credentials,
                                                    double timeout_seconds, Interrupts& interrupts) {
   const Deadline deadline = deadline_in(timeout_seconds);
-  auto socket = connect_tcp(address, deadline, interrupts);
+  // A new machine gets through a path that drops large packets, and can then name that fault.
+  constexpr int kSmallestSegmentBytes = 536;
+  auto socket = connect_tcp(address, credentials == nullptr ? kSmallestSegmentBytes : 0, deadline,
+                            interrupts);
   if (!socket.ok()) return socket.status();
   peer->judge = "this machine";
   auto tls = credentials != nullptr

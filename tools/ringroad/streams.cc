@@ -95,7 +95,7 @@ absl::StatusOr<ExitCode> show_as_agent(
     Session& session, const std::function<json(const Agent&)>& fetch,
     const std::function<std::string(const json&, const Look&)>& draw) {
   const bool is_watching = session.settings.watch_seconds.has_value();
-  return run_agent(session, {.is_tool = !is_watching, .is_endless = is_watching},
+  return run_agent(session, {.is_tool = !is_watching, .is_endless = is_watching, .is_lazy = true},
                    [&](const Agent& agent) {
                      const auto ask = [&](Session&) -> absl::StatusOr<json> {
                        try {

@@ -79,14 +79,20 @@ Agent::Agent(std::string name, Nanos time_to_live)
 dist_agent_error_t Agent::open(const dist_net_options_t* where, Nanos deadline) {
   if (const auto error = line_.start(where, *this); error != DIST_AGENT_OK) return error;
   Lock lock = line_.lock();
-  return presence_.enter(lock, deadline);
+  if (where == nullptr || (where->flags & DIST_AGENT_LAZY) == 0)
+    return presence_.await_name(lock, deadline);
+  const Reply reply =
+      line_.ask(lock, {.request = {.kind = Kind::kListSessions, .limit = 1}}, deadline);
+  is_lazy_ = reply.ok();
+  return reply.ok() ? DIST_AGENT_OK : reply.fail("agent " + name());
 }
 
 void Agent::close() {
   Lock lock = line_.lock();
   live_.end_gathering();
   while (!sources.empty()) std::shared_ptr(*sources.begin())->close();
-  if (presence_.is_named()) line_.finish_questions(lock, monotonic_now() + kClosePatience);
+  if (presence_.is_named() || is_lazy_)
+    line_.finish_questions(lock, monotonic_now() + kClosePatience);
   const bool has_lease = presence_.lease() != machine::kNoLease;
   presence_.leave();
   if (has_lease) line_.finish_questions(lock, monotonic_now() + kLeaveTime);

@@ -225,7 +225,7 @@ class Agent final : public std::enable_shared_from_this<Agent>,
   void on_outcome(std::uint64_t token, dist_net_outcome_t outcome) override;
   MessagePointer spare_message();
 
-  bool is_of_parent_ = false;
+  bool is_of_parent_ = false, is_lazy_ = false;
   Line line_;
   Directory directory_;
   Presence presence_;
@@ -248,6 +248,7 @@ dist_agent_error_t serve(Agent& agent, Lock& lock, const std::string& service,
                          const std::string& queue, std::uint32_t window, Nanos deadline,
                          SourceOut source);
 // follower.cc
+dist_agent_error_t fail_ahead(const std::string& what, std::uint64_t position, std::uint64_t last);
 dist_agent_error_t follow(Agent& agent, Lock& lock, const std::string& pattern,
                           const dist_agent_follow_t& how, Nanos deadline, SourceOut source);
 dist_agent_error_t await_results(Agent& agent, Lock& lock, Nanos deadline, SourceOut source);

@@ -161,12 +161,12 @@ void Presence::note_trouble(const RegistryEnd& end) {
   changed_.notify_all();
 }
 
-dist_agent_error_t Presence::enter(Lock& lock, Nanos deadline) {
-  grant();
-  return await_name(lock, deadline);
+void Presence::enter() {
+  if (!std::exchange(has_entered_, true)) grant();
 }
 
 dist_agent_error_t Presence::await_name(Lock& lock, Nanos deadline) {
+  enter();
   const auto error = line_.wait(lock, changed_, deadline, [this] {
     return is_named_ || trouble_.error == DIST_REGISTRY_NO_CONSENSUS || is_refusal(trouble_.error);
   });
@@ -293,6 +293,7 @@ void Presence::write_key(const std::string& key) {
 }
 
 void Presence::want(const std::string& key, std::uint32_t type) {
+  enter();
   Wanted& wanted = wanted_[key];
   wanted = {.count = wanted.count + 1, .type = type};
   to_write_.insert(key);

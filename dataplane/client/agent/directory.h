@@ -71,7 +71,8 @@ class Presence {
         time_to_live_(time_to_live),
         on_named_(std::move(on_named)) {}
 
-  dist_agent_error_t enter(Lock& lock, Nanos deadline);
+  // Asks for the lease and the name, once. await_name() and want() do that too.
+  void enter();
   // Revokes the lease.
   void leave();
   dist_agent_error_t await_name(Lock& lock, Nanos deadline);
@@ -104,7 +105,7 @@ class Presence {
   std::function<void()> on_named_;
   machine::LeaseId lease_;
   Nanos lasts_until_;
-  bool is_named_ = false, has_left_ = false;
+  bool has_entered_ = false, is_named_ = false, has_left_ = false;
   struct Wanted {
     std::uint32_t count = 0, type = 0;
     Reply refusal = {};  // the latest

@@ -43,6 +43,11 @@ class Follower : public Hearer {
     });
     if (error == DIST_AGENT_UNSUPPORTED) error = DIST_AGENT_OK;  // live topics need no streams
     if (found.size() > kCursorsMax) return fail(DIST_AGENT_FULL, too_many());
+    if (error == DIST_AGENT_OK && how.from == DIST_AGENT_FROM_POSITION && name_.empty()) {
+      std::uint64_t last = 0;
+      for (const auto& stream : found) last = std::max(last, stream.second);
+      if (how.at > last + 1) return fail_ahead(stream_words(pattern_), how.at, last);
+    }
     for (auto at = found.begin(); error == DIST_AGENT_OK && at != found.end(); ++at) {
       error = place(lock, at->first, at->second, how, deadline);
     }
@@ -434,6 +439,13 @@ class KeptResults final : public Follower {
 };
 
 }  // namespace
+
+dist_agent_error_t fail_ahead(const std::string& what, std::uint64_t position, std::uint64_t last) {
+  return fail(DIST_AGENT_NOT_FOUND, what + ": position " + std::to_string(position) +
+                                        " lies ahead: it ends at " + std::to_string(last) +
+                                        ", and may have been restored or made anew; mend: follow "
+                                        "it from its beginning, or from now");
+}
 
 dist_agent_error_t follow(Agent& agent, Lock& lock, const std::string& pattern,
                           const dist_agent_follow_t& how, Nanos deadline, SourceOut source) {

@@ -67,6 +67,8 @@ dist_agent_error_t follow_ordered_log(Agent& agent, Lock& lock, const dist_agent
   const std::uint64_t next = how.from == DIST_AGENT_FROM_NOW        ? look.reader().next().number
                              : how.from == DIST_AGENT_FROM_POSITION ? how.at
                                                                     : 1;
+  if (const std::uint64_t end = look.reader().next().number; next > end)
+    return fail_ahead("the ordered log", next, end - 1);
   const auto follower =
       std::make_shared<LogFollower>(agent.shared_from_this(), std::max<std::uint64_t>(next, 1));
   agent.sources.insert(source = follower);

@@ -331,6 +331,7 @@ class Worker final : public Source {
 dist_agent_error_t serve(Agent& agent, Lock& lock, const std::string& service,
                          const std::string& queue, std::uint32_t window, Nanos deadline,
                          SourceOut source) {
+  agent.presence().enter();
   if (agent.services.contains(service)) {
     return fail(DIST_AGENT_NAME_TAKEN,
                 "this agent serves " + service + " already; mend: let threads share its source");

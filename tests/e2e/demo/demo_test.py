@@ -70,13 +70,14 @@ def test_broadcast_tells_who_received(scene):
     assert number(r"node 1 .*and sent ([\d,]+)", second) == sent, second.tail()
 
 
-def test_alone_it_says_where_to_start_another_and_fails(scene):
+def test_alone_it_checks_health_and_says_where_to_start_another(scene):
     nodes = two_nodes(scene)
-    for alone in [demo(scene, 1, scenario, 1) for scenario in (1, 2)]:
-        assert alone.finish() == 1, alone.tail()
+    for scenario, code, verdict in ((1, 0, "healthy: node 2"), (2, 1, "nothing was delivered")):
+        alone = demo(scene, 1, scenario, 1)
+        assert alone.finish() == code, alone.tail()
         assert "no receiver on node 2" in alone.text(), alone.tail()
         assert "start the demo there too" in alone.text(), alone.tail()
-        assert "nothing was delivered" in alone.text(), alone.tail()
+        assert verdict in alone.text(), alone.tail()
     nodes[1].kill(signal.SIGTERM)
     nodes[0].wait_for("link     node 2 is down")
     for cut in [demo(scene, 1, scenario, 1) for scenario in (1, 2)]:

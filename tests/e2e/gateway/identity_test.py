@@ -30,10 +30,10 @@ def tls_of(scene: Scene, identity: str = "") -> ssl.SSLContext:
 
 
 def write_tokens(scene: Scene, *names: str) -> str:
-    """The token of each is its name, with "-token" behind it."""
+    """The token of each is its name, with "-token" behind it. Saved as by Notepad."""
     pathlib.Path(scene.path("tokens")).write_text("".join(
         f"{hashlib.sha256(f'{name}-token'.encode()).hexdigest()} {name}\n" for name in names),
-        "utf-8")
+        "utf-8-sig", newline="\r\n")
     return scene.path("tokens")
 
 

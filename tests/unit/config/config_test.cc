@@ -572,8 +572,17 @@ TEST(ConfigFaults, MissingKeysAreNamedByTheirWholePointer) {
             "n.json: /local_node/node_id: missing: expected a node id (an integer from 1 to 64)\n"
             "n.json: /local_node/bind_address: missing: expected an IP address (like "
             "\"10.0.1.1\")");
-  EXPECT_EQ(error_without(small(), "/ports"),
-            "n.json: /ports: missing: expected the ports (an array)");
+}
+
+TEST(ConfigDefaults, ThePortIsUdp) {
+  const auto config = parse_config(R"({
+    "local_node": {"node_id": 1, "name": "node-1", "bind_address": "10.0.1.1", "bind_port": 8801},
+    "cluster_nodes": [{"node_id": 2, "endpoints": [{"address": "10.0.1.2", "port": 8802}]}]})",
+                                   "n.json");
+  ASSERT_TRUE(config.ok()) << config.status();
+  ASSERT_EQ(config->ports.size(), 1U);
+  EXPECT_EQ(config->ports[0].kind, PortKind::kUdp);
+  EXPECT_EQ(config->ports[0].mtu, 1500U);
 }
 
 TEST(ConfigFaults, SeveralAreToldTogetherAndAFloodIsCut) {

@@ -68,13 +68,43 @@ TEST_F(JoiningTest, TakesASecretOnceWithinAnHourInOneProcess) {
   EXPECT_THAT(fault(used, request_), HasSubstr("this token is used"));
   const std::string first = invite(NodeId{4}), second = invite(NodeId{4}),
                     other = invite(NodeId{5});
-  EXPECT_THAT(fault(first, request_), HasSubstr("this token is used")) << "another took its place";
+  EXPECT_THAT(fault(first, request_), HasSubstr("is unknown")) << "another took its place";
   EXPECT_EQ(fault(second, request_, kNow + kInvitationLasts - seconds(1)), "");
   EXPECT_THAT(fault(other, request_, kNow + kInvitationLasts), HasSubstr("older than an hour"));
-  EXPECT_THAT(fault("", request_), HasSubstr("this token is used"));
+  EXPECT_THAT(fault("", request_), HasSubstr("is unknown"));
   const std::string before = invite(NodeId{6});
   joining_ = Joining();
   EXPECT_THAT(fault(before, request_), HasSubstr("from before a restart"));
+}
+
+TEST_F(JoiningTest, GivesEachNewMemberAFreeIdAndLetsOnlyItsKeyRepeat) {
+  const auto token = [&] { return joining_.invite_member(issuer_, 0b1, kNow)->secret; };
+  const auto id_of = [&](const std::string& secret, const std::string& request) {
+    const auto joined = joining_.join(issuer_, secret, request, kNow, true);
+    return joined.ok() ? joined->node.value : 0;
+  };
+  issuer_.taken = 0b10;  // node 1 founded the cluster, and is gone
+  const std::string first = token(), second = token(), other = make_request(make_key("")->get());
+  EXPECT_FALSE(joining_.member_of(first, request_, kNow).ok());
+  EXPECT_THAT(fault(first, request_), HasSubstr("is for ringroad-deploy join"));
+  EXPECT_EQ(id_of(first, request_), 3);
+  EXPECT_EQ(id_of(first, request_), 3);
+  EXPECT_EQ(id_of(token(), request_), 3);
+  EXPECT_EQ(id_of(first, other), 0);
+  EXPECT_EQ(id_of(second, other), 4);
+  EXPECT_EQ(joining_.member_of(first, request_, kNow).value_or(kNoNode), NodeId{3});
+  EXPECT_FALSE(joining_.member_of(first, other, kNow).ok());
+  EXPECT_THAT(joining_.member_of(first, request_, kNow + kInvitationLasts).status().ToString(),
+              HasSubstr("has expired"));
+  joining_ = Joining();
+  EXPECT_EQ(id_of(token(), other), 5) << "3 and 4 have certificates";
+}
+
+TEST_F(JoiningTest, ASecretForACertificateAddsNoMember) {
+  const std::string secret = invite(NodeId{4});
+  EXPECT_FALSE(joining_.join(issuer_, secret, request_, kNow, true).ok());
+  EXPECT_EQ(fault(secret, request_), "");
+  EXPECT_FALSE(joining_.member_of(secret, request_, kNow).ok());
 }
 
 TEST_F(JoiningTest, NamesTheKeyOfTheConfigurationWhereNobodySigns) {

@@ -110,6 +110,7 @@ std::vector<BadPacket> bad_packets() {
       {"IPv4 header of 16 bytes", with_ip_byte(udp, 0, 0x44), R::kIpv4Malformed},
       {"IPv4 header longer than the packet says", with_ip_byte(udp, 0, 0x4f), R::kIpv4Malformed},
       {"IPv4 total length beyond the packet", with_ip16(udp, 2, 34), R::kIpv4Malformed},
+      {"merged TCP segments, cut", with_ip_byte(with_ip16(udp, 2, 60'000), 9, 6), R::kIpv4Protocol},
       {"IPv4 total length less than the header", with_ip16(udp, 2, 19), R::kIpv4Malformed},
       {"IPv4 header checksum", with_byte(udp, 22, 63), R::kIpv4Checksum},
       {"a first fragment", with_ip16(udp, 6, 0x2000), R::kIpv4Fragment},

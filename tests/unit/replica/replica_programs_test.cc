@@ -167,12 +167,30 @@ struct SmallState : OneReplica {
 
 TEST_F(SmallState, LeavesLeasesToServicesAndSaysWhoHasTheOthers) {
   const auto [granted, refusal] = exhaust(machine::grant(seconds(600)));
-  EXPECT_EQ(granted, 30);
+  EXPECT_EQ(granted, 28);
   EXPECT_EQ(refusal.answer.status, Status::kNoRoom);
-  EXPECT_THAT(reason_of(refusal), HasSubstr("30 leases of at most 32"));
-  EXPECT_THAT(reason_of(refusal), HasSubstr("worker of node 1 holds 30 of them"));
+  EXPECT_THAT(reason_of(refusal), HasSubstr("28 leases of at most 32"));
+  EXPECT_THAT(reason_of(refusal), HasSubstr("worker of node 1 holds 28 of them"));
+  EXPECT_TRUE(cluster.replica(1).counts().leases.is_full);
+  cluster.ask_as(kWorker, Share::kAgents);
+  EXPECT_EQ(exhaust(machine::grant(seconds(600))).first, 2);
   cluster.ask_as(kWorker, Share::kServices);
   EXPECT_EQ(cluster.told(1, machine::grant(seconds(600))).answer.status, Status::kOk);
+}
+
+TEST_F(SmallState, LeavesBytesToTheNamesOfAgents) {
+  const machine::LeaseId lease{cluster.told(1, machine::grant(seconds(600))).answer.value};
+  const auto puts = [&](const machine::Request& request) {
+    return cluster.told(1, request).answer.status == Status::kOk;
+  };
+  EXPECT_FALSE(cluster.replica(1).counts().key_bytes.is_full);
+  int written = 0;
+  for (const std::size_t size : {5'000U, 500U, 1U}) {
+    while (puts(machine::put(std::to_string(written), std::string(size, 'x')))) ++written;
+  }
+  EXPECT_TRUE(cluster.replica(1).counts().key_bytes.is_full);
+  EXPECT_FALSE(puts(machine::put("a key of a program", "1 7", lease)));
+  EXPECT_TRUE(puts(machine::put("ringroad/agents/name/late", "1 7", lease)));
 }
 
 TEST_F(SmallState, LeavesSessionsToOperators) {

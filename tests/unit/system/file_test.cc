@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <fcntl.h>
 #include <cerrno>
 #include <csignal>
 #include <fstream>
@@ -16,6 +17,37 @@
 
 namespace ringroad {
 namespace {
+
+TEST(TextFile, ReadsAlikeFromEveryEditor) {
+  const TemporaryDirectory directory;
+  for (const char* text : {"x y\n\n z\n", "\xef\xbb\xbfx y\r\n\r\n z\r\n", "x y\r\r z\r",
+                           "x y \t\n  \n\xef\xbb\xbf z \r\n"}) {
+    std::ofstream(directory / "file") << text;
+    EXPECT_EQ(read_text_file(directory / "file", 100).value_or(""), "x y\n\n z\n");
+  }
+  for (const char* wide : {"\xff\xfex\0", "\xfe\xff\0x", "x\0y\0", "\0x\0y"}) {
+    std::ofstream(directory / "file").write(wide, 4);
+    EXPECT_NE(read_text_file(directory / "file", 100).status().ToString().find("UTF-16"),
+              std::string::npos);
+  }
+}
+
+TEST(OpenFile, TakesAPipeOnlyWithItsOtherEnd) {
+  const TemporaryDirectory directory;
+  const std::string pipe = directory / "pipe";
+  ASSERT_EQ(mkfifo(pipe.c_str(), 0600), 0);
+  EXPECT_EQ(open_file(directory.path(), O_RDONLY, Pipes::kAllowed).fault,
+            "is a directory, not a regular file");
+  EXPECT_EQ(open_file(pipe, O_RDONLY, Pipes::kRefused).fault, "is a pipe, not a regular file");
+  EXPECT_EQ(open_file(pipe, O_RDONLY, Pipes::kAllowed).fault,
+            "is a pipe that no program writes to");
+  EXPECT_EQ(open_file(pipe, O_WRONLY, Pipes::kAllowed).fault, "is a pipe that no program reads");
+  FileDescriptor slow_writer{open(pipe.c_str(), O_RDWR)};
+  const OpenedFile reader = open_file(pipe, O_RDONLY, Pipes::kAllowed);
+  ASSERT_EQ(write(slow_writer.get(), "late", 4), 4);
+  slow_writer.reset();
+  EXPECT_EQ(read_to_end(reader.file.get(), 100), "late");
+}
 
 TEST(File, IsReadToItsEndOrToTheLimit) {
   const TemporaryDirectory directory;

@@ -70,7 +70,7 @@ absl::Status Door::read_tls(const std::string& directory) {
 }
 
 absl::Status Door::read_tokens(const std::string& path) {
-  const auto text = read_whole_file(path, kTokensBytesMax);
+  const auto text = read_text_file(path, kTokensBytesMax);
   if (!text.ok()) return text.status();
   std::size_t number = 0;
   for (const std::string& line : split_lines(*text)) {

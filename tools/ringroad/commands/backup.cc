@@ -206,7 +206,7 @@ absl::StatusOr<ExitCode> restore(Session& session, const Given& given) {
     return absl::FailedPreconditionError(cat(
         printable(path), ": is a backup of a whole cluster; mend: ringroad-log restore --help"));
   }
-  const auto text = read_whole_file(path, kBackupBytesMax);
+  const auto text = read_text_file(path, kBackupBytesMax);
   if (!text.ok()) return text.status();
   const auto backup = read_backup(*text);
   if (!backup.ok()) return on_file(path, backup.status());

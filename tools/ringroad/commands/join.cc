@@ -8,16 +8,20 @@
 #include <filesystem>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_split.h"
 #include "control/tls/issuing.h"
 #include "control/tls/joining.h"
 #include "control/tls/remote_peer.h"
+#include "dataplane/base/edited_text.h"
 #include "dataplane/net/address.h"
+#include "dataplane/system/clock.h"
 #include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
 #include "tools/ringroad/commands/fips_option.h"
 #include "tools/ringroad/fields.h"
+#include "tools/ringroad/input.h"
 #include "tools/ringroad/remote_transport.h"
 #include "tools/ringroad/session.h"
 
@@ -66,8 +70,13 @@ struct Token {
   std::string address, secret, authority;
 };
 
-absl::StatusOr<Token> parse_token(const std::string& text) {
-  const std::vector<std::string> parts = absl::StrSplit(text, '/');
+// "-" stands for standard input, which other users cannot see.
+absl::StatusOr<Token> parse_token(Session& session, const std::string& word) {
+  const auto bytes = word_or_input(session, word, 1 << 20, "which no token is");
+  if (!bytes.ok()) return bytes.status();
+  if (is_utf16(*bytes)) return absl::InvalidArgumentError(cat("TOKEN: ", kUtf16Fault));
+  const std::string text = normalized_text(*bytes);
+  const std::vector<std::string> parts = absl::StrSplit(absl::StripAsciiWhitespace(text), '/');
   if (parts.size() == 3 && parse_remote(parts[0])) return Token{parts[0], parts[1], parts[2]};
   return absl::InvalidArgumentError(
       "TOKEN: that is none; write the whole line that ringroad cert invite printed");
@@ -114,25 +123,36 @@ std::string pem_in(const json& answer, const char* key) {
   return text.is_string() ? text.get<std::string>() : "";
 }
 
-// Returns whom the new certificate names. `made` gets the files that were made.
-absl::StatusOr<std::string> fetch(Session& session, const Token& token, EVP_PKEY* key,
-                                  const std::string& directory, std::vector<std::string>& made) {
+// Calls a method of the inviting node, with the secret and a proof of the key.
+absl::StatusOr<json> ask_inviter(Session& session, const Token& token, EVP_PKEY* key,
+                                 const char* method, json params = json::object()) {
   auto transport =
       connect_newcomer(token.address, token.authority, session.timeout(), session.interrupts);
   if (!transport.ok()) return transport.status();
   RpcConnection client(token.address, *std::move(transport), session.interrupts);
-  const json question = {{"secret", token.secret}, {"request", control::make_request(key)}};
-  const auto answer = client.call("certificate.join", question, session.timeout());
-  if (!answer.ok()) return answer.status();
-  const std::string believed = pem_in(*answer, "authority") + pem_in(*answer, "above");
+  params["secret"] = token.secret;
+  params["request"] = control::make_request(key);
+  return client.call(method, params, session.timeout());
+}
+
+std::vector<NewFile> files_in(const json& answer, const std::string& directory) {
+  const std::string believed = pem_in(answer, "authority") + pem_in(answer, "above");
   std::vector<NewFile> files = {{directory + "/ca.pem", believed, 0644},
-                                {directory + "/node.pem", pem_in(*answer, "certificate"), 0644}};
-  const std::string revocations = pem_in(*answer, "revocations");
+                                {directory + "/node.pem", pem_in(answer, "certificate"), 0644}};
+  const std::string revocations = pem_in(answer, "revocations");
   std::error_code error;
   if (!revocations.empty() && !std::filesystem::exists(directory + "/crl.pem", error)) {
     files.push_back({directory + "/crl.pem", revocations, 0644});
   }
-  for (const NewFile& file : files) {
+  return files;
+}
+
+// Returns whom the new certificate names. `made` gets the files that were made.
+absl::StatusOr<std::string> fetch(Session& session, const Token& token, EVP_PKEY* key,
+                                  const std::string& directory, std::vector<std::string>& made) {
+  const auto answer = ask_inviter(session, token, key, "certificate.join");
+  if (!answer.ok()) return answer.status();
+  for (const NewFile& file : files_in(*answer, directory)) {
     if (auto status = write_new(file.path, file.text, file.mode); !status.ok()) return status;
     made.push_back(file.path);
   }
@@ -142,7 +162,7 @@ absl::StatusOr<std::string> fetch(Session& session, const Token& token, EVP_PKEY
 // The files of a new identity. Returns whom it names.
 absl::StatusOr<std::string> make_identity(Session& session, const std::string& token_text,
                                           const std::string& directory) {
-  const auto token = parse_token(token_text);
+  const auto token = parse_token(session, token_text);
   if (!token.ok()) return token.status();
   std::error_code error;
   std::filesystem::create_directories(directory, error);
@@ -174,6 +194,40 @@ absl::StatusOr<ExitCode> join_by_token(Session& session, const Given& given) {
                        cat(printable(directory), ": ", printable(*uri),
                            "\nnext: name this folder in /security/tls/directory of the node's "
                            "configuration\n"));
+}
+
+// ---- the steps of ringroad-deploy join ----
+
+// The key stays after a failure, since the token may be bound to it by then.
+absl::StatusOr<control::PrivateKey> read_or_make_key(const std::string& path) {
+  auto key = control::read_private_key(path);
+  if (!absl::IsNotFound(key.status())) return key;
+  key = control::make_key("this machine");
+  if (!key.ok()) return key;
+  const absl::Status status = replace_files({{path, control::pem_of(key->get()), 0600}});
+  if (!status.ok()) return status;
+  return key;
+}
+
+absl::StatusOr<ExitCode> enroll(Session& session, const Given& given) {
+  const std::string& directory = given.text("DIR");
+  const auto token = parse_token(session, given.text("TOKEN"));
+  if (!token.ok()) return token.status();
+  const auto key = read_or_make_key(directory + "/node.key");
+  if (!key.ok()) return key.status();
+  if (!given.has("--certificate")) {
+    const auto added = ask_inviter(session, *token, key->get(), "cluster.enroll");
+    if (!added.ok()) return added.status();
+    return session.print(*added, cat("node ", count_of(*added, "node_id"), " is a member\n"));
+  }
+  const auto answer = ask_inviter(session, *token, key->get(), "certificate.join",
+                                  {{"clock_seconds", wall_clock_now().count / seconds(1).count}});
+  if (!answer.ok()) return answer.status();
+  if (auto status = replace_files(files_in(*answer, directory)); !status.ok()) return status;
+  const auto uri = check_answer(directory, *token);
+  if (!uri.ok()) return uri.status();
+  return session.print({{"schema_version", 1}, {"cluster", child_of(*answer, "cluster")}},
+                       cat(printable(*uri), "\n"));
 }
 
 // ---- cluster join ----
@@ -240,6 +294,14 @@ std::vector<Command> join_commands() {
                     {"ringroad cluster join 10.0.1.1 --token 10.0.0.1:9443/0f3a/77c1",
                      "on one that has none yet"}},
        .run = with_fips<join_cluster>},
+      {.path = "cluster enroll",
+       .summary = "Has this node added to consensus by a token. A step of ringroad-deploy join.",
+       .arguments = {{"TOKEN", "what ringroad-deploy invite printed; -: standard input"},
+                     {"DIR", "the folder of the node's key", Source::kFile}},
+       .options = {{"--certificate", "the step before: fetch a node id and a certificate"}},
+       .examples = {{"ringroad cluster enroll - tls --certificate", "before the node starts"}},
+       .run = enroll,
+       .is_hidden = true},
       {.path = "cert invite",
        .summary = "Prints a token, by which a new machine gets its first certificate.",
        .details =

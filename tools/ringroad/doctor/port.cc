@@ -2,7 +2,9 @@
 // packets of its MTU pass there. Only this end is looked at; what the peers said of theirs is told
 // where links are (node.cc).
 
+#include <algorithm>
 #include "dataplane/config/names.h"
+#include "drivers/capture_file.h"
 #include "drivers/card.h"
 #include "drivers/card_checks.h"
 #include "drivers/udp/socket.h"
@@ -40,6 +42,37 @@ bool say_numa(const Machine& machine, const std::string& name, const std::string
 
 // In these, `at` is the port's place in the configuration: "/ports/0".
 
+// Only where DPDK is Debian's.
+bool say_missing_driver(const Machine& machine, const PortConfig& port, Findings& findings) {
+  const char* const driver = row_of(port.kind).ethdev;
+  const std::string folder = "/usr/lib/x86_64-linux-gnu/dpdk/";
+  const std::vector<std::string> versions = machine.list(folder);
+  if (driver == nullptr || *driver == '\0' || versions.empty()) return false;
+  for (const std::string& version : versions) {
+    for (const std::string& file : machine.list(folder + version)) {
+      if (file.starts_with(cat("librte_", driver, ".so"))) return false;
+    }
+  }
+  findings.wrong(cat("the installed DPDK has no driver ", driver),
+                 machine.advice().install_driver(driver));
+  return true;
+}
+
+bool say_shared_address(const Machine& machine, const PortConfig& port, const std::string& at,
+                        Findings& findings) {
+  const std::string address =
+      to_string(port.address.value_or(machine.config()->local_node.bind_address));
+  const std::vector<std::string> routes = machine.read_lines("/proc/net/fib_trie");
+  const auto is_local = [&](const std::string& line, const std::string& next) {
+    return line.ends_with("-- " + address) && next.ends_with("/32 host LOCAL");
+  };
+  if (std::ranges::adjacent_find(routes, is_local) == routes.end()) return false;
+  findings.warning(
+      cat("the kernel has ", address, " too, and answers the node's packets with errors"),
+      cat("set ", at, R"( to {"kind": "udp"}, which shares the host's address)"));
+  return true;
+}
+
 void check_interface(const Machine& machine, const PortConfig& port, const std::string& at,
                      Findings& findings) {
   const std::string quoted = shell_word(port.interface);
@@ -62,6 +95,7 @@ void check_interface(const Machine& machine, const PortConfig& port, const std::
                               "the other end"),
                           cat("plug the cable, or bring the other end up: ip link show ", quoted));
   }
+  if (say_shared_address(machine, port, at, findings)) return;
   if (say_numa(machine, port.interface, interface_file(port, "device"), findings)) return;
   const auto driver = machine.read_link_name(interface_file(port, "device/driver"));
   findings.ok(port.interface, " is up, driver ", driver.value_or("none (a virtual interface)"));
@@ -176,6 +210,13 @@ void check_files(const Machine& machine, const PortConfig& port, const std::stri
     return findings.wrong(cat("there is no capture ", *port.read_file),
                           cat("set ", at, "/read_file to one that is there"));
   }
+  if (port.read_file) {
+    if (const absl::Status status = check_capture_file(machine.real(*port.read_file));
+        !status.ok()) {
+      return findings.wrong(cat(*port.read_file, ": ", message_of(status)),
+                            cat("change ", at, "/read_file"));
+    }
+  }
   findings.ok("packets come from a file and go into one");
 }
 
@@ -218,6 +259,7 @@ void check_port(const Machine& machine, Findings& findings) {
     const PortConfig& port = ports[i];
     const std::string at = cat("/ports/", i);
     findings.subject(cat("port ", i));
+    if (say_missing_driver(machine, port, findings)) continue;
     switch (row_of(port.kind).need) {
       case PortNeed::kInterface:
         check_interface(machine, port, at, findings);

@@ -22,7 +22,7 @@ constexpr std::size_t kTokenBytesMin = 16, kTokenBytesMax = 1'024;
 constexpr double kHoldSeconds = 600, kHoldSecondsMax = 86'400;
 
 absl::StatusOr<std::string> read_token(const std::string& path) {
-  const auto text = read_whole_file(path, kTokenBytesMax);
+  const auto text = read_text_file(path, kTokenBytesMax);
   if (!text.ok()) return text.status();
   const std::string token(absl::StripAsciiWhitespace(*text));
   if (token.size() >= kTokenBytesMin && std::ranges::all_of(token, absl::ascii_isgraph)) {

@@ -339,12 +339,27 @@ TEST_F(Doctor, FindsPacketBuffersThatAreNotGivenBack) {
   expect("buffers", kWarning, "packets are refused", "set /memory/buffers to more than 4095");
 }
 
+TEST_F(Doctor, NamesAMissingDriverAndAnAddressThatTheKernelHasToo) {
+  config().ports = {{.kind = PortKind::kAfPacket}};
+  config().ports[0].interface = "lan0";
+  plant("/sys/class/net/lan0/flags", "0x1");
+  plant("/usr/lib/x86_64-linux-gnu/dpdk/pmds-23.0/librte_mempool_ring.so.23", "");
+  expect("port 0", kWrong, "no driver net_af_packet", "apt install 'librte-net-af-packet*'");
+  plant("/usr/lib/x86_64-linux-gnu/dpdk/pmds-23.0/librte_net_af_packet.so.23", "");
+  expect("port 0", kOk, "lan0 is up");
+  plant("/proc/net/fib_trie",
+        " |-- " + to_string(config().local_node.bind_address) + "\n    /32 host LOCAL\n");
+  expect("port 0", kWarning, "the kernel has", "udp");
+}
+
 TEST_F(Doctor, NamesTheUnitsOfANodeThatWasDeployedFromElsewhere) {
   config().host.socket = "/opt/ringroad/run/node-1.sock";
   examination_.status = {{"buffers_total", 4'095},
                          {"buffers_free", 95},
                          {"loops", {{{"name", "io 0"}, {"busy_share", 0.001}}}}};
   plant("/opt/ringroad/node.json", "{}");
+  expect("buffers", kWrong, "4,000 are not given back", "run deploy --hosts again");
+  plant("/etc/systemd/system/ringroad-node-1-dataplane.service", "");
   expect("buffers", kWrong, "4,000 are not given back",
          "sudo systemctl restart ringroad-node-1-dataplane");
   const control::RestartCommands restart_commands("/opt/ringroad/run", examination_.root);
