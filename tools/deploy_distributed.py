@@ -13,13 +13,13 @@ import typing
 if signal.getsignal(signal.SIGINT) != signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # ctrl-C prints no traceback
 
-from local_cluster import ending, places, programs, rolling, starting
+from local_cluster import ending, joining, places, programs, rolling, single_node, starting
 from local_cluster.command_line import (HELP, Options, check_directory, parse, read_number,
                                         wrong_usage)
 from local_cluster.console import count_nodes, report, say, warn
 from local_cluster.deploying import deploy
 from local_cluster.deploying_hosts import HostDeployment
-from local_cluster.deployment import Deployment
+from local_cluster.deployment import COMPLETE, JOIN_KEY, Deployment
 from local_cluster.hosts import read_hosts
 from local_cluster.place import BUILD, IS_INSTALLED, RESERVE, ROOT, DEPLOY as ME
 from local_cluster.sockets import metrics_address_of
@@ -31,19 +31,12 @@ COLUMNS = "{:<7}{:<11}{:<9}{:<9}{:<9}{:<9}{:<9}{}"
 
 def deploy_hosts(options: Options) -> int:
     allowed = ("--hosts", "--certificates", "--ssh-config", "--build", "--patience", "--dry-run",
-               "--force")
-    if "--byzantine" in options:
-        raise Failed("--byzantine: is not for --hosts, which founds no such cluster",
-                     "ringroad-log found --help shows how to make each node's folder", code=2)
+               "--force", "--byzantine", "--name", "--first-members")
     for option in options:
         if option not in allowed:
             raise wrong_usage(f"{option}: is not for --hosts; each node's configuration decides")
-    path = options["--hosts"]
-    certificates = options.get("--certificates", f"{os.path.dirname(path)}/certificates")
-    return HostDeployment(read_hosts(path, options.get("--ssh-config", "")),
-                          options.get("--build", BUILD), certificates,
-                          options.get("--patience", 20),
-                          "--dry-run" in options).deploy("--force" in options)
+    hosts = read_hosts(options["--hosts"], options.get("--ssh-config", ""))
+    return HostDeployment(hosts, options).deploy()
 
 
 def run_deploy(deployment: Deployment, options: Options) -> int:
@@ -102,6 +95,8 @@ def say_what_next(deployment: Deployment) -> None:
 
 def read_target(deployment: Deployment, command: str, words: list[str]) -> list[str]:
     """The names of the processes that NODE and WHICH select, in the order of their start."""
+    if deployment.is_single and not (words and words[0].isdigit()):
+        words = [str(deployment.node), *words]
     if not 1 <= len(words) <= 2:
         raise wrong_usage(f"{command} takes a node's number, or \"fabric\"")
     target, which = (*words, "both")[:2]
@@ -114,7 +109,8 @@ def read_target(deployment: Deployment, command: str, words: list[str]) -> list[
         raise wrong_usage(f'"{target}" is no node\'s number, nor "fabric"')
     if node not in deployment.nodes:
         raise Failed(f"node {node} is not in this deployment",
-                     f"nodes are 1 to {deployment.cluster_size}", code=3)
+                     f"this machine has node {deployment.node}" if deployment.is_single
+                     else f"nodes are 1 to {deployment.cluster_size}", code=3)
     if which not in ("dataplane", "control", "both"):
         raise wrong_usage(f'"{which}" is neither "dataplane" nor "control"')
     if which == "control" and not deployment.with_control:
@@ -127,7 +123,7 @@ def read_target(deployment: Deployment, command: str, words: list[str]) -> list[
 def run_change(deployment: Deployment, command: str, words: list[str]) -> int:
     """Runs start, stop or restart."""
     deployment.open_locked()
-    if command == "start" and not words:
+    if command == "start" and not words and not deployment.is_single:
         names = [name for name in reversed(deployment.names()) if deployment.state(name) == "dead"]
         if not names:
             say("nothing has died; what was stopped starts by name: start NODE")
@@ -202,11 +198,15 @@ def status_of(deployment: Deployment) -> Json:
                       **({"lies": deployment.lies(node)} if deployment.byzantine else {})})
     unwell = [name for name in reversed(deployment.names())
               if deployment.state(name) in ("dead", "halted")]
+    problems = [problem_of(deployment, name) for name in unwell]
+    if deployment.stage != COMPLETE:
+        problems.append({"process": "", "text": "its init or join has not finished",
+                         "mend": "run that command again"})
     return {"schema_version": 1, "directory": deployment.directory, "sockets": deployment.sockets,
             "cluster": deployment.cluster, "plain": deployment.plain,
             **({"byzantine": True} if deployment.byzantine else {}),
-            "fabric": facts_of(deployment, "fabric"), "nodes": nodes,
-            "problems": [problem_of(deployment, name) for name in unwell]}
+            "fabric": None if deployment.is_single else facts_of(deployment, "fabric"),
+            "nodes": nodes, "problems": problems}
 
 
 def run_status(deployment: Deployment, as_json: bool) -> int:
@@ -224,9 +224,12 @@ def run_status(deployment: Deployment, as_json: bool) -> int:
         return str(process["process_id"]), process["state"], duration(process["uptime_seconds"])
 
     say(f"deployment {deployment.directory}")
-    say(f"cluster    {deployment.cluster}, {count_nodes(deployment.cluster_size)}, "
+    part = (f"node {deployment.node} of it" if deployment.is_single
+            else count_nodes(deployment.cluster_size))
+    say(f"cluster    {deployment.cluster}, {part}, "
         f"{deployment.security}{', Byzantine mode' if deployment.byzantine else ''}")
-    say(f"fabric     process {', '.join(describe(status['fabric']))}")
+    say("others     ringroad cluster status    shows all nodes" if deployment.is_single
+        else f"fabric     process {', '.join(describe(status['fabric']))}")
     say(COLUMNS.format("NODE", "DATAPLANE", "STATE", "UPTIME", "CONTROL", "STATE", "UPTIME",
                        "METRICS"))
     for node in status["nodes"]:
@@ -234,7 +237,7 @@ def run_status(deployment: Deployment, as_json: bool) -> int:
                            *describe(node["control"]), node["metrics_listen"] or "-"))
     for node in filter(deployment.lies, deployment.nodes):
         say(f"node {node} lies, until: {ME} restart {node}{deployment.option}")
-    if all(deployment.state(name) == "dead" for name in deployment.names()):
+    if {deployment.state(name) for name in deployment.names()} == {"dead"}:
         warn("nothing of it runs, as after a restart of the machine",
              f"{ME} start{deployment.option}    or {ME} destroy{deployment.option}")
         return 5
@@ -273,15 +276,33 @@ def run_logs(deployment: Deployment, words: list[str], follow: bool) -> int:
 
 def run_destroy(deployment: Deployment) -> int:
     has_marker = os.path.isfile(deployment.marker)
-    if has_marker or not ending.end_lost(deployment):
+    has_join_key = os.path.isfile(f"{deployment.directory}/{JOIN_KEY}")
+    if has_marker or not (ending.end_lost(deployment) or has_join_key):
         if os.path.isdir(deployment.directory) and not has_marker:
             raise Failed(f"{deployment.directory}: was not made by deploy, and stays as it is")
         deployment.open_locked()
         ending.end_all(deployment)
+        if deployment.node:
+            say("if its cluster runs on, then on another node: ringroad cluster remove "
+                f"{deployment.node}")
     ending.remove(deployment)
     if not deployment.dry_run:
         say(f"destroyed   {deployment.directory}")
     return 0
+
+
+def run_single(deployment: Deployment, command: str, words: list[str], options: Options) -> int:
+    """Runs a command that only a machine's one node has."""
+    for option in options.keys() & {"--dry-run", "--rolling"}:
+        raise wrong_usage(f"{option}: is not for {command}{' --device' * (command == 'restart')}")
+    if command == "join":
+        return joining.join(deployment, joining.read_token(words, options), options)
+    if words:
+        raise wrong_usage(f'{command} takes no "{words[0]}"')
+    if command == "leave":
+        return single_node.leave(deployment)
+    run = {"init": joining.init, "invite": joining.invite, "restart": single_node.move_to_card}
+    return run[command](deployment, options)
 
 
 def main() -> int:
@@ -296,6 +317,10 @@ def main() -> int:
     check_directory(deployment.directory)
     if "--force" in options and not options.keys() & {"--rolling", "--hosts"}:
         raise wrong_usage("--force: is for restart --rolling and deploy --hosts")
+    if command in ("init", "join", "invite", "leave") or "--device" in options:
+        return run_single(deployment, command, words, options)
+    for option in options.keys() & {"--address", "--gateway", "--mtu"}:
+        raise wrong_usage(f"{option}: is for restart --device")
     if "--rolling" in options:
         if words:
             raise wrong_usage(f'restart --rolling takes all nodes, and no "{words[0]}"')

@@ -7,11 +7,11 @@ TREE = pathlib.Path(__file__).resolve().parents[2]
 PAGE = TREE / "tools/manual/hardware.md"
 
 
-def blocks(heading, language="sh"):
+def blocks(heading, language="sh", page=PAGE):
     """The blocks between that heading and the next one."""
-    found = re.search(rf"^##+ {re.escape(heading)}\n(.*?)(?=^##+ |\Z)", PAGE.read_text(),
+    found = re.search(rf"^##+ {re.escape(heading)}\n(.*?)(?=^##+ |\Z)", page.read_text(),
                       re.M | re.S)
-    assert found, f'{PAGE.name} has no heading "{heading}"'
+    assert found, f'{page.name} has no heading "{heading}"'
     return re.findall(rf"^```{language}\n(.*?)^```$", found[1], re.M | re.S)
 
 

@@ -1,6 +1,8 @@
 """A Ringroad cluster on this machine: nodes, and a fabric for their network.
 
 deployment.py        a cluster that outlives the program which started it
+joining.py           init and join: one node of a cluster of several machines
+deploying_hosts.py   a cluster on other machines, by ssh
 temporary_cluster.py a cluster that ends with that program
 node_files.py        the files of one node, its configuration first
 place.py             whether this is the source tree or an installation

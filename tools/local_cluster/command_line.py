@@ -3,6 +3,7 @@
 An unknown word is wrong usage, and so is an option that the command does not use.
 """
 import difflib
+import ipaddress
 import os
 import re
 import sys
@@ -16,10 +17,15 @@ from local_cluster.waiting import Failed
 HELP = f"""\
 usage: {DEPLOY} COMMAND [options]
 
-A cluster on this machine or on several hosts. On this machine a fabric is its network: no NIC,
-hugepages or root needed.
+Runs a cluster on several machines, or on this one. It needs no spare NIC, hugepages or root.
 
-  deploy --cluster-size N    make and start N nodes (1 to 64), and wait until all see one another
+  init                       start a cluster with this machine's node; prints the next command
+  join TOKEN                 add this machine to that cluster; run again, it continues
+  invite                     print another token: for one machine, within an hour
+  leave                      take this machine's node out of its cluster, then remove it
+  restart --device CARD      move this machine's node from its socket to a network card
+
+  deploy --cluster-size N    start N nodes (1 to 64) on this machine, with a fabric as their network
   deploy --hosts FILE        one node on each host that the file lists, by ssh; run again, it
                              updates only what changed
   status                     what runs: a line a node; exit code 5 when something is dead or halted
@@ -33,7 +39,17 @@ hugepages or root needed.
   destroy                    end everything, remove everything deploy made
 
 NODE is a node's number, or "fabric"; WHICH is "dataplane" or "control", and both when not given.
+After init or join, NODE may be left out.
 
+Options of init and join, besides --build. Allow TCP port 8801, and UDP ports 8801 and 8899
+  --address IP        which address of this machine; with --device, the card's own IP/PREFIX;
+                      for invite, where the new machine reaches this one
+  --device CARD       bypass the kernel: bind this card, and reserve hugepages (needs root)
+  --gateway IP        with --device: the router toward nodes in other networks
+  --mtu BYTES         the largest packet (default: 1500, or the cluster's)
+  --name NAME         init: the cluster's name
+  --nodes-max N       init: how many nodes the cluster may grow to (default: 16)
+  --token-file FILE   join: read the token there; - is standard input
 Options of deploy
   --threads T         io threads a node; prints how many it gets, and why not more
   --huge-pages P      have P hugepages of 2 MB free first (needs root); nodes do without if need be;
@@ -48,10 +64,11 @@ Options of deploy
   --discover          the nodes' configurations name no peer: they find each other by multicast
   --fabric KIND       the switch's ports: memif (default); or vhost, where the nodes' ports are of
                       kind nic, on DPDK's virtual cards
-Options of deploy --hosts, besides --build
+Options of deploy --hosts, besides --build, --byzantine and --name
   --certificates DIR  has a folder node-N for each node; made if it is not there (default:
                       certificates, beside the file)
   --ssh-config FILE   for ssh -F: ports, keys, jump hosts
+  --first-members IDS who founded a cluster that has no record of that, such as 1,2,3
 Options of all
   --directory DIR     the deployment's directory (default: deployment in
                       $RINGROAD_RUNTIME_DIR, else in {places.user_directory(os.getuid())})
@@ -64,6 +81,7 @@ Options of all
   --json              status: one JSON object, for scripts
 
 Examples
+  {DEPLOY} init
   {DEPLOY} deploy --cluster-size 3
   {DEPLOY} stop 2 control
   {DEPLOY} status
@@ -72,10 +90,11 @@ Examples
 Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no such deployment or node, 5 (status) something
 that should run does not.
 """
-COMMANDS = ("deploy", "status", "logs", "stop", "start", "restart", "destroy", "lie")
-A_NAME, A_DIRECTORY, A_FLAG = "name", "directory", ""
+COMMANDS = ("deploy", "status", "logs", "stop", "start", "restart", "destroy", "lie", "init",
+            "join", "invite", "leave")
+A_NAME, A_DIRECTORY, AN_ADDRESS, A_WORD, A_FLAG = "name", "directory", "address", "word", ""
 Kind = range | str | tuple[str, ...]  # a tuple has the allowed words
-# By name: the only command that takes the option ("" for all), and the kind of its value.
+# By name: the commands that take the option ("" for all), and the kind of its value.
 OPTIONS: dict[str, tuple[str, Kind]] = {
     "--cluster-size": ("deploy", range(1, 65)),
     "--huge-pages": ("deploy", range(0, 1_000_000)),
@@ -84,14 +103,21 @@ OPTIONS: dict[str, tuple[str, Kind]] = {
     "--plain": ("deploy", A_FLAG),
     "--byzantine": ("deploy", A_FLAG),
     "--restore": ("deploy", A_DIRECTORY),
-    "--name": ("deploy", A_NAME),
-    "--build": ("deploy", A_DIRECTORY),
+    "--name": ("deploy init", A_NAME),
+    "--build": ("deploy init join", A_DIRECTORY),
     "--without-control": ("deploy", A_FLAG),
     "--discover": ("deploy", A_FLAG),
     "--fabric": ("deploy", ("memif", "vhost")),
     "--hosts": ("deploy", A_DIRECTORY),
     "--certificates": ("deploy", A_DIRECTORY),
     "--ssh-config": ("deploy", A_DIRECTORY),
+    "--first-members": ("deploy", A_WORD),
+    "--address": ("init join invite restart", AN_ADDRESS),
+    "--device": ("init join restart", A_WORD),
+    "--gateway": ("init join restart", AN_ADDRESS),
+    "--mtu": ("init join restart", range(1280, 9001)),
+    "--nodes-max": ("init", range(2, 65)),
+    "--token-file": ("join", A_WORD),
     "--directory": ("", A_DIRECTORY),
     "--patience": ("", range(1, 3601)),
     "--dry-run": ("", A_FLAG),
@@ -131,11 +157,17 @@ def _read_value(option: str, kind: Kind, text: str) -> int | str:
         return text
     if kind == A_NAME and not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}", text):
         raise wrong_usage(f'{option}: "{text}" is not 1 to 63 letters, digits, dots and dashes')
+    if kind == AN_ADDRESS:
+        try:
+            address = ipaddress.ip_interface(text)
+        except ValueError:
+            raise wrong_usage(f'{option}: "{text}" is not an IP address') from None
+        return str(address if "/" in text else address.ip)
     if not text:
         raise wrong_usage(f"{option} takes a value")
     if len(text) >= PATH_MAX:
         raise wrong_usage(f'{option}: "{text}" is too long for a path')
-    return text if kind == A_NAME else "/" + os.path.abspath(text).lstrip("/")
+    return text if kind != A_DIRECTORY else "/" + os.path.abspath(text).lstrip("/")
 
 
 def parse(arguments: list[str]) -> tuple[list[str], Options]:
@@ -145,7 +177,7 @@ def parse(arguments: list[str]) -> tuple[list[str], Options]:
         word = rest.pop(0)
         option, equals, text = word.partition("=")
         kind = OPTIONS.get(option, ("", A_FLAG))[1]
-        if not word.startswith("-"):
+        if word == "-" or not word.startswith("-"):
             words.append(word)
         elif kind != A_FLAG:
             if not equals and not rest:
@@ -163,8 +195,8 @@ def parse(arguments: list[str]) -> tuple[list[str], Options]:
         raise wrong_usage(f'"{command}" is not a command{_did_you_mean(command, COMMANDS)} '
                           f"(one of: {' '.join(COMMANDS)})")
     for option in options:
-        if OPTIONS[option][0] not in ("", command):
-            raise wrong_usage(f"{option}: is for {OPTIONS[option][0]}")
+        if (takers := OPTIONS[option][0].split()) and command not in takers:
+            raise wrong_usage(f"{option}: is for {', '.join(takers)}")
     return words, options
 
 

@@ -13,7 +13,7 @@ def say(text: str = "", stream: typing.TextIO | None = None) -> None:
     """To stdout if there is no other stream. A reader that ends early, like head, ends no work."""
     stream = stream or sys.stdout
     try:
-        print(text, file=stream, flush=True)
+        print(text + "\n", end="", file=stream, flush=True)  # one write, also from threads
     except BrokenPipeError:
         os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
 

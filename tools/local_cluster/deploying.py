@@ -9,7 +9,7 @@ import os
 
 from local_cluster import ending, machine, places, starting, traces
 from local_cluster.console import count_nodes, report, say, warn
-from local_cluster.deployment import Deployment, is_own
+from local_cluster.deployment import JOIN_KEY, Deployment, is_own
 from local_cluster.place import DEPLOY
 from local_cluster.waiting import Failed, catch_signals, check_signals, ignore_signals
 
@@ -21,18 +21,19 @@ def deploy(deployment: Deployment, threads: int | None, pages: int | None, reser
     the free ones.
     """
     deployment.check_programs()
-    _check_place(deployment)
+    check_place(deployment)
     catch_signals()
     try:
         say(f"deploy   cluster {deployment.cluster}, {count_nodes(deployment.cluster_size)}, "
             f"{deployment.security}\n         in {deployment.directory}")
         machine.report_cpus(deployment.cluster_size, threads)
-        _take_place(deployment)
-        memory_mode = _prepare_pages(deployment, pages, reserve)
+        take_place(deployment)
+        memory_mode = prepare_pages(deployment, pages, reserve)
         if deployment.has_keys:
             starting.make_certificates(deployment)
         if deployment.byzantine:
             starting.make_founding(deployment)
+        starting.claim_ports(deployment)
         for node in deployment.nodes:
             check_signals()
             starting.make_node(deployment, node, memory_mode)
@@ -52,10 +53,13 @@ def deploy(deployment: Deployment, threads: int | None, pages: int | None, reser
         return failed.code
 
 
-def _check_place(deployment: Deployment) -> None:
+def check_place(deployment: Deployment) -> None:
     directory = deployment.directory
     if os.path.isfile(deployment.marker):
         deployment.read()
+        if deployment.is_single:
+            raise Failed(f"this machine has a node of cluster {deployment.cluster}, in {directory}",
+                         f"{DEPLOY} status    or {DEPLOY} leave")
         count = sum(map(deployment.runs, deployment.names()))
         raise Failed(f"cluster {deployment.cluster}, {count_nodes(deployment.cluster_size)}, is "
                      f"deployed in {directory}, and {count} of its processes run",
@@ -67,12 +71,12 @@ def _check_place(deployment: Deployment) -> None:
         if os.path.islink(directory) or not os.path.isdir(directory) or not is_own(directory):
             raise Failed(f"{directory}: is there, and is no directory of yours",
                          "choose another --directory")
-        if os.listdir(directory):
+        if set(os.listdir(directory)) - {JOIN_KEY}:
             raise Failed(f"{directory}: is not empty", "choose an empty or a new --directory")
-        deployment.made_directory = False
+        deployment.made_directory = bool(os.listdir(directory))  # a failed join has
 
 
-def _take_place(deployment: Deployment) -> None:
+def take_place(deployment: Deployment) -> None:
     """Makes the folder. Of two deployments at once, the one that makes the marker gets it."""
     directory, runtime = deployment.directory, deployment.sockets
     if deployment.dry_run:
@@ -80,7 +84,7 @@ def _take_place(deployment: Deployment) -> None:
         return
     try:
         if runtime != directory and not os.path.isdir(runtime):
-            os.makedirs(runtime, mode=0o700)
+            os.makedirs(runtime, mode=0o755 if runtime == places.SYSTEM else 0o700)
             deployment.made_sockets = True
         # Another user may have made the default folder.
         if runtime not in (directory, places.SYSTEM) and (
@@ -110,7 +114,7 @@ def _take_place(deployment: Deployment) -> None:
         os.mkdir(f"{directory}/{folder}")
 
 
-def _prepare_pages(deployment: Deployment, pages: int | None, reserve: str) -> str:
+def prepare_pages(deployment: Deployment, pages: int | None, reserve: str) -> str:
     """Reserves hugepages and records them in the marker. Returns the nodes' memory mode."""
     if not pages:
         return "auto" if pages is None else "none"

@@ -5,25 +5,32 @@ marker is never removed. It also has node-N.json, consensus/node-N, logs/, tmp/ 
 last has one file for each process that should run, with its id and start time.
 
 The sockets are in the runtime directory, where the CLI finds them, or in the folder when the user
-chose it. Each process holds a shared lock of both folders: systemd-tmpfiles leaves them alone then,
-however old their files are. Nothing restarts a process that dies.
+chose it. Each process holds a shared lock of the folders: systemd-tmpfiles leaves them alone then,
+however old their files are. Nothing restarts a process that dies, unless it is a unit of systemd.
+
+init and join make a deployment without a fabric, with one node of a cluster of several machines.
 """
 import contextlib
 import dataclasses
 import fcntl
 import os
 import re
+import stat
 import subprocess
 import typing
 
-from local_cluster import node_files, places, programs, traces
-from local_cluster.place import DEPLOY
+from local_cluster import node_files, places, programs, traces, units
+from local_cluster.place import DEPLOY, RESERVE
 from local_cluster.process import HALTED, TRACED, Process
 from local_cluster.waiting import Failed, TimedOut, until
 
 # The first lines of the marker. Reserved hugepages add further lines.
 KEPT = ("cluster", "cluster_size", "build", "sockets", "with_control", "plain", "fabric",
-        "byzantine", "made_directory", "made_sockets", "command")
+        "byzantine", "made_directory", "made_sockets", "command", "has_units", "stage")
+FOLDERS = ("consensus", "processes", "logs", "tmp", "tls")
+JOIN_KEY = "join.key"  # all that a failed join leaves: its token works again with this key only
+NEW, ENROLLING, COMPLETE = "new", "enrolling", "complete"  # the stages of init and join
+CARD_PAGES = 256  # hugepages for a node on a card
 
 
 def is_own(path: str) -> bool:
@@ -42,7 +49,7 @@ class Deployment:
     cluster_size: int = 0
     with_control: bool = True
     plain: bool = False  # frames are not encrypted
-    fabric: str = "memif"  # or vhost: the nodes' ports are virtual cards
+    fabric: str = "memif"  # or vhost: the nodes' ports are virtual cards; or none
     byzantine: bool = False  # the mode of consensus
     made_directory: bool = True
     made_sockets: bool = False
@@ -50,11 +57,20 @@ class Deployment:
     pages_before: str = ""
     pages_after: str = ""
     made_mount: bool = False
+    # Of init and join.
+    node: int = 0  # 0: not known yet
+    stage: str = COMPLETE
+    has_units: bool = False
+    authority: str = ""  # the hash in the token that it has joined by
+    card: str = ""  # the PCI address of the node's card
+    bound_card: bool = False  # by this program
+    card_address: str = ""  # "ADDRESS/PREFIX dev INTERFACE", if the kernel had one there
     # The marker does not have the fields below.
     discovers: bool = False  # the configurations name no peer
     backup: str = ""  # the file from which the logs are made
     patience: int = 20  # seconds for a process to get ready, or to end
     dry_run: bool = False
+    ports_lock: int | None = None  # a descriptor; see starting.claim_ports()
     locked: typing.IO[str] | None = None
     log_sizes: dict[str, int] = dataclasses.field(default_factory=dict)  # at the launch, by process
 
@@ -67,11 +83,19 @@ class Deployment:
         for sockets in places.known_directories():
             if places.owner_of(f"{sockets}/deployment/deployment") in users:
                 return cls(f"{sockets}/deployment", sockets)
+        if "RINGROAD_RUNTIME_DIR" not in os.environ and places.owner_of(
+                f"{places.SYSTEM_NODE}/deployment") == os.getuid():
+            return cls(places.SYSTEM_NODE, places.SYSTEM)
         running = traces.running_deployments()  # one may have lost its folder
         lost = (sockets for sockets in places.possible_directories()
                 if f"{sockets}/deployment" in running)
         sockets = next(lost, places.runtime_directory())
         return cls(f"{sockets}/deployment", sockets)
+
+    @property
+    def is_single(self) -> bool:
+        """Whether init or join has made it."""
+        return self.fabric == "none"
 
     @property
     def security(self) -> str:
@@ -110,9 +134,11 @@ class Deployment:
             self.plain = flags[found.get("plain", "true")]  # as deployments of release 0.1.0 are
             self.fabric = found.get("fabric", "memif")
             self.byzantine = flags[found.get("byzantine", "false")]
-            self.pages_before, self.pages_after = (
-                found.get(key, "") for key in ("pages_before", "pages_after"))
-            self.made_mount = flags[found.get("made_mount", "false")]
+            for key in ("pages_before", "pages_after", "authority", "card", "card_address"):
+                setattr(self, key, found.get(key, ""))
+            for key in ("made_mount", "has_units", "bound_card"):
+                setattr(self, key, flags[found.get(key, "false")])
+            self.node, self.stage = int(found.get("node", 0)), found.get("stage", COMPLETE)
             if not (1 <= self.cluster_size <= 64 and self.sockets[0] == self.build[0] == "/"):
                 raise ValueError
         except (KeyError, ValueError, IndexError):
@@ -158,22 +184,26 @@ class Deployment:
         value = getattr(self, key)
         return str(value).lower() if isinstance(value, bool) else str(value)
 
-    def remember(self, key: str, value: str | bool) -> None:
+    def remember(self, key: str, value: str | int) -> None:
         """Adds a line to the marker."""
         setattr(self, key, value)
         with open(self.marker, "a", encoding="utf-8") as file:
             file.write(f"{key}={self._text(key)}\n")
+            file.flush()
+            os.fsync(file.fileno())
 
     # ---- the processes ----
 
     @property
     def nodes(self) -> range:
+        if self.is_single:
+            return range(max(self.node, 1), self.node + 1)
         return range(1, self.cluster_size + 1)
 
     def names(self) -> list[str]:
         """The names of all processes, in the order in which they are ended."""
         return [f"node-{node}-{kind}" for node in reversed(self.nodes)
-                for kind in ("control", "dataplane")] + ["fabric"]
+                for kind in ("control", "dataplane")] + ["fabric"] * (not self.is_single)
 
     def config_of(self, node: int) -> str:
         return node_files.path_of(self.directory, node)
@@ -189,9 +219,11 @@ class Deployment:
 
     def process(self, name: str) -> Process | None:
         """The recorded process of that name, dead or alive; None when it was stopped."""
+        if self.has_units and (pid := units.pid_of(name, self.directory)):
+            return Process.of(pid)
         with contextlib.suppress(OSError):
             with open(self.record_of(name), encoding="ascii", errors="replace") as file:
-                if found := re.fullmatch(r"([1-9]\d*) (\d+)\s*", file.read()):
+                if found := re.fullmatch(r"(\d+) (\d+)\s*", file.read()):
                     return Process(int(found[1]), int(found[2]))
         return None
 
@@ -219,19 +251,33 @@ class Deployment:
         """Starts a process in a session of its own. Its output is appended to its log."""
         with open(self.log_of(name), "ab") as log, self._folders() as held:
             self.log_sizes[name] = log.tell()
-            child = subprocess.Popen(  # pylint: disable=consider-using-with
-                command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
-                pass_fds=held, env=dict(os.environ, TMPDIR=f"{self.directory}/tmp"))
-        process, record = Process.of(child.pid), self.record_of(name)
+            if self.has_units:
+                needs_pages = bool(self.card) and name.endswith("-dataplane")
+                units.start(name, self.directory, self.sockets, command,
+                            [RESERVE, "--pages", str(CARD_PAGES)] * needs_pages)
+                pid = units.pid_of(name, self.directory)
+            else:
+                pid = subprocess.Popen(  # pylint: disable=consider-using-with
+                    command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                    start_new_session=True, env=dict(os.environ, TMPDIR=f"{self.directory}/tmp"),
+                    pass_fds=held + ([self.ports_lock] if self.ports_lock else [])).pid
+        process, record = Process.of(pid), self.record_of(name)
         with open(f"{record}.new", "w", encoding="ascii") as file:
             file.write(f"{process.pid} {process.start}\n")
         os.replace(f"{record}.new", record)
 
     @contextlib.contextmanager
     def _folders(self) -> typing.Iterator[list[int]]:
-        """Both folders, locked for as long as any process has them open."""
+        """The folders, locked for as long as any process has them open. A cleaner ignores the lock
+        of the folder that its rule names, but skips files with the sticky bit."""
+        for path in (self.marker, *map(self.config_of, self.nodes)):
+            with contextlib.suppress(OSError):
+                if not (mode := os.stat(path).st_mode) & stat.S_ISVTX:
+                    os.chmod(path, mode | stat.S_ISVTX)
+        os.makedirs(self.sockets, exist_ok=True)
+        paths = {self.directory, self.sockets, *(f"{self.directory}/{name}" for name in FOLDERS)}
         opened = [os.open(path, os.O_RDONLY | os.O_DIRECTORY)
-                  for path in {self.directory, self.sockets}]
+                  for path in filter(os.path.isdir, paths)]
         try:
             for folder in opened:
                 with contextlib.suppress(BlockingIOError):  # a cleaner is there for a moment

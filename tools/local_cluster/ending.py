@@ -4,14 +4,16 @@ Files and hugepages that the deployment did not make, or that are in use, stay.
 """
 import contextlib
 import glob
+import io
 import os
+import pathlib
 import re
 import shutil
 import typing
 
-from local_cluster import machine, places, sockets, traces
+from local_cluster import cards, machine, places, sockets, traces, units
 from local_cluster.console import say, warn
-from local_cluster.deployment import Deployment
+from local_cluster.deployment import FOLDERS, JOIN_KEY, Deployment
 from local_cluster.process import HALTED, TRACED
 from local_cluster.process import end_all as end_processes
 
@@ -28,6 +30,8 @@ def end(deployment: Deployment, names: typing.Sequence[str]) -> None:
         elif state == TRACED:
             say(f"{name}   is halted by a debugger: ends when that lets it go, or is killed in "
                 f"{deployment.patience} s")
+        if deployment.has_units:
+            units.stop(name, deployment.directory)
         process.ask_to_end()
     for name in names:
         _see_ended(deployment, name, states.get(name, ""))
@@ -50,11 +54,18 @@ def _see_ended(deployment: Deployment, name: str, state: str) -> None:
     else:
         warn(f"{name}: did not end within {patience} s of SIGTERM; killed (process {process.pid})")
     if not deployment.dry_run:
-        os.unlink(deployment.record_of(name))
+        pathlib.Path(deployment.record_of(name)).unlink(missing_ok=True)
 
 
 def end_all(deployment: Deployment) -> None:
     end(deployment, [name for name in deployment.names() if deployment.process(name)])
+
+
+def end_quietly(deployment: Deployment) -> None:
+    """Also ends a process that an interrupted command has started, but not recorded."""
+    with contextlib.redirect_stdout(io.StringIO()):
+        end_all(deployment)
+    end_processes(traces.running_deployments().get(deployment.directory, {}), deployment.patience)
 
 
 def end_lost(deployment: Deployment) -> bool:
@@ -75,6 +86,8 @@ def end_lost(deployment: Deployment) -> bool:
 
 
 def give_machine_back(deployment: Deployment) -> None:
+    if not deployment.dry_run:
+        cards.release(deployment)
     if deployment.pages_before:
         after = machine.read_count(deployment.pages_after) or machine.count_pages()
         machine.give_pages_back(machine.read_count(deployment.pages_before), after,
@@ -83,12 +96,14 @@ def give_machine_back(deployment: Deployment) -> None:
         machine.unmount_pages(deployment.dry_run)
 
 
-def remove(deployment: Deployment) -> None:
+def remove(deployment: Deployment, keeps_join_key: bool = False) -> None:
     """Removes all files of the deployment, the marker last."""
     if deployment.dry_run:
         give_machine_back(deployment)
         say(f"would remove {deployment.directory}")
         return
+    for name in deployment.names() if deployment.has_units else ():
+        units.remove(name, deployment.directory)
     names = ["fabric", "fabric-control"]
     for node in deployment.nodes:
         names += [f"node-{node}", f"node-{node}-control", f"node-{node}-balance", f"port-{node}"]
@@ -105,15 +120,17 @@ def remove(deployment: Deployment) -> None:
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(f"{deployment.sockets}/{name}")
     give_machine_back(deployment)
-    for folder in ("consensus", "processes", "logs", "tmp", "tls"):
+    for folder in FOLDERS:
         shutil.rmtree(f"{deployment.directory}/{folder}", ignore_errors=True)
     with contextlib.suppress(FileNotFoundError):  # a cleaner was there before
         os.unlink(deployment.marker)
-    remove_folders(deployment)
+    if not keeps_join_key:
+        remove_folders(deployment)
 
 
 def remove_folders(deployment: Deployment) -> None:
     """Removes the folders that the deployment made, if they are empty."""
+    pathlib.Path(deployment.directory, JOIN_KEY).unlink(missing_ok=True)
     if deployment.made_directory and os.path.isdir(deployment.directory):
         try:
             os.rmdir(deployment.directory)

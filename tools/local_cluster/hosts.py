@@ -1,6 +1,9 @@
 """Nodes on other machines, as a file lists them, and what is done there by ssh.
 
-A line has a node's number, where ssh finds its host, the node's configuration and, if it is not
+In a plain list, a line has where ssh finds a host, and may have the node's folder there. The nodes
+are numbered in this order, and their configurations are written into FILE.d.
+
+Otherwise a line has a node's number, its host, the node's configuration and, if it is not
 /opt/ringroad, the folder that the node gets there:
 
     1  root@10.0.0.1             node-1.json
@@ -9,6 +12,7 @@ A line has a node's number, where ssh finds its host, the node's configuration a
 The configuration's path counts from the file's folder. Words behind a # are ignored. Several nodes
 may have one host, each with a folder of its own.
 """
+import collections
 import dataclasses
 import io
 import json
@@ -19,13 +23,13 @@ import subprocess
 import tarfile
 import typing
 
+from local_cluster.place import ON_HOST as SCRIPT
 from local_cluster.text_file import read_text
 from local_cluster.waiting import Failed
 
 DIRECTORY = "/opt/ringroad"
 CONNECT_SECONDS = 10
 MISSING = Failed("ssh is missing", "sudo apt install openssh-client")
-SCRIPT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "on_host.sh")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -42,6 +46,7 @@ class Host:
     config: str
     directory: str = DIRECTORY
     ssh_config: str = ""
+    is_plain: bool = False  # its configuration is ours to write
 
     @property
     def name(self) -> str:
@@ -86,6 +91,14 @@ class Host:
             return self._ssh(["sh", "-s", "--", command, self.directory, str(self.node),
                               *arguments], script.read(), seconds)
 
+    def look(self, command: str, *arguments: str) -> dict[str, list[str]]:
+        """The lines that such a command prints, by their first words."""
+        facts = collections.defaultdict(list)
+        for line in self.run(command, *arguments, seconds=600).splitlines():
+            key, _, value = line.partition(" ")
+            facts[key].append(value)
+        return facts
+
     def ask(self, *words: str) -> tuple[int, dict[str, typing.Any]]:
         """Runs the CLI there. Returns its exit code, and its JSON; empty without an answer."""
         cli = f"{self.directory}/programs/tools/ringroad/ringroad"
@@ -96,6 +109,13 @@ class Host:
             return 1, {}
         except ValueError:
             return done.returncode, {}
+
+    def command(self, *words: str) -> None:
+        """Runs the CLI there, for as long as a member may take to fetch its streams."""
+        done = self._try_ssh([f"{self.directory}/programs/tools/ringroad/ringroad", *words], b"",
+                             3600)
+        if done.returncode != 0:
+            raise Failed(f"{self.name}: {' '.join(done.stderr.decode(errors='replace').split())}")
 
     def put(self, files: dict[str, File]) -> None:
         """Copies all files, by their paths in the host's folder, before it replaces any. Fails when
@@ -118,11 +138,18 @@ def read_hosts(path: str, ssh_config: str = "") -> list[Host]:
     hosts: list[Host] = []
     for number, line in enumerate(read_text(path).splitlines(), 1):
         words = line.partition("#")[0].split()
-        if words:
+        if words and not words[0].isdigit():
+            node = len(hosts) + 1
+            words[:1] = [str(node), words[0], f"{os.path.basename(path)}.d/node-{node}.json"]
+            hosts.append(dataclasses.replace(
+                _read_host(f"{path}:{number}", words, path, ssh_config), is_plain=True))
+        elif words:
             hosts.append(_read_host(f"{path}:{number}", words, path, ssh_config))
     nodes = [host.node for host in hosts]
     if not hosts or len(set(nodes)) < len(nodes):
         raise Failed(f"{path}: expected a line for each node, with a number of its own", code=2)
+    if len({host.is_plain for host in hosts}) > 1:
+        raise Failed(f"{path}: some lines have a node's number, and others have none", code=2)
     nodes_at: dict[tuple[str, ...], int] = {}
     for host in hosts:
         place = host.place()
@@ -136,10 +163,12 @@ def read_hosts(path: str, ssh_config: str = "") -> list[Host]:
 
 def _read_host(where: str, words: list[str], path: str, ssh_config: str) -> Host:
     def wrong(text: str) -> Failed:
-        return Failed(f"{where}: {text}", "a line is: NODE HOST CONFIGURATION [DIRECTORY]", code=2)
+        return Failed(f"{where}: {text}",
+                      "a line is: HOST [DIRECTORY]    or: NODE HOST CONFIGURATION [DIRECTORY]",
+                      code=2)
 
     if not 3 <= len(words) <= 4:
-        raise wrong(f"{len(words)} words")
+        raise wrong(f"too {'few' if len(words) < 3 else 'many'} words")
     if not re.fullmatch(r"[1-9][0-9]?", words[0]) or int(words[0]) > 64:
         raise wrong(f'"{words[0]}" is not a node\'s number from 1 to 64')
     if not re.fullmatch(r"[A-Za-z0-9\[][][A-Za-z0-9_.:/@%-]*", words[1]):

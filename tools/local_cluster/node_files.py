@@ -76,11 +76,21 @@ def write_config(folder: str, node: int, peers: typing.Iterable[int], *, sockets
         **changes,
     })
     path = path_of(folder, node)
-    with open(path, "w", encoding="utf-8") as file:
-        json.dump({key: value for key, value in document.items() if value is not None}, file,
-                  indent=2)
-        file.write("\n")
+    save(path, {key: value for key, value in document.items() if value is not None})
     return path
+
+
+def save(path: str, document: Json) -> None:
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(json.dumps(document, indent=2) + "\n")
+
+
+def replace(path: str, document: Json) -> None:
+    """As save, but a crash or a full disk leaves the old file."""
+    save(f"{path}.new", document)
+    with open(f"{path}.new", "rb") as file:
+        os.fsync(file.fileno())
+    os.replace(f"{path}.new", path)
 
 
 def make_log(build: str, folder: str, node: int, members: typing.Iterable[int],

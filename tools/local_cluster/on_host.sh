@@ -1,11 +1,18 @@
 #!/bin/sh
 # What `deploy --hosts` runs on a host: ssh HOST sh -s -- COMMAND DIRECTORY NODE [ARGUMENT...]
 #
-#   look                      the files that are there, with their SHA-256, which processes run,
-#                             and whether they were started before the files changed
+#   where                     the address that ssh has reached, and a folder that the login may use
+#   look FOLDER               the files that are there, with their SHA-256, which processes run,
+#                             whether they were started before the files changed, and the origin of
+#                             the consensus log in FOLDER
 #   claim                     makes DIRECTORY the node's, and fails when it is another's
 #   place                     puts the files of DIRECTORY/new where they belong
-#   format FOLDER MEMBERS CLUSTER   makes the consensus log, if there is none
+#   format FOLDER MEMBERS CLUSTER ROLE   makes the consensus log, if there is none
+#   format-byzantine FOLDER FOUNDING TLS ROLE   likewise. ROLE is first or joining
+#   why                       the end of the log of each process that does not run
+#   record MEMBERS            notes the cluster's first members
+#   joined                    notes that the node has become a voter
+#   unit NAME COMMAND SOCKETS BEFORE   only writes a unit, for init and join
 #   stop, start               both processes: units of systemd where that runs
 set -eu
 command=$1 directory=$2 node=$3
@@ -27,11 +34,12 @@ running() {
   [ -f "run/$1.process" ] || return 0
   read -r id start < "run/$1.process"
   [ "$(cut -d' ' -f22 "/proc/$id/stat" 2>/dev/null)" = "$start" ] || return 0
+  [ "$(cut -d' ' -f3 "/proc/$id/stat" 2>/dev/null)" != Z ] || return 0
   echo "$id"
 }
 
 # Started again after a failure, and with the machine. tools/systemd says more about these settings.
-write_unit() { # NAME PROGRAM
+write_unit() { # NAME COMMAND SOCKETS [BEFORE]
   cat > "/etc/systemd/system/$(unit_of "$1")" << UNIT
 [Unit]
 Description=Ringroad node $node: $1
@@ -42,8 +50,10 @@ StartLimitBurst=600
 
 [Service]
 Type=notify
-Environment=RINGROAD_RUNTIME_DIR=$directory/run
-ExecStart=$directory/programs/$2 --config $directory/node.json
+Environment="RINGROAD_RUNTIME_DIR=$3"
+ExecStartPre=mkdir -p "$3"
+${4:+ExecStartPre=-$4}
+ExecStart=$2
 StandardOutput=append:$directory/logs/node-$node-$1.log
 StandardError=inherit
 Restart=on-failure
@@ -58,13 +68,13 @@ LimitRTPRIO=20
 [Install]
 WantedBy=multi-user.target
 UNIT
+  systemctl daemon-reload
 }
 
 start_process() { # NAME PROGRAM
   [ -z "$(running "$1")" ] || return 0
   if has_systemd; then
-    write_unit "$1" "$2"
-    systemctl daemon-reload
+    write_unit "$1" "$directory/programs/$2 --config $directory/node.json" "$directory/run"
     if ! systemctl --quiet enable --now "$(unit_of "$1")"; then
       echo "the $1 does not start; its log: $directory/logs/node-$node-$1.log" >&2
       exit 1
@@ -94,11 +104,29 @@ stop_process() { # NAME
 }
 
 case $command in
+  where)
+    echo "address $(echo "${SSH_CONNECTION:-}" | cut -d' ' -f3)"
+    if [ ! -e "$directory" ] && [ ! -w "$(dirname "$directory")" ]; then
+      echo "directory $HOME/ringroad"
+    fi
+    ;;
   look)
+    if [ -e "$1/identity" ]; then echo log; fi
     cd "$directory" 2>/dev/null || exit 0
+    if [ -L node ]; then echo "node $(readlink node)"; fi
+    if [ -e "$1/founding" ]; then
+      sed 's/^/founding /' "$1/founding"
+    elif [ -e "$1/identity" ] && [ ! -s first-members ]; then
+      "$log_tool" inspect --json "$1" | sed 's/^/inspect /'
+    fi
+    if [ -s first-members ]; then echo "first $(cat first-members)"; fi
+    for mark in joining logs; do
+      if [ -e "$mark" ]; then echo "$mark"; fi
+    done
+    if [ -s voter ]; then cat voter; fi
     for place in programs tls node.json; do
       if [ -e "$place" ]; then find "$place" -type f -exec sha256sum {} +; fi
-    done
+    done | sed 's/^/file /'
     for name in dataplane control; do
       if [ -n "$(running "$name")" ]; then echo "runs $name"; fi
     done
@@ -123,11 +151,30 @@ case $command in
     done
     rm -r "$directory/new"
     ;;
-  format)
+  format | format-byzantine)
     cd "$directory"
-    if [ -n "$(ls -A "$1" 2>/dev/null)" ]; then exit 0; fi
-    "$log_tool" format --node "$node" --members "$2" --cluster "$3" "$1"
+    if [ -e "$1/identity" ]; then exit 0; fi
+    if [ "$4" = joining ]; then touch joining; fi
+    if [ "$command" = format ]; then
+      echo "$2" > first-members
+      exec "$log_tool" format --node "$node" --members "$2" --cluster "$3" "$1"
+    fi
+    printf '%s\n' "$2" > founding
+    "$log_tool" found "$node=$3/node.pem" | grep '^voter ' > voter
+    "$log_tool" format --mode byzantine --node "$node" --founding founding --key "$3/node.key" "$1"
     ;;
+  why)
+    cd "$directory"
+    for name in dataplane control; do
+      if [ -z "$(running "$name")" ]; then
+        echo "its $name has ended:"
+        tail -n 5 "logs/node-$node-$name.log"
+      fi
+    done
+    ;;
+  record) echo "$1" > "$directory/first-members" ;;
+  joined) rm -f "$directory/joining" ;;
+  unit) write_unit "$@" ;;
   stop)
     cd "$directory"
     stop_process control

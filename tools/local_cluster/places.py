@@ -9,6 +9,7 @@ import os
 import typing
 
 SYSTEM = "/run/ringroad"  # nodes that systemd starts have it
+SYSTEM_NODE = "/var/lib/ringroad-deploy"  # the folder of root's init or join under systemd
 
 
 def user_directory(user: int) -> str:

@@ -1,4 +1,5 @@
 """The built programs of a cluster, and their command lines."""
+import json
 import os
 import shutil
 import subprocess
@@ -19,6 +20,17 @@ LIAR = "tools/ringroad-liar/ringroad-liar"  # a dataplane that lies; never insta
 CARDS_MAX = 32  # ports of VHOST_FABRIC
 
 
+class CliFailed(Failed):
+    """With the CLI's own words."""
+    UNREACHABLE, UNHEALTHY, TIMED_OUT, DENIED = 4, 5, 6, 7
+
+    def __init__(self, done: subprocess.CompletedProcess[str]) -> None:
+        said = " ".join(done.stderr.split()).removeprefix("ringroad: ")
+        text, _, mend = said.partition("mend: ")
+        super().__init__(text.rstrip("; ") or f"exit code {done.returncode}", mend)
+        self.cli_code = done.returncode
+
+
 def search_path() -> str:
     """PATH, with this interpreter as python3. A version manager's stand-in takes half a second to
     find it."""
@@ -29,8 +41,8 @@ def search_path() -> str:
 
 def check(build: str, with_control: bool, plain: bool, fabric_kind: str, *more: str) -> None:
     """Fails when a program is not built. The mend is the command that builds it."""
-    switch = FABRIC if fabric_kind == "memif" else VHOST_FABRIC
-    wanted = [switch, DATAPLANE, LOG_TOOL] + [CONTROL] * with_control + [CLI] * (not plain)
+    switch = {"memif": [FABRIC], "vhost": [VHOST_FABRIC]}.get(fabric_kind, [])
+    wanted = [*switch, DATAPLANE, LOG_TOOL] + [CONTROL] * with_control + [CLI] * (not plain)
     missing = [name for name in (*wanted, *more) if not os.access(f"{build}/{name}", os.X_OK)]
     if not missing:
         return
@@ -48,6 +60,15 @@ def run(command: list[str], failure: str, mend: str) -> subprocess.CompletedProc
     if done.returncode != 0:
         raise Failed(f"{(done.stdout + done.stderr).strip()}\n{failure}", mend)
     return done
+
+
+def cli(build: str, *words: str, given: str = "") -> dict[str, typing.Any]:
+    """The JSON of a command of the CLI, with `given` as its input."""
+    done = subprocess.run([f"{build}/{CLI}", *words, "-j"], input=given, text=True,
+                          capture_output=True, check=False)
+    if done.returncode not in (0, CliFailed.UNHEALTHY):
+        raise CliFailed(done)
+    return dict(json.loads(done.stdout))
 
 
 def fabric(build: str, ports: int, sockets: str, *options: str) -> list[str]:

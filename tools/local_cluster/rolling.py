@@ -18,14 +18,14 @@ def restart_all(deployment: Deployment, is_forced: bool) -> None:
     for node in _with_leader_last(deployment):
         check_signals()
         if not is_forced:
-            _await_health(deployment, f"node {node} stays as it is")
+            await_health(deployment, f"node {node} stays as it is")
             _await_turn(deployment, node)
         _drain(deployment, node, is_forced)
         names = [f"node-{node}-{kind}" for kind in kinds]
         ending.end(deployment, names[::-1])
         for name in names:
             starting.start(deployment, name)
-    _await_health(deployment, "all nodes were restarted")
+    await_health(deployment, "all nodes were restarted")
 
 
 def _with_leader_last(deployment: Deployment) -> list[int]:
@@ -58,7 +58,7 @@ def _drain(deployment: Deployment, node: int, is_forced: bool) -> None:
             warn(f"node {node}: leadership was not handed over; it tries again as it stops")
 
 
-def _await_health(deployment: Deployment, otherwise: str) -> None:
+def await_health(deployment: Deployment, otherwise: str) -> None:
     if deployment.dry_run:
         return
     dead = [name for name in deployment.names() if not deployment.runs(name)

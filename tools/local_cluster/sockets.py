@@ -70,7 +70,10 @@ def ask_control(path: str, method: str, seconds: float = 2, **params: typing.Any
         request = {"jsonrpc": "2.0", "id": 1, "method": method, "params": params}
         connection.sendall(json.dumps(request).encode() + b"\n")
         with connection.makefile() as lines:
-            return json.loads(lines.readline())["result"]
+            reply = json.loads(lines.readline())
+    if "error" in reply:
+        raise KeyError(reply["error"].get("message"))
+    return reply["result"]
 
 
 def http_get(address: str, path: str) -> str:

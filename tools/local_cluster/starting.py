@@ -3,16 +3,18 @@
 The fabric and the dataplanes print when they are ready, and when a link is up. A control process is
 asked by HTTP.
 """
+import contextlib
 import functools
 import json
 import math
 import os
 import re
+import socket
 import subprocess
 import time
 import typing
 
-from local_cluster import machine, node_files, programs, sockets
+from local_cluster import addresses, machine, node_files, programs, sockets
 from local_cluster.console import say
 from local_cluster.deployment import Deployment
 from local_cluster.waiting import Failed, TimedOut, until
@@ -78,6 +80,22 @@ def _make_log(deployment: Deployment, folder: str, node: int) -> node_files.Json
                                deployment.cluster)
 
 
+def _loopback_port(node: int) -> tuple[str, int]:
+    return f"127.0.0.{node}", 8800 + node
+
+
+def claim_ports(deployment: Deployment) -> None:
+    """One deployment of a machine serves remote access at 127.0.0.N:880N. Its processes inherit an
+    abstract socket, which keeps other deployments off these ports while a node restarts."""
+    if deployment.plain or deployment.dry_run:
+        return
+    with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX) as lock:
+        lock.bind("\0ringroad-deploy-ports")
+        if all(addresses.is_free(*_loopback_port(node), socket.SOCK_STREAM)
+               for node in deployment.nodes):
+            deployment.ports_lock = lock.detach()
+
+
 def make_node(deployment: Deployment, node: int, memory_mode: str) -> None:
     """Makes the node's files."""
     log = f"{deployment.directory}/consensus/node-{node}"
@@ -97,13 +115,15 @@ def make_node(deployment: Deployment, node: int, memory_mode: str) -> None:
         memory["buffers"] = BUFFERS
     if deployment.fabric != "memif":
         port = node_files.vhost_end(f"{deployment.sockets}/port-{node}.sock", listens=False)
+    remote = {"remote": {"listen": addresses.with_port(*_loopback_port(node))}}
     node_files.write_config(
         deployment.directory, node, deployment.nodes, sockets=deployment.sockets, with_zones=True,
         cluster={"name": deployment.cluster}, security={"tls": security},
         cpu={"io_lcores": machine.IO_LCORES_MAX}, memory=memory,
         **{**limits_of(deployment.cluster_size), **discovery_of(deployment)}, **consensus, **port,
         control={"socket": deployment.control_socket_of(node), "group": "",
-                 "audit": {"file": deployment.log_of(f"node-{node}-audit")}},
+                 "audit": {"file": deployment.log_of(f"node-{node}-audit")},
+                 **(remote if deployment.ports_lock else {})},
         metrics={"listen": "127.0.0.1:9090"})
 
 
@@ -116,7 +136,7 @@ def launch(deployment: Deployment, name: str, dataplane: str = programs.DATAPLAN
         command = (programs.fabric(*place) if deployment.fabric == "memif"
                    else programs.vhost_fabric(*place))
     elif name.endswith("-dataplane"):
-        command = machine.on_numa_node(node) + programs.node(
+        command = ([] if deployment.is_single else machine.on_numa_node(node)) + programs.node(
             deployment.build, dataplane, deployment.config_of(node))
     else:
         command = programs.node(deployment.build, programs.CONTROL, deployment.config_of(node))
@@ -179,6 +199,12 @@ def start(deployment: Deployment, name: str, program: str = programs.DATAPLANE) 
             _can_link(deployment, peer) for peer in deployment.nodes if peer != node))
     if not deployment.dry_run:
         say(f"{name}   ready")
+
+
+def start_missing(deployment: Deployment) -> None:
+    for name in reversed(deployment.names()):
+        if not deployment.runs(name):
+            start(deployment, name)
 
 
 def _await(deployment: Deployment, name: str, what: str,
@@ -244,7 +270,8 @@ def await_control(deployment: Deployment, node: int) -> None:
             process.pid, deployment.control_socket_of(node))
         if not address:
             return False
-        answer = sockets.http_get(address, "/readyz" if all_run(deployment) else "/healthz")
+        has_all_nodes = not deployment.is_single and all_run(deployment)
+        answer = sockets.http_get(address, "/readyz" if has_all_nodes else "/healthz")
         return re.match(r"HTTP/1\.. 200 ", answer) is not None
 
     await_listening(deployment, node)

@@ -48,12 +48,12 @@ def unsynced(ask: AskStatus, nodes: typing.Sequence[int]) -> dict[int, str]:
     members = {member for status in statuses.values() if status.get("leader_id")
                for member in status["voters"] + status["learners"]} or set(statuses)
     commit = max(commits.values(), default=0)
-    reasons = {node: _reason(statuses.get(node, {}), commit) if node in nodes
+    reasons = {node: reason_of(statuses.get(node, {}), commit) if node in nodes
                else "is a member, but not part of this deployment" for node in sorted(members)}
     return {node: reason for node, reason in reasons.items() if reason}
 
 
-def _reason(status: Json, commit: int) -> str:
+def reason_of(status: Json, commit: int) -> str:
     if not status:
         return "does not answer"
     if status.get("stopped"):

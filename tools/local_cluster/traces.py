@@ -24,6 +24,14 @@ def sockets_of(directory: str) -> str:
     return front if name == "deployment" else directory
 
 
+def _identity(path: str) -> tuple[int, int] | None:
+    """In a container, the same path is another folder."""
+    with contextlib.suppress(OSError):
+        facts = os.stat(path)
+        return facts.st_dev, facts.st_ino
+    return None
+
+
 def running_deployments() -> dict[str, dict[Process, str]]:
     """The folders of this user's deployments that run, whether these are left or not. Each with its
     processes and their command lines. No other process of ours has such a TMPDIR."""
@@ -37,7 +45,9 @@ def running_deployments() -> dict[str, dict[Process, str]]:
             with open(f"/proc/{entry}/environ", "rb") as file:
                 folder = re.search(rb"(?:^|\0)TMPDIR=(/[^\0]*)/tmp\0", file.read())
             if folder and re.match(r"\S*/ringroad-(dataplane|liar|control|\w*-?fabric) ", command):
-                found.setdefault(os.fsdecode(folder[1]), {})[Process.of(int(entry))] = command
+                path = os.fsdecode(folder[1])
+                if _identity(path) == _identity(f"/proc/{entry}/root{path}"):
+                    found.setdefault(path, {})[Process.of(int(entry))] = command
     return found
 
 
@@ -48,6 +58,8 @@ def absence_of(directory: str) -> Failed:
         return Failed(f"{directory}: its files were removed, and {len(left)} of its processes run "
                       "on", f"{DEPLOY} destroy --directory {directory}", code=3)
     text = f"nothing is deployed in {directory}"
+    if os.getuid() != 0 and os.path.isdir(places.SYSTEM_NODE):
+        return Failed(f"{text}; root has a node", f"sudo {DEPLOY} status", code=3)
     for place in running:
         return Failed(f"{text}; a cluster runs in {place}",
                       f"{DEPLOY} status --directory {place}", code=3)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""deploy --hosts: three hosts are network namespaces, each with a real sshd. The nodes' own network
-is a fabric, whose socket all of them see."""
+"""deploy --hosts: the hosts are network namespaces, each with a real sshd. The nodes of a plain
+list use the hosts' addresses, and the others a fabric whose socket all of them see."""
 
 import contextlib
 import json
@@ -77,12 +77,12 @@ def require(what, *command):
 class Hosts:
     """A namespace for the operator, with a bridge to those of the hosts. All go with the block."""
 
-    def __init__(self, scene):
+    def __init__(self, scene, nodes=NODES):
         if os.geteuid() != 0:
             raise Skip("only root makes network namespaces")
         self.sshd, self.library = find_sshd()
-        self.scene = scene
-        self.spaces = [f"rr{os.getpid()}-{n}" for n in (0, *NODES)]
+        self.scene, self.nodes = scene, nodes
+        self.spaces = [f"rr{os.getpid()}-{n}" for n in (0, *self.nodes)]
         self.daemons = {}
 
     def __enter__(self):
@@ -115,7 +115,7 @@ class Hosts:
         require("bridges", *self.inside(0), "ip", "link", "add", "lan0", "type", "bridge")
         self.do(0, "ip", "address", "add", "10.99.0.100/24", "dev", "lan0")
         self.do(0, "ip", "link", "set", "lan0", "up")
-        for node in NODES:
+        for node in self.nodes:
             self.do(0, "ip", "link", "add", f"to{node}", "type", "veth", "peer", "name", "eth0",
                     "netns", self.spaces[node])  # fmt: skip
             self.do(0, "ip", "link", "set", f"to{node}", "master", "lan0", "up")
@@ -130,7 +130,7 @@ class Hosts:
             with open(self.scene.path(name), "w", encoding="ascii") as file:
                 file.write(text.format(key=key))
         self.write_users()
-        for node in NODES:
+        for node in self.nodes:
             self.start_daemon(node)
 
     def start_daemon(self, node):
@@ -151,20 +151,37 @@ class Hosts:
             file.write("root:*:19000:0:99999:7:::\nsshd:!:19000::::::\n")
 
     def write_configs(self):
-        self.scene.fabric(len(NODES))
-        for node in NODES:
-            self.scene.config(node, NODES, host=None, security=None)
+        self.scene.fabric(len(self.nodes))
+        for node in self.nodes:
+            self.scene.config(node, self.nodes, host=None, security=None)
         with open(self.scene.path("hosts"), "w", encoding="ascii") as file:
             file.writelines(f"{node}  10.99.0.{node}  node-{node}.json  {self.place(node)}\n"
-                            for node in NODES)  # fmt: skip
+                            for node in self.nodes)  # fmt: skip
+
+    def list_plainly(self, count):
+        with open(self.scene.path("hosts"), "w", encoding="ascii") as file:
+            file.writelines(f"10.99.0.{node} {self.place(node)}\n" for node in self.nodes[:count])
+
+    def ask(self, node, *words):
+        done = self.scene.run(self.scene.program(CLI), *words, "--timeout", 60, "--node",
+                              f"{self.place(node)}/run/node-{node}-control.sock")
+        assert done.code == 0, done.tail()
+        return done
+
+    def check_one_cluster(self, count):
+        for node in self.nodes[:count]:
+            assert self.ask(node, "registry", "get", "first").out == ["key"]
+            status = self.ask(node, "raft", "status", "-j").json()
+            assert status["voters"] == list(self.nodes[:count]), status
+        return status
 
     def place(self, node):
         return self.scene.path(f"host-{node}")
 
-    def deploy(self, code=0, seconds=60):
+    def deploy(self, *options, code=0, seconds=60):
         done = self.scene.run(SCRIPT, "deploy", "--hosts", self.scene.path("hosts"), "--build",
                               self.scene.build, "--ssh-config", self.scene.path("ssh"),
-                              "--patience", seconds, prefix=self.inside(0), seconds=200)
+                              "--patience", seconds, *options, prefix=self.inside(0), seconds=400)
         assert done.code == code, f"{done.code}, not {code}\n{done.tail()}"
         return done
 
@@ -211,6 +228,54 @@ def test_nodes_are_deployed_where_hosts_answer_and_again_where_something_differs
         assert re.search(r"node 2 .*: 1 files? copied", changed.text()), changed.tail()
         after = {node: hosts.pid(node) for node in NODES}
         assert [node for node in NODES if after[node] != before[node]] == [2], (before, after)
+
+
+def test_a_plain_list_grows_from_1_to_3_to_7_and_never_founds_again(scene):
+    with Hosts(scene, tuple(range(1, 8))) as hosts:
+        hosts.list_plainly(1)
+        hosts.deploy()
+        hosts.ask(1, "registry", "put", "first", "key")
+        os.unlink(f"{hosts.place(1)}/first-members")  # earlier releases kept no such record
+        hosts.list_plainly(3)
+        hosts.daemons[1].kill()
+        assert "none is founded" in hosts.deploy(code=1).text()
+        assert not os.path.exists(hosts.place(2))
+        hosts.start_daemon(1)
+        for count in (3, 7):
+            hosts.list_plainly(count)
+            hosts.deploy()
+            hosts.check_one_cluster(count)
+        for name in ("dataplane", "control"):
+            os.kill(hosts.pid(1, name), signal.SIGKILL)
+        shutil.rmtree(hosts.place(1))
+        assert "could found a second cluster" in hosts.deploy(code=1).text()
+
+
+def test_a_bad_change_stops_at_the_first_node(scene):
+    with Hosts(scene) as hosts:
+        hosts.deploy()
+        before = [hosts.pid(node) for node in (2, 3)]
+        for port, cause in (({"kind": "af_packet", "interface": "none0"}, "no such interface"),
+                            ({"kind": "null"}, "has not come back healthy")):
+            for node in NODES:
+                scene.config(node, NODES, host=None, security=None, ports=[port])
+            said = hosts.deploy(code=1, seconds=4).text()
+            assert cause in said and "not restarted: 2, 3" in said, said
+            assert [hosts.pid(node) for node in (2, 3)] == before
+            for node in NODES:
+                scene.config(node, NODES, host=None, security=None)
+            hosts.deploy()
+            before = [hosts.pid(node) for node in (2, 3)]
+
+
+def test_a_byzantine_cluster_is_founded_and_grows(scene):
+    with Hosts(scene, tuple(range(1, 6))) as hosts:
+        hosts.list_plainly(4)
+        hosts.deploy("--byzantine")
+        hosts.ask(1, "registry", "put", "first", "key")
+        hosts.list_plainly(5)
+        hosts.deploy()
+        assert hosts.check_one_cluster(5)["mode"] == "byzantine"
 
 
 def test_where_systemd_runs_it_gets_units_of_the_node(scene):

@@ -8,8 +8,9 @@ import shutil
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..")]
+sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "deploy")]
 import harness  # noqa: E402  pylint: disable=wrong-import-position
+import machines
 from local_cluster.program import Program  # noqa: E402  pylint: disable=wrong-import-position
 
 # Nothing is downloaded: the packages were built here, so that their dependencies are installed.
@@ -40,6 +41,18 @@ def in_root(scene: harness.Scene, script: str) -> str:
     return succeed(scene, "unshare", "--mount", "--pid", "--fork", "--kill-child",
                    os.path.join(HERE, "in_root"), scene.directory, harness.TREE, "sh", "-euxc",
                    script, seconds=300).text()
+
+
+def check_three_machines(scene: harness.Scene) -> None:
+    system = scene.start_ready("system", [
+        "unshare", "--mount", os.path.join(HERE, "in_root"), scene.directory, harness.TREE,
+        "sh", "-c", "echo ready; exec sleep 900"])
+    first = scene.processes.index(system)
+    root = ["nsenter", f"--target={system.process.pid}", "--mount", "--root", "--wd"]
+    for machine in machines.follow_the_readme(machines.Network(scene, root)):
+        machine.run("ringroad-deploy destroy")
+    for program in scene.processes[first:]:
+        program.end()
 
 
 def require_layers(scene: harness.Scene) -> None:
@@ -97,6 +110,7 @@ def test_packages_install_run_and_go(scene: harness.Scene) -> None:
                           "ringroad-deploy status; ringroad-deploy destroy")
     assert "frames are encrypted" in told and "it caught up" in told, told
     assert "tools/" not in told and "perf/run" not in told, told
+    check_three_machines(scene)
     told = in_root(scene, "ringroad-hugepages --help; ringroad cluster status --node 9 2>&1 || :")
     assert "usage: ringroad-hugepages" in told and "ringroad-deploy start 9" in told, told
 

@@ -46,6 +46,10 @@ def test_logout_and_a_cleaner_take_nothing_from_a_running_deployment(scene: harn
             file.write(TIDY)
         scene.run("systemd-tmpfiles", "--clean", scene.path("tidy.conf"), prefix=person.inside)
         assert os.listdir(person.tmp) == [f"ringroad-{person.id}"], "it tidied nothing"
+        with open(scene.path("tidy.conf"), "w", encoding="ascii") as file:
+            file.write(f"d /var/tmp/ringroad-{person.id}/deployment - - - 0\n")
+        scene.run("systemd-tmpfiles", "--clean", scene.path("tidy.conf"), prefix=person.inside)
+        assert not os.path.exists(f"{person.tmp}/ringroad-{person.id}/deployment/old")
     person.deploy("restart", 1, way="cron")
     assert person.ask("registry", "get", "greeting", way="cron").out == ["hello"]
     person.deploy("destroy", way="cron")

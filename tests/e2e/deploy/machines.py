@@ -1,0 +1,162 @@
+"""Machines as a cloud gives them: one interface each, and no root.
+
+Each is a network namespace with a /var/tmp of its own. Their bridge passes only a machine's own MAC
+and IP addresses, and no IPv4 multicast.
+"""
+import contextlib
+import os
+import pathlib
+import re
+import signal
+
+import harness
+from local_cluster import programs
+from local_cluster.process import Process
+
+SPACE = """\
+mount -t tmpfs -o mode=1777 tmpfs /var/tmp
+ip link set lo up
+echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad
+echo ready
+exec sleep 1800"""
+
+
+class Machine:
+    def __init__(self, network, number):
+        self.network, self.scene, self.ip = network, network.scene, f"10.99.0.{number}"
+        self.holder = self.scene.start_ready(
+            f"machine-{number}", ["unshare", "--net", "--mount", "sh", "-ec", SPACE],
+            prefix=network.root).process
+        self.pid = self.holder.pid
+        self.inside = ["nsenter", f"--target={self.pid}", "--net", "--mount", "--root", "--wd"]
+        self.namespace = os.readlink(f"/proc/{self.pid}/ns/net")
+        self.folder = f"/var/tmp/ringroad-{network.user}/deployment"
+        self.scene.at_end.callback(self.kill)
+
+    def as_root(self, *lines):
+        done = self.scene.run("sh", "-ec", "\n".join(lines), prefix=self.inside)
+        assert done.code == 0, done.tail()
+
+    def start(self, line):
+        user = self.network.user
+        return self.scene.start(
+            line, "bash", "-eo", "pipefail", "-c", line,
+            prefix=[*self.inside, "env", "-i", "--chdir=/var/tmp", f"PATH={self.network.path}",
+                    "RINGROAD_TIMERS=generous", f"DIR={self.folder}", "setpriv", f"--reuid={user}",
+                    f"--regid={user}", "--clear-groups"])
+
+    def run(self, line, code=0):
+        program = self.start(line)
+        program.finish(200)
+        assert code in (None, program.code), f"{line}: {program.code}\n{program.tail()}"
+        return program
+
+    def eventually(self, line):
+        harness.wait(lambda: self.run(line, None).code == 0, 90, line)
+
+    def invite(self):
+        (token,) = self.run("ringroad-deploy invite").out
+        return f"'{token}'"
+
+    def join(self, token, options="", code=0):
+        return self.run(f"ringroad-deploy join {token} {options}", code)
+
+    def members(self):
+        self.eventually("ringroad registry put synced yes")
+        status = self.run("ringroad raft status -j").json()
+        return status["voters"], status["learners"]
+
+    def processes(self):
+        found = []
+        if not self.holder.state():  # the namespace's number may be another's by now
+            return found
+        for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+            with contextlib.suppress(OSError):
+                if pid != self.pid and os.readlink(f"/proc/{pid}/ns/net") == self.namespace:
+                    found.append(Process.of(pid))
+        return found
+
+    def kill(self):
+        for process in self.processes():
+            process.signal(signal.SIGKILL)
+            process.await_end(60)
+
+
+class Network:
+    """`root` is a prefix that enters a system with our packages. Without it, machines use the
+    source tree."""
+
+    def __init__(self, scene, root=()):
+        if os.geteuid() != 0:
+            raise harness.Skip("namespaces and another user take root")
+        self.scene, self.root, self.user = scene, root, 1_000_000 + os.getpid()
+        self.path = "/usr/bin:/bin" if root else f"{self._offer_programs()}:/usr/bin:/bin"
+        self.switch, self.count = Machine(self, 0), 0
+        self.switch.as_root("ip link add name lan up type bridge", "nft add table bridge cloud",
+                            *(f"nft 'add chain bridge cloud {chain} "
+                              "{ type filter hook forward priority 0; }'"
+                              for chain in ("own", "faults")),
+                            "nft add rule bridge cloud own ip daddr 224.0.0.0/4 drop")
+
+    def _offer_programs(self):
+        folder, build = pathlib.Path(self.scene.path("bin")), os.path.abspath(self.scene.build)
+        os.chmod(self.scene.directory, 0o711)
+        folder.mkdir()
+        (folder / "ringroad").symlink_to(f"{build}/{programs.CLI}")
+        (folder / "ringroad-deploy").write_text(
+            f'#!/bin/sh\ncase $1 in init | join) set -- "$@" --build "{build}" ;; esac\n'
+            f'exec "{harness.TREE}/tools/deploy_distributed.sh" "$@"\n')
+        (folder / "ringroad-deploy").chmod(0o755)
+        return folder
+
+    def add(self):
+        self.count = n = self.count + 1
+        machine, mac = Machine(self, n), f"02:00:00:00:00:{n:02x}"
+        self.switch.as_root(
+            f"ip link add to{n} type veth peer name eth0 address {mac} netns {machine.pid}",
+            f"ip link set to{n} master lan up",
+            *(f"nft add rule bridge cloud own iifname to{n} {foreign} drop" for foreign in (
+                f"ether saddr != {mac}", f"ip saddr != {machine.ip}",
+                f"arp saddr ip != {machine.ip}")))
+        machine.as_root(f"ip address add {machine.ip}/24 dev eth0", "ip link set eth0 up",
+                        f"ip address add fd99::{n}/64 dev eth0", "ethtool -K eth0 tx off")
+        return machine
+
+    def drop(self, match=""):
+        """Replaces what the bridge drops besides foreign addresses."""
+        self.switch.as_root("nft flush chain bridge cloud faults",
+                            f"nft 'add rule bridge cloud faults {match} drop'" if match else "")
+
+
+def check_work(one, other):
+    """A message, a key and jobs."""
+    node = other.run("ringroad node show -j", None).json()["node_id"]
+    listener = other.start("ringroad listen 7 -c 1")
+    one.eventually(f"ringroad send {node} 7 hello")
+    listener.wait_for("hello")
+    one.eventually(f"ringroad registry put from {one.ip}")
+    assert other.run("ringroad registry get from --timeout 60").out == [one.ip]
+    one.run("seq 20 | ringroad queue submit work --timeout 60")
+    assert other.run("ringroad queue take work -c 20").out == list(map(str, range(1, 21)))
+
+
+def follow_the_readme(network):
+    """Then the first machine is killed. Returns all three."""
+    machines, token = {name: network.add() for name in "abc"}, ""
+    steps = re.findall(r"^([abc])\$ (.*?) *(?:#.*)?$",
+                       pathlib.Path(harness.TREE, "README.md").read_text(), re.M)
+    assert len(steps) == 4, steps
+    for name, line in steps:
+        last = machines[name].run(line.replace("TOKEN", token)).out[-1]
+        token = last.split()[-1]
+    assert last.endswith("3 nodes, 3 voting. It survives 1 failure"), last
+    a, b, c = machines.values()
+    c.eventually("ringroad cluster status")
+    assert {link["cipher"] for link in c.run("ringroad link show -j").json()["links"]} == {
+        "aes-256-gcm"}
+    check_work(a, c)
+    a.run("ringroad queue submit kept before")
+    a.kill()
+    check_work(b, c)
+    assert b.run("ringroad queue take kept -c 1").out == ["before"]
+    return a, b, c

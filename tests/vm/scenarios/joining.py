@@ -1,0 +1,81 @@
+"""init and join under systemd: sockets, a card, the move to cards, a reboot and leave."""
+import json
+
+import manual
+import nodes
+from machine import Card, wait
+
+PAGE = manual.TREE / "tools/manual/machines.md"
+
+
+def deploy(guest, line, token="", run=None):
+    """With timeouts for an emulated CPU. The card's address is the guest's with a 1 in front."""
+    line = line.replace("sudo ringroad-deploy",
+                        "sudo RINGROAD_TIMERS=generous ringroad-deploy --patience 90")
+    address = guest.address.replace(".0.", ".0.1")
+    return (run or guest.run)(
+        f"TOKEN={token.strip()} CARD={guest.cards[0].interface} ADDRESS={address}\n{line}",
+        user="tester", seconds=600)
+
+
+def check(guests, kinds):
+    for guest, kind in zip(guests, kinds):
+        wait(lambda: guest.succeeds("ringroad cluster status"), "a healthy cluster")
+        assert json.loads(guest.run("ringroad port show -j"))["ports"][0]["kind"] == kind
+        assert guest.run("ringroad registry get greeting --timeout 60").strip() == "hello"
+        if kind == "nic":
+            guest.run("grep -h ^memory /var/lib/ringroad-deploy/logs/*-dataplane.log | tail -1 | "
+                      "grep -E '^memory +huge'")
+
+
+def two_join_on_sockets_and_one_on_a_card(a, b, c):
+    deploy(b, "sudo " + deploy(a, "sudo ringroad-deploy init").splitlines()[-1].strip())
+    a.run("ringroad registry put greeting hello --timeout 60")
+    said = deploy(c, *manual.blocks("Network cards", page=PAGE), a.run("ringroad-deploy invite"))
+    assert said.endswith("survives 1 failure\n"), said
+    check((a, b, c), ("udp", "udp", "nic"))
+
+
+def the_others_move_to_cards_and_a_dead_card_is_given_back(a, b, c):
+    (move,) = manual.blocks("Move a running cluster to cards", page=PAGE)
+    b.set_cable(b.cards[0], False)
+    assert "back on its socket" in deploy(b, f"{move.strip()} --patience 25", run=b.refusal)
+    b.run(f"ip link show {b.cards[0].interface}")
+    b.set_cable(b.cards[0], True)
+    for guest in (a, b):
+        deploy(guest, move)
+    check((a, b, c), ["nic"] * 3)
+    b.run("systemd-run --unit sink ringroad-gen sink --verify full")
+    wait(lambda: b.succeeds("journalctl -u sink | grep receives"), "the sink")
+    nodes.check_traffic(json.loads(a.run(f"ringroad-gen run --to 2 {nodes.TRAFFIC}")))
+    b.run(nodes.STOP_SINK)
+
+
+def one_leaves_its_card_and_joins_on_a_socket(a, b, c):
+    deploy(c, "sudo ringroad-deploy leave")
+    c.run(f"ip link show {c.cards[0].interface}; grep -E 'HugePages_Total: +0' /proc/meminfo\n"
+          "test -z \"$(find /etc/systemd/system -name 'ringroad-node-*')\"")
+    deploy(c, "sudo ringroad-deploy join $TOKEN", a.run("ringroad-deploy invite"))
+    deploy(c, "sudo ringroad-deploy stop; test -z \"$(pidof ringroad-dataplane)\"\n"
+              "sudo ringroad-deploy start")
+
+
+def both_kinds_come_back_after_a_reboot(a, b, c):
+    c.begin_reboot()
+    a.reboot()
+    c.await_boot()
+    check((a, b, c), ("nic", "nic", "udp"))
+    assert a.run("ringroad-deploy status").count("running") == 2
+
+
+def run(rig):
+    guests = [rig.boot([Card("virtio", "management")]) for _ in range(3)]
+    for guest in guests:
+        guest.await_boot()
+        guest.find_cards()
+        guest.copy_packages(rig.packages)
+        guest.run(manual.block("1. Install"), user="tester", seconds=600)
+    for case in (two_join_on_sockets_and_one_on_a_card,
+                 the_others_move_to_cards_and_a_dead_card_is_given_back,
+                 one_leaves_its_card_and_joins_on_a_socket, both_kinds_come_back_after_a_reboot):
+        rig.case(case, *guests)

@@ -1,0 +1,108 @@
+"""This machine's IP addresses, and which of them a node takes. It sends no packet."""
+import contextlib
+import ctypes
+import dataclasses
+import fcntl
+import ipaddress
+import pathlib
+import socket
+import struct
+
+from local_cluster.waiting import Failed
+
+SIOCGIFMTU, IFF_UP = 0x8921, 1
+# Where the address is in a struct sockaddr.
+ADDRESS_BYTES: dict[int, slice] = {socket.AF_INET: slice(4, 8), socket.AF_INET6: slice(8, 24)}
+
+
+class _Entry(ctypes.Structure):
+    """The start of struct ifaddrs."""
+    _fields_ = [("next", ctypes.c_void_p), ("name", ctypes.c_char_p), ("flags", ctypes.c_uint),
+                ("address", ctypes.c_void_p), ("netmask", ctypes.c_void_p)]
+
+
+@dataclasses.dataclass(frozen=True)
+class Address:
+    ip: str
+    prefix_length: int
+    interface: str
+
+    def mtu(self) -> int:
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
+            reply = fcntl.ioctl(any_socket, SIOCGIFMTU, self.interface.encode().ljust(40, b"\0"))
+        return int(struct.unpack_from("i", reply, 16)[0])
+
+
+def with_port(ip: str, port: int) -> str:
+    return f"[{ip}]:{port}" if ":" in ip else f"{ip}:{port}"
+
+
+def family_of(ip: str) -> socket.AddressFamily:
+    return socket.AF_INET6 if ":" in ip else socket.AF_INET
+
+
+def of_machine() -> list[Address]:
+    """Those that other machines may reach, IPv4 first."""
+    libc, first, found = ctypes.CDLL(None), ctypes.c_void_p(), []
+    if libc.getifaddrs(ctypes.byref(first)) != 0:
+        raise Failed("the kernel does not list this machine's addresses")
+    at = first.value
+    while at:
+        entry = _Entry.from_address(at)
+        at = entry.next
+        part = entry.address and ADDRESS_BYTES.get(
+            ctypes.c_ushort.from_address(entry.address).value)
+        if part and entry.flags & IFF_UP:
+            ip, mask = (ipaddress.ip_address(ctypes.string_at(pointer, part.stop)[part])
+                        for pointer in (entry.address, entry.netmask))
+            if not ip.is_loopback and not (ip.version == 6 and ip.is_link_local):
+                found.append(Address(str(ip), int(mask).bit_count(), entry.name.decode()))
+    libc.freeifaddrs(first)
+    return sorted(found, key=lambda address: ":" in address.ip)
+
+
+def _listed(addresses: list[Address]) -> str:
+    return ", ".join(f"{one.ip} ({one.interface})" for one in addresses) or "none"
+
+
+def named(ip: str) -> Address:
+    if ip.startswith("127."):
+        return Address(ip, 8, "lo")
+    for address in of_machine():
+        if address.ip == ip:
+            return address
+    raise Failed(f"--address: {ip} is not an address of this machine, which has "
+                 f"{_listed(of_machine())}", "name one of these: nodes do not work through NAT",
+                 code=2)
+
+
+def default() -> Address:
+    """The only one, or the first on the interface of the default route."""
+    addresses = of_machine()
+    addresses = [one for one in addresses if ":" not in one.ip] or addresses
+    if len(addresses) == 1:
+        return addresses[0]
+    for line in pathlib.Path("/proc/net/route").read_text().splitlines():
+        interface, destination, *_ = line.split()
+        for address in addresses:
+            if destination == "00000000" and address.interface == interface:
+                return address
+    raise Failed(f"which address do the other machines reach? This one has {_listed(addresses)}",
+                 "name it with --address IP", code=2)
+
+
+def toward(ip: str) -> Address:
+    """The source address of the kernel's route."""
+    with contextlib.suppress(OSError), socket.socket(family_of(ip), socket.SOCK_DGRAM) as probe:
+        probe.connect((ip, 1))
+        return named(probe.getsockname()[0])
+    raise Failed(f"this machine has no route to {ip}; it has {_listed(of_machine())}",
+                 "connect both machines to one network")
+
+
+def is_free(ip: str, port: int, kind: socket.SocketKind) -> bool:
+    with contextlib.suppress(OSError), socket.socket(family_of(ip), kind) as probe:
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, kind == socket.SOCK_STREAM)
+        probe.bind((ip, port))
+        return True
+    return False

@@ -1,0 +1,237 @@
+"""init, invite and join: a cluster of several machines, with one command on each.
+
+A join has three stages, which the marker records:
+
+  new        It fetches an id and a certificate, starts the node, and checks its links. The cluster
+             does not count the node yet, so a failure undoes all of that.
+  enrolling  The node may be a member, so its log stays whatever happens. The next join continues.
+  complete   It has caught up, and votes if the cluster needs that.
+"""
+import contextlib
+import dataclasses
+import os
+import re
+import shlex
+import sys
+import typing
+
+from local_cluster import addresses, ending, members, places, programs, single_node, starting
+from local_cluster.command_line import Options, wrong_usage
+from local_cluster.console import report, say, warn
+from local_cluster.deployment import COMPLETE, ENROLLING, JOIN_KEY, NEW, Deployment
+from local_cluster.node_files import Json
+from local_cluster.place import DEPLOY
+from local_cluster.programs import CliFailed
+from local_cluster.text_file import read_text
+from local_cluster.waiting import Failed, TimedOut, ignore_signals, until
+
+NODES_MAX = 16  # by default; each node reserves packet buffers for so many
+
+
+@dataclasses.dataclass(frozen=True)
+class Token:
+    """As ringroad cert invite writes it."""
+    text: str
+    ip: str
+    port: str
+    authority: str
+
+
+def read_token(words: list[str], options: Options) -> Token:
+    if len(words) + ("--token-file" in options) != 1:
+        raise wrong_usage("join takes one token: as a word, from --token-file FILE, or - for "
+                          "standard input")
+    text = read_text(options.get("--token-file", "-")) if words in ([], ["-"]) else words[0]
+    found = re.fullmatch(r"\[?([0-9a-f.:]{2,45})\]?:(\d{1,5})/[0-9a-f]{32}/([0-9a-f]{64})",
+                         text.strip())
+    if not found and words and os.path.isfile(words[0]):
+        return read_token([], {"--token-file": words[0]})
+    if not found:
+        raise Failed("that is not a token, or a part of it is missing",
+                     f"use the whole line that {DEPLOY} invite prints", code=2)
+    return Token(found[0], *found.groups())
+
+
+def _undo(deployment: Deployment) -> None:
+    """A token that has fetched a certificate works again only with the same key."""
+    ending.end_quietly(deployment)
+    kept = f"{deployment.directory}/{JOIN_KEY}"
+    if deployment.authority:
+        with contextlib.suppress(FileNotFoundError):
+            os.replace(f"{single_node.tls_folder(deployment)}/node.key", kept)
+    ending.remove(deployment, keeps_join_key=os.path.exists(kept))
+
+
+def _open_earlier(deployment: Deployment) -> Deployment | None:
+    """The node that is here already. One that was interrupted in its first stage is removed."""
+    earlier = dataclasses.replace(deployment)
+    if not os.path.isfile(earlier.marker):
+        return None
+    earlier.open_locked()
+    if earlier.stage != NEW:
+        return earlier
+    _undo(earlier)
+    return None
+
+
+@contextlib.contextmanager
+def _undoing_failure(deployment: Deployment) -> typing.Iterator[None]:
+    try:
+        yield
+    except (Failed, OSError) as reason:
+        if not deployment.locked:
+            raise
+        failed = reason if isinstance(reason, Failed) else Failed(str(reason))
+        if ignore_signals():
+            failed = Failed("interrupted", code=130)
+        report(failed)
+        if deployment.stage == NEW:
+            _undo(deployment)
+            warn("nothing runs here, and no cluster counts this machine")
+        else:
+            warn(f"node {deployment.node} may be a member already, and stays",
+                 f"the same command continues; {DEPLOY} leave{deployment.option} undoes it")
+        sys.exit(failed.code)
+
+
+def _say_what_next(deployment: Deployment) -> None:
+    if deployment.sockets not in places.known_directories():
+        say(f"look at  export RINGROAD_RUNTIME_DIR={deployment.sockets}    (so that programs find "
+            "the node)")
+    say("reboot   " + ("systemd starts the node again" if deployment.has_units
+                       else f"then run {DEPLOY} start{deployment.option}"))
+    members.say_state(deployment)
+
+
+# ---- init and invite ----
+
+def init(deployment: Deployment, options: Options) -> int:
+    _open_earlier(deployment)
+    single_node.describe(deployment, options)
+    deployment.cluster = options.get("--name", deployment.cluster)
+    port = single_node.choose_port(deployment, options)
+    mtu = single_node.mtu_of(port, options)
+    with _undoing_failure(deployment):
+        single_node.make_folder(deployment)
+        starting.make_certificates(deployment)
+        os.rename(f"{deployment.directory}/tls/node-1", single_node.tls_folder(deployment))
+        single_node.create(deployment, port, mtu, {
+            "name": deployment.cluster, "node_id": 1, "first_members": single_node.FIRST_MEMBERS,
+            "members": [], "nodes_max": options.get("--nodes-max", NODES_MAX)})
+        members.await_in_sync(deployment)
+        deployment.remember("stage", COMPLETE)
+    say(f"back up  {single_node.authority_folder(deployment)}: it signs and renews all "
+        "certificates")
+    _say_what_next(deployment)
+    say("next     within an hour, on the next machine:")
+    say(f"  {DEPLOY} join {shlex.quote(_make_token(deployment))}")
+    return 0
+
+
+def _make_token(deployment: Deployment, ip: str = "") -> str:
+    made = members.call(deployment, "certificate.invite", first_members=single_node.FIRST_MEMBERS)
+    host, _, port = made["listen"].rpartition(":")
+    if not ip and host in ("0.0.0.0", "[::]"):
+        try:
+            ip = addresses.default().ip
+        except Failed as failed:
+            raise Failed(str(failed), f"{DEPLOY} invite --address IP{deployment.option}") from None
+    address = addresses.with_port(ip, port) if ip else made["listen"]
+    return f"{address}/{made['secret']}/{made['authority_sha256']}"
+
+
+def invite(deployment: Deployment, options: Options) -> int:
+    single_node.open_running(deployment, "invite")
+    folder = single_node.authority_folder(deployment)
+    if not os.path.isfile(f"{folder}/ca.key"):
+        raise Failed(f"node {deployment.node} does not have the cluster's authority",
+                     f"run this where init ran. If that machine is lost, copy its tls/ca to "
+                     f"{folder}")
+    with contextlib.redirect_stdout(sys.stderr):
+        single_node.become_issuer(deployment)
+    say(_make_token(deployment, options.get("--address", "").partition("/")[0]))
+    if sys.stdout.isatty():
+        say(f"for one machine, within an hour: {DEPLOY} join TOKEN", sys.stderr)
+    return 0
+
+
+# ---- join ----
+
+def join(deployment: Deployment, token: Token, options: Options) -> int:
+    earlier = _open_earlier(deployment)
+    if earlier and earlier.authority == token.authority:
+        deployment = earlier
+        say(f"continue with node {deployment.node} in {deployment.directory}")
+    else:
+        single_node.describe(deployment, options)
+        port = single_node.choose_port(deployment, options, token.ip)
+        with _undoing_failure(deployment):
+            _start_new_node(deployment, token, port, options)
+    with _undoing_failure(deployment):
+        starting.start_missing(deployment)
+        if deployment.stage != COMPLETE:
+            _enroll(deployment, token)
+        members.await_in_sync(deployment)
+        members.promote_as_needed(deployment)
+        deployment.remember("stage", COMPLETE)
+        starting.await_heard(deployment)
+    _say_what_next(deployment)
+    return 0
+
+
+def _ask_inviter(deployment: Deployment, token: Token, *options: str) -> Json:
+    try:
+        return programs.cli(deployment.build, "cluster", "enroll", "-",
+                            single_node.tls_folder(deployment), "--timeout",
+                            str(deployment.patience), *options, given=token.text)
+    except CliFailed as failed:
+        if failed.cli_code == CliFailed.UNREACHABLE:
+            failed.mend = f"see that the node there runs, and allow TCP port {token.port} to it"
+        elif failed.cli_code == CliFailed.DENIED or "cert invite" in failed.mend:
+            failed.mend = f"get another token from {DEPLOY} invite"
+        raise
+
+
+def _start_new_node(deployment: Deployment, token: Token, port: single_node.Port,
+                    options: Options) -> None:
+    single_node.make_folder(deployment)
+    deployment.remember("authority", token.authority)
+    key = f"{single_node.tls_folder(deployment)}/node.key"
+    os.mkdir(os.path.dirname(key), 0o700)
+    with contextlib.suppress(FileNotFoundError):
+        os.link(f"{deployment.directory}/{JOIN_KEY}", key)
+    say(f"ask      {token.ip} for a node id and a certificate")
+    try:
+        cluster = _ask_inviter(deployment, token, "--certificate")["cluster"]
+    except CliFailed as failed:
+        if failed.cli_code == CliFailed.DENIED:
+            deployment.authority = ""  # no token is bound to a new key
+        raise
+    single_node.create(deployment, port, single_node.mtu_of(port, options, cluster["mtu"]), cluster)
+    members.await_links(deployment, {member["node_id"]: member["address"]
+                                     for member in cluster["members"] if member["is_up"]})
+
+
+def _enroll(deployment: Deployment, token: Token) -> None:
+    is_first_attempt = deployment.stage == NEW
+    deployment.remember("stage", ENROLLING)
+    failures: list[Failed] = []
+
+    def is_member() -> bool:
+        if members.call(deployment, "raft.status")["leader_id"]:  # it writes to members only
+            return True
+        try:
+            return bool(_ask_inviter(deployment, token))
+        except CliFailed as failed:
+            if failed.cli_code == CliFailed.DENIED and is_first_attempt and not failures:
+                deployment.remember("stage", NEW)
+                raise
+            failures.append(failed)
+            return False
+
+    try:
+        until(is_member, deployment.patience, "membership",
+              report=lambda _: say(f"         waiting to be added: {failures[-1]}"))
+    except TimedOut:
+        raise failures[-1] from None
+    say(f"member   node {deployment.node} is added, and catches up")

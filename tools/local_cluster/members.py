@@ -1,0 +1,131 @@
+"""Links and membership of the node of init or join, as its own control process reports them.
+
+Every such node is a member of consensus. The voters are an odd number where possible, since a
+further one would survive no further failure.
+"""
+import contextlib
+import typing
+
+from local_cluster import programs, sockets, sync
+from local_cluster.console import count_nodes, say, warn
+from local_cluster.deployment import Deployment
+from local_cluster.node_files import Json
+from local_cluster.starting import VOTERS_MAX
+from local_cluster.waiting import Failed, TimedOut, until
+
+LINK_PORT, DISCOVERY_PORT = 8801, 8899
+FRAME_STEP_BYTES = 16  # a link's search for the path's MTU is not more exact
+
+
+def call(deployment: Deployment, method: str, **params: typing.Any) -> Json:
+    try:
+        return dict(sockets.ask_control(deployment.control_socket_of(deployment.node), method,
+                                        deployment.patience, **params))
+    except (OSError, ValueError, KeyError) as error:
+        name = next((name for name in deployment.names() if not deployment.runs(name)),
+                    deployment.names()[0])
+        raise Failed(f"node {deployment.node} fails at {method}: {error}",
+                     log=deployment.log_of(name)) from None
+
+
+def command(deployment: Deployment, *words: str) -> Json:
+    return programs.cli(deployment.build, *words, "--node",
+                        deployment.control_socket_of(deployment.node))
+
+
+def links_of(deployment: Deployment) -> dict[int, Json]:
+    return {link["peer_id"]: link for link in call(deployment, "link.list")["links"]}
+
+
+def running_nodes(deployment: Deployment) -> set[int]:
+    return {deployment.node,
+            *(node for node, link in links_of(deployment).items() if link["state"] == "up")}
+
+
+def await_links(deployment: Deployment, peers: dict[int, str]) -> None:
+    """Waits for a link to each of these nodes, which carries packets of the full MTU."""
+    fault: Failed | None = None
+
+    def are_up() -> bool:
+        nonlocal fault
+        links = links_of(deployment)
+        fault = next(filter(None, (_fault_of_link(deployment, node, address, links.get(node))
+                                   for node, address in peers.items())), None)
+        return fault is None
+
+    try:
+        until(are_up, deployment.patience, "links", report=lambda waited: say(
+            f"         waiting for links, {waited} of at most {deployment.patience} s"))
+    except TimedOut as late:
+        raise fault or late from None
+
+
+def _fault_of_link(deployment: Deployment, node: int, address: str,
+                   link: Json | None) -> Failed | None:
+    peer = f"node {node} at {address}"
+    fix = (f"allow UDP ports {LINK_PORT} and {DISCOVERY_PORT} between all nodes, in both "
+           "directions and without NAT" + "; check the card's cable and network" * bool(
+               deployment.card))
+    if link is None:
+        return Failed(f"{peer} does not answer on UDP port {DISCOVERY_PORT}: the port is blocked",
+                      fix)
+    if link["state"] != "up":
+        reasons = [one["text"] for one in link["problems"] if "certificate" in one["text"]]
+        return Failed(reasons[0]) if reasons else Failed(
+            f"{peer} does not answer on UDP port {LINK_PORT}: the port is blocked", fix)
+    headers = 48 if ":" in address else 28
+    wanted = min(link["frame_bytes_max"], link["peer_frame_bytes_max"])
+    carried = link["path_frame_bytes"] or 0
+    if carried + FRAME_STEP_BYTES > wanted:
+        return None
+    return Failed(f"the path to {peer} has a smaller MTU than the nodes' {wanted + headers}: "
+                  "large packets are lost",
+                  f"raise the network's MTU, or add --mtu {max(carried + headers, 1280)}")
+
+
+def await_in_sync(deployment: Deployment) -> None:
+    """Waits for as long as the node has a leader to catch up with."""
+    status: Json = {}
+
+    def reason() -> str:
+        status.update(call(deployment, "raft.status"))
+        is_member = deployment.node in status["voters"] + status["learners"]
+        return sync.reason_of(status, status["commit_index"] + (status["entries_behind"] or 0)) or (
+            "" if is_member else "has not received the log yet")
+
+    while True:
+        try:
+            until(lambda: not reason(), deployment.patience, "the log",
+                  report=lambda _: say(f"         node {deployment.node} {reason() or 'is ready'}"))
+            return
+        except TimedOut:
+            if not status["leader_id"] or status["stopped"] or status["wants_room"]:
+                raise Failed(f"node {deployment.node} {reason()}") from None
+
+
+def promote_as_needed(deployment: Deployment, leaving: int = 0) -> None:
+    """Nodes that do this at the same time choose the same learners."""
+    command(deployment, "registry", "session", "list")  # a linearizable read: now the list is new
+    status = call(deployment, "raft.status")
+    voters = set(status["voters"]) - {leaving}
+    with contextlib.suppress(TimedOut):  # a node that joins right now may have no link here yet
+        until(lambda: running_nodes(deployment) >= set(status["learners"]), 5, "the learners")
+    learners = sorted(set(status["learners"]) & running_nodes(deployment) - {leaving})
+    wanted = (min(len(voters) + len(learners), VOTERS_MAX) - 1) | 1
+    for node in learners[:max(0, wanted - len(voters))]:
+        say(f"promote  node {node} to a voter, once it has all entries")
+        command(deployment, "cluster", "promote", str(node))
+
+
+def say_tolerance(cluster: str, status: Json, running: set[int]) -> None:
+    voters, count = set(status["voters"]), len(status["voters"] + status["learners"])
+    failures = max(0, len(voters & running) - len(voters) // 2 - 1)
+    if down := sorted(voters - running):
+        warn(f"voters that are down: {', '.join(map(str, down))}")
+    say(f"cluster  {cluster} has {count_nodes(count)}, {len(voters)} voting. It survives "
+        f"{failures} failure{'s' * (failures != 1)}"
+        + ("; with 3 nodes it survives 1" if count < 3 else ""))
+
+
+def say_state(deployment: Deployment) -> None:
+    say_tolerance(deployment.cluster, call(deployment, "raft.status"), running_nodes(deployment))
