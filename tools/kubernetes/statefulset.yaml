@@ -1,4 +1,4 @@
-# Three nodes with one consensus. tools/manual/containers.md says what to prepare and to change.
+# Three nodes with one consensus, on the pods' own network. See tools/manual/containers.md.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -7,13 +7,14 @@ data:
   # The nodes that may make a log where they have none. Empty this after the first start: a member
   # that has lost its volume must not vote with a new log.
   new-logs: "1 2 3"
-  # Each pod puts in its @NODE@, the @OTHERS@, and the @CARD@ that the device plugin has given it.
+  # Each pod puts in its @NODE@, its @ADDRESS@, how it finds its @PEERS@, its @PORT@ and @MEMORY@.
   node.json: |
     {
-      "local_node": {"node_id": @NODE@, "bind_address": "10.77.0.@NODE@"},
-      "cluster_nodes": [@OTHERS@],
-      "ports": [{"kind": "nic", "device": "@CARD@"}],
-      "memory": {"mode": "huge"},
+      "local_node": {"node_id": @NODE@, "bind_address": "@ADDRESS@"},
+      @PEERS@,
+      "ports": [@PORT@],
+      "memory": {"mode": "@MEMORY@"},
+      "limits": {"nodes_max": 3},
       "security": {"tls": {"directory": "/etc/ringroad/tls"}},
       "consensus": {"directory": "/var/lib/ringroad/log"},
       "metrics": {"listen": "0.0.0.0:9090"}
@@ -28,10 +29,24 @@ data:
     if [ ! -e /var/lib/ringroad/log/identity ] && grep -qw "$node" /template/new-logs; then
       ringroad-log format --node "$node" --members 1,2,3 /var/lib/ringroad/log
     fi
-    others=$(seq 3 | grep -vx "$node" |
-      sed 's/.*/{"node_id": &, "endpoints": [{"address": "10.77.0.&"}]}/' | paste -sd,)
-    sed "s/@NODE@/$node/g; s/@OTHERS@/$others/; s/@CARD@/$PCIDEVICE_EXAMPLE_COM_RINGROAD/" \
-      /template/node.json >/etc/ringroad/new.json
+    card=${PCIDEVICE_EXAMPLE_COM_RINGROAD:-}  # see cards.patch
+    if [ -n "$card" ]; then
+      address=10.77.0.$node port='{"kind": "nic", "device": "'$card'"}' memory=huge
+      peers="\"cluster_nodes\": [$(seq 3 | grep -vx "$node" |
+        sed 's/.*/{"node_id": &, "endpoints": [{"address": "10.77.0.&"}]}/' | paste -sd,)]"
+    else
+      # A pod's address changes. Once DNS has its own, it also has those of all earlier pods. The
+      # node announces itself to them.
+      address=$POD_IP port='{"kind": "udp"}' memory=none
+      until all=$(getent ahosts ringroad | cut -d' ' -f1 | sort -u) &&
+        echo "$all" | grep -qFx "$address"; do
+        echo "waiting for $address in the DNS answer for the service ringroad"
+        sleep 1
+      done
+      peers="\"discovery\": {\"addresses\": [$(echo "$all" | sed 's/.*/"&"/' | paste -sd,)]}"
+    fi
+    sed "s/@NODE@/$node/g; s/@ADDRESS@/$address/; s/@PEERS@/$peers/; s|@PORT@|$port|
+      s/@MEMORY@/$memory/" /template/node.json >/etc/ringroad/new.json
     mv /etc/ringroad/new.json /etc/ringroad/node.json
     exec ringroad-dataplane --config /etc/ringroad/node.json
 ---
@@ -41,7 +56,7 @@ metadata:
   name: ringroad
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true  # metrics matter most then
+  publishNotReadyAddresses: true  # a node is ready only after it has found the others
   selector: {app: ringroad}
   ports:
     - {name: metrics, port: 9090}
@@ -74,8 +89,6 @@ spec:
   template:
     metadata:
       labels: {app: ringroad}
-      annotations:
-        k8s.v1.cni.cncf.io/networks: ringroad
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false  # their variables would begin with RINGROAD_
@@ -101,9 +114,10 @@ spec:
           env:
             - {name: RINGROAD_RUNTIME_DIR, value: /run/ringroad}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-          # Whole CPUs, and requests like the limits: the CPU manager then gives them to it alone.
+            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
           resources:
-            limits: {cpu: 3, memory: 2Gi, hugepages-2Mi: 512Mi, example.com/ringroad: 1}
+            requests: {cpu: 500m}
+            limits: {memory: 2Gi}
           securityContext: &least
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -115,7 +129,6 @@ spec:
             - {name: settings, mountPath: /etc/ringroad}
             - {name: sockets, mountPath: /run/ringroad}
             - {name: data, mountPath: /var/lib/ringroad}
-            - {name: hugepages, mountPath: /dev/hugepages}
             - {name: tmp, mountPath: /tmp}
         - name: control
           image: localhost/ringroad:latest
@@ -170,7 +183,6 @@ spec:
             items: [{key: crl.pem, path: crl.pem}]
         - {name: settings, emptyDir: {medium: Memory}}
         - {name: sockets, emptyDir: {medium: Memory}}
-        - {name: hugepages, emptyDir: {medium: HugePages}}
         - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata: {name: data}

@@ -9,8 +9,7 @@ from local_cluster.program import Program  # noqa: E402
 
 IMAGE = "localhost/ringroad:latest"
 USER = 8899
-LEAST_RIGHTS = ("--cap-drop=all", "--security-opt=no-new-privileges", "--read-only",
-                "--network=none")
+LEAST_RIGHTS = ("--cap-drop=all", "--security-opt=no-new-privileges", "--read-only")
 # Podman would raise them, which root in a container may not.
 OWN_LIMITS = ("--ulimit=nofile=4096", "--ulimit=nproc=4096")
 # crun refuses a machine that has both versions of control groups. Containers get none here.
@@ -52,6 +51,8 @@ class Engine:
                                    "--time=0")
 
     def start(self, name: str, options: list[str], *command: str) -> Program:
+        if not any(option.startswith("--network=") for option in options):
+            options = ["--network=none", *options]
         return self.scene.start(name, *self.words, "run", "--rm", f"--name={name}",
                                 "--cgroups=disabled", *OWN_LIMITS, *LEAST_RIGHTS, *options, IMAGE,
                                 *command)

@@ -15,10 +15,13 @@ import yaml
 from engine import IMAGE, USER, Engine, harness
 from local_cluster.program import Program
 
+sys.path.append(f"{harness.TREE}/tests/e2e/deploy")
+from machines import Network
+
 Json = dict[str, typing.Any]
 NODES = (1, 2, 3)
-CARD = '{"kind": "nic", "device": "@CARD@"}'
-MEMIF = '{"kind": "memif", "role": "slave", "socket": "/fabric/fabric.sock", "id": @CARD@}'
+CARD = '"kind": "nic", "device": "\'$card\'"'
+MEMIF = '"kind": "memif", "role": "slave", "socket": "/fabric/fabric.sock", "id": \'$card\''
 
 
 def folder(scene: harness.Scene, name: str, owner: int = 0, mode: int = 0o2777) -> str:
@@ -46,9 +49,11 @@ def has_hugepages(mb: int) -> bool:
 
 
 class Pods:
-    """Three pods of one template, around a fabric on the host."""
+    """Three pods of one template, around a fabric on the host, or on a bridge."""
 
-    def __init__(self, scene: harness.Scene, name: str, template: Json) -> None:
+    def __init__(self, scene: harness.Scene, name: str, template: Json,
+                 network: Network | None = None) -> None:
+        self.network, self.addresses = network, dict[int, str]()
         self.engine, self.scene, self.name = Engine(scene), scene, name
         self.spec, self.running = template["spec"], dict[int, list[Program]]()
         self.fabric = folder(scene, f"{name}-fabric", mode=0o755)
@@ -64,9 +69,16 @@ class Pods:
 
     def start(self, node: int) -> None:
         self.running[node] = []
+        wiring = [f"--env=PCIDEVICE_EXAMPLE_COM_RINGROAD={node}"]
+        if self.network:  # a new address at each start; /etc/hosts stands for the service
+            pod = self.network.add()
+            self.addresses[node] = pod.ip
+            wiring = [f"--network=ns:/proc/{pod.pid}/ns/net", f"--env=POD_IP={pod.ip}",
+                      "--dns=none", "--env=RESOLV_MULTI=on",
+                      *(f"--add-host=ringroad:{ip}" for ip in self.addresses.values())]
         for container in self.spec["containers"]:
             options = [f"--volume={self.fabric}:/fabric", f"--env=POD=ringroad-{node}",
-                       f"--env=PCIDEVICE_EXAMPLE_COM_RINGROAD={node}", "--read-only-tmpfs=false"]
+                       *wiring, "--read-only-tmpfs=false"]
             options += [f"--env={one['name']}={one['value']}" for one in container["env"]
                         if "value" in one]
             for mount in container["volumeMounts"]:
@@ -102,13 +114,6 @@ class Pods:
                              f"{probe} of pod {node}")
 
 
-def node_text(config: str) -> str:
-    """With hugepages, where the machine has them."""
-    assert CARD in config
-    mode = '"huge"' if has_hugepages(512) else '"none"'
-    return config.replace(CARD, MEMIF).replace('"huge"', mode)
-
-
 def revoke(pods: Pods, revoked: int) -> None:
     """Adds crl.pem to the secret. As the kubelet does, this updates no mount with a subPath."""
     done = pods.engine.run([f"--volume={pods.certificates}:/out"], "ringroad", "cert", "revoke",
@@ -138,10 +143,20 @@ def test_the_quickstart_ends_with_three_nodes(scene: harness.Scene) -> None:
 
 
 def test_the_pods_of_the_stateful_set_keep_what_was_written(scene: harness.Scene) -> None:
+    check_stateful_set(scene, "udp", Network(scene))
+
+
+def test_so_they_do_with_cards(scene: harness.Scene) -> None:
+    check_stateful_set(scene, "set", None)
+
+
+def check_stateful_set(scene: harness.Scene, name: str, network: Network | None) -> None:
     documents = manifest("statefulset")
-    pods = Pods(scene, "set", documents["StatefulSet"]["spec"]["template"])
+    pods = Pods(scene, name, documents["StatefulSet"]["spec"]["template"], network)
     files = documents["ConfigMap"]["data"]
-    files["node.json"] = node_text(files["node.json"])
+    assert CARD in files["dataplane.sh"]
+    files["dataplane.sh"] = files["dataplane.sh"].replace(CARD, MEMIF).replace(
+        "=huge", "=huge" if has_hugepages(512) else "=none")
     for node in NODES:
         template = folder(scene, pods.volume(node, "template"), mode=0o755)
         for name, text in files.items():
@@ -186,16 +201,14 @@ def test_the_pods_of_the_stateful_set_keep_what_was_written(scene: harness.Scene
 
 def test_programs_of_other_pods_use_the_nodes_of_the_daemon_set(scene: harness.Scene) -> None:
     pods = Pods(scene, "daemon", manifest("daemonset")["DaemonSet"]["spec"]["template"])
-    text = node_text(manifest("statefulset")["ConfigMap"]["data"]["node.json"])
     for node in NODES:
         settings = folder(scene, pods.volume(node, "settings"), USER, 0o750)
         folder(scene, pods.volume(node, "sockets"), USER, 0o755)
         shutil.copytree(f"{pods.certificates}/node-{node}", f"{settings}/tls")
         pods.engine.succeed("chown", "-R", f"{USER}:{USER}", settings)
-        others = [{"node_id": other, "endpoints": [{"address": f"10.77.0.{other}"}]}
-                  for other in NODES if other != node]
-        own = text.replace("@NODE@", str(node)).replace("[@OTHERS@]", json.dumps(others))
-        write(f"{settings}/node.json", re.sub(r'.*"consensus".*', "", own))
+        shutil.move(scene.config(node, NODES, sockets="/fabric", host=None,
+                                 security={"tls": {"directory": "/etc/ringroad/tls"}},
+                                 metrics={"listen": "0.0.0.0:9090"}), f"{settings}/node.json")
         pods.start(node)
     pods.await_ready()
 

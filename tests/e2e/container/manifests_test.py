@@ -67,6 +67,9 @@ def test_the_api_server_takes_the_manifests(scene: harness.Scene) -> None:
     assert apply(earlier.name).code == 0
     taken = apply(f"{MANIFESTS}/statefulset.yaml")
     assert taken.code == 0 and len(taken.out) == 4 and not taken.err, taken.tail()
+    taken = scene.run(*kubectl, "patch", "statefulset", "ringroad", "--output=yaml",
+                      "--patch-file", f"{MANIFESTS}/cards.patch")
+    assert "example.com/ringroad" in taken.text() and not taken.err, taken.tail()
     taken = apply(f"{MANIFESTS}/daemonset.yaml")
     assert taken.code == 0 and len(taken.err) == 1, taken.tail()
     assert taken.err[0].endswith('use restricted volume type "hostPath")'), taken.tail()
