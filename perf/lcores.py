@@ -63,8 +63,9 @@ def _next_count(topology: topologies.Topology) -> tuple[int, float]:
     return delivered(), time.monotonic()
 
 
-def _load(context: Context, topology: topologies.Topology, pairs: int, seconds: float) -> float:
-    """Returns the messages a second while all pairs run."""
+def _load(context: Context, topology: topologies.Topology, pairs: int, seconds: float,
+          with_rate: bool) -> float:
+    """Returns the messages a second while all pairs run, or 0. Asking for them takes CPU time."""
     program = measure.find_program(context, f"perf/programs/{topology.program}")
 
     def command(role: str, side: topologies.Side, pair: int) -> list[object]:
@@ -76,22 +77,22 @@ def _load(context: Context, topology: topologies.Topology, pairs: int, seconds: 
                 "source", *command("source", topology.sides[0], pair))).wait_for("ready")
         checking = [sinks.enter_context(topology.cluster.start(
             "sink", *command("sink", topology.sides[1], pair))) for pair in range(pairs)]
-        before, began = _next_count(topology)
+        before, began = _next_count(topology) if with_rate else (0, 0.0)
         time.sleep(seconds)
-        after, ended = _next_count(topology)
+        after, ended = _next_count(topology) if with_rate else (0, seconds)
         for sink in checking:
             if sink.err:
                 raise measure.NotMeasured(f"a sink failed: {sink.err[-1]}")
     return (after - before) / (ended - began)
 
 
-def run(context: Context, lcores: int) -> Run:
+def run(context: Context, lcores: int, with_rate: bool = False) -> Run:
     seconds = 2 * context.seconds
     opener = topologies.ringroad(topologies.one_host, "memif", dataplane={"io_lcores": lcores})
     with _without_preemption(), opener(context) as topology:
         until(lambda: [link.get("lanes") for link in _ask(topology, 1, "link").get("links", [])]
               == [lcores], 60, "all lanes")
-        per_s = _load(context, topology, lcores, seconds)
+        per_s = _load(context, topology, lcores, seconds, with_rate)
         time.sleep(REPORT_SECONDS)
         nodes = [_ask(topology, node, "node") for node in topologies.NODES]
         port = _ask(topology, 1, "port")["ports"][0]
@@ -124,7 +125,7 @@ def rate(lcores: int) -> typing.Callable[[Context], float]:
     def sample(context: Context) -> float:
         if len(os.sched_getaffinity(0)) < lcores * THREADS_PER_LCORE:
             raise measure.NotMeasured(f"needs {lcores * THREADS_PER_LCORE} CPUs")
-        return run(context, lcores).per_s
+        return run(context, lcores, with_rate=True).per_s
     return sample
 
 
