@@ -281,6 +281,8 @@ def run_destroy(deployment: Deployment) -> int:
         if os.path.isdir(deployment.directory) and not has_marker:
             raise Failed(f"{deployment.directory}: was not made by deploy, and stays as it is")
         deployment.open_locked()
+        if not deployment.dry_run and single_node.has_running_peers(deployment):
+            single_node.keep_authority(deployment)
         ending.end_all(deployment)
         if deployment.node:
             say("if its cluster runs on, then on another node: ringroad cluster remove "
@@ -325,7 +327,10 @@ def main() -> int:
         if words:
             raise wrong_usage(f'restart --rolling takes all nodes, and no "{words[0]}"')
         deployment.open_locked()
-        rolling.restart_all(deployment, "--force" in options)
+        if deployment.is_single and not options.keys() & {"--force", "--dry-run"}:
+            single_node.restart_safely(deployment)
+        else:
+            rolling.restart_all(deployment, "--force" in options)
         return 0
     if command in ("start", "stop", "restart"):
         return run_change(deployment, command, words)

@@ -505,9 +505,6 @@ class Finder {
   }
 
   void loses_somewhere(NodeId node) {
-    for (const NodeEntry& peer : table_.nodes()) {
-      if (peer.node != node && has_unread(peer.node)) return;
-    }
     add(kWarning, kNode, node, kNoNode,
         "one of its links loses much of what it sends, and sends it again",
         {at_node("link show", node), at_node("port show", node)});

@@ -134,6 +134,7 @@ asio::awaitable<RpcResult> enroll(MethodParts& parts, Json params, std::shared_p
     if (const auto* error = std::get_if<RpcError>(&added))
       co_return RpcError::failed(error->message);
   }
+  parts.joining.spend(*node);
   Json result = {{"schema_version", 1}, {"node_id", node->value}};
   co_return result;
 }

@@ -448,7 +448,10 @@ Summary NodeModel::summary(Nanos now) const {
     const LinkRates& rates = link_rates_[link.peer.value];
     summary.messages_sent_per_second += rates.traffic.messages_sent;
     summary.messages_received_per_second += rates.traffic.messages_received;
-    if (link.state == LinkState::kUp && rates.loss.recent().is_much()) {
+    // A peer refuses frames for a program that does not read, and reports that itself.
+    const auto& peer = table_.at(link.peer).record.summary;
+    const bool is_refused = peer && (peer->problems & (kProblemUnread | kProblemSlowReader)) != 0;
+    if (link.state == LinkState::kUp && rates.loss.recent().is_much() && !is_refused) {
       summary.problems |= kProblemLoss;
     }
     round_trips.add(rates.round_trip.recent(link.statistics.round_trip));

@@ -94,8 +94,8 @@ absl::StatusOr<Joining::Token*> Joining::find(const std::string& secret, const s
   auto requested = requested_key(std::as_bytes(std::span(bytes)), "");
   if (!requested.ok()) return requested.status();
   key = *std::move(requested);
-  if (found->key != nullptr &&
-      (found->first_members == 0 || EVP_PKEY_eq(found->key.get(), key.get()) != 1)) {
+  if (found->key != nullptr && (found->first_members == 0 || found->is_spent ||
+                                EVP_PKEY_eq(found->key.get(), key.get()) != 1)) {
     return refuse("is used already");
   }
   return &*found;
@@ -109,7 +109,8 @@ absl::StatusOr<NodeId> Joining::choose_id(const Issuer& issuer, const AuthorityF
   std::uint64_t taken = issuer.taken | token.first_members;
   for (const Token& other : tokens_) {
     if (other.node == kNoNode || now >= other.ends) continue;
-    if (other.first_members != 0 && EVP_PKEY_eq(other.key.get(), key) == 1) return other.node;
+    if (other.first_members != 0 && !other.is_spent && EVP_PKEY_eq(other.key.get(), key) == 1)
+      return other.node;
     taken |= node_bit(other.node);
   }
   NodeId reused = kNoNode;
@@ -155,6 +156,12 @@ absl::StatusOr<Joining::Joined> Joining::join(const Issuer& issuer, const std::s
                 .above = authority->above_pem(),
                 .node = *node,
                 .first_members = token.first_members};
+}
+
+void Joining::spend(NodeId node) {
+  for (Token& token : tokens_) {
+    if (token.node == node && token.first_members != 0) token.is_spent = true;
+  }
 }
 
 bool Joining::knows(const std::string& secret) const {

@@ -53,6 +53,8 @@ class Joining {
   // The new member that has used this secret, with the key of this request.
   absl::StatusOr<NodeId> member_of(const std::string& secret, const std::string& request,
                                    Nanos now);
+  // Its node has become a member. Once that is removed, the secret must not bring it back.
+  void spend(NodeId node);
 
  private:
   struct Token {
@@ -61,6 +63,7 @@ class Joining {
     NodeId node;                      // of a new member: none until it is used
     std::uint64_t first_members = 0;  // 0: for a certificate only
     PrivateKey key = {};              // the public key that has used it
+    bool is_spent = false;
   };
   absl::StatusOr<Invitation> add(const Issuer& issuer, Token token);
   // Also returns the request's key.

@@ -10,7 +10,7 @@ import typing
 
 from local_cluster import programs, sync
 from local_cluster.command_line import Options, wrong_usage
-from local_cluster.console import say
+from local_cluster.console import say, warn
 from local_cluster.host_files import HostFiles
 from local_cluster.hosts import Host
 from local_cluster.node_files import Json
@@ -45,7 +45,9 @@ class HostConsensus:
         self.is_byzantine = wants_byzantine or bool(self.founding)
         for node in self.members:
             files.add_consensus(self.hosts[node], self.is_byzantine)
-        self.has_run = any(seen[node]["logs"] for node in self.with_log)
+        starts_over = "--force" in options and not self.with_log and not any(
+            facts["runs"] for facts in seen.values())
+        self.has_run = not starts_over and any(facts["logs"] for facts in seen.values())
         self.first = self._find_first(options) if self.with_log else set(self.members)
         self.joining = [node for node in self.members if node in seen and (
             seen[node]["joining"] if node in self.with_log
@@ -64,16 +66,24 @@ class HostConsensus:
             if facts["first"] or (stored.get("index") == 0 and stored["voters"]):
                 known[node] = facts["first"][0] if facts["first"] else _ids(stored["voters"])
         if len(set(known.values())) > 1:
-            raise Failed("the hosts' logs have different first members, so nothing was changed: "
-                         + "; ".join(f"node {node} has {ids}" for node, ids in known.items()),
-                         "stop the nodes that came later, and move their log folders away")
+            warn("the hosts' logs have different first members: "
+                 + "; ".join(f"node {node} has {ids}" for node, ids in known.items()),
+                 "stop the nodes that came later, and move their log folders away")
+            if self.new:
+                raise Failed("no further log is made, and nothing was changed")
+            return set()
         text = next(iter(known.values()), options.get("--first-members", ""))
         if not re.fullmatch(r"(\d\d?(,\d\d?)*)?", text):
             raise wrong_usage(f'--first-members: "{text}" is not a list such as 1,2,3')
         return {int(node) for node in text.split(",") if node}
 
     def _check_new_logs(self) -> None:
-        lost = self.first.intersection(self.new)
+        lost = self.first.intersection(self.new + self.joining)
+        if self.has_run and not self.with_log:
+            raise Failed("nodes have run on these hosts, and none shows a log. New logs could "
+                         "found a second cluster, so nothing was changed",
+                         "check /consensus/directory and its mount. To start over with an empty "
+                         "cluster, stop all nodes and add --force")
         if not self.first:
             raise Failed("no host has a record of the cluster's first members, which a new log "
                          "needs", "name them, as in --first-members 1,2,3", code=2)

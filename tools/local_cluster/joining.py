@@ -13,6 +13,7 @@ import os
 import re
 import shlex
 import sys
+import tempfile
 import typing
 
 from local_cluster import addresses, ending, members, places, programs, single_node, starting
@@ -68,7 +69,9 @@ def _open_earlier(deployment: Deployment) -> Deployment | None:
     if not os.path.isfile(earlier.marker):
         return None
     earlier.open_locked()
-    if earlier.stage != NEW:
+    # The node of an interrupted init may have taken writes.
+    if earlier.stage != NEW or (not earlier.authority and os.path.exists(earlier.log_of(
+            f"node-{earlier.node}-dataplane"))):
         return earlier
     _undo(earlier)
     return None
@@ -106,7 +109,12 @@ def _say_what_next(deployment: Deployment) -> None:
 # ---- init and invite ----
 
 def init(deployment: Deployment, options: Options) -> int:
-    _open_earlier(deployment)
+    earlier = _open_earlier(deployment)
+    if earlier and earlier.stage == NEW:
+        ending.end_quietly(earlier)
+        starting.start_missing(earlier)
+        members.await_in_sync(earlier)
+        return _finish_init(earlier)
     single_node.describe(deployment, options)
     deployment.cluster = options.get("--name", deployment.cluster)
     port = single_node.choose_port(deployment, options)
@@ -119,7 +127,11 @@ def init(deployment: Deployment, options: Options) -> int:
             "name": deployment.cluster, "node_id": 1, "first_members": single_node.FIRST_MEMBERS,
             "members": [], "nodes_max": options.get("--nodes-max", NODES_MAX)})
         members.await_in_sync(deployment)
-        deployment.remember("stage", COMPLETE)
+    return _finish_init(deployment)
+
+
+def _finish_init(deployment: Deployment) -> int:
+    deployment.remember("stage", COMPLETE)
     say(f"back up  {single_node.authority_folder(deployment)}: it signs and renews all "
         "certificates")
     _say_what_next(deployment)
@@ -159,6 +171,9 @@ def invite(deployment: Deployment, options: Options) -> int:
 
 def join(deployment: Deployment, token: Token, options: Options) -> int:
     earlier = _open_earlier(deployment)
+    if earlier and earlier.authority == token.authority and _must_start_over(earlier, token):
+        _undo(earlier)
+        earlier = None
     if earlier and earlier.authority == token.authority:
         deployment = earlier
         say(f"continue with node {deployment.node} in {deployment.directory}")
@@ -179,10 +194,22 @@ def join(deployment: Deployment, token: Token, options: Options) -> int:
     return 0
 
 
-def _ask_inviter(deployment: Deployment, token: Token, *options: str) -> Json:
+def _must_start_over(deployment: Deployment, token: Token) -> bool:
+    """Whether an interrupted join has made no member, and this token is for another id."""
+    if deployment.stage != ENROLLING:
+        return False
+    with contextlib.suppress(CliFailed), tempfile.TemporaryDirectory(
+            dir=f"{deployment.directory}/tmp") as folder:
+        os.link(f"{single_node.tls_folder(deployment)}/node.key", f"{folder}/node.key")
+        cluster = _ask_inviter(deployment, token, "--certificate", folder=folder)["cluster"]
+        return all(one["node_id"] != deployment.node for one in (cluster, *cluster["members"]))
+    return False
+
+
+def _ask_inviter(deployment: Deployment, token: Token, *options: str, folder: str = "") -> Json:
     try:
         return programs.cli(deployment.build, "cluster", "enroll", "-",
-                            single_node.tls_folder(deployment), "--timeout",
+                            folder or single_node.tls_folder(deployment), "--timeout",
                             str(deployment.patience), *options, given=token.text)
     except CliFailed as failed:
         if failed.cli_code == CliFailed.UNREACHABLE:

@@ -84,7 +84,7 @@ def _fault_of_link(deployment: Deployment, node: int, address: str,
 
 
 def await_in_sync(deployment: Deployment) -> None:
-    """Waits for as long as the node has a leader to catch up with."""
+    """Waits for as long as the node makes progress."""
     status: Json = {}
 
     def reason() -> str:
@@ -93,6 +93,7 @@ def await_in_sync(deployment: Deployment) -> None:
         return sync.reason_of(status, status["commit_index"] + (status["entries_behind"] or 0)) or (
             "" if is_member else "has not received the log yet")
 
+    progress = None
     while True:
         try:
             until(lambda: not reason(), deployment.patience, "the log",
@@ -101,6 +102,12 @@ def await_in_sync(deployment: Deployment) -> None:
         except TimedOut:
             if not status["leader_id"] or status["stopped"] or status["wants_room"]:
                 raise Failed(f"node {deployment.node} {reason()}") from None
+            earlier = progress
+            progress = [status[key] for key in ("applied_index", "members", "streams")]
+            if progress == earlier:
+                raise Failed(f"node {deployment.node} gets no entries from the leader",
+                             "if it was removed from the cluster, destroy it, and join with a new "
+                             "token") from None
 
 
 def promote_as_needed(deployment: Deployment, leaving: int = 0) -> None:

@@ -182,8 +182,7 @@ def move_to_card(deployment: Deployment, options: Options) -> int:
     if config["security"]["tls"].get("issuer"):
         _set_issuer(deployment, config)
     _check_config(deployment, config)
-    if len(members.call(deployment, "raft.status")["voters"]) > 1:
-        members.command(deployment, "node", "drain", str(deployment.node))
+    _drain(deployment)
     catch_signals()
     try:
         ending.end_all(deployment)
@@ -207,6 +206,40 @@ def move_to_card(deployment: Deployment, options: Options) -> int:
     return 0
 
 
+def has_running_peers(deployment: Deployment) -> bool:
+    with contextlib.suppress(Failed):
+        return bool(deployment.node) and len(members.running_nodes(deployment)) > 1
+    return False
+
+
+def keep_authority(deployment: Deployment) -> None:
+    """Moves it out of the node's folder, since the other nodes still need it."""
+    if not os.path.isdir(authority_folder(deployment)):
+        return
+    parent = os.path.dirname(places.SYSTEM_NODE if deployment.has_units
+                             else places.user_directory(os.getuid()))
+    kept = shutil.move(authority_folder(deployment),
+                       tempfile.mkdtemp(prefix="ringroad-authority-", dir=parent))
+    say(f"keep     {kept}: it signs and renews the cluster's certificates\n"
+        f"         move it now to tls/ca in another node's folder, and run {DEPLOY} invite there")
+
+
+def _drain(deployment: Deployment) -> None:
+    if len(members.call(deployment, "raft.status")["voters"]) > 1:
+        members.command(deployment, "node", "drain", str(deployment.node))
+
+
+def restart_safely(deployment: Deployment) -> None:
+    """One node's turn in a rolling restart."""
+    deployment.check_programs()
+    rolling.await_health(deployment, "the node stays as it is")
+    _drain(deployment)
+    ending.end_all(deployment)
+    starting.start_missing(deployment)
+    members.await_in_sync(deployment)
+    rolling.await_health(deployment, "the node was restarted")
+
+
 def leave(deployment: Deployment) -> int:
     """The node's files go only when consensus has removed it."""
     open_running(deployment, "leave")
@@ -215,20 +248,14 @@ def leave(deployment: Deployment) -> int:
     if status["voters"] + status["learners"] == [node]:
         raise Failed("this is the last node, and has the only copy of the cluster's data",
                      f"{DEPLOY} destroy{deployment.option}    deletes that")
-    if status["leader_id"] or node in status["voters"] + status["learners"]:
+    if was_member := status["leader_id"] or node in status["voters"] + status["learners"]:
         status = _remove_member(deployment, status)
     ending.end_all(deployment)
-    if os.path.isdir(authority_folder(deployment)):
-        beside = deployment.sockets if deployment.sockets != places.SYSTEM else "/var/lib"
-        kept = shutil.move(authority_folder(deployment),
-                           tempfile.mkdtemp(prefix="ringroad-authority-", dir=beside))
-        deployment.made_directory &= beside != deployment.directory
-        say(f"keep     {kept}: it signs and renews the cluster's certificates\n"
-            f"         copy it to tls/ca in the folder of another node, and run {DEPLOY} invite "
-            "there")
+    keep_authority(deployment)
     ending.remove(deployment)
     say(f"left     node {node} is no member any more, and its files are removed")
-    members.say_tolerance(deployment.cluster, status, running)
+    if was_member:
+        members.say_tolerance(deployment.cluster, status, running)
     return 0
 
 

@@ -202,6 +202,10 @@ absl::Status EntryReader::add_lines(std::size_t bytes_max, std::vector<std::stri
   line_.erase(0, begin);
   // A line without an end is the last one, or one that add() refuses.
   const bool is_too_long = line_.size() > (is_hex_ ? 2 : 1) * bytes_max + kBlankBytesMax;
+  if (is_too_long && is_first && line_.find('\r') != line_.npos) {
+    return refuse(cat("larger than ", with_commas(bytes_max),
+                      R"( bytes; mend: if CR ends its lines, pipe it through tr '\r' '\n')"));
+  }
   if (is_too_long) return add(std::exchange(line_, {}), bytes_max, entries);
   if (!is_at_end_ || without_byte_order_mark(line_).empty()) return absl::OkStatus();
   return add_line(std::exchange(line_, {}));

@@ -255,6 +255,10 @@ def test_a_bad_change_stops_at_the_first_node(scene):
     with Hosts(scene) as hosts:
         hosts.deploy()
         before = [hosts.pid(node) for node in (2, 3)]
+        for node in NODES:
+            scene.config(node, NODES, host=None, security=None,
+                         consensus={"directory": scene.path(f"unmounted-{node}")})
+        assert "could found a second cluster" in hosts.deploy("--force", code=1).text()
         for port, cause in (({"kind": "af_packet", "interface": "none0"}, "no such interface"),
                             ({"kind": "null"}, "has not come back healthy")):
             for node in NODES:

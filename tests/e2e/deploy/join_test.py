@@ -5,7 +5,6 @@ import pathlib
 import re
 import struct
 import sys
-import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import harness
@@ -44,9 +43,10 @@ def test_the_manual_replaces_a_lost_first_machine_and_its_authority(scene):
     b.run(remove + create)
     copy(b, c, "var/tmp/new")
     for line in replace.splitlines():
-        b.run(f"N=2; {line}")
-        c.run(f"N=3; {line}")
-        time.sleep(10)  # the manual's step
+        for node, machine in ((2, b), (3, c)):
+            count = f"$(grep -c 'certificate taken up' $DIR/logs/node-{node}-control.log || :)"
+            (before,) = machine.run(f"echo {count}; N={node}; {line}").out
+            machine.eventually(f"test {count} -gt {before}")
         c.run("ringroad registry put key value --timeout 60")
     (token,) = b.run(f"cd new; {take_over}").out
     d = network.add()
@@ -106,6 +106,18 @@ def test_a_killed_join_continues(scene):
     for _ in range(2):
         assert c.join(token).out[-1].endswith("survives 1 failure")
     assert a.members() == ([1, 2, 3], []) and len(c.processes()) == 2
+    c.run("ringroad-deploy restart --rolling")
+    a.run("ringroad cluster remove 3 --timeout 60")
+    harness.wait(lambda: "token is used" in c.run(
+        f"ringroad cluster enroll {token} $DIR/tls/node", None).text(), 60, "the refusal")
+    c.join(token, "--patience 2", code=1)
+
+    # The markers as they are after a kill at the last step of init, and before a join's request.
+    a.run("ringroad registry put kept yes; echo stage=new >>$DIR/deployment; ringroad-deploy init")
+    c.run("echo stage=enrolling >>$DIR/deployment")
+    c.join(a.invite())
+    assert c.members() == ([1, 2, 4], []) and c.run("ringroad registry get kept").out == ["yes"]
+    a.run("ringroad-deploy destroy; test -s ringroad-authority-*/ca/ca.key")
 
 
 def test_machines_join_at_once_by_ipv6_and_leave_one_by_one(scene):

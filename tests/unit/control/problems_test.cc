@@ -439,10 +439,6 @@ TEST_F(Loss, IsNotBlamedOnTheLinkWhileAReceiverIsHalted) {
   facts_.links[0].loss = {.sent = 736, .lost = 2, .messages_sent = 251, .resent = 79};
   tells(kTwo, kProblemUnread);
   EXPECT_EQ(only().subject, ProblemSubject::kProgram);
-  facts_.links[0].loss = {};
-  facts_.unread = true;
-  tells(kTwo, kProblemLoss);
-  EXPECT_EQ(only().subject, ProblemSubject::kProgram);
 }
 
 TEST_F(Loss, OfSecrecyIsTold) {
