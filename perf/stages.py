@@ -4,7 +4,7 @@ linux-perf samples the current function of each generator some thousand times a 
 function counts as the one around it.
 
 A polling loop also runs without work. A second run with hardly any messages shows the functions of
-an empty pass. `Loop::run` costs the same in every pass, so its share tells the number of passes.
+an empty pass. `Loop::pass` costs the same each time, so its share tells the number of passes.
 The cost of that many empty passes gets a row of its own. The end with the smaller one is the
 bottleneck.
 """
@@ -22,7 +22,7 @@ from measure import Context, Json, NotMeasured
 from local_cluster.programs import GENERATOR
 
 SIZES = (64, 1024)
-PASS = re.compile(r"\bLoop::run\b")
+PASS = re.compile(r"\bLoop::(run|pass)\b")
 LOOKING, OTHER = "looking for work: empty passes", "other"
 AWAY = "not running: others had the CPU"
 SAMPLES_PER_S = 4999
@@ -43,6 +43,7 @@ STAGES = [(stage, re.compile(pattern)) for stage, pattern in (
     ("headers", r"Stack::|finish_frame|checksum"),
     ("parse", r"::check_|on_frame|record"),
     ("deliver", r"on_messages?\b|deliver|consume|drain|HeldFrames|::settle"),
+    ("the program's rings", r"host::|client::|dist_net"),
     ("port ring", r"memif|Memif|rte_|mempool"),
     ("loop", r"Node::|Loop|Link::"),
 )]
@@ -79,7 +80,7 @@ def split(loaded: Samples, idle: Samples, expected: float) -> tuple[
         raise NotMeasured("perf took no samples")
     busy, empty = shares(loaded), shares(idle)
     if not pass_share(empty):
-        raise NotMeasured("no sample fell into Loop::run: build without -Dlto=true")
+        raise NotMeasured("no sample fell into Loop::pass: build without -Dlto=true")
     looking = min(1.0, pass_share(busy) / pass_share(empty))
     stages = dict.fromkeys(ROWS, 0.0)
     unnamed: dict[str, float] = {}
@@ -109,7 +110,7 @@ def record(context: Context, size: int, rate: str, seconds: float,
             ends.insert(0, source.child.pid)
             # Its first line comes a second after the links are up.
             source.wait_until(lambda: re.search(r"^ +1 ", source.text(), re.M), "its first line")
-            run_perf(["record", "-q", "-e", "cpu-clock", "-F", str(SAMPLES_PER_S), "-o", data,
+            run_perf(["record", "-qBN", "-e", "cpu-clock", "-F", str(SAMPLES_PER_S), "-o", data,
                       "-p", ",".join(map(str, ends)), "--", "sleep", f"{seconds:g}"], seconds + 20)
             if not source.alive():
                 raise NotMeasured("the generator ended before perf did")
