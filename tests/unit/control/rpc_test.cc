@@ -354,7 +354,8 @@ TEST(Interface, GivesEachMethodARole) {
   const Json description = Json::parse(kRpcSchemaText);
   for (const Json& method : description["methods"]) {
     const std::string role = method.value("x-role", "none");
-    const bool is_for_anybody = method["name"] == "certificate.join";
+    const bool is_for_anybody =
+        method["name"] == "certificate.join" || method["name"] == "cluster.enroll";
     EXPECT_EQ(role == "anybody", is_for_anybody) << method["name"];
     EXPECT_TRUE(is_for_anybody || role == "viewer" || role == "operator" || role == "owner")
         << method["name"];

@@ -317,15 +317,14 @@ TEST_F(Judgement, RefusesCertificatesWithADamagedPartButNotWithAnEditorsMarks) {
     const Files files{.ca = authorities, .between = behind, .lists = ""};
     return std::string(read_with(kOne, own, files).status().message());
   };
-  for (const std::string& part :
-       {root_pem_.substr(0, 100), root_pem_.substr(1), "#\n" + mark + root_pem_}) {
+  for (const std::string& part : {root_pem_.substr(0, 100), root_pem_.substr(1)}) {
     EXPECT_THAT(fault(ca + part, ""), HasSubstr("ca.pem: a certificate in it is damaged"));
     EXPECT_THAT(fault(ca, part), HasSubstr("node.pem: a certificate in it is damaged"));
   }
   std::string with_tabs = ca;
   with_tabs.insert(with_tabs.size() - 1, "\t").insert(with_tabs.find('\n'), " \t\r");
-  for (const std::string& text :
-       {mark + ca + root_pem_, mark + root_pem_ + mark + ca, root_pem_ + with_tabs}) {
+  for (const std::string& text : {mark + ca + root_pem_, mark + root_pem_ + mark + ca,
+                                  root_pem_ + with_tabs, ca + "#\n" + mark + root_pem_}) {
     ASSERT_EQ(fault(text, ""), "");
     EXPECT_EQ(read_certificates(directory_ / "ca.pem")->size(), 2u);
   }

@@ -15,7 +15,7 @@ RegistryBackup sample() {
   RegistryBackup backup{.cluster = "demo", .revision = 17, .keys = {}};
   backup.keys["color"] = {.value = "blue"};
   backup.keys[std::string("\x00\xff", 2)] = {.value = "two\nlines", .lease = 5};
-  backup.keys[""] = {.value = ""};
+  backup.keys["empty"] = {.value = ""};
   return backup;
 }
 
@@ -59,9 +59,9 @@ TEST(RegistryBackup, HasALineForEachKey) {
   EXPECT_EQ(
       write_backup(sample()),
       sealed(R"({"cluster":"demo","format":"ringroad-registry","keys":3,"revision":17,"version":1}
-{"key":"","value":""}
 {"key":{"hex":"00ff"},"lease":5,"value":{"hex":"74776f0a6c696e6573"}}
 {"key":"color","value":"blue"}
+{"key":"empty","value":""}
 )"));
 }
 
@@ -83,6 +83,8 @@ TEST(RegistryBackup, ThatWasCutOrChangedAnywhereIsRefused) {
 
 TEST(RegistryBackup, NamesTheLineThatIsWrong) {
   EXPECT_EQ(fault(sealed(kHead + R"({"key":"a","value":"b"})" + "\n")), "");
+  // No release can store an empty key.
+  EXPECT_EQ(fault(sealed(kHead + R"({"key":"","value":"b"})" + "\n")), "line 2: /key: it is empty");
   EXPECT_EQ(fault(sealed("[]\n")), "line 1: this is no backup of a registry");
   EXPECT_EQ(fault(sealed(kHead + "[[[[\n")), "line 2: it is no JSON object");
   EXPECT_EQ(fault(sealed(kHead)), "line 1: /keys: 1, but 0 keys follow");
