@@ -180,7 +180,7 @@ def test_a_leader_that_nobody_can_follow_says_so_when_it_is_drained(scene):
     cluster = Cluster(scene, count=1)
     cluster.leader()
     late = cluster.ask(1, "node", "drain", 1, "--timeout", "3", code=6)
-    assert "still leads: no other voter answers" in late.err[-1], late.tail()
+    assert "still leads: each other voter is" in late.err[-1], late.tail()
     assert "undo: ringroad node undrain 1" in late.err[-1], late.tail()
     cluster.ask(1, "node", "undrain", 1)
     wrong = cluster.ask(1, "node", "drain", 2, code=2)

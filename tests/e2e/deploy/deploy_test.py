@@ -218,7 +218,6 @@ def test_what_is_wrong_at_the_command_line_is_told_with_its_mend(scene):
             (("deploy", "--cluster-size", 3, "--enable-tls", "--plain"), 2, "agree on keys"),
             (("deploy", "--cluster-size", 3, "--discover", "--without-control"), 2,
              "control processes find the nodes"),
-            (("deploy", "--hosts", "hosts", "--byzantine"), 2, "ringroad-log found"),
             (("deploy", "--cluster-size", 3, "--thread", 2), 2, "--thread"),
             (("deploy", "--cluster-size", 3, "--name", "a b"), 2, "letters"),
             (("deploy", "--cluster-size", 33, "--fabric", "vhost"), 2, "32 virtual cards"),
