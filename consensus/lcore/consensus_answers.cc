@@ -113,16 +113,6 @@ host::LogRow row_of(const raft::Entry& entry) {
 
 }  // namespace
 
-void ConsensusLcore::answer_plainly(const ProgramRequest& request, RegistryOutcome outcome,
-                                    std::span<const std::byte> body) {
-  const auto reply = reply_header(request.header.token, request.header.verb, outcome);
-  const std::span<std::byte> out = begin_answer(request.from, sizeof reply + body.size());
-  if (out.empty()) return;
-  std::memcpy(out.data(), &reply, sizeof reply);
-  std::ranges::copy(body, out.subspan(sizeof reply).begin());
-  finish_answer(request.from, out.size());
-}
-
 // Of a change that is not one of the members.
 RegistryOutcome ConsensusLcore::outcome_of(const host::MembershipRequest& asked) {
   const NodeId node{asked.node};

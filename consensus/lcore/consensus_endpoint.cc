@@ -4,6 +4,7 @@
 #include <cstring>
 #include <utility>
 
+#include "consensus/forward/channel.h"
 #include "consensus/machine/request.h"
 #include "dataplane/core/message_trace.h"
 #include "dataplane/host/registry_protocol.h"
@@ -21,11 +22,29 @@ LcoreBuffer* take_warm(LcoreBuffers& buffers) {
   return buffers.take_empty();
 }
 
+// The status, the log, changes of members and backups of streams are about one member's own state.
+bool is_served_without_log(std::span<const std::byte> request, bool is_forwarding) {
+  host::RegistryRequestHeader header;
+  std::memcpy(&header, request.data(), sizeof header);
+  if (header.verb == host::RegistryVerb::kRights) return true;
+  const bool is_backup =
+      request.size() > sizeof header + 1 &&
+      static_cast<machine::Kind>(request[sizeof header + 1]) == machine::Kind::kBackUp;
+  return is_forwarding && !is_backup &&
+         (header.verb == host::RegistryVerb::kAsk || header.verb == host::RegistryVerb::kNames);
+}
+
 }  // namespace
 
 ConsensusEndpoint::ConsensusEndpoint(Node& node, LcoreBuffers& inbound, LcoreBuffers& outbound,
-                                     Loop& loop, ProgramTable& programs)
-    : node_(node), inbound_(inbound), outbound_(outbound), loop_(loop), programs_(programs) {
+                                     Loop& loop, ProgramTable& programs,
+                                     const std::atomic<bool>* is_forwarding)
+    : node_(node),
+      inbound_(inbound),
+      outbound_(outbound),
+      loop_(loop),
+      programs_(programs),
+      is_forwarding_(is_forwarding) {
   node_.attach_consensus(*this, *this);
 }
 
@@ -39,10 +58,12 @@ DeliverResult ConsensusEndpoint::on_message(const InboundMessage& message) {
   buffer->node = message.from;
   buffer->length = message.length;
   message.copy_to(buffer->data);
+  // A leader learns from the outcome that this node has no log.
+  const bool is_unwanted = is_forwarding_ != nullptr && !forward::decode(buffer->bytes());
   inbound_.give_full(buffer);
   has_news_ = true;
   ++own_.messages_received;
-  return DeliverResult::kDelivered;
+  return is_unwanted ? DeliverResult::kNoReceiver : DeliverResult::kDelivered;
 }
 
 DeliverResult ConsensusEndpoint::on_request(std::uint16_t owner, const InboundMessage& message) {
@@ -64,7 +85,12 @@ DeliverResult ConsensusEndpoint::on_request(std::uint16_t owner, const InboundMe
   const BufferRecord record{
       .length = message.length, .owner = owner, .generation = programs_.generation(owner)};
   std::memcpy(requests_->data + requests_->length, &record, sizeof record);
-  message.copy_to(requests_->data + requests_->length + sizeof record);
+  std::byte* const request = requests_->data + requests_->length + sizeof record;
+  message.copy_to(request);
+  if (is_forwarding_ != nullptr &&
+      !is_served_without_log({request, message.length}, *is_forwarding_)) {
+    return DeliverResult::kNoReceiver;
+  }
   requests_->length += bytes;
   if (kLooksForTrace && trace_ != nullptr) [[unlikely]]
     trace_request(owner, message);
@@ -197,6 +223,7 @@ void ConsensusEndpoint::publish() {
 bool ConsensusEndpoint::arm() { return !outbound_.has_full(); }
 
 void ConsensusEndpoint::report(ConsensusCounts& out) {
+  if (is_forwarding_ != nullptr) return;
   published_.update(last_read_);
   out = last_read_;
   out.is_here = true;

@@ -2,7 +2,7 @@
 // its messages and answers, and reports peers that messages do not reach.
 //
 // Each io lcore has one for its programs; only lane 0's talks to peers. Nothing is allocated after
-// construction. The other end is a ConsensusLcore on another thread.
+// construction. The other end is a RegistryLcore on another thread.
 //
 // A buffer stays with its link until the message's outcome. Answers wait in a queue while their
 // program has no room; a full queue drops the oldest, and the program's request times out. A peer's
@@ -26,9 +26,10 @@ namespace ringroad::consensus {
 
 class ConsensusEndpoint final : public Endpoint, public LocalService {
  public:
-  // All outlive it. It fills `inbound` and empties `outbound`.
+  // All outlive it. It fills `inbound` and empties `outbound`. `is_forwarding` is null on a node
+  // with a log. On others, requests have no receiver while it is false.
   ConsensusEndpoint(Node& node, LcoreBuffers& inbound, LcoreBuffers& outbound, Loop& loop,
-                    ProgramTable& programs);
+                    ProgramTable& programs, const std::atomic<bool>* is_forwarding);
 
   DeliverResult on_message(const InboundMessage& message) override;
   void on_outcome(NodeId peer, std::uint64_t token, Outcome outcome) override;
@@ -75,6 +76,7 @@ class ConsensusEndpoint final : public Endpoint, public LocalService {
   LcoreBuffers& outbound_;
   Loop& loop_;  // the consensus lcore's
   ProgramTable& programs_;
+  const std::atomic<bool>* const is_forwarding_;
   bool has_news_ = false;                                // wake the loop after this pass
   LcoreBuffer* requests_ = nullptr;                      // of this pass
   std::array<LcoreBuffer*, kAnswersWaiting> waiting_{};  // answers, in order

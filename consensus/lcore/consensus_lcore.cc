@@ -1,9 +1,7 @@
 #include "consensus/lcore/consensus_lcore.h"
 
 #include <algorithm>
-#include <bit>
 #include <cstring>
-#include <limits>
 #include <optional>
 #include <utility>
 
@@ -49,46 +47,23 @@ std::uint32_t ConsensusLcore::poll(Nanos) {
   const Nanos now = monotonic_now();
   // Rather early than by a wake-up of its own.
   if (now - published_at_ >= kPublishEvery * 2 / 5) publish(now);
-  return pass(taken, now);
+  now_ = now;
+  replica_->tick(now);
+  deliver(now);
+  const std::uint32_t work = static_cast<std::uint32_t>(taken) + replica_->poll(now);
+  if (server_.has_unsent()) server_.flush(replica_->machine().applied().value);
+  end_pass(work > 0);
+  return work;
 }
 
 bool ConsensusLcore::arm() {
   const bool has_results = checker_ != nullptr && !replica_->is_stopped() && checker_->has_result();
-  const auto has_sent = [](const IoLcore& io) { return io.inbound->has_full(); };
-  return std::ranges::none_of(io_, has_sent) && !channel_.has_done() && !has_results;
+  return RegistryLcore::arm() && !channel_.has_done() && !has_results;
 }
 
 Nanos ConsensusLcore::next_deadline() const {
-  return std::min(replica_->next_deadline(), published_at_ + kPublishEvery);
-}
-
-std::uint32_t ConsensusLcore::pass(std::size_t taken, Nanos now) {
-  take_back();
-  replica_->tick(now);
-  for (const IoLcore& io : io_) {
-    for (LcoreBuffer* const buffer : std::span(io.taken).first(io.taken_count)) {
-      if (buffer->kind == LcoreBuffer::Kind::kPeerMessage) {
-        replica_->on_message(buffer->node, buffer->bytes());
-      } else {
-        BufferItem item;
-        for (; peek(*buffer, item); take(*buffer, item)) take_request(item, buffer->lane, now);
-      }
-      io.inbound->give_empty(buffer);
-    }
-  }
-  auto work = static_cast<std::uint32_t>(taken);
-  if (attached_.take_gone()) end_programs(now);
-  for (std::uint64_t lost = endpoint_->take_unreachable(); lost != 0; lost &= lost - 1) {
-    replica_->on_unreachable(NodeId{static_cast<std::uint16_t>(std::countr_zero(lost) + 1)});
-  }
-  work += replica_->poll(now);
-  hand_over_answers();
-  if (!std::exchange(has_sent_, false) && work == 0) return 0;
-  // If the io lcore waits for an empty buffer, it has filled more than a pass takes.
-  for (const IoLcore& io : io_) {
-    if (io.outbound->has_full() || io.taken_count == kBuffersPerPass) io.loop->wake();
-  }
-  return work;
+  return std::min(replica_->next_deadline(), server_.has_unsent() ? now_ + forward::kSendRetry
+                                                                  : published_at_ + kPublishEvery);
 }
 
 void ConsensusLcore::publish(Nanos now) {
@@ -105,6 +80,7 @@ void ConsensusLcore::publish(Nanos now) {
   }
   entries_lost_.store(present.streams.health.entries_lost, std::memory_order_relaxed);
   endpoint_->publish(present);
+  server_.set_health(health_of(present));
 }
 
 ConsensusCounts ConsensusLcore::counts() const {
@@ -115,24 +91,7 @@ ConsensusCounts ConsensusLcore::counts() const {
   return counts;
 }
 
-std::size_t ConsensusLcore::take_buffers() {
-  std::size_t taken = 0;
-  for (IoLcore& io : io_) {
-    std::size_t& count = io.taken_count = 0;
-    while (count < kBuffersPerPass && (io.taken[count] = io.inbound->take_full()) != nullptr)
-      ++count;
-    taken += count;
-  }
-  return taken;
-}
-
-// ---- what leaves ----
-
-void ConsensusLcore::take_back() {
-  for (const IoLcore& io : io_) {
-    io.outbound->take_back([this](LcoreBuffer& buffer) { let_go(buffer); });
-  }
-}
+// ---- peers ----
 
 // The first piece is the head, which lies in the buffer.
 void ConsensusLcore::let_go(LcoreBuffer& buffer) {
@@ -142,34 +101,14 @@ void ConsensusLcore::let_go(LcoreBuffer& buffer) {
   buffer.pieces.clear();
 }
 
-LcoreBuffer* ConsensusLcore::take_empty(std::size_t lane) {
-  if (LcoreBuffer* const buffer = io_[lane].outbound->take_empty()) return buffer;
-  take_back();
-  return io_[lane].outbound->take_empty();
+void ConsensusLcore::on_peer_message(NodeId from, std::span<const std::byte> bytes, Nanos) {
+  if (const auto forwarded = forward::decode(bytes)) return server_.on_message(from, *forwarded);
+  replica_->on_message(from, bytes);
 }
 
-// ---- peers ----
-
-LcoreBuffer* ConsensusLcore::take_empty_for(NodeId peer, std::size_t bytes) {
-  const bool may_take = bytes <= node_.config().limits.message_bytes_max &&
-                        endpoint_->buffers_toward(peer) < buffers_per_peer_;
-  LcoreBuffer* const buffer = may_take ? take_empty(0) : nullptr;
-  if (buffer == nullptr) return nullptr;
-  buffer->kind = LcoreBuffer::Kind::kPeerMessage;
-  buffer->node = peer;
-  buffer->length = static_cast<std::uint32_t>(bytes);
-  endpoint_->add_buffer_toward(peer);
-  return buffer;
-}
-
-bool ConsensusLcore::send_bytes(NodeId to, std::span<const std::byte> message) {
-  LcoreBuffer* const buffer = take_empty_for(to, message.size());
-  if (buffer == nullptr) return false;
-  std::memcpy(buffer->data, message.data(), message.size());
-  buffer->pieces.emplace_back(buffer->data, message.size());
-  outbound_->give_full(buffer);
-  has_sent_ = true;
-  return true;
+void ConsensusLcore::on_unreachable(NodeId peer) {
+  server_.on_unreachable(peer);
+  replica_->on_unreachable(peer);
 }
 
 void ConsensusLcore::send(const raft::Message& message) {
@@ -203,18 +142,7 @@ bool ConsensusLcore::is_connected(NodeId peer) const {
 
 // ---- programs ----
 
-void ConsensusLcore::take_request(const BufferItem& item, std::uint8_t lane, Nanos now) {
-  // Its program has gone, and the next one with that index has overtaken it on another lane.
-  if (item.record.generation < programs_[item.record.owner].generation) return;
-  ProgramRequest request{.from = {.owner = static_cast<std::uint16_t>(item.record.owner),
-                                  .lane = lane,
-                                  .generation = item.record.generation},
-                         .header = {},
-                         .body = item.bytes.subspan(sizeof(host::RegistryRequestHeader))};
-  std::memcpy(&request.header, item.bytes.data(), sizeof request.header);
-  if (request.header.version != host::kRegistryVersion) {
-    return answer_plainly(request, RegistryOutcome::kOtherVersion);
-  }
+void ConsensusLcore::on_request(const ProgramRequest& request, Nanos now) {
   switch (request.header.verb) {
     case host::RegistryVerb::kAsk:
       return submit(request, now);
@@ -229,86 +157,38 @@ void ConsensusLcore::take_request(const BufferItem& item, std::uint8_t lane, Nan
     case host::RegistryVerb::kEvidence:
       return show_evidence(request);
     case host::RegistryVerb::kRights:
-      return show_rights(request);
+      break;  // answered by RegistryLcore
   }
   answer_plainly(request, RegistryOutcome::kMalformed);
 }
 
-host::RegistryReplyHeader ConsensusLcore::reply_header(std::uint64_t token, host::RegistryVerb verb,
-                                                       RegistryOutcome outcome) const {
-  return {.token = token,
-          .version = host::kRegistryVersion,
-          .verb = verb,
-          .outcome = outcome,
-          .zero = 0,
-          .leader = replica_->leader().value,
-          .also_zero = 0};
-}
-
-std::span<std::byte> ConsensusLcore::begin_answer(const ProgramName& to, std::size_t bytes_max) {
-  LcoreBuffer*& buffer = answers_[to.owner];
-  const std::uint32_t bytes = record_bytes(static_cast<std::uint32_t>(bytes_max));
-  RR_CHECK(bytes <= outbound_->bytes_each());
-  if (buffer != nullptr &&
-      (buffer->lane != to.lane || buffer->length + bytes > outbound_->bytes_each())) {
-    give_full(std::exchange(buffer, nullptr));
-  }
-  if (buffer == nullptr) {
-    buffer = take_empty(to.lane);
-    if (buffer == nullptr) {
-      ++answers_lost_;
-      return {};
-    }
-    buffer->kind = LcoreBuffer::Kind::kAnswers;
-    buffer->owner = to.owner;
-    buffer->length = buffer->taken = 0;
-    has_answers_.add(to.owner);
-  }
-  return {buffer->data + buffer->length + sizeof(BufferRecord), bytes_max};
-}
-
-void ConsensusLcore::finish_answer(const ProgramName& to, std::size_t length) {
-  LcoreBuffer& buffer = *answers_[to.owner];
-  constexpr std::int64_t kFlushMost = std::numeric_limits<std::uint32_t>::max();
-  const std::int64_t flush_ns = std::min(replica_->latest_flush().count, kFlushMost);
-  const BufferRecord record{.length = static_cast<std::uint32_t>(length),
-                            .owner = to.owner,
-                            .generation = to.generation,
-                            .flush_ns = static_cast<std::uint32_t>(flush_ns)};
-  std::memcpy(buffer.data + buffer.length, &record, sizeof record);
-  buffer.length += record_bytes(record.length);
-}
-
-void ConsensusLcore::hand_over_answers() {
-  has_answers_.for_each([&](std::size_t owner) {
-    LcoreBuffer*& buffer = answers_[owner];
-    if (buffer != nullptr) give_full(std::exchange(buffer, nullptr));
-  });
-  has_answers_ = {};
-}
-
 void ConsensusLcore::submit(const ProgramRequest& request, Nanos now) {
+  const host::RegistryRequestHeader& header = request.header;
+  if (replica_->is_drained() && (header.flags & host::kGoesOn) == 0 && begins_work(request.body)) {
+    return answer_plainly(request, RegistryOutcome::kDraining);
+  }
+  const Share share = share_of(request);
+  if (!is_denied(request)) submit_allowed(request, share, now);
+}
+
+void ConsensusLcore::submit_allowed(const ProgramRequest& request, Share share, Nanos now) {
   const host::RegistryRequestHeader& header = request.header;
   if (header.consistency > static_cast<std::uint8_t>(Consistency::kStale)) {
     return answer_plainly(request, RegistryOutcome::kMalformed);
   }
-  if (replica_->is_drained() && (header.flags & host::kGoesOn) == 0 && begins_work(request.body)) {
-    return answer_plainly(request, RegistryOutcome::kDraining);
-  }
   if (request.body.size() > node_.config().limits.message_bytes_max - kMessageOverheadMax) {
     return answer_plainly(request, RegistryOutcome::kTooLarge);
   }
-  const Share share = share_of(request);
-  if (is_denied(request)) return;
   wait_for_replica(request, now, [&](std::uint64_t client, Nanos deadline) {
-    return replica_->submit({.client = client,
-                             .bytes = request.body,
-                             .consistency = static_cast<Consistency>(header.consistency),
-                             .waits = (header.flags & host::kWaits) != 0,
-                             .deadline = deadline,
-                             .program = {request.from.owner, request.from.generation},
-                             .share = share},
-                            now);
+    return replica_->submit(
+        {.client = client,
+         .bytes = request.body,
+         .consistency = static_cast<Consistency>(header.consistency),
+         .waits = (header.flags & host::kWaits) != 0,
+         .deadline = deadline,
+         .program = Program::on(request.from.node, request.from.owner, request.from.generation),
+         .share = share},
+        now);
   });
 }
 
@@ -359,8 +239,7 @@ void ConsensusLcore::on_answer(std::uint64_t client, RegistryOutcome outcome,
   RR_CHECK(waiting.is_used && waiting.generation == client >> 32);
   waiting.is_used = false;
   free_places_.push_back(place);
-  if (attached_.generation(waiting.from.owner) != waiting.from.generation)
-    return;  // the program is gone
+  if (waiting.from.node == kNoNode && !is_attached(waiting.from)) return;
   const auto reply = reply_header(waiting.token, waiting.verb, outcome);
   const bool fits = sizeof reply + bytes.size() <= node_.config().limits.message_bytes_max;
   const std::size_t rest =

@@ -1,71 +1,87 @@
-// The part of ConsensusLcore that knows the programs of its node: who they are, what they may ask
-// for, and when they are gone.
+// The part of ConsensusLcore that tells the replica about programs: those of this node, and those
+// of the nodes that forward to it.
 #include <algorithm>
 #include <cstring>
 
 #include "consensus/lcore/consensus_lcore.h"
-#include "consensus/replica/needed_right.h"
+#include "dataplane/base/text_bytes.h"
 
 namespace ringroad::consensus {
 
-Share ConsensusLcore::share_of(const ProgramRequest& request) {
-  const auto [owner, lane, generation] = request.from;
-  KnownProgram& program = programs_[owner];
-  if (!program.is_known || program.generation != generation) {
-    const ProgramTable::Entry seat = attached_.entry(owner);
-    program = {.is_known = true, .generation = generation, .is_owner = false};
-    // A program that is gone has left no facts, if another one has its place already.
-    const bool is_open = node_.config().rights.rules.empty() || owner == kInlineEndpoint;
-    program.grant = is_open                         ? Rights::kEverything
-                    : seat.generation == generation ? seat.facts.grant
-                                                    : 0;
-    if (seat.generation == generation && seat.facts.name[0] != '\0') {
-      program.is_owner = seat.facts.is_owner;
-      replica_->programs().set_name({owner, generation}, seat.facts.name);
-    } else if (byzantine_ != nullptr && owner != kInlineEndpoint) {
-      // Only a session with a holder is kept from other nodes.
-      replica_->programs().set_name({owner, generation}, "unnamed");
-    }
-  }
-  // A program of another user may claim what it likes.
-  const std::uint8_t flags = request.header.flags;
-  if (program.is_owner && (flags & host::kOfService) != 0) return Share::kServices;
-  if (program.is_owner && (flags & host::kOfOperator) != 0) return Share::kOperators;
-  // The library sets this flag only for agents, also in earlier releases.
-  return (flags & host::kGoesOn) != 0 ? Share::kAgents : Share::kPrograms;
+void ConsensusLcore::on_program(const ProgramName& program, std::string_view name) {
+  // In the Byzantine mode, only a session with a holder is kept from other nodes.
+  if (name.empty() && byzantine_ != nullptr && program.owner != kInlineEndpoint) name = "unnamed";
+  if (name.empty()) return;
+  replica_->programs().set_name(Program::on(program.node, program.owner, program.generation), name);
 }
 
-bool ConsensusLcore::is_denied(const ProgramRequest& request) {
-  const Rights::Grant grant = programs_[request.from.owner].grant;
-  machine::Request asked;
-  if (grant == Rights::kEverything ||
-      machine::decode(request.body, machine::kLevelKnown, asked) != machine::Status::kOk ||
-      is_allowed(node_.config().rights, grant, asked)) {
-    return false;
+// A Byzantine member serves no other node, which would have to trust it alone.
+forward::Health ConsensusLcore::health_of(const ConsensusCounts& counts) const {
+  if (raft_ == nullptr || counts.is_stopped ||
+      !raft::NodeSet{counts.members}.contains(config_.replica.raft.id)) {
+    return forward::Health::kNoMember;
   }
-  std::array<std::byte, machine::kAnswerHeaderBytes> answer{};
-  machine::AnswerWriter(answer).finish(asked.kind, {.status = machine::Status::kDenied});
-  answer_plainly(request, RegistryOutcome::kDone, answer);
+  const bool is_ready = counts.leader != kNoNode && !counts.is_drained && !counts.wants_room &&
+                        counts.behind_for < config_.replica.raft.election_timeout * 4;
+  return is_ready ? forward::Health::kReady : forward::Health::kDegraded;
+}
+
+// Each may have one buffer in flight. Further ones come from a small shared budget, so that busy or
+// dead forwarding nodes cannot take the buffers that Raft needs.
+bool ConsensusLcore::send_to_forwarder(NodeId to, forward::Bytes head, forward::Bytes rest) {
+  forwarders_.insert(to);
+  if (endpoint_->buffers_toward(to) > 0) {
+    std::uint32_t in_flight = 0;
+    for (const NodeId node : forwarders_) in_flight += endpoint_->buffers_toward(node);
+    if (in_flight >= kBuffers / 8) return false;
+  }
+  return send_parts(to, head, rest);
+}
+
+// The forwarding node has checked the program's rights and chosen its share.
+bool ConsensusLcore::on_record(NodeId node, std::uint64_t connection, const forward::Record& record,
+                               forward::Bytes body) {
+  using Type = forward::Record::Type;
+  const ProgramName from{.owner = record.program,
+                         .generation = record.generation,
+                         .node = node,
+                         .connection = connection};
+  const auto share = static_cast<Share>(record.share);
+  if (from.owner >= kEndpointsMax || share > Share::kServices) return false;
+  if (record.type == Type::kName) {
+    on_program(from, text_in(body).substr(0, sizeof ProgramFacts::name - 1));
+    return true;
+  }
+  if (record.type == Type::kGone) {
+    replica_->end_programs(Program::on(node, from.owner, 0).place, from.generation, now_);
+    return true;
+  }
+  host::RegistryRequestHeader header{};
+  if (record.type != Type::kRequest || body.size() < sizeof header) return false;
+  std::memcpy(&header, body.data(), sizeof header);
+  const ProgramRequest request{from, header, body.subspan(sizeof header)};
+  if (header.version != host::kRegistryVersion) {
+    answer_plainly(request, RegistryOutcome::kOtherVersion);
+  } else if (header.verb == host::RegistryVerb::kAsk) {
+    submit_allowed(request, share, now_);
+  } else if (header.verb == host::RegistryVerb::kNames) {
+    show_names(request);
+  } else {
+    answer_plainly(request, RegistryOutcome::kMalformed);
+  }
   return true;
 }
 
-void ConsensusLcore::show_rights(const ProgramRequest& request) {
-  (void)share_of(request);
-  const std::string text = rights_text(node_.config().rights, programs_[request.from.owner].grant);
-  const std::size_t room =
-      node_.config().limits.message_bytes_max - sizeof(host::RegistryReplyHeader);
-  answer_plainly(request, RegistryOutcome::kDone,
-                 std::as_bytes(std::span(text)).first(std::min(text.size(), room)));
+std::span<std::byte> ConsensusLcore::begin_answer(const ProgramName& to, std::size_t bytes_max) {
+  if (to.node == kNoNode) return RegistryLcore::begin_answer(to, bytes_max);
+  if (remote_answer_.size() < bytes_max) remote_answer_.resize(bytes_max);
+  return std::span(remote_answer_).first(bytes_max);
 }
 
-void ConsensusLcore::end_programs(Nanos now) {
-  for (std::uint16_t owner = 0; owner < kEndpointsMax; ++owner) {
-    const std::uint32_t generation = attached_.generation(owner);
-    KnownProgram& program = programs_[owner];
-    if (!program.is_known || program.generation >= generation) continue;
-    program.is_known = false;
-    replica_->end_programs(owner, generation, now);
-  }
+void ConsensusLcore::finish_answer(const ProgramName& to, std::size_t length) {
+  if (to.node == kNoNode) return finish_local_answer(to, length, replica_->latest_flush());
+  if (!server_.reply(to.node, to.connection, std::span(remote_answer_).first(length)))
+    ++answers_lost_;
 }
 
 void ConsensusLcore::show_names(const ProgramRequest& request) {

@@ -1,6 +1,4 @@
 // How a ConsensusLcore starts from its configuration and its folder, in either mode, and ends.
-#include <rte_mempool.h>
-
 #include <algorithm>
 #include <map>
 #include <string>
@@ -16,10 +14,6 @@ namespace ringroad::consensus {
 
 namespace {
 
-constexpr std::uint32_t kBuffers = 256;
-// Half of the outbound buffers are for links, in equal parts. A dead peer holds its part until the
-// link is closed. The other half is for answers.
-constexpr std::uint32_t kBuffersOnLinks = kBuffers / 2;
 constexpr std::size_t kDiscoveredMembers = 6;
 constexpr std::uint64_t kUncommittedBytesMax = 64 << 20;
 constexpr std::uint64_t kHeldBytesMax = ConsensusConfig::kLogBytesMax / 2;
@@ -126,10 +120,11 @@ LcoreConfig lcore_config(const NodeConfig& config) {
 }
 
 ConsensusLcore::ConsensusLcore(const LcoreConfig& config, Node& node, Loop& loop)
-    : config_(config),
-      node_(node),
-      loop_(loop),
+    : RegistryLcore(node, loop, node.config().limits.message_bytes_max),
+      config_(config),
       log_done_(loop),
+      server_(
+          message_bytes_max_, [this](auto... all) { return send_to_forwarder(all...); }, *this),
       waiting_(config.replica.requests.requests_max) {
   free_places_.reserve(waiting_.size());
   for (std::size_t i = waiting_.size(); i > 0; --i) {
@@ -162,10 +157,7 @@ absl::StatusOr<std::unique_ptr<ConsensusLcore>> ConsensusLcore::create(
         absl::StrCat(damage.file, " at byte ", damage.offset, ": ", damage.what));
   }
 
-  for (std::size_t lane = 0; lane < lanes.count(); ++lane) {
-    if (auto status = made->add_lane(lanes.lane(lane)); !status.ok()) return status;
-  }
-  made->outbound_ = made->io_.front().outbound.get();
+  if (auto status = made->add_lanes(lanes); !status.ok()) return status;
   for (LcoreBuffer& buffer : made->outbound_->all()) {
     buffer.pieces.reserve(config.replica.raft.append_entries_max + 1);
   }
@@ -174,7 +166,9 @@ absl::StatusOr<std::unique_ptr<ConsensusLcore>> ConsensusLcore::create(
   const std::size_t listed = node.config().cluster_nodes.size();
   const auto peers = static_cast<std::uint32_t>(
       std::max(listed, std::min(node.config().peers_planned(), kDiscoveredMembers)));
-  made->buffers_per_peer_ = std::max(2U, kBuffersOnLinks / std::max(1U, peers));
+  // Half of the outbound buffers are for links, in equal parts. A dead peer holds its part until
+  // the link is closed. The other half is for answers.
+  made->buffers_per_peer_ = std::max(2U, kBuffers / 2 / std::max(1U, peers));
   // Appends take half of them; the rest is for votes, heartbeats and responses.
   made->config_.replica.raft.inflight_messages_max = std::min(
       config.replica.raft.inflight_messages_max, std::max(1U, made->buffers_per_peer_ / 2));
@@ -183,32 +177,8 @@ absl::StatusOr<std::unique_ptr<ConsensusLcore>> ConsensusLcore::create(
                made->config_.replica.raft.inflight_messages_max);
   made->channel_.set_owner(&made->log_done_);
   made->start(*recovered, writer, Prng{seed}, now);
-  for (std::size_t lane = 0; lane < lanes.count(); ++lane) {
-    IoLcore& io = made->io_[lane];
-    io.endpoint = std::make_unique<ConsensusEndpoint>(lanes.lane(lane).node(), *io.inbound,
-                                                      *io.outbound, loop, made->attached_);
-  }
-  made->endpoint_ = made->io_.front().endpoint.get();
+  made->attach_endpoints(lanes, nullptr);
   return made;
-}
-
-absl::Status ConsensusLcore::add_lane(Lane& lane) {
-  // Invariant: while the io lcore waits for a buffer, a full pass comes, which wakes it.
-  static_assert(kBuffers > 2 * kBuffersPerPass);
-  IoLcore& io = io_.emplace_back();
-  io.loop = &lane.loop();
-  for (const auto& [direction, pool] : {std::pair{"-in", &io.inbound}, {"-out", &io.outbound}}) {
-    const std::string name =
-        absl::StrCat("consensus-", config_.replica.raft.id.value, "-", lane.number(), direction);
-    auto made = LcoreBuffers::create(name.c_str(), kBuffers,
-                                     record_bytes(node_.config().limits.message_bytes_max),
-                                     lane.node().pool()->socket_id);
-    if (!made.ok()) return made.status();
-    *pool = *std::move(made);
-    for (LcoreBuffer& buffer : (*pool)->all())
-      buffer.lane = static_cast<std::uint8_t>(lane.number());
-  }
-  return absl::OkStatus();
 }
 
 // If the log cannot be opened, consensus stops on this node. Messaging continues.

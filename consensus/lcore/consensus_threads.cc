@@ -29,7 +29,16 @@ void prefer_interrupted(std::vector<std::uint32_t>& cpus, const std::string& dir
 
 absl::StatusOr<std::unique_ptr<ConsensusThreads>> ConsensusThreads::start(const NodeConfig& config,
                                                                           Runtime& runtime) {
-  if (config.consensus.directory.empty()) return nullptr;
+  if (config.consensus.directory.empty()) {
+    if (config.consensus.mode == ConsensusMode::kByzantine ||
+        config.limits.message_bytes_max < forward::kMessageBytesMin) {
+      return nullptr;
+    }
+    // The plan has no CPU for this loop, so it sleeps whenever it can.
+    auto threads = std::make_unique<ConsensusThreads>(Loop::Options{.sleep_max = seconds(1)});
+    if (auto status = threads->forward_from(config, runtime); !status.ok()) return status;
+    return threads;
+  }
   const RuntimePlan& plan = runtime.plan();
   auto threads = std::make_unique<ConsensusThreads>(Loop::Options{
       .idle = config.cpu.idle_of_consensus(), .spin = host::spin_on(plan.loop_cpus.size())});
@@ -37,6 +46,16 @@ absl::StatusOr<std::unique_ptr<ConsensusThreads>> ConsensusThreads::start(const 
   if (!added.ok()) return added.status();
   threads->run(plan.cpus_of(CpuRole::kConsensus));
   return threads;
+}
+
+absl::Status ConsensusThreads::forward_from(const NodeConfig& config, Runtime& runtime) {
+  auto lcore = ForwardingLcore::create(runtime.lanes(), loop_);
+  if (!lcore.ok()) return lcore.status();
+  forwarding_.node = config.local_node.node_id;
+  forwarding_.lcore = *std::move(lcore);
+  if (auto status = loop_.add(*forwarding_.lcore); !status.ok()) return status;
+  run(runtime.plan().cpus_of(CpuRole::kBackground));
+  return absl::OkStatus();
 }
 
 absl::StatusOr<ConsensusLcore*> ConsensusThreads::add(const NodeConfig& config, Runtime& runtime,
@@ -112,7 +131,22 @@ bool ConsensusThreads::hand_over() {
 
 std::vector<ConsensusThreads::Event> ConsensusThreads::take_events() {
   for (Member& member : members_) look(member);
+  if (forwarding_.lcore != nullptr) look_at_forwarding();
   return std::exchange(events_, {});
+}
+
+void ConsensusThreads::look_at_forwarding() {
+  const NodeId member = forwarding_.lcore->member();
+  if (member != kNoNode && std::exchange(forwarding_.member, member) != member) {
+    events_.push_back(
+        {forwarding_.node, absl::StrCat("registry requests go to node ", member.value)});
+  }
+  const std::uint64_t lost = forwarding_.lcore->replies_lost();
+  if (std::exchange(forwarding_.replies_lost, lost) != lost) {
+    events_.push_back(
+        {forwarding_.node,
+         absl::StrCat("WARNING  registry: replies that found no buffer so far: ", lost)});
+  }
 }
 
 void ConsensusThreads::look(Member& member) {

@@ -11,6 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "consensus/lcore/consensus_lcore.h"
+#include "consensus/lcore/forwarding_lcore.h"
 #include "consensus/log/writer_thread.h"
 #include "dataplane/config/config.h"
 #include "dataplane/loop/loop.h"
@@ -20,8 +21,8 @@ namespace ringroad::consensus {
 
 class ConsensusThreads {
  public:
-  // Runs the consensus of a process's only node; null if its configuration names no folder. The
-  // runtime outlives it.
+  // Runs the consensus of a process's only node. Without a folder the node forwards requests to a
+  // member; null if it cannot do that either. The runtime outlives it.
   static absl::StatusOr<std::unique_ptr<ConsensusThreads>> start(const NodeConfig& config,
                                                                  Runtime& runtime);
 
@@ -60,10 +61,17 @@ class ConsensusThreads {
     std::uint64_t entries_repaired = 0, entries_lost = 0;
   };
 
+  absl::Status forward_from(const NodeConfig& config, Runtime& runtime);
   void look(Member& member);
+  void look_at_forwarding();
 
   Loop loop_;
   std::vector<Member> members_;
+  struct Forwarding {
+    NodeId node, member;
+    std::uint64_t replies_lost = 0;
+    std::unique_ptr<ForwardingLcore> lcore;
+  } forwarding_;
   std::thread thread_;
   std::vector<Event> events_;
 };

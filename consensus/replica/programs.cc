@@ -46,4 +46,13 @@ void Programs::end(std::uint32_t place, std::uint32_t generation, Nanos now) {
   }
 }
 
+void Programs::forget(NodeId node) {
+  const auto is_on_node = [node](const auto& one) { return Program{one.first}.node() == node; };
+  absl::erase_if(named_, is_on_node);
+  absl::erase_if(first_alive_, is_on_node);
+  absl::erase_if(sessions_, [node](const auto& one) {
+    return one.second.program.node() == node && one.second.close_at == kNever;
+  });
+}
+
 }  // namespace ringroad::consensus

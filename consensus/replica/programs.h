@@ -27,6 +27,14 @@ struct Program {
   std::uint32_t place = kNowhere;  // kNowhere: nobody's, or not known
   std::uint32_t generation = 0;
   constexpr bool operator==(const Program&) const = default;
+
+  // `node` is the one that forwards its requests, or kNoNode for a program of this node.
+  static constexpr Program on(NodeId node, std::uint16_t index, std::uint32_t generation) {
+    return {std::uint32_t{node.value} << 16 | index, generation};
+  }
+  constexpr NodeId node() const {
+    return place == kNowhere ? kNoNode : NodeId{static_cast<std::uint16_t>(place >> 16)};
+  }
 };
 
 // Whose request it is. The next one may use what the one before may not.
@@ -59,6 +67,9 @@ class Programs {
   void abandon(ClientId session, Nanos now);
   // The programs that had this place before `generation` are gone.
   void end(std::uint32_t place, std::uint32_t generation, Nanos now);
+  // Forgets the programs of a forwarding node. Their sessions stay open: they may be in use at
+  // another member.
+  void forget(NodeId node);
   bool is_gone(const Program& program) const {
     const auto first = first_alive_.find(program.place);
     return first != first_alive_.end() && program.generation < first->second;

@@ -105,7 +105,8 @@ void Replica::hold(Request& waiting, machine::Request& request) {
   const std::uint32_t number = waiting.share == Share::kOperators ? programs_.number_of_operators()
                                                                   : programs_.number_of(program);
   if (!begins_hold || number == 0) return;
-  request.time = machine::with_holder(request.time, {config_.raft.id, number});
+  const NodeId node = program.node() == kNoNode ? config_.raft.id : program.node();
+  request.time = machine::with_holder(request.time, {node, number});
   machine::encode(request, waiting.bytes());
 }
 

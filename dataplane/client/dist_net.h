@@ -225,7 +225,7 @@ DIST_NET_API uint32_t dist_net_broadcast_message(uint32_t message_type, const vo
  * errors the data may be in the log, or get there later:
  *   DIST_NET_TIMEOUT        `timeout_ms` is over
  *   DIST_NET_DISCONNECTED   the dataplane is gone
- *   DIST_NET_NO_CONSENSUS   the node takes no part in consensus, or no longer does
+ *   DIST_NET_NO_CONSENSUS   the node is no member and has found none, or its consensus stopped
  * After all others it is not, and never will be:
  *   DIST_NET_NOT_CONNECTED  the node reaches no leader or no majority
  *   DIST_NET_WOULD_BLOCK    too many requests are waiting

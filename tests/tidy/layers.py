@@ -50,7 +50,8 @@ MAY_INCLUDE = {
     # It encodes what it asks of the replicated state.
     "dataplane/client": SYSTEM + ["dataplane/core/balance_choice.h",
                                   "dataplane/core/local_service.h", "dataplane/core/message.h",
-                                  "dataplane/host", "consensus/client", "consensus/machine"],
+                                  "dataplane/host", "consensus/agent", "consensus/client",
+                                  "consensus/machine"],
     "dataplane/loop": SYSTEM + CONFIG + ["dataplane/host/spin.h"],
     "dataplane/node": SYSTEM + CONFIG + ["dataplane/aead", "dataplane/core", "dataplane/host",
                                          "dataplane/kernels", "dataplane/loop", "dataplane/net",
@@ -77,6 +78,8 @@ MAY_INCLUDE = {
                                  "consensus/machine", "consensus/stream",
                                  "dataplane/core/consensus_counts.h",
                                  "dataplane/host/registry_protocol.h"],
+    "consensus/agent": BASE + ["consensus/machine"],
+    "consensus/forward": BASE + ["consensus/core/node_set.h", "dataplane/host/registry_protocol.h"],
     "consensus": ["dataplane", "drivers", "hugepages"],
     # Beacons carry addresses. The counts of consensus show whether it is well.
     "control/core": BASE + ["dataplane/core/consensus_counts.h", "dataplane/net/address.h",

@@ -164,7 +164,8 @@ ADVICE = {
     "DIST_REGISTRY_STOPPED": (CARE, "Ask another node. `ringroad raft status` has the cause."),
     "DIST_REGISTRY_DISCONNECTED": (CARE, "Keep the handle: the next call reconnects."),
     "DIST_REGISTRY_INVALID_ARGUMENT": (NO, "Look for a null pointer or a number out of range."),
-    "DIST_REGISTRY_NO_CONSENSUS": (NO, "Set `/consensus/directory`, or ask another node."),
+    "DIST_REGISTRY_NO_CONSENSUS": (NO, "Ask a member. Keys and streams also work here, once this "
+                                   "node reaches one."),
     "DIST_REGISTRY_NO_MEMORY": (NO, "Free memory in the program."),
     "DIST_REGISTRY_BUSY": (YES, "Pause first."),
     "DIST_REGISTRY_TRANSFERRING": (YES, "Pause first."),

@@ -1,0 +1,239 @@
+#include "consensus/forward/forwarder.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace ringroad::forward {
+
+namespace {
+
+using host::RegistryOutcome;
+
+// A round waits so long for further offers, so that nodes spread over the members.
+constexpr Nanos kOfferWait = milliseconds(20);
+// A cluster that was restored from a backup counts its log anew. So healthy members that stay
+// behind for so many timeouts are accepted.
+constexpr std::int64_t kTimeoutsUntilRestored = 10;
+constexpr std::int64_t kTimeoutsInQueue = 2;
+constexpr Nanos kNoConsensusLasts = seconds(1);
+
+}  // namespace
+
+Forwarder::Forwarder(const Config& config, Send send, OnReply on_reply, Nanos now)
+    : config_(config),
+      send_(std::move(send)),
+      on_reply_(std::move(on_reply)),
+      started_at_(now),
+      last_connection_(config.first_connection) {}
+
+Header Forwarder::header_of(Header::Type type) const {
+  return {.type = type, .message_bytes_max = config_.message_bytes_max};
+}
+
+// ---- programs ----
+
+void Forwarder::set_name(const Asker& asker, std::string_view name) {
+  write_name(asker.program, names_[asker.program] = {asker.generation, std::string(name)});
+}
+
+void Forwarder::write_name(std::uint16_t program, const Name& name) {
+  if (!channel_) return;
+  channel_->write({.type = Record::Type::kName, .program = program, .generation = name.generation},
+                  std::as_bytes(std::span(name.text)));
+}
+
+// Only the present member closes their sessions. Those that it never saw expire.
+void Forwarder::end_programs(std::uint16_t program, std::uint32_t generation) {
+  names_.erase(program);
+  if (!channel_) return;
+  channel_->write({.type = Record::Type::kGone, .program = program, .generation = generation}, {});
+}
+
+void Forwarder::submit(const Asker& asker, std::uint8_t share,
+                       const host::RegistryRequestHeader& header, Bytes body, Nanos now) {
+  const Request request{asker, share, header};
+  const std::size_t unsent = channel_ ? channel_->unsent_bytes() : queued_bytes_;
+  if (sizeof header + body.size() > kRecordBytesMax)
+    return fail(request, RegistryOutcome::kTooLarge);
+  if (queued_.size() + in_flight_.size() >= kRequestsMax || unsent > kUnsentBytesMax) {
+    return fail(request, RegistryOutcome::kBusy);
+  }
+  if (channel_) return write(request, body);
+  queued_.push_back({request, now, {body.begin(), body.end()}});
+  queued_bytes_ += body.size();
+}
+
+void Forwarder::write(const Request& request, Bytes body) {
+  RR_CHECK(channel_.has_value());
+  host::RegistryRequestHeader header = request.header;
+  header.token = ++last_token_;
+  in_flight_.emplace_hint(in_flight_.end(), header.token, request);
+  channel_->write({.share = request.share,
+                   .program = request.asker.program,
+                   .generation = request.asker.generation},
+                  raw_bytes(header), body);
+}
+
+void Forwarder::fail(const Request& request, RegistryOutcome outcome) {
+  host::RegistryReplyHeader reply{};
+  reply.token = request.header.token;
+  reply.version = host::kRegistryVersion;
+  reply.verb = request.header.verb;
+  reply.outcome = outcome;
+  on_reply_(request.asker, reply, {});
+}
+
+// ---- peers ----
+
+void Forwarder::on_message(NodeId from, const Message& message, Nanos now) {
+  const Header& header = message.header;
+  if (header.type == Header::Type::kOffer) return on_offer(from, header, now);
+  if (header.type == Header::Type::kProbe) {
+    send_(from, raw_bytes(header_of(Header::Type::kOffer)), {});
+    return;
+  }
+  if (!channel_ || from != channel_->peer() || header.connection != channel_->id()) return;
+  applied_ = std::max(applied_, header.applied);
+  health_ = header.health;
+  ping_at_ = now + config_.timeout;
+  unanswered_pings_ = 0;
+  const auto take = [this](const Record& record, Bytes body) { return on_record(record, body); };
+  if (header.type != Header::Type::kReplies || health_ == Health::kNoMember ||
+      !channel_->receive(message, take)) {
+    disconnect();
+  }
+}
+
+bool Forwarder::on_record(const Record& record, Bytes body) {
+  host::RegistryReplyHeader reply{};
+  if (record.type != Record::Type::kReply || body.size() < sizeof reply) return false;
+  std::memcpy(&reply, body.data(), sizeof reply);
+  // These concern only that member. Another one can serve the request.
+  if (reply.outcome == RegistryOutcome::kStopped || reply.outcome == RegistryOutcome::kNotMember) {
+    return false;
+  }
+  const auto at = in_flight_.find(reply.token);
+  if (at == in_flight_.end()) return false;
+  reply.token = at->second.header.token;
+  if (body.size() > config_.message_bytes_max) {
+    fail(at->second, RegistryOutcome::kTooLarge);
+  } else {
+    on_reply_(at->second.asker, reply, body.subspan(sizeof reply));
+  }
+  in_flight_.erase(at);
+  return true;
+}
+
+void Forwarder::on_offer(NodeId from, const Header& offer, Nanos now) {
+  if (round_) round_->silent.erase(from);
+  if (offer.health == Health::kNoMember) return;
+  members_.insert(from);
+  offered_at_ = now;
+  no_consensus_until_ = kNever;
+  if (!round_ || from == member()) return;
+  const bool is_ready = offer.health == Health::kReady;
+  if (!channel_ && offer.applied < applied_) {
+    round_->ends = std::min(round_->ends, round_->begun + config_.timeout / 4);
+    if (!is_ready) return;
+    if (!behind_since_) behind_since_ = now;
+    if (now - *behind_since_ < config_.timeout * kTimeoutsUntilRestored) return;
+  }
+  offers_[from.value] = offer;
+  (is_ready ? round_->ready : round_->degraded).insert(from);
+}
+
+void Forwarder::on_unreachable(NodeId node) {
+  if (round_) round_->silent.erase(node);
+  if (node == member()) disconnect();
+}
+
+// ---- choosing a member ----
+
+void Forwarder::poll(Nanos now, raft::NodeSet links) {
+  next_poll_ = kNever;
+  if (now >= no_consensus_until_) no_consensus_until_ = kNever;
+  if (channel_ && !links.contains(member())) disconnect();
+  flush(now);
+  const bool is_suspect = health_ != Health::kReady || unanswered_pings_ > 1;
+  if (!queued_.empty() || (!in_flight_.empty() && is_suspect)) {
+    search(now, links);
+    expire_queued(now, links);
+    next_poll_ = std::min(next_poll_, now + kOfferWait);
+  } else if (!channel_ || !is_suspect) {
+    round_.reset();
+  }
+  next_poll_ = std::min(next_poll_, no_consensus_until_);
+}
+
+void Forwarder::flush(Nanos now) {
+  if (!channel_) return;
+  if (!in_flight_.empty() && now >= ping_at_) {
+    ping_at_ = now + config_.timeout;
+    ++unanswered_pings_;
+    channel_->force_message();
+  }
+  channel_->flush(header_of(unanswered_pings_ > 0 ? Header::Type::kPing : Header::Type::kRequests),
+                  send_);
+  if (!in_flight_.empty()) next_poll_ = ping_at_;
+  if (channel_->has_unsent()) next_poll_ = now + kSendRetry;
+}
+
+void Forwarder::search(Nanos now, raft::NodeSet links) {
+  if (!round_) return begin_round(now, (links & members_).empty() ? links : links & members_);
+  const bool is_over = now >= round_->ends, has_all = round_->silent.empty();
+  if (!round_->ready.empty() && (has_all || now - round_->begun >= kOfferWait)) {
+    // While the old member replies, `applied_` moves on. So a new round makes the choice.
+    return channel_ ? disconnect() : connect(round_->ready, now);
+  }
+  if (!channel_ && !round_->degraded.empty() && (has_all || is_over)) {
+    return connect(round_->degraded, now);
+  }
+  if (is_over || (members_.empty() && !(links - round_->asked).empty())) begin_round(now, links);
+}
+
+void Forwarder::begin_round(Nanos now, raft::NodeSet links) {
+  round_ = Round{.begun = now, .ends = now + config_.timeout, .asked = links, .silent = links};
+  for (const NodeId node : links) send_(node, raw_bytes(header_of(Header::Type::kProbe)), {});
+}
+
+void Forwarder::expire_queued(Nanos now, raft::NodeSet links) {
+  if (now - started_at_ < kStartTime && links.count() < config_.peers_expected) return;
+  const bool all_declined = members_.empty() && round_ && round_->silent.empty();
+  while (!queued_.empty() &&
+         (all_declined || now - queued_.front().since >= config_.timeout * kTimeoutsInQueue)) {
+    // No reply can say "no consensus". The library retries after "no leader", and learns it then.
+    if (members_.empty()) no_consensus_until_ = now + kNoConsensusLasts;
+    const bool should_retry = members_.empty() || offered_at_ > queued_.front().since;
+    fail(queued_.front().request,
+         should_retry ? RegistryOutcome::kNoLeader : RegistryOutcome::kNoQuorum);
+    queued_bytes_ -= queued_.front().body.size();
+    queued_.pop_front();
+  }
+}
+
+void Forwarder::connect(raft::NodeSet candidates, Nanos now) {
+  auto chosen = candidates.begin();
+  for (std::uint32_t skip = config_.self.value % candidates.count(); skip > 0; --skip) ++chosen;
+  const Header& offer = offers_[(*chosen).value];
+  channel_.emplace(*chosen, ++last_connection_,
+                   std::min(config_.message_bytes_max, offer.message_bytes_max));
+  health_ = offer.health;
+  applied_ = std::min(applied_, offer.applied);
+  ping_at_ = now + config_.timeout;
+  unanswered_pings_ = 0;
+  round_.reset();
+  behind_since_.reset();
+  for (const auto& [program, name] : names_) write_name(program, name);
+  for (const Queued& queued : std::exchange(queued_, {})) write(queued.request, queued.body);
+  queued_bytes_ = 0;
+  flush(now);
+}
+
+void Forwarder::disconnect() {
+  channel_.reset();
+  round_.reset();
+  for (const auto& [token, request] : in_flight_) fail(request, RegistryOutcome::kTimedOut);
+  in_flight_.clear();
+}
+
+}  // namespace ringroad::forward

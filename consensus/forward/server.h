@@ -1,0 +1,53 @@
+// A member's end of forwarding: at most one connection for each other node. Pure; one thread's.
+#pragma once
+
+#include <map>
+
+#include "consensus/forward/channel.h"
+
+namespace ringroad::forward {
+
+class Server {
+ public:
+  // A connection with more unsent replies is closed. Its programs then repeat their requests.
+  static constexpr std::size_t kUnsentBytesMax = 32 << 20;
+
+  // Its methods may call reply().
+  class Handler {
+   public:
+    // What is known of that node's programs no longer holds.
+    virtual void on_connected(NodeId node) = 0;
+    // False: it is malformed, and ends the connection.
+    virtual bool on_record(NodeId node, std::uint64_t connection, const Record& record,
+                           Bytes body) = 0;
+
+   protected:
+    ~Handler() = default;
+  };
+
+  Server(std::uint32_t message_bytes_max, Send send, Handler& handler)
+      : message_bytes_max_(message_bytes_max), send_(std::move(send)), handler_(handler) {}
+
+  void set_health(Health health) { health_ = health; }
+  void on_message(NodeId from, const Message& message);
+  void on_unreachable(NodeId node);
+  // False: that connection has ended, and the reply is dropped.
+  [[nodiscard]] bool reply(NodeId node, std::uint64_t connection, Bytes bytes);
+
+  bool has_unsent() const { return !(to_offer_ | to_flush_).empty(); }
+  // `applied` is the log index up to which replies may have seen the state.
+  void flush(std::uint64_t applied);
+
+ private:
+  Header header_of(Header::Type type, std::uint64_t applied) const;
+  void reset(NodeId node, std::uint64_t connection);
+
+  const std::uint32_t message_bytes_max_;
+  const Send send_;
+  Handler& handler_;
+  Health health_ = Health::kNoMember;
+  std::map<NodeId, Channel> channels_;
+  raft::NodeSet to_offer_, to_flush_;
+};
+
+}  // namespace ringroad::forward

@@ -1,0 +1,61 @@
+#include "consensus/lcore/forwarding_lcore.h"
+
+#include <algorithm>
+
+#include "dataplane/system/clock.h"
+#include "dataplane/system/random_seed.h"
+
+namespace ringroad::consensus {
+
+ForwardingLcore::ForwardingLcore(Node& node, Loop& loop)
+    : RegistryLcore(node, loop,
+                    std::min(node.config().limits.message_bytes_max, forward::kRecordBytesMax)),
+      forwarder_(
+          {.self = node.config().local_node.node_id,
+           .message_bytes_max = message_bytes_max_,
+           .peers_expected = node.config().peers_planned(),
+           .timeout = node.config().consensus.election_timeout() * 2,
+           .first_connection = random_seed()},
+          [this](auto... all) { return send_parts(all...); },
+          [this](const auto&... all) { on_reply(all...); }, monotonic_now()) {
+  buffers_per_peer_ = kBuffers / 8;  // one peer at a time gets more than probes
+}
+
+absl::StatusOr<std::unique_ptr<ForwardingLcore>> ForwardingLcore::create(Lanes& lanes, Loop& loop) {
+  std::unique_ptr<ForwardingLcore> made(new ForwardingLcore(lanes.first(), loop));
+  if (auto status = made->add_lanes(lanes); !status.ok()) return status;
+  made->attach_endpoints(lanes, &made->is_forwarding_);
+  return made;
+}
+
+std::uint32_t ForwardingLcore::poll(Nanos) {
+  const std::size_t taken = take_buffers();
+  const Nanos now = monotonic_now();
+  deliver(now);
+  forwarder_.poll(now, raft::NodeSet{node_.links_up()});
+  // Before the replies leave, so that a retry meets the new value.
+  is_forwarding_.store(!forwarder_.finds_no_consensus(), std::memory_order_relaxed);
+  member_.store(forwarder_.member(), std::memory_order_relaxed);
+  replies_lost_.store(answers_lost_, std::memory_order_relaxed);
+  end_pass(taken > 0);
+  return static_cast<std::uint32_t>(taken);
+}
+
+void ForwardingLcore::on_peer_message(NodeId from, std::span<const std::byte> bytes, Nanos now) {
+  if (const auto message = forward::decode(bytes)) forwarder_.on_message(from, *message, now);
+}
+
+void ForwardingLcore::on_request(const ProgramRequest& request, Nanos now) {
+  const Share share = share_of(request);
+  if (request.header.verb == host::RegistryVerb::kAsk && is_denied(request)) return;
+  forwarder_.submit({request.from.owner, request.from.lane, request.from.generation},
+                    static_cast<std::uint8_t>(share), request.header, request.body, now);
+}
+
+void ForwardingLcore::on_reply(const forward::Asker& asker, const host::RegistryReplyHeader& reply,
+                               forward::Bytes body) {
+  const ProgramName to{asker.program, asker.lane, asker.generation};
+  if (is_attached(to)) answer(to, reply, body);
+}
+
+}  // namespace ringroad::consensus

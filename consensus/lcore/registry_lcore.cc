@@ -1,0 +1,268 @@
+#include "consensus/lcore/registry_lcore.h"
+
+#include <rte_mempool.h>
+
+#include <algorithm>
+#include <cstring>
+#include <limits>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "consensus/machine/answer.h"
+#include "consensus/replica/needed_right.h"
+#include "dataplane/base/check.h"
+
+namespace ringroad::consensus {
+
+using host::RegistryOutcome;
+
+absl::Status RegistryLcore::add_lanes(Lanes& lanes) {
+  // Invariant: while the io lcore waits for a buffer, a full pass comes, which wakes it.
+  static_assert(kBuffers > 2 * kBuffersPerPass);
+  for (std::size_t lane = 0; lane < lanes.count(); ++lane) {
+    IoLcore& io = io_.emplace_back();
+    io.loop = &lanes.lane(lane).loop();
+    for (const auto& [direction, pool] : {std::pair{"-in", &io.inbound}, {"-out", &io.outbound}}) {
+      const std::string name =
+          absl::StrCat("consensus-", node_.config().local_node.node_id.value, "-", lane, direction);
+      auto made = LcoreBuffers::create(name.c_str(), kBuffers, record_bytes(message_bytes_max_),
+                                       lanes.lane(lane).node().pool()->socket_id);
+      if (!made.ok()) return made.status();
+      *pool = *std::move(made);
+      for (LcoreBuffer& buffer : (*pool)->all()) buffer.lane = static_cast<std::uint8_t>(lane);
+    }
+  }
+  outbound_ = io_.front().outbound.get();
+  return absl::OkStatus();
+}
+
+void RegistryLcore::attach_endpoints(Lanes& lanes, const std::atomic<bool>* is_forwarding) {
+  for (std::size_t lane = 0; lane < lanes.count(); ++lane) {
+    IoLcore& io = io_[lane];
+    io.endpoint = std::make_unique<ConsensusEndpoint>(
+        lanes.lane(lane).node(), *io.inbound, *io.outbound, loop_, attached_, is_forwarding);
+  }
+  endpoint_ = io_.front().endpoint.get();
+}
+
+// ---- passes ----
+
+bool RegistryLcore::arm() {
+  return std::ranges::none_of(io_, [](const IoLcore& io) { return io.inbound->has_full(); });
+}
+
+std::size_t RegistryLcore::take_buffers() {
+  std::size_t taken = 0;
+  for (IoLcore& io : io_) {
+    std::size_t& count = io.taken_count = 0;
+    while (count < kBuffersPerPass && (io.taken[count] = io.inbound->take_full()) != nullptr)
+      ++count;
+    taken += count;
+  }
+  return taken;
+}
+
+void RegistryLcore::deliver(Nanos now) {
+  take_back();
+  for (const IoLcore& io : io_) {
+    for (LcoreBuffer* const buffer : std::span(io.taken).first(io.taken_count)) {
+      if (buffer->kind == LcoreBuffer::Kind::kPeerMessage) {
+        on_peer_message(buffer->node, buffer->bytes(), now);
+      } else {
+        BufferItem item;
+        for (; peek(*buffer, item); take(*buffer, item)) take_request(item, buffer->lane, now);
+      }
+      io.inbound->give_empty(buffer);
+    }
+  }
+  if (attached_.take_gone()) end_programs(now);
+  for (const NodeId peer : raft::NodeSet{endpoint_->take_unreachable()}) on_unreachable(peer);
+}
+
+void RegistryLcore::end_pass(bool has_worked) {
+  has_answers_.for_each([&](std::size_t owner) {
+    LcoreBuffer*& buffer = answers_[owner];
+    if (buffer != nullptr) give_full(std::exchange(buffer, nullptr));
+  });
+  has_answers_ = {};
+  if (!std::exchange(has_sent_, false) && !has_worked) return;
+  // If the io lcore waits for an empty buffer, it has filled more than a pass takes.
+  for (const IoLcore& io : io_) {
+    if (io.outbound->has_full() || io.taken_count == kBuffersPerPass) io.loop->wake();
+  }
+}
+
+// ---- buffers ----
+
+void RegistryLcore::take_back() {
+  for (const IoLcore& io : io_) {
+    io.outbound->take_back([this](LcoreBuffer& buffer) { let_go(buffer); });
+  }
+}
+
+LcoreBuffer* RegistryLcore::take_empty(std::size_t lane) {
+  if (LcoreBuffer* const buffer = io_[lane].outbound->take_empty()) return buffer;
+  take_back();
+  return io_[lane].outbound->take_empty();
+}
+
+void RegistryLcore::give_full(LcoreBuffer* buffer) {
+  io_[buffer->lane].outbound->give_full(buffer);
+  has_sent_ = true;
+}
+
+LcoreBuffer* RegistryLcore::take_empty_for(NodeId peer, std::size_t bytes) {
+  const bool may_take =
+      bytes <= message_bytes_max_ && endpoint_->buffers_toward(peer) < buffers_per_peer_;
+  LcoreBuffer* const buffer = may_take ? take_empty(0) : nullptr;
+  if (buffer == nullptr) return nullptr;
+  buffer->kind = LcoreBuffer::Kind::kPeerMessage;
+  buffer->node = peer;
+  buffer->length = static_cast<std::uint32_t>(bytes);
+  endpoint_->add_buffer_toward(peer);
+  return buffer;
+}
+
+bool RegistryLcore::send_parts(NodeId to, std::span<const std::byte> head,
+                               std::span<const std::byte> rest) {
+  LcoreBuffer* const buffer = take_empty_for(to, head.size() + rest.size());
+  if (buffer == nullptr) return false;
+  std::ranges::copy(rest, std::ranges::copy(head, buffer->data).out);
+  buffer->pieces.emplace_back(buffer->bytes());
+  give_full(buffer);
+  return true;
+}
+
+// ---- programs ----
+
+void RegistryLcore::take_request(const BufferItem& item, std::uint8_t lane, Nanos now) {
+  // Its program has gone, and the next one with that index has overtaken it on another lane.
+  if (item.record.generation < programs_[item.record.owner].generation) return;
+  ProgramRequest request{.from = {.owner = static_cast<std::uint16_t>(item.record.owner),
+                                  .lane = lane,
+                                  .generation = item.record.generation},
+                         .header = {},
+                         .body = item.bytes.subspan(sizeof(host::RegistryRequestHeader))};
+  std::memcpy(&request.header, item.bytes.data(), sizeof request.header);
+  if (request.header.version != host::kRegistryVersion) {
+    return answer_plainly(request, RegistryOutcome::kOtherVersion);
+  }
+  if (request.header.verb == host::RegistryVerb::kRights) return show_rights(request);
+  on_request(request, now);
+}
+
+Share RegistryLcore::share_of(const ProgramRequest& request) {
+  const std::uint16_t owner = request.from.owner;
+  const std::uint32_t generation = request.from.generation;
+  KnownProgram& program = programs_[owner];
+  if (!program.is_known || program.generation != generation) {
+    const ProgramTable::Entry seat = attached_.entry(owner);
+    program = {.is_known = true, .generation = generation, .is_owner = false};
+    // A program that is gone has left no facts, if another one has its place already.
+    const bool is_open = node_.config().rights.rules.empty() || owner == kInlineEndpoint;
+    program.grant = is_open                         ? Rights::kEverything
+                    : seat.generation == generation ? seat.facts.grant
+                                                    : 0;
+    const bool is_named = seat.generation == generation && seat.facts.name[0] != '\0';
+    program.is_owner = is_named && seat.facts.is_owner;
+    on_program(request.from, is_named ? seat.facts.name : "");
+  }
+  // A program of another user may claim what it likes.
+  const std::uint8_t flags = request.header.flags;
+  if (program.is_owner && (flags & host::kOfService) != 0) return Share::kServices;
+  if (program.is_owner && (flags & host::kOfOperator) != 0) return Share::kOperators;
+  // The library sets this flag only for agents, also in earlier releases.
+  return (flags & host::kGoesOn) != 0 ? Share::kAgents : Share::kPrograms;
+}
+
+bool RegistryLcore::is_denied(const ProgramRequest& request) {
+  const Rights::Grant grant = programs_[request.from.owner].grant;
+  machine::Request asked;
+  if (grant == Rights::kEverything ||
+      machine::decode(request.body, machine::kLevelKnown, asked) != machine::Status::kOk ||
+      is_allowed(node_.config().rights, grant, asked)) {
+    return false;
+  }
+  std::array<std::byte, machine::kAnswerHeaderBytes> denial{};
+  machine::AnswerWriter(denial).finish(asked.kind, {.status = machine::Status::kDenied});
+  answer_plainly(request, RegistryOutcome::kDone, denial);
+  return true;
+}
+
+void RegistryLcore::show_rights(const ProgramRequest& request) {
+  (void)share_of(request);
+  const std::string text = rights_text(node_.config().rights, programs_[request.from.owner].grant);
+  const std::size_t room = message_bytes_max_ - sizeof(host::RegistryReplyHeader);
+  answer_plainly(request, RegistryOutcome::kDone,
+                 std::as_bytes(std::span(text)).first(std::min(text.size(), room)));
+}
+
+void RegistryLcore::end_programs(Nanos now) {
+  for (std::uint16_t owner = 0; owner < kEndpointsMax; ++owner) {
+    const std::uint32_t generation = attached_.generation(owner);
+    KnownProgram& program = programs_[owner];
+    if (!program.is_known || program.generation >= generation) continue;
+    program.is_known = false;
+    on_programs_gone(owner, generation, now);
+  }
+}
+
+// ---- answers ----
+
+host::RegistryReplyHeader RegistryLcore::reply_header(std::uint64_t token, host::RegistryVerb verb,
+                                                      RegistryOutcome outcome) const {
+  return {.token = token,
+          .version = host::kRegistryVersion,
+          .verb = verb,
+          .outcome = outcome,
+          .zero = 0,
+          .leader = leader().value,
+          .also_zero = 0};
+}
+
+void RegistryLcore::answer(const ProgramName& to, const host::RegistryReplyHeader& reply,
+                           std::span<const std::byte> body) {
+  const std::span<std::byte> out = begin_answer(to, sizeof reply + body.size());
+  if (out.empty()) return;
+  std::memcpy(out.data(), &reply, sizeof reply);
+  std::ranges::copy(body, out.subspan(sizeof reply).begin());
+  finish_answer(to, out.size());
+}
+
+std::span<std::byte> RegistryLcore::begin_answer(const ProgramName& to, std::size_t bytes_max) {
+  LcoreBuffer*& buffer = answers_[to.owner];
+  const std::uint32_t bytes = record_bytes(static_cast<std::uint32_t>(bytes_max));
+  RR_CHECK(bytes <= outbound_->bytes_each());
+  if (buffer != nullptr &&
+      (buffer->lane != to.lane || buffer->length + bytes > outbound_->bytes_each())) {
+    give_full(std::exchange(buffer, nullptr));
+  }
+  if (buffer == nullptr) {
+    buffer = take_empty(to.lane);
+    if (buffer == nullptr) {
+      ++answers_lost_;
+      return {};
+    }
+    buffer->kind = LcoreBuffer::Kind::kAnswers;
+    buffer->owner = to.owner;
+    buffer->length = buffer->taken = 0;
+    has_answers_.add(to.owner);
+  }
+  return {buffer->data + buffer->length + sizeof(BufferRecord), bytes_max};
+}
+
+void RegistryLcore::finish_local_answer(const ProgramName& to, std::size_t length,
+                                        Nanos latest_flush) {
+  LcoreBuffer& buffer = *answers_[to.owner];
+  constexpr std::int64_t kFlushMost = std::numeric_limits<std::uint32_t>::max();
+  const std::int64_t flush_ns = std::min(latest_flush.count, kFlushMost);
+  const BufferRecord record{.length = static_cast<std::uint32_t>(length),
+                            .owner = to.owner,
+                            .generation = to.generation,
+                            .flush_ns = static_cast<std::uint32_t>(flush_ns)};
+  std::memcpy(buffer.data + buffer.length, &record, sizeof record);
+  buffer.length += record_bytes(record.length);
+}
+
+}  // namespace ringroad::consensus
