@@ -39,10 +39,16 @@ control_tls_lib = static_library('ringroad_control_tls',
   override_options: cold_options, dependencies: control_tls_deps)
 control_tls_dep = declare_dependency(link_with: control_tls_lib, dependencies: control_tls_deps)
 
+# A library of its own, so that only one unit compiles Boost. Beast 1.74 has an assertion that fails
+# for a valid last chunk that arrives in pieces.
+http_parser_dep = declare_dependency(link_with: static_library('ringroad_http_parser',
+  'page/http_parser.cc', cpp_args: '-DBOOST_DISABLE_ASSERTS', override_options: cold_options,
+  dependencies: base_dep))
+
 # Shared with the CLI: the interface, the lines of the audit log, how to start a control process,
 # and what consensus answers, which the CLI asks itself while control is away. Also HTTP.
 control_shared_deps = [control_tls_dep, config_dep, host_dep, consensus_machine_dep, json_dep,
-  asio_dep, spdlog_dep]
+  asio_dep, spdlog_dep, http_parser_dep]
 control_shared_lib = static_library('ringroad_control_shared',
   'audit/record.cc', 'audit/verify.cc', 'base/log.cc', 'base/worker.cc',
   'methods/byzantine_answers.cc', 'methods/consensus_methods.cc', 'methods/registry_methods.cc',

@@ -1,4 +1,4 @@
-foreach name : ['tools', 'clients']
+foreach name : ['protocol', 'tools', 'clients']
   test('mcp-' + name, find_program(name + '_test.py'),
     args: ['--build', meson.project_build_root()],
     depends: [control_exe, dataplane_exe, fabric_exe, log_tool_exe, ringroad_exe],

@@ -71,7 +71,8 @@ class Model:
     def received(self) -> list[Json]:
         while part := self.output.read(1 << 16):
             *lines, self.unread = (self.unread + part).split(b"\n")
-            self.messages += map(json.loads, lines)
+            self.messages += ({"batch": one} if isinstance(one, list) else one
+                              for one in map(json.loads, lines))
         return self.messages
 
     def begin(self, method: str, /, **params: Json) -> int:
@@ -164,6 +165,13 @@ class Listener:
         connection.request(verb, path, body if verb == "POST" else None,
                            {name: value for name, value in header.items() if value is not None})
         return connection
+
+    def post(self, body: Json, fields: Json = None) -> http.client.HTTPResponse:
+        """A body that is an iterator is sent in chunks."""
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=90)
+        connection.request("POST", "/mcp", body,
+                           {"Content-Type": "application/json", **(fields or {})})
+        return connection.getresponse()
 
     def ask(self, *request: Json, **options: Json) -> tuple[int, Json]:
         response = self.send(*request, **options).getresponse()

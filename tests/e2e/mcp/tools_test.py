@@ -314,11 +314,11 @@ def wrong_input_is_named_and_the_server_goes_on(cluster: Cluster, ann: Model, _:
     later = dict(META, **{"io.modelcontextprotocol/protocolVersion": "2099-01-01"})
     error = ann.ask("tools/list", _meta=later)["error"]
     assert error["code"] == -32022 and STATELESS in error["data"]["supported"], error
-    for line in (b"{", b"\xff", b"", b"[" * 999, b'"' + b"x" * (3 << 20) + b'"', b"[{}]"):
+    for line in (b"{", b"\xff", b"", b"[" * 999, b'"' + b"x" * (3 << 20) + b'"', b"[]"):
         ann.write(line)
     ann.ask("ping")
-    assert [one["error"]["code"] for one in ann.received() if one.get("id", 0) is None] == [
-        -32700, -32700, -32700, -32600, -32600]
+    assert [one["error"]["code"] for one in ann.received()
+            if "error" in one and "id" not in one] == [-32700, -32700, -32700, -32600, -32600]
     assert "a request has at most 1,048,576 bytes" in json.dumps(ann.received())
     assert ann.ask("initialize", **dict(HELLO, protocolVersion="2024-11-05"))["result"][
         "protocolVersion"] == "2024-11-05"
@@ -377,10 +377,10 @@ def a_client_over_http_may_come_again(cluster: Cluster, ann: Model, _: Model) ->
     ann.use("send_letter", to="dora", text="letter")
     job = dora.use("take_job", queue="web", wait_seconds=LONG)
     assert foreign(dora.use("wait_for_messages", wait_seconds=LONG)) == ["letter"]
-    dora.ask("server/discover", {"_meta": META})  # as a client that was killed, and starts again
+    dora.begin_session()  # as a client that was killed, and starts again
     assert foreign(dora.use("wait_for_messages", wait_seconds=LONG)) == ["letter"]
     # A client that connects anew for each tool gets further.
-    dora.ask("server/discover", {"_meta": META})
+    dora.begin_session()
     ann.use("send_letter", to="dora", text="next letter")
     assert foreign(dora.use("wait_for_messages", wait_seconds=LONG)) == ["next letter"]
     assert id_in(dora.use("take_job", queue="web"), "job") == id_in(job, "job")

@@ -46,7 +46,14 @@ void try_http(const control::HttpRequest& header, std::string_view whole) {
   RR_CHECK(refusal_of(header, {"", 8811, false}).has_value());
   RR_CHECK(refusal_of(header, {kToken, 8811, true}) || whole.find(kToken) != whole.npos);
   if (refusal_of(header, {"", 8811, true}) || header.method != "POST") return;
-  RR_CHECK(body_bytes_of(header) <= control::kRpcLineBytesMax);
+  control::HttpRequest head = header;
+  head.body.clear();
+  control::HttpBodyDecoder decoder(head, 4096);
+  const std::size_t step = 1 + whole.size() % 7;
+  for (std::size_t at = 0; at < header.body.size(); at += step) {
+    decoder.decode(std::string_view(header.body).substr(at, step));
+  }
+  RR_CHECK(decoder.body().size() <= 4096);
   if (const auto fault = mismatch_of(header, try_message(header.body))) {
     check_line(http_fault(400, nullptr, *fault).body);
   }

@@ -3,7 +3,6 @@
 #include <openssl/crypto.h>
 
 #include "absl/strings/match.h"
-#include "absl/strings/numbers.h"
 #include "control/rpc/message.h"
 #include "dataplane/client/base64.h"
 #include "dataplane/system/text.h"
@@ -30,14 +29,6 @@ bool has_token(const control::HttpRequest& request, std::string_view token) {
 // We serve no page. Some programs name the server itself as their origin.
 bool is_own_origin(std::string_view origin, std::uint16_t port) {
   return origin == cat("http://127.0.0.1:", port) || origin == cat("http://localhost:", port);
-}
-
-std::optional<std::uint64_t> length_of(const control::HttpRequest& request) {
-  std::uint64_t bytes = 0;
-  const bool is_known =
-      !request.field("Transfer-Encoding") &&
-      absl::SimpleAtoi(to_absl(request.field("Content-Length").value_or("")), &bytes);
-  return is_known ? std::optional(bytes) : std::nullopt;
 }
 
 // A value that is no plain ASCII comes as =?base64?...?=
@@ -82,13 +73,14 @@ std::optional<control::HttpAnswer> refusal_of(const control::HttpRequest& reques
                                   "application/json")) {
     return refused(415, "the Content-Type is application/json");
   }
-  const auto length = length_of(request);
-  if (!length) return refused(411, "the header needs a Content-Length");
-  if (*length > control::kRpcLineBytesMax) return http_fault(413, nullptr, too_long());
+  const auto coding = request.field("Transfer-Encoding");
+  if (coding ? !absl::EqualsIgnoreCase(to_absl(*coding), "chunked") : !request.content_length) {
+    return refused(411, "the header needs a Content-Length, or Transfer-Encoding: chunked");
+  }
+  if (request.content_length > control::kRpcLineBytesMax)
+    return http_fault(413, nullptr, too_long());
   return std::nullopt;
 }
-
-std::size_t body_bytes_of(const control::HttpRequest& request) { return *length_of(request); }
 
 std::optional<Fault> mismatch_of(const control::HttpRequest& header, const Request& request) {
   const auto mismatch = [](const char* field) {
@@ -100,6 +92,8 @@ std::optional<Fault> mismatch_of(const control::HttpRequest& header, const Reque
     return unsupported_version(*version);
   }
   if (!request.id) return std::nullopt;
+  if (version == kStatelessVersion && !request.is_stateless && !request.names_version)
+    return missing_version();
   if (request.is_stateless != (version == kStatelessVersion)) return mismatch(kVersion);
   if (!request.is_stateless) return std::nullopt;
   if (header.field("Mcp-Method") != request.method_name) return mismatch("Mcp-Method");

@@ -25,8 +25,6 @@ struct Door {
 // The answer for a request that may not go on.
 std::optional<control::HttpAnswer> refusal_of(const control::HttpRequest& request,
                                               const Door& door);
-// Of a POST without a refusal.
-std::size_t body_bytes_of(const control::HttpRequest& request);
 
 // The header must name the version, the method and the subject of a stateless request.
 std::optional<Fault> mismatch_of(const control::HttpRequest& header, const Request& request);

@@ -17,6 +17,7 @@
 #include "asio/post.hpp"
 #include "control/base/wait_for_call.h"
 #include "control/page/http_server.h"
+#include "control/rpc/message.h"
 #include "control/rpc/peer_check.h"
 #include "dataplane/system/random_seed.h"
 #include "dataplane/system/text.h"
@@ -71,6 +72,8 @@ class Listener final : public control::HttpServer {
  private:
   asio::awaitable<void> answer(VisitPointer visit, std::string text) override;
   asio::awaitable<void> on_post(VisitPointer visit, const HttpRequest& header);
+  asio::awaitable<void> on_message(VisitPointer visit, const HttpRequest& header,
+                                   std::string_view body);
   asio::awaitable<void> on_session(VisitPointer visit, const HttpRequest& header);
   asio::awaitable<bool> write_events(VisitPointer visit, ChannelPointer channel);
 
@@ -151,9 +154,24 @@ asio::awaitable<void> Listener::answer(VisitPointer visit, std::string text) {
 }
 
 asio::awaitable<void> Listener::on_post(VisitPointer visit, const HttpRequest& header) {
-  const auto body = co_await control::read_http_body(visit->stream, header, body_bytes_of(header));
-  if (!body) co_return;
-  Request request = parse_request(*body);
+  using State = control::HttpBodyDecoder::State;
+  control::HttpBodyDecoder decoder(header, control::kRpcLineBytesMax);
+  co_await control::read_http_body(visit->stream, header, decoder);
+  if (decoder.state() == State::kComplete) {
+    co_await on_message(visit, header, decoder.body());
+  } else if (decoder.state() != State::kIncomplete) {
+    const HttpAnswer refusal =
+        decoder.state() == State::kTooLarge
+            ? http_fault(413, nullptr, too_long())
+            : http_fault(400, nullptr,
+                         {Fault::kInvalidRequest, "a chunk of the body is malformed"});
+    co_await write_answer(visit, refusal);
+  }
+}
+
+asio::awaitable<void> Listener::on_message(VisitPointer visit, const HttpRequest& header,
+                                           std::string_view body) {
+  Request request = parse_request(body);
   const std::optional<Json> id = request.id;
   if (!request.fault) request.fault = mismatch_of(header, request);
   HttpAnswer answer{.status = 202, .type = "application/json"};
@@ -181,9 +199,7 @@ asio::awaitable<void> Listener::on_post(VisitPointer visit, const HttpRequest& h
     session->second.used = visit->number;
     client = session->second.client;
   }
-  if (request.method == Method::kInitialize || request.method == Method::kDiscover) {
-    server_.doubt_all();
-  }
+  if (request.method == Method::kInitialize) server_.doubt_all();
   const bool is_stream = request.method == Method::kListen;
   const auto channel = std::make_shared<Channel>(events_);
   server_.receive(client, std::move(request), sender_to(channel));
@@ -198,10 +214,10 @@ asio::awaitable<void> Listener::on_post(VisitPointer visit, const HttpRequest& h
   } else {
     while (visit->is_open() && !channel->has_ended) co_await control::wait_for_call(channel->wake);
     if (channel->has_ended) answer.body = channel->lines.back();
-    if (!answer.body.empty()) {
-      answer.status = 200;
-    } else if (!session_id.empty() && !sessions_.contains(session_id)) {
-      answer = no_session();
+    answer.status = 200;
+    if (answer.body.empty()) {  // it was cancelled
+      answer.type = "text/event-stream";
+      if (!session_id.empty() && !sessions_.contains(session_id)) answer = no_session();
     }
     renew_patience(visit);
     is_delivered = co_await write_answer(visit, answer);

@@ -31,7 +31,12 @@ std::string Jobs::take(const std::string& queue, Wait& wait, Duration time) {
   }
   const auto end = Clock::now() + time;
   const auto no_job = [&] {
-    return cat("No job came within ", time_text(time), ".\n", member_.remark_on_node(wait),
+    std::string remark = member_.remark_on_node(wait);
+    if (remark.empty() && !wait.is_ended() &&
+        member_.glance(DIST_AGENT_QUEUE, queue).name.empty()) {
+      remark = "There is no queue of that name yet.\n";
+    }
+    return cat("No job came within ", time_text(time), ".\n", remark,
                "Next: take_job again, or list_streams to see the queues.");
   };
   // One wait at a time serves a queue.

@@ -156,6 +156,14 @@ std::size_t Mailbox::count_unshown() const {
       std::ranges::count_if(items_, [](const Item& item) { return !item.showing.is_shown(); }));
 }
 
+std::size_t Mailbox::count_unshown_calls() {
+  const std::lock_guard lock(mutex_);
+  collect();
+  return static_cast<std::size_t>(std::ranges::count_if(items_, [](const Item& item) {
+    return item.kind == Kind::kCall && !item.showing.is_shown();
+  }));
+}
+
 std::string Mailbox::words_of(const Item& item, std::size_t bytes_max) {
   if (item.is_remark) return item.heading + "\n";
   return member_.quoter.quote(item.heading + item.showing.remark(), item.text(), bytes_max);

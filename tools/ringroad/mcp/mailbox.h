@@ -30,6 +30,7 @@ class Mailbox {
   std::string adopt(Message call, const Wait& wait);
   // What waits. Nothing counts as shown by that.
   std::string look(Wait& wait);
+  std::size_t count_unshown_calls();
   // Grows when something other than a letter comes.
   std::uint64_t arrivals() const { return arrivals_; }
 

@@ -45,7 +45,9 @@ std::uint32_t Notes::timeout_ms() const { return internal::to_short_ms(member_.t
 void Notes::check(dist_registry_error_t error, bool is_write) {
   if (error == DIST_REGISTRY_OK) return;
   if (error == DIST_REGISTRY_TOO_LARGE) {
-    throw Refusal{"The note or its name is too long.\nNext: split it into several notes."};
+    throw Refusal{
+        "The note or its name is too long. A name has at most 1,018 bytes. Both must fit one "
+        "message of the node: 64,000 bytes by default.\nNext: split it into several notes."};
   }
   if (error == DIST_REGISTRY_NO_ROOM) {
     throw Refusal{cat("There is no room: ", one_line(dist_registry_reason(registry_.get())),

@@ -38,6 +38,7 @@ std::optional<Fault> take_version(Request& request) {
   const Json& meta = child_of(request.params, "_meta");
   const Json& version = child_of(meta, kVersionKey);
   if (version.is_null()) return std::nullopt;
+  request.names_version = true;
   if (!version.is_string()) return Fault{Fault::kInvalidParams, cat(kVersionKey, ": a string")};
   const auto& name = version.get_ref<const std::string&>();
   if (is_session_version(name)) return std::nullopt;
@@ -49,8 +50,11 @@ std::optional<Fault> take_version(Request& request) {
 
 std::optional<Fault> take_method(Request& request) {
   const auto* row = std::ranges::find(kMethods, request.method_name, &MethodRow::name);
-  if (row == std::end(kMethods) ||
-      row->era == (request.is_stateless ? Era::kSession : Era::kStateless)) {
+  if (row == std::end(kMethods)) {
+    return Fault{Fault::kNoMethod,
+                 cat("this server does not offer ", request.method_name.substr(0, kEchoBytesMax))};
+  }
+  if (row->era == (request.is_stateless ? Era::kSession : Era::kStateless)) {
     return Fault{Fault::kNoMethod, cat("no method ", request.method_name.substr(0, kEchoBytesMax),
                                        " in this version of the protocol")};
   }
@@ -63,6 +67,34 @@ std::optional<Fault> take_method(Request& request) {
   }
   request.subject = subject.get<std::string>();
   return std::nullopt;
+}
+
+// The lists of tools and templates have one page, so no cursor into them is valid.
+std::optional<Fault> check_cursor(const Request& request) {
+  const Json& cursor = child_of(request.params, "cursor");
+  const bool has_one_page =
+      request.method == Method::kListTools || request.method == Method::kListTemplates;
+  if (!has_one_page || cursor.is_null() || cursor == "") return std::nullopt;
+  return invalid_cursor();
+}
+
+Request request_of(control::RpcRequest read) {
+  Request request;
+  request.id = std::move(read.id);
+  request.method_name = std::move(read.method);
+  request.params = std::move(read.params);
+  if (!request.id) {
+    if (request.method_name == "notifications/cancelled") request.method = Method::kCancel;
+  } else if (read.error) {
+    request.fault = Fault{read.error->code, read.error->message};
+  } else if (request.id->is_null()) {
+    request.fault = Fault{Fault::kInvalidRequest, "/id: a string or a number"};
+  } else {
+    request.fault = take_version(request);
+    if (!request.fault) request.fault = take_method(request);
+    if (!request.fault) request.fault = check_cursor(request);
+  }
+  return request;
 }
 
 }  // namespace
@@ -85,6 +117,14 @@ Fault unsupported_version(std::string_view version) {
   return fault;
 }
 
+Fault missing_version() {
+  return {Fault::kInvalidParams, cat("/params/_meta needs ", kVersionKey)};
+}
+
+Fault invalid_cursor() {
+  return {Fault::kInvalidParams, "/params/cursor: not one that this server gave"};
+}
+
 Fault too_long() {
   return {Fault::kInvalidRequest,
           cat("a request has at most ", plural(control::kRpcLineBytesMax, "byte"))};
@@ -98,23 +138,16 @@ Request parse_request(std::string_view line) {
     return request;
   }
   control::RpcLine read = control::parse_rpc_line(line);
-  control::RpcRequest& first = read.requests.front();
-  request.id = std::move(first.id);
-  request.method_name = std::move(first.method);
-  request.params = std::move(first.params);
-  if (read.is_batch) {
-    request.id = Json();
-    request.fault = Fault{Fault::kInvalidRequest, "no batches; send one request at a time"};
-  } else if (!request.id) {
-    if (request.method_name == "notifications/cancelled") request.method = Method::kCancel;
-  } else if (first.error) {
-    request.fault = Fault{first.error->code, first.error->message};
-  } else if (request.id->is_null()) {
-    request.fault = Fault{Fault::kInvalidRequest, "/id: a string or a number"};
-  } else {
-    request.fault = take_version(request);
-    if (!request.fault) request.fault = take_method(request);
+  if (!read.is_batch) return request_of(std::move(read.requests.front()));
+  Json ids = Json::array();
+  for (control::RpcRequest& one : read.requests) {
+    Request& part = request.batch.emplace_back(request_of(std::move(one)));
+    if (part.id) ids.push_back(*part.id);
+    if (part.is_stateless || part.method == Method::kInitialize) {
+      part.fault = Fault{Fault::kInvalidRequest, "this request cannot be part of a batch"};
+    }
   }
+  if (!ids.empty()) request.id = std::move(ids);
   return request;
 }
 
@@ -139,6 +172,7 @@ std::string result_line(const Request& request, Json result) {
 
 std::string fault_line(const Json& id, const Fault& fault) {
   Json response = control::make_response(id, control::RpcError{fault.code, fault.message, "", {}});
+  if (id.is_null() || id.is_array()) response.erase("id");
   if (!fault.data.is_null()) response["error"]["data"] = fault.data;
   return control::print_line(response);
 }

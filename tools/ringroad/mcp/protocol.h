@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "nlohmann/json.hpp"
 #include "tools/ringroad/fields.h"
@@ -40,6 +41,8 @@ struct Fault {
   Json data = nullptr;
 };
 Fault unsupported_version(std::string_view version);
+Fault missing_version();
+Fault invalid_cursor();
 Fault too_long();
 
 enum class Method {
@@ -64,13 +67,16 @@ struct Request {
   std::string method_name;
   std::string subject;  // the tool's name, or the resource's URI
   Json params;          // an object
-  bool is_stateless = false;
+  bool is_stateless = false, names_version = false;
+  // Of a batch. Its `id` is then the array of their ids, or none if all are notifications.
+  std::vector<Request> batch;
   std::optional<Fault> fault;  // then it has an id, perhaps null, and is answered with this
 };
 Request parse_request(std::string_view line);
 
 // Each is one line without its end.
 std::string result_line(const Request& request, Json result);
+// It leaves out an id that names no single request.
 std::string fault_line(const Json& id, const Fault& fault);
 
 Json server_info();

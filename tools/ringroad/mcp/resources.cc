@@ -1,6 +1,7 @@
 #include "tools/ringroad/mcp/resources.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -12,7 +13,7 @@ namespace {
 
 constexpr std::string_view kInboxUri = "ringroad://inbox", kNotesUri = "ringroad://notes";
 constexpr std::string_view kTopicUri = "ringroad://topics/", kNoteUri = "ringroad://notes/";
-constexpr std::size_t kListedMax = 100;  // of topics, and of notes; the templates reach the others
+constexpr std::size_t kListedMax = 100;  // topics and notes on one page
 constexpr std::size_t kWatchedMax = 64;
 constexpr std::size_t kUriNameBytesMax = 1'024;  // no note or topic has a longer one
 constexpr std::size_t kEventsPerTurnMax = 100'000;
@@ -85,23 +86,39 @@ std::string uri_of(const Resource& resource) {
   return cat(kUris[resource.kind], percent_encoded(resource.name));
 }
 
-Json list_resources(Desk& desk) {
-  Json all = Json::array();
+// Topics come before notes. A cursor is the URI of the last entry of its page.
+Json list_resources(Desk& desk, const Json& cursor) {
+  const bool is_first = cursor.is_null() || cursor == "";
+  Resource after{Resource::kTopic};
+  if (cursor.is_string()) after = parse_uri(cursor.get<std::string>()).value_or(after);
+  if (!is_first && after.name.empty()) throw invalid_cursor();
+  std::vector<Resource> found;
+  if (after.kind == Resource::kTopic) {
+    for (const StreamInfo& topic : desk.member.streams(DIST_AGENT_TOPIC)) {
+      if (topic.name > after.name && found.size() <= kListedMax)
+        found.push_back({Resource::kTopic, topic.name});
+    }
+    after.name.clear();
+  }
+  for (const ListedNote& note : desk.notes.list("", after.name, kListedMax + 2)) {
+    if (!note.name.empty()) found.push_back({Resource::kNote, note.name});
+  }
+  Json page;
+  if (found.size() > kListedMax) page["nextCursor"] = uri_of(found[kListedMax - 1]);
+  Json& entries = page["resources"] = Json::array();
   const auto add = [&](const Resource& resource, const char* kind, const char* description) {
     const std::string name =
         resource.name.empty() ? kind : cat(kind, " ", in_quotes(resource.name));
-    all.push_back(entry_of("uri", uri_of(resource), name, description));
+    entries.push_back(entry_of("uri", uri_of(resource), name, description));
   };
-  add({Resource::kInbox}, "inbox", "Letters, calls, replies and results that wait for you.");
-  add({Resource::kNotes}, "notes", "The names of the shared notes.");
-  const std::vector<StreamInfo> topics = desk.member.streams(DIST_AGENT_TOPIC);
-  for (std::size_t i = 0; i < std::min(topics.size(), kListedMax); ++i) {
-    add({Resource::kTopic, topics[i].name}, "topic", kAboutTopic);
+  if (is_first) {
+    add({Resource::kInbox}, "inbox", "Letters, calls, replies and results that wait for you.");
+    add({Resource::kNotes}, "notes", "The names of the shared notes.");
   }
-  for (const ListedNote& note : desk.notes.list("", "", kListedMax)) {
-    if (!note.name.empty()) add({Resource::kNote, note.name}, "note", kAboutNote);
+  for (const Resource& one : std::span(found).first(std::min(found.size(), kListedMax))) {
+    one.kind == Resource::kTopic ? add(one, "topic", kAboutTopic) : add(one, "note", kAboutNote);
   }
-  return all;
+  return page;
 }
 
 Json list_templates() {

@@ -30,7 +30,8 @@ std::optional<Resource> parse_uri(std::string_view uri);
 std::string uri_of(const Resource& resource);
 
 // These throw a Refusal or an Error.
-Json list_resources(Desk& desk);
+// One page, as the result of resources/list. Throws a Fault for an invalid cursor.
+Json list_resources(Desk& desk, const Json& cursor);
 Json list_templates();
 // Nothing: there is no such note.
 std::optional<std::string> text_of_resource(Desk& desk, const Resource& resource, Wait& wait);

@@ -83,6 +83,26 @@ void tell_changes(Watch& watch, Wait& wait, Json params, const Send& send) {
   }
 }
 
+// Collects so many answers, from any threads, and sends them as one array. Cancelled ones are
+// empty.
+Send batch_sender(std::size_t count, Send send) {
+  struct Answers {
+    std::mutex mutex;
+    std::size_t received = 0;
+    std::vector<std::string> lines;
+  };
+  return
+      [count, send = std::move(send), all = std::make_shared<Answers>()](std::string line, bool) {
+        const std::lock_guard lock(all->mutex);
+        if (!line.empty()) all->lines.push_back(std::move(line));
+        if (++all->received < count) return;
+        send(all->lines.empty() ? "" : cat("[", join(all->lines, ","), "]"), true);
+      };
+}
+
+// The ids that a message stands for: those of a batch, or its own.
+Json ids_in(const Json& id) { return id.is_array() ? id : Json::array({id}); }
+
 }  // namespace
 
 Server::~Server() {
@@ -135,6 +155,12 @@ std::optional<Json> Server::answer_at_once(const Request& request) {
 }
 
 void Server::receive(const ClientPointer& client, Request request, const Send& send) {
+  if (request.batch.empty()) return receive_one(client, std::move(request), send);
+  const Send collect = batch_sender(request.id ? request.id->size() : 0, send);
+  for (Request& one : request.batch) receive_one(client, std::move(one), collect);
+}
+
+void Server::receive_one(const ClientPointer& client, Request request, const Send& send) {
   works_.remove_if([](const Work& work) {
     return work.thread.wait_for(Duration::zero()) == std::future_status::ready;
   });
@@ -196,11 +222,13 @@ void Server::cancel(Work& work) {
 }
 
 // After the end of its wait a tool shows nothing more.
-void Server::cancel(const ClientPointer& client, const Json& id) {
-  for (Work& work : works_) {
-    if (work.client == client && work.request.id && *work.request.id == id) cancel(work);
+void Server::cancel(const ClientPointer& client, const Json& ids) {
+  for (const Json& id : ids_in(ids)) {
+    for (Work& work : works_) {
+      if (work.client == client && work.request.id && *work.request.id == id) cancel(work);
+    }
+    settle_if(Fate::kLost, [&](const Result& one) { return one.client == client && one.id == id; });
   }
-  settle_if(Fate::kLost, [&](const Result& one) { return one.client == client && one.id == id; });
 }
 
 void Server::part(const ClientPointer& client) {
@@ -220,13 +248,15 @@ void Server::settle_if(Fate fate, const std::function<bool(const Result&)>& is_m
   });
 }
 
-void Server::on_delivered(const ClientPointer& client, const Json& id) {
-  const auto result = std::ranges::find_if(results_, [&](const Result& one) {
-    return !one.is_delivered && one.client == client && one.id == id;
-  });
-  if (result == results_.end()) return;
-  result->is_delivered = true;
-  if (!desk_.has_shown(result->request)) results_.erase(result);
+void Server::on_delivered(const ClientPointer& client, const Json& ids) {
+  for (const Json& id : ids_in(ids)) {
+    const auto result = std::ranges::find_if(results_, [&](const Result& one) {
+      return !one.is_delivered && one.client == client && one.id == id;
+    });
+    if (result == results_.end()) continue;
+    result->is_delivered = true;
+    if (!desk_.has_shown(result->request)) results_.erase(result);
+  }
 }
 
 void Server::confirm(const ClientPointer& client) {
@@ -281,7 +311,7 @@ Json Server::answer(Work& work, const Send& send) {
     case Method::kListen:
       return listen(work, send);
     case Method::kListResources:
-      return object_with("resources", list_resources(desk_));
+      return list_resources(desk_, child_of(request.params, "cursor"));
     case Method::kSubscribe:
       work.client->watch->add(request.subject, resource_of(request));
       return Json::object();

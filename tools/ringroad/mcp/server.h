@@ -38,15 +38,15 @@ class Server {
 
   // `send` is not called for a notification.
   void receive(const ClientPointer& client, Request request, const Send& send);
-  // The answer has reached the client.
-  void on_delivered(const ClientPointer& client, const Json& id);
+  // The answer has reached the client. `ids` is a Request::id, here and in cancel().
+  void on_delivered(const ClientPointer& client, const Json& ids);
   // Of the results that were delivered to the client.
   void confirm(const ClientPointer& client);
   bool has_unconfirmed() const;
   // A client has connected. It may be one that has died with results.
   void doubt_all();
   // The client will not get the answer, be it under way or sent.
-  void cancel(const ClientPointer& client, const Json& id);
+  void cancel(const ClientPointer& client, const Json& ids);
   // Cancels all that the client has asked.
   void part(const ClientPointer& client);
   // Ends all waits after that time, and returns when each request has its answer.
@@ -73,6 +73,7 @@ class Server {
     bool is_delivered = false;
   };
 
+  void receive_one(const ClientPointer& client, Request request, const Send& send);
   void settle_if(Fate fate, const std::function<bool(const Result&)>& is_meant);
   std::optional<Json> answer_at_once(const Request& request);
   Json greeting() const;

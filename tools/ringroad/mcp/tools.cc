@@ -44,13 +44,21 @@ std::string list_agents(Desk& desk, const Arguments& given, Wait&) {
 std::string list_streams(Desk& desk, const Arguments& given, Wait&) {
   const std::string prefix = given.text("prefix");
   std::vector<std::string> rows;
-  for (const auto kind : {DIST_AGENT_QUEUE, DIST_AGENT_TOPIC}) {
+  for (const auto kind :
+       {DIST_AGENT_QUEUE, DIST_AGENT_DEAD_LETTERS, DIST_AGENT_TOPIC, DIST_AGENT_INBOX}) {
     for (const StreamInfo& stream : desk.member.streams(kind)) {
       if (!stream.name.starts_with(prefix)) continue;
       const std::string name = in_quotes(stream.name);
       if (kind == DIST_AGENT_QUEUE) {
         rows.push_back(cat("Queue ", name, ": ", plural(stream.waiting, "job"), " waiting, ",
                            with_commas(stream.in_work), " in work"));
+      } else if (kind == DIST_AGENT_DEAD_LETTERS) {
+        if (stream.first > stream.last) continue;
+        rows.push_back(cat("Dead letters of ", name, ": ",
+                           plural(stream.last + 1 - stream.first, "job"), " that failed for good"));
+      } else if (kind == DIST_AGENT_INBOX) {
+        if (stream.waiting == 0) continue;
+        rows.push_back(cat("Inbox of ", name, ": ", plural(stream.waiting, "letter"), " waiting"));
       } else {
         rows.push_back(stream.first > stream.last
                            ? cat("Topic ", name, ": no event")
@@ -82,11 +90,24 @@ std::string submit_job(Desk& desk, const Arguments& given, Wait&) {
     is_agent = is_agent || other.name == queue;
     is_served = is_served || std::ranges::count(other.services, queue) > 0;
   }
-  if (is_agent && !is_served && me.glance(DIST_AGENT_QUEUE, queue).name.empty()) {
+  const bool is_new = !is_served && me.glance(DIST_AGENT_QUEUE, queue).name.empty();
+  if (is_agent && is_new) {
     throw Refusal{cat(in_quotes(queue), " is an agent, and no queue.\n",
                       "Next: send_letter or call_agent to reach it, or a queue of another name.")};
   }
-  return desk.mailbox.submit(queue, given.text("text"));
+  return cat(is_new ? "This queue is new, and no agent waits for its jobs now. list_streams shows "
+                      "the others.\n"
+                    : "",
+             desk.mailbox.submit(queue, given.text("text")));
+}
+
+// A model that loops over jobs would not notice calls otherwise.
+std::string with_waiting_calls(Desk& desk, std::string result) {
+  const std::size_t calls = desk.mailbox.count_unshown_calls();
+  if (calls == 0) return result;
+  return result.insert(result.rfind('\n') + 1,
+                       cat("Waiting for your answer: ", plural(calls, "call"),
+                           ". wait_for_messages shows what was asked.\n"));
 }
 
 std::string publish(Desk& desk, const Arguments& given, Wait&) {
@@ -149,7 +170,8 @@ constexpr Tool kTools[] = {
      list_agents},
     {"list_streams",
      Tool::kReads,
-     "Shows the queues with their waiting jobs, and the topics that keep events. Use it to find "
+     "Shows the queues with their waiting and failed jobs, the topics that keep events, and "
+     "inboxes with unread letters. Use it to find "
      "work, or news to follow.",
      {kPrefix},
      list_streams},
@@ -221,7 +243,7 @@ constexpr Tool kTools[] = {
      "work, and then use finish_job. Until then it returns the same job.",
      {kQueue, kWaitSeconds},
      [](Desk& desk, const Arguments& given, Wait& wait) {
-       return desk.jobs.take(given.text("queue"), wait, given.wait());
+       return with_waiting_calls(desk, desk.jobs.take(given.text("queue"), wait, given.wait()));
      }},
     {"finish_job",
      Tool::kAdds,
@@ -231,7 +253,8 @@ constexpr Tool kTools[] = {
        text_of("The result, or why there is none."),
        {"failed", Parameter::kFlag, false, "True gives the job back, for another attempt."}}},
      [](Desk& desk, const Arguments& given, Wait&) {
-       return desk.jobs.finish(given.text("id"), given.text("text"), given.flag("failed"));
+       return with_waiting_calls(
+           desk, desk.jobs.finish(given.text("id"), given.text("text"), given.flag("failed")));
      }},
     {"list_notes",
      Tool::kReads,

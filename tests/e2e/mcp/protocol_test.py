@@ -1,0 +1,109 @@
+#!/usr/bin/env python3
+"""What the specifications of MCP and HTTP demand of `ringroad mcp`, and its hints for models."""
+
+import json
+import os
+import sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [HERE, os.path.join(HERE, ".."), os.path.join(HERE, "..", "consensus")]
+import harness  # noqa: E402
+from consensus_test import Cluster  # noqa: E402
+from harness import wait  # noqa: E402
+from model import HELLO, LONG, META, STATELESS, Listener, Model, foreign, id_in  # noqa: E402
+
+
+def request(number, method, **params):
+    return {"jsonrpc": "2.0", "id": number, "method": method, "params": params}
+
+
+def test_http_takes_chunks_and_answers_cancelled_requests(scene):
+    Cluster(scene, count=1)
+    ann, web = Model(scene, "ann", 1), Listener(scene, "web", 1)
+    ping = json.dumps(request(1, "ping")).encode()
+    for chunks in ((bytes([byte]) for byte in ping), iter([ping.ljust(1 << 20)])):
+        assert json.load(web.post(chunks))["result"] == {}
+    for body, status in ((b"100001\r\n", 413), (b"xyz\r\n", 400)):
+        response = web.post(body, {"Transfer-Encoding": "chunked"})
+        assert response.status == status and set(json.load(response)) == {"jsonrpc", "error"}
+    assert web.post(b"", {"Transfer-Encoding": "gzip, chunked"}).status == 411
+    status, answer = web.ask("tools/list", {}, {"MCP-Protocol-Version": STATELESS})
+    assert (status, answer["error"]["code"]) == (400, -32602), answer
+
+    for text in ("first", "second"):
+        ann.use("send_letter", to="web", text=text)
+        assert foreign(web.use("wait_for_messages", wait_seconds=LONG)) == [text]
+        web.ask("server/discover", {"_meta": META})
+
+    session = web.begin_session()
+    take = {"name": "take_job", "arguments": {"queue": "q", "wait_seconds": LONG}}
+    waiting = web.send("tools/call", take, session)
+    wait(lambda: 'serves "q"' in ann.use("list_agents"), 20, "the wait")
+    cancel = {"jsonrpc": "2.0", "method": "notifications/cancelled", "params": {"requestId": 1}}
+    assert web.post(json.dumps([cancel]), session).status == 202
+    response = waiting.getresponse()
+    assert (response.status, response.getheader("Content-Type"), response.read()) == (
+        200, "text/event-stream", b"")
+
+
+def test_a_batch_gets_one_array_and_its_letters_count_as_read(scene):
+    cluster = Cluster(scene, count=1)
+    ann, web = Model(scene, "ann", 1), Listener(scene, "web", 1)
+    session = web.begin_session()
+    for name in ("ann", "web"):
+        ann.use("send_letter", to=name, text="hello")
+    batch = json.dumps([
+        request("a", "ping"), {"jsonrpc": "2.0", "method": "notifications/initialized"}, 7,
+        request("b", "tools/call", name="wait_for_messages", arguments={"wait_seconds": LONG}),
+        request("c", "initialize", **HELLO)])
+    ann.write(batch.encode())
+    for answers in (wait(lambda: ann.received()[-1].get("batch"), 60, "the array"),
+                    json.load(web.post(batch, session))):
+        assert {one.get("id"): "result" in one for one in answers} == {
+            "a": True, "b": True, "c": False, None: False}, answers
+        assert "> hello" in json.dumps(answers)
+    ann.use("list_agents")
+    web.ask("tools/call", {"name": "list_agents"}, session)
+    wait(lambda: [one["waiting"] + one["in_work"] for one in cluster.json(
+        1, "queue", "list", "--inbox")["queues"]] == [0, 0], 20, "empty inboxes")
+
+
+def test_resources_come_in_pages(scene):
+    Cluster(scene, count=1)
+    ann = Model(scene, "ann", 1)
+    names = [f"n{number:03}" for number in range(110)]
+    for name in names:
+        for number in (ann.begin_tool("write_note", name=name, text="x"),
+                       ann.begin_tool("publish", topic=name, text="x", keep=True)):
+            assert not ann.finish(number)["result"]["isError"]
+    pages = [ann.ask("resources/list")["result"]]
+    while "nextCursor" in pages[-1]:
+        pages.append(ann.ask("resources/list", cursor=pages[-1]["nextCursor"])["result"])
+    assert len(pages) == 3 and [one["uri"] for page in pages for one in page["resources"]][2:] == [
+        f"ringroad://{kind}/{name}" for kind in ("topics", "notes") for name in names]
+    for method in ("resources/list", "tools/list"):
+        for cursor in ("false", 7, "ringroad://inbox"):
+            assert ann.ask(method, cursor=cursor)["error"]["code"] == -32602
+    assert "does not offer" in ann.ask("prompts/list")["error"]["message"]
+
+
+def test_a_model_is_told_of_typos_failed_jobs_and_waiting_calls(scene):
+    cluster = Cluster(scene, count=1)
+    ann, ben = Model(scene, "ann", 1), Model(scene, "ben", 1)
+    assert "no queue of that name" in ann.use("take_job", queue="work", wait_seconds=1)
+    assert "queue is new" in ann.use("submit_job", queue="wrok", text="x")
+    cluster.ask(1, "queue", "declare", "work", "--attempts", 1)
+    assert "queue is new" not in ann.use("submit_job", queue="work", text="x")
+    ann.begin_tool("call_agent", to="ben", text="there?", wait_seconds=LONG)
+    job = id_in(ben.use("take_job", queue="work", wait_seconds=LONG), "job")
+    wait(lambda: "1 call" in ben.use("take_job", queue="work"), 20, "the hint")
+    assert "1 call" in ben.use("finish_job", id=job, text="no", failed=True)
+    wait(lambda: 'Dead letters of "work": 1 job' in ann.use("list_streams"), 20, "a dead letter")
+    ann.use("send_letter", to="bne", text="x")
+    assert 'Inbox of "bne": 1 letter waiting' in ann.use("list_streams")
+    ann.use("write_note", name="n" * 1018, text="x" * (64_000 - 1018))
+    assert "1,018 bytes" in ann.refused("write_note", name="n" * 1019, text="x")
+
+
+if __name__ == "__main__":
+    harness.main(sys.modules[__name__])
