@@ -184,6 +184,14 @@ void dist_agent_source_close(dist_agent_source_t* source) {
   });
 }
 
+void dist_agent_source_stop(dist_agent_source_t* source) {
+  if (source == nullptr) return;
+  (void)with_agent(agent_of(source), [&](Agent&, Lock&) {
+    source->source->close();
+    return DIST_AGENT_OK;
+  });
+}
+
 // ---- serving and calling ----
 
 dist_agent_error_t dist_agent_serve(dist_agent_t* agent, const char* name, uint32_t window,

@@ -3,7 +3,7 @@
  *
  * An agent is one attachment to its node, and one thread of the library. That thread renews the
  * agent's lease. After a restart or an upgrade of the node it attaches again, and the agent serves
- * and follows what it did before. The node must take part in consensus.
+ * and follows what it did before. A node outside consensus forwards its requests to a member.
  *
  * Threads. Any thread may call any function, also several at once on one handle. A function that
  * closes a handle must not run beside or before another call on it. Close all handles of an agent
@@ -144,6 +144,9 @@ DIST_NET_API void dist_agent_release_many(const dist_agent_message_t* const* mes
                                           size_t count);
 /* A service is no longer served, and a topic no longer followed. */
 DIST_NET_API void dist_agent_source_close(dist_agent_source_t* source);
+/* Likewise, but the handle stays valid until it is closed. Other threads may wait on it meanwhile:
+ * they get DIST_AGENT_INTERRUPTED. Messages that the program has can still be answered. */
+DIST_NET_API void dist_agent_source_stop(dist_agent_source_t* source);
 
 /* ---- Serving -------------------------------------------------------------------------------- */
 
@@ -168,7 +171,8 @@ DIST_NET_API dist_agent_error_t dist_agent_reply_part(const dist_agent_message_t
  * letters, and its submitter gets `why`. */
 DIST_NET_API dist_agent_error_t dist_agent_fail(const dist_agent_message_t* message,
                                                 const char* why);
-/* The job is still in work: the queue's patience begins anew. It does not wait for the cluster. */
+/* The job is still in work: the queue's patience begins anew. It does not wait for the cluster.
+ * Unless the queue was declared with a patience, the library does this for a job's first hour. */
 DIST_NET_API dist_agent_error_t dist_agent_extend(const dist_agent_message_t* message);
 
 /* ---- Calls ---------------------------------------------------------------------------------- */
@@ -212,7 +216,7 @@ typedef struct {
   uint64_t age_max_ms; /* of topics; default: none */
   dist_agent_full_t when_full;
   uint32_t attempts_max; /* of a job; default 5, at most 1,000 */
-  uint32_t patience_ms;  /* a job without an answer is given out again after it; default 30,000 */
+  uint32_t patience_ms;  /* a job's timeout; default 30,000, but see dist_agent_extend() */
   uint32_t copies;       /* 1, 3 or 5 members keep it on their disks; default: all members */
 } dist_agent_keep_t;
 

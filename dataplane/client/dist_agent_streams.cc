@@ -1,4 +1,5 @@
 // The C functions of dist_agent.h for topics, queues and inboxes.
+#include "consensus/agent/job_timeout.h"
 #include "dataplane/client/agent/checks.h"
 
 namespace ringroad::agent {
@@ -14,7 +15,7 @@ dist_agent_error_t read_keep(const dist_agent_keep_t& asked, machine::Keep& keep
     keep.when_full = static_cast<machine::WhenFull>(asked.when_full - DIST_AGENT_DROP_OLDEST);
   }
   if (asked.attempts_max != 0) keep.attempts_max = asked.attempts_max;
-  if (asked.patience_ms != 0) keep.patience = milliseconds(asked.patience_ms);
+  if (asked.patience_ms != 0) keep.patience = JobTimeout::chosen(milliseconds(asked.patience_ms));
   const std::uint32_t copies = asked.copies == DIST_AGENT_ALL_COPIES ? 0 : asked.copies;
   if (copies != 0 && copies != 1 && copies != 3 && copies != 5) {
     return invalid("a stream has 1, 3 or 5 copies, not " + std::to_string(asked.copies));

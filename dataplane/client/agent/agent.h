@@ -42,6 +42,8 @@ struct MessageState {
   mutable std::uint32_t parts = 0;  // of the reply, so far
   machine::LeaseId lease;           // that a job was taken with
   bool is_last_attempt = false, is_spent = false;
+  Nanos taken_at, extended_at, started_at;
+  std::optional<std::size_t> running_slot;  // in its worker, from the start to the answer
   // Of an entry whose body has to be read.
   std::uint32_t pieces_bytes = 0, headers_bytes = 0;
   std::string pieces_stream;
@@ -109,6 +111,12 @@ class Source : public std::enable_shared_from_this<Source> {
 
  protected:
   virtual void on_taken() {}
+  // The program asks for a message.
+  virtual void on_demand() {}
+  // The program gets this job now.
+  virtual void on_start(Message& /*job*/) {}
+  // Removes the ready messages of that kind.
+  std::vector<MessagePointer> withdraw(dist_agent_kind_t kind);
   virtual void on_close() {}
   // An entry is about to be ready. False: the program does not get it.
   virtual bool admits(Message& /*entry*/, bool is_whole) { return is_whole; }
@@ -117,6 +125,8 @@ class Source : public std::enable_shared_from_this<Source> {
   // What next() returns once the queue is empty.
   void end(dist_agent_error_t error, std::string why);
   bool is_closed() const { return is_closed_; }
+  // A thread waits in next().
+  bool is_awaited() const { return waiters_ > 0; }
   bool has_ended() const { return end_ != DIST_AGENT_OK; }
   std::size_t queued_bytes() const { return queued_bytes_; }
   template <typename Own>
@@ -137,7 +147,7 @@ class Source : public std::enable_shared_from_this<Source> {
   dist_agent_error_t end_ = DIST_AGENT_OK;
   std::string why_;
   bool is_closed_ = false, is_reading_pieces_ = false;
-  std::size_t large_ready_ = 0;
+  std::size_t large_ready_ = 0, waiters_ = 0;
   std::uint64_t lost_ = 0;  // entries since the last one that was ready
   std::function<void()> on_ready_;
 };
@@ -208,6 +218,9 @@ class Agent final : public std::enable_shared_from_this<Agent>,
   std::set<std::shared_ptr<Source>> sources;
   std::map<std::string, Source*, std::less<>> services;
   std::map<std::uint64_t, Source*> calls;
+  // Closed sources of the inbox that still give letters back. The next one waits, to keep the
+  // order.
+  std::set<const Source*> closing_inboxes;
   std::uint64_t last_call = 0, last_job = 0;
 
   std::set<std::pair<std::uint32_t, Hearer*>> hearers;  // by their type

@@ -153,11 +153,14 @@ void Source::notify(std::function<void()> on_ready) {
 
 // A call that nobody waits for any more is left out.
 dist_agent_error_t Source::next(Lock& lock, Nanos deadline, MessagePointer& message) {
+  on_demand();
   if (queue_.empty()) agent_->live().end_gathering();
   do {
     if (queue_.empty() || agent_->line().is_interrupted()) {
+      ++waiters_;
       const auto error = agent_->line().wait(lock, filled_, deadline,
                                              [this] { return !queue_.empty() || has_ended(); });
+      --waiters_;
       if (error == DIST_AGENT_TIMEOUT) return fail(error, "no message came in time");
       if (error != DIST_AGENT_OK) return error;
       if (queue_.empty()) return fail(end_, why_);
@@ -171,8 +174,22 @@ dist_agent_error_t Source::next(Lock& lock, Nanos deadline, MessagePointer& mess
     }
     on_taken();
   } while (message->deadline != kNever && message->deadline <= monotonic_now());
+  if (message->kind == DIST_AGENT_JOB) on_start(*message);
   message->source = shared_from_this();
   return DIST_AGENT_OK;
+}
+
+std::vector<MessagePointer> Source::withdraw(dist_agent_kind_t kind) {
+  std::vector<MessagePointer> removed;
+  for (MessagePointer& message : queue_) {
+    if (message->kind != kind) continue;
+    queued_bytes_ -= message->weight;
+    large_ready_ -= message->pieces_bytes == 0 ? 0 : 1;
+    removed.push_back(std::move(message));
+  }
+  std::erase(queue_, nullptr);
+  finish_entries();
+  return removed;
 }
 
 void Source::close() {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/agent/job_timeout.h"
 #include "dataplane/client/agent/agent.h"
 #include "dataplane/client/agent/reading.h"
 #include "dataplane/system/clock.h"
@@ -20,6 +21,8 @@ constexpr std::size_t kWaitingCallsBytesMax = 64 << 20;
 constexpr Nanos kReplyPatience = seconds(5);
 // A node of an earlier release knows no queues.
 constexpr Nanos kUnsupportedPause = seconds(1);
+// Jobs that are done sooner cost no question for their queue's timeout.
+constexpr Nanos kFirstCheck = milliseconds(20);
 
 class Worker final : public Source {
  public:
@@ -86,6 +89,7 @@ class Worker final : public Source {
     line().forget(awaiting_);
     for (const auto& message : queue_) decline(*message);
     for (const auto& message : unfinished_) decline(*message);
+    note_closing();
   }
 
   bool admits(Message& job, bool is_whole) override {
@@ -105,6 +109,7 @@ class Worker final : public Source {
 
   void conclude(const Message& job, bool is_done, Bytes result) {
     job.is_answered = true;
+    forget(job);
     if (is_done) {
       acknowledge(job, result, false)();
     } else if (job.is_last_attempt) {
@@ -112,9 +117,27 @@ class Worker final : public Source {
     } else {
       settle(settlement_of(job, Verdict::kFailed));
     }
+    go_on();
+  }
+
+  void forget(const Message& job) {
     --open_;
     if (job.position == suspect_) suspect_ = 0;
-    go_on();
+    if (!job.running_slot) return;
+    const std::size_t slot = *job.running_slot;
+    running_[slot] = running_.back();
+    running_[slot]->running_slot = slot;
+    running_.pop_back();
+  }
+
+  // After each change of `is_taking_` and `rows_`.
+  void note_closing() {
+    if (!is_closed() || !service_.empty()) return;
+    if (is_taking_ || !rows_.empty()) {
+      agent().closing_inboxes.insert(this);
+    } else if (agent().closing_inboxes.erase(this) == 1) {
+      for (const auto& source : agent().sources) source->on_named();
+    }
   }
 
   // The program has not seen it, so another agent may have it.
@@ -140,11 +163,77 @@ class Worker final : public Source {
                 join("the reply does not reach ", call.sender, ": ", dist_net_strerror(error)));
   }
 
+  // ---- timeouts ----
+
+  void on_demand() override {
+    if (std::exchange(is_stalled_, false)) go_on();
+  }
+
+  void on_start(Message& job) override {
+    last_start_ = job.started_at = monotonic_now();
+    job.running_slot = running_.size();
+    running_.push_back(&job);
+    if (timeout_.extends_at_start(last_start_ - job.extended_at)) renew(job, last_start_);
+  }
+
+  void renew(Message& job, Nanos now) {
+    job.extended_at = now;
+    settle(settlement_of(job, Verdict::kWorking));
+  }
+
+  // Goes on after close(), while handlers run.
+  void check_after(Nanos pause) {
+    line().later(pause, [worker = self<Worker>()] {
+      worker->is_checking_ = worker->is_closed() ? !worker->running_.empty() : worker->open_ > 0;
+      if (worker->is_checking_) worker->ask_for_timeout();
+    });
+  }
+
+  void ask_for_timeout() {
+    const std::string behind = machine::successor(bytes_in(stream_));
+    line().ask(
+        {.request = {.kind = Kind::kListStreams, .key = bytes_in(stream_), .end = bytes_in(behind)},
+         .consistency = DIST_REGISTRY_STALE},
+        [worker = self<Worker>()](const RegistryEnd& end) {
+          machine::StreamItem queue;
+          if (end.error == DIST_REGISTRY_OK && end.reader().take(queue)) {
+            worker->timeout_ = JobTimeout(queue.keep.patience);
+            worker->check_jobs(monotonic_now());
+          }
+          worker->check_after(worker->timeout_.check_interval());
+        });
+  }
+
+  void check_jobs(Nanos now) {
+    for (Message* const job : running_) {
+      if (timeout_.extends_running(now - job->extended_at, now - job->started_at)) renew(*job, now);
+    }
+    const auto is_job = [](const auto& message) { return message->kind == DIST_AGENT_JOB; };
+    const auto first = std::ranges::find_if(queue_, is_job);
+    // Jobs whose pieces cannot be read here are not extended, so another worker gets them.
+    if (first == queue_.end()) return;
+    // An inbox has no other worker.
+    if (timeout_.returns_waiting(now - std::max(last_start_, (*first)->taken_at)) &&
+        !is_awaited() && !service_.empty()) {
+      is_stalled_ = true;
+      for (const auto& job : withdraw(DIST_AGENT_JOB)) {
+        decline(*job);
+        forget(*job);
+      }
+    }
+    for (const auto* const waiting : {&queue_, &unfinished_}) {
+      for (const auto& job : *waiting) {
+        if (is_job(job) && timeout_.extends_waiting(now - job->extended_at)) renew(*job, now);
+      }
+    }
+  }
+
   // ---- taking jobs ----
 
   void go_on() {
     if (stream_.empty() || is_closed() || is_asking_ || open_ >= window_ || suspect_ != 0 ||
-        !agent().presence().is_named()) {
+        is_stalled_ || !agent().presence().is_named() ||
+        (service_.empty() && !agent().closing_inboxes.empty())) {
       return;
     }
     is_asking_ = true;
@@ -159,6 +248,8 @@ class Worker final : public Source {
   }
 
   void finish_asking(dist_registry_error_t error) {
+    is_taking_ = false;
+    note_closing();
     const auto again = [worker = self<Worker>()] {
       worker->is_asking_ = false;
       worker->go_on();
@@ -168,6 +259,7 @@ class Worker final : public Source {
   }
 
   void take() {
+    is_taking_ = true;
     const std::uint32_t wanted = window_ - open_;
     const machine::LeaseId lease = agent().presence().lease();
     line().ask({.request = {.kind = Kind::kTake,
@@ -193,8 +285,9 @@ class Worker final : public Source {
          .first = taken.first,
          .end = taken.first + taken.count,
          .step = step_},
-        [worker, taken, lease](machine::StreamId stream, const machine::LogItem& item) {
-          worker->on_entry(stream, item, taken, lease);
+        [worker, taken, lease, now = monotonic_now()](machine::StreamId stream,
+                                                      const machine::LogItem& item) {
+          worker->on_entry(stream, item, taken, lease, now);
         },
         [worker](dist_registry_error_t error, std::uint32_t step) {
           worker->step_ = step;
@@ -203,17 +296,19 @@ class Worker final : public Source {
   }
 
   void on_entry(machine::StreamId stream, const machine::LogItem& item, const machine::Taken& taken,
-                machine::LeaseId lease) {
+                machine::LeaseId lease, Nanos taken_at) {
     const Entry entry = decode_entry(item.payload).value_or(Entry{.body = item.payload});
     auto job = agent().make_message(DIST_AGENT_JOB, std::string_view(stream_).substr(2),
                                     text_in(entry.sender));
     job->fill(entry, stream_, stream, item.position.value);
     job->lease = lease;
+    job->taken_at = job->extended_at = taken_at;
     job->attempt = std::min(taken.attempt, taken.attempts_max);
     job->is_last_attempt = taken.attempt >= taken.attempts_max;
     job->is_spent = taken.attempt > taken.attempts_max;
     if (is_closed()) return decline(*job);
     ++open_;
+    if (!std::exchange(is_checking_, true)) check_after(kFirstCheck);
     if (taken.is_suspect()) suspect_ = job->position;
     push(std::move(job));
   }
@@ -278,6 +373,7 @@ class Worker final : public Source {
     }
     rows_.push_back(one);
     if (rows_.size() == 1) send_row();
+    note_closing();
   }
 
   void send_row() {
@@ -294,6 +390,7 @@ class Worker final : public Source {
                  }
                  worker->rows_.pop_front();
                  if (!worker->rows_.empty()) worker->send_row();
+                 worker->note_closing();
                });
   }
 
@@ -321,7 +418,12 @@ class Worker final : public Source {
   std::uint32_t open_ = 0;                   // jobs without an answer
   std::uint64_t suspect_ = 0;                // the position of one of them: see Taken
   std::uint32_t step_ = machine::kTakenMax;  // jobs that one reply holds
-  bool is_asking_ = false, may_have_jobs_ = false;
+  bool is_asking_ = false, is_taking_ = false, may_have_jobs_ = false;
+  std::vector<Message*> running_;  // the program's jobs; each is answered before it is freed
+  JobTimeout timeout_;
+  Nanos last_start_;
+  bool is_checking_ = false;
+  bool is_stalled_ = false;  // it takes no jobs until the program asks for one
   std::uint64_t awaiting_ = 0;
   std::deque<Row> rows_;  // the first one is under way
 };

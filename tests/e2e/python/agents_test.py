@@ -342,6 +342,7 @@ WAITS = ("me.wait()", "next(me.follow('quiet'))", "next(me.inbox())", "me.lead('
 def test_ctrl_c_and_closing_end_each_wait(scene: harness.Scene) -> None:
     cluster = Cluster(scene)
     mute = cluster.agent("mute", 1)
+    scene.at_end.callback(mute.close, 0)
     mute.serve(workers=2)(lambda _: mute.lead("taken.by.other"))
     other = cluster.agent("other", 2)
     terms = [other.lead(name) for name in ("taken", "taken.by.other")]

@@ -27,6 +27,7 @@ from ringroad.sources import (Change, Done, Entries, Entry, Parts, Presence, Res
                               write_if_last)
 
 TIMEOUT = 10  # longer than an election, a restart of the node, or the lease of a killed agent
+GRACE = 30  # as long as Kubernetes waits for a pod to stop
 _CLOSING = 3  # seconds that close() waits for the calls of other threads to return
 
 
@@ -105,20 +106,31 @@ class Agent:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def close(self) -> None:
-        """Waits for the handlers that run, and gives up the name and the other jobs.
+    def close(self, grace: float | None = GRACE) -> None:
+        """Takes no more requests, waits for the handlers that run, and gives up the name.
 
-        Calls that wait in other threads raise Closed. Loops over events, letters and presence end.
+        The handlers may use the agent for `grace` seconds. When they have ended, or after that
+        time, calls raise Closed in all threads, and loops over events, letters and presence end.
+        Called from a handler, it waits for nothing.
         """
-        self._close(self._services.copy())
+        self._close(self._services.copy(), deadline_in(grace))
 
     def _close_at_exit(self) -> None:
-        self._close(())
+        self._close((), 0)
 
-    def _close(self, awaited: typing.Iterable[Service]) -> None:
-        with contextlib.suppress(Closed), self._handle as pointer:
-            self._library.dist_agent_interrupt(pointer)
+    def _interrupt_after(self, services: typing.Collection[Service], deadline: float) -> None:
         try:
+            for service in services:
+                service.stop()
+            for service in services:
+                service.join(deadline)
+        finally:
+            with contextlib.suppress(Closed), self._handle as pointer:
+                self._library.dist_agent_interrupt(pointer)
+
+    def _close(self, awaited: typing.Collection[Service], deadline: float) -> None:
+        try:
+            self._interrupt_after(awaited, deadline)
             for service in awaited:
                 service.join()
         finally:
@@ -278,7 +290,8 @@ class Agent:
                    The time "forever" takes an age away
         when_full  "drop" the oldest (the default of topics), "wait" (of the others), or "refuse"
         attempts   of a job, before it goes to the dead letters; by default 5
-        patience   a job without an answer is given out again after it; by default 30
+        patience   a job without an answer is given out again after it. Without one, the library
+                   extends a running job for an hour
         copies     1, 3 or 5 members keep it on their disks, or "all" (the default)
         """
         self._handle.call(self._library.dist_agent_declare, choice_of(kind, "kind", KINDS),

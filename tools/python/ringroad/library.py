@@ -230,6 +230,7 @@ AGENTS: Functions = {
     "dist_agent_data_bytes_max": (c_size_t, c_void_p),
     "dist_agent_next": (c_int, c_void_p, c_int64, _MADE),
     "dist_agent_release": (None, c_void_p),
+    "dist_agent_source_stop": (None, c_void_p),
     "dist_agent_source_close": (None, c_void_p),
     "dist_agent_serve": (c_int, c_void_p, c_char_p, c_uint32, c_int64, _MADE),
     "dist_agent_inbox": (c_int, c_void_p, c_uint32, _MADE),

@@ -8,6 +8,7 @@ import inspect
 import logging
 import math
 import threading
+import time
 import typing
 
 from ringroad.arguments import Data, count_of, maybe_name_of, sized, text_of, timeout_ms
@@ -85,14 +86,21 @@ class Service:
 
     def close(self) -> None:
         """Takes no more requests, and waits for the handlers that run."""
-        if self._source:
-            self._source.close()
+        self.stop()
         self.join()
 
-    def join(self) -> None:
+    def stop(self) -> None:
+        """Takes no more requests, and returns at once."""
+        if self._source:
+            with contextlib.suppress(Closed), self._source as pointer:
+                load_agents().dist_agent_source_stop(pointer)
+            self._source.close()
+
+    def join(self, deadline: float = math.inf) -> None:
+        """`deadline` is a value of time.monotonic()."""
         if not in_handler.get():
             for thread in self._threads:
-                thread.join()
+                thread.join(min(deadline - time.monotonic(), threading.TIMEOUT_MAX))
 
     def _work(self, source: Handle, handler: Handler) -> None:
         in_handler.set(True)
@@ -115,7 +123,9 @@ def _answer(handle: Handle, handler: Handler) -> None:
             check(library.dist_agent_finish(pointer, *sized(b"" if result is None else result)))
         except BaseException as error:  # also sys.exit(), which would end only this thread
             is_refusal = isinstance(error, Failed)
-            if not is_refusal and not isinstance(error, Closed):
+            if isinstance(error, Closed) and request.is_job:
+                _log.warning("a job of %s has failed: %s", request.name, error)
+            elif not is_refusal and not isinstance(error, Closed):
                 _log.exception("the handler of %s has failed", request.name)
             why = str(error) if is_refusal else f"{type(error).__name__}: {error}"
             # If this fails, the release of the message gives it back.

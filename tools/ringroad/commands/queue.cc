@@ -387,7 +387,7 @@ std::vector<Command> queue_commands() {
        .options =
            {{"--size", "bytes that it keeps at most: 500K, 64M, 2G (1 GiB)", "BYTES"},
             {"--attempts", "of a job, before it goes to the dead letters (5)", "N"},
-            {"--patience", "a job without an answer is given out again after it (30)", "SECONDS"},
+            {"--patience", "a job without an answer is given out again after it (1h)", "SECONDS"},
             {"--when-full", "wait or refuse (wait)", "WHAT", Source::kNothing, {"wait", "refuse"}},
             copies_option(),
             inbox},
