@@ -166,8 +166,8 @@ class Finder {
                        room.most, " are used and the rest is reserved, so programs get no more"),
           {at_node(next, self)});
     };
-    check(local_.keys, "keys", "registry list");
-    check(local_.key_bytes, "bytes", "registry list");
+    check(local_.keys, "keys", "registry range");
+    check(local_.key_bytes, "bytes", "registry range");
     check(local_.leases, "leases", "registry lease list");
     check(local_.sessions, "sessions", "registry session list");
   }

@@ -1,5 +1,5 @@
 // The meaning of a configuration file, and the text of each fault in one. Texts stand here in full,
-// since people read them at the worst moment.
+// since people read them at the worst moment. That makes it one long file.
 #include "dataplane/config/config.h"
 
 #include <gtest/gtest.h>
