@@ -20,10 +20,9 @@ def first_and_others(scene, count, options=""):
     return network, *machines
 
 
-def copy(source, target, path):
-    scene = source.scene
-    assert scene.run("cp", "-a", f"/proc/{source.pid}/root/{path}",
-                     f"/proc/{target.pid}/root/var/tmp/").code == 0
+def copy(source, target, folder):
+    (packed,) = source.run(f"tar -cz {folder} | base64 -w0; echo").out
+    target.as_root(f"echo {packed} | base64 -d | tar -xzC /var/tmp")
 
 
 def test_the_manual_replaces_a_lost_first_machine_and_its_authority(scene):
@@ -41,7 +40,7 @@ def test_the_manual_replaces_a_lost_first_machine_and_its_authority(scene):
     remove, take_over, create, replace = re.findall(
         r"```sh\n(.*?)```", page.split("## When the first machine is lost")[1], re.S)
     b.run(remove + create)
-    copy(b, c, "var/tmp/new")
+    copy(b, c, "new")
     for line in replace.splitlines():
         for node, machine in ((2, b), (3, c)):
             count = f"$(grep -c 'certificate taken up' $DIR/logs/node-{node}-control.log || :)"
