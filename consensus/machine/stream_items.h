@@ -100,7 +100,7 @@ inline Keep keep_in(const Request& request) {
 }
 
 // What a reader gets instead of an entry that no member has. To libraries that do not know it, it
-// is an entry (dataplane/client/agent/formats.h) whose pieces are gone, so they skip it as missed.
+// is an entry (consensus/agent/formats.h) whose pieces are gone, so they skip it as missed.
 inline constexpr std::string_view kLostEntry{
     "\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\1\1\1\15ringroad.lost\1\0\0\0", 49};
 

@@ -1,5 +1,5 @@
 // Which right of /rights a request needs. Agents keep their names, services, patterns and leaders
-// as keys, and their topics, queues and inboxes as streams (dataplane/client/agent/). Other keys
+// as keys, and their topics, queues and inboxes as streams (consensus/agent/). Other keys
 // need no right. Pure.
 #pragma once
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "consensus/agent/formats.h"
 #include "consensus/client/registry_client.h"
-#include "dataplane/client/agent/formats.h"
 
 namespace ringroad::control {
 namespace {

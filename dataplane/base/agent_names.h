@@ -7,7 +7,7 @@
 
 namespace ringroad {
 
-// Keys of the registry: see dataplane/client/agent/directory.h.
+// Keys of the registry: see consensus/agent/directory.h.
 inline constexpr std::string_view kAgentKeys = "ringroad/agents/";
 inline constexpr std::string_view kAgentNames = "ringroad/agents/name/";
 inline constexpr std::string_view kAgentServices = "ringroad/agents/serves/";

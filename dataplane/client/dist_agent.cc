@@ -16,10 +16,10 @@ constexpr std::uint32_t kLeaseMs = 3000, kLeaseMsMin = 100;
 
 dist_agent_error_t answer_with(const dist_agent_message_t* message, Note::Type type,
                                const void* data, std::size_t size) {
-  return with_agent(agent_of(message), [&](Agent& agent, Lock& lock) {
+  return with_agent(agent_of(message), [&](Agent& agent) {
     if (type == Note::Type::kFailure) size = std::min(size, agent.line().inline_bytes_max());
     if (const auto error = check_data(data, size)) return error;
-    return own(message).source->answer(lock, own(message), type, data_of(data, size));
+    return own(message).source->answer(own(message), type, data_of(data, size));
   });
 }
 
@@ -30,9 +30,9 @@ dist_agent_error_t check_window(std::uint32_t& window) {
 }
 
 // Joins the parts of a reply.
-dist_agent_error_t await_reply(Source& call, Lock& lock, std::unique_ptr<Message>& reply) {
+dist_agent_error_t await_reply(Source& call, std::unique_ptr<Message>& reply) {
   for (std::string parts;;) {
-    if (const auto error = call.next(lock, deadline_in(-1), reply)) return error;
+    if (const auto error = call.next(deadline_in(-1), reply)) return error;
     if (reply->kind == DIST_AGENT_FAILURE) {
       return fail(DIST_AGENT_FAILED, join(reply->sender, ": ", reply->text()));
     }
@@ -82,24 +82,36 @@ dist_agent_error_t dist_agent_open(const char* name, const dist_net_options_t* w
     if (lease < milliseconds(kLeaseMsMin) || lease > machine::kTimeToLiveMax) {
       return invalid("a lease lasts from 100 ms to a day, not " + std::to_string(lease_ms) + " ms");
     }
-    made.reset(new dist_agent{std::make_shared<Agent>(own_name, lease)});
-    if (const auto error = made->agent->open(where, deadline_in(timeout_ms))) return error;
+    made.reset(
+        new dist_agent{std::make_shared<Agent>(std::make_unique<ThreadedLine>(), own_name, lease)});
+    const Nanos deadline = deadline_in(timeout_ms);
+    const bool is_lazy = where != nullptr && (where->flags & DIST_AGENT_LAZY) != 0;
+    ThreadedLine& line = line_of(*made->agent);
+    if (const auto error = line.start(where)) return error;
+    const auto lock = line.lock();
+    if (const auto error = made->agent->open(is_lazy, deadline)) return error;
     *agent = made.release();
     return DIST_AGENT_OK;
   });
 }
 
 void dist_agent_close(dist_agent_t* agent) {
-  if (agent == nullptr || agent->agent->is_of_parent()) return;
+  if (agent == nullptr || line_of(*agent->agent).is_of_parent()) return;
   (void)without_exceptions([&] {
-    agent->agent->close();
+    {
+      ThreadedLine& line = line_of(*agent->agent);
+      const auto lock = line.lock();
+      agent->agent->close();
+      line.unlocked([&] { line.stop(); });
+      agent->agent->appenders().clear();
+    }
     delete agent;
     return DIST_AGENT_OK;
   });
 }
 
 void dist_agent_interrupt(dist_agent_t* agent) {
-  (void)with_agent(agent_of(agent), [](Agent& self, Lock&) {
+  (void)with_agent(agent_of(agent), [](Agent& self) {
     self.line().interrupt();
     return DIST_AGENT_OK;
   });
@@ -126,13 +138,13 @@ dist_agent_error_t dist_agent_next_many(dist_agent_source_t* source, int64_t tim
                                         const dist_agent_message_t** messages, size_t count,
                                         size_t* taken) {
   if (taken != nullptr) *taken = 0;
-  return with_agent(agent_of(source), [&](Agent&, Lock& lock) {
+  return with_agent(agent_of(source), [&](Agent&) {
     if (messages == nullptr || taken == nullptr) return null_pointer();
     Source& from = *source->source;
     for (Nanos deadline = deadline_in(timeout_ms); *taken < count; deadline = {}) {
       if (*taken > 0 && !from.has_message()) break;
       MessagePointer message;
-      if (const auto error = from.next(lock, deadline, message)) {
+      if (const auto error = from.next(deadline, message)) {
         return *taken == 0 ? error : DIST_AGENT_OK;
       }
       messages[(*taken)++] = message.release();
@@ -143,7 +155,7 @@ dist_agent_error_t dist_agent_next_many(dist_agent_source_t* source, int64_t tim
 
 uint64_t dist_agent_skipped(dist_agent_source_t* follower) {
   std::uint64_t skipped = 0;
-  (void)with_agent(agent_of(follower), [&](Agent&, Lock&) {
+  (void)with_agent(agent_of(follower), [&](Agent&) {
     skipped = follower->source->skipped();
     return DIST_AGENT_OK;
   });
@@ -152,7 +164,7 @@ uint64_t dist_agent_skipped(dist_agent_source_t* follower) {
 
 void dist_agent_notify(dist_agent_source_t* source, void (*on_ready)(void* context),
                        void* context) {
-  (void)with_agent(agent_of(source), [&](Agent&, Lock&) {
+  (void)with_agent(agent_of(source), [&](Agent&) {
     source->source->notify(on_ready == nullptr ? std::function<void()>()
                                                : [=] { on_ready(context); });
     return DIST_AGENT_OK;
@@ -165,11 +177,11 @@ void dist_agent_release(const dist_agent_message_t* message) {
 
 void dist_agent_release_many(const dist_agent_message_t* const* messages, size_t count) {
   if (messages == nullptr || count == 0) return;
-  (void)with_agent(agent_of(messages[0]), [&](Agent& agent, Lock& lock) {
+  (void)with_agent(agent_of(messages[0]), [&](Agent& agent) {
     for (const dist_agent_message_t* const message : std::span(messages, count)) {
       if (agent_of(message) != &agent) continue;
       MessagePointer released(const_cast<Message*>(&own(message)));
-      released->source->on_release(lock, *released);
+      released->source->on_release(*released);
       agent.recycle(std::move(released));
     }
     return DIST_AGENT_OK;
@@ -178,7 +190,7 @@ void dist_agent_release_many(const dist_agent_message_t* const* messages, size_t
 
 void dist_agent_source_close(dist_agent_source_t* source) {
   if (source == nullptr) return;
-  (void)with_agent(agent_of(source), [&](Agent&, Lock&) {
+  (void)with_agent(agent_of(source), [&](Agent&) {
     std::unique_ptr<dist_agent_source_t>(source)->source->close();
     return DIST_AGENT_OK;
   });
@@ -186,7 +198,7 @@ void dist_agent_source_close(dist_agent_source_t* source) {
 
 void dist_agent_source_stop(dist_agent_source_t* source) {
   if (source == nullptr) return;
-  (void)with_agent(agent_of(source), [&](Agent&, Lock&) {
+  (void)with_agent(agent_of(source), [&](Agent&) {
     source->source->close();
     return DIST_AGENT_OK;
   });
@@ -196,20 +208,20 @@ void dist_agent_source_stop(dist_agent_source_t* source) {
 
 dist_agent_error_t dist_agent_serve(dist_agent_t* agent, const char* name, uint32_t window,
                                     int64_t timeout_ms, dist_agent_source_t** source) {
-  return make_source(agent, source, [&](Agent& self, Lock& lock, SourceOut out) {
+  return make_source(agent, source, [&](Agent& self, SourceOut out) {
     if (const auto error = check_window(window)) return error;
-    if (name == nullptr) return serve(self, lock, self.name(), "", window, Nanos{}, out);
+    if (name == nullptr) return serve(self, self.name(), "", window, Nanos{}, out);
     if (const auto error = check_name(name)) return error;
-    return serve(self, lock, name, stream_name(DIST_AGENT_QUEUE, name), window,
-                 deadline_in(timeout_ms), out);
+    return serve(self, name, stream_name(DIST_AGENT_QUEUE, name), window, deadline_in(timeout_ms),
+                 out);
   });
 }
 
 dist_agent_error_t dist_agent_inbox(dist_agent_t* agent, uint32_t window,
                                     dist_agent_source_t** source) {
-  return make_source(agent, source, [&](Agent& self, Lock& lock, SourceOut out) {
+  return make_source(agent, source, [&](Agent& self, SourceOut out) {
     if (const auto error = check_window(window)) return error;
-    return serve(self, lock, "", stream_name(DIST_AGENT_INBOX, self.name()), window, Nanos{}, out);
+    return serve(self, "", stream_name(DIST_AGENT_INBOX, self.name()), window, Nanos{}, out);
   });
 }
 
@@ -229,32 +241,32 @@ dist_agent_error_t dist_agent_fail(const dist_agent_message_t* message, const ch
 
 dist_agent_error_t dist_agent_extend(const dist_agent_message_t* message) {
   return with_agent(agent_of(message),
-                    [&](Agent&, Lock&) { return own(message).source->extend(own(message)); });
+                    [&](Agent&) { return own(message).source->extend(own(message)); });
 }
 
 dist_agent_error_t dist_agent_begin_call(dist_agent_t* agent, const char* name, const void* data,
                                          size_t size, int64_t timeout_ms,
                                          dist_agent_source_t** replies) {
-  return make_source(agent, replies, [&](Agent& self, Lock& lock, SourceOut out) {
+  return make_source(agent, replies, [&](Agent& self, SourceOut out) {
     if (const auto error = check_name(name)) return error;
     if (const auto error = check_data(data, size)) return error;
-    return begin_call(self, lock, name, data_of(data, size), deadline_in(timeout_ms), out);
+    return begin_call(self, name, data_of(data, size), deadline_in(timeout_ms), out);
   });
 }
 
 dist_agent_error_t dist_agent_call(dist_agent_t* agent, const char* name, const void* data,
                                    size_t size, int64_t timeout_ms,
                                    const dist_agent_message_t** reply) {
-  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+  return with_agent(agent_of(agent), [&](Agent& self) {
     if (reply == nullptr) return null_pointer();
     *reply = nullptr;
     if (const auto error = check_name(name)) return error;
     if (const auto error = check_data(data, size)) return error;
     std::shared_ptr<Source> call;
     std::unique_ptr<Message> whole;
-    auto error = begin_call(self, lock, name, data_of(data, size), deadline_in(timeout_ms), call);
+    auto error = begin_call(self, name, data_of(data, size), deadline_in(timeout_ms), call);
     if (error != DIST_AGENT_OK) return error;
-    error = await_reply(*call, lock, whole);
+    error = await_reply(*call, whole);
     call->close();
     if (error == DIST_AGENT_OK) *reply = whole.release();
     return error;
@@ -265,9 +277,9 @@ dist_agent_error_t dist_agent_call(dist_agent_t* agent, const char* name, const 
 
 dist_agent_error_t dist_agent_presence(dist_agent_t* agent, const char* service, int64_t timeout_ms,
                                        dist_agent_source_t** source) {
-  return make_source(agent, source, [&](Agent& self, Lock& lock, SourceOut out) {
+  return make_source(agent, source, [&](Agent& self, SourceOut out) {
     if (const auto error = service ? check_name(service) : DIST_AGENT_OK) return error;
-    return watch_presence(self, lock, service, deadline_in(timeout_ms), out);
+    return watch_presence(self, service, deadline_in(timeout_ms), out);
   });
 }
 
@@ -275,9 +287,9 @@ dist_agent_error_t dist_agent_list_agents(dist_agent_t* agent, int64_t timeout_m
                                           void (*visit)(void* context, const char* name,
                                                         raft_node_id_t node, const char* service),
                                           void* context) {
-  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+  return with_agent(agent_of(agent), [&](Agent& self) {
     if (visit == nullptr) return null_pointer();
-    if (const auto error = self.directory().sync(lock, deadline_in(timeout_ms))) return error;
+    if (const auto error = self.directory().sync(deadline_in(timeout_ms))) return error;
     std::map<std::pair<std::string, std::string>, raft_node_id_t> rows;
     self.directory().for_each(kAgentNames, [&](std::string_view name, const Address& address) {
       rows[{std::string(name), ""}] = address.node;
@@ -287,28 +299,29 @@ dist_agent_error_t dist_agent_list_agents(dist_agent_t* agent, int64_t timeout_m
       rows[{std::string(both.substr(space + 1)), std::string(both.substr(0, space))}] =
           address.node;
     });
-    lock.unlock();
-    for (const auto& [row, node] : rows)
-      visit(context, row.first.c_str(), node, row.second.c_str());
+    line_of(self).unlocked([&] {
+      for (const auto& [row, node] : rows)
+        visit(context, row.first.c_str(), node, row.second.c_str());
+    });
     return DIST_AGENT_OK;
   });
 }
 
 dist_agent_error_t dist_agent_lead(dist_agent_t* agent, const char* name, int64_t timeout_ms,
                                    dist_agent_term_t** term) {
-  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+  return with_agent(agent_of(agent), [&](Agent& self) {
     if (term == nullptr) return null_pointer();
     *term = nullptr;
     if (const auto error = check_name(name)) return error;
     auto made = std::make_unique<dist_agent_term>();
-    if (const auto error = lead(self, lock, name, deadline_in(timeout_ms), *made)) return error;
+    if (const auto error = lead(self, name, deadline_in(timeout_ms), *made)) return error;
     *term = made.release();
     return DIST_AGENT_OK;
   });
 }
 
 bool dist_agent_term_lost(dist_agent_term_t* term) {
-  return with_agent(agent_of(term), [&](Agent&, Lock&) {
+  return with_agent(agent_of(term), [&](Agent&) {
            return is_lost(*term) ? DIST_AGENT_LOST : DIST_AGENT_OK;
          }) != DIST_AGENT_OK;
 }
@@ -319,15 +332,15 @@ uint64_t dist_agent_term_number(const dist_agent_term_t* term) {
 
 dist_agent_error_t dist_agent_term_put(dist_agent_term_t* term, const void* key, size_t key_size,
                                        const void* value, size_t value_size, int64_t timeout_ms) {
-  return with_agent(agent_of(term), [&](Agent&, Lock& lock) {
-    return put_while_leading(*term, lock, data_of(key, key_size), data_of(value, value_size),
+  return with_agent(agent_of(term), [&](Agent&) {
+    return put_while_leading(*term, data_of(key, key_size), data_of(value, value_size),
                              deadline_in(timeout_ms));
   });
 }
 
 void dist_agent_resign(dist_agent_term_t* term) {
   if (term == nullptr) return;
-  (void)with_agent(agent_of(term), [&](Agent&, Lock&) {
+  (void)with_agent(agent_of(term), [&](Agent&) {
     resign(*std::unique_ptr<dist_agent_term_t>(term));
     return DIST_AGENT_OK;
   });

@@ -37,10 +37,10 @@ std::uint32_t settings_in(const dist_agent_keep_t& asked) {
 
 // It looks first, since a change raises the cluster to level 3. A cluster that cannot have that
 // level gets all settings, so a change by another program at that moment may be undone.
-dist_agent_error_t configure(Agent& agent, Lock& lock, const std::string& stream,
-                             const machine::Keep& asked, std::uint32_t settings, Nanos deadline) {
+dist_agent_error_t configure(Agent& agent, const std::string& stream, const machine::Keep& asked,
+                             std::uint32_t settings, Nanos deadline) {
   machine::Keep present = asked;
-  const auto error = list_streams(agent, lock, stream, stream + '\0', deadline,
+  const auto error = list_streams(agent, stream, stream + '\0', deadline,
                                   [&](const auto& item) { present = item.keep; });
   const machine::Keep wanted = with_settings(present, asked, settings);
   if (error != DIST_AGENT_OK || wanted == present) return error;
@@ -49,8 +49,8 @@ dist_agent_error_t configure(Agent& agent, Lock& lock, const std::string& stream
   RegistryQuestion some = all;
   some.request.kind = Kind::kConfigure;
   some.request.limit = settings;
-  Reply reply = agent.line().ask(lock, some, deadline);
-  if (reply.error == DIST_REGISTRY_UNSUPPORTED) reply = agent.line().ask(lock, all, deadline);
+  Reply reply = agent.line().ask(some, deadline);
+  if (reply.error == DIST_REGISTRY_UNSUPPORTED) reply = agent.line().ask(all, deadline);
   return reply.ok() ? DIST_AGENT_OK : reply.fail(stream_words(stream));
 }
 
@@ -78,18 +78,15 @@ dist_agent_stream_info_t info_of(const machine::StreamItem& item) {
 using VisitStream = void (*)(void* context, const dist_agent_stream_info_t* stream);
 
 // Those of the kind from `first` to before `end`.
-dist_agent_error_t visit_streams(Agent& agent, Lock& lock, const std::string& first,
-                                 const std::string& end, std::int64_t timeout_ms, VisitStream visit,
-                                 void* context) {
+dist_agent_error_t visit_streams(Agent& agent, const std::string& first, const std::string& end,
+                                 std::int64_t timeout_ms, VisitStream visit, void* context) {
   if (visit == nullptr) return null_pointer();
-  return list_streams(agent, lock, first, end, deadline_in(timeout_ms), [&](const auto& item) {
+  return list_streams(agent, first, end, deadline_in(timeout_ms), [&](const auto& item) {
     const std::string name(text_in(item.name).substr(2)), slowest(text_in(item.slowest));
     dist_agent_stream_info_t info = info_of(item);
     info.name = name.c_str();
     info.slowest = slowest.c_str();
-    lock.unlock();
-    visit(context, &info);
-    lock.lock();
+    line_of(agent).unlocked([&] { visit(context, &info); });
   });
 }
 
@@ -121,29 +118,28 @@ using namespace ringroad::agent;
 dist_agent_error_t dist_agent_declare(dist_agent_t* agent, dist_agent_stream_t kind,
                                       const char* name, const dist_agent_keep_t* keep,
                                       int64_t timeout_ms) {
-  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+  return with_agent(agent_of(agent), [&](Agent& self) {
     if (const auto error = check_changeable(kind, name)) return error;
     const std::string stream = stream_name(kind, name);
     machine::Keep kept = default_keep(stream);
     if (const auto error = read_keep(keep ? *keep : dist_agent_keep_t{}, kept)) return error;
     Buffer value;
     const Nanos deadline = deadline_in(timeout_ms);
-    const Reply reply = self.line().ask(lock, declaration(stream, kept, true, value), deadline);
+    const Reply reply = self.line().ask(declaration(stream, kept, true, value), deadline);
     if (kind == DIST_AGENT_TOPIC) self.live_topics.erase(name);
     if (!reply.ok()) return reply.fail(stream_words(stream));
     const std::uint32_t settings = keep ? settings_in(*keep) : 0;
-    return settings == 0 ? DIST_AGENT_OK : configure(self, lock, stream, kept, settings, deadline);
+    return settings == 0 ? DIST_AGENT_OK : configure(self, stream, kept, settings, deadline);
   });
 }
 
 dist_agent_error_t dist_agent_remove(dist_agent_t* agent, dist_agent_stream_t kind,
                                      const char* name, const char* follower, int64_t timeout_ms) {
-  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+  return with_agent(agent_of(agent), [&](Agent& self) {
     if (const auto error = check_changeable(kind, name)) return error;
     if (const auto error = follower ? check_name(follower) : DIST_AGENT_OK) return error;
     const std::string stream = stream_name(kind, name);
-    const Reply reply = self.line().ask(lock,
-                                        {.request = {.kind = Kind::kRemoveStream,
+    const Reply reply = self.line().ask({.request = {.kind = Kind::kRemoveStream,
                                                      .key = bytes_in(stream),
                                                      .end = bytes_in(follower ? follower : "")}},
                                         deadline_in(timeout_ms));
@@ -158,17 +154,17 @@ dist_agent_error_t dist_agent_publish(dist_agent_t* agent, const char* topic,
   dist_agent_written_t unasked{};
   dist_agent_written_t& result = written ? *written : unasked;
   result = {};
-  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+  return with_agent(agent_of(agent), [&](Agent& self) {
     if (const auto error = check_name(topic)) return error;
     if (const auto error = check_all(events, count)) return error;
-    return publish(self, lock, topic, {events, count}, timeout_ms, result);
+    return publish(self, topic, {events, count}, timeout_ms, result);
   });
 }
 
 dist_agent_error_t dist_agent_follow(dist_agent_t* agent, const char* pattern,
                                      const dist_agent_follow_t* how, int64_t timeout_ms,
                                      dist_agent_source_t** source) {
-  return make_source(agent, source, [&](Agent& self, Lock& lock, SourceOut out) {
+  return make_source(agent, source, [&](Agent& self, SourceOut out) {
     static constexpr dist_agent_follow_t kFromNow{};
     const dist_agent_follow_t& asked = how ? *how : kFromNow;
     if (const auto error = check_name(pattern, true)) return error;
@@ -180,19 +176,19 @@ dist_agent_error_t dist_agent_follow(dist_agent_t* agent, const char* pattern,
         (asked.kind == DIST_AGENT_QUEUE || asked.kind == DIST_AGENT_INBOX)) {
       return invalid("a queue or an inbox keeps no follower's position");
     }
-    return follow(self, lock, pattern, asked, deadline_in(timeout_ms), out);
+    return follow(self, pattern, asked, deadline_in(timeout_ms), out);
   });
 }
 
 dist_agent_error_t dist_agent_results(dist_agent_t* agent, int64_t timeout_ms,
                                       dist_agent_source_t** results) {
-  return make_source(agent, results, [&](Agent& self, Lock& lock, SourceOut out) {
-    return await_results(self, lock, deadline_in(timeout_ms), out);
+  return make_source(agent, results, [&](Agent& self, SourceOut out) {
+    return await_results(self, deadline_in(timeout_ms), out);
   });
 }
 
 dist_agent_error_t dist_agent_kept_results(dist_agent_t* agent, dist_agent_source_t** results) {
-  return make_source(agent, results, [&](Agent& self, Lock&, SourceOut out) {
+  return make_source(agent, results, [&](Agent& self, SourceOut out) {
     if (!self.name().starts_with(kRandomNamePrefix)) return await_kept_results(self, out);
     return invalid("results are kept only for an agent with a name of its own");
   });
@@ -203,19 +199,19 @@ dist_agent_error_t dist_agent_submit(dist_agent_t* agent, const char* queue,
                                      dist_agent_source_t* results, int64_t timeout_ms,
                                      dist_agent_written_t* written) {
   if (written != nullptr) *written = {};
-  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+  return with_agent(agent_of(agent), [&](Agent& self) {
     if (const auto error = check_name(queue)) return error;
     if (const auto error = check_all(jobs, count)) return error;
     const Nanos deadline = deadline_in(timeout_ms);
     if (results != nullptr) {
-      if (const auto error = results->source->expect_results(lock, deadline)) return error;
+      if (const auto error = results->source->expect_results(deadline)) return error;
     }
     Entry model = self.new_entry(self.last_job + 1);
     model.results = results ? results->source->results() : 0;
     self.last_job += count;
     dist_agent_written_t result{};
-    const auto error = append(self, lock, stream_name(DIST_AGENT_QUEUE, queue), model,
-                              {jobs, count}, deadline, result);
+    const auto error =
+        append(self, stream_name(DIST_AGENT_QUEUE, queue), model, {jobs, count}, deadline, result);
     if (written != nullptr) *written = {.count = result.count, .first = model.id};
     return error;
   });
@@ -223,12 +219,12 @@ dist_agent_error_t dist_agent_submit(dist_agent_t* agent, const char* queue,
 
 dist_agent_error_t dist_agent_send(dist_agent_t* agent, const char* to, const void* data,
                                    size_t size, int64_t timeout_ms) {
-  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+  return with_agent(agent_of(agent), [&](Agent& self) {
     if (const auto error = check_name(to)) return error;
     if (const auto error = check_data(data, size)) return error;
     const dist_agent_bytes_t one{data, size};
     dist_agent_written_t result{};
-    return append(self, lock, stream_name(DIST_AGENT_INBOX, to), self.new_entry(++self.last_job),
+    return append(self, stream_name(DIST_AGENT_INBOX, to), self.new_entry(++self.last_job),
                   {&one, 1}, deadline_in(timeout_ms), result);
   });
 }
@@ -236,17 +232,17 @@ dist_agent_error_t dist_agent_send(dist_agent_t* agent, const char* to, const vo
 dist_agent_error_t dist_agent_list_streams(
     dist_agent_t* agent, dist_agent_stream_t kind, int64_t timeout_ms,
     void (*visit)(void* context, const dist_agent_stream_info_t* stream), void* context) {
-  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+  return with_agent(agent_of(agent), [&](Agent& self) {
     if (const auto error = check_stream(kind, "-")) return error;
     const std::string prefix = stream_name(kind, "");
-    return visit_streams(self, lock, prefix, end_of(prefix), timeout_ms, visit, context);
+    return visit_streams(self, prefix, end_of(prefix), timeout_ms, visit, context);
   });
 }
 
 dist_agent_error_t dist_agent_describe(dist_agent_t* agent, dist_agent_stream_t kind,
                                        const char* name, int64_t timeout_ms, VisitStream visit,
                                        void* context) {
-  return with_agent(agent_of(agent), [&](Agent& self, Lock& lock) {
+  return with_agent(agent_of(agent), [&](Agent& self) {
     if (const auto error = check_stream(kind, name)) return error;
     if (visit == nullptr) return null_pointer();
     struct Found {
@@ -256,7 +252,7 @@ dist_agent_error_t dist_agent_describe(dist_agent_t* agent, dist_agent_stream_t 
     } found{visit, context};
     const std::string stream = stream_name(kind, name);
     const auto error = visit_streams(
-        self, lock, stream, stream + '\0', timeout_ms,
+        self, stream, stream + '\0', timeout_ms,
         [](void* to, const dist_agent_stream_info_t* info) {
           Found& one = *static_cast<Found*>(to);
           one.is_there = true;
@@ -272,7 +268,7 @@ dist_agent_error_t dist_agent_describe(dist_agent_t* agent, dist_agent_stream_t 
 
 dist_agent_error_t dist_agent_receipts(dist_agent_t* agent, uint32_t patience_ms,
                                        dist_agent_source_t** receipts) {
-  return make_source(agent, receipts, [&](Agent& self, Lock&, SourceOut out) {
+  return make_source(agent, receipts, [&](Agent& self, SourceOut out) {
     return await_receipts(self, milliseconds(patience_ms), out);
   });
 }
@@ -282,7 +278,7 @@ dist_agent_error_t dist_agent_post(dist_agent_t* agent, const dist_agent_post_t*
   std::size_t unasked = 0;
   std::size_t& done = taken ? *taken : unasked;
   done = 0;
-  return with_agent(agent_of(agent), [&](Agent& self, Lock&) {
+  return with_agent(agent_of(agent), [&](Agent& self) {
     if (posts == nullptr && count > 0) return null_pointer();
     std::size_t good = 0;
     while (good < count && check_post(posts[good]) == DIST_AGENT_OK) ++good;
@@ -293,14 +289,13 @@ dist_agent_error_t dist_agent_post(dist_agent_t* agent, const dist_agent_post_t*
 }
 
 dist_agent_error_t dist_agent_listen(dist_agent_t* agent, dist_agent_source_t** listener) {
-  return make_source(agent, listener, [&](Agent& self, Lock& lock, SourceOut out) {
-    return listen(self, lock, out);
-  });
+  return make_source(agent, listener,
+                     [&](Agent& self, SourceOut out) { return listen(self, out); });
 }
 
 dist_agent_error_t dist_agent_want(dist_agent_source_t* listener, const char* pattern,
                                    bool is_wanted) {
-  return with_agent(agent_of(listener), [&](Agent&, Lock&) {
+  return with_agent(agent_of(listener), [&](Agent&) {
     if (const auto error = check_name(pattern, true)) return error;
     return listener->source->want(pattern, is_wanted);
   });
@@ -308,7 +303,7 @@ dist_agent_error_t dist_agent_want(dist_agent_source_t* listener, const char* pa
 
 uint32_t dist_agent_audience(dist_agent_t* agent, const char* name) {
   std::uint32_t audience = 0;
-  (void)with_agent(agent_of(agent), [&](Agent& self, Lock&) {
+  (void)with_agent(agent_of(agent), [&](Agent& self) {
     if (const auto error = check_name(name)) return error;
     audience = audience_of(self, name);
     return DIST_AGENT_OK;

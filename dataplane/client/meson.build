@@ -14,16 +14,9 @@ client_lib = static_library('ringroad_client',
   include_directories: root_inc, dependencies: [base_dep, threads_dep], pic: true,
   gnu_symbol_visibility: 'hidden')
 
-agent_formats_lib = static_library('ringroad_agent_formats', 'agent/courier.cc',
-  'agent/formats.cc', cpp_args: request_arguments,
-  include_directories: root_inc, dependencies: base_dep, pic: true, gnu_symbol_visibility: 'hidden')
 agent_lib = static_library('ringroad_agent',
-  'agent/agent.cc', 'agent/appender.cc',
-  'agent/calls.cc', 'agent/directory.cc', 'agent/follower.cc', 'agent/hearing.cc',
-  'agent/line.cc', 'agent/live.cc', 'agent/ordered_log.cc', 'agent/reading.cc', 'agent/source.cc',
-  'agent/terms.cc', 'agent/worker.cc', 'agent/writing.cc', 'dist_agent.cc',
-  'dist_agent_streams.cc',
-  link_with: agent_formats_lib, cpp_args: request_arguments, include_directories: root_inc,
+  'agent/threaded_line.cc', 'dist_agent.cc', 'dist_agent_streams.cc',
+  link_with: agent_core_lib, cpp_args: request_arguments, include_directories: root_inc,
   dependencies: [base_dep, threads_dep], pic: true, gnu_symbol_visibility: 'hidden')
 
 # Sanitizers and coverage are found in the program that loads a library.

@@ -78,7 +78,8 @@ MAY_INCLUDE = {
                                  "consensus/machine", "consensus/stream",
                                  "dataplane/core/consensus_counts.h",
                                  "dataplane/host/registry_protocol.h"],
-    "consensus/agent": BASE + ["consensus/machine"],
+    "consensus/agent": BASE + ["consensus/client", "consensus/machine",
+                               "dataplane/client/dist_agent.h"],
     "consensus/forward": BASE + ["consensus/core/node_set.h", "dataplane/host/registry_protocol.h"],
     "consensus": ["dataplane", "drivers", "hugepages"],
     # Beacons carry addresses. The counts of consensus show whether it is well.
@@ -87,7 +88,8 @@ MAY_INCLUDE = {
     # It asks consensus as a program does, by the client library.
     "control": SYSTEM + READING + ["dataplane/aead/fips.h", "dataplane/client", "dataplane/core",
                                    "dataplane/host", "dataplane/kernels/choose.h",
-                                   "consensus/client", "consensus/core", "consensus/machine"],
+                                   "consensus/agent/formats.h", "consensus/client",
+                                   "consensus/core", "consensus/machine"],
     "tools/ringroad-gateway/core": BASE,
     "tools": [""],
     "tests": [""],
@@ -96,7 +98,7 @@ MAY_INCLUDE = {
 
 PURE = ["dataplane/base", "dataplane/core", "dataplane/net", "consensus/core",
         "consensus/byzantine", "consensus/client", "consensus/machine", "control/core",
-        "tools/ringroad-gateway/core"]
+        "consensus/agent", "tools/ringroad-gateway/core"]
 
 # Kernels are pure but for intrinsics and ISA-L.
 WITHOUT_EAL = PURE + ["dataplane/aead", "dataplane/kernels", "dataplane/system", "dataplane/client",

@@ -6,7 +6,8 @@
 #include <cstring>
 #include <utility>
 
-#include "dataplane/client/agent/agent.h"
+#include "consensus/agent/agent.h"
+#include "dataplane/client/agent/threaded_line.h"
 
 struct dist_agent {
   std::shared_ptr<ringroad::agent::Agent> agent;
@@ -17,6 +18,11 @@ struct dist_agent_source {
 struct dist_agent_term : ringroad::agent::Term {};
 
 namespace ringroad::agent {
+
+inline ThreadedLine& line_of(Agent& agent) { return static_cast<ThreadedLine&>(agent.line()); }
+inline Nanos deadline_in(std::int64_t timeout_ms) {
+  return deadline_in(timeout_ms, monotonic_now());
+}
 
 inline dist_agent_error_t invalid(const std::string& why) {
   return fail(DIST_AGENT_INVALID_ARGUMENT, why);
@@ -80,13 +86,13 @@ template <typename Verb>
 dist_agent_error_t with_agent(Agent* agent, Verb verb) noexcept {
   return without_exceptions([&] {
     if (agent == nullptr) return null_pointer();
-    if (agent->is_of_parent()) {
+    if (line_of(*agent).is_of_parent()) {
       return fail(DIST_AGENT_DISCONNECTED,
                   "the agent belongs to the process that forked this one; mend: open another");
     }
     const std::shared_ptr<Agent> kept = agent->shared_from_this();  // beyond its mutex
-    Lock lock = agent->line().lock();
-    return verb(*agent, lock);
+    const auto lock = line_of(*agent).lock();
+    return verb(*agent);
   });
 }
 
@@ -107,10 +113,10 @@ inline Agent* agent_of(const dist_agent_message_t* message) {
 // `verb` makes a source. It is closed again after an error.
 template <typename Verb>
 dist_agent_error_t make_source(dist_agent_t* handle, dist_agent_source_t** out, Verb verb) {
-  return with_agent(agent_of(handle), [&](Agent& agent, Lock& lock) {
+  return with_agent(agent_of(handle), [&](Agent& agent) {
     if (out == nullptr) return null_pointer();
     auto made = std::make_unique<dist_agent_source>();
-    const dist_agent_error_t error = verb(agent, lock, made->source);
+    const dist_agent_error_t error = verb(agent, made->source);
     if (error != DIST_AGENT_OK && made->source != nullptr) made->source->close();
     *out = error == DIST_AGENT_OK ? made.release() : nullptr;
     return error;

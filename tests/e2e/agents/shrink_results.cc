@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "dataplane/client/agent/formats.h"
+#include "consensus/agent/formats.h"
 #include "dataplane/client/registry.h"
 
 int main(int argc, char** argv) {

@@ -3,9 +3,9 @@
 //
 // Invariants: a snapshot gives the state back, and a changed one is refused; what decodes has this
 // one encoding; a file gives only intact entries.
+#include "consensus/agent/courier.h"
 #include "consensus/stream/peer_message.h"
 #include "consensus/stream/store.h"
-#include "dataplane/client/agent/courier.h"
 #include "tests/fuzz/input.h"
 #include "tests/unit/log/memory_file_system.h"
 #include "tests/unit/stream/requests.h"

@@ -1,11 +1,10 @@
-#include "dataplane/client/agent/directory.h"
+#include "consensus/agent/directory.h"
 
 #include <algorithm>
 #include <charconv>
 #include <utility>
 
 #include "dataplane/base/limits.h"
-#include "dataplane/system/clock.h"
 
 namespace ringroad::agent {
 
@@ -32,14 +31,14 @@ std::optional<Address> address_in(std::string_view text) {
 
 // ---- the copy ----
 
-dist_agent_error_t Directory::sync(Lock& lock, Nanos deadline) {
+dist_agent_error_t Directory::sync(Nanos deadline) {
   const std::uint64_t wanted = ++syncs_wanted_;
   if (wanted == 1) list(std::string(kAgentKeys));
   if (waiting_ != 0) {
     line_.forget(std::exchange(waiting_, 0));
     watch();
   }
-  const auto error = line_.wait(lock, synced_, deadline, [&] { return syncs_done_ >= wanted; });
+  const auto error = line_.wait(synced_, deadline, [&] { return syncs_done_ >= wanted; });
   if (error != DIST_AGENT_TIMEOUT) return error;
   return fail(error, "the cluster did not tell in time who is there; next: ringroad raft status");
 }
@@ -153,7 +152,7 @@ std::string Presence::address_text(std::uint32_t type) const {
 }
 
 bool Presence::surely_has(machine::LeaseId lease) const {
-  return lease == lease_ && monotonic_now() < lasts_until_;
+  return lease == lease_ && line_.now() < lasts_until_;
 }
 
 void Presence::note_trouble(const RegistryEnd& end) {
@@ -165,9 +164,9 @@ void Presence::enter() {
   if (!std::exchange(has_entered_, true)) grant();
 }
 
-dist_agent_error_t Presence::await_name(Lock& lock, Nanos deadline) {
+dist_agent_error_t Presence::await_name(Nanos deadline) {
   enter();
-  const auto error = line_.wait(lock, changed_, deadline, [this] {
+  const auto error = line_.wait(changed_, deadline, [this] {
     return is_named_ || trouble_.error == DIST_REGISTRY_NO_CONSENSUS || is_refusal(trouble_.error);
   });
   if (error == DIST_AGENT_INTERRUPTED) return error;
@@ -184,7 +183,7 @@ dist_agent_error_t Presence::await_name(Lock& lock, Nanos deadline) {
 // A short patience, so that the reason of a failure is known soon.
 void Presence::grant() {
   if (has_left_) return;
-  const Nanos asked_at = monotonic_now();
+  const Nanos asked_at = line_.now();
   const auto on_end = [this, asked_at](const RegistryEnd& end) {
     if (end.error != DIST_REGISTRY_OK) {
       note_trouble(end);
@@ -204,7 +203,7 @@ void Presence::grant() {
 // A renewal may be lost with a leader, so the next one does not wait for it.
 void Presence::renew(machine::LeaseId lease) {
   if (lease != lease_) return;
-  const auto on_end = [this, lease, asked_at = monotonic_now()](const RegistryEnd& end) {
+  const auto on_end = [this, lease, asked_at = line_.now()](const RegistryEnd& end) {
     if (end.error == DIST_REGISTRY_LEASE_UNKNOWN) lose(lease);
     if (end.error != DIST_REGISTRY_OK || lease != lease_) return;
     lasts_until_ = std::max(lasts_until_, asked_at + time_to_live_);
@@ -300,11 +299,10 @@ void Presence::want(const std::string& key, std::uint32_t type) {
   write_keys();
 }
 
-dist_agent_error_t Presence::announce(Lock& lock, const std::string& key, std::uint32_t type,
-                                      Nanos deadline) {
+dist_agent_error_t Presence::announce(const std::string& key, std::uint32_t type, Nanos deadline) {
   want(key, type);
   const Reply& refusal = wanted_.at(key).refusal;
-  auto error = line_.wait(lock, changed_, deadline,
+  auto error = line_.wait(changed_, deadline,
                           [&] { return written_.contains(key) || is_refusal(refusal.error); });
   if (written_.contains(key)) return DIST_AGENT_OK;
   if (error != DIST_AGENT_INTERRUPTED) {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "dataplane/client/agent/agent.h"
+#include "consensus/agent/agent.h"
 
 namespace ringroad::agent {
 
@@ -56,13 +56,13 @@ class LogFollower final : public Source {
 
 }  // namespace
 
-dist_agent_error_t follow_ordered_log(Agent& agent, Lock& lock, const dist_agent_follow_t& how,
-                                      Nanos deadline, SourceOut source) {
+dist_agent_error_t follow_ordered_log(Agent& agent, const dist_agent_follow_t& how, Nanos deadline,
+                                      SourceOut source) {
   if (how.follower != nullptr || how.from == DIST_AGENT_FROM_TIME) {
     return fail(DIST_AGENT_INVALID_ARGUMENT,
                 "the ordered log keeps no times and no followers; mend: follow it from a position");
   }
-  const Reply look = agent.line().ask(lock, reading_at(0), deadline);
+  const Reply look = agent.line().ask(reading_at(0), deadline);
   if (!look.ok()) return look.fail("the ordered log");
   const std::uint64_t next = how.from == DIST_AGENT_FROM_NOW        ? look.reader().next().number
                              : how.from == DIST_AGENT_FROM_POSITION ? how.at
@@ -76,12 +76,11 @@ dist_agent_error_t follow_ordered_log(Agent& agent, Lock& lock, const dist_agent
   return DIST_AGENT_OK;
 }
 
-dist_agent_error_t append_to_ordered_log(Agent& agent, Lock& lock,
-                                         std::span<const dist_agent_bytes_t> events, Nanos deadline,
-                                         dist_agent_written_t& written) {
+dist_agent_error_t append_to_ordered_log(Agent& agent, std::span<const dist_agent_bytes_t> events,
+                                         Nanos deadline, dist_agent_written_t& written) {
   for (const dist_agent_bytes_t& event : events) {
-    const Reply reply = agent.line().ask(
-        lock, {.request = {.kind = Kind::kAppend, .value = bytes_of(event)}}, deadline);
+    const Reply reply =
+        agent.line().ask({.request = {.kind = Kind::kAppend, .value = bytes_of(event)}}, deadline);
     if (!reply.ok()) return reply.fail("the ordered log");
     if (written.count++ == 0) written.first = reply.answer().value;
   }

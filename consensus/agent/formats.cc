@@ -1,4 +1,4 @@
-#include "dataplane/client/agent/formats.h"
+#include "consensus/agent/formats.h"
 
 #include <algorithm>
 #include <array>

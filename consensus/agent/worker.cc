@@ -5,10 +5,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/agent/agent.h"
 #include "consensus/agent/job_timeout.h"
-#include "dataplane/client/agent/agent.h"
-#include "dataplane/client/agent/reading.h"
-#include "dataplane/system/clock.h"
+#include "consensus/agent/reading.h"
 
 namespace ringroad::agent {
 
@@ -32,12 +31,11 @@ class Worker final : public Source {
         stream_(std::move(queue)),
         window_(window) {}
 
-  dist_agent_error_t begin(Lock& lock, Nanos deadline) {
+  dist_agent_error_t begin(Nanos deadline) {
     if (!service_.empty()) agent().services[service_] = this;
     if (!service_.empty() && !stream_.empty()) {
       const std::string key = join(kAgentServices, service_, " ", agent().name());
-      if (const auto error =
-              agent().presence().announce(lock, key, line().address().type, deadline);
+      if (const auto error = agent().presence().announce(key, line().address().type, deadline);
           error != DIST_AGENT_OK) {
         return error;
       }
@@ -53,15 +51,14 @@ class Worker final : public Source {
     auto call = agent().make_message(DIST_AGENT_CALL, service_, text_in(note.sender), note.data);
     call->caller = from;
     call->call = note.number;
-    call->deadline = monotonic_now() + note.time_left;
+    call->deadline = line().now() + note.time_left;
     if (queued_bytes() > kWaitingCallsBytesMax) return decline(*call);
     push(std::move(call));
   }
 
-  dist_agent_error_t answer(Lock& lock, const Message& message, Note::Type type,
-                            Bytes data) override {
+  dist_agent_error_t answer(const Message& message, Note::Type type, Bytes data) override {
     if (message.is_answered) return fail(DIST_AGENT_INVALID_ARGUMENT, "it is answered already");
-    if (message.kind == DIST_AGENT_CALL) return reply(lock, message, type, data);
+    if (message.kind == DIST_AGENT_CALL) return reply(message, type, data);
     if (type == Note::Type::kPart) {
       return fail(DIST_AGENT_INVALID_ARGUMENT, "the result of a job has no parts");
     }
@@ -75,9 +72,9 @@ class Worker final : public Source {
     return DIST_AGENT_OK;
   }
 
-  void on_release(Lock& lock, const Message& message) override {
+  void on_release(const Message& message) override {
     if (message.is_answered) return;
-    (void)answer(lock, message, Note::Type::kFailure, bytes_in("the agent gave no answer"));
+    (void)answer(message, Note::Type::kFailure, bytes_in("the agent gave no answer"));
   }
 
  private:
@@ -143,21 +140,21 @@ class Worker final : public Source {
   // The program has not seen it, so another agent may have it.
   void decline(const Message& message) {
     if (message.kind == DIST_AGENT_JOB) return settle(settlement_of(message, Verdict::kUntried));
-    if (line().courier().room(message.caller, monotonic_now()) != Room::kFree) return;
+    if (line().courier().room(message.caller, line().now()) != Room::kFree) return;
     (void)line().send(message.caller, agent().encode_note({.type = Note::Type::kNotServed,
                                                            .number = message.call,
                                                            .name = bytes_in(service_)}));
   }
 
-  dist_agent_error_t reply(Lock& lock, const Message& call, Note::Type type, Bytes data) {
+  dist_agent_error_t reply(const Message& call, Note::Type type, Bytes data) {
     call.is_answered = type != Note::Type::kPart;
     const Buffer note = agent().encode_note({.type = type,
                                              .number = call.call,
                                              .part = call.parts++,
                                              .name = bytes_in(service_),
                                              .data = data});
-    const Nanos deadline = std::min(call.deadline, monotonic_now() + kReplyPatience);
-    const dist_net_error_t error = line().send(lock, call.caller, note, deadline);
+    const Nanos deadline = std::min(call.deadline, line().now() + kReplyPatience);
+    const dist_net_error_t error = line().send(call.caller, note, deadline);
     if (error == DIST_NET_SUCCESS) return DIST_AGENT_OK;
     return fail(DIST_AGENT_NO_RECEIVER,
                 join("the reply does not reach ", call.sender, ": ", dist_net_strerror(error)));
@@ -170,7 +167,7 @@ class Worker final : public Source {
   }
 
   void on_start(Message& job) override {
-    last_start_ = job.started_at = monotonic_now();
+    last_start_ = job.started_at = line().now();
     job.running_slot = running_.size();
     running_.push_back(&job);
     if (timeout_.extends_at_start(last_start_ - job.extended_at)) renew(job, last_start_);
@@ -198,7 +195,7 @@ class Worker final : public Source {
           machine::StreamItem queue;
           if (end.error == DIST_REGISTRY_OK && end.reader().take(queue)) {
             worker->timeout_ = JobTimeout(queue.keep.patience);
-            worker->check_jobs(monotonic_now());
+            worker->check_jobs(worker->line().now());
           }
           worker->check_after(worker->timeout_.check_interval());
         });
@@ -285,8 +282,8 @@ class Worker final : public Source {
          .first = taken.first,
          .end = taken.first + taken.count,
          .step = step_},
-        [worker, taken, lease, now = monotonic_now()](machine::StreamId stream,
-                                                      const machine::LogItem& item) {
+        [worker, taken, lease, now = line().now()](machine::StreamId stream,
+                                                   const machine::LogItem& item) {
           worker->on_entry(stream, item, taken, lease, now);
         },
         [worker](dist_registry_error_t error, std::uint32_t step) {
@@ -353,7 +350,7 @@ class Worker final : public Source {
             large = std::move(large)] {
       if (large.empty()) return worker->settle(row);
       worker->agent().appenders().stage(
-          large, monotonic_now() + Line::kPatience,
+          large, worker->line().now() + Line::kPatience,
           [worker, row](const std::string& staged, dist_agent_error_t error, std::string_view) {
             if (error == DIST_AGENT_OK)
               worker->settle({row.stream, row.lease, 1, row.bytes, staged});
@@ -408,7 +405,7 @@ class Worker final : public Source {
                                     .sender = bytes_in(job.sender)},
                            .headers = bytes_of(job.headers),
                            .data = bytes_in(job.text()),
-                           .deadline = monotonic_now() + Line::kPatience});
+                           .deadline = line().now() + Line::kPatience});
     appender->go_on();
   }
 
@@ -430,9 +427,8 @@ class Worker final : public Source {
 
 }  // namespace
 
-dist_agent_error_t serve(Agent& agent, Lock& lock, const std::string& service,
-                         const std::string& queue, std::uint32_t window, Nanos deadline,
-                         SourceOut source) {
+dist_agent_error_t serve(Agent& agent, const std::string& service, const std::string& queue,
+                         std::uint32_t window, Nanos deadline, SourceOut source) {
   agent.presence().enter();
   if (agent.services.contains(service)) {
     return fail(DIST_AGENT_NAME_TAKEN,
@@ -440,7 +436,7 @@ dist_agent_error_t serve(Agent& agent, Lock& lock, const std::string& service,
   }
   const auto worker = std::make_shared<Worker>(agent.shared_from_this(), service, queue, window);
   agent.sources.insert(source = worker);
-  return worker->begin(lock, deadline);
+  return worker->begin(deadline);
 }
 
 }  // namespace ringroad::agent

@@ -1,12 +1,10 @@
 // Events of topics that keep nothing. A publisher gathers them in a note for each address that
 // follows. The followers of one pattern on a node share an address, so the node gets one copy.
-//
-// Under the line's mutex.
 #pragma once
 
 #include <unordered_map>
 
-#include "dataplane/client/agent/directory.h"
+#include "consensus/agent/directory.h"
 
 namespace ringroad::agent {
 

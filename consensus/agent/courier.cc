@@ -1,4 +1,4 @@
-#include "dataplane/client/agent/courier.h"
+#include "consensus/agent/courier.h"
 
 #include <algorithm>
 #include <utility>

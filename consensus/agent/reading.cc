@@ -1,4 +1,4 @@
-#include "dataplane/client/agent/reading.h"
+#include "consensus/agent/reading.h"
 
 #include <algorithm>
 #include <list>

@@ -2,9 +2,7 @@
 // key is the number of its term.
 #include <algorithm>
 
-#include "dataplane/client/agent/agent.h"
-#include "dataplane/system/clock.h"
-#include "dataplane/system/random_seed.h"
+#include "consensus/agent/agent.h"
 
 namespace ringroad::agent {
 
@@ -15,40 +13,37 @@ constexpr Nanos kTryPatience = seconds(2);
 
 }  // namespace
 
-dist_agent_error_t lead(Agent& agent, Lock& lock, const std::string& name, Nanos deadline,
-                        Term& term) {
+dist_agent_error_t lead(Agent& agent, const std::string& name, Nanos deadline, Term& term) {
   Line& line = agent.line();
   term.agent = agent.shared_from_this();
   term.key = join(kAgentLeaders, name);
-  term.value = join(agent.name(), " ", std::to_string(random_seed()));
+  term.value = join(agent.name(), " ", std::to_string(line.random()));
   for (;;) {
-    if (const auto error = agent.presence().await_name(lock, deadline); error != DIST_AGENT_OK) {
+    if (const auto error = agent.presence().await_name(deadline); error != DIST_AGENT_OK) {
       return error;
     }
     term.lease = agent.presence().lease();
-    const Reply tried = line.ask(lock,
-                                 {.request = {.kind = Kind::kCompareAndSwap,
+    const Reply tried = line.ask({.request = {.kind = Kind::kCompareAndSwap,
                                               .flags = machine::kIfAbsent,
                                               .key = bytes_in(term.key),
                                               .value = bytes_in(term.value),
                                               .lease = term.lease}},
-                                 monotonic_now() + kTryPatience, false);
+                                 line.now() + kTryPatience, false);
     term.number = tried.answer().revision;
     if (tried.ok()) return DIST_AGENT_OK;
     if (tried.error != DIST_REGISTRY_COMPARE_FAILED) {
       if (tried.error != DIST_REGISTRY_DENIED) resign(term);  // it may have been taken
       term.value += '+';
       if (tried.error == DIST_REGISTRY_NO_ROOM || tried.error == DIST_REGISTRY_DENIED ||
-          monotonic_now() >= deadline) {
+          line.now() >= deadline) {
         return tried.fail("the lead of " + name);
       }
-      if (const auto error = line.pause(lock, Line::kRetryPause); error != DIST_AGENT_OK) {
+      if (const auto error = line.pause(Line::kRetryPause); error != DIST_AGENT_OK) {
         return error;
       }
       continue;
     }
-    const Reply change = line.ask(lock,
-                                  {.request = {.kind = Kind::kWatch,
+    const Reply change = line.ask({.request = {.kind = Kind::kWatch,
                                                .key = bytes_in(term.key),
                                                .revision = next(term.number)},
                                    .flags = host::kWaits},
@@ -65,11 +60,9 @@ bool is_lost(Term& term) {
   return term.is_lost;
 }
 
-dist_agent_error_t put_while_leading(Term& term, Lock& lock, Bytes key, Bytes value,
-                                     Nanos deadline) {
+dist_agent_error_t put_while_leading(Term& term, Bytes key, Bytes value, Nanos deadline) {
   if (!is_lost(term)) {
-    const Reply reply = term.agent->line().ask(lock,
-                                               {.request = {.kind = Kind::kPutWhile,
+    const Reply reply = term.agent->line().ask({.request = {.kind = Kind::kPutWhile,
                                                             .key = key,
                                                             .end = bytes_in(term.key),
                                                             .value = value,

@@ -2,8 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "dataplane/client/agent/agent.h"
-#include "dataplane/system/clock.h"
+#include "consensus/agent/agent.h"
 
 namespace ringroad::agent {
 
@@ -41,7 +40,7 @@ class Call final : public Source {
   void begin() {
     agent().calls[number_] = this;
     const auto time_out = [this] { end(DIST_AGENT_TIMEOUT, name_ + " did not reply in time"); };
-    if (deadline_ <= monotonic_now()) return time_out();
+    if (deadline_ <= agent().line().now()) return time_out();
     timer_ = agent().line().at(deadline_, time_out);
     send();
   }
@@ -88,7 +87,7 @@ class Call final : public Source {
     while (!has_ended()) {
       const auto callee = choose();
       if (!callee) return end(DIST_AGENT_NO_RECEIVER, nobody());
-      const Nanos now = monotonic_now();
+      const Nanos now = agent().line().now();
       dist_net_error_t error = DIST_NET_WOULD_BLOCK;
       if (agent().line().courier().room(callee->second, now) == Room::kFree) {
         error = agent().line().send(
@@ -138,12 +137,12 @@ class Call final : public Source {
 
 }  // namespace
 
-dist_agent_error_t begin_call(Agent& agent, Lock& lock, const std::string& name, Bytes data,
-                              Nanos deadline, SourceOut source) {
+dist_agent_error_t begin_call(Agent& agent, const std::string& name, Bytes data, Nanos deadline,
+                              SourceOut source) {
   if (const auto error = agent.line().require(Right::kCall, name)) return error;
   const auto call = std::make_shared<Call>(agent.shared_from_this(), name, data, deadline);
   if (!call->choose()) {
-    if (const auto error = agent.directory().sync(lock, deadline); error != DIST_AGENT_OK) {
+    if (const auto error = agent.directory().sync(deadline); error != DIST_AGENT_OK) {
       return error;
     }
     if (!call->choose()) return fail(DIST_AGENT_NO_RECEIVER, call->nobody());

@@ -6,11 +6,9 @@
 //   ringroad/agents/follows/PATTERN AGENT TYPE
 //
 // Each has the value "NODE TYPE": where the notes go.
-//
-// Under the line's mutex.
 #pragma once
 
-#include "dataplane/client/agent/line.h"
+#include "consensus/agent/line.h"
 
 namespace ringroad::agent {
 
@@ -28,7 +26,7 @@ class Directory {
   Directory(Line& line, OnChange on_change) : line_(line), on_change_(std::move(on_change)) {}
 
   // Waits until the copy has all that was written before this call.
-  dist_agent_error_t sync(Lock& lock, Nanos deadline);
+  dist_agent_error_t sync(Nanos deadline);
   // Calls `visit` with the rest of each key that begins so, and its address.
   template <typename Visit>
   void for_each(std::string_view prefix, Visit visit) const {
@@ -57,7 +55,7 @@ class Directory {
   machine::Next next_;         // 0: the keys have to be listed
   std::uint64_t waiting_ = 0;  // the tag of a watch that waits
   std::uint64_t syncs_wanted_ = 0, syncs_done_ = 0, version_ = 0;
-  std::condition_variable synced_;
+  Signal synced_;
 };
 
 // An agent's own part: its lease, its name and its other keys. It makes them again after it has
@@ -75,12 +73,11 @@ class Presence {
   void enter();
   // Revokes the lease.
   void leave();
-  dist_agent_error_t await_name(Lock& lock, Nanos deadline);
+  dist_agent_error_t await_name(Nanos deadline);
   // A key stays until it is withdrawn as often as it was wanted. `type` is that of its address.
   void want(const std::string& key, std::uint32_t type);
   // Wants it, and waits until it is written. An error withdraws it.
-  dist_agent_error_t announce(Lock& lock, const std::string& key, std::uint32_t type,
-                              Nanos deadline);
+  dist_agent_error_t announce(const std::string& key, std::uint32_t type, Nanos deadline);
   void withdraw(const std::string& key);
 
   const std::string& name() const { return name_; }
@@ -113,7 +110,7 @@ class Presence {
   std::map<std::string, Wanted> wanted_;
   std::set<std::string> written_, writing_, to_write_;
   Reply trouble_;  // the latest
-  std::condition_variable changed_;
+  Signal changed_;
 };
 
 }  // namespace ringroad::agent

@@ -1,5 +1,5 @@
 // An agent (dist_agent.h): its line, its place in the directory, and the sources that give it
-// messages. Everything here is used under the line's mutex.
+// messages. Pure: the host of its line supplies time, randomness and waiting.
 //
 // Files: agent.cc (notes, presence), source.cc, calls.cc, worker.cc (services and inboxes),
 // follower.cc (topics and results), hearing.cc (live events), writing.cc, ordered_log.cc, terms.cc.
@@ -9,9 +9,8 @@
 #include <forward_list>
 #include <memory>
 
-#include "dataplane/client/agent/appender.h"
-#include "dataplane/client/agent/live.h"
-#include "dataplane/client/fork.h"
+#include "consensus/agent/appender.h"
+#include "consensus/agent/live.h"
 
 namespace ringroad::agent {
 
@@ -85,22 +84,21 @@ class Source : public std::enable_shared_from_this<Source> {
   Source& operator=(const Source&) = delete;
 
   Agent& agent() const { return *agent_; }
-  dist_agent_error_t next(Lock& lock, Nanos deadline, std::unique_ptr<Message>& message);
+  dist_agent_error_t next(Nanos deadline, std::unique_ptr<Message>& message);
   bool has_message() const { return !queue_.empty(); }
   std::uint64_t skipped() const { return queue_.empty() ? lost_ : 0; }
   void notify(std::function<void()> on_ready);
   void close();
   // Of a call or a job. `type` is kPart, kReply or kFailure.
-  virtual dist_agent_error_t answer(Lock& lock, const Message& message, Note::Type type,
-                                    Bytes data);
+  virtual dist_agent_error_t answer(const Message& message, Note::Type type, Bytes data);
   virtual dist_agent_error_t extend(const Message& message);
   // Of a listener.
   virtual dist_agent_error_t want(const std::string& pattern, bool is_wanted);
-  virtual void on_release(Lock& /*lock*/, const Message& /*message*/) {}
+  virtual void on_release(const Message& /*message*/) {}
   // Of results: what names their stream.
   virtual std::uint64_t results() const { return 0; }
   // Before jobs are submitted with it.
-  virtual dist_agent_error_t expect_results(Lock& lock, Nanos deadline);
+  virtual dist_agent_error_t expect_results(Nanos deadline);
 
   // What the agent tells all open sources.
   virtual void on_named() {}
@@ -142,7 +140,7 @@ class Source : public std::enable_shared_from_this<Source> {
   void read_pieces();
 
   std::shared_ptr<Agent> agent_;
-  std::condition_variable filled_;
+  Signal filled_;
   std::size_t queued_bytes_ = 0;
   dist_agent_error_t end_ = DIST_AGENT_OK;
   std::string why_;
@@ -186,18 +184,15 @@ struct Term {
   bool is_lost = false;
 };
 
-class Agent final : public std::enable_shared_from_this<Agent>,
-                    private Line::Listener,
-                    private client::Forkable {
+class Agent final : public std::enable_shared_from_this<Agent>, private Line::Listener {
  public:
-  Agent(std::string name, Nanos time_to_live);
+  Agent(std::unique_ptr<Line> line, std::string name, Nanos time_to_live);
 
-  // These two take the mutex themselves. close() follows open(), also one that failed.
-  dist_agent_error_t open(const dist_net_options_t* where, Nanos deadline);
+  // Once the line has begun. See DIST_AGENT_LAZY.
+  dist_agent_error_t open(bool is_lazy, Nanos deadline);
+  // Before the line stops, also after a failed open().
   void close();
 
-  // The agent belongs to the process that forked this one, and so may its mutex.
-  bool is_of_parent() const { return is_of_parent_; }
   Line& line() { return line_; }
   Directory& directory() { return directory_; }
   Presence& presence() { return presence_; }
@@ -230,60 +225,54 @@ class Agent final : public std::enable_shared_from_this<Agent>,
   std::set<std::string, std::less<>> kept_topics;
 
  private:
-  void before_fork() override {}
-  void after_fork(bool is_child) override {
-    if (is_child) is_of_parent_ = true;
-  }
   void on_note(const Address& sender, std::uint32_t type, const Note& note) override;
   void on_outcome(std::uint64_t token, dist_net_outcome_t outcome) override;
   MessagePointer spare_message();
 
-  bool is_of_parent_ = false, is_lazy_ = false;
-  Line line_;
+  bool is_lazy_ = false;
+  const std::unique_ptr<Line> owned_line_;
+  Line& line_ = *owned_line_;
   Directory directory_;
   Presence presence_;
   Appenders appenders_{line_};
   LivePublisher live_{line_, directory_, presence_.name()};
   std::vector<MessagePointer> spare_messages_;
-  client::ForkWatch fork_watch_{*this};
 };
 
 // ---- The verbs of dist_agent.h. Their arguments are checked. ----
 
 // agent.cc
-dist_agent_error_t watch_presence(Agent& agent, Lock& lock, const char* service, Nanos deadline,
+dist_agent_error_t watch_presence(Agent& agent, const char* service, Nanos deadline,
                                   SourceOut source);
 // calls.cc
-dist_agent_error_t begin_call(Agent& agent, Lock& lock, const std::string& name, Bytes data,
-                              Nanos deadline, SourceOut source);
+dist_agent_error_t begin_call(Agent& agent, const std::string& name, Bytes data, Nanos deadline,
+                              SourceOut source);
 // worker.cc. An empty `service` gets no calls, and an empty `queue` no jobs.
-dist_agent_error_t serve(Agent& agent, Lock& lock, const std::string& service,
-                         const std::string& queue, std::uint32_t window, Nanos deadline,
-                         SourceOut source);
+dist_agent_error_t serve(Agent& agent, const std::string& service, const std::string& queue,
+                         std::uint32_t window, Nanos deadline, SourceOut source);
 // follower.cc
 dist_agent_error_t fail_ahead(const std::string& what, std::uint64_t position, std::uint64_t last);
-dist_agent_error_t follow(Agent& agent, Lock& lock, const std::string& pattern,
-                          const dist_agent_follow_t& how, Nanos deadline, SourceOut source);
-dist_agent_error_t await_results(Agent& agent, Lock& lock, Nanos deadline, SourceOut source);
+dist_agent_error_t follow(Agent& agent, const std::string& pattern, const dist_agent_follow_t& how,
+                          Nanos deadline, SourceOut source);
+dist_agent_error_t await_results(Agent& agent, Nanos deadline, SourceOut source);
 dist_agent_error_t await_kept_results(Agent& agent, SourceOut source);
 
 // hearing.cc
-dist_agent_error_t listen(Agent& agent, Lock& lock, SourceOut source);
+dist_agent_error_t listen(Agent& agent, SourceOut source);
 // ordered_log.cc
-dist_agent_error_t follow_ordered_log(Agent& agent, Lock& lock, const dist_agent_follow_t& how,
-                                      Nanos deadline, SourceOut source);
-dist_agent_error_t append_to_ordered_log(Agent& agent, Lock& lock,
-                                         std::span<const dist_agent_bytes_t> events, Nanos deadline,
-                                         dist_agent_written_t& written);
+dist_agent_error_t follow_ordered_log(Agent& agent, const dist_agent_follow_t& how, Nanos deadline,
+                                      SourceOut source);
+dist_agent_error_t append_to_ordered_log(Agent& agent, std::span<const dist_agent_bytes_t> events,
+                                         Nanos deadline, dist_agent_written_t& written);
 
 // writing.cc
 // Its answer's value is the stream's id, or 0.
 RegistryQuestion look_at(const std::string& stream, bool may_be_stale);
 // Appends an entry for each of `data`, like `model` and with ids from its own on.
-dist_agent_error_t append(Agent& agent, Lock& lock, const std::string& stream, Entry model,
+dist_agent_error_t append(Agent& agent, const std::string& stream, Entry model,
                           std::span<const dist_agent_bytes_t> data, Nanos deadline,
                           dist_agent_written_t& written);
-dist_agent_error_t publish(Agent& agent, Lock& lock, const std::string& topic,
+dist_agent_error_t publish(Agent& agent, const std::string& topic,
                            std::span<const dist_agent_bytes_t> events, std::int64_t timeout_ms,
                            dist_agent_written_t& written);
 dist_agent_error_t await_receipts(Agent& agent, Nanos patience, SourceOut source);
@@ -291,17 +280,15 @@ dist_agent_error_t await_receipts(Agent& agent, Nanos patience, SourceOut source
 dist_agent_error_t post(Agent& agent, std::span<const dist_agent_post_t> posts, Source* receipts,
                         std::size_t& taken);
 std::uint32_t audience_of(Agent& agent, std::string_view name);
-// Of the streams in [from, end). `visit` may release the mutex.
-dist_agent_error_t list_streams(Agent& agent, Lock& lock, std::string from, const std::string& end,
+// Of the streams in [from, end). `visit` may let other callers in.
+dist_agent_error_t list_streams(Agent& agent, std::string from, const std::string& end,
                                 Nanos deadline,
                                 const std::function<void(const machine::StreamItem&)>& visit);
 
 // terms.cc
-dist_agent_error_t lead(Agent& agent, Lock& lock, const std::string& name, Nanos deadline,
-                        Term& term);
+dist_agent_error_t lead(Agent& agent, const std::string& name, Nanos deadline, Term& term);
 bool is_lost(Term& term);
-dist_agent_error_t put_while_leading(Term& term, Lock& lock, Bytes key, Bytes value,
-                                     Nanos deadline);
+dist_agent_error_t put_while_leading(Term& term, Bytes key, Bytes value, Nanos deadline);
 void resign(const Term& term);
 
 }  // namespace ringroad::agent

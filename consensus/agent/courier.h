@@ -1,14 +1,14 @@
 // Carries notes between agents. A note that no message holds travels in pieces. Notes that find no
 // room wait here, in a queue for each receiver, so that a halted one delays nobody else.
 //
-// Under the line's mutex. It knows no attachment and no clock.
+// It knows no attachment and no clock.
 #pragma once
 
 #include <deque>
 #include <functional>
 #include <map>
 
-#include "dataplane/client/agent/formats.h"
+#include "consensus/agent/formats.h"
 
 namespace ringroad::agent {
 

@@ -1,8 +1,8 @@
 // Reads a range of a stream in order, with several requests under way. It learns from each reply
-// how many entries a message holds. Under the line's mutex.
+// how many entries a message holds.
 #pragma once
 
-#include "dataplane/client/agent/line.h"
+#include "consensus/agent/line.h"
 
 namespace ringroad::agent {
 

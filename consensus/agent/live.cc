@@ -1,9 +1,7 @@
-#include "dataplane/client/agent/live.h"
+#include "consensus/agent/live.h"
 
 #include <algorithm>
 #include <utility>
-
-#include "dataplane/system/clock.h"
 
 namespace ringroad::agent {
 
@@ -123,7 +121,7 @@ bool LivePublisher::flush_soon(Nanos begun_at) {
   }
   // The clock costs as much as a short event that only joins its run.
   const bool was_quick = std::exchange(call_bytes_, 0) <= kQuickBytes && is_gathering_;
-  call_ended_at_ = was_quick ? begun_at : monotonic_now();
+  call_ended_at_ = was_quick ? begun_at : line_.now();
   return is_attached;
 }
 

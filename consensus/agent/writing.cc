@@ -2,9 +2,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/agent/agent.h"
 #include "dataplane/base/gateway_name.h"
-#include "dataplane/client/agent/agent.h"
-#include "dataplane/system/clock.h"
 
 namespace ringroad::agent {
 
@@ -22,7 +21,7 @@ dist_agent_error_t not_sent() {
   return fail(DIST_AGENT_UNAVAILABLE, "live events were not sent: this node's dataplane is gone");
 }
 
-dist_agent_error_t send_live(Agent& agent, Lock& lock, const std::string& topic,
+dist_agent_error_t send_live(Agent& agent, const std::string& topic,
                              std::span<const dist_agent_bytes_t> events, Nanos begun_at,
                              Nanos deadline, dist_agent_written_t& written,
                              const char* to = nullptr) {
@@ -33,8 +32,8 @@ dist_agent_error_t send_live(Agent& agent, Lock& lock, const std::string& topic,
       if (now > deadline + kEndPatience) {
         return fail(DIST_AGENT_TIMEOUT, "topic " + topic + ": its followers read too slowly");
       }
-      agent.line().give_way(lock);
-      now = monotonic_now();
+      agent.line().give_way();
+      now = agent.line().now();
     }
     ++written.count;
   }
@@ -42,9 +41,9 @@ dist_agent_error_t send_live(Agent& agent, Lock& lock, const std::string& topic,
 }
 
 // A gateway does not read kept topics for its clients' subscriptions. So it gets a live copy.
-void tell_gateways(Agent& agent, Lock& lock, const std::string& topic,
+void tell_gateways(Agent& agent, const std::string& topic,
                    std::span<const dist_agent_bytes_t> events, Nanos deadline) {
-  if (agent.directory().version() == 0 && agent.directory().sync(lock, deadline)) return;
+  if (agent.directory().version() == 0 && agent.directory().sync(deadline)) return;
   const std::vector<Address>& followers = agent.live().followers_of(topic);
   if (followers.empty()) return;
   std::vector<std::string> gateways;
@@ -56,7 +55,7 @@ void tell_gateways(Agent& agent, Lock& lock, const std::string& topic,
   agent.directory().for_each(join(kAgentNames, kGatewayNamePrefix), note);
   for (const std::string& gateway : gateways) {
     dist_agent_written_t sent{};
-    (void)send_live(agent, lock, topic, events, monotonic_now(), deadline, sent, gateway.c_str());
+    (void)send_live(agent, topic, events, agent.line().now(), deadline, sent, gateway.c_str());
   }
 }
 
@@ -100,10 +99,10 @@ RegistryQuestion look_at(const std::string& stream, bool may_be_stale) {
   return question;
 }
 
-dist_agent_error_t append(Agent& agent, Lock& lock, const std::string& stream, Entry model,
+dist_agent_error_t append(Agent& agent, const std::string& stream, Entry model,
                           std::span<const dist_agent_bytes_t> data, Nanos deadline,
                           dist_agent_written_t& written) {
-  std::condition_variable changed;
+  Signal changed;
   dist_agent_error_t error = DIST_AGENT_OK;
   std::string why;
   const auto author = std::make_shared<Author>();
@@ -129,7 +128,7 @@ dist_agent_error_t append(Agent& agent, Lock& lock, const std::string& stream, E
     }
     appender->go_on();
     const std::size_t low = data.empty() ? 0 : kCallAheadBytes / 2;
-    const auto waited = agent.line().wait(lock, changed, deadline + kEndPatience, [&] {
+    const auto waited = agent.line().wait(changed, deadline + kEndPatience, [&] {
       return error != DIST_AGENT_OK || author->unwritten_bytes <= low;
     });
     if (waited != DIST_AGENT_OK) {
@@ -150,7 +149,7 @@ dist_agent_error_t await_receipts(Agent& agent, Nanos patience, SourceOut source
 dist_agent_error_t post(Agent& agent, std::span<const dist_agent_post_t> posts, Source* source,
                         std::size_t& taken) {
   const auto* const receipts = dynamic_cast<Receipts*>(source);
-  const Nanos now = monotonic_now();
+  const Nanos now = agent.line().now();
   Entry head = agent.new_entry();
   std::set<std::shared_ptr<Appender>> appenders;
   dist_agent_error_t error = DIST_AGENT_OK;
@@ -198,22 +197,21 @@ std::uint32_t audience_of(Agent& agent, std::string_view name) {
 }
 
 // A topic is kept unless it is known to be live.
-dist_agent_error_t publish(Agent& agent, Lock& lock, const std::string& topic,
+dist_agent_error_t publish(Agent& agent, const std::string& topic,
                            std::span<const dist_agent_bytes_t> events, std::int64_t timeout_ms,
                            dist_agent_written_t& written) {
-  const Nanos now = monotonic_now(), deadline = deadline_in(timeout_ms, now);
-  if (topic == kOrderedLogTopic)
-    return append_to_ordered_log(agent, lock, events, deadline, written);
+  const Nanos now = agent.line().now(), deadline = deadline_in(timeout_ms, now);
+  if (topic == kOrderedLogTopic) return append_to_ordered_log(agent, events, deadline, written);
   if (const auto error = agent.line().require(Right::kPublish, topic)) return error;
   const auto known = agent.live_topics.find(topic);
   const bool was_live = known != agent.live_topics.end();
   if (was_live && now < known->second) {
-    return send_live(agent, lock, topic, events, now, deadline, written);
+    return send_live(agent, topic, events, now, deadline, written);
   }
   const std::string stream = stream_name(DIST_AGENT_TOPIC, topic);
   if (!agent.kept_topics.contains(topic)) {
     // A write would raise the cluster's level. Later looks need no leader, as live events do not.
-    const Reply look = agent.line().ask(lock, look_at(stream, was_live), deadline);
+    const Reply look = agent.line().ask(look_at(stream, was_live), deadline);
     if (!look.ok() && look.error != DIST_REGISTRY_UNSUPPORTED) {
       return look.fail(stream_words(stream));
     }
@@ -222,27 +220,26 @@ dist_agent_error_t publish(Agent& agent, Lock& lock, const std::string& topic,
   }
   if (agent.kept_topics.contains(topic)) {
     agent.live_topics.erase(topic);
-    const auto error = append(agent, lock, stream, agent.new_entry(), events, deadline, written);
-    if (error == DIST_AGENT_OK) tell_gateways(agent, lock, topic, events, deadline);
+    const auto error = append(agent, stream, agent.new_entry(), events, deadline, written);
+    if (error == DIST_AGENT_OK) tell_gateways(agent, topic, events, deadline);
     if (error == DIST_AGENT_NOT_FOUND) agent.kept_topics.erase(topic);
     if (error != DIST_AGENT_NOT_FOUND || written.count > 0) return error;
   }
   if (!was_live) {
-    if (const auto error = agent.directory().sync(lock, deadline); error != DIST_AGENT_OK) {
+    if (const auto error = agent.directory().sync(deadline); error != DIST_AGENT_OK) {
       return error;
     }
     if (agent.live_topics.size() == kLiveTopicsMax) agent.live_topics.clear();
   }
-  agent.live_topics[topic] = monotonic_now() + kLiveFor;
-  return send_live(agent, lock, topic, events, monotonic_now(), deadline, written);
+  agent.live_topics[topic] = agent.line().now() + kLiveFor;
+  return send_live(agent, topic, events, agent.line().now(), deadline, written);
 }
 
-dist_agent_error_t list_streams(Agent& agent, Lock& lock, std::string from, const std::string& end,
+dist_agent_error_t list_streams(Agent& agent, std::string from, const std::string& end,
                                 Nanos deadline,
                                 const std::function<void(const machine::StreamItem&)>& visit) {
   for (bool has_more = true; has_more;) {
     const Reply reply = agent.line().ask(
-        lock,
         {.request = {.kind = Kind::kListStreams, .key = bytes_in(from), .end = bytes_in(end)}},
         deadline);
     if (!reply.ok()) return reply.fail("the list of streams");

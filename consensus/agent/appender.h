@@ -1,14 +1,12 @@
 // What an agent appends to one stream, in order. Entries gather in requests, and several of these
 // are under way at a time. They form a row: the cluster applies one only behind all before it.
 // After a refusal the appender waits for the others, and begins a new row.
-//
-// Under the line's mutex.
 #pragma once
 
 #include <list>
 #include <memory>
 
-#include "dataplane/client/agent/line.h"
+#include "consensus/agent/line.h"
 
 namespace ringroad::agent {
 

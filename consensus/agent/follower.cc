@@ -3,10 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "dataplane/client/agent/agent.h"
-#include "dataplane/client/agent/reading.h"
-#include "dataplane/system/clock.h"
-#include "dataplane/system/random_seed.h"
+#include "consensus/agent/agent.h"
+#include "consensus/agent/reading.h"
 
 namespace ringroad::agent {
 
@@ -28,17 +26,17 @@ class Follower : public Hearer {
         name_(std::move(name)),
         prefix_(pattern_.substr(0, pattern_.find_first_of("*>"))) {}
 
-  dist_agent_error_t begin(Lock& lock, const dist_agent_follow_t& how, Nanos deadline) {
+  dist_agent_error_t begin(const dist_agent_follow_t& how, Nanos deadline) {
     if (how.kind == DIST_AGENT_TOPIC) {
       const std::string topics = pattern_.substr(2);
       hear(topics, line().bind_pattern(topics));
       const std::string key = pattern_key(topics);
-      const auto error = agent().presence().announce(lock, key, type(), deadline);
+      const auto error = agent().presence().announce(key, type(), deadline);
       if (error != DIST_AGENT_OK) return error;
       key_ = key;
     }
     std::map<std::string, std::uint64_t> found;
-    auto error = list_streams(agent(), lock, prefix_, list_end(), deadline, [&](const auto& item) {
+    auto error = list_streams(agent(), prefix_, list_end(), deadline, [&](const auto& item) {
       if (is_wanted(text_in(item.name))) found.emplace(text_in(item.name), item.last);
     });
     if (error == DIST_AGENT_UNSUPPORTED) error = DIST_AGENT_OK;  // live topics need no streams
@@ -49,7 +47,7 @@ class Follower : public Hearer {
       if (how.at > last + 1) return fail_ahead(stream_words(pattern_), how.at, last);
     }
     for (auto at = found.begin(); error == DIST_AGENT_OK && at != found.end(); ++at) {
-      error = place(lock, at->first, at->second, how, deadline);
+      error = place(at->first, at->second, how, deadline);
     }
     if (error != DIST_AGENT_OK) return error;
     if (prefix_ != pattern_) list_later();
@@ -57,7 +55,7 @@ class Follower : public Hearer {
     return DIST_AGENT_OK;
   }
 
-  void on_release(Lock&, const Message& message) override { count_as_read(message); }
+  void on_release(const Message& message) override { count_as_read(message); }
 
  protected:
   Line& line() { return agent().line(); }
@@ -131,9 +129,9 @@ class Follower : public Hearer {
   }
 
   // Finds where to begin in a stream that exists.
-  dist_agent_error_t place(Lock& lock, const std::string& stream, std::uint64_t last,
+  dist_agent_error_t place(const std::string& stream, std::uint64_t last,
                            const dist_agent_follow_t& how, Nanos deadline) {
-    const Reply look = line().ask(lock, look_at(stream, false), deadline);
+    const Reply look = line().ask(look_at(stream, false), deadline);
     if (!look.ok()) return look.fail(stream_words(stream));
     Cursor& cursor = followed(stream)->cursor;
     cursor.stream = machine::StreamId{look.answer().value};
@@ -141,8 +139,7 @@ class Follower : public Hearer {
     if (how.from == DIST_AGENT_FROM_POSITION) cursor.next = std::max<std::uint64_t>(how.at, 1);
     if (how.from == DIST_AGENT_FROM_TIME) {
       const Nanos since{static_cast<std::int64_t>(std::clamp<std::uint64_t>(how.at, 1, INT64_MAX))};
-      const Reply reply = line().ask(lock,
-                                     {.request = {.kind = Kind::kReadStream,
+      const Reply reply = line().ask({.request = {.kind = Kind::kReadStream,
                                                   .key = bytes_in(stream),
                                                   .position = machine::LogPosition{1},
                                                   .time = since}},
@@ -151,7 +148,7 @@ class Follower : public Hearer {
       cursor.next = reply.reader().next().number;
     }
     if (name_.empty()) return DIST_AGENT_OK;
-    const Reply reply = line().ask(lock, entering(stream, cursor.next), deadline);
+    const Reply reply = line().ask(entering(stream, cursor.next), deadline);
     if (!reply.ok()) return reply.fail(stream_words(stream));
     cursor.next = cursor.saved = reply.answer().value;
     cursor.is_entered = true;
@@ -343,11 +340,11 @@ class Results final : public Follower {
       : Follower(std::move(agent), results_name(number), ""), number_(number) {}
 
   std::uint64_t results() const override { return number_; }
-  dist_agent_error_t expect_results(Lock&, Nanos) override { return DIST_AGENT_OK; }
+  dist_agent_error_t expect_results(Nanos) override { return DIST_AGENT_OK; }
 
-  dist_agent_error_t make(Lock& lock, Nanos deadline) {
+  dist_agent_error_t make(Nanos deadline) {
     Buffer value;
-    const Reply reply = line().ask(lock, declaration(pattern(), kKeep, true, value), deadline);
+    const Reply reply = line().ask(declaration(pattern(), kKeep, true, value), deadline);
     if (!reply.ok()) return reply.fail("a stream for results");
     is_made_ = true;
     look_later();
@@ -389,8 +386,8 @@ class Results final : public Follower {
       tell_dropped(*last);
       push(std::move(last));
     }
-    if (monotonic_now() - declared_at_ < kResultsAge / 8) return;
-    declared_at_ = monotonic_now();
+    if (line().now() - declared_at_ < kResultsAge / 8) return;
+    declared_at_ = line().now();
     Buffer value;
     line().ask(declaration(pattern(), kKeep, true, value), [](const RegistryEnd&) {});
   }
@@ -417,7 +414,7 @@ class Results final : public Follower {
 
   const std::uint64_t number_;
   bool is_made_ = false;
-  Nanos declared_at_ = monotonic_now();
+  Nanos declared_at_ = line().now();
 };
 
 // The agent is a named follower of its stream. Only a submit makes that, since the first stream
@@ -430,10 +427,10 @@ class KeptResults final : public Follower {
   using Follower::read_from_here;
   std::uint64_t results() const override { return kKeptResults; }
 
-  dist_agent_error_t expect_results(Lock& lock, Nanos deadline) override {
+  dist_agent_error_t expect_results(Nanos deadline) override {
     constexpr machine::Keep kKeep{.is_temporary = true, .age_max = kKeptResultsAge};
     Buffer value;
-    const Reply reply = line().ask(lock, declaration(pattern(), kKeep, true, value), deadline);
+    const Reply reply = line().ask(declaration(pattern(), kKeep, true, value), deadline);
     return reply.ok() ? DIST_AGENT_OK : reply.fail(stream_words(pattern()));
   }
 };
@@ -447,29 +444,30 @@ dist_agent_error_t fail_ahead(const std::string& what, std::uint64_t position, s
                                         "it from its beginning, or from now");
 }
 
-dist_agent_error_t follow(Agent& agent, Lock& lock, const std::string& pattern,
-                          const dist_agent_follow_t& how, Nanos deadline, SourceOut source) {
+dist_agent_error_t follow(Agent& agent, const std::string& pattern, const dist_agent_follow_t& how,
+                          Nanos deadline, SourceOut source) {
   if (how.kind == DIST_AGENT_TOPIC && pattern == kOrderedLogTopic) {
-    return follow_ordered_log(agent, lock, how, deadline, source);
+    return follow_ordered_log(agent, how, deadline, source);
   }
   const auto follower =
       std::make_shared<Follower>(agent.shared_from_this(), stream_name(how.kind, pattern),
                                  how.follower == nullptr ? "" : how.follower);
   agent.sources.insert(source = follower);
-  return follower->begin(lock, how, deadline);
+  return follower->begin(how, deadline);
 }
 
-dist_agent_error_t await_results(Agent& agent, Lock& lock, Nanos deadline, SourceOut source) {
-  const auto results = std::make_shared<Results>(agent.shared_from_this(), random_seed() | 1);
+dist_agent_error_t await_results(Agent& agent, Nanos deadline, SourceOut source) {
+  const auto results =
+      std::make_shared<Results>(agent.shared_from_this(), agent.line().random() | 1);
   agent.sources.insert(source = results);
-  return results->make(lock, deadline);
+  return results->make(deadline);
 }
 
 dist_agent_error_t await_kept_results(Agent& agent, SourceOut source) {
   const auto results = std::make_shared<KeptResults>(agent.shared_from_this());
   agent.sources.insert(source = results);
   // No earlier run has submitted more than a job in each microsecond.
-  const auto now_us = static_cast<std::uint64_t>(wall_clock_now().count / 1'000);
+  const auto now_us = static_cast<std::uint64_t>(agent.line().wall_clock().count / 1'000);
   agent.last_job = std::max(agent.last_job, now_us);
   results->read_from_here();
   return DIST_AGENT_OK;

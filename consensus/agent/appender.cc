@@ -1,10 +1,7 @@
-#include "dataplane/client/agent/appender.h"
+#include "consensus/agent/appender.h"
 
 #include <algorithm>
 #include <utility>
-
-#include "dataplane/system/clock.h"
-#include "dataplane/system/random_seed.h"
 
 namespace ringroad::agent {
 
@@ -51,7 +48,7 @@ std::shared_ptr<Appender> Appenders::of(const std::string& stream) {
 
 // Each piece is an entry with no more of a head than its time.
 void Appenders::stage(Bytes bytes, Nanos deadline, OnStaged on_staged) {
-  const std::string name = std::string(machine::kStagedPrefix) + std::to_string(random_seed());
+  const std::string name = std::string(machine::kStagedPrefix) + std::to_string(line_.random());
   const auto appender = of(name);
   const auto author = std::make_shared<Author>();
   author->on_written = [name, &self = *author,
@@ -140,7 +137,7 @@ void Appender::go_on() {
 
 void Appender::send(At batch) {
   if (under_way_++ == 0) {
-    row_ = random_seed() | 1;
+    row_ = all_.line_.random() | 1;
     row_entries_ = 0;
   }
   batch->state = State::kSent;
@@ -161,7 +158,7 @@ void Appender::send(At batch) {
         batch->state = State::kEnded;
         appender->on_ended();
       },
-      batch->deadline - monotonic_now());
+      batch->deadline - all_.line_.now());
   row_entries_ += batch->tokens.size();
 }
 
@@ -193,7 +190,7 @@ void Appender::declare() {
         }
         appender->go_on();
       },
-      batches_.front().deadline - monotonic_now());
+      batches_.front().deadline - all_.line_.now());
 }
 
 Appender::At Appender::end(At batch, std::uint64_t first, dist_agent_error_t error,
@@ -266,7 +263,7 @@ bool Appender::is_again(Batch& batch) {
   // The last try needs time for its answer, which names who holds the stream up.
   const bool waits = answer.status == Status::kNoRoom &&
                      answer.value == static_cast<std::uint64_t>(machine::WhenFull::kWait) &&
-                     monotonic_now() + pause_ + kFullPauseMax < batch.deadline;
+                     all_.line_.now() + pause_ + kFullPauseMax < batch.deadline;
   if (waits && !std::exchange(is_resting_, true)) {
     all_.line_.later(pause_, [appender = shared_from_this()] {
       appender->is_resting_ = false;
@@ -278,7 +275,7 @@ bool Appender::is_again(Batch& batch) {
 }
 
 void Appender::drop_overdue() {
-  const Nanos now = monotonic_now();
+  const Nanos now = all_.line_.now();
   const std::string why =
       stream_words(stream_) + ": not kept, since earlier entries took all the time";
   for (At at = batches_.begin(); at != batches_.end();) {

@@ -1,28 +1,25 @@
-// An agent's line to its node: the attachment, the registry's client, and the one thread that
-// drives both. All else of an agent runs under this object's mutex: in the program's threads, which
-// may wait, or in callbacks, which never wait.
+// An agent's connection to its node: requests to the registry, notes to other agents, and timers.
 //
-// A thread of the program that waits drives the line itself for a while, and the line's thread
-// dozes meanwhile. So a quick reply costs no system call and no change of threads.
+// A subclass is the host. It supplies time, randomness, the transport and a way to wait: the
+// library with a thread (dataplane/client/agent/threaded_line.h), the simulator by running its
+// world.
+//
+// Invariant: one caller at a time is inside an agent. Others enter only while that one waits in
+// await() or give_way(). Callbacks never wait.
 #pragma once
 
-#include <condition_variable>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <set>
 #include <string>
-#include <thread>
 
+#include "consensus/agent/courier.h"
+#include "consensus/agent/signal.h"
 #include "consensus/client/registry_client.h"
 #include "dataplane/base/rights.h"
-#include "dataplane/client/agent/courier.h"
-#include "dataplane/host/spin.h"
-#include "dataplane/system/file_descriptor.h"
 
 namespace ringroad::agent {
 
-using Lock = std::unique_lock<std::mutex>;
 using machine::Kind;
 
 // Records the error for this thread, and returns it.
@@ -30,7 +27,7 @@ dist_agent_error_t fail(dist_agent_error_t error, std::string text);
 const std::string& last_error();
 
 // Of a timeout in dist_agent.h.
-Nanos deadline_in(std::int64_t timeout_ms, Nanos now = monotonic_now());
+Nanos deadline_in(std::int64_t timeout_ms, Nanos now);
 
 // How a question ended, with a copy of its bytes.
 struct Reply {
@@ -66,18 +63,18 @@ class Line {
   static constexpr Nanos kRetryPause = milliseconds(100);
 
   Line() = default;
-  ~Line() { dist_net_close(context_); }
+  virtual ~Line() = default;
   Line(const Line&) = delete;
   Line& operator=(const Line&) = delete;
 
-  // Attaches, and starts the thread. Without the mutex, as is stop().
-  dist_agent_error_t start(const dist_net_options_t* where, Listener& listener);
-  // Waits until `deadline` for the questions under way but those for news. Then no callback is
-  // called any more, and the attachment is closed.
-  void finish_questions(Lock& lock, Nanos deadline);
-  void stop();
+  virtual Nanos now() const = 0;
+  virtual Nanos wall_clock() const = 0;  // since 1970
+  virtual std::uint64_t random() = 0;
 
-  Lock lock() { return Lock(mutex_); }
+  void set_listener(Listener& listener) { listener_ = &listener; }
+  // Waits until `deadline` for the requests in flight, except for those that wait for news.
+  void finish_questions(Nanos deadline);
+
   const Address& address() const { return address_; }
   // Of data that needs no pieces.
   std::size_t inline_bytes_max() const { return inline_bytes_max_; }
@@ -90,7 +87,7 @@ class Line {
   std::uint32_t bind_pattern(std::string_view pattern);
   void unbind_pattern(std::uint32_t type);
   // The program has an event loop, which would wait for a thread that dozes.
-  void never_doze() { may_doze_ = false; }
+  virtual void never_doze() {}
 
   // Returns a tag for forget().
   std::uint64_t ask(const RegistryQuestion& question, OnEnd on_end, Nanos patience = kPatience);
@@ -100,12 +97,10 @@ class Line {
   void later(Nanos pause, std::function<void()> action);
   void cancel(const Timer& timer) { timers_.erase(timer); }
 
-  Reply ask(Lock& lock, const RegistryQuestion& question, Nanos deadline,
-            bool is_interruptible = true);
+  Reply ask(const RegistryQuestion& question, Nanos deadline, bool is_interruptible = true);
   // DIST_AGENT_OK once `is_done()`, which whoever changes it signals; _TIMEOUT; or _INTERRUPTED.
-  dist_agent_error_t wait(Lock& lock, std::condition_variable& changed, Nanos deadline,
-                          const std::function<bool()>& is_done);
-  dist_agent_error_t pause(Lock& lock, Nanos time);
+  dist_agent_error_t wait(Signal& changed, Nanos deadline, const std::function<bool()>& is_done);
+  dist_agent_error_t pause(Nanos time);
   void interrupt();
   bool is_interrupted() const { return is_interrupted_; }
 
@@ -113,9 +108,42 @@ class Line {
   // As Courier::send(). With a token, the listener gets the outcome.
   dist_net_error_t send(const Address& to, Bytes note, std::uint64_t token = 0);
   // Waits for room until `deadline`.
-  dist_net_error_t send(Lock& lock, const Address& to, Bytes note, Nanos deadline);
+  dist_net_error_t send(const Address& to, Bytes note, Nanos deadline);
   // Lets others run for a moment, while a receiver catches up.
-  void give_way(Lock& lock);
+  virtual void give_way() = 0;
+
+ protected:
+  // ---- What the host supplies. ----
+
+  // Drives the line until `is_over()`. False: the deadline has come.
+  virtual bool await(Signal& changed, Nanos deadline, const std::function<bool()>& is_over) = 0;
+  // Each await() checks its condition again.
+  virtual void wake_all() = 0;
+  // The line has work at that time.
+  virtual void wake_before(Nanos time) = 0;
+  // `client_` has a new request.
+  virtual void on_request(Nanos now) = 0;
+  virtual dist_net_error_t transmit(const Address& to, Bytes note, std::uint64_t token) = 0;
+  // Binds or unbinds a type that several programs of the node share. False: refused.
+  virtual bool bind_shared(std::uint32_t type, bool is_bound) = 0;
+
+  // ---- What the host calls. A pass is run_timers(), the on_ methods, and end_pass(). ----
+
+  void begin(const Address& address, std::size_t message_bytes_max);
+  void run_timers(Nanos now);
+  void on_message(raft_node_id_t node, std::uint32_t type, Bytes payload);
+  void on_outcome(std::uint64_t token, dist_net_outcome_t outcome) {
+    listener_->on_outcome(token, outcome);
+  }
+  void on_end(const RegistryEnd& end);
+  // Returns when the next pass is due.
+  Nanos end_pass(Nanos now);
+  void ask_for_rights();
+  // They keep sources alive, and those the agent.
+  void drop_callbacks();
+
+  RegistryClient client_{{.insists = true}};
+  bool is_attached_ = true, is_stopped_ = false;
 
  private:
   struct Asked {
@@ -123,40 +151,17 @@ class Line {
     bool waits = false;
   };
 
-  void run();
-  Nanos pass();
-  Nanos exchange();
-  void on_message(const dist_net_message_t& message);
-  void on_end(const RegistryEnd& end);
-  void ask_for_rights();
-  dist_net_error_t transmit(const Address& to, Bytes note, std::uint64_t token);
-  bool await(Lock& lock, std::condition_variable& changed, Nanos deadline,
-             const std::function<bool()>& is_over);
-  void sleep_until(Lock& lock, Nanos deadline);
-  void wake_before(Nanos time);
-
-  std::mutex mutex_;
-  dist_net_context_t* context_ = nullptr;
   Listener* listener_ = nullptr;
   Address address_;
   std::size_t inline_bytes_max_ = 0;
   std::optional<Courier> courier_;
   std::map<std::uint32_t, std::uint32_t> bound_;  // types of patterns, with their followers
   Rights rights_;
-  bool may_share_types_ = false;
-  RegistryClient client_{{.insists = true}};
+  bool may_share_types_ = false, is_interrupted_ = false;
   std::map<std::uint64_t, Asked> asked_;
   std::uint64_t last_tag_ = 0;
   std::map<Timer, std::function<void()>> timers_;
-  std::multiset<std::condition_variable*> waiting_;
-  std::condition_variable answered_;
-  FileDescriptor bell_;
-  bool is_attached_ = true, is_interrupted_ = false, is_stopped_ = false;
-  bool is_in_pass_ = false, is_driven_ = false, is_dozing_ = false, may_doze_ = true;
-  Nanos attach_at_, driven_at_;
-  host::Spin spin_ = host::spin_on(1);  // of the thread that drives; it yields to its siblings
-  Nanos asleep_until_;                  // 0: the line's thread is awake, or its bell has rung
-  std::thread thread_;
+  Signal answered_;
 };
 
 }  // namespace ringroad::agent

@@ -2,9 +2,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "dataplane/client/agent/agent.h"
-#include "dataplane/client/agent/reading.h"
-#include "dataplane/system/clock.h"
+#include "consensus/agent/agent.h"
+#include "consensus/agent/reading.h"
 
 namespace ringroad::agent {
 
@@ -152,14 +151,14 @@ void Source::notify(std::function<void()> on_ready) {
 }
 
 // A call that nobody waits for any more is left out.
-dist_agent_error_t Source::next(Lock& lock, Nanos deadline, MessagePointer& message) {
+dist_agent_error_t Source::next(Nanos deadline, MessagePointer& message) {
   on_demand();
   if (queue_.empty()) agent_->live().end_gathering();
   do {
     if (queue_.empty() || agent_->line().is_interrupted()) {
       ++waiters_;
-      const auto error = agent_->line().wait(lock, filled_, deadline,
-                                             [this] { return !queue_.empty() || has_ended(); });
+      const auto error =
+          agent_->line().wait(filled_, deadline, [this] { return !queue_.empty() || has_ended(); });
       --waiters_;
       if (error == DIST_AGENT_TIMEOUT) return fail(error, "no message came in time");
       if (error != DIST_AGENT_OK) return error;
@@ -173,7 +172,7 @@ dist_agent_error_t Source::next(Lock& lock, Nanos deadline, MessagePointer& mess
       finish_entries();
     }
     on_taken();
-  } while (message->deadline != kNever && message->deadline <= monotonic_now());
+  } while (message->deadline != kNever && message->deadline <= agent_->line().now());
   if (message->kind == DIST_AGENT_JOB) on_start(*message);
   message->source = shared_from_this();
   return DIST_AGENT_OK;
@@ -202,7 +201,7 @@ void Source::close() {
   agent_->sources.erase(shared_from_this());
 }
 
-dist_agent_error_t Source::answer(Lock&, const Message&, Note::Type, Bytes) {
+dist_agent_error_t Source::answer(const Message&, Note::Type, Bytes) {
   return fail(DIST_AGENT_INVALID_ARGUMENT, "only a call or a job takes an answer");
 }
 
@@ -210,7 +209,7 @@ dist_agent_error_t Source::extend(const Message&) {
   return fail(DIST_AGENT_INVALID_ARGUMENT, "only a job without an answer can be extended");
 }
 
-dist_agent_error_t Source::expect_results(Lock&, Nanos) {
+dist_agent_error_t Source::expect_results(Nanos) {
   return fail(DIST_AGENT_INVALID_ARGUMENT, "`results` is not from dist_agent_results()");
 }
 

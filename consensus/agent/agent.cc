@@ -1,9 +1,6 @@
-#include "dataplane/client/agent/agent.h"
+#include "consensus/agent/agent.h"
 
 #include <utility>
-
-#include "dataplane/system/clock.h"
-#include "dataplane/system/random_seed.h"
 
 namespace ringroad::agent {
 
@@ -49,9 +46,9 @@ class PresenceSource final : public Source {
 
 }  // namespace
 
-dist_agent_error_t watch_presence(Agent& agent, Lock& lock, const char* service, Nanos deadline,
+dist_agent_error_t watch_presence(Agent& agent, const char* service, Nanos deadline,
                                   SourceOut source) {
-  if (const auto error = agent.directory().sync(lock, deadline); error != DIST_AGENT_OK) {
+  if (const auto error = agent.directory().sync(deadline); error != DIST_AGENT_OK) {
     return error;
   }
   const auto made =
@@ -63,43 +60,36 @@ dist_agent_error_t watch_presence(Agent& agent, Lock& lock, const char* service,
 
 // ---- the agent ----
 
-Agent::Agent(std::string name, Nanos time_to_live)
-    : last_call(random_seed() >> 24),
+Agent::Agent(std::unique_ptr<Line> line, std::string name, Nanos time_to_live)
+    : last_call(line->random() >> 24),
+      owned_line_(std::move(line)),
       directory_(line_,
                  [this](std::string_view key, const Address& address, bool came) {
                    const bool is_whole_address =
                        key.starts_with(kAgentNames) || address.type >= kPatternTypeFirst;
-                   if (!came && is_whole_address) line_.courier().on_gone(address, monotonic_now());
+                   if (!came && is_whole_address) line_.courier().on_gone(address, line_.now());
                    for (const auto& source : sources) source->on_directory(key, address, came);
                  }),
       presence_(line_, std::move(name), time_to_live, [this] {
         for (const auto& source : sources) source->on_named();
-      }) {}
+      }) {
+  line_.set_listener(*this);
+}
 
-dist_agent_error_t Agent::open(const dist_net_options_t* where, Nanos deadline) {
-  if (const auto error = line_.start(where, *this); error != DIST_AGENT_OK) return error;
-  Lock lock = line_.lock();
-  if (where == nullptr || (where->flags & DIST_AGENT_LAZY) == 0)
-    return presence_.await_name(lock, deadline);
-  const Reply reply =
-      line_.ask(lock, {.request = {.kind = Kind::kListSessions, .limit = 1}}, deadline);
+dist_agent_error_t Agent::open(bool is_lazy, Nanos deadline) {
+  if (!is_lazy) return presence_.await_name(deadline);
+  const Reply reply = line_.ask({.request = {.kind = Kind::kListSessions, .limit = 1}}, deadline);
   is_lazy_ = reply.ok();
   return reply.ok() ? DIST_AGENT_OK : reply.fail("agent " + name());
 }
 
 void Agent::close() {
-  Lock lock = line_.lock();
   live_.end_gathering();
   while (!sources.empty()) std::shared_ptr(*sources.begin())->close();
-  if (presence_.is_named() || is_lazy_)
-    line_.finish_questions(lock, monotonic_now() + kClosePatience);
+  if (presence_.is_named() || is_lazy_) line_.finish_questions(line_.now() + kClosePatience);
   const bool has_lease = presence_.lease() != machine::kNoLease;
   presence_.leave();
-  if (has_lease) line_.finish_questions(lock, monotonic_now() + kLeaveTime);
-  lock.unlock();
-  line_.stop();
-  lock.lock();
-  appenders_.clear();
+  if (has_lease) line_.finish_questions(line_.now() + kLeaveTime);
 }
 
 Buffer Agent::encode_note(Note note) const {
@@ -109,7 +99,7 @@ Buffer Agent::encode_note(Note note) const {
 }
 
 Entry Agent::new_entry(std::uint64_t id) const {
-  return {.time_ns = static_cast<std::uint64_t>(wall_clock_now().count),
+  return {.time_ns = static_cast<std::uint64_t>(line_.wall_clock().count),
           .id = id,
           .sender = bytes_in(name())};
 }
@@ -164,7 +154,7 @@ void Agent::on_note(const Address& sender, std::uint32_t type, const Note& note)
     if (call != calls.end()) call->second->on_note(sender, note);
   } else if (const auto service = services.find(text_in(note.name)); service != services.end()) {
     service->second->on_note(sender, note);
-  } else if (line_.courier().room(sender, monotonic_now()) == Room::kFree) {
+  } else if (line_.courier().room(sender, line_.now()) == Room::kFree) {
     (void)line_.send(
         sender,
         encode_note({.type = Note::Type::kNotServed, .number = note.number, .name = note.name}));

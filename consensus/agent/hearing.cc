@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "dataplane/client/agent/agent.h"
+#include "consensus/agent/agent.h"
 
 namespace ringroad::agent {
 
@@ -121,9 +121,9 @@ void Hearer::unpack(const std::shared_ptr<LiveNote>& note) {
   });
 }
 
-dist_agent_error_t listen(Agent& agent, Lock& lock, SourceOut source) {
+dist_agent_error_t listen(Agent& agent, SourceOut source) {
   // Without a quorum the copy of the directory comes later.
-  if (agent.directory().sync(lock, deadline_in(5000)) == DIST_AGENT_INTERRUPTED) {
+  if (agent.directory().sync(agent.line().now() + seconds(5)) == DIST_AGENT_INTERRUPTED) {
     return DIST_AGENT_INTERRUPTED;
   }
   const auto listener = std::make_shared<Listener>(agent.shared_from_this());

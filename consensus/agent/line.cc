@@ -1,0 +1,244 @@
+#include "consensus/agent/line.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "consensus/client/registry_words.h"
+
+namespace ringroad::agent {
+
+namespace {
+
+constexpr std::size_t kDataOverheadBytes = 2048;
+constexpr Nanos kSendPause = milliseconds(1);
+
+constexpr std::string_view kDenial =
+    "this user has no right to that; mend: a rule in /rights of the node's configuration";
+
+thread_local std::string agent_error;
+
+}  // namespace
+
+dist_agent_error_t fail(dist_agent_error_t error, std::string text) {
+  agent_error = std::move(text);
+  return error;
+}
+
+const std::string& last_error() { return agent_error; }
+
+Nanos deadline_in(std::int64_t timeout_ms, Nanos now) {
+  constexpr std::int64_t kLongestMs = machine::kKeptTimeMax.count / 1'000'000;
+  return now + milliseconds(timeout_ms < 0 ? kLongestMs : std::min(timeout_ms, kLongestMs));
+}
+
+dist_agent_error_t Reply::fail(const std::string& what) const {
+  const auto as = [&](dist_agent_error_t code, std::string_view why) {
+    return agent::fail(code, what + ": " + std::string(why));
+  };
+  if (is_interrupted) return as(DIST_AGENT_INTERRUPTED, "interrupted; a write may still be done");
+  const std::string_view reason = text_in(reader().rest());
+  switch (error) {
+    case DIST_REGISTRY_NOT_FOUND:
+      return as(DIST_AGENT_NOT_FOUND, "there is none");
+    case DIST_REGISTRY_NO_ROOM:
+      return as(DIST_AGENT_FULL, reason.empty() ? text_of(error) : reason);
+    case DIST_REGISTRY_UNSUPPORTED:
+      return as(DIST_AGENT_UNSUPPORTED,
+                reason.empty() ? "this node runs an earlier release; mend: upgrade it" : reason);
+    case DIST_REGISTRY_DENIED:
+      return as(DIST_AGENT_DENIED, kDenial);
+    case DIST_REGISTRY_COMPARE_FAILED:
+      return as(DIST_AGENT_NOT_LAST, "its last position is " + std::to_string(answer().value));
+    case DIST_REGISTRY_COMPACTED:
+      return as(DIST_AGENT_TIMEOUT, "not kept, since a large entry waits ten minutes at most");
+    case DIST_REGISTRY_TOO_LARGE:
+      return as(DIST_AGENT_TOO_LARGE, text_of(error));
+    case DIST_REGISTRY_BAD_REQUEST:
+    case DIST_REGISTRY_INVALID_ARGUMENT:
+      return as(DIST_AGENT_INVALID_ARGUMENT, text_of(error));
+    case DIST_REGISTRY_TIMED_OUT:
+    case DIST_REGISTRY_SESSION_UNKNOWN:
+      return as(DIST_AGENT_TIMEOUT, text_of(error));
+    default:
+      return as(DIST_AGENT_UNAVAILABLE, text_of(error));
+  }
+}
+
+// ---- start and end ----
+
+void Line::begin(const Address& address, std::size_t message_bytes_max) {
+  address_ = address;
+  inline_bytes_max_ = std::clamp(message_bytes_max, kDataOverheadBytes, machine::kValueBytesMax) -
+                      kDataOverheadBytes;
+  courier_.emplace([this](auto&&... all) { return transmit(all...); }, address_.type,
+                   value_bytes_max());
+  ask_for_rights();
+}
+
+void Line::finish_questions(Nanos deadline) {
+  await(answered_, deadline, [this] {
+    return !is_attached_ ||
+           (!courier_->is_busy(now()) &&
+            std::ranges::all_of(asked_, [](const auto& one) { return one.second.waits; }));
+  });
+}
+
+void Line::drop_callbacks() {
+  asked_.clear();
+  timers_.clear();
+}
+
+// ---- rights and patterns ----
+
+// A node of an earlier release refuses the question. It has no rights, and no live bindings.
+void Line::ask_for_rights() {
+  ask({.verb = host::RegistryVerb::kRights}, [this](const RegistryEnd& end) {
+    std::string_view text = text_in(end.body);
+    may_share_types_ = text == "all\n";
+    rights_ = {};
+    if (end.error != DIST_REGISTRY_OK || may_share_types_) return;
+    Rights::Rule& rule = rights_.rules.emplace_back();
+    for (std::size_t size = 0; (size = text.find('\n')) != text.npos;
+         text.remove_prefix(size + 1)) {
+      const std::string_view row = text.substr(0, size);
+      (row.starts_with("call ") ? rule.call : rule.publish)
+          .emplace_back(row.substr(row.find(' ') + 1));
+    }
+  });
+}
+
+dist_agent_error_t Line::require(Right right, std::string_view name) const {
+  if (rights_.rules.empty() || rights_.allows(1, right, name)) return DIST_AGENT_OK;
+  return fail(DIST_AGENT_DENIED, std::string(kRightNames[static_cast<std::size_t>(right)]) + " " +
+                                     std::string(name) + ": " + std::string(kDenial));
+}
+
+std::uint32_t Line::bind_pattern(std::string_view pattern) {
+  const auto hash = static_cast<std::uint32_t>(std::hash<std::string_view>{}(pattern));
+  const std::uint32_t type = kPatternTypeFirst + (hash >> 8);
+  if (!bound_.contains(type) && (!may_share_types_ || !bind_shared(type, true))) {
+    return address_.type;
+  }
+  ++bound_[type];
+  return type;
+}
+
+void Line::unbind_pattern(std::uint32_t type) {
+  const auto found = bound_.find(type);
+  if (found == bound_.end() || --found->second > 0) return;
+  bound_.erase(found);
+  (void)bind_shared(type, false);
+}
+
+// ---- passes ----
+
+void Line::run_timers(Nanos now) {
+  while (!timers_.empty() && timers_.begin()->first.first <= now) {
+    timers_.extract(timers_.begin()).mapped()();
+  }
+}
+
+Nanos Line::end_pass(Nanos now) {
+  std::vector<std::uint64_t> unsent;
+  const Nanos send_at = courier_->poll(now, unsent);
+  for (const std::uint64_t token : unsent) listener_->on_outcome(token, DIST_NET_NOT_SENT);
+  answered_.notify_all();
+  return std::min({client_.next_deadline(), timers_.empty() ? kNever : timers_.begin()->first.first,
+                   unsent.empty() ? send_at : now});
+}
+
+void Line::on_message(raft_node_id_t node, std::uint32_t type, Bytes payload) {
+  auto note = decode_note(payload);
+  if (!note) return;
+  const Address from{node, note->reply_type};
+  std::optional<Buffer> whole;
+  if (note->type == Note::Type::kPiece) {
+    whole = courier_->on_piece({from, type}, *note);
+    note = whole ? decode_note(*whole) : std::nullopt;
+  }
+  if (note && note->type != Note::Type::kPiece) listener_->on_note(from, type, *note);
+}
+
+void Line::on_end(const RegistryEnd& end) {
+  if (auto asked = asked_.extract(end.tag)) asked.mapped().on_end(end);
+}
+
+// ---- questions ----
+
+std::uint64_t Line::ask(const RegistryQuestion& question, OnEnd on_end, Nanos patience) {
+  if (is_stopped_) return 0;
+  asked_[++last_tag_] = {std::move(on_end), (question.flags & host::kWaits) != 0};
+  const Nanos now = this->now();
+  client_.ask(question, last_tag_, now + std::max(patience, Nanos{}));
+  on_request(now);
+  return last_tag_;
+}
+
+void Line::forget(std::uint64_t tag) {
+  if (asked_.erase(tag) == 1) client_.forget(tag, 1);
+}
+
+Line::Timer Line::at(Nanos time, std::function<void()> action) {
+  if (is_stopped_) return {};
+  wake_before(time);
+  return timers_.emplace(Timer{time, ++last_tag_}, std::move(action)).first->first;
+}
+
+void Line::later(Nanos pause, std::function<void()> action) {
+  at(now() + pause, std::move(action));
+}
+
+Reply Line::ask(const RegistryQuestion& question, Nanos deadline, bool is_interruptible) {
+  Reply reply;
+  reply.is_interrupted = true;
+  if (is_interruptible && is_interrupted_) return reply;
+  Signal ended;
+  const auto on_end = [&](const RegistryEnd& end) {
+    reply = Reply::of(end);
+    ended.notify_one();
+  };
+  const std::uint64_t tag = ask(question, on_end, deadline - now());
+  await(ended, deadline_in(-1, now()), [&] {
+    return !reply.is_interrupted || is_stopped_ || (is_interruptible && is_interrupted_);
+  });
+  forget(tag);
+  return reply;
+}
+
+dist_agent_error_t Line::wait(Signal& changed, Nanos deadline,
+                              const std::function<bool()>& is_done) {
+  const bool is_in_time = await(changed, deadline, [&] { return is_interrupted_ || is_done(); });
+  if (is_interrupted_) return fail(DIST_AGENT_INTERRUPTED, "the agent was interrupted");
+  return is_in_time ? DIST_AGENT_OK : DIST_AGENT_TIMEOUT;
+}
+
+dist_agent_error_t Line::pause(Nanos time) {
+  Signal never;
+  const dist_agent_error_t error = wait(never, now() + time, [] { return false; });
+  return error == DIST_AGENT_TIMEOUT ? DIST_AGENT_OK : error;
+}
+
+void Line::interrupt() {
+  is_interrupted_ = true;
+  wake_all();
+}
+
+// ---- notes ----
+
+dist_net_error_t Line::send(const Address& to, Bytes note, std::uint64_t token) {
+  if (!is_attached_) return DIST_NET_DISCONNECTED;
+  const Nanos now = this->now();
+  const dist_net_error_t error = courier_->send(to, note, token, now);
+  if (courier_->is_busy(now)) wake_before(now + kSendPause);
+  return error;
+}
+
+dist_net_error_t Line::send(const Address& to, Bytes note, Nanos deadline) {
+  for (Nanos now = this->now(); courier_->room(to, now) != Room::kFree; now = this->now()) {
+    if (now >= deadline || is_stopped_) return DIST_NET_WOULD_BLOCK;
+    give_way();
+  }
+  return send(to, note);
+}
+
+}  // namespace ringroad::agent
