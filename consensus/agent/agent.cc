@@ -62,6 +62,7 @@ dist_agent_error_t watch_presence(Agent& agent, const char* service, Nanos deadl
 
 Agent::Agent(std::unique_ptr<Line> line, std::string name, Nanos time_to_live)
     : last_call(line->random() >> 24),
+      last_job(kJobIdsFirst + line->random() % kJobIdsDrawn),
       owned_line_(std::move(line)),
       directory_(line_,
                  [this](std::string_view key, const Address& address, bool came) {
@@ -90,6 +91,11 @@ void Agent::close() {
   const bool has_lease = presence_.lease() != machine::kNoLease;
   presence_.leave();
   if (has_lease) line_.finish_questions(line_.now() + kLeaveTime);
+}
+
+void Agent::clear() {
+  appenders_.clear();
+  closing_inboxes.clear();
 }
 
 Buffer Agent::encode_note(Note note) const {
@@ -126,7 +132,8 @@ MessagePointer Agent::make_event(std::shared_ptr<const LiveNote> note, const Liv
       .size = event.data.size(),
       .name = note->topics.front().c_str(),
       .sender = note->sender.c_str(),
-      .headers = {event.headers.data(), event.headers.size()}};
+      .headers = {event.headers.data(), event.headers.size()},
+      .last_error = ""};
   message->note = std::move(note);
   return message;
 }

@@ -2,7 +2,8 @@
 // messages. Pure: the host of its line supplies time, randomness and waiting.
 //
 // Files: agent.cc (notes, presence), source.cc, calls.cc, worker.cc (services and inboxes),
-// follower.cc (topics and results), hearing.cc (live events), writing.cc, ordered_log.cc, terms.cc.
+// job_control.cc, follower.cc (topics and results), hearing.cc (live events), writing.cc,
+// ordered_log.cc, terms.cc.
 #pragma once
 
 #include <deque>
@@ -30,6 +31,22 @@ struct LiveNote {
   std::size_t weight() const { return sizeof(LiveNote) + sender.size() + events.size(); }
 };
 
+// Who holds a job, as the cluster knows it.
+struct Hold {
+  machine::StreamId stream;
+  machine::LeaseId lease;
+  std::uint32_t ticket = 0;  // of a claim; of a take below level 4, the attempt
+
+  bool is_claim() const { return ticket > machine::kAttemptsMax + 1; }
+};
+
+// How a handler gives up a job.
+struct Failure {
+  machine::Verdict verdict = machine::Verdict::kRetry;  // or kDead, or kPassed
+  Nanos delay = machine::kBackoff;
+  std::string_view why = {};
+};
+
 struct MessageState {
   std::shared_ptr<Source> source;  // once the program has it
   machine::StreamId stream;
@@ -39,7 +56,12 @@ struct MessageState {
   std::uint64_t call = 0, results = 0;
   Nanos deadline = kNever;
   mutable std::uint32_t parts = 0;  // of the reply, so far
-  machine::LeaseId lease;           // that a job was taken with
+  Hold hold;
+  bool is_reserved = false;        // it uses no attempt yet, so the program must not get it
+  std::uint64_t start_report = 0;  // it starts when the cluster has confirmed this report
+  bool is_revoked = false;
+  mutable bool knows_revoked = false;  // the program was told
+  std::string error_text;
   bool is_last_attempt = false, is_spent = false;
   Nanos taken_at, extended_at, started_at;
   std::optional<std::size_t> running_slot;  // in its worker, from the start to the answer
@@ -63,6 +85,7 @@ struct Message : dist_agent_message_t, MessageState {
   // Points the public fields into `bytes`.
   void show(std::size_t all_headers_bytes);
   void clear_body();
+  void set_last_error(std::string_view text) { last_error = error_text.assign(text).c_str(); }
   // Takes the entry's numbers and body.
   void fill(const Entry& entry, const std::string& of_stream, machine::StreamId of_id,
             std::uint64_t at);
@@ -84,13 +107,16 @@ class Source : public std::enable_shared_from_this<Source> {
   Source& operator=(const Source&) = delete;
 
   Agent& agent() const { return *agent_; }
-  dist_agent_error_t next(Nanos deadline, std::unique_ptr<Message>& message);
+  // `wanted`: how many the caller would take now.
+  dist_agent_error_t next(Nanos deadline, std::unique_ptr<Message>& message,
+                          std::size_t wanted = 1);
   bool has_message() const { return !queue_.empty(); }
   std::uint64_t skipped() const { return queue_.empty() ? lost_ : 0; }
   void notify(std::function<void()> on_ready);
   void close();
   // Of a call or a job. `type` is kPart, kReply or kFailure.
   virtual dist_agent_error_t answer(const Message& message, Note::Type type, Bytes data);
+  virtual dist_agent_error_t give_up(const Message& job, const Failure& failure);
   virtual dist_agent_error_t extend(const Message& message);
   // Of a listener.
   virtual dist_agent_error_t want(const std::string& pattern, bool is_wanted);
@@ -109,12 +135,15 @@ class Source : public std::enable_shared_from_this<Source> {
 
  protected:
   virtual void on_taken() {}
-  // The program asks for a message.
-  virtual void on_demand() {}
+  // The program asks for so many messages, with those of its threads that wait.
+  virtual void on_demand(std::size_t /*wanted*/) {}
   // The program gets this job now.
   virtual void on_start(Message& /*job*/) {}
-  // Removes the ready messages of that kind.
-  std::vector<MessagePointer> withdraw(dist_agent_kind_t kind);
+  // A message is whole and admitted. Each one ends in enqueue() or discard().
+  virtual void on_whole(MessagePointer message) { enqueue(std::move(message)); }
+  void enqueue(MessagePointer message);
+  // It may lead to on_whole().
+  void discard(const Message& message);
   virtual void on_close() {}
   // An entry is about to be ready. False: the program does not get it.
   virtual bool admits(Message& /*entry*/, bool is_whole) { return is_whole; }
@@ -192,6 +221,8 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   dist_agent_error_t open(bool is_lazy, Nanos deadline);
   // Before the line stops, also after a failed open().
   void close();
+  // After the line has stopped. Drops what would keep the agent alive.
+  void clear();
 
   Line& line() { return line_; }
   Directory& directory() { return directory_; }
@@ -215,8 +246,9 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   std::map<std::uint64_t, Source*> calls;
   // Closed sources of the inbox that still give letters back. The next one waits, to keep the
   // order.
-  std::set<const Source*> closing_inboxes;
+  std::set<std::shared_ptr<Source>> closing_inboxes;
   std::uint64_t last_call = 0, last_job = 0;
+  std::uint32_t claims = 0;
 
   std::set<std::pair<std::uint32_t, Hearer*>> hearers;  // by their type
 
@@ -227,6 +259,7 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
  private:
   void on_note(const Address& sender, std::uint32_t type, const Note& note) override;
   void on_outcome(std::uint64_t token, dist_net_outcome_t outcome) override;
+  void on_rights() override { presence_.on_rights(); }
   MessagePointer spare_message();
 
   bool is_lazy_ = false;
@@ -250,6 +283,16 @@ dist_agent_error_t begin_call(Agent& agent, const std::string& name, Bytes data,
 // worker.cc. An empty `service` gets no calls, and an empty `queue` no jobs.
 dist_agent_error_t serve(Agent& agent, const std::string& service, const std::string& queue,
                          std::uint32_t window, Nanos deadline, SourceOut source);
+bool is_revoked(Agent& agent, const Message& message);
+// job_control.cc
+dist_agent_error_t inspect_job(Agent& agent, const std::string& queue, std::uint64_t id,
+                               Nanos deadline,
+                               const std::function<void(const dist_agent_job_t&)>& visit);
+dist_agent_error_t cancel_job(Agent& agent, const std::string& queue, std::uint64_t id,
+                              Nanos deadline);
+dist_agent_error_t resubmit_dead_letters(Agent& agent, dist_agent_stream_t kind,
+                                         const std::string& name, Nanos step_timeout,
+                                         std::uint64_t& count);
 // follower.cc
 dist_agent_error_t fail_ahead(const std::string& what, std::uint64_t position, std::uint64_t last);
 dist_agent_error_t follow(Agent& agent, const std::string& pattern, const dist_agent_follow_t& how,
@@ -268,10 +311,22 @@ dist_agent_error_t append_to_ordered_log(Agent& agent, std::span<const dist_agen
 // writing.cc
 // Its answer's value is the stream's id, or 0.
 RegistryQuestion look_at(const std::string& stream, bool may_be_stale);
+// `written` does not count duplicates.
+dist_agent_error_t append_each(Agent& agent, const std::string& stream, std::size_t count,
+                               const std::function<Draft(std::size_t)>& draft_of, Nanos deadline,
+                               dist_agent_written_t& written);
 // Appends an entry for each of `data`, like `model` and with ids from its own on.
-dist_agent_error_t append(Agent& agent, const std::string& stream, Entry model,
+dist_agent_error_t append(Agent& agent, const std::string& stream, const Entry& model,
                           std::span<const dist_agent_bytes_t> data, Nanos deadline,
+                          dist_agent_written_t& written, const WriteOptions& options = {});
+// `results` may be null.
+dist_agent_error_t submit(Agent& agent, const std::string& queue,
+                          std::span<const dist_agent_bytes_t> jobs, Source* results,
+                          const WriteOptions& options, Nanos deadline,
                           dist_agent_written_t& written);
+dist_agent_error_t publish_once(Agent& agent, const std::string& topic,
+                                const dist_agent_bytes_t& event, const WriteOptions& options,
+                                Nanos deadline, dist_agent_written_t& written);
 dist_agent_error_t publish(Agent& agent, const std::string& topic,
                            std::span<const dist_agent_bytes_t> events, std::int64_t timeout_ms,
                            dist_agent_written_t& written);

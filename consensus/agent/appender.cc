@@ -18,6 +18,16 @@ bool is_of(const std::string& stream, dist_agent_stream_t kind) {
   return stream.starts_with(stream_name(kind, ""));
 }
 
+void append_post(const Entry& head, Bytes headers, Bytes data, const WriteOptions& options,
+                 Buffer& row) {
+  Buffer payload = encode(head);
+  append_bytes(headers, payload);
+  append_bytes(data, payload);
+  const Nanos window = options.key.empty() ? Nanos{} : options.key_window;
+  machine::append_item(machine::PostItem{payload, bytes_in(options.key), window, options.delay},
+                       row);
+}
+
 }  // namespace
 
 machine::Keep default_keep(const std::string& stream) {
@@ -82,15 +92,20 @@ Appender::Appender(Appenders& all, std::string stream)
 
 void Appender::add(const std::shared_ptr<Author>& author, const Draft& draft) {
   const std::size_t body_bytes = draft.headers.size() + draft.data.size();
-  const std::size_t bytes = kEntryHeadBytesMax + body_bytes;
+  const WriteOptions& options = draft.options;
+  const Kind kind = options.key.empty() && options.delay == Nanos{} ? Kind::kPublish : Kind::kPost;
+  const std::size_t bytes =
+      kEntryHeadBytesMax + machine::kPostHeadBytes + options.key.size() + body_bytes;
   const bool is_large = !all_.fits(body_bytes);
   const Batch* const last = batches_.empty() ? nullptr : &batches_.back();
   const bool joins = last != nullptr && last->state == State::kWaiting && last->author == author &&
-                     last->position == 0 && last->large.empty() && last->staged.empty() &&
-                     draft.position == 0 && !is_large && last->tokens.size() < machine::kScanMax &&
+                     last->kind == kind && last->position == 0 && last->large.empty() &&
+                     last->staged.empty() && draft.position == 0 && !is_large &&
+                     last->tokens.size() < machine::kScanMax &&
                      last->entries.size() + bytes <= all_.line_.value_bytes_max();
   if (!joins) {
-    batches_.push_back({.author = author, .deadline = draft.deadline, .position = draft.position});
+    batches_.push_back(
+        {.author = author, .deadline = draft.deadline, .position = draft.position, .kind = kind});
     // Batches that wait together have about one size.
     if (last != nullptr && last->state == State::kWaiting) {
       batches_.back().entries.reserve(last->entries.size());
@@ -101,11 +116,14 @@ void Appender::add(const std::shared_ptr<Author>& author, const Draft& draft) {
   head.headers_bytes = static_cast<std::uint16_t>(draft.headers.size());
   if (is_large) {
     head.pieces_bytes = static_cast<std::uint32_t>(body_bytes);
-    append_entry(head, {}, {}, batch.entries);
     append_bytes(draft.headers, batch.large);
     append_bytes(draft.data, batch.large);
+  }
+  const Bytes headers = is_large ? Bytes() : draft.headers, data = is_large ? Bytes() : draft.data;
+  if (kind == Kind::kPost) {
+    append_post(head, headers, data, options, batch.entries);
   } else {
-    append_entry(head, draft.headers, draft.data, batch.entries);
+    append_entry(head, headers, data, batch.entries);
   }
   batch.tokens.push_back(draft.token);
   batch.counted_bytes += bytes;
@@ -145,7 +163,7 @@ void Appender::send(At batch) {
   const bool goes_on =
       is_of(stream_, DIST_AGENT_DEAD_LETTERS) || stream_.starts_with(machine::kStagedPrefix);
   all_.line_.ask(
-      {.request = {.kind = Kind::kPublish,
+      {.request = {.kind = batch->kind,
                    .key = bytes_in(stream_),
                    .end = bytes_in(batch->staged),
                    .value = batch->entries,
@@ -197,12 +215,14 @@ Appender::At Appender::end(At batch, std::uint64_t first, dist_agent_error_t err
                            std::string_view why) {
   const Batch ended = std::move(*batch);
   const At next = batches_.erase(batch);
-  if (error != DIST_AGENT_OK && !ended.staged.empty()) {
+  const bool is_duplicate = error == DIST_AGENT_OK && ended.reply.answer().count == 0;
+  if ((error != DIST_AGENT_OK || is_duplicate) && !ended.staged.empty()) {
     all_.line_.ask({.request = {.kind = Kind::kRemoveStream, .key = bytes_in(ended.staged)}},
                    [](const RegistryEnd&) {});
   }
   ended.author->unwritten_bytes -= ended.counted_bytes;
-  if (!ended.author->has_given_up) ended.author->on_written({ended.tokens, first, error, why});
+  if (!ended.author->has_given_up)
+    ended.author->on_written({ended.tokens, first, error, why, is_duplicate});
   return next;
 }
 
@@ -222,7 +242,7 @@ void Appender::on_ended() {
   if (!is_broken_) return go_on();
   if (std::ranges::count(batches_, State::kSent, &Batch::state) > 0) return;
   for (At at = batches_.begin(); at != batches_.end() && at->state == State::kEnded;) {
-    if (is_done(*at)) {
+    if (is_done(*at) || (at->reply.ok() && at->tokens.size() == 1)) {
       at = end(at, at->reply.answer().value, DIST_AGENT_OK, {});
     } else if (is_again(*at)) {
       (at++)->state = State::kWaiting;
@@ -239,21 +259,27 @@ void Appender::on_ended() {
   go_on();
 }
 
+// The count 0 says that the first entry is a duplicate.
+void Appender::remove_written(Batch& batch, const machine::Answer& answer) {
+  std::ptrdiff_t count = 0, bytes = 0;
+  machine::for_each_post(batch.kind, batch.entries, [&](const machine::PostItem& entry) {
+    bytes = entry.payload.data() + entry.payload.size() - batch.entries.data();
+    return ++count < answer.count;
+  });
+  if (!batch.author->has_given_up) {
+    batch.author->on_written({.tokens = std::span(batch.tokens).first(count),
+                              .first = answer.value,
+                              .is_duplicate = answer.count == 0});
+  }
+  batch.tokens.erase(batch.tokens.begin(), batch.tokens.begin() + count);
+  batch.entries.erase(batch.entries.begin(), batch.entries.begin() + bytes);
+}
+
 // Of a batch that is not kept whole. It loses the entries that are.
 bool Appender::is_again(Batch& batch) {
   const machine::Answer answer = batch.reply.answer();
   if (batch.reply.ok()) {
-    std::size_t count = 0, bytes = 0;
-    machine::for_each_item<machine::EntryItem>(batch.entries, [&](const auto& entry) {
-      if (count == answer.count) return false;
-      bytes += sizeof(std::uint32_t) + entry.payload.size();
-      return ++count > 0;
-    });
-    if (!batch.author->has_given_up) {
-      batch.author->on_written({std::span(batch.tokens).first(count), answer.value});
-    }
-    batch.tokens.erase(batch.tokens.begin(), batch.tokens.begin() + std::ptrdiff_t(count));
-    batch.entries.erase(batch.entries.begin(), batch.entries.begin() + std::ptrdiff_t(bytes));
+    remove_written(batch, answer);
     return true;
   }
   if (answer.status == Status::kStale) return true;

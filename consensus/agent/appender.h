@@ -16,6 +16,7 @@ struct Written {
   std::uint64_t first = 0;
   dist_agent_error_t error = DIST_AGENT_OK;
   std::string_view why = {};
+  bool is_duplicate = false;  // by its key; `first` is the earlier job's id, or event's position
 };
 
 // Who is told of entries.
@@ -25,12 +26,19 @@ struct Author {
   bool has_given_up = false;  // is told no more, and what waits is not sent
 };
 
+struct WriteOptions {
+  std::string_view key = {};  // for idempotency
+  Nanos key_window = seconds(600);
+  Nanos delay = {};
+};
+
 struct Draft {
   Entry head;  // without its data
   Bytes headers = {}, data = {};
   std::uint64_t token = 0;
   std::uint64_t position = 0;  // not 0: only there
   Nanos deadline;
+  WriteOptions options = {};
 };
 
 class Appenders;
@@ -50,6 +58,7 @@ class Appender final : public std::enable_shared_from_this<Appender> {
     std::shared_ptr<Author> author;
     Nanos deadline;
     std::uint64_t position = 0;
+    Kind kind = Kind::kPublish;  // or kPost, which needs level 4
     State state = State::kWaiting;
     Buffer entries = {};
     std::vector<std::uint64_t> tokens = {};
@@ -66,6 +75,7 @@ class Appender final : public std::enable_shared_from_this<Appender> {
   void on_ended();
   bool is_again(Batch& batch);
   At end(At batch, std::uint64_t first, dist_agent_error_t error, std::string_view why);
+  static void remove_written(Batch& batch, const machine::Answer& answer);
   void drop_overdue();
 
   Appenders& all_;

@@ -98,7 +98,8 @@ std::optional<Buffer> Courier::on_piece(const Way& from, const Note& piece) {
   Buffer note;
   if (auto begun = arriving_.extract(from)) {
     arrived_bytes_ -= begun.mapped().note.size();
-    if (begun.mapped().serial == piece.time_left) note = std::move(begun.mapped().note);
+    if (begun.mapped().serial == piece.time_left && begun.mapped().whole_bytes == piece.number)
+      note = std::move(begun.mapped().note);
   }
   if (piece.part != note.size() || piece.number > kNoteBytesMax || piece.data.empty() ||
       note.size() + piece.data.size() > piece.number) {
@@ -111,7 +112,7 @@ std::optional<Buffer> Courier::on_piece(const Way& from, const Note& piece) {
     arrived_bytes_ = 0;
   }
   arrived_bytes_ += note.size();
-  arriving_.emplace(from, Arriving{piece.time_left, std::move(note)});
+  arriving_.emplace(from, Arriving{piece.time_left, piece.number, std::move(note)});
   return std::nullopt;
 }
 

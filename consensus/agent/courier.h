@@ -19,9 +19,6 @@ struct Address {
   auto operator<=>(const Address&) const = default;
 };
 
-// Each agent binds one of 2^24 types from the first on. Likewise the followers of a pattern.
-inline constexpr std::uint32_t kAgentTypeFirst = 0x5300'0000, kPatternTypeFirst = 0x5400'0000;
-
 enum class Room : std::uint8_t {
   kFree,
   kSoon,  // the receiver reads, and the sender is faster
@@ -59,6 +56,7 @@ class Courier {
   };
   struct Arriving {
     Nanos serial;
+    std::uint64_t whole_bytes;
     Buffer note;
   };
   struct Queue {

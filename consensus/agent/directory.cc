@@ -217,12 +217,25 @@ void Presence::lose(machine::LeaseId lease) {
   lease_ = machine::kNoLease;
   is_named_ = false;
   written_.clear();
+  rechecked_.clear();
   for (const auto& [key, wanted] : wanted_) to_write_.insert(key);
   line_.later(Nanos{}, [this] { grant(); });
 }
 
 void Presence::leave() {
   has_left_ = true;
+  revoke();
+}
+
+void Presence::on_rights() {
+  for (const auto& [key, wanted] : wanted_) {
+    if (written_.contains(key)) rechecked_.insert(key);
+    to_write_.insert(key);
+  }
+  write_keys();
+}
+
+void Presence::revoke() {
   if (lease_ == machine::kNoLease) return;
   line_.ask({.request = {.kind = Kind::kRevokeLease, .lease = lease_}}, [](const RegistryEnd&) {});
   lose(lease_);
@@ -267,7 +280,8 @@ void Presence::write_keys() {
 void Presence::write_key(const std::string& key) {
   const auto wanted = wanted_.find(key);
   const bool puts = wanted != wanted_.end();
-  if (puts == written_.contains(key)) return;
+  const bool is_there = written_.contains(key);
+  if (rechecked_.erase(key) == 0 && puts == is_there) return;
   const std::string value = puts ? address_text(wanted->second.type) : "";
   machine::Request request{.kind = Kind::kDelete, .key = bytes_in(key)};
   if (puts) {
@@ -275,9 +289,11 @@ void Presence::write_key(const std::string& key) {
   }
   written_.erase(key);
   writing_.insert(key);
-  const auto on_end = [this, key, puts, lease = lease_](const RegistryEnd& end) {
+  const auto on_end = [this, key, puts, is_there, lease = lease_](const RegistryEnd& end) {
     const bool is_done = end.error == DIST_REGISTRY_OK || end.error == DIST_REGISTRY_NOT_FOUND;
-    if (lease == lease_ && puts == is_done) written_.insert(key);
+    if (lease == lease_ && (is_done ? puts : is_there)) written_.insert(key);
+    // It may not delete the key any more, so that has to go with the lease.
+    if (lease == lease_ && is_there && end.error == DIST_REGISTRY_DENIED) revoke();
     if (const auto still = wanted_.find(key); still != wanted_.end()) {
       still->second.refusal = is_done ? Reply{} : Reply::of(end);
     }

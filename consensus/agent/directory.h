@@ -79,6 +79,8 @@ class Presence {
   // Wants it, and waits until it is written. An error withdraws it.
   dist_agent_error_t announce(const std::string& key, std::uint32_t type, Nanos deadline);
   void withdraw(const std::string& key);
+  // Writes the keys again. Those that are denied now go, and those that are allowed again return.
+  void on_rights();
 
   const std::string& name() const { return name_; }
   bool is_named() const { return is_named_; }
@@ -89,6 +91,7 @@ class Presence {
  private:
   void grant();
   void renew(machine::LeaseId lease);
+  void revoke();
   void lose(machine::LeaseId lease);
   void claim_name(machine::LeaseId lease);
   void write_keys();
@@ -109,7 +112,8 @@ class Presence {
   };
   std::map<std::string, Wanted> wanted_;
   std::set<std::string> written_, writing_, to_write_;
-  Reply trouble_;  // the latest
+  std::set<std::string> rechecked_;  // written under earlier rights
+  Reply trouble_;                    // the latest
   Signal changed_;
 };
 

@@ -109,6 +109,11 @@ class Follower : public Hearer {
   }
   bool admits(Message& entry, bool is_whole) override {
     if (!is_whole) count_as_read(entry);
+    if (pattern_[0] == kStreamLetters[DIST_AGENT_DEAD_LETTERS]) {
+      const DeadLetter letter = decode_dead_letter(entry.results, bytes_of(entry.headers));
+      entry.set_last_error(letter.error);
+      entry.headers.size -= letter.header_bytes;
+    }
     return is_whole;
   }
 
@@ -466,9 +471,6 @@ dist_agent_error_t await_results(Agent& agent, Nanos deadline, SourceOut source)
 dist_agent_error_t await_kept_results(Agent& agent, SourceOut source) {
   const auto results = std::make_shared<KeptResults>(agent.shared_from_this());
   agent.sources.insert(source = results);
-  // No earlier run has submitted more than a job in each microsecond.
-  const auto now_us = static_cast<std::uint64_t>(agent.line().wall_clock().count / 1'000);
-  agent.last_job = std::max(agent.last_job, now_us);
   results->read_from_here();
   return DIST_AGENT_OK;
 }

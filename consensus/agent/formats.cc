@@ -10,6 +10,9 @@ namespace ringroad::agent {
 namespace {
 
 constexpr std::uint8_t kFormatVersion = 1;
+constexpr std::string_view kErrorHeader = "Ringroad-Error: ";
+constexpr std::size_t kErrorLineBytesMin = kErrorHeader.size() + 2, kDeadErrorBytesMax = 4096;
+constexpr std::uint64_t kOfInbox = 1 << 16, kDataLost = 1 << 17;
 
 template <typename C>
 void code_version(C& c) {
@@ -138,6 +141,35 @@ Buffer encode(const Entry& entry) {
 
 std::optional<Note> decode_note(Bytes bytes) { return decode_as<Note>(bytes); }
 std::optional<Entry> decode_entry(Bytes bytes) { return decode_as<Entry>(bytes); }
+
+std::string_view shortened(std::string_view text, std::size_t bytes_max) {
+  if (text.size() <= bytes_max) return text;
+  while (bytes_max > 0 && (static_cast<unsigned char>(text[bytes_max]) & 0xc0) == 0x80) --bytes_max;
+  return text.substr(0, bytes_max);
+}
+
+std::uint64_t encode(const DeadLetter& letter, Buffer& headers) {
+  const std::uint64_t flags =
+      (letter.is_of_inbox ? kOfInbox : 0) | (letter.is_lost ? kDataLost : 0);
+  const std::size_t room = DIST_AGENT_HEADERS_BYTES_MAX - headers.size();
+  if (room < kErrorLineBytesMin) return flags;
+  std::string line(kErrorHeader);
+  line += shortened(letter.error, std::min(room - kErrorLineBytesMin, kDeadErrorBytesMax));
+  std::ranges::replace_if(line, [](char c) { return c == '\r' || c == '\n'; }, ' ');
+  append_bytes(bytes_in(line += "\r\n"), headers);
+  return flags | line.size();
+}
+
+DeadLetter decode_dead_letter(std::uint64_t results, Bytes headers) {
+  DeadLetter letter{.is_of_inbox = (results & kOfInbox) != 0,
+                    .is_lost = (results & kDataLost) != 0};
+  const std::size_t bytes = results % kOfInbox;
+  if (bytes < kErrorLineBytesMin || bytes > headers.size()) return letter;
+  letter.header_bytes = bytes;
+  letter.error =
+      text_in(headers.last(bytes)).substr(kErrorHeader.size(), bytes - kErrorLineBytesMin);
+  return letter;
+}
 
 std::string_view fault_of_name(std::string_view name, bool is_pattern) {
   if (name.empty() || name.size() > kNameBytesMax) return "a name has 1 to 255 bytes";

@@ -7,6 +7,9 @@
 //   entry   time 8 (ns since 1970), id 8, results 8, attempt 2, headers size 2, version 1,
 //           is failure 1, has pieces 1, sender size 1, sender, and then headers and data, or the
 //           size 4 of the pieces that hold them
+//
+// A dead letter's last header is "Ringroad-Error: TEXT\r\n". Its `results` has that line's size 2,
+// and then a bit each for "of an inbox" and "the job's data is lost". Earlier releases write 0.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +18,7 @@
 #include <string_view>
 #include <vector>
 
-#include "consensus/machine/stream_items.h"
+#include "consensus/machine/job_items.h"
 #include "consensus/machine/stream_names.h"
 #include "dataplane/base/agent_names.h"
 #include "dataplane/client/dist_agent.h"
@@ -33,6 +36,10 @@ inline constexpr std::size_t kDataBytesMax = 16 << 20;
 inline constexpr std::size_t kNoteHeadBytes = 28, kEventHeadBytes = 16;
 // With its size in a row, the sender and the size of pieces.
 inline constexpr std::size_t kEntryHeadBytesMax = 4 + 32 + kNameBytesMax + 4;
+
+// Job ids stay below 2^53 for readers of JSON, and above those of earlier releases.
+inline constexpr std::uint64_t kJobIdsFirst = 2'000'000'000'000'000,
+                               kJobIdsDrawn = 6'900'000'000'000'000;
 
 struct Note {
   enum class Type : std::uint8_t { kCall, kPart, kReply, kFailure, kNotServed, kEvents, kPiece };
@@ -72,6 +79,18 @@ struct Entry {
   std::uint32_t pieces_bytes = 0;  // not 0: `body` is empty
   Bytes sender = {}, body = {};    // headers, then data
 };
+
+struct DeadLetter {
+  std::string_view error;
+  bool is_of_inbox = false, is_lost = false;
+  std::size_t header_bytes = 0;  // of the error's line; set by decode_dead_letter()
+};
+// Adds the error to the headers, as far as it fits. Returns the entry's `results`.
+std::uint64_t encode(const DeadLetter& letter, Buffer& headers);
+// The error points into the headers.
+DeadLetter decode_dead_letter(std::uint64_t results, Bytes headers);
+// At most so many bytes, without half a character of UTF-8.
+std::string_view shortened(std::string_view text, std::size_t bytes_max);
 
 inline Bytes bytes_of(const dist_agent_bytes_t& data) {
   return {static_cast<const std::byte*>(data.data), data.size};

@@ -10,12 +10,27 @@ namespace ringroad::agent {
 namespace {
 
 constexpr std::size_t kDataOverheadBytes = 2048;
+constexpr Nanos kRightsInterval = seconds(1);
 constexpr Nanos kSendPause = milliseconds(1);
 
 constexpr std::string_view kDenial =
     "this user has no right to that; mend: a rule in /rights of the node's configuration";
 
 thread_local std::string agent_error;
+
+// As one rule.
+Rights rights_in(std::string_view text) {
+  Rights::Rule rule;
+  for (std::size_t size = 0; (size = text.find('\n')) != text.npos; text.remove_prefix(size + 1)) {
+    const std::string_view row = text.substr(0, size);
+    (row.starts_with("call ")      ? rule.call
+     : row.starts_with("publish ") ? rule.publish
+     : row.starts_with("serve ")   ? rule.serve
+                                   : rule.follow)
+        .emplace_back(row.substr(row.find(' ') + 1));
+  }
+  return {{rule}};
+}
 
 }  // namespace
 
@@ -92,19 +107,19 @@ void Line::drop_callbacks() {
 
 // A node of an earlier release refuses the question. It has no rights, and no live bindings.
 void Line::ask_for_rights() {
-  ask({.verb = host::RegistryVerb::kRights}, [this](const RegistryEnd& end) {
-    std::string_view text = text_in(end.body);
-    may_share_types_ = text == "all\n";
-    rights_ = {};
-    if (end.error != DIST_REGISTRY_OK || may_share_types_) return;
-    Rights::Rule& rule = rights_.rules.emplace_back();
-    for (std::size_t size = 0; (size = text.find('\n')) != text.npos;
-         text.remove_prefix(size + 1)) {
-      const std::string_view row = text.substr(0, size);
-      (row.starts_with("call ") ? rule.call : rule.publish)
-          .emplace_back(row.substr(row.find(' ') + 1));
-    }
-  });
+  cancel(rights_timer_);
+  ask({.verb = host::RegistryVerb::kRights, .body = bytes_in("all")},
+      [this](const RegistryEnd& end) {
+        cancel(rights_timer_);
+        if (end.error != DIST_REGISTRY_BAD_REQUEST) {
+          rights_timer_ = at(now() + kRightsInterval, [this] { ask_for_rights(); });
+        }
+        if (end.error != DIST_REGISTRY_OK) return;
+        may_share_types_ = text_in(end.body) == "all\n";
+        const Rights before =
+            std::exchange(rights_, may_share_types_ ? Rights{} : rights_in(text_in(end.body)));
+        if (before != rights_) listener_->on_rights();
+      });
 }
 
 dist_agent_error_t Line::require(Right right, std::string_view name) const {

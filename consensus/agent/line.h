@@ -54,6 +54,8 @@ class Line {
     virtual void on_note(const Address& from, std::uint32_t type, const Note& note) = 0;
     // Of a note that was sent with a token.
     virtual void on_outcome(std::uint64_t token, dist_net_outcome_t outcome) = 0;
+    // The user's rights have changed.
+    virtual void on_rights() = 0;
 
    protected:
     ~Listener() = default;
@@ -80,8 +82,9 @@ class Line {
   std::size_t inline_bytes_max() const { return inline_bytes_max_; }
   // Of the value of one request.
   std::size_t value_bytes_max() const { return inline_bytes_max_ + 1024; }
-  // For calls and live events. The node itself checks all other rights.
+  // For calls and live events. The node checks them too, but tells no reason.
   dist_agent_error_t require(Right right, std::string_view name) const;
+  bool is_restricted() const { return !rights_.rules.empty(); }
 
   // A type that all followers of the pattern on this node share; else the agent's own.
   std::uint32_t bind_pattern(std::string_view pattern);
@@ -157,6 +160,7 @@ class Line {
   std::optional<Courier> courier_;
   std::map<std::uint32_t, std::uint32_t> bound_;  // types of patterns, with their followers
   Rights rights_;
+  Timer rights_timer_;
   bool may_share_types_ = false, is_interrupted_ = false;
   std::map<std::uint64_t, Asked> asked_;
   std::uint64_t last_tag_ = 0;

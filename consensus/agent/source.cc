@@ -20,6 +20,7 @@ void Message::begin(dist_agent_kind_t of_kind, std::string_view of_name, std::st
                     Bytes body) {
   static_cast<dist_agent_message_t&>(*this) = {};
   kind = of_kind;
+  last_error = "";
   sender_at = of_name.size() + 1;
   body_at = sender_at + from.size() + 1;
   // One that is used again mostly has that size already.
@@ -86,6 +87,10 @@ void Source::make_ready(MessagePointer message, bool is_whole) {
     if (message->kind != DIST_AGENT_JOB) message->missed += std::exchange(lost_, 0);
   }
   large_ready_ += message->pieces_bytes == 0 ? 0 : 1;
+  on_whole(std::move(message));
+}
+
+void Source::enqueue(MessagePointer message) {
   queue_.push_back(std::move(message));
   filled_.notify_one();
   if (queue_.size() == 1 && on_ready_) on_ready_();
@@ -147,12 +152,13 @@ void Source::notify(std::function<void()> on_ready) {
   on_ready_ = std::move(on_ready);
   if (!on_ready_) return;
   agent().line().never_doze();
+  on_demand(machine::kTakenMax);  // an event loop takes all that comes
   if (!queue_.empty() || has_ended()) on_ready_();
 }
 
 // A call that nobody waits for any more is left out.
-dist_agent_error_t Source::next(Nanos deadline, MessagePointer& message) {
-  on_demand();
+dist_agent_error_t Source::next(Nanos deadline, MessagePointer& message, std::size_t wanted) {
+  on_demand(waiters_ + std::min<std::size_t>(wanted, machine::kTakenMax));
   if (queue_.empty()) agent_->live().end_gathering();
   do {
     if (queue_.empty() || agent_->line().is_interrupted()) {
@@ -166,11 +172,7 @@ dist_agent_error_t Source::next(Nanos deadline, MessagePointer& message) {
     }
     message = std::move(queue_.front());
     queue_.pop_front();
-    queued_bytes_ -= message->weight;
-    if (message->pieces_bytes != 0) {
-      --large_ready_;
-      finish_entries();
-    }
+    discard(*message);
     on_taken();
   } while (message->deadline != kNever && message->deadline <= agent_->line().now());
   if (message->kind == DIST_AGENT_JOB) on_start(*message);
@@ -178,17 +180,11 @@ dist_agent_error_t Source::next(Nanos deadline, MessagePointer& message) {
   return DIST_AGENT_OK;
 }
 
-std::vector<MessagePointer> Source::withdraw(dist_agent_kind_t kind) {
-  std::vector<MessagePointer> removed;
-  for (MessagePointer& message : queue_) {
-    if (message->kind != kind) continue;
-    queued_bytes_ -= message->weight;
-    large_ready_ -= message->pieces_bytes == 0 ? 0 : 1;
-    removed.push_back(std::move(message));
-  }
-  std::erase(queue_, nullptr);
+void Source::discard(const Message& message) {
+  queued_bytes_ -= message.weight;
+  if (message.pieces_bytes == 0) return;
+  --large_ready_;
   finish_entries();
-  return removed;
 }
 
 void Source::close() {
@@ -203,6 +199,10 @@ void Source::close() {
 
 dist_agent_error_t Source::answer(const Message&, Note::Type, Bytes) {
   return fail(DIST_AGENT_INVALID_ARGUMENT, "only a call or a job takes an answer");
+}
+
+dist_agent_error_t Source::give_up(const Message& job, const Failure&) {
+  return answer(job, Note::Type::kFailure, {});
 }
 
 dist_agent_error_t Source::extend(const Message&) {

@@ -1,13 +1,7 @@
-// A service or an inbox: it takes calls as they come, and jobs as far as its window has room.
-//
-//   await jobs ──> take ──> read their entries ──> the program ──> settle
-//                                                      └─> after the last attempt: dead letters
+#include "consensus/agent/worker.h"
+
 #include <algorithm>
 #include <utility>
-
-#include "consensus/agent/agent.h"
-#include "consensus/agent/job_timeout.h"
-#include "consensus/agent/reading.h"
 
 namespace ringroad::agent {
 
@@ -18,412 +12,12 @@ using machine::Verdict;
 constexpr std::size_t kWaitingCallsBytesMax = 64 << 20;
 // For room to reply, if the call has as much time left.
 constexpr Nanos kReplyPatience = seconds(5);
-// A node of an earlier release knows no queues.
-constexpr Nanos kUnsupportedPause = seconds(1);
-// Jobs that are done sooner cost no question for their queue's timeout.
-constexpr Nanos kFirstCheck = milliseconds(20);
 
-class Worker final : public Source {
- public:
-  Worker(std::shared_ptr<Agent> agent, std::string service, std::string queue, std::uint32_t window)
-      : Source(std::move(agent)),
-        service_(std::move(service)),
-        stream_(std::move(queue)),
-        window_(window) {}
+bool is_job(const MessagePointer& message) { return message->kind == DIST_AGENT_JOB; }
 
-  dist_agent_error_t begin(Nanos deadline) {
-    if (!service_.empty()) agent().services[service_] = this;
-    if (!service_.empty() && !stream_.empty()) {
-      const std::string key = join(kAgentServices, service_, " ", agent().name());
-      if (const auto error = agent().presence().announce(key, line().address().type, deadline);
-          error != DIST_AGENT_OK) {
-        return error;
-      }
-      key_ = key;
-    }
-    go_on();
-    return DIST_AGENT_OK;
-  }
-
-  void on_named() override { go_on(); }
-
-  void on_note(const Address& from, const Note& note) override {
-    auto call = agent().make_message(DIST_AGENT_CALL, service_, text_in(note.sender), note.data);
-    call->caller = from;
-    call->call = note.number;
-    call->deadline = line().now() + note.time_left;
-    if (queued_bytes() > kWaitingCallsBytesMax) return decline(*call);
-    push(std::move(call));
-  }
-
-  dist_agent_error_t answer(const Message& message, Note::Type type, Bytes data) override {
-    if (message.is_answered) return fail(DIST_AGENT_INVALID_ARGUMENT, "it is answered already");
-    if (message.kind == DIST_AGENT_CALL) return reply(message, type, data);
-    if (type == Note::Type::kPart) {
-      return fail(DIST_AGENT_INVALID_ARGUMENT, "the result of a job has no parts");
-    }
-    conclude(message, type == Note::Type::kReply, data);
-    return DIST_AGENT_OK;
-  }
-
-  dist_agent_error_t extend(const Message& job) override {
-    if (job.kind != DIST_AGENT_JOB || job.is_answered) return Source::extend(job);
-    settle(settlement_of(job, Verdict::kWorking));
-    return DIST_AGENT_OK;
-  }
-
-  void on_release(const Message& message) override {
-    if (message.is_answered) return;
-    (void)answer(message, Note::Type::kFailure, bytes_in("the agent gave no answer"));
-  }
-
- private:
-  Line& line() { return agent().line(); }
-
-  void on_close() override {
-    agent().services.erase(service_);
-    if (!key_.empty()) agent().presence().withdraw(key_);
-    line().forget(awaiting_);
-    for (const auto& message : queue_) decline(*message);
-    for (const auto& message : unfinished_) decline(*message);
-    note_closing();
-  }
-
-  bool admits(Message& job, bool is_whole) override {
-    if (is_whole && !job.is_spent) return true;
-    std::string why = "the worker of its last attempt died or was late";
-    if (!is_whole) {  // the dead letter has the reason instead of the data
-      why = join("entry ", std::to_string(job.position), " of ", stream_words(stream_)) +
-            (job.is_lost ? " is lost" : " is lost: its pieces are gone");
-      job.clear_body();
-      job.append(bytes_in(why));
-      job.is_last_attempt |= job.is_lost;
-      if (job.is_lost) job.time_ns = agent().new_entry(0).time_ns;
-    }
-    conclude(job, false, bytes_in(why));
-    return false;
-  }
-
-  void conclude(const Message& job, bool is_done, Bytes result) {
-    job.is_answered = true;
-    forget(job);
-    if (is_done) {
-      acknowledge(job, result, false)();
-    } else if (job.is_last_attempt) {
-      bury(job, result);
-    } else {
-      settle(settlement_of(job, Verdict::kFailed));
-    }
-    go_on();
-  }
-
-  void forget(const Message& job) {
-    --open_;
-    if (job.position == suspect_) suspect_ = 0;
-    if (!job.running_slot) return;
-    const std::size_t slot = *job.running_slot;
-    running_[slot] = running_.back();
-    running_[slot]->running_slot = slot;
-    running_.pop_back();
-  }
-
-  // After each change of `is_taking_` and `rows_`.
-  void note_closing() {
-    if (!is_closed() || !service_.empty()) return;
-    if (is_taking_ || !rows_.empty()) {
-      agent().closing_inboxes.insert(this);
-    } else if (agent().closing_inboxes.erase(this) == 1) {
-      for (const auto& source : agent().sources) source->on_named();
-    }
-  }
-
-  // The program has not seen it, so another agent may have it.
-  void decline(const Message& message) {
-    if (message.kind == DIST_AGENT_JOB) return settle(settlement_of(message, Verdict::kUntried));
-    if (line().courier().room(message.caller, line().now()) != Room::kFree) return;
-    (void)line().send(message.caller, agent().encode_note({.type = Note::Type::kNotServed,
-                                                           .number = message.call,
-                                                           .name = bytes_in(service_)}));
-  }
-
-  dist_agent_error_t reply(const Message& call, Note::Type type, Bytes data) {
-    call.is_answered = type != Note::Type::kPart;
-    const Buffer note = agent().encode_note({.type = type,
-                                             .number = call.call,
-                                             .part = call.parts++,
-                                             .name = bytes_in(service_),
-                                             .data = data});
-    const Nanos deadline = std::min(call.deadline, line().now() + kReplyPatience);
-    const dist_net_error_t error = line().send(call.caller, note, deadline);
-    if (error == DIST_NET_SUCCESS) return DIST_AGENT_OK;
-    return fail(DIST_AGENT_NO_RECEIVER,
-                join("the reply does not reach ", call.sender, ": ", dist_net_strerror(error)));
-  }
-
-  // ---- timeouts ----
-
-  void on_demand() override {
-    if (std::exchange(is_stalled_, false)) go_on();
-  }
-
-  void on_start(Message& job) override {
-    last_start_ = job.started_at = line().now();
-    job.running_slot = running_.size();
-    running_.push_back(&job);
-    if (timeout_.extends_at_start(last_start_ - job.extended_at)) renew(job, last_start_);
-  }
-
-  void renew(Message& job, Nanos now) {
-    job.extended_at = now;
-    settle(settlement_of(job, Verdict::kWorking));
-  }
-
-  // Goes on after close(), while handlers run.
-  void check_after(Nanos pause) {
-    line().later(pause, [worker = self<Worker>()] {
-      worker->is_checking_ = worker->is_closed() ? !worker->running_.empty() : worker->open_ > 0;
-      if (worker->is_checking_) worker->ask_for_timeout();
-    });
-  }
-
-  void ask_for_timeout() {
-    const std::string behind = machine::successor(bytes_in(stream_));
-    line().ask(
-        {.request = {.kind = Kind::kListStreams, .key = bytes_in(stream_), .end = bytes_in(behind)},
-         .consistency = DIST_REGISTRY_STALE},
-        [worker = self<Worker>()](const RegistryEnd& end) {
-          machine::StreamItem queue;
-          if (end.error == DIST_REGISTRY_OK && end.reader().take(queue)) {
-            worker->timeout_ = JobTimeout(queue.keep.patience);
-            worker->check_jobs(worker->line().now());
-          }
-          worker->check_after(worker->timeout_.check_interval());
-        });
-  }
-
-  void check_jobs(Nanos now) {
-    for (Message* const job : running_) {
-      if (timeout_.extends_running(now - job->extended_at, now - job->started_at)) renew(*job, now);
-    }
-    const auto is_job = [](const auto& message) { return message->kind == DIST_AGENT_JOB; };
-    const auto first = std::ranges::find_if(queue_, is_job);
-    // Jobs whose pieces cannot be read here are not extended, so another worker gets them.
-    if (first == queue_.end()) return;
-    // An inbox has no other worker.
-    if (timeout_.returns_waiting(now - std::max(last_start_, (*first)->taken_at)) &&
-        !is_awaited() && !service_.empty()) {
-      is_stalled_ = true;
-      for (const auto& job : withdraw(DIST_AGENT_JOB)) {
-        decline(*job);
-        forget(*job);
-      }
-    }
-    for (const auto* const waiting : {&queue_, &unfinished_}) {
-      for (const auto& job : *waiting) {
-        if (is_job(job) && timeout_.extends_waiting(now - job->extended_at)) renew(*job, now);
-      }
-    }
-  }
-
-  // ---- taking jobs ----
-
-  void go_on() {
-    if (stream_.empty() || is_closed() || is_asking_ || open_ >= window_ || suspect_ != 0 ||
-        is_stalled_ || !agent().presence().is_named() ||
-        (service_.empty() && !agent().closing_inboxes.empty())) {
-      return;
-    }
-    is_asking_ = true;
-    if (may_have_jobs_) return take();
-    awaiting_ = line().ask({.request = {.kind = Kind::kAwaitJobs, .key = bytes_in(stream_)},
-                            .consistency = DIST_REGISTRY_STALE,
-                            .flags = host::kWaits},
-                           [worker = self<Worker>()](const RegistryEnd& end) {
-                             worker->may_have_jobs_ = end.reader().answer().count > 0;
-                             worker->finish_asking(end.error);
-                           });
-  }
-
-  void finish_asking(dist_registry_error_t error) {
-    is_taking_ = false;
-    note_closing();
-    const auto again = [worker = self<Worker>()] {
-      worker->is_asking_ = false;
-      worker->go_on();
-    };
-    if (error == DIST_REGISTRY_OK) return again();
-    line().later(error == DIST_REGISTRY_UNSUPPORTED ? kUnsupportedPause : Line::kRetryPause, again);
-  }
-
-  void take() {
-    is_taking_ = true;
-    const std::uint32_t wanted = window_ - open_;
-    const machine::LeaseId lease = agent().presence().lease();
-    line().ask({.request = {.kind = Kind::kTake,
-                            .key = bytes_in(stream_),
-                            .lease = lease,
-                            .limit = wanted}},
-               [worker = self<Worker>(), wanted, lease](const RegistryEnd& end) {
-                 const auto taken = machine::Taken::of(end.reader().answer());
-                 const bool has_jobs = end.error == DIST_REGISTRY_OK && taken.count > 0;
-                 worker->may_have_jobs_ = has_jobs && taken.count == wanted;
-                 if (!has_jobs) return worker->finish_asking(end.error);
-                 worker->read(taken, lease);
-               });
-  }
-
-  // A job that cannot be read here goes to another worker, after the queue's patience.
-  void read(const machine::Taken& taken, machine::LeaseId lease) {
-    const auto worker = self<Worker>();
-    read_range(
-        line(),
-        {.stream = stream_,
-         .id = {},
-         .first = taken.first,
-         .end = taken.first + taken.count,
-         .step = step_},
-        [worker, taken, lease, now = line().now()](machine::StreamId stream,
-                                                   const machine::LogItem& item) {
-          worker->on_entry(stream, item, taken, lease, now);
-        },
-        [worker](dist_registry_error_t error, std::uint32_t step) {
-          worker->step_ = step;
-          worker->finish_asking(error);
-        });
-  }
-
-  void on_entry(machine::StreamId stream, const machine::LogItem& item, const machine::Taken& taken,
-                machine::LeaseId lease, Nanos taken_at) {
-    const Entry entry = decode_entry(item.payload).value_or(Entry{.body = item.payload});
-    auto job = agent().make_message(DIST_AGENT_JOB, std::string_view(stream_).substr(2),
-                                    text_in(entry.sender));
-    job->fill(entry, stream_, stream, item.position.value);
-    job->lease = lease;
-    job->taken_at = job->extended_at = taken_at;
-    job->attempt = std::min(taken.attempt, taken.attempts_max);
-    job->is_last_attempt = taken.attempt >= taken.attempts_max;
-    job->is_spent = taken.attempt > taken.attempts_max;
-    if (is_closed()) return decline(*job);
-    ++open_;
-    if (!std::exchange(is_checking_, true)) check_after(kFirstCheck);
-    if (taken.is_suspect()) suspect_ = job->position;
-    push(std::move(job));
-  }
-
-  // ---- what became of them ----
-
-  // Settlements of one request.
-  struct Row {
-    machine::StreamId stream;
-    machine::LeaseId lease;
-    std::uint32_t count = 1;
-    Buffer bytes = {};
-    std::string staged = {};  // the pieces of its one result
-  };
-
-  static Row settlement_of(const Message& job, Verdict verdict, Bytes result = {}) {
-    const std::string results = result.empty() ? "" : results_name(job.results, job.sender);
-    Row row{job.stream, job.lease};
-    machine::append_item(
-        machine::Settlement{job.position, job.attempt, verdict, bytes_in(results), result},
-        row.bytes);
-    return row;
-  }
-
-  // Returns what does it, which outlives the message. A job whose large result is not kept comes
-  // again.
-  std::function<void()> acknowledge(const Message& job, Bytes result, bool is_failure) {
-    Buffer entry, large;
-    if (job.results != 0) {
-      Entry head = agent().new_entry(job.id);
-      head.attempt = static_cast<std::uint16_t>(job.attempt);
-      head.is_failure = is_failure;
-      if (agent().appenders().fits(result.size())) {
-        head.body = result;
-      } else {
-        head.pieces_bytes = static_cast<std::uint32_t>(result.size());
-        append_bytes(result, large);
-      }
-      entry = encode(head);
-    }
-    return [worker = self<Worker>(), row = settlement_of(job, Verdict::kDone, entry),
-            large = std::move(large)] {
-      if (large.empty()) return worker->settle(row);
-      worker->agent().appenders().stage(
-          large, worker->line().now() + Line::kPatience,
-          [worker, row](const std::string& staged, dist_agent_error_t error, std::string_view) {
-            if (error == DIST_AGENT_OK)
-              worker->settle({row.stream, row.lease, 1, row.bytes, staged});
-          });
-    };
-  }
-
-  // Those that gather while one request is under way share the next.
-  void settle(const Row& one) {
-    Row* const last = rows_.size() > 1 ? &rows_.back() : nullptr;
-    if (last != nullptr && last->stream == one.stream && last->lease == one.lease &&
-        last->staged.empty() && one.staged.empty() && last->count < machine::kTakenMax &&
-        last->bytes.size() + one.bytes.size() <= line().value_bytes_max()) {
-      append_bytes(one.bytes, last->bytes);
-      ++last->count;
-      return;
-    }
-    rows_.push_back(one);
-    if (rows_.size() == 1) send_row();
-    note_closing();
-  }
-
-  void send_row() {
-    const Row& row = rows_.front();
-    line().ask({.request = {.kind = Kind::kSettle,
-                            .key = bytes_in(stream_),
-                            .end = bytes_in(row.staged),
-                            .value = row.bytes,
-                            .lease = row.lease,
-                            .after = row.stream.value}},
-               [worker = self<Worker>()](const RegistryEnd& end) {
-                 if (end.error < 0 || end.error == DIST_REGISTRY_SESSION_UNKNOWN) {
-                   return worker->line().later(Line::kRetryPause, [worker] { worker->send_row(); });
-                 }
-                 worker->rows_.pop_front();
-                 if (!worker->rows_.empty()) worker->send_row();
-                 worker->note_closing();
-               });
-  }
-
-  // The job is done only when the dead letters have it. After a failure it is given out again, and
-  // its next taker tries the same.
-  void bury(const Message& job, Bytes why) {
-    const auto author = std::make_shared<Author>();
-    author->on_written = [then = acknowledge(job, why, true)](const Written& written) {
-      if (written.error == DIST_AGENT_OK) then();
-    };
-    const auto appender = agent().appenders().of(stream_name(DIST_AGENT_DEAD_LETTERS, job.name));
-    appender->add(author, {.head = {.time_ns = job.time_ns,
-                                    .id = job.id,
-                                    .attempt = static_cast<std::uint16_t>(job.attempt),
-                                    .sender = bytes_in(job.sender)},
-                           .headers = bytes_of(job.headers),
-                           .data = bytes_in(job.text()),
-                           .deadline = line().now() + Line::kPatience});
-    appender->go_on();
-  }
-
-  const std::string service_, stream_;
-  const std::uint32_t window_;
-  std::string key_;                          // in the directory
-  std::uint32_t open_ = 0;                   // jobs without an answer
-  std::uint64_t suspect_ = 0;                // the position of one of them: see Taken
-  std::uint32_t step_ = machine::kTakenMax;  // jobs that one reply holds
-  bool is_asking_ = false, is_taking_ = false, may_have_jobs_ = false;
-  std::vector<Message*> running_;  // the program's jobs; each is answered before it is freed
-  JobTimeout timeout_;
-  Nanos last_start_;
-  bool is_checking_ = false;
-  bool is_stalled_ = false;  // it takes no jobs until the program asks for one
-  std::uint64_t awaiting_ = 0;
-  std::deque<Row> rows_;  // the first one is under way
-};
+dist_agent_error_t answered_already() {
+  return fail(DIST_AGENT_INVALID_ARGUMENT, "it is answered already");
+}
 
 }  // namespace
 
@@ -437,6 +31,369 @@ dist_agent_error_t serve(Agent& agent, const std::string& service, const std::st
   const auto worker = std::make_shared<Worker>(agent.shared_from_this(), service, queue, window);
   agent.sources.insert(source = worker);
   return worker->begin(deadline);
+}
+
+bool is_revoked(Agent& agent, const Message& message) {
+  if (message.kind != DIST_AGENT_JOB) return agent.line().now() >= message.deadline;
+  message.knows_revoked |= message.is_revoked || !agent.presence().surely_has(message.hold.lease);
+  return message.knows_revoked;
+}
+
+dist_agent_error_t Worker::begin(Nanos deadline) {
+  reports_->set_listener(
+      [weak = std::weak_ptr(self<Worker>())](std::uint64_t request, bool is_whole) {
+        if (const auto worker = weak.lock()) worker->on_confirmed(request, is_whole);
+      });
+  if (!service_.empty()) agent().services[service_] = this;
+  if (!service_.empty() && !stream_.empty()) {
+    const std::string key = join(kAgentServices, service_, " ", agent().name());
+    if (const auto error = agent().presence().announce(key, line().address().type, deadline);
+        error != DIST_AGENT_OK) {
+      return error;
+    }
+    key_ = key;
+  }
+  go_on();
+  return DIST_AGENT_OK;
+}
+
+void Worker::on_close() {
+  agent().services.erase(service_);
+  if (!key_.empty()) agent().presence().withdraw(key_);
+  line().forget(awaiting_);
+  for (const auto* const messages : {&queue_, &held_back_, &unfinished_}) {
+    for (const auto& message : *messages) decline(*message);
+  }
+  held_back_.clear();
+  reserve_unread();
+  go_on();
+}
+
+// After each change.
+void Worker::go_on() {
+  start_more();
+  reports_->send();
+  maybe_ask();
+  note_closing();
+}
+
+void Worker::note_closing() {
+  if (!is_closed() || !is_inbox()) return;
+  if (is_taking_ || !reports_->is_idle()) {
+    agent().closing_inboxes.insert(shared_from_this());
+  } else if (agent().closing_inboxes.erase(shared_from_this()) == 1) {
+    for (const auto& source : agent().sources) source->on_named();
+  }
+}
+
+// ---- calls ----
+
+void Worker::on_note(const Address& from, const Note& note) {
+  auto call = agent().make_message(DIST_AGENT_CALL, service_, text_in(note.sender), note.data);
+  call->caller = from;
+  call->call = note.number;
+  call->deadline = line().now() + note.time_left;
+  if (queued_bytes() > kWaitingCallsBytesMax) return decline(*call);
+  push(std::move(call));
+}
+
+// The program has not seen it, so another agent may have it.
+void Worker::decline(const Message& message) {
+  if (message.kind == DIST_AGENT_JOB) {
+    report(message, Verdict::kUntried);
+    return;
+  }
+  if (line().courier().room(message.caller, line().now()) != Room::kFree) return;
+  (void)line().send(message.caller, agent().encode_note({.type = Note::Type::kNotServed,
+                                                         .number = message.call,
+                                                         .name = bytes_in(service_)}));
+}
+
+dist_agent_error_t Worker::reply(const Message& call, Note::Type type, Bytes data) {
+  call.is_answered = type != Note::Type::kPart;
+  const Buffer note = agent().encode_note({.type = type,
+                                           .number = call.call,
+                                           .part = call.parts++,
+                                           .name = bytes_in(service_),
+                                           .data = data});
+  const Nanos deadline = std::min(call.deadline, line().now() + kReplyPatience);
+  const dist_net_error_t error = line().send(call.caller, note, deadline);
+  if (error == DIST_NET_SUCCESS) return DIST_AGENT_OK;
+  return fail(DIST_AGENT_NO_RECEIVER,
+              join("the reply does not reach ", call.sender, ": ",
+                   error == DIST_NET_WOULD_BLOCK    ? "it does not read"
+                   : error == DIST_NET_DISCONNECTED ? "this node's dataplane is gone"
+                                                    : "there is no link to its node"));
+}
+
+// ---- answers ----
+
+dist_agent_error_t Worker::answer(const Message& message, Note::Type type, Bytes data) {
+  if (message.is_answered) return answered_already();
+  if (message.kind == DIST_AGENT_CALL) return reply(message, type, data);
+  if (type == Note::Type::kPart) {
+    return fail(DIST_AGENT_INVALID_ARGUMENT, "the result of a job has no parts");
+  }
+  if (type != Note::Type::kReply || message.knows_revoked)
+    return give_up(message, {.why = text_in(data)});
+  reports_->finish(message, data);
+  forget(message);
+  go_on();
+  return DIST_AGENT_OK;
+}
+
+// The lease of a revoked job may have lasted after all. Else the report has no effect.
+dist_agent_error_t Worker::give_up(const Message& job, const Failure& failure) {
+  if (job.is_answered) return answered_already();
+  const auto retry = [&](Nanos delay, std::string_view why) {
+    reports_->add(job.hold, {.position = job.position,
+                             .verdict = Verdict::kRetry,
+                             .delay = delay,
+                             .error = bytes_in(shortened(why, machine::kJobErrorBytesMax))});
+  };
+  if (failure.verdict == Verdict::kPassed) {
+    report(job, Verdict::kPassed);
+  } else if (job.is_revoked || job.knows_revoked) {
+    retry({}, "its worker was cut off");
+  } else if (job.is_last_attempt || failure.verdict == Verdict::kDead) {
+    reports_->bury(job, failure.why);
+  } else {
+    retry(failure.delay, failure.why);
+  }
+  forget(job);
+  go_on();
+  return DIST_AGENT_OK;
+}
+
+dist_agent_error_t Worker::extend(const Message& job) {
+  if (job.kind != DIST_AGENT_JOB || job.is_answered) return Source::extend(job);
+  report(job, Verdict::kWorking);
+  go_on();
+  return DIST_AGENT_OK;
+}
+
+void Worker::on_release(const Message& message) {
+  if (message.is_answered) return;
+  (void)answer(message, Note::Type::kFailure, bytes_in("the agent gave no answer"));
+}
+
+bool Worker::admits(Message& job, bool is_whole) {
+  if (is_whole && !job.is_spent) return true;
+  std::string why = "the worker of its last attempt died or was late";
+  if (!is_whole) {  // the dead letter has the reason instead of the data
+    why = join("entry ", std::to_string(job.position), " of ", stream_words(stream_)) +
+          (job.is_lost ? " is lost" : " is lost: its pieces are gone");
+    job.clear_body();
+    job.append(bytes_in(why));
+    job.is_last_attempt |= job.is_lost;
+    if (std::exchange(job.is_lost, true)) job.time_ns = agent().new_entry(0).time_ns;
+  }
+  (void)give_up(job, {.delay = {}, .why = why});
+  return false;
+}
+
+std::uint64_t Worker::report(const Message& job, Verdict verdict) {
+  return reports_->add(job.hold, {.position = job.position, .verdict = verdict});
+}
+
+void Worker::forget(const Message& job) {
+  job.is_answered = true;
+  --open_;
+  reserved_ -= job.is_reserved ? 1 : 0;
+  if (job.position == alone_) alone_ = 0;
+  if (!job.running_slot) return;
+  const std::size_t slot = *job.running_slot;
+  starts_.on_answer(line().now() - job.started_at);
+  running_[slot] = running_.back();
+  running_[slot]->running_slot = slot;
+  running_.pop_back();
+}
+
+// ---- starts ----
+
+void Worker::on_whole(MessagePointer message) {
+  if (!message->hold.is_claim() || (held_back_.empty() && !message->is_reserved)) {
+    return enqueue(std::move(message));
+  }
+  if (!held_back_.empty() && held_back_.back()->is_reserved) reserve_again(*message);
+  held_back_.push_back(std::move(message));
+  start_more();
+  reports_->send();
+}
+
+void Worker::on_demand(std::size_t wanted) {
+  is_hungry_ = true;
+  is_stalled_ = false;
+  if (queue_.size() >= wanted) return;
+  starts_.on_demand(running_.size() + wanted, queue_.empty() && !held_back_.empty());
+  go_on();
+}
+
+void Worker::start_more() {
+  if (reserved_ == 0 || open_ - reserved_ >= starts_.jobs()) return;
+  auto next =
+      std::ranges::partition_point(held_back_, [](const auto& job) { return !job->is_reserved; });
+  for (const Nanos now = line().now();
+       next != held_back_.end() && open_ - reserved_ < starts_.jobs(); ++next) {
+    Message& job = **next;
+    job.is_reserved = false;
+    --reserved_;
+    job.taken_at = job.extended_at = now;
+    job.start_report = report(job, Verdict::kWorking);
+  }
+}
+
+// The answer does not say which report had no effect, so all jobs that wait for it go back.
+void Worker::on_confirmed(std::uint64_t request, bool is_whole) {
+  while (!held_back_.empty() && !held_back_.front()->is_reserved &&
+         held_back_.front()->start_report <= request) {
+    if (!is_whole) {
+      return_held_back();
+      break;
+    }
+    enqueue(std::move(held_back_.front()));
+    held_back_.pop_front();
+  }
+  go_on();
+}
+
+void Worker::on_start(Message& job) {
+  is_hungry_ = false;
+  last_start_ = job.started_at = line().now();
+  job.running_slot = running_.size();
+  running_.push_back(&job);
+  if (!timeout_.extends_at_start(last_start_ - job.extended_at)) return;
+  renew(job, last_start_);
+  reports_->send();
+}
+
+void Worker::reserve_again(Message& job) {
+  if (!job.hold.is_claim() || std::exchange(job.is_reserved, true)) return;
+  ++reserved_;
+  renew(job, line().now());
+}
+
+// The caller reserves or returns them.
+void Worker::hold_back_ready() {
+  for (auto at = queue_.rbegin(); at != queue_.rend(); ++at) {
+    if (is_job(*at)) held_back_.push_front(std::move(*at));
+  }
+  std::erase(queue_, nullptr);
+}
+
+void Worker::return_held_back() {
+  for (const auto& job : std::exchange(held_back_, {})) {
+    decline(*job);
+    forget(*job);
+    discard(*job);
+  }
+}
+
+// ---- timeouts ----
+
+void Worker::renew(Message& job, Nanos now) {
+  job.extended_at = now;
+  report(job, job.is_reserved ? Verdict::kWaiting : Verdict::kWorking);
+}
+
+// Goes on after close(), while handlers run.
+void Worker::check_after(Nanos pause) {
+  line().later(pause, [this, kept = self<Worker>()] {
+    is_checking_ = is_taking_ || (is_closed() ? !running_.empty() : open_ > 0);
+    if (is_checking_) ask_for_timeout();
+  });
+}
+
+void Worker::ask_for_timeout() {
+  const std::string behind = machine::successor(bytes_in(stream_));
+  line().ask(
+      {.request = {.kind = Kind::kListStreams, .key = bytes_in(stream_), .end = bytes_in(behind)},
+       .consistency = DIST_REGISTRY_STALE},
+      [worker = self<Worker>()](const RegistryEnd& end) {
+        machine::StreamItem queue;
+        if (end.error == DIST_REGISTRY_OK && end.reader().take(queue)) {
+          worker->timeout_ = JobTimeout(queue.keep.patience);
+          worker->check_jobs(worker->line().now());
+          worker->check_holds();
+          worker->go_on();
+        }
+        worker->check_after(worker->timeout_.check_interval());
+      });
+}
+
+void Worker::check_jobs(Nanos now) {
+  for (Message* const job : running_) {
+    if (!job->is_revoked &&
+        timeout_.extends_running(now - job->extended_at, now - job->started_at)) {
+      renew(*job, now);
+    }
+  }
+  const auto is_overdue = [&](Nanos started) {
+    return now - started >= StartLimit::kAheadMax || timeout_.extends_waiting(now - started);
+  };
+  if (is_overdue(batch_.claimed_at)) reserve_unread();
+  for (const auto& job : unfinished_) {
+    if (is_overdue(job->taken_at)) reserve_again(*job);
+  }
+  const auto ready = std::ranges::find_if(queue_, is_job);
+  // Jobs whose pieces cannot be read here are not extended, so another worker gets them.
+  if (ready == queue_.end() && held_back_.empty()) return;
+  const Message& first = ready == queue_.end() ? *held_back_.front() : **ready;
+  // An inbox has no other worker.
+  if (timeout_.returns_waiting(now - std::max(last_start_, first.taken_at)) && !is_awaited() &&
+      !is_inbox()) {
+    is_stalled_ = true;
+    hold_back_ready();
+    return_held_back();
+  } else if (ready != queue_.end() && first.hold.is_claim() && is_overdue(first.taken_at) &&
+             !running_.empty() && !is_hungry_ && !is_awaited()) {
+    starts_.reset(running_.size());
+    hold_back_ready();
+    for (const auto& job : held_back_) reserve_again(*job);
+  }
+  for (const auto* const waiting : {&queue_, &held_back_, &unfinished_}) {
+    for (const auto& job : *waiting) {
+      if (is_job(job) && timeout_.extends_waiting(now - job->extended_at)) renew(*job, now);
+    }
+  }
+}
+
+// Finds the running and ready jobs that are cancelled, or no longer this worker's. Reserved ones
+// are found when they start.
+void Worker::check_holds() {
+  const auto for_each_started = [this](const auto& visit) {
+    for (Message* const job : running_) visit(*job);
+    for (const auto& message : queue_) visit(*message);
+  };
+  if (is_checking_holds_) return;
+  std::vector<std::uint64_t> positions;
+  machine::StreamId stream;
+  for_each_started([&](const Message& job) {
+    if (!job.hold.is_claim() || job.is_revoked) return;
+    if (positions.empty()) stream = job.hold.stream;
+    if (job.hold.stream == stream) positions.push_back(job.position);
+  });
+  const auto holds = std::make_shared<std::map<std::uint64_t, Hold>>();
+  const auto on_end = [=, this, kept = self<Worker>(), asked_at = line().now()] {
+    is_checking_holds_ = false;
+    for_each_started([&](Message& job) {
+      const auto found = holds->find(job.position);
+      if (found == holds->end() || job.hold.stream != stream || job.taken_at >= asked_at) return;
+      job.is_revoked |=
+          found->second.lease != job.hold.lease || found->second.ticket != job.hold.ticket;
+    });
+    if (std::ranges::none_of(queue_, &Message::is_revoked)) return;
+    hold_back_ready();
+    return_held_back();
+    go_on();
+  };
+  is_checking_holds_ = true;
+  list_jobs(
+      line(), stream_, stream, positions,
+      [holds, stream](const machine::JobItem& job) {
+        (*holds)[job.position] = {stream, job.lease, job.ticket};
+      },
+      on_end);
 }
 
 }  // namespace ringroad::agent

@@ -99,9 +99,9 @@ RegistryQuestion look_at(const std::string& stream, bool may_be_stale) {
   return question;
 }
 
-dist_agent_error_t append(Agent& agent, const std::string& stream, Entry model,
-                          std::span<const dist_agent_bytes_t> data, Nanos deadline,
-                          dist_agent_written_t& written) {
+dist_agent_error_t append_each(Agent& agent, const std::string& stream, std::size_t count,
+                               const std::function<Draft(std::size_t)>& draft_of, Nanos deadline,
+                               dist_agent_written_t& written) {
   Signal changed;
   dist_agent_error_t error = DIST_AGENT_OK;
   std::string why;
@@ -113,21 +113,21 @@ dist_agent_error_t append(Agent& agent, const std::string& stream, Entry model,
     changed.notify_one();
     if (some.error == DIST_AGENT_OK) {
       if (written.count == 0) written.first = some.first;
-      written.count += some.tokens.size();
+      written.count += some.is_duplicate ? 0 : some.tokens.size();
       return;
     }
     error = some.error;
     why = some.why;
     author->has_given_up = true;
   };
-  while (error == DIST_AGENT_OK && (!data.empty() || author->unwritten_bytes > 0)) {
+  for (std::size_t added = 0;
+       error == DIST_AGENT_OK && (added < count || author->unwritten_bytes > 0);) {
     const auto appender = agent.appenders().of(stream);
-    for (; !data.empty() && author->unwritten_bytes < kCallAheadBytes; data = data.subspan(1)) {
-      appender->add(author, {.head = model, .data = bytes_of(data.front()), .deadline = deadline});
-      if (model.id != 0) ++model.id;
+    while (added < count && author->unwritten_bytes < kCallAheadBytes) {
+      appender->add(author, draft_of(added++));
     }
     appender->go_on();
-    const std::size_t low = data.empty() ? 0 : kCallAheadBytes / 2;
+    const std::size_t low = added == count ? 0 : kCallAheadBytes / 2;
     const auto waited = agent.line().wait(changed, deadline + kEndPatience, [&] {
       return error != DIST_AGENT_OK || author->unwritten_bytes <= low;
     });
@@ -137,6 +137,43 @@ dist_agent_error_t append(Agent& agent, const std::string& stream, Entry model,
     }
   }
   return error == DIST_AGENT_OK ? error : fail(error, why);
+}
+
+dist_agent_error_t append(Agent& agent, const std::string& stream, const Entry& model,
+                          std::span<const dist_agent_bytes_t> data, Nanos deadline,
+                          dist_agent_written_t& written, const WriteOptions& options) {
+  const auto draft_of = [&](std::size_t i) {
+    Draft draft{.head = model, .data = bytes_of(data[i]), .deadline = deadline, .options = options};
+    if (model.id != 0) draft.head.id += i;
+    return draft;
+  };
+  return append_each(agent, stream, data.size(), draft_of, deadline, written);
+}
+
+dist_agent_error_t submit(Agent& agent, const std::string& queue,
+                          std::span<const dist_agent_bytes_t> jobs, Source* results,
+                          const WriteOptions& options, Nanos deadline,
+                          dist_agent_written_t& written) {
+  if (const auto error = results ? results->expect_results(deadline) : DIST_AGENT_OK) return error;
+  Entry model = agent.new_entry(agent.last_job + 1);
+  model.results = results ? results->results() : 0;
+  agent.last_job += jobs.size();
+  const auto error =
+      append(agent, stream_name(DIST_AGENT_QUEUE, queue), model, jobs, deadline, written, options);
+  const bool is_duplicate = error == DIST_AGENT_OK && written.count < jobs.size();
+  if (!is_duplicate) written.first = model.id;
+  return error;
+}
+
+dist_agent_error_t publish_once(Agent& agent, const std::string& topic,
+                                const dist_agent_bytes_t& event, const WriteOptions& options,
+                                Nanos deadline, dist_agent_written_t& written) {
+  const auto error = append(agent, stream_name(DIST_AGENT_TOPIC, topic), agent.new_entry(),
+                            {&event, 1}, deadline, written, options);
+  if (written.count > 0) tell_gateways(agent, topic, {&event, 1}, deadline);
+  if (error != DIST_AGENT_NOT_FOUND) return error;
+  return fail(error,
+              "topic " + topic + " keeps nothing, so it has no idempotency keys; mend: declare it");
 }
 
 dist_agent_error_t await_receipts(Agent& agent, Nanos patience, SourceOut source) {

@@ -59,7 +59,7 @@ bool says_not_done(dist_registry_error_t error, machine::Bytes body) {
   if (error == DIST_REGISTRY_OK || is_doubtful(error)) return false;
   // Only the state tells a publisher to wait.
   const machine::AnswerReader reader(body);
-  if (reader.kind() == Kind::kPublish &&
+  if (machine::adds_entries(reader.kind()) &&
       reader.answer().value == static_cast<std::uint64_t>(machine::WhenFull::kWait)) {
     return false;
   }

@@ -53,11 +53,18 @@ std::string describe(const machine::Request& request) {
       return absl::StrCat("accept the losses of ", key);
     case machine::Kind::kRemoveStream:
       return absl::StrCat(request.end.empty() ? "remove stream " : "remove a follower of ", key);
+    case machine::Kind::kCancel:
+      return absl::StrCat("cancel a job of ", key);
+    case machine::Kind::kPurge:
+      return absl::StrCat("purge ", key);
     case machine::Kind::kPublish:
+    case machine::Kind::kPost:
       return absl::StrCat("publish in ", key, value);
     case machine::Kind::kTake:
+    case machine::Kind::kClaim:
       return absl::StrCat("take jobs of ", key);
     case machine::Kind::kSettle:
+    case machine::Kind::kReport:
       return absl::StrCat("settle jobs of ", key);
     case machine::Kind::kSeek:
       return absl::StrCat("move a follower of ", key);

@@ -20,6 +20,7 @@ class ProgramTable {
   };
 
   void attach(std::uint16_t index, const ProgramFacts& facts) {
+    if (facts.permit != nullptr) any_slot_.store(facts.permit);
     entries_[index].write({.generation = generation(index), .facts = facts});
   }
   void detach(std::uint16_t index) {
@@ -36,6 +37,11 @@ class ProgramTable {
   std::uint32_t generation(std::size_t index) const {
     return generations_[index].load(std::memory_order_relaxed);
   }
+  // There are rules, and a user to whom they apply has attached.
+  bool has_restricted() const {
+    const PermitSlot* const slot = any_slot_.load();
+    return slot != nullptr && slot->load() != nullptr;
+  }
   // Whether a program has gone since the last call.
   bool take_gone() {
     return has_gone_.load(std::memory_order_relaxed) && has_gone_.exchange(false);
@@ -43,6 +49,7 @@ class ProgramTable {
 
  private:
   std::array<std::atomic<std::uint32_t>, kEndpointsMax> generations_{};
+  std::atomic<const PermitSlot*> any_slot_{nullptr};
   std::atomic<bool> has_gone_{false};
   std::array<SequenceLocked<Entry>, kEndpointsMax> entries_;
 };

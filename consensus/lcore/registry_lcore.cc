@@ -160,10 +160,8 @@ Share RegistryLcore::share_of(const ProgramRequest& request) {
     const ProgramTable::Entry seat = attached_.entry(owner);
     program = {.is_known = true, .generation = generation, .is_owner = false};
     // A program that is gone has left no facts, if another one has its place already.
-    const bool is_open = node_.config().rights.rules.empty() || owner == kInlineEndpoint;
-    program.grant = is_open                         ? Rights::kEverything
-                    : seat.generation == generation ? seat.facts.grant
-                                                    : 0;
+    program.is_anonymous = seat.generation != generation && owner != kInlineEndpoint;
+    program.slot = seat.generation == generation ? seat.facts.permit : nullptr;
     const bool is_named = seat.generation == generation && seat.facts.name[0] != '\0';
     program.is_owner = is_named && seat.facts.is_owner;
     on_program(request.from, is_named ? seat.facts.name : "");
@@ -177,11 +175,15 @@ Share RegistryLcore::share_of(const ProgramRequest& request) {
 }
 
 bool RegistryLcore::is_denied(const ProgramRequest& request) {
-  const Rights::Grant grant = programs_[request.from.owner].grant;
+  static const Rights kNoRules;
+  static const Permit kNothing{&kNoRules};
+  const KnownProgram& program = programs_[request.from.owner];
+  const Permit* const permit =
+      program.is_anonymous && attached_.has_restricted() ? &kNothing : program.permit();
   machine::Request asked;
-  if (grant == Rights::kEverything ||
+  if (permit == nullptr ||
       machine::decode(request.body, machine::kLevelKnown, asked) != machine::Status::kOk ||
-      is_allowed(node_.config().rights, grant, asked)) {
+      is_allowed(*permit->rights, permit->grant, asked)) {
     return false;
   }
   std::array<std::byte, machine::kAnswerHeaderBytes> denial{};
@@ -192,7 +194,8 @@ bool RegistryLcore::is_denied(const ProgramRequest& request) {
 
 void RegistryLcore::show_rights(const ProgramRequest& request) {
   (void)share_of(request);
-  const std::string text = rights_text(node_.config().rights, programs_[request.from.owner].grant);
+  const std::string text =
+      rights_text(programs_[request.from.owner].permit(), !request.body.empty());
   const std::size_t room = message_bytes_max_ - sizeof(host::RegistryReplyHeader);
   answer_plainly(request, RegistryOutcome::kDone,
                  std::as_bytes(std::span(text)).first(std::min(text.size(), room)));

@@ -114,7 +114,10 @@ class RegistryLcore : public Pollable {
     bool is_known = false;
     std::uint32_t generation = 0;
     bool is_owner = false;
-    Rights::Grant grant = 0;
+    const PermitSlot* slot = nullptr;
+    bool is_anonymous = false;  // it has gone, and left no facts
+
+    const Permit* permit() const { return slot == nullptr ? nullptr : slot->load(); }
   };
 
   // An empty buffer for that io lcore; nullptr when all are in use.

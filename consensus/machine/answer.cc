@@ -1,6 +1,6 @@
 #include "consensus/machine/answer.h"
 
-#include "consensus/machine/stream_items.h"
+#include "consensus/machine/job_items.h"
 
 namespace ringroad::machine {
 
@@ -59,6 +59,7 @@ template bool AnswerWriter::add(const EventItem&);
 template bool AnswerWriter::add(const LogItem&);
 template bool AnswerWriter::add(const HoldItem&);
 template bool AnswerWriter::add(const StreamItem&);
+template bool AnswerWriter::add(const JobItem&);
 
 // Flattened, as the coders of requests are.
 [[gnu::flatten]] std::size_t AnswerWriter::finish(Kind kind, const Answer& answer, Next next) {
@@ -106,5 +107,6 @@ template bool AnswerReader::take(EventItem&);
 template bool AnswerReader::take(LogItem&);
 template bool AnswerReader::take(HoldItem&);
 template bool AnswerReader::take(StreamItem&);
+template bool AnswerReader::take(JobItem&);
 
 }  // namespace ringroad::machine

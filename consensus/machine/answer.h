@@ -27,6 +27,8 @@
 //   read stream    as read log; `next` is the position to go on from
 //   list streams   streams (stream_items.h)
 //   list losses    as read log, with the number of lost entries and the stream's name
+//   read job       as read stream. kNotFound: the entries up to `next` may have it, unindexed
+//   list jobs      jobs (job_items.h)
 #pragma once
 
 #include "consensus/machine/request.h"
@@ -51,7 +53,8 @@ struct Answer {
   // read all: the reading's number
   // declare: the stream's last position; take: see Taken; seek: the follower's position
   // publish: the first new position, with `count` entries taken; kNoRoom: the stream's WhenFull
-  // read stream: the stream's id, 0 if there is none
+  // post: likewise; with `count` 0, the job's id or event's position that has the first one's key
+  // read stream, await work: the stream's id, 0 if there is none; await work: or below level 4
   // kCompacted: the last revision or position that is gone; the registry's own revision, when a
   //   watch is to begin further ahead
   // kTooLarge: the bytes an answer needs
@@ -140,7 +143,8 @@ class AnswerWriter {
  public:
   // Invariant: room for a header.
   explicit AnswerWriter(std::span<std::byte> to);
-  // One of the items above, or a StreamItem. False, and nothing is written, when it does not fit.
+  // One of the items above, a StreamItem or a JobItem. False, and nothing is written, when it does
+  // not fit.
   template <typename Item>
   [[nodiscard]] bool add(const Item& item);
   std::uint32_t items() const { return items_; }

@@ -52,7 +52,10 @@ class Machine {
   // Frees memory that readings and snapshots no longer need, a little at a time. Returns how much
   // work that was.
   std::size_t tidy() {
-    return state_->registry.tidy(kTidyMax) + state_->sessions.map().tidy(kTidyMax) +
+    std::size_t rows = 0;
+    for_each_table(state_->streams.tables(),
+                   [&](auto, auto& table) { rows += table.map().tidy(kTidyMax); });
+    return rows + state_->registry.tidy(kTidyMax) + state_->sessions.map().tidy(kTidyMax) +
            state_->streams.map().tidy(kTidyMax);
   }
 

@@ -1,5 +1,6 @@
 # Apart, so that a test can put one with planted mistakes in its place.
-stream_index_sources = files('retention.cc', 'streams.cc')
+stream_index_sources = files('level2_queue.cc', 'queue.cc', 'retention.cc', 'stream_tables.cc',
+  'streams.cc', 'streams_jobs.cc')
 stream_index_lib = static_library('ringroad_stream_index', stream_index_sources,
   cpp_args: request_arguments, override_options: hot_options,
   dependencies: [base_dep, absl_btree_dep])

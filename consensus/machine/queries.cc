@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "consensus/machine/machine.h"
+#include "consensus/machine/queue.h"
 
 namespace ringroad::machine {
 
@@ -152,16 +153,46 @@ Result read_stream(const Streams& streams, const Request& request) {
   if (stream == nullptr) return {.answer = {}, .next = {request.position.value}};
   const bool is_other =
       request.revision.value == 0 && request.after != 0 && request.after != stream->id.value;
-  const std::uint64_t from = std::max(is_other ? 0 : request.position.value, stream->first);
-  const std::uint64_t kept = stream->last + 1 - std::min(from, stream->last + 1);
+  const auto [from, last] = streams.kept_from(*stream, is_other ? 0 : request.position.value);
+  const std::uint64_t kept = last + 1 - std::min(from, last + 1);
   const auto count = std::min<std::uint64_t>(kept, bounded(request.limit));
   return {.answer = {.count = static_cast<std::uint32_t>(count), .value = stream->id.value},
           .next = {from}};
 }
 
-Answer await_jobs(const Streams& streams, const Request& request) {
-  const Stream* const stream = streams.find(request.key);
-  return {.count = stream != nullptr && streams.jobs_to_take(*stream) > 0 ? 1U : 0U};
+Answer await_jobs(const State& state, const Request& request) {
+  const Stream* const queue = state.streams.find(request.key);
+  if (queue == nullptr ||
+      !state.streams.has_jobs_for(*queue, request.lease, state.clock, state.registry.leases())) {
+    return {};
+  }
+  return {.count = 1, .value = queue->is_scheduled ? queue->id.value : 0};
+}
+
+// As read_stream().
+Result read_job(const State& state, const Request& request) {
+  const Stream* const stream = state.streams.find(request.key);
+  if (stream == nullptr) return {.answer = {.status = Status::kNotFound}};
+  if (state.level < kLevelJobs) return {.answer = {.status = Status::kUnsupported}};
+  if (const auto position = state.streams.position_of_job(*stream, request.revision.value)) {
+    return {.answer = {.count = 1, .value = stream->id.value}, .next = {position}};
+  }
+  return {.answer = {.status = Status::kNotFound, .value = stream->id.value},
+          .next = {stream->unindexed_until < stream->first ? 0 : stream->unindexed_until}};
+}
+
+Answer list_jobs(const State& state, const Request& request, AnswerWriter& out) {
+  const Stream* const queue = state.streams.find(request.key);
+  if (queue == nullptr || queue->id.value != request.after) return {.status = Status::kNotFound};
+  if (!queue->is_scheduled) return {.status = Status::kUnsupported};
+  bool has_room = true;
+  const auto add = [&](const PositionItem& job) {
+    return has_room =
+               out.add(describe_job(*queue, state.streams.tables(), job.position, state.clock));
+  };
+  if (request.value.empty()) add({state.streams.position_of_job(*queue, request.revision.value)});
+  for_each_item<PositionItem>(request.value, add);
+  return has_room ? Answer{} : cut(out);
 }
 
 StreamItem item_of(Bytes name, const Stream& stream, Nanos now) {
@@ -175,6 +206,7 @@ StreamItem item_of(Bytes name, const Stream& stream, Nanos now) {
                   .name = name,
                   .slowest = {}};
   if (stream.keep.is_queue) item.waiting = stream.last + 1 - stream.next + stream.returned.size();
+  if (stream.is_scheduled) item.waiting = stream.entries() - stream.held.size();
   if (const auto slowest = stream.slowest(); slowest != stream.followers.end()) {
     item.slowest = slowest->first.bytes();
     item.waiting = stream.last + 1 - std::clamp(slowest->second, stream.first, stream.last + 1);
@@ -222,7 +254,12 @@ Result answer_to(const State& state, const Request& request, AnswerWriter& out) 
     case Kind::kReadStream:
       return read_stream(state.streams, request);
     case Kind::kAwaitJobs:
-      return {.answer = await_jobs(state.streams, request)};
+    case Kind::kAwaitWork:
+      return {.answer = await_jobs(state, request)};
+    case Kind::kReadJob:
+      return read_job(state, request);
+    case Kind::kListJobs:
+      return {.answer = list_jobs(state, request, out)};
     case Kind::kListStreams:
       return {.answer = list_streams(state, request, out)};
     case Kind::kListLosses:

@@ -2,7 +2,7 @@
 
 #include <bit>
 
-#include "consensus/machine/stream_items.h"
+#include "consensus/machine/job_items.h"
 #include "dataplane/base/coder.h"
 #include "dataplane/base/text_bytes.h"
 
@@ -31,7 +31,7 @@ std::uint16_t flags_of(Kind kind) {
 }
 
 bool is_kind(std::uint8_t kind) {
-  return (kind >= 1 && kind <= 19) || (kind >= 32 && kind <= 34) || (kind >= 64 && kind <= 76);
+  return (kind >= 1 && kind <= 24) || (kind >= 32 && kind <= 34) || (kind >= 64 && kind <= 79);
 }
 
 template <typename C, typename R>
@@ -199,6 +199,13 @@ bool is_row(Bytes value, std::size_t items_max) {
   return is_good && items >= 1 && items <= items_max;
 }
 
+bool has_only_first_verdicts(Bytes settlements) {
+  bool is_so = true;
+  for_each_item<Settlement>(
+      settlements, [&](const Settlement& job) { return is_so = job.verdict <= Verdict::kWorking; });
+  return is_so;
+}
+
 // Not inlined, so that the other kinds do not pay for it.
 [[gnu::noinline]] bool stream_body_makes_sense(const Request& r) {
   enum Field : unsigned { kAt = 1, kId = 2, kLease = 4, kTime = 8, kRevision = 16, kLimit = 32 };
@@ -232,12 +239,31 @@ bool is_row(Bytes value, std::size_t items_max) {
     case Kind::kRemoveStream:
       return uses(0, kEnd);
     case Kind::kPublish:
+    case Kind::kPost:
       return uses(kValue, kId | kEnd | kRevision | (r.after == 0 ? 0U : unsigned{kAt})) &&
-             is_row<EntryItem>(r.value, items_max(kScanMax));
+             (r.kind == Kind::kPost ? is_row<PostItem> : is_row<EntryItem>)(r.value,
+                                                                            items_max(kScanMax));
     case Kind::kTake:
       return uses(kLease | kLimit, 0) && r.limit <= kTakenMax;
     case Kind::kSettle:
-      return uses(kId | kValue, kLease | kEnd) && is_row<Settlement>(r.value, items_max(kTakenMax));
+    case Kind::kReport:
+      return uses(kId | kValue, kLease | kEnd) &&
+             is_row<Settlement>(r.value, items_max(kTakenMax)) &&
+             (r.kind == Kind::kReport || has_only_first_verdicts(r.value));
+    case Kind::kClaim:
+      return uses(kId | kLease | kLimit | kRevision, kAt) && r.limit <= kTakenMax &&
+             r.revision.value <= UINT32_MAX;
+    case Kind::kCancel:
+      return uses(kId | kValue, kRevision) && is_row<Settlement>(r.value, 1);
+    case Kind::kPurge:
+      return uses(kId | kAt, 0);
+    case Kind::kAwaitWork:
+      return uses(kLease, 0);
+    case Kind::kReadJob:
+      return uses(kRevision, 0);
+    case Kind::kListJobs:
+      return uses(kId | kRevision, 0) ||
+             (uses(kId | kValue, 0) && is_row<PositionItem>(r.value, kTakenMax));
     case Kind::kSeek:
       return uses(kAt | kEnd, kId);
     case Kind::kReadStream:

@@ -63,6 +63,18 @@
 //   list losses       the streams from `key` on that have losses which nobody has accepted
 //   back up           page `position` of the backup `after` (consensus/stream/backup_source.h)
 //
+// Level 4 adds scheduled jobs, idempotency keys and deleted entries (stream_tables.h; job_items.h
+// has the parts of values and answers). Where it says "the job", `revision` is that job's id.
+//
+//   post              as publish, with posts as the value. It stops before a repeated key
+//   claim             after. As take, under the ticket `revision`. The first `position` jobs start
+//   report            as settle, with all verdicts
+//   cancel            after, value: one settlement of the job. Without an id its position decides
+//   purge             after. Drops a topic's entries before `position`
+//   await work        whether a claim with `lease` would get any
+//   read job          the job's entry
+//   list jobs         after. The state of the job, or of those at the positions in the value
+//
 // `delete` and `watch` mean one key, or with kRange all of [key, end), where an empty end is the
 // end of everything; `range` always does. A limit of 0 is the most there is.
 //
@@ -88,8 +100,9 @@ namespace ringroad::machine {
 inline constexpr Level kLevelFirst{1};
 inline constexpr Level kLevelStreams{2};
 inline constexpr Level kLevelLosses{3};
+inline constexpr Level kLevelJobs{4};
 // The highest that this program understands.
-inline constexpr Level kLevelKnown = kLevelLosses;
+inline constexpr Level kLevelKnown = kLevelJobs;
 
 enum class Kind : std::uint8_t {
   kNone = 0,
@@ -112,6 +125,11 @@ enum class Kind : std::uint8_t {
   kPutWhile = 17,
   kConfigure = 18,
   kAcceptLosses = 19,
+  kPost = 20,
+  kClaim = 21,
+  kReport = 22,
+  kCancel = 23,
+  kPurge = 24,
   kAdvanceClock = 32,
   kRaiseLevel = 33,
   kRecordLoss = 34,
@@ -128,8 +146,14 @@ enum class Kind : std::uint8_t {
   kListStreams = 74,
   kListLosses = 75,
   kBackUp = 76,
+  kAwaitWork = 77,
+  kReadJob = 78,
+  kListJobs = 79,
 };
 constexpr Level level_of(Kind kind) {
+  if ((kind >= Kind::kPost && kind < Kind::kAdvanceClock) || kind >= Kind::kAwaitWork) {
+    return kLevelJobs;
+  }
   if (kind == Kind::kConfigure || kind == Kind::kAcceptLosses || kind == Kind::kRecordLoss ||
       kind >= Kind::kListLosses) {
     return kLevelLosses;
@@ -139,6 +163,7 @@ constexpr Level level_of(Kind kind) {
   return is_later ? kLevelStreams : kLevelFirst;
 }
 constexpr bool is_query(Kind kind) { return kind >= Kind::kGet; }
+constexpr bool adds_entries(Kind kind) { return kind == Kind::kPublish || kind == Kind::kPost; }
 // Proposed by the leader and the operator, never on a client's behalf: the node that takes requests
 // from clients lets none of these in.
 constexpr bool is_internal(Kind kind) {
@@ -185,8 +210,9 @@ struct Request {
 // What a drained node refuses. It goes on to answer questions, to keep leases, and to delete.
 constexpr bool begins_work(const Request& request) {
   return request.kind == Kind::kPut || request.kind == Kind::kGrantLease ||
-         request.kind == Kind::kAppend || request.kind == Kind::kPublish ||
-         request.kind == Kind::kTake || request.kind == Kind::kPutWhile ||
+         request.kind == Kind::kAppend || adds_entries(request.kind) ||
+         request.kind == Kind::kClaim || request.kind == Kind::kTake ||
+         request.kind == Kind::kPutWhile ||
          (request.kind == Kind::kCompareAndSwap && !request.has(kThenDelete));
 }
 

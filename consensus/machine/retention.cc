@@ -15,6 +15,8 @@ constexpr std::uint64_t kNewSpanBytesMax = 4096;
 constexpr std::uint64_t kEntriesBetweenMerges = 128;
 // A queue's spans tell the age of its oldest job.
 constexpr Nanos kQueueSpanTime = seconds(1);
+// An empty inbox with the default settings is removed after this time.
+constexpr Nanos kUnusedInboxAge = seconds(60);
 
 bool has_fine_spans(const Stream& stream, Level level) {
   return level >= kLevelLosses && !stream.keep.is_queue && !stream.keep.is_temporary &&
@@ -40,6 +42,7 @@ void join_smallest_spans(std::vector<Stream::Span>& spans) {
     if (at[0].bytes + at[1].bytes < least[0].bytes + least[1].bytes) least = at;
   }
   least[1].bytes += least->bytes;
+  least[1].entries += least->entries;
   least[1].begun = least->begun;
   spans.erase(least);
 }
@@ -82,8 +85,17 @@ bool is_first_span_unread(const Stream& stream) {
          stream.spans.front().last;
 }
 
-std::uint64_t entries_needed(const Stream& stream, std::uint64_t first, std::uint64_t last) {
+std::uint64_t entries_needed(const Streams& streams, const Stream& stream, std::uint64_t first,
+                             std::uint64_t last) {
   if (first > last) return 0;
+  if (stream.is_scheduled) {
+    std::uint64_t needed = 0;
+    for (auto kept = streams.kept_from(stream, first); kept.first <= last;
+         kept = streams.kept_from(stream, kept.last + 1)) {
+      needed += std::min(kept.last, last) + 1 - kept.first;
+    }
+    return needed;
+  }
   const auto count = [&](const auto& jobs) {
     return static_cast<std::uint64_t>(
         std::distance(jobs.lower_bound(first), jobs.upper_bound(last)));
@@ -116,6 +128,7 @@ void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, Level level) {
   span.last = ++stream.last;
   span.bytes += bytes;
   span.ended = now;
+  span.entries += stream.is_scheduled ? 1 : 0;
   stream.bytes += bytes;
   if (is_fine && stream.last % kEntriesBetweenMerges == 0) merge_older_spans(stream);
 }
@@ -142,10 +155,43 @@ void drop_span(Stream& stream) {
   stream.lost.erase(stream.lost.begin(), stream.lost.lower_bound(stream.first));
 }
 
+std::uint64_t drop_before(Stream& stream, std::uint64_t position) {
+  const std::uint64_t first = stream.first;
+  while (!stream.spans.empty() && stream.spans.front().last < position) drop_span(stream);
+  if (!stream.spans.empty() && stream.first < position) {
+    Stream::Span& span = stream.spans.front();
+    const std::uint64_t bytes =
+        span.bytes / (span.last + 1 - stream.first) * (position - stream.first);
+    span.bytes -= bytes;
+    stream.bytes -= bytes;
+    stream.first = position;
+  }
+  return stream.first - first;
+}
+
+void remove_from_spans(Stream& queue, PositionRange range, std::uint64_t pieces_bytes) {
+  for (auto span = std::ranges::lower_bound(queue.spans, range.first, {}, &Stream::Span::last);
+       span != queue.spans.end() && range.first <= range.last; ++span) {
+    const std::uint64_t count =
+        std::min(std::min(span->last, range.last) + 1 - range.first, span->entries);
+    const std::uint64_t share =
+        count == span->entries ? span->bytes : span->bytes / span->entries * count;
+    const std::uint64_t bytes = std::clamp(pieces_bytes, share, span->bytes);
+    span->entries -= count;
+    span->bytes -= bytes;
+    queue.bytes -= bytes;
+    range.first = span->last + 1;
+  }
+}
+
 // A stream with jobs in work needs each reading, since any lease may have ended.
 Nanos due_of(const Stream& stream, Level level) {
-  if (!stream.held.empty()) return Nanos{};
+  if (!stream.held.empty() || !stream.workers.empty()) return Nanos{};
   const Keep& keep = stream.keep;
+  if (stream.is_inbox && stream.is_scheduled && stream.spans.empty() && keep == kUsualQueue &&
+      stream.lost_entries == 0) {
+    return stream.used_at + kUnusedInboxAge;
+  }
   if (keep.age_max == Nanos{}) return kNever;
   if (stream.spans.empty()) return keep.is_temporary ? stream.used_at + keep.age_max : kNever;
   const bool waits = level >= kLevelLosses && keep.when_full == WhenFull::kWait &&
@@ -180,14 +226,16 @@ std::uint64_t lost_until(const LostRanges& lost, std::uint64_t position) {
   return range != lost.end() && range->second <= position ? range->first + 1 : position;
 }
 
-std::uint64_t add_lost(Stream& stream, std::uint64_t first, std::uint64_t last) {
+std::uint64_t add_lost(const Streams& streams, Stream& stream, std::uint64_t first,
+                       std::uint64_t last) {
   first = std::max(first, stream.first);
   last = std::min(last, stream.last);
   if (first > last) return 0;
-  std::uint64_t added = entries_needed(stream, first, last), from = first, to = last;
+  std::uint64_t added = entries_needed(streams, stream, first, last), from = first, to = last;
   for (auto known = stream.lost.lower_bound(first - 1);
        known != stream.lost.end() && known->second <= last + 1; known = stream.lost.erase(known)) {
-    added -= entries_needed(stream, std::max(first, known->second), std::min(last, known->first));
+    added -= entries_needed(streams, stream, std::max(first, known->second),
+                            std::min(last, known->first));
     from = std::min(from, known->second);
     to = std::max(to, known->first);
   }

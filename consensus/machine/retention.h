@@ -17,6 +17,10 @@ void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, Level level);
 // Drops old entries, as far as it may, until `bytes` more fit. An empty stream takes any size.
 [[nodiscard]] bool make_room(Stream& stream, std::uint64_t bytes, Level level);
 void drop_span(Stream& stream);
+// Of a topic. Returns how many entries it has dropped.
+std::uint64_t drop_before(Stream& stream, std::uint64_t position);
+// Of a scheduled queue. Each entry counts as the average of its span, or as its pieces.
+void remove_from_spans(Stream& queue, PositionRange range, std::uint64_t pieces_bytes);
 // When the stream next needs a reading of the clock.
 Nanos due_of(const Stream& stream, Level level);
 // Whether the rules of level 2 would drop much more than that limit asks for.
@@ -25,7 +29,8 @@ bool has_valid_spans(const Stream& stream, Nanos clock);
 
 // Enters a range into `stream.lost`. Returns how many of its entries are new there, without jobs
 // that are done.
-std::uint64_t add_lost(Stream& stream, std::uint64_t first, std::uint64_t last);
+std::uint64_t add_lost(const Streams& streams, Stream& stream, std::uint64_t first,
+                       std::uint64_t last);
 bool has_valid_losses(const Stream& stream);
 
 }  // namespace ringroad::machine

@@ -28,7 +28,7 @@ SnapshotHeader header_of(const State& s) {
           .log_first = s.log.first(),
           .counts = {s.registry.leases().size(), s.sessions.map().size(),
                      s.registry.keys().map().size(), s.registry.history().events().size(),
-                     s.log.entries().size(), s.streams.map().size()}};
+                     s.log.entries().size(), s.streams.map().size(), s.streams.tables().rows()}};
 }
 
 }  // namespace
@@ -50,6 +50,9 @@ std::uint64_t hash_of(const State& state) {
     add(state.log.item(at));
   }
   for (const auto& [name, stream] : state.streams.map()) add(StreamRecord{name, stream});
+  for_each_table(state.streams.tables(), [&]<typename T>(std::uint8_t number, const T& table) {
+    for (const auto& [key, value] : table.map()) add(TableRow<T>{number, key, value});
+  });
   return hash.value();
 }
 
@@ -61,6 +64,8 @@ SnapshotWriter::SnapshotWriter(State& state)
   state.registry.history_.events().freeze();
   state.log.entries().freeze();
   state.streams.map().freeze(kSnapshotReading);
+  for_each_table(state.streams.tables(),
+                 [](auto, auto& table) { table.map().freeze(kSnapshotReading); });
 }
 
 SnapshotWriter::~SnapshotWriter() {
@@ -70,6 +75,8 @@ SnapshotWriter::~SnapshotWriter() {
   state_->registry.history_.events().thaw();
   state_->log.entries().thaw();
   state_->streams.map().thaw(kSnapshotReading);
+  for_each_table(state_->streams.tables(),
+                 [](auto, auto& table) { table.map().thaw(kSnapshotReading); });
 }
 
 std::size_t SnapshotWriter::write(std::span<std::byte> to) {
@@ -136,6 +143,17 @@ bool SnapshotWriter::read_out() {
     auto entry = state_->streams.map().next(kSnapshotReading);
     if (entry) set_record(StreamRecord{entry->first, std::move(entry->second)});
     return entry.has_value();
+  }
+  if (section_ == Section::kRows) {
+    bool has_row = false;
+    for_each_table(state_->streams.tables(), [&]<typename T>(std::uint8_t number, T& table) {
+      if (has_row || number <= tables_done_) return;
+      const auto row = table.map().next(kSnapshotReading);
+      if (row) set_record(TableRow<T>{number, row->first, row->second});
+      if (!row) tables_done_ = number;
+      has_row = row.has_value();
+    });
+    return has_row;
   }
   auto& entries = state_->log.entries();
   const LogPosition position{entries.cursor()};

@@ -12,7 +12,7 @@
 //   header         magic 8, level 4, zero 4, limits 10 x 8 (in the order of Limits), applied 8,
 //                  clock 8, revision 8, compacted revision 8, first position of the log 8, then how
 //                  many records follow: leases 8, sessions 8, keys 8, events 8, log entries 8,
-//                  and from level 2 on: streams 8
+//                  and from level 2 on: streams 8, from level 4 on: rows 8
 //   leases         id 8, time to live 8, expires at 8
 //   sessions       id 8, time to live 8, expires at 8, answered 8, highest 8, count 4, zero 4, and
 //                  for each answer: number 8, status 1, more 1, zero 2, count 4, revision 8, value
@@ -24,11 +24,18 @@
 //                  ended 8. Held: position 8, attempt 4, lease 8, due 8. Returned: position 8,
 //                  attempts 4. Followers: name size 2, name, position 8. From level 3 on, the
 //                  third byte of the spans' count can be 1. Then follow: lost entries 8, and a
-//                  row of lost ranges: last 8, first 8
+//                  row of lost ranges: last 8, first 8. From level 4 on, the fourth byte can be 1.
+//                  Then follow: is scheduled 1, unindexed until 8, and if scheduled: each span's
+//                  entries 8, each hold's ticket 4 and has started 1, and a row of workers: lease
+//                  8, failures 4, seen at 8
+//   rows           table 1 (stream_tables.h), stream 8, and then by table. 1: last 8, first 8.
+//                  2: position 8, phase 1, has crashed 1, attempts 4, due 8, returned by 8, error
+//                  size 2, error. 3: id 8, first 8, last 8. 4: key size 2, key, expires at 8,
+//                  position 8, id 8
 //   trailer        the state's hash 8
 //
-// Leases, sessions, keys and streams stand in ascending order, all once. A time of 2^63 - 1 is
-// none: the next reading of the clock decides.
+// Leases, sessions, keys, streams and rows stand in ascending order, all once. A time of 2^63 - 1
+// is none: the next reading of the clock decides.
 #pragma once
 
 #include <array>
@@ -52,13 +59,14 @@ enum class Section : std::uint8_t {
   kEvents,
   kLog,
   kStreams,
+  kRows,
   kTrailer,
   kEnd,
 };
 constexpr Section next(Section s) { return static_cast<Section>(static_cast<int>(s) + 1); }
 
 struct SnapshotHeader {
-  static constexpr std::size_t kCounts = 6;
+  static constexpr std::size_t kCounts = 7;
 
   std::uint64_t magic = 0;
   Level level;
@@ -105,6 +113,7 @@ class SnapshotWriter {
   StateHash hash_;
   std::vector<std::byte> record_;  // being written
   std::size_t taken_ = 0;
+  std::uint8_t tables_done_ = 0;
 };
 
 class SnapshotReader {
@@ -119,6 +128,7 @@ class SnapshotReader {
 
   Taken take_record(Bytes& rest);
   Taken take_header(Bytes& rest);
+  Taken take_row(Bytes& rest);
   Taken take_trailer(Bytes& rest);
   template <typename Item, typename Load>
   Taken take(Bytes& rest, Load load);
@@ -136,6 +146,7 @@ class SnapshotReader {
   SnapshotHeader header_;
   Section section_ = Section::kHeader;
   std::uint64_t records_ = 0;  // of the section
+  std::uint8_t table_ = 0;     // of the latest row
   bool is_bad_ = false;
   StateHash hash_;
   std::vector<std::byte> pending_;  // a record that has not come to its end

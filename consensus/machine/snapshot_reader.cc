@@ -94,6 +94,8 @@ SnapshotReader::Taken SnapshotReader::take_record(Bytes& rest) {
         return state_->streams.load(item.name.bytes(), std::move(item.stream), header_.applied,
                                     header_.clock);
       });
+    case Section::kRows:
+      return take_row(rest);
     default:
       return take_trailer(rest);
   }
@@ -125,6 +127,24 @@ SnapshotReader::Taken SnapshotReader::take_header(Bytes& rest) {
     state_->log.entries().start_at(h.log_first.value);
     return true;
   });
+}
+
+SnapshotReader::Taken SnapshotReader::take_row(Bytes& rest) {
+  if (rest.empty()) return Taken::kNeedsMore;
+  const auto wanted = std::to_integer<std::uint8_t>(rest.front());
+  if (wanted < std::exchange(table_, wanted)) return Taken::kBad;
+  Taken taken = Taken::kBad;
+  for_each_table(state_->streams.tables(), [&]<typename T>(std::uint8_t number, T& table) {
+    if (number != wanted) return;
+    taken = take<TableRow<T>>(rest, [&](const TableRow<T>& row) {
+      const bool is_good = row.key.first.value <= header_.applied.value &&
+                           table.would_be_last(row.key) &&
+                           state_->streams.accept_row(row.key, row.value);
+      if (is_good) table.add(row.key, row.value);
+      return is_good;
+    });
+  });
+  return taken;
 }
 
 SnapshotReader::Taken SnapshotReader::take_trailer(Bytes& rest) {

@@ -12,8 +12,8 @@ inline constexpr std::uint64_t kSnapshotMagic = 0x31'48'43'4d'52'52;  // "RRMCH1
 inline constexpr std::size_t kRecordBytesMax = kValueBytesMax + kKeyBytesMax + 128;
 static_assert(kLimitsCeiling.session_window * 32 + 64 <= kRecordBytesMax);
 static_assert(kPayloadBytesMax + 16 <= kRecordBytesMax);
-static_assert(kQueueOpenJobsMax * 28 + kStreamFollowersMax * (kFollowerNameBytesMax + 10) +
-                  kSpansMax * 32 + kLostRangesMax * 16 + 4096 <=
+static_assert(kQueueOpenJobsMax * 33 + kStreamFollowersMax * (kFollowerNameBytesMax + 10) +
+                  kQueueWorkersMax * 20 + kSpansMax * 40 + kLostRangesMax * 16 + 4096 <=
               kRecordBytesMax);
 
 struct LeaseItem {
@@ -27,6 +27,12 @@ struct SessionItem {
 struct StreamRecord {
   Blob name;
   Stream stream;
+};
+template <typename Table>
+struct TableRow {
+  std::uint8_t table = 0;
+  typename Table::Key key;
+  typename Table::Value value;
 };
 struct TrailerItem {
   std::uint64_t hash = 0;
@@ -43,7 +49,9 @@ void code(C& c, H& h) {
   code_id(c, h.revision);
   code_id(c, h.compacted);
   code_id(c, h.log_first);
-  const std::size_t counts = SnapshotHeader::kCounts - (h.level < kLevelStreams ? 1 : 0);
+  const std::size_t counts = SnapshotHeader::kCounts - (h.level < kLevelStreams ? 2
+                                                        : h.level < kLevelJobs  ? 1
+                                                                                : 0);
   for (auto& count : std::span(h.counts).first(counts)) c.number(count);
 }
 
@@ -109,11 +117,11 @@ void code(C& c, S& s) {
 }
 
 template <typename C, Coded<Blob> B>
-void code_name(C& c, B& name, std::size_t bytes_max) {
+void code_name(C& c, B& name, std::size_t bytes_max, std::size_t bytes_min = 1) {
   auto size = static_cast<std::uint16_t>(name.size());
   c.number(size);
   if constexpr (C::kReads) {
-    c.require(size >= 1 && size <= bytes_max);
+    c.require(size >= bytes_min && size <= bytes_max);
     name = Blob(c.take(size));
   } else {
     c.bytes(name.bytes());
@@ -138,6 +146,35 @@ void code_map(C& c, Map& map, std::size_t count_max, CodeOne code_one) {
   }
 }
 
+template <typename C, Coded<Stream> S>
+void code_losses(C& c, S& s) {
+  c.number(s.lost_entries);
+  code_map(c, s.lost, kLostRangesMax, [&c](auto& last, auto& first) {
+    c.number(last);
+    c.number(first);
+  });
+  if constexpr (C::kReads) c.require(s.lost_entries > 0 || !s.lost.empty());
+}
+
+template <typename C, Coded<Stream> S>
+void code_schedule(C& c, S& s) {
+  code_flag(c, s.is_scheduled);
+  c.number(s.unindexed_until);
+  if constexpr (C::kReads) c.require(s.is_scheduled || s.unindexed_until != 0);
+  if (!s.is_scheduled) return;
+  for (auto& span : s.spans) c.number(span.entries);
+  for (auto& [position, hold] : s.held) {
+    c.number(hold.ticket);
+    code_flag(c, hold.has_started);
+  }
+  code_map(c, s.workers, kQueueWorkersMax, [&c](auto& lease, auto& worker) {
+    code_id(c, lease);
+    c.number(worker.failures);
+    code_nanos(c, worker.seen_at);
+    if constexpr (C::kReads) c.require(worker.seen_at >= Nanos{});
+  });
+}
+
 template <typename C, Coded<StreamRecord> R>
 void code(C& c, R& r) {
   auto& s = r.stream;
@@ -150,7 +187,8 @@ void code(C& c, R& r) {
   bool has_losses = s.lost_entries > 0 || !s.lost.empty();
   c.number(spans);
   code_flag(c, has_losses);
-  c.zeros(1);
+  bool has_schedule = s.is_scheduled || s.unindexed_until != 0;
+  code_flag(c, has_schedule);
   if constexpr (C::kReads) {
     c.require(spans <= kSpansMax);
     s.spans.resize(std::min<std::size_t>(spans, kSpansMax));
@@ -179,13 +217,48 @@ void code(C& c, R& r) {
     code_name(c, name, kFollowerNameBytesMax);
     c.number(position);
   });
-  if (!has_losses) return;
-  c.number(s.lost_entries);
-  code_map(c, s.lost, kLostRangesMax, [&c](auto& last, auto& first) {
-    c.number(last);
-    c.number(first);
-  });
-  if constexpr (C::kReads) c.require(s.lost_entries > 0 || !s.lost.empty());
+  if (has_losses) code_losses(c, s);
+  if (has_schedule) code_schedule(c, s);
+}
+
+template <typename C, typename Row>
+void code_row_head(C& c, Row& row) {
+  c.number(row.table);
+  code_id(c, row.key.first);
+}
+
+template <typename C, Coded<TableRow<DeletedRanges>> R>
+void code(C& c, R& r) {
+  code_row_head(c, r);
+  c.number(r.key.second);
+  c.number(r.value);
+}
+
+template <typename C, Coded<TableRow<JobRecords>> R>
+void code(C& c, R& r) {
+  code_row_head(c, r);
+  c.number(r.key.second);
+  code_enum(c, r.value.phase, 4);
+  code_flag(c, r.value.has_crashed);
+  c.number(r.value.attempts);
+  code_nanos(c, r.value.due);
+  code_id(c, r.value.returned_by);
+  code_name(c, r.value.error, kJobErrorBytesMax, 0);
+}
+
+template <typename C, Coded<TableRow<JobIds>> R>
+void code(C& c, R& r) {
+  code_row_head(c, r);
+  for (auto* field : {&r.key.second, &r.value.first, &r.value.last}) c.number(*field);
+}
+
+template <typename C, Coded<TableRow<IdempotencyKeys>> R>
+void code(C& c, R& r) {
+  code_row_head(c, r);
+  code_name(c, r.key.second, kIdempotencyKeyBytesMax);
+  code_nanos(c, r.value.expires_at);
+  c.number(r.value.position);
+  c.number(r.value.id);
 }
 
 template <typename C, Coded<TrailerItem> T>

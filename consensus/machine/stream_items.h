@@ -3,7 +3,8 @@
 //   keep        is queue 1, is temporary 1, when full 1, copies 1, attempts 4, bytes 8, age 8 (ns),
 //               patience 8 (ns)
 //   entry       size 4, payload. A payload begins with its time 8 (ns since 1970)
-//   settlement  position 8, attempt 4, verdict 1, zero 1, name size 2, result size 4, name, result
+//   settlement  position 8, attempt 4, verdict 1, zero 1, name size 2, result size 4, name, result,
+//               and with kRetry: delay 8 (ns), error size 2, error
 //   stream      keep, first 8, last 8, bytes 8, waiting 8, in work 8, oldest age 8 (ns),
 //               followers 4, name size 2, slowest's size 2, name, slowest
 #pragma once
@@ -119,29 +120,45 @@ enum class Verdict : std::uint8_t {
   kDone,
   kFailed,   // it is given out again
   kUntried,  // likewise, and this attempt does not count
-  kWorking,  // the worker needs more time
+  kWorking,  // the worker needs more time; a job that waited starts now
+  // From level 4 on.
+  kWaiting,  // the worker keeps it, and no handler has it: it uses no attempt
+  kPassed,   // as kUntried, and another worker comes first
+  kRetry,    // as kFailed, with an error and a delay
+  kDead,     // as kDone, though it has failed
 };
+inline constexpr std::size_t kJobErrorBytesMax = 512;
+// As a delay: it grows with the attempts (dispatch.h).
+inline constexpr Nanos kBackoff{-1};
 
 // What became of a job. With the first kDone, `result` is appended to the stream `results`.
 struct Settlement {
   std::uint64_t position = 0;
-  std::uint32_t attempt = 0;
+  std::uint32_t attempt = 0;  // of a claimed job: its ticket
   Verdict verdict = Verdict::kDone;
   Bytes results = {};
   Bytes result = {};
+  Nanos delay = kBackoff;
+  Bytes error = {};
 };
 
 template <typename C, Coded<Settlement> S>
 void code(C& c, S& s) {
   c.number(s.position);
   c.number(s.attempt);
-  code_enum(c, s.verdict, 4);
+  code_enum(c, s.verdict, 8);
   c.zeros(1);
   c.template size<std::uint16_t>(s.results, kStreamNameBytesMax);
   c.template size<std::uint32_t>(s.result, kPayloadBytesMax);
   c.bytes(s.results);
   c.bytes(s.result);
+  if (s.verdict == Verdict::kRetry) {
+    code_nanos(c, s.delay);
+    c.template size<std::uint16_t>(s.error, kJobErrorBytesMax);
+    c.bytes(s.error);
+  }
   if constexpr (C::kReads) {
+    c.require(s.delay >= kBackoff && s.delay <= kKeptTimeMax);
     c.require(s.results.empty() ? s.result.empty() : s.result.size() >= kEntryBytesMin);
   }
 }

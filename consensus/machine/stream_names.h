@@ -10,6 +10,12 @@ namespace ringroad::machine {
 // By dist_agent_stream_t, and then staged pieces, results and kept results.
 inline constexpr std::string_view kStreamLetters = "tqidsrk";
 
+constexpr bool is_inbox_name(std::string_view stream) { return stream.starts_with("i/"); }
+// Queues and dead letters.
+constexpr bool has_job_ids(std::string_view stream) {
+  return stream.starts_with("q/") || stream.starts_with("d/");
+}
+
 // "topic news"
 inline std::string stream_words(std::string_view stream) {
   constexpr std::array kWords = {

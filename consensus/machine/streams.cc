@@ -6,7 +6,9 @@
 #include <utility>
 
 #include "consensus/machine/planted.h"
+#include "consensus/machine/queue.h"
 #include "consensus/machine/retention.h"
+#include "consensus/machine/stream_names.h"
 #include "dataplane/base/text_bytes.h"
 
 namespace ringroad::machine {
@@ -20,11 +22,6 @@ std::uint64_t counted_bytes(std::uint64_t pieces_bytes, const Keep& keep) {
   const std::uint64_t least =
       std::min(keep.bytes_max, std::uint64_t{1} << 40) / kLargeEntriesOfLimit;
   return pieces_bytes == 0 ? 0 : std::max(pieces_bytes, least);
-}
-
-bool is_of_pieces(Bytes name) {
-  const std::string_view text = text_in(name);
-  return text.starts_with(kPiecesPrefix) || text.starts_with(kStagedPrefix);
 }
 
 // The names of one owner sort by position.
@@ -65,39 +62,19 @@ Stream::Row* find_row(Stream& stream, const Request& request) {
   return &stream.rows.front();
 }
 
-void drop_done_jobs(Stream& queue) {
-  queue.first = queue.next;
-  if (!queue.held.empty()) queue.first = std::min(queue.first, queue.held.begin()->first);
-  if (!queue.returned.empty() && !planted(Bug::kReturnedJobDropped))
-    queue.first = std::min(queue.first, queue.returned.begin()->first);
-  while (!queue.spans.empty() && queue.spans.front().last < queue.first) drop_span(queue);
-}
-
 bool waits_with_age(const Keep& keep) {
   return keep.when_full == WhenFull::kWait && keep.age_max != Nanos{};
 }
 
-// Most jobs in a row have one worker, so its lease is looked up once.
-class LostJobs {
- public:
-  LostJobs(const Leases& leases, Nanos now) : leases_(leases), now_(now) {}
-  bool operator()(const std::pair<const std::uint64_t, JobHold>& job) {
-    if (job.second.due <= now_) return true;
-    if (job.second.lease != living_ && leases_.find(job.second.lease) == nullptr) return true;
-    living_ = job.second.lease;
+bool has_valid_jobs(const Stream& stream, Level level) {
+  if (stream.is_scheduled != (stream.keep.is_queue && level >= kLevelJobs) ||
+      !(stream.is_scheduled ? stream.returned.empty() : stream.workers.empty())) {
     return false;
   }
-
- private:
-  const Leases& leases_;
-  Nanos now_;
-  LeaseId living_;
-};
-
-bool has_valid_jobs(const Stream& stream) {
   if (!stream.keep.is_queue) return stream.open_jobs() == 0 && stream.next == 1;
   const auto is_open = [&](std::uint64_t at, std::uint32_t attempt) {
-    return at >= stream.first && at < stream.next && attempt <= kAttemptsMax + 1;
+    return at >= stream.first && at < (stream.is_scheduled ? stream.last + 1 : stream.next) &&
+           attempt <= kAttemptsMax + 1;
   };
   for (const auto& [at, hold] : stream.held) {
     if (!is_open(at, hold.attempt) || hold.attempt == 0 || hold.lease == kNoLease) return false;
@@ -123,10 +100,8 @@ StreamId home_of(Bytes name, StreamId own) {
 }
 
 Streams::Map::ConstIterator Streams::find(StreamId id) const {
-  const auto has_id = [id](const auto& one) { return one.second.id == id; };
-  const auto pieces = map_.lower_bound(pieces_name({}, 0));
-  if (const auto at = std::find_if(map_.begin(), pieces, has_id); at != pieces) return at;
-  return std::find_if(map_.lower_bound(pieces_name(StreamId{~0ULL}, 0)), map_.end(), has_id);
+  const auto name = names_.find(id);
+  return name == names_.end() ? map_.end() : map_.find(name->second);
 }
 
 const Stream* Streams::find(Bytes name) const {
@@ -136,17 +111,17 @@ const Stream* Streams::find(Bytes name) const {
 
 const Stream* Streams::find_for(const Request& read) const {
   const Stream* const stream = find(read.key);
-  if (stream == nullptr || read.revision.value == 0) return stream;
+  if (stream == nullptr || read.revision.value == 0 || read.kind == Kind::kReadJob) return stream;
   if (read.after != stream->id.value) return nullptr;
   return find(pieces_name(stream->id, read.revision.value).bytes());
 }
 
-std::uint64_t Streams::jobs_to_take(const Stream& stream) const {
-  if (!stream.keep.is_queue) return 0;
-  if (!stream.returned.empty()) return stream.returned.size();
-  const std::uint64_t room = std::min(kQueueOpenJobsMax - stream.open_jobs(),
-                                      kOpenJobsMax - std::min(open_jobs_, kOpenJobsMax));
-  return std::min(stream.last + 1 - stream.next, room == 0 && stream.held.empty() ? 1 : room);
+PositionRange Streams::kept_from(const Stream& stream, std::uint64_t position) const {
+  position = std::max(position, stream.first);
+  if (stream.deleted_entries == 0 || position > stream.last) return {position, stream.last};
+  const PositionRange deleted = tables_.deleted.from(stream.id, position);
+  if (deleted.first <= position) return kept_from(stream, deleted.last + 1);
+  return {position, std::min(stream.last, deleted.first - 1)};
 }
 
 Level Streams::level_needed(const Request& command) const {
@@ -160,9 +135,10 @@ Level Streams::level_needed(const Request& command) const {
 // ---- what follows from the map ----
 
 void Streams::set_level(Level level) {
-  level_ = level;
+  const Level before = std::exchange(level_, level);
   absl::erase_if(
       due_, [&](const auto& due) { return due_of(*find(due.second.bytes()), level) == kNever; });
+  if (before < kLevelJobs && level >= kLevelJobs) upgrade_queues();
 }
 
 void Streams::enter(const Blob& name, const Stream& stream) {
@@ -171,6 +147,7 @@ void Streams::enter(const Blob& name, const Stream& stream) {
   followers_ += stream.followers.size();
   few_copies_ += stream.keep.copies == 0 ? 0 : 1;
   waiting_with_age_ += waits_with_age(stream.keep) ? 1 : 0;
+  queues_ += stream.keep.is_queue ? 1 : 0;
   lost_entries_ += stream.lost_entries;
 }
 
@@ -181,24 +158,15 @@ void Streams::leave(const Blob& name, const Stream& stream) {
   followers_ -= stream.followers.size();
   few_copies_ -= stream.keep.copies == 0 ? 0 : 1;
   waiting_with_age_ -= waits_with_age(stream.keep) ? 1 : 0;
+  queues_ -= stream.keep.is_queue ? 1 : 0;
   lost_entries_ -= stream.lost_entries;
-}
-
-template <typename With>
-Answer Streams::change(Map::Iterator at, With with) {
-  leave(at->first, at->second);
-  Stream& stream = map_.change(at);
-  const std::uint64_t first = stream.first;
-  const Answer answer = with(stream);
-  enter(at->first, stream);
-  news_.changed.push_back({at->first, stream.id, stream.first});
-  if (stream.first != first) drop_pieces(stream.id, stream.first);
-  return answer;
 }
 
 void Streams::erase(Map::Iterator at) {
   leave(at->first, at->second);
   news_.changed.push_back({at->first, at->second.id, StreamNews::kAllGone});
+  names_.erase(at->second.id);
+  if (tables_.has_rows(at->second.id)) removed_.insert(at->second.id);
   map_.erase(at);
 }
 
@@ -222,6 +190,8 @@ void Streams::take_over(Bytes staged, Bytes owner) {
   pieces.keep = {.copies = stream->keep.copies, .age_max = {}};
   const bool is_lost = std::exchange(pieces.lost_entries, 0) > 0 || !pieces.lost.empty();
   leave(from->first, from->second);
+  names_.erase(pieces.id);
+  if (tables_.has_rows(pieces.id)) removed_.insert(pieces.id);
   map_.erase(from);
   enter(name, pieces);
   news_.changed.push_back({name, pieces.id, pieces.first});
@@ -230,13 +200,23 @@ void Streams::take_over(Bytes staged, Bytes owner) {
   if (is_lost) count_lost_entry(map_.find(owner));
 }
 
-// Those of the entries before `first`.
-void Streams::drop_pieces(StreamId owner, std::uint64_t first) {
-  const Blob from = pieces_name(owner, 0), end = pieces_name(owner, first);
-  for (auto at = map_.lower_bound(from); at != map_.end() && KeyLess{}(at->first, end);
-       at = map_.lower_bound(from)) {
+// Those of the entries from `from` to before `end`.
+void Streams::drop_pieces(StreamId owner, std::uint64_t end, std::uint64_t from) {
+  const Blob first = pieces_name(owner, from), behind = pieces_name(owner, end);
+  for (auto at = map_.lower_bound(first); at != map_.end() && KeyLess{}(at->first, behind);
+       at = map_.lower_bound(first)) {
     erase(at);
   }
+}
+
+bool Streams::has_pieces(StreamId owner) const {
+  const auto at = map_.lower_bound(pieces_name(owner, 0));
+  return at != map_.end() && home_of(at->first.bytes(), {}) == owner;
+}
+
+std::uint64_t Streams::counted_pieces_bytes(const Stream& owner, std::uint64_t position) const {
+  const Stream* const pieces = find(pieces_name(owner.id, position).bytes());
+  return pieces == nullptr ? 0 : counted_bytes(pieces->bytes, owner.keep);
 }
 
 bool Streams::load(Bytes name, Stream stream, Index applied, Nanos clock) {
@@ -245,11 +225,13 @@ bool Streams::load(Bytes name, Stream stream, Index applied, Nanos clock) {
       stream.first == 0 || stream.last > kKeptBytesMax || stream.used_at < Nanos{} ||
       stream.used_at > clock || stream.open_jobs() > kQueueOpenJobsMax ||
       followers_ + stream.followers.size() > kFollowersMax || !has_valid_spans(stream, clock) ||
-      !has_valid_jobs(stream) || !has_valid_losses(stream)) {
+      !has_valid_jobs(stream, level_) || names_.contains(stream.id) || !has_valid_losses(stream)) {
     return false;
   }
   for (const Stream::Span& span : stream.spans) stream.bytes += span.bytes;
+  stream.is_inbox = is_inbox_name(text_in(name));
   const auto at = map_.insert(map_.end(), Blob(name), std::move(stream));
+  if (!text_in(name).starts_with(kPiecesPrefix)) names_[at->second.id] = at->first;
   enter(at->first, at->second);
   return true;
 }
@@ -262,15 +244,22 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
   if (at == map_.end()) return {.status = Status::kNotFound};
   switch (request.kind) {
     case Kind::kPublish:
+    case Kind::kPost:
       return publish(at, request, now);
-    case Kind::kTake: {
-      if (leases.find(request.lease) == nullptr) return {.status = Status::kLeaseUnknown};
-      const std::uint64_t most = std::min<std::uint64_t>(jobs_to_take(at->second), request.limit);
-      if (most == 0) return {};
-      return change(at, [&](Stream& stream) { return take(stream, request, now, most); });
-    }
+    case Kind::kTake:
+    case Kind::kClaim:
+      return take(at, request, now, leases);
     case Kind::kSettle:
-      return settle(at, request, now);
+    case Kind::kReport:
+    case Kind::kCancel:
+      return settle(at, request, index, now);
+    case Kind::kPurge:
+      if (at->second.id.value != request.after || at->second.keep.is_queue) {
+        return {.status = Status::kNotFound};
+      }
+      return change(at, [&](Stream& topic) {
+        return Answer{.value = drop_before(topic, request.position.value)};
+      });
     case Kind::kSeek: {
       const bool has_room = followers_ < kFollowersMax;
       return change(at, [&](Stream& stream) { return seek(stream, request, has_room); });
@@ -308,7 +297,10 @@ Answer Streams::declare(const Request& request, Index index, Nanos now) {
     Stream made;
     made.id = StreamId{index.value};
     made.keep = keep;
+    made.is_scheduled = keep.is_queue && level_ >= kLevelJobs;
+    made.is_inbox = is_inbox_name(text_in(request.key));
     at = map_.insert(at, Blob(request.key), std::move(made));
+    names_[at->second.id] = at->first;
     enter(at->first, at->second);
   }
   if (at->second.keep.is_queue != keep.is_queue) return {.status = Status::kCompareFailed};
@@ -344,7 +336,8 @@ Answer Streams::record_loss(Map::Iterator at, const Request& request) {
   if (id.value != request.after) return {.status = Status::kNotFound};
   const bool was_whole = at->second.lost.empty();
   const Answer answer = change(at, [&](Stream& stream) {
-    const std::uint64_t added = add_lost(stream, request.position.value, request.revision.value);
+    const std::uint64_t added =
+        add_lost(*this, stream, request.position.value, request.revision.value);
     if (home == id) stream.lost_entries += added;
     return Answer{.value = added};
   });
@@ -368,18 +361,50 @@ Answer Streams::publish(Map::Iterator at, const Request& request, Nanos now) {
     if (request.revision.value != 0 && request.revision.value != stream.last + 1) {
       return {.status = Status::kCompareFailed, .value = stream.last};
     }
-    Answer answer{.value = stream.last + 1};
-    for_each_item<EntryItem>(request.value, [&](const EntryItem& entry) {
-      answer.more = !append(stream, entry.payload, *pieces_bytes, now);
-      answer.count += answer.more ? 0 : 1;
-      return !answer.more;
-    });
+    const Answer answer = post(stream, request, *pieces_bytes, now);
     row->entries += answer.count;
-    if (answer.count > 0) return answer;
-    return {.status = Status::kNoRoom, .value = static_cast<std::uint64_t>(stream.keep.when_full)};
+    return answer;
   });
   if (result.count > 0 && !request.end.empty()) take_over(request.end, request.key);
   return result;
+}
+
+// The answer tells of the entries that are kept, or else why the first one is not.
+Answer Streams::post(Stream& stream, const Request& request, std::uint64_t pieces_bytes,
+                     Nanos now) {
+  const auto no_room = [](WhenFull what) {
+    return Answer{.status = Status::kNoRoom, .value = static_cast<std::uint64_t>(what)};
+  };
+  const bool has_ids = level_ >= kLevelJobs && has_job_ids(text_in(request.key));
+  Answer answer{.value = stream.last + 1};
+  const auto stop = [&answer](const Answer& why) {
+    answer.more = true;
+    if (answer.count == 0) answer = why;
+    return false;
+  };
+  for_each_post(request.kind, request.value, [&](const PostItem& item) {
+    const bool has_key = !item.key.empty(), is_delayed = item.delay != Nanos{};
+    const IdempotencyKeys::Key key{stream.id, has_key ? Blob(item.key) : Blob()};
+    if (const auto* const first = has_key ? tables_.keys.find(key) : nullptr) {
+      return stop({.value = stream.keep.is_queue ? first->id : first->position});
+    }
+    if (is_delayed && (!stream.is_scheduled || stream.is_inbox))
+      return stop({.status = Status::kBadRequest});
+    if ((has_key && tables_.keys.is_full()) || (is_delayed && tables_.jobs.is_full())) {
+      return stop(no_room(WhenFull::kRefuse));
+    }
+    if (!append(stream, item.payload, pieces_bytes, now))
+      return stop(no_room(stream.keep.when_full));
+    const std::uint64_t id = job_id_of(item.payload);
+    if (has_ids && id != 0 && !tables_.ids.enter(stream.id, id, stream.last)) {
+      stream.unindexed_until = stream.last;
+    }
+    if (has_key) tables_.keys.add(key, {now + item.key_window, stream.last, id});
+    if (is_delayed) Queue(stream, tables_, news_, now).delay_last(item.delay);
+    ++answer.count;
+    return true;
+  });
+  return answer;
 }
 
 bool Streams::append(Stream& stream, Bytes payload, std::uint64_t pieces_bytes, Nanos now) {
@@ -389,77 +414,6 @@ bool Streams::append(Stream& stream, Bytes payload, std::uint64_t pieces_bytes, 
   stream.used_at = now;
   news_.appended.push_back({stream.id, stream.last, payload});
   return true;
-}
-
-// Returned jobs come first.
-Answer Streams::take(Stream& stream, const Request& request, Nanos now, std::uint64_t most) {
-  Taken taken{.first = stream.next, .attempt = 1, .attempts_max = stream.keep.attempts_max};
-  if (stream.returned.empty()) {
-    taken.count = static_cast<std::uint32_t>(most);
-    stream.next += most;
-  } else {
-    auto at = stream.returned.begin();
-    const auto [first, attempts] = *at;
-    taken.first = first;
-    taken.attempt = planted(Bug::kRepeatUnmarked) ? 1 : std::min(attempts, taken.attempts_max) + 1;
-    const std::uint64_t row = taken.is_suspect() ? 1 : most;
-    while (taken.count < row && at != stream.returned.end() && at->first == first + taken.count &&
-           at->second == attempts) {
-      at = stream.returned.erase(at);
-      ++taken.count;
-    }
-  }
-  for (std::uint64_t at = taken.first; at < taken.first + taken.count; ++at) {
-    stream.held.insert({at, {taken.attempt, request.lease, now + stream.keep.patience}});
-  }
-  return taken.answer();
-}
-
-// A job is done by whoever says so first, also by a worker that was late. Only its present holder
-// can give it back.
-Answer Streams::settle(Map::Iterator at, const Request& request, Nanos now) {
-  if (at->second.id.value != request.after || !at->second.keep.is_queue) {
-    return {.status = Status::kNotFound};
-  }
-  const auto pieces_bytes = bytes_staged(request);
-  if (!pieces_bytes) return {.status = Status::kCompacted};
-  Answer answer;
-  std::vector<Settlement> with_results;
-  change(at, [&](Stream& queue) {
-    for_each_item<Settlement>(request.value, [&](const Settlement& job) {
-      const auto held = queue.held.find(job.position);
-      if (job.verdict == Verdict::kDone) {
-        const std::size_t open =
-            queue.held.erase(job.position) + queue.returned.erase(job.position);
-        if (open == 0 && !planted(Bug::kResultRepeated)) return true;
-        if (!job.results.empty()) with_results.push_back(job);
-        ++answer.count;
-        return true;
-      }
-      if (held == queue.held.end()) return true;
-      const bool holds = held->second.lease == request.lease && held->second.attempt == job.attempt;
-      if (!holds && !planted(Bug::kGivenBackByAnother)) return true;
-      ++answer.count;
-      if (job.verdict == Verdict::kWorking) {
-        held->second.due = now + queue.keep.patience;
-      } else {
-        queue.returned[job.position] = job.attempt - (job.verdict == Verdict::kUntried ? 1 : 0);
-        queue.held.erase(held);
-      }
-      return true;
-    });
-    drop_done_jobs(queue);
-    return answer;
-  });
-  for (const Settlement& job : with_results) {
-    const auto results = map_.find(job.results);
-    if (results == map_.end() || is_of_pieces(job.results)) continue;
-    const Answer kept = change(results, [&](Stream& stream) {
-      return Answer{.more = append(stream, job.result, *pieces_bytes, now)};
-    });
-    if (kept.more && !request.end.empty()) take_over(request.end, job.results);
-  }
-  return answer;
 }
 
 // A position moves only forward, since two requests may pass each other.
@@ -481,29 +435,26 @@ Answer Streams::seek(Stream& stream, const Request& request, bool has_room) {
 }
 
 void Streams::on_clock(Nanos now, const Leases& leases) {
+  expire_rows(now);
   std::vector<Blob> names;
   std::uint32_t aged = 0;
   for (const auto& [due, name] : due_) {
     if (due > now || (due != Nanos{} && ++aged > kExpirationsMax)) break;
     names.push_back(name);
   }
-  LostJobs is_lost(leases, now);
   for (const Blob& name : names) {
     const auto at = map_.find(name);
     if (at == map_.end()) continue;  // it has gone with its owner's entry
     const Stream& old = at->second;
-    if (old.keep.is_queue && std::ranges::none_of(old.held, is_lost)) continue;
+    if (!old.held.empty() || !old.workers.empty()) {
+      check_workers(at, now, leases);
+      continue;
+    }
     if (old.spans.empty()) {
       erase(at);
       continue;
     }
     change(at, [&](Stream& stream) {
-      for (auto job = stream.held.begin(); job != stream.held.end();) {
-        const bool goes_back = is_lost(*job);
-        if (goes_back && !planted(Bug::kLostJobForgotten))
-          stream.returned[job->first] = job->second.attempt;
-        job = goes_back ? stream.held.erase(job) : std::next(job);
-      }
       while (!stream.keep.is_queue && !stream.spans.empty() && due_of(stream, level_) <= now) {
         drop_span(stream);
       }

@@ -2,11 +2,7 @@
 // followers have read. Payloads are no part of the state. A command hands them on (news()), and
 // each node keeps them on its disk (consensus/stream).
 //
-// A stream's record does not grow with its entries. It knows their sizes and ages only in spans
-// (retention.h).
-//
-// Invariants of a queue: each position from `first` to before `next` is held, returned or done.
-// `first` is the lowest that is not done.
+// Files: streams.cc (commands), streams_jobs.cc (jobs, and the rows of level 4).
 #pragma once
 
 #include <optional>
@@ -15,79 +11,12 @@
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "consensus/machine/leases.h"
-#include "consensus/machine/stream_items.h"
+#include "consensus/machine/stream.h"
 
 namespace ringroad::machine {
 
-inline constexpr std::size_t kSpansMax = 1024;
-// Beyond so many ranges of lost entries in one stream, the two closest are joined.
-inline constexpr std::size_t kLostRangesMax = 4096;
-
-// A job that a worker has.
-struct JobHold {
-  std::uint32_t attempt = 0;
-  LeaseId lease;
-  Nanos due;
-};
-
-// Entries that no member had: the last position of each range, with the first.
-using LostRanges = absl::btree_map<std::uint64_t, std::uint64_t>;
-// The position behind the range that has `position`; without one, `position` itself.
-std::uint64_t lost_until(const LostRanges& lost, std::uint64_t position);
-
-struct Stream {
-  struct Span {
-    std::uint64_t last = 0, bytes = 0;
-    Nanos begun, ended;
-  };
-  // Requests of one publisher that keep their order, though several are under way.
-  struct Row {
-    std::uint64_t name = 0, entries = 0;
-  };
-
-  StreamId id;
-  Keep keep;
-  std::uint64_t first = 1, last = 0;
-  std::uint64_t next = 1;  // of a queue: the first that was never given out
-  Nanos used_at;
-  std::vector<Span> spans;
-  std::array<Row, kRowsMax> rows{};  // the one used last is the first
-  absl::btree_map<std::uint64_t, JobHold> held;
-  absl::btree_map<std::uint64_t, std::uint32_t> returned;   // with the attempts so far
-  absl::btree_map<Blob, std::uint64_t, KeyLess> followers;  // with the position they read next
-  std::uint64_t bytes = 0;                                  // follows from the spans
-  LostRanges lost;
-  std::uint64_t lost_entries = 0;  // since an operator last accepted them
-
-  std::uint64_t lost_until(std::uint64_t position) const {
-    return machine::lost_until(lost, position);
-  }
-  std::uint64_t open_jobs() const { return held.size() + returned.size(); }
-  // The end of `followers` if there is none.
-  decltype(followers)::const_iterator slowest() const;
-};
-
 // The id by which a stream is placed: its own, or for pieces that of their entry's stream.
 StreamId home_of(Bytes name, StreamId own);
-
-// What the latest entry did. Payloads point into it.
-struct StreamNews {
-  struct Appended {
-    StreamId stream;
-    std::uint64_t position = 0;
-    Bytes payload;
-  };
-  struct Changed {
-    Blob name;
-    StreamId stream;
-    std::uint64_t first = 0;  // kAllGone: the stream was removed
-  };
-  static constexpr std::uint64_t kAllGone = ~std::uint64_t{0};
-
-  std::vector<Appended> appended;
-  std::vector<Changed> changed;
-  bool has_other_copies = false;  // a stream is kept by another number of members now
-};
 
 class Streams {
  public:
@@ -97,7 +26,10 @@ class Streams {
   Answer execute(const Request& request, Index index, Nanos now, const Leases& leases);
   // A reading of the clock. Takes jobs back from workers that are late or gone, and drops by age.
   void on_clock(Nanos now, const Leases& leases);
-  bool needs_clock() const { return !due_.empty(); }
+  bool needs_clock() const {
+    return !due_.empty() || !removed_.empty() || tables_.jobs.needs_clock() ||
+           tables_.keys.map().size() > 0;
+  }
   // Of the state. It never falls.
   void set_level(Level level);
   // The lowest level at which the command drops nothing that it should keep.
@@ -108,26 +40,41 @@ class Streams {
   const Stream* find(Bytes name) const;
   // The one that `read stream` means.
   const Stream* find_for(const Request& read) const;
-  // The map's end if there is none, or it holds pieces. Looks at all other streams.
+  // The map's end if there is none, or it holds pieces.
   Map::ConstIterator find(StreamId id) const;
   // Whether some stream is not kept by all members.
   bool has_few_copies() const { return few_copies_ > 0; }
-  // How many jobs a worker would get now.
-  std::uint64_t jobs_to_take(const Stream& stream) const;
+  // Below level 4, their retries have no backoff.
+  bool has_queues() const { return queues_ > 0; }
+  // Whether a worker would get a job now. kNoLease: one that asks by `take`.
+  bool has_jobs_for(const Stream& stream, LeaseId lease, Nanos now, const Leases& leases) const;
+  // The first entries in a row from that position on that the stream keeps. At its end, `first` is
+  // above `last`.
+  PositionRange kept_from(const Stream& stream, std::uint64_t position) const;
+  // 0: the stream keeps no such job, unless it is unindexed.
+  std::uint64_t position_of_job(const Stream& stream, std::uint64_t id) const;
   std::uint64_t followers() const { return followers_; }
   std::uint64_t lost_entries() const { return lost_entries_; }
   const Map& map() const { return map_; }
   Map& map() { return map_; }
+  const StreamTables& tables() const { return tables_; }
+  StreamTables& tables() { return tables_; }
 
   const StreamNews& news() const { return news_; }
   void forget_news() {
     news_.appended.clear();
     news_.changed.clear();
+    news_.deleted.clear();
     news_.has_other_copies = false;
   }
 
   // A stream of a snapshot. False if it contradicts itself or those before it.
   [[nodiscard]] bool load(Bytes name, Stream stream, Index applied, Nanos clock);
+  // Likewise for a row, behind all streams. The caller then adds it to its table.
+  [[nodiscard]] bool accept_row(const EntryKey& last, std::uint64_t first);
+  [[nodiscard]] bool accept_row(const EntryKey& job, const JobRecord& record);
+  [[nodiscard]] bool accept_row(const EntryKey& id, PositionRange positions);
+  [[nodiscard]] bool accept_row(const IdempotencyKeys::Key& key, const IdempotencyRecord& record);
 
  private:
   struct DueLess {
@@ -153,18 +100,51 @@ class Streams {
   // Of the staged stream that the request names, if any. Nothing: it is not there, or not whole.
   std::optional<std::uint64_t> bytes_staged(const Request& request) const;
   void take_over(Bytes staged, Bytes owner);
-  void drop_pieces(StreamId owner, std::uint64_t first);
-  Answer take(Stream& stream, const Request& request, Nanos now, std::uint64_t most);
-  Answer settle(Map::Iterator at, const Request& request, Nanos now);
+  void drop_pieces(StreamId owner, std::uint64_t end, std::uint64_t from = 0);
   Answer seek(Stream& stream, const Request& request, bool has_room);
+  Answer post(Stream& stream, const Request& request, std::uint64_t pieces_bytes, Nanos now);
+  // 0: it has no pieces.
+  std::uint64_t counted_pieces_bytes(const Stream& owner, std::uint64_t position) const;
+  bool has_pieces(StreamId owner) const;
+
+  // streams_jobs.cc
+  std::uint64_t room_for_jobs(const Stream& queue) const;
+  Answer take(Map::Iterator at, const Request& request, Nanos now, const Leases& leases);
+  Answer settle(Map::Iterator at, const Request& request, Index index, Nanos now);
+  void append_result(const Settlement& job, const Request& request, Nanos now);
+  void check_workers(Map::Iterator at, Nanos now, const Leases& leases);
+  void upgrade_queues();
+  void expire_rows(Nanos now);
+  void wake(Map::ConstIterator at) {
+    news_.changed.push_back({at->first, at->second.id, at->second.first});
+  }
+  Stream* owner_of_row(StreamId id);
 
   Map map_;
+  StreamTables tables_;
   Level level_ = kLevelFirst;
   // These follow from the map.
   absl::btree_set<std::pair<Nanos, Blob>, DueLess> due_;  // when a stream needs the clock
   std::uint64_t open_jobs_ = 0, followers_ = 0, few_copies_ = 0;
-  std::uint64_t lost_entries_ = 0, waiting_with_age_ = 0;
+  std::uint64_t lost_entries_ = 0, waiting_with_age_ = 0, queues_ = 0;
+  absl::btree_map<StreamId, Blob> names_;  // without pieces
+  absl::btree_set<StreamId> removed_;      // streams that are gone, and still have rows
   StreamNews news_;
 };
+
+template <typename With>
+Answer Streams::change(Map::Iterator at, With with) {
+  leave(at->first, at->second);
+  Stream& stream = map_.change(at);
+  const std::uint64_t first = stream.first;
+  const Answer answer = with(stream);
+  enter(at->first, stream);
+  news_.changed.push_back({at->first, stream.id, stream.first});
+  if (stream.first != first) {
+    tables_.ids.erase_within(stream.id, {1, stream.first - 1});
+    drop_pieces(stream.id, stream.first);
+  }
+  return answer;
+}
 
 }  // namespace ringroad::machine

@@ -1,7 +1,8 @@
 byzantine_folder_deps = [consensus_byzantine_dep, consensus_log_dep]
 byzantine_folder_dep = declare_dependency(dependencies: byzantine_folder_deps,
   link_with: static_library('ringroad_byzantine_folder', 'byzantine_folder.cc',
-    dependencies: byzantine_folder_deps))
+    link_with: agent_formats_lib,
+  dependencies: byzantine_folder_deps))
 
 # Without the Byzantine mode: the simulator compiles these once more, with planted bugs.
 consensus_replica_sources = files('needed_right.cc', 'programs.cc', 'replica.cc', 'replica_jobs.cc',

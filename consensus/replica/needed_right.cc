@@ -2,7 +2,8 @@
 
 #include <tuple>
 
-#include "consensus/machine/stream_items.h"
+#include "consensus/agent/formats.h"
+#include "dataplane/base/gateway_name.h"
 #include "dataplane/base/text_bytes.h"
 
 namespace ringroad::consensus {
@@ -21,9 +22,9 @@ bool is_usual_queue(const machine::Keep& keep) {
 
 class Asker {
  public:
-  Asker(const Rights& rights, Rights::Grant grant) : rights_(rights), grant_(grant) {}
+  Asker(const Rights& rights, Rights::Grant grant) : permit_{&rights, grant} {}
 
-  bool may(Right right, std::string_view name) const { return rights_.allows(grant_, right, name); }
+  bool may(Right right, std::string_view name) const { return permit_.allows(right, name); }
 
   bool may_write(std::string_view key) const {
     const auto is_under = [&key](std::string_view prefix) {
@@ -32,10 +33,40 @@ class Asker {
       key = key.substr(0, key.find(' '));
       return true;
     };
-    if (is_under(kAgentNames)) return key.starts_with(kRandomNamePrefix) || may(Right::kServe, key);
+    if (key.starts_with(kGatewayKeys))
+      return may_write_for_gateway(key.substr(kGatewayKeys.size()));
+    if (is_under(kAgentNames)) return permit_.may_be(key);
     if (is_under(kAgentServices) || is_under(kAgentLeaders)) return may(Right::kServe, key);
     if (is_under(kAgentPatterns)) return may(Right::kFollow, key);
     return !key.starts_with(kAgentKeys);
+  }
+
+  // A bucket's key needs what a client of NATS needs for it.
+  bool may_write_for_gateway(std::string_view key) const {
+    if (may(Right::kServe, std::string(kGatewayNamePrefix) + "*")) return true;
+    const std::size_t slash = key.find('/', 3);
+    return key.starts_with("kv/") && slash != key.npos &&
+           may(Right::kPublish, std::string("$KV.")
+                                    .append(key.substr(3, slash - 3))
+                                    .append(".")
+                                    .append(key.substr(slash + 1)));
+  }
+
+  // Readers see no sender in what is no entry.
+  bool may_sign(machine::Bytes payload) const {
+    const auto entry = agent::decode_entry(payload);
+    return !entry || permit_.may_be(text_in(entry->sender));
+  }
+
+  // A dead letter has its job's sender, and a piece has none.
+  bool may_sign_entries(const machine::Request& request) const {
+    const std::string_view kind = text_in(request.key).substr(0, 2);
+    bool is_allowed = true;
+    if (kind == "d/" || kind == machine::kStagedPrefix) return true;
+    machine::for_each_post(request.kind, request.value, [&](const machine::PostItem& item) {
+      return is_allowed = may_sign(item.payload);
+    });
+    return is_allowed;
   }
 
   bool may_use_stream(const machine::Request& request) const {
@@ -49,7 +80,7 @@ class Asker {
              keep.bytes_max <= machine::kUsualQueue.bytes_max;
     }
     if (kind == "t/") {
-      const bool reads = request.kind == Kind::kReadStream || request.kind == Kind::kSeek ||
+      const bool reads = machine::is_query(request.kind) || request.kind == Kind::kSeek ||
                          (request.kind == Kind::kRemoveStream && !request.end.empty());
       const bool only_looks = request.position.value == machine::kKeptBytesMax;
       return may(reads ? Right::kFollow : Right::kPublish, name) ||
@@ -58,7 +89,12 @@ class Asker {
     }
     if (kind == "k/") return may(Right::kServe, name);  // the results that are kept for an agent
     if (kind != "q/" && kind != "i/" && kind != "d/") return false;
-    const bool submits = request.kind == Kind::kPublish ||
+    // The ids of earlier releases can be guessed.
+    const bool names_job = request.revision.value >= agent::kJobIdsFirst &&
+                           (request.kind == Kind::kReadJob || request.kind == Kind::kListJobs ||
+                            request.kind == Kind::kCancel);
+    if (names_job && may(Right::kCall, name)) return true;
+    const bool submits = machine::adds_entries(request.kind) ||
                          (request.kind == Kind::kDeclare && request.has(machine::kIfAbsent) &&
                           is_usual_queue(keep_in(request)));
     if (submits && kind != "d/") return may(Right::kCall, name);
@@ -66,8 +102,7 @@ class Asker {
   }
 
  private:
-  const Rights& rights_;
-  const Rights::Grant grant_;
+  const Permit permit_;
 };
 
 // Whether [key, end) has a key that begins so. An empty end is that of everything.
@@ -83,7 +118,8 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
   switch (request.kind) {
     case Kind::kDelete:
       if (request.has(machine::kOfRange)) {
-        return !reaches(request, kAgentKeys) && !reaches(request, kAgentLeaders);
+        return !reaches(request, kAgentKeys) && !reaches(request, kAgentLeaders) &&
+               (!reaches(request, kGatewayKeys) || asker.may_write_for_gateway(""));
       }
       [[fallthrough]];
     case Kind::kPut:
@@ -100,11 +136,17 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
     case Kind::kListLosses:
     case Kind::kBackUp:
       return grant == Rights::kEverything;
+    case Kind::kPublish:
+    case Kind::kPost:
+      return asker.may_use_stream(request) && asker.may_sign_entries(request);
+    case Kind::kCancel:
+    case Kind::kReport:
     case Kind::kSettle: {
       bool are_results = true;
       machine::for_each_item<machine::Settlement>(request.value, [&](const auto& job) {
         const std::string_view kind = text_in(job.results).substr(0, 2);
-        return are_results = kind.empty() || kind == "r/" || kind == "k/";
+        return are_results =
+                   kind.empty() || ((kind == "r/" || kind == "k/") && asker.may_sign(job.result));
       });
       return are_results && asker.may_use_stream(request);
     }
@@ -113,13 +155,20 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
   }
 }
 
-std::string rights_text(const Rights& rights, Rights::Grant grant) {
-  if (grant == Rights::kEverything) return "all\n";
+std::string rights_text(const Permit* permit, bool lists_all) {
+  if (permit == nullptr) return "all\n";
   std::string text;
-  for (std::size_t i = 0; i < rights.rules.size(); ++i) {
-    if ((grant >> i & 1) == 0) continue;
-    for (const std::string& pattern : rights.rules[i].call) text += "call " + pattern + "\n";
-    for (const std::string& pattern : rights.rules[i].publish) text += "publish " + pattern + "\n";
+  for (const Right right : {Right::kCall, Right::kPublish, Right::kServe, Right::kFollow}) {
+    if (right == Right::kServe && !lists_all) break;
+    for (std::size_t i = 0; i < permit->rights->rules.size(); ++i) {
+      if ((permit->grant >> i & 1) == 0) continue;
+      for (const std::string& pattern : permit->rights->rules[i].patterns(right)) {
+        text.append(kRightNames[static_cast<std::size_t>(right)])
+            .append(" ")
+            .append(pattern)
+            .append("\n");
+      }
+    }
   }
   return text;
 }

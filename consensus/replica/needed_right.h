@@ -1,6 +1,6 @@
 // Which right of /rights a request needs. Agents keep their names, services, patterns and leaders
-// as keys, and their topics, queues and inboxes as streams (consensus/agent/). Other keys
-// need no right. Pure.
+// as keys, and their topics, queues and inboxes as streams (consensus/agent/). The gateway's keys
+// need a right, too. Other keys need none. Pure.
 #pragma once
 
 #include <string>
@@ -12,8 +12,8 @@ namespace ringroad::consensus {
 
 bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Request& request);
 
-// The reply to host::RegistryVerb::kRights. It has the rights that a node cannot check, since calls
-// and live events are plain messages between programs.
-std::string rights_text(const Rights& rights, Rights::Grant grant);
+// The reply to host::RegistryVerb::kRights, by which the library can name a denial at once. Those
+// of earlier releases understand only "call" and "publish".
+std::string rights_text(const Permit* permit, bool lists_all);
 
 }  // namespace ringroad::consensus

@@ -2,6 +2,7 @@
 //
 // Members tell each other the level that they know, whenever their link comes up. The first command
 // that needs a higher level waits. Its node proposes the highest level that all members know.
+// Queues need no such command, since level 4 fixes their defaults.
 // So a cluster that uses no streams can still go back to an earlier release.
 #include <algorithm>
 #include <utility>
@@ -80,7 +81,7 @@ void RaftReplica::maybe_raise_level() {
     level_unsure_at_ = now_;
     return;
   }
-  if (to_raise_.empty() && !has_loss_to_record_ &&
+  if (to_raise_.empty() && !has_loss_to_record_ && !machine_->state().streams.has_queues() &&
       !machine_->state().streams.has_waiting_with_age()) {
     return;
   }

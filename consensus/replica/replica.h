@@ -82,6 +82,9 @@ struct ReplicaConfig {
   // Limits of one proposal.
   std::uint32_t batch_requests_max = 256;
   std::uint32_t batch_bytes_max = 256 * 1024;
+  // Of this node's writes to streams that are proposed and not answered. Further ones wait, so that
+  // lease renewals and other small commands have no more than this ahead of them in the log.
+  std::uint64_t stream_bytes_in_flight_max = 2 << 20;
   std::uint32_t message_bytes_max = 64 * 1024;  // to a peer
   // Limits an answer to a query. An answer that leaves items out says where to continue.
   std::uint32_t answer_bytes_max = machine::kValueBytesMax + 64 * 1024;
@@ -277,6 +280,7 @@ class Replica {
   }
   void record_loss(const machine::Request& loss);
   void submit_of_streams(RequestSlot slot, const machine::Request& request);
+  void admit_stream_writes();
   void refuse(RequestSlot slot, machine::Answer result, const std::string& reason);
   std::span<const std::byte> with_reason(machine::Kind kind, const machine::Answer& result,
                                          const std::string& reason);
@@ -374,6 +378,8 @@ class Replica {
     Replica& replica_;
   } keeper_host_{*this};
   stream::Keeper keeper_;
+  std::deque<RequestSlot> stream_writes_;  // that wait for room in flight
+  std::uint64_t stream_bytes_in_flight_ = 0;
   std::vector<RequestSlot> to_raise_;  // commands that wait for a higher level
   std::vector<RequestSlot> streams_woken_, at_gaps_;
   Nanos read_gaps_at_ = kNever;

@@ -44,6 +44,10 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
   }
   if (is_refused_for_room(request, decoded)) return true;
   if (request.waits && watches_.size() >= config_.requests.waiting_max) return false;
+  if (is_stream_write(decoded) && (requests_.bytes() > config_.requests.bytes_max / 2 ||
+                                   stream_writes_.size() > config_.requests.requests_max / 8)) {
+    return false;
+  }
   first_deadline_ = std::min(first_deadline_, request.deadline);
   const auto slot = requests_.add(request, config_.raft.id, life_);
   if (!slot) return false;
@@ -76,6 +80,7 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
 // ---- commands ----
 
 std::uint32_t Replica::propose_requests() {
+  admit_stream_writes();
   std::uint32_t proposed = 0;
   while (!to_propose_.empty() && may_propose()) {
     proposal_.clear();
@@ -247,7 +252,8 @@ bool Replica::answer_query(RequestSlot slot) {
       reader.answer().count == 0 && !reader.answer().more) {
     return false;
   }
-  if (request.kind == machine::Kind::kReadStream && reader.answer().count > 0) {
+  if ((request.kind == machine::Kind::kReadStream || request.kind == machine::Kind::kReadJob) &&
+      reader.answer().count > 0) {
     read_stream(slot, reader);
   } else {
     answer(slot, RegistryOutcome::kDone, reader.answer(), answer_bytes);
@@ -272,6 +278,7 @@ void Replica::answer(RequestSlot slot, RegistryOutcome outcome, const machine::A
   if (request.state == Request::State::kWaiting) stop_waiting(slot);
   const std::uint64_t client = request.client;
   growth_ -= request.growth;
+  if (std::exchange(request.is_admitted, false)) stream_bytes_in_flight_ -= request.entry.size();
   requests_.remove(slot);
   ++counts_.answers[static_cast<std::size_t>(outcome)];
   sink_.on_answer(client, outcome, result, bytes);

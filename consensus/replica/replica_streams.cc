@@ -100,7 +100,9 @@ void Replica::read_stream(RequestSlot slot, const machine::AnswerReader& index) 
   keeper_.read(
       {.token = token_of(slot),
        .stream = stream.id,
-       .home = request.revision.value == 0 ? stream.id : machine::StreamId{request.after},
+       .home = request.revision.value == 0 || request.kind == Kind::kReadJob
+                   ? stream.id
+                   : machine::StreamId{request.after},
        .copies = stream.keep.copies,
        .first = first,
        .last = by_time ? stream.last : first + index.answer().count - 1,
@@ -129,6 +131,9 @@ bool Replica::stand_in_for_lost(RequestSlot slot, stream::Read& read) {
   const machine::Stream* const stream =
       machine_->state().streams.find_for(requests_.at(slot).decoded());
   if (stream == nullptr || stream->id != read.stream) return false;
+  // A search by time may end among deleted entries.
+  const bool is_deleted = machine_->state().streams.tables().deleted.has(stream->id, read.first);
+  if (is_deleted) return read.since_ns != 0;
   const std::uint64_t lost_until = stream->lost_until(read.first);
   if (read.since_ns == 0 && read.home == read.stream) {
     const std::uint64_t end =
@@ -156,7 +161,7 @@ void Replica::answer_with_entries(RequestSlot slot, const stream::Read& read) {
 // Queues a command above level 1, or refuses it. One that a session has done before gets its answer
 // from the state, also while a disk is full.
 void Replica::submit_of_streams(RequestSlot slot, const machine::Request& request) {
-  const auto full = request.kind == Kind::kPublish ? keeper_.full_disk(now_) : std::nullopt;
+  const auto full = machine::adds_entries(request.kind) ? keeper_.full_disk(now_) : std::nullopt;
   const machine::Session* const session = machine_->state().sessions.find(request.session);
   if (full && !may_use_reserve(request, *full) &&
       (session == nullptr || session->find(request.number) == nullptr)) {
@@ -169,11 +174,22 @@ void Replica::submit_of_streams(RequestSlot slot, const machine::Request& reques
                                " to the log; mend: make room, or let streams keep less"));
   }
   if (machine_->level() >= machine_->state().streams.level_needed(request)) {
-    return to_propose_.push_back(slot);
+    return (is_stream_write(request) ? stream_writes_ : to_propose_).push_back(slot);
   }
   if (may_raise_level()) return to_raise_.push_back(slot);
   refuse(slot, {.status = machine::Status::kUnsupported},
          "the Byzantine mode keeps no streams; mend: a cluster with /consensus/mode \"raft\"");
+}
+
+void Replica::admit_stream_writes() {
+  for (; !stream_writes_.empty(); stream_writes_.pop_front()) {
+    Request* const request = requests_.find(stream_writes_.front());
+    if (request == nullptr) continue;
+    if (stream_bytes_in_flight_ >= config_.stream_bytes_in_flight_max) return;
+    request->is_admitted = true;
+    stream_bytes_in_flight_ += request->entry.size();
+    to_propose_.push_back(stream_writes_.front());
+  }
 }
 
 // A member that is behind may not know all members. Under load each is a little behind.

@@ -97,6 +97,7 @@ struct Request {
   bool may_repeat = false;  // safe to propose twice
   bool met_full_log = false;
   bool was_proposed = false;  // at least once, so it may take effect
+  bool is_admitted = false;   // it counts as stream bytes in flight
   Program program;
   Share share = Share::kServices;
   std::uint64_t growth = 0;      // of the registry, in bytes
@@ -110,6 +111,13 @@ struct Request {
   machine::Request decoded() const;
 };
 
+// Entries, or many results of jobs.
+inline bool is_stream_write(const machine::Request& request) {
+  const bool settles =
+      request.kind == machine::Kind::kSettle || request.kind == machine::Kind::kReport;
+  return machine::adds_entries(request.kind) || (settles && request.value.size() > 32 << 10);
+}
+
 class RequestTable {
  public:
   explicit RequestTable(const RequestLimits& limits);
@@ -122,6 +130,7 @@ class RequestTable {
   Request& at(RequestSlot slot);  // Invariant: it exists
 
   std::size_t size() const { return slots_.size() - free_.size(); }
+  std::uint64_t bytes() const { return bytes_; }
   std::size_t slots() const { return slots_.size(); }
   // The slot at this index, if it is used.
   std::optional<RequestSlot> used(std::size_t place) const;

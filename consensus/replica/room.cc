@@ -176,6 +176,19 @@ std::string describe_full(const machine::Streams& streams, const machine::Reques
                         machine::kStreamFollowersMax, ", and the cluster ", streams.followers(),
                         " of ", machine::kFollowersMax, "; mend: remove some of them");
   }
+  machine::PostItem first;
+  machine::for_each_post(request.kind, request.value, [&](const machine::PostItem& item) {
+    first = item;
+    return false;
+  });
+  if (!first.key.empty() && streams.tables().keys.is_full()) {
+    return absl::StrCat("the cluster remembers ", streams.tables().keys.map().size(),
+                        " idempotency keys, and has no room for more; mend: a shorter key window");
+  }
+  if (first.delay != Nanos{} && streams.tables().jobs.is_full()) {
+    return absl::StrCat("the cluster has ", machine::JobRecords::kDelayedMax,
+                        " jobs that are delayed or retried; mend: let some finish, or cancel them");
+  }
   const std::string kept =
       absl::StrCat("it keeps ", stream->bytes, " bytes of at most ", stream->keep.bytes_max);
   if (stream->keep.is_queue) {

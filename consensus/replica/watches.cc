@@ -27,7 +27,8 @@ Bytes common_of_range(Bytes first, Bytes end) {
 }
 
 bool is_of_stream(const machine::Request& request) {
-  return request.kind == machine::Kind::kReadStream || request.kind == machine::Kind::kAwaitJobs;
+  return request.kind == machine::Kind::kReadStream || request.kind == machine::Kind::kAwaitJobs ||
+         request.kind == machine::Kind::kAwaitWork;
 }
 
 }  // namespace

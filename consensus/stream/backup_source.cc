@@ -12,7 +12,13 @@ BackupSource::BackupSource(machine::State& state, std::size_t page_bytes)
                       state.log.bytes()) {
   for (const auto& [name, stream] : state.streams.map()) {
     if (stream.first > stream.last) continue;
-    parts_.push_back({name, stream.id, stream.keep.copies, stream.first, stream.last, stream.lost});
+    for (auto kept = state.streams.kept_from(stream, 0); kept.first <= kept.last;
+         kept = state.streams.kept_from(stream, kept.last + 1)) {
+      auto end = stream.lost.lower_bound(kept.last);
+      if (end != stream.lost.end()) ++end;
+      parts_.push_back({name, stream.id, stream.keep.copies, kept.first, kept.last,
+                        machine::LostRanges(stream.lost.lower_bound(kept.first), end)});
+    }
     if (machine::home_of(name.bytes(), stream.id) == stream.id) bytes_expected_ += stream.bytes;
   }
 }

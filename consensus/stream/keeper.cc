@@ -47,6 +47,8 @@ void Keeper::Work::run(FileSystem& files) {
     store->append(one.stream, one.position, payloads.first(one.size));
     payloads = payloads.subspan(one.size);
   }
+  for (const auto& [last, first] : std::as_const(deleted).map())
+    store->forget(last.first, {first, last.second});
   for (const auto& [stream, first] : drops) store->drop(stream, first);
   for (const auto& [stream, last] : sheds) store->drop(stream, last + 1);
   if (retained) store->drop_others(retained->streams, retained->last);
@@ -64,6 +66,7 @@ void Keeper::Work::run(FileSystem& files) {
     store->scrub_next();
     bytes_scrubbed = store->bytes_scanned() - scanned - bytes_checked;
   }
+  compacts = compacts && store->compact_next();
   damaged_files = store->damages_found() - damages;
   if (flush == Flush::kBegin) store->begin_flush();
   is_flushed = flush != Flush::kNone && is_written && store->flush_some();
@@ -95,9 +98,18 @@ void Keeper::on_index(const machine::Streams& streams, raft::Index applied) {
     if (stream.first > 1) drops_[stream.id] = stream.first;
     if (stream.keep.copies != 0) distrusted_.push_back(stream.id);  // the number may be new
   }
+  for (const auto& [last, first] : streams.tables().deleted.map()) {
+    if (streams.find(last.first) != streams.map().end())
+      note_deleted(last.first, {first, last.second});
+  }
   std::ranges::sort(retained_->streams);
   tidy_at_ = {};
   place_anew();
+}
+
+void Keeper::note_deleted(StreamId stream, machine::PositionRange range) {
+  range = deleted_.absorb(stream, range);
+  deleted_.add({stream, range.last}, range.first);
 }
 
 void Keeper::on_news(const machine::StreamNews& news, raft::Index index) {
@@ -106,6 +118,7 @@ void Keeper::on_news(const machine::StreamNews& news, raft::Index index) {
     appends_.add(one.stream, one.position, one.payload);
     applied_bytes_ += one.payload.size();
   }
+  for (const auto& one : news.deleted) note_deleted(one.stream, one.range);
   for (const auto& one : news.changed) {
     if (one.first > 1) drops_[one.stream] = one.first;
     // Pieces that are taken over get a name which the walk may have passed.
@@ -230,8 +243,9 @@ raft::durable::Errand* Keeper::poll_errand(const machine::Streams& streams, raft
   const bool flushes = flush_ == Flush::kBegin || (flush_ == Flush::kGoOn && !has_unwritten_);
   if (scrub_at_ == kNever) scrub_at_ = now + kScrubInterval;
   errand_.scrubs = now >= scrub_at_;
-  if (appends_.all.empty() && reads_.empty() && !errand_.check && errand_.sheds.empty() &&
-      !tidies && !flushes && !errand_.scrubs) {
+  errand_.compacts = now >= compact_at_;
+  if (appends_.all.empty() && !errand_.compacts && reads_.empty() && !errand_.check &&
+      errand_.sheds.empty() && !tidies && !flushes && !errand_.scrubs) {
     return nullptr;
   }
   std::swap(errand_.appends, appends_);
@@ -241,10 +255,13 @@ raft::durable::Errand* Keeper::poll_errand(const machine::Streams& streams, raft
   if (tidies && !holds_files(now)) {
     errand_.retained.swap(retained_);
     errand_.drops.swap(drops_);
+    errand_.compacts |= deleted_.map().size() > 0;
+    std::swap(errand_.deleted, deleted_);
   }
   for (; !reads_.empty() && errand_.reads.size() < kReadsAtOnce; reads_.pop_front()) {
     errand_.reads.push_back(std::move(reads_.front()));
   }
+  if (errand_.compacts) compact_at_ = kNever;
   errand_.flush = flush_;
   if (flush_ == Flush::kBegin) flush_ = Flush::kGoOn;
   is_out_ = true;
@@ -275,6 +292,8 @@ absl::Status Keeper::on_errand_done(Nanos now) {
   errand_.sheds.clear();
   errand_.reads.clear();
   errand_.drops.clear();
+  if (errand_.deleted.map().size() > 0) errand_.deleted = {};
+  if (errand_.compacts) compact_at_ = now + kScanPause;
   errand_.appends.all.clear();
   errand_.appends.payloads.clear();
   if (errand_.appends.payloads.capacity() > kKeptBytesMax) errand_.appends = {};
@@ -308,8 +327,8 @@ void Keeper::finish_read(Read& read, Nanos now) {
 
 Nanos Keeper::next_deadline() const {
   if (is_out_) return remote_.next_deadline();
-  return std::min(
-      {remote_.next_deadline(), copies_at_, scrub_at_, tidy_at_, walk_.next_deadline()});
+  return std::min({remote_.next_deadline(), copies_at_, scrub_at_, compact_at_, tidy_at_,
+                   walk_.next_deadline()});
 }
 
 // ---- who keeps what ----

@@ -113,6 +113,8 @@ class Keeper {
     std::unique_ptr<Store> store;
     Appends appends;
     absl::btree_map<StreamId, std::uint64_t> drops;
+    machine::DeletedRanges deleted;
+    bool compacts = false;  // afterwards: it has more to compact
     Placement::Ends sheds;
     std::optional<Retained> retained;
     std::vector<Read> reads;
@@ -130,6 +132,7 @@ class Keeper {
   bool lacks_room() const { return has_unwritten_ || free_bytes_ < kReserveBytes; }
   bool holds_files(Nanos now) const { return now < holds_until_ && !lacks_room(); }
   void place_anew();
+  void note_deleted(StreamId stream, machine::PositionRange range);
   void on_fetch(NodeId from, const PeerMessage& fetch, const machine::Streams& streams);
   void finish_read(Read& read, Nanos now);
   void watch_peers(const machine::Streams& streams, Nanos now);
@@ -154,6 +157,7 @@ class Keeper {
   // For the next errand.
   Appends appends_;
   absl::btree_map<StreamId, std::uint64_t> drops_;
+  machine::DeletedRanges deleted_;
   std::optional<Retained> retained_;
   std::vector<StreamId> distrusted_;
   std::deque<Read> reads_;
@@ -163,7 +167,7 @@ class Keeper {
   raft::Index applied_;
   StreamId last_indexed_;  // later streams have come whole, by the log
   Nanos tidy_at_ = kNever;
-  Nanos scrub_at_ = kNever;
+  Nanos scrub_at_ = kNever, compact_at_ = kNever;
   bool has_unwritten_ = false;
   std::uint64_t free_bytes_ = kReserveBytes;
   absl::btree_map<NodeId, PeerRoom> full_peers_;

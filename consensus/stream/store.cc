@@ -119,7 +119,8 @@ Store::Place Store::remove(Place place) {
   discard(key);
   patches_.erase(patches_.lower_bound(key),
                  patches_.lower_bound({key.first, key.second + place->second.entries}));
-  for (auto* const set : {&to_write_, &unflushed_, &to_flush_, &to_scrub_}) set->erase(key);
+  for (auto* const set : {&to_write_, &unflushed_, &to_flush_, &to_scrub_, &to_compact_})
+    set->erase(key);
   if (const absl::Status status = files_.remove(file_name_of(key)); !absl::IsNotFound(status)) {
     fail(status);
   }
@@ -359,6 +360,7 @@ bool Store::flush_some() {
 }
 
 void Store::drop(StreamId stream, std::uint64_t first) {
+  (void)deleted_.absorb(stream, {1, std::min(first - 1, machine::kKeptBytesMax)});
   const auto is_before = [&](Place at) {
     return at != segments_.end() && at->first.first == stream && at->first.second <= first;
   };
@@ -374,7 +376,9 @@ void Store::drop(StreamId stream, std::uint64_t first) {
 
 void Store::drop_others(const std::vector<StreamId>& kept, StreamId last) {
   for (Place place = segments_.begin(); place != segments_.end() && place->first.first <= last;) {
-    place = std::ranges::binary_search(kept, place->first.first) ? std::next(place) : remove(place);
+    const bool is_kept = std::ranges::binary_search(kept, place->first.first);
+    if (!is_kept) (void)deleted_.absorb(place->first.first, {1, machine::kKeptBytesMax});
+    place = is_kept ? std::next(place) : remove(place);
   }
 }
 

@@ -17,6 +17,7 @@
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "consensus/log/file_system.h"
+#include "consensus/machine/stream_tables.h"
 #include "consensus/stream/stream_file.h"
 
 namespace ringroad::stream {
@@ -36,6 +37,10 @@ class Store {
   bool write();
   // Removes the files that hold nothing from `first` on.
   void drop(StreamId stream, std::uint64_t first);
+  // These entries are deleted. compact_next() frees their space.
+  void forget(StreamId stream, machine::PositionRange range);
+  // Removes files without a needed entry, and rewrites one that is mostly deleted. False: done.
+  bool compact_next();
   // Removes the streams up to `last` that are not among `kept`, which ascends.
   void drop_others(const std::vector<StreamId>& kept, StreamId last);
 
@@ -113,6 +118,8 @@ class Store {
   bool has_payload(StreamId stream, std::uint64_t position, Bytes payload);
   void write_again(Place place, std::uint64_t position);
   bool patch(Place place);
+  std::uint64_t needed_entries(Place place) const;
+  void rewrite(Place place);
   absl::Status write_file(const Key& key, const Segment& segment);
   // Into `buffer_`. What cannot be read is zeros, or left out at the end.
   Bytes load(Place place, std::uint32_t offset, std::size_t bytes);
@@ -127,7 +134,8 @@ class Store {
   FileSystem& files_;
   const raft::durable::OpenMode mode_;
   absl::btree_map<Key, Segment> segments_;
-  absl::btree_set<Key> to_write_, unflushed_, to_flush_, to_scrub_;
+  absl::btree_set<Key> to_write_, unflushed_, to_flush_, to_scrub_, to_compact_;
+  machine::DeletedRanges deleted_;
   absl::btree_set<Key> dirty_;  // open files that this process has written and not flushed
   // Payloads for gaps inside of files, by stream and position, until write().
   absl::btree_map<Key, std::vector<std::byte>> patches_;

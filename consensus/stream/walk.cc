@@ -27,7 +27,7 @@ Walk::Missing Walk::missing(Nanos now) const {
 void Walk::begin_round(const machine::Streams& streams) {
   Round round;
   for (const auto& [name, stream] : streams.map()) {
-    if (placement_.keeps(name, stream)) round.entries_left += stream.last + 1 - stream.first;
+    if (placement_.keeps(name, stream)) round.entries_left += stream.entries();
   }
   round_ = std::move(round);
   must_repeat_ = has_passed_lost_ = false;
@@ -56,10 +56,14 @@ const machine::Stream* Walk::find_position(const machine::Streams& streams, Roun
   for (auto at = streams.map().lower_bound(round.name); at != streams.map().end(); ++at) {
     const machine::Stream& stream = at->second;
     const bool is_same = stream.id == round.stream;
-    const std::uint64_t position = std::max(is_same ? round.position : 0, stream.first);
+    const auto [position, kept_last] = streams.kept_from(stream, is_same ? round.position : 0);
     const std::uint64_t last = is_same ? round.last : stream.last;
     if (position > last || !placement_.keeps(at->first, stream)) continue;
     if (!is_same || position != round.position) round.gap.reset();
+    if (round.gap) {
+      round.gap->until = std::min(round.gap->until, kept_last + 1);
+      round.gap->nobody_until = std::min(round.gap->nobody_until, kept_last + 1);
+    }
     round.name = at->first;
     round.stream = stream.id;
     round.position = position;

@@ -124,6 +124,7 @@ std::vector<ConfigChange> changes_between(const NodeConfig& before, const NodeCo
 ConfigStep ConfigStep::undone() const {
   ConfigStep step = *this;
   std::swap(step.value, step.value_before);
+  std::swap(step.rights, step.rights_before);
   if (kind == Kind::kAddPeer) step.kind = Kind::kRemovePeer;
   if (kind == Kind::kRemovePeer) step.kind = Kind::kAddPeer;
   return step;
@@ -139,6 +140,8 @@ std::string ConfigStep::describe() const {
       return absl::StrCat("setting /limits/dead_after_ms to ", value);
     case Kind::kSetIdle:
       return "setting /cpu/idle";
+    case Kind::kSetRights:
+      return "setting /rights";
   }
   return "";
 }
@@ -162,6 +165,11 @@ std::vector<ConfigStep> steps_between(const NodeConfig& before, const NodeConfig
     steps.push_back({.kind = ConfigStep::Kind::kSetIdle,
                      .value = static_cast<std::uint64_t>(after.cpu.idle_of_io()),
                      .value_before = static_cast<std::uint64_t>(before.cpu.idle_of_io())});
+  }
+  if (before.rights != after.rights) {
+    steps.push_back({.kind = ConfigStep::Kind::kSetRights,
+                     .rights = after.rights,
+                     .rights_before = before.rights});
   }
   return steps;
 }

@@ -27,11 +27,12 @@ std::vector<ConfigChange> changes_between(const NodeConfig& before, const NodeCo
 
 // One command to the dataplane, and what undoes it.
 struct ConfigStep {
-  enum class Kind : std::uint8_t { kAddPeer, kRemovePeer, kSetDeadAfter, kSetIdle };
+  enum class Kind : std::uint8_t { kAddPeer, kRemovePeer, kSetDeadAfter, kSetIdle, kSetRights };
   Kind kind = Kind::kAddPeer;
   PeerConfig peer;          // of the first two
   std::uint64_t value = 0;  // milliseconds, or an IdlePolicy
   std::uint64_t value_before = 0;
+  Rights rights = {}, rights_before = {};
 
   ConfigStep undone() const;
   std::string describe() const;  // "adding node 4"

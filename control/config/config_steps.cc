@@ -36,6 +36,10 @@ asio::awaitable<absl::Status> DataplaneStepper::take(ConfigStep step) {
   using Answer = DataplaneChannel::Answer;
   // If the dataplane hangs, only the first step waits for the timeout. Later ones fail at once.
   if (const std::string fault = fault_(); !fault.empty()) co_return absl::UnavailableError(fault);
+  if (step.kind == ConfigStep::Kind::kSetRights) {
+    absl::Status status = co_await channel_.set_rights(step.rights);
+    co_return status;
+  }
   const host::ControlCommand command = command_of(step);
   const DataplaneChannel::Outcome outcome = co_await channel_.request(command, kCommandPatience);
   last_taken_ = monotonic_now();

@@ -453,6 +453,10 @@ void ControlProcess::take_up_peers() {
 // agree again after any disturbance.
 void ControlProcess::maybe_reconcile(Nanos now) {
   if (!state_.is_attached() || !state_.has_report() || configuration_.is_changing()) return;
+  if (now >= send_rights_at_ && channel_.rights() != configuration_.running().rights) {
+    send_rights_at_ = kNever;
+    asio::co_spawn(loop_, send_rights(), rethrow);
+  }
   if (now < next_reconcile_ || state_.report().time <= stepper_.last_taken()) return;
   std::vector<ConfigStep> steps = differences(state_.report(), state_.config());
   if (discovery_.is_on() && now - started_ < kPeersTellWithin) {
@@ -461,6 +465,15 @@ void ControlProcess::maybe_reconcile(Nanos now) {
   }
   if (steps.empty() && !configuration_.has_unmet()) return;
   asio::co_spawn(loop_, reconcile(std::move(steps)), rethrow);
+}
+
+// No report shows the dataplane's rules, so they are sent after each attach.
+asio::awaitable<void> ControlProcess::send_rights() {
+  const absl::Status status = co_await channel_.set_rights(configuration_.running().rights);
+  send_rights_at_ = status.ok() ? Nanos{} : monotonic_now() + kReconcilePause;
+  if (!status.ok() && !configuration_.running().rights.rules.empty()) {
+    log_.warning("setting /rights: " + std::string(status.message()));
+  }
 }
 
 asio::awaitable<void> ControlProcess::reconcile(std::vector<ConfigStep> steps) {

@@ -88,6 +88,7 @@ class ControlProcess final : public DataplaneListener, public SnapshotSource {
   void note_changes();
   void on_config();
   void take_up_peers();
+  asio::awaitable<void> send_rights();
   void maybe_reconcile(Nanos now);
   asio::awaitable<void> reconcile(std::vector<ConfigStep> steps);
   std::string service_status() const;  // for people, as systemctl status shows it
@@ -126,7 +127,8 @@ class ControlProcess final : public DataplaneListener, public SnapshotSource {
   asio::steady_timer second_, watchdog_, balance_;
   bool is_stopping_ = false;
   std::uint64_t told_version_;  // of the configuration, in the log
-  Nanos next_reconcile_;        // not before
+  Nanos send_rights_at_;
+  Nanos next_reconcile_;  // not before
   PartitionWatch partitions_;
   MembershipManager membership_manager_;
   PageAnswers page_;

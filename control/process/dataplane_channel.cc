@@ -135,6 +135,7 @@ asio::awaitable<std::shared_ptr<DataplaneChannel::Session>> DataplaneChannel::at
     note_away("no descriptor is left to attach with");
     co_return nullptr;
   }
+  rights_.reset();
   co_return session;
 }
 
@@ -315,6 +316,25 @@ asio::awaitable<DataplaneChannel::Outcome> DataplaneChannel::request(host::Contr
   co_await wait_for(pending->timer, timeout);
   pending_.erase(command.request);
   co_return pending->outcome;
+}
+
+asio::awaitable<absl::Status> DataplaneChannel::set_rights(Rights rights) {
+  rights_.reset();
+  auto sent = host::send_rights(options_.socket, rights);
+  if (!sent.ok()) co_return sent.status();
+  const auto socket = std::make_shared<asio::posix::stream_descriptor>(loop_);
+  asio::error_code error;
+  if (Session::watch(*socket, sent->get())) {
+    asio::steady_timer timeout(loop_, std::chrono::nanoseconds(options_.greeting_patience.count));
+    timeout.async_wait([socket](asio::error_code ignored) { socket->cancel(ignored); });
+    co_await socket->async_wait(asio::posix::stream_descriptor::wait_read,
+                                asio::redirect_error(asio::use_awaitable, error));
+  }
+  if (!host::has_confirmed_rights(sent->get())) {
+    co_return absl::UnavailableError("the dataplane did not confirm them; mend: restart it");
+  }
+  rights_ = std::move(rights);
+  co_return absl::OkStatus();
 }
 
 bool DataplaneChannel::post(host::ControlCommand& command) {

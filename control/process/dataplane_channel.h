@@ -9,15 +9,18 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 
 #include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
 #include "asio/awaitable.hpp"
 #include "asio/io_context.hpp"
 #include "asio/steady_timer.hpp"
 #include "control/base/control_counts.h"
 #include "dataplane/base/ids.h"
+#include "dataplane/base/rights.h"
 #include "dataplane/host/control_attachment.h"
 
 namespace ringroad::control {
@@ -100,6 +103,10 @@ class DataplaneChannel {
   // The configuration that it was started with, as text. Empty if it does not report that, or is
   // away.
   std::string started_config() const;
+  // Over a connection of its own, since the rules fit into no command.
+  asio::awaitable<absl::Status> set_rights(Rights rights);
+  // The rules that this attachment's dataplane has confirmed; nothing if that is not known.
+  const std::optional<Rights>& rights() const { return rights_; }
   std::string kernels() const;  // which it uses; empty when it is not told
   std::uint64_t packets_dropped() const;
   const std::string& away_reason() const { return away_reason_; }
@@ -125,6 +132,7 @@ class DataplaneChannel {
 
   asio::io_context& loop_;
   Options options_;
+  std::optional<Rights> rights_;
   DataplaneListener& listener_;
   asio::steady_timer pause_;
   bool is_stopped_ = false;

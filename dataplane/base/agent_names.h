@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
 #include <string_view>
 
 namespace ringroad {
@@ -17,6 +18,13 @@ inline constexpr std::string_view kAgentLeaders = "ringroad/leaders/";
 inline constexpr std::string_view kRandomNamePrefix = "agent-";
 // The ordered log of dist_net_propose(), as agents see it.
 inline constexpr std::string_view kOrderedLogTopic = "ringroad.log";
+
+// The gateway's streams, consumers and buckets.
+inline constexpr std::string_view kGatewayKeys = "nats/";
+
+// Each agent binds one of 2^24 types from the first on. Likewise the followers of a pattern.
+inline constexpr std::uint32_t kAgentTypeFirst = 0x5300'0000, kPatternTypeFirst = 0x5400'0000;
+constexpr bool is_type_of_agents(std::uint32_t type) { return type - kAgentTypeFirst < 2U << 24; }
 
 // Takes the first part off the name.
 constexpr std::string_view take_part(std::string_view& name) {

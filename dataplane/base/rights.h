@@ -69,4 +69,18 @@ struct Rights {
   }
 };
 
+// What one user may do. It does not own the rules.
+struct Permit {
+  const Rights* rights = nullptr;
+  Rights::Grant grant = 0;
+
+  bool allows(Right right, std::string_view name) const {
+    return rights->allows(grant, right, name);
+  }
+  // As an agent's name, or as a sender.
+  bool may_be(std::string_view name) const {
+    return name.starts_with(kRandomNamePrefix) || allows(Right::kServe, name);
+  }
+};
+
 }  // namespace ringroad

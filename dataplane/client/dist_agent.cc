@@ -23,6 +23,14 @@ dist_agent_error_t answer_with(const dist_agent_message_t* message, Note::Type t
   });
 }
 
+dist_agent_error_t fail_as(const dist_agent_message_t* message, const char* why, Failure failure) {
+  if (message == nullptr || message->kind != DIST_AGENT_JOB) return dist_agent_fail(message, why);
+  return with_agent(agent_of(message), [&](Agent& agent) {
+    failure.why = std::string_view(why ? why : "").substr(0, agent.line().inline_bytes_max());
+    return own(message).source->give_up(own(message), failure);
+  });
+}
+
 dist_agent_error_t check_window(std::uint32_t& window) {
   window = std::max(window, 1U);
   if (window <= machine::kTakenMax) return DIST_AGENT_OK;
@@ -103,7 +111,7 @@ void dist_agent_close(dist_agent_t* agent) {
       const auto lock = line.lock();
       agent->agent->close();
       line.unlocked([&] { line.stop(); });
-      agent->agent->appenders().clear();
+      agent->agent->clear();
     }
     delete agent;
     return DIST_AGENT_OK;
@@ -144,7 +152,7 @@ dist_agent_error_t dist_agent_next_many(dist_agent_source_t* source, int64_t tim
     for (Nanos deadline = deadline_in(timeout_ms); *taken < count; deadline = {}) {
       if (*taken > 0 && !from.has_message()) break;
       MessagePointer message;
-      if (const auto error = from.next(deadline, message)) {
+      if (const auto error = from.next(deadline, message, count - *taken)) {
         return *taken == 0 ? error : DIST_AGENT_OK;
       }
       messages[(*taken)++] = message.release();
@@ -237,6 +245,25 @@ dist_agent_error_t dist_agent_reply_part(const dist_agent_message_t* message, co
 
 dist_agent_error_t dist_agent_fail(const dist_agent_message_t* message, const char* why) {
   return answer_with(message, Note::Type::kFailure, why, why == nullptr ? 0 : std::strlen(why));
+}
+
+dist_agent_error_t dist_agent_retry(const dist_agent_message_t* message, uint64_t delay_ms,
+                                    const char* why) {
+  return fail_as(message, why, {.delay = kept_time(delay_ms)});
+}
+
+dist_agent_error_t dist_agent_reject(const dist_agent_message_t* message, const char* why) {
+  return fail_as(message, why, {.verdict = machine::Verdict::kDead});
+}
+
+dist_agent_error_t dist_agent_pass(const dist_agent_message_t* message) {
+  return fail_as(message, "the agent has declined it", {.verdict = machine::Verdict::kPassed});
+}
+
+bool dist_agent_revoked(const dist_agent_message_t* message) {
+  return with_agent(agent_of(message), [&](Agent& agent) {
+           return is_revoked(agent, own(message)) ? DIST_AGENT_LOST : DIST_AGENT_OK;
+         }) != DIST_AGENT_OK;
 }
 
 dist_agent_error_t dist_agent_extend(const dist_agent_message_t* message) {

@@ -115,6 +115,7 @@ typedef struct {
   raft_node_id_t node; /* of presence: the agent's */
   dist_agent_error_t error;   /* of a receipt */
   dist_agent_bytes_t headers; /* of an event or a job, as it was posted */
+  const char* last_error; /* of a job or dead letter: why its previous attempt failed; else "" */
 } dist_agent_message_t;
 
 /* Waits for the source's next message. Several threads share a source's messages. */
@@ -151,8 +152,8 @@ DIST_NET_API void dist_agent_source_stop(dist_agent_source_t* source);
 /* ---- Serving -------------------------------------------------------------------------------- */
 
 /* Serves a name: its calls, and the jobs of the queue with that name. Each goes to one agent. The
- * agent holds at most `window` jobs without an answer (0: 1; at most 1,024). From a job's third
- * attempt on it takes no others beside it. `name` NULL: the calls to the agent's own name. */
+ * agent holds at most `window` jobs without an answer (0: 1; at most 1,024). A job that has killed
+ * a worker runs alone from its third attempt on. `name` NULL: the calls to the agent's own name. */
 DIST_NET_API dist_agent_error_t dist_agent_serve(dist_agent_t* agent, const char* name,
                                                  uint32_t window, int64_t timeout_ms,
                                                  dist_agent_source_t** source);
@@ -167,10 +168,23 @@ DIST_NET_API dist_agent_error_t dist_agent_finish(const dist_agent_message_t* me
 /* A part of the reply to a call, before dist_agent_finish(). */
 DIST_NET_API dist_agent_error_t dist_agent_reply_part(const dist_agent_message_t* message,
                                                       const void* data, size_t size);
-/* The caller gets `why`. A job is given out again. After its last attempt it goes to the dead
+/* The caller gets `why`. A job is given out again after a backoff, to another worker if there is
+ * one. After its last attempt it goes to the dead
  * letters, and its submitter gets `why`. */
 DIST_NET_API dist_agent_error_t dist_agent_fail(const dist_agent_message_t* message,
                                                 const char* why);
+/* As dist_agent_fail(), but the next attempt comes after `delay_ms`, at any worker. */
+DIST_NET_API dist_agent_error_t dist_agent_retry(const dist_agent_message_t* message,
+                                                 uint64_t delay_ms, const char* why);
+/* As dist_agent_fail(), but this was the job's last attempt. */
+DIST_NET_API dist_agent_error_t dist_agent_reject(const dist_agent_message_t* message,
+                                                  const char* why);
+/* Gives back a job that was not begun. It uses no attempt, and goes to another worker first. */
+DIST_NET_API dist_agent_error_t dist_agent_pass(const dist_agent_message_t* message);
+/* True about a second after the job was cancelled or given to another worker, or when the agent's
+ * lease may have ended. The handler should then stop: from here on its answer is ignored. It does
+ * not wait. For a call it says that the caller's timeout is over. */
+DIST_NET_API bool dist_agent_revoked(const dist_agent_message_t* message);
 /* The job is still in work: the queue's patience begins anew. It does not wait for the cluster.
  * Unless the queue was declared with a patience, the library does this for a job's first hour. */
 DIST_NET_API dist_agent_error_t dist_agent_extend(const dist_agent_message_t* message);
@@ -274,11 +288,12 @@ DIST_NET_API dist_agent_error_t dist_agent_results(dist_agent_t* agent, int64_t 
                                                    dist_agent_source_t** results);
 /* As above, for results that outlast the program. They belong to the agent's name, which is no
  * random one, and wait for a week. Each comes again until it is released while the source is open.
- * Ids then differ from those of earlier runs. A submit takes one more round of consensus. */
+ * A submit takes one more round of consensus. */
 DIST_NET_API dist_agent_error_t dist_agent_kept_results(dist_agent_t* agent,
                                                         dist_agent_source_t** results);
 /* Puts jobs into a queue, as dist_agent_publish() does with events. Nobody has to serve it yet.
- * `results` may be NULL. */
+ * `results` may be NULL. Ids are below 2^53. Each agent counts on from a random one, so they differ
+ * from those of other agents. */
 DIST_NET_API dist_agent_error_t dist_agent_submit(dist_agent_t* agent, const char* queue,
                                                   const dist_agent_bytes_t* jobs, size_t count,
                                                   dist_agent_source_t* results, int64_t timeout_ms,
@@ -286,6 +301,65 @@ DIST_NET_API dist_agent_error_t dist_agent_submit(dist_agent_t* agent, const cha
 /* Puts data into the inbox of the agent `to`, which may be away. */
 DIST_NET_API dist_agent_error_t dist_agent_send(dist_agent_t* agent, const char* to,
                                                 const void* data, size_t size, int64_t timeout_ms);
+
+/* Zeros are the defaults. */
+typedef struct {
+  /* NULL, or an idempotency key of 1 to 255 bytes, for a write of one entry. While the stream
+   * remembers it, a write with the same key stores nothing. That is no error: `written` then has
+   * the count 0, and the first write's id or position. Only the first write gets a result. */
+  const char* key;
+  uint64_t key_window_ms; /* how long the key is remembered; default: 10 minutes */
+  uint64_t delay_ms;      /* of jobs: no worker gets them earlier */
+  uint64_t reserved[5];   /* zeros */
+} dist_agent_write_t;
+/* As dist_agent_submit(). `options` may be NULL. DIST_AGENT_UNSUPPORTED, here and in the following
+ * four functions: a member runs an earlier release. */
+DIST_NET_API dist_agent_error_t dist_agent_submit_with(dist_agent_t* agent, const char* queue,
+                                                       const dist_agent_bytes_t* jobs, size_t count,
+                                                       dist_agent_source_t* results,
+                                                       const dist_agent_write_t* options,
+                                                       int64_t timeout_ms,
+                                                       dist_agent_written_t* written);
+/* As dist_agent_publish(). With a key, DIST_AGENT_NOT_FOUND says that the topic is not kept. */
+DIST_NET_API dist_agent_error_t dist_agent_publish_with(
+    dist_agent_t* agent, const char* topic, const dist_agent_bytes_t* events, size_t count,
+    const dist_agent_write_t* options, int64_t timeout_ms, dist_agent_written_t* written);
+
+typedef enum {
+  DIST_AGENT_JOB_WAITING = 1,
+  DIST_AGENT_JOB_DELAYED = 2,  /* by its submitter, or before a retry */
+  DIST_AGENT_JOB_RESERVED = 3, /* in a worker's window */
+  DIST_AGENT_JOB_RUNNING = 4,
+  DIST_AGENT_JOB_DEAD = 5
+} dist_agent_job_state_t;
+/* Lives during the visit. Later releases may add members at the end. */
+typedef struct {
+  uint64_t id;
+  dist_agent_job_state_t state;
+  const char* state_name; /* "waiting", "delayed", "reserved", "running" or "dead" */
+  uint32_t attempts;      /* that have started */
+  uint64_t due_in_ms;     /* of a delayed one */
+  uint64_t time_ns;       /* of its submit, since 1970 */
+  size_t size;            /* of its data */
+  const char* sender;
+  const char* last_error; /* "" without any */
+} dist_agent_job_t;
+/* Calls `visit` once, in the caller's thread. DIST_AGENT_NOT_FOUND: the job is finished or
+ * cancelled, or there never was one. */
+DIST_NET_API dist_agent_error_t
+dist_agent_inspect(dist_agent_t* agent, const char* queue, uint64_t id, int64_t timeout_ms,
+                   void (*visit)(void* context, const dist_agent_job_t* job), void* context);
+/* Removes the job. Its submitter gets a DIST_AGENT_FAILURE, and a handler that has it sees
+ * dist_agent_revoked(). DIST_AGENT_NOT_FOUND: it has ended, or there never was one. */
+DIST_NET_API dist_agent_error_t dist_agent_cancel(dist_agent_t* agent, const char* queue,
+                                                  uint64_t id, int64_t timeout_ms);
+/* Moves the dead letters of that name back into their queue or inbox, with their ids and all
+ * attempts. They give no results. Those that only tell of a lost job are dropped. `kind` is where
+ * the dead letters of earlier releases go. The timeout is for each step of up to 256 jobs. After an
+ * error, call it again. `*count` says how many were moved; it may be NULL. */
+DIST_NET_API dist_agent_error_t dist_agent_resubmit(dist_agent_t* agent, dist_agent_stream_t kind,
+                                                    const char* name, int64_t timeout_ms,
+                                                    uint64_t* count);
 
 /* Lives during the visit. Later releases may add members at the end. */
 typedef struct {

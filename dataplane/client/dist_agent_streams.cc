@@ -6,10 +6,9 @@ namespace ringroad::agent {
 namespace {
 
 dist_agent_error_t read_keep(const dist_agent_keep_t& asked, machine::Keep& keep) {
-  constexpr auto kMsMax = static_cast<std::uint64_t>(machine::kKeptTimeMax.count / 1'000'000);
   if (const auto error = check_enum(asked.when_full, DIST_AGENT_REFUSE, "when_full")) return error;
   if (asked.bytes_max != 0) keep.bytes_max = std::min(asked.bytes_max, machine::kKeptBytesMax);
-  keep.age_max = milliseconds(static_cast<std::int64_t>(std::min(asked.age_max_ms, kMsMax)));
+  keep.age_max = kept_time(asked.age_max_ms);
   if (asked.age_max_ms == DIST_AGENT_NO_AGE) keep.age_max = {};
   if (asked.when_full != DIST_AGENT_FULL_DEFAULT) {
     keep.when_full = static_cast<machine::WhenFull>(asked.when_full - DIST_AGENT_DROP_OLDEST);
@@ -96,6 +95,23 @@ dist_agent_error_t check_changeable(const dist_agent_stream_t& kind, const char*
   return invalid("ringroad.log is the ordered log: it can only be published to, and followed");
 }
 
+dist_agent_error_t read_options(const dist_agent_write_t* asked, std::size_t count,
+                                WriteOptions& how) {
+  if (asked == nullptr) return DIST_AGENT_OK;
+  if (std::ranges::max(asked->reserved) != 0)
+    return invalid("`reserved` of the options is not zero");
+  how.delay = kept_time(asked->delay_ms);
+  if (asked->key == nullptr) return DIST_AGENT_OK;
+  how.key = asked->key;
+  if (asked->key_window_ms != 0) how.key_window = kept_time(asked->key_window_ms);
+  if (how.key.empty() || how.key.size() > machine::kIdempotencyKeyBytesMax) {
+    return invalid("an idempotency key has 1 to 255 bytes, not " + std::to_string(how.key.size()));
+  }
+  return count == 1
+             ? DIST_AGENT_OK
+             : invalid("an idempotency key is for one entry, not for " + std::to_string(count));
+}
+
 dist_agent_error_t check_post(const dist_agent_post_t& post) {
   if (const auto error = check_changeable(post.kind, post.name)) return error;
   if (const auto error = check_data(post.data.data, post.data.size)) return error;
@@ -151,13 +167,24 @@ dist_agent_error_t dist_agent_remove(dist_agent_t* agent, dist_agent_stream_t ki
 dist_agent_error_t dist_agent_publish(dist_agent_t* agent, const char* topic,
                                       const dist_agent_bytes_t* events, size_t count,
                                       int64_t timeout_ms, dist_agent_written_t* written) {
+  return dist_agent_publish_with(agent, topic, events, count, nullptr, timeout_ms, written);
+}
+
+dist_agent_error_t dist_agent_publish_with(dist_agent_t* agent, const char* topic,
+                                           const dist_agent_bytes_t* events, size_t count,
+                                           const dist_agent_write_t* options, int64_t timeout_ms,
+                                           dist_agent_written_t* written) {
   dist_agent_written_t unasked{};
   dist_agent_written_t& result = written ? *written : unasked;
   result = {};
   return with_agent(agent_of(agent), [&](Agent& self) {
     if (const auto error = check_name(topic)) return error;
     if (const auto error = check_all(events, count)) return error;
-    return publish(self, topic, {events, count}, timeout_ms, result);
+    WriteOptions how;
+    if (const auto error = read_options(options, count, how)) return error;
+    if (how.delay != Nanos{}) return invalid("only jobs can be delayed");
+    if (how.key.empty()) return publish(self, topic, {events, count}, timeout_ms, result);
+    return publish_once(self, topic, *events, how, deadline_in(timeout_ms), result);
   });
 }
 
@@ -198,22 +225,58 @@ dist_agent_error_t dist_agent_submit(dist_agent_t* agent, const char* queue,
                                      const dist_agent_bytes_t* jobs, size_t count,
                                      dist_agent_source_t* results, int64_t timeout_ms,
                                      dist_agent_written_t* written) {
+  return dist_agent_submit_with(agent, queue, jobs, count, results, nullptr, timeout_ms, written);
+}
+
+dist_agent_error_t dist_agent_submit_with(dist_agent_t* agent, const char* queue,
+                                          const dist_agent_bytes_t* jobs, size_t count,
+                                          dist_agent_source_t* results,
+                                          const dist_agent_write_t* options, int64_t timeout_ms,
+                                          dist_agent_written_t* written) {
   if (written != nullptr) *written = {};
   return with_agent(agent_of(agent), [&](Agent& self) {
     if (const auto error = check_name(queue)) return error;
     if (const auto error = check_all(jobs, count)) return error;
-    const Nanos deadline = deadline_in(timeout_ms);
-    if (results != nullptr) {
-      if (const auto error = results->source->expect_results(deadline)) return error;
+    WriteOptions how;
+    if (const auto error = read_options(options, count, how)) return error;
+    dist_agent_written_t unasked{};
+    return submit(self, queue, {jobs, count}, results ? results->source.get() : nullptr, how,
+                  deadline_in(timeout_ms), written ? *written : unasked);
+  });
+}
+
+dist_agent_error_t dist_agent_inspect(dist_agent_t* agent, const char* queue, uint64_t id,
+                                      int64_t timeout_ms,
+                                      void (*visit)(void* context, const dist_agent_job_t* job),
+                                      void* context) {
+  return with_agent(agent_of(agent), [&](Agent& self) {
+    if (visit == nullptr) return null_pointer();
+    if (const auto error = check_name(queue)) return error;
+    return inspect_job(self, queue, id, deadline_in(timeout_ms), [&](const dist_agent_job_t& job) {
+      line_of(self).unlocked([&] { visit(context, &job); });
+    });
+  });
+}
+
+dist_agent_error_t dist_agent_cancel(dist_agent_t* agent, const char* queue, uint64_t id,
+                                     int64_t timeout_ms) {
+  return with_agent(agent_of(agent), [&](Agent& self) {
+    if (const auto error = check_name(queue)) return error;
+    return cancel_job(self, queue, id, deadline_in(timeout_ms));
+  });
+}
+
+dist_agent_error_t dist_agent_resubmit(dist_agent_t* agent, dist_agent_stream_t kind,
+                                       const char* name, int64_t timeout_ms, uint64_t* count) {
+  std::uint64_t unasked = 0;
+  std::uint64_t& moved = count ? *count : unasked;
+  moved = 0;
+  return with_agent(agent_of(agent), [&](Agent& self) {
+    if (const auto error = check_stream(kind, name)) return error;
+    if (kind != DIST_AGENT_QUEUE && kind != DIST_AGENT_INBOX) {
+      return invalid("dead letters go back into a queue or an inbox");
     }
-    Entry model = self.new_entry(self.last_job + 1);
-    model.results = results ? results->source->results() : 0;
-    self.last_job += count;
-    dist_agent_written_t result{};
-    const auto error =
-        append(self, stream_name(DIST_AGENT_QUEUE, queue), model, {jobs, count}, deadline, result);
-    if (written != nullptr) *written = {.count = result.count, .first = model.id};
-    return error;
+    return resubmit_dead_letters(self, kind, name, deadline_in(timeout_ms, Nanos{}), moved);
   });
 }
 

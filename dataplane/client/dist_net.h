@@ -90,7 +90,7 @@ typedef enum {
   DIST_NET_NO_CONSENSUS = -17,    /* this node takes no part in consensus */
   DIST_NET_NO_SUCH_PROGRAM = -18, /* nobody of that name accepts local channels */
   DIST_NET_NAME_TAKEN = -19,      /* another program on this node has that name */
-  DIST_NET_DENIED = -20,          /* this user may not ask the node's control process */
+  DIST_NET_DENIED = -20,          /* to this user: by control's socket, or by /rights */
   DIST_NET_BAD_SIGNATURE = -21    /* not made by a node of this cluster for that data */
 } dist_net_error_t;
 

@@ -15,8 +15,8 @@ using host::kTransmitUnits;
 
 dist_net_error_t error_of(SendResult result) {
   constexpr dist_net_error_t kErrors[] = {
-      DIST_NET_SUCCESS,   DIST_NET_WOULD_BLOCK,  DIST_NET_WOULD_BLOCK, DIST_NET_NOT_CONNECTED,
-      DIST_NET_TOO_LARGE, DIST_NET_NO_SUCH_NODE, DIST_NET_BAD_PRIORITY};
+      DIST_NET_SUCCESS,   DIST_NET_WOULD_BLOCK,  DIST_NET_WOULD_BLOCK,  DIST_NET_NOT_CONNECTED,
+      DIST_NET_TOO_LARGE, DIST_NET_NO_SUCH_NODE, DIST_NET_BAD_PRIORITY, DIST_NET_DENIED};
   const auto index = static_cast<std::size_t>(result);
   return index < std::size(kErrors) ? kErrors[index] : DIST_NET_INVALID_ARGUMENT;
 }

@@ -5,6 +5,7 @@
 // Called by the io lcore only; no call blocks or allocates.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 
 #include "dataplane/base/rights.h"
@@ -19,12 +20,16 @@ inline constexpr MessageType kRegistryRequest{kServiceTypeFirst};
 inline constexpr MessageType kRegistryReply{kServiceTypeFirst + 1};
 constexpr bool is_service_type(MessageType type) { return type.value >= kServiceTypeFirst; }
 
+// A user's present permit, which a reload of /rights replaces. Null: all is allowed. Slots and
+// permits last as long as the node, so any thread may read them.
+using PermitSlot = std::atomic<const Permit*>;
+
 // Who a program is, as its node has seen it.
 struct ProgramFacts {
   char name[32]{};        // ends with a zero
   bool is_owner = false;  // it runs as the node's own user, or as root
   char zero[7]{};
-  Rights::Grant grant = Rights::kEverything;
+  const PermitSlot* permit = nullptr;  // null: it may always do all
 };
 
 class LocalService {

@@ -39,6 +39,7 @@ enum class SendResult : std::uint8_t {
   kTooLarge,      // over the configured maximum, ours or the peer's
   kNoSuchNode,    // no such peer is configured
   kBadPriority,   // not 0..7, or 0 from an application
+  kDenied,        // a call or live event that /rights does not allow
 };
 
 // Why the link cannot send right now, for WOULD_BLOCK to name.

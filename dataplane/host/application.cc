@@ -156,6 +156,14 @@ bool Application::take(Descriptor& descriptor, Sender& sender) {
   const std::uint32_t units =
       is_broadcast ? 1 + static_cast<std::uint32_t>(std::popcount(descriptor.peers)) : 1;
   if (free_units_.size() < units || !has_completion_room(units)) return false;
+  if (const Permit* const permit = permit_for(descriptor.type)) {
+    const SendResult result = copy_and_check(descriptor, *permit, sender);
+    if (result == SendResult::kQueueFull) return false;
+    if (result != SendResult::kAccepted) {
+      refuse(descriptor, result);
+      return true;
+    }
+  }
   if (is_broadcast) {
     take_broadcast(descriptor, sender);
     return true;
@@ -261,13 +269,15 @@ std::uint16_t Application::new_unit(const Descriptor& descriptor) {
 
 SendResult Application::offer(std::uint16_t index, Sender& sender, std::uint8_t marks) {
   const Unit& unit = units_[index];
+  const std::byte* const arena =
+      (unit.flags & kCopied) == 0 ? transmit_arena_ : note_copies_->bytes.get();
   return sender.send(OutboundMessage{.to = NodeId{unit.to},
                                      .type = MessageType{unit.type},
                                      .priority = Priority{unit.priority},
                                      .marks = marks,
                                      .owner = config_.index,
                                      .length = unit.length,
-                                     .payload = transmit_arena_ + unit.offset,
+                                     .payload = arena + unit.offset,
                                      .token = index});
 }
 
@@ -359,6 +369,7 @@ void Application::end_unit(std::uint16_t index, std::uint8_t result) {
     lines_.on_ended(index, result == static_cast<std::uint8_t>(Outcome::kDelivered), now_);
   if (unit.to != kBroadcast.value) quota_.give_back(unit.to, unit.length);
   if (unit.parent == kNoUnit) {
+    if ((unit.flags & kCopied) != 0) note_copies_->blocks.release(unit.offset, unit.length);
     complete({unit.token, 1, unit.to, result, final_flags((unit.flags & kChosen) != 0)});
     return;
   }
@@ -369,6 +380,8 @@ void Application::end_unit(std::uint16_t index, std::uint8_t result) {
 }
 
 void Application::refuse(const Descriptor& descriptor, SendResult result) {
+  if ((descriptor.flags & kCopied) != 0)
+    note_copies_->blocks.release(descriptor.offset, descriptor.length);
   add(counters_.messages_refused);
   complete({descriptor.token, 1, descriptor.to, refused(result),
             final_flags((descriptor.flags & kChosen) != 0)});

@@ -94,6 +94,8 @@ class Application final : public Endpoint, public RingReader {
   // On the slow thread, once the io lcore no longer uses it: publishes the reason, and wakes the
   // application.
   void publish_verdict(Verdict verdict);
+  // On the slow thread, before the program's user gets a permit: see application_notes.cc.
+  void guard_notes();
   // Any thread may read these.
   ChannelCounts counts();
   // For tests and invariants: nothing in flight, everything returned.
@@ -116,7 +118,8 @@ class Application final : public Endpoint, public RingReader {
   // Beside the flags that a program may set: the node was chosen here.
   static constexpr std::uint8_t kChosen = 0x80;
   static constexpr std::uint8_t kInLine = 0x40;  // of its receiver
-  static_assert((kTransmitOptionsKnown & (kChosen | kInLine)) == 0);
+  static constexpr std::uint8_t kCopied = 0x20;  // its offset is one of `note_copies_`
+  static_assert((kTransmitOptionsKnown & (kChosen | kInLine | kCopied)) == 0);
 
   // One message toward one node, or the broadcast it belongs to.
   struct Unit {
@@ -139,6 +142,18 @@ class Application final : public Endpoint, public RingReader {
   };
 
   struct LineCarrier;
+
+  struct NoteCopies {
+    std::unique_ptr<std::byte[]> bytes;
+    BlockAllocator blocks;
+  };
+  // Null: messages of that type need no check.
+  const Permit* permit_for(std::uint32_t type) const {
+    const PermitSlot* const slot = config_.program.permit;
+    return slot != nullptr && is_type_of_agents(type) ? slot->load(std::memory_order_acquire)
+                                                      : nullptr;
+  }
+  SendResult copy_and_check(Descriptor& descriptor, const Permit& permit, const Sender& sender);
 
   // Messages of a burst with consecutive tokens.
   struct TokenRun {
@@ -209,6 +224,7 @@ class Application final : public Endpoint, public RingReader {
   std::uint32_t completion_tail_ = 0, completion_head_ = 0;
   std::vector<Unit> units_;
   std::vector<std::uint16_t> free_units_;
+  std::unique_ptr<NoteCopies> note_copies_;  // the lcore uses it only after it has seen a permit
   QuotaLedger quota_;
   std::array<ParkingQueue, (kNodesMax + 1) * kPriorities> queues_;
   std::vector<std::uint16_t> parked_queues_;  // those with anything in them

@@ -41,7 +41,7 @@ std::uint32_t Application::take_local(std::uint32_t limit, Sender& sender) {
       queues_[queue_index(first.to(), priority)].first != kNoUnit ||
       (!lines_.empty() && find_line(config_.self, Priority{priority}, MessageType{first.type()},
                                     sender) != ReceiverLines::kNone) ||
-      !quota_.has_room(first.to(), 0)) {
+      !quota_.has_room(first.to(), 0) || permit_for(first.type()) != nullptr) {
     return 0;
   }
   // Up to the ring's end, so that they lie side by side.

@@ -26,7 +26,8 @@ std::uint32_t Application::take_for_peer(std::uint32_t limit, Sender& sender) {
   const std::uint8_t priority = first.options();  // with any option it is out of range
   if (to == 0 || to > kNodesMax || (known_peers_ >> (to - 1) & 1) == 0 || priority == 0 ||
       priority >= kPriorities || queues_[queue_index(to, priority)].first != kNoUnit ||
-      (!lines_.empty() && lines_.may_have(MessageType{first.type()})) || !quota_.has_room(to, 0)) {
+      (!lines_.empty() && lines_.may_have(MessageType{first.type()})) || !quota_.has_room(to, 0) ||
+      permit_for(first.type()) != nullptr) {
     return 0;
   }
   limit = std::min({limit, kPeerBurst, kTransmitUnits - units_in_use(), kTransmitRing - at,

@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "dataplane/host/control_segment.h"
+#include "dataplane/host/permits.h"
 #include "dataplane/host/socket.h"
 #include "dataplane/system/secret_memory.h"
 
@@ -25,6 +26,32 @@ constexpr const char* kOtherBuild =
     "the dataplane is of another build than this control process; mend: restart both";
 
 }  // namespace
+
+absl::StatusOr<FileDescriptor> send_rights(const std::string& socket, const Rights& rights) {
+  const std::vector<std::byte> bytes = encode_rights(rights);
+  auto file = SharedSegment::create("ringroad-rights", bytes.size() + 1);
+  if (const absl::Status mapped = file.ok() ? file->map() : file.status(); !mapped.ok())
+    return mapped;
+  std::ranges::copy(bytes, file->data());
+  auto message = make_message<SetRights>();
+  message.bytes = static_cast<std::uint32_t>(bytes.size());
+  const int descriptors[] = {file->descriptor()};
+  const auto address = unix_address(socket);
+  FileDescriptor connection =
+      address ? connect_to(*address, SOCK_SEQPACKET | SOCK_NONBLOCK) : FileDescriptor();
+  if (connection.valid() &&
+      send_message(connection.get(), message, descriptors) == SocketResult::kDone) {
+    return connection;
+  }
+  return absl::UnavailableError(absl::StrCat(socket, ": ", std::strerror(errno)));
+}
+
+bool has_confirmed_rights(int connection) {
+  SocketMessage message;
+  if (receive_message(connection, message) != SocketResult::kDone) return false;
+  const auto* const answer = message.as<Answer>();
+  return answer != nullptr && answer->reply == Reply::kDone;
+}
 
 absl::StatusOr<std::unique_ptr<ControlAttachment>> ControlAttachment::connect(
     const std::string& socket) {

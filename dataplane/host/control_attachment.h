@@ -19,12 +19,17 @@
 
 #include "absl/status/statusor.h"
 #include "dataplane/base/ids.h"
+#include "dataplane/base/rights.h"
 #include "dataplane/host/control_channel.h"
 #include "dataplane/host/control_protocol.h"
 #include "dataplane/host/shared_segment.h"
 #include "dataplane/system/file_descriptor.h"
 
 namespace ringroad::host {
+
+// Sends new /rights. The answer is there when the connection that it returns is readable.
+absl::StatusOr<FileDescriptor> send_rights(const std::string& socket, const Rights& rights);
+bool has_confirmed_rights(int connection);
 
 class ControlAttachment {
  public:

@@ -1,9 +1,7 @@
 // Reads the requests of a connection, and answers them. All of it is input from outside: a request
 // that no library sends ends the connection. Runs on the slow path, and never waits for an
 // application.
-#include <grp.h>
 #include <poll.h>
-#include <pwd.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -82,26 +80,8 @@ std::string title_of(pid_t process, const std::string& command) {
   return title;
 }
 
-// As /rights writes them, by name and by number.
-std::vector<std::string> identities_of(const Client& client) {
-  std::vector<std::string> all = {"user:" + std::to_string(client.user)};
-  std::vector<char> text(1 << 20);  // a group's entry lists its members
-  passwd user{}, *found_user = nullptr;
-  ::getpwuid_r(client.user, &user, text.data(), text.size(), &found_user);
-  if (found_user != nullptr) all.push_back(std::string("user:") + user.pw_name);
-  auto groups = peer_groups(client.socket.get()).value_or(std::vector<gid_t>{});
-  groups.push_back(client.group);
-  for (const gid_t number : groups) {
-    all.push_back("group:" + std::to_string(number));
-    group entry{}, *found = nullptr;
-    ::getgrgid_r(number, &entry, text.data(), text.size(), &found);
-    if (found != nullptr) all.push_back(std::string("group:") + entry.gr_name);
-  }
-  return all;
-}
-
 // A name that was made of the command and a number tells no more than the command.
-ProgramFacts facts_of(const Client& client, const Rights& rights) {
+ProgramFacts facts_of(const Client& client, Permits& permits) {
   const std::string& name = client.name;
   const pid_t process = client.process;
   const std::string command = command_of(process);
@@ -111,8 +91,10 @@ ProgramFacts facts_of(const Client& client, const Rights& rights) {
   ProgramFacts facts;
   std::memcpy(facts.name, told.data(), std::min(told.size(), sizeof facts.name - 1));
   facts.is_owner = client.user == 0 || client.user == ::geteuid();
-  if (!facts.is_owner && !rights.rules.empty())
-    facts.grant = rights.grant_of(identities_of(client));
+  if (facts.is_owner) return facts;
+  auto groups = peer_groups(client.socket.get()).value_or(std::vector<gid_t>{});
+  groups.push_back(client.group);
+  facts.permit = &permits.slot_of(client.user, std::move(groups));
   return facts;
 }
 
@@ -125,7 +107,8 @@ std::uint32_t HostServer::read_requests(Client& client, Nanos now) {
   SocketMessage message;
   const SocketResult result = receive_message(client.socket.get(), message);
   if (result == SocketResult::kAgain) return 0;
-  const bool is_sane = result == SocketResult::kDone && message.descriptor_count == 0 &&
+  const bool is_sane = result == SocketResult::kDone &&
+                       message.descriptor_count == (message.as<SetRights>() == nullptr ? 0 : 1) &&
                        handle(client, message, now);
   if (is_sane) return 1;
   if (result != SocketResult::kClosed) ++statistics_.malformed;
@@ -138,6 +121,8 @@ bool HostServer::handle(Client& client, SocketMessage& message, Nanos now) {
     case Client::State::kGreeting:
       if (const auto* hello = message.as<Hello>()) return on_hello(client, *hello, now);
       if (const auto* hello = message.as<ControlHello>()) return on_control_hello(client, *hello);
+      if (const auto* rights = message.as<SetRights>())
+        return on_rights(client, message.descriptors[0].get(), rights->bytes);
       return false;
     case Client::State::kMapping:
       if (const auto* lanes = message.as<MappedLanes>()) {
@@ -274,6 +259,22 @@ bool HostServer::on_hello(Client& client, const Hello& hello, Nanos now) {
 
 // The control process: ours, or root's, and one at a time. Its channel is made afresh each time,
 // and is live when its offer arrives: it is trusted with the memory.
+bool HostServer::on_rights(Client& client, int file, std::uint32_t size) {
+  if ((client.user != 0 && client.user != ::geteuid()) || size > kEncodedRightsBytesMax)
+    return false;
+  std::vector<std::byte> bytes(size);
+  if (size > 0 && ::pread(file, bytes.data(), size, 0) != size) return false;
+  auto rights = decode_rights(bytes);
+  if (!rights) return false;
+  for (const auto& program : clients_) {
+    if (program->endpoint != nullptr && !rights->rules.empty()) program->endpoint->guard_notes();
+  }
+  permits_.set_rules(*std::move(rights));
+  answer(client, Reply::kDone);
+  hang_up(client);
+  return true;
+}
+
 bool HostServer::on_control_hello(Client& client, const ControlHello& hello) {
   if (client.user != 0 && client.user != ::geteuid()) return false;
   if (hello.version != kControlVersion || hello.report_bytes != sizeof(NodeReport)) {
@@ -328,11 +329,12 @@ bool HostServer::on_mapped(Client& client, const MappedLanes* lanes) {
                                       .notice = notice_bell_.get(),
                                       .kernels = config_.kernels,
                                       .chooser = &chooser_,
-                                      .program = facts_of(client, config_.rights),
+                                      .program = facts_of(client, permits_),
                                       .home = client.home,
                                       .lanes = lanes != nullptr ? config_.lanes : 0};
   client.endpoint =
       std::make_unique<Application>(application, client.geometry, std::move(client.segment));
+  if (permits_.has_rules()) client.endpoint->guard_notes();
   node_->attach(client.index, *client.endpoint, client.home);
   client.state = Client::State::kLive;
   ++statistics_.attached;
@@ -348,7 +350,8 @@ bool HostServer::on_bind(Client& client, std::uint32_t type, std::uint32_t mode)
     if (wants_reason) send_reason(client.socket.get(), reason);
     return true;
   };
-  if (asked->mode == BindMode::kLive && client.endpoint->facts()->grant != Rights::kEverything) {
+  if (asked->mode == BindMode::kLive && permits_.has_rules() &&
+      !client.endpoint->facts()->is_owner) {
     return refuse_for(Reply::kTaken,
                       "/rights limits this user, who would get the events of others");
   }

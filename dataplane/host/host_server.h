@@ -23,6 +23,7 @@
 #include "dataplane/host/balance_protocol.h"
 #include "dataplane/host/host_client.h"
 #include "dataplane/host/node_chooser.h"
+#include "dataplane/host/permits.h"
 #include "dataplane/host/socket.h"
 #include "dataplane/node/node.h"
 #include "dataplane/system/spare_descriptor.h"
@@ -99,6 +100,7 @@ class HostServer final {
  private:
   explicit HostServer(const HostServerConfig& config)
       : config_(config),
+        permits_(config.rights),
         chooser_(balance_file(config.socket), config.lanes),
         never_sleeps_(config.never_sleeps) {}
 
@@ -141,6 +143,7 @@ class HostServer final {
   bool handle(Client& client, SocketMessage& message, Nanos now);
   bool on_hello(Client& client, const Hello& hello, Nanos now);
   bool on_control_hello(Client& client, const ControlHello& hello);
+  bool on_rights(Client& client, int file, std::uint32_t size);
   std::string free_name(const Client& client) const;
   bool is_name_taken(const std::string& name) const;
   struct Refusal {
@@ -158,6 +161,7 @@ class HostServer final {
   bool turn_away(Client& client, Reply reply, const std::string& reason = "");
 
   HostServerConfig config_;
+  Permits permits_;
   NodeChooser chooser_;
   HostStatistics statistics_;
   UnixListener listener_;

@@ -46,6 +46,7 @@ enum class Kind : std::uint32_t {
   kControlOffer,
   kReason,
   kMappedLanes,
+  kSetRights,
 };
 
 struct Header {
@@ -165,6 +166,14 @@ struct Close {
   static constexpr Kind kKind = Kind::kClose;
   Header header;
   std::uint32_t channel;
+};
+
+// Instead of a Hello, by the node's own user or root. A file with the rules comes along
+// (permits.h). They hold once the Answer has come.
+struct SetRights {
+  static constexpr Kind kKind = Kind::kSetRights;
+  Header header;
+  std::uint32_t bytes;
 };
 
 struct Count {

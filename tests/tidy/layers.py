@@ -45,7 +45,7 @@ MAY_INCLUDE = {
     "drivers/memif": SYSTEM + ["dataplane/kernels/kernels.h"],
     # The channel's serving side hands applications to a node as endpoints.
     "dataplane/host": SYSTEM + CONFIG + ["dataplane/core", "dataplane/kernels",
-                                         "dataplane/node/node.h",
+                                         "consensus/agent/note_rights.h", "dataplane/node/node.h",
                                          "dataplane/node/node_report.h"],
     # It encodes what it asks of the replicated state.
     "dataplane/client": SYSTEM + ["dataplane/core/balance_choice.h",
@@ -75,7 +75,8 @@ MAY_INCLUDE = {
                                 "dataplane/core/stream_counts.h", "dataplane/kernels/crc32c.h"],
     # It ends requests with the protocol's outcomes, and counts them.
     "consensus/replica": BASE + ["consensus/byzantine", "consensus/core", "consensus/log",
-                                 "consensus/machine", "consensus/stream",
+                                 "consensus/agent/formats.h", "consensus/machine",
+                                 "consensus/stream",
                                  "dataplane/core/consensus_counts.h",
                                  "dataplane/host/registry_protocol.h"],
     "consensus/agent": BASE + ["consensus/client", "consensus/machine",

@@ -31,7 +31,7 @@ BackupSummary summary_of(const machine::State& state) {
       .checksum = "", .index = state.applied, .keys = state.registry.keys().map().size()};
   for (const auto& [name, stream] : state.streams.map()) {
     summary.streams += machine::home_of(name.bytes(), stream.id) == stream.id ? 1 : 0;
-    summary.lost_entries += stream.last + 1 - stream.first;
+    summary.lost_entries += stream.entries();
   }
   return summary;
 }
@@ -139,7 +139,8 @@ absl::StatusOr<BackupSummary> write_backup(FolderState& folder, const std::strin
   }
   std::vector<std::byte> items;
   for (const auto& [name, stream] : streams) {
-    for (std::uint64_t at = stream.first; at <= stream.last; items.clear()) {
+    for (std::uint64_t at = 0;
+         (at = folder.state().streams.kept_from(stream, at).first) <= stream.last; items.clear()) {
       const std::uint64_t count = folder.read(stream, at, items);
       if (absl::Status status = file.add(stream.id.value, items); !status.ok()) return status;
       count_found(summary, count);

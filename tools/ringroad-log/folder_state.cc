@@ -56,8 +56,9 @@ std::uint64_t FolderState::read(const machine::Stream& stream, std::uint64_t fir
                                 std::vector<std::byte>& items) {
   const auto logged = in_log_.find({stream.id, first});
   if (logged == in_log_.end()) {
-    return store_.read(stream.id, first, log_begins_at(stream) - 1, machine::kPayloadBytesMax,
-                       items);
+    const std::uint64_t last = state().streams.kept_from(stream, first).last;
+    return store_.read(stream.id, first, std::min(log_begins_at(stream) - 1, last),
+                       machine::kPayloadBytesMax, items);
   }
   machine::append_item(machine::LogItem{machine::LogPosition{first}, logged->second}, items);
   return 1;
@@ -76,7 +77,9 @@ StreamGap FolderState::gap_at(const machine::Blob& name, const machine::Stream& 
                         : "the pieces of an entry of " +
                               machine::stream_words(text_in(owner->first.bytes())),
           .first = first,
-          .last = std::min(store_.gap_until(stream.id, first), end) - 1,
+          .last = std::min({store_.gap_until(stream.id, first), end,
+                            streams.kept_from(stream, first).last + 1}) -
+                  1,
           .is_in_log = first >= logged};
 }
 
@@ -86,7 +89,8 @@ std::vector<StreamGap> FolderState::find_gaps() {
   std::vector<StreamGap> gaps;
   for (const auto& [name, stream] : std::as_const(state().streams).map()) {
     for (std::uint64_t at = stream.first; at <= stream.last && placement.keeps(name, stream);) {
-      const std::uint64_t end = std::max(store_.held_until(stream.id, at), stream.lost_until(at));
+      const std::uint64_t end = std::max({store_.held_until(stream.id, at), stream.lost_until(at),
+                                          state().streams.kept_from(stream, at).first});
       if (std::exchange(at, end) != end) continue;
       StreamGap gap = gap_at(name, stream, at);
       at = gap.last + 1;

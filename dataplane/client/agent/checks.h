@@ -24,6 +24,11 @@ inline Nanos deadline_in(std::int64_t timeout_ms) {
   return deadline_in(timeout_ms, monotonic_now());
 }
 
+inline Nanos kept_time(std::uint64_t ms) {
+  constexpr auto kMsMax = static_cast<std::uint64_t>(machine::kKeptTimeMax.count / 1'000'000);
+  return milliseconds(static_cast<std::int64_t>(std::min(ms, kMsMax)));
+}
+
 inline dist_agent_error_t invalid(const std::string& why) {
   return fail(DIST_AGENT_INVALID_ARGUMENT, why);
 }

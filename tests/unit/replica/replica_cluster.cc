@@ -243,6 +243,16 @@ std::uint64_t ReplicaCluster::ask(std::uint16_t node, const MemberChange& change
   return number;
 }
 
+std::optional<std::uint64_t> ReplicaCluster::submit(std::uint16_t node, ClientRequest request) {
+  request.client = ++asked_;
+  return any(node).submit(request, now_) ? std::optional(request.client) : std::nullopt;
+}
+
+std::optional<Told> ReplicaCluster::take_answer(std::uint64_t number) {
+  auto told = told_.extract(number);
+  return told ? std::optional(std::move(told.mapped())) : std::nullopt;
+}
+
 const Told* ReplicaCluster::answer(std::uint64_t number) const {
   const auto at = told_.find(number);
   return at == told_.end() ? nullptr : &at->second;

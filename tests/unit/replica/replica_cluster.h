@@ -105,6 +105,9 @@ class ReplicaCluster {
   std::uint64_t ask(std::uint16_t node, const machine::Request& request,
                     Nanos patience = seconds(5),
                     Consistency consistency = Consistency::kLinearizable, bool waits = false);
+  // For a client with its own protocol. Nothing: the node has no room.
+  std::optional<std::uint64_t> submit(std::uint16_t node, ClientRequest request);
+  std::optional<Told> take_answer(std::uint64_t number);
   // A change of members is asked for likewise.
   std::uint64_t ask(std::uint16_t node, const MemberChange& change);
   const Told* answer(std::uint64_t number) const;

@@ -8,7 +8,6 @@ namespace {
 
 constexpr std::uint32_t kWindow = 256;
 constexpr std::uint32_t kSuspectAttempt = 3;  // see dist_agent_serve()
-constexpr std::size_t kGivenUpMax = 65'536;
 // Jobs that wait in a source go back when it is closed, and that costs them no attempt. So it is
 // closed when nobody asks, and well before the queue's patience ends.
 constexpr Nanos kIdleMax = seconds(1), kServedMax = seconds(10);
@@ -18,6 +17,9 @@ constexpr char kGivenUp[] = "a client of NATS did not acknowledge it within max_
 
 void QueueStore::release() {
   source_.reset();
+  for (const auto& [sequence, job] : held_) {
+    dist_agent_retry(job.get(), 0, "its consumer has ended, or moved to another gateway");
+  }
   held_.clear();
   next_ = 0;
 }
@@ -70,8 +72,6 @@ void QueueStore::take(int timeout_ms) {
     if (job == nullptr) return;
     if (job->kind != DIST_AGENT_JOB) {
       dist_agent_fail(job.get(), "a work queue of NATS takes jobs, and no calls");
-    } else if (given_up_.contains({job->position, job->time_ns})) {
-      dist_agent_fail(job.get(), kGivenUp);
     } else {
       next_ = job->position;
       ++taken_;
@@ -110,9 +110,7 @@ void QueueStore::settle(std::uint64_t sequence, bool is_done) {
   if (is_done) {
     dist_agent_finish(found->second.get(), "", 0);
   } else {
-    dist_agent_fail(found->second.get(), kGivenUp);
-    given_up_.insert({sequence, found->second->time_ns});
-    if (given_up_.size() > kGivenUpMax) given_up_.erase(given_up_.begin());
+    dist_agent_reject(found->second.get(), kGivenUp);
   }
   if (sequence == next_) next_ = 0;
   held_.erase(found);

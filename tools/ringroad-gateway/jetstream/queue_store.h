@@ -2,8 +2,6 @@
 // jobs, beside any agents. It holds those that it has handed out, until they are settled.
 #pragma once
 
-#include <set>
-
 #include "tools/ringroad-gateway/cluster/mailbox.h"
 #include "tools/ringroad-gateway/jetstream/store.h"
 
@@ -44,9 +42,7 @@ class QueueStore final : public Store {
   Source source_;
   Nanos served_at_, wanted_at_;
   std::map<std::uint64_t, Arrival> held_;
-  std::uint64_t next_ = 0;  // of them, the one that is not handed out
-  // Positions and times of those on their way to the dead letters.
-  std::set<std::pair<std::uint64_t, std::uint64_t>> given_up_;
+  std::uint64_t next_ = 0;     // of them, the one that is not handed out
   std::size_t taken_ = 0;      // from this source
   std::uint64_t suspect_ = 0;  // of these, a job beside which it gives no other
   Entry read_;

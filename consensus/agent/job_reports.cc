@@ -1,0 +1,149 @@
+#include "consensus/agent/job_reports.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace ringroad::agent {
+
+using machine::Verdict;
+
+// Below level 4 the nearest verdict stands in.
+JobReports::Row JobReports::row_of(const Hold& hold, machine::Settlement report) {
+  if (!hold.is_claim() && report.verdict > Verdict::kWorking) {
+    report.verdict = report.verdict == Verdict::kRetry    ? Verdict::kFailed
+                     : report.verdict == Verdict::kDead   ? Verdict::kDone
+                     : report.verdict == Verdict::kPassed ? Verdict::kUntried
+                                                          : Verdict::kWorking;
+  }
+  report.attempt = hold.ticket;
+  Row row{hold};
+  machine::append_item(report, row.bytes);
+  return row;
+}
+
+JobReports::Row JobReports::ending_of(const Message& job, Verdict verdict, Bytes result) const {
+  if (job.results == 0) return row_of(job.hold, {.position = job.position, .verdict = verdict});
+  Entry head = agent_.new_entry(job.id);
+  head.attempt = static_cast<std::uint16_t>(job.attempt);
+  head.is_failure = verdict == Verdict::kDead;
+  if (agent_.appenders().fits(result.size())) {
+    head.body = result;
+  } else {
+    head.pieces_bytes = static_cast<std::uint32_t>(result.size());
+  }
+  const std::string results = results_name(job.results, job.sender);
+  return row_of(job.hold, {job.position, 0, verdict, bytes_in(results), encode(head)});
+}
+
+std::uint64_t JobReports::add(const Hold& hold, machine::Settlement report) {
+  add_row(row_of(hold, report));
+  return confirmed_ + rows_.size();
+}
+
+// A job whose large result is not kept comes again.
+void JobReports::finish(const Message& job, Bytes result) {
+  Row row = ending_of(job, Verdict::kDone, result);
+  if (job.results == 0 || agent_.appenders().fits(result.size())) return add_row(std::move(row));
+  agent_.appenders().stage(
+      result, agent_.line().now() + Line::kPatience,
+      [reports = shared_from_this(), row](const std::string& staged, dist_agent_error_t error,
+                                          std::string_view) {
+        if (error == DIST_AGENT_OK) reports->add_and_send({row.hold, 1, row.bytes, staged});
+      });
+}
+
+void JobReports::bury(const Message& job, std::string_view why) {
+  why = shortened(why, agent_.line().inline_bytes_max());
+  const auto author = std::make_shared<Author>();
+  author->on_written = [reports = shared_from_this(),
+                        row =
+                            ending_of(job, Verdict::kDead, bytes_in(why))](const Written& written) {
+    if (written.error == DIST_AGENT_OK) reports->add_and_send(row);
+  };
+  Buffer headers;
+  append_bytes(bytes_of(job.headers), headers);
+  const std::uint64_t marks =
+      encode(DeadLetter{why, machine::is_inbox_name(stream_), job.is_lost}, headers);
+  const auto appender = agent_.appenders().of(stream_name(DIST_AGENT_DEAD_LETTERS, job.name));
+  appender->add(author, {.head = {.time_ns = job.time_ns,
+                                  .id = job.id,
+                                  .results = marks,
+                                  .attempt = static_cast<std::uint16_t>(job.attempt),
+                                  .sender = bytes_in(job.sender)},
+                         .headers = headers,
+                         .data = bytes_in(job.text()),
+                         .deadline = agent_.line().now() + Line::kPatience});
+  appender->go_on();
+}
+
+void JobReports::add_row(Row row) {
+  Row* const last = has_unsent() ? &rows_.back() : nullptr;
+  const bool joins = last != nullptr && last->hold.stream == row.hold.stream &&
+                     last->hold.lease == row.hold.lease &&
+                     last->hold.is_claim() == row.hold.is_claim() && last->staged.empty() &&
+                     row.staged.empty() && last->count < machine::kTakenMax &&
+                     last->bytes.size() + row.bytes.size() <= agent_.line().value_bytes_max();
+  if (!joins) return rows_.push_back(std::move(row));
+  append_bytes(row.bytes, last->bytes);
+  ++last->count;
+}
+
+void JobReports::add_and_send(Row row) {
+  add_row(std::move(row));
+  send();
+}
+
+void JobReports::send() {
+  if (!rows_.empty() && !std::exchange(is_sending_, true)) send_first();
+}
+
+void JobReports::send_first() {
+  const auto on_end = [this, kept = shared_from_this()](const RegistryEnd& end) {
+    if (end.error < 0 || end.error == DIST_REGISTRY_SESSION_UNKNOWN) {
+      return agent_.line().later(Line::kRetryPause, [kept] { kept->send_first(); });
+    }
+    const bool is_whole = end.reader().answer().count == rows_.front().count;
+    rows_.pop_front();
+    is_sending_ = false;
+    on_confirmed_(++confirmed_, is_whole);
+    send();
+  };
+  const Row& row = rows_.front();
+  agent_.line().ask({.request = {.kind = row.hold.is_claim() ? Kind::kReport : Kind::kSettle,
+                                 .key = bytes_in(stream_),
+                                 .end = bytes_in(row.staged),
+                                 .value = row.bytes,
+                                 .lease = row.hold.lease,
+                                 .after = row.hold.stream.value}},
+                    on_end);
+}
+
+void list_jobs(Line& line, const std::string& queue, machine::StreamId id,
+               const std::vector<std::uint64_t>& positions,
+               const std::function<void(const machine::JobItem&)>& on_job,
+               const std::function<void()>& on_end) {
+  constexpr std::size_t kPositionsInRequest = 256;
+  if (positions.empty()) return on_end();
+  Buffer value;
+  for (std::size_t i = 0; i < std::min(positions.size(), kPositionsInRequest); ++i) {
+    machine::append_item(machine::PositionItem{positions[i]}, value);
+  }
+  line.ask({.request = {.kind = Kind::kListJobs,
+                        .key = bytes_in(queue),
+                        .value = value,
+                        .after = id.value},
+            .consistency = DIST_REGISTRY_LEASE},
+           [=, &line](const RegistryEnd& end) {
+             if (end.error == DIST_REGISTRY_NOT_FOUND) {
+               for (const std::uint64_t position : positions) on_job({.position = position});
+             }
+             machine::AnswerReader reader = end.reader();
+             auto next = positions.begin();
+             for (machine::JobItem job; next != positions.end() && reader.take(job); ++next)
+               on_job(job);
+             if (next == positions.begin()) return on_end();
+             list_jobs(line, queue, id, {next, positions.end()}, on_job, on_end);
+           });
+}
+
+}  // namespace ringroad::agent

@@ -1,0 +1,38 @@
+// How many of a worker's jobs count as started. Pure.
+//
+// The cluster must know of a start before the handler runs, or a job that kills its worker would
+// never use up its attempts. That takes a round of consensus. So quick jobs start ahead of their
+// handlers, as far as needed to keep those busy. The other jobs in the window are only reserved.
+#pragma once
+
+#include <algorithm>
+#include <utility>
+
+#include "consensus/machine/stream_items.h"
+
+namespace ringroad::agent {
+
+class StartLimit {
+ public:
+  // A job that has started this long ago, and has no handler, is reserved again.
+  static constexpr Nanos kAheadMax = milliseconds(250);
+
+  std::size_t jobs() const { return jobs_; }
+
+  // `handlers` run or ask for a job. `is_starved`: none is ready, though the worker has some.
+  void on_demand(std::size_t handlers, bool is_starved) {
+    if (is_starved && std::exchange(was_quick_, false)) jobs_ *= 2;
+    jobs_ = std::min<std::size_t>(std::max(jobs_, handlers), machine::kTakenMax);
+  }
+  void on_answer(Nanos run_time) { was_quick_ = run_time < kQuick; }
+  // Jobs were too far ahead.
+  void reset(std::size_t handlers) { jobs_ = std::max<std::size_t>(handlers, 1); }
+
+ private:
+  static constexpr Nanos kQuick = milliseconds(20);
+
+  std::size_t jobs_ = 1;
+  bool was_quick_ = false;
+};
+
+}  // namespace ringroad::agent

@@ -1,0 +1,156 @@
+// How a worker gets its jobs: one claim at a time, whose entries it then reads.
+#include <algorithm>
+#include <numeric>
+#include <utility>
+
+#include "consensus/agent/reading.h"
+#include "consensus/agent/worker.h"
+
+namespace ringroad::agent {
+
+namespace {
+
+// A node of the first releases knows no queues.
+constexpr Nanos kUnsupportedPause = seconds(1);
+constexpr Nanos kOldNodeTime = seconds(5);
+// Jobs that are done sooner cost no question for their queue's timeout.
+constexpr Nanos kFirstCheck = milliseconds(20);
+constexpr std::uint32_t kTicketFirst = 1U << 31;
+
+}  // namespace
+
+// An inbox claims nothing ahead of a report, which may give an earlier message back.
+void Worker::maybe_ask() {
+  if (stream_.empty() || is_closed() || is_asking_ || open_ >= window_ || alone_ != 0 ||
+      is_stalled_ || !agent().presence().is_named() ||
+      (is_inbox() && (reports_->has_unsent() || !agent().closing_inboxes.empty()))) {
+    return;
+  }
+  is_asking_ = true;
+  may_have_jobs_ ? claim() : await_work();
+}
+
+void Worker::await_work() {
+  const bool is_old_node = line().now() < old_node_until_;
+  const auto on_end = [worker = self<Worker>(), is_old_node](const RegistryEnd& end) {
+    worker->may_have_jobs_ = end.reader().answer().count > 0;
+    worker->queue_id_ = machine::StreamId{end.reader().answer().value};
+    if (is_old_node || end.error != DIST_REGISTRY_UNSUPPORTED)
+      return worker->finish_asking(end.error);
+    worker->old_node_until_ = worker->line().now() + kOldNodeTime;
+    worker->finish_asking(DIST_REGISTRY_OK);
+  };
+  awaiting_ = line().ask(
+      {.request = {.kind = is_old_node ? Kind::kAwaitJobs : Kind::kAwaitWork,
+                   .key = bytes_in(stream_),
+                   .lease = is_old_node ? machine::kNoLease : agent().presence().lease()},
+       .consistency = DIST_REGISTRY_STALE,
+       .flags = host::kWaits},
+      on_end);
+}
+
+void Worker::claim() {
+  is_taking_ = true;
+  Hold hold{queue_id_, agent().presence().lease()};
+  machine::Request request{
+      .kind = Kind::kTake, .key = bytes_in(stream_), .lease = hold.lease, .limit = window_ - open_};
+  std::uint64_t starting = request.limit;
+  if (queue_id_.value != 0) {
+    hold.ticket = kTicketFirst | ++agent().claims;
+    starting = reserved_ > 0 ? 0 : starts_.jobs() - std::min<std::size_t>(starts_.jobs(), open_);
+    request.kind = Kind::kClaim;
+    request.revision = machine::Revision{hold.ticket};
+    request.position = machine::LogPosition{starting};
+    request.after = queue_id_.value;
+  }
+  line().ask({.request = request},
+             [worker = self<Worker>(), hold, starting](const RegistryEnd& end) {
+               const auto claimed = machine::Claimed::of(end.reader().answer());
+               // After a take it waits again, and so learns when the level is raised.
+               worker->may_have_jobs_ = claimed.has_more;
+               if (end.error != DIST_REGISTRY_OK || claimed.jobs.count == 0)
+                 return worker->finish_asking(end.error);
+               worker->on_claimed(claimed, hold, starting);
+             });
+}
+
+void Worker::on_claimed(const machine::Claimed& claimed, Hold hold, std::uint64_t starting) {
+  const machine::Taken& jobs = claimed.jobs;
+  if (!hold.is_claim()) hold.ticket = jobs.attempt;
+  const std::uint64_t end = jobs.first + jobs.count;
+  batch_ = {claimed, hold, jobs.first, std::min(jobs.first + starting, end), end, line().now()};
+  if (!std::exchange(is_checking_, true)) check_after(kFirstCheck);
+  std::vector<std::uint64_t> retried(hold.is_claim() && jobs.attempt > 1 ? jobs.count : 0);
+  std::iota(retried.begin(), retried.end(), jobs.first);
+  const auto worker = self<Worker>();
+  list_jobs(
+      line(), stream_, hold.stream, retried,
+      [worker](const machine::JobItem& job) {
+        worker->batch_.errors[job.position] = text_in(job.error);
+      },
+      [worker] { worker->read_batch(); });
+}
+
+void Worker::read_batch() {
+  const auto on_end = [this, kept = self<Worker>()](dist_registry_error_t error,
+                                                    std::uint32_t step) {
+    for (; batch_.next < batch_.end && batch_.hold.is_claim(); ++batch_.next) {
+      reports_->add(batch_.hold, {.position = batch_.next, .verdict = machine::Verdict::kPassed});
+    }
+    batch_ = {};
+    step_ = step;
+    finish_asking(error);
+  };
+  read_range(
+      line(),
+      {.stream = stream_,
+       .id = batch_.hold.stream,
+       .first = batch_.next,
+       .end = batch_.end,
+       .step = step_},
+      [worker = self<Worker>()](machine::StreamId stream, const machine::LogItem& item) {
+        worker->on_entry(stream, item);
+      },
+      on_end);
+}
+
+void Worker::on_entry(machine::StreamId stream, const machine::LogItem& item) {
+  const machine::Taken& jobs = batch_.claimed.jobs;
+  const Entry entry = decode_entry(item.payload).value_or(Entry{.body = item.payload});
+  auto job = agent().make_message(DIST_AGENT_JOB, std::string_view(stream_).substr(2),
+                                  text_in(entry.sender));
+  job->fill(entry, stream_, stream, item.position.value);
+  job->hold = {stream, batch_.hold.lease, batch_.hold.ticket};
+  job->taken_at = job->extended_at = batch_.claimed_at;
+  job->attempt = std::min(jobs.attempt, jobs.attempts_max);
+  job->is_last_attempt = jobs.attempt >= jobs.attempts_max;
+  job->is_spent = jobs.attempt > jobs.attempts_max;
+  job->is_reserved = job->position >= batch_.started_end;
+  if (!batch_.errors.empty()) job->set_last_error(batch_.errors[job->position]);
+  batch_.next = job->position + 1;
+  if (is_closed()) return decline(*job);
+  ++open_;
+  reserved_ += job->is_reserved ? 1 : 0;
+  if (job->hold.is_claim() ? batch_.claimed.runs_alone : jobs.is_suspect()) alone_ = job->position;
+  push(std::move(job));
+}
+
+// They are not extended. So what cannot be read here goes to another worker after the timeout.
+void Worker::reserve_unread() {
+  while (batch_.hold.is_claim() && batch_.started_end > batch_.next) {
+    reports_->add(batch_.hold,
+                  {.position = --batch_.started_end, .verdict = machine::Verdict::kWaiting});
+  }
+}
+
+void Worker::finish_asking(dist_registry_error_t error) {
+  is_taking_ = false;
+  is_asking_ = error != DIST_REGISTRY_OK;
+  if (is_asking_) {
+    line().later(error == DIST_REGISTRY_UNSUPPORTED ? kUnsupportedPause : Line::kRetryPause,
+                 [worker = self<Worker>()] { worker->finish_asking(DIST_REGISTRY_OK); });
+  }
+  go_on();
+}
+
+}  // namespace ringroad::agent

@@ -1,0 +1,58 @@
+// The rules of a queue from level 4 on.
+//
+//   new ────────────┐ claim            start            done, dead, cancelled
+//   delayed ─> ready ┴──────> reserved <─────> running ───────────────────────> deleted
+//      ^         ^── passed, lost ┘               │
+//      └───────── failed: one attempt more ───────┘
+//
+// A job is done by whoever says so first, also by a worker that was late. Only its holder can
+// change it otherwise. An inbox gives out its messages in order, so a retry delays those behind it.
+//
+// Invariant: the job at `next` has no record, and is not deleted. Pure.
+#pragma once
+
+#include "consensus/machine/leases.h"
+#include "consensus/machine/stream.h"
+
+namespace ringroad::machine {
+
+// What a claim for `most` jobs would get. kNoLease: a worker that dispatch.h does not limit.
+Claimed next_jobs(const Stream& queue, const StreamTables& tables, LeaseId lease,
+                  std::uint64_t most, Nanos now, const Leases& leases);
+// The error points into the tables.
+JobItem describe_job(const Stream& queue, const StreamTables& tables, std::uint64_t position,
+                     Nanos now);
+
+// Changes a queue during one command.
+class Queue {
+ public:
+  Queue(Stream& queue, StreamTables& tables, StreamNews& news, Nanos now)
+      : queue_(queue), tables_(tables), news_(news), now_(now) {}
+
+  // From the rules of level 2.
+  void upgrade();
+  void delay_last(Nanos delay);
+  // `jobs` are from next_jobs(). The first `starting` ones use an attempt at once.
+  void give_out(const Taken& jobs, LeaseId lease, std::uint32_t ticket, std::uint64_t starting);
+  // These two return false if they have no effect. `pieces_bytes` are what the job's pieces count.
+  bool settle(const Settlement& job, LeaseId lease, std::uint64_t pieces_bytes, Index command);
+  bool cancel(std::uint64_t position, std::uint64_t pieces_bytes);
+  // Of a worker that is late or gone.
+  void take_back(std::uint64_t position, bool has_died);
+  void forget_workers(const Leases& leases);
+
+ private:
+  enum class Outcome : std::uint8_t { kNone, kSuccess, kFailure };
+
+  JobRecord release(std::uint64_t position, bool was_tried);
+  void erase(PositionRange range, std::uint64_t pieces_bytes);
+  void advance_next();
+  void count(LeaseId worker, Outcome outcome);
+
+  Stream& queue_;
+  StreamTables& tables_;
+  StreamNews& news_;
+  const Nanos now_;
+};
+
+}  // namespace ringroad::machine

@@ -1,0 +1,107 @@
+// The record of one stream in the index (streams.h). It does not grow with the entries: it knows
+// their sizes and ages only in spans (retention.h).
+//
+// Invariant of a queue: `first` is the lowest position that is not done. Each one from there to
+// before `next` is held, returned or done.
+#pragma once
+
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "consensus/machine/stream_tables.h"
+
+namespace ringroad::machine {
+
+inline constexpr std::size_t kSpansMax = 1024;
+// Beyond so many ranges of lost entries in one stream, the two closest are joined.
+inline constexpr std::size_t kLostRangesMax = 4096;
+
+// A job that a worker has.
+struct JobHold {
+  std::uint32_t attempt = 0;
+  LeaseId lease;
+  Nanos due;
+  // From level 4 on.
+  std::uint32_t ticket = 0;  // tells this hold from the worker's earlier ones of the job
+  bool has_started = true;   // so `attempt` counts
+};
+
+// A lease that has worked on a queue lately.
+struct WorkerRecord {
+  std::uint32_t failures = 0;  // since its last success
+  Nanos seen_at;
+};
+inline constexpr std::size_t kQueueWorkersMax = 1024;
+
+// Entries that no member had: the last position of each range, with the first.
+using LostRanges = absl::btree_map<std::uint64_t, std::uint64_t>;
+// The position behind the range that has `position`; without one, `position` itself.
+std::uint64_t lost_until(const LostRanges& lost, std::uint64_t position);
+
+struct Stream {
+  struct Span {
+    std::uint64_t last = 0, bytes = 0;
+    Nanos begun, ended;
+    std::uint64_t entries = 0;  // of a scheduled queue: those that are not deleted
+  };
+  // Requests of one publisher that keep their order, though several are under way.
+  struct Row {
+    std::uint64_t name = 0, entries = 0;
+  };
+
+  StreamId id;
+  Keep keep;
+  std::uint64_t first = 1, last = 0;
+  std::uint64_t next = 1;  // of a queue: the first that was never given out
+  Nanos used_at;
+  std::vector<Span> spans;
+  std::array<Row, kRowsMax> rows{};  // the one used last is the first
+  absl::btree_map<std::uint64_t, JobHold> held;
+  absl::btree_map<std::uint64_t, std::uint32_t> returned;   // with the attempts so far
+  absl::btree_map<Blob, std::uint64_t, KeyLess> followers;  // with the position they read next
+  std::uint64_t bytes = 0;                                  // follows from the spans
+  LostRanges lost;
+  std::uint64_t lost_entries = 0;  // since an operator last accepted them
+
+  // A queue under the rules of level 4 (queue.h). Its `returned` is empty.
+  bool is_scheduled = false;
+  absl::btree_map<LeaseId, WorkerRecord> workers;
+  std::uint64_t unindexed_until = 0;  // JobIds has the ids of all later entries
+  std::uint64_t deleted_entries = 0;  // behind `first`; follows from DeletedRanges
+  bool is_inbox = false;              // follows from the name
+
+  std::uint64_t entries() const { return last + 1 - first - deleted_entries; }
+  std::uint64_t lost_until(std::uint64_t position) const {
+    return machine::lost_until(lost, position);
+  }
+  std::uint64_t open_jobs() const { return held.size() + returned.size(); }
+  // The end of `followers` if there is none.
+  decltype(followers)::const_iterator slowest() const;
+};
+
+// What the latest entry did. Payloads point into it.
+struct StreamNews {
+  struct Appended {
+    StreamId stream;
+    std::uint64_t position = 0;
+    Bytes payload;
+  };
+  struct Changed {
+    Blob name;
+    StreamId stream;
+    std::uint64_t first = 0;  // kAllGone: the stream was removed
+  };
+  // Behind the stream's first position, with the deleted entries next to them.
+  struct Deleted {
+    StreamId stream;
+    PositionRange range;
+  };
+  static constexpr std::uint64_t kAllGone = ~std::uint64_t{0};
+
+  std::vector<Appended> appended;
+  std::vector<Changed> changed;
+  std::vector<Deleted> deleted;
+  bool has_other_copies = false;  // a stream is kept by another number of members now
+};
+
+}  // namespace ringroad::machine

@@ -1,0 +1,199 @@
+#include "consensus/machine/stream_tables.h"
+
+#include <algorithm>
+#include <iterator>
+
+namespace ringroad::machine {
+
+namespace {
+
+using Phase = JobRecord::Phase;
+
+constexpr Nanos kNotDated{-1};
+constexpr int kReadyJobsTried = 32;
+
+Nanos timer_of(const JobRecord& record) {
+  return record.phase == Phase::kUndated ? kNotDated : record.due;
+}
+
+// The stream's last row whose first id is not above `id`; else the end.
+template <typename Map>
+auto run_before(Map& map, StreamId stream, std::uint64_t id) {
+  auto at = map.lower_bound(EntryKey{stream, id});
+  if (at != map.end() && at->first == EntryKey{stream, id}) return at;
+  return at == map.begin() || (--at)->first.first != stream ? map.end() : at;
+}
+
+}  // namespace
+
+// ---- deleted entries ----
+
+PositionRange DeletedRanges::from(StreamId stream, std::uint64_t position) const {
+  const auto at = map_.lower_bound(Key{stream, position});
+  if (at == map_.end() || at->first.first != stream) return {kEndOfStream, kEndOfStream};
+  return {at->second, at->first.second};
+}
+
+PositionRange DeletedRanges::absorb(StreamId stream, PositionRange range) {
+  for (auto at = map_.lower_bound(Key{stream, range.first - 1});
+       at != map_.end() && at->first.first == stream && at->second <= range.last + 1;
+       at = map_.erase(at)) {
+    range = {std::min(range.first, at->second), std::max(range.last, at->first.second)};
+  }
+  return range;
+}
+
+// ---- jobs ----
+
+void JobRecords::add(const Key& key, Value record) {
+  if (error_bytes_ + record.error.size() > kErrorBytesMax) record.error = {};
+  error_bytes_ += record.error.size();
+  if (record.phase < Phase::kReady) timers_.insert({timer_of(record), key});
+  if (record.phase == Phase::kReady) ready_.insert({key.first, record.due, key.second});
+  map_.insert(map_.lower_bound(key), key, std::move(record));
+}
+
+void JobRecords::erase(Map::Iterator at) {
+  const auto& [key, record] = *at;
+  error_bytes_ -= record.error.size();
+  if (record.phase < Phase::kReady) timers_.erase({timer_of(record), key});
+  if (record.phase == Phase::kReady) ready_.erase({key.first, record.due, key.second});
+  map_.erase(at);
+}
+
+std::optional<JobRecord> JobRecords::take(const Key& key) {
+  const auto at = map_.find(key);
+  if (at == map_.end()) return std::nullopt;
+  JobRecord record = at->second;
+  erase(at);
+  return record;
+}
+
+std::uint64_t JobRecords::next_recorded(const Key& from) const {
+  const auto at = map_.lower_bound(from);
+  return at == map_.end() || at->first.first != from.first ? kEndOfStream : at->first.second;
+}
+
+std::uint64_t JobRecords::next_unrecorded(Key from) const {
+  for (auto at = map_.lower_bound(from); at != map_.end() && at->first == from; ++at) ++from.second;
+  return from.second;
+}
+
+std::uint64_t JobRecords::find_ready(StreamId queue,
+                                     absl::FunctionRef<bool(const JobRecord&)> fits) const {
+  auto at = ready_.lower_bound({queue, Nanos{}, 0});
+  for (int i = 0; i < kReadyJobsTried && at != ready_.end(); ++i, ++at) {
+    const auto& [stream, since, position] = *at;
+    if (stream != queue) break;
+    if (fits(*find({queue, position}))) return position;
+  }
+  return 0;
+}
+
+void JobRecords::on_clock(Nanos now, absl::FunctionRef<void(StreamId)> on_ready) {
+  for (std::uint32_t i = 0; i < kRowsPerReading && needs_clock(); ++i) {
+    const auto [time, key] = *timers_.begin();
+    if (time > now) return;
+    JobRecord record = take(key).value_or(JobRecord{});
+    if (time == kNotDated) record.due = now + record.due;
+    record.phase = record.due <= now ? Phase::kReady : Phase::kDelayed;
+    if (record.phase == Phase::kReady) on_ready(key.first);
+    add(key, std::move(record));
+  }
+}
+
+// ---- ids ----
+
+void JobIds::add(const Key& key, Value positions) {
+  by_position_[{key.first, positions.first}] = key.second;
+  map_.insert(map_.lower_bound(key), key, positions);
+}
+
+void JobIds::erase(Map::Iterator at) {
+  by_position_.erase({at->first.first, at->second.first});
+  map_.erase(at);
+}
+
+std::uint64_t JobIds::position_of(StreamId stream, std::uint64_t id) const {
+  const auto run = run_before(map_, stream, id);
+  if (run == map_.end() || id - run->first.second >= run->second.count()) return 0;
+  return run->second.first + (id - run->first.second);
+}
+
+bool JobIds::enter(StreamId stream, std::uint64_t id, std::uint64_t position) {
+  if (const auto run = run_before(map_, stream, id); run != map_.end()) {
+    const std::uint64_t offset = id - run->first.second;
+    if (offset < run->second.count()) return false;
+    if (offset == run->second.count() && position == run->second.last + 1) {
+      ++map_.change(run).last;
+      return true;
+    }
+  }
+  if (map_.size() >= kRunsMax) return false;
+  add({stream, id}, {position, position});
+  return true;
+}
+
+void JobIds::erase_within(StreamId stream, PositionRange range) {
+  for (;;) {
+    const auto next = by_position_.lower_bound({stream, range.first});
+    if (next == by_position_.end() || next->first > Key{stream, range.last}) return;
+    const auto run = map_.find(Key{stream, next->second});
+    if (run->second.last > range.last) return;
+    erase(run);
+  }
+}
+
+// ---- idempotency keys ----
+
+void IdempotencyKeys::add(const Key& key, Value record) {
+  bytes_ += kRowBytes + key.second.size();
+  by_expiry_[{record.expires_at, {key.first, record.position}}] = key.second;
+  map_.insert(map_.lower_bound(key), key, record);
+}
+
+void IdempotencyKeys::erase(Map::Iterator at) {
+  const auto& [key, record] = *at;
+  bytes_ -= kRowBytes + key.second.size();
+  by_expiry_.erase({record.expires_at, {key.first, record.position}});
+  map_.erase(at);
+}
+
+void IdempotencyKeys::on_clock(Nanos now) {
+  for (std::uint32_t i = 0; i < kRowsPerReading && !by_expiry_.empty(); ++i) {
+    const auto& [when, name] = *by_expiry_.begin();
+    if (when.first > now) return;
+    erase(map_.find(Key{when.second.first, name}));
+  }
+}
+
+// ---- all tables ----
+
+std::uint64_t StreamTables::rows() const {
+  std::uint64_t rows = 0;
+  for_each_table(*this, [&](std::uint8_t, const auto& table) { rows += table.map().size(); });
+  return rows;
+}
+
+bool StreamTables::has_rows(StreamId stream) const {
+  bool has_any = false;
+  for_each_table(*this, [&]<typename Table>(std::uint8_t, const Table& table) {
+    const auto at = table.map().lower_bound(typename Table::Key{stream, {}});
+    has_any |= at != table.map().end() && at->first.first == stream;
+  });
+  return has_any;
+}
+
+std::uint32_t StreamTables::erase_some(StreamId stream, std::uint32_t rows_max) {
+  std::uint32_t erased = 0;
+  for_each_table(*this, [&]<typename Table>(std::uint8_t, Table& table) {
+    for (; erased < rows_max; ++erased) {
+      const auto at = table.map().lower_bound(typename Table::Key{stream, {}});
+      if (at == table.map().end() || at->first.first != stream) return;
+      table.erase(at);
+    }
+  });
+  return erased;
+}
+
+}  // namespace ringroad::machine

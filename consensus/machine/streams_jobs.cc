@@ -1,0 +1,217 @@
+// The index's commands about jobs, which follow queue.h or level2_queue.h, and the rows of level 4.
+#include <algorithm>
+
+#include "consensus/machine/dispatch.h"
+#include "consensus/machine/level2_queue.h"
+#include "consensus/machine/queue.h"
+#include "consensus/machine/stream_names.h"
+#include "consensus/machine/streams.h"
+#include "dataplane/base/text_bytes.h"
+
+namespace ringroad::machine {
+
+namespace {
+
+// Most jobs in a row have one worker, so its lease is looked up once.
+std::vector<std::uint64_t> lost_jobs(const Stream& queue, Nanos now, const Leases& leases) {
+  std::vector<std::uint64_t> lost;
+  LeaseId living;
+  for (const auto& [position, hold] : queue.held) {
+    if (hold.due <= now || (hold.lease != living && leases.find(hold.lease) == nullptr)) {
+      lost.push_back(position);
+    } else {
+      living = hold.lease;
+    }
+  }
+  return lost;
+}
+
+bool is_on_clock(Nanos time) { return time >= Nanos{} && time <= kClockMax + kKeptTimeMax; }
+
+}  // namespace
+
+// ---- jobs ----
+
+std::uint64_t Streams::room_for_jobs(const Stream& queue) const {
+  const std::uint64_t room = std::min(kQueueOpenJobsMax - queue.open_jobs(),
+                                      kOpenJobsMax - std::min(open_jobs_, kOpenJobsMax));
+  return room == 0 && queue.held.empty() ? 1 : room;
+}
+
+bool Streams::has_jobs_for(const Stream& stream, LeaseId lease, Nanos now,
+                           const Leases& leases) const {
+  const std::uint64_t room = std::min<std::uint64_t>(room_for_jobs(stream), 1);
+  if (!stream.is_scheduled) return level2::jobs_to_take(stream, room) > 0;
+  return next_jobs(stream, tables_, lease, room, now, leases).jobs.count > 0;
+}
+
+std::uint64_t Streams::position_of_job(const Stream& stream, std::uint64_t id) const {
+  const std::uint64_t position = tables_.ids.position_of(stream.id, id);
+  return kept_from(stream, position).first == position ? position : 0;
+}
+
+Answer Streams::take(Map::Iterator at, const Request& request, Nanos now, const Leases& leases) {
+  const Stream& queue = at->second;
+  const bool is_claim = request.kind == Kind::kClaim;
+  if (leases.find(request.lease) == nullptr) return {.status = Status::kLeaseUnknown};
+  if (is_claim && queue.id.value != request.after) return {.status = Status::kNotFound};
+  const std::uint64_t limit = request.limit, room = room_for_jobs(queue);
+  if (!queue.is_scheduled) {
+    const std::uint64_t most = std::min(level2::jobs_to_take(queue, room), limit);
+    if (most == 0) return {};
+    return change(at, [&](Stream& stream) { return level2::take(stream, request, now, most); });
+  }
+  // `await jobs` has no lease, and a take must agree with it.
+  const LeaseId asker = is_claim ? request.lease : kNoLease;
+  Claimed claimed = next_jobs(queue, tables_, asker, std::min(room, limit), now, leases);
+  const Taken& jobs = claimed.jobs;
+  if (jobs.count == 0) return {};
+  change(at, [&](Stream& stream) {
+    const auto ticket =
+        is_claim ? static_cast<std::uint32_t>(request.revision.value) : jobs.attempt;
+    Queue(stream, tables_, news_, now)
+        .give_out(jobs, request.lease, ticket, is_claim ? request.position.value : jobs.count);
+    return Answer{};
+  });
+  claimed.has_more = has_jobs_for(queue, asker, now, leases);
+  return is_claim ? claimed.answer() : jobs.answer();
+}
+
+Answer Streams::settle(Map::Iterator at, const Request& request, Index index, Nanos now) {
+  const StreamId id = at->second.id;
+  if (id.value != request.after || !at->second.keep.is_queue) return {.status = Status::kNotFound};
+  if (!bytes_staged(request)) return {.status = Status::kCompacted};
+  const bool cancels = request.kind == Kind::kCancel, has_large = has_pieces(id);
+  const auto apply = [&](Stream& stream, const Settlement& job) {
+    if (!stream.is_scheduled) return level2::settle(stream, job, request.lease, now);
+    Queue queue(stream, tables_, news_, now);
+    const std::uint64_t pieces_bytes = has_large ? counted_pieces_bytes(stream, job.position) : 0;
+    if (!cancels) return queue.settle(job, request.lease, pieces_bytes, index);
+    const std::uint64_t job_id = request.revision.value;
+    return (job_id == 0 || position_of_job(stream, job_id) == job.position) &&
+           queue.cancel(job.position, pieces_bytes);
+  };
+  Answer answer;
+  std::vector<Settlement> with_results;
+  change(at, [&](Stream& queue) {
+    for_each_item<Settlement>(request.value, [&](const Settlement& job) {
+      if (!apply(queue, job)) return true;
+      ++answer.count;
+      const bool ends = cancels || job.verdict == Verdict::kDone || job.verdict == Verdict::kDead;
+      if (ends && !job.results.empty()) with_results.push_back(job);
+      return true;
+    });
+    if (!queue.is_scheduled) level2::drop_done_jobs(queue);
+    return answer;
+  });
+  if (has_large) {
+    for (const auto& one : news_.deleted) drop_pieces(id, one.range.last + 1, one.range.first);
+  }
+  for (const Settlement& job : with_results) append_result(job, request, now);
+  return answer;
+}
+
+void Streams::append_result(const Settlement& job, const Request& request, Nanos now) {
+  const auto results = map_.find(job.results);
+  const std::string_view name = text_in(job.results);
+  if (results == map_.end() || name.starts_with(kPiecesPrefix) || name.starts_with(kStagedPrefix)) {
+    return;
+  }
+  const std::uint64_t pieces_bytes = bytes_staged(request).value_or(0);
+  const Answer kept = change(results, [&](Stream& stream) {
+    return Answer{.more = append(stream, job.result, pieces_bytes, now)};
+  });
+  if (kept.more && !request.end.empty()) take_over(request.end, job.results);
+}
+
+void Streams::check_workers(Map::Iterator at, Nanos now, const Leases& leases) {
+  const Stream& queue = at->second;
+  const std::vector<std::uint64_t> lost = lost_jobs(queue, now, leases);
+  const bool forgets = std::ranges::any_of(queue.workers, [&](const auto& worker) {
+    return leases.find(worker.first) == nullptr || is_forgotten(worker.second, now);
+  });
+  if (lost.empty() && !forgets) {
+    // A worker's turn may have come by time alone.
+    if (queue.is_scheduled && has_jobs_for(queue, kNoLease, now, leases)) wake(at);
+    return;
+  }
+  change(at, [&](Stream& stream) {
+    Queue scheduled(stream, tables_, news_, now);
+    for (const std::uint64_t position : lost) {
+      if (stream.is_scheduled) {
+        scheduled.take_back(position, leases.find(stream.held.at(position).lease) == nullptr);
+      } else {
+        level2::take_back(stream, position);
+      }
+    }
+    if (forgets) scheduled.forget_workers(leases);
+    return Answer{};
+  });
+}
+
+// ---- rows ----
+
+void Streams::upgrade_queues() {
+  for (auto at = map_.lower_bound(Bytes{}); at != map_.end(); ++at) {
+    const bool has_ids = has_job_ids(text_in(at->first.bytes()));
+    if (!has_ids && !at->second.keep.is_queue) continue;
+    change(at, [&](Stream& stream) {
+      if (has_ids) stream.unindexed_until = stream.last;
+      if (stream.keep.is_queue) Queue(stream, tables_, news_, stream.used_at).upgrade();
+      return Answer{};
+    });
+  }
+}
+
+// Invariant: the same rows go whether or not `removed_` still names a stream that has none.
+void Streams::expire_rows(Nanos now) {
+  for (std::uint32_t left = kRowsPerReading; left > 0 && !removed_.empty();) {
+    left -= tables_.erase_some(*removed_.begin(), left);
+    if (left > 0) removed_.erase(removed_.begin());
+  }
+  tables_.keys.on_clock(now);
+  StreamId woken;
+  tables_.jobs.on_clock(now, [&](StreamId queue) {
+    if (std::exchange(woken, queue) != queue && names_.contains(queue)) wake(find(queue));
+  });
+}
+
+Stream* Streams::owner_of_row(StreamId id) {
+  const auto name = names_.find(id);
+  if (name != names_.end()) return &map_.change(map_.find(name->second));
+  removed_.insert(id);
+  return nullptr;
+}
+
+bool Streams::accept_row(const EntryKey& last, std::uint64_t first) {
+  Stream* const stream = owner_of_row(last.first);
+  if (stream == nullptr) return true;
+  stream->deleted_entries += last.second + 1 - first;
+  return stream->is_scheduled && stream->first < first && first <= last.second &&
+         last.second <= stream->last && (stream->next < first || stream->next > last.second) &&
+         tables_.deleted.from(stream->id, first - 1).first == kEndOfStream &&
+         stream->held.lower_bound(first) == stream->held.upper_bound(last.second);
+}
+
+bool Streams::accept_row(const EntryKey& job, const JobRecord& record) {
+  const bool is_undated = record.phase == JobRecord::Phase::kUndated;
+  if (!is_on_clock(record.due) || (is_undated && record.due > kKeptTimeMax)) return false;
+  const Stream* const queue = owner_of_row(job.first);
+  return queue == nullptr ||
+         (queue->is_scheduled && job.second != queue->next && job.second <= queue->last &&
+          kept_from(*queue, job.second).first == job.second &&
+          queue->held.contains(job.second) == (record.phase == JobRecord::Phase::kHeld));
+}
+
+bool Streams::accept_row(const EntryKey& id, PositionRange positions) {
+  const Stream* const stream = owner_of_row(id.first);
+  return positions.first >= 1 && positions.first <= positions.last &&
+         (stream == nullptr || positions.last <= stream->last);
+}
+
+bool Streams::accept_row(const IdempotencyKeys::Key& key, const IdempotencyRecord& record) {
+  const Stream* const stream = owner_of_row(key.first);
+  return is_on_clock(record.expires_at) && (stream == nullptr || record.position <= stream->last);
+}
+
+}  // namespace ringroad::machine

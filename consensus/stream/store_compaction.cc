@@ -1,0 +1,79 @@
+// Frees the space of entries that are deleted between kept ones. A file is rewritten when at most a
+// quarter of its entries are needed. Each of the others leaves a filler of 16 bytes.
+#include <algorithm>
+
+#include "consensus/stream/store.h"
+
+namespace ringroad::stream {
+
+void Store::forget(StreamId stream, machine::PositionRange range) {
+  auto place = segments_.upper_bound({stream, range.first});
+  if (place != segments_.begin()) --place;
+  for (; place != segments_.end() && place->first <= Key{stream, range.last}; ++place) {
+    if (place->first.first == stream) to_compact_.insert(place->first);
+  }
+  range = deleted_.absorb(stream, range);
+  deleted_.add({stream, range.last}, range.first);
+}
+
+// With those that it lacks.
+std::uint64_t Store::needed_entries(Place place) const {
+  const auto [stream, first] = place->first;
+  const std::uint64_t end = first + place->second.entries;
+  std::uint64_t needed = 0;
+  for (std::uint64_t at = first; at < end;) {
+    const machine::PositionRange deleted = deleted_.from(stream, at);
+    needed += std::clamp(deleted.first, at, end) - at;
+    at = std::min(deleted.last, end) + 1;
+  }
+  return needed;
+}
+
+bool Store::compact_next() {
+  for (const std::uint64_t scanned = bytes_scanned_;
+       !to_compact_.empty() && bytes_scanned_ == scanned;) {
+    const Key key = to_compact_.extract(to_compact_.begin()).value();
+    const Place place = place_of(key.first, key.second);
+    const Segment& segment = place->second;
+    const bool is_open = segment.grows && segment.bytes < kFileBytes &&
+                         next_file_at(key.first, key.second) == kNoPosition;
+    if (is_open || segment.is_doubtful) continue;
+    const std::uint64_t needed = needed_entries(place);
+    if (needed == 0) {
+      remove(place);
+    } else if (needed <= segment.intact_entries() / 4 && segment.unwritten.empty()) {
+      rewrite(place);
+    }
+  }
+  return !to_compact_.empty();
+}
+
+// The file stays as it is if it cannot be read, or the disk is full.
+void Store::rewrite(Place place) {
+  const auto [stream, first] = place->first;
+  const Bytes file = load(place, 0, kFileBytesMax);
+  bytes_scanned_ += file.size();
+  if (has_load_failed_) return;
+  std::vector<std::byte> kept;
+  std::uint64_t next = first, intact = 0;
+  for (EntryScanner scanner(place->first, file); const auto entry = scanner.next(); ++intact) {
+    if (deleted_.has(stream, entry->position)) continue;
+    for (; next < entry->position; ++next) append_filler(stream, next, kept);
+    kept.insert(kept.end(), entry->bytes.begin(), entry->bytes.end());
+    ++next;
+  }
+  if (intact < place->second.intact_entries()) ++damages_found_;
+  close(place->first);
+  const absl::Status status = raft::durable::replace_file(files_, file_name_of(place->first), kept);
+  if (status.ok()) {
+    place->second = {};
+    place->second.count_all(place->first, kept);
+  } else if (absl::IsResourceExhausted(status)) {
+    files_.remove(file_name_of(place->first) + ".part").IgnoreError();
+    scan(place);  // it may have been replaced all the same
+  } else {
+    fail(status);
+  }
+}
+
+}  // namespace ringroad::stream

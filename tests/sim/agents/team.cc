@@ -1,0 +1,89 @@
+#include "tests/sim/agents/team.h"
+
+namespace ringroad::agent {
+
+Team::Team(std::uint64_t seed, bool is_earlier_release) : World(seed) {
+  if (is_earlier_release) set_earlier_release(true);
+  boss = &open("boss");
+  RR_CHECK(await_results(*boss, soon(), results_) == DIST_AGENT_OK);
+  each_step([this] {
+    for (MessagePointer one; results_->has_message() && results_->next({}, one) == DIST_AGENT_OK;) {
+      const Result result{one->kind == DIST_AGENT_REPLY, std::string(one->text()), one->attempt};
+      EXPECT_TRUE(results.emplace(one->id, result).second) << "a second result";
+    }
+  });
+}
+
+Agent& Team::hire(const std::string& name, const Handler& handler, const WorkerOptions& options) {
+  Agent& agent = open(name, options.node);
+  const auto window = std::max(options.window, static_cast<std::uint32_t>(options.threads));
+  std::shared_ptr<Source> source;
+  EXPECT_EQ(serve(agent, "work", "q/work", window, soon(), source), DIST_AGENT_OK);
+  each_step([=, this, threads = std::make_shared<std::vector<Thread>>(options.threads)] {
+    for (Thread& thread : *threads) run_thread(*source, thread, handler, options);
+  });
+  return agent;
+}
+
+void Team::run_thread(Source& source, Thread& thread, const Handler& handler,
+                      const WorkerOptions& options) {
+  for (Agent& agent = source.agent(); !is_halted(agent); thread.job.reset()) {
+    if (thread.job == nullptr) {
+      if (source.next({}, thread.job) != DIST_AGENT_OK) return;
+      starts.push_back(
+          {agent.name(), thread.job->last_error, thread.job->id, thread.job->attempt, now()});
+      thread.plan = handler(*thread.job);
+    }
+    const Message& job = *thread.job;
+    const bool stops = options.heeds_revocation && is_revoked(agent, job);
+    revocations += stops ? 1 : 0;
+    if (!stops && now() < job.started_at + thread.plan.time) return;
+    if (thread.plan.crashes) return halt(agent);
+    EXPECT_EQ(thread.plan.failure ? source.give_up(job, *thread.plan.failure)
+                                  : source.answer(job, Note::Type::kReply,
+                                                  bytes_in(stops ? "stopped" : job.text())),
+              DIST_AGENT_OK);
+  }
+}
+
+void Team::declare(const std::function<void(machine::Keep&)>& change, const std::string& stream) {
+  machine::Keep keep = default_keep(stream);
+  change(keep);
+  Buffer value;
+  EXPECT_TRUE(boss->line().ask(declaration(stream, keep, false, value), soon()).ok());
+}
+
+std::uint64_t Team::submit(std::size_t count, const std::string& data,
+                           const WriteOptions& options) {
+  const std::vector jobs(count, dist_agent_bytes_t{data.data(), data.size()});
+  dist_agent_written_t written{};
+  EXPECT_EQ(agent::submit(*boss, "work", jobs, results_.get(), options, soon(), written),
+            DIST_AGENT_OK)
+      << last_error();
+  submitted += written.count;
+  return written.first;
+}
+
+Team::Job Team::inspect(std::uint64_t id) {
+  Job found{"none", ""};
+  const auto error = inspect_job(*boss, "work", id, soon(), [&](const dist_agent_job_t& job) {
+    found = {job.state_name, job.last_error, job.attempts, job.due_in_ms};
+  });
+  EXPECT_TRUE(error == DIST_AGENT_OK || error == DIST_AGENT_NOT_FOUND) << last_error();
+  return found;
+}
+
+std::size_t Team::finish(Nanos limit) {
+  EXPECT_TRUE(run_until([this] { return results.size() == submitted; }, limit))
+      << results.size() << " results of " << submitted;
+  return std::ranges::count_if(results, [](const auto& one) { return one.second.is_ok; });
+}
+
+std::vector<Team::Start> Team::starts_of(std::uint64_t id) const {
+  std::vector<Start> found;
+  std::ranges::copy_if(starts, std::back_inserter(found),
+                       [id](const Start& one) { return one.id == id; });
+  return found;
+}
+
+}  // namespace ringroad::agent

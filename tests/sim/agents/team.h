@@ -1,0 +1,79 @@
+// A submitter and workers around the queue "work", with a record of each run and result.
+#pragma once
+
+#include "tests/sim/agents/world.h"
+
+namespace ringroad::agent {
+
+// What a handler does with a job. Its result is the job's data.
+struct Plan {
+  Nanos time = {};
+  std::optional<Failure> failure = {};
+  bool crashes = false;
+};
+inline constexpr Plan kFails{.failure = Failure{.why = "wrong API key"}};
+using Handler = std::function<Plan(const Message&)>;
+inline Handler always(const Plan& plan) {
+  return [plan](const Message&) { return plan; };
+}
+
+struct WorkerOptions {
+  std::size_t threads = 1;
+  std::uint32_t window = 0;  // 0: one for each thread
+  std::uint16_t node = 2;
+  bool heeds_revocation = false;
+};
+
+class Team : public World {
+ public:
+  struct Start {
+    std::string worker, last_error;
+    std::uint64_t id;
+    std::uint32_t attempt;
+    Nanos at;
+  };
+  struct Result {
+    bool is_ok;
+    std::string text;
+    std::uint32_t attempts;
+  };
+  struct Job {
+    std::string state, last_error;  // "none" if it is not found
+    std::uint32_t attempts = 0;
+    std::uint64_t due_in_ms = 0;
+  };
+
+  explicit Team(std::uint64_t seed = 1, bool is_earlier_release = false);
+
+  Agent& hire(const std::string& name, const Handler& handler, const WorkerOptions& options = {});
+  void declare(const std::function<void(machine::Keep&)>& change,
+               const std::string& stream = "q/work");
+  // Returns the first id.
+  std::uint64_t submit(std::size_t count, const std::string& data = "job",
+                       const WriteOptions& options = {});
+  Job inspect(std::uint64_t id);
+  dist_agent_error_t cancel(std::uint64_t id) { return cancel_job(*boss, "work", id, soon()); }
+  // Waits until each job has a result. Returns how many have succeeded.
+  std::size_t finish(Nanos limit = seconds(60));
+  std::vector<Start> starts_of(std::uint64_t id) const;
+  const machine::Stream& queue(std::uint16_t node = 1) {
+    return *index(node).find(bytes_in("q/work"));
+  }
+
+  Agent* boss = nullptr;  // on node 1
+  std::vector<Start> starts;
+  std::map<std::uint64_t, Result> results;
+  std::size_t submitted = 0, revocations = 0;
+
+ private:
+  struct Thread {
+    MessagePointer job;
+    Plan plan;
+  };
+  void run_thread(Source& source, Thread& thread, const Handler& handler,
+                  const WorkerOptions& options);
+
+  std::shared_ptr<Source> results_;
+};
+
+}  // namespace ringroad::agent

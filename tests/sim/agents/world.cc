@@ -1,0 +1,168 @@
+#include "tests/sim/agents/world.h"
+
+#include <cstring>
+
+namespace ringroad::agent {
+
+namespace {
+constexpr Nanos kStep = milliseconds(1);
+}
+
+class SimulatedLine final : public Line {
+ public:
+  explicit SimulatedLine(World& world) : world_(world) {}
+  static SimulatedLine& of(Agent& agent) { return static_cast<SimulatedLine&>(agent.line()); }
+
+  using Line::begin;
+  Nanos now() const override { return world_.now(); }
+  Nanos wall_clock() const override { return now(); }
+  std::uint64_t random() override { return world_.prng.next(); }
+  void give_way() override { world_.step(); }
+
+  void pass() {
+    run_timers(now());
+    is_attached_ = world_.cluster.runs(own_node());
+    if (is_attached_) {
+      take_replies();
+    } else {
+      in_flight_.clear();
+      client_.on_lost();
+      client_.on_unsent(DIST_REGISTRY_DISCONNECTED, now());
+    }
+    for (const auto& [node, note] : std::exchange(notes_, {}))
+      on_message(node, address().type, note);
+    client_.on_time(now());
+    while (const auto end = client_.poll_end()) on_end(*end);
+    if (is_attached_) send_requests();
+    end_pass(now());
+  }
+  void stop() {
+    is_stopped_ = true;
+    drop_callbacks();
+  }
+
+  bool is_halted = false;
+
+ private:
+  struct InFlight {
+    host::RegistryRequestHeader header;
+    Kind kind;
+  };
+
+  bool await(Signal&, Nanos deadline, const std::function<bool()>& is_over) override {
+    return world_.run_until(is_over, deadline - now());
+  }
+  std::uint16_t own_node() const { return static_cast<std::uint16_t>(address().node); }
+  void wake_all() override {}
+  void wake_before(Nanos) override {}
+  void on_request(Nanos) override {}
+  bool bind_shared(std::uint32_t, bool) override { return false; }
+  dist_net_error_t transmit(const Address& to, Bytes note, std::uint64_t) override {
+    of(*world_.agents_.at(to.type - kAgentTypeFirst))
+        .notes_.emplace_back(own_node(), Buffer(note.begin(), note.end()));
+    return DIST_NET_SUCCESS;
+  }
+
+  void send_requests() {
+    while (const auto request = client_.poll_request(now())) {
+      host::RegistryRequestHeader header{};
+      std::memcpy(&header, request->bytes.data(), sizeof header);
+      const Bytes body = request->bytes.subspan(sizeof header);
+      client_.on_sent(now());
+      if (header.verb == host::RegistryVerb::kRights) {
+        reply(header, host::RegistryOutcome::kDone, bytes_in("all\n"));
+      } else if (const auto number = world_.cluster.submit(
+                     own_node(), {.bytes = body,
+                                  .consistency = consensus::Consistency{header.consistency},
+                                  .waits = (header.flags & host::kWaits) != 0,
+                                  .deadline = now() + milliseconds(header.patience_ms)})) {
+        in_flight_[*number] = {header, static_cast<Kind>(body[1])};
+      } else {
+        reply(header, host::RegistryOutcome::kBusy, {});
+      }
+    }
+  }
+
+  void take_replies() {
+    std::erase_if(in_flight_, [this](const auto& one) {
+      auto told = world_.cluster.take_answer(one.first);
+      if (!told) return false;
+      if (told->outcome == host::RegistryOutcome::kDone && told->bytes.empty()) {
+        told->bytes.resize(machine::kAnswerHeaderBytes);
+        machine::AnswerWriter(told->bytes).finish(one.second.kind, told->answer);
+      }
+      reply(one.second.header, told->outcome, told->bytes);
+      return true;
+    });
+  }
+
+  void reply(const host::RegistryRequestHeader& request, host::RegistryOutcome outcome,
+             Bytes body) {
+    const host::RegistryReplyHeader header{request.token, request.version, request.verb, outcome};
+    Buffer bytes;
+    append_bytes(std::as_bytes(std::span(&header, 1)), bytes);
+    append_bytes(body, bytes);
+    client_.on_reply(bytes, now());
+    while (const auto end = client_.poll_end()) on_end(*end);
+  }
+
+  World& world_;
+  std::map<std::uint64_t, InFlight> in_flight_;
+  std::vector<std::pair<raft_node_id_t, Buffer>> notes_;
+};
+
+World::World(std::uint64_t seed) : cluster(seed), prng(seed) { cluster.set_step(kStep); }
+
+World::~World() {
+  for (const auto& agent : agents_) {
+    SimulatedLine::of(*agent).stop();
+    while (!agent->sources.empty()) std::shared_ptr(*agent->sources.begin())->close();
+    agent->clear();
+  }
+}
+
+Agent& World::open(const std::string& name, std::uint16_t node) {
+  const Address address{node, kAgentTypeFirst + static_cast<std::uint32_t>(agents_.size())};
+  Agent& agent = *agents_.emplace_back(
+      std::make_shared<Agent>(std::make_unique<SimulatedLine>(*this), name, seconds(3)));
+  SimulatedLine::of(agent).begin(address, consensus::ReplicaConfig{}.message_bytes_max);
+  EXPECT_EQ(agent.open(false, soon()), DIST_AGENT_OK) << last_error();
+  return agent;
+}
+
+void World::halt(Agent& agent, bool is_halted) { SimulatedLine::of(agent).is_halted = is_halted; }
+bool World::is_halted(Agent& agent) { return SimulatedLine::of(agent).is_halted; }
+
+// Members greet each other when their link comes up.
+void World::set_earlier_release(bool is_earlier) {
+  cluster.tamper([is_earlier](NodeId, NodeId, std::vector<std::byte>& bytes) {
+    auto message = stream::decode(bytes);
+    if (!message || !is_earlier) return;
+    message->level = machine::kLevelStreams;
+    bytes = stream::encode(*message);
+  });
+  for (const std::uint16_t node : consensus::kNodes) cluster.isolate(node);
+  run_for(milliseconds(50));
+  cluster.heal();
+}
+
+void World::step() {
+  cluster.run_for(kStep);
+  for (const auto& action : actions_) action();
+  for (const auto& agent : agents_) {
+    if (!is_halted(*agent)) SimulatedLine::of(*agent).pass();
+  }
+}
+
+void World::run_for(Nanos time) {
+  (void)run_until([] { return false; }, time);
+}
+
+bool World::run_until(const std::function<bool()>& condition, Nanos limit) {
+  for (const Nanos end = now() + limit; !condition(); step()) {
+    if (now() >= end) return false;
+  }
+  return true;
+}
+
+}  // namespace ringroad::agent

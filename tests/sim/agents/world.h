@@ -1,0 +1,48 @@
+// The library's agents (consensus/agent) on three real replicas, in one thread and virtual time.
+//
+// A call that waits runs the world meanwhile. So only the test itself may make one, and the actions
+// of each step must not.
+#pragma once
+
+#include <list>
+
+#include "consensus/agent/agent.h"
+#include "tests/unit/stream/stream_cluster.h"
+
+namespace ringroad::agent {
+
+class SimulatedLine;
+
+class World {
+ public:
+  explicit World(std::uint64_t seed = 1);
+  ~World();
+
+  // It has its name on return.
+  Agent& open(const std::string& name, std::uint16_t node = 1);
+  // As SIGSTOP. To the cluster, an agent that never goes on was killed.
+  static void halt(Agent& agent, bool is_halted = true);
+  static bool is_halted(Agent& agent);
+  // While set, members say that they know only level 2.
+  void set_earlier_release(bool is_earlier);
+
+  void each_step(std::function<void()> action) { actions_.push_back(std::move(action)); }
+  void step();
+  void run_for(Nanos time);
+  [[nodiscard]] bool run_until(const std::function<bool()>& condition, Nanos limit = seconds(60));
+  Nanos now() const { return cluster.now(); }
+  Nanos soon() const { return now() + seconds(60); }
+  const machine::Streams& index(std::uint16_t node = 1) {
+    return cluster.any(node).machine().state().streams;
+  }
+
+  consensus::StreamCluster cluster;
+  Prng prng;
+
+ private:
+  friend class SimulatedLine;
+  std::vector<std::shared_ptr<Agent>> agents_;
+  std::list<std::function<void()>> actions_;
+};
+
+}  // namespace ringroad::agent
