@@ -61,8 +61,8 @@ dist_agent_error_t watch_presence(Agent& agent, const char* service, Nanos deadl
 // ---- the agent ----
 
 Agent::Agent(std::unique_ptr<Line> line, std::string name, Nanos time_to_live)
-    : last_call(line->random() >> 24),
-      last_job(kJobIdsFirst + line->random() % kJobIdsDrawn),
+    : last_call(line->draw() >> 24),
+      last_job(kJobIdsFirst + line->draw() % kJobIdsDrawn),
       owned_line_(std::move(line)),
       directory_(line_,
                  [this](std::string_view key, const Address& address, bool came) {

@@ -189,6 +189,8 @@ class Hearer : public Source {
  protected:
   // Those that match, and come to that type.
   void hear(std::string pattern, std::uint32_t type);
+  // Others on the node may still get the events of a shared type.
+  virtual bool has_lost_right() const { return false; }
   std::uint32_t type() const { return type_; }
   std::string pattern_key(std::string_view pattern) const;
   void on_taken() override;

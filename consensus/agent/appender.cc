@@ -58,7 +58,7 @@ std::shared_ptr<Appender> Appenders::of(const std::string& stream) {
 
 // Each piece is an entry with no more of a head than its time.
 void Appenders::stage(Bytes bytes, Nanos deadline, OnStaged on_staged) {
-  const std::string name = std::string(machine::kStagedPrefix) + std::to_string(line_.random());
+  const std::string name = std::string(machine::kStagedPrefix) + std::to_string(line_.draw());
   const auto appender = of(name);
   const auto author = std::make_shared<Author>();
   author->on_written = [name, &self = *author,
@@ -155,7 +155,7 @@ void Appender::go_on() {
 
 void Appender::send(At batch) {
   if (under_way_++ == 0) {
-    row_ = all_.line_.random() | 1;
+    row_ = all_.line_.draw() | 1;
     row_entries_ = 0;
   }
   batch->state = State::kSent;

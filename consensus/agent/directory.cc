@@ -224,21 +224,18 @@ void Presence::lose(machine::LeaseId lease) {
 
 void Presence::leave() {
   has_left_ = true;
-  revoke();
+  if (lease_ == machine::kNoLease) return;
+  line_.ask({.request = {.kind = Kind::kRevokeLease, .lease = lease_}}, [](const RegistryEnd&) {});
+  lose(lease_);
 }
 
 void Presence::on_rights() {
+  denied_.clear();
   for (const auto& [key, wanted] : wanted_) {
     if (written_.contains(key)) rechecked_.insert(key);
     to_write_.insert(key);
   }
   write_keys();
-}
-
-void Presence::revoke() {
-  if (lease_ == machine::kNoLease) return;
-  line_.ask({.request = {.kind = Kind::kRevokeLease, .lease = lease_}}, [](const RegistryEnd&) {});
-  lose(lease_);
 }
 
 void Presence::claim_name(machine::LeaseId lease) {
@@ -279,7 +276,7 @@ void Presence::write_keys() {
 
 void Presence::write_key(const std::string& key) {
   const auto wanted = wanted_.find(key);
-  const bool puts = wanted != wanted_.end();
+  const bool puts = wanted != wanted_.end() && !denied_.contains(key);
   const bool is_there = written_.contains(key);
   if (rechecked_.erase(key) == 0 && puts == is_there) return;
   const std::string value = puts ? address_text(wanted->second.type) : "";
@@ -292,8 +289,10 @@ void Presence::write_key(const std::string& key) {
   const auto on_end = [this, key, puts, is_there, lease = lease_](const RegistryEnd& end) {
     const bool is_done = end.error == DIST_REGISTRY_OK || end.error == DIST_REGISTRY_NOT_FOUND;
     if (lease == lease_ && (is_done ? puts : is_there)) written_.insert(key);
-    // It may not delete the key any more, so that has to go with the lease.
-    if (lease == lease_ && is_there && end.error == DIST_REGISTRY_DENIED) revoke();
+    if (puts && is_there && end.error == DIST_REGISTRY_DENIED) {
+      denied_.insert(key);
+      to_write_.insert(key);
+    }
     if (const auto still = wanted_.find(key); still != wanted_.end()) {
       still->second.refusal = is_done ? Reply{} : Reply::of(end);
     }
@@ -309,6 +308,7 @@ void Presence::write_key(const std::string& key) {
 
 void Presence::want(const std::string& key, std::uint32_t type) {
   enter();
+  denied_.erase(key);
   Wanted& wanted = wanted_[key];
   wanted = {.count = wanted.count + 1, .type = type};
   to_write_.insert(key);

@@ -83,6 +83,7 @@ class Presence {
   void on_rights();
 
   const std::string& name() const { return name_; }
+  bool is_denied(const std::string& key) const { return denied_.contains(key); }
   bool is_named() const { return is_named_; }
   machine::LeaseId lease() const { return lease_; }
   // The cluster has not ended that lease yet.
@@ -91,7 +92,6 @@ class Presence {
  private:
   void grant();
   void renew(machine::LeaseId lease);
-  void revoke();
   void lose(machine::LeaseId lease);
   void claim_name(machine::LeaseId lease);
   void write_keys();
@@ -113,6 +113,7 @@ class Presence {
   std::map<std::string, Wanted> wanted_;
   std::set<std::string> written_, writing_, to_write_;
   std::set<std::string> rechecked_;  // written under earlier rights
+  std::set<std::string> denied_;     // since then
   Reply trouble_;                    // the latest
   Signal changed_;
 };

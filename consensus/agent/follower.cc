@@ -65,6 +65,7 @@ class Follower : public Hearer {
     if (prefix_ == pattern_) followed(pattern_);
     for (const auto& [stream, at] : cursors_) read(at);
   }
+  bool has_lost_right() const override { return agent().presence().is_denied(key_); }
   void on_close() override {
     Hearer::on_close();
     if (!key_.empty()) agent().presence().withdraw(key_);
@@ -462,8 +463,7 @@ dist_agent_error_t follow(Agent& agent, const std::string& pattern, const dist_a
 }
 
 dist_agent_error_t await_results(Agent& agent, Nanos deadline, SourceOut source) {
-  const auto results =
-      std::make_shared<Results>(agent.shared_from_this(), agent.line().random() | 1);
+  const auto results = std::make_shared<Results>(agent.shared_from_this(), agent.line().draw() | 1);
   agent.sources.insert(source = results);
   return results->make(deadline);
 }

@@ -72,7 +72,7 @@ void Hearer::on_close() {
 }
 
 void Hearer::on_events(const Address& from, const Note& note) {
-  if (packed_bytes_ > kLiveBytesMax) return;
+  if (packed_bytes_ > kLiveBytesMax || has_lost_right()) return;
   auto kept = std::make_shared<LiveNote>(
       LiveNote{from, std::string(text_in(note.sender)), {note.data.begin(), note.data.end()}});
   if (packed_.empty() && (queue_.empty() || queued_bytes() < kUnpackedBytes)) return unpack(kept);

@@ -165,6 +165,8 @@ dist_agent_error_t inspect_job(Agent& agent, const std::string& queue, std::uint
   if (error == DIST_AGENT_NOT_FOUND) {
     const std::string dead = stream_name(DIST_AGENT_DEAD_LETTERS, queue);
     error = find_job(agent.line(), dead, id, deadline, job);
+    if (error == DIST_AGENT_DENIED)
+      error = DIST_AGENT_NOT_FOUND;  // among those of earlier releases
     if (error == DIST_AGENT_OK) why = error_of_dead_letter(agent.line(), dead, job, deadline);
     state = DIST_AGENT_JOB_DEAD;
     item.attempts = job.entry.attempt;

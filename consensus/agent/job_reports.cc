@@ -37,7 +37,10 @@ JobReports::Row JobReports::ending_of(const Message& job, Verdict verdict, Bytes
 
 std::uint64_t JobReports::add(const Hold& hold, machine::Settlement report) {
   add_row(row_of(hold, report));
-  return confirmed_ + rows_.size();
+  const std::uint64_t request = confirmed_ + rows_.size();
+  if (report.verdict != Verdict::kWorking && report.verdict != Verdict::kWaiting)
+    last_return_ = request;
+  return request;
 }
 
 // A job whose large result is not kept comes again.
@@ -64,20 +67,34 @@ void JobReports::bury(const Message& job, std::string_view why) {
   append_bytes(bytes_of(job.headers), headers);
   const std::uint64_t marks =
       encode(DeadLetter{why, machine::is_inbox_name(stream_), job.is_lost}, headers);
-  const auto appender = agent_.appenders().of(stream_name(DIST_AGENT_DEAD_LETTERS, job.name));
-  appender->add(author, {.head = {.time_ns = job.time_ns,
-                                  .id = job.id,
-                                  .results = marks,
-                                  .attempt = static_cast<std::uint16_t>(job.attempt),
-                                  .sender = bytes_in(job.sender)},
-                         .headers = headers,
-                         .data = bytes_in(job.text()),
-                         .deadline = agent_.line().now() + Line::kPatience});
-  appender->go_on();
+  const Entry head{.time_ns = job.time_ns,
+                   .id = job.id,
+                   .results = marks,
+                   .attempt = static_cast<std::uint16_t>(job.attempt)};
+  const auto data = std::make_shared<const std::string>(job.text());
+  const auto write = [&agent = agent_, author, head, headers, data,
+                      sender = std::string(job.sender),
+                      dead = stream_name(DIST_AGENT_DEAD_LETTERS, job.name)] {
+    Draft draft{.head = head,
+                .headers = headers,
+                .data = bytes_in(*data),
+                .deadline = agent.line().now() + Line::kPatience};
+    draft.head.sender = bytes_in(sender);
+    const auto appender = agent.appenders().of(dead);
+    appender->add(author, draft);
+    appender->go_on();
+  };
+  if (!job.hold.is_claim()) return write();
+  list_jobs(
+      agent_.line(), stream_, job.hold.stream, {job.position},
+      [write, hold = job.hold](const machine::JobItem& now) {
+        if (now.lease == hold.lease && now.ticket == hold.ticket) write();
+      },
+      [] {});
 }
 
 void JobReports::add_row(Row row) {
-  Row* const last = has_unsent() ? &rows_.back() : nullptr;
+  Row* const last = rows_.size() > (is_sending_ ? 1 : 0) ? &rows_.back() : nullptr;
   const bool joins = last != nullptr && last->hold.stream == row.hold.stream &&
                      last->hold.lease == row.hold.lease &&
                      last->hold.is_claim() == row.hold.is_claim() && last->staged.empty() &&

@@ -16,12 +16,14 @@ class JobReports final : public std::enable_shared_from_this<JobReports> {
   // These three only queue the report. add() returns the number of its request.
   std::uint64_t add(const Hold& hold, machine::Settlement report);
   void finish(const Message& job, Bytes result);
-  // The job ends only when the dead letters have it. Otherwise it is given out again.
+  // The job ends only when the dead letters have it. Otherwise it is given out again. One that was
+  // cancelled, or is another worker's, is not buried.
   void bury(const Message& job, std::string_view why);
 
   void send();
   void set_listener(OnConfirmed on_confirmed) { on_confirmed_ = std::move(on_confirmed); }
-  bool has_unsent() const { return rows_.size() > (is_sending_ ? 1 : 0); }
+  // A job is on its way back.
+  bool is_returning() const { return confirmed_ < last_return_; }
   bool is_idle() const { return rows_.empty(); }
 
  private:
@@ -41,7 +43,7 @@ class JobReports final : public std::enable_shared_from_this<JobReports> {
   Agent& agent_;
   const std::string stream_;
   std::deque<Row> rows_;
-  std::uint64_t confirmed_ = 0;  // requests
+  std::uint64_t confirmed_ = 0, last_return_ = 0;  // requests
   bool is_sending_ = false;
   OnConfirmed on_confirmed_;
 };

@@ -71,7 +71,7 @@ class Line {
 
   virtual Nanos now() const = 0;
   virtual Nanos wall_clock() const = 0;  // since 1970
-  virtual std::uint64_t random() = 0;
+  virtual std::uint64_t draw() = 0;      // a random number
 
   void set_listener(Listener& listener) { listener_ = &listener; }
   // Waits until `deadline` for the requests in flight, except for those that wait for news.

@@ -2,7 +2,7 @@
 // follows. The followers of one pattern on a node share an address, so the node gets one copy.
 #pragma once
 
-#include <unordered_map>
+#include <map>
 
 #include "consensus/agent/directory.h"
 
@@ -60,7 +60,7 @@ class LivePublisher {
   std::uint32_t tight_calls_ = 0;
   std::size_t call_bytes_ = 0;  // that this call has copied, at most
   Nanos loop_begun_at_, call_ended_at_;
-  std::unordered_map<std::string, std::uint64_t> counts_;  // of each topic's events
+  std::map<std::string, std::uint64_t> counts_;  // of each topic's events
   // Of the latest topic.
   std::string topic_;
   std::uint64_t version_ = 0;

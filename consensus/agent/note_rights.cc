@@ -23,10 +23,11 @@ bool may_publish(const Permit& permit, Bytes events, std::uint64_t later_bytes) 
   return false;
 }
 
-// A caller takes replies only from the address that it has called.
+// A reply has the name of its service.
 bool may_send(const Permit& permit, const Note& note, std::uint64_t later_bytes) {
   if (!permit.may_be(text_in(note.sender))) return false;
   if (note.type == Note::Type::kCall) return permit.allows(Right::kCall, text_in(note.name));
+  if (note.type < Note::Type::kNotServed) return permit.may_be(text_in(note.name));
   return note.type != Note::Type::kEvents || may_publish(permit, note.data, later_bytes);
 }
 

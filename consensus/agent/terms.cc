@@ -17,7 +17,7 @@ dist_agent_error_t lead(Agent& agent, const std::string& name, Nanos deadline, T
   Line& line = agent.line();
   term.agent = agent.shared_from_this();
   term.key = join(kAgentLeaders, name);
-  term.value = join(agent.name(), " ", std::to_string(line.random()));
+  term.value = join(agent.name(), " ", std::to_string(line.draw()));
   for (;;) {
     if (const auto error = agent.presence().await_name(deadline); error != DIST_AGENT_OK) {
       return error;

@@ -35,7 +35,7 @@ dist_agent_error_t serve(Agent& agent, const std::string& service, const std::st
 
 bool is_revoked(Agent& agent, const Message& message) {
   if (message.kind != DIST_AGENT_JOB) return agent.line().now() >= message.deadline;
-  message.knows_revoked |= message.is_revoked || !agent.presence().surely_has(message.hold.lease);
+  message.knows_revoked |= message.is_revoked || agent.presence().lease() != message.hold.lease;
   return message.knows_revoked;
 }
 
@@ -142,23 +142,24 @@ dist_agent_error_t Worker::answer(const Message& message, Note::Type type, Bytes
   return DIST_AGENT_OK;
 }
 
-// The lease of a revoked job may have lasted after all. Else the report has no effect.
 dist_agent_error_t Worker::give_up(const Message& job, const Failure& failure) {
   if (job.is_answered) return answered_already();
-  const auto retry = [&](Nanos delay, std::string_view why) {
-    reports_->add(job.hold, {.position = job.position,
-                             .verdict = Verdict::kRetry,
-                             .delay = delay,
-                             .error = bytes_in(shortened(why, machine::kJobErrorBytesMax))});
-  };
+  if (job.kind == DIST_AGENT_CALL) {
+    job.is_answered = failure.verdict == Verdict::kPassed && job.parts == 0;
+    if (!job.is_answered) return reply(job, Note::Type::kFailure, bytes_in(failure.why));
+    decline(job);
+    return DIST_AGENT_OK;
+  }
   if (failure.verdict == Verdict::kPassed) {
     report(job, Verdict::kPassed);
-  } else if (job.is_revoked || job.knows_revoked) {
-    retry({}, "its worker was cut off");
-  } else if (job.is_last_attempt || failure.verdict == Verdict::kDead) {
+  } else if ((job.is_last_attempt || failure.verdict == Verdict::kDead) && !job.knows_revoked) {
     reports_->bury(job, failure.why);
   } else {
-    retry(failure.delay, failure.why);
+    reports_->add(job.hold,
+                  {.position = job.position,
+                   .verdict = Verdict::kRetry,
+                   .delay = failure.delay,
+                   .error = bytes_in(shortened(failure.why, machine::kJobErrorBytesMax))});
   }
   forget(job);
   go_on();
@@ -172,9 +173,11 @@ dist_agent_error_t Worker::extend(const Message& job) {
   return DIST_AGENT_OK;
 }
 
+// A reader that leaves its inbox early does not delay the next one.
 void Worker::on_release(const Message& message) {
   if (message.is_answered) return;
-  (void)answer(message, Note::Type::kFailure, bytes_in("the agent gave no answer"));
+  (void)give_up(message, {.delay = is_inbox() ? Nanos{} : machine::kBackoff,
+                          .why = "the agent gave no answer"});
 }
 
 bool Worker::admits(Message& job, bool is_whole) {

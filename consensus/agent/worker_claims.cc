@@ -19,11 +19,11 @@ constexpr std::uint32_t kTicketFirst = 1U << 31;
 
 }  // namespace
 
-// An inbox claims nothing ahead of a report, which may give an earlier message back.
+// An inbox claims nothing ahead of a report that gives an earlier message back.
 void Worker::maybe_ask() {
   if (stream_.empty() || is_closed() || is_asking_ || open_ >= window_ || alone_ != 0 ||
       is_stalled_ || !agent().presence().is_named() ||
-      (is_inbox() && (reports_->has_unsent() || !agent().closing_inboxes.empty()))) {
+      (is_inbox() && (reports_->is_returning() || !agent().closing_inboxes.empty()))) {
     return;
   }
   is_asking_ = true;
@@ -95,7 +95,7 @@ void Worker::read_batch() {
   const auto on_end = [this, kept = self<Worker>()](dist_registry_error_t error,
                                                     std::uint32_t step) {
     for (; batch_.next < batch_.end && batch_.hold.is_claim(); ++batch_.next) {
-      reports_->add(batch_.hold, {.position = batch_.next, .verdict = machine::Verdict::kPassed});
+      reports_->add(batch_.hold, {.position = batch_.next, .verdict = machine::Verdict::kUntried});
     }
     batch_ = {};
     step_ = step;

@@ -157,7 +157,10 @@ bool Queue::settle(const Settlement& job, LeaseId lease, std::uint64_t pieces_by
   const bool has_failed = job.verdict == Verdict::kFailed || job.verdict == Verdict::kRetry;
   JobRecord record = release(job.position, has_failed);
   if (job.verdict == Verdict::kPassed) {
-    record.due = now_;
+    // Or jobs that no worker wants would keep all of them from the others.
+    record.phase = record.passes == 0 ? Phase::kReady : Phase::kUndated;
+    record.due = record.passes == 0 ? now_ : backoff_after(record.passes, command.value);
+    if (record.passes < UINT8_MAX) ++record.passes;
     record.returned_by = lease;
   } else if (has_failed) {
     const bool backs_off = job.delay == kBackoff;
@@ -167,7 +170,7 @@ bool Queue::settle(const Settlement& job, LeaseId lease, std::uint64_t pieces_by
               .returned_by = backs_off ? lease : kNoLease,
               .error = Blob(job.error)};
     if (job.delay == Nanos{}) std::tie(record.phase, record.due) = std::pair(Phase::kReady, now_);
-    if (backs_off) count(lease, Outcome::kFailure);
+    if (job.delay != Nanos{}) count(lease, Outcome::kFailure);
   }
   if (!planted(Bug::kReturnedJobDropped))
     tables_.jobs.add({queue_.id, job.position}, std::move(record));

@@ -240,6 +240,7 @@ void code(C& c, R& r) {
   c.number(r.key.second);
   code_enum(c, r.value.phase, 4);
   code_flag(c, r.value.has_crashed);
+  c.number(r.value.passes);
   c.number(r.value.attempts);
   code_nanos(c, r.value.due);
   code_id(c, r.value.returned_by);

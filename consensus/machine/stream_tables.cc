@@ -134,6 +134,16 @@ bool JobIds::enter(StreamId stream, std::uint64_t id, std::uint64_t position) {
   return true;
 }
 
+void JobIds::forget(StreamId stream, std::uint64_t id) {
+  const std::uint64_t position = position_of(stream, id);
+  const auto run = run_before(map_, stream, id);
+  const auto [key, positions] = *run;
+  erase(run);
+  if (positions.first < position) add(key, {positions.first, position - 1});
+  if (position < positions.last && id < UINT64_MAX)
+    add({stream, id + 1}, {position + 1, positions.last});
+}
+
 void JobIds::erase_within(StreamId stream, PositionRange range) {
   for (;;) {
     const auto next = by_position_.lower_bound({stream, range.first});

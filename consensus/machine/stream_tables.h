@@ -75,6 +75,7 @@ struct JobRecord {
   };
   Phase phase = Phase::kReady;
   bool has_crashed = false;  // its last worker died during the attempt
+  std::uint8_t passes = 0;   // since its last attempt
   std::uint32_t attempts = 0;
   Nanos due = {};
   LeaseId returned_by = {};  // other workers come first
@@ -119,6 +120,8 @@ class JobIds : public StreamTable<EntryKey, PositionRange> {
   std::uint64_t position_of(StreamId stream, std::uint64_t id) const;
   // False: there is no room, or the id has a position already.
   [[nodiscard]] bool enter(StreamId stream, std::uint64_t id, std::uint64_t position);
+  // Invariant: it has a position.
+  void forget(StreamId stream, std::uint64_t id);
   // Removes the rows that lie wholly in the range.
   void erase_within(StreamId stream, PositionRange range);
 

@@ -396,9 +396,7 @@ Answer Streams::post(Stream& stream, const Request& request, std::uint64_t piece
     if (!append(stream, item.payload, pieces_bytes, now))
       return stop(no_room(stream.keep.when_full));
     const std::uint64_t id = job_id_of(item.payload);
-    if (has_ids && id != 0 && !tables_.ids.enter(stream.id, id, stream.last)) {
-      stream.unindexed_until = stream.last;
-    }
+    if (has_ids && id != 0 && !index_last_job(stream, id)) stream.unindexed_until = stream.last;
     if (has_key) tables_.keys.add(key, {now + item.key_window, stream.last, id});
     if (is_delayed) Queue(stream, tables_, news_, now).delay_last(item.delay);
     ++answer.count;

@@ -108,6 +108,7 @@ class Streams {
   bool has_pieces(StreamId owner) const;
 
   // streams_jobs.cc
+  bool index_last_job(const Stream& stream, std::uint64_t id);
   std::uint64_t room_for_jobs(const Stream& queue) const;
   Answer take(Map::Iterator at, const Request& request, Nanos now, const Leases& leases);
   Answer settle(Map::Iterator at, const Request& request, Index index, Nanos now);

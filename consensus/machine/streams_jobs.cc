@@ -50,6 +50,15 @@ std::uint64_t Streams::position_of_job(const Stream& stream, std::uint64_t id) c
   return kept_from(stream, position).first == position ? position : 0;
 }
 
+// A job that is submitted again may still be in the run of its first submit.
+bool Streams::index_last_job(const Stream& stream, std::uint64_t id) {
+  JobIds& ids = tables_.ids;
+  if (ids.enter(stream.id, id, stream.last)) return true;
+  if (ids.map().size() >= JobIds::kRunsMax || position_of_job(stream, id) != 0) return false;
+  ids.forget(stream.id, id);
+  return ids.enter(stream.id, id, stream.last);
+}
+
 Answer Streams::take(Map::Iterator at, const Request& request, Nanos now, const Leases& leases) {
   const Stream& queue = at->second;
   const bool is_claim = request.kind == Kind::kClaim;
@@ -206,6 +215,7 @@ bool Streams::accept_row(const EntryKey& job, const JobRecord& record) {
 bool Streams::accept_row(const EntryKey& id, PositionRange positions) {
   const Stream* const stream = owner_of_row(id.first);
   return positions.first >= 1 && positions.first <= positions.last &&
+         tables_.ids.position_of(id.first, id.second) == 0 &&
          (stream == nullptr || positions.last <= stream->last);
 }
 

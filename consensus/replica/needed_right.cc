@@ -34,22 +34,29 @@ class Asker {
       return true;
     };
     if (key.starts_with(kGatewayKeys))
-      return may_write_for_gateway(key.substr(kGatewayKeys.size()));
+      return may_use_for_gateway(Right::kPublish, key.substr(kGatewayKeys.size()));
     if (is_under(kAgentNames)) return permit_.may_be(key);
     if (is_under(kAgentServices) || is_under(kAgentLeaders)) return may(Right::kServe, key);
     if (is_under(kAgentPatterns)) return may(Right::kFollow, key);
     return !key.starts_with(kAgentKeys);
   }
 
+  // Also after the right to serve or follow was taken away. The agent's name is the second word.
+  bool may_withdraw(std::string_view key) const {
+    if (!key.starts_with(kAgentServices) && !key.starts_with(kAgentPatterns)) return false;
+    key.remove_prefix(key.find(' ') + 1);
+    return permit_.may_be(key.substr(0, key.find(' ')));
+  }
+
   // A bucket's key needs what a client of NATS needs for it.
-  bool may_write_for_gateway(std::string_view key) const {
+  bool may_use_for_gateway(Right right, std::string_view key) const {
     if (may(Right::kServe, std::string(kGatewayNamePrefix) + "*")) return true;
     const std::size_t slash = key.find('/', 3);
     return key.starts_with("kv/") && slash != key.npos &&
-           may(Right::kPublish, std::string("$KV.")
-                                    .append(key.substr(3, slash - 3))
-                                    .append(".")
-                                    .append(key.substr(slash + 1)));
+           may(right, std::string("$KV.")
+                          .append(key.substr(3, slash - 3))
+                          .append(".")
+                          .append(key.substr(slash + 1)));
   }
 
   // Readers see no sender in what is no entry.
@@ -111,6 +118,21 @@ bool reaches(const machine::Request& request, std::string_view prefix) {
   return (key < prefix || key.starts_with(prefix)) && (end.empty() || end > prefix);
 }
 
+// A range that reaches the gateway's keys must stay within one bucket.
+bool may_read(const Asker& asker, const machine::Request& request) {
+  const std::string_view key = text_in(request.key), end = text_in(request.end);
+  const auto may = [&](std::string_view whole) {
+    return asker.may_use_for_gateway(Right::kFollow, whole.substr(kGatewayKeys.size()));
+  };
+  if (request.kind == Kind::kReadAll) return may(kGatewayKeys);
+  if (request.kind != Kind::kRange && !request.has(machine::kOfRange))
+    return !key.starts_with(kGatewayKeys) || may(key);
+  if (!reaches(request, kGatewayKeys) || may(kGatewayKeys)) return true;
+  const std::string bucket(key.substr(0, key.find('/', kGatewayKeys.size() + 3) + 1));
+  return bucket.starts_with(kGatewayKeys) && !end.empty() && end <= agent::end_of(bucket) &&
+         may(bucket + ">");
+}
+
 }  // namespace
 
 bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Request& request) {
@@ -119,9 +141,14 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
     case Kind::kDelete:
       if (request.has(machine::kOfRange)) {
         return !reaches(request, kAgentKeys) && !reaches(request, kAgentLeaders) &&
-               (!reaches(request, kGatewayKeys) || asker.may_write_for_gateway(""));
+               (!reaches(request, kGatewayKeys) || asker.may_use_for_gateway(Right::kPublish, ""));
       }
-      [[fallthrough]];
+      return asker.may_write(text_in(request.key)) || asker.may_withdraw(text_in(request.key));
+    case Kind::kGet:
+    case Kind::kRange:
+    case Kind::kWatch:
+    case Kind::kReadAll:
+      return may_read(asker, request);
     case Kind::kPut:
     case Kind::kCompareAndSwap:
     case Kind::kPutWhile:

@@ -231,8 +231,8 @@ void Store::append(StreamId stream, std::uint64_t position, Bytes payload) {
       return;
     }
   }
-  if (place == segments_.end() || position != place->first.second + place->second.entries ||
-      !place->second.grows || place->second.bytes >= kFileBytes) {
+  if (place == segments_.end() || !may_continue(place, position) || !place->second.grows ||
+      place->second.bytes >= kFileBytes) {
     if (place != segments_.end() && place->first.second == position) remove(place);
     place = segments_.try_emplace({stream, position}).first;
     place->second.is_scanned = place->second.grows = true;
@@ -242,8 +242,14 @@ void Store::append(StreamId stream, std::uint64_t position, Bytes payload) {
     to_write_.insert(place->first);
     segment.unwritten.swap(spare_);
   }
+  const std::size_t before = segment.unwritten.size();
+  const std::uint64_t base = place->first.second;
+  for (std::uint64_t at = base + segment.entries; at < position; ++at)
+    append_filler(stream, at, segment.unwritten);
+  const std::size_t offset = segment.bytes + (segment.unwritten.size() - before);
   append_entry(stream, position, payload, segment.unwritten);
-  segment.count(segment.entries, segment.bytes, kEntryHeadBytes + payload.size());
+  segment.count(static_cast<std::uint32_t>(position - base), offset,
+                kEntryHeadBytes + payload.size());
 }
 
 bool Store::has_payload(StreamId stream, std::uint64_t position, Bytes payload) {

@@ -119,6 +119,7 @@ class Store {
   void write_again(Place place, std::uint64_t position);
   bool patch(Place place);
   std::uint64_t needed_entries(Place place) const;
+  bool may_continue(Place place, std::uint64_t position) const;
   void rewrite(Place place);
   absl::Status write_file(const Key& key, const Segment& segment);
   // Into `buffer_`. What cannot be read is zeros, or left out at the end.

@@ -16,6 +16,17 @@ void Store::forget(StreamId stream, machine::PositionRange range) {
   deleted_.add({stream, range.last}, range.first);
 }
 
+// Fillers bridge a few deleted entries. Else a repair would make a file for each run of kept ones.
+bool Store::may_continue(Place place, std::uint64_t position) const {
+  constexpr std::uint64_t kFillersMax = 256,
+                          kFillerBytes = kEntryHeadBytes + machine::kEntryBytesMin;
+  const std::uint64_t end = place->first.second + place->second.entries;
+  if (position == end) return true;
+  const machine::PositionRange deleted = deleted_.from(place->first.first, end);
+  return deleted.first <= end && position - 1 <= deleted.last && position - end <= kFillersMax &&
+         place->second.bytes + kFillersMax * kFillerBytes < kFileBytes;
+}
+
 // With those that it lacks.
 std::uint64_t Store::needed_entries(Place place) const {
   const auto [stream, first] = place->first;

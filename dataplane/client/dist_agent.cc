@@ -16,15 +16,13 @@ constexpr std::uint32_t kLeaseMs = 3000, kLeaseMsMin = 100;
 
 dist_agent_error_t answer_with(const dist_agent_message_t* message, Note::Type type,
                                const void* data, std::size_t size) {
-  return with_agent(agent_of(message), [&](Agent& agent) {
-    if (type == Note::Type::kFailure) size = std::min(size, agent.line().inline_bytes_max());
+  return with_agent(agent_of(message), [&](Agent&) {
     if (const auto error = check_data(data, size)) return error;
     return own(message).source->answer(own(message), type, data_of(data, size));
   });
 }
 
 dist_agent_error_t fail_as(const dist_agent_message_t* message, const char* why, Failure failure) {
-  if (message == nullptr || message->kind != DIST_AGENT_JOB) return dist_agent_fail(message, why);
   return with_agent(agent_of(message), [&](Agent& agent) {
     failure.why = std::string_view(why ? why : "").substr(0, agent.line().inline_bytes_max());
     return own(message).source->give_up(own(message), failure);
@@ -244,7 +242,7 @@ dist_agent_error_t dist_agent_reply_part(const dist_agent_message_t* message, co
 }
 
 dist_agent_error_t dist_agent_fail(const dist_agent_message_t* message, const char* why) {
-  return answer_with(message, Note::Type::kFailure, why, why == nullptr ? 0 : std::strlen(why));
+  return fail_as(message, why, {});
 }
 
 dist_agent_error_t dist_agent_retry(const dist_agent_message_t* message, uint64_t delay_ms,

@@ -179,11 +179,12 @@ DIST_NET_API dist_agent_error_t dist_agent_retry(const dist_agent_message_t* mes
 /* As dist_agent_fail(), but this was the job's last attempt. */
 DIST_NET_API dist_agent_error_t dist_agent_reject(const dist_agent_message_t* message,
                                                   const char* why);
-/* Gives back a job that was not begun. It uses no attempt, and goes to another worker first. */
+/* Gives back a job or call that was not begun. It goes to another agent first, and a job uses no
+ * attempt. */
 DIST_NET_API dist_agent_error_t dist_agent_pass(const dist_agent_message_t* message);
-/* True about a second after the job was cancelled or given to another worker, or when the agent's
- * lease may have ended. The handler should then stop: from here on its answer is ignored. It does
- * not wait. For a call it says that the caller's timeout is over. */
+/* True about a second after the job was cancelled or given to another worker. An agent that is
+ * cut off learns that later. The handler should then stop: from here on its answer is ignored. It
+ * does not wait. For a call it says that the caller's timeout is over. */
 DIST_NET_API bool dist_agent_revoked(const dist_agent_message_t* message);
 /* The job is still in work: the queue's patience begins anew. It does not wait for the cluster.
  * Unless the queue was declared with a patience, the library does this for a job's first hour. */

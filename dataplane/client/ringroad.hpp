@@ -114,6 +114,10 @@ inline std::uint32_t to_short_ms(Duration time) {
   return static_cast<std::uint32_t>(std::clamp<std::int64_t>(time.count(), 0, UINT32_MAX));
 }
 
+inline std::uint64_t to_long_ms(Duration time) {
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(time.count(), 0));
+}
+
 // A name for C, where a zero byte would cut it short.
 class Name {
  public:
@@ -178,6 +182,24 @@ struct Collector {
 
 }  // namespace internal
 
+// As dist_agent_write_t.
+struct WriteOptions {
+  std::optional<std::string> key = {};  // stores a repeated write once
+  Duration key_window{};
+  Duration delay{};  // of jobs
+  Duration timeout = kDefaultTimeout;
+
+  // It points into this object.
+  dist_agent_write_t to_c() const {
+    if (key && key->find('\0') != std::string::npos)
+      throw Error(DIST_AGENT_INVALID_ARGUMENT, "a key has a zero byte");
+    return {key ? key->c_str() : nullptr,
+            internal::to_long_ms(key_window),
+            internal::to_long_ms(delay),
+            {}};
+  }
+};
+
 // ---- Messages ----------------------------------------------------------------------------------
 
 // A call, job, event, reply or change of presence. Its views live as long as it does. When it ends,
@@ -199,6 +221,7 @@ class Message {
   std::uint64_t id() const { return message_->id; }
   Time time() const { return Time(std::chrono::nanoseconds(message_->time_ns)); }
   std::uint32_t attempt() const { return message_->attempt; }  // above 1: perhaps done before
+  std::string_view last_error() const { return message_->last_error; }  // of a job or dead letter
   raft_node_id_t node() const { return message_->node; }
   const dist_agent_message_t* handle() const { return message_.get(); }
 
@@ -215,6 +238,19 @@ class Message {
   void fail(std::string_view why) const {
     internal::check(dist_agent_fail(message_.get(), std::string(why).c_str()));
   }
+  // Gives a job back, for another attempt after that time.
+  void retry(Duration delay, std::string_view why = {}) const {
+    internal::check(
+        dist_agent_retry(message_.get(), internal::to_long_ms(delay), std::string(why).c_str()));
+  }
+  // Fails a job for good.
+  void reject(std::string_view why) const {
+    internal::check(dist_agent_reject(message_.get(), std::string(why).c_str()));
+  }
+  // Gives it to another agent, without using an attempt.
+  void pass() const { internal::check(dist_agent_pass(message_.get())); }
+  // The job was cancelled, or is another worker's now. The handler should stop.
+  bool revoked() const { return dist_agent_revoked(message_.get()); }
 
  private:
   internal::Handle<const dist_agent_message_t, dist_agent_release> message_;
@@ -285,7 +321,8 @@ struct ServeOptions {
 
 // Threads that hand a source's calls and jobs to a handler, which takes a `const Message&`. It
 // returns the result, as anything that makes Data, or nothing. To return replies or acknowledges.
-// To throw fails the call, or gives the job back. A Server that ends waits for running handlers.
+// To throw fails the call, or gives the job back. If the handler has answered by itself, as with
+// Message::retry(), that holds. A Server that ends waits for running handlers.
 class [[nodiscard]] Server {
  public:
   template <typename Handler>
@@ -297,7 +334,10 @@ class [[nodiscard]] Server {
     }
   }
 
-  // Serves until Agent::interrupt(). Throws if an error has ended the workers. For one thread only.
+  // Takes no more requests, and returns at once. Running handlers finish, and may use the agent.
+  void stop() const { dist_agent_source_stop(state_->source.handle()); }
+  // Serves until stop() or Agent::interrupt(). Throws if an error has ended the workers. For one
+  // thread only.
   void wait() const {
     state_->join();
     if (state_->failure) std::rethrow_exception(state_->failure);
@@ -310,6 +350,7 @@ class [[nodiscard]] Server {
     explicit State(Source served) : source(std::move(served)) {}
     ~State() {
       is_ending = true;
+      dist_agent_source_stop(source.handle());
       join();
     }
     void join() {
@@ -420,6 +461,15 @@ class Topic {
   std::uint64_t publish(Data event, Duration timeout = kDefaultTimeout) const {
     return publish_all(std::span(&event, 1), timeout).first;
   }
+  // For a repeated key, the count is 0, and `first` is the earlier event's position.
+  Written publish_with(Data event, const WriteOptions& options) const {
+    const dist_agent_bytes_t one{event.data(), event.size()};
+    const dist_agent_write_t how = options.to_c();
+    Written written{};
+    internal::check(dist_agent_publish_with(agent_.get(), name_.get(), &one, 1, &how,
+                                            internal::to_ms(options.timeout), &written));
+    return written;
+  }
   // A range of whatever makes Data. It is much faster than a publish() for each.
   template <typename Range>
   Written publish_all(Range&& events, Duration timeout = kDefaultTimeout) const {
@@ -471,6 +521,18 @@ class Topic {
  private:
   internal::SharedAgent agent_;
   internal::Name name_;
+};
+
+// As dist_agent_job_t.
+struct JobInfo {
+  std::uint64_t id;
+  dist_agent_job_state_t state;
+  std::string state_name;
+  std::uint32_t attempts;
+  Duration due_in;
+  Time time;
+  std::size_t size;
+  std::string sender, last_error;
 };
 
 struct MapOptions {
@@ -608,15 +670,61 @@ class Agent {
   template <typename Range>
   Written submit_all(std::string_view queue, Range&& jobs, const Source* results_to = nullptr,
                      Duration timeout = kDefaultTimeout) const {
+    return submit_all_with(queue, jobs, {.timeout = timeout}, results_to);
+  }
+  // For a repeated key, the count is 0, and `first` is the earlier job's id.
+  Written submit_with(std::string_view queue, Data job, const WriteOptions& options,
+                      const Source* results_to = nullptr) const {
+    return submit_all_with(queue, std::span(&job, 1), options, results_to);
+  }
+  template <typename Range>
+  Written submit_all_with(std::string_view queue, Range&& jobs, const WriteOptions& options,
+                          const Source* results_to = nullptr) const {
+    const dist_agent_write_t how = options.to_c();
     const internal::Batch batch(jobs);
     Written written{};
     if (batch.size() == 0) return written;
-    const auto error = dist_agent_submit(
-        handle(), internal::Name(queue).get(), batch.data(), batch.size(),
-        results_to != nullptr ? results_to->handle() : nullptr, internal::to_ms(timeout), &written);
+    const auto error =
+        dist_agent_submit_with(handle(), internal::Name(queue).get(), batch.data(), batch.size(),
+                               results_to != nullptr ? results_to->handle() : nullptr, &how,
+                               internal::to_ms(options.timeout), &written);
     internal::check(error, written);
     return written;
   }
+  // Nothing: it is finished or cancelled, or there never was one.
+  std::optional<JobInfo> inspect(std::string_view queue, std::uint64_t id,
+                                 Duration timeout = kDefaultTimeout) const {
+    internal::Collector<JobInfo> found;
+    const auto visit = [](void* context, const dist_agent_job_t* job) {
+      internal::Collector<JobInfo>::visit(context, [&](auto& all) {
+        all.push_back({job->id, job->state, job->state_name, job->attempts,
+                       Duration(job->due_in_ms), Time(std::chrono::nanoseconds(job->time_ns)),
+                       job->size, job->sender, job->last_error});
+      });
+    };
+    const auto error = dist_agent_inspect(handle(), internal::Name(queue).get(), id,
+                                          internal::to_ms(timeout), visit, &found);
+    if (error == DIST_AGENT_NOT_FOUND) return std::nullopt;
+    internal::check(error);
+    return found.take().front();
+  }
+  // False: it has ended already, or there never was one.
+  bool cancel(std::string_view queue, std::uint64_t id, Duration timeout = kDefaultTimeout) const {
+    const auto error =
+        dist_agent_cancel(handle(), internal::Name(queue).get(), id, internal::to_ms(timeout));
+    if (error != DIST_AGENT_NOT_FOUND) internal::check(error);
+    return error == DIST_AGENT_OK;
+  }
+  // Moves the dead letters back. Returns how many.
+  std::uint64_t resubmit(std::string_view queue, dist_agent_stream_t kind = DIST_AGENT_QUEUE,
+                         Duration timeout = kDefaultTimeout) const {
+    Written written{};
+    const auto error = dist_agent_resubmit(handle(), kind, internal::Name(queue).get(),
+                                           internal::to_ms(timeout), &written.count);
+    internal::check(error, written);
+    return written.count;
+  }
+
   [[nodiscard]] Source results(Duration timeout = kDefaultTimeout) const {
     dist_agent_source_t* source = nullptr;
     internal::check(dist_agent_results(handle(), internal::to_ms(timeout), &source));

@@ -90,6 +90,7 @@ json json_of(const Message& message) {
     line["id"] = message.id();
     line["attempt"] = message.attempt();
   }
+  if (!message.last_error().empty()) line["last_error"] = printable(message.last_error());
   return line;
 }
 

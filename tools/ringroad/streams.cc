@@ -131,6 +131,36 @@ absl::StatusOr<ExitCode> declare_stream(Session& session, const Given& given,
   });
 }
 
+std::vector<Option> key_options(const std::string& entry) {
+  return {{"--idempotency-key", cat("of one ", entry, ": a repeat with this key stores nothing"),
+           "KEY"},
+          {"--key-window", "how long that key is remembered (10m)", "SECONDS"}};
+}
+
+WriteOptions write_options_of(const Session& session, const Given& given) {
+  constexpr double kYear = 365 * 86'400;
+  const bool has_key = given.has("--idempotency-key");
+  if (!has_key && given.has("--key-window"))
+    throw WrongValue{"--key-window needs --idempotency-key"};
+  return {.key = has_key ? std::optional(given.text("--idempotency-key")) : std::nullopt,
+          .key_window = duration_of(given.seconds("--key-window", 0.001, kYear, 0)),
+          .delay = duration_of(given.seconds("--delay", 0, kYear, 0)),
+          .timeout = timeout_of(session)};
+}
+
+absl::StatusOr<std::string> only_entry(const Agent& agent, EntryReader& reader,
+                                       std::string_view option, std::string_view entry) {
+  std::vector<std::string> entries;
+  while (!reader.is_at_end() && entries.size() < 2) {
+    auto more = reader.next(agent.data_bytes_max());
+    if (!more.ok()) return more.status();
+    for (std::string& one : *more) entries.push_back(std::move(one));
+  }
+  if (entries.size() == 1) return std::move(entries[0]);
+  return absl::InvalidArgumentError(
+      cat(option, " is for one ", entry, "; give one word, line or file"));
+}
+
 absl::Status write_batch(const Agent& agent, EntryReader& reader, Written& total,
                          const std::function<Written(const std::vector<std::string>&)>& write) {
   const auto entries = reader.next(agent.data_bytes_max());

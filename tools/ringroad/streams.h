@@ -29,6 +29,13 @@ Option copies_option();
 absl::StatusOr<ExitCode> declare_stream(Session& session, const Given& given,
                                         dist_agent_stream_t kind, const std::string& name);
 
+std::vector<Option> key_options(const std::string& entry);
+// From those, and --delay. Throws a WrongValue.
+WriteOptions write_options_of(const Session& session, const Given& given);
+// All input, which must be one entry because of `option`.
+absl::StatusOr<std::string> only_entry(const Agent& agent, EntryReader& reader,
+                                       std::string_view option, std::string_view entry);
+
 // Waits for input, and writes it. `total` counts what is done, also after an error.
 absl::Status write_batch(const Agent& agent, EntryReader& reader, Written& total,
                          const std::function<Written(const std::vector<std::string>&)>& write);

@@ -44,7 +44,7 @@ class ThreadedLine final : public Line, private client::Forkable {
 
   Nanos now() const override { return monotonic_now(); }
   Nanos wall_clock() const override { return wall_clock_now(); }
-  std::uint64_t random() override { return random_seed(); }
+  std::uint64_t draw() override { return random_seed(); }
   void never_doze() override { may_doze_ = false; }
   void give_way() override;
 

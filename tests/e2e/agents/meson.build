@@ -5,7 +5,7 @@ posts_exe = executable('posts', 'posts.cc', dependencies: client_dep,
 shrink_results_exe = executable('shrink-results', 'shrink_results.cc',
   link_with: [client_lib, agent_formats_lib], override_options: cold_options,
   dependencies: [consensus_machine_dep, core_dep, host_dep, system_dep, threads_dep])
-foreach name : ['team', 'commands', 'streams']
+foreach name : ['team', 'commands', 'streams', 'jobs']
   test('agents-' + name, find_program(name + '_test.py'),
     args: ['--build', meson.project_build_root()],
     depends: [control_exe, dataplane_exe, fabric_exe, log_tool_exe, ringroad_exe,

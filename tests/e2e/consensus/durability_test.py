@@ -221,6 +221,8 @@ def test_a_backup_beside_a_writer_restores_keys_streams_followers_and_open_jobs(
                 "--count", 7)
     me.submit("jobs", *jobs, timeout=LONG)
     cluster.ask(1, "queue", "take", "jobs", "--count", 2)
+    gap = me.submit("gaps", *"abcd", delay=3600, timeout=LONG)
+    assert me.cancel("gaps", gap + 1) and me.cancel("gaps", gap + 3)
     in_work, over = threading.Event(), threading.Event()
     scene.at_end.callback(over.set)
     me.serve("jobs")(lambda _: in_work.set() or str(over.wait()))
@@ -248,6 +250,7 @@ def test_a_backup_beside_a_writer_restores_keys_streams_followers_and_open_jobs(
     topics = me.streams("topic", timeout=LONG)
     assert topics["a"].last - topics["z"].last in (0, 1) and topics["news"].copies == 1
     kept(me, "z", topics["z"].last + 1 - topics["z"].first)
+    assert [me.cancel("gaps", gap + i, LONG) for i in range(4)] == [True, False, True, False]
     done = {}
     me.serve("jobs")(lambda job: done.update({job.data: job.attempt}))
     wait(lambda: len(done) == 3, LONG, "the open jobs")
@@ -258,6 +261,7 @@ def test_one_folder_restores_a_cluster_and_a_damaged_file_changes_nothing(scene)
     cluster, file, events = Cluster(scene), scene.path("folder.backup"), numbered("event", 200)
     with agent(scene, 3) as me:
         me.topic("news", keep="1 GiB", timeout=LONG).publish(*events[:100], timeout=LONG)
+        assert me.cancel("gaps", me.submit("gaps", *"abc", timeout=LONG) + 1)
         cut_logs(cluster, me)
         me.publish("news", *events[100:], timeout=LONG)
     last = cluster.status(3)["last_index"]
@@ -265,7 +269,7 @@ def test_one_folder_restores_a_cluster_and_a_damaged_file_changes_nothing(scene)
     assert "another process" in log_tool(scene, "backup", scene.path("log-3"), file, code=1).text()
     cluster.kill(3)
     stream_damage.cut(scene, 3, events[150])  # the log has these
-    assert log_tool(scene, "backup", scene.path("log-3"), file, "--json").json()["streams"] == 2
+    assert log_tool(scene, "backup", scene.path("log-3"), file, "--json").json()["streams"] == 3
     whole, damaged = pathlib.Path(file).read_bytes(), pathlib.Path(scene.path("damaged"))
     for bad in whole[:-1], whole[:5000], whole + b"\n", whole.replace(b"event 7 ", b"event 8 "):
         damaged.write_bytes(bad)

@@ -29,7 +29,7 @@ def command(scene: harness.Scene, node: int, *options: str) -> list[str]:
 
 
 def id_in(text: str, kind: str) -> str:
-    found = re.search(rf"\b{kind}-[0-9a-f]{{6}}\b", text)
+    found = re.search(rf"\b{kind}-[0-9a-f]{{6,16}}\b", text)
     assert found, f"no {kind} in: {text}"
     return found[0]
 

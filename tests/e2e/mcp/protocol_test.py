@@ -105,5 +105,39 @@ def test_a_model_is_told_of_typos_failed_jobs_and_waiting_calls(scene):
     assert "1,018 bytes" in ann.refused("write_note", name="n" * 1019, text="x")
 
 
+def test_models_share_a_job_id_and_decide_what_becomes_of_the_job(scene):
+    Cluster(scene, count=1)
+    ann, ben = Model(scene, "ann", 1), Model(scene, "ben", 1)
+    job = id_in(ann.use("submit_job", queue="work", text="x", key="once"), "job")
+    assert f"Not stored again: {job}" in ben.use("submit_job", queue="work", text="x", key="once")
+
+    def take(model):
+        text = model.use("take_job", queue="work", wait_seconds=LONG)
+        assert id_in(text, "job") == job, text
+        return text
+
+    take(ben)
+    ben.use("write_note", name="agents/ben", text="I review code")
+    listed = ann.use("list_agents")
+    assert 'serves "work"' in listed and foreign(listed) == ["I review code"], listed
+    assert "Only one" in ben.refused("finish_job", id=job, text="", pass_on=True, give_up=True)
+    ben.use("finish_job", id=job, text="", pass_on=True)
+    assert "attempt" not in take(ann)
+    ann.use("finish_job", id=job, text="too early", retry_seconds=0)
+    assert foreign(take(ben)) == ["x", "too early"]
+    ben.use("finish_job", id=job, text="nonsense", give_up=True)
+    assert foreign(ann.news()) == ["nonsense"]
+    assert "is dead" in ann.use("inspect_job", queue="work", id=job)
+    assert "1 job again" in ann.use("resubmit_dead_jobs", queue="work")
+    take(ben)
+    assert "still has jobs" in ann.refused("remove_queue", queue="work")
+    ann.use("cancel_job", queue="work", id=job)
+    wait(lambda: "was cancelled" in ben.use("take_job", queue="work"), 20, "the news")
+    ann.use("remove_queue", queue="work")
+    late = id_in(ann.use("submit_job", queue="later", text="x", delay_seconds=3600), "job")
+    assert "is delayed" in ben.use("inspect_job", queue="later", id=late)
+    assert '"work"' not in ann.use("list_streams")
+
+
 if __name__ == "__main__":
     harness.main(sys.modules[__name__])

@@ -1,70 +1,108 @@
 #!/usr/bin/env python3
-"""Long jobs, jobs in a worker's window, an orderly stop, and the order of an inbox."""
+"""Jobs through Python, on real nodes. tests/sim/agents has the cases that take time."""
+import asyncio
 import os
 import queue
+import signal
 import sys
 import threading
-import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..")]
 import harness
 from agent_scene import LONG, Cluster, take
+import ringroad
 
 
-def test_a_long_job_runs_once_unless_its_queue_has_a_timeout(scene):
+def test_the_program_of_the_manual_prints_what_it_says(scene):
+    Cluster(scene)
+    scene.environment["RINGROAD_NODE"] = "1"
+    with open(os.path.join(harness.TREE, "tools/manual/jobs.md"), encoding="utf-8") as page:
+        text = page.read().partition("```python\n")[2].partition("```")[0]
+    program = scene.run(sys.executable, "-c", text)
+    assert sorted(program.out) == ["None no address", "True", "b'sent' None", "delayed"], (
+        program.tail())
+
+
+def test_all_jobs_succeed_next_to_a_broken_worker(scene):
     cluster = Cluster(scene)
-    me, runs, finish = cluster.agent("worker", 1), queue.Queue(), threading.Event()
-    scene.at_end.callback(finish.set)
+    failures = []
 
-    def work(job):
-        runs.put((job.name, job.attempt))
-        finish.wait()
+    @cluster.agent("good", 2).serve("work", workers=4)
+    def good(_):
+        harness.wait(lambda: len(failures) >= 5, LONG, "the broken worker")
 
-    me.declare("queue", "chosen", patience=30)
-    assert me.streams("queue")["chosen"].patience == 30
-    for name in ("default", "chosen"):
-        me.serve(name, workers=2)(work)
-        me.submit(name, "job")
-        assert runs.get(timeout=LONG) == (name, 1)
-    assert runs.get(timeout=2 * LONG) == ("chosen", 2)
-    assert me.streams("queue")["default"].waiting == 0
-    finish.set()
-    me.close()
-    assert runs.empty()
+    @cluster.agent("broken", 3).serve("work")
+    def broken(request):
+        failures.append(request.id)
+        raise ringroad.Failed("wrong API key")
+
+    results = cluster.agent("boss", 1).map("work", map(str, range(100)), deadline=LONG)
+    assert [done.error for done in results] == [None] * 100
 
 
-def test_jobs_use_no_attempt_while_they_wait_in_a_window(scene):
+def test_a_handler_passes_retries_and_rejects_and_the_job_is_submitted_again(scene):
     cluster = Cluster(scene)
-    me, other, runs = cluster.agent("worker", 1), cluster.agent("other", 2), []
-    me.declare("queue", "slow", patience=5)
-    results = other.map("slow", map(str, range(16)), deadline=LONG)
+    me, runs = cluster.agent("boss", 1), queue.Queue()
+    ends = [ringroad.Pass(), ringroad.Retry("busy", after=0.1), ringroad.Reject("nonsense")]
 
-    @me.serve("slow", window=16)
-    def work(job):
-        runs.append(job.attempt)
-        time.sleep(0.5)  # the work
+    @cluster.agent("worker", 2).serve("work")
+    def work(request):
+        runs.put((request.id, request.sender, request.attempt, request.last_error))
+        if ends:
+            raise ends.pop(0)
 
-    assert [done.attempts for done in results] == [1] * 16
-    me.close()
-    assert runs == [1] * 16
+    job = me.submit("work", "data", key="once")
+    letter = take(me.dead_letters("work"), 1)[0]
+    assert (letter.id, letter.data, letter.last_error, len(letter)) == (job, b"data", "nonsense", 7)
+    harness.wait(lambda: me.inspect("work", job)[:4] == (job, "dead", 2, "nonsense"), LONG, "death")
+    assert me.submit("work", "data", key="once") == job
+    assert cluster.agent("operator", 3).resubmit("work") == 1
+    assert [runs.get(timeout=LONG) for _ in range(4)] == [
+        (job, "boss", *run) for run in ((1, ""), (1, ""), (2, "busy"), (1, ""))]
+    news = me.topic("news", keep="1 MiB")
+    assert [news.publish("event", key=key) for key in "aba"] == [1, 2, 1]
 
 
-def test_a_hung_worker_returns_its_window_and_takes_jobs_again_later(scene):
+def test_a_task_learns_that_its_job_is_cancelled(scene):
     cluster = Cluster(scene)
-    hung, other = cluster.agent("hung", 1), cluster.agent("other", 2)
-    runs, go_on = queue.Queue(), threading.Event()
-    scene.at_end.callback(go_on.set)
-    other.declare("queue", "work", patience=5)
-    other.submit("work", *"abcd")
-    hung.serve("work", window=4)(lambda _: go_on.wait() and "late")
-    harness.wait(lambda: other.streams("queue")["work"].in_work == 4, LONG, "the take")
-    service = other.serve("work")
-    service(lambda job: runs.put((job.data, job.attempt)))
-    assert dict(runs.get(timeout=LONG) for _ in range(4)) == {b"a": 2, b"b": 1, b"c": 1, b"d": 1}
-    service.close()
-    go_on.set()
-    assert [done.result for done in other.map("work", ["e"], deadline=LONG)] == [b"late"]
+
+    async def run():
+        async with ringroad.AsyncAgent("me", socket=cluster.socket(1), timeout=LONG) as me:
+            steps = asyncio.Queue()
+
+            @me.serve("work")
+            async def work(request):
+                await steps.put((request.id, request.revoked))
+                while not request.revoked:
+                    await asyncio.sleep(0.01)
+                await steps.put("stopped")
+
+            late, job = await me.submit("work", "a", delay=3600), await me.submit("work", "b")
+            assert await steps.get() == (job, False)
+            assert (await me.inspect("work", late)).state == "delayed"
+            assert [await me.cancel("work", job) for _ in range(2)] == [True, False]
+            assert await steps.get() == "stopped" and await me.inspect("work", job) is None
+
+    asyncio.run(asyncio.wait_for(run(), LONG))
+
+
+def test_sigterm_lets_the_running_handler_finish(scene):
+    cluster = Cluster(scene)
+    worker = cluster.script("worker", 2, """
+        @me.serve("work")
+        def work(_):
+            while signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
+                me.agents()
+            os.kill(os.getpid(), signal.SIGTERM)
+            while me.agents()["worker"].services:
+                pass
+            return "finished"
+        print("ready")
+        me.wait()
+        """)
+    done = next(cluster.agent("boss", 1).map("work", ["job"], deadline=LONG))
+    assert (done.result, done.attempts, worker.finish()) == (b"finished", 1, -signal.SIGTERM)
 
 
 def test_handlers_use_the_agent_during_an_orderly_stop(scene):
@@ -94,17 +132,6 @@ def test_handlers_use_the_agent_during_an_orderly_stop(scene):
     assert steps.get(timeout=LONG) == "started"
     other.close(grace=0.1)  # that handler would never end by itself
     assert steps.get_nowait() == []
-
-
-def test_an_inbox_keeps_its_order_when_it_is_opened_for_each_letter(scene):
-    me = Cluster(scene).agent("reader", 1)
-    for number in range(30):
-        me.send("reader", str(number))
-    read = []
-    for _ in range(30):
-        with me.inbox() as letters:
-            read.append(int(take(letters, 1)[0].data))
-    assert read == list(range(30)), read
 
 
 if __name__ == "__main__":

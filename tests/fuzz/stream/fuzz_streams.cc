@@ -4,8 +4,10 @@
 // Invariants: a snapshot gives the state back, and a changed one is refused; what decodes has this
 // one encoding; a file gives only intact entries.
 #include "consensus/agent/courier.h"
+#include "consensus/agent/note_rights.h"
 #include "consensus/stream/peer_message.h"
 #include "consensus/stream/store.h"
+#include "dataplane/host/permits.h"
 #include "tests/fuzz/input.h"
 #include "tests/unit/log/memory_file_system.h"
 #include "tests/unit/stream/requests.h"
@@ -15,14 +17,53 @@ namespace {
 using namespace ringroad;
 using namespace ringroad::machine;
 
+// Of level 4. `model` has a stream, a lease and a position.
+void job_command(Driven& driven, fuzz::Input& input, const Request& model) {
+  const auto small = [&input](unsigned count) { return input.take<std::uint8_t>() % count; };
+  constexpr std::array kKinds = {Kind::kPost,  Kind::kClaim,   Kind::kReport,  Kind::kCancel,
+                                 Kind::kPurge, Kind::kReadJob, Kind::kListJobs};
+  OfStream made{{.kind = kKinds[small(kKinds.size())], .key = model.key, .after = model.after}};
+  Request& request = made.request;
+  if (request.kind == Kind::kPost) {
+    request.after = 0;
+    const std::string key(small(3), 'k'), payload = entry_of(entry_of("", small(8)));
+    append_item(
+        PostItem{bytes_of(payload), bytes_of(key), seconds(std::ssize(key)), seconds(small(3))},
+        made.value);
+  } else if (request.kind == Kind::kClaim) {
+    request.lease = model.lease;
+    request.limit = 1 + small(4);
+    request.revision = Revision{1};
+    request.position = LogPosition{small(4)};
+  } else if (request.kind == Kind::kPurge) {
+    request.position = model.position;
+  } else if (is_query(request.kind)) {
+    if (request.kind == Kind::kReadJob) request.after = 0;
+    request.revision = Revision{small(8)};
+    std::array<std::byte, 200> answer{};
+    (void)driven.machine().query(encoded(made), answer);
+  } else {
+    if (request.kind == Kind::kReport) request.lease = model.lease;
+    append_item(Settlement{model.position.value,
+                           1,
+                           static_cast<Verdict>(small(8)),
+                           {},
+                           {},
+                           Nanos{small(3)} + kBackoff,
+                           bytes_of("why")},
+                made.value);
+  }
+  driven.apply(made);
+}
+
 void command(Driven& driven, fuzz::Input& input) {
   const auto small = [&input](unsigned count) { return input.take<std::uint8_t>() % count; };
-  const std::string name = std::array{"a", "b", "c", "s/"}[small(4)];
+  const std::string name = std::array{"q/a", "i/b", "c", "s/"}[small(4)];
   const Stream* const stream = driven.machine().state().streams.find(bytes_of(name));
   const std::uint64_t id = stream == nullptr ? 1 : stream->id.value, lease = 2 + small(2);
   const std::uint64_t near = (stream == nullptr ? 1 : stream->first) + small(4);
   const std::string payload = entry_of(std::string(small(50), 'x'));
-  switch (small(12)) {
+  switch (small(20)) {
     case 0:
       driven.apply(declare(name, {.is_queue = small(2) == 0,
                                   .is_temporary = small(8) == 0,
@@ -58,7 +99,7 @@ void command(Driven& driven, fuzz::Input& input) {
       driven.apply(clock_at(driven.machine().cluster_time() + seconds(small(32))));
       break;
     case 9:
-      driven.apply(small(2) == 0 ? raise_level(3) : accept_losses(name));
+      driven.apply(small(2) == 0 ? raise_level(3 + small(2)) : accept_losses(name));
       break;
     case 10:
       driven.apply(record_loss(name, StreamId{id}, near, near + small(4)));
@@ -66,8 +107,15 @@ void command(Driven& driven, fuzz::Input& input) {
     case 11:
       driven.apply(configure(name, {.bytes_max = std::uint64_t{1} << small(12)}, small(64)));
       break;
-    default:
+    case 8:
       if (small(4) == 0) driven.apply(remove_stream(name));
+      break;
+    default:
+      job_command(driven, input,
+                  {.key = bytes_of(name),
+                   .lease = LeaseId{lease},
+                   .position = LogPosition{near},
+                   .after = id});
   }
 }
 
@@ -77,10 +125,21 @@ void check_formats(Bytes bytes) {
   }
   if (const auto note = agent::decode_note(bytes)) {
     RR_CHECK(std::ranges::equal(agent::encode(*note), bytes));
-    for_each_item<agent::LiveEvent>(note->data, [](const auto&) { return true; });
+    const Rights rights{{{"*", {">"}, {}, {"a"}, {}}}};
+    const bool publishes = agent::check_note({&rights, 1}, bytes).is_allowed &&
+                           note->type == agent::Note::Type::kEvents;
+    for_each_item<agent::LiveEvent>(note->data, [&](const auto& event) {
+      RR_CHECK(!publishes || matches("a", text_of(event.name)));
+      return true;
+    });
   }
   if (const auto entry = agent::decode_entry(bytes)) {
     RR_CHECK(std::ranges::equal(agent::encode(*entry), bytes));
+    RR_CHECK(agent::decode_dead_letter(entry->results, entry->body).header_bytes <=
+             entry->body.size());
+  }
+  if (const auto rights = host::decode_rights(bytes)) {
+    RR_CHECK(host::decode_rights(host::encode_rights(*rights)) == rights);
   }
   const std::string text = text_of(bytes);
   const bool is_name = agent::fault_of_name(text).empty();

@@ -25,6 +25,24 @@ TEST(Retries, AllJobsSucceedNextToABrokenWorker) {
   }
 }
 
+TEST(Retries, AWorkerThatAlwaysAsksForOneGetsLessWorkToo) {
+  Team team;
+  team.hire("good", always({seconds(1)}), {.threads = 4});
+  team.hire("limited", always({.failure = Failure{.delay = seconds(1)}}));
+  team.submit(100);
+  EXPECT_EQ(team.finish(), 100U);
+}
+
+TEST(Retries, JobsThatNobodyWantsStarveNoOthers) {
+  Team team;
+  team.submit(10, "unwanted");
+  team.submit(1);
+  team.hire("only", [](const Message& job) {
+    return job.text() == "job" ? Plan{} : Plan{milliseconds(50), Failure{Verdict::kPassed}};
+  });
+  EXPECT_TRUE(team.run_until([&] { return team.results.size() == 1; }, seconds(10)));
+}
+
 TEST(Retries, AFewLongJobsSurviveABrokenWorkerToo) {
   Team team;
   team.hire("good", always({seconds(170)}));
@@ -125,6 +143,18 @@ TEST(Attempts, ALongJobRunsOnce) {
   for (const char* name : {"a", "b", "c", "d", "e", "f"}) team.hire(name, always({seconds(170)}));
   team.submit(1);
   EXPECT_EQ(team.finish(seconds(171)), 1U);
+  EXPECT_EQ(team.starts.size(), 1U);
+}
+
+TEST(Attempts, AnOutageOfTheClusterRevokesNoJob) {
+  Team team;
+  team.hire("only", always({seconds(20)}), {.heeds_revocation = true});
+  team.submit(1);
+  team.run_for(seconds(1));
+  for (const std::uint16_t node : consensus::kNodes) team.cluster.isolate(node);
+  team.run_for(seconds(10));
+  team.cluster.heal();
+  EXPECT_EQ(team.finish(), 1U);
   EXPECT_EQ(team.starts.size(), 1U);
 }
 
@@ -297,6 +327,34 @@ TEST(DeadLetters, KeepTheErrorAndAreSubmittedAgain) {
   EXPECT_EQ(team.starts.size(), 2U * 601);
   EXPECT_EQ(team.starts_of(large).size(), 2U);
   EXPECT_EQ(team.inspect(large).state, "none");
+}
+
+TEST(DeadLetters, ACancelledJobDoesNotBecomeOne) {
+  Team team;
+  team.hire("only", always({milliseconds(500), Failure{Verdict::kDead}}));
+  const std::uint64_t id = team.submit(1);
+  team.run_for(milliseconds(300));
+  EXPECT_EQ(team.cancel(id), DIST_AGENT_OK);
+  team.run_for(seconds(1));
+  EXPECT_EQ(team.inspect(id).state, "none");
+}
+
+TEST(DeadLetters, AreIndexedAgainWhileTheirNeighboursRun) {
+  Team team;
+  const std::uint64_t first = team.submit(3);
+  team.hire("only",
+            [&](const auto&) {
+              return team.starts.size() == 2 ? Plan{.failure = Failure{Verdict::kDead}}
+                                             : Plan{seconds(9)};
+            },
+            {.threads = 3});
+  team.run_for(seconds(1));
+  std::uint64_t count = 0;
+  EXPECT_EQ(resubmit_dead_letters(*team.boss, DIST_AGENT_QUEUE, "work", seconds(1), count),
+            DIST_AGENT_OK);
+  for (const auto& [id, position] : {std::pair{first, 1U}, {first + 1, 4U}, {first + 2, 3U}}) {
+    EXPECT_EQ(team.index().position_of_job(team.queue(), id), position);
+  }
 }
 
 TEST(Upgrade, JobsInEachStateGoOnUnderTheNewRules) {

@@ -63,6 +63,24 @@ TEST(Space, FinishedJobsBehindOpenOnesFreeTheLimitAndTheDisk) {
   EXPECT_EQ(team.index().lost_entries() + team.index().tables().rows(), 0U);
 }
 
+TEST(Space, AMemberFetchesScatteredJobsIntoFewFiles) {
+  Team team;
+  team.cluster.kill(3);
+  for (int i = 0; i < 400; ++i) {
+    const std::uint64_t id = team.submit(2);
+    ASSERT_EQ(team.cancel(id), DIST_AGENT_OK);
+  }
+  team.cluster.start(3);
+  ASSERT_TRUE(team.run_until([&] { return team.cluster.any(3).has_whole_streams(); }));
+  EXPECT_GT(team.cluster.any(3).counts().streams.entries_fetched, 400U);
+  EXPECT_LT(team.cluster.stream_files(3).size(), 10U);
+  team.cluster.kill(3);
+  team.cluster.start(3);
+  team.hire("only", always({}), {.node = 3});
+  EXPECT_EQ(team.finish(), 400U);
+  EXPECT_EQ(team.cluster.any(3).counts().streams.entries_fetched, 0U);
+}
+
 TEST(Space, ARemovedQueueLeavesNoRows) {
   Team team;
   team.submit(20'000, "job", {.delay = seconds(100)});

@@ -16,7 +16,7 @@ class SimulatedLine final : public Line {
   using Line::begin;
   Nanos now() const override { return world_.now(); }
   Nanos wall_clock() const override { return now(); }
-  std::uint64_t random() override { return world_.prng.next(); }
+  std::uint64_t draw() override { return world_.prng.next(); }
   void give_way() override { world_.step(); }
 
   void pass() {

@@ -69,7 +69,8 @@ class Checker {
 
 class History {
  public:
-  explicit History(std::uint64_t seed) : chance_(seed) {
+  // The level rises to 4 at that step.
+  History(std::uint64_t seed, int upgrade_step) : chance_(seed), upgrade_step_(upgrade_step) {
     driven_.apply(raise_level(2));
     session_ = driven_.apply(open_session(seconds(86'000))).value;
     driven_.apply(declare("q", {.is_queue = true,
@@ -88,6 +89,7 @@ class History {
   std::string run() {
     for (int step = 0; step < 20'000 && checker_.fault().empty() && !is_done(); ++step) {
       is_calm_ = step > 600;
+      if (step == upgrade_step_) driven_.apply(raise_level(4));
       for (int i = 0; i < 3; ++i) deliver();
       const std::uint64_t what = chance_.below(10);
       if (what < 3) publish_more(publishers_.at(chance_.below(publishers_.size())));
@@ -230,6 +232,7 @@ class History {
   }
 
   Prng chance_;
+  const int upgrade_step_;
   Driven driven_;
   Checker checker_;
   bool is_calm_ = false;
@@ -242,17 +245,25 @@ class History {
   std::map<std::uint64_t, std::string> jobs_;
 };
 
+constexpr int kNoUpgrade = -1;
+
 TEST(Histories, AThousandKeepEachPromise) {
-  for (std::uint64_t seed = 1; seed <= kSeeds; ++seed) ASSERT_EQ(History(seed).run(), "") << seed;
+  for (std::uint64_t seed = 1; seed <= kSeeds; ++seed) {
+    const int upgrade_step = seed % 3 == 0 ? kNoUpgrade : static_cast<int>(seed % 200);
+    ASSERT_EQ(History(seed, upgrade_step).run(), "") << seed;
+  }
 }
 
 TEST(Histories, EachPlantedMistakeIsFound) {
   for (std::uint8_t bug = 1; bug < kBugs; ++bug) {
     planted_bug = static_cast<Bug>(bug);
-    std::string fault;
-    for (std::uint64_t seed = 1; seed <= 100 && fault.empty(); ++seed) fault = History(seed).run();
-    EXPECT_NE(fault, "") << "mistake " << int{bug};
-    std::printf("mistake %d breaks: %s\n", bug, fault.c_str());
+    for (const int upgrade_step : {kNoUpgrade, 0}) {
+      std::string fault;
+      for (std::uint64_t seed = 1; seed <= 100 && fault.empty(); ++seed)
+        fault = History(seed, upgrade_step).run();
+      EXPECT_NE(fault, "") << "mistake " << int{bug};
+      std::printf("mistake %d breaks: %s\n", bug, fault.c_str());
+    }
   }
   planted_bug = Bug::kNone;
 }

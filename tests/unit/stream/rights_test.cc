@@ -1,6 +1,8 @@
 // Which requests a rule of /rights lets pass.
 #include <gtest/gtest.h>
 
+#include "consensus/agent/formats.h"
+#include "consensus/agent/note_rights.h"
 #include "consensus/replica/needed_right.h"
 #include "tests/unit/stream/requests.h"
 
@@ -8,7 +10,8 @@ namespace ringroad::machine {
 namespace {
 
 const Rights kRights{
-    {{"user:ann", {"jobs.*"}, {"printer"}, {"news.>"}, {"prices.*"}}, {"*", {}, {}, {}, {"time"}}}};
+    {{"user:ann", {"jobs.*"}, {"printer"}, {"news.>", "$KV.notes.>"}, {"prices.*", "$KV.notes.>"}},
+     {"*", {}, {}, {}, {"time"}}}};
 
 bool may(const Request& request, const std::string& who = "user:ann") {
   return consensus::is_allowed(kRights, kRights.grant_of({&who, 1}), request);
@@ -87,6 +90,65 @@ TEST(Rights, NoDetourLeadsToAnotherStream) {
     EXPECT_EQ(may(configure(name, {}, kSetsBytes)), name == "t/news.a") << name;
   }
   EXPECT_TRUE(may({.kind = Kind::kListStreams, .key = bytes_of("q/"), .end = bytes_of("q0")}));
+}
+
+TEST(Rights, AnEntryHasASenderThatTheUserMayBe) {
+  for (const std::string_view sender : {"jobs.a", "agent-7", "printer"}) {
+    const std::string entry = text_of(agent::encode(agent::Entry{.sender = bytes_of(sender)}));
+    EXPECT_EQ(may(publish("q/printer", {entry_of(""), entry})), sender != "printer");
+    EXPECT_EQ(
+        may(settle("q/jobs.a", 1, 1, {1, 1, Verdict::kDone, bytes_of("r/7"), bytes_of(entry)})),
+        sender != "printer");
+    EXPECT_TRUE(may(publish("d/jobs.a", {entry})));
+  }
+}
+
+TEST(Rights, ASubmitterReachesAJobOnlyByItsId) {
+  for (const Kind kind : {Kind::kReadJob, Kind::kListJobs, Kind::kCancel}) {
+    for (const std::uint64_t id : {std::uint64_t{0}, std::uint64_t{1}, agent::kJobIdsFirst}) {
+      EXPECT_EQ(may({.kind = kind, .key = bytes_of("q/printer"), .revision = Revision{id}}),
+                id > 1);
+      EXPECT_FALSE(may({.kind = kind, .key = bytes_of("q/other"), .revision = Revision{id}}));
+    }
+  }
+  EXPECT_FALSE(
+      may({.kind = Kind::kClaim, .key = bytes_of("q/printer"), .revision = Revision{~0ULL}}));
+  EXPECT_FALSE(may({.kind = Kind::kPurge, .key = bytes_of("d/printer")}));
+}
+
+TEST(Rights, TheKeysOfTheGatewayNeedThoseOfItsClients) {
+  EXPECT_TRUE(may(put("nats/kv/notes/color", "")) && may(put("natsume", "")));
+  EXPECT_FALSE(may(put("nats/kv/other/color", "")) || may(erase("nats/consumers/a/b")));
+  EXPECT_FALSE(may(put("nats/streams/KV_notes", "")) || may(erase_range("m", "o")));
+  const auto may_list = [](std::string_view from, std::string_view end) {
+    return may({.kind = Kind::kRange, .key = bytes_of(from), .end = bytes_of(end)});
+  };
+  EXPECT_TRUE(may(get("nats/kv/notes/color")) && may_list("nats/kv/notes/", "nats/kv/notes0") &&
+              may_list("a", "b"));
+  EXPECT_FALSE(may(get("nats/kv/other/color")) || may_list("nats/kv/notes/", "nats/kv/p") ||
+               may_list("", ""));
+  EXPECT_FALSE(may({.kind = Kind::kReadAll}));
+}
+
+TEST(Rights, ANoteInPiecesHidesNoFurtherEvent) {
+  const auto may_send = [](const std::vector<std::string_view>& topics, std::size_t piece_bytes) {
+    agent::Buffer events;
+    const std::string data(1000, 'x');
+    for (const auto topic : topics)
+      append_item(agent::LiveEvent{1, bytes_of(topic), {}, bytes_of(data)}, events);
+    const Bytes name = bytes_of("jobs.a");
+    const auto whole = agent::encode(
+        {.type = agent::Note::Type::kEvents, .name = name, .sender = name, .data = events});
+    const auto piece = agent::encode({.type = agent::Note::Type::kPiece,
+                                      .number = whole.size(),
+                                      .name = name,
+                                      .sender = name,
+                                      .data = Bytes(whole).first(piece_bytes)});
+    return agent::check_note({&kRights, 1}, piece_bytes == 0 ? whole : piece).is_allowed;
+  };
+  EXPECT_TRUE(may_send({"news.a", "news.b"}, 0) && may_send({"news.a"}, 500));
+  for (std::size_t bytes = 0; bytes < 2000; ++bytes)
+    ASSERT_FALSE(may_send({"news.a", "secret"}, bytes)) << bytes;
 }
 
 }  // namespace

@@ -16,18 +16,19 @@ import threading
 import typing
 
 from ringroad.arguments import (KINDS, WHEN_FULL, Copies, Data, Kind, Since, WhenFull, choice_of,
-                                count_of, deadline_in, follow_of, invalid, keep_of, maybe_name_of,
-                                name_of, sized, text_of, timeout_ms)
-from ringroad.errors import Closed
+                                count_of, deadline_in, follow_of, invalid, job_id_of, keep_of,
+                                maybe_name_of, name_of, sized, text_of, timeout_ms, write_of)
+from ringroad.errors import Closed, NotFound
 from ringroad.handles import Function, Handle, message_at
 from ringroad.helpers import interruptibly
-from ringroad.library import AgentStreamInfo, VisitAgent, VisitStream, load_agents, options
+from ringroad.library import (AgentJob, AgentStreamInfo, VisitAgent, VisitJob, VisitStream,
+                              load_agents, options)
 from ringroad.serving import Service, in_handler
-from ringroad.sources import (Change, Done, Entries, Entry, Parts, Presence, Results, Source, write,
-                              write_if_last)
+from ringroad.sources import (Change, DeadLetter, DeadLetters, Done, Entries, Entry, Parts,
+                              Presence, Results, Source, write, write_if_last)
+from ringroad.stopping import GRACE, closing_at_sigterm
 
 TIMEOUT = 10  # longer than an election, a restart of the node, or the lease of a killed agent
-GRACE = 30  # as long as Kubernetes waits for a pod to stop
 _CLOSING = 3  # seconds that close() waits for the calls of other threads to return
 
 
@@ -53,6 +54,22 @@ class StreamInfo(typing.NamedTuple):
     attempts: int
     patience: float
     copies: int | None  # None: all members keep it
+
+
+class JobInfo(typing.NamedTuple):
+    id: int
+    state: str  # "waiting", "delayed", "reserved" in a worker's window, "running", or "dead"
+    attempts: int  # that have started
+    last_error: str  # "" without any
+    due_in: float  # of a delayed one
+    sender: str
+    time: float  # of its submit, in seconds since 1970
+    size: int
+
+
+def _job_info(job: AgentJob) -> JobInfo:
+    return JobInfo(job.id, text_of(job.state_name), job.attempts, text_of(job.last_error),
+                   job.due_in_ms / 1000, text_of(job.sender), job.time_ns / 1e9, job.size)
 
 
 def _stream_info(info: AgentStreamInfo) -> StreamInfo:
@@ -150,8 +167,13 @@ class Agent:
         return self._handle.is_closed
 
     def wait(self, timeout: float | None = None) -> bool:
-        """Lets the handlers work until another thread closes the agent. Returns whether one has."""
-        return self._is_freed.wait(timeout)
+        """Lets the handlers work until another thread closes the agent. Returns whether one has.
+
+        In the main thread, a SIGTERM meanwhile ends the process only when the running handlers
+        have finished, or after 30 seconds. A program's own handler of that signal comes instead.
+        """
+        with closing_at_sigterm(self.close):
+            return self._is_freed.wait(timeout)
 
     @property
     def data_bytes_max(self) -> int:
@@ -170,6 +192,7 @@ class Agent:
 
         The handler gets a Request, in one of `workers` threads. To return replies or acknowledges.
         To raise fails a call, and gives a job back. Exceptions other than Failed are also logged.
+        Retry, Reject and Pass say what becomes of the job.
         The agent holds up to `window` jobs, by default one for each worker.
         """
         service = Service(self._handle, name, workers, window, timeout)
@@ -199,10 +222,40 @@ class Agent:
                               *sized(data), timeout_ms(timeout))
         return Parts(self._handle, source, name, deadline)
 
-    def submit(self, queue: str, *jobs: Data, timeout: float | None = TIMEOUT) -> int:
-        """Returns when the jobs are kept, with the first one's id. Their results are dropped."""
-        return write(self._handle, self._library.dist_agent_submit, name_of(queue), jobs, None,
-                     timeout_ms(timeout))
+    def submit(self, queue: str, *jobs: Data, delay: float = 0, key: str | None = None,
+               key_window: float | None = None, timeout: float | None = TIMEOUT) -> int:
+        """Returns when the jobs are kept, with the first one's id. Their results are dropped.
+
+        delay  no worker gets them earlier
+        key    for one job. For `key_window`, by default 10 minutes, a submit with the same key
+               stores nothing, and returns this job's id
+        """
+        return write(self._handle, self._library.dist_agent_submit_with, name_of(queue), jobs, None,
+                     write_of(key, key_window, delay), timeout_ms(timeout))
+
+    def inspect(self, queue: str, job: int, timeout: float | None = TIMEOUT) -> JobInfo | None:
+        """The job with that id. None: it is finished or cancelled, or there never was one."""
+        found: list[JobInfo] = []
+        visit = VisitJob(lambda _, info: found.append(_job_info(info.contents)))
+        with contextlib.suppress(NotFound):
+            self._handle.call(self._library.dist_agent_inspect, name_of(queue), job_id_of(job),
+                              timeout_ms(timeout), visit, None)
+        return found[0] if found else None
+
+    def cancel(self, queue: str, job: int, timeout: float | None = TIMEOUT) -> bool:
+        """Removes the job with that id. False: it has ended already, or there never was one."""
+        with contextlib.suppress(NotFound):
+            self._handle.call(self._library.dist_agent_cancel, name_of(queue), job_id_of(job),
+                              timeout_ms(timeout))
+            return True
+        return False
+
+    def resubmit(self, queue: str, *, kind: Kind = "queue", timeout: float | None = TIMEOUT) -> int:
+        """Moves the dead letters of a queue or inbox back into it. Returns how many."""
+        count = ctypes.c_uint64()
+        self._handle.call(self._library.dist_agent_resubmit, choice_of(kind, "kind", KINDS),
+                          name_of(queue), timeout_ms(timeout), count)
+        return count.value
 
     def map(self, queue: str, payloads: typing.Iterable[Data], *, deadline: float | None = None,
             window: int = 64) -> Source[Done]:
@@ -218,9 +271,10 @@ class Agent:
         return Results(self._handle, source, *jobs)
 
     def dead_letters(self, queue: str, *, since: Since = "beginning", name: str | None = None,
-                     timeout: float | None = TIMEOUT) -> Source[Entry]:
+                     timeout: float | None = TIMEOUT) -> Source[DeadLetter]:
         """Follows the jobs of a queue or inbox whose last attempt has failed."""
-        return self._follow("dead letters", queue, since, name, timeout)
+        return typing.cast(Source[DeadLetter], DeadLetters(
+            self._handle, self._follow("dead letters", queue, since, name, timeout)))
 
     # ---- inboxes ----
 
@@ -249,11 +303,12 @@ class Agent:
             raise invalid("copies needs keep: a topic that keeps nothing is on no disk")
         return Topic(self, name)
 
-    def publish(self, topic: str, *events: Data, timeout: float | None = TIMEOUT) -> int:
+    def publish(self, topic: str, *events: Data, key: str | None = None,
+                key_window: float | None = None, timeout: float | None = TIMEOUT) -> int:
         """Returns the first one's position, when a majority has all on disk. A topic that keeps
-        nothing sends them to those who follow now, and returns 0."""
-        return write(self._handle, self._library.dist_agent_publish, name_of(topic), events,
-                     timeout_ms(timeout))
+        nothing sends them to those who follow now, and returns 0. `key` is as in submit()."""
+        return write(self._handle, self._library.dist_agent_publish_with, name_of(topic), events,
+                     write_of(key, key_window), timeout_ms(timeout))
 
     def publish_if_last(self, topic: str, last: int, event: Data,
                         timeout: float | None = TIMEOUT) -> int:
@@ -270,13 +325,12 @@ class Agent:
         name   the cluster keeps the position of this follower, which then comes before `since`.
                sources.Entries says when it moves
         """
-        return self._follow("topic", pattern, since, name, timeout)
+        return Entries(self._handle, self._follow("topic", pattern, since, name, timeout))
 
     def _follow(self, kind: Kind, pattern: str, since: Since, name: str | None,
-                timeout: float | None) -> Entries:
-        return Entries(self._handle, self._source(
-            "follower", self._library.dist_agent_follow, name_of(pattern),
-            follow_of(kind, since, name), timeout_ms(timeout)))
+                timeout: float | None) -> Handle:
+        return self._source("follower", self._library.dist_agent_follow, name_of(pattern),
+                            follow_of(kind, since, name), timeout_ms(timeout))
 
     # ---- streams: kept topics, queues, inboxes and dead letters ----
 
@@ -347,8 +401,10 @@ class Topic:
     def __init__(self, agent: Agent, name: str) -> None:
         self.agent, self.name = agent, name
 
-    def publish(self, *events: Data, timeout: float | None = TIMEOUT) -> int:
-        return self.agent.publish(self.name, *events, timeout=timeout)
+    def publish(self, *events: Data, key: str | None = None, key_window: float | None = None,
+                timeout: float | None = TIMEOUT) -> int:
+        return self.agent.publish(self.name, *events, key=key, key_window=key_window,
+                                  timeout=timeout)
 
     def publish_if_last(self, last: int, event: Data, timeout: float | None = TIMEOUT) -> int:
         return self.agent.publish_if_last(self.name, last, event, timeout)

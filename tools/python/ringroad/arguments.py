@@ -9,7 +9,7 @@ import time
 import typing
 
 from ringroad.errors import AGENT_INVALID, AgentError, agent_error
-from ringroad.library import AgentFollow, AgentKeep, Buffer, load_agents
+from ringroad.library import AgentFollow, AgentKeep, AgentWrite, Buffer, load_agents
 
 Data = Buffer  # or a str, which is sent as UTF-8
 Kind = typing.Literal["topic", "queue", "inbox", "dead letters"]
@@ -63,6 +63,17 @@ def count_of(number: float, what: str, most: int = 0xffffffff, least: int = 1) -
     if not least <= number <= most:
         raise invalid(f"{what} is {least:,} to {most:,}, not {number:,}")
     return math.ceil(number)
+
+
+def job_id_of(number: int) -> int:
+    return count_of(number, "a job's id", (1 << 64) - 1, least=0)
+
+
+def write_of(key: str | None, key_window: float | None, delay: float = 0) -> AgentWrite:
+    most = int(_FOR_EVER) * 1000
+    window_ms = 0 if key_window is None else count_of(key_window * 1000, "key_window, in ms,", most)
+    return AgentWrite(maybe_name_of(key), window_ms,
+                      count_of(delay * 1000, "delay, in ms,", most, least=0))
 
 
 def choice_of(word: object, what: str, words: tuple[object, ...]) -> int:

@@ -15,6 +15,7 @@ from ringroad.arguments import Data
 from ringroad.attachment import Owned
 from ringroad.serving import Request, Service
 from ringroad.sources import Source
+from ringroad.stopping import closing_at_sigterm
 
 T = typing.TypeVar("T")
 B = typing.TypeVar("B")  # what blocks
@@ -209,11 +210,18 @@ class AsyncAgent(_Twin[Agent]):
         return AsyncService(self.blocking.serve(name, workers=workers, window=window,
                                                 timeout=timeout))
 
+    async def wait(self, timeout: float | None = None) -> bool:
+        """As Agent.wait()."""
+        with closing_at_sigterm(self.blocking.close):
+            return await _run(lambda: self.blocking.wait(timeout))
+
     close = _awaited(Agent.close)
-    wait = _awaited(Agent.wait)
     call = _awaited(Agent.call)
     call_parts = _reading(Agent.call_parts)
     submit = _awaited(Agent.submit)
+    inspect = _awaited(Agent.inspect)
+    cancel = _awaited(Agent.cancel)
+    resubmit = _awaited(Agent.resubmit)
     map = _reading(Agent.map)
     dead_letters = _reading(Agent.dead_letters)
     send = _awaited(Agent.send)

@@ -90,6 +90,27 @@ class Failed(AgentError):
     """The other agent reports an error, or is gone. A handler raises it to refuse a request."""
 
 
+class Retry(Failed):
+    """A handler raises it to have its job tried again `after` so many seconds."""
+
+    def __init__(self, why: str = "", *, after: float) -> None:
+        if not 0 <= after <= 1e9:
+            raise ValueError(f"after is a time in seconds, not {after!r}")
+        super().__init__(why)
+        self.after = after
+
+
+class Reject(Failed):
+    """A handler raises it to fail its job for good."""
+
+
+class Pass(Failed):
+    """A handler raises it to leave a request to another agent. A job uses no attempt."""
+
+    def __init__(self, why: str = "") -> None:
+        super().__init__(why)
+
+
 class NameTaken(AgentError):
     """Another agent has the name."""
 

@@ -115,7 +115,7 @@ class AgentMessage(ctypes.Structure):
     _fields_ = [("kind", c_int), ("data", c_void_p), ("size", c_size_t), ("name", c_char_p),
                 ("sender", c_char_p), ("position", c_uint64), ("missed", c_uint64),
                 ("id", c_uint64), ("time_ns", c_uint64), ("attempt", c_uint32), ("node", c_uint32),
-                ("error", c_int), ("headers", AgentBytes)]
+                ("error", c_int), ("headers", AgentBytes), ("last_error", c_char_p)]
 
 
 class AgentKeep(ctypes.Structure):
@@ -143,6 +143,18 @@ class AgentStreamInfo(ctypes.Structure):
                 ("oldest_age_ms", c_uint64), ("followers", c_uint32), ("slowest", c_char_p)]
 
 
+class AgentWrite(ctypes.Structure):
+    _fields_ = [("key", c_char_p), ("key_window_ms", c_uint64), ("delay_ms", c_uint64),
+                ("reserved", c_uint64 * 5)]
+
+
+class AgentJob(ctypes.Structure):
+    _fields_ = [("id", c_uint64), ("state", c_int), ("state_name", c_char_p),
+                ("attempts", c_uint32), ("due_in_ms", c_uint64), ("time_ns", c_uint64),
+                ("size", c_size_t), ("sender", c_char_p), ("last_error", c_char_p)]
+
+
+VisitJob = ctypes.CFUNCTYPE(None, c_void_p, POINTER(AgentJob))
 VisitStream = ctypes.CFUNCTYPE(None, c_void_p, POINTER(AgentStreamInfo))
 VisitAgent = ctypes.CFUNCTYPE(None, c_void_p, c_char_p, c_uint32, c_char_p)
 
@@ -237,6 +249,10 @@ AGENTS: Functions = {
     "dist_agent_finish": (c_int, c_void_p, *_KEY),
     "dist_agent_reply_part": (c_int, c_void_p, *_KEY),
     "dist_agent_fail": (c_int, c_void_p, c_char_p),
+    "dist_agent_retry": (c_int, c_void_p, c_uint64, c_char_p),
+    "dist_agent_reject": (c_int, c_void_p, c_char_p),
+    "dist_agent_pass": (c_int, c_void_p),
+    "dist_agent_revoked": (c_bool, c_void_p),
     "dist_agent_extend": (c_int, c_void_p),
     "dist_agent_begin_call": (c_int, c_void_p, c_char_p, *_KEY, c_int64, _MADE),
     "dist_agent_call": (c_int, c_void_p, c_char_p, *_KEY, c_int64, _MADE),
@@ -246,6 +262,13 @@ AGENTS: Functions = {
     "dist_agent_follow": (c_int, c_void_p, c_char_p, POINTER(AgentFollow), c_int64, _MADE),
     "dist_agent_results": (c_int, c_void_p, c_int64, _MADE),
     "dist_agent_submit": (c_int, c_void_p, c_char_p, *_ENTRIES, c_void_p, c_int64, _WRITTEN),
+    "dist_agent_submit_with": (c_int, c_void_p, c_char_p, *_ENTRIES, c_void_p, POINTER(AgentWrite),
+                               c_int64, _WRITTEN),
+    "dist_agent_publish_with": (c_int, c_void_p, c_char_p, *_ENTRIES, POINTER(AgentWrite), c_int64,
+                                _WRITTEN),
+    "dist_agent_inspect": (c_int, c_void_p, c_char_p, c_uint64, c_int64, VisitJob, c_void_p),
+    "dist_agent_cancel": (c_int, c_void_p, c_char_p, c_uint64, c_int64),
+    "dist_agent_resubmit": (c_int, c_void_p, c_int, c_char_p, c_int64, POINTER(c_uint64)),
     "dist_agent_send": (c_int, c_void_p, c_char_p, *_KEY, c_int64),
     "dist_agent_list_streams": (c_int, c_void_p, c_int, c_int64, VisitStream, c_void_p),
     "dist_agent_receipts": (c_int, c_void_p, c_uint32, _MADE),

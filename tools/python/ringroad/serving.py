@@ -12,7 +12,7 @@ import time
 import typing
 
 from ringroad.arguments import Data, count_of, maybe_name_of, sized, text_of, timeout_ms
-from ringroad.errors import Closed, Disconnected, Failed
+from ringroad.errors import Closed, Disconnected, Failed, Pass, Reject, Retry
 from ringroad.handles import Handle, check, message_at
 from ringroad.library import load_agents
 from ringroad.sources import receive
@@ -35,6 +35,17 @@ class Request:
     id: int  # of a job, as submit() told it
     attempt: int  # of a job, from 1 on. Above 1 it was perhaps done before
     _message: Handle = dataclasses.field(repr=False)
+    last_error: str = ""  # why the job's previous attempt failed
+
+    @property
+    def revoked(self) -> bool:
+        """The job was cancelled, or is another worker's now; or the caller waits no longer.
+
+        The handler should then stop. What it returns for a job is ignored.
+        """
+        with contextlib.suppress(Closed), self._message as pointer:
+            return bool(load_agents().dist_agent_revoked(pointer))
+        return True
 
     def reply_part(self, data: Data) -> None:
         """Sends a part of the reply to a call. The handler's result is the last part."""
@@ -117,7 +128,8 @@ def _answer(handle: Handle, handler: Handler) -> None:
     with handle as pointer:
         message, data = message_at(pointer)
         request = Request(data, text_of(message.name), text_of(message.sender),
-                          message.kind == _JOB, message.id, message.attempt, handle)
+                          message.kind == _JOB, message.id, message.attempt, handle,
+                          text_of(message.last_error))
         try:
             result = handler(request)
             check(library.dist_agent_finish(pointer, *sized(b"" if result is None else result)))
@@ -128,6 +140,18 @@ def _answer(handle: Handle, handler: Handler) -> None:
             elif not is_refusal and not isinstance(error, Closed):
                 _log.exception("the handler of %s has failed", request.name)
             why = str(error) if is_refusal else f"{type(error).__name__}: {error}"
-            # If this fails, the release of the message gives it back.
-            library.dist_agent_fail(pointer, why[:_WHY_CHARACTERS_MAX].replace("\0", " ").encode(
+            _give_up(pointer, error, why[:_WHY_CHARACTERS_MAX].replace("\0", " ").encode(
                 errors="replace"))
+
+
+def _give_up(message: object, error: BaseException, why: bytes) -> None:
+    """If this fails, the release of the message gives it back."""
+    library = load_agents()
+    if isinstance(error, Retry):
+        library.dist_agent_retry(message, math.ceil(error.after * 1000), why)
+    elif isinstance(error, Reject):
+        library.dist_agent_reject(message, why)
+    elif isinstance(error, Pass):
+        library.dist_agent_pass(message)
+    else:
+        library.dist_agent_fail(message, why)

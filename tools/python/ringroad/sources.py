@@ -39,6 +39,12 @@ class Entry(typing.NamedTuple):
     time: float  # seconds since 1970, on the sender's clock; of what is kept
 
 
+class DeadLetter(Entry):
+    """It unpacks as an Entry does."""
+    id: int = 0  # of the job
+    last_error: str = ""
+
+
 class Done(typing.NamedTuple):
     """What became of a job. It has a `result` or an `error`."""
     number: int  # which of the payloads it is, from 0 on
@@ -202,11 +208,13 @@ class Entries(Source[Entry]):
                 return None
         self.skipped = 0
         with handle as pointer:
-            message, data = message_at(pointer)
-            entry = Entry(data, text_of(message.name), text_of(message.sender), message.position,
-                          message.missed, message.attempt, message.time_ns / 1e9)
+            entry = self._read(*message_at(pointer))
         self._last = handle
         return entry
+
+    def _read(self, message: AgentMessage, data: bytes) -> Entry:
+        return Entry(data, text_of(message.name), text_of(message.sender), message.position,
+                     message.missed, message.attempt, message.time_ns / 1e9)
 
     def _warn_of_skipped(self) -> None:
         with contextlib.suppress(Unsupported), self._source as source:
@@ -238,6 +246,13 @@ class Entries(Source[Entry]):
         super().give_back()
         if last := self._last:
             last.close()
+
+
+class DeadLetters(Entries):
+    def _read(self, message: AgentMessage, data: bytes) -> DeadLetter:
+        letter = DeadLetter(*super()._read(message, data))
+        letter.id, letter.last_error = message.id, text_of(message.last_error)
+        return letter
 
 
 class Bounded(Source[T]):

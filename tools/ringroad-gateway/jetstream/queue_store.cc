@@ -83,7 +83,9 @@ void QueueStore::take(int timeout_ms) {
 
 void QueueStore::await_job() {
   take(0);
-  if (next_ == 0 && catch_up() && unsent_ > 0) take(described_.waiting > 0 ? 500 : 20);
+  if (next_ != 0 || !catch_up() || unsent_ == 0) return;
+  take(described_.waiting > delayed_ ? 500 : 20);
+  delayed_ = next_ == 0 ? described_.waiting : std::min(delayed_, described_.waiting);
 }
 
 void QueueStore::visit(std::uint64_t, const Visitor& visitor) {

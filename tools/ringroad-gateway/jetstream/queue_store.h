@@ -43,6 +43,7 @@ class QueueStore final : public Store {
   Nanos served_at_, wanted_at_;
   std::map<std::uint64_t, Arrival> held_;
   std::uint64_t next_ = 0;     // of them, the one that is not handed out
+  std::uint64_t delayed_ = 0;  // jobs that waited, and did not come
   std::size_t taken_ = 0;      // from this source
   std::uint64_t suspect_ = 0;  // of these, a job beside which it gives no other
   Entry read_;

@@ -1,4 +1,4 @@
-// The commands that run as agents: those of agent.cc, topic.cc and queue.cc.
+// The commands that run as agents: those of agent.cc, topic.cc, queue.cc and job.cc.
 #pragma once
 
 #include <vector>
@@ -10,5 +10,6 @@ namespace ringroad::cli {
 std::vector<Command> agent_commands();
 std::vector<Command> topic_commands();
 std::vector<Command> queue_commands();
+std::vector<Command> job_commands();
 
 }  // namespace ringroad::cli

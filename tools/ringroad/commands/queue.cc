@@ -158,8 +158,8 @@ absl::StatusOr<ExitCode> submit_and_wait(Session& session, const Given& given, c
                                          EntryReader& reader, Deadline deadline) {
   Results results(session, given, agent.results(timeout_of(session)));
   const auto write = [&](const std::vector<std::string>& jobs) {
-    const Written written =
-        agent.submit_all(given.text("QUEUE"), jobs, &results.source(), timeout_of(session));
+    const Written written = agent.submit_all_with(
+        given.text("QUEUE"), jobs, write_options_of(session, given), &results.source());
     results.expect(written);
     return written;
   };
@@ -197,11 +197,30 @@ Written send_all(const Session& session, const Agent& agent, const std::string& 
   return written;
 }
 
+// The ids go to stderr, since scripts of earlier releases read the line on stdout.
+absl::StatusOr<ExitCode> print_submitted(Session& session, const Given& given, Written total) {
+  json answer = {{"schema_version", 1}, {"name", given.text("QUEUE")}, {"count", total.count}};
+  if (total.first != 0) answer["first_id"] = total.first;
+  if (total.first != 0 && !session.is_json()) {
+    session.tell(total.count == 0 ? cat("job ", total.first, " has that key already")
+                 : total.count == 1
+                     ? cat("id ", total.first)
+                     : cat("ids ", total.first, " to ", total.first + total.count - 1));
+  }
+  return session.print(
+      answer, cat("submitted ", plural(total.count, "job"), " to ", queue_text(given), "\n"));
+}
+
 absl::StatusOr<ExitCode> submit_jobs(Session& session, const Given& given) {
   const std::string& name = typed_name(given, "QUEUE");
   const bool waits = given.has("--wait"), is_inbox = given.has("--inbox");
   if (waits && is_inbox) throw WrongValue{"--wait: an inbox gives no results; use agent call"};
   if (!waits && given.has("--for")) throw WrongValue{"--for says how long --wait waits; add that"};
+  const WriteOptions options = write_options_of(session, given);
+  if (is_inbox && (options.key || given.has("--delay")))
+    throw WrongValue{"--inbox takes no delay and no idempotency key"};
+  if (waits && options.key)
+    throw WrongValue{"--wait: a repeated job gives no result; leave out --idempotency-key"};
   const Until until(given);
   EntryReader reader(session, given);
   const AgentPlan plan{.name = typed_name(given, "--name"),
@@ -211,16 +230,19 @@ absl::StatusOr<ExitCode> submit_jobs(Session& session, const Given& given) {
     reader.tell_terminal();
     if (waits) return submit_and_wait(session, given, agent, reader, until.deadline);
     Written total{};
+    if (options.key) {
+      const auto job = only_entry(agent, reader, "--idempotency-key", "job");
+      if (!job.ok()) return job.status();
+      total = agent.submit_with(name, *job, options);
+    }
     while (!reader.is_at_end()) {
       const auto status = write_batch(agent, reader, total, [&](const auto& jobs) {
         return is_inbox ? send_all(session, agent, name, jobs)
-                        : agent.submit_all(name, jobs, nullptr, timeout_of(session));
+                        : agent.submit_all_with(name, jobs, options);
       });
       if (!status.ok()) return with_count(status, total.count, "job", "submitted");
     }
-    return session.print(
-        {{"schema_version", 1}, {"name", name}, {"count", total.count}},
-        cat("submitted ", plural(total.count, "job"), " to ", queue_text(given), "\n"));
+    return print_submitted(session, given, total);
   });
 }
 
@@ -326,7 +348,8 @@ std::vector<Command> queue_commands() {
   return {
       {.path = "queue list",
        .summary = "Shows the queues, their jobs, and how many agents take them.",
-       .details = "WAITING jobs are with no agent. IN-WORK ones are with an agent that has not "
+       .details = "WAITING jobs are with no agent, and may be delayed. IN-WORK ones are with an "
+                  "agent that has not "
                   "answered yet. DEAD ones have failed their last attempt: queue dead prints them.",
        .options = {{"--inbox", "the inboxes of agents instead"}},
        .examples = {{"ringroad queue list", "all of them"},
@@ -342,7 +365,9 @@ std::vector<Command> queue_commands() {
            "dropped unread, is then told on stderr, and the command ends with 1.",
        .arguments = {queue, text_argument("job")},
        .options = joined({input_options("job"),
-                          {{"--wait", "print each job's result, in the form of --as"},
+                          key_options("job"),
+                          {{"--delay", "no worker gets them earlier: 90, 10m, 24h", "SECONDS"},
+                           {"--wait", "print each job's result, in the form of --as"},
                            {"--for", "with --wait: end with 6 after so long", "SECONDS"},
                            inbox}}),
        .examples = {{"ls *.png | ringroad queue submit resize", "a job for each line"},
@@ -371,8 +396,8 @@ std::vector<Command> queue_commands() {
        .run = take_jobs},
       {.path = "queue dead",
        .summary = "Prints the jobs that have failed their last attempt.",
-       .details = "They stay until queue remove --dead removes them. To try them again, pipe them "
-                  "into queue submit. Give both commands --as hex if jobs have several lines.",
+       .details = "They stay until queue remove --dead removes them. With -j each has its id and "
+                  "its last error. queue resubmit tries them again.",
        .arguments = {{"QUEUE", "the name of a queue, or of an agent with an inbox"}},
        .options = joined(
            {{{"--follow", "go on with those that come later"}}, until_options(), output_options()}),
@@ -387,7 +412,7 @@ std::vector<Command> queue_commands() {
        .options =
            {{"--size", "bytes that it keeps at most: 500K, 64M, 2G (1 GiB)", "BYTES"},
             {"--attempts", "of a job, before it goes to the dead letters (5)", "N"},
-            {"--patience", "a job without an answer is given out again after it (1h)", "SECONDS"},
+            {"--patience", "a job's timeout; without one, a running job has an hour", "SECONDS"},
             {"--when-full", "wait or refuse (wait)", "WHAT", Source::kNothing, {"wait", "refuse"}},
             copies_option(),
             inbox},

@@ -55,17 +55,10 @@ absl::StatusOr<ExitCode> list_topics(Session& session, const Given&) {
 absl::Status publish_one_if_last(const Session& session, const Agent& agent,
                                  const std::string& topic, std::uint64_t last, EntryReader& reader,
                                  Written& total) {
-  std::vector<std::string> events;
-  while (!reader.is_at_end() && events.size() < 2) {
-    auto more = reader.next(agent.data_bytes_max());
-    if (!more.ok()) return more.status();
-    for (std::string& event : *more) events.push_back(std::move(event));
-  }
-  if (events.size() != 1) {
-    return absl::InvalidArgumentError("--if-last is for one event; give one word, line or file");
-  }
+  const auto event = only_entry(agent, reader, "--if-last", "event");
+  if (!event.ok()) return event.status();
   try {
-    total = {1, agent.topic(topic).publish_if_last(last, events[0], timeout_of(session))};
+    total = {1, agent.topic(topic).publish_if_last(last, *event, timeout_of(session))};
   } catch (const Error& error) {
     if (error.code() != DIST_AGENT_NOT_LAST) throw;
     return with_text(status_of(error),
@@ -77,12 +70,19 @@ absl::Status publish_one_if_last(const Session& session, const Agent& agent,
 absl::StatusOr<ExitCode> publish_events(Session& session, const Given& given) {
   const std::string& name = typed_name(given, "TOPIC");
   const std::uint64_t last = given.whole("--if-last", 0, 1'000'000'000'000'000, 0);
+  const WriteOptions options = write_options_of(session, given);
+  if (options.key && given.has("--if-last"))
+    throw WrongValue{"give --if-last or --idempotency-key, not both"};
   EntryReader reader(session, given);
   const AgentPlan plan{.name = typed_name(given, "--name"), .is_tool = !reader.reads_lines()};
   return run_agent(session, plan, [&](const Agent& agent) -> absl::StatusOr<ExitCode> {
     reader.tell_terminal();
     Written total{};
-    if (given.has("--if-last")) {
+    if (options.key) {
+      const auto event = only_entry(agent, reader, "--idempotency-key", "event");
+      if (!event.ok()) return event.status();
+      total = agent.topic(name).publish_with(*event, options);
+    } else if (given.has("--if-last")) {
       const auto status = publish_one_if_last(session, agent, name, last, reader, total);
       if (!status.ok()) return status;
     }
@@ -93,9 +93,11 @@ absl::StatusOr<ExitCode> publish_events(Session& session, const Given& given) {
       if (!status.ok()) return with_count(status, total.count, "event", "published");
     }
     const bool is_kept = total.first != 0;
-    const std::string where = total.count == 0 ? ""
-                              : is_kept        ? cat(", from position ", with_commas(total.first))
-                                               : ", which keeps nothing: for those who follow now";
+    const std::string where =
+        total.count == 0
+            ? (is_kept ? cat(": position ", with_commas(total.first), " has that key") : "")
+        : is_kept ? cat(", from position ", with_commas(total.first))
+                  : ", which keeps nothing: for those who follow now";
     return session.print(
         {{"schema_version", 1},
          {"name", name},
@@ -191,6 +193,7 @@ std::vector<Command> topic_commands() {
        .arguments = {topic, text_argument("event")},
        .options = joined(
            {input_options("event"),
+            key_options("event"),
             {{"--if-last",
               "publish one event, only if the topic still ends at this position; else end with 1",
               "POSITION"}}}),

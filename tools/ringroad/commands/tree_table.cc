@@ -61,14 +61,14 @@ Tree ringroad_tree() {
       {"completion", "Completion for shells."}};
   tree.globals = global_options();
   for (const auto commands :
-       {cluster_commands,     node_commands,         drain_commands,   port_commands,
-        link_commands,        app_commands,          config_commands,  authority_commands,
-        certificate_commands, join_commands,         audit_commands,   ping_commands,
-        message_commands,     registry_commands,     raft_commands,    raft_log_commands,
-        capture_commands,     trace_commands,        top_commands,     doctor_commands,
-        version_commands,     completion_commands,   balance_commands, service_commands,
-        topic_commands,       queue_commands,        agent_commands,   mcp_commands,
-        backup_commands,      cluster_data_commands, support_commands}) {
+       {cluster_commands,     node_commands,       drain_commands,        port_commands,
+        link_commands,        app_commands,        config_commands,       authority_commands,
+        certificate_commands, join_commands,       audit_commands,        ping_commands,
+        message_commands,     registry_commands,   raft_commands,         raft_log_commands,
+        capture_commands,     trace_commands,      top_commands,          doctor_commands,
+        version_commands,     completion_commands, balance_commands,      service_commands,
+        topic_commands,       queue_commands,      job_commands,          agent_commands,
+        mcp_commands,         backup_commands,     cluster_data_commands, support_commands}) {
     auto noun = commands();
     std::move(noun.begin(), noun.end(), std::back_inserter(tree.commands));
   }

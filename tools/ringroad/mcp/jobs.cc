@@ -10,7 +10,28 @@ namespace ringroad::mcp {
 namespace {
 
 constexpr std::size_t kHeldMax = 32;
-constexpr char kNotShown[] = "the model's client cancelled the wait for it";
+
+std::string revoked_text(const std::string& id) {
+  return cat("Job ", id, " was cancelled, or given to another agent.");
+}
+
+const char* answer(const Message& job, const std::string& text, Jobs::Ending ending,
+                   Duration delay) {
+  switch (ending) {
+    case Jobs::Ending::kDone:
+      job.finish(text);
+      return "Finished.";
+    case Jobs::Ending::kFinal:
+      job.reject(text);
+      return "Failed for good. It is a dead letter now.";
+    case Jobs::Ending::kPassed:
+      job.pass();
+      return "Passed on. It comes back to you only if no other agent takes it.";
+    default:
+      ending == Jobs::Ending::kRetry ? job.retry(delay, text) : job.fail(text);
+      return "Given back. It is tried again after a pause, unless that was its last attempt.";
+  }
+}
 
 }  // namespace
 
@@ -21,6 +42,10 @@ std::string Jobs::words_of(const Held& held) {
   const std::string heading =
       cat("Job ", held.id, " of ", in_quotes(held.queue), " ", from_agent(held.job), repeat);
   return cat(member_.quoter.quote(heading, held.job.text(), kLongBytesMax),
+             held.job.last_error().empty()
+                 ? ""
+                 : member_.quoter.quote("Why its last attempt failed", held.job.last_error(),
+                                        kShortBytesMax),
              "Next: finish_job id=", held.id, " within ", time_text(time_until(held.end)),
              ". After that it is given out again.");
 }
@@ -53,6 +78,11 @@ std::string Jobs::take(const std::string& queue, Wait& wait, Duration time) {
   {
     const std::lock_guard lock(mutex_);
     const auto held = std::ranges::find(held_, queue, &Held::queue);
+    if (held != held_.end() && held->job.revoked()) {
+      const std::string text = revoked_text(held->id);
+      held_.erase(held);
+      return text + " Stop working on it.\nNext: take_job for another.";
+    }
     if (held != held_.end()) {
       held->shown_by = RequestNumber::kNone;
       return "You still hold this job.\n" + words_of(*held);
@@ -66,20 +96,24 @@ std::string Jobs::take(const std::string& queue, Wait& wait, Duration time) {
   if (!wait.until(time_until(end), [&] { return (job = source.poll()).has_value(); })) {
     return no_job();
   }
-  source.close();
   if (job->kind() == DIST_AGENT_CALL) return mailbox_.adopt(*std::move(job), wait);
   const Extension extension(member_.glance(DIST_AGENT_QUEUE, queue).keep.patience);
   const std::lock_guard lock(mutex_);
   if (wait.is_ended()) {
-    job->fail(kNotShown);
+    source.close();
+    job->pass();
     return no_job();
   }
-  held_.push_back({member_.quoter.make_id("job"), queue, *std::move(job),
-                   Clock::now() + member_.terms.hold, extension, wait.request()});
+  // Submitters of earlier releases all count from 1.
+  std::string id = job_name(job->id());
+  if (std::ranges::count(held_, id, &Held::id) > 0) id = member_.quoter.make_id(id);
+  held_.push_back({id, queue, *std::move(job), std::move(source), Clock::now() + member_.terms.hold,
+                   extension, wait.request()});
   return words_of(held_.back());
 }
 
-std::string Jobs::finish(const std::string& id, const std::string& text, bool is_failure) {
+std::string Jobs::finish(const std::string& id, const std::string& text, Ending ending,
+                         Duration delay) {
   if (id.starts_with("call-")) throw Refusal{"That is a call's id.\nNext: answer_call."};
   member_.check_node();
   const std::lock_guard lock(mutex_);
@@ -89,12 +123,15 @@ std::string Jobs::finish(const std::string& id, const std::string& text, bool is
                       ". It is finished, or it is given out again: its time was over, or this "
                       "server has restarted.\nNext: take_job.")};
   }
-  is_failure ? held->job.fail(text) : held->job.finish(text);
   const std::string next = cat("\nNext: take_job queue=", in_quotes(held->queue), " for another.");
+  held->source.close();
+  if (held->job.revoked()) {
+    held_.erase(held);
+    throw Refusal{cat(revoked_text(id), " Your answer is not used.", next)};
+  }
+  const char* const words = answer(held->job, text, ending, delay);
   held_.erase(held);
-  return (is_failure ? "Given back. It is tried again, unless that was its last attempt."
-                     : "Finished.") +
-         next;
+  return words + next;
 }
 
 void Jobs::settle(RequestNumber request, Fate fate) {
@@ -103,7 +140,8 @@ void Jobs::settle(RequestNumber request, Fate fate) {
   if (held == held_.end()) return;
   held->shown_by = RequestNumber::kNone;
   if (fate != Fate::kLost) return;
-  (void)dist_agent_fail(held->job.handle(), kNotShown);
+  held->source.close();
+  (void)dist_agent_retry(held->job.handle(), 0, "the model's client cancelled the wait for it");
   held_.erase(held);
 }
 
@@ -114,12 +152,20 @@ bool Jobs::has_shown(RequestNumber request) {
 
 void Jobs::tend(Clock::time_point now) {
   const std::lock_guard lock(mutex_);
-  held_.remove_if([now](const Held& held) {
+  held_.remove_if([now](Held& held) {
     if (now < held.end) return false;
+    held.source.close();
     (void)dist_agent_fail(held.job.handle(), "the model did not finish it in time");
     return true;
   });
-  for (Held& held : held_) held.extension.maybe_extend(held.job, now);
+  for (Held& held : held_) {
+    held.extension.maybe_extend(held.job, now);
+    const dist_agent_message_t* call = nullptr;
+    while (dist_agent_next(held.source.handle(), 0, &call) == DIST_AGENT_OK) {
+      (void)dist_agent_pass(call);
+      dist_agent_release(call);
+    }
+  }
 }
 
 }  // namespace ringroad::mcp

@@ -1,7 +1,7 @@
 // The jobs that the agent works on, one of each queue at most. Functions return a tool's text, and
 // throw a Refusal or an Error. Any thread may use it.
 //
-// A queue is served only during a wait, so no job waits here while other agents are idle. A job is
+// Jobs are taken only during a wait, so none waits here while other agents are idle. A job is
 // extended until it is finished or Terms::hold is over. If the process dies, it is given out again.
 #pragma once
 
@@ -21,7 +21,9 @@ class Jobs {
 
   // Shows the same job again while it is not finished.
   std::string take(const std::string& queue, Wait& wait, Duration time);
-  std::string finish(const std::string& id, const std::string& text, bool is_failure);
+  enum class Ending : std::uint8_t { kDone, kFailed, kRetry, kFinal, kPassed };
+  // `delay` is that of kRetry.
+  std::string finish(const std::string& id, const std::string& text, Ending ending, Duration delay);
   // A job that the model never got goes back.
   void settle(RequestNumber request, Fate fate);
   bool has_shown(RequestNumber request);
@@ -32,6 +34,7 @@ class Jobs {
   struct Held {
     std::string id, queue;
     Message job;
+    Source source;  // lets others see who works on the queue; closed before the job is answered
     Clock::time_point end;
     Extension extension;
     RequestNumber shown_by;  // none: the model has it

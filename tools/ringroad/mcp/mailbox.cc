@@ -124,7 +124,7 @@ void Mailbox::collect_results() {
     }
     if (result->id() == 0) continue;
     const auto queue = submitted_.extract(result->id());
-    const std::string id = id_of("job", result->id());
+    const std::string id = job_name(result->id());
     const std::string job = queue ? cat(id, " in ", in_quotes(queue.mapped())) : "earlier " + id;
     items_.push_back(
         {.kind = Kind::kResult,
@@ -289,7 +289,8 @@ std::string Mailbox::call(const std::string& whom, const std::string& text, Wait
              ", so do not repeat it.\nNext: wait_for_messages brings the reply.");
 }
 
-std::string Mailbox::submit(const std::string& queue, const std::string& text) {
+std::string Mailbox::submit(const std::string& queue, const std::string& text,
+                            const WriteOptions& options) {
   std::unique_lock lock(mutex_);
   if (submitted_.size() >= kSubmittedMax) {
     throw Refusal{cat(plural(kSubmittedMax, "job"),
@@ -310,10 +311,15 @@ std::string Mailbox::submit(const std::string& queue, const std::string& text) {
     --submits_;
     member_.bell.ring();
   };
-  const std::uint64_t job = member_.agent.submit(queue, text, results.get(), member_.terms.timeout);
+  const auto [count, job] = member_.agent.submit_with(queue, text, options, results.get());
+  if (count == 0) {
+    return cat("Not stored again: ", job_name(job),
+               " has that key. Its result goes to its first submitter.\nNext: inspect_job shows "
+               "its state.");
+  }
   lock.lock();
   submitted_[job] = queue;
-  return cat("The queue ", in_quotes(queue), " keeps it as ", id_of("job", job),
+  return cat("The queue ", in_quotes(queue), " keeps it as ", job_name(job),
              " until an agent has finished it.\nNext: wait_for_messages brings its result.");
 }
 

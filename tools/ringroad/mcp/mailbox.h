@@ -25,7 +25,8 @@ class Mailbox {
   std::string wait_for_messages(Wait& wait, Duration time);
   std::string call(const std::string& whom, const std::string& text, Wait& wait, Duration time);
   std::string answer(const std::string& id, const std::string& text, bool is_failure);
-  std::string submit(const std::string& queue, const std::string& text);
+  std::string submit(const std::string& queue, const std::string& text,
+                     const WriteOptions& options);
   // Shows a call that came from another source, and keeps it for answer().
   std::string adopt(Message call, const Wait& wait);
   // What waits. Nothing counts as shown by that.

@@ -106,6 +106,8 @@ void Extension::maybe_extend(const Message& job, Clock::time_point now) {
   (void)dist_agent_extend(job.handle());  // if it fails, the job is given out again
 }
 
+std::string job_name(std::uint64_t id) { return cat("job-", id); }
+
 std::string from_agent(const Message& message) {
   if (message.sender().empty()) return "from an unknown sender";
   return "from agent " + in_quotes(message.sender());

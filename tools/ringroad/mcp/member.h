@@ -55,6 +55,8 @@ class Extension {
   Clock::time_point next_{};
 };
 
+// "job-" and the id that programs see.
+std::string job_name(std::uint64_t id);
 std::string from_agent(const Message& message);  // from agent "bob"
 std::string time_text(Duration time);            // "20 s", "10 min"
 

@@ -56,7 +56,7 @@ struct Tool {
   const char* name;
   Effect effect;
   const char* description;
-  std::array<Parameter, 3> parameters;
+  std::array<Parameter, 6> parameters;
   // Returns the result's text. Throws a Refusal or an Error.
   std::string (*run)(Desk&, const Arguments&, Wait&);
 };

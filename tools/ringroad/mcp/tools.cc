@@ -3,12 +3,13 @@
 
 #include "dataplane/system/text.h"
 #include "tools/ringroad/mcp/desk.h"
+#include "tools/ringroad/mcp/job_tools.h"
 #include "tools/ringroad/mcp/tool.h"
 
 namespace ringroad::mcp {
 namespace {
 
-constexpr std::size_t kRowsMax = 50, kServicesMax = 10;
+constexpr std::size_t kRowsMax = 50, kServicesMax = 10, kAbilityBytesMax = 300;
 constexpr std::uint64_t kTopicBytes = 64 << 20;  // of a topic that `publish` declares
 
 std::string rows_text(const std::vector<std::string>& rows) {
@@ -31,6 +32,11 @@ std::string list_agents(Desk& desk, const Arguments& given, Wait&) {
     }
     if (other.services.size() > kServicesMax) {
       row += cat(" and ", other.services.size() - kServicesMax, " more");
+    }
+    if (const auto note =
+            rows.size() < kRowsMax ? desk.notes.read("agents/" + other.name) : std::nullopt) {
+      row = desk.member.quoter.quote(row + ", with the note", note->text, kAbilityBytesMax);
+      row.pop_back();
     }
     rows.push_back(row);
   }
@@ -81,45 +87,17 @@ std::string send_letter(Desk& desk, const Arguments& given, Wait&) {
              "\nNext: wait_for_messages, if you expect an answer.");
 }
 
-// A model takes no jobs under its own name, so they would wait for ever.
-std::string submit_job(Desk& desk, const Arguments& given, Wait&) {
-  const Member& me = desk.member;
-  const std::string queue = given.text("queue");
-  bool is_agent = false, is_served = false;
-  for (const AgentInfo& other : me.agent.agents(me.terms.timeout)) {
-    is_agent = is_agent || other.name == queue;
-    is_served = is_served || std::ranges::count(other.services, queue) > 0;
-  }
-  const bool is_new = !is_served && me.glance(DIST_AGENT_QUEUE, queue).name.empty();
-  if (is_agent && is_new) {
-    throw Refusal{cat(in_quotes(queue), " is an agent, and no queue.\n",
-                      "Next: send_letter or call_agent to reach it, or a queue of another name.")};
-  }
-  return cat(is_new ? "This queue is new, and no agent waits for its jobs now. list_streams shows "
-                      "the others.\n"
-                    : "",
-             desk.mailbox.submit(queue, given.text("text")));
-}
-
-// A model that loops over jobs would not notice calls otherwise.
-std::string with_waiting_calls(Desk& desk, std::string result) {
-  const std::size_t calls = desk.mailbox.count_unshown_calls();
-  if (calls == 0) return result;
-  return result.insert(result.rfind('\n') + 1,
-                       cat("Waiting for your answer: ", plural(calls, "call"),
-                           ". wait_for_messages shows what was asked.\n"));
-}
-
 std::string publish(Desk& desk, const Arguments& given, Wait&) {
   const Member& me = desk.member;
   const std::string topic = given.text("topic");
   if (given.flag("keep") && !me.describe(DIST_AGENT_TOPIC, topic)) {
     me.agent.declare(DIST_AGENT_TOPIC, topic, {.bytes_max = kTopicBytes}, me.terms.timeout);
   }
-  const auto position = me.agent.topic(topic).publish(given.text("text"), me.terms.timeout);
+  const auto [count, position] =
+      me.agent.topic(topic).publish_with(given.text("text"), write_options(me, given));
   if (position != 0) {
-    return cat("Kept as event ", position, " of ", in_quotes(topic),
-               ".\nNext: follow_topic, if you want what others publish there.");
+    return cat(count == 0 ? "Kept already as event " : "Kept as event ", position, " of ",
+               in_quotes(topic), ".\nNext: follow_topic, if you want what others publish there.");
   }
   return cat("Sent to those who follow ", in_quotes(topic), " now. The topic keeps nothing.\n",
              "Next: publish with keep=true, if later followers need it.");
@@ -159,12 +137,16 @@ constexpr Parameter kWaitSeconds{"wait_seconds", Parameter::kSeconds, false,
 constexpr Parameter kPrefix{"prefix", Parameter::kText, false, "Only names that begin so."};
 constexpr Parameter kNoteName{"name", Parameter::kName, true, "Like plans/release."};
 constexpr Parameter kQueue{"queue", Parameter::kName, true, "Like reviews or build.linux."};
+constexpr Parameter kJobId{"id", Parameter::kName, true, "As submit_job or take_job showed it."};
+constexpr Parameter kKey{"key", Parameter::kText, false,
+                         "A repeat with this key in 10 minutes stores nothing."};
 constexpr Parameter text_of(const char* help) { return {"text", Parameter::kText, true, help}; }
 
 constexpr Tool kTools[] = {
     {"list_agents",
      Tool::kReads,
-     "Shows your own name, the other agents that are there now, and the services that they offer. "
+     "Shows your own name, the other agents that are there now, and the services and queues that "
+     "they work on. It adds the note agents/NAME, in which each may say what it can do. "
      "Use it first, to learn whom you can reach.",
      {kPrefix},
      list_agents},
@@ -217,7 +199,8 @@ constexpr Tool kTools[] = {
      {{{"topic", Parameter::kName, true, "Like news or builds.linux."},
        text_of("The event."),
        {"keep", Parameter::kFlag, false,
-        "True makes the topic keep its events, for agents that follow it later."}}},
+        "True makes the topic keep its events, for agents that follow it later."},
+       kKey}},
      publish},
     {"follow_topic",
      Tool::kReads,
@@ -235,27 +218,50 @@ constexpr Tool kTools[] = {
      "Puts work into a queue, for whichever agent takes it. It is given out again if that agent "
      "fails. Use it when it does not matter who does the work. The result comes by "
      "wait_for_messages.",
-     {kQueue, text_of("All that the worker needs to know.")},
+     {{kQueue,
+       text_of("All that the worker needs to know."),
+       {"delay_seconds", Parameter::kNumber, false, "No agent gets it earlier."},
+       kKey}},
      submit_job},
     {"take_job",
      Tool::kAdds,
      "Takes the next job of a queue, or waits for one. No other agent gets it meanwhile. Do the "
      "work, and then use finish_job. Until then it returns the same job.",
      {kQueue, kWaitSeconds},
-     [](Desk& desk, const Arguments& given, Wait& wait) {
-       return with_waiting_calls(desk, desk.jobs.take(given.text("queue"), wait, given.wait()));
-     }},
+     take_job},
     {"finish_job",
      Tool::kAdds,
      "Ends a job that you took, and sends its result to the agent that submitted it. Use it also "
      "to give back a job that you cannot do.",
-     {{{"id", Parameter::kName, true, "The id that take_job showed, like job-3fa2c1."},
+     {{kJobId,
        text_of("The result, or why there is none."),
-       {"failed", Parameter::kFlag, false, "True gives the job back, for another attempt."}}},
-     [](Desk& desk, const Arguments& given, Wait&) {
-       return with_waiting_calls(
-           desk, desk.jobs.finish(given.text("id"), given.text("text"), given.flag("failed")));
-     }},
+       {"failed", Parameter::kFlag, false, "True gives the job back, for another attempt."},
+       {"retry_seconds", Parameter::kNumber, false, "Gives it back, for an attempt so much later."},
+       {"give_up", Parameter::kFlag, false, "True fails it for good: nobody could do it."},
+       {"pass_on", Parameter::kFlag, false,
+        "True leaves it to another agent: you have not begun."}}},
+     finish_job},
+    {"inspect_job",
+     Tool::kReads,
+     "Shows whether a job waits, runs or has failed, and its last error. Use it if a result is "
+     "late.",
+     {kQueue, kJobId},
+     inspect_job},
+    {"cancel_job",
+     Tool::kReplaces,
+     "Removes a job, also a running one. Use it when the work is not needed any more.",
+     {kQueue, kJobId},
+     cancel_job},
+    {"resubmit_dead_jobs",
+     Tool::kAdds,
+     "Puts all jobs that failed for good back into their queue. Use it once the cause is fixed.",
+     {kQueue},
+     resubmit_dead_jobs},
+    {"remove_queue",
+     Tool::kReplaces,
+     "Removes a queue that has no jobs. Use it for one that was made by mistake.",
+     {kQueue},
+     remove_queue},
     {"list_notes",
      Tool::kReads,
      "Shows the names of the shared notes. Use it to see what the agents have written down.",

@@ -1,0 +1,129 @@
+#!/usr/bin/env python3
+"""A node holds a program of another user to /rights, and reloads them while that one runs."""
+import contextlib
+import grp
+import json
+import os
+import pathlib
+import struct
+import sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [HERE, *(os.path.join(HERE, "..", name) for name in (".", "consensus"))]
+import harness  # noqa: E402
+from agent_scene import LONG, take  # noqa: E402
+from consensus_test import Cluster  # noqa: E402
+from python_scene import use_client  # noqa: E402
+import ringroad  # noqa: E402
+
+NOBODY, OWN_TYPE = 65534, 0x5300_0001
+CALL, EVENTS = 0, 5
+RULE = {"who": f"user:{NOBODY}", "serve": ["guest"], "call": ["open"], "publish": ["news"]}
+
+
+@contextlib.contextmanager
+def as_nobody():
+    """The node sees the user that a program has when it attaches."""
+    os.setegid(NOBODY)
+    os.seteuid(NOBODY)
+    try:
+        yield
+    finally:
+        os.seteuid(0)
+        os.setegid(0)
+
+
+def start(scene):
+    if os.geteuid() != 0:
+        raise harness.Skip("to be another user takes root and setpriv")
+    use_client(scene)
+    os.chmod(scene.directory, 0o755)
+    cluster = Cluster(scene, count=2)
+    cluster.kill(1)
+    edit(cluster, lambda config: config["host"].update(group=grp.getgrgid(NOBODY).gr_name))
+    cluster.start(1)
+    cluster.start_controls(1)
+    cluster.leader()
+    return cluster
+
+
+def edit(cluster, change, to=None):
+    config = json.loads(pathlib.Path(cluster.configs[1]).read_text(encoding="utf-8"))
+    change(config)
+    pathlib.Path(to or cluster.configs[1]).write_text(json.dumps(config), encoding="utf-8")
+
+
+def apply(cluster, *rules):
+    path = cluster.scene.path("changed.json")
+    edit(cluster, lambda config: config.update(rights=rules), path)
+    assert "restart" not in cluster.ask(1, "config", "apply", path).text()
+
+
+def attach(scene, kind, *arguments, node=1):
+    return scene.at_end.enter_context(kind(*arguments, socket=scene.path(f"node-{node}.sock")))
+
+
+def note(kind, name, sender=b"guest", reply_type=OWN_TYPE):
+    data = struct.pack("<QxBHI", 1, len(name), 0, 0) + name if kind == EVENTS else b""
+    head = struct.pack("<4BIQQI", 1, kind, len(name), len(sender), reply_type, 1, 10**10, 0)
+    return head + name + sender + data
+
+
+def test_the_node_refuses_what_goes_around_the_library(scene):
+    cluster = start(scene)
+    with as_nobody():
+        guest = attach(scene, ringroad.Node)
+    guest.bind(OWN_TYPE)
+    for node in (1, 2):
+        attach(scene, ringroad.Node, node=node).bind(OWN_TYPE + 1)
+
+    def results(*notes):
+        found = set()
+        for node in (1, 2):
+            for one in notes:
+                guest.send(node, OWN_TYPE + 1, one, token=1, timeout=LONG)
+                found.add(guest.outcomes(LONG)[0].result)
+        return found
+
+    bad = (note(CALL, b"closed"), note(EVENTS, b"secret"), note(CALL, b"open", b"boss"),
+           note(CALL, b"open", reply_type=OWN_TYPE + 1))
+    assert results(*bad) == {"DELIVERED"}
+    apply(cluster, RULE)
+    assert results(*bad) == {"NOT_SENT"}
+    assert results(note(CALL, b"open"), note(EVENTS, b"news"), b"no note") == {"DELIVERED"}
+    cluster.controls[1].end(LONG)
+    edit(cluster, lambda config: config.update(rights=[]))
+    cluster.start_controls(1)
+    harness.wait(lambda: results(*bad) == {"DELIVERED"}, LONG, "the rules of the file")
+
+
+def test_a_running_agent_loses_and_regains_rights(scene):
+    cluster = start(scene)
+    apply(cluster, RULE | {"serve": ["guest", "extra"]})
+    boss, large = attach(scene, ringroad.Agent, "boss", node=2), os.urandom(2 << 20)
+    with as_nobody():
+        guest = attach(scene, ringroad.Agent, "guest")
+    boss.serve("open")(lambda request: request.data)
+    guest.serve("extra")(lambda request: request.data)
+    events = boss.follow("news")
+    for data in (b"small", *[large] * 10):
+        assert guest.call("open", data, LONG) == boss.call("extra", data, LONG) == data
+        guest.publish("news", data)
+        assert take(events, 1)[0].data == data
+    assert guest.cancel("open", guest.submit("open", "job", delay=3600))
+
+    def services():
+        return getattr(boss.agents().get("guest"), "services", None)
+
+    apply(cluster, RULE | {"call": []})
+    with contextlib.suppress(ringroad.Denied):
+        guest.submit("open", "job")
+        raise AssertionError("it may still submit")
+    harness.wait(lambda: services() == [], LONG, "the service to go")
+    apply(cluster)
+    harness.wait(lambda: services() == ["extra"], LONG, "the service to return")
+    assert guest.call("open", "again", LONG) == b"again"
+
+
+if __name__ == "__main__":
+    harness.main(sys.modules[__name__])
