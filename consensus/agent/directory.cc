@@ -217,7 +217,7 @@ void Presence::lose(machine::LeaseId lease) {
   lease_ = machine::kNoLease;
   is_named_ = false;
   written_.clear();
-  rechecked_.clear();
+  rechecked_ = denied_;
   for (const auto& [key, wanted] : wanted_) to_write_.insert(key);
   line_.later(Nanos{}, [this] { grant(); });
 }
@@ -230,9 +230,8 @@ void Presence::leave() {
 }
 
 void Presence::on_rights() {
-  denied_.clear();
   for (const auto& [key, wanted] : wanted_) {
-    if (written_.contains(key)) rechecked_.insert(key);
+    if (written_.contains(key) || denied_.contains(key)) rechecked_.insert(key);
     to_write_.insert(key);
   }
   write_keys();
@@ -276,9 +275,10 @@ void Presence::write_keys() {
 
 void Presence::write_key(const std::string& key) {
   const auto wanted = wanted_.find(key);
-  const bool puts = wanted != wanted_.end() && !denied_.contains(key);
+  const bool rechecks = rechecked_.erase(key) == 1;
+  const bool puts = wanted != wanted_.end() && (rechecks || !denied_.contains(key));
   const bool is_there = written_.contains(key);
-  if (rechecked_.erase(key) == 0 && puts == is_there) return;
+  if (!rechecks && puts == is_there) return;
   const std::string value = puts ? address_text(wanted->second.type) : "";
   machine::Request request{.kind = Kind::kDelete, .key = bytes_in(key)};
   if (puts) {
@@ -289,7 +289,8 @@ void Presence::write_key(const std::string& key) {
   const auto on_end = [this, key, puts, is_there, lease = lease_](const RegistryEnd& end) {
     const bool is_done = end.error == DIST_REGISTRY_OK || end.error == DIST_REGISTRY_NOT_FOUND;
     if (lease == lease_ && (is_done ? puts : is_there)) written_.insert(key);
-    if (puts && is_there && end.error == DIST_REGISTRY_DENIED) {
+    if (puts && is_done) denied_.erase(key);
+    if (puts && wanted_.contains(key) && end.error == DIST_REGISTRY_DENIED) {
       denied_.insert(key);
       to_write_.insert(key);
     }
@@ -334,6 +335,7 @@ dist_agent_error_t Presence::announce(const std::string& key, std::uint32_t type
 void Presence::withdraw(const std::string& key) {
   const auto at = wanted_.find(key);
   if (at == wanted_.end() || --at->second.count > 0) return;
+  denied_.erase(key);
   wanted_.erase(at);
   to_write_.insert(key);
   write_keys();

@@ -85,12 +85,16 @@ void JobReports::bury(const Message& job, std::string_view why) {
     appender->go_on();
   };
   if (!job.hold.is_claim()) return write();
+  // It is also buried if that cannot be found out.
+  const auto is_held = std::make_shared<bool>(true);
   list_jobs(
       agent_.line(), stream_, job.hold.stream, {job.position},
-      [write, hold = job.hold](const machine::JobItem& now) {
-        if (now.lease == hold.lease && now.ticket == hold.ticket) write();
+      [is_held, hold = job.hold](const machine::JobItem& now) {
+        *is_held = now.lease == hold.lease && now.ticket == hold.ticket;
       },
-      [] {});
+      [is_held, write] {
+        if (*is_held) write();
+      });
 }
 
 void JobReports::add_row(Row row) {

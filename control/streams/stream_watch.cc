@@ -49,10 +49,22 @@ asio::awaitable<void> StreamWatch::look(std::uint64_t applied, Nanos now) {
     }
     has_more = page.answer().more;
   }
+  StreamFigures figures = reply.ok() && is_current_ ? table_.finish() : StreamFigures{};
+  // Delayed jobs count as waiting, though no worker can take them.
+  for (ListedStream& stream : figures.listed) {
+    if (stream.kind != StreamKind::kQueue || stream.untaken_for == Nanos{} || !is_current_)
+      continue;
+    const std::string name = "q/" + stream.name;
+    const RegistryQuestion question{
+        .request = {.kind = machine::Kind::kAwaitJobs, .key = bytes_in(name)},
+        .consistency = DIST_REGISTRY_STALE};
+    const RegistryReply ready = co_await link_.ask(question, kListPatience);
+    if (ready.ok() && ready.reader().answer().count == 0) stream.untaken_for = {};
+  }
   is_looking_ = false;
   figures_ = {};
   if (!is_current_) co_return;
-  if (reply.ok()) figures_ = table_.finish();
+  figures_ = std::move(figures);
   const auto count = static_cast<std::int64_t>(figures_.count());
   empty_at_ = reply.ok() && count == 0 ? applied : 0;
   next_look_ = now + (count == 0 ? kPauseWithoutStreams : kPauseForEachStream * count);

@@ -1,8 +1,9 @@
 #include "tools/ringroad/job_process.h"
 
+#include <fcntl.h>
+#include <poll.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -20,16 +21,29 @@ using StandardFiles = std::array<FileDescriptor, 3>;
 
 constexpr std::chrono::seconds kKillAfter{10};  // from SIGTERM on
 
-std::size_t bytes_written_to(const FileDescriptor& file) {
-  struct stat status{};
-  return ::fstat(file.get(), &status) == 0 ? static_cast<std::size_t>(status.st_size) : 0;
-}
+// The command's standard output or errors.
+struct Capture {
+  FileDescriptor pipe;
+  std::string text;
 
-std::string text_written_to(const FileDescriptor& file, std::size_t bytes_max) {
-  std::string text(std::min(bytes_written_to(file), bytes_max), '\0');
-  text.resize(std::max<ssize_t>(::pread(file.get(), text.data(), text.size(), 0), 0));
-  return text;
-}
+  // Returns the end for the command.
+  FileDescriptor open() {
+    int ends[] = {-1, -1};
+    if (::pipe2(ends, O_CLOEXEC) == 0) ::fcntl(ends[0], F_SETFL, O_NONBLOCK);
+    pipe = FileDescriptor{ends[0]};
+    return FileDescriptor{ends[1]};
+  }
+  // False: it has too much.
+  bool drain(std::size_t bytes_max) {
+    for (std::array<char, 65'536> some{}; pipe.valid() && text.size() <= bytes_max;) {
+      const ssize_t count = ::read(pipe.get(), some.data(), some.size());
+      if (count == 0) pipe.reset();
+      if (count <= 0) break;
+      text.append(some.data(), count);
+    }
+    return text.size() <= bytes_max;
+  }
+};
 
 pid_t start_handler(const std::string& command, const Message& job, const StandardFiles& files) {
   const std::array own = {cat("RINGROAD_JOB_ID=", job.id()),
@@ -54,6 +68,14 @@ pid_t start_handler(const std::string& command, const Message& job, const Standa
   ::_exit(127);
 }
 
+// The shell's children may outlive it.
+void end_group(pid_t group, std::chrono::steady_clock::time_point kill_at) {
+  while (::kill(-group, 0) == 0) {
+    if (std::chrono::steady_clock::now() >= kill_at) return (void)::kill(-group, SIGKILL);
+    std::this_thread::sleep_for(Duration{20});
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<HandlerExit> run_handler(const std::string& command, const Message& job,
@@ -61,39 +83,39 @@ absl::StatusOr<HandlerExit> run_handler(const std::string& command, const Messag
   const auto failure = [] {
     return absl::InternalError(cat("the command cannot be run: ", std::strerror(errno)));
   };
-  StandardFiles files;
-  for (FileDescriptor& file : files) {
-    file = FileDescriptor{::memfd_create("ringroad-job", MFD_CLOEXEC)};
-    if (!file.valid()) return failure();
-  }
+  Capture output, errors;
+  StandardFiles files = {FileDescriptor{::memfd_create("ringroad-job", MFD_CLOEXEC)}, output.open(),
+                         errors.open()};
+  if (!std::ranges::all_of(files, &FileDescriptor::valid)) return failure();
   if (::pwrite(files[0].get(), job.data(), job.size(), 0) != std::ssize(job.text()))
     return failure();
   const pid_t child = start_handler(command, job, files);
   if (child < 0) return failure();
   ::setpgid(child, child);
-  const auto is_too_long = [&] {
-    return std::max(bytes_written_to(files[1]), bytes_written_to(files[2])) > bytes_max;
-  };
+  files = {};
   std::optional<std::chrono::steady_clock::time_point> kill_at;
   int status = 0;
-  for (Duration pause{1};; pause = std::min(pause + Duration{1}, Duration{20})) {
-    const pid_t ended = ::waitpid(child, &status, WNOHANG);
+  bool fits = true;
+  for (pid_t ended = 0; ended != child;) {
+    pollfd pipes[] = {{output.pipe.get(), POLLIN, 0}, {errors.pipe.get(), POLLIN, 0}};
+    ::poll(pipes, 2, output.pipe.valid() || errors.pipe.valid() ? 20 : 1);
+    ended = ::waitpid(child, &status, WNOHANG);
     if (ended < 0) return failure();
-    if (ended == child) break;
+    fits = output.drain(bytes_max) && errors.drain(bytes_max);
     const auto now = std::chrono::steady_clock::now();
-    if (is_too_long() || (kill_at && now >= *kill_at)) {
+    if (!fits || (kill_at && now >= *kill_at)) {
       ::kill(-child, SIGKILL);
     } else if (!kill_at && job.revoked()) {
       ::kill(-child, SIGTERM);
       kill_at = now + kKillAfter;
     }
-    std::this_thread::sleep_for(pause);
   }
-  if (is_too_long())
+  if (kill_at) end_group(child, *kill_at);
+  if (!fits)
     return HandlerExit{1, "",
                        cat("the command wrote more than ", with_commas(bytes_max), " bytes\n")};
   return HandlerExit{WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status),
-                     text_written_to(files[1], bytes_max), text_written_to(files[2], bytes_max)};
+                     std::move(output.text), std::move(errors.text)};
 }
 
 }  // namespace ringroad::cli

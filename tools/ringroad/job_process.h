@@ -15,7 +15,7 @@ struct HandlerExit {
 };
 
 // The command has a process group of its own, so ctrl-C lets it finish. It gets SIGTERM when the
-// job is revoked, or when this process dies. It is killed when it has written more than
+// job is revoked; its shell also when this process dies. It is killed when it has written more than
 // `bytes_max`.
 absl::StatusOr<HandlerExit> run_handler(const std::string& command, const Message& job,
                                         std::size_t bytes_max);

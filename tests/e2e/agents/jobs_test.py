@@ -35,15 +35,15 @@ def test_the_exit_code_of_a_command_decides_what_becomes_of_its_job(scene):
             ] == [(job, "why")]
     assert sh.out("ringroad queue resubmit work") == ["submitted 1 dead letter of work again"]
     assert sh.out("ringroad queue dead work") == [] and inspect(sh, job) == ("waiting", 0, None)
-    sh.start("exec ringroad queue work work 'tr a-z A-Z'")
-    assert sh.out("ringroad queue submit work --wait hello") == ["HELLO"]
+    sh.start("exec ringroad queue work work 'tr a-z A-Z; printf ! > /dev/stdout'")
+    assert sh.out("ringroad queue submit work --wait hello") == ["HELLO!"]
     assert not os.path.exists(scene.path("hacked"))
 
 
 def test_a_cancelled_command_is_stopped_and_sigterm_lets_one_finish(scene):
     sh = start(scene)
     os.mkfifo(scene.path("gate"))
-    worker = sh.start("exec ringroad queue work work 'touch $(cat); cat gate'")
+    worker = sh.start("exec ringroad queue work work 'touch $(cat); exec cat gate'")
     job = submit(sh, "first")
     harness.wait(lambda: os.path.exists(scene.path("first")), 60, "the first job")
     assert inspect(sh, job) == ("running", 1, None)
@@ -58,6 +58,15 @@ def test_a_cancelled_command_is_stopped_and_sigterm_lets_one_finish(scene):
     worker.finish()
 
 
+def test_a_stopped_server_lets_its_handler_finish_and_returns_its_window(scene):
+    sh = start(scene)
+    job = submit(sh, "a b")
+    assert sh.out(os.path.abspath(scene.program("tests/e2e/agents/stop-server"))) == [str(job)]
+    assert [inspect(sh, job + i) for i in (0, 1)] == [
+        ("dead", 1, "handed on"), ("waiting", 0, None)]
+    assert sh.row("queue", "next")["waiting"] == 1
+
+
 def test_a_key_stores_a_repeat_once(scene):
     sh = start(scene)
     job = submit(sh, "--idempotency-key k --delay 1h job")
@@ -68,6 +77,9 @@ def test_a_key_stores_a_repeat_once(scene):
     assert "declare it" in sh.err(publish, 3)
     sh.run(f"ringroad topic declare news && {publish} && {publish}")
     assert sh.out("ringroad topic follow news --kept") == ["event"]
+    brief = "--idempotency-key brief --key-window 0.1 job"
+    first = submit(sh, brief)
+    harness.wait(lambda: submit(sh, brief) != first, 60, "the end of the key's window")
 
 
 if __name__ == "__main__":

@@ -188,6 +188,18 @@ def test_the_member_with_the_last_copy_goes_only_by_force(scene):
     assert kept(me, "news", 19) == events[:6] + events[7:]
 
 
+def test_delayed_jobs_do_not_count_as_untaken(scene):
+    cluster, me = Cluster(scene, count=1, changes=METRICS), agent(scene, 1)
+    me.submit("delayed", "job", delay=3600, timeout=LONG)
+    me.submit("due", "job", timeout=LONG)
+
+    def untaken():
+        return [line for line in http(cluster, 1, "/metrics").splitlines()
+                if line.startswith("dist_stream_untaken") and float(line.split()[-1]) > 0]
+
+    assert ['stream="due"' in line for line in wait(untaken, LONG, "the metric")] == [True]
+
+
 def test_a_full_disk_is_named_though_nobody_writes(scene):
     faulty = FaultCluster(scene, 3, disk_bytes=256 << 20, changes=METRICS)
     scene.at_end.callback(faulty.close)

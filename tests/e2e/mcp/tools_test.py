@@ -87,7 +87,7 @@ def a_job_is_held_beyond_its_patience(cluster: Cluster, ann: Model, ben: Model) 
     more = ann.use("take_job", queue="slow", wait_seconds=LONG)
     ann.use("finish_job", id=id_in(more, "job"), text="cannot", failed=True)
     more = ann.use("take_job", queue="slow", wait_seconds=LONG)
-    assert foreign(more) == ["more"] and "attempt 2" in more, more
+    assert foreign(more) == ["more", "cannot"] and "attempt 2" in more, more
     ann.use("finish_job", id=id_in(more, "job"), text="")
     assert "no text\nWithout a result yet: 1 job" in ann.news()
     assert "No job came" in ann.use("take_job", queue="slow", wait_seconds=4)
@@ -115,7 +115,7 @@ def nothing_is_lost_with_a_killed_client(cluster: Cluster, ann: Model, _: Model)
     for end, tool, arguments, text in ((Model.vanish, "wait_for_messages", {}, "letter"),
                                        (Model.kill, "follow_topic", {"topic": "risks"}, "event")):
         cy = Model(cluster.scene, "cy", 3)
-        assert foreign(cy.use("take_job", queue="risky", wait_seconds=LONG)) == ["job"]
+        assert foreign(cy.use("take_job", queue="risky", wait_seconds=LONG))[0] == "job"
         assert foreign(cy.use(tool, wait_seconds=LONG, **arguments)) == [text]
         end(cy)
     cy = Model(cluster.scene, "cy", 2)

@@ -105,6 +105,26 @@ def test_sigterm_lets_the_running_handler_finish(scene):
     assert (done.result, done.attempts, worker.finish()) == (b"finished", 1, -signal.SIGTERM)
 
 
+def test_sigterm_lets_the_running_task_finish(scene):
+    cluster = Cluster(scene)
+    worker = cluster.script("idle", 2, """
+        import asyncio
+        async def main():
+            agent = await ringroad.AsyncAgent("worker", 2, timeout=None)
+            @agent.serve("work")
+            async def work(_):
+                os.kill(os.getpid(), signal.SIGTERM)
+                while (await agent.agents())["worker"].services:
+                    pass
+                return "finished"
+            print("ready")
+            await agent.wait()
+        asyncio.run(main())
+        """)
+    done = next(cluster.agent("boss", 1).map("work", ["job"], deadline=LONG))
+    assert (done.result, done.attempts, worker.finish()) == (b"finished", 1, -signal.SIGTERM)
+
+
 def test_handlers_use_the_agent_during_an_orderly_stop(scene):
     cluster = Cluster(scene)
     me, other, started = cluster.agent("worker", 1), cluster.agent("other", 2), threading.Event()

@@ -42,7 +42,6 @@ def start(scene):
     cluster.kill(1)
     edit(cluster, lambda config: config["host"].update(group=grp.getgrgid(NOBODY).gr_name))
     cluster.start(1)
-    cluster.start_controls(1)
     cluster.leader()
     return cluster
 
@@ -56,7 +55,8 @@ def edit(cluster, change, to=None):
 def apply(cluster, *rules):
     path = cluster.scene.path("changed.json")
     edit(cluster, lambda config: config.update(rights=rules), path)
-    assert "restart" not in cluster.ask(1, "config", "apply", path).text()
+    changes = cluster.json(1, "config", "apply", path)["changes"]
+    assert {change["effect"] for change in changes} == {"now"}, changes
 
 
 def attach(scene, kind, *arguments, node=1):
@@ -123,6 +123,27 @@ def test_a_running_agent_loses_and_regains_rights(scene):
     apply(cluster)
     harness.wait(lambda: services() == ["extra"], LONG, "the service to return")
     assert guest.call("open", "again", LONG) == b"again"
+
+
+def test_a_follower_that_loses_its_right_hears_nothing_next_to_one_that_has_it(scene):
+    cluster = start(scene)
+    boss, registry = attach(scene, ringroad.Agent, "boss"), attach(scene, ringroad.Registry)
+    with as_nobody():
+        guest = attach(scene, ringroad.Agent, "guest")
+    allowed, events = boss.follow("news"), guest.follow("news")
+
+    def await_followers(count):
+        harness.wait(lambda: len(list(registry.items("ringroad/agents/follows/"))) == count, LONG,
+                     "the directory")
+
+    apply(cluster, RULE)
+    await_followers(1)
+    boss.publish("news", "secret")
+    assert take(allowed, 1)[0].data == b"secret"
+    apply(cluster, RULE | {"follow": ["news"]})
+    await_followers(2)
+    boss.publish("news", "open")
+    assert take(events, 1)[0].data == b"open"
 
 
 if __name__ == "__main__":

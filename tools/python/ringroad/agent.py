@@ -15,6 +15,7 @@ import os
 import threading
 import typing
 
+from ringroad import stopping
 from ringroad.arguments import (KINDS, WHEN_FULL, Copies, Data, Kind, Since, WhenFull, choice_of,
                                 count_of, deadline_in, follow_of, invalid, job_id_of, keep_of,
                                 maybe_name_of, name_of, sized, text_of, timeout_ms, write_of)
@@ -26,7 +27,7 @@ from ringroad.library import (AgentJob, AgentStreamInfo, VisitAgent, VisitJob, V
 from ringroad.serving import Service, in_handler
 from ringroad.sources import (Change, DeadLetter, DeadLetters, Done, Entries, Entry, Parts,
                               Presence, Results, Source, write, write_if_last)
-from ringroad.stopping import GRACE, closing_at_sigterm
+from ringroad.stopping import GRACE
 
 TIMEOUT = 10  # longer than an election, a restart of the node, or the lease of a killed agent
 _CLOSING = 3  # seconds that close() waits for the calls of other threads to return
@@ -113,6 +114,7 @@ class Agent:
             Handle.close)
         self.name = text_of(library.dist_agent_name(self._handle.pointer))
         atexit.register(self._close_at_exit)
+        stopping.agents.add(self)
 
     def __repr__(self) -> str:
         return f"<ringroad.Agent {self.name!r}{', closed' if self.closed else ''}>"
@@ -172,8 +174,11 @@ class Agent:
         In the main thread, a SIGTERM meanwhile ends the process only when the running handlers
         have finished, or after 30 seconds. A program's own handler of that signal comes instead.
         """
-        with closing_at_sigterm(self.close):
-            return self._is_freed.wait(timeout)
+        with stopping.closing_at_sigterm():
+            is_closed = self._is_freed.wait(timeout)
+        if not in_handler.get():
+            stopping.block_if_stopping()
+        return is_closed
 
     @property
     def data_bytes_max(self) -> int:

@@ -212,7 +212,7 @@ class AsyncAgent(_Twin[Agent]):
 
     async def wait(self, timeout: float | None = None) -> bool:
         """As Agent.wait()."""
-        with closing_at_sigterm(self.blocking.close):
+        with closing_at_sigterm():
             return await _run(lambda: self.blocking.wait(timeout))
 
     close = _awaited(Agent.close)

@@ -93,7 +93,7 @@ class Failed(AgentError):
 class Retry(Failed):
     """A handler raises it to have its job tried again `after` so many seconds."""
 
-    def __init__(self, why: str = "", *, after: float) -> None:
+    def __init__(self, why: str = "", after: float = 1) -> None:
         if not 0 <= after <= 1e9:
             raise ValueError(f"after is a time in seconds, not {after!r}")
         super().__init__(why)

@@ -3,38 +3,64 @@ import contextlib
 import os
 import signal
 import threading
+import time
 import typing
+import weakref
 
 GRACE = 30  # seconds; as long as Kubernetes waits for a pod to stop
-Close = typing.Callable[[], None]
 
 
-def _close_and_terminate(close: Close) -> None:
-    closing = threading.Thread(target=close, daemon=True)
-    closing.start()
-    closing.join(GRACE)
+class _Closable(typing.Protocol):
+    def close(self) -> None: ...
+
+
+agents: "weakref.WeakSet[_Closable]" = weakref.WeakSet()  # of this process
+_is_stopping = threading.Event()
+
+
+def _close_and_terminate() -> None:
+    deadline = time.monotonic() + GRACE
+    threads = [threading.Thread(target=agent.close, daemon=True) for agent in list(agents)]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join(deadline - time.monotonic())
     os.kill(os.getpid(), signal.SIGTERM)
+    os._exit(128 + signal.SIGTERM)  # process 1 of a container ignores that signal
+
+
+def _on_signal(*_: object) -> None:
+    _restore()
+    _is_stopping.set()
+    threading.Thread(target=_close_and_terminate, name="ringroad stop").start()
+
+
+def _restore() -> None:
+    if signal.getsignal(signal.SIGTERM) is _on_signal:
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+
+os.register_at_fork(after_in_child=_restore)
 
 
 @contextlib.contextmanager
-def closing_at_sigterm(close: Close) -> typing.Iterator[None]:
+def closing_at_sigterm() -> typing.Iterator[None]:
     """The process still ends by the signal, and by a second one at once.
 
-    Another thread calls `close`, so an event loop goes on meanwhile.
+    Other threads close the agents, so an event loop goes on meanwhile.
     """
     if (threading.current_thread() is not threading.main_thread()
             or signal.getsignal(signal.SIGTERM) != signal.SIG_DFL):
         yield
         return
-    stopper = threading.Thread(target=_close_and_terminate, args=(close,), name="ringroad stop")
-
-    def on_signal(*_: object) -> None:
-        signal.signal(signal.SIGTERM, signal.SIG_DFL)
-        stopper.start()
-
-    signal.signal(signal.SIGTERM, on_signal)
+    signal.signal(signal.SIGTERM, _on_signal)
     try:
         yield
     finally:
-        if signal.getsignal(signal.SIGTERM) is on_signal:
-            signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        _restore()
+
+
+def block_if_stopping() -> None:
+    """Without this module the program would have ended, so its further code does not run."""
+    if _is_stopping.is_set():
+        threading.Event().wait()

@@ -5,6 +5,7 @@
 
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/agents.h"
+#include "tools/ringroad/job_id.h"
 #include "tools/ringroad/job_process.h"
 #include "tools/ringroad/streams.h"
 #include "tools/ringroad/units.h"
@@ -13,7 +14,9 @@ namespace ringroad::cli {
 namespace {
 
 std::uint64_t typed_job_id(const Given& given) {
-  return given.whole("ID", 1, std::uint64_t{1} << 53, 0);
+  if (const std::uint64_t id = job_id_in(given.text("ID"))) return id;
+  throw WrongValue{
+      cat("ID: \"", printable(given.text("ID")), "\" is not a number that queue submit has told")};
 }
 
 absl::Status job_is_gone(const std::string& queue, std::uint64_t id) {

@@ -292,7 +292,11 @@ absl::StatusOr<ExitCode> take_jobs(Session& session, const Given& given) {
       {
         const auto extending =
             given.has("--extend") ? keep_extending(*job, interval) : std::jthread();
-        if (!printer.hand_over(*job, until.deadline)) break;
+        if (!printer.hand_over(*job, until.deadline)) {
+          source.close();
+          job->retry({}, "its line was not read");
+          break;
+        }
       }
       // The acknowledgement would bring one more job, and that would lose an attempt.
       if (++until.count == until.count_max) source.close();

@@ -1,9 +1,9 @@
 #include "tools/ringroad/mcp/job_tools.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "dataplane/system/text.h"
+#include "tools/ringroad/job_id.h"
 
 namespace ringroad::mcp {
 namespace {
@@ -15,18 +15,14 @@ Duration delay_in(const Arguments& given, const char* name) {
   return std::chrono::seconds(seconds);
 }
 
-std::uint64_t job_id_in(const Arguments& given) {
-  const std::string text = given.text("id");
-  const char* const end = text.data() + text.size();
-  std::uint64_t id = 0;
-  if (std::from_chars(text.data() + (text.starts_with("job-") ? 4 : 0), end, id).ptr == end &&
-      id != 0)
-    return id;
+std::uint64_t given_job_id(const Arguments& given) {
+  if (const std::uint64_t id = job_id_in(given.text("id"))) return id;
   throw Refusal{"That is no job's id.\nNext: use the id that submit_job or take_job showed."};
 }
 
 std::string gone_text(const Arguments& given) {
-  return cat("The queue ", in_quotes(given.text("queue")), " has no ", job_name(job_id_in(given)),
+  return cat("The queue ", in_quotes(given.text("queue")), " has no ",
+             job_name(given_job_id(given)),
              ". It has ended, or never was there.\nNext: list_streams shows the queues.");
 }
 
@@ -86,13 +82,15 @@ std::string finish_job(Desk& desk, const Arguments& given, Wait&) {
                       : retries              ? kRetry
                       : given.flag("failed") ? kFailed
                                              : kDone;
-  return with_waiting_calls(desk, desk.jobs.finish(given.text("id"), given.text("text"), ending,
-                                                   delay_in(given, "retry_seconds")));
+  const std::uint64_t id = job_id_in(given.text("id"));
+  return with_waiting_calls(
+      desk, desk.jobs.finish(id == 0 ? given.text("id") : job_name(id), given.text("text"), ending,
+                             delay_in(given, "retry_seconds")));
 }
 
 std::string inspect_job(Desk& desk, const Arguments& given, Wait&) {
   Member& me = desk.member;
-  const auto job = me.agent.inspect(given.text("queue"), job_id_in(given), me.terms.timeout);
+  const auto job = me.agent.inspect(given.text("queue"), given_job_id(given), me.terms.timeout);
   if (!job) return gone_text(given);
   const char* const next = me.terms.is_read_only ? "list_streams."
                            : job->state == DIST_AGENT_JOB_DEAD
@@ -109,7 +107,7 @@ std::string inspect_job(Desk& desk, const Arguments& given, Wait&) {
 
 std::string cancel_job(Desk& desk, const Arguments& given, Wait&) {
   const Member& me = desk.member;
-  if (!me.agent.cancel(given.text("queue"), job_id_in(given), me.terms.timeout))
+  if (!me.agent.cancel(given.text("queue"), given_job_id(given), me.terms.timeout))
     throw Refusal{gone_text(given)};
   return "Cancelled. Its submitter gets a failure.\nNext: list_streams shows what is left.";
 }

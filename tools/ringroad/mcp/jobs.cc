@@ -141,7 +141,7 @@ void Jobs::settle(RequestNumber request, Fate fate) {
   held->shown_by = RequestNumber::kNone;
   if (fate != Fate::kLost) return;
   held->source.close();
-  (void)dist_agent_retry(held->job.handle(), 0, "the model's client cancelled the wait for it");
+  (void)dist_agent_pass(held->job.handle());
   held_.erase(held);
 }
 

@@ -29,7 +29,7 @@ std::string one_line(std::string_view text);
 // A name as a string of JSON in ASCII. So none looks like another, and a model can pass it on.
 std::string in_quotes(std::string_view name);
 
-// Like "job-3fa2c1".
+// Like "call-3fa2c1".
 std::string id_of(std::string_view kind, std::uint64_t number);
 
 // A result with foreign lines gets a first line that says what they are. Not every client shows a

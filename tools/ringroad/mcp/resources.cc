@@ -184,10 +184,15 @@ bool Watch::has_changed(Watched& watched, const std::optional<std::vector<std::s
       break;
   }
   // The library tells of letters only by handing them over.
-  const std::uint64_t letters =
-      desk_.member.glance(DIST_AGENT_INBOX, desk_.member.agent.name()).last;
+  std::uint64_t letters = watched.letters;
+  try {
+    const auto inbox = desk_.member.describe(DIST_AGENT_INBOX, desk_.member.agent.name());
+    letters = inbox ? inbox->last : 0;  // an unused inbox is removed, and then counts anew
+  } catch (const Error&) {
+    // The node is away.
+  }
   const std::uint64_t arrivals = desk_.mailbox.arrivals();
-  const bool has_letter = letters != 0 && std::exchange(watched.letters, letters) != letters;
+  const bool has_letter = std::exchange(watched.letters, letters) != letters && letters != 0;
   return std::exchange(watched.arrivals, arrivals) != arrivals || has_letter;
 }
 
