@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/replica/replica.h"
+#include "dataplane/base/text_bytes.h"
 
 namespace ringroad::consensus {
 
