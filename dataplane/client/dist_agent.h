@@ -152,8 +152,9 @@ DIST_NET_API void dist_agent_source_stop(dist_agent_source_t* source);
 /* ---- Serving -------------------------------------------------------------------------------- */
 
 /* Serves a name: its calls, and the jobs of the queue with that name. Each goes to one agent. The
- * agent holds at most `window` jobs without an answer (0: 1; at most 1,024). A job that has killed
- * a worker runs alone from its third attempt on. `name` NULL: the calls to the agent's own name. */
+ * agent holds at most `window` jobs without an answer (0: 1; at most 1,024). While it holds the
+ * third or a later attempt of a job that has killed a worker, it takes no further jobs.
+ * `name` NULL: the calls to the agent's own name. */
 DIST_NET_API dist_agent_error_t dist_agent_serve(dist_agent_t* agent, const char* name,
                                                  uint32_t window, int64_t timeout_ms,
                                                  dist_agent_source_t** source);

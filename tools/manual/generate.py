@@ -69,7 +69,7 @@ ADVICE = {
     "DIST_AGENT_FULL": (YES, "The last error names the limit, or the follower that is behind."),
     "DIST_AGENT_TOO_LARGE": (NO, "Split the data."),
     "DIST_AGENT_INVALID_ARGUMENT": (NO, "Correct the call."),
-    "DIST_AGENT_DENIED": (NO, "Give the user a rule in `/rights`, with `ringroad config apply`."),
+    "DIST_AGENT_DENIED": (NO, "Give the user a rule in `/rights`, and apply it."),
     "DIST_AGENT_NOT_LAST": (NO, "Read what was added, and decide anew."),
     "DIST_AGENT_NOT_FOUND": (NO, "`ringroad topic list` and `queue list` show what there is."),
     "DIST_AGENT_LOST": (NO, "Resign, and lead again."),
@@ -146,7 +146,7 @@ ADVICE = {
     "DIST_REGISTRY_COMPARE_FAILED": (NO, "Read the key again, and compare with that."),
     "DIST_REGISTRY_COMPACTED": (NO, "Read the keys again, and watch from there. In the log, go on "
                                     "behind `compacted`."),
-    "DIST_REGISTRY_DENIED": (NO, "Give the user a rule in `/rights`, with `ringroad config apply`."),
+    "DIST_REGISTRY_DENIED": (NO, "Give the user a rule in `/rights`, and apply it."),
     "DIST_REGISTRY_LEASE_UNKNOWN": (NO, "Get a new lease, and put its keys again."),
     "DIST_REGISTRY_SESSION_UNKNOWN": (CARE, "Read the key to see whether it was written."),
     "DIST_REGISTRY_TOO_LARGE": (NO, "Shorten the key, or split the value."),
