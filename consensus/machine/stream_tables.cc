@@ -21,7 +21,9 @@ template <typename Map>
 auto run_before(Map& map, StreamId stream, std::uint64_t id) {
   auto at = map.lower_bound(EntryKey{stream, id});
   if (at != map.end() && at->first == EntryKey{stream, id}) return at;
-  return at == map.begin() || (--at)->first.first != stream ? map.end() : at;
+  if (at == map.begin()) return map.end();
+  --at;
+  return at->first.first == stream ? at : map.end();
 }
 
 }  // namespace
