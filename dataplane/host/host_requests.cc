@@ -257,8 +257,6 @@ bool HostServer::on_hello(Client& client, const Hello& hello, Nanos now) {
   return send_message(client.socket.get(), offer, descriptors) == SocketResult::kDone;
 }
 
-// The control process: ours, or root's, and one at a time. Its channel is made afresh each time,
-// and is live when its offer arrives: it is trusted with the memory.
 bool HostServer::on_rights(Client& client, int file, std::uint32_t size) {
   if ((client.user != 0 && client.user != ::geteuid()) || size > kEncodedRightsBytesMax)
     return false;
@@ -275,6 +273,8 @@ bool HostServer::on_rights(Client& client, int file, std::uint32_t size) {
   return true;
 }
 
+// The control process: ours, or root's, and one at a time. Its channel is made afresh each time,
+// and is live when its offer arrives: it is trusted with the memory.
 bool HostServer::on_control_hello(Client& client, const ControlHello& hello) {
   if (client.user != 0 && client.user != ::geteuid()) return false;
   if (hello.version != kControlVersion || hello.report_bytes != sizeof(NodeReport)) {
