@@ -55,6 +55,16 @@ std::string describe(const machine::Request& request) {
       return absl::StrCat(request.end.empty() ? "remove stream " : "remove a follower of ", key);
     case machine::Kind::kCancel:
       return absl::StrCat("cancel a job of ", key);
+    case machine::Kind::kIndex:
+    case machine::Kind::kBackfill:
+      return absl::StrCat("change the index of ", key);
+    case machine::Kind::kDeclareGroup:
+      return absl::StrCat("declare a group of ", key);
+    case machine::Kind::kDeliver:
+      return absl::StrCat("deliver entries of ", key);
+    case machine::Kind::kAcknowledge:
+      return absl::StrCat("acknowledge entries of ", key);
+    case machine::Kind::kErase:
     case machine::Kind::kPurge:
       return absl::StrCat("purge ", key);
     case machine::Kind::kPublish:

@@ -1,6 +1,6 @@
 #include "consensus/machine/answer.h"
 
-#include "consensus/machine/job_items.h"
+#include "consensus/machine/index_items.h"
 
 namespace ringroad::machine {
 
@@ -60,6 +60,10 @@ template bool AnswerWriter::add(const LogItem&);
 template bool AnswerWriter::add(const HoldItem&);
 template bool AnswerWriter::add(const StreamItem&);
 template bool AnswerWriter::add(const JobItem&);
+template bool AnswerWriter::add(const IndexItem&);
+template bool AnswerWriter::add(const GroupItem&);
+template bool AnswerWriter::add(const OfferItem&);
+template bool AnswerWriter::add(const PositionItem&);
 
 // Flattened, as the coders of requests are.
 [[gnu::flatten]] std::size_t AnswerWriter::finish(Kind kind, const Answer& answer, Next next) {
@@ -108,5 +112,9 @@ template bool AnswerReader::take(LogItem&);
 template bool AnswerReader::take(HoldItem&);
 template bool AnswerReader::take(StreamItem&);
 template bool AnswerReader::take(JobItem&);
+template bool AnswerReader::take(IndexItem&);
+template bool AnswerReader::take(GroupItem&);
+template bool AnswerReader::take(OfferItem&);
+template bool AnswerReader::take(PositionItem&);
 
 }  // namespace ringroad::machine

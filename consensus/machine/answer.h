@@ -143,7 +143,7 @@ class AnswerWriter {
  public:
   // Invariant: room for a header.
   explicit AnswerWriter(std::span<std::byte> to);
-  // One of the items above, a StreamItem or a JobItem. False, and nothing is written, when it does
+  // One of the items above, or one of streams. False, and nothing is written, when it does
   // not fit.
   template <typename Item>
   [[nodiscard]] bool add(const Item& item);

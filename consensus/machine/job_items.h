@@ -1,10 +1,16 @@
 // What requests and answers of level 4 hold, in addition to stream_items.h. Little-endian:
 //
-//   post      zero 3, key size 1, payload size 4, delay 8 (ns), key window 8 (ns), key, payload
+//   post      has terms 1, zero 2, key size 1, payload size 4, delay 8 (ns), key window 8 (ns),
+//             terms, key, payload
+//   terms     rollup 1, size 4, time to live 8 (ns), expected last 8, expected last of the subject
+//   8,
+//             and with a size 2 each: subject, expected key, head of the mirrored value
 //   position  8
 //   job       position 8, state 1, zero 1, error size 2, attempts 4, ticket 4, lease 8,
 //             due in 8 (ns), error
 #pragma once
+
+#include <optional>
 
 #include "consensus/machine/stream_items.h"
 
@@ -18,23 +24,103 @@ inline std::uint64_t job_id_of(Bytes payload) {
   return payload.size() < 16 ? 0 : load_le<std::uint64_t>(&payload[8]);
 }
 
+inline constexpr std::size_t kSubjectBytesMax = 4096;
+inline constexpr std::uint64_t kAnyPosition = ~std::uint64_t{0};
+
+// Bytes with their size 2 in front.
+template <typename C, typename B>
+void code_sized(C& c, B& bytes, std::size_t bytes_max) {
+  auto size = static_cast<std::uint16_t>(bytes.size());
+  c.number(size);
+  if constexpr (C::kReads) {
+    c.require(size <= bytes_max);
+    bytes = c.take(size);
+  } else {
+    c.bytes(bytes);
+  }
+}
+
+template <typename C, typename N>
+void code_duration(C& c, N& duration) {
+  code_nanos(c, duration);
+  if constexpr (C::kReads) c.require(duration >= Nanos{} && duration <= kKeptTimeMax);
+}
+
+// The earlier entries that a new one replaces.
+enum class Rollup : std::uint8_t { kNone, kSubject, kAll };
+
+// What a post asks of an indexed stream (entries.h).
+struct PostTerms {
+  Bytes subject = {};
+  std::uint32_t size_bytes = 0;  // what it counts towards the stream's limit
+  Rollup rollup = Rollup::kNone;
+  Nanos time_to_live = {};  // 0: none of its own
+  std::uint64_t expected_last = kAnyPosition, expected_of_subject = kAnyPosition;
+  Bytes expected_key = {};  // of the last entry
+  Bytes mirror_head = {};   // precedes the data in the registry (key_mirror.h)
+};
+
+template <typename C, Coded<PostTerms> T>
+void code(C& c, T& t) {
+  code_enum(c, t.rollup, 3);
+  c.number(t.size_bytes);
+  code_duration(c, t.time_to_live);
+  c.number(t.expected_last);
+  c.number(t.expected_of_subject);
+  code_sized(c, t.subject, kSubjectBytesMax);
+  code_sized(c, t.expected_key, kIdempotencyKeyBytesMax);
+  code_sized(c, t.mirror_head, UINT16_MAX);
+  if constexpr (C::kReads) c.require(!t.subject.empty());
+}
+
+// Why a post with terms, or a request of index_items.h, was refused: the `count` of kCompareFailed.
+enum class Rejection : std::uint8_t {
+  kNone,
+  kOtherLast,  // `value` has the actual position, here and next
+  kOtherLastOfSubject,
+  kOtherLastKey,
+  kEntriesFull,
+  kBytesFull,
+  kSubjectFull,
+  kNoRollups,
+  kNoIndex,
+  kOtherRecord,
+  // Limits of the cluster.
+  kIndexFull,
+  kRegistryFull,
+  kGroupsFull,
+};
+
+constexpr Answer rejected(Rejection why, std::uint64_t value = 0) {
+  return {
+      .status = Status::kCompareFailed, .count = static_cast<std::uint32_t>(why), .value = value};
+}
+constexpr Rejection rejection_in(const Answer& answer) {
+  return static_cast<Rejection>(answer.status == Status::kCompareFailed ? answer.count : 0);
+}
+
 // An entry with options.
 struct PostItem {
   Bytes payload = {};
   Bytes key = {};  // for `key_window`, the stream takes no other entry with it
   Nanos key_window = {};
   Nanos delay = {};  // of a job
+  std::optional<PostTerms> terms = {};
 };
 
 template <typename C, Coded<PostItem> P>
 void code(C& c, P& p) {
-  c.zeros(3);
+  bool has_terms = p.terms.has_value();
+  code_flag(c, has_terms);
+  c.zeros(2);
   c.template size<std::uint8_t>(p.key, kIdempotencyKeyBytesMax);
   c.template size<std::uint32_t>(p.payload, kPayloadBytesMax);
-  for (auto* time : {&p.delay, &p.key_window}) {
-    code_nanos(c, *time);
-    if constexpr (C::kReads) c.require(*time >= Nanos{} && *time <= kKeptTimeMax);
+  code_duration(c, p.delay);
+  code_duration(c, p.key_window);
+  if constexpr (C::kReads) {
+    if (has_terms) p.terms.emplace();
   }
+  if (p.terms) code(c, *p.terms);
   c.bytes(p.key);
   c.bytes(p.payload);
   if constexpr (C::kReads) {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "consensus/machine/key_mirror.h"
+
 namespace ringroad::machine {
 
 void Machine::pass(Index index) {
@@ -18,8 +20,11 @@ Answer Machine::apply(Index index, Term term, Bytes payload) {
   if (!payload.empty()) {
     Request request;
     answer.status = decode(payload, state_->level, request);
+    const std::uint64_t events = state_->registry.history().events().last();
     if (answer.status == Status::kOk) answer = execute(request, index, term);
     if (is_halted_) return answer;
+    const Streams& streams = state_->streams;
+    if (streams.has_buckets() || !streams.news().keys.empty()) mirror_keys(*state_, events);
   }
   state_->applied = index;
   if (!answer.repeated) answer.revision = revision();
@@ -73,7 +78,7 @@ Answer Machine::execute_once(const Request& request, Index index) {
       return holds ? registry.put(request) : Answer{.status = Status::kCompareFailed};
     }
     default:  // execute() has dealt with all but those of streams
-      return state_->streams.execute(request, index, state_->clock, registry.leases());
+      return execute_with_record(*state_, request, index);
   }
 }
 

@@ -4,6 +4,7 @@
 // looks at kScanMax things at most, writes as much as the buffer holds, and says where to go on.
 #include <algorithm>
 
+#include "consensus/machine/index_queries.h"
 #include "consensus/machine/machine.h"
 #include "consensus/machine/queue.h"
 
@@ -195,7 +196,7 @@ Answer list_jobs(const State& state, const Request& request, AnswerWriter& out) 
   return has_room ? Answer{} : cut(out);
 }
 
-StreamItem item_of(Bytes name, const Stream& stream, Nanos now) {
+StreamItem item_of(Bytes name, const Stream& stream, const GroupRecords& groups, Nanos now) {
   StreamItem item{.keep = stream.keep,
                   .first = stream.first,
                   .last = stream.last,
@@ -206,7 +207,13 @@ StreamItem item_of(Bytes name, const Stream& stream, Nanos now) {
                   .name = name,
                   .slowest = {}};
   if (stream.keep.is_queue) item.waiting = stream.last + 1 - stream.next + stream.returned.size();
-  if (stream.is_scheduled) item.waiting = stream.entries() - stream.held.size();
+  if (stream.is_scheduled) {
+    for (auto at = groups.map().lower_bound(std::pair{stream.id, Bytes()});
+         at != groups.map().end() && at->first.first == stream.id; ++at) {
+      item.in_work += at->second.pending;
+    }
+    item.waiting = stream.entries() - item.in_work;
+  }
   if (const auto slowest = stream.slowest(); slowest != stream.followers.end()) {
     item.slowest = slowest->first.bytes();
     item.waiting = stream.last + 1 - std::clamp(slowest->second, stream.first, stream.last + 1);
@@ -220,7 +227,8 @@ Answer list_streams(const State& state, const Request& request, AnswerWriter& ou
     const Bytes name = at->first.bytes();
     if (!request.end.empty() && compare_bytes(name, request.end) >= 0) break;
     if (out.items() == bounded(request.limit)) return {.more = true};
-    if (!out.add(item_of(name, at->second, state.clock))) return cut(out);
+    if (!out.add(item_of(name, at->second, state.streams.tables().groups, state.clock)))
+      return cut(out);
   }
   return {};
 }
@@ -235,6 +243,11 @@ Answer list_losses(const Streams& streams, const Request& request, AnswerWriter&
 }
 
 Result answer_to(const State& state, const Request& request, AnswerWriter& out) {
+  if (is_query(request.kind) && is_of_index(request.kind)) {
+    Result result;
+    result.answer = query_index(state, request, out, result.next);
+    return result;
+  }
   switch (request.kind) {
     case Kind::kGet:
       return {.answer = get(state.registry, request, out)};

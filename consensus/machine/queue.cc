@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "consensus/machine/dispatch.h"
+#include "consensus/machine/entries.h"
 #include "consensus/machine/planted.h"
 #include "consensus/machine/retention.h"
 #include "dataplane/base/text_bytes.h"
@@ -75,6 +76,7 @@ JobItem describe_job(const Stream& queue, const StreamTables& tables, std::uint6
     job.attempts = record->attempts;
     job.error = record->error.bytes();
     if (record->phase < Phase::kReady) job.state = JobState::kDelayed;
+    if (record->phase == Phase::kInGroup) job.state = JobState::kRunning;
     job.due_in =
         record->phase == Phase::kUndated ? record->due : std::max(record->due - now, Nanos{});
   }
@@ -219,21 +221,22 @@ JobRecord Queue::release(std::uint64_t position, bool was_tried) {
 
 // Invariant: these jobs are kept, and have neither a hold nor a record.
 void Queue::erase(PositionRange range, std::uint64_t pieces_bytes) {
-  remove_from_spans(queue_, range, pieces_bytes);
-  queue_.used_at = now_;
-  const PositionRange joined =
-      queue_.deleted_entries == 0 ? range : tables_.deleted.absorb(queue_.id, range);
-  queue_.deleted_entries += range.count();
-  if (joined.first == queue_.first) {
-    queue_.deleted_entries -= joined.count();
-    queue_.first = joined.last + 1;
-    while (!queue_.spans.empty() && queue_.spans.front().last < queue_.first) drop_span(queue_);
-  } else {
-    tables_.deleted.add({queue_.id, joined.last}, joined.first);
-    tables_.ids.erase_within(queue_.id, joined);
-    news_.deleted.push_back({queue_.id, joined});
-  }
-  if (joined.last >= queue_.next) advance_next();
+  Entries(queue_, tables_, news_, now_).erase(range, pieces_bytes);
+  if (range.last >= queue_.next) advance_next();
+}
+
+void Queue::give_to_group(std::uint64_t position) {
+  JobRecord record = tables_.jobs.take({queue_.id, position}).value_or(JobRecord{});
+  record.phase = Phase::kInGroup;
+  tables_.jobs.add({queue_.id, position}, std::move(record));
+  if (position == queue_.next) advance_next();
+}
+
+void Queue::take_from_group(std::uint64_t position) {
+  JobRecord record = tables_.jobs.take({queue_.id, position}).value_or(JobRecord{});
+  record.phase = Phase::kReady;
+  record.due = {};
+  tables_.jobs.add({queue_.id, position}, std::move(record));
 }
 
 void Queue::advance_next() {

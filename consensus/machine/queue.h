@@ -39,6 +39,9 @@ class Queue {
   bool cancel(std::uint64_t position, std::uint64_t pieces_bytes);
   // Of a worker that is late or gone.
   void take_back(std::uint64_t position, bool has_died);
+  // While a consumer group has the job, no worker gets it. Invariant: no worker has it.
+  void give_to_group(std::uint64_t position);
+  void take_from_group(std::uint64_t position);
   void forget_workers(const Leases& leases);
 
  private:

@@ -2,7 +2,7 @@
 
 #include <bit>
 
-#include "consensus/machine/job_items.h"
+#include "consensus/machine/index_items.h"
 #include "dataplane/base/coder.h"
 #include "dataplane/base/text_bytes.h"
 
@@ -24,14 +24,17 @@ std::uint16_t flags_of(Kind kind) {
       return kNextPage;
     case Kind::kDeclare:
     case Kind::kSeek:
+    case Kind::kDeclareGroup:
       return kIfAbsent;
+    case Kind::kFindEntry:
+      return kBackwards;
     default:
       return 0;
   }
 }
 
 bool is_kind(std::uint8_t kind) {
-  return (kind >= 1 && kind <= 24) || (kind >= 32 && kind <= 34) || (kind >= 64 && kind <= 79);
+  return (kind >= 1 && kind <= 30) || (kind >= 32 && kind <= 34) || (kind >= 64 && kind <= 84);
 }
 
 template <typename C, typename R>
@@ -206,16 +209,55 @@ bool has_only_first_verdicts(Bytes settlements) {
   return is_so;
 }
 
-// Not inlined, so that the other kinds do not pay for it.
-[[gnu::noinline]] bool stream_body_makes_sense(const Request& r) {
-  enum Field : unsigned { kAt = 1, kId = 2, kLease = 4, kTime = 8, kRevision = 16, kLimit = 32 };
-  constexpr unsigned kEnd = 64, kValue = 128;
+constexpr unsigned kAt = 1, kId = 2, kLease = 4, kTime = 8, kRevision = 16, kLimit = 32;
+constexpr unsigned kEnd = 64, kValue = 128;
+
+// Returns a test of whether the request uses the fields `must`, and otherwise only those in `may`.
+auto field_test(const Request& r) {
   const auto bit = [](bool is_set, unsigned field) { return is_set ? field : 0; };
   const unsigned used = bit(r.position.value != 0, kAt) | bit(r.after != 0, kId) |
                         bit(r.lease != kNoLease, kLease) | bit(r.time != Nanos{}, kTime) |
                         bit(r.revision.value != 0, kRevision) | bit(r.limit != 0, kLimit) |
                         bit(!r.end.empty(), kEnd) | bit(!r.value.empty(), kValue);
-  const auto uses = [used](unsigned must, unsigned may) { return (used & ~may) == must; };
+  return [used](unsigned must, unsigned may) { return (used & ~may) == must; };
+}
+
+bool index_body_makes_sense(const Request& r) {
+  const auto uses = field_test(r);
+  const bool has_filter = r.value.size() <= kFilterBytesMax;
+  const std::string_view name = text_in(r.key);
+  if (name.size() < 3 || (!name.starts_with("t/") && !name.starts_with("q/"))) return false;
+  switch (r.kind) {
+    case Kind::kIndex:
+      return uses(kValue, 0) && is_row<IndexDeclaration>(r.value, 1);
+    case Kind::kBackfill:
+      return uses(kId, kValue) && (r.value.empty() || is_row<BackfillItem>(r.value, kScanMax));
+    case Kind::kErase:
+      return uses(kAt | kRevision, kId | kValue) && has_filter;
+    case Kind::kDeclareGroup:
+      return uses(kEnd | kValue, 0) && is_row<GroupDeclaration>(r.value, 1);
+    case Kind::kDeliver:
+      return uses(kId | kEnd, kRevision | kValue) &&
+             (r.value.empty() || is_row<OfferItem>(r.value, kTakenMax));
+    case Kind::kAcknowledge:
+      return uses(kEnd, kValue | kTime) && r.time >= Nanos{} && r.time <= kTimeToLiveMax &&
+             (r.value.empty() || is_row<Settlement>(r.value, kScanMax));
+    case Kind::kDescribeIndex:
+      return uses(0, kAt);
+    case Kind::kFindEntry:
+      return uses(kAt, kLimit | kValue) && has_filter;
+    case Kind::kListSubjects:
+      return uses(kValue, 0) && is_row<SubjectSearch>(r.value, 1);
+    case Kind::kDescribeGroup:
+      return uses(kEnd, 0);
+    default:
+      return uses(kEnd | kLimit, 0) && r.limit <= kTakenMax;
+  }
+}
+
+// Not inlined, so that the other kinds do not pay for it.
+[[gnu::noinline]] bool stream_body_makes_sense(const Request& r) {
+  const auto uses = field_test(r);
   if (r.kind == Kind::kListStreams) return uses(0, kEnd | kLimit);
   if (r.kind == Kind::kListLosses) return uses(0, 0);
   if (r.kind == Kind::kBackUp) return r.key.empty() && (uses(0, 0) || uses(kId | kAt, 0));
@@ -223,6 +265,7 @@ bool has_only_first_verdicts(Bytes settlements) {
   if (r.key.empty() || r.key.size() > kStreamNameBytesMax || r.end.size() > kFollowerNameBytesMax) {
     return false;
   }
+  if (is_of_index(r.kind)) return index_body_makes_sense(r);
   if (r.kind == Kind::kRecordLoss) return uses(kId | kAt | kRevision, 0);
   const std::string_view key = text_in(r.key), end = text_in(r.end);
   if (key.starts_with(kPiecesPrefix)) return false;  // only their entry leads to them

@@ -75,6 +75,8 @@
 //   read job          the job's entry
 //   list jobs         after. The state of the job, or of those at the positions in the value
 //
+// Level 4 also has subjects and consumer groups. index_items.h lists those requests.
+//
 // `delete` and `watch` mean one key, or with kRange all of [key, end), where an empty end is the
 // end of everything; `range` always does. A limit of 0 is the most there is.
 //
@@ -130,6 +132,12 @@ enum class Kind : std::uint8_t {
   kReport = 22,
   kCancel = 23,
   kPurge = 24,
+  kIndex = 25,
+  kBackfill = 26,
+  kErase = 27,
+  kDeclareGroup = 28,
+  kDeliver = 29,
+  kAcknowledge = 30,
   kAdvanceClock = 32,
   kRaiseLevel = 33,
   kRecordLoss = 34,
@@ -149,6 +157,11 @@ enum class Kind : std::uint8_t {
   kAwaitWork = 77,
   kReadJob = 78,
   kListJobs = 79,
+  kDescribeIndex = 80,
+  kFindEntry = 81,
+  kListSubjects = 82,
+  kDescribeGroup = 83,
+  kListOffers = 84,
 };
 constexpr Level level_of(Kind kind) {
   if ((kind >= Kind::kPost && kind < Kind::kAdvanceClock) || kind >= Kind::kAwaitWork) {
@@ -172,13 +185,14 @@ constexpr bool is_internal(Kind kind) {
 
 // Exactly one of the first three in a compare and swap.
 enum Flag : std::uint16_t {
-  kIfRevision = 1,  // the key's last change was at `revision`
-  kIfValue = 2,     // its value is `expected`
-  kIfAbsent = 4,    // it is not there
-  kThenDelete = 8,  // in place of the new value; not with kIfAbsent
-  kOfRange = 16,    // delete, watch: all of [key, end)
-  kKeysOnly = 32,   // range: without values
-  kNextPage = 64,   // read all
+  kIfRevision = 1,   // the key's last change was at `revision`
+  kIfValue = 2,      // its value is `expected`
+  kIfAbsent = 4,     // it is not there
+  kThenDelete = 8,   // in place of the new value; not with kIfAbsent
+  kOfRange = 16,     // delete, watch: all of [key, end)
+  kKeysOnly = 32,    // range: without values
+  kNextPage = 64,    // read all
+  kBackwards = 128,  // find entry
 };
 
 struct Request {
@@ -212,7 +226,7 @@ constexpr bool begins_work(const Request& request) {
   return request.kind == Kind::kPut || request.kind == Kind::kGrantLease ||
          request.kind == Kind::kAppend || adds_entries(request.kind) ||
          request.kind == Kind::kClaim || request.kind == Kind::kTake ||
-         request.kind == Kind::kPutWhile ||
+         request.kind == Kind::kPutWhile || request.kind == Kind::kDeliver ||
          (request.kind == Kind::kCompareAndSwap && !request.has(kThenDelete));
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "consensus/machine/entries.h"
 #include "consensus/machine/planted.h"
 
 namespace ringroad::machine {
@@ -88,7 +89,7 @@ bool is_first_span_unread(const Stream& stream) {
 std::uint64_t entries_needed(const Streams& streams, const Stream& stream, std::uint64_t first,
                              std::uint64_t last) {
   if (first > last) return 0;
-  if (stream.is_scheduled) {
+  if (stream.is_scheduled || stream.is_indexed()) {
     std::uint64_t needed = 0;
     for (auto kept = streams.kept_from(stream, first); kept.first <= last;
          kept = streams.kept_from(stream, kept.last + 1)) {
@@ -187,6 +188,8 @@ void remove_from_spans(Stream& queue, PositionRange range, std::uint64_t pieces_
 // A stream with jobs in work needs each reading, since any lease may have ended.
 Nanos due_of(const Stream& stream, Level level) {
   if (!stream.held.empty() || !stream.workers.empty()) return Nanos{};
+  if (stream.is_indexed())
+    return stream.index.sweep_from != 0 ? Nanos{1} : first_expires_at(stream);
   const Keep& keep = stream.keep;
   if (stream.is_inbox && stream.is_scheduled && stream.spans.empty() && keep == kUsualQueue &&
       stream.lost_entries == 0) {
@@ -242,6 +245,13 @@ std::uint64_t add_lost(const Streams& streams, Stream& stream, std::uint64_t fir
   stream.lost[to] = from;
   if (stream.lost.size() > kLostRangesMax) join_closest_losses(stream);
   return added;
+}
+
+std::uint64_t count_lost(const Streams& streams, const Stream& stream) {
+  std::uint64_t count = 0;
+  for (const auto& [last, first] : stream.lost)
+    count += entries_needed(streams, stream, first, last);
+  return count;
 }
 
 bool has_valid_losses(const Stream& stream) {

@@ -31,6 +31,8 @@ bool has_valid_spans(const Stream& stream, Nanos clock);
 // that are done.
 std::uint64_t add_lost(const Streams& streams, Stream& stream, std::uint64_t first,
                        std::uint64_t last);
+// Of those that an indexed stream keeps.
+std::uint64_t count_lost(const Streams& streams, const Stream& stream);
 bool has_valid_losses(const Stream& stream);
 
 }  // namespace ringroad::machine

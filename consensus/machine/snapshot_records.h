@@ -13,7 +13,8 @@ inline constexpr std::size_t kRecordBytesMax = kValueBytesMax + kKeyBytesMax + 1
 static_assert(kLimitsCeiling.session_window * 32 + 64 <= kRecordBytesMax);
 static_assert(kPayloadBytesMax + 16 <= kRecordBytesMax);
 static_assert(kQueueOpenJobsMax * 33 + kStreamFollowersMax * (kFollowerNameBytesMax + 10) +
-                  kQueueWorkersMax * 20 + kSpansMax * 40 + kLostRangesMax * 16 + 4096 <=
+                  kQueueWorkersMax * 20 + kSpansMax * 40 + kLostRangesMax * 16 + kSubjectBytesMax +
+                  4096 <=
               kRecordBytesMax);
 
 struct LeaseItem {
@@ -175,6 +176,18 @@ void code_schedule(C& c, S& s) {
   });
 }
 
+template <typename C, Coded<IndexState> I>
+void code(C& c, I& i) {
+  if constexpr (C::kReads) i.is_on = true;
+  code(c, i.rules);
+  for (auto* field : {&i.backfill_from, &i.backfill_end, &i.sweep_from, &i.rollup_end,
+                      &i.last_time_ns, &i.clock_zero_ns}) {
+    c.number(*field);
+  }
+  code_name(c, i.rollup_subject, kSubjectBytesMax, 0);
+  code_name(c, i.last_key, kIdempotencyKeyBytesMax, 0);
+}
+
 template <typename C, Coded<StreamRecord> R>
 void code(C& c, R& r) {
   auto& s = r.stream;
@@ -187,8 +200,10 @@ void code(C& c, R& r) {
   bool has_losses = s.lost_entries > 0 || !s.lost.empty();
   c.number(spans);
   code_flag(c, has_losses);
-  bool has_schedule = s.is_scheduled || s.unindexed_until != 0;
-  code_flag(c, has_schedule);
+  constexpr unsigned kSchedule = 1, kIndex = 2;
+  unsigned parts =
+      (s.is_scheduled || s.unindexed_until != 0 ? kSchedule : 0) | (s.index.is_on ? kIndex : 0);
+  code_enum(c, parts, 4);
   if constexpr (C::kReads) {
     c.require(spans <= kSpansMax);
     s.spans.resize(std::min<std::size_t>(spans, kSpansMax));
@@ -218,7 +233,8 @@ void code(C& c, R& r) {
     c.number(position);
   });
   if (has_losses) code_losses(c, s);
-  if (has_schedule) code_schedule(c, s);
+  if ((parts & kSchedule) != 0) code_schedule(c, s);
+  if ((parts & kIndex) != 0) code(c, s.index);
 }
 
 template <typename C, typename Row>
@@ -238,7 +254,7 @@ template <typename C, Coded<TableRow<JobRecords>> R>
 void code(C& c, R& r) {
   code_row_head(c, r);
   c.number(r.key.second);
-  code_enum(c, r.value.phase, 4);
+  code_enum(c, r.value.phase, 5);
   code_flag(c, r.value.has_crashed);
   c.number(r.value.passes);
   c.number(r.value.attempts);
@@ -260,6 +276,69 @@ void code(C& c, R& r) {
   code_nanos(c, r.value.expires_at);
   c.number(r.value.position);
   c.number(r.value.id);
+}
+
+// An empty subject is that of the entry before.
+template <typename C, Coded<TableRow<EntryIndex>> R>
+void code(C& c, R& r) {
+  code_row_head(c, r);
+  c.number(r.key.second);
+  auto count = static_cast<std::uint8_t>(r.value.size());
+  c.number(count);
+  if constexpr (C::kReads) {
+    c.require(count >= 1);
+    r.value.resize(count);
+  }
+  const IndexedEntry* before = nullptr;
+  for (auto& entry : r.value) {
+    c.number(entry.packed);
+    Bytes subject = entry.subject.bytes();
+    const auto repeats = [&] {
+      return before != nullptr && same_bytes(before->subject.bytes(), subject);
+    };
+    if (repeats()) subject = {};
+    code_sized(c, subject, kSubjectBytesMax);
+    if constexpr (C::kReads) {
+      c.require(before == nullptr ? !subject.empty()
+                                  : before->offset() < entry.offset() && !repeats());
+      entry.subject = subject.empty() && before != nullptr ? before->subject : Blob(subject);
+    }
+    before = &entry;
+  }
+}
+
+template <typename C, Coded<TableRow<Expiries>> R>
+void code(C& c, R& r) {
+  code_row_head(c, r);
+  c.number(r.key.second);
+  code_nanos(c, r.value);
+}
+
+template <typename C, Coded<TableRow<GroupRecords>> R>
+void code(C& c, R& r) {
+  auto& g = r.value;
+  code_row_head(c, r);
+  code_name(c, r.key.second, kFollowerNameBytesMax);
+  code(c, g.rules);
+  code_name(c, g.filter, kFilterBytesMax, 0);
+  code_name(c, g.timeouts, 8 * kTimeoutsMax, 8);
+  code_name(c, g.record_key, kKeyBytesMax, 0);
+  for (auto* field : {&g.id, &g.lasts_end, &g.deliveries, &g.delivered, &g.cursor, &g.remaining,
+                      &g.counted_end}) {
+    c.number(*field);
+  }
+  code_nanos(c, g.expires_at);
+  code_nanos(c, g.subscribed_until);
+  code_flag(c, g.is_contended);
+}
+
+template <typename C, Coded<TableRow<PendingRecords>> R>
+void code(C& c, R& r) {
+  code_row_head(c, r);
+  for (auto* field : {&r.key.second.group, &r.key.second.position, &r.value.number})
+    c.number(*field);
+  c.number(r.value.attempts);
+  code_nanos(c, r.value.due);
 }
 
 template <typename C, Coded<TrailerItem> T>

@@ -38,6 +38,22 @@ using LostRanges = absl::btree_map<std::uint64_t, std::uint64_t>;
 // The position behind the range that has `position`; without one, `position` itself.
 std::uint64_t lost_until(const LostRanges& lost, std::uint64_t position);
 
+// Of a stream whose entries are in the EntryIndex (entries.h).
+struct IndexState {
+  bool is_on = false;
+  IndexRules rules;
+  // Older entries that the index still lacks. Both 0: none.
+  std::uint64_t backfill_from = 0, backfill_end = 0;
+  std::uint64_t sweep_from = 0;  // from here on, entries may break the rules; 0: none does
+  // A rollup that the sweep has to finish: it replaces the earlier entries of that subject, or all.
+  std::uint64_t rollup_end = 0;
+  Blob rollup_subject;
+  Blob last_key;
+  std::uint64_t last_time_ns = 0;
+  std::uint64_t clock_zero_ns = 0;  // since 1970, as the latest writer's clock had it
+  Blob mirrored_subjects;           // their prefix (key_mirror.h); follows from the name
+};
+
 struct Stream {
   struct Span {
     std::uint64_t last = 0, bytes = 0;
@@ -70,6 +86,10 @@ struct Stream {
   std::uint64_t deleted_entries = 0;  // behind `first`; follows from DeletedRanges
   bool is_inbox = false;              // follows from the name
 
+  IndexState index;
+
+  // Then the index decides what goes, and one span only repeats its totals.
+  bool is_indexed() const { return index.is_on && index.backfill_end == 0; }
   std::uint64_t entries() const { return last + 1 - first - deleted_entries; }
   std::uint64_t lost_until(std::uint64_t position) const {
     return machine::lost_until(lost, position);
@@ -85,6 +105,7 @@ struct StreamNews {
     StreamId stream;
     std::uint64_t position = 0;
     Bytes payload;
+    Blob owned = {};  // a payload that the machine has made, and the log does not have
   };
   struct Changed {
     Blob name;
@@ -96,12 +117,25 @@ struct StreamNews {
     StreamId stream;
     PositionRange range;
   };
+  // For the registry (key_mirror.h). Without a value the key goes.
+  struct KeyWrite {
+    std::string key;
+    std::optional<std::string> value;
+  };
   static constexpr std::uint64_t kAllGone = ~std::uint64_t{0};
 
   std::vector<Appended> appended;
   std::vector<Changed> changed;
   std::vector<Deleted> deleted;
+  std::vector<KeyWrite> keys;
   bool has_other_copies = false;  // a stream is kept by another number of members now
 };
+
+// The first entries in a row from that position on that the stream keeps. At its end, `first` is
+// above `last`.
+PositionRange kept_from(const Stream& stream, const StreamTables& tables, std::uint64_t position);
+inline bool keeps(const Stream& stream, const StreamTables& tables, std::uint64_t position) {
+  return position <= stream.last && kept_from(stream, tables, position).first == position;
+}
 
 }  // namespace ringroad::machine

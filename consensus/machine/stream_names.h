@@ -16,6 +16,23 @@ constexpr bool has_job_ids(std::string_view stream) {
   return stream.starts_with("q/") || stream.starts_with("d/");
 }
 
+// The topic of a bucket is named by the pattern of its subjects: "t/$KV.notes.>".
+inline constexpr std::string_view kBucketSubjects = "$KV.", kBucketKeys = "nats/kv/";
+
+// "$KV.notes."; empty if the stream is no bucket.
+constexpr std::string_view bucket_subjects_of(std::string_view stream) {
+  const bool is_bucket = stream.starts_with("t/$KV.") && stream.ends_with(".>") &&
+                         stream.find_first_of("./", 6) == stream.size() - 2;
+  return is_bucket ? stream.substr(2, stream.size() - 3) : std::string_view();
+}
+
+// "nats/kv/notes/a.b" for "$KV.notes.a.b". Invariant: it begins with the subjects of a bucket.
+inline std::string bucket_key_of(std::string_view subject) {
+  std::string key = std::string(kBucketKeys).append(subject.substr(kBucketSubjects.size()));
+  key[key.find('.')] = '/';
+  return key;
+}
+
 // "topic news"
 inline std::string stream_words(std::string_view stream) {
   constexpr std::array kWords = {

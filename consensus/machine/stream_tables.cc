@@ -81,15 +81,23 @@ std::uint64_t JobRecords::next_unrecorded(Key from) const {
   return from.second;
 }
 
+void JobRecords::for_each_ready(StreamId queue,
+                                absl::FunctionRef<bool(std::uint64_t)> visit) const {
+  for (auto at = ready_.lower_bound({queue, Nanos{}, 0}); at != ready_.end(); ++at) {
+    const auto& [stream, since, position] = *at;
+    if (stream != queue || !visit(position)) return;
+  }
+}
+
 std::uint64_t JobRecords::find_ready(StreamId queue,
                                      absl::FunctionRef<bool(const JobRecord&)> fits) const {
-  auto at = ready_.lower_bound({queue, Nanos{}, 0});
-  for (int i = 0; i < kReadyJobsTried && at != ready_.end(); ++i, ++at) {
-    const auto& [stream, since, position] = *at;
-    if (stream != queue) break;
-    if (fits(*find({queue, position}))) return position;
-  }
-  return 0;
+  std::uint64_t found = 0;
+  int tried = 0;
+  for_each_ready(queue, [&](std::uint64_t position) {
+    if (fits(*find({queue, position}))) found = position;
+    return found == 0 && ++tried < kReadyJobsTried;
+  });
+  return found;
 }
 
 void JobRecords::on_clock(Nanos now, absl::FunctionRef<void(StreamId)> on_ready) {
@@ -199,13 +207,13 @@ bool StreamTables::has_rows(StreamId stream) const {
 std::uint32_t StreamTables::erase_some(StreamId stream, std::uint32_t rows_max) {
   std::uint32_t erased = 0;
   for_each_table(*this, [&]<typename Table>(std::uint8_t, Table& table) {
-    for (; erased < rows_max; ++erased) {
+    for (; erased < rows_max; erased += Table::kRowCost) {
       const auto at = table.map().lower_bound(typename Table::Key{stream, {}});
       if (at == table.map().end() || at->first.first != stream) return;
       table.erase(at);
     }
   });
-  return erased;
+  return std::min(erased, rows_max);
 }
 
 }  // namespace ringroad::machine

@@ -7,49 +7,13 @@
 // Pure.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <tuple>
 
-#include "absl/container/btree_set.h"
-#include "absl/functional/function_ref.h"
-#include "consensus/machine/blob.h"
-#include "consensus/machine/job_items.h"
-#include "consensus/machine/snapshot_map.h"
+#include "consensus/machine/entry_index.h"
+#include "consensus/machine/group_tables.h"
 
 namespace ringroad::machine {
-
-// Rows of one table that a reading of the clock wakes, expires or removes.
-inline constexpr std::uint32_t kRowsPerReading = 16'384;
-inline constexpr std::uint64_t kEndOfStream = ~std::uint64_t{0};
-
-using EntryKey = std::pair<StreamId, std::uint64_t>;
-
-struct PositionRange {
-  std::uint64_t first = 0, last = 0;
-  std::uint64_t count() const { return last + 1 - first; }
-};
-
-template <typename K, typename V, typename Less = std::less<>>
-class StreamTable {
- public:
-  using Key = K;  // begins with the stream's id
-  using Value = V;
-  using Map = SnapshotMap<Key, Value, Less>;
-
-  const Map& map() const { return map_; }
-  Map& map() { return map_; }
-  const Value* find(const Key& key) const {
-    const auto at = map_.find(key);
-    return at == map_.end() ? nullptr : &at->second;
-  }
-  bool would_be_last(const Key& key) const {
-    return map_.size() == 0 || Less{}(map_.last_key(), key);
-  }
-
- protected:
-  Map map_;
-};
 
 // Entries that are deleted though older ones are kept: the last position of each range, with the
 // first. Invariant: no two ranges touch.
@@ -72,6 +36,7 @@ struct JobRecord {
     kDelayed,
     kReady,  // since `due`
     kHeld,
+    kInGroup,  // a consumer group has delivered it
   };
   Phase phase = Phase::kReady;
   bool has_crashed = false;  // its last worker died during the attempt
@@ -96,6 +61,8 @@ class JobRecords : public StreamTable<EntryKey, JobRecord> {
   std::uint64_t next_unrecorded(Key from) const;
   // Of the jobs that have been ready longest, the first that fits. 0: none.
   std::uint64_t find_ready(StreamId queue, absl::FunctionRef<bool(const JobRecord&)> fits) const;
+  // Calls `visit` with the position of each ready job, until it returns false.
+  void for_each_ready(StreamId queue, absl::FunctionRef<bool(std::uint64_t)> visit) const;
   // `on_ready` gets the queue of each job whose delay ends.
   void on_clock(Nanos now, absl::FunctionRef<void(StreamId)> on_ready);
   bool needs_clock() const { return !timers_.empty(); }
@@ -137,19 +104,16 @@ struct IdempotencyRecord {
   std::uint64_t position = 0, id = 0;  // of the entry
 };
 
-struct NameInStreamLess {
-  bool operator()(const std::pair<StreamId, Blob>& a, const std::pair<StreamId, Blob>& b) const {
-    return a.first != b.first ? a.first < b.first : KeyLess{}(a.second, b.second);
-  }
-};
-
-class IdempotencyKeys
-    : public StreamTable<std::pair<StreamId, Blob>, IdempotencyRecord, NameInStreamLess> {
+class IdempotencyKeys : public StreamTable<NameInStream, IdempotencyRecord, NameInStreamLess> {
  public:
   static constexpr std::uint64_t kBytesMax = 256 << 20, kRowBytes = 128;
 
   bool is_full() const { return bytes_ >= kBytesMax; }
   void on_clock(Nanos now);
+  // For an older entry, which may have another key with the same expiry.
+  void add_unless_taken(const Key& key, Value record) {
+    if (!by_expiry_.contains({record.expires_at, {key.first, record.position}})) add(key, record);
+  }
 
   void add(const Key& key, Value record);
   void erase(Map::Iterator at);
@@ -164,6 +128,10 @@ struct StreamTables {
   JobRecords jobs;
   JobIds ids;
   IdempotencyKeys keys;
+  EntryIndex entries;
+  Expiries expiries;
+  GroupRecords groups;
+  PendingRecords pending;
 
   std::uint64_t rows() const;
   bool has_rows(StreamId stream) const;
@@ -178,6 +146,10 @@ void for_each_table(Tables& tables, With with) {
   with(std::uint8_t{2}, tables.jobs);
   with(std::uint8_t{3}, tables.ids);
   with(std::uint8_t{4}, tables.keys);
+  with(std::uint8_t{5}, tables.entries);
+  with(std::uint8_t{6}, tables.expiries);
+  with(std::uint8_t{7}, tables.groups);
+  with(std::uint8_t{8}, tables.pending);
 }
 
 }  // namespace ringroad::machine

@@ -5,6 +5,9 @@
 #include <iterator>
 #include <utility>
 
+#include "consensus/machine/entries.h"
+#include "consensus/machine/groups.h"
+#include "consensus/machine/payload.h"
 #include "consensus/machine/planted.h"
 #include "consensus/machine/queue.h"
 #include "consensus/machine/retention.h"
@@ -62,6 +65,33 @@ Stream::Row* find_row(Stream& stream, const Request& request) {
   return &stream.rows.front();
 }
 
+// A post with terms that comes alone does not break its row, whatever becomes of it.
+std::uint64_t entries_decided(const Request& request, const Answer& answer) {
+  if (answer.status == Status::kOk && answer.count > 0) return answer.count;
+  if (request.kind != Kind::kPost ||
+      (answer.status != Status::kOk && answer.status != Status::kCompareFailed))
+    return 0;
+  const auto first = item_in<PostItem>(request.value);
+  return first.terms && &first.payload.back() == &request.value.back() ? 1 : 0;
+}
+
+// A writer may count an entry's head in its own way, but not the rest.
+PostTerms terms_of(const PostItem& item, Bytes stream, std::uint64_t pieces_bytes) {
+  constexpr std::uint64_t kHeadBytes = 128;
+  const auto size = [](std::uint64_t bytes) {
+    return static_cast<std::uint32_t>(std::min(bytes, IndexedEntry::kBytesMax));
+  };
+  const std::uint64_t bytes = item.payload.size() + pieces_bytes;
+  if (!item.terms) {
+    const Bytes subject = PayloadBody::of(item.payload).value_or(PayloadBody{}).subject();
+    return {.subject = subject.empty() ? stream.subspan(2) : subject, .size_bytes = size(bytes)};
+  }
+  PostTerms terms = *item.terms;
+  const std::uint64_t least = bytes - std::min(bytes - 1, kHeadBytes + pieces_bytes / 64);
+  terms.size_bytes = size(std::max<std::uint64_t>(terms.size_bytes, least));
+  return terms;
+}
+
 bool waits_with_age(const Keep& keep) {
   return keep.when_full == WhenFull::kWait && keep.age_max != Nanos{};
 }
@@ -116,14 +146,6 @@ const Stream* Streams::find_for(const Request& read) const {
   return find(pieces_name(stream->id, read.revision.value).bytes());
 }
 
-PositionRange Streams::kept_from(const Stream& stream, std::uint64_t position) const {
-  position = std::max(position, stream.first);
-  if (stream.deleted_entries == 0 || position > stream.last) return {position, stream.last};
-  const PositionRange deleted = tables_.deleted.from(stream.id, position);
-  if (deleted.first <= position) return kept_from(stream, deleted.last + 1);
-  return {position, std::min(stream.last, deleted.first - 1)};
-}
-
 Level Streams::level_needed(const Request& command) const {
   if (command.kind != Kind::kDeclare || command.has(kIfAbsent)) return command.version;
   const Stream* const stream = find(command.key);
@@ -141,12 +163,35 @@ void Streams::set_level(Level level) {
   if (before < kLevelJobs && level >= kLevelJobs) upgrade_queues();
 }
 
+// Dropping pieces invalidates the iterator.
+void Streams::end_change(Map::Iterator at, std::uint64_t first_before, std::size_t deleted_before) {
+  Stream& stream = at->second;
+  const StreamId id = stream.id;
+  const std::uint64_t first = stream.first;
+  if (Entries entries(stream, tables_, news_, stream.used_at); stream.is_indexed()) {
+    entries.update_span();
+  } else if (first != first_before) {
+    entries.forget_dropped();
+  }
+  enter(at->first, stream);
+  news_.changed.push_back({at->first, id, first});
+  if (first != first_before) {
+    tables_.ids.erase_within(id, {1, first - 1});
+    drop_pieces(id, first);
+  }
+  if (news_.deleted.size() == deleted_before || !has_pieces(id)) return;
+  for (const auto& one : std::span(news_.deleted).subspan(deleted_before)) {
+    drop_pieces(id, one.range.last + 1, one.range.first);
+  }
+}
+
 void Streams::enter(const Blob& name, const Stream& stream) {
   if (const Nanos due = due_of(stream, level_); due != kNever) due_.insert({due, name});
   open_jobs_ += stream.open_jobs();
   followers_ += stream.followers.size();
   few_copies_ += stream.keep.copies == 0 ? 0 : 1;
   waiting_with_age_ += waits_with_age(stream.keep) ? 1 : 0;
+  buckets_ += stream.index.mirrored_subjects.size() > 0 ? 1 : 0;
   queues_ += stream.keep.is_queue ? 1 : 0;
   lost_entries_ += stream.lost_entries;
 }
@@ -158,6 +203,7 @@ void Streams::leave(const Blob& name, const Stream& stream) {
   followers_ -= stream.followers.size();
   few_copies_ -= stream.keep.copies == 0 ? 0 : 1;
   waiting_with_age_ -= waits_with_age(stream.keep) ? 1 : 0;
+  buckets_ -= stream.index.mirrored_subjects.size() > 0 ? 1 : 0;
   queues_ -= stream.keep.is_queue ? 1 : 0;
   lost_entries_ -= stream.lost_entries;
 }
@@ -184,6 +230,7 @@ void Streams::take_over(Bytes staged, Bytes owner) {
   const Stream* const stream = find(owner);
   const auto from = map_.find(staged);
   if (stream == nullptr || from == map_.end()) return;
+  if (stream->is_indexed() && !keeps(*stream, tables_, stream->last)) return erase(from);
   Blob name = pieces_name(stream->id, stream->last);
   if (map_.find(name) != map_.end()) return;
   Stream pieces = from->second;
@@ -230,6 +277,10 @@ bool Streams::load(Bytes name, Stream stream, Index applied, Nanos clock) {
   }
   for (const Stream::Span& span : stream.spans) stream.bytes += span.bytes;
   stream.is_inbox = is_inbox_name(text_in(name));
+  if (stream.index.is_on) {
+    if (level_ < kLevelJobs || stream.index.backfill_end > stream.last + 1) return false;
+    stream.index.mirrored_subjects = Blob(bytes_in(bucket_subjects_of(text_in(name))));
+  }
   const auto at = map_.insert(map_.end(), Blob(name), std::move(stream));
   if (!text_in(name).starts_with(kPiecesPrefix)) names_[at->second.id] = at->first;
   enter(at->first, at->second);
@@ -240,8 +291,10 @@ bool Streams::load(Bytes name, Stream stream, Index applied, Nanos clock) {
 
 Answer Streams::execute(const Request& request, Index index, Nanos now, const Leases& leases) {
   if (request.kind == Kind::kDeclare) return declare(request, index, now);
+  if (request.kind == Kind::kIndex) return declare_index(request, index, now);
   const auto at = map_.find(request.key);
   if (at == map_.end()) return {.status = Status::kNotFound};
+  if (is_of_index(request.kind)) return execute_on_index(at, request, index, now);
   switch (request.kind) {
     case Kind::kPublish:
     case Kind::kPost:
@@ -257,6 +310,7 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
       if (at->second.id.value != request.after || at->second.keep.is_queue) {
         return {.status = Status::kNotFound};
       }
+      if (at->second.is_indexed()) return {.status = Status::kBadRequest};  // that is `erase`
       return change(at, [&](Stream& topic) {
         return Answer{.value = drop_before(topic, request.position.value)};
       });
@@ -278,31 +332,49 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
       RR_CHECK(request.kind == Kind::kRemoveStream);
   }
   if (request.end.empty()) {
-    const StreamId id = at->second.id;
-    erase(at);
-    drop_pieces(id, StreamNews::kAllGone);
+    remove(at);
     return {};
   }
   return change(at, [&](Stream& stream) {
+    const auto group = tables_.groups.map().find(std::pair{stream.id, request.end});
+    if (group != tables_.groups.map().end()) {
+      Group(stream, tables_, news_, now, group).remove();
+      return Answer{};
+    }
     return Answer{.status =
                       stream.followers.erase(request.end) == 1 ? Status::kOk : Status::kNotFound};
   });
 }
 
+void Streams::remove(Map::Iterator at) {
+  const StreamId id = at->second.id;
+  erase(at);
+  drop_pieces(id, StreamNews::kAllGone);
+}
+
+Streams::Map::Iterator Streams::find_or_make(Bytes name, const Keep& keep, Index index,
+                                             std::uint64_t first) {
+  auto at = map_.lower_bound(name);
+  if (at != map_.end() && same_bytes(at->first.bytes(), name)) return at;
+  if (map_.size() >= kStreamsMax) return map_.end();
+  Stream made;
+  made.id = StreamId{index.value};
+  made.keep = keep;
+  made.first = first;
+  made.last = first - 1;
+  made.next = keep.is_queue ? first : 1;
+  made.is_scheduled = keep.is_queue && level_ >= kLevelJobs;
+  made.is_inbox = is_inbox_name(text_in(name));
+  at = map_.insert(at, Blob(name), std::move(made));
+  names_[at->second.id] = at->first;
+  enter(at->first, at->second);
+  return at;
+}
+
 Answer Streams::declare(const Request& request, Index index, Nanos now) {
   const Keep keep = keep_in(request);
-  auto at = map_.lower_bound(request.key);
-  if (at == map_.end() || !same_bytes(at->first.bytes(), request.key)) {
-    if (map_.size() >= kStreamsMax) return {.status = Status::kNoRoom};
-    Stream made;
-    made.id = StreamId{index.value};
-    made.keep = keep;
-    made.is_scheduled = keep.is_queue && level_ >= kLevelJobs;
-    made.is_inbox = is_inbox_name(text_in(request.key));
-    at = map_.insert(at, Blob(request.key), std::move(made));
-    names_[at->second.id] = at->first;
-    enter(at->first, at->second);
-  }
+  const auto at = find_or_make(request.key, keep, index);
+  if (at == map_.end()) return {.status = Status::kNoRoom};
   if (at->second.keep.is_queue != keep.is_queue) return {.status = Status::kCompareFailed};
   return configure(at, Keep(request.has(kIfAbsent) ? at->second.keep : keep), now);
 }
@@ -325,7 +397,11 @@ Answer Streams::configure(Map::Iterator at, const Keep& keep, Nanos now) {
     }
     stream.keep = keep;
     stream.used_at = now;
-    (void)make_room(stream, 0, level_);
+    if (stream.is_indexed()) {
+      Entries(stream, tables_, news_, now).begin_sweep();
+    } else if (!stream.index.is_on) {
+      (void)make_room(stream, 0, level_);
+    }
     return Answer{.value = stream.last};
   });
 }
@@ -362,10 +438,11 @@ Answer Streams::publish(Map::Iterator at, const Request& request, Nanos now) {
       return {.status = Status::kCompareFailed, .value = stream.last};
     }
     const Answer answer = post(stream, request, *pieces_bytes, now);
-    row->entries += answer.count;
+    row->entries += entries_decided(request, answer);
     return answer;
   });
-  if (result.count > 0 && !request.end.empty()) take_over(request.end, request.key);
+  if (result.status == Status::kOk && result.count > 0 && !request.end.empty())
+    take_over(request.end, request.key);
   return result;
 }
 
@@ -382,23 +459,33 @@ Answer Streams::post(Stream& stream, const Request& request, std::uint64_t piece
     if (answer.count == 0) answer = why;
     return false;
   };
+  Entries entries(stream, tables_, news_, now);
   for_each_post(request.kind, request.value, [&](const PostItem& item) {
+    if (item.terms && !stream.is_indexed()) return stop(rejected(Rejection::kNoIndex));
     const bool has_key = !item.key.empty(), is_delayed = item.delay != Nanos{};
     const IdempotencyKeys::Key key{stream.id, has_key ? Blob(item.key) : Blob()};
     if (const auto* const first = has_key ? tables_.keys.find(key) : nullptr) {
-      return stop({.value = stream.keep.is_queue ? first->id : first->position});
+      return stop({.value = stream.keep.is_queue && !item.terms ? first->id : first->position});
     }
     if (is_delayed && (!stream.is_scheduled || stream.is_inbox))
       return stop({.status = Status::kBadRequest});
     if ((has_key && tables_.keys.is_full()) || (is_delayed && tables_.jobs.is_full())) {
       return stop(no_room(WhenFull::kRefuse));
     }
-    if (!append(stream, item.payload, pieces_bytes, now))
+    std::optional<PostTerms> terms;
+    if (stream.index.is_on) {
+      terms = terms_of(item, request.key, pieces_bytes);
+      const Answer kept = append_indexed(stream, entries, item, *terms, pieces_bytes, now);
+      if (kept.status != Status::kOk)
+        return stop(item.terms ? kept : no_room(stream.keep.when_full));
+    } else if (!append(stream, item.payload, pieces_bytes, now)) {
       return stop(no_room(stream.keep.when_full));
+    }
     const std::uint64_t id = job_id_of(item.payload);
     if (has_ids && id != 0 && !index_last_job(stream, id)) stream.unindexed_until = stream.last;
     if (has_key) tables_.keys.add(key, {now + item.key_window, stream.last, id});
     if (is_delayed) Queue(stream, tables_, news_, now).delay_last(item.delay);
+    if (terms && stream.is_indexed()) entries.apply_rules(*terms);
     ++answer.count;
     return true;
   });
@@ -434,6 +521,7 @@ Answer Streams::seek(Stream& stream, const Request& request, bool has_room) {
 
 void Streams::on_clock(Nanos now, const Leases& leases) {
   expire_rows(now);
+  expire_index_rows(now);
   std::vector<Blob> names;
   std::uint32_t aged = 0;
   for (const auto& [due, name] : due_) {
@@ -444,8 +532,17 @@ void Streams::on_clock(Nanos now, const Leases& leases) {
     const auto at = map_.find(name);
     if (at == map_.end()) continue;  // it has gone with its owner's entry
     const Stream& old = at->second;
+    const bool is_indexed = old.is_indexed();
     if (!old.held.empty() || !old.workers.empty()) {
       check_workers(at, now, leases);
+      if (!is_indexed) continue;
+    }
+    if (is_indexed) {
+      if (old.index.sweep_from == 0 && first_expires_at(old) > now) continue;
+      change(at, [&](Stream& stream) {
+        Entries(stream, tables_, news_, now).on_clock();
+        return Answer{};
+      });
       continue;
     }
     if (old.spans.empty()) {

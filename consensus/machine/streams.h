@@ -2,7 +2,8 @@
 // followers have read. Payloads are no part of the state. A command hands them on (news()), and
 // each node keeps them on its disk (consensus/stream).
 //
-// Files: streams.cc (commands), streams_jobs.cc (jobs, and the rows of level 4).
+// Files: streams.cc (commands), streams_jobs.cc (jobs, and the rows of level 4),
+// streams_index.cc (subjects and groups).
 #pragma once
 
 #include <optional>
@@ -10,6 +11,7 @@
 
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
+#include "consensus/machine/entries.h"
 #include "consensus/machine/leases.h"
 #include "consensus/machine/stream.h"
 
@@ -28,7 +30,8 @@ class Streams {
   void on_clock(Nanos now, const Leases& leases);
   bool needs_clock() const {
     return !due_.empty() || !removed_.empty() || tables_.jobs.needs_clock() ||
-           tables_.keys.map().size() > 0;
+           tables_.keys.map().size() > 0 || tables_.expiries.map().size() > 0 ||
+           tables_.groups.needs_clock() || tables_.pending.needs_clock();
   }
   // Of the state. It never falls.
   void set_level(Level level);
@@ -48,9 +51,9 @@ class Streams {
   bool has_queues() const { return queues_ > 0; }
   // Whether a worker would get a job now. kNoLease: one that asks by `take`.
   bool has_jobs_for(const Stream& stream, LeaseId lease, Nanos now, const Leases& leases) const;
-  // The first entries in a row from that position on that the stream keeps. At its end, `first` is
-  // above `last`.
-  PositionRange kept_from(const Stream& stream, std::uint64_t position) const;
+  PositionRange kept_from(const Stream& stream, std::uint64_t position) const {
+    return machine::kept_from(stream, tables_, position);
+  }
   // 0: the stream keeps no such job, unless it is unindexed.
   std::uint64_t position_of_job(const Stream& stream, std::uint64_t id) const;
   std::uint64_t followers() const { return followers_; }
@@ -68,6 +71,15 @@ class Streams {
     news_.has_other_copies = false;
   }
 
+  // ---- for key_mirror.h ----
+  bool has_buckets() const { return buckets_ > 0; }
+  void set_registry_full(bool is_full) { is_registry_full_ = is_full; }
+  std::vector<StreamNews::KeyWrite> take_key_writes() { return std::exchange(news_.keys, {}); }
+  // Lets the next entry have at least that position. Invariant: an indexed topic without groups.
+  void skip_to(Bytes name, std::uint64_t position);
+  // Appends to an indexed stream, whatever its limits say.
+  void append_mirrored(Bytes name, Blob payload, const PostTerms& terms, Nanos now);
+
   // A stream of a snapshot. False if it contradicts itself or those before it.
   [[nodiscard]] bool load(Bytes name, Stream stream, Index applied, Nanos clock);
   // Likewise for a row, behind all streams. The caller then adds it to its table.
@@ -75,6 +87,10 @@ class Streams {
   [[nodiscard]] bool accept_row(const EntryKey& job, const JobRecord& record);
   [[nodiscard]] bool accept_row(const EntryKey& id, PositionRange positions);
   [[nodiscard]] bool accept_row(const IdempotencyKeys::Key& key, const IdempotencyRecord& record);
+  [[nodiscard]] bool accept_row(const EntryKey& number, const EntryIndex::Value& block);
+  [[nodiscard]] bool accept_row(const EntryKey& entry, Nanos expires_at);
+  [[nodiscard]] bool accept_row(const NameInStream& name, const GroupRecord& group);
+  [[nodiscard]] bool accept_row(const PendingRecords::Key& key, const PendingRecord& row);
 
  private:
   struct DueLess {
@@ -86,10 +102,14 @@ class Streams {
   // Calls `with` for the stream, and keeps up all that follows from it.
   template <typename With>
   Answer change(Map::Iterator at, With with);
+  void end_change(Map::Iterator at, std::uint64_t first_before, std::size_t deleted_before);
   void enter(const Blob& name, const Stream& stream);
   void leave(const Blob& name, const Stream& stream);
   void erase(Map::Iterator at);
 
+  // The map's end: there is no room for it.
+  Map::Iterator find_or_make(Bytes name, const Keep& keep, Index index, std::uint64_t first = 1);
+  void remove(Map::Iterator at);
   Answer declare(const Request& request, Index index, Nanos now);
   Answer configure(Map::Iterator at, const Keep& keep, Nanos now);
   Answer record_loss(Map::Iterator at, const Request& request);
@@ -121,16 +141,28 @@ class Streams {
   }
   Stream* owner_of_row(StreamId id);
 
+  // streams_index.cc
+  Answer declare_index(const Request& request, Index index, Nanos now);
+  Answer execute_on_index(Map::Iterator at, const Request& request, Index index, Nanos now);
+  Answer backfill(Stream& stream, const Request& request, Nanos now);
+  void complete_index(Stream& stream, Nanos now);
+  Answer declare_group(Stream& stream, const Request& request, Index index, Nanos now);
+  Answer use_group(Map::Iterator at, const Request& request, Nanos now);
+  Answer append_indexed(Stream& stream, Entries& entries, const PostItem& item,
+                        const PostTerms& terms, std::uint64_t pieces_bytes, Nanos now);
+  void expire_index_rows(Nanos now);
+
   Map map_;
   StreamTables tables_;
   Level level_ = kLevelFirst;
   // These follow from the map.
   absl::btree_set<std::pair<Nanos, Blob>, DueLess> due_;  // when a stream needs the clock
   std::uint64_t open_jobs_ = 0, followers_ = 0, few_copies_ = 0;
-  std::uint64_t lost_entries_ = 0, waiting_with_age_ = 0, queues_ = 0;
+  std::uint64_t lost_entries_ = 0, waiting_with_age_ = 0, queues_ = 0, buckets_ = 0;
   absl::btree_map<StreamId, Blob> names_;  // without pieces
   absl::btree_set<StreamId> removed_;      // streams that are gone, and still have rows
   StreamNews news_;
+  bool is_registry_full_ = false;  // during a post
 };
 
 template <typename With>
@@ -138,13 +170,9 @@ Answer Streams::change(Map::Iterator at, With with) {
   leave(at->first, at->second);
   Stream& stream = map_.change(at);
   const std::uint64_t first = stream.first;
+  const std::size_t deleted = news_.deleted.size();
   const Answer answer = with(stream);
-  enter(at->first, stream);
-  news_.changed.push_back({at->first, stream.id, stream.first});
-  if (stream.first != first) {
-    tables_.ids.erase_within(stream.id, {1, stream.first - 1});
-    drop_pieces(stream.id, stream.first);
-  }
+  end_change(at, first, deleted);
   return answer;
 }
 

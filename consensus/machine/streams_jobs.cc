@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "consensus/machine/dispatch.h"
+#include "consensus/machine/entries.h"
 #include "consensus/machine/level2_queue.h"
 #include "consensus/machine/queue.h"
 #include "consensus/machine/stream_names.h"
@@ -113,9 +114,6 @@ Answer Streams::settle(Map::Iterator at, const Request& request, Index index, Na
     if (!queue.is_scheduled) level2::drop_done_jobs(queue);
     return answer;
   });
-  if (has_large) {
-    for (const auto& one : news_.deleted) drop_pieces(id, one.range.last + 1, one.range.first);
-  }
   for (const Settlement& job : with_results) append_result(job, request, now);
   return answer;
 }
@@ -123,7 +121,8 @@ Answer Streams::settle(Map::Iterator at, const Request& request, Index index, Na
 void Streams::append_result(const Settlement& job, const Request& request, Nanos now) {
   const auto results = map_.find(job.results);
   const std::string_view name = text_in(job.results);
-  if (results == map_.end() || name.starts_with(kPiecesPrefix) || name.starts_with(kStagedPrefix)) {
+  if (results == map_.end() || results->second.index.is_on || name.starts_with(kPiecesPrefix) ||
+      name.starts_with(kStagedPrefix)) {
     return;
   }
   const std::uint64_t pieces_bytes = bytes_staged(request).value_or(0);
@@ -196,8 +195,9 @@ bool Streams::accept_row(const EntryKey& last, std::uint64_t first) {
   Stream* const stream = owner_of_row(last.first);
   if (stream == nullptr) return true;
   stream->deleted_entries += last.second + 1 - first;
-  return stream->is_scheduled && stream->first < first && first <= last.second &&
-         last.second <= stream->last && (stream->next < first || stream->next > last.second) &&
+  return (stream->is_scheduled || stream->is_indexed()) && stream->first < first &&
+         first <= last.second && last.second <= stream->last &&
+         (stream->next < first || stream->next > last.second) &&
          tables_.deleted.from(stream->id, first - 1).first == kEndOfStream &&
          stream->held.lower_bound(first) == stream->held.upper_bound(last.second);
 }

@@ -3,6 +3,7 @@
 #include <tuple>
 
 #include "consensus/agent/formats.h"
+#include "consensus/machine/index_items.h"
 #include "dataplane/base/gateway_name.h"
 #include "dataplane/base/text_bytes.h"
 
@@ -88,6 +89,8 @@ class Asker {
     }
     if (kind == "t/") {
       const bool reads = machine::is_query(request.kind) || request.kind == Kind::kSeek ||
+                         request.kind == Kind::kDeclareGroup || request.kind == Kind::kDeliver ||
+                         request.kind == Kind::kAcknowledge ||
                          (request.kind == Kind::kRemoveStream && !request.end.empty());
       const bool only_looks = request.position.value == machine::kKeptBytesMax;
       return may(reads ? Right::kFollow : Right::kPublish, name) ||
@@ -163,6 +166,13 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
     case Kind::kListLosses:
     case Kind::kBackUp:
       return grant == Rights::kEverything;
+    case Kind::kDeclareGroup:
+      if (machine::item_in<machine::RecordWrite>(request.value).key.empty())
+        return asker.may_use_stream(request);
+      [[fallthrough]];
+    case Kind::kIndex:
+    case Kind::kBackfill:
+      return asker.may_use_for_gateway(Right::kPublish, "") && asker.may_use_stream(request);
     case Kind::kPublish:
     case Kind::kPost:
       return asker.may_use_stream(request) && asker.may_sign_entries(request);

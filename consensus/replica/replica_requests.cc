@@ -252,8 +252,9 @@ bool Replica::answer_query(RequestSlot slot) {
       reader.answer().count == 0 && !reader.answer().more) {
     return false;
   }
-  if ((request.kind == machine::Kind::kReadStream || request.kind == machine::Kind::kReadJob) &&
-      reader.answer().count > 0) {
+  if ((request.kind == machine::Kind::kReadStream || request.kind == machine::Kind::kReadJob ||
+       request.kind == machine::Kind::kFindEntry) &&
+      reader.answer().status == machine::Status::kOk && reader.answer().count > 0) {
     read_stream(slot, reader);
   } else {
     answer(slot, RegistryOutcome::kDone, reader.answer(), answer_bytes);

@@ -189,6 +189,16 @@ std::string describe_full(const machine::Streams& streams, const machine::Reques
     return absl::StrCat("the cluster has ", machine::JobRecords::kDelayedMax,
                         " jobs that are delayed or retried; mend: let some finish, or cancel them");
   }
+  if (stream->index.is_on && streams.tables().entries.is_full()) {
+    return "the cluster's index of subjects is full; fix: let the gateway's streams keep less";
+  }
+  if (const machine::IndexRules& rules = stream->index.rules;
+      rules.refuses_full_subject ||
+      (rules.entries_max != 0 && stream->entries() >= rules.entries_max)) {
+    return absl::StrCat(
+        "it keeps ", stream->entries(),
+        " entries, and a limit of its JetStream stream is reached; fix: raise that");
+  }
   const std::string kept =
       absl::StrCat("it keeps ", stream->bytes, " bytes of at most ", stream->keep.bytes_max);
   if (stream->keep.is_queue) {

@@ -42,13 +42,18 @@ void Keeper::Appends::add(StreamId stream, std::uint64_t position, Bytes payload
 void Keeper::Work::run(FileSystem& files) {
   if (store == nullptr) store = std::make_unique<Store>(files);
   const std::uint64_t damages = store->damages_found(), scanned = store->bytes_scanned();
+  // Before the appends, so that a file continues over skipped positions. And again for new files.
+  const auto forget_deleted = [this] {
+    for (const auto& [last, first] : std::as_const(deleted).map())
+      store->forget(last.first, {first, last.second});
+  };
+  forget_deleted();
   Bytes payloads = appends.payloads;
   for (const Appends::One& one : appends.all) {
     store->append(one.stream, one.position, payloads.first(one.size));
     payloads = payloads.subspan(one.size);
   }
-  for (const auto& [last, first] : std::as_const(deleted).map())
-    store->forget(last.first, {first, last.second});
+  forget_deleted();
   for (const auto& [stream, first] : drops) store->drop(stream, first);
   for (const auto& [stream, last] : sheds) store->drop(stream, last + 1);
   if (retained) store->drop_others(retained->streams, retained->last);
@@ -119,6 +124,8 @@ void Keeper::on_news(const machine::StreamNews& news, raft::Index index) {
     applied_bytes_ += one.payload.size();
   }
   for (const auto& one : news.deleted) note_deleted(one.stream, one.range);
+  // A bucket that is made from keys skips positions, which the store should know at once.
+  if (news.appended.size() > 1 && news.appended.front().owned.size() > 0) tidy_at_ = {};
   for (const auto& one : news.changed) {
     if (one.first > 1) drops_[one.stream] = one.first;
     // Pieces that are taken over get a name which the walk may have passed.

@@ -8,6 +8,7 @@ void LogCopies::add(raft::Index index, const machine::StreamNews& news) {
   constexpr std::ptrdiff_t kSizeBytes = 4;  // before the payload of an EntryItem
   const auto end_of = [](const auto& one) { return one.payload.data() + one.payload.size(); };
   for (auto last = news.appended.begin(); last != news.appended.end(); ++last) {
+    if (last->owned.size() > 0) continue;
     const auto first = last;
     while (last + 1 != news.appended.end() && last[1].payload.data() - end_of(*last) == kSizeBytes)
       ++last;

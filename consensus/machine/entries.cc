@@ -1,0 +1,269 @@
+#include "consensus/machine/entries.h"
+
+#include "consensus/machine/groups.h"
+#include "consensus/machine/payload.h"
+#include "consensus/machine/queue.h"
+#include "consensus/machine/retention.h"
+#include "consensus/machine/stream_names.h"
+
+namespace ringroad::machine {
+namespace {
+
+bool waits_for_follower(const Stream& stream) {
+  return stream.keep.when_full == WhenFull::kWait && !stream.followers.empty() &&
+         stream.slowest()->second <= stream.first;
+}
+
+}  // namespace
+
+PositionRange kept_from(const Stream& stream, const StreamTables& tables, std::uint64_t position) {
+  position = std::max(position, stream.first);
+  if (stream.deleted_entries == 0 || position > stream.last) return {position, stream.last};
+  const PositionRange deleted = tables.deleted.from(stream.id, position);
+  if (deleted.first <= position) return kept_from(stream, tables, deleted.last + 1);
+  return {position, std::min(stream.last, deleted.first - 1)};
+}
+
+// An entry's time is rounded down, and the clock was behind.
+Nanos first_expires_at(const Stream& stream) {
+  const Nanos age_max = stream.keep.is_queue ? stream.index.rules.job_age_max : stream.keep.age_max;
+  if (age_max == Nanos{} || stream.spans.empty() || waits_for_follower(stream)) return kNever;
+  return stream.spans.front().begun + age_max + kClockStep * 2;
+}
+
+// ---- deletion ----
+
+void Entries::erase(PositionRange range, std::uint64_t pieces_bytes) {
+  for (auto at = range.first; stream_.index.is_on && at <= range.last; ++at) unindex(at);
+  if (!stream_.is_indexed()) remove_from_spans(stream_, range, pieces_bytes);
+  stream_.used_at = now_;
+  const PositionRange joined =
+      stream_.deleted_entries == 0 ? range : tables_.deleted.absorb(stream_.id, range);
+  stream_.deleted_entries += range.count();
+  if (joined.first == stream_.first) {
+    stream_.deleted_entries -= joined.count();
+    stream_.first = joined.last + 1;
+    while (!stream_.spans.empty() && stream_.spans.front().last < stream_.first) drop_span(stream_);
+  } else {
+    tables_.deleted.add({stream_.id, joined.last}, joined.first);
+    tables_.ids.erase_within(stream_.id, joined);
+    news_.deleted.push_back({stream_.id, joined});
+  }
+}
+
+void Entries::unindex(std::uint64_t position) {
+  const IndexedEntry* const entry = tables_.entries.entry(stream_.id, position);
+  if (entry == nullptr) return;
+  const Bytes subject = entry->subject.bytes();
+  tables_.groups.for_each(stream_.id, [&](auto group) {
+    --removals_left_;
+    Group(stream_, tables_, news_, now_, group).on_erase(position, subject);
+  });
+  if (is_mirrored(subject) && tables_.entries.next_of(stream_.id, subject, position) == 0) {
+    news_.keys.push_back({bucket_key_of(text_in(subject)), std::nullopt});
+  }
+  tables_.expiries.remove({stream_.id, position});
+  tables_.entries.remove({stream_.id, position});
+}
+
+void Entries::forget_dropped() {
+  tables_.groups.for_each(stream_.id, [&](auto group) {
+    Group(stream_, tables_, news_, now_, group).forget_before(stream_.first);
+  });
+  while (stream_.index.is_on) {
+    Scan scan{.end = stream_.first};
+    tables_.entries.scan(stream_.id, {}, scan, [](auto, auto&) { return false; });
+    if (scan.is_done()) return;
+    unindex(scan.position);
+  }
+}
+
+void Entries::remove(std::uint64_t position) {
+  --removals_left_;
+  if (!stream_.keep.is_queue) return erase({position, position}, 0);
+  Queue(stream_, tables_, news_, now_).cancel(position, 0);
+}
+
+void Entries::remove_if_unneeded(std::uint64_t position) {
+  if (!rules_.keeps_for_groups) return;
+  const IndexedEntry* const entry = tables_.entries.entry(stream_.id, position);
+  if (entry != nullptr && !is_needed(stream_, tables_, position, entry->subject.bytes())) {
+    remove(position);
+  }
+}
+
+std::uint32_t Entries::remove_passing(Bytes filter, Scan& scan) {
+  for (std::uint32_t removed = 0;; ++removed) {
+    tables_.entries.scan(stream_.id, filter, scan, [](auto, auto&) { return false; });
+    if (scan.is_done() || scan.budget <= 0 || removals_left_ <= 0) return removed;
+    remove(scan.position);
+  }
+}
+
+// ---- new entries ----
+
+bool Entries::drops_oldest() const {
+  return stream_.keep.is_queue ? rules_.drops_jobs
+                               : stream_.keep.when_full == WhenFull::kDropOldest;
+}
+
+Rejection Entries::limit_met(std::uint64_t more_entries, std::uint64_t more_bytes) const {
+  if (rules_.entries_max != 0 && stream_.entries() + more_entries > rules_.entries_max) {
+    return Rejection::kEntriesFull;
+  }
+  const bool fits = tables_.entries.totals(stream_.id).bytes + more_bytes <= stream_.keep.bytes_max;
+  return fits ? Rejection::kNone : Rejection::kBytesFull;
+}
+
+std::uint64_t Entries::size_of(std::uint64_t position) const {
+  const IndexedEntry* const entry = tables_.entries.entry(stream_.id, position);
+  return entry == nullptr ? 0 : entry->size_bytes();
+}
+
+Answer Entries::admit(const PostTerms& terms) {
+  const EntryIndex& index = tables_.entries;
+  if (terms.expected_of_subject != kAnyPosition) {
+    const std::uint64_t last = index.previous_of(stream_.id, terms.subject);
+    if (last != terms.expected_of_subject) return rejected(Rejection::kOtherLastOfSubject, last);
+  }
+  if (terms.expected_last != kAnyPosition && terms.expected_last != stream_.last) {
+    return rejected(Rejection::kOtherLast, stream_.last);
+  }
+  if (!terms.expected_key.empty() &&
+      !same_bytes(terms.expected_key, stream_.index.last_key.bytes())) {
+    return rejected(Rejection::kOtherLastKey);
+  }
+  if (terms.rollup != Rollup::kNone && !rules_.allows_rollups)
+    return rejected(Rejection::kNoRollups);
+  if (index.is_full() ||
+      (terms.time_to_live != Nanos{} && tables_.expiries.map().size() >= Expiries::kRowsMax)) {
+    return rejected(Rejection::kIndexFull);
+  }
+  if (drops_oldest()) return {};
+  const bool replaces = rules_.subject_entries_max != 0 &&
+                        index.count(stream_.id, terms.subject) >= rules_.subject_entries_max;
+  if (replaces && rules_.refuses_full_subject) return rejected(Rejection::kSubjectFull);
+  if (replaces && size_of(index.next_of(stream_.id, terms.subject)) >= terms.size_bytes) return {};
+  for (;; remove(stream_.first)) {
+    const Rejection limit = limit_met(replaces ? 0 : 1, terms.size_bytes);
+    if (limit == Rejection::kNone) return {};
+    const bool may_drop = stream_.keep.when_full == WhenFull::kWait && !stream_.followers.empty() &&
+                          !waits_for_follower(stream_) && stream_.entries() > 0;
+    if (!may_drop || removals_left_ <= 0) return rejected(limit);
+  }
+}
+
+void Entries::index_last(const PostItem& item, const PostTerms& terms) {
+  IndexState& index = stream_.index;
+  const EntryKey at{stream_.id, stream_.last};
+  tables_.entries.insert(at, terms.subject, terms.size_bytes, now_);
+  if (terms.time_to_live != Nanos{})
+    tables_.expiries.add(at, now_ + terms.time_to_live + kClockStep);
+  index.last_key = item.key.empty() ? Blob() : Blob(item.key);
+  index.last_time_ns = load_le<std::uint64_t>(item.payload.data());
+  index.clock_zero_ns = index.last_time_ns - now_.count;
+  tables_.groups.for_each(stream_.id, [&](auto group) {
+    Group(stream_, tables_, news_, now_, group).on_append(terms.subject);
+  });
+}
+
+bool Entries::is_mirrored(Bytes subject) const {
+  const std::string_view prefix = text_in(stream_.index.mirrored_subjects.bytes());
+  return !prefix.empty() && text_in(subject).starts_with(prefix);
+}
+
+void Entries::mirror(const PostItem& item, const PostTerms& terms) {
+  if (!is_mirrored(terms.subject)) return;
+  news_.keys.push_back({bucket_key_of(text_in(terms.subject)), std::nullopt});
+  if (const auto body = PayloadBody::of(item.payload)) {
+    news_.keys.back().value.emplace(text_in(terms.mirror_head)).append(text_in(body->data));
+  }
+}
+
+void Entries::apply_rules(const PostTerms& terms) {
+  const std::uint64_t position = stream_.last;
+  if (rules_.keeps_for_groups && !is_needed(stream_, tables_, position, terms.subject)) {
+    return remove(position);
+  }
+  if (rules_.subject_entries_max != 0 &&
+      tables_.entries.count(stream_.id, terms.subject) > rules_.subject_entries_max) {
+    remove(tables_.entries.next_of(stream_.id, terms.subject));
+  }
+  trim(drops_oldest());
+  const bool is_all = terms.rollup == Rollup::kAll;
+  while (terms.rollup != Rollup::kNone) {
+    const auto oldest = is_all ? stream_.first : tables_.entries.next_of(stream_.id, terms.subject);
+    if (oldest == 0 || oldest >= position) return;
+    // The sweep takes one rollup at a time. A second large one is done here.
+    if (IndexState& index = stream_.index;
+        removals_left_ <= 0 && (is_all || index.rollup_end == 0)) {
+      index.rollup_end = position;
+      index.rollup_subject = is_all ? Blob() : Blob(terms.subject);
+      index.sweep_from = stream_.first;
+      return;
+    }
+    remove(oldest);
+  }
+}
+
+// ---- retention ----
+
+void Entries::trim(bool may_drop) {
+  while (may_drop && stream_.entries() > 0 && limit_met(0, 0) != Rejection::kNone) {
+    remove(stream_.first);
+    if (removals_left_ > 0) continue;
+    if (stream_.index.sweep_from == 0) stream_.index.sweep_from = stream_.last + 1;
+    return;
+  }
+}
+
+bool Entries::is_displaced(std::uint64_t position, const IndexedEntry& entry) {
+  const Bytes subject = entry.subject.bytes(), rolled = stream_.index.rollup_subject.bytes();
+  if (position < stream_.index.rollup_end && (rolled.empty() || same_bytes(rolled, subject)))
+    return true;
+  if (rules_.keeps_for_groups && !is_needed(stream_, tables_, position, subject)) return true;
+  return rules_.subject_entries_max != 0 &&
+         tables_.entries.count(stream_.id, subject) > rules_.subject_entries_max;
+}
+
+void Entries::begin_sweep() {
+  stream_.index.sweep_from = stream_.first;
+  on_clock();
+}
+
+// A lower limit also drops entries of a topic that refuses new ones.
+void Entries::sweep() {
+  IndexState& index = stream_.index;
+  trim(stream_.keep.is_queue ? rules_.drops_jobs : stream_.keep.when_full != WhenFull::kWait);
+  Scan scan{.position = index.sweep_from, .end = stream_.last + 1, .budget = kRowsPerReading};
+  if (!rules_.keeps_for_groups && rules_.subject_entries_max == 0) scan.end = index.rollup_end;
+  while (removals_left_ > 0) {
+    tables_.entries.scan(stream_.id, {}, scan, [&](std::uint64_t position, const auto& entry) {
+      return !is_displaced(position, entry);
+    });
+    index.sweep_from = scan.is_done() ? 0 : scan.position;
+    if (scan.is_done()) index.rollup_end = 0;
+    if (scan.is_done() || scan.budget <= 0) return;
+    remove(scan.position);
+  }
+}
+
+void Entries::on_clock() {
+  if (stream_.index.sweep_from != 0) sweep();
+  for (update_span(); removals_left_ > 0 && first_expires_at(stream_) <= now_; update_span()) {
+    remove(stream_.first);
+  }
+}
+
+void Entries::update_span() {
+  stream_.lost.erase(stream_.lost.begin(), stream_.lost.lower_bound(stream_.first));
+  stream_.bytes = tables_.entries.totals(stream_.id).bytes;
+  stream_.spans.clear();
+  if (stream_.entries() == 0) return;
+  const IndexedEntry* const first = tables_.entries.entry(stream_.id, stream_.first);
+  const Nanos time = first == nullptr ? Nanos{} : std::min(first->time(), now_);
+  stream_.spans.push_back(
+      {.last = stream_.last, .bytes = stream_.bytes, .begun = time, .ended = time});
+}
+
+}  // namespace ringroad::machine

@@ -1,0 +1,375 @@
+#include "consensus/machine/groups.h"
+
+#include "consensus/machine/entries.h"
+#include "consensus/machine/queue.h"
+
+namespace ringroad::machine {
+namespace {
+
+// A reader holds the payloads of all offers at once.
+constexpr std::uint64_t kOffersBytesMax = 4 << 20;
+// Up to this distance, reading the entries between two offers costs less than a second read.
+constexpr std::uint64_t kNearPositions = 8;
+
+}  // namespace
+
+bool is_needed(const Stream& stream, StreamTables& tables, std::uint64_t position, Bytes subject) {
+  bool is_so = false;
+  tables.groups.for_each(stream.id, [&](auto at) {
+    const GroupView group(stream, tables, at->second);
+    is_so = is_so ||
+            (position >= at->second.cursor ? group.wants(position, subject)
+                                           : tables.pending.find(group.key(position)) != nullptr);
+  });
+  return is_so;
+}
+
+// ---- looking ----
+
+GroupItem GroupView::describe(Nanos now) const {
+  const std::uint64_t unread = stream_.last + 1 - std::max(group_.cursor, stream_.first);
+  GroupItem item{.id = group_.id,
+                 .deliveries = group_.deliveries,
+                 .delivered = group_.delivered,
+                 .floor_number = group_.deliveries,
+                 .floor_position = group_.deliveries == 0 ? 0 : group_.delivered,
+                 .pending = group_.pending,
+                 .repeated = group_.repeated,
+                 .remaining = stream_.is_indexed() ? group_.remaining : unread,
+                 .has_subscriber = group_.subscribed_until > now + kClockStep,
+                 .is_contended = group_.is_contended};
+  if (const std::uint64_t first = tables_.pending.first_from(key(0))) {
+    item.floor_number = tables_.pending.find(key(first))->number - 1;
+    item.floor_position = item.floor_number == 0 ? 0 : first - 1;
+  }
+  return item;
+}
+
+bool GroupView::is_current(std::uint64_t position, Bytes subject) const {
+  if (position > group_.lasts_end) return true;
+  const std::uint64_t later = tables_.entries.next_of(stream_.id, subject, position);
+  return later == 0 || later > group_.lasts_end;
+}
+
+bool GroupView::wants(std::uint64_t position, Bytes subject) const {
+  return passes(group_.filter.bytes(), subject) && is_current(position, subject);
+}
+
+std::uint64_t GroupView::room() const {
+  if (group_.rules.acks == Acks::kNone) return kTakenMax;
+  if (tables_.pending.map().size() >= kAllPendingMax) return group_.pending == 0 ? 1 : 0;
+  return group_.rules.pending_max - std::min(group_.pending, group_.rules.pending_max);
+}
+
+void GroupView::scan(Scan& scan, absl::FunctionRef<bool(std::uint64_t)> visit) const {
+  if (!stream_.is_indexed()) {
+    scan.position = std::max(scan.position, stream_.first);
+    while (!scan.is_done() && visit(scan.position)) ++scan.position;
+    return;
+  }
+  constexpr std::int64_t kLookupCost = 8;
+  tables_.entries.scan(stream_.id, group_.filter.bytes(), scan,
+                       [&](std::uint64_t at, const auto& entry) {
+                         if (is_current(at, entry.subject.bytes()) && !visit(at)) return false;
+                         if (at <= group_.lasts_end) scan.budget -= kLookupCost;
+                         return true;
+                       });
+}
+
+std::uint32_t GroupView::first_attempt(std::uint64_t position) const {
+  if (!stream_.keep.is_queue) return 1;
+  if (const JobRecord* const job = tables_.jobs.find({stream_.id, position})) {
+    return job->phase == JobRecord::Phase::kReady ? job->attempts + 1 : 0;
+  }
+  return stream_.held.contains(position) ? 0 : 1;
+}
+
+bool GroupView::is_returned_job(std::uint64_t position) const {
+  if (!stream_.keep.is_queue || position >= group_.cursor) return false;
+  const IndexedEntry* const entry = tables_.entries.entry(stream_.id, position);
+  return entry != nullptr && wants(position, entry->subject.bytes()) &&
+         first_attempt(position) != 0;
+}
+
+std::vector<OfferItem> GroupView::offers(std::uint32_t count_max, bool& needs_step) const {
+  std::vector<OfferItem> offers;
+  std::uint64_t bytes = 0, room = this->room();
+  const auto is_full = [&] { return offers.size() == count_max || bytes >= kOffersBytesMax; };
+  const auto add = [&](OfferItem offer) {
+    const std::uint64_t before = offers.empty() ? kEndOfStream : offers.back().position;
+    offer.is_near = offer.position > before && offer.position - before <= kNearPositions &&
+                    kept_from(stream_, tables_, before).last >= offer.position;
+    const IndexedEntry* const entry = tables_.entries.entry(stream_.id, offer.position);
+    bytes += entry != nullptr ? entry->size_bytes() : stream_.bytes / stream_.entries();
+    offers.push_back(offer);
+  };
+  for (auto at = tables_.pending.first_ready_from(key(0)); at != 0 && !is_full();
+       at = tables_.pending.first_ready_from(key(at + 1))) {
+    const std::uint32_t attempts = tables_.pending.find(key(at))->attempts;
+    add({.position = at, .attempt = attempts + 1, .is_spent = is_spent(attempts)});
+  }
+  const auto add_first = [&](std::uint64_t at) {
+    if (room == 0 || is_full()) return false;
+    if (const std::uint32_t attempt = first_attempt(at)) {
+      add({.position = at, .attempt = attempt, .is_new = at >= group_.cursor});
+      --room;
+    }
+    return true;
+  };
+  std::uint32_t tried = 0;
+  tables_.jobs.for_each_ready(stream_.id, [&](std::uint64_t at) {
+    return (!is_returned_job(at) || add_first(at)) && ++tried < kRowsPerReading;
+  });
+  Scan unread{.position = group_.cursor, .end = stream_.last + 1};
+  if (room > 0 && (!stream_.is_indexed() || group_.remaining > 0)) scan(unread, add_first);
+  needs_step = !is_counted() || (offers.empty() && unread.budget <= 0);
+  if (needs_step) offers.clear();
+  return offers;
+}
+
+// ---- settings ----
+
+void Group::configure(const GroupDeclaration& declaration, bool is_new) {
+  const bool has_other_filter = !same_bytes(group_.filter.bytes(), declaration.filter);
+  const bool is_follower = is_new ? declaration.rules.is_follower : group_.rules.is_follower;
+  group_.rules = declaration.rules;
+  group_.rules.is_follower = is_follower;
+  group_.filter = Blob(declaration.filter);
+  group_.timeouts = Blob(declaration.timeouts);
+  if (!declaration.record.key.empty()) group_.record_key = Blob(declaration.record.key);
+  if (is_new) {
+    group_.delivered = std::clamp(declaration.start, stream_.first, stream_.last + 1) - 1;
+    group_.lasts_end = std::min(declaration.lasts_end, stream_.last);
+    group_.deliveries = declaration.deliveries;
+    for_each_item<PendingItem>(declaration.pending, [&](const PendingItem& one) {
+      if (one.position <= group_.delivered && keeps(stream_, tables_, one.position) &&
+          !stream_.keep.is_queue && tables_.pending.find(view_.key(one.position)) == nullptr) {
+        add_pending(one.position, {one.number, one.attempts, due_of(one.attempts)});
+      }
+      return true;
+    });
+  }
+  if (is_new || has_other_filter) {
+    group_.cursor = group_.delivered + 1;
+    recount();
+  }
+  count_on();
+  on_use();
+  if (!is_new && has_other_filter && stream_.is_indexed() && stream_.index.rules.keeps_for_groups) {
+    Entries(stream_, tables_, news_, now_).begin_sweep();
+  }
+}
+
+void Group::on_use() {
+  tables_.groups.renew(group_, now_);
+  move_follower();
+}
+
+void Group::move_follower() {
+  if (!group_.rules.is_follower) return;
+  const std::uint64_t pending = tables_.pending.first_from(view_.key(0));
+  stream_.followers[at_->first.second] = pending != 0 ? pending : group_.cursor;
+}
+
+void Group::remove() {
+  while (const std::uint64_t position = tables_.pending.first_from(view_.key(0))) {
+    take_pending(position);
+    if (stream_.keep.is_queue) Queue(stream_, tables_, news_, now_).take_from_group(position);
+  }
+  if (group_.rules.is_follower) stream_.followers.erase(at_->first.second);
+  if (group_.record_key.size() > 0) {
+    news_.keys.push_back({std::string(text_in(group_.record_key.bytes())), std::nullopt});
+  }
+  tables_.groups.erase(at_);
+  if (stream_.is_indexed() && stream_.index.rules.keeps_for_groups) {
+    Entries(stream_, tables_, news_, now_).begin_sweep();
+  }
+}
+
+// ---- the remaining entries ----
+
+void Group::recount() {
+  group_.remaining = 0;
+  group_.counted_end = group_.cursor;
+}
+
+void Group::count_on() {
+  if (view_.is_counted()) return;
+  Scan scan{.position = std::max(group_.counted_end, stream_.first), .end = stream_.last + 1};
+  const bool wants_all = group_.filter.size() == 0 && group_.lasts_end == 0;
+  if (wants_all && (stream_.deleted_entries == 0 || scan.position == stream_.first)) {
+    group_.remaining += scan.end - std::exchange(scan.position, scan.end) - stream_.deleted_entries;
+  }
+  view_.scan(scan, [&](std::uint64_t at) {
+    if (group_.remaining++ == 0) group_.cursor = at;
+    return true;
+  });
+  group_.counted_end = scan.position;
+}
+
+void Group::on_append(Bytes subject) {
+  if (!stream_.is_indexed() || group_.counted_end != stream_.last) return;
+  if (group_.remaining == 0) group_.cursor = stream_.last;
+  ++group_.counted_end;
+  group_.remaining += view_.wants(stream_.last, subject) ? 1 : 0;
+}
+
+void Group::on_erase(std::uint64_t position, Bytes subject) {
+  const auto is_counted = [&](std::uint64_t at) {
+    return at >= group_.cursor && at < group_.counted_end;
+  };
+  if (position < group_.cursor) {
+    if (group_.pending > 0 && take_pending(position)) move_follower();
+  } else if (view_.wants(position, subject)) {
+    if (is_counted(position) && group_.remaining > 0) --group_.remaining;
+    // The entry before it becomes the last one of its subject.
+    if (position <= group_.lasts_end &&
+        is_counted(tables_.entries.previous_of(stream_.id, subject, position))) {
+      ++group_.remaining;
+    }
+  }
+}
+
+void Group::forget_before(std::uint64_t position) {
+  for (auto at = tables_.pending.first_from(view_.key(0)); at != 0 && at < position;
+       at = tables_.pending.first_from(view_.key(at))) {
+    take_pending(at);
+  }
+}
+
+// Moves the cursor to the next entry that can be delivered. False: it has found none.
+bool Group::advance(std::int64_t& budget) {
+  if (!view_.is_counted()) return false;
+  Scan scan{.position = group_.cursor, .end = stream_.last + 1, .budget = budget};
+  bool is_found = false;
+  view_.scan(scan, [&](std::uint64_t at) {
+    is_found = view_.first_attempt(at) != 0;
+    if (!is_found && group_.remaining > 0) --group_.remaining;
+    return !is_found;
+  });
+  group_.cursor = scan.position;
+  budget = scan.budget;
+  return is_found;
+}
+
+// ---- deliveries ----
+
+Nanos Group::due_of(std::uint32_t attempt) const {
+  const Bytes timeouts = group_.timeouts.bytes();
+  const std::size_t step = std::clamp<std::size_t>(attempt, 1, timeouts.size() / 8) - 1;
+  const auto timeout =
+      std::min<std::uint64_t>(load_le<std::uint64_t>(&timeouts[8 * step]), kKeptTimeMax.count);
+  return now_ + Nanos{static_cast<std::int64_t>(timeout)} + kClockStep;
+}
+
+void Group::add_pending(std::uint64_t position, const PendingRecord& row) {
+  tables_.pending.add(view_.key(position), row);
+  ++group_.pending;
+  group_.repeated += row.attempts > 1 ? 1 : 0;
+}
+
+std::optional<PendingRecord> Group::take_pending(std::uint64_t position) {
+  const auto at = tables_.pending.map().find(view_.key(position));
+  if (at == tables_.pending.map().end()) return std::nullopt;
+  const PendingRecord row = at->second;
+  tables_.pending.erase(at);
+  --group_.pending;
+  group_.repeated -= row.attempts > 1 ? 1 : 0;
+  return row;
+}
+
+std::uint32_t Group::deliver(Bytes offers) {
+  std::int64_t budget = kScanBudget;
+  std::uint32_t count = 0;
+  count_on();
+  if (offers.empty()) advance(budget);
+  for_each_item<OfferItem>(offers, [&](const OfferItem& offer) {
+    const bool holds = deliver(offer, budget);
+    count += holds ? 1 : 0;
+    return holds;
+  });
+  group_.is_contended = false;
+  return count;
+}
+
+bool Group::deliver(const OfferItem& offer, std::int64_t& budget) {
+  const std::uint64_t position = offer.position;
+  PendingRecord row{.number = group_.deliveries + 1};
+  const bool is_new = position >= group_.cursor;
+  if (const PendingRecord* const old =
+          is_new ? nullptr : tables_.pending.find(view_.key(position))) {
+    if (old->due != Nanos{}) return false;
+    row = {.number = old->number, .attempts = old->attempts + 1};
+    take_pending(position);
+  } else {
+    if (view_.room() == 0) return false;
+    if (is_new ? !advance(budget) || group_.cursor != position : !view_.is_returned_job(position))
+      return false;
+    if (is_new && group_.remaining > 0) --group_.remaining;
+    group_.cursor = std::max(group_.cursor, position + 1);
+    group_.delivered = std::max(group_.delivered, position);
+    row.attempts = view_.first_attempt(position);
+    if (stream_.keep.is_queue) Queue(stream_, tables_, news_, now_).give_to_group(position);
+  }
+  group_.deliveries += offer.is_spent ? 0 : 1;
+  if (offer.is_spent || group_.rules.acks == Acks::kNone) {
+    finish(position);
+  } else {
+    row.due = due_of(row.attempts);
+    add_pending(position, row);
+  }
+  return true;
+}
+
+// ---- acknowledgements ----
+
+// Invariant: it is kept, and no longer pending.
+void Group::finish(std::uint64_t position) {
+  if (!stream_.is_indexed()) return;
+  Entries entries(stream_, tables_, news_, now_);
+  if (stream_.keep.is_queue) return entries.remove(position);
+  entries.remove_if_unneeded(position);
+}
+
+// A spent job stays until a reader has written its dead letter.
+void Group::make_ready(std::uint64_t position, PendingRecord row) {
+  if (view_.is_spent(row.attempts) && !stream_.keep.is_queue) return finish(position);
+  row.due = {};
+  add_pending(position, row);
+}
+
+void Group::on_timeout(std::uint64_t position) {
+  if (const auto row = take_pending(position)) make_ready(position, *row);
+  move_follower();
+}
+
+// An entry ends by anybody's word. Other verdicts with an attempt hold only during that attempt.
+// A retry of position 0 is one of all pending entries.
+void Group::settle(const Settlement& settlement) {
+  const auto& [position, attempt, verdict, results, result, delay, error] = settlement;
+  if (position == 0) {
+    for (auto at = tables_.pending.first_from(view_.key(0)); at != 0 && verdict == Verdict::kRetry;
+         at = tables_.pending.first_from(view_.key(at + 1))) {
+      on_timeout(at);
+    }
+    return;
+  }
+  while (verdict == Verdict::kDone && group_.rules.acks == Acks::kAll) {
+    const std::uint64_t earlier = tables_.pending.first_from(view_.key(0));
+    if (earlier == 0 || earlier >= position) break;
+    take_pending(earlier);
+    finish(earlier);
+  }
+  auto row = take_pending(position);
+  if (!row) return;
+  if (verdict == Verdict::kDone || verdict == Verdict::kDead) return finish(position);
+  if (attempt != 0 && attempt != row->attempts) return add_pending(position, *row);
+  if (verdict == Verdict::kWorking || delay > Nanos{}) {
+    row->due = delay > Nanos{} ? now_ + delay + kClockStep : due_of(row->attempts);
+    return add_pending(position, *row);
+  }
+  if (verdict == Verdict::kUntried && row->due != Nanos{} && row->attempts > 0) --row->attempts;
+  make_ready(position, *row);
+}
+
+}  // namespace ringroad::machine

@@ -1,0 +1,104 @@
+// A consumer group is a named position in a stream, with acknowledgements. Any number of readers
+// share it. A reader lists the offers, reads their payloads, and then has them counted as
+// delivered. So an entry uses an attempt only when somebody is about to get it.
+//
+//   remaining ── deliver ──> pending ── acknowledged, spent or deleted ──> ended
+//                             ^   │ timeout, retry
+//                     deliver └ ready
+//
+// In a queue, an acknowledgement deletes the job, and groups share the jobs with workers. Filters
+// and queues need an indexed stream.
+//
+// Invariant: pending entries are kept, and lie before the cursor. Pure.
+#pragma once
+
+#include "consensus/machine/stream.h"
+
+namespace ringroad::machine {
+
+// Whether some group has yet to acknowledge the entry.
+bool is_needed(const Stream& stream, StreamTables& tables, std::uint64_t position, Bytes subject);
+
+class GroupView {
+ public:
+  GroupView(const Stream& stream, const StreamTables& tables, const GroupRecord& group)
+      : stream_(stream), tables_(tables), group_(group) {}
+
+  GroupItem describe(Nanos now) const;
+  // False: `remaining` is too low, since the group has not looked at all entries.
+  bool is_counted() const { return !stream_.is_indexed() || group_.counted_end > stream_.last; }
+  // In the order of delivery. `needs_step`: there may be some, beyond the budget of a request.
+  std::vector<OfferItem> offers(std::uint32_t count_max, bool& needs_step) const;
+
+  PendingRecords::Key key(std::uint64_t position) const {
+    return {stream_.id, {group_.id, position}};
+  }
+  bool wants(std::uint64_t position, Bytes subject) const;
+  // How many further entries may be pending.
+  std::uint64_t room() const;
+  // Visits the entries that the group wants, as EntryIndex::scan() does.
+  void scan(Scan& scan, absl::FunctionRef<bool(std::uint64_t)> visit) const;
+  // The attempt that a first delivery would be. 0: a worker or another group has the job, or it is
+  // delayed.
+  std::uint32_t first_attempt(std::uint64_t position) const;
+  // A job before the cursor that the group can have now.
+  bool is_returned_job(std::uint64_t position) const;
+  bool is_spent(std::uint32_t attempts) const {
+    return group_.rules.attempts_max != 0 && attempts >= group_.rules.attempts_max;
+  }
+
+ private:
+  bool is_current(std::uint64_t position, Bytes subject) const;
+
+  const Stream& stream_;
+  const StreamTables& tables_;
+  const GroupRecord& group_;
+};
+
+// Changes a group during one command.
+class Group {
+ public:
+  Group(Stream& stream, StreamTables& tables, StreamNews& news, Nanos now,
+        GroupRecords::Map::Iterator at)
+      : stream_(stream), tables_(tables), news_(news), now_(now), at_(at) {}
+
+  const GroupView& view() const { return view_; }
+  void configure(const GroupDeclaration& declaration, bool is_new);
+  // Takes the offers up to the first one that no longer holds. Returns how many.
+  std::uint32_t deliver(Bytes offers);
+  void settle(const Settlement& settlement);
+  void on_timeout(std::uint64_t position);
+  // After a reader's command.
+  void on_use();
+  // The object is unusable afterwards.
+  void remove();
+
+  // The stream has a new last entry.
+  void on_append(Bytes subject);
+  // The index is about to lose the entry.
+  void on_erase(std::uint64_t position, Bytes subject);
+  void forget_before(std::uint64_t position);
+  // Counts the remaining entries from the start.
+  void recount();
+
+ private:
+  void count_on();
+  bool advance(std::int64_t& budget);
+  bool deliver(const OfferItem& offer, std::int64_t& budget);
+  void add_pending(std::uint64_t position, const PendingRecord& row);
+  std::optional<PendingRecord> take_pending(std::uint64_t position);
+  void make_ready(std::uint64_t position, PendingRecord row);
+  void finish(std::uint64_t position);
+  void move_follower();
+  Nanos due_of(std::uint32_t attempt) const;
+
+  Stream& stream_;
+  StreamTables& tables_;
+  StreamNews& news_;
+  const Nanos now_;
+  const GroupRecords::Map::Iterator at_;
+  GroupRecord& group_ = tables_.groups.map().change(at_);
+  const GroupView view_{stream_, tables_, group_};
+};
+
+}  // namespace ringroad::machine

@@ -1,0 +1,300 @@
+// The commands of index_items.h, and the timers and snapshot rows of their tables.
+#include "consensus/machine/groups.h"
+#include "consensus/machine/payload.h"
+#include "consensus/machine/retention.h"
+#include "consensus/machine/stream_names.h"
+#include "consensus/machine/streams.h"
+
+namespace ringroad::machine {
+
+// ---- the index ----
+
+Answer Streams::declare_index(const Request& request, Index index, Nanos now) {
+  const auto declaration = item_in<IndexDeclaration>(request.value);
+  if (declaration.removes) {
+    if (const auto at = map_.find(request.key); at != map_.end()) remove(at);
+    return {};
+  }
+  // A bucket begins with the registry's keys.
+  const bool is_bucket = !bucket_subjects_of(text_in(request.key)).empty();
+  if (is_bucket && declaration.keep.is_queue) return {.status = Status::kBadRequest};
+  const auto at =
+      find_or_make(request.key, declaration.keep, index, is_bucket ? 1 : declaration.first);
+  if (at == map_.end()) return {.status = Status::kNoRoom};
+  const Keep keep = with_settings(at->second.keep, declaration.keep, declaration.settings);
+  if (keep.is_queue != declaration.keep.is_queue || !is_valid(keep))
+    return {.status = Status::kBadRequest};
+  change(at, [&](Stream& stream) {
+    IndexState& state = stream.index;
+    state.rules = declaration.rules;
+    state.clock_zero_ns = declaration.time_ns - now.count;
+    if (std::exchange(state.is_on, true)) return Answer{};
+    // A position beyond the end belongs to an earlier topic of that name.
+    if (!keep.is_queue && declaration.first <= stream.last + 1)
+      drop_before(stream, declaration.first);
+    if (!keep.is_queue && state.rules.entries_max != 0 && state.rules.entries_max < stream.last) {
+      drop_before(stream, stream.last + 1 - state.rules.entries_max);
+    }
+    state.mirrored_subjects = Blob(bytes_in(bucket_subjects_of(text_in(request.key))));
+    state.backfill_from = stream.first;
+    state.backfill_end = stream.last + 1;
+    if (stream.entries() == 0) complete_index(stream, now);
+    return Answer{};
+  });
+  return configure(map_.find(request.key), keep, now);
+}
+
+void Streams::complete_index(Stream& stream, Nanos now) {
+  Entries entries(stream, tables_, news_, now);
+  entries.forget_dropped();
+  stream.index.backfill_from = stream.index.backfill_end = 0;
+  stream.used_at = now;
+  tables_.groups.for_each(stream.id,
+                          [&](auto at) { Group(stream, tables_, news_, now, at).recount(); });
+  entries.begin_sweep();
+}
+
+// It advances only over entries that it gets, so several gateways can do it at once.
+Answer Streams::backfill(Stream& stream, const Request& request, Nanos now) {
+  IndexState& state = stream.index;
+  if (state.backfill_end == 0) return {};
+  if (tables_.entries.is_full()) return rejected(Rejection::kIndexFull);
+  const auto next = [&] {
+    return state.backfill_from = kept_from(stream, state.backfill_from).first;
+  };
+  for_each_item<BackfillItem>(request.value, [&](const BackfillItem& item) {
+    if (item.position != next() || item.position >= state.backfill_end) return true;
+    ++state.backfill_from;
+    tables_.entries.insert({stream.id, item.position}, item.subject, item.size_bytes,
+                           now - std::min(item.age, now));
+    const NameInStream key{stream.id, Blob(item.key)};
+    if (item.position == stream.last) {
+      state.last_key = key.second;
+      state.last_time_ns = state.clock_zero_ns + now.count - item.age.count;
+    }
+    if (!item.key.empty() && item.key_window != Nanos{} && !tables_.keys.is_full() &&
+        tables_.keys.find(key) == nullptr) {
+      tables_.keys.add_unless_taken(key, {now + item.key_window, item.position, 0});
+    }
+    return true;
+  });
+  if (next() >= state.backfill_end) complete_index(stream, now);
+  return {.value = state.backfill_from};
+}
+
+Answer Streams::append_indexed(Stream& stream, Entries& entries, const PostItem& item,
+                               const PostTerms& terms, std::uint64_t pieces_bytes, Nanos now) {
+  if (!stream.is_indexed()) {
+    if (tables_.entries.is_full() || !append(stream, item.payload, pieces_bytes, now))
+      return rejected(Rejection::kBytesFull);
+    entries.index_last(item, terms);
+    return {};
+  }
+  if (const Answer refusal = entries.admit(terms); refusal.status != Status::kOk) return refusal;
+  if (is_registry_full_ && stream.index.mirrored_subjects.size() > 0) {
+    // A key can still be deleted, or get a smaller value.
+    const IndexedEntry* const old =
+        tables_.entries.entry(stream.id, tables_.entries.previous_of(stream.id, terms.subject));
+    const bool has_data = !PayloadBody::of(item.payload).value_or(PayloadBody{}).data.empty();
+    if (old == nullptr || (has_data && old->size_bytes() < terms.size_bytes))
+      return rejected(Rejection::kRegistryFull);
+  }
+  stream.used_at = now;
+  news_.appended.push_back({stream.id, ++stream.last, item.payload});
+  entries.index_last(item, terms);
+  entries.mirror(item, terms);
+  return {};
+}
+
+void Streams::skip_to(Bytes name, std::uint64_t position) {
+  change(map_.find(name), [&](Stream& stream) {
+    if (position <= stream.last + 1) return Answer{};
+    const PositionRange skipped{stream.last + 1, position - 1};
+    if (stream.entries() == 0) {
+      stream.first = position;
+    } else {
+      const PositionRange joined = tables_.deleted.absorb(stream.id, skipped);
+      tables_.deleted.add({stream.id, joined.last}, joined.first);
+      news_.deleted.push_back({stream.id, joined});
+      stream.deleted_entries += skipped.count();
+    }
+    stream.last = skipped.last;
+    return Answer{};
+  });
+}
+
+void Streams::append_mirrored(Bytes name, Blob payload, const PostTerms& terms, Nanos now) {
+  change(map_.find(name), [&](Stream& stream) {
+    const PostItem item{.payload = payload.bytes()};
+    stream.used_at = now;
+    news_.appended.push_back({stream.id, ++stream.last, item.payload, std::move(payload)});
+    Entries entries(stream, tables_, news_, now);
+    entries.index_last(item, terms);
+    entries.apply_rules(terms);
+    return Answer{};
+  });
+}
+
+Answer Streams::execute_on_index(Map::Iterator at, const Request& request, Index index, Nanos now) {
+  if (request.kind == Kind::kDeliver || request.kind == Kind::kAcknowledge)
+    return use_group(at, request, now);
+  if (request.after != 0 && request.after != at->second.id.value)
+    return {.status = Status::kNotFound};
+  return change(at, [&](Stream& stream) -> Answer {
+    if (request.kind == Kind::kDeclareGroup) return declare_group(stream, request, index, now);
+    if (request.kind == Kind::kBackfill) return backfill(stream, request, now);
+    if (!stream.is_indexed()) return rejected(Rejection::kNoIndex);
+    Scan scan{.position = request.position.value,
+              .end = std::min(request.revision.value, stream.last) + 1};
+    const std::uint32_t count =
+        Entries(stream, tables_, news_, now).remove_passing(request.value, scan);
+    return {.more = !scan.is_done(), .count = count, .value = scan.position};
+  });
+}
+
+// ---- groups ----
+
+Answer Streams::declare_group(Stream& stream, const Request& request, Index index, Nanos now) {
+  auto declaration = item_in<GroupDeclaration>(request.value);
+  if (!stream.is_indexed() &&
+      (stream.keep.is_queue || !declaration.filter.empty() || declaration.lasts_end != 0)) {
+    return rejected(Rejection::kNoIndex);
+  }
+  if (stream.keep.is_queue && declaration.rules.is_follower) return {.status = Status::kBadRequest};
+  const bool is_new = tables_.groups.named(stream.id, request.end) == nullptr;
+  if (is_new) {
+    std::uint64_t groups = 0;
+    tables_.groups.for_each(stream.id, [&](auto) { ++groups; });
+    const bool fits_followers = stream.followers.size() < kStreamFollowersMax &&
+                                followers_ + stream.followers.size() < kFollowersMax;
+    if (groups >= kStreamGroupsMax || tables_.groups.map().size() >= kGroupsMax ||
+        (declaration.rules.is_follower && !fits_followers)) {
+      return rejected(Rejection::kGroupsFull);
+    }
+    // A named follower that becomes a group keeps its position.
+    if (const auto old = stream.followers.find(request.end);
+        declaration.rules.is_follower && old != stream.followers.end()) {
+      declaration.start = old->second;
+    }
+    tables_.groups.add({stream.id, Blob(request.end)}, {.id = index.value});
+  }
+  Group group(stream, tables_, news_, now,
+              tables_.groups.map().find(std::pair{stream.id, request.end}));
+  if (is_new || !request.has(kIfAbsent)) group.configure(declaration, is_new);
+  return {.more = !group.view().is_counted()};
+}
+
+// Readers that wait are woken only if the offers may have changed.
+Answer Streams::use_group(Map::Iterator at, const Request& request, Nanos now) {
+  const auto found = tables_.groups.map().find(std::pair{at->second.id, request.end});
+  if (found == tables_.groups.map().end()) return {.status = Status::kNotFound};
+  GroupRecord& record = tables_.groups.map().change(found);
+  tables_.groups.renew(record, now);
+  if (request.time != Nanos{}) record.subscribed_until = now + request.time;
+  if (request.kind == Kind::kAcknowledge && request.value.empty()) return {};
+  if (request.kind == Kind::kDeliver &&
+      (record.id != request.after || record.deliveries != request.revision.value)) {
+    record.is_contended = true;
+    return {};
+  }
+  return change(at, [&](Stream& stream) {
+    Group group(stream, tables_, news_, now, found);
+    Answer answer;
+    if (request.kind == Kind::kDeliver) {
+      answer.count = group.deliver(request.value);
+      answer.value = group.view().describe(now).remaining;
+    } else {
+      for_each_item<Settlement>(request.value, [&](const Settlement& one) {
+        group.settle(one);
+        return true;
+      });
+    }
+    group.on_use();
+    return answer;
+  });
+}
+
+// ---- timers ----
+
+void Streams::expire_index_rows(Nanos now) {
+  // False: the stream is gone, and its rows are about to go.
+  const auto change_owner = [&](StreamId id, absl::FunctionRef<void(Stream&)> with) {
+    const auto name = names_.find(id);
+    if (name == names_.end()) return false;
+    change(map_.find(name->second), [&](Stream& stream) {
+      with(stream);
+      return Answer{};
+    });
+    return true;
+  };
+  for (std::uint32_t i = 0; i < kRowsPerReading; ++i) {
+    const auto entry = tables_.expiries.first_due(now);
+    if (!entry) break;
+    tables_.expiries.remove(*entry);
+    change_owner(entry->first, [&, position = entry->second](Stream& stream) {
+      Entries(stream, tables_, news_, now).remove(position);
+    });
+  }
+  for (std::uint32_t i = 0; i < kRowsPerReading; ++i) {
+    const auto key = tables_.pending.first_due(now);
+    if (!key) break;
+    const auto time_out = [&, row = key->second](Stream& stream) {
+      Group(stream, tables_, news_, now, tables_.groups.with_id(row.group))
+          .on_timeout(row.position);
+    };
+    if (!change_owner(key->first, time_out))
+      tables_.pending.erase(tables_.pending.map().find(*key));
+  }
+  for (std::uint32_t i = 0; i < kExpirationsMax; ++i) {
+    const auto group = tables_.groups.first_idle(now);
+    if (group == tables_.groups.map().end()) break;
+    const auto remove = [&](Stream& stream) { Group(stream, tables_, news_, now, group).remove(); };
+    if (!change_owner(group->first.first, remove)) tables_.groups.erase(group);
+  }
+}
+
+// ---- rows of a snapshot ----
+
+bool Streams::accept_row(const EntryKey& number, const EntryIndex::Value& block) {
+  const Stream* const stream = owner_of_row(number.first);
+  if (number.second > kKeptBytesMax / IndexedEntry::kBlock) return false;
+  return stream == nullptr || std::ranges::all_of(block, [&](const IndexedEntry& entry) {
+           const std::uint64_t at = number.second * IndexedEntry::kBlock + entry.offset();
+           const IndexState& index = stream->index;
+           return index.is_on && keeps(*stream, tables_, at) &&
+                  (at < index.backfill_from || at >= index.backfill_end);
+         });
+}
+
+bool Streams::accept_row(const EntryKey& entry, Nanos) {
+  const Stream* const stream = owner_of_row(entry.first);
+  return stream == nullptr ||
+         (stream->is_indexed() && tables_.entries.entry(entry.first, entry.second) != nullptr);
+}
+
+bool Streams::accept_row(const NameInStream& name, const GroupRecord& group) {
+  const Stream* const stream = owner_of_row(name.first);
+  if (tables_.groups.with_id(group.id) != tables_.groups.map().end()) return false;
+  return stream == nullptr ||
+         (group.delivered < group.cursor && group.cursor <= stream->last + 1 &&
+          group.counted_end <= stream->last + 1 &&
+          (!stream->keep.is_queue || stream->is_indexed()) &&
+          (!group.rules.is_follower || stream->followers.contains(name.second)));
+}
+
+bool Streams::accept_row(const PendingRecords::Key& key, const PendingRecord& row) {
+  const Stream* const stream = owner_of_row(key.first);
+  if (stream == nullptr) return true;
+  const auto [id, position] = key.second;
+  const auto found = tables_.groups.with_id(id);
+  if (found == tables_.groups.map().end() || found->first.first != key.first) return false;
+  GroupRecord& group = tables_.groups.map().change(found);
+  ++group.pending;
+  group.repeated += row.attempts > 1 ? 1 : 0;
+  const JobRecord* const job = tables_.jobs.find({key.first, position});
+  return position <= group.delivered && keeps(*stream, tables_, position) && row.due >= Nanos{} &&
+         (!stream->is_indexed() || tables_.entries.entry(key.first, position) != nullptr) &&
+         (!stream->keep.is_queue || (job != nullptr && job->phase == JobRecord::Phase::kInGroup));
+}
+
+}  // namespace ringroad::machine
