@@ -3,7 +3,7 @@
 //
 // Files: agent.cc (notes, presence), source.cc, calls.cc, worker.cc (services and inboxes),
 // job_control.cc, follower.cc (topics and results), hearing.cc (live events), writing.cc,
-// ordered_log.cc, terms.cc.
+// group_member.cc, ordered_log.cc, terms.cc.
 #pragma once
 
 #include <deque>
@@ -296,12 +296,18 @@ dist_agent_error_t resubmit_dead_letters(Agent& agent, dist_agent_stream_t kind,
                                          const std::string& name, Nanos step_timeout,
                                          std::uint64_t& count);
 // follower.cc
+// Where `how` begins in a stream that ends at `last`. From the beginning, `start` stays as it is.
+dist_agent_error_t find_start(Line& line, const std::string& stream, const dist_agent_follow_t& how,
+                              std::uint64_t last, Nanos deadline, std::uint64_t& start);
 dist_agent_error_t fail_ahead(const std::string& what, std::uint64_t position, std::uint64_t last);
 dist_agent_error_t follow(Agent& agent, const std::string& pattern, const dist_agent_follow_t& how,
                           Nanos deadline, SourceOut source);
 dist_agent_error_t await_results(Agent& agent, Nanos deadline, SourceOut source);
 dist_agent_error_t await_kept_results(Agent& agent, SourceOut source);
 
+// group_member.cc
+dist_agent_error_t consume(Agent& agent, const std::string& topic, const dist_agent_follow_t& how,
+                           std::uint32_t window, Nanos deadline, SourceOut source);
 // hearing.cc
 dist_agent_error_t listen(Agent& agent, SourceOut source);
 // ordered_log.cc

@@ -18,14 +18,20 @@ bool is_of(const std::string& stream, dist_agent_stream_t kind) {
   return stream.starts_with(stream_name(kind, ""));
 }
 
+bool is_decided(const Reply& reply) {
+  return reply.ok() || reply.error == DIST_REGISTRY_COMPARE_FAILED;
+}
+
 void append_post(const Entry& head, Bytes headers, Bytes data, const WriteOptions& options,
                  Buffer& row) {
   Buffer payload = encode(head);
   append_bytes(headers, payload);
   append_bytes(data, payload);
   const Nanos window = options.key.empty() ? Nanos{} : options.key_window;
-  machine::append_item(machine::PostItem{payload, bytes_in(options.key), window, options.delay},
-                       row);
+  machine::PostItem item{payload, bytes_in(options.key), window, options.delay};
+  if (options.terms != nullptr) item.terms = *options.terms;
+  if (item.terms && head.pieces_bytes != 0) item.terms->mirror_head = {};
+  machine::append_item(item, row);
 }
 
 }  // namespace
@@ -93,19 +99,26 @@ Appender::Appender(Appenders& all, std::string stream)
 void Appender::add(const std::shared_ptr<Author>& author, const Draft& draft) {
   const std::size_t body_bytes = draft.headers.size() + draft.data.size();
   const WriteOptions& options = draft.options;
-  const Kind kind = options.key.empty() && options.delay == Nanos{} ? Kind::kPublish : Kind::kPost;
-  const std::size_t bytes =
-      kEntryHeadBytesMax + machine::kPostHeadBytes + options.key.size() + body_bytes;
-  const bool is_large = !all_.fits(body_bytes);
+  const bool has_terms = options.terms != nullptr;
+  Counter terms;
+  if (has_terms) code(terms, *options.terms);
+  const Kind kind =
+      !has_terms && options.key.empty() && options.delay == Nanos{} ? Kind::kPublish : Kind::kPost;
+  const std::size_t bytes = kEntryHeadBytesMax + machine::kPostHeadBytes + options.key.size() +
+                            terms.counted() + body_bytes;
+  const bool is_large = !all_.fits(body_bytes + terms.counted()) && body_bytes > 0;
   const Batch* const last = batches_.empty() ? nullptr : &batches_.back();
   const bool joins = last != nullptr && last->state == State::kWaiting && last->author == author &&
-                     last->kind == kind && last->position == 0 && last->large.empty() &&
-                     last->staged.empty() && draft.position == 0 && !is_large &&
-                     last->tokens.size() < machine::kScanMax &&
+                     last->kind == kind && last->has_terms == has_terms && last->position == 0 &&
+                     last->large.empty() && last->staged.empty() && draft.position == 0 &&
+                     !is_large && last->tokens.size() < machine::kScanMax &&
                      last->entries.size() + bytes <= all_.line_.value_bytes_max();
   if (!joins) {
-    batches_.push_back(
-        {.author = author, .deadline = draft.deadline, .position = draft.position, .kind = kind});
+    batches_.push_back({.author = author,
+                        .deadline = draft.deadline,
+                        .position = draft.position,
+                        .kind = kind,
+                        .has_terms = has_terms});
     // Batches that wait together have about one size.
     if (last != nullptr && last->state == State::kWaiting) {
       batches_.back().entries.reserve(last->entries.size());
@@ -222,28 +235,32 @@ Appender::At Appender::end(At batch, std::uint64_t first, dist_agent_error_t err
   }
   ended.author->unwritten_bytes -= ended.counted_bytes;
   if (!ended.author->has_given_up)
-    ended.author->on_written({ended.tokens, first, error, why, is_duplicate});
+    ended.author->on_written(
+        {ended.tokens, first, error, why, is_duplicate, rejection_in(ended.reply.answer())});
   return next;
 }
 
 // Replies are taken in the order of their requests.
 void Appender::on_ended() {
   const auto is_done = [](const Batch& batch) {
-    return batch.state == State::kEnded && batch.reply.ok() &&
-           batch.reply.answer().count >= batch.tokens.size();
+    if (batch.state != State::kEnded) return false;
+    if (batch.has_terms && batch.tokens.size() == 1) return is_decided(batch.reply);
+    return batch.reply.ok() && batch.reply.answer().count >= batch.tokens.size();
   };
   while (!batches_.empty() && is_done(batches_.front())) {
     --under_way_;
     window_ = std::min(window_ + 1, kBatchesUnderWay);
     pause_ = kFullPauseMin;
-    end(batches_.begin(), batches_.front().reply.answer().value, DIST_AGENT_OK, {});
+    end_decided(batches_.begin());
   }
   is_broken_ = !batches_.empty() && batches_.front().state == State::kEnded;
   if (!is_broken_) return go_on();
   if (std::ranges::count(batches_, State::kSent, &Batch::state) > 0) return;
   for (At at = batches_.begin(); at != batches_.end() && at->state == State::kEnded;) {
     if (is_done(*at) || (at->reply.ok() && at->tokens.size() == 1)) {
-      at = end(at, at->reply.answer().value, DIST_AGENT_OK, {});
+      at = end_decided(at);
+    } else if (at->has_terms && is_decided(at->reply)) {
+      at = split(at);
     } else if (is_again(*at)) {
       (at++)->state = State::kWaiting;
     } else {
@@ -257,6 +274,29 @@ void Appender::on_ended() {
   window_ = 1;
   drop_overdue();
   go_on();
+}
+
+Appender::At Appender::end_decided(At batch) {
+  return end(batch, batch->reply.answer().value,
+             batch->reply.ok() ? DIST_AGENT_OK : DIST_AGENT_NOT_LAST, {});
+}
+
+// A duplicate or a failed condition seldom comes alone, and each would break the row. So the rest
+// of the batch goes in requests of one entry, which do not.
+Appender::At Appender::split(At batch) {
+  if (batch->reply.ok()) remove_written(*batch, batch->reply.answer());
+  auto token = batch->tokens.begin();
+  machine::for_each_post(batch->kind, batch->entries, [&](const machine::PostItem& item) {
+    const At one = batches_.insert(batch, {.author = batch->author,
+                                           .deadline = batch->deadline,
+                                           .kind = batch->kind,
+                                           .has_terms = true,
+                                           .tokens = {*token++}});
+    machine::append_item(item, one->entries);
+    return true;
+  });
+  std::prev(batch)->counted_bytes = batch->counted_bytes;
+  return batches_.erase(batch);
 }
 
 // The count 0 says that the first entry is a duplicate.

@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "consensus/agent/line.h"
+#include "consensus/machine/job_items.h"
 
 namespace ringroad::agent {
 
@@ -17,6 +18,7 @@ struct Written {
   dist_agent_error_t error = DIST_AGENT_OK;
   std::string_view why = {};
   bool is_duplicate = false;  // by its key; `first` is the earlier job's id, or event's position
+  machine::Rejection rejection = machine::Rejection::kNone;  // `first` is then the answer's value
 };
 
 // Who is told of entries.
@@ -30,6 +32,7 @@ struct WriteOptions {
   std::string_view key = {};  // for idempotency
   Nanos key_window = seconds(600);
   Nanos delay = {};
+  const machine::PostTerms* terms = nullptr;
 };
 
 struct Draft {
@@ -59,6 +62,7 @@ class Appender final : public std::enable_shared_from_this<Appender> {
     Nanos deadline;
     std::uint64_t position = 0;
     Kind kind = Kind::kPublish;  // or kPost, which needs level 4
+    bool has_terms = false;
     State state = State::kWaiting;
     Buffer entries = {};
     std::vector<std::uint64_t> tokens = {};
@@ -76,6 +80,8 @@ class Appender final : public std::enable_shared_from_this<Appender> {
   bool is_again(Batch& batch);
   At end(At batch, std::uint64_t first, dist_agent_error_t error, std::string_view why);
   static void remove_written(Batch& batch, const machine::Answer& answer);
+  At split(At batch);
+  At end_decided(At batch);
   void drop_overdue();
 
   Appenders& all_;

@@ -141,18 +141,8 @@ class Follower : public Hearer {
     if (!look.ok()) return look.fail(stream_words(stream));
     Cursor& cursor = followed(stream)->cursor;
     cursor.stream = machine::StreamId{look.answer().value};
-    if (how.from == DIST_AGENT_FROM_NOW) cursor.next = last + 1;
-    if (how.from == DIST_AGENT_FROM_POSITION) cursor.next = std::max<std::uint64_t>(how.at, 1);
-    if (how.from == DIST_AGENT_FROM_TIME) {
-      const Nanos since{static_cast<std::int64_t>(std::clamp<std::uint64_t>(how.at, 1, INT64_MAX))};
-      const Reply reply = line().ask({.request = {.kind = Kind::kReadStream,
-                                                  .key = bytes_in(stream),
-                                                  .position = machine::LogPosition{1},
-                                                  .time = since}},
-                                     deadline);
-      if (!reply.ok()) return reply.fail(stream_words(stream));
-      cursor.next = reply.reader().next().number;
-    }
+    if (const auto error = find_start(line(), stream, how, last, deadline, cursor.next))
+      return error;
     if (name_.empty()) return DIST_AGENT_OK;
     const Reply reply = line().ask(entering(stream, cursor.next), deadline);
     if (!reply.ok()) return reply.fail(stream_words(stream));
@@ -442,6 +432,22 @@ class KeptResults final : public Follower {
 };
 
 }  // namespace
+
+dist_agent_error_t find_start(Line& line, const std::string& stream, const dist_agent_follow_t& how,
+                              std::uint64_t last, Nanos deadline, std::uint64_t& start) {
+  if (how.from == DIST_AGENT_FROM_NOW) start = last + 1;
+  if (how.from == DIST_AGENT_FROM_POSITION) start = std::max<std::uint64_t>(how.at, 1);
+  if (how.from != DIST_AGENT_FROM_TIME) return DIST_AGENT_OK;
+  const Nanos since{static_cast<std::int64_t>(std::clamp<std::uint64_t>(how.at, 1, INT64_MAX))};
+  const Reply reply = line.ask({.request = {.kind = Kind::kReadStream,
+                                            .key = bytes_in(stream),
+                                            .position = machine::LogPosition{1},
+                                            .time = since}},
+                               deadline);
+  if (!reply.ok()) return reply.fail(stream_words(stream));
+  start = reply.reader().next().number;
+  return DIST_AGENT_OK;
+}
 
 dist_agent_error_t fail_ahead(const std::string& what, std::uint64_t position, std::uint64_t last) {
   return fail(DIST_AGENT_NOT_FOUND, what + ": position " + std::to_string(position) +

@@ -8,6 +8,8 @@
 //           is failure 1, has pieces 1, sender size 1, sender, and then headers and data, or the
 //           size 4 of the pieces that hold them
 //
+// The index reads an entry's subject and data, too (machine/payload.h).
+//
 // A dead letter's last header is "Ringroad-Error: TEXT\r\n". Its `results` has that line's size 2,
 // and then a bit each for "of an inbox" and "the job's data is lost". Earlier releases write 0.
 #pragma once

@@ -231,6 +231,20 @@ dist_agent_error_t dist_agent_inbox(dist_agent_t* agent, uint32_t window,
   });
 }
 
+dist_agent_error_t dist_agent_consume(dist_agent_t* agent, const char* topic,
+                                      const dist_agent_follow_t* how, uint32_t window,
+                                      int64_t timeout_ms, dist_agent_source_t** source) {
+  return make_source(agent, source, [&](Agent& self, SourceOut out) {
+    if (how == nullptr) return null_pointer();
+    if (const auto error = check_name(topic)) return error;
+    if (const auto error = check_stream(how->kind, how->follower)) return error;
+    if (const auto error = check_enum(how->from, DIST_AGENT_FROM_TIME, "from")) return error;
+    if (const auto error = check_window(window)) return error;
+    if (how->kind != DIST_AGENT_TOPIC) return invalid("only a topic has consumer groups");
+    return consume(self, topic, *how, window, deadline_in(timeout_ms), out);
+  });
+}
+
 dist_agent_error_t dist_agent_finish(const dist_agent_message_t* message, const void* data,
                                      size_t size) {
   return answer_with(message, Note::Type::kReply, data, size);

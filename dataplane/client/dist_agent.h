@@ -282,6 +282,17 @@ DIST_NET_API dist_agent_error_t dist_agent_follow(dist_agent_t* agent, const cha
                                                   const dist_agent_follow_t* how,
                                                   int64_t timeout_ms, dist_agent_source_t** source);
 
+/* Joins the consumer group `how->follower` of a kept topic. Each event goes to one member of each
+ * group, at least once. A new group begins as `how` says. The source holds up to `window` events
+ * (0 is 1; at most 1024), each with its `attempt`. dist_agent_finish() acknowledges one, and
+ * dist_agent_reject() gives it up. After any other answer, or a release without one, it comes
+ * again. The events of a member that dies come again after ten seconds.
+ * DIST_AGENT_NOT_FOUND: the topic is not kept. The source ends so when the group is removed. */
+DIST_NET_API dist_agent_error_t dist_agent_consume(dist_agent_t* agent, const char* topic,
+                                                   const dist_agent_follow_t* how, uint32_t window,
+                                                   int64_t timeout_ms,
+                                                   dist_agent_source_t** source);
+
 /* A source for the results of jobs. Each job that is submitted with it gives one DIST_AGENT_REPLY,
  * or one DIST_AGENT_FAILURE after its last attempt. Up to 1 GiB of results waits for an hour.
  * `missed` counts those that were dropped unread. If no result follows them, a DIST_AGENT_FAILURE

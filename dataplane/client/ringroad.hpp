@@ -508,6 +508,16 @@ class Topic {
     throw Error(error, std::string(receipt.text()), {}, receipt.position());
   }
 
+  // Joins the consumer group `options.follower`. See dist_agent_consume().
+  [[nodiscard]] Source consume(const FollowOptions& options, std::uint32_t window = 1) const {
+    const internal::Name group(options.follower);
+    const dist_agent_follow_t how{options.kind, options.since.from, options.since.at, group.get()};
+    dist_agent_source_t* source = nullptr;
+    internal::check(dist_agent_consume(agent_.get(), name_.get(), &how, window,
+                                       internal::to_ms(options.timeout), &source));
+    return {agent_, source};
+  }
+
   [[nodiscard]] Source follow(const FollowOptions& options = {}) const {
     const internal::Name follower(options.follower);
     const dist_agent_follow_t how{options.kind, options.since.from, options.since.at,

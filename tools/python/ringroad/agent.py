@@ -200,7 +200,19 @@ class Agent:
         Retry, Reject and Pass say what becomes of the job.
         The agent holds up to `window` jobs, by default one for each worker.
         """
-        service = Service(self._handle, name, workers, window, timeout)
+        return self._keep(Service(self._handle, name, workers, window, timeout))
+
+    def consume(self, topic: str, group: str, *, since: Since = "now", workers: int = 1,
+                window: int | None = None, timeout: float | None = TIMEOUT) -> Service:
+        """As serve(), for the events of a kept topic. Each goes to one member of each group.
+
+        To return acknowledges an event, and Reject gives it up. After any other exception it comes
+        again. `since` says where a new group begins.
+        """
+        return self._keep(Service(self._handle, topic, workers, window, timeout,
+                                  follow_of("topic", since, group)))
+
+    def _keep(self, service: Service) -> Service:
         self._services.difference_update([one for one in self._services.copy() if one.is_over])
         self._services.add(service)
         return service

@@ -11,7 +11,7 @@ import typing
 
 from ringroad import helpers
 from ringroad.agent import TIMEOUT, Agent, Term, Topic
-from ringroad.arguments import Data
+from ringroad.arguments import Data, Since
 from ringroad.attachment import Owned
 from ringroad.serving import Request, Service
 from ringroad.sources import Source
@@ -209,6 +209,12 @@ class AsyncAgent(_Twin[Agent]):
         """As Agent.serve(). Up to `workers` handlers run at once, as tasks of this event loop."""
         return AsyncService(self.blocking.serve(name, workers=workers, window=window,
                                                 timeout=timeout))
+
+    def consume(self, topic: str, group: str, *, since: Since = "now", workers: int = 1,
+                window: int | None = None, timeout: float | None = TIMEOUT) -> AsyncService:
+        """As Agent.consume(), with handlers as for serve()."""
+        return AsyncService(self.blocking.consume(topic, group, since=since, workers=workers,
+                                                  window=window, timeout=timeout))
 
     async def wait(self, timeout: float | None = None) -> bool:
         """As Agent.wait()."""

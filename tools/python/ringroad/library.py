@@ -259,6 +259,8 @@ AGENTS: Functions = {
     "dist_agent_declare": (c_int, c_void_p, c_int, c_char_p, POINTER(AgentKeep), c_int64),
     "dist_agent_remove": (c_int, c_void_p, c_int, c_char_p, c_char_p, c_int64),
     "dist_agent_publish": (c_int, c_void_p, c_char_p, *_ENTRIES, c_int64, _WRITTEN),
+    "dist_agent_consume": (c_int, c_void_p, c_char_p, POINTER(AgentFollow), c_uint32, c_int64,
+                           _MADE),
     "dist_agent_follow": (c_int, c_void_p, c_char_p, POINTER(AgentFollow), c_int64, _MADE),
     "dist_agent_results": (c_int, c_void_p, c_int64, _MADE),
     "dist_agent_submit": (c_int, c_void_p, c_char_p, *_ENTRIES, c_void_p, c_int64, _WRITTEN),

@@ -14,7 +14,7 @@ import typing
 from ringroad.arguments import Data, count_of, maybe_name_of, sized, text_of, timeout_ms
 from ringroad.errors import Closed, Disconnected, Failed, Pass, Reject, Retry
 from ringroad.handles import Handle, check, message_at
-from ringroad.library import load_agents
+from ringroad.library import AgentFollow, load_agents
 from ringroad.sources import receive
 
 _JOB = 2  # of dist_agent_kind_t
@@ -27,7 +27,7 @@ in_handler = contextvars.ContextVar("in_handler", default=False)
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class Request:
-    """A call or a job."""
+    """A call, a job, or an event of a consumer group. An event's `id` is its position."""
     data: bytes
     name: str  # of the service
     sender: str
@@ -66,7 +66,8 @@ class Service:
     """A decorator: it serves from the moment when it gets its handler, until it is closed."""
 
     def __init__(self, agent: Handle, name: str | None, workers: int, window: int | None,
-                 timeout: float | None) -> None:
+                 timeout: float | None, group: AgentFollow | None = None) -> None:
+        self._group = group
         self._agent, self._name, self._timeout = agent, maybe_name_of(name), timeout
         self._workers = count_of(workers, "workers", _WINDOW_MAX)
         self._window = count_of(workers if window is None else window, "window", _WINDOW_MAX)
@@ -80,8 +81,10 @@ class Service:
             raise TypeError("a handler returns its result: AsyncAgent serves with `async def`, "
                             "and Request.reply_part() sends parts")
         library = load_agents()
+        join, how = (library.dist_agent_serve, []) if self._group is None else (
+            library.dist_agent_consume, [self._group])
         self._source = self._agent.make(
-            "service", library.dist_agent_source_close, library.dist_agent_serve, self._name,
+            "service", library.dist_agent_source_close, join, self._name, *how,
             self._window, timeout_ms(self._timeout))
         for _ in range(self._workers):
             thread = threading.Thread(target=self._work, args=(self._source, handler), daemon=True,

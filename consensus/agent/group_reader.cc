@@ -1,0 +1,234 @@
+#include "consensus/agent/group_reader.h"
+
+#include <algorithm>
+
+namespace ringroad::agent {
+namespace {
+
+using machine::Verdict;
+
+// The winner of a race waits so long, so that a reader on a slower node gets its turn.
+constexpr Nanos kTurnPause = milliseconds(5);
+constexpr std::size_t kOfferBytesMax = 16, kSettlementBytesMax = 32;
+constexpr std::string_view kSpentError =
+    "a client of NATS did not acknowledge it within max_deliver";
+
+}  // namespace
+
+// ---- settlements ----
+
+GroupReader::Batch& GroupReader::open_batch() {
+  if (batches_.empty() || batches_.back().is_sent || batches_.back().count == machine::kScanMax ||
+      batches_.back().settlements.size() + kSettlementBytesMax > line_.inline_bytes_max()) {
+    batches_.emplace_back();
+  }
+  return batches_.back();
+}
+
+// An entry that goes back comes before new ones.
+void GroupReader::settle(const machine::Settlement& settlement) {
+  Batch& batch = open_batch();
+  machine::append_item(settlement, batch.settlements);
+  ++batch.count;
+  if (settlement.verdict == Verdict::kRetry) wait_for_settlements();
+}
+
+void GroupReader::touch(Nanos subscribed_for) {
+  Batch& batch = open_batch();
+  if (subscribed_for != Nanos{}) batch.subscribed_for = subscribed_for;
+}
+
+void GroupReader::after_settled(OnSettled on_settled) {
+  if (batches_.empty()) return on_settled(DIST_REGISTRY_OK);
+  batches_.back().waiters.push_back(std::move(on_settled));
+}
+
+void GroupReader::wait_for_settlements() {
+  if (batches_before_round_ == 0) batches_before_round_ = batches_.size();
+}
+
+// One at a time, so that they keep their order.
+void GroupReader::send_batch() {
+  if (batches_.empty() || std::exchange(batches_.front().is_sent, true)) return;
+  line_.ask({.request = {.kind = Kind::kAcknowledge,
+                         .key = bytes_in(stream_),
+                         .end = bytes_in(group_),
+                         .value = batches_.front().settlements,
+                         .time = batches_.front().subscribed_for}},
+            [self = shared_from_this()](const RegistryEnd& end) {
+              const Batch batch = std::move(self->batches_.front());
+              self->batches_.pop_front();
+              if (self->batches_before_round_ > 0) --self->batches_before_round_;
+              self->poll();
+              for (const OnSettled& waiter : batch.waiters) waiter(end.error);
+            });
+}
+
+// ---- rounds ----
+
+std::uint64_t GroupReader::check() {
+  if (state_ == State::kWaiting) {
+    line_.forget(waiting_tag_);
+    state_ = State::kIdle;
+  }
+  wait_for_settlements();
+  return ++checks_;
+}
+
+void GroupReader::close() {
+  host_ = nullptr;
+  send_batch();
+  if (state_ == State::kWaiting) line_.forget(waiting_tag_);
+}
+
+void GroupReader::poll() {
+  send_batch();
+  if (host_ == nullptr || state_ != State::kIdle || batches_before_round_ > 0) return;
+  const std::size_t wanted = std::min<std::size_t>(
+      {host_->wanted(), machine::kTakenMax, line_.value_bytes_max() / kOfferBytesMax});
+  if (wanted == 0) return;
+  const std::uint64_t check = checks_ > checks_answered_ ? checks_ : 0;
+  state_ = check == 0 ? State::kWaiting : State::kBusy;
+  RegistryQuestion question{.request = {.kind = Kind::kListOffers,
+                                        .key = bytes_in(stream_),
+                                        .end = bytes_in(group_),
+                                        .limit = static_cast<std::uint32_t>(wanted)}};
+  if (check == 0) {
+    question.consistency = DIST_REGISTRY_STALE;
+    question.flags = host::kWaits;
+  }
+  waiting_tag_ = line_.ask(question, [self = shared_from_this(), check](const RegistryEnd& end) {
+    self->on_offers(end, check);
+  });
+}
+
+void GroupReader::end_round(Nanos pause) {
+  round_.clear();
+  if (pause != Nanos{})
+    return line_.later(pause, [self = shared_from_this()] { self->end_round({}); });
+  state_ = State::kIdle;
+  poll();
+}
+
+void GroupReader::on_offers(const RegistryEnd& end, std::uint64_t check) {
+  state_ = State::kBusy;
+  if (host_ == nullptr) return;
+  if (end.error != DIST_REGISTRY_OK) {
+    // A stale answer may come from before the group was made.
+    if (check == 0 && end.error == DIST_REGISTRY_NOT_FOUND) {
+      ++checks_;
+      return end_round({});
+    }
+    host_->on_error(Reply::of(end));
+    return end_round(Line::kRetryPause);
+  }
+  machine::AnswerReader reader = end.reader();
+  if (!reader.take(seen_)) {
+    if (check != 0) host_->on_empty(checks_answered_ = check);
+    return end_round({});
+  }
+  if (reader.answer().more) return deliver(false);
+  if (std::exchange(has_won_, false) && seen_.is_contended) return end_round(kTurnPause);
+  Fetch fetch{.stream = stream_,
+              .id = machine::StreamId{reader.answer().value},
+              .consistency = DIST_REGISTRY_STALE};
+  std::vector<machine::OfferItem> offers;
+  const std::size_t wanted = host_->wanted();
+  for (machine::OfferItem offer; offers.size() < wanted && reader.take(offer);) {
+    if (!offer.is_near || offers.empty()) fetch.ranges.emplace_back(offer.position, 0);
+    fetch.ranges.back().second = offer.position;
+    offers.push_back(offer);
+  }
+  if (offers.empty()) return end_round({});
+  fetch_entries(line_, fetch,
+                [self = shared_from_this(), offers = std::move(offers)](Fetched fetched) {
+                  self->on_fetched(offers, std::move(fetched));
+                });
+}
+
+// An entry that nobody can get has a round of its own.
+void GroupReader::on_fetched(const std::vector<machine::OfferItem>& offers, Fetched fetched) {
+  if (host_ == nullptr) return;
+  if (fetched.error != DIST_REGISTRY_OK) {
+    host_->on_error({.error = fetched.error});
+    return end_round(Line::kRetryPause);
+  }
+  std::uint64_t remaining = seen_.remaining;
+  for (const machine::OfferItem& offer : offers) {
+    const auto entry =
+        std::ranges::lower_bound(fetched.entries, offer.position, {}, &StoredEntry::position);
+    if (entry == fetched.entries.end() || entry->position != offer.position) break;
+    const bool ends = offer.is_spent || entry->is_lost;
+    if (ends && !round_.empty()) break;
+    remaining -= offer.is_new && remaining > 0 ? 1 : 0;
+    round_.push_back({offer, std::move(*entry), seen_.deliveries + round_.size() + 1, remaining});
+    if (ends) return bury();
+  }
+  if (round_.empty()) return end_round(milliseconds(1));
+  round_.resize(host_->choose(round_));
+  if (!round_.empty()) return deliver(true);
+  host_->on_delivered({});
+  end_round({});
+}
+
+// A job ends only when its dead letter is kept. The key stores that once.
+void GroupReader::bury() {
+  round_.front().offer.is_spent = true;
+  if (!stream_.starts_with(stream_name(DIST_AGENT_QUEUE, ""))) return deliver(false);
+  const auto& [offer, job, number, remaining] = round_.front();
+  const auto author = std::make_shared<Author>();
+  author->on_written = [self = shared_from_this()](const Written& written) {
+    if (written.error != DIST_AGENT_OK) return self->end_round(Line::kRetryPause);
+    self->deliver(false);
+  };
+  Buffer headers;
+  append_bytes(bytes_in(job.headers)
+                   .first(std::min<std::size_t>(job.headers.size(), DIST_AGENT_HEADERS_BYTES_MAX)),
+               headers);
+  const std::uint64_t marks = encode(
+      DeadLetter{job.is_lost ? "its data is lost" : kSpentError, false, job.is_lost}, headers);
+  const std::string key = std::to_string(seen_.id).append(" ").append(std::to_string(job.position));
+  const auto appender = appenders_.of(stream_name(DIST_AGENT_DEAD_LETTERS, stream_.substr(2)));
+  appender->add(author, {.head = {.time_ns = job.time_ns,
+                                  .id = job.id,
+                                  .results = marks,
+                                  .attempt = static_cast<std::uint16_t>(offer.attempt - 1),
+                                  .sender = bytes_in(job.sender)},
+                         .headers = headers,
+                         .data = bytes_in(job.data),
+                         .deadline = line_.now() + Line::kPatience,
+                         .options = {.key = key}});
+  appender->go_on();
+}
+
+void GroupReader::deliver(bool is_for_host) {
+  Buffer offers;
+  for (const Delivery& one : round_) machine::append_item(one.offer, offers);
+  line_.ask({.request = {.kind = Kind::kDeliver,
+                         .key = bytes_in(stream_),
+                         .end = bytes_in(group_),
+                         .value = offers,
+                         .revision = machine::Revision{seen_.deliveries},
+                         .after = seen_.id},
+             .flags = host_ != nullptr && host_->ignores_drain() ? host::kGoesOn : std::uint8_t{0}},
+            [self = shared_from_this(), is_for_host](const RegistryEnd& end) {
+              self->on_deliver(end, is_for_host);
+            });
+}
+
+void GroupReader::on_deliver(const RegistryEnd& end, bool is_for_host) {
+  const bool is_ok = end.error == DIST_REGISTRY_OK;
+  const machine::Answer answer = end.reader().answer();
+  round_.resize(is_ok && is_for_host ? std::min<std::size_t>(answer.count, round_.size()) : 0);
+  has_won_ = !round_.empty();
+  std::uint64_t remaining = answer.value;
+  for (auto one = round_.rbegin(); one != round_.rend(); ++one) {
+    one->remaining = remaining;
+    remaining += one->offer.is_new ? 1 : 0;
+    if (host_ == nullptr) settle({one->offer.position, one->offer.attempt, Verdict::kUntried});
+  }
+  if (host_ != nullptr && is_for_host) host_->on_delivered(round_);
+  end_round(is_ok ? Nanos{} : Line::kRetryPause);
+}
+
+}  // namespace ringroad::agent

@@ -1,0 +1,98 @@
+// One reader of a consumer group (machine/groups.h), for agents and the gateway alike. It keeps
+// nothing that another reader would need.
+//
+// A round lists the offers, fetches their entries, lets the host choose, and has the cluster count
+// the chosen ones as delivered. If another reader was faster, the round gets nothing.
+#pragma once
+
+#include <deque>
+
+#include "consensus/agent/appender.h"
+#include "consensus/agent/fetch.h"
+#include "consensus/machine/index_items.h"
+
+namespace ringroad::agent {
+
+struct Delivery {
+  machine::OfferItem offer;
+  StoredEntry entry;
+  std::uint64_t number = 0;     // among the group's deliveries
+  std::uint64_t remaining = 0;  // of the group, after this one
+};
+
+class GroupReader final : public std::enable_shared_from_this<GroupReader> {
+ public:
+  class Host {
+   public:
+    // How many entries it could take now.
+    virtual std::size_t wanted() = 0;
+    // How many of the first ones it takes. on_delivered() follows, perhaps with fewer.
+    virtual std::size_t choose(std::span<const Delivery> offered) = 0;
+    virtual void on_delivered(std::span<Delivery> delivered) = 0;
+    // The group had nothing to offer, at some time after check() had returned that number.
+    virtual void on_empty(std::uint64_t /*check*/) {}
+    // Whether it also takes entries on a drained node.
+    virtual bool ignores_drain() const { return false; }
+    // The reader tries again by itself.
+    virtual void on_error(const Reply& reply) = 0;
+
+   protected:
+    ~Host() = default;
+  };
+  using OnSettled = std::function<void(dist_registry_error_t)>;
+
+  GroupReader(Line& line, Appenders& appenders, std::string stream, std::string group, Host& host)
+      : line_(line),
+        appenders_(appenders),
+        stream_(std::move(stream)),
+        group_(std::move(group)),
+        host_(&host) {}
+
+  // Sends the settlements, and begins a round if the host wants entries.
+  void poll();
+  // The host is called no more. Settlements are still sent, and entries in flight go back.
+  void close();
+  std::uint64_t check();
+
+  void settle(const machine::Settlement& settlement);
+  // Keeps the group from being idle. Not 0: it has a subscriber for so long.
+  void touch(Nanos subscribed_for);
+  // Calls back when the cluster has applied all settlements so far, or has failed to.
+  void after_settled(OnSettled on_settled);
+  std::size_t unsettled_bytes() const { return batches_.size() * line_.value_bytes_max(); }
+  bool is_idle() const { return batches_.empty() && state_ != State::kBusy; }
+
+ private:
+  enum class State : std::uint8_t { kIdle, kWaiting, kBusy };
+  struct Batch {
+    Buffer settlements;
+    std::uint32_t count = 0;
+    Nanos subscribed_for;
+    std::vector<OnSettled> waiters;
+    bool is_sent = false;
+  };
+
+  Batch& open_batch();
+  void send_batch();
+  void wait_for_settlements();
+  void on_offers(const RegistryEnd& end, std::uint64_t check);
+  void on_fetched(const std::vector<machine::OfferItem>& offers, Fetched fetched);
+  void bury();
+  void deliver(bool is_for_host);
+  void on_deliver(const RegistryEnd& end, bool is_for_host);
+  void end_round(Nanos pause);
+
+  Line& line_;
+  Appenders& appenders_;
+  const std::string stream_, group_;
+  Host* host_;
+  State state_ = State::kIdle;
+  std::uint64_t waiting_tag_ = 0, checks_ = 0, checks_answered_ = 0;
+  machine::GroupItem seen_;
+  std::vector<Delivery> round_;
+  bool has_won_ = false;  // its last round
+  std::deque<Batch> batches_;
+  std::size_t batches_before_round_ = 0;
+};
+
+}  // namespace ringroad::agent
