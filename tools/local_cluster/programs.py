@@ -31,6 +31,13 @@ class CliFailed(Failed):
         self.cli_code = done.returncode
 
 
+def nats_server() -> str | None:
+    """Its path. The one of Debian 13 that `tools/setup --tests` has unpacked comes first."""
+    cache = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
+    return shutil.which("nats-server",
+                        path=f"{cache}/ringroad/nats-server:{os.environ['PATH']}:/usr/sbin")
+
+
 def search_path() -> str:
     """PATH, with this interpreter as python3. A version manager's stand-in takes half a second to
     find it."""

@@ -117,8 +117,13 @@ absl::StatusOr<bool> serve(Files& files, int stop, ServiceNotifier& notifier) {
   dist_agent_source_t* listening = nullptr;
   if (dist_agent_listen(agent.get(), &listening) != DIST_AGENT_OK) return agent_error();
   const Source events(listening);
+  dist_agent_source_t* following = nullptr;
+  if (dist_agent_follow(agent.get(), kEngineTopic, nullptr, kStartPatienceMs, &following) !=
+      DIST_AGENT_OK)
+    return agent_error();
+  const Source release_mark(following);
   Services services(agent.get(), loop);
-  const auto jetstream = JetStreamThread::start(agent.get(), node, loop, interest);
+  const auto jetstream = JetStreamThread::start(name, node, loop, interest);
   if (!jetstream.ok()) return jetstream.status();
 
   Server server(config, files.door, *std::move(listener),
@@ -131,6 +136,7 @@ absl::StatusOr<bool> serve(Files& files, int stop, ServiceNotifier& notifier) {
   const bool has_changed = run_loop(server, files, **jetstream, notifier);
   log(has_changed ? "/gateway has changed: starting anew" : "stopping");
   if (!has_changed) notifier.stopping();
+  (*jetstream)->dismiss("409 Server Shutdown");
   server.leave();
   return has_changed;
 }

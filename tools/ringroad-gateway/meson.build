@@ -3,15 +3,18 @@ gateway_core_lib = static_library('ringroad_gateway_core',
   override_options: hot_options, dependencies: base_dep)
 gateway_core_dep = declare_dependency(link_with: gateway_core_lib, dependencies: base_dep)
 
-# All that reads or writes JSON.
-gateway_json_deps = [gateway_core_dep, system_dep, client_dep, absl_time_dep, json_dep, threads_dep]
+# JetStream uses the agents' core, which libringroad hides. So the gateway links its parts.
+gateway_json_deps = [gateway_core_dep, system_dep, control_tls_dep, absl_time_dep, json_dep,
+  threads_dep, declare_dependency(link_with: [agent_lib, client_lib, attachment_lib],
+    dependencies: [consensus_machine_dep, core_dep])]
 gateway_json_lib = static_library('ringroad_gateway_json',
-  'jetstream/consumer.cc', 'jetstream/consumer_api.cc', 'jetstream/jetstream.cc',
-  'jetstream/loading.cc', 'jetstream/publishing.cc', 'jetstream/settings.cc',
+  'jetstream/catalog.cc', 'jetstream/consumer_api.cc', 'jetstream/engine.cc',
+  'jetstream/migration.cc', 'jetstream/records.cc', 'jetstream/settings.cc',
   'jetstream/stream_api.cc', 'server/greeting.cc',
-  link_with: static_library('ringroad_gateway_stores',
-    'jetstream/bucket_store.cc', 'jetstream/queue_store.cc', 'jetstream/records.cc',
-    'jetstream/topic_store.cc', override_options: cold_options, dependencies: gateway_json_deps),
+  # What each message passes through.
+  link_with: static_library('ringroad_gateway_messages',
+    'jetstream/consumer.cc', 'jetstream/jetstream.cc', 'jetstream/publishing.cc',
+    'jetstream/stored_message.cc', 'jetstream/thread.cc', dependencies: gateway_json_deps),
   override_options: cold_options, dependencies: gateway_json_deps)
 gateway_json_dep = declare_dependency(link_with: gateway_json_lib, dependencies: gateway_json_deps)
 

@@ -71,7 +71,7 @@ def held_port(scene: Scene) -> int:
 
 def start_nats_server(scene: Scene, configuration: str = "") -> int:
     """Returns its port."""
-    program = shutil.which("nats-server", path=os.environ["PATH"] + ":/usr/sbin")
+    program = programs.nats_server()
     if program is None:
         raise Skip("nats-server is not installed; mend: tools/setup --tests")
     port = held_port(scene)
@@ -80,6 +80,13 @@ def start_nats_server(scene: Scene, configuration: str = "") -> int:
         + configuration, "utf-8")
     scene.start_ready("nats-server", [program, "-c", scene.path("nats.conf")], "Server is ready")
     return port
+
+
+def connect_to_nats_2_10(scene: Scene) -> "Wire":
+    wire = connect(scene, start_nats_server(scene))
+    if wire.info["version"].startswith("2.9."):
+        raise Skip("there is no nats-server 2.10; fix: tools/setup --tests")
+    return wire
 
 
 def build_go(scene: Scene, source: str) -> str:
@@ -99,6 +106,16 @@ class Message(typing.NamedTuple):
     reply: str
     headers: bytes
     data: bytes
+
+    @property
+    def status(self) -> str:
+        return self.headers.split(b"\r")[0].decode().removeprefix("NATS/1.0").strip()
+
+    @property
+    def delivery(self) -> tuple[int, int]:
+        """Of a consumer's message: its sequence in the stream, and the attempt."""
+        attempt, sequence = self.reply.split(".")[4:6]
+        return int(sequence), int(attempt)
 
 
 class Wire:
@@ -173,9 +190,14 @@ class Wire:
         usual = {"verbose": False, "pedantic": False, "headers": True, "no_responders": True}
         return self.ask(f"CONNECT {json.dumps(usual | options)}\r\n")
 
-    def publish(self, subject: str, data: str | bytes = "", reply: str = "") -> None:
+    def publish(self, subject: str, data: str | bytes = "", reply: str = "",
+                headers: Json | None = None) -> None:
         body = data.encode() if isinstance(data, str) else data
-        self.say(f"PUB {subject} {reply} {len(body)}\r\n".encode() + body + b"\r\n")
+        line = f"PUB {subject} {reply}"
+        if headers:
+            head = "NATS/1.0\r\n" + "".join(f"{k}: {v}\r\n" for k, v in headers.items()) + "\r\n"
+            line, body = f"H{line} {len(head)}", head.encode() + body
+        self.say(f"{line} {len(body)}\r\n".encode() + body + b"\r\n")
 
     def next(self) -> Message:
         while not self.messages:
@@ -192,6 +214,22 @@ class Wire:
     def request(self, subject: str, data: str | bytes = "") -> Message:
         self.publish(subject, data, self.inbox())
         return self.next()
+
+    def store(self, subject: str, data: str | bytes = "", headers: Json | None = None) -> Json:
+        """Returns the stream's answer."""
+        self.publish(subject, data, self.inbox(), headers)
+        answer: Json = json.loads(self.next().data)
+        return answer
+
+    def fetch(self, consumer: str, batch: int, **request: object) -> list[Message]:
+        """Pulls without waiting. A status that ends the pull early comes last."""
+        self.publish("$JS.API.CONSUMER.MSG.NEXT." + consumer,
+                     json.dumps({"batch": batch, "no_wait": True} | request), self.inbox(batch))
+        came = [self.next()]
+        while len(came) < batch and came[-1].reply:
+            came.append(self.next())
+        self.say(f"UNSUB r{self.requests}\r\n")
+        return came
 
     def api(self, subject: str, **request: object) -> Json:
         answer: Json = json.loads(self.request("$JS.API." + subject, json.dumps(request)).data)

@@ -6,16 +6,14 @@
 
 #include "dataplane/base/freed.h"
 #include "dataplane/client/dist_agent.h"
-#include "dataplane/client/dist_registry.h"
 
 namespace ringroad::gateway {
 
 using AgentHandle = std::unique_ptr<dist_agent_t, Freed<dist_agent_close>>;
 using Source = std::unique_ptr<dist_agent_source_t, Freed<dist_agent_source_close>>;
 using Arrival = std::unique_ptr<const dist_agent_message_t, Freed<dist_agent_release>>;
-using RegistryHandle = std::unique_ptr<dist_registry_t, Freed<dist_registry_close>>;
 
-// For what the cluster has to decide. Clients of JetStream wait five seconds.
+// For what the cluster has to decide.
 inline constexpr int kClusterPatienceMs = 4000;
 
 inline std::string_view text_of(const void* data, std::size_t size) {

@@ -1,8 +1,10 @@
 // The patterns that this gateway's clients subscribe to, for threads other than the loop.
 #pragma once
 
+#include <atomic>
 #include <map>
 #include <mutex>
+#include <set>
 #include <string>
 
 #include "tools/ringroad-gateway/core/subjects.h"
@@ -11,12 +13,15 @@ namespace ringroad::gateway {
 
 class Interest {
  public:
-  void change(std::string_view pattern, bool has_come) {
+  void change(std::string_view pattern, std::string_view group, bool has_come) {
     const std::lock_guard lock(mutex_);
     const auto at = patterns_.try_emplace(std::string(pattern)).first;
+    has_changed_ = true;
+    std::set<std::string>& groups = at->second.groups;
     if (has_come) {
-      if (at->second.count++ == 0) index_.add(pattern, {}, at->second);
-    } else if (--at->second.count == 0) {
+      if (groups.empty()) index_.add(pattern, {}, at->second);
+      groups.emplace(group);
+    } else if (groups.erase(std::string(group)) == 1 && groups.empty()) {
       index_.remove(pattern, {}, at->second);
       patterns_.erase(at);
     }
@@ -25,16 +30,21 @@ class Interest {
     const std::lock_guard lock(mutex_);
     return !index_.match(subject).empty();
   }
-  bool has_exactly(std::string_view subject) {
+  // Without a group, any subscription counts.
+  bool has_exactly(std::string_view subject, const std::string& group) {
     const std::lock_guard lock(mutex_);
-    return patterns_.contains(subject);
+    const auto at = patterns_.find(subject);
+    return at != patterns_.end() && (group.empty() || at->second.groups.contains(group));
   }
+  bool take_has_changed() { return has_changed_.exchange(false); }
 
  private:
   struct Pattern {
-    std::size_t count = 0, slot = 0;
+    std::set<std::string> groups;
+    std::size_t slot = 0;
   };
 
+  std::atomic<bool> has_changed_ = false;
   std::mutex mutex_;
   std::map<std::string, Pattern, std::less<>> patterns_;
   SubjectIndex<Pattern> index_;

@@ -58,7 +58,6 @@ struct Letter {
   };
   Kind kind = Kind::kMessage;
   OwnedMessage message;
-  std::string gateway;      // where the client is. Empty: here
   Permissions permissions;  // of the client
 
   std::size_t size() const { return sizeof *this + message.view().size(); }
@@ -76,6 +75,17 @@ class Mailbox {
       bytes_ += letter.size();
       letters_.push_back(std::move(letter));
     }
+    bell_.ring();
+  }
+  // Leaves `letters` empty.
+  void put_all(std::vector<Letter>& letters) {
+    {
+      const std::lock_guard lock(mutex_);
+      for (const Letter& letter : letters) bytes_ += letter.size();
+      letters_.insert(letters_.end(), std::move_iterator(letters.begin()),
+                      std::move_iterator(letters.end()));
+    }
+    letters.clear();
     bell_.ring();
   }
   std::vector<Letter> take() {

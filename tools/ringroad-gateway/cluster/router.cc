@@ -36,7 +36,11 @@ std::string_view inbox_of(std::string_view subject) {
   return subject.substr(0, subject.find('.', kInboxPrefix.size()));
 }
 
-// Gateways believe each other's calls. So no client may call or serve their names.
+std::string_view asker_key_of(std::string_view reply) {
+  return reply.starts_with(kInboxPrefix) ? inbox_of(reply) : reply;
+}
+
+// Gateways believe each other's events. So no client may call or serve their names.
 bool is_gateway(std::string_view name) { return name.starts_with(kGatewayNamePrefix); }
 
 // The library would read a name only as far as its first zero.
@@ -55,7 +59,7 @@ Router::Router(Broker& broker, const Cluster& cluster, std::string address, Prng
 }
 
 void Router::on_interest(std::string_view pattern, std::string_view group, bool has_come) {
-  cluster_.interest.change(pattern, has_come);
+  cluster_.interest.change(pattern, group, has_come);
   if (!group.empty()) peers_.on_own_group(pattern, group, has_come);
   // Each client has such a pattern, and the cluster keeps only 512 apart. Replies need none.
   const bool is_for_replies = !is_literal(pattern) && is_literal(inbox_of(pattern));
@@ -82,6 +86,11 @@ bool Router::route(const Client& from, const Message& message, const Reach& reac
   if (subject.starts_with(kAnswerPrefix) || subject.starts_with(kJetStreamPrefix)) {
     pass(subject.starts_with(kAnswerPrefix) ? cluster_.services : cluster_.jetstream,
          letter(Letter::Kind::kMessage));
+    if (bool has_group = false; subject.starts_with("$JS.API.")) {
+      Reach watchers = reach;
+      watchers.groups = false;
+      spread(message, watchers, false, has_group);
+    }
     return true;
   }
   bool is_taken = false, is_kept_there = false;
@@ -124,6 +133,14 @@ bool Router::spread(const Message& message, const Reach& reach, bool is_kept_the
     return true;
   }
   const bool is_followed = (audience_of(message.subject) & DIST_AGENT_FOLLOWED) != 0;
+  // A reply to another prefix may overtake the news of its subscription. So the asking gateway gets
+  // a copy of its own, and the live event names it as the one to leave out.
+  if (const std::string* const asker =
+          is_to_inbox || is_kept_there ? nullptr : asker_of(message.subject)) {
+    post(message, kDirectTopic, *asker);
+    if (is_followed) post(message, message.subject, {}, *asker);
+    return is_received || is_followed;
+  }
   if (is_astray || (is_followed && (is_to_inbox || is_kept_there))) post_to_gateways(message, {});
   if (is_followed && !is_kept_there) post(message, message.subject, {});
   return is_received || is_followed;
@@ -146,7 +163,7 @@ std::uint32_t Router::audience_of(std::string_view subject) {
 }
 
 const std::string* Router::asker_of(std::string_view subject) const {
-  const std::string_view inbox = inbox_of(subject);
+  const std::string_view inbox = asker_key_of(subject);
   for (const Askers* const askers : {&askers_, &earlier_askers_}) {
     if (askers->empty() || inbox.empty()) continue;
     if (const auto found = askers->find(inbox); found != askers->end()) return &found->second;
@@ -253,7 +270,11 @@ void Router::on_event(const dist_agent_message_t& event, Nanos now) {
   const bool is_of_gateway = is_gateway(sender);
   if (is_of_gateway && topic.starts_with(kInboxPrefix)) return;  // that copy is for agents
   const bool is_reply = is_of_gateway && topic == kReplyTopic;
-  const Envelope envelope = decode_envelope(headers_of(event));
+  Envelope envelope = decode_envelope(headers_of(event));
+  if (is_of_gateway && !topic.starts_with(kOwnPrefix) && !envelope.groups.empty() &&
+      std::exchange(envelope.groups, {}) == dist_agent_name(cluster_.agent)) {
+    return;
+  }
   // An agent's rights were checked for the topic, so only a gateway may name another subject.
   const Message message{
       .subject = is_reply || (is_of_gateway && topic == kDirectTopic) ? envelope.subject : topic,
@@ -278,9 +299,9 @@ void Router::on_event(const dist_agent_message_t& event, Nanos now) {
     // A client here has passed another's request on, or the asking one has moved.
     post_to_gateways(message, sender);
   }
-  if (!is_received || !message.reply.starts_with(kInboxPrefix)) return;
+  if (!is_received || message.reply.empty() || message.reply.starts_with(kJetStreamPrefix)) return;
   if (askers_.size() == kAskersMax) earlier_askers_ = std::exchange(askers_, {});
-  askers_.insert_or_assign(std::string(inbox_of(message.reply)), sender);
+  askers_.insert_or_assign(std::string(asker_key_of(message.reply)), sender);
 }
 
 void Router::on_letter(const Letter& letter) {
@@ -293,8 +314,6 @@ void Router::on_letter(const Letter& letter) {
     if (broker_.deliver(message, {.subscribers = false}) > 0) return;
     cluster_.services.put(
         {.message = {.subject = letter.message.reply, .headers = std::string(kNoResponders)}});
-  } else if (!letter.gateway.empty()) {
-    post(message, kReplyTopic, letter.gateway);
   } else {
     bool has_group = false;
     const bool is_received = spread(message, {}, false, has_group);

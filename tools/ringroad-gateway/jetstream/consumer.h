@@ -1,113 +1,111 @@
-// A consumer of JetStream: what it has delivered, what waits for an acknowledgement, and who pulls.
-// One gateway runs it at a time, and saves its progress in the registry. Time is an argument.
+// A consumer as this gateway serves it: its clients' pulls, or its push subscriber. What was
+// delivered and acknowledged is in the consumer's group, so any number of gateways serve it at
+// once.
 #pragma once
 
-#include <deque>
-#include <set>
+#include <list>
 
+#include "consensus/agent/group_reader.h"
 #include "tools/ringroad-gateway/core/message.h"
-#include "tools/ringroad-gateway/jetstream/settings.h"
-#include "tools/ringroad-gateway/jetstream/store.h"
+#include "tools/ringroad-gateway/jetstream/catalog.h"
 
 namespace ringroad::gateway {
 
-// A subject to answer at, and the gateway of its client. Empty: this one.
-struct ReplyTo {
-  std::string subject, gateway;
-};
-
+// The gateway's clients.
 class Outlet {
  public:
-  virtual void send(const ReplyTo& to, OwnedMessage message) = 0;
+  virtual void send(const std::string& subject, OwnedMessage message) = 0;
   virtual bool has_room() = 0;
-  virtual bool hears_pull(const ReplyTo& to) = 0;
-  virtual bool hears_push(const std::string& subject) = 0;
+  virtual bool hears_pull(const std::string& subject) = 0;
+  // A subscription to exactly that subject, and in the queue group if there is one.
+  virtual bool hears_push(const std::string& subject, const std::string& group) = 0;
+  // The subjects of the streams, and the work queues, as in a Letter.
+  virtual void capture(std::string subjects, std::string queues) = 0;
 
  protected:
   ~Outlet() = default;
 };
 
-class Consumer {
+// What an acknowledgement says. None: nothing that is known.
+std::optional<machine::Settlement> read_verdict(std::uint64_t sequence, std::string_view text);
+
+struct Pull {
+  // Returns the status that refuses the request; else nothing.
+  std::string read(std::string_view request, const ConsumerSettings& settings, Nanos now);
+  // The headers that end it.
+  std::string status(std::string_view text) const;
+
+  std::string to;
+  std::uint64_t messages = 0, bytes = 0;  // still wanted; 0 bytes: any number
+  Nanos expires = kNever, heartbeat, heartbeat_at = kNever;
+  bool is_hasty = false, is_served = false;
+  std::uint64_t check = 0;  // GroupReader::check(), for a hasty one
+  // Of the round in flight.
+  std::uint64_t planned = 0, planned_bytes = 0;
+  bool is_too_small = false;
+};
+
+class Consumer final : agent::GroupReader::Host {
  public:
-  // `store` and `outlet` outlive it.
-  Consumer(std::string stream, std::string name, ConsumerSettings settings, Store& store,
-           Outlet& outlet, Nanos now);
+  // `on_missing`: the engine has no such group.
+  Consumer(agent::Line& line, agent::Appenders& appenders, Outlet& outlet, const Stream& stream,
+           ConsumerPointer record, std::function<void()> on_missing);
+  ~Consumer();
+  Consumer(const Consumer&) = delete;
+  Consumer& operator=(const Consumer&) = delete;
 
-  // One of these comes first. False: the store does not answer.
-  [[nodiscard]] bool begin();
-  void resume(const Json& progress, Nanos now);
-  // For resume(). Of very many pending messages it names the first, and the others come again.
-  Json progress() const;
-  bool has_progressed() { return std::exchange(has_progressed_, false); }
-
-  void change(ConsumerSettings settings);
-  const ConsumerSettings& settings() const { return settings_; }
-  bool lacks_subscriber() { return is_pushed() && !outlet_.hears_push(settings_.deliver_subject); }
-  // The members of CONSUMER.INFO that tell its state.
-  Json state();
-
-  void on_pull(const ReplyTo& to, std::string_view request, Nanos now);
-  void on_acknowledgement(std::uint64_t sequence, std::string_view verdict, Nanos now);
-  void on_flow_answer() { unanswered_bytes_ = 0, flow_subject_.clear(); }
-  // Delivers what it can. Returns when it has something to do again, if nothing comes.
-  Nanos poll(Nanos now);
-  bool is_abandoned(Nanos now) const;
-  // Nobody uses it now, and nothing is lost if it is resumed later.
-  bool is_idle();
+  void change(ConsumerPointer record);
+  void on_pull(const std::string& to, std::string_view request);
+  void on_acknowledgement(std::uint64_t sequence, std::string_view verdict,
+                          const std::string& reply);
+  void on_flow_answer();
   // Ends the pulls with a status such as "409 Consumer Deleted".
   void dismiss(std::string_view status);
+  // When the group knows all that this gateway does.
+  Future<dist_registry_error_t> flush();
+  // It continues with the line's next pass, so that requests that came together share a command.
+  void wake() { wake_at({}); }
+
+  std::size_t pull_count() const { return pulls_.size(); }
+  bool is_idle() const { return pulls_.empty() && !is_subscribed_ && reader_->is_idle(); }
 
  private:
-  struct Pending {
-    std::uint64_t number = 0;  // among the consumer's deliveries: of its first one
-    std::uint64_t deliveries = 0;
-    Nanos due;  // kNever: it is among those to deliver again
-  };
-  struct Pull {
-    ReplyTo to;
-    std::uint64_t messages = 0, bytes = 0;  // still wanted; 0 bytes: any number
-    Nanos expires = kNever, heartbeat, heartbeat_at = kNever;
-    bool is_hasty = false, is_served = false;
-  };
+  using Pulls = std::list<Pull>;
 
-  bool is_pushed() const { return !settings_.deliver_subject.empty(); }
-  bool wants(std::uint64_t sequence, std::string_view subject) const;
-  void follow_generation();
-  void find_lasts();
-  std::uint64_t count_unsent();
-  const Entry* next_entry();
-  OwnedMessage message_of(const Entry& entry) const;
-  void deliver(const Entry& entry, OwnedMessage message, const ReplyTo& to, Nanos now);
-  void await_acknowledgement(Pending& pending, Nanos due);
-  Nanos patience_for(const Pending& pending) const;
-  void finish(std::uint64_t sequence, bool is_done);
-  void take_back(std::uint64_t sequence, std::string_view subject, Nanos now);
-  void find_late(Nanos now);
+  const ConsumerSettings& settings() const { return record_->settings; }
+  bool is_pushed() const { return !settings().deliver_subject.empty(); }
+  void wake_at(Nanos time);
+  void poll();
   Nanos poll_push(Nanos now);
   Nanos poll_pulls(Nanos now);
-  void end_pull(const Pull& pull, std::string_view status);
-  void send_heartbeat(const ReplyTo& to);
+  Nanos touch(Nanos now);
+  void end_pull(Pull& pull, std::string_view status);
+  void send_heartbeat(const std::string& to);
+  OwnedMessage message_of(const agent::Delivery& delivery) const;
+  void push(OwnedMessage message);
 
-  const std::string stream_, name_;
-  ConsumerSettings settings_;
-  Store& store_;
+  std::size_t wanted() override;
+  std::size_t choose(std::span<const agent::Delivery> offered) override;
+  void on_delivered(std::span<agent::Delivery> delivered) override;
+  void on_empty(std::uint64_t check) override;
+  void on_error(const agent::Reply& reply) override;
+  bool ignores_drain() const override { return true; }
+
+  agent::Line& line_;
   Outlet& outlet_;
-  std::uint64_t generation_;  // of the store
-  std::uint64_t deliveries_ = 0;
-  std::uint64_t delivered_ = 0;  // the highest sequence
-  Nanos delivered_time_;         // of that message; 0: not known
-  std::uint64_t looked_ = 0;     // up to here it wants no more
-  // With "last per subject": up to `lasts_end_` it wants only `lasts_`.
-  std::uint64_t lasts_end_ = 0;
-  std::set<std::uint64_t> lasts_;
-  // It wants `unsent_` messages behind `looked_`, up to `counted_`.
-  std::uint64_t unsent_ = 0, counted_ = 0, removals_ = 0;
-  std::map<std::uint64_t, Pending> pending_;
-  std::set<std::uint64_t> again_;
-  Nanos due_ = kNever;  // no pending one is earlier
-  std::deque<Pull> pulls_;
-  bool has_progressed_ = false;
-  Nanos used_at_, sent_at_;
+  const std::string stream_key_;
+  ConsumerPointer record_;
+  const std::function<void()> on_missing_;
+  const std::shared_ptr<agent::GroupReader> reader_;
+  agent::Line::Timer timer_{kNever, 0};
+  std::uint64_t describe_tag_ = 0;
+
+  Pulls pulls_;  // one that has ended wants no messages
+  // Who gets each message of the round in flight, and its size. These are not erased meanwhile.
+  std::vector<std::pair<Pulls::iterator, std::uint64_t>> plan_;
+  std::uint64_t last_number_ = 0, last_sequence_ = 0;  // for heartbeats
+  bool is_subscribed_ = false;
+  Nanos touch_at_, sent_at_;
   std::size_t unanswered_bytes_ = 0;  // of flow control
   std::string flow_subject_;
 };

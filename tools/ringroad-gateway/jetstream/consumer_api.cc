@@ -1,361 +1,245 @@
-// The requests about consumers, their acknowledgements, and which gateway runs each.
-#include "dataplane/system/clock.h"
-#include "dataplane/system/random_seed.h"
+// The requests about consumers, and their acknowledgements.
 #include "dataplane/system/text.h"
-#include "tools/ringroad-gateway/core/peers.h"
 #include "tools/ringroad-gateway/jetstream/jetstream.h"
 
 namespace ringroad::gateway {
 namespace {
 
-// After a gateway has died, what was acknowledged within this time may be delivered again.
-constexpr Nanos kSaveInterval = milliseconds(200);
-constexpr Nanos kOwnerPatience = seconds(3);
-constexpr std::size_t kConsumersMax = 10'000, kPassedMax = 65'536, kPassedBytesMax = 64 << 20;
-
-std::string record_key(const std::string& stream, const std::string& consumer) {
-  return cat("consumers/", stream, "/", consumer);
+Json state_of(const machine::GroupItem& group, std::size_t pulls) {
+  const auto sequences = [](std::uint64_t of_consumer, std::uint64_t of_stream) {
+    return Json{{"consumer_seq", of_consumer}, {"stream_seq", of_stream}};
+  };
+  Json state = {{"delivered", sequences(group.deliveries, group.delivered)},
+                {"ack_floor", sequences(group.floor_number, group.floor_position)},
+                {"num_ack_pending", group.pending},
+                {"num_redelivered", group.repeated},
+                {"num_waiting", pulls},
+                {"num_pending", group.remaining}};
+  if (group.has_subscriber) state["push_bound"] = true;
+  return state;
 }
 
-}  // namespace
-
-// ---- requests ----
-
-JetStream::Answer JetStream::create_consumer(Request& request) {
-  Stream* const stream = find_stream(request.stream);
-  if (stream == nullptr) return no_stream().json();
-  const Permissions& may = request.letter.permissions;
-  if (!stream->lets_read(may)) return denied(*stream).json();
-  Fields fields(request.json);
-  const Json config = fields.object("config");
-  const std::string action = fields.text("action");
-  ConsumerSettings settings;
-  if (const auto refusal = read_settings(config, stream->settings, settings))
-    return refusal->json();
-  const std::string& target = settings.deliver_subject;
-  if (!target.empty() && !may.allow_answers_to(target)) {
-    return Refusal{403, 10003, cat("/rights does not let this client publish and call ", target)}
-        .json();
-  }
-  const std::string named = Fields(config).text("durable_name", Fields(config).text("name"));
-  if (!named.empty() && !request.consumer.empty() && named != request.consumer) {
-    return Refusal{400, 10017, "consumer name in subject does not match durable name in request"}
-        .json();
-  }
-  if (request.consumer.empty()) {
-    request.consumer = named.empty() ? cat(absl::Hex(random_seed())) : named;
-  }
-  if (!is_asset_name(request.consumer)) {
-    return Refusal{400, 10103, "consumer durable name can not contain '.', '*', '>'"}.json();
-  }
-  settings.json["name"] = request.consumer;
-  const auto old = stream->consumers.find(request.consumer);
-  if (old == stream->consumers.end()) {
-    if (action == "update") return Refusal{400, 10149, "consumer does not exist"}.json();
-    return make_consumer(request, *stream, std::move(settings));
-  }
-  if (old->second.settings.json == settings.json) return consumer_info(request);
-  if (action == "create") return Refusal{400, 10148, "consumer already exists"}.json();
-  if (const auto refusal = fault_of_change(old->second.settings, settings)) return refusal->json();
-  std::optional<Refusal> refusal;
-  ConsumerRecord* const record = reach(request, refusal);
-  if (record == nullptr) return refusal ? Answer(refusal->json()) : std::nullopt;
-  std::swap(record->settings, settings);
-  if (!save(*stream, request.consumer, *record)) {
-    record->settings = std::move(settings);
-    return unavailable().json();
-  }
-  record->running->change(record->settings);
-  return info_of(*stream, request.consumer, *record);
-}
-
-JetStream::Answer JetStream::make_consumer(const Request& request, Stream& stream,
-                                           ConsumerSettings settings) {
-  const std::uint64_t limit = stream.settings.consumers_max;
-  if (stream.consumers.size() >= (limit == 0 ? kConsumersMax : std::min(limit, kConsumersMax))) {
-    return Refusal{400, 10026, "maximum consumers limit reached"}.json();
-  }
-  if (stream.settings.kind == Kind::kQueue && !stream.consumers.empty()) {
-    return Refusal{400, 10099, "multiple non-filtered consumers not allowed on workqueue stream"}
-        .json();
-  }
-  ConsumerRecord record{.settings = settings,
-                        .created = time_text(wall_clock_now()),
-                        .running = std::make_unique<Consumer>(
-                            request.stream, request.consumer, std::move(settings), *stream.store,
-                            static_cast<Outlet&>(*this), monotonic_now())};
-  if (!stream.store->catch_up() || !record.running->begin()) return unavailable().json();
-  if (!save(stream, request.consumer, record)) {
-    record.revision = records_.look_up(record_key(request.stream, request.consumer)).revision;
-    if (record.revision > records_.caught_up_to()) {  // another worker has just made it
-      mailbox_.put(request.letter);
-      return std::nullopt;
+// Each job of a work queue is for one consumer.
+std::optional<Refusal> fault_among(const std::vector<ConsumerPointer>& all,
+                                   const ConsumerRecord& consumer) {
+  const Filter& filter = consumer.settings.filter;
+  for (const ConsumerPointer& other : all) {
+    if (other->name == consumer.name) continue;
+    if (filter.empty())
+      return Refusal{400, 10099, "multiple non-filtered consumers not allowed on workqueue stream"};
+    const Filter& others = other->settings.filter;
+    if (others.empty() || std::ranges::find_first_of(filter, others, overlap) != filter.end()) {
+      return Refusal{400, 10100, "filtered consumer not unique on workqueue stream"};
     }
-    // An earlier record is none that a gateway takes. It may be left from a deleted stream.
-    if (record.revision == 0 || !save(stream, request.consumer, record))
-      return unavailable().json();
-  }
-  return info_of(stream, request.consumer, stream.consumers[request.consumer] = std::move(record));
-}
-
-Json JetStream::info_of(Stream& stream, const std::string& name, ConsumerRecord& record) {
-  if (!stream.store->catch_up()) return unavailable().json();
-  Json info;
-  if (record.running != nullptr) {
-    info = record.running->state();
-  } else {
-    Consumer saved(stream.settings.name, name, record.settings, *stream.store, *this, {});
-    saved.resume(record.progress, {});
-    info = saved.state();
-  }
-  info.update({{"stream_name", stream.settings.name},
-               {"name", name},
-               {"created", record.created},
-               {"config", record.settings.json}});
-  return info;
-}
-
-JetStream::Answer JetStream::consumer_info(Request& request) {
-  std::optional<Refusal> refusal;
-  ConsumerRecord* const record = reach(request, refusal);
-  if (record == nullptr) return refusal ? Answer(refusal->json()) : std::nullopt;
-  return info_of(*find_stream(request.stream), request.consumer, *record);
-}
-
-JetStream::Answer JetStream::consumer_names(Request& request) {
-  return page_of_consumers(request, false);
-}
-
-JetStream::Answer JetStream::list_consumers(Request& request) {
-  return page_of_consumers(request, true);
-}
-
-Json JetStream::page_of_consumers(const Request& request, bool is_detailed) {
-  Stream* const stream = find_stream(request.stream);
-  if (stream == nullptr) return no_stream().json();
-  if (!stream->lets_read(request.letter.permissions)) return denied(*stream).json();
-  return page_of(request, "consumers", stream->consumers.size(), [&](std::size_t i) {
-    auto& [name, record] = *std::next(stream->consumers.begin(), static_cast<long>(i));
-    return is_detailed ? info_of(*stream, name, record) : Json(name);
-  });
-}
-
-JetStream::Answer JetStream::delete_consumer(Request& request) {
-  const Stream* const stream = find_stream(request.stream);
-  if (stream == nullptr) return no_stream().json();
-  if (!stream->lets_read(request.letter.permissions)) return denied(*stream).json();
-  if (!stream->consumers.contains(request.consumer)) return no_consumer().json();
-  if (records_.remove(record_key(request.stream, request.consumer)).error < 0 || !catch_up()) {
-    return unavailable().json();
-  }
-  return Json{{"success", true}};
-}
-
-JetStream::Answer JetStream::pull(Request& request) {
-  const bool is_hasty = Fields(request.json).flag("no_wait");
-  const Stream* const known = find_stream(request.stream);
-  if (known == nullptr || !known->consumers.contains(request.consumer) ||
-      (is_hasty && known->settings.kind == Kind::kBucket)) {
-    catch_up();
-  }
-  std::optional<Refusal> refusal;
-  if (ConsumerRecord* const record = reach(request, refusal)) {
-    // "No messages" must be true of all that was kept before.
-    Stream& stream = *find_stream(request.stream);
-    if (is_hasty && stream.settings.kind == Kind::kQueue) stream.queue_store().await_job();
-    if (is_hasty && stream.settings.kind == Kind::kTopic) (void)stream.store->catch_up();
-    record->running->on_pull(request.reply_to(), request.letter.message.data, monotonic_now());
-  } else if (refusal) {
-    send(request.reply_to(),
-         {.headers = refusal->status == 403 ? status_headers("403 " + refusal->description)
-                                            : std::string(kNoResponders)});
   }
   return std::nullopt;
 }
 
-// ACK.stream.consumer.deliveries.sequence..., or FC.stream.consumer...
-void JetStream::on_feedback(const Letter& letter, std::string_view subject) {
-  const std::string_view kind = take_part(subject);
-  Request request{.letter = letter};
-  request.stream = take_part(subject);
-  request.consumer = take_part(subject);
-  take_part(subject);
-  std::uint64_t sequence = 0;
-  std::optional<Refusal> refusal = bad_request();
-  ConsumerRecord* record = nullptr;
-  if (kind == "FC" || (kind == "ACK" && parse_count(take_part(subject), sequence))) {
-    record = reach(request, refusal);
+}  // namespace
+
+// ---- making and changing ----
+
+Task<Json> JetStream::create_consumer(Request& request) {
+  Fields fields(request.json);
+  const Json config = fields.object("config");
+  const std::string action = fields.text("action");
+  const auto consumer = std::make_shared<ConsumerRecord>();
+  ConsumerSettings& settings = consumer->settings;
+  if (const auto refusal = read_settings(config, request.stream->settings, settings))
+    co_return *refusal;
+  const std::string& target = settings.deliver_subject;
+  if (!target.empty() && !request.letter.permissions.allow_answers_to(target)) {
+    co_return Refusal{403, 10003,
+                      cat("/rights does not let this client publish and call ", target)};
   }
-  if (record == nullptr) {
-    if (refusal) send(request.reply_to(), {.headers = std::string(kNoResponders)});
+  std::string& name = request.consumer_name;
+  const std::string named = Fields(config).text("durable_name", Fields(config).text("name"));
+  if (!named.empty() && !name.empty() && named != name) {
+    co_return Refusal{400, 10017,
+                      "consumer name in subject does not match durable name in request"};
+  }
+  if (name.empty()) name = named.empty() ? cat(absl::Hex(line_.draw())) : named;
+  if (!is_asset_name(name))
+    co_return Refusal{400, 10103, "consumer durable name can not contain '.', '*', '>'"};
+  settings.json["name"] = consumer->name = name;
+  consumer->stream = request.stream_name;
+  consumer->revision = consumer_records_.revision_of(consumer->path());
+
+  const ConsumerPointer old = find_consumer(consumer->stream, name);
+  if (old == nullptr && action == "update")
+    co_return Refusal{400, 10149, "consumer does not exist"};
+  if (old != nullptr && old->is_legacy()) co_return outdated();
+  if (old != nullptr && old->settings.json == settings.json)
+    co_return co_await info_of(request.stream, old);
+  if (old != nullptr && action == "create")
+    co_return Refusal{400, 10148, "consumer already exists"};
+  if (request.stream->is_queue()) {
+    if (const auto refusal = fault_among(consumers_of(consumer->stream), *consumer))
+      co_return *refusal;
+  }
+  consumer->created = old != nullptr ? old->created : time_text(line_.wall_clock());
+  // Clients take the first num_pending for the number of messages that were there.
+  const auto unanswered = unanswered_.insert(consumer->path());
+  Task<Json> written = old == nullptr ? make_consumer(request.stream, consumer)
+                                      : update_consumer(request.stream, old, consumer);
+  const std::optional<Refusal> refusal = co_await written.refusal();
+  co_await catch_up().refusal();
+  unanswered_.erase(unanswered);
+  on_interest();
+  if (refusal) co_return *refusal;
+  co_return std::move(written.value());
+}
+
+Task<Json> JetStream::make_consumer(StreamPointer stream, ConsumerPointer consumer) {
+  using Start = ConsumerSettings::Start;
+  const ConsumerSettings& settings = consumer->settings;
+  const std::uint64_t limit = stream->settings.consumers_max;
+  if (limit != 0 && consumers_of(consumer->stream).size() >= limit)
+    co_return refusal_of(machine::Rejection::kGroupsFull, 0);
+  const std::string key = stream->key();
+  machine::GroupDeclaration declaration;
+  if (settings.start == Start::kNew) declaration.start = kStreamEnd;
+  if (settings.start == Start::kSequence) declaration.start = settings.start_sequence;
+  if (settings.start == Start::kLastPerSubject) declaration.lasts_end = kStreamEnd;
+  if (settings.start == Start::kLast) {
+    const agent::StoredEntry last = co_await engine_.find(key, filter_of(*stream, settings), {});
+    declaration.start = std::max<std::uint64_t>(last.position, 1);
+  }
+  if (settings.start == Start::kTime && settings.start_time > Nanos{}) {
+    const agent::Reply reply = co_await engine_.ask({.kind = machine::Kind::kReadStream,
+                                                     .key = bytes_in(key),
+                                                     .position = machine::LogPosition{1},
+                                                     .time = settings.start_time});
+    declaration.start = reply.reader().next().number;
+  }
+  co_await declare(engine_, *stream, *consumer, declaration);
+  co_return co_await info_of(stream, consumer);
+}
+
+// A new subscriber first gets what the former one has left open.
+Task<Json> JetStream::update_consumer(StreamPointer stream, ConsumerPointer old,
+                                      ConsumerPointer consumer) {
+  if (const auto refusal = fault_of_change(old->settings, consumer->settings)) co_return *refusal;
+  if (old->settings.deliver_subject != consumer->settings.deliver_subject) {
+    running(*stream, old);
+    const Json info = co_await info_of(stream, old);
+    if (info.contains("push_bound")) co_return Refusal{400, 10013, "consumer name already in use"};
+    const std::string key = stream->key();
+    agent::Buffer all;
+    machine::append_item(machine::Settlement{.verdict = machine::Verdict::kRetry}, all);
+    co_await engine_.ask({.kind = machine::Kind::kAcknowledge,
+                          .key = bytes_in(key),
+                          .end = bytes_in(old->name),
+                          .value = all});
+  }
+  co_await declare(engine_, *stream, *consumer, {});
+  co_return co_await info_of(stream, consumer);
+}
+
+Task<Json> JetStream::delete_consumer(Request& request) {
+  const std::string key = request.stream->key();
+  co_await running(*request.stream, request.consumer).flush();
+  co_await engine_.ask({.kind = machine::Kind::kRemoveStream,
+                        .key = bytes_in(key),
+                        .end = bytes_in(request.consumer_name)});
+  co_await catch_up();
+  Json answer;
+  answer["success"] = true;
+  co_return answer;
+}
+
+// ---- looking ----
+
+Task<Json> JetStream::info_of(StreamPointer stream, ConsumerPointer consumer) {
+  const std::string path = consumer->path();
+  maybe_push(consumer);
+  if (running_.contains(path)) co_await running_.at(path).flush();
+  const machine::GroupItem group = co_await engine_.describe_group(stream->key(), consumer->name);
+  Json info = state_of(group, running_.contains(path) ? running_.at(path).pull_count() : 0);
+  info["stream_name"] = consumer->stream;
+  info["name"] = consumer->name;
+  info["created"] = consumer->created;
+  info["config"] = consumer->settings.json;
+  info["ts"] = time_text(line_.wall_clock());
+  co_return info;
+}
+
+Task<Json> JetStream::consumer_info(Request& request) {
+  return info_of(request.stream, request.consumer);
+}
+
+Task<Json> JetStream::consumer_names(Request& request) {
+  std::vector<ConsumerPointer> all = consumers_of(request.stream_name);
+  Json page = page_of(request, "consumers", all);
+  for (const ConsumerPointer& consumer : all) page["consumers"].push_back(consumer->name);
+  co_return page;
+}
+
+Task<Json> JetStream::list_consumers(Request& request) {
+  std::vector<ConsumerPointer> all = consumers_of(request.stream_name);
+  Json page = page_of(request, "consumers", all);
+  std::deque<Task<Json>> infos;
+  for (const ConsumerPointer& consumer : all) infos.push_back(info_of(request.stream, consumer));
+  for (Task<Json>& one : infos) {
+    Json info = co_await one;
+    page["consumers"].push_back(std::move(info));
+  }
+  co_return page;
+}
+
+// ---- serving them ----
+
+// Invariant: it is the consumer's present record.
+Consumer& JetStream::running(const Stream& stream, const ConsumerPointer& consumer) {
+  const std::string path = consumer->path();
+  if (const auto found = running_.find(path); found != running_.end()) return found->second;
+  const auto on_missing = [this, name = consumer->stream] { migration_of(name, false); };
+  return running_.try_emplace(path, line_, appenders_, outlet_, stream, consumer, on_missing)
+      .first->second;
+}
+
+void JetStream::maybe_push(const ConsumerPointer& consumer) {
+  const ConsumerSettings& settings = consumer->settings;
+  if (settings.deliver_subject.empty() || consumer->is_legacy() ||
+      !outlet_.hears_push(settings.deliver_subject, settings.deliver_group) ||
+      unanswered_.contains(consumer->path()) ||
+      find_consumer(consumer->stream, consumer->name) != consumer) {
     return;
   }
-  if (kind == "FC") return record->running->on_flow_answer();
-  const std::string_view verdict = letter.message.data;
-  record->running->on_acknowledgement(sequence, verdict, monotonic_now());
-  if (letter.message.reply.empty()) return;
-  if (verdict.starts_with("+NXT")) {
-    record->running->on_pull(request.reply_to(), verdict.substr(std::min(verdict.size(), 5UL)),
-                             monotonic_now());
-  } else if (record->confirmations.size() < kPassedMax) {
-    record->confirmations.push_back(request.reply_to());
-  }
+  if (const StreamPointer stream = find_stream(consumer->stream)) running(*stream, consumer).wake();
 }
 
-// ---- owners ----
-
-// The request's consumer, running here. Null without a refusal: its owner has got the request.
-JetStream::ConsumerRecord* JetStream::reach(const Request& request,
-                                            std::optional<Refusal>& refusal) {
-  const auto fail = [&](std::optional<Refusal> why) { return refusal = std::move(why), nullptr; };
-  Stream* const stream = find_stream(request.stream);
-  if (stream == nullptr) return fail(no_stream());
-  if (!stream->lets_read(request.letter.permissions)) return fail(denied(*stream));
-  const auto found = stream->consumers.find(request.consumer);
-  if (found == stream->consumers.end()) return fail(no_consumer());
-  ConsumerRecord& record = found->second;
-  if (record.running != nullptr) return &record;
-  // A request is passed on once. If the owner has changed meanwhile, it changes back.
-  if (record.owner != own_name_ && record.owner != silent_owner_ &&
-      request.letter.gateway.empty() && pass_on(request.letter, record.owner)) {
-    return fail(std::nullopt);
-  }
-  if (holds_back(*stream, request.letter)) return fail(std::nullopt);
-  if (take_over(*stream, request.consumer, record)) return &record;
-  // Another gateway was faster.
-  const Records::Written now = records_.look_up(record_key(request.stream, request.consumer));
-  if (!now.ok() || now.revision == record.revision || !records_.await(now.revision)) {
-    return fail(unavailable());
-  }
-  mailbox_.put(request.letter);
-  return fail(std::nullopt);
+void JetStream::on_interest() {
+  for (auto& [path, consumer] : running_) consumer.wake();
+  for (const auto& [path, consumer] : consumers_) maybe_push(consumer);
 }
 
-bool JetStream::take_over(Stream& stream, const std::string& name, ConsumerRecord& record) {
-  if (!has_quorum(monotonic_now()) || !stream.store->catch_up()) return false;
-  const Nanos now = monotonic_now();
-  record.running = std::make_unique<Consumer>(stream.settings.name, name, record.settings,
-                                              *stream.store, static_cast<Outlet&>(*this), now);
-  record.running->resume(record.progress, now);
-  if (!save(stream, name, record)) record.running.reset();
-  return record.running != nullptr;
+void JetStream::dismiss(std::string_view status) {
+  for (auto& [path, consumer] : running_) consumer.dismiss(status);
+  running_.clear();
 }
 
-void JetStream::stop_running(Stream& stream, ConsumerRecord& record, std::string_view status) {
-  if (record.running == nullptr) return;
-  record.running->dismiss(status);
-  record.running.reset();
-  record.is_unsaved = false;
-  for (const ReplyTo& to : std::exchange(record.confirmations, {})) {
-    send(to, {.headers = std::string(kNoResponders)});
-  }
-  if (stream.settings.kind == Kind::kQueue) stream.queue_store().release();
+Task<Json> JetStream::pull(Request& request) {
+  const OwnedMessage& message = request.letter.message;
+  running(*request.stream, request.consumer).on_pull(message.reply, message.data);
+  co_return Json();
 }
 
-bool JetStream::save(const Stream& stream, const std::string& name, ConsumerRecord& record) {
-  Json progress = record.running->progress();
-  const bool is_vacant = record.running->lacks_subscriber();
-  const Json json = {{"config", record.settings.json},
-                     {"created", record.created},
-                     {"owner", own_name_},
-                     {"vacant", is_vacant},
-                     {"progress", progress}};
-  const Records::Written written =
-      records_.put(record_key(stream.settings.name, name), text_of(json), record.revision);
-  record.saved_at = monotonic_now();
-  if (!written.ok()) return false;
-  record.owner = own_name_;
-  record.is_vacant = is_vacant;
-  record.progress = std::move(progress);
-  record.revision = written.revision;
-  record.is_unsaved = false;
-  for (const ReplyTo& to : std::exchange(record.confirmations, {})) send(to, {});
-  return true;
+// The subject goes on with the attempt and the sequence.
+Task<Json> JetStream::acknowledge(Request& request) {
+  const OwnedMessage& message = request.letter.message;
+  std::string_view rest = request.rest;
+  std::uint64_t sequence = 0;
+  take_part(rest);
+  if (!parse_count(take_part(rest), sequence)) co_return no_consumer();
+  running(*request.stream, request.consumer)
+      .on_acknowledgement(sequence, message.data, message.reply);
+  co_return Json();
 }
 
-// The call's data are the subject, the reply subject, and the request's data, with line feeds
-// between them.
-bool JetStream::pass_on(const Letter& letter, const std::string& owner) {
-  if (passed_.size() >= kPassedMax || passed_bytes_ > kPassedBytesMax) return false;
-  const OwnedMessage& message = letter.message;
-  const std::string data = cat(message.subject, "\n", message.reply, "\n", message.data);
-  dist_agent_source_t* replies = nullptr;
-  if (dist_agent_begin_call(agent_, owner.c_str(), data.data(), data.size(),
-                            kOwnerPatience.count / 1'000'000, &replies) != DIST_AGENT_OK) {
-    return false;
-  }
-  passed_.push_back({letter, owner, Source(replies), monotonic_now() + kOwnerPatience});
-  passed_bytes_ += letter.size();
-  mailbox_.bell().attach(passed_.back().replies);
-  return true;
-}
-
-void JetStream::take_passed(Nanos now) {
-  while (const Arrival call = next_of(calls_)) {
-    if (!std::string_view(call->sender).starts_with(kGatewayNamePrefix)) continue;
-    std::string_view data = data_of(*call);
-    // The other gateway has checked the client's rights.
-    Letter letter{.gateway = call->sender, .permissions = {.grant = Rights::kEverything}};
-    letter.message.subject = take_until(data, '\n');
-    letter.message.reply = take_until(data, '\n');
-    letter.message.data = data;
-    dist_agent_finish(call.get(), "", 0);
-    if (letter.message.subject.starts_with(kJetStreamPrefix)) on_letter(letter);
-  }
-  for (Passed& passed : std::exchange(passed_, {})) {
-    const dist_agent_message_t* taken = nullptr;
-    const dist_agent_error_t error = dist_agent_next(passed.replies.get(), 0, &taken);
-    const Arrival reply(taken);
-    if (error == DIST_AGENT_TIMEOUT && now < passed.deadline) {
-      passed_.push_back(std::move(passed));
-      continue;
-    }
-    passed_bytes_ -= passed.letter.size();
-    if (reply == nullptr || reply->kind != DIST_AGENT_REPLY) {
-      silent_owner_ = passed.owner;
-      on_letter(passed.letter);
-      silent_owner_.clear();
-    }
-  }
-}
-
-// ---- running them ----
-
-Nanos JetStream::poll_consumers(Nanos now) {
-  Nanos next = passed_.empty() ? kNever : passed_.front().deadline;
-  for (auto& [stream_name, stream] : streams_) {
-    for (auto& [name, record] : stream.consumers) {
-      if (record.running == nullptr) continue;
-      next = std::min(next, record.running->poll(now));
-      record.is_unsaved |= record.running->has_progressed();
-      if (!record.is_unsaved && record.confirmations.empty()) continue;
-      const bool is_due = now - record.saved_at >= kSaveInterval || !record.confirmations.empty();
-      if (is_due && has_quorum(now) && save(stream, name, record)) continue;
-      next = std::min(next, std::max(record.saved_at + kSaveInterval, now + milliseconds(10)));
-    }
-  }
-  return next;
-}
-
-// Nobody asks for a consumer that pushes, or that nobody uses any more. So it is taken over
-// unasked.
-void JetStream::tend_consumers(Stream& stream, Nanos now) {
-  for (auto& [name, record] : stream.consumers) {
-    if (record.running != nullptr) {
-      record.is_unsaved |= record.is_vacant != record.running->lacks_subscriber();
-      if (record.running->is_abandoned(now)) {
-        records_.remove(record_key(stream.settings.name, name), record.revision);
-      }
-      continue;
-    }
-    const bool is_orphan =
-        (dist_agent_audience(agent_, record.owner.c_str()) & DIST_AGENT_SERVED) == 0;
-    const bool is_wanted_here = hears_push(record.settings.deliver_subject);
-    if ((is_wanted_here && (is_orphan || record.is_vacant)) ||
-        (is_orphan && record.settings.idle_max != Nanos{})) {
-      if (!is_loading(stream)) take_over(stream, name, record);
-    }
-  }
+Task<Json> JetStream::answer_flow(Request& request) {
+  running(*request.stream, request.consumer).on_flow_answer();
+  co_return Json();
 }
 
 }  // namespace ringroad::gateway

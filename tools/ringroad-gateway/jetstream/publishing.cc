@@ -1,217 +1,168 @@
-// Messages into streams. Those for topics and queues are posted, and answered when their receipts
-// come, so many share a round of consensus. Those for buckets are written one by one.
-#include "dataplane/system/clock.h"
+// Messages into streams. Their headers become the terms of a post, and the engine decides on them.
 #include "dataplane/system/text.h"
 #include "tools/ringroad-gateway/jetstream/jetstream.h"
+#include "tools/ringroad-gateway/jetstream/stored_message.h"
 
 namespace ringroad::gateway {
 namespace {
 
-constexpr std::string_view kExpectedLast = "Nats-Expected-Last-Sequence",
-                           kExpectedOfSubject = "Nats-Expected-Last-Subject-Sequence",
-                           kExpectedId = "Nats-Expected-Last-Msg-Id";
-constexpr std::size_t kUnkeptMax = 16'384;
-
-Refusal wrong_last(std::uint64_t last) { return {400, 10071, cat("wrong last sequence: ", last)}; }
-Refusal too_large() { return {400, 10054, "message size exceeds maximum allowed"}; }
-Refusal not_stored(std::string why) { return {503, 10077, std::move(why)}; }
+constexpr std::size_t kHeldBytesMax = 16 << 20;  // of one stream, during its migration
 
 // What is no number is expected in vain.
-std::optional<std::uint64_t> expectation(const Message& message, std::string_view header) {
+std::uint64_t expectation(const Message& message, std::string_view header) {
   const auto text = header_of(message.headers, header);
   std::uint64_t number = 0;
-  if (!text) return std::nullopt;
-  return parse_count(*text, number) ? number : UINT64_MAX;
+  if (!text) return machine::kAnyPosition;
+  return parse_count(*text, number) ? std::min(number, kStreamEnd) : kStreamEnd;
 }
 
-// Whether the gateway must know the stream's messages to take it.
-bool looks_back(const Message& message) {
-  return header_of(message.headers, kMessageIdHeader) || header_of(message.headers, kExpectedId) ||
-         header_of(message.headers, kExpectedOfSubject);
+std::optional<Refusal> read_time_to_live(std::string_view text, const StreamSettings& stream,
+                                         Nanos& time) {
+  if (!stream.allows_ttl) return Refusal{400, 10166, "per-message TTL is disabled"};
+  const std::optional<Nanos> asked = text == "never"        ? kNever
+                                     : parse_duration(text) ? parse_duration(text)
+                                                            : parse_duration(cat(text, "s"));
+  if (!asked || (*asked != Nanos{} && *asked < seconds(1)))
+    return Refusal{400, 10165, "invalid per-message TTL"};
+  if (stream.age_max != Nanos{} && *asked > stream.age_max)
+    return Refusal{400, 10165, not_offered("a TTL above the stream's max_age")};
+  time = *asked == kNever ? Nanos{} : *asked;
+  return std::nullopt;
 }
 
-OwnedMessage kept_at(const std::string& stream, std::uint64_t sequence, bool is_repeated = false) {
-  return {.data = cat(R"({"stream":)", text_of(stream), R"(,"seq":)", sequence,
-                      is_repeated ? R"(,"duplicate":true})" : "}")};
-}
-
-OwnedMessage refused(const std::string& stream, const Refusal& refusal) {
-  Json json = refusal.json();
-  json.update({{"stream", stream}, {"seq", 0}});
-  return {.data = text_of(json)};
+std::optional<Refusal> read_terms(const Message& message, const StreamSettings& stream,
+                                  machine::PostTerms& terms) {
+  if (!is_literal(message.subject)) return bad_request("invalid subject");
+  if (stream.is_sealed) return sealed();
+  if (header_of(message.headers, "Nats-Expected-Stream").value_or(stream.name) != stream.name) {
+    return Refusal{400, 10060, "expected stream does not match"};
+  }
+  if (stream.message_bytes_max != 0 &&
+      message.headers.size() + message.data.size() > stream.message_bytes_max) {
+    return Refusal{400, 10054, "message size exceeds maximum allowed"};
+  }
+  if (message.headers.empty()) return std::nullopt;
+  for (const char* const name : {"Nats-Expected-Last-Subject-Sequence-Subject", "Nats-Batch-Id",
+                                 "Nats-Incr", "Nats-Schedule"}) {
+    if (header_of(message.headers, name).value_or(message.subject) != message.subject)
+      return bad_request(not_offered(name));
+  }
+  terms.expected_last = expectation(message, "Nats-Expected-Last-Sequence");
+  terms.expected_of_subject = expectation(message, "Nats-Expected-Last-Subject-Sequence");
+  if (const auto rollup = header_of(message.headers, "Nats-Rollup")) {
+    if (rollup != "sub" && rollup != "all") return Refusal{500, 10111, "rollup value invalid"};
+    terms.rollup = rollup == "all" ? machine::Rollup::kAll : machine::Rollup::kSubject;
+  }
+  const auto time = header_of(message.headers, "Nats-TTL");
+  return time ? read_time_to_live(*time, stream, terms.time_to_live) : std::nullopt;
 }
 
 }  // namespace
 
-void JetStream::publish(const Letter& letter) {
-  const Message message = letter.message.view();
-  const ReplyTo to{letter.message.reply};
-  const auto& found = subjects_.match(message.subject);
-  if (found.empty()) return send(to, {.headers = std::string(kNoResponders)});
-  Stream& stream = *found.front()->second.front()->stream;
-  const StreamSettings& settings = stream.settings;
-  std::optional<Refusal> refusal;
-  if (!letter.permissions.allow(settings.kind == Kind::kQueue ? Right::kCall : Right::kPublish,
-                                message.subject)) {
-    refusal = denied(stream);
-  } else if (!is_literal(message.subject)) {
-    refusal = bad_request("invalid subject");
-  } else if (header_of(message.headers, "Nats-Expected-Stream").value_or(settings.name) !=
-             settings.name) {
-    refusal = {400, 10060, "expected stream does not match"};
-  } else if (settings.message_bytes_max != 0 &&
-             message.headers.size() + message.data.size() > settings.message_bytes_max) {
-    refusal = too_large();
-  } else if (header_of(message.headers, "Nats-TTL")) {
-    refusal = {400, 10166, "per-message TTL is disabled"};
-  } else if ((stream.has_waiting_posts || looks_back(message)) && holds_back(stream, letter)) {
-    stream.has_waiting_posts = true;  // the next ones must not overtake it
-  } else {
-    refusal = settings.kind == Kind::kBucket ? put_key(stream, letter) : append(stream, letter);
-  }
-  if (refusal) send(to, refused(settings.name, *refusal));
+void JetStream::publish(Letter letter, bool is_repeated) {
+  const auto& found = subjects_.match(letter.message.subject);
+  if (found.empty())
+    return outlet_.send(letter.message.reply, {.headers = std::string(kNoResponders)});
+  Post post{found.front()->second.front()->stream, std::move(letter), is_repeated};
+  const Stream& stream = *post.stream;
+  const Permissions& may = post.letter.permissions;
+  if (stream.settings.is_silent) post.letter.message.reply.clear();
+  if (!may.allow(stream.write_right(), post.letter.message.subject))
+    return refuse(post, stream.denied());
+  machine::PostTerms terms;
+  if (const auto refusal = read_terms(post.letter.message.view(), stream.settings, terms))
+    return refuse(post, *refusal);
+  if (terms.rollup == machine::Rollup::kAll && !stream.lets_manage(may))
+    return refuse(post, stream.denied());
+  // It must not overtake those that wait.
+  const auto migration = migrations_.find(stream.settings.name);
+  if (stream.is_legacy || (migration != migrations_.end() && !migration->second.posts.empty()))
+    return hold(std::move(post));
+  append(std::move(post), terms);
 }
 
-std::string JetStream::key_of(const Stream& bucket, std::string_view subject) {
-  const std::string_view name = std::string_view(bucket.settings.name).substr(3);
-  return cat("kv/", name, "/", subject.substr(std::string_view("$KV..").size() + name.size()));
-}
-
-std::optional<Refusal> JetStream::put_key(Stream& stream, const Letter& letter) {
-  const Message message = letter.message.view();
-  if (expectation(message, kExpectedLast) || header_of(message.headers, kExpectedId) ||
-      header_of(message.headers, "Nats-Rollup") == "all") {
-    return bad_request(not_offered("conditions and rollups of a whole bucket"));
-  }
-  if (!has_quorum(monotonic_now())) return unavailable();
-  const std::string key = key_of(stream, message.subject);
-  const std::optional<std::uint64_t> expected = expectation(message, kExpectedOfSubject);
-  const Records::Written written = records_.put(key, encode_value(message), expected);
-  if (written.error == DIST_REGISTRY_TOO_LARGE) return too_large();
-  if (written.error == DIST_REGISTRY_COMPARE_FAILED || written.error == DIST_REGISTRY_NOT_FOUND) {
-    return wrong_last(records_.look_up(key).revision);
-  }
-  if (!written.ok()) return not_stored(dist_registry_strerror(written.error));
-  send({letter.message.reply}, kept_at(stream.settings.name, written.revision));
-  return std::nullopt;
-}
-
-// Answers a message that the stream has had, now or when the first one is kept.
-bool JetStream::is_repeated(Stream& stream, const std::string& id, const ReplyTo& to) {
-  if (const auto first = stream.unkept_ids.find(id); first != stream.unkept_ids.end()) {
-    if (first->second.size() < kUnkeptMax) first->second.push_back(to);
-    return true;
-  }
-  const std::uint64_t sequence =
-      stream.ids.find(id, wall_clock_now() - stream.settings.duplicate_window);
-  if (sequence != 0) send(to, kept_at(stream.settings.name, sequence, true));
-  return sequence != 0;
-}
-
-// The conditions that the cluster does not know. They hold as long as the topic ends where it does.
-std::optional<Refusal> JetStream::check_last(Stream& stream, const Message& message) {
-  if (stream.settings.kind == Kind::kQueue) {
-    return bad_request(not_offered("these conditions in a work queue"));
-  }
-  while (stream.unkept > 0) take_receipts(kClusterPatienceMs);
-  Store& store = *stream.store;
-  if (!store.catch_up()) return unavailable();
-  if (expectation(message, kExpectedLast).value_or(store.last()) != store.last()) {
-    return wrong_last(store.last());
-  }
-  const std::uint64_t of_subject = store.last_of(message.subject);
-  if (expectation(message, kExpectedOfSubject).value_or(of_subject) != of_subject) {
-    return wrong_last(of_subject);
-  }
-  const auto expected_id = header_of(message.headers, kExpectedId);
-  if (!expected_id) return std::nullopt;
-  const Entry* const last = store.get(store.last());
-  const std::string_view id =
-      last == nullptr ? "" : header_of(last->headers, kMessageIdHeader).value_or("");
-  if (id == *expected_id) return std::nullopt;
-  return Refusal{400, 10070, cat("wrong last msg ID: ", id)};
-}
-
-std::optional<Refusal> JetStream::append(Stream& stream, const Letter& letter) {
-  const Message message = letter.message.view();
-  if (header_of(message.headers, "Nats-Rollup")) return Refusal{500, 10111, "rollup not permitted"};
-  Unkept unkept{.stream = stream.settings.name,
-                .created = stream.created,
-                .id = std::string(header_of(message.headers, kMessageIdHeader).value_or("")),
-                .reply_to = {letter.message.reply}};
-  if (!unkept.id.empty()) {
-    // The client may come from another gateway, which has kept the message and could not say so.
-    if (stream.unkept_ids.empty() && stream.settings.kind == Kind::kTopic &&
-        !stream.store->catch_up()) {
-      return unavailable();
-    }
-    stream.store->poll();
-    if (is_repeated(stream, unkept.id, unkept.reply_to)) return std::nullopt;
-  }
-  std::optional<std::uint64_t> last = expectation(message, kExpectedLast);
-  if (expectation(message, kExpectedOfSubject) || header_of(message.headers, kExpectedId)) {
-    if (auto refusal = check_last(stream, message)) return refusal;
-    last = stream.store->last();
-    unkept.again = letter;
-  }
+void JetStream::append(Post post, machine::PostTerms terms) {
+  const Stream& stream = *post.stream;
+  const Message message = post.letter.message.view();
   const std::string headers =
       encode_envelope({.subject = message.subject, .headers = message.headers}, stream.topic);
-  const dist_agent_post_t post{.kind = stream.agent_kind(),
-                               .flags = last ? DIST_AGENT_IF_LAST : 0,
-                               .name = stream.topic.c_str(),
-                               .headers = bytes_of(headers),
-                               .data = bytes_of(message.data),
-                               .last = last.value_or(0),
-                               .token = ++last_token_};
-  while (unkept_.size() >= kUnkeptMax) take_receipts(kClusterPatienceMs);
-  const Nanos deadline = monotonic_now() + milliseconds(kClusterPatienceMs);
-  for (std::size_t taken = 0;; take_receipts(1)) {
-    const dist_agent_error_t error = dist_agent_post(agent_, &post, 1, receipts_.get(), &taken);
-    if (taken == 1) break;
-    if (error != DIST_AGENT_FULL || monotonic_now() >= deadline) {
-      return not_stored(dist_agent_last_error());
-    }
-  }
-  if (!unkept.id.empty()) stream.unkept_ids[unkept.id];
-  ++stream.unkept;
-  unkept_[post.token] = std::move(unkept);
-  return std::nullopt;
+  const std::string key = key_of_id(header_of(message.headers, kMessageIdHeader).value_or(""));
+  const std::string expected_key =
+      key_of_id(header_of(message.headers, "Nats-Expected-Last-Msg-Id").value_or(""));
+  const std::string mirror_head = stream.is_bucket() ? mirror_head_of(message) : "";
+  terms.subject = bytes_in(message.subject);
+  terms.size_bytes =
+      stored_bytes(stream.settings, message.subject, message.headers, message.data.size());
+  terms.expected_key = bytes_in(expected_key);
+  terms.mirror_head = bytes_in(mirror_head);
+  const auto appender = appenders_.of(stream.key());
+  appender->add(
+      author_,
+      {.head = {.time_ns = static_cast<std::uint64_t>(line_.wall_clock().count),
+                .id = stream.is_queue() ? ++last_job_ : 0,
+                .sender = bytes_in(name_)},
+       .headers = bytes_in(headers),
+       .data = bytes_in(message.data),
+       .token = ++last_token_,
+       .deadline = line_.now() + kClusterTimeout,
+       .options = {.key = key, .key_window = stream.settings.duplicate_window, .terms = &terms}});
+  unflushed_.insert(appender);
+  last_posts_[stream.settings.name] = last_token_;
+  posts_.emplace(last_token_, std::move(post));
 }
 
-// Waits only for the first.
-void JetStream::take_receipts(int timeout_ms) {
-  while (const Arrival receipt = next_of(receipts_, std::exchange(timeout_ms, 0))) {
-    on_receipt(*receipt);
-  }
+void JetStream::flush() {
+  for (const auto& appender : std::exchange(unflushed_, {})) appender->go_on();
 }
 
-void JetStream::on_receipt(const dist_agent_message_t& receipt) {
-  auto node = unkept_.extract(receipt.id);
-  if (node.empty()) return;
-  Unkept& unkept = node.mapped();
-  Stream* const stream = find_stream(unkept.stream);
-  std::vector<ReplyTo> repeaters;
-  if (stream != nullptr && stream->created == unkept.created) {
-    --stream->unkept;
-    if (auto waiting = stream->unkept_ids.extract(unkept.id)) repeaters = waiting.mapped();
-    if (!unkept.id.empty() && receipt.error == DIST_AGENT_OK) {
-      stream->ids.add(unkept.id, receipt.position, wall_clock_now());
+void JetStream::hold(Post post) {
+  if (post.is_repeated) return refuse(post, unavailable());
+  Migration& migration = migration_of(post.stream->settings.name, false);
+  if (migration.posts_bytes > kHeldBytesMax) return refuse(post, being_indexed());
+  migration.posts_bytes += post.letter.size();
+  migration.posts.push_back(std::move(post));
+}
+
+void JetStream::on_written(const agent::Written& written) {
+  using machine::Rejection;
+  std::uint64_t sequence = written.first;
+  const StreamPointer stream = posts_.at(written.tokens.front()).stream;
+  const std::string head = cat(R"({"stream":)", text_of(stream->settings.name), R"(,"seq":)");
+  for (const std::uint64_t token : written.tokens) {
+    Post post = std::move(posts_.extract(token).mapped());
+    if (written.error == DIST_AGENT_OK) {
+      outlet_.send(
+          post.letter.message.reply,
+          {.data = cat(head, sequence++, written.is_duplicate ? R"(,"duplicate":true})" : "}")});
+    } else if (written.rejection == Rejection::kNoIndex || written.error == DIST_AGENT_NOT_FOUND) {
+      hold(std::move(post));
+    } else if (written.rejection == Rejection::kOtherLastKey) {
+      start(refuse_with_last_id(std::move(post)));
+    } else if (written.rejection != Rejection::kNone) {
+      refuse(post, refusal_of(written.rejection, written.first));
+    } else {
+      refuse(post, {503, 10077, std::string(written.why)});
     }
+    while (auto waiter = after_posts_.extract(token))
+      line_.later({}, [set = waiter.mapped()] { set({}); });
   }
-  if (receipt.error == DIST_AGENT_OK) {
-    send(unkept.reply_to, kept_at(unkept.stream, receipt.position));
-    for (const ReplyTo& to : repeaters) send(to, kept_at(unkept.stream, receipt.position, true));
-    return;
-  }
-  const Refusal refusal = receipt.error == DIST_AGENT_NOT_LAST
-                              ? wrong_last(receipt.position)
-                              : not_stored(std::string(data_of(receipt)));
-  if (receipt.error == DIST_AGENT_NOT_LAST && unkept.again) {
-    mailbox_.put(*std::move(unkept.again));
-  } else {
-    repeaters.push_back(unkept.reply_to);
-  }
-  for (const ReplyTo& to : repeaters) send(to, refused(unkept.stream, refusal));
+  const auto last = last_posts_.find(stream->settings.name);
+  if (last != last_posts_.end() && !posts_.contains(last->second)) last_posts_.erase(last);
+}
+
+void JetStream::refuse(const Post& post, const Refusal& refusal) {
+  Json json = refusal.json();
+  json.update({{"stream", post.stream->settings.name}, {"seq", 0}});
+  outlet_.send(post.letter.message.reply, {.data = text_of(json)});
+}
+
+Task<> JetStream::refuse_with_last_id(Post post) {
+  Task<StreamState> state = engine_.describe(post.stream->key());
+  co_await state.refusal();
+  Refusal refusal = refusal_of(machine::Rejection::kOtherLastKey, 0);
+  refusal.description += state.value().last_key;
+  refuse(post, refusal);
+  co_return Done{};
 }
 
 }  // namespace ringroad::gateway

@@ -13,12 +13,6 @@ namespace {
 using Kind = StreamSettings::Kind;
 using Start = ConsumerSettings::Start;
 
-// A consumer holds each in memory, whatever it asks for.
-constexpr std::uint64_t kPendingMax = 1'000'000;
-
-Refusal bad_stream(std::string why) { return {500, 10052, std::move(why)}; }
-Refusal bad_consumer(std::string why) { return {500, 10012, std::move(why)}; }
-
 // JetStream writes "no limit" as -1.
 Json limit_of(std::uint64_t limit) { return limit == 0 ? Json(-1) : Json(limit); }
 
@@ -51,30 +45,61 @@ std::optional<Refusal> fault_of_subjects(const StreamSettings& settings) {
   return std::nullopt;
 }
 
-// What the stream asks for and the cluster cannot do. Empty: nothing.
-std::string lack_of(Fields& fields, const StreamSettings& settings) {
+// The first setting that has a value, and is not known. Empty: there is none.
+std::string unknown_setting(const Json& json,
+                            const std::function<bool(const std::string&)>& is_known) {
+  for (const auto& [name, value] : json.items()) {
+    const bool is_default = value == "default" || value == "none" || value == time_text({});
+    if (!is_known(name) && !is_default && Fields(json).is_set(name.c_str())) return name;
+  }
+  return "";
+}
+
+bool is_consumer_setting(const std::string& name) {
+  return index_in(std::array{"ack_policy",      "ack_wait",        "backoff",
+                             "deliver_group",   "deliver_policy",  "deliver_subject",
+                             "description",     "direct",          "durable_name",
+                             "filter_subject",  "filter_subjects", "flow_control",
+                             "headers_only",    "idle_heartbeat",  "inactive_threshold",
+                             "max_ack_pending", "max_batch",       "max_bytes",
+                             "max_deliver",     "max_expires",     "max_waiting",
+                             "mem_storage",     "metadata",        "name",
+                             "num_replicas",    "opt_start_seq",   "opt_start_time",
+                             "replay_policy",   "sample_freq"},
+                  name)
+      .has_value();
+}
+
+// With the defaults, as clients get it back.
+Json shown_settings(Fields& fields, const StreamSettings& settings) {
+  Json json = {{"name", settings.name},
+               {"subjects", settings.subjects},
+               {"retention", fields.text("retention", "limits")},
+               {"max_age", settings.age_max.count},
+               {"discard", settings.is_sealed ? "new" : fields.text("discard", "old")},
+               {"storage", fields.text("storage", "file")},
+               {"compression", fields.text("compression", "none")},
+               {"consumer_limits", fields.object("consumer_limits")},
+               {"num_replicas", std::max<std::int64_t>(fields.number("num_replicas"), 1)},
+               {"duplicate_window", settings.duplicate_window.count},
+               {"deny_delete", settings.denies_delete},
+               {"deny_purge", settings.denies_purge},
+               {"allow_rollup_hdrs", settings.rules.allows_rollups}};
   for (const char* const name :
-       {"mirror", "sources", "republish", "subject_transform", "sealed", "no_ack", "first_seq",
-        "template_owner", "discard_new_per_subject", "allow_msg_ttl", "allow_msg_counter",
-        "allow_atomic", "allow_batched", "allow_msg_schedules", "subject_delete_marker_ttl"}) {
-    if (fields.is_set(name)) return name;
+       {"max_consumers", "max_msgs", "max_bytes", "max_msgs_per_subject", "max_msg_size"}) {
+    json[name] = limit_of(fields.count(name));
   }
-  const bool is_counted = settings.messages_max != 0, is_aged = settings.age_max != Nanos{};
-  if (settings.kind == Kind::kBucket) {
-    if (fields.number("max_msgs_per_subject") != 1) return "buckets with a history";
-    if (is_aged) return "buckets with a time to live";
-    return is_counted || settings.bytes_max != 0 ? "buckets with a size of their own" : "";
+  for (const char* const name : {"allow_direct", "mirror_direct", "sealed"})
+    json[name] = fields.flag(name);
+  for (const char* const name : {"allow_msg_ttl", "discard_new_per_subject", "no_ack"}) {
+    if (fields.flag(name)) json[name] = true;
   }
-  if (fields.text("retention") == "interest") return "retention by interest";
-  if (fields.count("max_msgs_per_subject") != 0) return "max_msgs_per_subject";
-  if (fields.flag("allow_rollup_hdrs")) return "allow_rollup_hdrs";
-  const bool discards_new = fields.text("discard") == "new";
-  if (settings.kind == Kind::kTopic) {
-    const bool is_limited = is_counted || settings.bytes_max != 0;
-    return discards_new && is_limited ? "discard \"new\" but for work queues" : "";
+  for (const char* const name : {"metadata", "placement"}) {
+    if (fields.is_set(name)) json[name] = fields.object(name);
   }
-  if (is_counted || is_aged) return "work queues with max_msgs or max_age";
-  return settings.bytes_max != 0 && !discards_new ? "work queues that discard old jobs" : "";
+  if (fields.is_set("description")) json["description"] = fields.text("description");
+  if (fields.count("first_seq") != 0) json["first_seq"] = settings.first_sequence;
+  return json;
 }
 
 std::optional<Refusal> read_start(Fields& fields, ConsumerSettings& settings) {
@@ -163,8 +188,7 @@ std::optional<Refusal> fault_in_queue(const ConsumerSettings& settings) {
   if (settings.start != ConsumerSettings::Start::kAll) {
     return Refusal{400, 10101, "consumer must be deliver all on workqueue stream"};
   }
-  if (settings.filter.empty()) return std::nullopt;
-  return bad_consumer(not_offered("filters on work queues"));
+  return std::nullopt;
 }
 
 }  // namespace
@@ -177,6 +201,13 @@ bool passes(const Filter& filter, std::string_view subject) {
 bool is_asset_name(std::string_view name) {
   return !name.empty() && name.size() <= 255 && printable(name) == name &&
          name.find_first_of(" .*>/\\") == std::string_view::npos;
+}
+
+std::optional<Nanos> parse_duration(std::string_view text) {
+  absl::Duration duration;
+  if (!absl::ParseDuration(std::string(text), &duration) || duration < absl::ZeroDuration())
+    return std::nullopt;
+  return std::min(Nanos{absl::ToInt64Nanoseconds(duration)}, machine::kKeptTimeMax);
 }
 
 std::string time_text(Nanos time) {
@@ -192,15 +223,29 @@ std::string StreamSettings::first_topic() const {
 
 std::optional<Refusal> read_settings(const Json& json, StreamSettings& settings) {
   Fields fields(json);
+  const bool is_sealed = fields.flag("sealed");
   settings = {.name = fields.text("name"),
               .subjects = fields.texts("subjects"),
-              .messages_max = fields.count("max_msgs"),
+
               .bytes_max = fields.count("max_bytes"),
               .message_bytes_max = fields.count("max_msg_size"),
               .consumers_max = fields.count("max_consumers"),
-              .age_max = Nanos(fields.count("max_age")),
+              .age_max = Nanos(is_sealed ? 0 : fields.count("max_age")),
               .duplicate_window = Nanos(fields.count("duplicate_window")),
-              .denies_purge = fields.flag("deny_purge")};
+              .first_sequence = std::clamp<std::uint64_t>(fields.count("first_seq"), 1,
+                                                          machine::kKeptBytesMax / 2),
+              .rules = {.entries_max = fields.count("max_msgs"),
+                        .subject_entries_max = fields.count("max_msgs_per_subject"),
+                        .refuses_full_subject = fields.flag("discard_new_per_subject"),
+                        .keeps_for_groups = fields.text("retention") == "interest",
+                        .allows_rollups = fields.flag("allow_rollup_hdrs") && !is_sealed},
+              .denies_purge = fields.flag("deny_purge") || is_sealed,
+              .denies_delete = fields.flag("deny_delete") || is_sealed,
+              .discards_new = fields.text("discard") == "new" || is_sealed,
+              .is_sealed = is_sealed,
+              .allows_ttl = fields.flag("allow_msg_ttl"),
+              .is_silent = fields.flag("no_ack"),
+              .is_in_memory = fields.text("storage") == "memory"};
   if (settings.subjects.empty()) settings.subjects = {settings.name};
   const Nanos window_max = settings.age_max == Nanos{} ? kNever : settings.age_max;
   if (settings.duplicate_window == Nanos{}) {
@@ -209,28 +254,11 @@ std::optional<Refusal> read_settings(const Json& json, StreamSettings& settings)
   const std::string retention = fields.text("retention", "limits");
   const std::string discard = fields.text("discard", "old");
   const std::string storage = fields.text("storage", "file");
-  settings.json = {{"name", settings.name},
-                   {"subjects", settings.subjects},
-                   {"retention", retention},
-                   {"max_consumers", limit_of(settings.consumers_max)},
-                   {"max_msgs", limit_of(settings.messages_max)},
-                   {"max_bytes", limit_of(settings.bytes_max)},
-                   {"max_age", settings.age_max.count},
-                   {"max_msgs_per_subject", limit_of(fields.count("max_msgs_per_subject"))},
-                   {"max_msg_size", limit_of(settings.message_bytes_max)},
-                   {"discard", discard},
-                   {"storage", storage},
-                   {"num_replicas", std::max<std::int64_t>(fields.number("num_replicas"), 1)},
-                   {"duplicate_window", settings.duplicate_window.count}};
-  for (const char* const name : {"allow_direct", "mirror_direct", "sealed", "deny_delete",
-                                 "deny_purge", "allow_rollup_hdrs"}) {
-    settings.json[name] = fields.flag(name);
-  }
-  if (fields.is_set("description")) settings.json["description"] = fields.text("description");
-  if (fields.is_set("metadata")) settings.json["metadata"] = fields.object("metadata");
+  settings.json = shown_settings(fields, settings);
   if (!fields.are_right() || !index_in(std::array{"limits", "interest", "workqueue"}, retention) ||
       !index_in(std::array{"old", "new"}, discard) ||
-      !index_in(std::array{"file", "memory"}, storage)) {
+      !index_in(std::array{"file", "memory"}, storage) ||
+      !index_in(std::array{"none", "s2"}, fields.text("compression", "none"))) {
     return invalid_json();
   }
   if (!is_asset_name(settings.name)) {
@@ -252,12 +280,43 @@ std::optional<Refusal> read_settings(const Json& json, StreamSettings& settings)
       settings.subjects == Filter{cat("$KV.", settings.name.substr(3), ".>")}) {
     settings.kind = Kind::kBucket;
   }
-  const std::string lack = lack_of(fields, settings);
+  if (settings.rules.refuses_full_subject &&
+      (!settings.discards_new || settings.rules.subject_entries_max == 0)) {
+    return bad_stream(
+        "discard new per subject requires discard new policy and max msgs per subject");
+  }
+  if (settings.rules.allows_rollups && settings.denies_purge && settings.kind != Kind::kBucket) {
+    return bad_stream("roll-ups require the purge permission");
+  }
+  const std::string lack =
+      unknown_setting(json, [&](const std::string& name) { return settings.json.contains(name); });
   return lack.empty() ? fault_of_subjects(settings) : bad_stream(not_offered(lack));
 }
 
-std::optional<Refusal> read_settings(const Json& json, const StreamSettings& stream,
-                                     ConsumerSettings& settings) {
+// Earlier releases did not store these settings, and programs create their streams at each start.
+bool is_same_request(const StreamSettings& stream, const StreamSettings& asked) {
+  Json one = stream.json, other = asked.json;
+  for (const char* const name : {"compression", "placement", "consumer_limits"}) {
+    if (!one[name].empty() && one[name] != "none") continue;
+    one.erase(name);
+    other.erase(name);
+  }
+  return one == other;
+}
+
+std::optional<Refusal> fault_of_change(const StreamSettings& from, const StreamSettings& to) {
+  const char* const what = from.is_in_memory != to.is_in_memory      ? "change storage type"
+                           : from.kind != to.kind                    ? "change retention policy"
+                           : from.is_sealed && !to.is_sealed         ? "unseal a sealed stream"
+                           : from.denies_delete && !to.denies_delete ? "cancel deny message deletes"
+                           : from.denies_purge && !to.denies_purge   ? "cancel deny purge"
+                           : from.allows_ttl && !to.allows_ttl       ? "disable message TTLs"
+                                                                     : nullptr;
+  if (what == nullptr) return std::nullopt;
+  return bad_stream(cat("stream configuration update can not ", what));
+}
+
+std::optional<Refusal> read_settings(const Json& json, ConsumerSettings& settings) {
   Fields fields(json);
   const std::string ack_policy = fields.text("ack_policy", "none");
   const auto acks = index_in(std::array{"none", "all", "explicit"}, ack_policy);
@@ -266,8 +325,9 @@ std::optional<Refusal> read_settings(const Json& json, const StreamSettings& str
               .acks = static_cast<ConsumerSettings::Acks>(*acks),
               .filter = fields.texts("filter_subjects"),
               .deliver_subject = fields.text("deliver_subject"),
+              .deliver_group = fields.text("deliver_group"),
               .deliveries_max = fields.count("max_deliver"),
-              .pending_max = std::min(fields.count("max_ack_pending"), kPendingMax),
+              .pending_max = std::min(fields.count("max_ack_pending"), machine::kGroupPendingMax),
               .pulls_max = std::min<std::uint64_t>(fields.count("max_waiting"), 65'536),
               .batch_max = fields.count("max_batch"),
               .pull_bytes_max = fields.count("max_bytes"),
@@ -293,7 +353,7 @@ std::optional<Refusal> read_settings(const Json& json, const StreamSettings& str
     full["ack_wait"] = settings.patiences.front().count;
     if (fields.number("max_ack_pending") == 0)
       full["max_ack_pending"] = settings.pending_max = 1000;
-    if (settings.pending_max == 0) settings.pending_max = kPendingMax;
+    if (settings.pending_max == 0) settings.pending_max = machine::kGroupPendingMax;
   }
   if (settings.deliver_subject.empty() && settings.pulls_max == 0) {
     full["max_waiting"] = settings.pulls_max = 512;
@@ -303,15 +363,26 @@ std::optional<Refusal> read_settings(const Json& json, const StreamSettings& str
   }
   if (!fields.are_right()) return invalid_json();
   if (!std::ranges::all_of(settings.filter, is_pattern)) return bad_consumer("invalid subject");
-  for (const char* const name : {"rate_limit_bps", "pause_until", "priority_groups"}) {
-    if (fields.is_set(name)) return bad_consumer(not_offered(name));
-  }
   if (full["replay_policy"] != "instant") return bad_consumer(not_offered("replay_policy"));
-  const auto is_wanted = [&](const std::string& one) { return passes(settings.filter, one); };
-  // A topic may have had other subjects, or get more.
-  if (stream.kind != Kind::kTopic && std::ranges::all_of(stream.subjects, is_wanted)) {
-    settings.filter.clear();
+  return std::nullopt;
+}
+
+std::optional<Refusal> read_settings(Json json, const StreamSettings& stream,
+                                     ConsumerSettings& settings) {
+  if (!json.is_object()) return invalid_json();
+  const std::string lack = unknown_setting(json, is_consumer_setting);
+  if (!lack.empty()) return bad_consumer(not_offered(lack));
+  const Json limits = Fields(stream.json).object("consumer_limits");
+  for (const auto& [name, number] :
+       {std::pair{"max_ack_pending", 10121}, std::pair{"inactive_threshold", 10153}}) {
+    const std::uint64_t limit = Fields(limits).count(name), asked = Fields(json).count(name);
+    if (limit != 0 && asked == 0) json[name] = limit;
+    if (limit != 0 && asked > limit)
+      return Refusal{400, number, cat("consumer ", name, " exceeds system limit of ", limit)};
   }
+  if (auto refusal = read_settings(json, settings)) return refusal;
+  if (settings.patiences.size() > machine::kTimeoutsMax)
+    return bad_consumer(not_offered("over 1024 backoff values"));
   if (auto refusal = fault_of_delivery(settings, stream)) return refusal;
   return stream.kind == Kind::kQueue ? fault_in_queue(settings) : std::nullopt;
 }

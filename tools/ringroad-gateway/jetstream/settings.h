@@ -1,31 +1,12 @@
-// The configurations of streams and consumers, as JetStream's JSON has them, and its errors.
+// The configurations of streams and consumers, as JetStream's JSON has them.
 #pragma once
 
 #include <optional>
 
-#include "dataplane/base/ids.h"
-#include "tools/ringroad-gateway/jetstream/json.h"
+#include "consensus/machine/index_items.h"
+#include "tools/ringroad-gateway/jetstream/refusal.h"
 
 namespace ringroad::gateway {
-
-// Clients tell errors apart by `number`. They are those of nats-server.
-struct Refusal {
-  int status = 0, number = 0;
-  std::string description;
-
-  Json json() const {
-    return {{"error", {{"code", status}, {"err_code", number}, {"description", description}}}};
-  }
-};
-inline Refusal bad_request(std::string why = "bad request") { return {400, 10003, std::move(why)}; }
-inline Refusal invalid_json() { return {400, 10025, "invalid JSON"}; }
-inline Refusal no_stream() { return {404, 10059, "stream not found"}; }
-inline Refusal no_consumer() { return {404, 10014, "consumer not found"}; }
-inline Refusal unavailable() { return {503, 10008, "JetStream system temporarily unavailable"}; }
-// `what` is something that JetStream has and the gateway has not.
-inline std::string not_offered(std::string_view what) {
-  return "ringroad-gateway does not offer " + std::string(what);
-}
 
 // Patterns. Without any, all subjects pass.
 using Filter = std::vector<std::string>;
@@ -39,20 +20,27 @@ struct StreamSettings {
   std::string name;
   std::vector<std::string> subjects;
   // 0: no limit.
-  std::uint64_t messages_max = 0, bytes_max = 0, message_bytes_max = 0, consumers_max = 0;
+  std::uint64_t bytes_max = 0, message_bytes_max = 0, consumers_max = 0;
   Nanos age_max, duplicate_window;
   std::uint32_t copies = 0;  // as num_replicas asks; 0: it does not
-  bool denies_purge = false;
+  std::uint64_t first_sequence = 1;
+  machine::IndexRules rules;
+  bool denies_purge = false, denies_delete = false, discards_new = false, is_sealed = false;
+  bool allows_ttl = false, is_silent = false, is_in_memory = false;
 
   // The name of its topic or queue: its only subject if that is literal, else its own. Of a bucket:
   // its pattern, which /rights knows it by.
   std::string first_topic() const;
 };
 std::optional<Refusal> read_settings(const Json& json, StreamSettings& settings);
+// Whether creating `asked` finds the stream as it wants it.
+bool is_same_request(const StreamSettings& stream, const StreamSettings& asked);
+// Why a stream cannot change so. None: it can.
+std::optional<Refusal> fault_of_change(const StreamSettings& from, const StreamSettings& to);
 
 struct ConsumerSettings {
   enum class Start : std::uint8_t { kAll, kLast, kNew, kSequence, kTime, kLastPerSubject };
-  enum class Acks : std::uint8_t { kNone, kAll, kExplicit };
+  using Acks = machine::Acks;
 
   Json json;  // with its defaults
   Start start = Start::kAll;
@@ -61,6 +49,7 @@ struct ConsumerSettings {
   Acks acks = Acks::kNone;
   Filter filter;
   std::string deliver_subject;  // empty: it is pulled
+  std::string deliver_group;
   std::vector<Nanos>
       patiences;  // for each delivery's acknowledgement; the last one for all further
   // 0: no limit, or none.
@@ -69,13 +58,18 @@ struct ConsumerSettings {
   Nanos heartbeat, idle_max, pull_time_max;
   bool has_flow_control = false, is_headers_only = false;
 };
-std::optional<Refusal> read_settings(const Json& json, const StreamSettings& stream,
+// Of a record.
+std::optional<Refusal> read_settings(const Json& json, ConsumerSettings& settings);
+// Of a request, which also has to fit its stream.
+std::optional<Refusal> read_settings(Json json, const StreamSettings& stream,
                                      ConsumerSettings& settings);
 // Why a consumer cannot change so. None: it can.
 std::optional<Refusal> fault_of_change(const ConsumerSettings& from, const ConsumerSettings& to);
 
 // Of a stream or a consumer.
 bool is_asset_name(std::string_view name);
+// As Go writes it, such as "1m30s". None: it is malformed, or negative.
+std::optional<Nanos> parse_duration(std::string_view text);
 // RFC 3339, of nanoseconds since 1970. 0 is Go's zero time.
 std::string time_text(Nanos time);
 

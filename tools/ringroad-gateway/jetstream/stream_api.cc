@@ -1,41 +1,23 @@
 // The requests about streams: $JS.API.INFO, STREAM.> and DIRECT.GET.>.
 #include "absl/strings/escaping.h"
-#include "dataplane/system/clock.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad-gateway/jetstream/jetstream.h"
+#include "tools/ringroad-gateway/jetstream/stored_message.h"
 
 namespace ringroad::gateway {
 namespace {
 
-constexpr std::size_t kStreamsMax = 10'000, kSubjectsShownMax = 100'000;
-
-// Each change of a work queue's gateway costs its jobs in work an attempt. max_deliver comes first.
-constexpr std::uint32_t kJobAttemptsMax = 100;
+constexpr std::size_t kStreamsMax = 10'000, kDetailsMax = 100'000;
+// The stream's only copy may be away, and an info should come all the same.
+constexpr Nanos kFirstTimeTimeout = seconds(1);
 
 Refusal other_name() { return {400, 10056, "stream name in subject does not match request"}; }
-Refusal purge_failed(std::string why) { return {500, 10110, std::move(why)}; }
+Json success() { return {{"success", true}}; }
 
-Filter filter_of(const std::string& pattern) {
-  return pattern.empty() ? Filter{} : Filter{pattern};
-}
-
-}  // namespace
-
-JetStream::Answer JetStream::account_info(Request& request) {
-  std::size_t consumers = 0;
-  const std::vector<Stream*> streams = streams_for(request);
-  for (const Stream* const stream : streams) consumers += stream->consumers.size();
-  std::uint64_t bytes = 0;
-  for (const Stream* const stream : streams) {
-    if (stream->settings.kind == Kind::kBucket) {
-      bytes += stream->store->state().bytes;
-    } else if (const auto described = describe(agent_, stream->agent_kind(), stream->topic)) {
-      bytes += described->bytes;
-    }
-  }
+Json account_of(std::uint64_t bytes, std::size_t streams, std::size_t consumers) {
   return Json{{"memory", 0},
               {"storage", bytes},
-              {"streams", streams.size()},
+              {"streams", streams},
               {"consumers", consumers},
               {"api", {{"total", 0}, {"errors", 0}}},
               {"limits",
@@ -49,331 +31,331 @@ JetStream::Answer JetStream::account_info(Request& request) {
                 {"max_bytes_required", false}}}};
 }
 
+Json state_of(const machine::IndexItem& index, std::uint64_t first_time_ns, std::size_t consumers) {
+  Json state = {{"messages", index.entries},
+                {"bytes", index.bytes},
+                {"first_seq", index.last == 0 ? 0 : index.first},
+                {"first_ts", time_text(Nanos(first_time_ns))},
+                {"last_seq", index.last},
+                {"last_ts", time_text(Nanos(index.last_time_ns))},
+                {"num_subjects", index.subjects},
+                {"consumer_count", consumers}};
+  if (const std::uint64_t deleted = index.last + 1 - index.first - index.entries)
+    state["num_deleted"] = deleted;
+  return state;
+}
+
+// Adds a page of the subjects that match to `info`.
+Task<> add_subjects(Engine& engine, std::string stream, std::string pattern, std::uint64_t offset,
+                    Json& info) {
+  std::uint64_t total = 0;
+  std::string after;
+  for (bool more = true; more;) {
+    agent::Buffer search;
+    machine::append_item(machine::SubjectSearch{bytes_in(pattern), bytes_in(after)}, search);
+    const agent::Reply reply = co_await engine.ask(
+        {.kind = machine::Kind::kListSubjects, .key = bytes_in(stream), .value = search});
+    machine::AnswerReader reader = reply.reader();
+    for (machine::LogItem item; reader.take(item);) {
+      after = text_in(item.payload);
+      if (item.position.value == 0 || ++total <= offset || total > offset + kDetailsMax) continue;
+      info["state"]["subjects"][after] = item.position.value;
+    }
+    more = reader.answer().more;
+  }
+  info.update({{"total", total}, {"offset", offset}, {"limit", kDetailsMax}});
+  co_return Done{};
+}
+
+Task<> add_deleted(Engine& engine, std::string stream, Json& info) {
+  machine::PositionItem first, last;
+  for (std::uint64_t from = 1, count = 0; from != 0;) {
+    const agent::Reply reply = co_await engine.ask({.kind = machine::Kind::kDescribeIndex,
+                                                    .key = bytes_in(stream),
+                                                    .position = machine::LogPosition{from}});
+    machine::AnswerReader reader = reply.reader();
+    if (machine::IndexItem index; !reader.take(index)) co_return unavailable();
+    while (reader.take(first) && reader.take(last)) {
+      for (from = first.position; from <= last.position; ++from) {
+        if (++count > kDetailsMax)
+          co_return bad_request(not_offered("details of over 100000 deletions"));
+        info["state"]["deleted"].push_back(from);
+      }
+    }
+    if (!reader.answer().more) from = 0;
+  }
+  co_return Done{};
+}
+
+}  // namespace
+
+Task<Json> JetStream::account_info(Request& request) {
+  std::set<std::string, std::less<>> keys;
+  std::uint64_t bytes = 0, consumers = 0;
+  for (const StreamPointer& stream : streams_for(request)) {
+    keys.insert(stream->key());
+    consumers += consumers_of(stream->settings.name).size();
+  }
+  for (auto next = keys.begin(); next != keys.end();) {
+    const std::string end = agent::end_of(next->substr(0, 2));
+    const agent::Reply reply = co_await engine_.ask(
+        {.kind = machine::Kind::kListStreams, .key = bytes_in(*next), .end = bytes_in(end)});
+    machine::AnswerReader reader = reply.reader();
+    for (machine::StreamItem item; reader.take(item); next = keys.upper_bound(text_in(item.name))) {
+      bytes += keys.contains(text_in(item.name)) ? item.bytes : 0;
+    }
+    if (!reader.answer().more) next = keys.lower_bound(end);
+  }
+  co_return account_of(bytes, keys.size(), consumers);
+}
+
 // ---- making and changing ----
 
-JetStream::Answer JetStream::create_stream(Request& request) {
-  Stream stream{.created = time_text(wall_clock_now())};
-  if (const auto refusal = read_settings(request.json, stream.settings)) return refusal->json();
-  if (stream.settings.name != request.stream) return other_name().json();
+// Its usual topic may belong to a stream that has other subjects. Empty: its name is none.
+std::string JetStream::free_topic(Stream stream) const {
+  const auto is_taken = [&](const auto& other) { return other.second->topic == stream.topic; };
   stream.topic = stream.settings.first_topic();
-  if (Stream* const old = find_stream(request.stream)) {
-    if (!old->lets_see(request.letter.permissions)) return denied(*old).json();
-    if (old->settings.json != stream.settings.json) {
-      return Refusal{400, 10058, "stream name already in use with a different configuration"}
-          .json();
-    }
-    if (old->lets_manage(request.letter.permissions)) {  // an agent may have removed its topic
-      stream.topic = old->topic;
-      if (const auto refusal = declare(stream)) return refusal->json();
-    }
-    return info_of(*old, true);
+  for (int i = 1;; ++i) {
+    const bool is_name = agent::fault_of_name(stream.topic, stream.is_bucket()).empty();
+    if (is_name && (stream.is_bucket() || std::ranges::none_of(streams_, is_taken)))
+      return stream.topic;
+    if (stream.is_bucket() || (!is_name && i > 1)) return "";
+    stream.topic = i == 1 ? stream.settings.name : cat(stream.settings.name, ".", i);
   }
-  if (streams_.size() >= kStreamsMax) {
-    return Refusal{400, 10027, "maximum number of streams reached"}.json();
-  }
-  return write_stream(request, stream);
 }
 
-JetStream::Answer JetStream::update_stream(Request& request) {
-  const Stream* const old = find_stream(request.stream);
-  if (old == nullptr) return no_stream().json();
-  if (!old->lets_manage(request.letter.permissions)) return denied(*old).json();
-  Stream stream{
-      .created = old->created, .topic = old->topic, .first = old->first, .revision = old->revision};
-  if (const auto refusal = read_settings(request.json, stream.settings)) return refusal->json();
-  if (stream.settings.name != request.stream) return other_name().json();
-  const bool has_other_kind = stream.settings.kind != old->settings.kind;
-  if (has_other_kind || stream.settings.json["storage"] != old->settings.json["storage"]) {
-    const char* const what = has_other_kind ? "retention policy" : "storage type";
-    return Refusal{500, 10052, cat("stream configuration update can not change ", what)}.json();
+Task<Json> JetStream::create_stream(Request& request) {
+  Stream stream{.created = time_text(line_.wall_clock()),
+                .revision = stream_records_.revision_of(request.stream_name)};
+  if (const auto refusal = read_settings(request.json, stream.settings)) co_return *refusal;
+  if (stream.settings.name != request.stream_name) co_return other_name();
+  if (stream.settings.is_sealed)
+    co_return bad_stream("stream configuration for create can not be sealed");
+  if (const StreamPointer old = find_stream(request.stream_name)) {
+    if (!old->lets_see(request.letter.permissions)) co_return old->denied();
+    if (!is_same_request(old->settings, stream.settings))
+      co_return Refusal{400, 10058, "stream name already in use with a different configuration"};
+    co_return co_await info_of(old, false);
   }
-  // What max_msgs has hidden stays so under a higher limit.
-  if (old->settings.messages_max != 0) {
-    if (!old->store->catch_up()) return unavailable().json();
-    stream.first = std::max(stream.first, old->store->state().first);
-  }
-  return write_stream(request, stream);
+  if (streams_.size() >= kStreamsMax)
+    co_return Refusal{400, 10027, "maximum number of streams reached"};
+  stream.topic = free_topic(stream);
+  if (stream.topic.empty()) co_return bad_stream("the stream's name is too long, or no UTF-8");
+  co_return co_await write_stream(request, stream, stream.settings.copies != 0);
 }
 
-// `stream` is not yet among the streams.
-JetStream::Answer JetStream::write_stream(const Request& request, Stream& stream) {
+Task<Json> JetStream::update_stream(Request& request) {
+  const StreamSettings& old = request.stream->settings;
+  Stream stream = *request.stream;
+  if (const auto refusal = read_settings(request.json, stream.settings)) co_return *refusal;
+  if (stream.settings.name != request.stream_name) co_return other_name();
+  if (const auto refusal = fault_of_change(old, stream.settings)) co_return *refusal;
+  // Retention by interest would drop what these still need.
+  if (std::ranges::any_of(consumers_of(old.name), &ConsumerRecord::is_legacy)) co_return outdated();
+  // Clients send back the num_replicas that they were shown, though they never asked for it.
+  const bool sets_copies = old.json["num_replicas"] != stream.settings.json["num_replicas"];
+  co_return co_await write_stream(request, stream, sets_copies);
+}
+
+Task<Json> JetStream::write_stream(Request& request, Stream stream, bool sets_copies) {
   const StreamSettings& settings = stream.settings;
   const Permissions& may = request.letter.permissions;
-  if (!stream.lets_manage(may)) return denied(stream).json();
+  if (!stream.lets_manage(may)) co_return stream.denied();
   for (const std::string& subject : settings.subjects) {
-    if (settings.kind != Kind::kBucket && !may.allow(Right::kFollow, subject)) {
-      return Refusal{403, 10003, cat("/rights does not let this client follow ", subject)}.json();
+    if (!stream.is_bucket() && !may.allow(Right::kFollow, subject)) {
+      co_return Refusal{403, 10003, cat("/rights does not let this client follow ", subject)};
     }
+    const auto overlaps = [&](const std::string& one) { return overlap(subject, one); };
     for (const auto& [name, other] : streams_) {
-      const auto overlaps = [&](const std::string& one) { return overlap(subject, one); };
-      if (name != settings.name &&
-          (other.topic == stream.topic || std::ranges::any_of(other.settings.subjects, overlaps))) {
-        return Refusal{400, 10065, "subjects overlap with an existing stream"}.json();
+      if (name != settings.name && std::ranges::any_of(other->settings.subjects, overlaps)) {
+        co_return Refusal{400, 10065, "subjects overlap with an existing stream"};
       }
     }
   }
-  if (const auto refusal = declare(stream)) return refusal->json();
-  const Records::Written written = save(stream);
-  // Another gateway was faster, perhaps with the same wish.
-  if (!written.ok() && written.error != DIST_REGISTRY_COMPARE_FAILED) return unavailable().json();
-  if (!catch_up()) return unavailable().json();
-  Stream* const made = find_stream(settings.name);
-  if (made == nullptr || made->settings.json != settings.json) return unavailable().json();
-  return info_of(*made, true);
+  machine::IndexDeclaration declaration{
+      .settings = machine::kSetsWhenFull | machine::kSetsBytes | machine::kSetsAge,
+      .first = settings.first_sequence};
+  // Clients ask for one replica of a bucket or an object store by default.
+  if (sets_copies && !stream.is_bucket() && !settings.subjects.front().starts_with("$O.")) {
+    declaration.keep.copies = static_cast<std::uint8_t>(settings.copies);
+    declaration.settings |= machine::kSetsCopies;
+  }
+  co_await declare(line_, engine_, stream, declaration);
+  co_await catch_up();
+  const StreamPointer written = std::make_shared<Stream>(stream);
+  co_return co_await info_of(written, false);
 }
 
-// Gives the stream's topic or queue its limits. What the stream does not ask for stays as it is.
-std::optional<Refusal> JetStream::declare(const Stream& stream) {
-  const StreamSettings& settings = stream.settings;
-  if (settings.kind == Kind::kBucket) return std::nullopt;
-  const auto described = describe(agent_, stream.agent_kind(), stream.topic);
-  if (!described) return Refusal{500, 10049, dist_agent_last_error()};
-  dist_agent_keep_t keep{};
-  const bool is_there = described->keep.bytes_max != 0, is_queue = settings.kind == Kind::kQueue;
-  // Clients send back the num_replicas that they were shown, though they never asked for it.
-  const Stream* const old = is_there ? find_stream(settings.name) : nullptr;
-  if (old == nullptr ? settings.copies != 0
-                     : old->settings.json["num_replicas"] != settings.json["num_replicas"]) {
-    keep.copies = settings.copies == 0 ? DIST_AGENT_ALL_COPIES : settings.copies;
-  }
-  if (!is_there && is_queue) keep.attempts_max = kJobAttemptsMax;
-  keep.bytes_max = settings.bytes_max == 0 ? UINT64_MAX : settings.bytes_max;
-  keep.age_max_ms = static_cast<std::uint64_t>(settings.age_max.count + 999'999) / 1'000'000;
-  if (keep.age_max_ms == 0) keep.age_max_ms = DIST_AGENT_NO_AGE;
-  keep.when_full = is_queue ? DIST_AGENT_REFUSE : DIST_AGENT_DROP_OLDEST;
-  if (dist_agent_declare(agent_, stream.agent_kind(), stream.topic.c_str(), &keep,
-                         kClusterPatienceMs) == DIST_AGENT_OK) {
-    return std::nullopt;
-  }
-  return Refusal{500, 10049, dist_agent_last_error()};
+// A bucket's keys go first, in steps.
+Task<Json> JetStream::delete_stream(Request& request) {
+  if (request.stream->is_bucket())
+    co_await engine_.erase(request.stream->key(), std::string(), 1, kStreamEnd).refusal();
+  co_await declare(line_, engine_, *request.stream, {.removes = true});
+  co_await catch_up();
+  co_return success();
 }
 
-Records::Written JetStream::save(const Stream& stream) {
-  const Json record = {{"config", stream.settings.json},
-                       {"created", stream.created},
-                       {"topic", stream.topic},
-                       {"first", stream.first}};
-  return records_.put("streams/" + stream.settings.name, text_of(record), stream.revision);
-}
-
-// The topic goes first: if this is cut short, the stream can still be deleted again.
-JetStream::Answer JetStream::delete_stream(Request& request) {
-  const Stream* const stream = find_stream(request.stream);
-  if (stream == nullptr) return no_stream().json();
-  if (!stream->lets_manage(request.letter.permissions)) return denied(*stream).json();
-  if (stream->settings.kind == Kind::kBucket) {
-    if (!records_.remove_below("kv/" + request.stream.substr(3)).ok()) return unavailable().json();
-  } else {
-    const dist_agent_error_t error = dist_agent_remove(
-        agent_, stream->agent_kind(), stream->topic.c_str(), nullptr, kClusterPatienceMs);
-    if (error != DIST_AGENT_OK && error != DIST_AGENT_NOT_FOUND) {
-      return Refusal{500, 10050, dist_agent_last_error()}.json();
-    }
-  }
-  if (!records_.remove_below("consumers/" + request.stream).ok() ||
-      records_.remove("streams/" + request.stream).error < 0 || !catch_up()) {
-    return unavailable().json();
-  }
-  return Json{{"success", true}};
-}
-
-JetStream::Answer JetStream::purge_stream(Request& request) {
-  Stream* const stream = find_stream(request.stream);
-  if (stream == nullptr) return no_stream().json();
-  if (!stream->lets_manage(request.letter.permissions)) return denied(*stream).json();
+Task<Json> JetStream::purge_stream(Request& request) {
   Fields fields(request.json);
-  const Filter filter = filter_of(fields.text("filter"));
-  const std::uint64_t before = fields.count("seq"), keep = fields.count("keep");
-  if (!fields.are_right() || (before != 0 && keep != 0)) return bad_request().json();
-  if (stream->settings.denies_purge) return purge_failed("stream purge not permitted").json();
-  if (stream->settings.kind == Kind::kBucket && before == 0) {
-    return purge_bucket(*stream, filter, keep);
+  const std::string key = request.stream->key(), filter = fields.text("filter");
+  std::uint64_t end = fields.count("seq");
+  const std::uint64_t keep = fields.count("keep");
+  if (!fields.are_right() || (end != 0 && keep != 0) || (!filter.empty() && !is_pattern(filter)))
+    co_return bad_request();
+  if (request.stream->settings.is_sealed) co_return sealed();
+  if (request.stream->settings.denies_purge)
+    co_return Refusal{500, 10110, "stream purge not permitted"};
+  if (keep != 0) {
+    const Engine::Search search{
+        .skip = static_cast<std::uint32_t>(std::min<std::uint64_t>(keep - 1, UINT32_MAX))};
+    const agent::StoredEntry first_kept = co_await engine_.find(key, filter, search);
+    end = std::max<std::uint64_t>(first_kept.position, 1);
+  } else if (end == 0) {
+    const StreamState state = co_await engine_.describe(key);
+    end = state.index.last + 1;
   }
-  if (stream->settings.kind != Kind::kTopic || !filter.empty()) {
-    return purge_failed(not_offered("purges of work queues, or by subject")).json();
-  }
-  Store& store = *stream->store;
-  if (!store.catch_up()) return unavailable().json();
-  const std::uint64_t had = *store.count(0), behind = store.last() + 1;
-  const std::uint64_t first = before != 0 ? std::min(before, behind) : behind - std::min(keep, had);
-  const std::uint64_t purged = had - *store.count(first - 1);
-  const Stream changed{.settings = stream->settings,
-                       .created = stream->created,
-                       .topic = stream->topic,
-                       .first = std::max(first, stream->first),
-                       .revision = stream->revision};
-  if (!save(changed).ok() || !catch_up()) return unavailable().json();
-  return Json{{"success", true}, {"purged", purged}};
+  const std::uint64_t purged = co_await engine_.erase(key, filter, 1, end - 1);
+  Json answer = success();
+  answer["purged"] = purged;
+  co_return answer;
 }
 
-JetStream::Answer JetStream::purge_bucket(Stream& stream, const Filter& filter,
-                                          std::uint64_t keep) {
-  std::vector<std::pair<std::string, std::uint64_t>> keys;
-  stream.store->visit(0, [&](std::uint64_t sequence, std::string_view subject) {
-    if (passes(filter, subject)) keys.emplace_back(key_of(stream, subject), sequence);
-    return true;
-  });
-  keys.resize(keys.size() - std::min(keep, keys.size()));
-  std::size_t purged = 0;
-  for (const auto& [key, revision] : keys) {
-    const Records::Written written = records_.remove(key, revision);
-    if (written.error < 0) return unavailable().json();
-    purged += written.ok();
-  }
-  return Json{{"success", true}, {"purged", purged}};
-}
-
-JetStream::Answer JetStream::delete_message(Request& request) {
-  if (find_stream(request.stream) == nullptr) return no_stream().json();
-  return Refusal{500, 10057, not_offered("deletion of single messages")}.json();
+Task<Json> JetStream::delete_message(Request& request) {
+  const std::uint64_t sequence = Fields(request.json).count("seq");
+  if (request.stream->settings.is_sealed) co_return sealed();
+  if (request.stream->settings.denies_delete)
+    co_return Refusal{500, 10057, "message delete not permitted"};
+  const std::uint64_t first = std::max<std::uint64_t>(sequence, 1);
+  const std::uint64_t count =
+      co_await engine_.erase(request.stream->key(), std::string(), first, sequence);
+  if (count == 0) co_return Refusal{400, 10043, cat("sequence ", sequence, " not found")};
+  co_return success();
 }
 
 // ---- looking ----
 
-// `may_be_brief`: it does not wait until a long topic is read.
-Json JetStream::info_of(Stream& stream, bool may_be_brief) {
-  std::optional<StoreState> brief;
-  if (may_be_brief && stream.settings.kind == Kind::kTopic) {
-    brief = stream.topic_store().glance();
-    if (!brief && !stream.topic_store().is_followed()) rest_unused_stream();
+// Without `needs_index` it does not wait for a backfill, and the subjects may be too few.
+Task<Json> JetStream::info_of(StreamPointer stream, bool needs_index) {
+  const StreamState state = co_await engine_.describe(stream->key());
+  if (state.index.backfill_end != 0) {
+    if (needs_index) co_return outdated();
+    migration_of(stream->settings.name, false);
   }
-  if (!brief && !stream.store->catch_up()) return unavailable().json();
-  const StoreState state = brief ? *brief : stream.store->state();
-  return {{"config", stream.settings.json},
-          {"created", stream.created},
-          {"state",
-           {{"messages", state.messages},
-            {"bytes", state.bytes},
-            {"first_seq", state.first},
-            {"first_ts", time_text(state.first_time)},
-            {"last_seq", state.last},
-            {"last_ts", time_text(state.last_time)},
-            {"num_subjects", state.subjects},
-            {"consumer_count", stream.consumers.size()}}}};
+  agent::Fetch fetch{.stream = stream->key(), .id = state.id, .wants_data = false};
+  if (state.index.entries > 0) fetch.ranges.emplace_back(state.index.first, state.index.first);
+  auto first = engine_.fetch(fetch, kFirstTimeTimeout);
+  co_await first.refusal();
+  first.value().resize(1);
+  Json info;
+  info["config"] = stream->settings.json;
+  info["created"] = stream->created;
+  info["state"] = state_of(state.index, first.value().front().time_ns,
+                           consumers_of(stream->settings.name).size());
+  info["ts"] = time_text(line_.wall_clock());
+  co_return info;
 }
 
-JetStream::Answer JetStream::stream_info(Request& request) {
-  Stream* const stream = find_stream(request.stream);
-  if (stream == nullptr) return no_stream().json();
-  const Permissions& may = request.letter.permissions;
-  if (!stream->lets_see(may)) return denied(*stream).json();
-  Json info = info_of(*stream, false);
-  const Filter filter = filter_of(Fields(request.json).text("subjects_filter"));
-  if (filter.empty() || info.contains("error")) return info;
-  if (!stream->lets_read(may)) return denied(*stream).json();
-  if (stream->settings.kind == Kind::kQueue) {
-    return bad_request(not_offered("the subjects of a work queue")).json();
-  }
-  std::map<std::string, std::uint64_t> counts;
-  stream->store->visit(0, [&](std::uint64_t, std::string_view subject) {
-    if (passes(filter, subject)) ++counts[std::string(subject)];
-    return counts.size() <= kSubjectsShownMax;
-  });
-  if (counts.size() > kSubjectsShownMax) {
-    return Refusal{500, 10117, "subject details would exceed maximum allowed"}.json();
-  }
-  info.update({{"total", counts.size()}, {"offset", 0}, {"limit", kSubjectsShownMax}});
-  if (!counts.empty()) info["state"]["subjects"] = counts;
-  return info;
+Task<Json> JetStream::stream_info(Request& request) {
+  Fields fields(request.json);
+  const std::string key = request.stream->key(), pattern = fields.text("subjects_filter");
+  Json info = co_await info_of(request.stream, true);
+  if (fields.flag("deleted_details")) co_await add_deleted(engine_, key, info);
+  if (pattern.empty()) co_return info;
+  if (!request.stream->lets_read(request.letter.permissions)) co_return request.stream->denied();
+  if (!is_pattern(pattern)) co_return bad_request();
+  co_await add_subjects(engine_, key, pattern, fields.count("offset"), info);
+  co_return info;
 }
 
-std::vector<JetStream::Stream*> JetStream::streams_for(const Request& request) {
+std::vector<StreamPointer> JetStream::streams_for(const Request& request) const {
   const std::string subject = Fields(request.json).text("subject", ">");
-  const Permissions& may = request.letter.permissions;
   const auto overlaps = [&](const std::string& one) { return overlap(subject, one); };
-  std::vector<Stream*> found;
-  for (auto& [name, stream] : streams_) {
-    if (stream.lets_see(may) && std::ranges::any_of(stream.settings.subjects, overlaps)) {
-      found.push_back(&stream);
-    }
+  std::vector<StreamPointer> found;
+  for (const auto& [name, stream] : streams_) {
+    if (stream->lets_see(request.letter.permissions) &&
+        std::ranges::any_of(stream->settings.subjects, overlaps))
+      found.push_back(stream);
   }
   return found;
 }
 
-JetStream::Answer JetStream::stream_names(Request& request) {
-  const std::vector<Stream*> all = streams_for(request);
-  return page_of(request, "streams", all.size(),
-                 [&](std::size_t i) { return Json(all[i]->settings.name); });
+Task<Json> JetStream::stream_names(Request& request) {
+  std::vector<StreamPointer> all = streams_for(request);
+  Json page = page_of(request, "streams", all);
+  for (const StreamPointer& stream : all) page["streams"].push_back(stream->settings.name);
+  co_return page;
 }
 
-JetStream::Answer JetStream::list_streams(Request& request) {
-  const std::vector<Stream*> all = streams_for(request);
-  return page_of(request, "streams", all.size(),
-                 [&](std::size_t i) { return info_of(*all[i], true); });
+Task<Json> JetStream::list_streams(Request& request) {
+  std::vector<StreamPointer> all = streams_for(request);
+  Json page = page_of(request, "streams", all);
+  std::deque<Task<Json>> infos;
+  for (const StreamPointer& stream : all) infos.push_back(info_of(stream, false));
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    const std::optional<Refusal> refusal = co_await infos[i].refusal();
+    if (refusal && !refusal->is_outdated) co_return *refusal;
+    if (refusal) {
+      co_await await_migration(all[i]->settings.name);
+      Json info = co_await info_of(all[i], false);
+      infos[i].value() = std::move(info);
+    }
+    page["streams"].push_back(std::move(infos[i].value()));
+  }
+  co_return page;
 }
 
 // ---- single messages ----
 
-const Entry* JetStream::find_entry(Request& request, Refusal& refusal) {
-  const auto fail = [&](Refusal why) { return refusal = std::move(why), nullptr; };
+Task<agent::StoredEntry> JetStream::find_message(Request& request) {
   Fields fields(request.json);
   const std::string last_of = fields.text("last_by_subj", std::string(request.rest));
-  const Filter next_of = filter_of(fields.text("next_by_subj"));
-  std::uint64_t sequence = fields.count("seq");
-  if (!fields.are_right() || last_of.empty() == (sequence == 0 && next_of.empty())) {
-    return fail(bad_request());
+  const std::string filter = fields.text("next_by_subj", last_of);
+  const std::uint64_t sequence = fields.count("seq");
+  const bool is_forwards = sequence != 0 || fields.is_set("next_by_subj");
+  if (!fields.are_right() || last_of.empty() != is_forwards ||
+      (!filter.empty() && !is_pattern(filter)))
+    co_return bad_request();
+  if (fields.is_set("batch") || fields.is_set("start_time"))
+    co_return bad_request(not_offered("batch and start_time"));
+  const Engine::Search search{is_forwards ? std::max<std::uint64_t>(sequence, 1) : kStreamEnd,
+                              !is_forwards, true};
+  // A large message can be replaced while it is read.
+  for (std::uint64_t lost = 0;;) {
+    agent::StoredEntry entry = co_await engine_.find(request.stream->key(), filter, search);
+    if (entry.position == 0 || entry.position == lost ||
+        (filter.empty() && entry.position != sequence))
+      co_return Refusal{404, 10037, "no message found"};
+    if (!entry.is_lost) co_return entry;
+    lost = entry.position;
   }
-  Stream* stream = find_stream(request.stream);
-  const bool is_key =
-      stream != nullptr && stream->settings.kind == Kind::kBucket && is_literal(last_of);
-  if (is_key && passes(stream->settings.subjects, last_of)) {  // it takes no write to catch up
-    const Records::Written found = records_.look_up(key_of(*stream, last_of));
-    if (found.error < 0 || !records_.await(found.revision)) return fail(unavailable());
-    sequence = found.revision;
-    apply_changes();
-  } else if (!catch_up()) {
-    return fail(unavailable());
-  }
-  stream = find_stream(request.stream);
-  if (stream == nullptr) return fail(no_stream());
-  if (!stream->lets_read(request.letter.permissions)) return fail(denied(*stream));
-  if (stream->settings.kind == Kind::kQueue) {
-    return fail(bad_request(not_offered("single messages of a work queue")));
-  }
-  Store& store = *stream->store;
-  if (!store.catch_up()) return fail(unavailable());
-  if (is_literal(last_of)) {
-    if (!is_key || sequence != 0) sequence = store.last_of(last_of);
-  } else if (!last_of.empty() || !next_of.empty()) {
-    const Filter filter = last_of.empty() ? next_of : Filter{last_of};
-    store.visit(std::max<std::uint64_t>(std::exchange(sequence, 0), 1) - 1,
-                [&](std::uint64_t one, std::string_view subject) {
-                  if (passes(filter, subject)) sequence = one;
-                  return sequence == 0 || !last_of.empty();
-                });
-  }
-  if (const Entry* const entry = store.get(sequence)) return entry;
-  return fail(store.has(sequence) ? unavailable() : Refusal{404, 10037, "no message found"});
 }
 
-JetStream::Answer JetStream::get_message(Request& request) {
-  Refusal refusal;
-  const Entry* const entry = find_entry(request, refusal);
-  if (entry == nullptr) return refusal.json();
-  Json message = {
-      {"subject", entry->subject}, {"seq", entry->sequence}, {"time", time_text(entry->time)}};
-  if (!entry->headers.empty()) message["hdrs"] = absl::Base64Escape(entry->headers);
-  if (!entry->data.empty()) message["data"] = absl::Base64Escape(entry->data);
-  return Json{{"message", std::move(message)}};
+Task<Json> JetStream::get_message(Request& request) {
+  const agent::StoredEntry entry = co_await find_message(request);
+  const std::string key = request.stream->key();
+  const StoredMessage stored = StoredMessage::of(entry, key);
+  Json answer;
+  Json& message = answer["message"];
+  message["subject"] = stored.subject;
+  message["seq"] = entry.position;
+  message["time"] = time_text(Nanos(entry.time_ns));
+  if (!stored.headers.empty()) message["hdrs"] = absl::Base64Escape(stored.headers);
+  if (!stored.data.empty())
+    message["data"] = absl::Base64Escape({stored.data.data(), stored.data.size()});
+  co_return answer;
 }
 
-JetStream::Answer JetStream::get_directly(Request& request) {
-  Refusal refusal;
-  OwnedMessage message;
-  if (const Entry* const entry = find_entry(request, refusal)) {
-    message = {.headers = entry->headers, .data = entry->data};
-    add_header(message.headers, "Nats-Stream", request.stream);
-    add_header(message.headers, "Nats-Subject", entry->subject);
-    add_header(message.headers, "Nats-Sequence", cat(entry->sequence));
-    add_header(message.headers, "Nats-Time-Stamp", time_text(entry->time));
-  } else if (refusal.number == no_stream().number || refusal.status == 503) {
-    message.headers = kNoResponders;
-  } else {
-    message.headers = status_headers(refusal.status == 404 ? "404 Message Not Found"
-                                                           : cat("408 ", refusal.description));
-  }
-  send(request.reply_to(), std::move(message));
-  return std::nullopt;
+Task<Json> JetStream::get_directly(Request& request) {
+  const agent::StoredEntry entry = co_await find_message(request);
+  const std::string key = request.stream->key();
+  StoredMessage stored = StoredMessage::of(entry, key);
+  add_header(stored.headers, "Nats-Stream", request.stream_name);
+  add_header(stored.headers, "Nats-Subject", stored.subject);
+  add_header(stored.headers, "Nats-Sequence", cat(entry.position));
+  add_header(stored.headers, "Nats-Time-Stamp", time_text(Nanos(entry.time_ns)));
+  outlet_.send(request.letter.message.reply,
+               {.headers = std::move(stored.headers), .data = std::string(stored.data)});
+  co_return Json();
 }
 
 }  // namespace ringroad::gateway

@@ -10,16 +10,22 @@
 
 namespace ringroad::gateway {
 
+// Each gateway follows it. That tells it from those of earlier releases (migration.h).
+inline constexpr char kEngineTopic[] = "$RINGROAD.ENGINE";
+
 class JetStreamThread {
  public:
-  // When it returns, `loop` has the subjects of the streams. All arguments outlive the thread.
-  static absl::StatusOr<std::unique_ptr<JetStreamThread>> start(dist_agent_t* agent,
+  // When it returns, `loop` has the subjects of the streams. `loop` and `interest` outlive the
+  // thread.
+  static absl::StatusOr<std::unique_ptr<JetStreamThread>> start(const std::string& name,
                                                                 const dist_net_options_t& node,
                                                                 Mailbox& loop, Interest& interest);
   virtual ~JetStreamThread() = default;
 
   // Takes the clients' messages to "$JS.>", and to the subjects of streams.
   virtual Mailbox& mailbox() = 0;
+  // Ends the waiting pulls with that status. `loop` has the messages when it returns.
+  virtual void dismiss(std::string_view status) = 0;
   // Whether a majority of the cluster has answered lately.
   virtual bool has_quorum(Nanos now) const = 0;
 };

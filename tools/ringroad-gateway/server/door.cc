@@ -1,5 +1,6 @@
 #include "tools/ringroad-gateway/server/door.h"
 
+#include "absl/strings/ascii.h"
 #include "control/tls/judge.h"
 #include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
@@ -77,12 +78,16 @@ absl::Status Door::read_tokens(const std::string& path) {
     ++number;
     const std::vector<std::string_view> words = split_words(line);
     if (words.empty() || words[0].starts_with('#')) continue;
-    if (words.size() != 2 || words[0].size() != 64 ||
-        words[0].find_first_not_of("0123456789abcdef") != std::string_view::npos) {
+    const std::string hash = absl::AsciiStrToLower(std::string(words[0]));
+    const bool is_hash =
+        hash.size() == 64 && hash.find_first_not_of("0123456789abcdef") == std::string::npos;
+    if (!is_hash || words.size() < 2 || (words.size() > 2 && !words[2].starts_with('#'))) {
       return absl::InvalidArgumentError(
-          cat(path, ":", number, ": expected a token's SHA-256 in lower case, and a name"));
+          cat(path, ":", number,
+              is_hash ? ": expected one name after the hash"
+                      : ": expected a token's SHA-256 (64 hex digits), and a name"));
     }
-    tokens_.emplace(words[0], words[1]);
+    tokens_.emplace(hash, words[1]);
   }
   return absl::OkStatus();
 }

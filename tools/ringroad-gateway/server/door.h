@@ -23,6 +23,7 @@ class Door {
   bool has_tls() const { return context_ != nullptr; }
   // Whether a client is asked for its token.
   bool asks() const { return !admits_anybody_ || !tokens_.empty(); }
+  bool needs_certificate() const { return has_tls() && !admits_anybody_ && tokens_.empty(); }
   // The server's end on that socket. Null: there is no memory.
   control::Tls make_tls(int socket) const;
 

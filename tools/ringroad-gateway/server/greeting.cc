@@ -14,6 +14,7 @@ std::string info_line(const Info& info, std::uint64_t client_id, const std::stri
                {"client_id", client_id}, {"cluster", info.cluster}};
   if (!client_host.empty()) json["client_ip"] = client_host;
   if (info.has_tls) json["tls_required"] = true;
+  if (info.needs_certificate) json["tls_verify"] = true;
   if (info.asks) json["auth_required"] = true;
   if (info.is_leaving) json["ldm"] = true;
   if (info.addresses.size() > 1) json["connect_urls"] = info.addresses;

@@ -13,7 +13,7 @@ struct Info {
   std::string id, name, cluster, host;
   std::uint16_t port = 0;
   std::size_t payload_bytes_max = 0;
-  bool has_tls = false, asks = false, is_leaving = false;
+  bool has_tls = false, asks = false, needs_certificate = false, is_leaving = false;
   std::vector<std::string> addresses;  // of all gateways
 };
 // The whole line. `client_host` may be empty.

@@ -115,7 +115,8 @@ Server::Server(const NodeConfig& config, std::shared_ptr<const Door> door, Liste
             .port = listener_.place.port,
             .payload_bytes_max = config.gateway.payload_bytes_max,
             .has_tls = door_->has_tls(),
-            .asks = door_->asks()},
+            .asks = door_->asks(),
+            .needs_certificate = door_->needs_certificate()},
       broker_(*this,
               {.payload_bytes_max = config.gateway.payload_bytes_max,
                .pending_bytes_max = config.gateway.pending_bytes_max},
@@ -220,6 +221,7 @@ void Server::replace_door(std::shared_ptr<const Door> door) {
   door_ = std::move(door);
   ++door_number_;
   info_.asks = door_->asks();
+  info_.needs_certificate = door_->needs_certificate();
 }
 
 // ---- reading and writing ----
@@ -334,6 +336,7 @@ void Server::tell_news() {
 }
 
 void Server::leave() {
+  router_.receive(monotonic_now());
   info_.is_leaving = true;
   tell_news();
   for (const auto& connection : connections_) broker_.close(*connection, {});

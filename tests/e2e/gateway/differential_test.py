@@ -1,0 +1,195 @@
+#!/usr/bin/env python3
+"""Seeded random JetStream operations get the same answers from two gateways as from nats-server.
+
+Each operation goes to either gateway. RINGROAD_SEEDS=N runs seeds 1 to N, and RINGROAD_SEED=N one.
+Nothing here depends on time. What is left out is in the manual's list of differences.
+"""
+import os
+import random
+import re
+import sys
+import time
+
+from gateway_scene import Gateways, connect, connect_to_nats_2_10, harness
+
+OPERATIONS = 60
+SUBJECTS = ["a.x", "a.y", "b.x", "b.y", "c"]
+FILTERS = SUBJECTS + ["a.*", "*.x", "b.>"]
+STATE = ["messages", "bytes", "first_seq", "last_seq", "num_subjects", "num_deleted", "deleted",
+         "subjects", "consumer_count"]
+# nats-server applies acknowledgements and deletions to its counts a moment after it has answered.
+SETTLE_SECONDS = 5
+
+
+def brief(answer, *keys):
+    if "error" in answer:
+        return answer["error"]["err_code"]
+    return [answer.get(key) or None for key in keys]
+
+
+class Run:
+    def __init__(self, seed, real, gateways):
+        self.draw, self.real, self.gateways = random.Random(seed), real, gateways
+        self.name, self.log = f"S{seed}", [f"seed {seed}"]
+        self.config, self.consumers, self.last = {}, {}, 0
+        self.unacknowledged = []
+
+    def maybe(self, chance, **settings):
+        return settings if self.draw.random() < chance else {}
+
+    def subject(self, choices):
+        return f"{self.name}.{self.draw.choice(choices)}"
+
+    def sequence(self):
+        return self.draw.randint(max(1, self.last - 8), self.last + 1)
+
+    def compare(self, what, ask, may_lag=False):
+        """A gateway is asked only once."""
+        ours, theirs = ask(self.draw.choice(self.gateways)), ask(self.real)
+        deadline = time.monotonic() + SETTLE_SECONDS
+        while may_lag and ours != theirs and time.monotonic() < deadline:
+            theirs = ask(self.real)
+        if not may_lag or ours != theirs:
+            self.log.append(f"{what} -> {ours}")
+        assert ours == theirs, "\n".join(self.log + [f"but nats-server: {theirs}"])
+        return ours
+
+    def api(self, subject, keys, **request):
+        return self.compare(f"{subject} {request}",
+                            lambda wire: brief(wire.api(subject, **request), *keys))
+
+    def limits(self):
+        pick = self.draw.randint
+        return (self.maybe(0.3, max_msgs=pick(2, 12))
+                | self.maybe(0.2, max_bytes=pick(300, 900))
+                | self.maybe(0.4, max_msgs_per_subject=pick(1, 3)))
+
+    def create(self):
+        self.config = {
+            "name": self.name, "subjects": [self.name + ".>"], "allow_direct": True,
+            "retention": self.draw.choice(["limits", "limits", "interest", "workqueue"]),
+            **self.limits(), **self.maybe(0.7, allow_rollup_hdrs=True),
+            **self.maybe(0.25, discard="new"), **self.maybe(0.1, first_seq=100),
+            **self.maybe(0.1, deny_delete=True), **self.maybe(0.1, max_msg_size=80)}
+        if {"discard", "max_msgs_per_subject"} <= set(self.config):
+            self.config |= self.maybe(0.5, discard_new_per_subject=True)
+        self.api(f"STREAM.CREATE.{self.name}", ["config"], **self.config)
+        for gateway in self.gateways:  # then it knows the subjects
+            gateway.api(f"STREAM.INFO.{self.name}")
+
+    def update(self):
+        if self.config["retention"] != "workqueue" or "discard" not in self.config:
+            self.config |= self.limits()
+            self.api(f"STREAM.UPDATE.{self.name}", ["config"], **self.config)
+
+    def publish(self):
+        pick = self.draw.randint
+        headers = {f"Nats-{name}": value for chance, name, value in (
+            (0.3, "Msg-Id", pick(1, 12)), (0.08, "Expected-Last-Sequence", self.last + pick(0, 1)),
+            (0.08, "Expected-Last-Subject-Sequence", self.sequence() * pick(0, 1)),
+            (0.03, "Expected-Last-Msg-Id", pick(1, 12)),
+            (0.06, "Rollup", self.draw.choice(["sub", "sub", "all"])))
+            if self.draw.random() < chance}
+        subject, data = self.subject(SUBJECTS), self.draw.randbytes(pick(0, 20)).hex()
+        self.compare(f"publish {subject} {len(data)} {headers}",
+                     lambda wire: brief(wire.store(subject, data, headers), "seq", "duplicate"))
+
+    def get(self):
+        request = self.draw.choice([
+            {"seq": self.sequence()}, {"last_by_subj": self.subject(FILTERS)},
+            {"seq": self.sequence(), "next_by_subj": self.subject(FILTERS)}])
+
+        def ask(wire):
+            answer = wire.api(f"STREAM.MSG.GET.{self.name}", **request)
+            return brief(answer.get("message", answer), "subject", "seq", "hdrs", "data")
+        self.compare(f"get {request}", ask)
+
+    def get_directly(self):
+        subject = f"$JS.API.DIRECT.GET.{self.name}.{self.subject(SUBJECTS)}"
+        self.compare(subject, lambda wire: re.sub(rb"Nats-Time-Stamp: \S+", b"",
+                                                  b"".join(wire.request(subject)[2:])))
+
+    def delete(self):
+        self.api(f"STREAM.MSG.DELETE.{self.name}", ["success"], seq=self.sequence(), no_erase=True)
+
+    def purge(self):
+        bound = self.draw.choice([{}, {"seq": max(self.sequence(), 2)},
+                                  {"keep": self.draw.randint(1, 4)}])
+        self.api(f"STREAM.PURGE.{self.name}", ["purged"], **bound,
+                 **self.maybe(0.6, filter=self.subject(FILTERS)))
+
+    def add_consumer(self):
+        name = f"c{len(self.log)}"
+        config = {"durable_name": name, "ack_policy": "explicit", "ack_wait": 3600 * 10**9}
+        config |= self.maybe(0.3, ack_policy=self.draw.choice(["all", "none"]))
+        config |= self.maybe(0.5, filter_subject=self.subject(FILTERS)) or self.maybe(
+            0.3, filter_subjects=[self.subject(SUBJECTS[:2]), self.subject(SUBJECTS[2:])])
+        config |= self.maybe(0.1, headers_only=True) | self.maybe(0.4, **self.draw.choice([
+            {"deliver_policy": "new"}, {"deliver_policy": "last"},
+            {"deliver_policy": "last_per_subject"},
+            {"deliver_policy": "by_start_sequence", "opt_start_seq": self.sequence()}]))
+        made = self.api(f"CONSUMER.CREATE.{self.name}.{name}", ["name", "num_pending"],
+                        stream_name=self.name, config=config)
+        if isinstance(made, list):
+            self.consumers[name] = config
+
+    def remove_consumer(self):
+        name = self.draw.choice([*self.consumers, "absent"])
+        self.api(f"CONSUMER.DELETE.{self.name}.{name}", ["success"])
+        self.consumers.pop(name, None)
+
+    def fetch(self, name=None):
+        if not self.consumers:
+            return self.add_consumer()
+        name, batch = name or self.draw.choice(list(self.consumers)), self.draw.randint(1, 4)
+
+        def ask(wire):
+            return [(one.subject, re.sub(r"\.\d{19}\.", ".1.", one.reply), one.headers, one.data)
+                    if one.reply else one.status
+                    for one in wire.fetch(f"{self.name}.{name}", batch)]
+        for one in self.compare(f"fetch {name} {batch}", ask):
+            if isinstance(one, tuple) and self.consumers[name]["ack_policy"] != "none":
+                self.unacknowledged.append((name, one[1]))
+        return None
+
+    def acknowledge(self):
+        if not self.unacknowledged:
+            return
+        name, reply = self.unacknowledged.pop(self.draw.randrange(len(self.unacknowledged)))
+        verdict = self.draw.choice(["+ACK", "+ACK", "+ACK", "+TERM", "+WPI", "-NAK"])
+        if name in self.consumers:
+            self.compare(f"{verdict} {reply}", lambda wire: wire.request(reply, verdict).status)
+
+    def check_state(self):
+        def stream(wire):
+            return brief(wire.api(f"STREAM.INFO.{self.name}", subjects_filter=">",
+                                  deleted_details=True)["state"], *STATE)
+        self.last = self.compare("state", stream, True)[STATE.index("last_seq")] or 0
+        for name in self.consumers:
+            def consumer(wire, name=name):
+                info = wire.api(f"CONSUMER.INFO.{self.name}.{name}")
+                return [info["delivered"]["consumer_seq"], info["num_pending"],
+                        info["num_ack_pending"]]
+            self.compare(f"state of {name}", consumer, True)
+
+    def run(self):
+        weights = {self.publish: 40, self.fetch: 15, self.acknowledge: 15, self.get: 6,
+                   self.get_directly: 3, self.delete: 5, self.purge: 3, self.update: 2,
+                   self.add_consumer: 4, self.remove_consumer: 2}
+        self.create()
+        for operation in self.draw.choices(list(weights), list(weights.values()), k=OPERATIONS):
+            operation()
+            self.check_state()
+        self.api(f"STREAM.DELETE.{self.name}", ["success"])
+
+
+def test_random_operations_get_the_answers_of_nats_server(scene):
+    real = connect_to_nats_2_10(scene)
+    gateways = [connect(scene, port) for port in Gateways(scene, 2).ports.values()]
+    only = os.environ.get("RINGROAD_SEED")
+    for seed in [int(only)] if only else range(1, 1 + int(os.environ.get("RINGROAD_SEEDS", 40))):
+        Run(seed, real, gateways).run()
+
+
+if __name__ == "__main__":
+    harness.main(sys.modules[__name__])

@@ -1,0 +1,50 @@
+// The cluster's stream engine (consensus/machine/index_items.h), as tasks.
+#pragma once
+
+#include "consensus/agent/fetch.h"
+#include "consensus/machine/index_items.h"
+#include "tools/ringroad-gateway/jetstream/task.h"
+
+namespace ringroad::gateway {
+
+// Clients of JetStream wait five seconds.
+inline constexpr Nanos kClusterTimeout = seconds(4);
+// Beyond the last entry of any stream.
+inline constexpr std::uint64_t kStreamEnd = machine::kKeptBytesMax;
+
+struct StreamState {
+  machine::StreamId id;
+  machine::IndexItem index;  // without its key
+  std::string last_key;
+};
+
+Refusal refusal_of(machine::Rejection rejection, std::uint64_t value);
+Refusal refusal_of(const agent::Reply& reply);
+
+class Engine {
+ public:
+  explicit Engine(agent::Line& line) : line_(line) {}
+
+  // These two copy the request at once. ask() makes a refusal of each error.
+  Future<agent::Reply> send(const machine::Request& request, Nanos timeout = kClusterTimeout);
+  Task<agent::Reply> ask(machine::Request request);
+
+  Task<StreamState> describe(std::string stream);
+  Task<machine::GroupItem> describe_group(std::string stream, std::string group);
+  Task<std::vector<agent::StoredEntry>> fetch(agent::Fetch fetch, Nanos timeout = kClusterTimeout);
+  struct Search {
+    std::uint64_t from = kStreamEnd;
+    bool is_backwards = true, wants_data = false;
+    std::uint32_t skip = 0;
+  };
+  // Its position is 0 if there is none.
+  Task<agent::StoredEntry> find(std::string stream, std::string filter, Search search);
+  // Returns how many entries have gone.
+  Task<std::uint64_t> erase(std::string stream, std::string filter, std::uint64_t first,
+                            std::uint64_t last);
+
+ private:
+  agent::Line& line_;
+};
+
+}  // namespace ringroad::gateway
