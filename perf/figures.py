@@ -11,6 +11,7 @@ import agents
 import busy_registry
 import consensus
 import gateway
+import jetstream
 import lone_node
 import lcores
 import measure
@@ -386,9 +387,9 @@ FIGURES = [
         limit="linearizable, a round of heartbeats for each pass", to_reach=3),
     Figure(
         name="stream.publish.256B", unit="ops/s", rounds_max=3, ours=agents.ours("publish", 256),
-        baseline=agents.nats_publish, baseline_name=NATS, medium=KEPT,
-        limit="two CPUs for all of them", to_reach=10,
-        note="not encrypted; ours sends 768 entries in a call, theirs a request each from Python"),
+        baseline=jetstream.load(jetstream.nats_servers, "publish", 256), baseline_name=NATS,
+        medium=KEPT, limit="two CPUs for all of them", to_reach=4,
+        note="not encrypted; ours sends 768 entries in a call, theirs a request each by libnats"),
     Figure(
         name="stream.beside.keys", unit="ops/s", rounds_max=3, ours=agents.ours("publish", 256),
         baseline=consensus.cluster, baseline_name="consensus.cluster.256B", medium=KEPT,
@@ -415,8 +416,18 @@ FIGURES = [
       for name, at_once in (("topic.live.64B", 1), ("topic.burst.64B", 64))),
     Figure(
         name="agent.jobs.1024B", unit="ops/s", rounds_max=3, ours=agents.ours("jobs", 1024),
-        baseline=agents.nats_jobs, baseline_name=NATS, medium=KEPT,
-        limit="two CPUs for all of them", to_reach=10, note="submitted, taken and acknowledged"),
+        baseline=jetstream.load(jetstream.nats_servers, "jobs", 1024), baseline_name=NATS,
+        medium=KEPT, limit="two CPUs for all of them", to_reach=4,
+        note="submitted, taken and acknowledged"),
+    *(Figure(
+        name=name, unit="ops/s", rounds_max=3,
+        ours=jetstream.load(jetstream.gateways, what, 256, window),
+        baseline=jetstream.load(jetstream.nats_servers, what, 256, window), baseline_name=NATS,
+        medium=KEPT, limit="two CPUs for all of them", to_reach=goal,
+        note=f"libnats on both sides, 256 B, {window} in flight")
+      for name, what, window, goal in (("gateway.jetstream.publish", "publish", 768, 1.5),
+                                       ("gateway.jetstream.consume", "consume", 768, 1),
+                                       ("gateway.kv.put", "put", 2000, 1))),
     pingpong("agent.call.64B", agents.call,
              "two agents, two nodes and the fabric, all adaptive on two CPUs",
              node_pair.fabric_round_trip, "pingpong.fabric.64B", 0.8),

@@ -10,11 +10,11 @@ import socket
 import statistics
 import tempfile
 import time
-import typing
 
 import node_pair
 import others
-from agents import Nats, Sample
+from agents import Sample
+from jetstream import Nats, Running, Server, listening_at
 from measure import Context, NotMeasured
 
 from local_cluster import programs
@@ -22,8 +22,6 @@ from local_cluster.program import Program
 
 BATCH_BYTES, BATCHES_UNDER_WAY = 256 * 1024, 4
 IDLE_CONNECTIONS = 10_000
-Running = typing.Iterator[tuple[Program, int]]
-Server = typing.Callable[[Context], typing.ContextManager[tuple[Program, int]]]
 
 
 @contextlib.contextmanager
@@ -31,8 +29,7 @@ def ours(context: Context) -> Running:
     port = others.free_port(socket.SOCK_STREAM)
     with node_pair.open_cluster(context, programs.LOG_TOOL, programs.FABRIC, programs.DATAPLANE,
                                 programs.GATEWAY) as nodes:
-        config = nodes.config(1, [1], **nodes.make_log(1, [1]), gateway={
-            "listen": f"127.0.0.1:{port}", "tls": {"enabled": False}, "anonymous": True})
+        config = nodes.config(1, [1], **nodes.make_log(1, [1]), gateway=listening_at(port))
         nodes.fabric(2)
         nodes.dataplane(config)
         command = programs.node(nodes.build, programs.GATEWAY, config)

@@ -14,5 +14,7 @@ foreach name, parts : {
   user_programs += executable(name, 'load.c', parts[0], parts[1], c_args: load_args,
     include_directories: root_inc, dependencies: parts[2])
 endforeach
+user_programs += executable('jetstream_load', 'jetstream_load.c', c_args: load_args,
+  dependencies: cxx.find_library('nats'))
 perf_programs += user_programs
 alias_target('user-programs', user_programs)
