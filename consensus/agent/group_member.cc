@@ -20,8 +20,8 @@ class GroupMember final : public Source, GroupReader::Host {
         stream_(stream),
         group_(group),
         window_(window),
-        reader_(std::make_shared<GroupReader>(agent->line(), agent->appenders(), stream, group,
-                                              static_cast<Host&>(*this))) {}
+        reader_(std::make_shared<GroupReader>(agent->line(), agent->appenders(), agent->name(),
+                                              stream, group, static_cast<Host&>(*this))) {}
 
   void begin() {
     reader_->poll();

@@ -1,25 +1,30 @@
 #include "consensus/agent/group_reader.h"
 
 #include <algorithm>
+#include <set>
 
 namespace ringroad::agent {
 namespace {
 
 using machine::Verdict;
 
-// The winner of a race waits so long, so that a reader on a slower node gets its turn.
-constexpr Nanos kTurnPause = milliseconds(5);
-constexpr std::size_t kOfferBytesMax = 16, kSettlementBytesMax = 32;
+// The winner of a race waits up to so long for the loser, which may be on a slower node.
+constexpr Nanos kYieldTime = milliseconds(30), kYieldStep = milliseconds(1);
+constexpr std::size_t kOfferBytesMax = 16, kBatchSettlements = 2048;
 constexpr std::string_view kSpentError =
     "a client of NATS did not acknowledge it within max_deliver";
+
+bool ends_entry(const machine::Settlement& one) {
+  return one.verdict == Verdict::kDone || one.verdict == Verdict::kDead;
+}
 
 }  // namespace
 
 // ---- settlements ----
 
 GroupReader::Batch& GroupReader::open_batch() {
-  if (batches_.empty() || batches_.back().is_sent || batches_.back().count == machine::kScanMax ||
-      batches_.back().settlements.size() + kSettlementBytesMax > line_.inline_bytes_max()) {
+  if (batches_.empty() || batches_.back().is_sent ||
+      batches_.back().settlements.size() == kBatchSettlements) {
     batches_.emplace_back();
   }
   return batches_.back();
@@ -27,9 +32,7 @@ GroupReader::Batch& GroupReader::open_batch() {
 
 // An entry that goes back comes before new ones.
 void GroupReader::settle(const machine::Settlement& settlement) {
-  Batch& batch = open_batch();
-  machine::append_item(settlement, batch.settlements);
-  ++batch.count;
+  open_batch().settlements.push_back(settlement);
   if (settlement.verdict == Verdict::kRetry) wait_for_settlements();
 }
 
@@ -47,21 +50,71 @@ void GroupReader::wait_for_settlements() {
   if (batches_before_round_ == 0) batches_before_round_ = batches_.size();
 }
 
-// One at a time, so that they keep their order.
-void GroupReader::send_batch() {
+// One at a time, so that they keep their order. Only a job's entry says who waits for its result.
+void GroupReader::begin_batch() {
   if (batches_.empty() || std::exchange(batches_.front().is_sent, true)) return;
+  std::set<std::uint64_t> jobs;
+  if (is_of_queue()) {
+    for (const machine::Settlement& one : batches_.front().settlements) {
+      if (ends_entry(one))
+        jobs.insert(std::clamp<std::uint64_t>(one.position, 1, machine::kKeptBytesMax));
+    }
+  }
+  Fetch fetch{.stream = stream_, .wants_data = false};
+  for (const std::uint64_t at : jobs) {
+    if (fetch.ranges.empty() || fetch.ranges.back().second + 1 != at)
+      fetch.ranges.emplace_back(at, 0);
+    fetch.ranges.back().second = at;
+  }
+  fetch_entries(line_, fetch, [self = shared_from_this()](const Fetched& fetched) {
+    if (fetched.error != DIST_REGISTRY_OK) return self->end_batch(fetched.error);
+    self->send_batch(fetched.entries);
+  });
+}
+
+// What does not fit stays in the batch.
+void GroupReader::send_batch(const std::vector<StoredEntry>& jobs) {
+  Batch& batch = batches_.front();
+  Buffer value;
+  auto one = batch.settlements.begin();
+  for (; one != batch.settlements.end() && value.size() <= line_.inline_bytes_max(); ++one) {
+    const auto job = std::ranges::lower_bound(jobs, one->position, {}, &StoredEntry::position);
+    if (job == jobs.end() || job->position != one->position || job->results == 0 ||
+        !ends_entry(*one)) {
+      machine::append_item(*one, value);
+      continue;
+    }
+    const std::string results = results_name(job->results, job->sender);
+    const Buffer result =
+        encode(Entry{.time_ns = static_cast<std::uint64_t>(line_.wall_clock().count),
+                     .id = job->id,
+                     .attempt = static_cast<std::uint16_t>(one->attempt),
+                     .is_failure = !one->error.empty(),
+                     .sender = bytes_in(name_),
+                     .body = one->error});
+    machine::append_item(
+        machine::Settlement{one->position, one->attempt, one->verdict, bytes_in(results), result},
+        value);
+  }
+  batch.settlements.erase(batch.settlements.begin(), one);
   line_.ask({.request = {.kind = Kind::kAcknowledge,
                          .key = bytes_in(stream_),
                          .end = bytes_in(group_),
-                         .value = batches_.front().settlements,
-                         .time = batches_.front().subscribed_for}},
-            [self = shared_from_this()](const RegistryEnd& end) {
-              const Batch batch = std::move(self->batches_.front());
-              self->batches_.pop_front();
-              if (self->batches_before_round_ > 0) --self->batches_before_round_;
-              self->poll();
-              for (const OnSettled& waiter : batch.waiters) waiter(end.error);
-            });
+                         .value = value,
+                         .time = batch.subscribed_for}},
+            [self = shared_from_this()](const RegistryEnd& end) { self->end_batch(end.error); });
+}
+
+void GroupReader::end_batch(dist_registry_error_t error) {
+  if (error == DIST_REGISTRY_OK && !batches_.front().settlements.empty()) {
+    batches_.front().is_sent = false;
+    return begin_batch();
+  }
+  const std::vector<OnSettled> waiters = std::move(batches_.front().waiters);
+  batches_.pop_front();
+  if (batches_before_round_ > 0) --batches_before_round_;
+  poll();
+  for (const OnSettled& waiter : waiters) waiter(error);
 }
 
 // ---- rounds ----
@@ -77,12 +130,12 @@ std::uint64_t GroupReader::check() {
 
 void GroupReader::close() {
   host_ = nullptr;
-  send_batch();
+  begin_batch();
   if (state_ == State::kWaiting) line_.forget(waiting_tag_);
 }
 
 void GroupReader::poll() {
-  send_batch();
+  begin_batch();
   if (host_ == nullptr || state_ != State::kIdle || batches_before_round_ > 0) return;
   const std::size_t wanted = std::min<std::size_t>(
       {host_->wanted(), machine::kTakenMax, line_.value_bytes_max() / kOfferBytesMax});
@@ -128,7 +181,11 @@ void GroupReader::on_offers(const RegistryEnd& end, std::uint64_t check) {
     return end_round({});
   }
   if (reader.answer().more) return deliver(false);
-  if (std::exchange(has_won_, false) && seen_.is_contended) return end_round(kTurnPause);
+  if (seen_.is_contended && seen_.deliveries == last_number_) {
+    yields_until_ = std::min(yields_until_, line_.now() + kYieldTime);
+    if (line_.now() < yields_until_) return end_round(kYieldStep);
+  }
+  yields_until_ = kNever;
   Fetch fetch{.stream = stream_,
               .id = machine::StreamId{reader.answer().value},
               .consistency = DIST_REGISTRY_STALE};
@@ -173,13 +230,20 @@ void GroupReader::on_fetched(const std::vector<machine::OfferItem>& offers, Fetc
 
 // A job ends only when its dead letter is kept. The key stores that once.
 void GroupReader::bury() {
-  round_.front().offer.is_spent = true;
-  if (!stream_.starts_with(stream_name(DIST_AGENT_QUEUE, ""))) return deliver(false);
+  const bool is_pending = std::exchange(round_.front().offer.is_spent, true);
+  if (!is_of_queue()) return deliver(false);
   const auto& [offer, job, number, remaining] = round_.front();
   const auto author = std::make_shared<Author>();
-  author->on_written = [self = shared_from_this()](const Written& written) {
+  author->on_written = [self = shared_from_this(), is_pending](const Written& written) {
     if (written.error != DIST_AGENT_OK) return self->end_round(Line::kRetryPause);
-    self->deliver(false);
+    if (!is_pending) return self->deliver(false);
+    const machine::OfferItem& spent = self->round_.front().offer;
+    self->settle({.position = spent.position,
+                  .attempt = spent.attempt - 1,
+                  .verdict = Verdict::kDead,
+                  .error = bytes_in(kSpentError)});
+    self->batches_before_round_ = self->batches_.size();
+    self->end_round({});
   };
   Buffer headers;
   append_bytes(bytes_in(job.headers)
@@ -220,7 +284,7 @@ void GroupReader::on_deliver(const RegistryEnd& end, bool is_for_host) {
   const bool is_ok = end.error == DIST_REGISTRY_OK;
   const machine::Answer answer = end.reader().answer();
   round_.resize(is_ok && is_for_host ? std::min<std::size_t>(answer.count, round_.size()) : 0);
-  has_won_ = !round_.empty();
+  if (!round_.empty()) last_number_ = round_.back().number;
   std::uint64_t remaining = answer.value;
   for (auto one = round_.rbegin(); one != round_.rend(); ++one) {
     one->remaining = remaining;

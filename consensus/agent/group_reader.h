@@ -41,9 +41,12 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
   };
   using OnSettled = std::function<void(dist_registry_error_t)>;
 
-  GroupReader(Line& line, Appenders& appenders, std::string stream, std::string group, Host& host)
+  // `name` is the sender of the results of jobs.
+  GroupReader(Line& line, Appenders& appenders, std::string name, std::string stream,
+              std::string group, Host& host)
       : line_(line),
         appenders_(appenders),
+        name_(std::move(name)),
         stream_(std::move(stream)),
         group_(std::move(group)),
         host_(&host) {}
@@ -54,26 +57,30 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
   void close();
   std::uint64_t check();
 
+  // Its `error` outlives the reader. With one, a job that ends has failed.
   void settle(const machine::Settlement& settlement);
   // Keeps the group from being idle. Not 0: it has a subscriber for so long.
   void touch(Nanos subscribed_for);
   // Calls back when the cluster has applied all settlements so far, or has failed to.
   void after_settled(OnSettled on_settled);
-  std::size_t unsettled_bytes() const { return batches_.size() * line_.value_bytes_max(); }
+  // Each has up to 2,048 settlements.
+  std::size_t batches_waiting() const { return batches_.size(); }
   bool is_idle() const { return batches_.empty() && state_ != State::kBusy; }
 
  private:
   enum class State : std::uint8_t { kIdle, kWaiting, kBusy };
   struct Batch {
-    Buffer settlements;
-    std::uint32_t count = 0;
+    std::vector<machine::Settlement> settlements;
     Nanos subscribed_for;
     std::vector<OnSettled> waiters;
     bool is_sent = false;
   };
 
   Batch& open_batch();
-  void send_batch();
+  bool is_of_queue() const { return stream_.starts_with(stream_name(DIST_AGENT_QUEUE, "")); }
+  void begin_batch();
+  void send_batch(const std::vector<StoredEntry>& jobs);
+  void end_batch(dist_registry_error_t error);
   void wait_for_settlements();
   void on_offers(const RegistryEnd& end, std::uint64_t check);
   void on_fetched(const std::vector<machine::OfferItem>& offers, Fetched fetched);
@@ -84,13 +91,14 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
 
   Line& line_;
   Appenders& appenders_;
-  const std::string stream_, group_;
+  const std::string name_, stream_, group_;
   Host* host_;
   State state_ = State::kIdle;
   std::uint64_t waiting_tag_ = 0, checks_ = 0, checks_answered_ = 0;
   machine::GroupItem seen_;
   std::vector<Delivery> round_;
-  bool has_won_ = false;  // its last round
+  std::uint64_t last_number_ = 0;  // of its own deliveries
+  Nanos yields_until_ = kNever;
   std::deque<Batch> batches_;
   std::size_t batches_before_round_ = 0;
 };

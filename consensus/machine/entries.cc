@@ -9,6 +9,9 @@
 namespace ringroad::machine {
 namespace {
 
+// Telling so many groups costs as much as the removal itself.
+constexpr int kGroupsPerRemoval = 16;
+
 bool waits_for_follower(const Stream& stream) {
   return stream.keep.when_full == WhenFull::kWait && !stream.followers.empty() &&
          stream.slowest()->second <= stream.first;
@@ -55,8 +58,9 @@ void Entries::unindex(std::uint64_t position) {
   const IndexedEntry* const entry = tables_.entries.entry(stream_.id, position);
   if (entry == nullptr) return;
   const Bytes subject = entry->subject.bytes();
+  int groups = 0;
   tables_.groups.for_each(stream_.id, [&](auto group) {
-    --removals_left_;
+    if (++groups % kGroupsPerRemoval == 0) --removals_left_;
     Group(stream_, tables_, news_, now_, group).on_erase(position, subject);
   });
   if (is_mirrored(subject) && tables_.entries.next_of(stream_.id, subject, position) == 0) {
@@ -140,12 +144,20 @@ Answer Entries::admit(const PostTerms& terms) {
     return rejected(Rejection::kIndexFull);
   }
   if (drops_oldest()) return {};
+  if (rules_.keeps_for_groups && !is_needed(stream_, tables_, stream_.last + 1, terms.subject))
+    return {};
   const bool replaces = rules_.subject_entries_max != 0 &&
                         index.count(stream_.id, terms.subject) >= rules_.subject_entries_max;
   if (replaces && rules_.refuses_full_subject) return rejected(Rejection::kSubjectFull);
-  if (replaces && size_of(index.next_of(stream_.id, terms.subject)) >= terms.size_bytes) return {};
+  // As in nats-server, a stream that refuses stays below its bytes.
+  const std::uint64_t bytes = terms.size_bytes + 1;
+  if (replaces) {
+    const bool fits = index.totals(stream_.id).bytes + bytes <= stream_.keep.bytes_max ||
+                      size_of(index.next_of(stream_.id, terms.subject)) >= bytes;
+    return fits ? Answer{} : rejected(Rejection::kBytesFull);
+  }
   for (;; remove(stream_.first)) {
-    const Rejection limit = limit_met(replaces ? 0 : 1, terms.size_bytes);
+    const Rejection limit = limit_met(1, bytes);
     if (limit == Rejection::kNone) return {};
     const bool may_drop = stream_.keep.when_full == WhenFull::kWait && !stream_.followers.empty() &&
                           !waits_for_follower(stream_) && stream_.entries() > 0;
@@ -189,7 +201,7 @@ void Entries::apply_rules(const PostTerms& terms) {
       tables_.entries.count(stream_.id, terms.subject) > rules_.subject_entries_max) {
     remove(tables_.entries.next_of(stream_.id, terms.subject));
   }
-  trim(drops_oldest());
+  trim();
   const bool is_all = terms.rollup == Rollup::kAll;
   while (terms.rollup != Rollup::kNone) {
     const auto oldest = is_all ? stream_.first : tables_.entries.next_of(stream_.id, terms.subject);
@@ -208,8 +220,8 @@ void Entries::apply_rules(const PostTerms& terms) {
 
 // ---- retention ----
 
-void Entries::trim(bool may_drop) {
-  while (may_drop && stream_.entries() > 0 && limit_met(0, 0) != Rejection::kNone) {
+void Entries::trim() {
+  while (drops_oldest() && stream_.entries() > 0 && limit_met(0, 0) != Rejection::kNone) {
     remove(stream_.first);
     if (removals_left_ > 0) continue;
     if (stream_.index.sweep_from == 0) stream_.index.sweep_from = stream_.last + 1;
@@ -231,10 +243,9 @@ void Entries::begin_sweep() {
   on_clock();
 }
 
-// A lower limit also drops entries of a topic that refuses new ones.
 void Entries::sweep() {
   IndexState& index = stream_.index;
-  trim(stream_.keep.is_queue ? rules_.drops_jobs : stream_.keep.when_full != WhenFull::kWait);
+  trim();
   Scan scan{.position = index.sweep_from, .end = stream_.last + 1, .budget = kRowsPerReading};
   if (!rules_.keeps_for_groups && rules_.subject_entries_max == 0) scan.end = index.rollup_end;
   while (removals_left_ > 0) {

@@ -52,7 +52,7 @@ class Entries {
   Rejection limit_met(std::uint64_t more_entries, std::uint64_t more_bytes) const;
   std::uint64_t size_of(std::uint64_t position) const;
   bool is_displaced(std::uint64_t position, const IndexedEntry& entry);
-  void trim(bool may_drop);
+  void trim();
   void sweep();
 
   Stream& stream_;

@@ -11,11 +11,12 @@
 
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
-#include "consensus/machine/entries.h"
 #include "consensus/machine/leases.h"
 #include "consensus/machine/stream.h"
 
 namespace ringroad::machine {
+
+class Entries;
 
 // The id by which a stream is placed: its own, or for pieces that of their entry's stream.
 StreamId home_of(Bytes name, StreamId own);

@@ -1,4 +1,5 @@
 // The commands of index_items.h, and the timers and snapshot rows of their tables.
+#include "consensus/machine/entries.h"
 #include "consensus/machine/groups.h"
 #include "consensus/machine/payload.h"
 #include "consensus/machine/retention.h"
@@ -197,7 +198,8 @@ Answer Streams::use_group(Map::Iterator at, const Request& request, Nanos now) {
     record.is_contended = true;
     return {};
   }
-  return change(at, [&](Stream& stream) {
+  std::vector<Settlement> with_results;
+  const Answer result = change(at, [&](Stream& stream) {
     Group group(stream, tables_, news_, now, found);
     Answer answer;
     if (request.kind == Kind::kDeliver) {
@@ -205,13 +207,18 @@ Answer Streams::use_group(Map::Iterator at, const Request& request, Nanos now) {
       answer.value = group.view().describe(now).remaining;
     } else {
       for_each_item<Settlement>(request.value, [&](const Settlement& one) {
+        const std::uint64_t entries = stream.entries();
         group.settle(one);
+        if (stream.keep.is_queue && stream.entries() < entries && !one.results.empty())
+          with_results.push_back(one);
         return true;
       });
     }
     group.on_use();
     return answer;
   });
+  for (const Settlement& job : with_results) append_result(job, {}, now);
+  return result;
 }
 
 // ---- timers ----

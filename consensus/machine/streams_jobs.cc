@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "consensus/machine/dispatch.h"
-#include "consensus/machine/entries.h"
 #include "consensus/machine/level2_queue.h"
 #include "consensus/machine/queue.h"
 #include "consensus/machine/stream_names.h"

@@ -176,6 +176,7 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
     case Kind::kPublish:
     case Kind::kPost:
       return asker.may_use_stream(request) && asker.may_sign_entries(request);
+    case Kind::kAcknowledge:
     case Kind::kCancel:
     case Kind::kReport:
     case Kind::kSettle: {

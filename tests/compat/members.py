@@ -42,9 +42,9 @@ class Members:
         scene = self.scenes[node]
         return FirstRegistry(scene.program(released.LIBRARY), scene.path(f"node-{node}.sock"))
 
-    def connect(self, node: int) -> Wire:
-        """Connects to the node's gateway, which starts on first use."""
-        scene = self.scenes[node]
+    def connect(self, node: int, scene: Scene | None = None) -> Wire:
+        """Connects to its gateway. It starts on first use, by default in the node's build."""
+        scene = scene or self.scenes[node]
         if node not in self.gateways:
             self.gateways[node] = scene.start_ready(
                 "gateway", programs.node(scene.build, programs.GATEWAY, self.configs[node]))

@@ -14,7 +14,7 @@ IDS = (1, 2, 3)
 
 
 def test_work_continues_while_nodes_and_gateways_are_upgraded(old: Scene, new: Scene) -> None:
-    """Work begins at each node before its upgrade, and ends there afterwards."""
+    """Work begins at each node before its upgrade, and ends there afterwards. Gateways go last."""
     cluster = members.create(old, IDS)
     for node in IDS:
         batch = f"batch{node}"
@@ -22,8 +22,29 @@ def test_work_continues_while_nodes_and_gateways_are_upgraded(old: Scene, new: S
         gateway_data.write(cluster.connect(node), batch)
         worker.kill()
         cluster.restart(node, new)
-        gateway_data.resume(cluster.connect(node), batch)
+        gateway_data.resume(cluster.connect(node, old), batch)
         agent_data.resume(new, node, batch)
+    for node in IDS:
+        gateway_data.write(cluster.connect(node), f"last{node}")
+    for node in IDS:
+        cluster.gateways.pop(node).end(60)
+        answer = cluster.connect(node).api("STREAM.INFO.last1")
+        assert ("earlier release" in str(answer)) == (node != IDS[-1]), answer
+    for node in IDS:
+        gateway_data.resume(cluster.connect(node), f"last{node}")
+
+
+def test_gateways_that_are_upgraded_with_their_nodes_resume_after_the_last(old: Scene,
+                                                                           new: Scene) -> None:
+    cluster = members.create(old, IDS)
+    for node in IDS:
+        gateway_data.write(cluster.connect(node), f"batch{node}")
+        cluster.restart(node, new)
+        answer = cluster.connect(node).api("STREAM.INFO.batch1")
+        assert node == IDS[-1] or "earlier release" in answer["error"]["description"], answer
+    wait(lambda: "error" not in cluster.connect(1).api("STREAM.INFO.batch1"), 60, "the migration")
+    for node in IDS:
+        gateway_data.resume(cluster.connect(node), f"batch{node}")
 
 
 def topic(scene: Scene, *words: object, code: int = 0) -> str:
@@ -60,7 +81,7 @@ def test_an_old_follower_passes_a_lost_event(old: Scene, new: Scene) -> None:
     assert len(told) == 3 and {"first", "third"} < set(told) and "missed 1" in str(told), told
 
 
-def hand_over(writer: Scene, reader: Scene) -> None:
+def hand_over(writer: Scene, reader: Scene, gateways: Scene) -> None:
     """Node 3 is down during the writes. It then fetches a snapshot and the streams' files."""
     cluster = members.create(writer, IDS)
     cluster.restart(3, reader)
@@ -68,7 +89,7 @@ def hand_over(writer: Scene, reader: Scene) -> None:
                             1).code == 0, 60, "the cluster to keep streams")
     cluster.stop(3)
     agent_data.write(writer, 1, "batch").kill()
-    gateway_data.write(cluster.connect(1), "batch")
+    gateway_data.write(cluster.connect(1, gateways), "batch")
     cluster.gateways.pop(1).end(60)
     for _ in range(2):  # the log keeps the entries behind the previous snapshot
         cluster.force_snapshots()
@@ -79,16 +100,16 @@ def hand_over(writer: Scene, reader: Scene) -> None:
         return bool(status["snapshots_installed_total"] and status["streams_whole"])
 
     wait(has_fetched, 60, "node 3 to fetch the snapshot and the streams")
-    gateway_data.resume(cluster.connect(3), "batch")
+    gateway_data.resume(cluster.connect(3, gateways), "batch")
     agent_data.resume(reader, 3, "batch")
 
 
 def test_a_new_node_takes_over_work_from_old_ones(old: Scene, new: Scene) -> None:
-    hand_over(old, new)
+    hand_over(old, new, old)
 
 
 def test_an_old_node_takes_over_work_from_new_ones(old: Scene, new: Scene) -> None:
-    hand_over(new, old)
+    hand_over(new, old, old)
 
 
 def test_old_and_new_gateways_pass_on_requests(old: Scene, new: Scene) -> None:

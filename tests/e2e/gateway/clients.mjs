@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { connect, headers } from "@nats-io/transport-node";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
+import { Objm } from "@nats-io/obj";
 
 const nc = await connect({ servers: process.argv[2] });
 const patient = { timeout: 60_000 };
@@ -157,7 +158,6 @@ async function workQueue() {
   see("worked off", counts(await jsm.streams.info("JOBS")), [0, 4, 3]);
 }
 
-// Revisions only grow in a gateway, so none is printed.
 async function keyValue() {
   const kv = await new Kvm(js).create("notes");
   const first = await kv.put("a.color", "red");
@@ -186,6 +186,34 @@ async function keyValue() {
   see("made anew", await (await new Kvm(js).create("notes")).get("b"), null);
 }
 
-for (const part of [core, streams, pulls, pushes, workQueue, keyValue]) await part();
+async function history() {
+  const kv = await new Kvm(js).create("log", { history: 3 });
+  for (const value of "abcd") see("revision", await kv.put("k", value));
+  see("history", texts(await take(await kv.history())), [..."bcd"]);
+  see("earlier", (await kv.get("k", { revision: 2 })).string(), "b");
+  await kv.purge("k");
+  see("rolled up", (await take(await kv.history())).map((one) => one.operation), ["PURGE"]);
+  await kv.put("k".repeat(1100), "v".repeat(100_000));
+  see("large", (await kv.get("k".repeat(1100))).length, 100_000);
+  const aging = await new Kvm(js).create("aging", { ttl: 200 });
+  await aging.put("k", "v");
+  await until(async () => (await aging.get("k")) === null);
+}
+
+async function objectStore() {
+  const store = await new Objm(js).create("files");
+  const blob = Buffer.alloc(6_000_000, "ringroad!");
+  for (const name of "aab") see("chunks", (await store.putBlob({ name }, blob)).chunks);
+  see("whole", blob.equals(await store.getBlob("a")), true);
+  await store.delete("b");
+  see("listed", (await store.list()).map((one) => [one.name, one.size]), [["a", blob.length]]);
+  see("left", counts(await jsm.streams.info("OBJ_files")));
+  await store.seal();
+  see("sealed", await refusal(store.putBlob({ name: "c" }, Buffer.from("c"))), 10109);
+}
+
+for (const part of [core, streams, pulls, pushes, workQueue, keyValue, history, objectStore]) {
+  await part();
+}
 await nc.close();
 process.exit(0);

@@ -8,7 +8,8 @@ import pathlib
 import re
 import sys
 
-from gateway_scene import HERE, OPEN, Gateways, build_go, connect, harness, start_nats_server
+from gateway_scene import (HERE, OPEN, Gateways, Wire, build_go, connect, harness,
+                           start_nats_server)
 from harness import TREE, Scene, Skip, programs
 from npm_packages import offer_npm_packages
 
@@ -36,10 +37,10 @@ def test_what_is_not_offered_is_refused_by_name(scene: Scene) -> None:
     assert "error" not in wire.api("STREAM.CREATE.S", name="S")
     for subject, request, named in (
             ("STREAM.CREATE.M", {"name": "M", "mirror": {"name": "S"}}, "mirror"),
-            ("STREAM.CREATE.I", {"name": "I", "retention": "interest"}, "interest"),
-            ("STREAM.CREATE.KV_h", {"name": "KV_h", "subjects": ["$KV.h.>"],
-                                    "max_msgs_per_subject": 5}, "history"),
-            ("STREAM.MSG.DELETE.S", {"seq": 1}, "single messages"),
+            *(("STREAM.CREATE.M", {"name": "M", name: [{"name": "S"}]}, name)
+              for name in ("sources", "subject_transform", "republish", "of_the_future")),
+            ("CONSUMER.CREATE.S", {"config": {"of_the_future": 1}}, "of_the_future"),
+            ("ACCOUNT.PURGE.A", {}, "ACCOUNT"),
             ("STREAM.SNAPSHOT.S", {}, "SNAPSHOT"),
             ("CONSUMER.CREATE.S", {"config": {"replay_policy": "original"}}, "replay_policy")):
         error = wire.api(subject, **request)["error"]
@@ -74,6 +75,8 @@ def run_examples(scene: Scene, *wanted: str) -> None:
         assert made.code == 0, made.tail()
     port = Gateways(scene, gateway={
         "tls": {"directory": scene.path("certificates/gateway-localhost")}}).ports[1]
+    with Wire(port) as wire:
+        assert wire.info["tls_verify"]
     scene.offer_python_client()
     scene.environment["RINGROAD_NODE"] = "1"
     files = re.findall(r"^```\w+\n((?://|#) (\w+\.\w+)\n.*?)^```$", page, re.M | re.S)

@@ -101,7 +101,7 @@ def gateways_share_a_consumer_and_a_bucket(one: Wire, two: Wire) -> None:
     one.api("CONSUMER.CREATE.S.n", config={"durable_name": "n", "deliver_policy": "new",
                                            "ack_policy": "explicit", "ack_wait": 10**12})
     two.ask("SUB _INBOX.gone 4\r\nPUB $JS.API.CONSUMER.MSG.NEXT.S.n _INBOX.gone 0\r\n\r\n")
-    wait(lambda: one.api("CONSUMER.INFO.S.n")["num_waiting"] == 1, 20, "the pull")
+    wait(lambda: two.api("CONSUMER.INFO.S.n")["num_waiting"] == 1, 20, "the pull")
     two.ask("UNSUB 4\r\n")
     one.api("CONSUMER.DELETE.S.p")
     one.request("s.x", "7")
@@ -140,6 +140,24 @@ def test_clients_go_on_elsewhere_and_lose_nothing_that_was_kept(scene: Scene) ->
     gateways.nodes[1] = scene.dataplane(gateways.configs[1])
     gateways.programs[1].wait_for("clients are welcome")
     survive("machine", gateways.programs[1], gateways.nodes[1])
+
+
+def test_default_clients_keep_all_that_was_confirmed_while_nodes_are_killed(scene: Scene) -> None:
+    node = offer_npm_packages(scene, f"{HERE}/survivor.mjs")
+    gateways = Gateways(scene, 3)
+    gateways.await_each_other()
+    client = scene.start("client", node, scene.path("survivor.mjs"),
+                         f"127.0.0.1:{gateways.ports[1]}")
+
+    def await_phase(phase: int) -> int:
+        """Returns the node of the client's gateway."""
+        client.wait_until(lambda: f"phase {phase} at" in client.text(), f"phase {phase}", 120)
+        return next(one for one, port in gateways.ports.items()
+                    if f"phase {phase} at {port}" in client.text())
+
+    gateways.programs[await_phase(1)].kill()
+    gateways.nodes[await_phase(2)].kill()
+    assert client.finish(180) == 0, client.tail()
 
 
 if __name__ == "__main__":

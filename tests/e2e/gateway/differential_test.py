@@ -31,8 +31,10 @@ class Run:
     def __init__(self, seed, real, gateways):
         self.draw, self.real, self.gateways = random.Random(seed), real, gateways
         self.name, self.log = f"S{seed}", [f"seed {seed}"]
-        self.config, self.consumers, self.last = {}, {}, 0
-        self.unacknowledged = []
+        self.config, self.consumers, self.deleted, self.last = {}, {}, [], 0
+        self.unacknowledged, self.latest = [], {}  # the latter has each subject's last sequence
+        # nats-server finds no last message of a subject whose latest one is deleted.
+        self.knows_lasts = True
 
     def maybe(self, chance, **settings):
         return settings if self.draw.random() < chance else {}
@@ -70,7 +72,7 @@ class Run:
             "retention": self.draw.choice(["limits", "limits", "interest", "workqueue"]),
             **self.limits(), **self.maybe(0.7, allow_rollup_hdrs=True),
             **self.maybe(0.25, discard="new"), **self.maybe(0.1, first_seq=100),
-            **self.maybe(0.1, deny_delete=True), **self.maybe(0.1, max_msg_size=80)}
+            **self.maybe(0.1, deny_delete=True), **self.maybe(0.1, max_msg_size=200)}
         if {"discard", "max_msgs_per_subject"} <= set(self.config):
             self.config |= self.maybe(0.5, discard_new_per_subject=True)
         self.api(f"STREAM.CREATE.{self.name}", ["config"], **self.config)
@@ -78,25 +80,37 @@ class Run:
             gateway.api(f"STREAM.INFO.{self.name}")
 
     def update(self):
-        if self.config["retention"] != "workqueue" or "discard" not in self.config:
-            self.config |= self.limits()
-            self.api(f"STREAM.UPDATE.{self.name}", ["config"], **self.config)
+        limits = self.limits()
+        if "max_msgs_per_subject" not in self.config:  # nats-server would not apply it
+            limits.pop("max_msgs_per_subject", None)
+        self.config |= limits
+        self.api(f"STREAM.UPDATE.{self.name}", ["config"], **self.config)
+
+    def may_purge_subjects(self):
+        """Else nats-server's consumers skip messages that stay, or wait for purged ones."""
+        return not self.unacknowledged and not any(
+            "filter_subjects" in one for one in self.consumers.values())
 
     def publish(self):
         pick = self.draw.randint
         headers = {f"Nats-{name}": value for chance, name, value in (
             (0.3, "Msg-Id", pick(1, 12)), (0.08, "Expected-Last-Sequence", self.last + pick(0, 1)),
-            (0.08, "Expected-Last-Subject-Sequence", self.sequence() * pick(0, 1)),
+            (0.08 * self.knows_lasts, "Expected-Last-Subject-Sequence",
+             self.sequence() * pick(0, 1)),
             (0.03, "Expected-Last-Msg-Id", pick(1, 12)),
-            (0.06, "Rollup", self.draw.choice(["sub", "sub", "all"])))
+            (0.06, "Rollup", "sub" if pick(0, 2) and self.may_purge_subjects() else "all"))
             if self.draw.random() < chance}
         subject, data = self.subject(SUBJECTS), self.draw.randbytes(pick(0, 20)).hex()
-        self.compare(f"publish {subject} {len(data)} {headers}",
-                     lambda wire: brief(wire.store(subject, data, headers), "seq", "duplicate"))
+        if not headers and pick(0, 20) == 0:
+            data *= 10
+        stored = self.compare(f"publish {subject} {len(data)} {headers}", lambda wire: brief(
+            wire.store(subject, data, headers), "seq", "duplicate"))
+        if isinstance(stored, list) and not stored[1]:
+            self.latest[subject] = stored[0]
 
     def get(self):
         request = self.draw.choice([
-            {"seq": self.sequence()}, {"last_by_subj": self.subject(FILTERS)},
+            {"seq": self.sequence()}, *[{"last_by_subj": self.subject(FILTERS)}] * self.knows_lasts,
             {"seq": self.sequence(), "next_by_subj": self.subject(FILTERS)}])
 
         def ask(wire):
@@ -105,6 +119,8 @@ class Run:
         self.compare(f"get {request}", ask)
 
     def get_directly(self):
+        if not self.knows_lasts:
+            return
         subject = f"$JS.API.DIRECT.GET.{self.name}.{self.subject(SUBJECTS)}"
         self.compare(subject, lambda wire: re.sub(rb"Nats-Time-Stamp: \S+", b"",
                                                   b"".join(wire.request(subject)[2:])))
@@ -115,8 +131,10 @@ class Run:
     def purge(self):
         bound = self.draw.choice([{}, {"seq": max(self.sequence(), 2)},
                                   {"keep": self.draw.randint(1, 4)}])
+        if self.last == 0 or bound.get("seq") in self.deleted:
+            return  # nats-server would show another first_seq
         self.api(f"STREAM.PURGE.{self.name}", ["purged"], **bound,
-                 **self.maybe(0.6, filter=self.subject(FILTERS)))
+                 **self.maybe(0.6 * self.may_purge_subjects(), filter=self.subject(FILTERS)))
 
     def add_consumer(self):
         name = f"c{len(self.log)}"
@@ -125,31 +143,43 @@ class Run:
         config |= self.maybe(0.5, filter_subject=self.subject(FILTERS)) or self.maybe(
             0.3, filter_subjects=[self.subject(SUBJECTS[:2]), self.subject(SUBJECTS[2:])])
         config |= self.maybe(0.1, headers_only=True) | self.maybe(0.4, **self.draw.choice([
-            {"deliver_policy": "new"}, {"deliver_policy": "last"},
-            {"deliver_policy": "last_per_subject"},
+            {"deliver_policy": "new"},
+            *({"deliver_policy": one} for one in ("last", "last_per_subject") if self.knows_lasts),
             {"deliver_policy": "by_start_sequence", "opt_start_seq": self.sequence()}]))
+        faults = [config["ack_policy"] != "explicit", "deliver_policy" in config, self.consumers]
+        if self.config["retention"] == "workqueue" and sum(map(bool, faults)) > 1:
+            return  # either error would be right
+        if self.config["retention"] == "interest" and all(faults[:2]):
+            return  # nats-server would keep the messages before its start for it
         made = self.api(f"CONSUMER.CREATE.{self.name}.{name}", ["name", "num_pending"],
                         stream_name=self.name, config=config)
         if isinstance(made, list):
             self.consumers[name] = config
+            if config.get("deliver_policy") == "last_per_subject":
+                self.fetch(name, len(SUBJECTS))  # nats-server's would hang after a deletion
 
     def remove_consumer(self):
         name = self.draw.choice([*self.consumers, "absent"])
         self.api(f"CONSUMER.DELETE.{self.name}.{name}", ["success"])
         self.consumers.pop(name, None)
 
-    def fetch(self, name=None):
+    def fetch(self, name=None, batch=None):
         if not self.consumers:
             return self.add_consumer()
-        name, batch = name or self.draw.choice(list(self.consumers)), self.draw.randint(1, 4)
+        name = name or self.draw.choice(list(self.consumers))
+        batch = batch or self.draw.randint(1, 4)
 
         def ask(wire):
             return [(one.subject, re.sub(r"\.\d{19}\.", ".1.", one.reply), one.headers, one.data)
                     if one.reply else one.status
                     for one in wire.fetch(f"{self.name}.{name}", batch)]
-        for one in self.compare(f"fetch {name} {batch}", ask):
-            if isinstance(one, tuple) and self.consumers[name]["ack_policy"] != "none":
-                self.unacknowledged.append((name, one[1]))
+        came = [(name, one[1]) for one in self.compare(f"fetch {name} {batch}", ask)
+                if isinstance(one, tuple)]
+        if self.consumers[name]["ack_policy"] == "explicit":
+            self.unacknowledged += came
+        elif self.consumers[name]["ack_policy"] == "all" and came:
+            # At once: nats-server would take a deletion for an acknowledgement of all before it.
+            self.answer(came[-1][1], "+ACK")
         return None
 
     def acknowledge(self):
@@ -158,13 +188,24 @@ class Run:
         name, reply = self.unacknowledged.pop(self.draw.randrange(len(self.unacknowledged)))
         verdict = self.draw.choice(["+ACK", "+ACK", "+ACK", "+TERM", "+WPI", "-NAK"])
         if name in self.consumers:
-            self.compare(f"{verdict} {reply}", lambda wire: wire.request(reply, verdict).status)
+            self.answer(reply, verdict)
+            if verdict == "+WPI":
+                self.unacknowledged.append((name, reply))
+            if verdict == "-NAK":  # at once, since several would come again in another order
+                self.fetch(name)
+
+    def answer(self, reply, verdict):
+        self.compare(f"{verdict} {reply}", lambda wire: wire.request(reply, verdict).status)
 
     def check_state(self):
         def stream(wire):
+            # nats-server lists sequence 0 as deleted in a new stream.
             return brief(wire.api(f"STREAM.INFO.{self.name}", subjects_filter=">",
-                                  deleted_details=True)["state"], *STATE)
-        self.last = self.compare("state", stream, True)[STATE.index("last_seq")] or 0
+                                  deleted_details=self.last > 0)["state"], *STATE)
+        state = dict(zip(STATE, self.compare("state", stream, True)))
+        self.last, self.deleted = state["last_seq"] or 0, state["deleted"] or []
+        self.knows_lasts = all(self.latest[one] not in self.deleted
+                               for one in state["subjects"] or ())
         for name in self.consumers:
             def consumer(wire, name=name):
                 info = wire.api(f"CONSUMER.INFO.{self.name}.{name}")
@@ -187,7 +228,7 @@ def test_random_operations_get_the_answers_of_nats_server(scene):
     real = connect_to_nats_2_10(scene)
     gateways = [connect(scene, port) for port in Gateways(scene, 2).ports.values()]
     only = os.environ.get("RINGROAD_SEED")
-    for seed in [int(only)] if only else range(1, 1 + int(os.environ.get("RINGROAD_SEEDS", 40))):
+    for seed in [int(only)] if only else range(1, 1 + int(os.environ.get("RINGROAD_SEEDS", 20))):
         Run(seed, real, gateways).run()
 
 

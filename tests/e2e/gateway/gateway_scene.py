@@ -19,6 +19,7 @@ from harness import Program, Scene, Skip, programs  # noqa: E402
 
 Json = dict[str, typing.Any]
 OPEN: Json = {"tls": {"enabled": False}, "anonymous": True}
+EXPLICIT: Json = {"durable_name": "c", "ack_policy": "explicit"}
 GO_PACKAGES = "/usr/share/gocode"
 
 
@@ -244,3 +245,20 @@ def connect(scene: Scene, port: int, tls: ssl.SSLContext | None = None, **option
     wire = scene.at_end.enter_context(Wire(port, tls))
     assert (said := wire.greet(**options)) == b"", said
     return wire
+
+
+def as_agent(scene: Scene, code: str) -> list[str]:
+    """Runs Python with the agent `me`. Returns what it prints."""
+    scene.offer_python_client()
+    ran = scene.run("env", "RINGROAD_NODE=1", *scene.python(), "-c",
+                    f"import ringroad\nwith ringroad.Agent('alice') as me: {code}")
+    assert ran.code == 0, ran.tail()
+    return ran.out
+
+
+def make(wire: Wire, name: str, consumer: Json | None = None, **config: object) -> None:
+    """A stream with the consumer "c"."""
+    assert "error" not in (made := wire.api(f"STREAM.CREATE.{name}", name=name, **config)), made
+    made = wire.api(f"CONSUMER.CREATE.{name}.c", stream_name=name,
+                    config=EXPLICIT | (consumer or {}))
+    assert "error" not in made, made

@@ -32,7 +32,8 @@ def tls_of(scene: Scene, identity: str = "") -> ssl.SSLContext:
 def write_tokens(scene: Scene, *names: str) -> str:
     """The token of each is its name, with "-token" behind it. Saved as by Notepad."""
     pathlib.Path(scene.path("tokens")).write_text("".join(
-        f"{hashlib.sha256(f'{name}-token'.encode()).hexdigest()} {name}\n" for name in names),
+        f"{hashlib.sha256(f'{name}-token'.encode()).hexdigest().upper()} {name} # a comment\n"
+        for name in names),
         "utf-8-sig", newline="\r\n")
     return scene.path("tokens")
 
@@ -54,6 +55,7 @@ def test_certificates_and_tokens_let_in_until_they_are_taken_back(scene: Scene) 
     with Wire(port, tls_of(scene, "tls/client-anna/anna")) as wire:
         assert wire.ask("SUB > 1\r\n") == REFUSED
     with Wire(port) as wire:
+        assert "tls_verify" not in wire.info
         assert wire.info["tls_required"] and b"PONG" not in wire.greet(auth_token="tom-token")
         assert wire.line() == b""
     gateways.programs[1].wait_for("is refused: it has neither a certificate nor a token")

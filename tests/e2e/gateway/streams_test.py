@@ -6,30 +6,15 @@ import pathlib
 import signal
 import sys
 
-from gateway_scene import Gateways, Json, Wire, connect, harness, start_nats_server
+from gateway_scene import (EXPLICIT, Gateways, Json, Wire, as_agent, connect, harness, make,
+                           start_nats_server)
 from harness import Scene, wait
 
-EXPLICIT: Json = {"durable_name": "c", "ack_policy": "explicit"}
 CONTRADICTIONS: list[Json] = [
     {"backoff": [10**9, 10**9], "max_deliver": 1}, {"deliver_subject": "d", "max_waiting": 4},
     {"deliver_subject": "d", "ack_policy": "none", "max_ack_pending": 4}, {"max_waiting": -1},
     {"max_batch": -1}, {"max_expires": 5}, {"deliver_policy": "last_per_subject"},
     {"filter_subject": "a", "max_waiting": 7}]
-
-
-def as_agent(scene: Scene, code: str) -> list[str]:
-    """Runs Python with the agent `me`. Returns what it prints."""
-    scene.offer_python_client()
-    ran = scene.run("env", "RINGROAD_NODE=1", *scene.python(), "-c",
-                    f"import ringroad\nwith ringroad.Agent('alice') as me: {code}")
-    assert ran.code == 0, ran.tail()
-    return ran.out
-
-
-def make(wire: Wire, name: str, **config: object) -> None:
-    """A stream with the consumer "c"."""
-    assert "error" not in (made := wire.api(f"STREAM.CREATE.{name}", name=name, **config)), made
-    assert "error" not in (made := wire.api(f"CONSUMER.CREATE.{name}.c", config=EXPLICIT)), made
 
 
 def work_off(wire: Wire, stream: str) -> bytes:
@@ -82,9 +67,9 @@ def test_a_lost_message_hides_no_other(scene: Scene) -> None:
     file.write_bytes(file.read_bytes().replace(b"gone", b"lost"))
     gateways.start(1)
     wire = connect(scene, gateways.ports[1])
-    wait(lambda: wire.api("STREAM.INFO.S").get("state", {}).get("messages") == 2, 60, "the loss")
     wire.request("a", "fifth")
     assert [work_off(wire, "S") for _ in range(3)] == [b"first", b"third", b"fifth"]
+    assert wire.api("STREAM.INFO.S")["state"]["messages"] == 3
 
 
 def test_a_stream_changes_only_those_limits_of_its_topic_that_it_names(scene: Scene) -> None:
@@ -161,7 +146,7 @@ def test_many_streams_and_queue_groups_leave_room_in_the_gateways_lease(scene: S
     wire.ask("".join(f"SUB name{number} group {number}\r\n" for number in range(300)))
     count = ("print(*(len(list(ringroad.Registry(1).items('ringroad/agents/' + keys))) "
              "for keys in ('follows/T', 'serves/name')))")
-    wait(lambda: as_agent(scene, count) == ["128 256"], 20, "the limits of topics and services")
+    wait(lambda: as_agent(scene, count) == ["0 256"], 20, "the limit of services")
     assert work_off(wire, "S") == b"b"
 
 

@@ -1,11 +1,12 @@
 // All that a gateway reads from outside. The input has parts with a form feed between them. Each is
 // what one of three clients sends, and also an envelope, an announcement, a greeting, a
 // configuration, a value of a bucket, and a request to a consumer.
+#include "consensus/machine/payload.h"
 #include "dataplane/base/check.h"
 #include "tests/unit/tools/gateway/lone_broker.h"
 #include "tools/ringroad-gateway/core/peers.h"
-#include "tools/ringroad-gateway/jetstream/bucket_store.h"
 #include "tools/ringroad-gateway/jetstream/consumer.h"
+#include "tools/ringroad-gateway/jetstream/stored_message.h"
 #include "tools/ringroad-gateway/server/greeting.h"
 
 namespace ringroad::gateway {
@@ -47,15 +48,6 @@ void read_from_the_cluster(const Parts& parts) {
   RR_CHECK(!peers.has_groups());
 }
 
-struct Listener final : Outlet {
-  void send(const ReplyTo&, OwnedMessage message) override {
-    RR_CHECK(message.reply.empty() || is_literal(message.reply));
-  }
-  bool has_room() override { return true; }
-  bool hears_pull(const ReplyTo&) override { return true; }
-  bool hears_push(const std::string&) override { return true; }
-};
-
 void consume(const Parts& parts) {
   StreamSettings stream, again;
   if (!read_settings(parse_object(parts[0]), stream)) {
@@ -63,20 +55,22 @@ void consume(const Parts& parts) {
   }
   ConsumerSettings settings;
   if (read_settings(parse_object(parts[0]), {.subjects = {"k.*"}}, settings)) return;
-  BucketStore store;
-  Listener listener;
-  Consumer consumer("S", "c", settings, store, listener, {});
-  RR_CHECK(consumer.begin());
-  for (std::uint64_t i = 1; i < parts.size(); ++i) {
-    const Nanos now = seconds(static_cast<std::int64_t>(i));
-    store.put(i % 2 == 0 ? "k.a" : "k.b", encode_value({.data = parts[i]}), i, now);
-    RR_CHECK(store.get(i)->data == parts[i]);
-    consumer.on_pull({"r"}, parts[i], now);
-    consumer.on_acknowledgement(i - 1, parts[i], now);
-    consumer.poll(now);
-    RR_CHECK(consumer.state()["num_pending"] <= 2);
-    Consumer("S", "c", settings, store, listener, now).resume(parse_object(parts[i]), now);
+  for (const std::string_view part : parts) {
+    Pull pull;
+    RR_CHECK(!pull.read(part, settings, {}).empty() || pull.messages > 0);
   }
+}
+
+void read_stored(std::string_view text) {
+  agent::StoredEntry entry{.results = machine::kMirroredValue,
+                           .data = mirror_head_of({.data = text}).append(text)};
+  RR_CHECK(StoredMessage::of(entry, "t/b").data == text);
+  entry.headers = entry.data = text;
+  RR_CHECK(is_word(StoredMessage::of(entry, "t/b").subject));
+  Stream::read("S", text, 1);
+  ConsumerRecord::read("S/c", text, 1);
+  const auto verdict = read_verdict(1, 1, text);
+  RR_CHECK(!verdict || (verdict->delay >= Nanos{} && verdict->delay <= machine::kKeptTimeMax));
 }
 
 }  // namespace
@@ -93,5 +87,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   read_from_the_cluster(parts);
   parse_connect(parts[0]);
   consume(parts);
+  std::ranges::for_each(parts, read_stored);
   return 0;
 }

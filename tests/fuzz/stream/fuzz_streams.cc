@@ -10,7 +10,7 @@
 #include "dataplane/host/permits.h"
 #include "tests/fuzz/input.h"
 #include "tests/unit/log/memory_file_system.h"
-#include "tests/unit/stream/requests.h"
+#include "tests/unit/stream/index_commands.h"
 
 namespace {
 
@@ -220,7 +220,13 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       check_file(std::as_bytes(input.take_bytes(4)), offset);
     }
     if (step >= 0x80) command(driven, input);
+    if (step >= 0x20 && step < 0x60) {
+      driven.apply(raise_level(4));
+      driven.apply(random_index_command(
+          driven, [&](unsigned count) { return input.take<std::uint8_t>() % count; }));
+    }
   }
+  for (const std::string_view name : kIndexedNames) check_index(driven.machine().state(), name);
   auto snapshot = snapshot_of(driven.machine(), 100);
   const auto again = restored(snapshot, 100);
   RR_CHECK(again != nullptr && hash_of(*again) == driven.hash());

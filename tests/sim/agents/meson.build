@@ -1,5 +1,5 @@
-agents_sim = executable('agents_sim', 'chaos_test.cc', 'jobs_test.cc', 'space_test.cc', 'team.cc',
-  'world.cc', '../../unit/replica/replica_cluster.cc',
+agents_sim = executable('agents_sim', 'chaos_test.cc', 'groups_test.cc', 'jobs_test.cc',
+  'space_test.cc', 'team.cc', 'world.cc', '../../unit/replica/replica_cluster.cc',
   link_with: agent_core_lib, override_options: hot_options,
   dependencies: [consensus_replica_dep, memory_files_dep, gtest_dep])
 test('agents_sim', agents_sim, suite: 'sim', protocol: 'gtest', timeout: 600)

@@ -3,6 +3,9 @@ test('stream', executable('stream_test', 'index_test.cc', 'cluster_test.cc', 'ri
     override_options: hot_options,
     dependencies: [consensus_replica_dep, memory_files_dep, gtest_dep, gmock_dep]),
   suite: 'sim', protocol: 'gtest', timeout: 300)
+test('stream_subjects', executable('subjects_test', 'subjects_test.cc',
+    override_options: hot_options, dependencies: [consensus_machine_dep, gtest_sim_dep]),
+  suite: 'sim', protocol: 'gtest', timeout: 300)
 test('stream_store', executable('store_test', 'store_test.cc',
     dependencies: [consensus_stream_dep, memory_files_dep, gtest_dep]),
   suite: 'unit', protocol: 'gtest', timeout: 120)

@@ -4,7 +4,7 @@
 #include "consensus/agent/formats.h"
 #include "consensus/agent/note_rights.h"
 #include "consensus/replica/needed_right.h"
-#include "tests/unit/stream/requests.h"
+#include "tests/unit/stream/index_commands.h"
 
 namespace ringroad::machine {
 namespace {
@@ -128,6 +128,18 @@ TEST(Rights, TheKeysOfTheGatewayNeedThoseOfItsClients) {
   EXPECT_FALSE(may(get("nats/kv/other/color")) || may_list("nats/kv/notes/", "nats/kv/p") ||
                may_list("", ""));
   EXPECT_FALSE(may({.kind = Kind::kReadAll}));
+}
+
+TEST(Rights, AGroupNeedsTheRightToReadAndOnlyGatewaysWriteRecords) {
+  EXPECT_TRUE(may(group_of("t/time", "g")) && may(group_of("q/jobs.a", "g")));
+  EXPECT_FALSE(may(group_of("t/news.a", "g")) || may(group_of("q/printer", "g")));
+  EXPECT_FALSE(may(group_of("t/time", "g", {.record = {bytes_of("nats/streams/S")}})));
+  EXPECT_FALSE(may(index_of("t/news.a")) || may({.kind = Kind::kErase, .key = bytes_of("t/time")}));
+  EXPECT_FALSE(may({.kind = Kind::kFindEntry, .key = bytes_of("t/news.a")}));
+  const std::string result = entry_of("forged");
+  EXPECT_FALSE(
+      may(with_item({.kind = Kind::kAcknowledge, .key = bytes_of("q/jobs.a")},
+                    Settlement{1, 1, Verdict::kDone, bytes_of("t/time"), bytes_of(result)})));
 }
 
 TEST(Rights, ANoteInPiecesHidesNoFurtherEvent) {

@@ -11,14 +11,15 @@ using machine::Verdict;
 
 constexpr std::size_t kFlowWindowBytes = 2 << 20;
 // Beyond it acknowledgements are dropped, and their messages come again.
-constexpr std::size_t kUnsettledBytesMax = 16 << 20;
+constexpr std::size_t kBatchesWaitingMax = 256;
 // A push consumer counts as bound for so long after a gateway has last said so.
 constexpr Nanos kBoundTime = seconds(3);
 
 }  // namespace
 
-std::optional<machine::Settlement> read_verdict(std::uint64_t sequence, std::string_view text) {
-  machine::Settlement settlement{.position = sequence, .delay = {}};
+std::optional<machine::Settlement> read_verdict(std::uint64_t sequence, std::uint32_t attempt,
+                                                std::string_view text) {
+  machine::Settlement settlement{.position = sequence, .attempt = attempt, .delay = {}};
   if (text.starts_with("-NAK")) {
     const std::string_view delay = text.substr(std::min<std::size_t>(text.size(), 5));
     const Json json = parse_object(delay);
@@ -33,6 +34,9 @@ std::optional<machine::Settlement> read_verdict(std::uint64_t sequence, std::str
   } else if (!text.empty() && text != "+ACK" && text != "+OK" && !text.starts_with("+NXT")) {
     return std::nullopt;
   }
+  // In NATS these also hold if the message was delivered again meanwhile.
+  if (settlement.verdict == Verdict::kRetry || settlement.verdict == Verdict::kWorking)
+    settlement.attempt = 0;
   return sequence == 0 ? std::nullopt : std::optional(settlement);
 }
 
@@ -69,15 +73,16 @@ std::string Pull::read(std::string_view request, const ConsumerSettings& setting
   return "";
 }
 
-Consumer::Consumer(agent::Line& line, agent::Appenders& appenders, Outlet& outlet,
-                   const Stream& stream, ConsumerPointer record, std::function<void()> on_missing)
+Consumer::Consumer(agent::Line& line, agent::Appenders& appenders, const std::string& gateway,
+                   Outlet& outlet, const Stream& stream, ConsumerPointer record,
+                   std::function<void()> on_missing)
     : line_(line),
       outlet_(outlet),
       stream_key_(stream.key()),
       record_(std::move(record)),
       on_missing_(std::move(on_missing)),
-      reader_(std::make_shared<agent::GroupReader>(line, appenders, stream_key_, record_->name,
-                                                   static_cast<Host&>(*this))),
+      reader_(std::make_shared<agent::GroupReader>(line, appenders, gateway, stream_key_,
+                                                   record_->name, static_cast<Host&>(*this))),
       sent_at_(line.now()) {
   describe_tag_ =
       line_.ask({.request = {.kind = machine::Kind::kDescribeGroup,
@@ -123,16 +128,17 @@ void Consumer::on_pull(const std::string& to, std::string_view request) {
   wake();
 }
 
-void Consumer::on_acknowledgement(std::uint64_t sequence, std::string_view verdict,
-                                  const std::string& reply) {
-  if (reader_->unsettled_bytes() > kUnsettledBytesMax) return;
+void Consumer::on_acknowledgement(std::uint64_t sequence, std::uint32_t attempt,
+                                  std::string_view verdict, const std::string& reply) {
+  if (reader_->batches_waiting() > kBatchesWaitingMax) return;
   if (verdict.starts_with(kGoneVerdict)) {
     if (is_pushed()) return;  // a subscriber without rights would get it again and again
     for (Pull& pull : pulls_) {
       if (pull.to == verdict.substr(kGoneVerdict.size())) pull.messages = 0;
     }
   }
-  if (const auto settlement = read_verdict(sequence, verdict)) reader_->settle(*settlement);
+  if (const auto settlement = read_verdict(sequence, attempt, verdict))
+    reader_->settle(*settlement);
   wake();
   if (reply.empty()) return;
   if (verdict.starts_with("+NXT"))

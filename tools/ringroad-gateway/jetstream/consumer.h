@@ -27,7 +27,8 @@ class Outlet {
 };
 
 // What an acknowledgement says. None: nothing that is known.
-std::optional<machine::Settlement> read_verdict(std::uint64_t sequence, std::string_view text);
+std::optional<machine::Settlement> read_verdict(std::uint64_t sequence, std::uint32_t attempt,
+                                                std::string_view text);
 
 struct Pull {
   // Returns the status that refuses the request; else nothing.
@@ -48,15 +49,16 @@ struct Pull {
 class Consumer final : agent::GroupReader::Host {
  public:
   // `on_missing`: the engine has no such group.
-  Consumer(agent::Line& line, agent::Appenders& appenders, Outlet& outlet, const Stream& stream,
-           ConsumerPointer record, std::function<void()> on_missing);
+  Consumer(agent::Line& line, agent::Appenders& appenders, const std::string& gateway,
+           Outlet& outlet, const Stream& stream, ConsumerPointer record,
+           std::function<void()> on_missing);
   ~Consumer();
   Consumer(const Consumer&) = delete;
   Consumer& operator=(const Consumer&) = delete;
 
   void change(ConsumerPointer record);
   void on_pull(const std::string& to, std::string_view request);
-  void on_acknowledgement(std::uint64_t sequence, std::string_view verdict,
+  void on_acknowledgement(std::uint64_t sequence, std::uint32_t attempt, std::string_view verdict,
                           const std::string& reply);
   void on_flow_answer();
   // Ends the pulls with a status such as "409 Consumer Deleted".

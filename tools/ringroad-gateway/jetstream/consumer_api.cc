@@ -194,7 +194,7 @@ Consumer& JetStream::running(const Stream& stream, const ConsumerPointer& consum
   const std::string path = consumer->path();
   if (const auto found = running_.find(path); found != running_.end()) return found->second;
   const auto on_missing = [this, name = consumer->stream] { migration_of(name, false); };
-  return running_.try_emplace(path, line_, appenders_, outlet_, stream, consumer, on_missing)
+  return running_.try_emplace(path, line_, appenders_, name_, outlet_, stream, consumer, on_missing)
       .first->second;
 }
 
@@ -229,11 +229,11 @@ Task<Json> JetStream::pull(Request& request) {
 Task<Json> JetStream::acknowledge(Request& request) {
   const OwnedMessage& message = request.letter.message;
   std::string_view rest = request.rest;
-  std::uint64_t sequence = 0;
-  take_part(rest);
-  if (!parse_count(take_part(rest), sequence)) co_return no_consumer();
+  std::uint64_t count = 0, sequence = 0;
+  if (!parse_count(take_part(rest), count) || !parse_count(take_part(rest), sequence))
+    co_return no_consumer();
   running(*request.stream, request.consumer)
-      .on_acknowledgement(sequence, message.data, message.reply);
+      .on_acknowledgement(sequence, static_cast<std::uint32_t>(count), message.data, message.reply);
   co_return Json();
 }
 

@@ -182,6 +182,9 @@ std::optional<Refusal> fault_of_limits(Fields& fields, const ConsumerSettings& s
 }
 
 std::optional<Refusal> fault_in_queue(const ConsumerSettings& settings) {
+  if (settings.acks == ConsumerSettings::Acks::kNone && settings.deliver_subject.empty()) {
+    return Refusal{400, 10084, "consumer in pull mode requires ack policy"};
+  }
   if (settings.acks != ConsumerSettings::Acks::kExplicit) {
     return Refusal{400, 10098, "workqueue stream requires explicit ack"};
   }

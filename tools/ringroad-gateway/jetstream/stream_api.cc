@@ -228,8 +228,11 @@ Task<Json> JetStream::delete_message(Request& request) {
   const std::uint64_t first = std::max<std::uint64_t>(sequence, 1);
   const std::uint64_t count =
       co_await engine_.erase(request.stream->key(), std::string(), first, sequence);
-  if (count == 0) co_return Refusal{400, 10043, cat("sequence ", sequence, " not found")};
-  co_return success();
+  if (count > 0) co_return success();
+  const StreamState state = co_await engine_.describe(request.stream->key());
+  if (sequence < state.index.first || sequence > state.index.last)
+    co_return Refusal{500, 10057, "no message found"};
+  co_return Refusal{400, 10043, cat("sequence ", sequence, " not found")};
 }
 
 // ---- looking ----

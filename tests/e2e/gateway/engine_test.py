@@ -1,0 +1,272 @@
+#!/usr/bin/env python3
+"""What a stream and its consumers know is the same at each gateway, and for agents."""
+
+import json
+import pathlib
+import signal
+import sys
+
+from gateway_scene import (EXPLICIT, Gateways, as_agent, connect, connect_to_nats_2_10, harness,
+                           make)
+from harness import wait
+
+HOUR = 3600 * 10**9
+PATIENT = {"ack_wait": HOUR}
+
+
+def two_gateways(scene):
+    gateways = Gateways(scene, 2)
+    gateways.await_each_other()
+    return gateways, *(connect(scene, port) for port in gateways.ports.values())
+
+
+def make_bucket(wire, **config):
+    made = wire.api("STREAM.CREATE.KV_b", name="KV_b", subjects=["$KV.b.>"],
+                    **{"max_msgs_per_subject": 1, "allow_msg_ttl": True} | config)
+    assert "error" not in made, made
+
+
+def get(wire, key):
+    return wire.request(f"$JS.API.DIRECT.GET.KV_b.$KV.b.{key}")
+
+
+def state(wire, stream):
+    return wire.api(f"STREAM.INFO.{stream}")["state"]
+
+
+def send_all(wire, subject, ids, data=""):
+    inbox = wire.inbox(len(ids))
+    for one in ids:
+        wire.publish(subject.format(one), data, inbox, {"Nats-Msg-Id": one})
+
+
+def answers(wire, count):
+    came = [json.loads(wire.next().data) for _ in range(count)]
+    assert not [one for one in came if "error" in one][:1]
+    return came
+
+
+def fill(wire, subject, count, data=""):
+    for first in range(0, count, 100):
+        send_all(wire, subject, ids := range(first, min(first + 100, count)), data)
+        answers(wire, len(ids))
+
+
+def deliveries(messages):
+    return [one.delivery for one in messages if one.reply]
+
+
+def test_a_message_id_is_stored_once(scene):
+    _, a, b = two_gateways(scene)
+    for name, config in (("S", {"max_msgs": 5}), ("Q", {"retention": "workqueue"})):
+        make(a, name, **config)
+        state(b, name)
+        for first in range(0, 600, 100):
+            for wire in a, b:
+                send_all(wire, name, range(first, first + 100))
+            at_a, at_b = answers(a, 100), answers(b, 100)
+            assert [one["seq"] for one in at_a] == [one["seq"] for one in at_b]
+        a.api(f"STREAM.PURGE.{name}")
+        assert b.store(name, "", {"Nats-Msg-Id": 1}) == {"stream": name, "seq": 2,
+                                                         "duplicate": True}
+        assert state(a, name)["last_seq"] == 600
+    make_bucket(a)
+    for value in "old", "new", "old":
+        a.store("$KV.b.k", value, {"Nats-Msg-Id": "." * 300 + value})
+    assert get(b, "k").data == b"new"
+
+
+def test_a_reply_reaches_an_inbox_with_another_prefix_once(scene):
+    _, a, b = two_gateways(scene)
+    b.ask("SUB service 1\r\n")
+    wait(lambda: a.ask("PUB service 0\r\n\r\n") or b.ask(), 20, "the subscription")
+    for number in range(40):
+        if number % 2 == 0:
+            a.say(f"SUB _INBOX_anna.{number // 2}.* s{number}\r\n")
+        a.publish("service", "", reply := f"_INBOX_anna.{number // 2}.{number}")
+        while not (request := b.next()).reply:
+            pass
+        b.publish(request.reply, "answer")
+        assert a.next()[::3] == (reply, b"answer")
+
+
+def test_a_killed_gateway_takes_nothing_with_it(scene):
+    gateways, a, b = two_gateways(scene)
+    make(a, "Q", PATIENT | {"max_deliver": 2}, retention="workqueue")
+    make(a, "S", PATIENT | {"max_ack_pending": 5000})
+    fill(a, "Q", 50)
+    fill(a, "S", 3000)
+    jobs, messages = a.fetch("Q.c", 10), a.fetch("S.c", 3000)
+    inbox = a.inbox(1999)
+    for message in messages[1001:]:
+        a.publish(message.reply, "+ACK", inbox)
+    assert {a.next().status for _ in range(1999)} == {""}
+    a.request(messages[0].reply, "-NAK 1h")
+    a.request(messages[1].reply, "-NAK " + json.dumps({"delay": HOUR}))
+    waiting = connect(scene, gateways.ports[2])
+    waiting.publish("$JS.API.CONSUMER.MSG.NEXT.S.c", "3", waiting.inbox(3))
+    gateways.programs[1].kill()
+
+    assert {b.request(job.reply, "+ACK").status for job in jobs} == {""}
+    for attempt in 1, 2:
+        jobs = b.fetch("Q.c", 100)[:-1]
+        assert deliveries(jobs) == [(at, attempt) for at in range(11, 51)]
+        for job in jobs:
+            b.request(job.reply, "-NAK")
+    assert b.fetch("Q.c", 1)[0].status == "404 No Messages"
+    assert as_agent(scene, "print(me.streams('dead letters')['Q'].last)") == ["40"]
+    b.store("S")
+    assert waiting.next().delivery == (3001, 1)
+    b.request(messages[2].reply, "-NAK 200ms")
+    assert waiting.next().delivery == (3, 2)
+    assert b.api("CONSUMER.INFO.S.c")["num_ack_pending"] == 1002
+    gateways.programs[2].kill(signal.SIGTERM)
+    assert waiting.next().status == "409 Server Shutdown"
+
+
+def pulls_and_pushes(wire):
+    make(wire, "P", PATIENT | {"max_ack_pending": 3})
+    fill(wire, "P", 4)
+    wire.fetch("P.c", 3)
+    wire.api("STREAM.PURGE.P")
+    wire.store("P")
+    yield wire.pull("P.c").delivery
+    make(wire, "B", PATIENT)
+    for _ in range(30):
+        wire.store("B", "ten bytes.")
+    yield [one.headers for one in wire.fetch("B.c", 100, max_bytes=1000)]
+
+    wire.ask("SUB to.group plain\r\n")
+    make(wire, "G", {"deliver_subject": "to.group", "deliver_group": "g", "ack_policy": "none"})
+    fill(wire, "G", 5)
+    wire.ask("UNSUB plain\r\nSUB to.group g member\r\n")
+    yield [wire.next().delivery for _ in range(5)]
+
+    make(wire, "D", PATIENT | {"deliver_subject": "first"})
+    wire.store("D")
+    wire.ask("SUB first first\r\n")
+    wire.next()
+    moved = {"stream_name": "D", "config": EXPLICIT | PATIENT | {"deliver_subject": "second"}}
+    yield wire.api("CONSUMER.CREATE.D.c", **moved)["error"]["err_code"]
+    wire.ask("UNSUB first\r\n")
+    wait(lambda: "error" not in wire.api("CONSUMER.CREATE.D.c", **moved), 20, "the new subject")
+    wire.store("D")
+    wire.ask("SUB second second\r\n")
+    yield [wire.next().delivery for _ in range(2)]
+
+
+def settings_and_infos(wire):
+    def change(verb, name, **config):
+        return wire.api(f"STREAM.{verb}.{name}", name=name, **config)
+
+    for denial in "deny_purge", "deny_delete":
+        change("CREATE", denial, **{denial: True})
+        yield change("UPDATE", denial)["error"]
+    change("CREATE", "M", subjects=["old"])
+    change("UPDATE", "M", subjects=["new"])
+    for name, subject in (("old", "old"), ("jobs", "jobs.>"), ("J", "jobs")):
+        change("CREATE", name, subjects=[subject])
+    yield [wire.store(one, bytes(70_000)) for one in ("old", "new", "jobs", "jobs.a")]
+    yield state(wire, "J")["bytes"]
+    make(wire, "L", compression="s2", consumer_limits={"max_ack_pending": 7})
+    stream, consumer = wire.api("STREAM.INFO.L"), wire.api("CONSUMER.INFO.L.c")
+    yield stream["config"], consumer["config"]["max_ack_pending"], "ts" in stream, "ts" in consumer
+    yield wire.api("CONSUMER.CREATE.L.c", stream_name="L",
+                   config=EXPLICIT | {"max_ack_pending": 8})["error"]["err_code"]
+    make(wire, "I", {"inactive_threshold": 10**9})
+    wait(lambda: not wire.api("CONSUMER.NAMES.I")["consumers"], 20, "the idle consumer to go")
+    wire.ask("SUB $JS.API.CONSUMER.> api\r\nPUB $JS.API.CONSUMER.INFO.L.c _INBOX.no 0\r\n\r\n")
+    yield wire.next().subject
+
+
+def test_consumers_and_settings_behave_as_on_nats_server(scene):
+    real, wire = connect_to_nats_2_10(scene), connect(scene, Gateways(scene).ports[1])
+    for steps in pulls_and_pushes, settings_and_infos:
+        for ours, theirs in zip(steps(wire), steps(real), strict=True):
+            assert ours == theirs, (ours, theirs)
+
+
+def test_a_request_that_waits_for_the_cluster_holds_up_no_other(scene):
+    gateways = Gateways(scene)
+    wire, other = (connect(scene, gateways.ports[1]) for _ in range(2))
+    make_bucket(wire)
+    make(other, "S", max_msg_size=1)
+    with harness.paused(gateways.nodes[1].process):
+        send_all(wire, "$KV.b.{}", range(2000))
+        wire.ask("PUB $JS.API.STREAM.INFO.S _INBOX.no 0\r\n\r\n")
+        assert other.store("S", "too large")["error"]["err_code"] == 10054
+    assert [one["seq"] for one in answers(wire, 2000)] == list(range(1, 2001))
+
+
+def test_a_bucket_is_also_keys_of_the_registry(scene):
+    def keys(code=""):
+        return as_agent(scene, f"r = ringroad.Registry(1); {code}\n"
+                        "print(*(one.value[:9] for one in r.items('nats/kv/')))")
+
+    wire = connect(scene, Gateways(scene).ports[1])
+    make_bucket(wire, max_msgs_per_subject=5)
+    wire.store("$KV.b.a", "red")
+    wire.store("$KV.b.brief", "soon", {"Nats-TTL": "1s"})
+    wait(lambda: get(wire, "brief").status.startswith("404"), 20, "the message's TTL")
+    assert keys("r.put('nats/kv/b/c', 'blue'); r.put('nats/kv/b/d', 'x' * 64_000)") == [
+        "b'red' b'blue' b'xxxxxxxxx'"]
+    assert (get(wire, "c").data, get(wire, "d").data) == (b"blue", b"x" * 64_000)
+    keys("r.delete('nats/kv/b/a')")
+    assert get(wire, "a").data == b""
+    wire.api("STREAM.DELETE.KV_b")
+    make_bucket(wire)
+    watch = {"deliver_policy": "last_per_subject", "filter_subject": "$KV.b.>"}
+    assert wire.api("CONSUMER.CREATE.KV_b", config=watch)["num_pending"] == 0
+    assert keys() == [""]
+
+
+def test_limits_and_purges_hold_for_agents_and_free_the_disk(scene):
+    def stored_bytes():
+        files = pathlib.Path(scene.path("log-1")).glob("stream-*")
+        try:
+            return sum(file.stat().st_size for file in files)
+        except FileNotFoundError:
+            return stored_bytes()
+
+    wire = connect(scene, Gateways(scene).ports[1])
+    make(wire, "S", subjects=["s.*"], max_msgs=10, max_msgs_per_subject=5)
+    wire.store("s.stays", "old")
+    fill(wire, "s.bulk", 1000, bytes(40_000))
+    wait(lambda: stored_bytes() < 12 << 20, 60, "the files to shrink")
+    as_agent(scene, "me.publish('S', *'abcdef')")
+    wire.api("STREAM.PURGE.S", filter="s.bulk")
+    wire.api("STREAM.MSG.DELETE.S", seq=1004)
+    assert as_agent(scene, "print(*(one.data.decode() for _, one in "
+                    "zip(range(4), me.follow('S', since='beginning'))))") == ["b d e f"]
+
+
+def test_an_agents_job_has_its_result_after_an_ack_or_after_max_deliver(scene):
+    _, a, b = two_gateways(scene)
+    make(a, "Q", PATIENT | {"max_deliver": 2}, retention="workqueue")
+    scene.offer_python_client()
+    boss = scene.start("boss", "env", "RINGROAD_NODE=1", *scene.python(), "-c", "import ringroad\n"
+                       "with ringroad.Agent('boss') as me: print(sorted((bool(one.error), "
+                       "one.attempts) for one in me.map('Q', ['good', 'bad'], deadline=60)))")
+    for _ in range(3):
+        job = a.pull("Q.c")
+        b.request(job.reply, "+ACK" if job.data == b"good" else "-NAK")
+    a.fetch("Q.c", 1)
+    assert boss.finish(60) == 0 and boss.out == ["[(False, 1), (True, 2)]"], boss.tail()
+
+
+def test_an_agent_joins_a_consumer_as_its_group(scene):
+    wire = connect(scene, Gateways(scene).ports[1])
+    make(wire, "S", PATIENT)
+    for data in "abc":
+        wire.store("S", data)
+    first, second = wire.fetch("S.c", 2)
+    wire.request(first.reply, "+ACK")
+    wire.request(second.reply, "-NAK")
+    assert as_agent(scene, "import queue; q = queue.Queue(); "
+                    "me.consume('S', 'c')(lambda e: q.put((e.data, e.attempt))); "
+                    "print(q.get(), q.get())") == ["(b'b', 2) (b'c', 1)"]
+    wait(lambda: wire.api("CONSUMER.INFO.S.c")["ack_floor"]["stream_seq"] == 3, 20, "the acks")
+
+
+if __name__ == "__main__":
+    harness.main(sys.modules[__name__])
