@@ -63,7 +63,12 @@ void Entries::unindex(std::uint64_t position) {
     if (++groups % kGroupsPerRemoval == 0) --removals_left_;
     Group(stream_, tables_, news_, now_, group).on_erase(position, subject);
   });
-  if (is_mirrored(subject) && tables_.entries.next_of(stream_.id, subject, position) == 0) {
+  const auto is_replaced = [&] {
+    const IndexedEntry* const last = tables_.entries.entry(stream_.id, stream_.last);
+    return (last != nullptr && last != entry && same_bytes(last->subject.bytes(), subject)) ||
+           tables_.entries.next_of(stream_.id, subject, position) != 0;
+  };
+  if (is_mirrored(subject) && !is_replaced()) {
     news_.keys.push_back({bucket_key_of(text_in(subject)), std::nullopt});
   }
   tables_.expiries.remove({stream_.id, position});
@@ -143,14 +148,15 @@ Answer Entries::admit(const PostTerms& terms) {
       (terms.time_to_live != Nanos{} && tables_.expiries.map().size() >= Expiries::kRowsMax)) {
     return rejected(Rejection::kIndexFull);
   }
-  if (drops_oldest()) return {};
+  // As in nats-server, a stream that refuses stays below its bytes.
+  const std::uint64_t bytes = terms.size_bytes + 1;
+  if (drops_oldest() || (!rules_.refuses_full_subject && limit_met(1, bytes) == Rejection::kNone))
+    return {};
   if (rules_.keeps_for_groups && !is_needed(stream_, tables_, stream_.last + 1, terms.subject))
     return {};
   const bool replaces = rules_.subject_entries_max != 0 &&
                         index.count(stream_.id, terms.subject) >= rules_.subject_entries_max;
   if (replaces && rules_.refuses_full_subject) return rejected(Rejection::kSubjectFull);
-  // As in nats-server, a stream that refuses stays below its bytes.
-  const std::uint64_t bytes = terms.size_bytes + 1;
   if (replaces) {
     const bool fits = index.totals(stream_.id).bytes + bytes <= stream_.keep.bytes_max ||
                       size_of(index.next_of(stream_.id, terms.subject)) >= bytes;

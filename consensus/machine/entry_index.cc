@@ -17,8 +17,9 @@ auto slot_of(Block& block, std::uint64_t position) {
 }
 
 // False: the scan ends in this block.
+template <typename Visit>
 bool scan_block(std::uint64_t number, const EntryIndex::Value& block, Scan& scan, std::int64_t cost,
-                EntryIndex::Visitor visit) {
+                const Visit& visit) {
   const auto size = std::ssize(block);
   std::ptrdiff_t at = scan.is_backwards ? size - 1 : 0;
   if (scan.position / kBlock == number) {

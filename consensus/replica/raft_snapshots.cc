@@ -123,8 +123,12 @@ Index RaftReplica::needed_by_followers() const {
   return least;
 }
 
+// The index of subjects can make a snapshot larger than the log that it replaces.
 bool RaftReplica::is_long_by_streams() const {
-  return keeper_.applied_bytes() - stream_bytes_at_snapshot_ >= config_.compaction_stream_bytes;
+  return keeper_.applied_bytes() - stream_bytes_at_snapshot_ >=
+         std::max<std::uint64_t>(
+             config_.compaction_stream_bytes,
+             std::min<std::uint64_t>(snapshot_.size_bytes, config_.held_bytes_max));
 }
 
 // A snapshot is not replaced while a follower receives it.
