@@ -29,8 +29,13 @@ step_python() {
       --explicit-package-bases --scripts-are-modules
 }
 
+# A warning fails the step. -Werror would keep the build from sharing the compiler's cache with a
+# plain tools/test. The cache repeats the warnings of what it has stored.
 run_tests() {
-  tools/test --no-setup -Dwerror=true "$@"
+  tools/test --no-setup --build-only "$@" 2>&1 |
+    awk '{ print } /: warning: .*\[-W/ { count++ }
+         END { if (count) print "failed: " count " warnings of the compiler"; exit count > 0 }'
+  tools/test --no-setup "$@"
 }
 
 step_tests() {
@@ -54,7 +59,7 @@ with_clang() {
 # With AddressSanitizer and UndefinedBehaviorSanitizer.
 run_sanitized() {
   RINGROAD_SANITIZER_RUNTIME=$(clang-19 -print-file-name=libclang_rt.asan-x86_64.so) \
-    with_clang run_tests --sanitize address -Doptimization=0 "$@"
+    with_clang run_tests -Dwerror=true --sanitize address -Doptimization=0 "$@"
 }
 
 step_clang() {
