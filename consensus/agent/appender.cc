@@ -9,7 +9,7 @@ namespace {
 
 using machine::Status;
 
-constexpr std::size_t kBatchesUnderWay = 16;
+constexpr std::size_t kBatchesUnderWay = 16, kStagedAhead = 8;
 constexpr Nanos kFullPauseMin = milliseconds(2), kFullPauseMax = milliseconds(100);
 // Pieces wait so long for their entry.
 constexpr Nanos kStagedAge = seconds(600);
@@ -147,7 +147,7 @@ void Appender::go_on() {
   const auto kept = shared_from_this();
   if (is_resting_ || is_broken_) return;
   for (At at = batches_.begin(); at != batches_.end() && under_way_ < window_;) {
-    if (at->state == State::kStaging) break;
+    if (at->state == State::kStaging) return stage_ahead(at);
     if (at->state != State::kWaiting) {
       ++at;
     } else if (at->author->has_given_up) {
@@ -155,7 +155,7 @@ void Appender::go_on() {
     } else if (must_declare_) {
       return declare();
     } else if (!at->large.empty()) {
-      return stage(at);
+      stage(at);
     } else {
       send(at++);
     }
@@ -203,6 +203,14 @@ void Appender::stage(At batch) {
                if (error != DIST_AGENT_OK) appender->end(batch, 0, error, why);
                appender->go_on();
              });
+}
+
+// An object comes as many large entries, and staging each takes several rounds.
+void Appender::stage_ahead(At batch) {
+  for (std::size_t i = 0; i < kStagedAhead && batch != batches_.end() && batch->has_terms;
+       ++i, ++batch) {
+    if (batch->state == State::kWaiting && !batch->large.empty()) stage(batch);
+  }
 }
 
 void Appender::declare() {

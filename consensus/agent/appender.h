@@ -75,6 +75,7 @@ class Appender final : public std::enable_shared_from_this<Appender> {
 
   void send(At batch);
   void stage(At batch);
+  void stage_ahead(At batch);
   void declare();
   void on_ended();
   bool is_again(Batch& batch);

@@ -217,9 +217,14 @@ void GroupReader::on_fetched(const std::vector<machine::OfferItem>& offers, Fetc
     if (entry == fetched.entries.end() || entry->position != offer.position) break;
     const bool ends = offer.is_spent || entry->is_lost;
     if (ends && !round_.empty()) break;
+    // Its pieces may just have gone with it. It is lost only if it is offered again.
+    if (entry->is_lost && std::exchange(maybe_lost_, offer.position) != offer.position) {
+      ++checks_;
+      return end_round({});
+    }
     remaining -= offer.is_new && remaining > 0 ? 1 : 0;
     round_.push_back({offer, std::move(*entry), seen_.deliveries + round_.size() + 1, remaining});
-    if (ends) return bury();
+    if (ends) return bury(std::exchange(round_.front().offer.is_spent, true), true);
   }
   if (round_.empty()) return end_round(milliseconds(1));
   round_.resize(host_->choose(round_));
@@ -228,13 +233,14 @@ void GroupReader::on_fetched(const std::vector<machine::OfferItem>& offers, Fetc
   end_round({});
 }
 
-// A job ends only when its dead letter is kept. The key stores that once.
-void GroupReader::bury() {
-  const bool is_pending = std::exchange(round_.front().offer.is_spent, true);
+// A job ends only when its dead letter is kept. A key stores that once, if there is room for it.
+void GroupReader::bury(bool is_pending, bool is_keyed) {
   if (!is_of_queue()) return deliver(false);
   const auto& [offer, job, number, remaining] = round_.front();
   const auto author = std::make_shared<Author>();
-  author->on_written = [self = shared_from_this(), is_pending](const Written& written) {
+  author->on_written = [self = shared_from_this(), is_pending, is_keyed](const Written& written) {
+    if (written.error == DIST_AGENT_FULL && is_keyed)
+      return self->line_.later({}, [=] { self->bury(is_pending, false); });
     if (written.error != DIST_AGENT_OK) return self->end_round(Line::kRetryPause);
     if (!is_pending) return self->deliver(false);
     const machine::OfferItem& spent = self->round_.front().offer;
@@ -261,7 +267,7 @@ void GroupReader::bury() {
                          .headers = headers,
                          .data = bytes_in(job.data),
                          .deadline = line_.now() + Line::kPatience,
-                         .options = {.key = key}});
+                         .options = {.key = is_keyed ? std::string_view(key) : ""}});
   appender->go_on();
 }
 

@@ -84,7 +84,7 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
   void wait_for_settlements();
   void on_offers(const RegistryEnd& end, std::uint64_t check);
   void on_fetched(const std::vector<machine::OfferItem>& offers, Fetched fetched);
-  void bury();
+  void bury(bool is_pending, bool is_keyed);
   void deliver(bool is_for_host);
   void on_deliver(const RegistryEnd& end, bool is_for_host);
   void end_round(Nanos pause);
@@ -98,6 +98,7 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
   machine::GroupItem seen_;
   std::vector<Delivery> round_;
   std::uint64_t last_number_ = 0;  // of its own deliveries
+  std::uint64_t maybe_lost_ = 0;
   Nanos yields_until_ = kNever;
   std::deque<Batch> batches_;
   std::size_t batches_before_round_ = 0;

@@ -129,8 +129,15 @@ std::uint64_t Entries::size_of(std::uint64_t position) const {
   return entry == nullptr ? 0 : entry->size_bytes();
 }
 
+bool Entries::displaces_entry(const PostTerms& terms) const {
+  const std::uint64_t most = terms.rollup != Rollup::kNone ? 1 : rules_.subject_entries_max;
+  return (most != 0 && tables_.entries.count(stream_.id, terms.subject) >= most) ||
+         (drops_oldest() && limit_met(1, terms.size_bytes) != Rejection::kNone);
+}
+
 Answer Entries::admit(const PostTerms& terms) {
   const EntryIndex& index = tables_.entries;
+  if (rules_.is_sealed) return rejected(Rejection::kSealed);
   if (terms.expected_of_subject != kAnyPosition) {
     const std::uint64_t last = index.previous_of(stream_.id, terms.subject);
     if (last != terms.expected_of_subject) return rejected(Rejection::kOtherLastOfSubject, last);
@@ -144,7 +151,7 @@ Answer Entries::admit(const PostTerms& terms) {
   }
   if (terms.rollup != Rollup::kNone && !rules_.allows_rollups)
     return rejected(Rejection::kNoRollups);
-  if (index.is_full() ||
+  if ((index.is_full() && !displaces_entry(terms)) ||
       (terms.time_to_live != Nanos{} && tables_.expiries.map().size() >= Expiries::kRowsMax)) {
     return rejected(Rejection::kIndexFull);
   }
@@ -245,8 +252,8 @@ bool Entries::is_displaced(std::uint64_t position, const IndexedEntry& entry) {
 }
 
 void Entries::begin_sweep() {
-  stream_.index.sweep_from = stream_.first;
-  on_clock();
+  // One that has not ended is large, and the clock continues it.
+  if (std::exchange(stream_.index.sweep_from, stream_.first) == 0) on_clock();
 }
 
 void Entries::sweep() {
@@ -254,6 +261,9 @@ void Entries::sweep() {
   trim();
   Scan scan{.position = index.sweep_from, .end = stream_.last + 1, .budget = kRowsPerReading};
   if (!rules_.keeps_for_groups && rules_.subject_entries_max == 0) scan.end = index.rollup_end;
+  std::int64_t readers = std::ssize(stream_.followers);
+  tables_.groups.for_each(stream_.id, [&](auto) { ++readers; });
+  if (rules_.keeps_for_groups) scan.budget /= 1 + readers / kGroupsPerRemoval;
   while (removals_left_ > 0) {
     tables_.entries.scan(stream_.id, {}, scan, [&](std::uint64_t position, const auto& entry) {
       return !is_displaced(position, entry);
@@ -278,7 +288,7 @@ void Entries::update_span() {
   stream_.spans.clear();
   if (stream_.entries() == 0) return;
   const IndexedEntry* const first = tables_.entries.entry(stream_.id, stream_.first);
-  const Nanos time = first == nullptr ? Nanos{} : std::min(first->time(), now_);
+  const Nanos time = first == nullptr ? Nanos{} : std::min(first->stored_at(), now_);
   stream_.spans.push_back(
       {.last = stream_.last, .bytes = stream_.bytes, .begun = time, .ended = time});
 }

@@ -51,6 +51,7 @@ class Entries {
   bool drops_oldest() const;
   Rejection limit_met(std::uint64_t more_entries, std::uint64_t more_bytes) const;
   std::uint64_t size_of(std::uint64_t position) const;
+  bool displaces_entry(const PostTerms& terms) const;
   bool is_displaced(std::uint64_t position, const IndexedEntry& entry);
   void trim();
   void sweep();

@@ -25,7 +25,7 @@ struct IndexedEntry {
   static IndexedEntry of(std::uint64_t position, std::uint64_t size_bytes, Nanos time);
   std::uint64_t offset() const { return packed % kBlock; }
   std::uint64_t size_bytes() const { return packed >> 6 & kBytesMax; }
-  Nanos time() const { return kClockStep * static_cast<std::int64_t>(packed >> 31); }
+  Nanos stored_at() const { return kClockStep * static_cast<std::int64_t>(packed >> 31); }
 };
 
 // A pass over entries that can be continued.

@@ -9,19 +9,25 @@ namespace {
 // A reader holds the payloads of all offers at once.
 constexpr std::uint64_t kOffersBytesMax = 4 << 20;
 // Up to this distance, reading the entries between two offers costs less than a second read.
-constexpr std::uint64_t kNearPositions = 8;
+constexpr std::uint64_t kNearPositions = 8, kNearBytesMax = 2048;
 
 }  // namespace
 
-bool is_needed(const Stream& stream, StreamTables& tables, std::uint64_t position, Bytes subject) {
-  bool is_so = false;
-  tables.groups.for_each(stream.id, [&](auto at) {
+bool is_needed(const Stream& stream, const StreamTables& tables, std::uint64_t position,
+               Bytes subject) {
+  const auto& groups = tables.groups.map();
+  for (auto at = groups.lower_bound(std::pair{stream.id, Bytes()});
+       at != groups.end() && at->first.first == stream.id; ++at) {
     const GroupView group(stream, tables, at->second);
-    is_so = is_so ||
-            (position >= at->second.cursor ? group.wants(position, subject)
-                                           : tables.pending.find(group.key(position)) != nullptr);
+    if (position >= at->second.cursor ? group.wants(position, subject)
+                                      : tables.pending.find(group.key(position)) != nullptr)
+      return true;
+  }
+  return std::ranges::any_of(stream.followers, [&](const auto& follower) {
+    if (follower.second > position) return false;
+    const GroupRecord* const group = tables.groups.named(stream.id, follower.first.bytes());
+    return group == nullptr || !group->rules.is_follower;
   });
-  return is_so;
 }
 
 // ---- looking ----
@@ -99,6 +105,10 @@ std::vector<OfferItem> GroupView::offers(std::uint32_t count_max, bool& needs_st
     const std::uint64_t before = offers.empty() ? kEndOfStream : offers.back().position;
     offer.is_near = offer.position > before && offer.position - before <= kNearPositions &&
                     kept_from(stream_, tables_, before).last >= offer.position;
+    for (std::uint64_t at = before + 1; offer.is_near && at < offer.position; ++at) {
+      const IndexedEntry* const between = tables_.entries.entry(stream_.id, at);
+      offer.is_near = between != nullptr && between->size_bytes() <= kNearBytesMax;
+    }
     const IndexedEntry* const entry = tables_.entries.entry(stream_.id, offer.position);
     bytes += entry != nullptr ? entry->size_bytes() : stream_.bytes / stream_.entries();
     offers.push_back(offer);
@@ -348,7 +358,8 @@ void Group::on_timeout(std::uint64_t position) {
 void Group::settle(const Settlement& settlement) {
   const auto& [position, attempt, verdict, results, result, delay, error] = settlement;
   if (position == 0) {
-    for (auto at = tables_.pending.first_from(view_.key(0)); at != 0 && verdict == Verdict::kRetry;
+    if (verdict != Verdict::kRetry || std::exchange(has_retried_all_, true)) return;
+    for (auto at = tables_.pending.first_from(view_.key(0)); at != 0;
          at = tables_.pending.first_from(view_.key(at + 1))) {
       on_timeout(at);
     }
@@ -361,8 +372,14 @@ void Group::settle(const Settlement& settlement) {
     finish(earlier);
   }
   auto row = take_pending(position);
+  // A job may have been delivered before its consumer was a group.
+  const auto is_tried_job = [this, at = settlement.position] {
+    const IndexedEntry* const job = tables_.entries.entry(stream_.id, at);
+    return job != nullptr && view_.first_attempt(at) > 1 && view_.wants(at, job->subject.bytes());
+  };
+  if ((verdict == Verdict::kDone || verdict == Verdict::kDead) && (row || is_tried_job()))
+    return finish(position);
   if (!row) return;
-  if (verdict == Verdict::kDone || verdict == Verdict::kDead) return finish(position);
   if (attempt != 0 && attempt != row->attempts) return add_pending(position, *row);
   if (verdict == Verdict::kWorking || delay > Nanos{}) {
     row->due = delay > Nanos{} ? now_ + delay + kClockStep : due_of(row->attempts);

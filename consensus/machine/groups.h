@@ -16,8 +16,9 @@
 
 namespace ringroad::machine {
 
-// Whether some group has yet to acknowledge the entry.
-bool is_needed(const Stream& stream, StreamTables& tables, std::uint64_t position, Bytes subject);
+// Whether some group has yet to acknowledge the entry, or a named follower to read it.
+bool is_needed(const Stream& stream, const StreamTables& tables, std::uint64_t position,
+               Bytes subject);
 
 class GroupView {
  public:
@@ -99,6 +100,7 @@ class Group {
   const GroupRecords::Map::Iterator at_;
   GroupRecord& group_ = tables_.groups.map().change(at_);
   const GroupView view_{stream_, tables_, group_};
+  bool has_retried_all_ = false;
 };
 
 }  // namespace ringroad::machine

@@ -54,12 +54,15 @@ struct RecordWrite {
   Bytes key = {};              // empty: none
   std::uint64_t revision = 0;  // of its last change, as a condition; 0: it must be absent
   Bytes value = {};            // empty: it stays as it is
+  // A further condition: no key of its folder has changed at this revision, or later.
+  std::uint64_t folder_revision = kAnyPosition;
 };
 
 template <typename C, Coded<RecordWrite> R>
 void code(C& c, R& r) {
   code_sized(c, r.key, kKeyBytesMax);
   c.number(r.revision);
+  c.number(r.folder_revision);
   code_sized(c, r.value, UINT16_MAX);
   if constexpr (C::kReads) c.require(r.key.empty() || text_in(r.key).starts_with(kGatewayKeys));
 }
@@ -76,14 +79,15 @@ struct IndexRules {
   bool drops_jobs = false;
   Nanos job_age_max = {};
   std::uint32_t mirrored_bytes_max = 0;  // a larger value stays in the registry (key_mirror.h)
+  bool is_sealed = false;                // it takes no more entries
 };
 
 template <typename C, Coded<IndexRules> R>
 void code(C& c, R& r) {
   c.number(r.entries_max);
   c.number(r.subject_entries_max);
-  for (auto* flag :
-       {&r.refuses_full_subject, &r.keeps_for_groups, &r.allows_rollups, &r.drops_jobs}) {
+  for (auto* flag : {&r.refuses_full_subject, &r.keeps_for_groups, &r.allows_rollups, &r.drops_jobs,
+                     &r.is_sealed}) {
     code_flag(c, *flag);
   }
   code_duration(c, r.job_age_max);

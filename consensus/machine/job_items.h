@@ -83,12 +83,14 @@ enum class Rejection : std::uint8_t {
   kBytesFull,
   kSubjectFull,
   kNoRollups,
+  kSealed,
   kNoIndex,
   kOtherRecord,
   // Limits of the cluster.
   kIndexFull,
   kRegistryFull,
   kGroupsFull,
+  kPiecesFull,
 };
 
 constexpr Answer rejected(Rejection why, std::uint64_t value = 0) {

@@ -80,15 +80,27 @@ void erase_folder(Registry& registry, std::string_view folder) {
   }
 }
 
+bool has_folder_changed(const Registry& registry, const RecordWrite& record) {
+  const std::string_view key = text_in(record.key), folder = key.substr(0, key.rfind('/') + 1);
+  if (record.folder_revision > registry.revision().value || folder.empty()) return false;
+  const auto& keys = registry.keys().map();
+  for (auto at = keys.lower_bound(bytes_in(folder));
+       at != keys.end() && text_in(at->first.bytes()).starts_with(folder); ++at) {
+    if (at->second.modified.value >= record.folder_revision) return true;
+  }
+  return false;
+}
+
 Answer declare_with_record(State& state, const Request& request, Index index) {
   Registry& registry = state.registry;
   const auto record = item_in<RecordWrite>(request.value);
   const auto declaration =
       request.kind == Kind::kIndex ? item_in<IndexDeclaration>(request.value) : IndexDeclaration{};
   const KeyRecord* const old = registry.keys().find(record.key);
-  if (record.revision != (old == nullptr ? 0 : old->modified.value))
+  if (record.revision != (old == nullptr ? 0 : old->modified.value) ||
+      has_folder_changed(registry, record))
     return rejected(Rejection::kOtherRecord);
-  const bool writes = !record.key.empty() && !record.value.empty();
+  const bool writes = !record.key.empty() && !record.value.empty() && !declaration.removes;
   const bool lacks_room =
       registry.keys().bytes() + record.value.size() > state.limits.registry_bytes_max;
   if (writes && (lacks_room || (old == nullptr && is_registry_full(state))))

@@ -24,14 +24,14 @@
 //                  ended 8. Held: position 8, attempt 4, lease 8, due 8. Returned: position 8,
 //                  attempts 4. Followers: name size 2, name, position 8. From level 3 on, the
 //                  third byte of the spans' count can be 1. Then follow: lost entries 8, and a
-//                  row of lost ranges: last 8, first 8. From level 4 on, the fourth byte can be 1.
-//                  Then follow: is scheduled 1, unindexed until 8, and if scheduled: each span's
+//                  row of lost ranges: last 8, first 8. From level 4 on, bit 0 of the fourth byte
+//                  announces: is scheduled 1, unindexed until 8, and if scheduled: each span's
 //                  entries 8, each hold's ticket 4 and has started 1, and a row of workers: lease
-//                  8, failures 4, seen at 8
+//                  8, failures 4, seen at 8. With bit 1, the IndexState follows
 //   rows           table 1 (stream_tables.h), stream 8, and then by table. 1: last 8, first 8.
 //                  2: position 8, phase 1, has crashed 1, passes 1, attempts 4, due 8, returned by
 //                  8, error size 2, error. 3: id 8, first 8, last 8. 4: key size 2, key, expires at
-//                  8, position 8, id 8
+//                  8, position 8, id 8. 5 to 8 have subjects and groups (snapshot_records.h)
 //   trailer        the state's hash 8
 //
 // Leases, sessions, keys, streams and rows stand in ascending order, all once. A time of 2^63 - 1

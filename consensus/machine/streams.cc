@@ -92,6 +92,13 @@ PostTerms terms_of(const PostItem& item, Bytes stream, std::uint64_t pieces_byte
   return terms;
 }
 
+// A named follower may no longer need the entries from there on.
+void release_from(Stream& stream, std::uint64_t position) {
+  std::uint64_t& from = stream.index.sweep_from;
+  if (stream.is_indexed() && stream.index.rules.keeps_for_groups)
+    from = from == 0 ? position : std::min(from, position);
+}
+
 bool waits_with_age(const Keep& keep) {
   return keep.when_full == WhenFull::kWait && keep.age_max != Nanos{};
 }
@@ -341,6 +348,7 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
       Group(stream, tables_, news_, now, group).remove();
       return Answer{};
     }
+    release_from(stream, stream.first);
     return Answer{.status =
                       stream.followers.erase(request.end) == 1 ? Status::kOk : Status::kNotFound};
   });
@@ -515,6 +523,7 @@ Answer Streams::seek(Stream& stream, const Request& request, bool has_room) {
   } else if (at == stream.followers.end() || stream.id.value != request.after) {
     return {.status = Status::kNotFound};
   }
+  release_from(stream, at->second);
   at->second = std::max(at->second, position);
   return {.value = at->second};
 }

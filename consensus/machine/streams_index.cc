@@ -92,6 +92,9 @@ Answer Streams::append_indexed(Stream& stream, Entries& entries, const PostItem&
     return {};
   }
   if (const Answer refusal = entries.admit(terms); refusal.status != Status::kOk) return refusal;
+  // Each entry in pieces is one of the cluster's streams. A tenth of those is left to others.
+  if (pieces_bytes != 0 && map_.size() > kStreamsMax / 10 * 9)
+    return rejected(Rejection::kPiecesFull);
   if (is_registry_full_ && stream.index.mirrored_subjects.size() > 0) {
     // A key can still be deleted, or get a smaller value.
     const IndexedEntry* const old =
@@ -162,7 +165,12 @@ Answer Streams::declare_group(Stream& stream, const Request& request, Index inde
     return rejected(Rejection::kNoIndex);
   }
   if (stream.keep.is_queue && declaration.rules.is_follower) return {.status = Status::kBadRequest};
-  const bool is_new = tables_.groups.named(stream.id, request.end) == nullptr;
+  const GroupRecord* const known = tables_.groups.named(stream.id, request.end);
+  const bool is_new = known == nullptr;
+  if (!is_new && !request.has(kIfAbsent) && known->record_key.size() > 0 &&
+      !same_bytes(known->record_key.bytes(), declaration.record.key)) {
+    return rejected(Rejection::kOtherRecord);
+  }
   if (is_new) {
     std::uint64_t groups = 0;
     tables_.groups.for_each(stream.id, [&](auto) { ++groups; });

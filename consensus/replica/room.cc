@@ -193,11 +193,10 @@ std::string describe_full(const machine::Streams& streams, const machine::Reques
     return "the cluster's index of subjects is full; fix: let the gateway's streams keep less";
   }
   if (const machine::IndexRules& rules = stream->index.rules;
-      rules.refuses_full_subject ||
+      rules.refuses_full_subject || rules.is_sealed ||
       (rules.entries_max != 0 && stream->entries() >= rules.entries_max)) {
-    return absl::StrCat(
-        "it keeps ", stream->entries(),
-        " entries, and a limit of its JetStream stream is reached; fix: raise that");
+    return absl::StrCat("it keeps ", stream->entries(),
+                        " entries, and its JetStream stream is sealed or at a limit");
   }
   const std::string kept =
       absl::StrCat("it keeps ", stream->bytes, " bytes of at most ", stream->keep.bytes_max);

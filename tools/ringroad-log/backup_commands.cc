@@ -166,9 +166,15 @@ absl::Status write_folder(std::istream& file, const BackupSummary& checked,
   const auto state = raft::durable::SnapshotWriter::begin(files, snapshot.last());
   if (!state.ok()) return state.status();
   stream::Store store(files);
+  std::pair<std::uint64_t, std::uint64_t> next;  // a stream and a position
   const auto take = [&](std::uint64_t stream, backup::Bytes bytes) -> absl::Status {
     if (stream == 0) return (*state)->append(bytes);
     machine::for_each_item<machine::LogItem>(bytes, [&](const auto& item) {
+      // Else each run between deleted entries would get a file of its own.
+      if (next.first == stream && next.second < item.position.value) {
+        store.forget(machine::StreamId{stream}, {next.second, item.position.value - 1});
+      }
+      next = {stream, item.position.value + 1};
       store.append(machine::StreamId{stream}, item.position.value, item.payload);
       return true;
     });

@@ -76,6 +76,22 @@ def test_a_message_id_is_stored_once(scene):
     assert get(b, "k").data == b"new"
 
 
+def test_of_conflicting_creations_at_once_one_succeeds(scene):
+    def create_all(subject, request):
+        for number in range(20):
+            wire = wires[number % 2]
+            wire.publish(f"$JS.API.{subject}{number}", json.dumps(request(number)), wire.inbox())
+        came = [json.loads(wires[number % 2].next().data) for number in range(20)]
+        return sorted(one.get("error", {}).get("err_code", 0) for one in came)
+
+    _, *wires = two_gateways(scene)
+    assert create_all("STREAM.CREATE.S", lambda n: {"name": f"S{n}", "subjects": [f"s{n % 5}"]}
+                      ) == [0] * 5 + [10065] * 15
+    wires[0].api("STREAM.CREATE.Q", name="Q", retention="workqueue")
+    assert create_all("CONSUMER.CREATE.Q.c", lambda n: {
+        "config": EXPLICIT | {"durable_name": f"c{n}"}}) == [0] + [10099] * 19
+
+
 def test_a_reply_reaches_an_inbox_with_another_prefix_once(scene):
     _, a, b = two_gateways(scene)
     b.ask("SUB service 1\r\n")

@@ -97,6 +97,9 @@ def test_rights_decide_what_each_may_do(scene: Scene) -> None:
         assert b"Permissions Violation" in tom.ask(talk), talk
     assert b"Permissions Violation" in admin.ask("PUB $RINGROAD.GATEWAYS 0\r\n\r\n")
 
+    admin.ask("SUB $JS.API.any 9\r\n")
+    assert tom.ask("PUB $JS.API.any 0\r\n\r\n") == admin.ask() == b""
+
     admin.ask("SUB help 1\r\nSUB help q 2\r\n")
     tom.publish("help", "?", tom.inbox())
     admin.publish(admin.next().reply, "!")

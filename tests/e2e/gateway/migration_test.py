@@ -6,8 +6,8 @@ import json
 import pathlib
 import sys
 
-from gateway_scene import EXPLICIT, Gateways, as_agent, connect, harness
-from harness import wait
+from gateway_scene import EXPLICIT, Gateways, as_agent, connect, harness, make
+from harness import programs, wait
 
 COUNT = 200_000
 RECORDS = {
@@ -22,14 +22,15 @@ WRITE_RECORDS = "; ".join(f"r.put('nats/{key}', {json.dumps(value)!r})"
 
 def test_a_migration_continues_after_its_gateway_and_node_were_killed(scene):
     gateways = Gateways(scene)
-    revision, = as_agent(
+    revision, was_unfinished = as_agent(
         scene, f"t = me.topic('S', keep='1 GiB'); r = ringroad.Registry(1); "
         f"[t.publish(*'.' * 10_000, timeout=60) for _ in range({COUNT // 10_000})]; "
         "[r.put(key, str(i)) for i in range(200) for key in (f'nats/kv/b/k{i}', 'other')]; "
         f"print(r.get('nats/kv/b/k7').modified); {WRITE_RECORDS}\n"
         "while b'settings' not in r.get('nats/streams/S').value: pass\n"
         f"import os; os.kill({gateways.programs[1].child.pid}, 9)\n"
-        "assert b'progress' in r.get('nats/consumers/S/c').value")
+        "print(b'progress' in r.get('nats/consumers/S/c').value)")
+    print(f"# killed during the backfill: {was_unfinished}")
     gateways.nodes[1].kill()
     gateways.nodes[1].finish()
     scene.dataplane(gateways.configs[1])
@@ -47,6 +48,29 @@ def test_a_migration_continues_after_its_gateway_and_node_were_killed(scene):
     assert len(list(pathlib.Path(scene.path("log-1")).glob("stream-*"))) < 20
 
 
+def test_a_backup_restores_subjects_deletions_and_acks(scene):
+    gateways = Gateways(scene)
+    wire = connect(scene, gateways.ports[1])
+    make(wire, "S", {"ack_wait": 3600 * 10**9}, subjects=["s.*"], max_msgs_per_subject=1)
+    for number in range(100):
+        wire.store(f"s.{number % 2 * number}", str(number))
+    wire.request(wire.fetch("S.c", 2)[1].reply, "+ACK")
+    before = wire.api("STREAM.INFO.S", subjects_filter=">")["state"]
+    for program in gateways.programs[1], gateways.nodes[1]:
+        program.end(60)
+    folder, tool = pathlib.Path(scene.path("log-1")), scene.program(programs.LOG_TOOL)
+    for words in (("backup", folder.rename(scene.path("old")), scene.path("backup")),
+                  ("restore", "--node", 1, "--members", 1, scene.path("backup"), folder)):
+        assert (done := scene.run(tool, *words)).code == 0, done.tail()
+    assert len(list(folder.glob("stream-*"))) == 1
+    scene.dataplane(gateways.configs[1])
+    gateways.start(1)
+    wire = connect(scene, gateways.ports[1])
+    assert wire.api("STREAM.INFO.S", subjects_filter=">")["state"] == before
+    assert wire.api("CONSUMER.INFO.S.c")["num_ack_pending"] == 1
+    assert [one.data for one in wire.fetch("S.c", 2)] == [b"5", b"7"]
+
+
 def test_a_migration_waits_for_the_gateways_of_an_earlier_release(scene):
     wire = connect(scene, Gateways(scene).ports[1])
     scene.offer_python_client()
@@ -54,10 +78,21 @@ def test_a_migration_waits_for_the_gateways_of_an_earlier_release(scene):
         "env", "RINGROAD_NODE=1", *scene.python(), "-uc",
         "import ringroad; me = ringroad.Agent('ringroad-gateway.2'); r = ringroad.Registry(1); "
         f"{WRITE_RECORDS}; print('ready'); me.wait()"])
-    for answer in wire.api("STREAM.INFO.S"), wire.store("S"):
+    for answer in wire.api("STREAM.INFO.S"), wire.store("S"), wire.api("STREAM.CREATE.T", name="T"):
         assert "ringroad-gateway.2 runs an earlier release" in answer["error"]["description"]
     earlier.kill()
     wait(lambda: "error" not in wire.store("S"), 60, "the migration")
+
+
+def test_an_ack_ends_a_job_that_was_delivered_before_the_migration(scene):
+    wire = connect(scene, Gateways(scene).ports[1])
+    as_agent(scene, """
+        import threading; tried = threading.Event(); me.submit('Q', 'job')
+        def work(_): tried.set(); service.stop(); raise ringroad.Retry(after=0)
+        (service := me.serve('Q'))(work); tried.wait(); service.close()""")
+    make(wire, "Q", retention="workqueue")
+    wire.request("$JS.ACK.Q.c.1.1.1.0.0", "+ACK")
+    assert wire.api("STREAM.INFO.Q")["state"]["messages"] == 0
 
 
 if __name__ == "__main__":

@@ -67,6 +67,7 @@ void read_stored(std::string_view text) {
   RR_CHECK(StoredMessage::of(entry, "t/b").data == text);
   entry.headers = entry.data = text;
   RR_CHECK(is_word(StoredMessage::of(entry, "t/b").subject));
+  RR_CHECK(parse_duration(text).value_or(Nanos{}) >= Nanos{});
   Stream::read("S", text, 1);
   ConsumerRecord::read("S/c", text, 1);
   const auto verdict = read_verdict(1, 1, text);

@@ -110,6 +110,32 @@ TEST_F(Subjects, OfTwoReadersWithTheSameOffersOneGetsThemUntilTheTimeout) {
   EXPECT_EQ(topic().entries(), 0U);
 }
 
+TEST_F(Subjects, RetentionForGroupsWaitsForANamedFollower) {
+  driven_.apply(index_of("t/t", {.rules = {.keeps_for_groups = true}}));
+  driven_.apply(seek("t/t", "reader", 1));
+  post("a", 3);
+  driven_.apply(seek("t/t", "reader", 3, topic().id.value));
+  pass(kClockStep);
+  EXPECT_EQ(topic().first, 3U);
+}
+
+TEST_F(Subjects, ASealedStreamTakesNothingFromAgents) {
+  driven_.apply(index_of("t/t", {.rules = {.is_sealed = true}}));
+  EXPECT_EQ(driven_.apply(publish("t/t", {entry_of("late")})).status, Status::kNoRoom);
+}
+
+TEST_F(Subjects, ABucketOfManyKeysKeepsTheirRevisions) {
+  for (int i = 0; i < 50'000; ++i) {
+    driven_.apply(put(std::string("nats/kv/b/").append(std::to_string(i)), "value"));
+    driven_.apply(put("other", ""));
+  }
+  const StreamId id{next(driven_.machine().applied()).value};
+  driven_.apply(index_of("t/$KV.b.>", {.rules = {.mirrored_bytes_max = 100}}));
+  EXPECT_EQ(check_index(driven_.machine().state(), "t/$KV.b.>"), 50'000U);
+  EXPECT_EQ(driven_.machine().state().streams.tables().entries.next_of(id, bytes_of("$KV.b.777")),
+            driven_.ask(get("nats/kv/b/777")).keys.at(0).modified.value);
+}
+
 TEST_F(Subjects, EntriesGoAtTheirAgeAndNotBefore) {
   driven_.apply(index_of("t/t", {.keep = {.age_max = seconds(10)}}));
   post("a", 1);
@@ -131,6 +157,8 @@ TEST_F(Subjects, ADeclarationWithAnOutdatedRecordChangesNothing) {
             Rejection::kOtherRecord);
   EXPECT_TRUE(topic().is_indexed());
   EXPECT_EQ(driven_.value_of("nats/streams/t"), "one");
+  driven_.apply(group_of("t/t", "g", {.record = {bytes_of("nats/g"), 0, bytes_of("two")}}));
+  EXPECT_EQ(rejection_in(driven_.apply(group_of("t/t", "g"))), Rejection::kOtherRecord);
 }
 
 }  // namespace

@@ -86,7 +86,8 @@ bool Router::route(const Client& from, const Message& message, const Reach& reac
   if (subject.starts_with(kAnswerPrefix) || subject.starts_with(kJetStreamPrefix)) {
     pass(subject.starts_with(kAnswerPrefix) ? cluster_.services : cluster_.jetstream,
          letter(Letter::Kind::kMessage));
-    if (bool has_group = false; subject.starts_with("$JS.API.")) {
+    if (bool has_group = false;
+        subject.starts_with("$JS.API.") && from.permissions.allow(Right::kPublish, subject)) {
       Reach watchers = reach;
       watchers.groups = false;
       spread(message, watchers, false, has_group);

@@ -18,7 +18,8 @@ StreamPointer Stream::read(std::string_view name, std::string_view record, std::
                 .topic = fields.text("topic"),
                 .revision = revision,
                 .is_legacy = fields.is_set("config"),
-                .legacy_first = fields.count("first")};
+                .legacy_first = fields.count("first"),
+                .is_migrated = fields.is_set("config") || fields.flag("migrated")};
   const bool is_valid =
       !read_settings(fields.object(stream.is_legacy ? "config" : "settings"), stream.settings) &&
       stream.settings.name == name && is_pattern(stream.topic);
@@ -50,9 +51,12 @@ Task<agent::Reply> declare(agent::Line& line, Engine& engine, const Stream& stre
   const StreamSettings& settings = stream.settings;
   const std::string name = stream.key(), key = cat(kStreamRecords, settings.name),
                     folder = cat(kConsumerRecords, settings.name, "/");
-  const std::string record = text_of(
-      Json{{"settings", settings.json}, {"created", stream.created}, {"topic", stream.topic}});
-  declaration.record = {bytes_in(key), stream.revision, bytes_in(record)};
+  const std::string record = text_of(Json{{"settings", settings.json},
+                                          {"created", stream.created},
+                                          {"topic", stream.topic},
+                                          {"migrated", stream.is_migrated}});
+  declaration.record = {bytes_in(key), stream.revision, bytes_in(record),
+                        declaration.record.folder_revision};
   declaration.folder = bytes_in(folder);
   declaration.time_ns = line.wall_clock().count;
   machine::Keep& keep = declaration.keep;
@@ -96,7 +100,8 @@ Task<agent::Reply> declare(Engine& engine, const Stream& stream, const ConsumerR
                              .first(std::min(settings.patiences.size(), machine::kTimeoutsMax))) {
     machine::append_item(machine::PositionItem{static_cast<std::uint64_t>(one.count)}, timeouts);
   }
-  declaration.record = {bytes_in(key), consumer.revision, bytes_in(record)};
+  declaration.record = {bytes_in(key), consumer.revision, bytes_in(record),
+                        consumer.folder_revision};
   // Gateways report a use only four times in that period.
   declaration.rules = {
       .acks = settings.acks,

@@ -1,7 +1,7 @@
 // The configurations of streams and consumers. They are keys of the registry, which the engine
 // writes in one step with its own state:
 //
-//   nats/streams/NAME           {settings, created, topic}
+//   nats/streams/NAME           {settings, created, topic, migrated}
 //   nats/consumers/STREAM/NAME  {settings, created}
 //
 // A legacy record has "config" instead of "settings", and state of its own (migration.cc).
@@ -46,6 +46,7 @@ struct Stream {
   std::uint64_t revision = 0;
   bool is_legacy = false;
   std::uint64_t legacy_first = 0;  // the messages before it were purged
+  bool is_migrated = false;        // an earlier release has made it
 };
 using StreamPointer = std::shared_ptr<const Stream>;
 
@@ -62,6 +63,7 @@ struct ConsumerRecord {
   std::string created;
   std::uint64_t revision = 0;
   Json legacy_progress;
+  std::uint64_t folder_revision = machine::kAnyPosition;  // for declare(): see RecordWrite
 };
 using ConsumerPointer = std::shared_ptr<const ConsumerRecord>;
 

@@ -77,6 +77,9 @@ Task<Json> JetStream::create_consumer(Request& request) {
     if (const auto refusal = fault_among(consumers_of(consumer->stream), *consumer))
       co_return *refusal;
   }
+  if (request.stream->is_queue() || request.stream->settings.consumers_max != 0) {
+    consumer->folder_revision = consumer_records_.next_revision();
+  }
   consumer->created = old != nullptr ? old->created : time_text(line_.wall_clock());
   // Clients take the first num_pending for the number of messages that were there.
   const auto unanswered = unanswered_.insert(consumer->path());

@@ -22,10 +22,18 @@ Refusal refusal_of(Rejection rejection, std::uint64_t value) {
       return {503, 10077, "maximum messages per subject exceeded"};
     case Rejection::kNoRollups:
       return {500, 10111, "rollup not permitted"};
+    case Rejection::kSealed:
+      return sealed();
+    case Rejection::kOtherRecord:
+      return {503, 10008, "too many changes at once; try again", true, true};
     case Rejection::kIndexFull:
       return {503, 10023, "the cluster's index of messages is full; fix: let streams keep less"};
     case Rejection::kRegistryFull:
       return {503, 10077, "the cluster's registry is full; fix: purge buckets, or delete keys"};
+    case Rejection::kPiecesFull:
+      return {503, 10023,
+              "the cluster keeps 90000 large messages; fix: delete some, or raise "
+              "/limits/message_bytes_max"};
     case Rejection::kGroupsFull:
       return {400, 10026, "maximum consumers limit reached"};
     default:
@@ -55,6 +63,12 @@ Task<agent::Reply> Engine::ask(machine::Request request) {
   agent::Reply reply = co_await send(request);
   if (!reply.ok()) co_return refusal_of(reply);
   co_return reply;
+}
+
+Future<Done> Engine::pause(Nanos time) {
+  Future<Done> over;
+  line_.later(time, [set = over.setter()] { set({}); });
+  return over;
 }
 
 Task<StreamState> Engine::describe(std::string stream) {

@@ -29,6 +29,7 @@ class Engine {
   Future<agent::Reply> send(const machine::Request& request, Nanos timeout = kClusterTimeout);
   Task<agent::Reply> ask(machine::Request request);
 
+  Future<Done> pause(Nanos time);
   Task<StreamState> describe(std::string stream);
   Task<machine::GroupItem> describe_group(std::string stream, std::string group);
   Task<std::vector<agent::StoredEntry>> fetch(agent::Fetch fetch, Nanos timeout = kClusterTimeout);

@@ -48,6 +48,7 @@ void JetStream::tick() {
   start(catch_up());
   std::erase_if(running_, [](const auto& one) { return one.second.is_idle(); });
   on_interest();
+  for (auto& [name, migration] : migrations_) refuse_overdue(migration);
   const auto migrate_soon = [this](const std::string& stream) {
     if (migrations_.size() < kMigrationsAtOnce && streams_.contains(stream))
       migration_of(stream, false);
@@ -119,10 +120,13 @@ Task<> JetStream::serve(Letter letter) {
     request.consumer_name = take_part(subject);
   request.rest = subject;
   if (is_api) request.json = parse_object(letter.message.data);
-  for (int number = 1;; ++number) {
+  const Nanos deadline = is_api ? line_.now() + kClusterTimeout : Nanos{};
+  for (int number = 1;;) {
     Task<Json> task = attempt(*method, request, number);
     const std::optional<Refusal> refusal = co_await task.refusal();
-    if (refusal && refusal->is_outdated && number < kAttemptsMax) continue;
+    if (refusal && (refusal->is_conflict ? line_.now() < deadline
+                                         : refusal->is_outdated && ++number <= kAttemptsMax))
+      continue;
     if (method->type != nullptr) {
       Json json = refusal ? refusal->json() : std::move(task.value());
       json["type"] = cat("io.nats.jetstream.api.v1.", method->type, "_response");

@@ -56,6 +56,7 @@ class JetStream {
     StreamPointer stream;
     Letter letter;
     bool is_repeated = false;  // after a migration
+    Nanos held_at = {};
   };
   using OnEnd = std::function<void(std::optional<Refusal>)>;
   struct Migration {
@@ -107,6 +108,7 @@ class JetStream {
   void publish(Letter letter, bool is_repeated);
   void append(Post post, machine::PostTerms terms);
   void hold(Post post);
+  void refuse_overdue(Migration& migration);
   void on_written(const agent::Written& written);
   void refuse(const Post& post, const Refusal& refusal);
   Task<> refuse_with_last_id(Post post);

@@ -79,20 +79,6 @@ Task<std::set<std::string>> gateways_below(Engine& engine, std::string prefix) {
   co_return names;
 }
 
-// Its clients would be told that their consumers are deleted.
-Task<> require_no_earlier_gateway(Engine& engine) {
-  const std::set<std::string> all = co_await gateways_below(engine, std::string(kAgentNames));
-  const std::set<std::string> upgraded =
-      co_await gateways_below(engine, cat(kAgentPatterns, kEngineTopic, " "));
-  for (const std::string& name : all) {
-    if (upgraded.contains(name)) continue;
-    co_return Refusal{
-        503, 10008,
-        cat(name, " runs an earlier release, and still has this stream; fix: upgrade it")};
-  }
-  co_return Done{};
-}
-
 // A work queue has its state in its jobs. A consumer of an earlier topic begins anew.
 Task<Progress> progress_of(Engine& engine, StreamPointer stream, ConsumerPointer consumer) {
   if (!consumer->is_legacy() || stream->is_queue()) co_return Progress();
@@ -111,6 +97,21 @@ Task<Progress> progress_of(Engine& engine, StreamPointer stream, ConsumerPointer
 }
 
 }  // namespace
+
+// A gateway that starts or stops lacks its mark for a moment.
+Task<> require_no_earlier_gateway(Engine& engine) {
+  for (int looks = 1;; ++looks) {
+    std::set<std::string> earlier = co_await gateways_below(engine, std::string(kAgentNames));
+    const std::set<std::string> upgraded =
+        co_await gateways_below(engine, cat(kAgentPatterns, kEngineTopic, " "));
+    for (const std::string& name : upgraded) earlier.erase(name);
+    if (earlier.empty()) co_return Done{};
+    if (looks == 10)
+      co_return Refusal{503, 10008,
+                        cat(*earlier.begin(), " runs an earlier release; fix: upgrade it")};
+    co_await engine.pause(milliseconds(50));
+  }
+}
 
 Task<> migrate_stream(agent::Line& line, Engine& engine, StreamPointer stream, bool may_create) {
   const std::string name = stream->key();

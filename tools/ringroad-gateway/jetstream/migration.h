@@ -10,6 +10,7 @@
 
 namespace ringroad::gateway {
 
+Task<> require_no_earlier_gateway(Engine& engine);
 // Gives the stream a complete index. Without `may_create`, its topic or queue has to exist.
 Task<> migrate_stream(agent::Line& line, Engine& engine, StreamPointer stream, bool may_create);
 // Gives the consumer a group.

@@ -33,7 +33,6 @@ std::optional<Refusal> read_time_to_live(std::string_view text, const StreamSett
 std::optional<Refusal> read_terms(const Message& message, const StreamSettings& stream,
                                   machine::PostTerms& terms) {
   if (!is_literal(message.subject)) return bad_request("invalid subject");
-  if (stream.is_sealed) return sealed();
   if (header_of(message.headers, "Nats-Expected-Stream").value_or(stream.name) != stream.name) {
     return Refusal{400, 10060, "expected stream does not match"};
   }
@@ -104,7 +103,8 @@ void JetStream::append(Post post, machine::PostTerms terms) {
        .headers = bytes_in(headers),
        .data = bytes_in(message.data),
        .token = ++last_token_,
-       .deadline = line_.now() + kClusterTimeout,
+       .deadline = line_.now() +
+                   (appenders_.fits(message.size()) ? kClusterTimeout : agent::Line::kPatience),
        .options = {.key = key, .key_window = stream.settings.duplicate_window, .terms = &terms}});
   unflushed_.insert(appender);
   last_posts_[stream.settings.name] = last_token_;
@@ -120,7 +120,20 @@ void JetStream::hold(Post post) {
   Migration& migration = migration_of(post.stream->settings.name, false);
   if (migration.posts_bytes > kHeldBytesMax) return refuse(post, being_indexed());
   migration.posts_bytes += post.letter.size();
+  post.held_at = line_.now();
   migration.posts.push_back(std::move(post));
+}
+
+// Their clients are about to give up, and to send them again.
+void JetStream::refuse_overdue(Migration& migration) {
+  std::erase_if(migration.posts, [&](const Post& post) {
+    if (post.letter.message.reply.empty() ||
+        line_.now() - post.held_at < kClusterTimeout - seconds(1))
+      return false;
+    migration.posts_bytes -= post.letter.size();
+    refuse(post, being_indexed());
+    return true;
+  });
 }
 
 void JetStream::on_written(const agent::Written& written) {

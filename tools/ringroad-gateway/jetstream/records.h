@@ -24,6 +24,8 @@ class Records {
 
   // True when it has told all changes from before the call. From then on it watches for more.
   Future<bool> catch_up();
+  // The first revision whose changes it has not told.
+  std::uint64_t next_revision() const { return next_.number; }
   // 0: there is no such key.
   std::uint64_t revision_of(const std::string& name) const;
 

@@ -10,6 +10,7 @@ struct Refusal {
   int status = 0, number = 0;
   std::string description;
   bool is_outdated = false;  // the gateway knew too little, so it tries again
+  bool is_conflict = false;  // only because another request has changed a record
 
   Json json() const {
     return {{"error", {{"code", status}, {"err_code", number}, {"description", description}}}};

@@ -33,7 +33,7 @@ struct StreamSettings {
   std::string first_topic() const;
 };
 std::optional<Refusal> read_settings(const Json& json, StreamSettings& settings);
-// Whether creating `asked` finds the stream as it wants it.
+// Whether creating `asked` finds a migrated stream as it wants it.
 bool is_same_request(const StreamSettings& stream, const StreamSettings& asked);
 // Why a stream cannot change so. None: it can.
 std::optional<Refusal> fault_of_change(const StreamSettings& from, const StreamSettings& to);

@@ -2,6 +2,7 @@
 #include "absl/strings/escaping.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad-gateway/jetstream/jetstream.h"
+#include "tools/ringroad-gateway/jetstream/migration.h"
 #include "tools/ringroad-gateway/jetstream/stored_message.h"
 
 namespace ringroad::gateway {
@@ -133,7 +134,8 @@ Task<Json> JetStream::create_stream(Request& request) {
     co_return bad_stream("stream configuration for create can not be sealed");
   if (const StreamPointer old = find_stream(request.stream_name)) {
     if (!old->lets_see(request.letter.permissions)) co_return old->denied();
-    if (!is_same_request(old->settings, stream.settings))
+    if (old->is_migrated ? !is_same_request(old->settings, stream.settings)
+                         : old->settings.json != stream.settings.json)
       co_return Refusal{400, 10058, "stream name already in use with a different configuration"};
     co_return co_await info_of(old, false);
   }
@@ -173,6 +175,7 @@ Task<Json> JetStream::write_stream(Request& request, Stream stream, bool sets_co
     }
   }
   machine::IndexDeclaration declaration{
+      .record = {.folder_revision = stream_records_.next_revision()},
       .settings = machine::kSetsWhenFull | machine::kSetsBytes | machine::kSetsAge,
       .first = settings.first_sequence};
   // Clients ask for one replica of a bucket or an object store by default.
@@ -180,6 +183,7 @@ Task<Json> JetStream::write_stream(Request& request, Stream stream, bool sets_co
     declaration.keep.copies = static_cast<std::uint8_t>(settings.copies);
     declaration.settings |= machine::kSetsCopies;
   }
+  if (stream.revision == 0) co_await require_no_earlier_gateway(engine_);
   co_await declare(line_, engine_, stream, declaration);
   co_await catch_up();
   const StreamPointer written = std::make_shared<Stream>(stream);
