@@ -181,7 +181,7 @@ void GroupReader::on_offers(const RegistryEnd& end, std::uint64_t check) {
     return end_round({});
   }
   if (reader.answer().more) return deliver(false);
-  if (seen_.is_contended && seen_.deliveries == last_number_) {
+  if ((seen_.is_contended || yields_until_ != kNever) && seen_.deliveries == last_number_) {
     yields_until_ = std::min(yields_until_, line_.now() + kYieldTime);
     if (line_.now() < yields_until_) return end_round(kYieldStep);
   }
@@ -291,6 +291,7 @@ void GroupReader::on_deliver(const RegistryEnd& end, bool is_for_host) {
   const machine::Answer answer = end.reader().answer();
   round_.resize(is_ok && is_for_host ? std::min<std::size_t>(answer.count, round_.size()) : 0);
   if (!round_.empty()) last_number_ = round_.back().number;
+  if (!round_.empty() && answer.more) yields_until_ = line_.now() + kYieldTime;
   std::uint64_t remaining = answer.value;
   for (auto one = round_.rbegin(); one != round_.rend(); ++one) {
     one->remaining = remaining;

@@ -211,6 +211,7 @@ Answer Streams::use_group(Map::Iterator at, const Request& request, Nanos now) {
     Group group(stream, tables_, news_, now, found);
     Answer answer;
     if (request.kind == Kind::kDeliver) {
+      answer.more = record.is_contended;  // another reader waits for its turn
       answer.count = group.deliver(request.value);
       answer.value = group.view().describe(now).remaining;
     } else {
