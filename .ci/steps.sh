@@ -32,6 +32,7 @@ step_python() {
 # A warning fails the step. -Werror would keep the build from sharing the compiler's cache with a
 # plain tools/test. The cache repeats the warnings of what it has stored.
 run_tests() {
+  # shellcheck disable=SC2266  # it is not the shell's test
   tools/test --no-setup --build-only "$@" 2>&1 |
     awk '{ print } /: warning: .*\[-W/ { count++ }
          END { if (count) print "failed: " count " warnings of the compiler"; exit count > 0 }'
