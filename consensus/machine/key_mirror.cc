@@ -65,7 +65,9 @@ void import_keys(State& state, Bytes bucket, const std::string& folder) {
        at != keys.end() && text_in(at->first.bytes()).starts_with(folder); ++at) {
     found.push_back(&*at);
   }
-  std::ranges::stable_sort(found, {}, [](const auto* key) { return key->second.modified; });
+  std::ranges::sort(found, {}, [](const auto* key) {
+    return std::pair(key->second.modified, text_in(key->first.bytes()));
+  });
   for (const auto* const key : found) {
     state.streams.skip_to(bucket, std::min(key->second.modified.value, kKeptBytesMax / 2));
     append_change(state, text_in(key->first.bytes()), &key->second.value, key->second.modified);

@@ -12,10 +12,10 @@
 #include <string.h>
 #include <sys/random.h>
 
-enum { TIMEOUT_MS = 60000, KEYS = 10000, NOISE_BYTES = 1 << 20 };
+enum { kTimeoutMs = 60000, kKeys = 10000, kNoiseBytes = 1 << 20 };
 
 static atomic_long refused;
-static char noise[2 * NOISE_BYTES]; /* payloads do not compress */
+static char noise[2 * kNoiseBytes]; /* payloads do not compress */
 
 static void must(natsStatus status) {
   if (status == NATS_OK) return;
@@ -35,13 +35,13 @@ static long publish(jsCtx* js, const char* prefix, long keys, int size, long win
                     double end) {
   jsPubOptions options;
   jsPubOptions_Init(&options);
-  options.MaxWait = TIMEOUT_MS;
+  options.MaxWait = kTimeoutMs;
   long sent = 0;
   while (sent < count && now() < end) {
     for (long i = 0; i < window; ++i, ++sent) {
       char subject[64];
       if (keys != 0) snprintf(subject, sizeof subject, "%s.%ld", prefix, sent % keys);
-      must(js_PublishAsync(js, keys != 0 ? subject : prefix, noise + sent * size % NOISE_BYTES,
+      must(js_PublishAsync(js, keys != 0 ? subject : prefix, noise + sent * size % kNoiseBytes,
                            size, NULL));
     }
     must(js_PublishAsyncComplete(js, &options));
@@ -60,7 +60,7 @@ static void consume(jsCtx* js, long window, long count) {
   while (count > 0) {
     natsMsgList list;
     must(natsSubscription_Fetch(&list, subscription, (int)(count < window ? count : window),
-                                TIMEOUT_MS, NULL));
+                                kTimeoutMs, NULL));
     for (int i = 0; i + 1 < list.Count; ++i) must(natsMsg_Ack(list.Msgs[i], NULL));
     must(natsMsg_AckSync(list.Msgs[list.Count - 1], NULL, NULL));
     count -= list.Count;
@@ -74,14 +74,14 @@ int main(int argc, char** argv) {
     return 2;
   }
   const char* const what = argv[2];
-  const int size = (int)strtol(argv[3], NULL, 10) % NOISE_BYTES;
+  const int size = (int)strtol(argv[3], NULL, 10) % kNoiseBytes;
   const long window = strtol(argv[4], NULL, 10);
   long count = strtol(argv[5], NULL, 10);
   natsConnection* connection = NULL;
   jsCtx* js = NULL;
   jsOptions options;
   jsOptions_Init(&options);
-  options.Wait = TIMEOUT_MS;
+  options.Wait = kTimeoutMs;
   options.PublishAsync.ErrHandler = on_refusal;
   must(natsConnection_ConnectTo(&connection, argv[1]));
   must(natsConnection_JetStream(&js, connection, &options));
@@ -90,7 +90,7 @@ int main(int argc, char** argv) {
   if (strcmp(what, "publish") == 0) {
     count = publish(js, "load", 0, size, window, count, end);
   } else if (strcmp(what, "put") == 0) {
-    count = publish(js, "$KV.load", KEYS, size, window, count, end);
+    count = publish(js, "$KV.load", kKeys, size, window, count, end);
   } else if (strcmp(what, "fill") == 0) {
     count = publish(js, "load", count, size, window, count, never);
   } else {
