@@ -59,7 +59,8 @@ Task<> add_subjects(Engine& engine, std::string stream, std::string pattern, std
     machine::AnswerReader reader = reply.reader();
     for (machine::LogItem item; reader.take(item);) {
       after = text_in(item.payload);
-      if (item.position.value == 0 || ++total <= offset || total > offset + kDetailsMax) continue;
+      total += item.position.value == 0 ? 0 : 1;
+      if (item.position.value == 0 || total <= offset || total > offset + kDetailsMax) continue;
       info["state"]["subjects"][after] = item.position.value;
     }
     more = reader.answer().more;
