@@ -199,9 +199,10 @@ class Run:
 
     def check_state(self):
         def stream(wire):
-            # nats-server lists sequence 0 as deleted in a new stream.
-            return brief(wire.api(f"STREAM.INFO.{self.name}", subjects_filter=">",
-                                  deleted_details=self.last > 0)["state"], *STATE)
+            # Of a new stream, nats-server lists sequence 0 as deleted, and first_seq as 0 or 1.
+            info = wire.api(f"STREAM.INFO.{self.name}", subjects_filter=">",
+                            deleted_details=self.last > 0)["state"]
+            return brief(info if info["last_seq"] else info | {"first_seq": 0}, *STATE)
         state = dict(zip(STATE, self.compare("state", stream, True)))
         self.last, self.deleted = state["last_seq"] or 0, state["deleted"] or []
         self.knows_lasts = all(self.latest[one] not in self.deleted
