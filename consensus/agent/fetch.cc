@@ -1,6 +1,7 @@
 #include "consensus/agent/fetch.h"
 
 #include <algorithm>
+#include <memory>
 
 #include "consensus/agent/reading.h"
 #include "consensus/machine/payload.h"
