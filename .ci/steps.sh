@@ -1,6 +1,6 @@
 # The steps of .ci/run. The step NAME is the function step_NAME, which runs under `set -e`.
 # shellcheck shell=bash disable=SC2034  # .ci/run uses the variables
-. tools/compile_cache.sh
+. tools/dev/compile_cache.sh
 
 gate_steps=(format scripts python tests quickstart vm clang clang-tidy)
 full_steps=(long clang-full thread fuzz debian-unit debian-nodes containers releases vm-12 vm-13)
@@ -75,7 +75,7 @@ build() {
 
 step_clang_tidy() {
   build
-  tools/clang_tidy.py build
+  tools/dev/clang_tidy.py build
 }
 
 # ---- what --full adds ----
@@ -114,7 +114,7 @@ step_fuzz() {
 on_other_debian() {
   local release=13
   if grep -qx 'VERSION_ID="13"' /etc/os-release; then release=12; fi
-  tools/in_debian $release "$@"
+  tools/dev/in_debian $release "$@"
 }
 
 test_on_other_debian() {

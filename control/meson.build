@@ -42,7 +42,7 @@ control_tls_dep = declare_dependency(link_with: control_tls_lib, dependencies: c
 # A library of its own, so that only one unit compiles Boost. Beast 1.74 has an assertion that fails
 # for a valid last chunk that arrives in pieces.
 http_parser_dep = declare_dependency(link_with: static_library('ringroad_http_parser',
-  'page/http_parser.cc', cpp_args: '-DBOOST_DISABLE_ASSERTS', override_options: cold_options,
+  'http/http_parser.cc', cpp_args: '-DBOOST_DISABLE_ASSERTS', override_options: cold_options,
   dependencies: base_dep))
 
 # Shared with the CLI: the interface, the lines of the audit log, how to start a control process,
@@ -52,7 +52,7 @@ control_shared_deps = [control_tls_dep, config_dep, host_dep, consensus_machine_
 control_shared_lib = static_library('ringroad_control_shared',
   'audit/record.cc', 'audit/verify.cc', 'base/log.cc', 'base/worker.cc',
   'methods/byzantine_answers.cc', 'methods/consensus_methods.cc', 'methods/registry_methods.cc',
-  'metrics/tcp_user.cc', 'page/http_answer.cc', 'page/http_server.cc', 'page/http_visit.cc',
+  'metrics/tcp_user.cc', 'http/http_answer.cc', 'http/http_server.cc', 'http/http_visit.cc',
   'registry/consensus_answer.cc', 'registry/registry_calls.cc', 'registry/registry_link.cc',
   'rpc/connection.cc', 'rpc/interface.cc', 'rpc/message.cc', 'rpc/peer_check.cc', 'rpc/server.cc',
   'methods/stream_methods.cc', 'state/restart_commands.cc', rpc_schema_text,

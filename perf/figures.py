@@ -272,14 +272,6 @@ FIGURES = [
         limit="frames, one message each: {baseline}",
         note="unlike work: one of our frames has 8 messages"),
     p2p_sealed(64, 0.8), p2p_sealed(1024, 0.75),
-    Figure(
-        name="trace.off", unit="messages/s",
-        ours=program("single_message", *SINGLE),
-        baseline=program("untraced_pair", *SINGLE),
-        baseline_name="the same nodes, compiled without a look for a trace",
-        medium="two nodes on one CPU, a ring between them; one message of 64 B under way",
-        limit="nodes that know no trace: {baseline}", to_reach=0.97,
-        note="nothing is traced"),
     api(64, 1.0), api(1024, 0.5),
     Figure(
         name="headline.memif.1024B", unit="ns", higher_is_better=False, ours=headline,
@@ -400,14 +392,6 @@ FIGURES = [
         medium=f"one follower; the files are {'' if is_cached else 'not '}in the page cache",
         limit="the files: {baseline}", to_reach=0.5)
       for name, is_cached in (("stream.replay.1024B", False), ("stream.replay.cached", True))),
-    *(Figure(
-        name=f"stream.design.{design}", unit="bytes/s",
-        ours=program("log_append", "--streams", "files"),
-        baseline=program("log_append", "--streams", design), baseline_name=name,
-        medium="one disk; batches of 64 KB over 8 streams, each batch flushed",
-        limit="the other design: {baseline}")
-      for design, name in (("logs", "a log for each stream"),
-                           ("pointers", "entries that stay in the one log"))),
     *(Figure(
         name=name, unit="copies/s", rounds_max=3, ours=agents.live(at_once),
         baseline=scale.to_others("broadcast", 3, 64), baseline_name="a broadcast for each",

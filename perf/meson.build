@@ -5,18 +5,8 @@ perf_programs = []
 perf_programs += executable('frame_build', 'frame_build.cc',
   dependencies: [core_dep, kernels_dep, aead_dep, micro_dep])
 perf_programs += executable('null_tx', 'null_tx.cc', dependencies: [runtime_dep, micro_dep])
-single_message_exe = executable('single_message', 'single_message.cc',
+perf_programs += executable('single_message', 'single_message.cc',
   dependencies: [runtime_dep, micro_dep])
-perf_programs += single_message_exe
-# The same, but its nodes never look for a trace. These libraries are linked in whole, so that
-# nothing is taken from the usual ones.
-untraced_core_lib = static_library('untraced_core', core_sources, cpp_args: '-DRINGROAD_UNTRACED',
-  override_options: hot_options, dependencies: base_dep)
-untraced_dataplane_lib = static_library('untraced_dataplane', node_sources,
-  cpp_args: '-DRINGROAD_UNTRACED', override_options: hot_options, dependencies: node_deps)
-perf_programs += executable('untraced_pair',
-  objects: single_message_exe.extract_all_objects(recursive: false),
-  link_whole: [untraced_core_lib, untraced_dataplane_lib], dependencies: [runtime_dep, micro_dep])
 perf_programs += executable('api_loop', 'api_loop.cc', dependencies: [client_dep, cli11_dep])
 perf_programs += executable('api_calls', 'api_calls.cc', dependencies: [client_dep, cli11_dep])
 perf_programs += executable('agent_load', 'agent_load.cc',

@@ -1,7 +1,7 @@
 # JSON as text for people, in all programs that answer questions.
 answer_text_lib = static_library('ringroad_answer_text',
-  'ringroad/draw.cc', 'ringroad/fields.cc', 'ringroad/survival.cc', 'ringroad/table.cc',
-  'ringroad/units.cc',
+  'ringroad/terminal/draw.cc', 'ringroad/formats/fields.cc', 'ringroad/formats/survival.cc',
+  'ringroad/terminal/table.cc', 'ringroad/terminal/units.cc',
   override_options: cold_options, dependencies: [system_dep, json_dep])
 answer_text_dep = declare_dependency(link_with: answer_text_lib,
   dependencies: [system_dep, json_dep])
@@ -18,8 +18,14 @@ subdir('ringroad-gen')
 subdir('ringroad-kernels')
 subdir('ringroad-liar')
 subdir('ringroad-log')
+
+cli_dependencies = [base_dep, net_dep, cards_dep, config_dep, json_dep, answer_text_dep,
+  threads_dep, edit_dep, hugepages_dep, kernels_dep, control_shared_dep, pcap_dep,
+  consensus_byzantine_dep, p256_dep, backup_file_dep]
+version_argument = '-DRINGROAD_VERSION="' + meson.project_version() + '"'
+subdir('mcp')
 subdir('ringroad')
-subdir('systemd')
+subdir('packaging/systemd')
 
 # Clusters on one machine, from the installed programs. They find each other below any prefix.
 cluster_tools = get_option('prefix') / 'share/ringroad'

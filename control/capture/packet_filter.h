@@ -1,6 +1,6 @@
 // The packets that a capture lets through, as a BPF program. The client compiles the text that
-// people write, "udp port 8801" (tools/ringroad/filter_text.h), since that may ask a name server
-// and take long. Only instructions arrive here, and none that could run for ever.
+// people write, "udp port 8801" (tools/ringroad/formats/filter_text.h), since that may ask a name
+// server and take long. Only instructions arrive here, and none that could run for ever.
 #pragma once
 
 #include <cstddef>

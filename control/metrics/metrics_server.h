@@ -22,8 +22,8 @@
 
 #include "absl/status/statusor.h"
 #include "asio/io_context.hpp"
+#include "control/http/http_server.h"
 #include "control/metrics/metrics_snapshot.h"
-#include "control/page/http_server.h"
 
 namespace ringroad::control {
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "control/page/http_answer.h"
+#include "control/http/http_answer.h"
 #include "control/page/page.h"
 #include "dataplane/system/text.h"
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "control/page/http_visit.h"
+#include "control/http/http_visit.h"
 #include "control/page/page_routes.h"
 
 namespace ringroad::control {

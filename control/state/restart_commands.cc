@@ -18,7 +18,7 @@ constexpr char kInstalledScript[] = "ringroad-deploy ";
 constexpr char kSystemDeployment[] = "/var/lib/ringroad-deploy";
 constexpr char kHostConfig[] = "/node.json";
 constexpr std::size_t kMarkerBytesMax = 4096;
-// As tools/systemd installs the units.
+// As tools/packaging/systemd installs the units.
 constexpr char kUnitSockets[] = "/run/ringroad";
 constexpr const char* kUnitFolders[] = {"/etc/systemd/system", "/usr/local/lib/systemd/system",
                                         "/usr/lib/systemd/system", "/lib/systemd/system"};

@@ -232,13 +232,5 @@ def test_command_line():
     assert wrong.returncode == 2 and "null.tx.64B" in wrong.stderr
 
 
-def test_without_serf():
-    """perf/serf names the package that it lacks."""
-    missing = subprocess.run([sys.executable, os.path.join(perf_stand_ins.PERF, "serf")],
-                             env=dict(os.environ, PATH=""), stderr=subprocess.PIPE, text=True,
-                             check=False)
-    assert missing.returncode == 2 and "apt install serf" in missing.stderr, missing.stderr
-
-
 if __name__ == "__main__":
     sys.exit(tap.run_functions(dict(globals())))

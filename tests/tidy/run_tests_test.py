@@ -12,7 +12,7 @@ import tempfile
 import tap
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "..", "tools"))
+sys.path.insert(0, os.path.join(HERE, "..", "..", "tools", "dev"))
 import allowed_skips
 import run_tests
 

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Which packages tools/setup would install for whom, on a stand-in for dpkg."""
 import os
-import platform
 import subprocess
 import sys
 import tempfile
@@ -12,9 +11,9 @@ from perf_stand_ins import script
 SETUP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "tools", "setup")
 
 
-def plan(*options: str, repacked_on: str = "") -> str:
+def plan(*options: str) -> str:
     with tempfile.TemporaryDirectory() as folder:
-        script(folder, "dpkg-query", f"echo ' {repacked_on}: libdpdk-dev'\n" * bool(repacked_on))
+        script(folder, "dpkg-query", "exit 0\n")
         script(folder, "apt-get", "exit 0\n")
         run = subprocess.run([SETUP, "--dry-run", *options], stdout=subprocess.PIPE, text=True,
                              env=dict(os.environ, PATH=f"{folder}:{os.environ['PATH']}"),
@@ -22,8 +21,8 @@ def plan(*options: str, repacked_on: str = "") -> str:
     return run.stdout
 
 
-def missing(*options: str, repacked_on: str = "") -> set[str]:
-    return set(plan(*options, repacked_on=repacked_on).splitlines()[0].split(": ")[-1].split())
+def missing(*options: str) -> set[str]:
+    return set(plan(*options).splitlines()[0].split(": ")[-1].split())
 
 
 def test_packages_of_each_use():
@@ -35,16 +34,10 @@ def test_packages_of_each_use():
     assert missing("--tests", "--cards") == cards | tests
 
 
-def test_a_build_alone_gets_only_the_headers_of_dpdk() -> None:
-    lean, command = plan().splitlines()[1:]
-    assert "only the headers of libdpdk-dev" in lean and "libdpdk-dev" not in command, command
-    release = platform.freedesktop_os_release()["VERSION_CODENAME"]
-    assert "libdpdk-dev" not in missing(repacked_on=release)
-    assert "libhwloc-dev" in missing(repacked_on=release)
-    assert "libdpdk-dev" in missing(repacked_on="earlier")
-    for option in ("--cards", "--tests"):
-        command = plan(option, repacked_on=release).splitlines()[1]
-        assert "would run" in command and " libdpdk-dev " in command, command
+def test_apt_is_asked_for_exactly_the_missing_packages() -> None:
+    command = plan().splitlines()[1]
+    assert set(command.split("--no-install-recommends")[1].split()) == missing(), command
+    assert "libdpdk-dev" in missing()
 
 
 def test_npm_installs_once_and_may_fail() -> None:

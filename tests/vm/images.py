@@ -14,7 +14,7 @@ import manual
 
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME", "~/.cache")).expanduser() / "ringroad"
 HERE = manual.TREE / "tests/vm"
-MAKE_ROOT = manual.TREE / "tools/debian/make_root"
+MAKE_ROOT = manual.TREE / "tools/packaging/debian/make_root"
 SYSTEM = ("systemd-sysv udev dbus kmod linux-image-amd64 initramfs-tools zstd openssh-server "
           "iproute2 sudo curl").split()
 
@@ -83,7 +83,7 @@ def build_packages(release, build, target):
         return
     script = ("tools/setup --cards && apt-get install -y --no-install-recommends debhelper "
               "help2man && tools/package")
-    call(manual.TREE / "tools/in_debian", release, "bash", "-c", script)
+    call(manual.TREE / "tools/dev/in_debian", release, "bash", "-c", script)
     shutil.copytree(f"{CACHE}/debian-{release}/builds{manual.TREE}/build-package/packages", target)
 
 

@@ -38,7 +38,7 @@ running() {
   echo "$id"
 }
 
-# Started again after a failure, and with the machine. tools/systemd says more about these settings.
+# Started again after a failure, and with the machine. See tools/packaging/systemd.
 write_unit() { # NAME COMMAND SOCKETS [BEFORE]
   cat > "/etc/systemd/system/$(unit_of "$1")" << UNIT
 [Unit]

@@ -10,8 +10,8 @@
 #include "dataplane/system/text.h"
 #include "dataplane/system/unix_socket.h"
 #include "nlohmann/json.hpp"
-#include "tools/ringroad/draw.h"
-#include "tools/ringroad/fields.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/terminal/draw.h"
 
 namespace ringroad::fabric {
 namespace {

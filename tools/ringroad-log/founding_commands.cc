@@ -10,7 +10,7 @@
 #include "dataplane/system/file.h"
 #include "dataplane/system/random_seed.h"
 #include "dataplane/system/text.h"
-#include "tools/ringroad/survival.h"
+#include "tools/ringroad/formats/survival.h"
 
 namespace ringroad::log_tool {
 namespace {

@@ -6,8 +6,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "consensus/log/segment_scan.h"
-#include "tools/ringroad/draw.h"
-#include "tools/ringroad/fields.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/terminal/draw.h"
 
 namespace ringroad::log_tool {
 

@@ -5,7 +5,7 @@
 
 #include "absl/strings/cord.h"
 #include "dataplane/system/text.h"
-#include "tools/ringroad/fields.h"
+#include "tools/ringroad/formats/fields.h"
 
 namespace ringroad::cli {
 namespace {

@@ -4,9 +4,9 @@
 
 #include "dataplane/system/text.h"
 #include "dataplane/system/typed_words.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/help.h"
+#include "tools/ringroad/formats/fields.h"
 #include "tools/ringroad/parse.h"
+#include "tools/ringroad/terminal/help.h"
 
 namespace ringroad::cli {
 namespace {

@@ -8,8 +8,8 @@
 #include "control/tls/judge.h"
 #include "dataplane/host/socket_path.h"
 #include "dataplane/system/text.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/remote_transport.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/rpc/remote_transport.h"
 
 namespace ringroad::cli {
 

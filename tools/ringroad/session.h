@@ -10,11 +10,11 @@
 
 #include "absl/status/statusor.h"
 #include "nlohmann/json.hpp"
-#include "tools/ringroad/interrupts.h"
-#include "tools/ringroad/output.h"
-#include "tools/ringroad/rpc_connection.h"
-#include "tools/ringroad/table.h"
-#include "tools/ringroad/target.h"
+#include "tools/ringroad/rpc/rpc_connection.h"
+#include "tools/ringroad/rpc/target.h"
+#include "tools/ringroad/terminal/interrupts.h"
+#include "tools/ringroad/terminal/output.h"
+#include "tools/ringroad/terminal/table.h"
 #include "tools/ringroad/tree.h"
 
 namespace ringroad::cli {

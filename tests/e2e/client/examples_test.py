@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The programs that dataplane/client/README.md shows: each is compiled with the command that stands
+"""The programs that tools/manual/c.md shows: each is compiled with the command that stands
 there, and does between two nodes what the page says. Both processes of a node accept each
 configuration that tools/manual/configuration.md shows."""
 
@@ -17,7 +17,7 @@ import harness  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster import programs, sockets  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster.program import Program  # noqa: E402  pylint: disable=wrong-import-position
 
-PAGE = os.path.join(harness.TREE, "dataplane", "client", "README.md")
+PAGE = os.path.join(harness.TREE, "tools", "manual", "c.md")
 CONFIGURATIONS = os.path.join(harness.TREE, "tools", "manual", "configuration.md")
 
 

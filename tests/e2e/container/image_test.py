@@ -39,7 +39,7 @@ def write(path: str, text: str) -> None:
 
 
 def manifest(name: str) -> dict[str, Json]:
-    with open(f"{harness.TREE}/tools/kubernetes/{name}.yaml", encoding="utf-8") as file:
+    with open(f"{harness.TREE}/tools/packaging/kubernetes/{name}.yaml", encoding="utf-8") as file:
         return {document["kind"]: document for document in yaml.safe_load_all(file)}
 
 

@@ -15,7 +15,7 @@ import sys
 from engine import harness
 from local_cluster.program import Program
 
-MANIFESTS = f"{harness.TREE}/tools/kubernetes"
+MANIFESTS = f"{harness.TREE}/tools/packaging/kubernetes"
 
 
 def start_server(scene: harness.Scene) -> list[str]:

@@ -305,7 +305,8 @@ def test_where_systemd_runs_it_gets_units_of_the_node(scene):
     assert changes == ["daemon-reload", f"--quiet enable --now {dataplane}", "daemon-reload",
                        f"--quiet enable --now {control}", f"stop {control}",
                        f"stop {dataplane}"], changes  # fmt: skip
-    with open(scene.program("tools/systemd/ringroad-dataplane@.service"), encoding="utf-8") as file:
+    with open(scene.program("tools/packaging/systemd/ringroad-dataplane@.service"),
+              encoding="utf-8") as file:
         packaged = file.read().splitlines()
     for unit in (dataplane, control):
         with open(f"{units}/{unit}", encoding="utf-8") as file:

@@ -478,7 +478,8 @@ def test_the_units_command_has_the_rights_of_its_user(scene: harness.Scene) -> N
     token = "a-token-of-this-test"
     pathlib.Path(scene.path("token")).write_text(token, encoding="ascii")
     os.chmod(scene.path("token"), 0o644)
-    unit = pathlib.Path(scene.program("tools/systemd/ringroad-mcp@.service")).read_text("utf-8")
+    unit = pathlib.Path(
+        scene.program("tools/packaging/systemd/ringroad-mcp@.service")).read_text("utf-8")
     line = unit.partition("\nExecStart=")[2].splitlines()[0]
     for word, value in (("%i", "alice"), ("%d", scene.directory), ("${LISTEN}", "0"),
                         ("$OPTIONS", "--timeout 40")):

@@ -21,7 +21,8 @@ def test_few_packages_come_along_and_the_quickstart_ends(scene: harness.Scene) -
     release = platform.freedesktop_os_release()["VERSION_ID"]
     told = succeed(
         scene, "env", "-u", "TMPDIR", "unshare", "--mount-proc", "--pid", "--fork", "--kill-child",
-        f"{harness.TREE}/tools/debian/make_root", release, "/dev/null", "--variant=minbase",
+        f"{harness.TREE}/tools/packaging/debian/make_root", release, "/dev/null",
+        "--variant=minbase",
         f"--customize-hook=copy-in {scene.path('packages')} /",
         f"--customize-hook=chroot \"$1\" env -u APT_CONFIG sh -ec {shlex.quote(INSIDE)}",
         seconds=900).text()

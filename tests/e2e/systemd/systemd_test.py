@@ -18,7 +18,7 @@ import harness  # noqa: E402  pylint: disable=wrong-import-position
 from harness import Skip, wait  # noqa: E402  pylint: disable=wrong-import-position
 
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "tools",
-                      "systemd")  # fmt: skip
+                      "packaging", "systemd")  # fmt: skip
 PROGRAMS = {"dataplane": "dataplane/ringroad-dataplane", "control": "control/ringroad-control",
             "gateway": "tools/ringroad-gateway/ringroad-gateway"}
 # In tenths, as systemd-analyze rates a unit. A network service cannot reach 0.
@@ -36,7 +36,8 @@ def analyze(*words):
 
 
 def unit_text(scene, name):
-    with open(scene.program(f"tools/systemd/ringroad-{name}@.service"), encoding="utf-8") as file:
+    with open(scene.program(f"tools/packaging/systemd/ringroad-{name}@.service"),
+              encoding="utf-8") as file:
         return file.read()
 
 

@@ -4,7 +4,7 @@
 #include "control/audit/record.h"
 #include "control/core/balance_news.h"
 #include "control/core/trace_message.h"
-#include "control/page/http_visit.h"
+#include "control/http/http_visit.h"
 #include "control/tls/remote_peer.h"
 #include "dataplane/base/check.h"
 

@@ -9,8 +9,8 @@
 #include "dataplane/aead/p256.h"
 #include "dataplane/base/check.h"
 #include "tools/ringroad-log/backup_commands.h"
-#include "tools/ringroad/evidence.h"
-#include "tools/ringroad/registry_backup.h"
+#include "tools/ringroad/formats/evidence.h"
+#include "tools/ringroad/formats/registry_backup.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace ringroad;

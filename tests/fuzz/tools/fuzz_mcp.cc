@@ -3,9 +3,9 @@
 #include "control/rpc/message.h"
 #include "dataplane/base/check.h"
 #include "dataplane/system/text.h"
-#include "tools/ringroad/mcp/admission.h"
-#include "tools/ringroad/mcp/resources.h"
-#include "tools/ringroad/mcp/tool.h"
+#include "tools/mcp/admission.h"
+#include "tools/mcp/resources.h"
+#include "tools/mcp/tool.h"
 
 namespace ringroad::mcp {
 namespace {

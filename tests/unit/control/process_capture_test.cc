@@ -1,7 +1,7 @@
 // Captures: what is let through, what ends them, and filters that are none.
 #include "absl/strings/escaping.h"
 #include "process_fixture.h"
-#include "tools/ringroad/filter_text.h"
+#include "tools/ringroad/formats/filter_text.h"
 
 namespace ringroad::control::test {
 namespace {

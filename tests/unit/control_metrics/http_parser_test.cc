@@ -1,4 +1,4 @@
-#include "control/page/http_parser.h"
+#include "control/http/http_parser.h"
 
 #include "gtest/gtest.h"
 

@@ -93,7 +93,7 @@ TEST(MetricsTexts, ThePageHasARowForEachMetric) {
   add_stream_families(snapshot->streams, streams);
   byzantine.add_metrics(byzantine_metrics(), report.consensus.byzantine);
 
-  const std::string path = "control/metrics/README.md";
+  const std::string path = "tools/manual/metrics.md";
   std::string page = read(path);
   std::size_t rows_count = 0;
   for (const auto& [heading, families] : {std::pair{"The control process", control.take()},

@@ -1,9 +1,9 @@
 // agent list, call: the programs with a name, on all nodes.
 #include "dataplane/system/text.h"
+#include "tools/ringroad/agents/streams.h"
 #include "tools/ringroad/commands/agents.h"
-#include "tools/ringroad/draw.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/streams.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/terminal/draw.h"
 
 namespace ringroad::cli {
 namespace {

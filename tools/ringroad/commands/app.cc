@@ -1,9 +1,9 @@
 // app show: the programs attached to the node, with their messages sent, received and refused.
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/draw.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/units.h"
-#include "tools/ringroad/view.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/terminal/draw.h"
+#include "tools/ringroad/terminal/units.h"
+#include "tools/ringroad/terminal/view.h"
 
 namespace ringroad::cli {
 namespace {

@@ -9,8 +9,8 @@
 #include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/consensus.h"
-#include "tools/ringroad/evidence.h"
+#include "tools/ringroad/formats/evidence.h"
+#include "tools/ringroad/rpc/consensus.h"
 #include "tools/ringroad/session.h"
 
 namespace ringroad::cli {

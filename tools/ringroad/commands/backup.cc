@@ -8,10 +8,10 @@
 #include "dataplane/system/text.h"
 #include "tools/ringroad-log/backup_file.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/consensus.h"
 #include "tools/ringroad/exit_code.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/registry_backup.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/formats/registry_backup.h"
+#include "tools/ringroad/rpc/consensus.h"
 
 namespace ringroad::cli {
 namespace {

@@ -5,10 +5,10 @@
 
 #include "absl/strings/escaping.h"
 #include "dataplane/system/text.h"
-#include "tools/ringroad/capture_sink.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/filter_text.h"
+#include "tools/ringroad/formats/capture_sink.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/formats/filter_text.h"
 #include "tools/ringroad/session.h"
 
 namespace ringroad::cli {

@@ -8,7 +8,7 @@
 #include "dataplane/config/config.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/fields.h"
+#include "tools/ringroad/formats/fields.h"
 #include "tools/ringroad/session.h"
 
 namespace ringroad::cli {

@@ -1,10 +1,10 @@
 // cluster status, cluster members, cluster partitions: all nodes, who sees whom, and what is wrong.
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/draw.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/units.h"
-#include "tools/ringroad/view.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/terminal/draw.h"
+#include "tools/ringroad/terminal/units.h"
+#include "tools/ringroad/terminal/view.h"
 
 namespace ringroad::cli {
 namespace {

@@ -4,11 +4,11 @@
 #include "dataplane/system/text.h"
 #include "tools/ringroad-log/backup_file.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/consensus.h"
-#include "tools/ringroad/draw.h"
 #include "tools/ringroad/exit_code.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/view.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/rpc/consensus.h"
+#include "tools/ringroad/terminal/draw.h"
+#include "tools/ringroad/terminal/view.h"
 
 namespace ringroad::cli {
 namespace {

@@ -5,9 +5,9 @@
 #include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/complete.h"
-#include "tools/ringroad/manual.h"
 #include "tools/ringroad/session.h"
+#include "tools/ringroad/terminal/complete.h"
+#include "tools/ringroad/terminal/manual.h"
 
 namespace ringroad::cli {
 namespace {

@@ -6,7 +6,7 @@
 #include "control/state/restart_commands.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/fields.h"
+#include "tools/ringroad/formats/fields.h"
 #include "tools/ringroad/session.h"
 
 namespace ringroad::cli {

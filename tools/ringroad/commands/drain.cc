@@ -2,11 +2,11 @@
 // over, so that it can be taken down without an election. The state ends with its dataplane.
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/consensus.h"
-#include "tools/ringroad/draw.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/remote_transport.h"
-#include "tools/ringroad/units.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/rpc/consensus.h"
+#include "tools/ringroad/rpc/remote_transport.h"
+#include "tools/ringroad/terminal/draw.h"
+#include "tools/ringroad/terminal/units.h"
 
 namespace ringroad::cli {
 namespace {

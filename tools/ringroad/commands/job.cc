@@ -4,11 +4,11 @@
 #include <sstream>
 
 #include "dataplane/system/text.h"
+#include "tools/ringroad/agents/job_id.h"
+#include "tools/ringroad/agents/job_process.h"
+#include "tools/ringroad/agents/streams.h"
 #include "tools/ringroad/commands/agents.h"
-#include "tools/ringroad/job_id.h"
-#include "tools/ringroad/job_process.h"
-#include "tools/ringroad/streams.h"
-#include "tools/ringroad/units.h"
+#include "tools/ringroad/terminal/units.h"
 
 namespace ringroad::cli {
 namespace {

@@ -20,10 +20,10 @@
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
 #include "tools/ringroad/commands/fips_option.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/input.h"
-#include "tools/ringroad/remote_transport.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/rpc/remote_transport.h"
 #include "tools/ringroad/session.h"
+#include "tools/ringroad/terminal/input.h"
 
 namespace ringroad::cli {
 namespace {

@@ -7,12 +7,12 @@
 #include "absl/strings/escaping.h"
 #include "dataplane/system/quantity.h"
 #include "dataplane/system/text.h"
-#include "tools/ringroad/attachment.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/draw.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/input.h"
-#include "tools/ringroad/units.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/rpc/attachment.h"
+#include "tools/ringroad/terminal/draw.h"
+#include "tools/ringroad/terminal/input.h"
+#include "tools/ringroad/terminal/units.h"
 
 namespace ringroad::cli {
 namespace {

@@ -2,11 +2,11 @@
 // meets a link that is down is lost and counted; any other error ends it.
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/draw.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/round_trips.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/formats/round_trips.h"
 #include "tools/ringroad/session.h"
-#include "tools/ringroad/units.h"
+#include "tools/ringroad/terminal/draw.h"
+#include "tools/ringroad/terminal/units.h"
 
 namespace ringroad::cli {
 namespace {

@@ -10,14 +10,14 @@
 
 #include "dataplane/system/advice.h"
 #include "dataplane/system/text.h"
-#include "tools/ringroad/card_binding.h"
-#include "tools/ringroad/card_list.h"
-#include "tools/ringroad/card_records.h"
+#include "tools/ringroad/cards/card_binding.h"
+#include "tools/ringroad/cards/card_list.h"
+#include "tools/ringroad/cards/card_records.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/draw.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/units.h"
-#include "tools/ringroad/view.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/terminal/draw.h"
+#include "tools/ringroad/terminal/units.h"
+#include "tools/ringroad/terminal/view.h"
 
 namespace ringroad::cli {
 namespace {

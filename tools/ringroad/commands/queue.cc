@@ -6,11 +6,11 @@
 #include <thread>
 
 #include "dataplane/system/text.h"
+#include "tools/ringroad/agents/streams.h"
 #include "tools/ringroad/commands/agents.h"
-#include "tools/ringroad/draw.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/streams.h"
-#include "tools/ringroad/units.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/terminal/draw.h"
+#include "tools/ringroad/terminal/units.h"
 
 namespace ringroad::cli {
 namespace {

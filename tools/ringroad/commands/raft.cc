@@ -4,13 +4,13 @@
 
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/consensus.h"
-#include "tools/ringroad/draw.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/slots.h"
-#include "tools/ringroad/survival.h"
-#include "tools/ringroad/units.h"
-#include "tools/ringroad/view.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/formats/slots.h"
+#include "tools/ringroad/formats/survival.h"
+#include "tools/ringroad/rpc/consensus.h"
+#include "tools/ringroad/terminal/draw.h"
+#include "tools/ringroad/terminal/units.h"
+#include "tools/ringroad/terminal/view.h"
 
 namespace ringroad::cli {
 namespace {

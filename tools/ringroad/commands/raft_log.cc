@@ -3,9 +3,9 @@
 
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/consensus.h"
-#include "tools/ringroad/draw.h"
-#include "tools/ringroad/fields.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/rpc/consensus.h"
+#include "tools/ringroad/terminal/draw.h"
 
 namespace ringroad::cli {
 namespace {

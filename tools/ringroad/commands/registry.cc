@@ -8,11 +8,11 @@
 #include "dataplane/base/hex.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/consensus.h"
-#include "tools/ringroad/draw.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/input.h"
-#include "tools/ringroad/units.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/rpc/consensus.h"
+#include "tools/ringroad/terminal/draw.h"
+#include "tools/ringroad/terminal/input.h"
+#include "tools/ringroad/terminal/units.h"
 
 namespace ringroad::cli {
 namespace {

@@ -21,9 +21,9 @@
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
 #include "tools/ringroad/commands/doctor.h"
-#include "tools/ringroad/consensus.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/tar.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/formats/tar.h"
+#include "tools/ringroad/rpc/consensus.h"
 
 namespace ringroad::cli {
 namespace {

@@ -7,10 +7,10 @@
 
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/screen.h"
+#include "tools/ringroad/formats/fields.h"
 #include "tools/ringroad/session.h"
-#include "tools/ringroad/top_frame.h"
+#include "tools/ringroad/terminal/screen.h"
+#include "tools/ringroad/terminal/top_frame.h"
 
 namespace ringroad::cli {
 namespace {

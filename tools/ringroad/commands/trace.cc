@@ -2,8 +2,8 @@
 // time, and stops when this command ends early.
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
+#include "tools/ringroad/formats/trace_table.h"
 #include "tools/ringroad/session.h"
-#include "tools/ringroad/trace_table.h"
 
 namespace ringroad::cli {
 namespace {

@@ -1,7 +1,7 @@
 // version: of this program, and of the node when one answers.
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
-#include "tools/ringroad/fields.h"
+#include "tools/ringroad/formats/fields.h"
 #include "tools/ringroad/session.h"
 
 namespace ringroad::cli {

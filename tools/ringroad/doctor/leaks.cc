@@ -8,7 +8,7 @@
 
 #include "absl/strings/match.h"
 #include "tools/ringroad/doctor/checks.h"
-#include "tools/ringroad/fields.h"
+#include "tools/ringroad/formats/fields.h"
 
 namespace ringroad::cli {
 namespace {

@@ -8,7 +8,7 @@
 #include "drivers/card.h"
 #include "drivers/card_checks.h"
 #include "drivers/udp/socket.h"
-#include "tools/ringroad/card_binding.h"
+#include "tools/ringroad/cards/card_binding.h"
 #include "tools/ringroad/doctor/checks.h"
 
 namespace ringroad::cli {

@@ -11,7 +11,7 @@
 #include "dataplane/system/file_descriptor.h"
 #include "drivers/card.h"
 #include "tools/ringroad/doctor/checks.h"
-#include "tools/ringroad/fields.h"
+#include "tools/ringroad/formats/fields.h"
 
 namespace ringroad::cli {
 namespace {

@@ -18,7 +18,7 @@
 #include "dataplane/core/stream_counts.h"
 #include "dataplane/system/file_descriptor.h"
 #include "tools/ringroad/doctor/checks.h"
-#include "tools/ringroad/interrupts.h"
+#include "tools/ringroad/terminal/interrupts.h"
 
 namespace ringroad::cli {
 namespace {

@@ -9,10 +9,10 @@
 #include "consensus/byzantine/founding.h"
 #include "dataplane/aead/p256.h"
 #include "dataplane/base/hex.h"
-#include "tools/ringroad/draw.h"
-#include "tools/ringroad/evidence.h"
-#include "tools/ringroad/slots.h"
-#include "tools/ringroad/survival.h"
+#include "tools/ringroad/formats/evidence.h"
+#include "tools/ringroad/formats/slots.h"
+#include "tools/ringroad/formats/survival.h"
+#include "tools/ringroad/terminal/draw.h"
 
 namespace ringroad::cli {
 namespace {

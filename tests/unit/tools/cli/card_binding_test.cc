@@ -1,5 +1,5 @@
 // The commands port bind and port unbind on planted machines: their steps, and their refusals.
-#include "tools/ringroad/card_binding.h"
+#include "tools/ringroad/cards/card_binding.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -8,8 +8,8 @@
 
 #include "tests/planted_cards.h"
 #include "tests/temporary_directory.h"
-#include "tools/ringroad/card_list.h"
-#include "tools/ringroad/card_records.h"
+#include "tools/ringroad/cards/card_list.h"
+#include "tools/ringroad/cards/card_records.h"
 
 namespace ringroad::cli {
 namespace {

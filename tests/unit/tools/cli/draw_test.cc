@@ -6,10 +6,10 @@
 #include <array>
 #include <string>
 
-#include "tools/ringroad/capture_line.h"
-#include "tools/ringroad/draw.h"
-#include "tools/ringroad/screen.h"
-#include "tools/ringroad/top_frame.h"
+#include "tools/ringroad/formats/capture_line.h"
+#include "tools/ringroad/terminal/draw.h"
+#include "tools/ringroad/terminal/screen.h"
+#include "tools/ringroad/terminal/top_frame.h"
 
 namespace ringroad::cli {
 namespace {

@@ -5,7 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tools/ringroad/output.h"
+#include "tools/ringroad/terminal/output.h"
 
 namespace ringroad::cli {
 namespace {

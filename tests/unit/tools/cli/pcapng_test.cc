@@ -1,5 +1,5 @@
 // The bytes of a pcapng file against the draft's layout, and what tshark reads out of one.
-#include "tools/ringroad/pcapng.h"
+#include "tools/ringroad/formats/pcapng.h"
 
 #include <gtest/gtest.h>
 #include <unistd.h>

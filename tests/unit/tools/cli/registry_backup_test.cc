@@ -1,5 +1,5 @@
 // A backup of the registry as a file, which is not to be trusted.
-#include "tools/ringroad/registry_backup.h"
+#include "tools/ringroad/formats/registry_backup.h"
 
 #include <gtest/gtest.h>
 

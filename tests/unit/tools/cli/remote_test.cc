@@ -4,8 +4,8 @@
 #include "tests/unit/control/remote_fixture.h"
 #include "tools/ringroad/commands/people.h"
 #include "tools/ringroad/exit_code.h"
-#include "tools/ringroad/remote_transport.h"
-#include "tools/ringroad/rpc_connection.h"
+#include "tools/ringroad/rpc/remote_transport.h"
+#include "tools/ringroad/rpc/rpc_connection.h"
 
 namespace ringroad::cli {
 namespace {

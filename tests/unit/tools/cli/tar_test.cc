@@ -1,5 +1,5 @@
 // Archives that tar reads.
-#include "tools/ringroad/tar.h"
+#include "tools/ringroad/formats/tar.h"
 
 #include <gtest/gtest.h>
 

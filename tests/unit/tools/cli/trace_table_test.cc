@@ -1,5 +1,5 @@
 // The output of `ringroad trace`.
-#include "tools/ringroad/trace_table.h"
+#include "tools/ringroad/formats/trace_table.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <set>
 
-#include "tools/ringroad/complete.h"
-#include "tools/ringroad/help.h"
-#include "tools/ringroad/manual.h"
 #include "tools/ringroad/parse.h"
-#include "tools/ringroad/table.h"
+#include "tools/ringroad/terminal/complete.h"
+#include "tools/ringroad/terminal/help.h"
+#include "tools/ringroad/terminal/manual.h"
+#include "tools/ringroad/terminal/table.h"
 
 namespace ringroad::cli {
 namespace {

@@ -5,11 +5,11 @@
 #include <string>
 
 #include "tools/ringroad/exit_code.h"
-#include "tools/ringroad/fields.h"
-#include "tools/ringroad/round_trips.h"
-#include "tools/ringroad/table.h"
-#include "tools/ringroad/target.h"
-#include "tools/ringroad/units.h"
+#include "tools/ringroad/formats/fields.h"
+#include "tools/ringroad/formats/round_trips.h"
+#include "tools/ringroad/rpc/target.h"
+#include "tools/ringroad/terminal/table.h"
+#include "tools/ringroad/terminal/units.h"
 
 namespace ringroad::cli {
 namespace {

@@ -1,0 +1,61 @@
+#include "tools/ringroad/cards/card_records.h"
+
+#include <filesystem>
+#include <system_error>
+
+#include "dataplane/system/file.h"
+#include "dataplane/system/text.h"
+
+namespace ringroad::cli {
+namespace {
+
+// Readable by the nodes' user, whatever root's umask is.
+absl::Status make_public_folder(const std::string& path) {
+  std::error_code error;
+  std::filesystem::create_directories(path, error);
+  if (!error) std::filesystem::permissions(path, std::filesystem::perms{0755}, error);
+  return absl::ErrnoToStatus(error.value(), path);
+}
+
+absl::Status record_name(const std::string& interface, const std::string& root) {
+  const auto card = find_card(interface, root);
+  if (!card.ok()) return card.status();
+  if (auto made = make_public_folder(root + kCardNamesFolder); !made.ok()) return made;
+  const std::string path = cat(root, kCardNamesFolder, "/", interface);
+  std::error_code error;
+  std::filesystem::remove(path, error);
+  std::filesystem::create_symlink(cat(card->address, "@", card->port), path, error);
+  return absl::ErrnoToStatus(error.value(), path);
+}
+
+// Without the condition, a repeated event of udev would take the card from its running node.
+std::string drop_in_for(const CardBinding& binding) {
+  return cat(
+      "# Written by \"ringroad port bind\": bind the card each time it appears.\n"
+      "[Service]\n"
+      "RemainAfterExit=no\n"
+      "ExecCondition=/bin/sh -c '! readlink /sys/bus/pci/devices/",
+      binding.address, "/driver | grep -qE \"vfio|uio\"'\n");
+}
+
+}  // namespace
+
+absl::Status record_binding(const CardBinding& binding, const std::string& root) {
+  const std::string folder =
+      cat(root, "/etc/systemd/system/driverctl@pci-", binding.address, ".service.d");
+  const std::string drop_in = folder + "/ringroad.conf";
+  if (binding.driver.empty()) {
+    std::error_code ignored;  // none of them does harm, and the folder may hold others' files
+    for (const std::string& name : binding.card.former_interfaces) {
+      std::filesystem::remove(cat(root, kCardNamesFolder, "/", name), ignored);
+    }
+    std::filesystem::remove(drop_in, ignored);
+    std::filesystem::remove(folder, ignored);
+    return absl::OkStatus();
+  }
+  absl::Status status = make_public_folder(folder);
+  for (const std::string& name : binding.card.interfaces) status.Update(record_name(name, root));
+  return status.ok() ? replace_files({{drop_in, drop_in_for(binding), 0644}}) : status;
+}
+
+}  // namespace ringroad::cli

@@ -1,0 +1,86 @@
+#include "tools/ringroad/terminal/help.h"
+
+#include "dataplane/system/text.h"
+#include "tools/ringroad/terminal/table.h"
+
+namespace ringroad::cli {
+namespace {
+
+constexpr std::size_t kColumns = 80;
+constexpr std::size_t kLeft = 24;  // up to where explanations begin
+
+std::string entry(std::string_view left, std::string_view right) {
+  std::string text = cat("  ", left);
+  text =
+      width_of(text) + 2 > kLeft ? cat(text, "\n", std::string(kLeft, ' ')) : padded(text, kLeft);
+  return cat(text, hanging(right, kLeft, kColumns), "\n");
+}
+
+std::string option_left(const Option& option) {
+  std::string names = join(option.all_names(), ", ");
+  if (!option.names.starts_with("-") || option.names.starts_with("--")) names = "    " + names;
+  if (option.value.empty()) return names;
+  return option.when_bare.empty() ? cat(names, " ", option.value)
+                                  : cat(names, "[=", option.value, "]");
+}
+
+std::string options_text(std::string_view title, const std::vector<Option>& options) {
+  if (options.empty()) return {};
+  std::string text = cat("\n", title, ":\n");
+  for (const Option& option : options) text += entry(option_left(option), option.help);
+  return text;
+}
+
+std::string commands_text(const Tree& tree, std::string_view noun) {
+  std::string text;
+  for (const Command& command : tree.commands) {
+    if (command.is_hidden || (!noun.empty() && command.noun() != noun)) continue;
+    text += entry(command.path, command.summary);
+  }
+  return text;
+}
+
+// "ringroad link reset [OPTION...] PEER"
+std::string usage_text(const Command& command) {
+  std::string text = cat("ringroad ", command.path, " [OPTION...]");
+  for (const Argument& argument : command.arguments) {
+    const char* const more = argument.count == Count::kAny ? "..." : "";
+    text += argument.count == Count::kOne ? cat(" ", argument.name)
+                                          : cat(" [", argument.name, more, "]");
+  }
+  return text;
+}
+
+std::string command_help(const Tree& tree, const Command& command) {
+  std::string text = cat(wrapped(command.summary, kColumns, ""), "\n");
+  if (!command.details.empty()) text += cat("\n", wrapped(command.details, kColumns, ""), "\n");
+  text += cat("\nusage: ", usage_text(command), "\n");
+  if (!command.arguments.empty()) {
+    text += "\narguments:\n";
+    for (const Argument& argument : command.arguments) text += entry(argument.name, argument.help);
+  }
+  text += options_text("options", command.options);
+  text += options_text("options of every command", tree.globals);
+  text += "\nexamples:\n";
+  for (const Example& example : command.examples) {
+    text += cat("  ", example.line, "\n", entry("", example.meaning));
+  }
+  return text;
+}
+
+}  // namespace
+
+std::string help_text(const Tree& tree, const std::string& path) {
+  if (const Command* command = tree.find(path)) return command_help(tree, *command);
+  if (const Noun* noun = tree.find_noun(path)) {
+    return cat(noun->summary, "\n\nusage: ringroad ", noun->name,
+               " COMMAND [OPTION...]\n\ncommands:\n", commands_text(tree, noun->name),
+               "\neach with --help\n");
+  }
+  return cat(kIntroduction,
+             "\n\nusage: ringroad COMMAND [OPTION...]\n\ncommands, each with --help:\n",
+             commands_text(tree, ""), options_text("options of every command", tree.globals),
+             "\nexit codes: ", kExitCodes, "\n");
+}
+
+}  // namespace ringroad::cli
