@@ -18,10 +18,10 @@ SCRIPT = "tools/manual/generate.py"
 
 KEYS_OPENING = f"""# Configuration keys
 
-`{SCRIPT}` writes this page from the [schema](../../dataplane/config/ringroad.schema.json).
-[Configuration](configuration.md) has complete files.
+`{SCRIPT}` generates this page from the [schema](../../dataplane/config/ringroad.schema.json).
+[Configuration](configuration.md) has complete examples.
 
-- A key is a JSON pointer, as in error messages. `N` is an index in a list, from 0.
+- Keys are written as JSON pointers, as in error messages. `N` is a list index, starting at 0.
 - "Restart" names the process that must restart before a change takes effect.
   [`ringroad config apply`](configuration.md#changing-the-configuration) changes all other keys
   while the node runs.
@@ -31,90 +31,96 @@ KEYS_OPENING = f"""# Configuration keys
 
 ERRORS_OPENING = f"""# Errors of the C API
 
-`{SCRIPT}` writes this page from [dist_net.h](../../dataplane/client/dist_net.h),
+`{SCRIPT}` generates this page from [dist_net.h](../../dataplane/client/dist_net.h),
 [dist_registry.h](../../dataplane/client/dist_registry.h) and
 [dist_agent.h](../../dataplane/client/dist_agent.h). Later releases can add values, so expect
 unknown ones.
 
-| retry | means |
+| retry | meaning |
 |---|---|
-| yes | Nothing was done. The same call can succeed later. |
+| yes | The call had no effect. The same call can succeed later. |
 | no | The same call fails again until you change something. |
-| with care | It may have been done. Find out first, or repeat only what does no harm twice. |
+| with care | The call may have taken effect. Check first, or retry only if it is idempotent. |
 """
 
 # Heading, header, enumeration, and the text above its table.
 ENUMERATIONS = [
     ("Errors", "dist_net.h", "dist_net_error_t",
-     "`dist_net_last_error()` has the text of the thread's last error. The functions of\n"
+     "`dist_net_last_error()` describes the thread's last error. The functions in\n"
      "`load_balancer.h` and `service_discovery.h` return these errors, too."),
     ("Why a call would block", "dist_net.h", "dist_net_reason_t",
-     "After `DIST_NET_WOULD_BLOCK`, `dist_net_error_details()` has the reason, node and priority."),
+     "After `DIST_NET_WOULD_BLOCK`, `dist_net_error_details()` reports the reason, node and\n"
+     "priority."),
     ("Outcomes of messages", "dist_net.h", "dist_net_outcome_t",
-     "Each accepted message has one outcome. `DIST_NET_WANT_OUTCOME` asks for a report of it."),
+     "Each accepted message has one outcome. `DIST_NET_WANT_OUTCOME` requests a report of it."),
     ("Errors of the registry", "dist_registry.h", "dist_registry_error_t",
-     "`dist_registry_strerror()` has the text. Within a call's timeout, the library itself\n"
-     "waits for a leader, reconnects, and repeats the request. You can always repeat a read."),
+     "`dist_registry_strerror()` describes an error. Within a call's timeout, the library itself\n"
+     "waits for a leader, reconnects, and retries the request. Reads are always safe to retry."),
     ("Errors of agents", "dist_agent.h", "dist_agent_error_t",
-     "`dist_agent_last_error()` has a sentence with the names and a mend."),
+     "`dist_agent_last_error()` describes the error, with the names involved and a suggested fix."),
 ]
 
 YES, NO, CARE = "yes", "no", "with care"
 # Whether a retry helps, and what to do. It has every constant of ENUMERATIONS whose value is not 0.
 ADVICE = {
-    "DIST_AGENT_TIMEOUT": (CARE, "Of several entries, `written` says how many are surely kept."),
-    "DIST_AGENT_NO_RECEIVER": (YES, "`ringroad agent list` shows who is there. A job would wait."),
-    "DIST_AGENT_FAILED": (CARE, "The last error has the other agent's words."),
-    "DIST_AGENT_NAME_TAKEN": (YES, "Use another name, or wait until the other's lease ends."),
+    "DIST_AGENT_TIMEOUT": (CARE, "For a batch, `written` is the number of entries known to be "
+                                 "durable."),
+    "DIST_AGENT_NO_RECEIVER": (YES, "`ringroad agent list` shows the running agents. Unlike a "
+                                    "call, a job waits for a receiver."),
+    "DIST_AGENT_FAILED": (CARE, "The last error contains the other agent's error message."),
+    "DIST_AGENT_NAME_TAKEN": (YES, "Use another name, or wait until the other agent's lease "
+                                   "expires."),
     "DIST_AGENT_FULL": (YES, "The last error names the limit, or the follower that is behind."),
     "DIST_AGENT_TOO_LARGE": (NO, "Split the data."),
     "DIST_AGENT_INVALID_ARGUMENT": (NO, "Correct the call."),
-    "DIST_AGENT_DENIED": (NO, "Give the user a rule in `/rights`, and apply it."),
-    "DIST_AGENT_NOT_LAST": (NO, "Read what was added, and decide anew."),
-    "DIST_AGENT_NOT_FOUND": (NO, "`ringroad topic list` and `queue list` show what there is."),
-    "DIST_AGENT_LOST": (NO, "Resign, and lead again."),
-    "DIST_AGENT_UNAVAILABLE": (CARE, "`ringroad doctor` says what the node lacks."),
+    "DIST_AGENT_DENIED": (NO, "Add a rule for the user to `/rights`, and apply the configuration."),
+    "DIST_AGENT_NOT_LAST": (NO, "Read the new entries, then decide whether to write again."),
+    "DIST_AGENT_NOT_FOUND": (NO, "Check the name with `ringroad topic list` or `ringroad queue "
+                                 "list`."),
+    "DIST_AGENT_LOST": (NO, "Resign, then request leadership again."),
+    "DIST_AGENT_UNAVAILABLE": (CARE, "Run `ringroad doctor` to find the cause."),
     "DIST_AGENT_UNSUPPORTED": (YES, "Start or upgrade the member that the last error names."),
     "DIST_AGENT_INTERRUPTED": (NO, "Close the agent."),
     "DIST_AGENT_DISCONNECTED": (NO, "Open an agent in this process."),
     "DIST_AGENT_NO_MEMORY": (CARE, "Free memory."),
     "DIST_NET_WOULD_BLOCK": (YES, "For a message, call `dist_net_wait()` first, or use "
                                   "`dist_net_send_within()`. For a proposal, a service or a "
-                                  "signature, pause."),
+                                  "signature, retry after a delay."),
     "DIST_NET_INVALID_ARGUMENT": (NO, "Correct the call."),
     "DIST_NET_NOT_STARTED": (NO, "Call `dist_net_init()` and `dist_net_start()` first."),
     "DIST_NET_ALREADY_STARTED": (NO, "Call `dist_net_stop()`, or `dist_net_open()` for a second "
                                      "context."),
-    "DIST_NET_DISCONNECTED": (CARE, "Call `dist_net_reconnect()`. A proposal may be in the log. "
-                                    "A forked child opens its own context."),
-    "DIST_NET_NO_SUCH_NODE": (NO, "Check the id. A node that is still to be discovered, or a "
-                                  "service, can appear later."),
-    "DIST_NET_NOT_CONNECTED": (YES, "Wait for the link, or choose another node. For a proposal "
-                                    "or a service, wait for a majority. A node that is drained, "
-                                    "or no member, also refuses proposals so."),
+    "DIST_NET_DISCONNECTED": (CARE, "Call `dist_net_reconnect()`. A proposal may already be in "
+                                    "the log. A forked child must open its own context."),
+    "DIST_NET_NO_SUCH_NODE": (NO, "Check the id. A service, or a node that has not been "
+                                  "discovered yet, can appear later."),
+    "DIST_NET_NOT_CONNECTED": (YES, "Wait for the link, or choose another node. For a proposal or "
+                                    "a service, wait for a majority. A node that is drained or is "
+                                    "not a member also rejects proposals with this error."),
     "DIST_NET_TOO_LARGE": (NO, "Split the data. For messages, see `/limits/message_bytes_max`."),
     "DIST_NET_BAD_PRIORITY": (NO, "Use a priority from 1 to 7."),
-    "DIST_NET_TYPE_TAKEN": (NO, "Use another type, or let all programs bind it as shared. The "
-                                "text names the program."),
+    "DIST_NET_TYPE_TAKEN": (NO, "Use another type, or have all programs bind it as shared. The "
+                                "error message names the other program."),
     "DIST_NET_LIMIT_REACHED": (NO, "Close contexts or channels, or unbind types. See "
                                    "`/limits/applications_max`."),
     "DIST_NET_NO_MEMORY": (NO, "Free memory or file descriptors."),
     "DIST_NET_CONFIGURATION": (NO, "Correct the path, the node id or the address. Signing needs a "
                                    "node with a certificate."),
-    "DIST_NET_UNAVAILABLE": (CARE, "Start the node, or wait for its restart. \"Permission "
+    "DIST_NET_UNAVAILABLE": (CARE, "Start the node, or wait for it to restart. \"Permission "
                                    "denied\" means that the user is not in `/host/group`. "
                                    "Services, balancing and signatures also need the control "
-                                   "process; services need consensus. If control hung up, a "
-                                   "service may be registered. Registering again does no harm."),
-    "DIST_NET_VERSION": (NO, "Use library and node of one release "
+                                   "process; services need consensus. If the control process "
+                                   "closed the connection, the service may already be registered. "
+                                   "It is safe to register it again."),
+    "DIST_NET_VERSION": (NO, "Use the same release for the library and the node "
                              "([compatibility](compatibility.md))."),
-    "DIST_NET_TIMEOUT": (CARE, "A proposal or a service's registration may still take effect. "
-                               "After a wait, no event came."),
+    "DIST_NET_TIMEOUT": (CARE, "A proposal or a service registration may still take effect. For a "
+                               "wait, it means that no event arrived."),
     "DIST_NET_NO_CONSENSUS": (CARE, "Use a node with working consensus. A proposal may be in the "
                                     "log. For balancing, wait for a majority."),
     "DIST_NET_NO_SUCH_PROGRAM": (NO, "Start that program with its name and "
-                                     "`DIST_NET_ACCEPT_LOCAL`. For a service: this program has "
-                                     "not registered it."),
+                                     "`DIST_NET_ACCEPT_LOCAL`. For a service, it means that this "
+                                     "program has not registered it."),
     "DIST_NET_NAME_TAKEN": (NO, "Choose another name for the program or the service."),
     "DIST_NET_DENIED": (NO, "Join the group that `/control/group` names, or see `/rights`."),
     "DIST_NET_BAD_SIGNATURE": (NO, "Do not trust the data."),
@@ -127,11 +133,11 @@ ADVICE = {
     "DIST_NET_REASON_QUOTA_BYTES": (YES, "Wait. See `/limits/application_quota_percent`."),
     "DIST_NET_REASON_OUTCOMES": (NO, "Call `dist_net_poll_outcomes()` first."),
     "DIST_NET_REASON_QUEUE": (YES, "Wait. See `/limits/queue_messages`."),
-    "DIST_NET_REASON_MESSAGE_CREDIT": (YES, "Wait. Look at the programs of that node, and at its "
+    "DIST_NET_REASON_MESSAGE_CREDIT": (YES, "Wait. Check the receiving node's programs and its "
                                             "`/limits/window_messages`."),
-    "DIST_NET_REASON_BYTE_CREDIT": (YES, "Wait. Look at the programs of that node, and at its "
+    "DIST_NET_REASON_BYTE_CREDIT": (YES, "Wait. Check the receiving node's programs and its "
                                          "`/limits/window_bytes_max`."),
-    "DIST_NET_REASON_FLIGHT": (YES, "Wait. Look for losses in `ringroad link show`, and see "
+    "DIST_NET_REASON_FLIGHT": (YES, "Wait. Check `ringroad link show` for packet loss, and see "
                                     "`/limits/flight_frames`."),
     "DIST_NET_REASON_LOCAL": (YES, "Wait until the other program releases messages."),
     "DIST_NET_REASON_DELAY": (YES, "Wait."),
@@ -142,42 +148,44 @@ ADVICE = {
     "DIST_NET_NO_RECEIVER": (YES, "Send it again when a program has bound the type."),
     "DIST_NET_UNKNOWN": (CARE, "Send it again only if the receiver recognizes duplicates."),
 
-    "DIST_REGISTRY_NOT_FOUND": (NO, "Watch the key if you wait for it."),
-    "DIST_REGISTRY_COMPARE_FAILED": (NO, "Read the key again, and compare with that."),
-    "DIST_REGISTRY_COMPACTED": (NO, "Read the keys again, and watch from there. In the log, go on "
-                                    "behind `compacted`."),
-    "DIST_REGISTRY_DENIED": (NO, "Give the user a rule in `/rights`, and apply it."),
+    "DIST_REGISTRY_NOT_FOUND": (NO, "To wait for the key, watch it."),
+    "DIST_REGISTRY_COMPARE_FAILED": (NO, "Read the key again, and compare with its current state."),
+    "DIST_REGISTRY_COMPACTED": (NO, "Read the keys again, and watch from that revision. In the "
+                                    "ordered log, continue after `compacted`."),
+    "DIST_REGISTRY_DENIED": (NO, "Add a rule for the user to `/rights`, and apply the "
+                                 "configuration."),
     "DIST_REGISTRY_LEASE_UNKNOWN": (NO, "Get a new lease, and put its keys again."),
     "DIST_REGISTRY_SESSION_UNKNOWN": (CARE, "Read the key to see whether it was written."),
     "DIST_REGISTRY_TOO_LARGE": (NO, "Shorten the key, or split the value."),
     "DIST_REGISTRY_NO_ROOM": (NO, "`dist_registry_reason()` names the limit and who uses it."),
     "DIST_REGISTRY_BAD_REQUEST": (NO, "Correct the request."),
     "DIST_REGISTRY_UNSUPPORTED": (NO, "Upgrade all members first."),
-    "DIST_REGISTRY_NO_LEADER": (YES, "If it lasts, look at `ringroad cluster status`."),
-    "DIST_REGISTRY_NO_QUORUM": (YES, "Wait for the other voters, or ask another node."),
-    "DIST_REGISTRY_LOG_FULL": (YES, "Pause first."),
-    "DIST_REGISTRY_TIMED_OUT": (CARE, "A compare and swap by revision succeeds at most once. If "
-                                      "its repetition fails to compare, read the key: the first "
-                                      "call may have written it. A repeated append can be in the "
-                                      "log twice."),
-    "DIST_REGISTRY_NOT_MEMBER": (NO, "Ask another node, or add this one: `ringroad cluster add`."),
-    "DIST_REGISTRY_STOPPED": (CARE, "Ask another node. `ringroad raft status` has the cause."),
+    "DIST_REGISTRY_NO_LEADER": (YES, "If the error persists, check `ringroad cluster status`."),
+    "DIST_REGISTRY_NO_QUORUM": (YES, "Wait for the other voters, or use another node."),
+    "DIST_REGISTRY_LOG_FULL": (YES, "Retry after a delay."),
+    "DIST_REGISTRY_TIMED_OUT": (CARE, "A compare-and-swap by revision succeeds at most once. If "
+                                      "the comparison fails on a retry, read the key: the first "
+                                      "call may have written it. A retried append can appear in "
+                                      "the log twice."),
+    "DIST_REGISTRY_NOT_MEMBER": (NO, "Use another node, or add this one: `ringroad cluster add`."),
+    "DIST_REGISTRY_STOPPED": (CARE, "Use another node. `ringroad raft status` shows the cause."),
     "DIST_REGISTRY_DISCONNECTED": (CARE, "Keep the handle: the next call reconnects."),
     "DIST_REGISTRY_INVALID_ARGUMENT": (NO, "Look for a null pointer or a number out of range."),
-    "DIST_REGISTRY_NO_CONSENSUS": (NO, "Ask a member. Keys and streams also work here, once this "
-                                   "node reaches one."),
+    "DIST_REGISTRY_NO_CONSENSUS": (NO, "Use a member node. Keys and streams also work on this "
+                                       "node once it can reach a member."),
     "DIST_REGISTRY_NO_MEMORY": (NO, "Free memory in the program."),
-    "DIST_REGISTRY_BUSY": (YES, "Pause first."),
-    "DIST_REGISTRY_TRANSFERRING": (YES, "Pause first."),
-    "DIST_REGISTRY_DRAINING": (NO, "Ask another node, or run `ringroad node undrain`."),
+    "DIST_REGISTRY_BUSY": (YES, "Retry after a delay."),
+    "DIST_REGISTRY_TRANSFERRING": (YES, "Retry after a delay."),
+    "DIST_REGISTRY_DRAINING": (NO, "Use another node, or run `ringroad node undrain`."),
     "DIST_REGISTRY_NOT_VOTER": (NO, "Name a voter, or run `ringroad cluster promote` first."),
-    "DIST_REGISTRY_OTHER_VERSION": (NO, "Use library and node of one release."),
+    "DIST_REGISTRY_OTHER_VERSION": (NO, "Use the same release for the library and the node."),
     "DIST_REGISTRY_OTHER_CHANGE": (YES, "Wait until that change is done."),
     "DIST_REGISTRY_LOSES_QUORUM": (NO, "Start the voters that are down first."),
-    "DIST_REGISTRY_NEEDS_OTHERS": (NO, "Ask for the same change at further voters."),
-    "DIST_REGISTRY_OTHER_MODE": (NO, "Leave the call out in this cluster."),
-    "DIST_REGISTRY_UNKNOWN_KEY": (NO, "Start that node with its own key and a current founding."),
-    "DIST_REGISTRY_LOSES_STREAM": (NO, "Declare streams of one copy with 3 copies first."),
+    "DIST_REGISTRY_NEEDS_OTHERS": (NO, "Request the same change on more voters."),
+    "DIST_REGISTRY_OTHER_MODE": (NO, "Do not use this call in this consensus mode."),
+    "DIST_REGISTRY_UNKNOWN_KEY": (NO, "Start that node with its own key and a current founding "
+                                      "file."),
+    "DIST_REGISTRY_LOSES_STREAM": (NO, "First redeclare single-copy streams with 3 copies."),
 }
 
 RESTARTS = {"": "no", "ringroad-dataplane": "dataplane", "ringroad-control": "control",
