@@ -103,24 +103,24 @@ int run(const std::string& file, const NodeConfig& config) {
 
 int main(int argc, char** argv) {
   CLI::App app(
-      "The control process of one Ringroad node: answers the ringroad command at the node's\n"
-      "control socket, serves metrics over HTTP, applies configuration while the node runs, and\n"
-      "tells the other nodes' control processes how this one is.\n"
-      "\n"
-      "It starts whether or not the dataplane runs, and attaches as soon as it does. Links and\n"
-      "messages go on while it is away.");
+      "The control process of one Ringroad node. It serves the ringroad command on the control\n"
+      "socket and metrics over HTTP, applies configuration changes at run time, and reports\n"
+      "this node's health to the other nodes' control processes.\n\n"
+      "It can start before the dataplane, and attaches once that is running. Links and\n"
+      "messages keep working while the control process is down.");
   app.footer(
-      "Signals: SIGINT, SIGTERM stop it; SIGHUP reads the configuration file again and applies\n"
-      "what can change while the node runs.\n"
-      "Then ask it:\n"
+      "Signals: SIGINT and SIGTERM stop it; SIGHUP reloads the configuration file and applies\n"
+      "the changes that need no restart.\n"
+      "Query it with:\n"
       "  ringroad cluster status    ringroad node show    ringroad doctor\n"
-      "Exit codes: 0 stopped as asked, 1 failed, 2 wrong command line or configuration.");
+      "Exit codes: 0 stopped on request, 1 failed, 2 invalid command line or configuration.");
   std::string file;
   bool check = false;
-  app.add_option("-c,--config", file, "the node's configuration, a JSON file; the dataplane's too")
+  app.add_option("-c,--config", file,
+                 "the node's JSON configuration file, shared with the dataplane")
       ->required()
       ->type_name("FILE");
-  app.add_flag("--check", check, "only say whether the configuration is right");
+  app.add_flag("--check", check, "validate the configuration and exit");
   if (const auto code = parse_command_line(app, argc, argv)) return *code;
   const auto config = read_config(file);
   if (!config.ok()) return fail(kUsage, config.status());

@@ -147,20 +147,18 @@ int run(const NodeConfig& config) {
 
 int main(int argc, char** argv) {
   CLI::App app{
-      "Runs a Ringroad node: owns its port, keeps its links, serves the programs on this machine.\n"
-      "\n"
+      "Runs a Ringroad node: drives its port, maintains its links and serves local programs.\n\n"
       "  ringroad-dataplane --config node1.json          run until SIGTERM or ctrl-C\n"
-      "  ringroad-dataplane --config node1.json --check  is the file right? exit code 0 or 2\n"
-      "  ringroad-dataplane --config node1.json --plan   CPUs and memory it would take\n"
-      "\n"
+      "  ringroad-dataplane --config node1.json --check  validate the file; exit code 0 or 2\n"
+      "  ringroad-dataplane --config node1.json --plan   show the CPUs and memory it needs\n\n"
       "Prints its counters on SIGUSR1, and when it stops."};
   std::string path;
   bool check = false, print = false, plan_only = false, print_eal = false;
   app.add_option("-c,--config", path, "the node's JSON configuration file")->required();
   auto* modes = app.add_option_group("instead of running");
   modes->add_flag("--check", check, "read and check the configuration");
-  modes->add_flag("--print-config", print, "print it whole, defaults filled in");
-  modes->add_flag("--plan", plan_only, "print the CPUs and the memory it would take");
+  modes->add_flag("--print-config", print, "print the full configuration, including defaults");
+  modes->add_flag("--plan", plan_only, "print the CPUs and memory that the node needs");
   modes->add_flag("--print-eal", print_eal, "print the arguments DPDK would be started with");
   modes->require_option(0, 1);
   if (const auto code = parse_command_line(app, argc, argv)) return *code;

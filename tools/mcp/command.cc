@@ -96,22 +96,21 @@ absl::StatusOr<ExitCode> serve_model(Session& session, const Given& given) {
 std::vector<Command> mcp_commands() {
   return {
       {.path = "mcp",
-       .summary = "Lets a language model be an agent, by the Model Context Protocol.",
-       .details = "The model's client starts this command, and talks to it on standard input and "
-                  "output. The model gets tools for letters, calls, topics, jobs and shared notes. "
-                  "It has the rights of the user who runs the command. With --listen, clients "
-                  "connect over HTTP instead, and all of them are the same agent.",
-       .options = {{"--agent", "the model's name, which others see (a random one)", "NAME"},
-                   {"--read-only", "offers only the tools that change nothing"},
-                   {"--hold", "how long a job or a call may stay open (10m)", "SECONDS"},
-                   {"--listen", "serves HTTP at this port of 127.0.0.1, or at ADDRESS:PORT",
-                    "PORT"},
+       .summary = "Connects a language model as an agent, using the Model Context Protocol.",
+       .details = "The MCP client starts this command and talks to it over standard input and "
+                  "output. The model gets tools for messages, calls, topics, jobs and shared "
+                  "notes, with the permissions of the user who runs the command. With --listen, "
+                  "clients connect over HTTP instead, and all act as the same agent.",
+       .options = {{"--agent", "the model's agent name (default: random)", "NAME"},
+                   {"--read-only", "offer only the read-only tools"},
+                   {"--hold", "how long a job or a call may stay open (default: 10m)", "SECONDS"},
+                   {"--listen", "serve HTTP on this port of 127.0.0.1, or on ADDRESS:PORT", "PORT"},
                    {"--token-file",
-                    "clients over HTTP must show the token in it; without one, only this user's "
+                    "the token that HTTP clients must present; without it, only this user's "
                     "programs on this machine may connect",
                     "FILE", Source::kFile}},
        .examples = {{"ringroad mcp --agent alice", "the command for a client's settings"},
-                    {"ringroad mcp --read-only", "for a model that only looks"},
+                    {"ringroad mcp --read-only", "give the model read-only access"},
                     {"ringroad mcp --agent alice --listen 8811", "at http://127.0.0.1:8811/mcp"}},
        .run = serve_model},
   };

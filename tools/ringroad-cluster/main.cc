@@ -150,12 +150,11 @@ int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);
   std::signal(SIGXFSZ, SIG_IGN);  // a write beyond a limit fails like any other
   CLI::App app{
-      "Runs a whole cluster in one process: the nodes and the fabric between them. On few CPUs\n"
-      "this is faster than a process for each node. All nodes end together.\n"
-      "\n"
-      "  ringroad-cluster node-1.json node-2.json        the files of ringroad-dataplane, their\n"
-      "                                                  ports being memif slaves of one socket\n"
-      "  ringroad-fabric ctl set all loss=1%             faults between them, at run time"};
+      "Runs a whole cluster in one process: the nodes and the fabric between them. With few\n"
+      "CPUs, this is faster than one process per node. All nodes stop together.\n\n"
+      "  ringroad-cluster node-1.json node-2.json        ringroad-dataplane configurations whose\n"
+      "                                                  ports are memif slaves of one socket\n"
+      "  ringroad-fabric ctl set all loss=1%             inject faults at run time"};
   std::vector<std::string> paths;
   std::string control = fabric::default_control_socket();
   app.add_option("configuration", paths, "the nodes' JSON configuration files")->required();

@@ -12,15 +12,15 @@ namespace {
 constexpr std::string_view kShare = "a share of frames: 1%, 0.5%, 200ppm or 0";
 constexpr std::string_view kDuration = "a time up to an hour: 250ns, 50us, 1.5ms, 2s or 0";
 constexpr std::array<FaultWord, 9> kWords = {{
-    {"loss", kShare, "frames that vanish"},
+    {"loss", kShare, "frames that are dropped"},
     {"corrupt", kShare, "frames with one bit flipped"},
     {"duplicate", kShare, "frames that arrive twice"},
     {"reorder", kShare, "frames held back, so that later ones overtake them"},
-    {"reorder-delay", kDuration, "how long those are held back (100us)"},
+    {"reorder-delay", kDuration, "how long reordered frames are held back (100us)"},
     {"delay", kDuration, "added to every frame, order kept"},
-    {"jitter", kDuration, "up to this much more, at random, order kept"},
-    {"rate", "bits a second up to 1T: 10G, 100M, 64k, or 0 for no limit", "a wire of this speed"},
-    {"queue", "bytes, 1 to 1G: 64K, 4M", "what may wait for that wire; more is dropped (512K)"},
+    {"jitter", kDuration, "maximum random extra delay, order kept"},
+    {"rate", "bits a second up to 1T: 10G, 100M, 64k, or 0 for no limit", "the link speed"},
+    {"queue", "bytes, 1 to 1G: 64K, 4M", "the queue size at that speed; excess is dropped (512K)"},
 }};
 
 absl::StatusOr<std::optional<PortId>> parse_end(std::string_view text, std::size_t ports,

@@ -188,34 +188,34 @@ int ctl(const ControlOptions& options) {
 }
 
 void declare_run(CLI::App& app, RunOptions& o) {
-  app.add_option("--ports", o.ports.count, "how many ports, with memif ids 1 to N")
+  app.add_option("--ports", o.ports.count, "number of ports, with memif ids 1 to N")
       ->required()
       ->check(CLI::Range(1, static_cast<int>(kPortsMax)));
   auto* socket = app.add_option("--socket", o.ports.socket,
                                 "one memif socket for all ports (default: <runtime>/fabric.sock)");
   app.add_option("--socket-dir", o.ports.socket_directory,
-                 "a socket a port instead: DIR/port-N.sock")
+                 "one socket per port instead: DIR/port-N.sock")
       ->excludes(socket);
   app.add_option("--control", o.control, "control socket (default: <runtime>/fabric-control.sock)");
-  app.add_option("--mtu", o.mtu, "largest IP packet, bytes")
+  app.add_option("--mtu", o.mtu, "largest IP packet, in bytes")
       ->check(CLI::Range(68u, kMtuMax))
       ->capture_default_str();
-  app.add_option("--ring-slots", o.ports.ring_slots, "slots a ring, a power of two")
+  app.add_option("--ring-slots", o.ports.ring_slots, "slots per ring, a power of two")
       ->check(CLI::Range(2u, 16'384u))
       ->capture_default_str();
   app.add_option("--buffer-bytes", o.ports.buffer_bytes,
-                 "bytes a buffer (default: what the MTU needs)")
+                 "bytes per buffer (default: enough for the MTU)")
       ->check(CLI::Range(128u, 65'536u));
-  app.add_option("--delayed-frames", o.limits.delayed_frames, "room for frames under way")
+  app.add_option("--delayed-frames", o.limits.delayed_frames, "maximum delayed frames in flight")
       ->check(CLI::Range(1u, 1'000'000u))
       ->capture_default_str();
   app.add_option("--queued-frames", o.limits.queued_frames,
-                 "room for frames before each port's ring, a power of two")
+                 "maximum frames queued for each port's ring, a power of two")
       ->check(CLI::Range(1u, 65'536u))
       ->capture_default_str();
-  app.add_option("--seed", o.seed, "the faults' chances")->capture_default_str();
-  app.add_option("--capture", o.capture, "write every frame that comes in to this pcap file");
-  app.add_option("--idle", o.idle, "adaptive sleeps when idle; poll is for a CPU of its own")
+  app.add_option("--seed", o.seed, "random seed for faults")->capture_default_str();
+  app.add_option("--capture", o.capture, "write every incoming frame to this pcap file");
+  app.add_option("--idle", o.idle, "adaptive sleeps when idle; poll needs a dedicated CPU")
       ->check(CLI::IsMember({"adaptive", "poll"}))
       ->capture_default_str();
   app.add_option("--duration", o.duration, "stop after this long: 500ms, 10s (default: never)");
@@ -244,7 +244,7 @@ int main(int argc, char** argv) {
   // A reader of our output or of a capture may end; the switch goes on.
   std::signal(SIGPIPE, SIG_IGN);
   raise_file_limit();
-  CLI::App app{"A userspace Ethernet switch over memif that loses, delays and damages on demand"};
+  CLI::App app{"A userspace Ethernet switch over memif that can drop, delay and corrupt frames"};
   app.footer(kExamples);
   app.require_subcommand(1);
   RunOptions run_options;
@@ -252,12 +252,13 @@ int main(int argc, char** argv) {
   auto* run_command = app.add_subcommand("run", "switch frames until SIGINT or SIGTERM");
   run_command->footer(kExamples);
   declare_run(*run_command, run_options);
-  auto* ctl_command = app.add_subcommand("ctl", "ask or change a running fabric");
+  auto* ctl_command = app.add_subcommand("ctl", "query or change a running fabric");
   ctl_command->footer(kExamples);
   ctl_command->add_option("--socket,--control", control_options.socket,
                           "its control socket (default: <runtime>/fabric-control.sock)");
-  ctl_command->add_flag("--json", control_options.json, "print the answer as the fabric gave it");
-  ctl_command->add_option("command", control_options.words, "a command and its words; try: help")
+  ctl_command->add_flag("--json", control_options.json, "print the fabric's raw JSON response");
+  ctl_command
+      ->add_option("command", control_options.words, "a command and its arguments; try: help")
       ->required();
   if (const auto code = parse_command_line(app, argc, argv)) return *code;
   if (ctl_command->parsed()) return ctl(control_options);

@@ -161,21 +161,21 @@ int run(Files& files) {
 
 int main(int argc, char** argv) {
   CLI::App app(
-      "The gateway of one Ringroad node: clients of NATS, in any language and on any machine,\n"
-      "publish, subscribe and call through it, and use streams and key-value buckets.\n"
-      "\n"
-      "It reads /gateway and /rights of the node's configuration, and takes up changes of them,\n"
-      "of its certificates and of its tokens by itself.");
+      "The gateway of one Ringroad node. It lets NATS clients, in any language and on any\n"
+      "machine, publish, subscribe, send requests, and use streams and key-value buckets.\n\n"
+      "It reads /gateway and /rights from the node's configuration. It reloads them, its\n"
+      "certificates and its tokens automatically when they change.");
   app.footer(
-      "Signals: SIGINT, SIGTERM stop it; its clients go on with the other gateways.\n"
-      "Exit codes: 0 stopped as asked or not configured, 1 failed, 2 wrong command line or\n"
+      "Signals: SIGINT and SIGTERM stop it; its clients fail over to the other gateways.\n"
+      "Exit codes: 0 stopped on request or not configured, 1 failed, 2 invalid command line or\n"
       "configuration.");
   std::string path;
   bool check = false;
   app.add_option("-c,--config", path, "the node's configuration, a JSON file")
       ->required()
       ->type_name("FILE");
-  app.add_flag("--check", check, "only say whether the configuration and its files are right");
+  app.add_flag("--check", check,
+               "validate the configuration and the files it refers to, then exit");
   if (const auto code = parse_command_line(app, argc, argv)) return *code;
   Files files(path);
   if (const absl::Status status = files.read(); !status.ok()) return fail(kUsage, status);

@@ -22,9 +22,9 @@ constexpr const char* kIntroduction =
     "\n"
     "On the receiving node:\n"
     "  ringroad-gen sink                                    receive, verify, report, answer pings\n"
-    "On the sending one:\n"
+    "On the sending node:\n"
     "  ringroad-gen run --to 2 --rate 1M --duration 10s     a fixed rate, open loop\n"
-    "  ringroad-gen run --to 2 --rate max --size 64         as fast as the node takes them\n"
+    "  ringroad-gen run --to 2 --rate max --size 64         as fast as the node accepts them\n"
     "  ringroad-gen run --to all --size 64:70,1024:25,8192:5 --verify full\n"
     "                                                       broadcast, a mix of sizes, every byte\n"
     "  ringroad-gen run --to 2,3 --priority 2,5 --json      two peers, two priorities, for "
@@ -32,7 +32,7 @@ constexpr const char* kIntroduction =
     "  ringroad-gen pingpong --to 2 --size 64               round trips, one at a time\n"
     "  ringroad-gen run --inline --config node1.json --to 2 hosts node 1 in this process\n"
     "  ringroad-gen qualify --peer 2 --quick                tests a card and a path: pass or fail\n"
-    "Writes and reads that the cluster agrees on:\n"
+    "Writes and reads through consensus:\n"
     "  ringroad-gen consensus --clients 4 --read-share 20\n"
     "                                                       through the node of this machine\n"
     "  ringroad-gen consensus --embedded 3                  on a cluster in this process\n"
@@ -41,7 +41,7 @@ constexpr const char* kIntroduction =
     "\n"
     "Latency counts from the time a message was due, so a stall is charged to every message it\n"
     "delayed. Exit codes: 0 ok, 1 failed, 2 wrong usage, 4 node or peer not reachable,\n"
-    "5 messages lost, duplicated, reordered or corrupt, 6 no end in time.";
+    "5 messages lost, duplicated, reordered or corrupt, 6 timed out.";
 
 // Options as typed, before they are understood.
 struct Typed {
@@ -244,7 +244,7 @@ void add_output(CLI::App& command, Options& options) {
                "how long to measure: 10s, 250ms, 2m (default 10s; a sink: until ctrl-C)",
                microseconds(1));
   command.add_flag("--json", options.json, "one JSON object on stdout, progress on stderr");
-  command.add_flag("--quiet", options.quiet, "no line a second");
+  command.add_flag("--quiet", options.quiet, "do not print progress every second");
   command.add_option("--hdr", options.hdr_path, "write latencies as HdrHistogram text (.hgrm)");
 }
 
@@ -268,20 +268,22 @@ void add_connect_timeout(CLI::App& command, Options& options) {
 
 void add_limits(CLI::App& command, Typed& typed) {
   command.add_option("--limits", typed.limits,
-                     "what perf/run --json measured here, for the share of it used (default: "
+                     "output of perf/run --json on this machine, to report utilization (default: "
                      "$RINGROAD_LIMITS)");
 }
 
 void add_sending(CLI::App& command, Typed& typed, Options& options) {
-  command.add_option("--to", typed.to, "node ids (2 or 2,3); run: or all, a broadcast")->required();
+  command.add_option("--to", typed.to, "node ids (2 or 2,3); run also accepts all, to broadcast")
+      ->required();
   command.add_option("--size", typed.size, "payload bytes (default 1024; pingpong 64)");
   add_duration(command, "--warmup", options.warmup,
-               "sent and verified, not counted (default none)");
+               "warm-up time, verified but not measured (default none)");
   add_quantity(command, "--count", options.count,
-               "stop after so many messages: 1000, 10K (default: no limit)",
+               "stop after this many messages: 1000, 10K (default: no limit)",
                "is not a number of messages from 1 up (1000, 10K); leave --count out for no limit");
   command.add_option("--priority", typed.priority, "1 (most urgent) to 7, or a list (default 4)");
-  command.add_option("--seed", options.seed, "of sizes and of the run's id (default: the clock)");
+  command.add_option("--seed", options.seed,
+                     "random seed for sizes and the run id (default: the clock)");
   add_connect_timeout(command, options);
 }
 
@@ -291,20 +293,20 @@ void add_qualify(CLI::App& command, Typed& typed, Options& options) {
   command.add_option("--peer", typed.peer, "the node at the other end, where a sink runs")
       ->required();
   command.add_flag("--quick", options.qualify.is_quick,
-                   "60 s for all together, with fewer sizes and shorter trials");
+                   "finish in 60 s, with fewer sizes and shorter trials");
   command.add_option("--size", typed.size,
-                     "payload bytes to try: 64,1024 (default 64 to 65536; quick: 3 of them); sizes "
-                     "of frames are tried besides, with --inline");
+                     "payload sizes to test: 64,1024 (default 64 to 65536; quick: 3 sizes); with "
+                     "--inline, frame sizes are tested too");
   add_duration(command, "--trial", options.qualify.trial,
-               "how long each trial lasts (default 5s; quick 1s, by size of frame 500ms)",
+               "duration of each trial (default 5s; quick: 1s, or 500ms per frame size)",
                milliseconds(100));
   add_duration(command, "--soak", options.qualify.soak,
-               "half load at the end, for so long (default 1h; quick: what is left of 60 s)",
+               "duration of the final soak at half load (default 1h; quick: the rest of the 60 s)",
                milliseconds(100));
-  add_quantity(command, "--link-speed", options.qualify.link_bits_per_s,
-               "bits a second, to hold results against: 25G (default: as the kernel or the driver "
-               "says)",
-               "is not a speed; write bits a second: 25G, 2.5G");
+  add_quantity(
+      command, "--link-speed", options.qualify.link_bits_per_s,
+      "bits per second to compare results with: 25G (default: from the kernel or the driver)",
+      "is not a speed; write bits a second: 25G, 2.5G");
   add_limits(command, typed);
   command.add_option("--json", options.qualify.json_path, "write the result to this file, too");
   add_connect_timeout(command, options);
@@ -316,37 +318,37 @@ void add_consensus(CLI::App& command, Typed& typed, Options& options) {
   ConsensusLoad& load = consensus.load;
   command
       .add_option("--embedded", consensus.embedded,
-                  "host a cluster of so many nodes in this process instead")
+                  "host a cluster of this many nodes in this process instead")
       ->check(CLI::Range(1U, 9U));
   command.add_option("--folder", consensus.folder,
-                     "where its nodes keep their logs, on the disk to be measured (default: a "
-                     "temporary folder, removed at the end)");
+                     "directory for the embedded nodes' logs, on the disk to measure (default: a "
+                     "temporary directory, removed afterwards)");
   command
       .add_option("--flush-interval", consensus.flush_interval_us,
-                  "its nodes flush their logs at most once in so many microseconds (default 0)")
+                  "minimum microseconds between an embedded node's log flushes (default 0)")
       ->check(CLI::Range(0U, 10'000U));
   command.add_option("--clients", load.clients, "sessions (default 4)")
       ->check(CLI::Range(1U, 512U));
-  command
-      .add_option("--depth", load.depth,
-                  "requests of each that may wait for their answer (default 64)")
+  command.add_option("--depth", load.depth, "maximum requests in flight per client (default 64)")
       ->check(CLI::Range(1U, kDepthMax));
-  command
-      .add_option("--batch", load.batch, "requests that a client hands over together (default 1)")
+  command.add_option("--batch", load.batch, "requests that a client submits together (default 1)")
       ->check(CLI::Range(1U, kDepthMax));
-  command.add_option("--size", typed.size, "bytes of a value (default 256)");
+  command.add_option("--size", typed.size, "value size in bytes (default 256)");
   command.add_option("--rate", typed.rate,
-                     "requests a second, open loop (250K), or max: closed loop (default)");
-  command.add_option("--read-share", load.read_percent, "of the requests, percent (default 0)")
+                     "requests per second, open loop (250K), or max: closed loop (default)");
+  command
+      .add_option("--read-share", load.read_percent,
+                  "percentage of requests that are reads (default 0)")
       ->check(CLI::Range(0U, 100U));
   add_choice(command, "--reads", load.reads, "linearizable (default), lease or stale");
   command.add_flag("--spread", load.spreads,
-                   "clients ask all nodes of the embedded cluster, not just the leader");
+                   "send requests to all nodes of the embedded cluster, not just the leader");
   command.add_flag("--compressible", load.is_compressible,
-                   "values of zeros (default: random bytes)");
+                   "fill values with zeros (default: random bytes)");
   add_duration(command, "--warmup", options.warmup,
-               "asked and verified, not counted (default none)");
-  command.add_option("--seed", options.seed, "of keys and values (default: the clock)");
+               "warm-up time, verified but not measured (default none)");
+  command.add_option("--seed", options.seed,
+                     "random seed for keys and values (default: the clock)");
 }
 
 }  // namespace
@@ -361,27 +363,28 @@ std::variant<Options, int> read_options(int argc, char** argv) {
   auto* sink = app.add_subcommand("sink", "receive, verify, report to the senders, answer pings");
   auto* consensus = app.add_subcommand(
       "consensus", "writes and reads of the registry; every key is read back at the end");
-  auto* qualify = app.add_subcommand(
-      "qualify",
-      "test a card and a path: rates without loss by size of message and of frame, latency, "
-      "bursts, a soak; pass or fail");
-  auto* report = app.add_subcommand("report", "one HTML page of a folder's results: plots, table");
+  auto* qualify = app.add_subcommand("qualify",
+                                     "test a card and a network path: loss-free rates by message "
+                                     "and frame size, latency, bursts and a soak; pass or fail");
+  auto* report =
+      app.add_subcommand("report", "write an HTML page with plots and a table of results");
   report
-      ->add_option("DIR", options.report.folder, "has what the other commands printed with --json")
+      ->add_option("DIR", options.report.folder,
+                   "a directory with the other commands' --json output")
       ->required();
   report->add_option("--output", options.report.output, "the page (default: report.html in DIR)");
   add_consensus(*consensus, typed, options);
   add_qualify(*qualify, typed, options);
   for (CLI::App* command : {run, pingpong, sink}) add_common(*command, options);
   for (CLI::App* command : {run, pingpong}) add_sending(*command, typed, options);
-  run->add_option("--rate", typed.rate, "messages a second (250K, 1.5M), or max (default)");
+  run->add_option("--rate", typed.rate, "messages per second (250K, 1.5M), or max (default)");
   run->add_option("--arena-kb", options.arena_kb,
-                  "payload memory in flight (default 256, which fits L2 beside the rings; 4096 "
-                  "at a fixed rate, where no more of it is used than answers take)")
+                  "KiB of payload memory in flight (default 256, which fits in L2 with the rings; "
+                  "4096 at a fixed rate, used only as far as unacknowledged messages need it)")
       ->check(CLI::Range(1U, 1U << 20));
   add_limits(*run, typed);
   run->add_option("--limit-msgs", options.limit_msgs,
-                  "messages a second the medium was measured to carry, for the share used");
+                  "the medium's measured capacity in messages per second, to report utilization");
   run->add_option("--limit-source", options.limit_source, "the command that measured it");
   try {
     if (const auto code = parse_command_line(app, argc, argv)) return *code;

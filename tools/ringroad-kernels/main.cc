@@ -12,23 +12,23 @@ namespace {
 using namespace ringroad;
 using namespace ringroad::kernels_tool;
 
-constexpr char kAbout[] = R"(Says which kernels run on this machine, and which a node uses.
+constexpr char kAbout[] = R"(Shows which kernels this machine supports, and which a node uses.
 
 Kernels are the loops that copy a message into its frame and checksum it on the way. They
-are written for four sets of instructions: portable (any x86-64 since 2009), avx2-pclmul,
-avx2 and avx512. A node takes the widest set that runs where it starts. To choose another:
+are written for four instruction sets: portable (any x86-64 since 2009), avx2-pclmul,
+avx2 and avx512. A node uses the widest set that its CPU supports. To choose another:
 
   "dataplane": {"kernels": "avx2"}     in its configuration
-  RINGROAD_KERNELS=avx2                in its environment, which stands above that)";
+  RINGROAD_KERNELS=avx2                in its environment, which takes precedence)";
 
 constexpr char kEnd[] = R"(Examples:
   ringroad-kernels                             the sets, and what the CPU lacks for them
-  ringroad-kernels --check && echo right       on a CPU that is new to you
+  ringroad-kernels --check && echo ok          verify them on a new CPU model
   ringroad-kernels --measure                   is the wider set the faster one here?
-  ringroad-kernels --json | jq -r .chosen      for programs
+  ringroad-kernels --json | jq -r .chosen      for scripts
 
 Exit codes:
-  0 ok   1 a kernel is wrong on this machine   2 wrong usage, or RINGROAD_KERNELS is wrong)";
+  0 ok   1 a kernel failed the check   2 wrong usage, or invalid RINGROAD_KERNELS)";
 
 }  // namespace
 
@@ -37,10 +37,12 @@ int main(int argc, char** argv) {
   bool is_json = false, checks = false, measures = false;
   CLI::App app{kAbout, "ringroad-kernels"};
   app.footer(kEnd);
-  app.add_flag("--json", is_json, "one JSON object");
+  app.add_flag("--json", is_json, "print one JSON object");
   auto* modes = app.add_option_group("instead of the list");
-  modes->add_flag("--check", checks, "compare each set that runs here with the simplest code");
-  modes->add_flag("--measure", measures, "bytes a second of each, beside memcpy and ISA-L's CRC");
+  modes->add_flag("--check", checks,
+                  "check each set that this CPU supports against the reference code");
+  modes->add_flag("--measure", measures,
+                  "measure each set's throughput, compared with memcpy and ISA-L's CRC");
   modes->require_option(0, 1);
   if (const auto code = parse_command_line(app, argc, argv)) return *code;
   if (checks) return check(all_kernels(), is_json, std::cout);

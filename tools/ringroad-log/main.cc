@@ -14,27 +14,27 @@ namespace {
 
 using namespace ringroad::log_tool;
 
-constexpr char kAbout[] = R"(Makes the folder where a node keeps its log, and looks into it.
+constexpr char kAbout[] = R"(Creates and inspects the directory that holds a node's log.
 
-The folder holds the node's identity, segments of the log and snapshots. Every record of
-the log carries checksums and tells how much before it was durable: what cannot be read
-behind that is a torn tail, left by a crash and never acknowledged; what cannot be read
-before it is damage, which the node mends from its peers. Of a node that runs, the last
-records may look torn.)";
+The directory contains the node's identity, log segments and snapshots. Each record has
+checksums and notes how much of the log was already durable. Unreadable data after that
+point is a torn tail, left by a crash and never acknowledged. Unreadable data before it
+is damage, which the node repairs from its peers. On a running node, the last records
+may appear torn.)";
 
 constexpr char kEnd[] = R"(Examples:
-  ringroad-log format --node 1 --members 1,2,3 /var/lib/ringroad/node-1   a new cluster's
+  ringroad-log format --node 1 --members 1,2,3 /var/lib/ringroad/node-1   for a new cluster
   ringroad-log found --help                              the same for the Byzantine mode
-  ringroad-log inspect /var/lib/ringroad/node-1          what is there
-  ringroad-log inspect --records --json DIR              every record, for programs
-  ringroad-log verify DIR && echo intact                 is any byte not as it was written?
-  ringroad-log export --from 100 --to 200 DIR | jq .     entries, a JSON object a line
-  ringroad-log restore --node 1 --members 1,2,3 FILE DIR   a new cluster's, from a backup
+  ringroad-log inspect /var/lib/ringroad/node-1          a summary of the contents
+  ringroad-log inspect --records --json DIR              every record, for scripts
+  ringroad-log verify DIR && echo intact                 check every byte for damage
+  ringroad-log export --from 100 --to 200 DIR | jq .     entries, one JSON object per line
+  ringroad-log restore --node 1 --members 1,2,3 FILE DIR   a new cluster, from a backup
 
 Exit codes:
-  0 intact   1 failed   2 wrong usage   3 no such folder, or no log in it   5 damaged)";
+  0 intact   1 failed   2 wrong usage   3 no such directory, or no log in it   5 damaged)";
 
-constexpr char kFoundEnd[] = R"(Found a cluster once, and copy the file to each node:
+constexpr char kFoundEnd[] = R"(Create the founding file once, and copy it to each node:
   ringroad cert create --cluster ringroad --nodes 1-4 tls
   ringroad-log found 1=tls/node-1/node.pem 2=tls/node-2/node.pem \
     3=tls/node-3/node.pem 4=tls/node-4/node.pem > founding
@@ -48,71 +48,77 @@ using Command = int (*)(ringroad::raft::durable::FileSystem&, const Options&, st
 
 CLI::App* add(CLI::App& app, const char* name, const char* about, Options& options) {
   CLI::App* command = app.add_subcommand(name, about);
-  command->add_option("FOLDER", options.folder, "of one node's log")->required();
+  command->add_option("FOLDER", options.folder, "one node's log directory")->required();
   return command;
 }
 
 CLI::App* add_found(CLI::App& app, FoundOptions& options) {
   CLI::App* command = app.add_subcommand(
-      "found", "prints the founding of a Byzantine cluster: its first voters and their keys");
+      "found", "prints a Byzantine cluster's founding file: its initial voters and their keys");
   command->footer(kFoundEnd);
   command->add_option("VOTER", options.voters, "NODE=FILE: its certificate or public key, in PEM")
       ->required();
-  command->add_option("--cluster", options.cluster, "as /cluster/name says")->capture_default_str();
+  command->add_option("--cluster", options.cluster, "the value of /cluster/name")
+      ->capture_default_str();
   command->add_option("--id", options.id, "32 hexadecimal digits (default: random)");
   command
       ->add_option("--checkpoint-kb", options.checkpoint_kb,
-                   "the least that is written between two snapshots (default: 16384)")
+                   "minimum KiB written between two snapshots (default: 16384)")
       ->check(CLI::Range(4u, 131'072u));
   return command;
 }
 
 void add_node_options(CLI::App* command, FormatOptions& options) {
   const CLI::Range node_ids(1u, 64u);
-  command->add_option("FOLDER", options.folder, "made if it is not there")->required();
-  command->add_option("--node", options.node, "whose log: 1 to 64")->required()->check(node_ids);
+  command->add_option("FOLDER", options.folder, "the log directory; created if it does not exist")
+      ->required();
+  command->add_option("--node", options.node, "the node's id: 1 to 64")
+      ->required()
+      ->check(node_ids);
   command
       ->add_option("--members", options.members,
-                   "raft: the cluster's first members, alike on all its nodes, like 1,2,3")
+                   "raft: the initial members, such as 1,2,3; must be the same on all nodes")
       ->delimiter(',')
       ->check(node_ids);
-  command->add_option("--cluster", options.cluster,
-                      "as /cluster/name says (default: ringroad, or that of the founding)");
+  command->add_option(
+      "--cluster", options.cluster,
+      "the value of /cluster/name (default: ringroad, or the name in the founding file)");
 }
 
 CLI::App* add_restore(CLI::App& app, Options& options, FormatOptions& node) {
   CLI::App* command = app.add_subcommand(
-      "restore", "as format, but the new cluster begins with all that a backup has");
+      "restore", "like format, but the new cluster starts with the data of a backup");
   command->footer("Checks the whole file first. Restore the same file for each of --members.");
   command->add_option("FILE", options.file, "from ringroad cluster backup, or ringroad-log backup")
       ->required();
   add_node_options(command, node);
-  command->add_flag("--json", options.is_json, "one JSON object");
+  command->add_flag("--json", options.is_json, "print one JSON object");
   return command;
 }
 
 CLI::App* add_backup(CLI::App& app, Options& options) {
   CLI::App* command =
-      add(app, "backup", "all keys and streams of a stopped node, into a file", options);
+      add(app, "backup", "saves all keys and streams of a stopped node to a file", options);
   command->footer(
-      "For a cluster whose majority is gone for good; else use ringroad cluster backup.\n"
-      "With exit code 5 the file is usable, but lacks the entries that it has named.");
-  command->add_option("FILE", options.file, "is replaced when the backup is complete")->required();
-  command->add_flag("--json", options.is_json, "one JSON object");
+      "For a cluster that has permanently lost its majority; else use ringroad cluster backup.\n"
+      "Exit code 5 means that the file is usable, but lacks the reported entries.");
+  command->add_option("FILE", options.file, "the output file; replaced once the backup is complete")
+      ->required();
+  command->add_flag("--json", options.is_json, "print one JSON object");
   return command;
 }
 
 CLI::App* add_format(CLI::App& app, FormatOptions& options) {
   CLI::App* command = app.add_subcommand(
-      "format", "creates the log of a new node; refuses a folder that already has one");
+      "format", "creates the log of a new node; fails if the directory already has one");
   add_node_options(command, options);
-  command->add_option("--mode", options.mode, "as /consensus/mode says")
+  command->add_option("--mode", options.mode, "the value of /consensus/mode")
       ->capture_default_str()
       ->check(CLI::IsMember({"raft", "byzantine"}));
   command->add_option("--founding", options.founding,
                       "byzantine: the file that ringroad-log found printed");
   command->add_option("--key", options.key,
-                      "byzantine: the node's private key, node.key; the folder gets a copy");
+                      "byzantine: the node's private key, node.key; copied into the directory");
   return command;
 }
 
@@ -136,15 +142,15 @@ int main(int argc, char** argv) {
   app.footer(kEnd);
   app.require_subcommand(1);
   CLI::App* inspect_command = add(
-      app, "inspect", "what is there: identity, hard state, entries, segments, snapshot", options);
-  inspect_command->add_flag("--json", options.is_json, "one JSON object");
-  inspect_command->add_flag("--records", options.with_records, "each record as well");
+      app, "inspect", "shows the identity, hard state, entries, segments and snapshot", options);
+  inspect_command->add_flag("--json", options.is_json, "print one JSON object");
+  inspect_command->add_flag("--records", options.with_records, "also list each record");
   CLI::App* verify_command =
-      add(app, "verify", "reads every byte; names file, offset and entries of what is damaged",
+      add(app, "verify", "reads every byte; reports the file, offset and entries of any damage",
           options);
-  verify_command->add_flag("--json", options.is_json, "one JSON object");
+  verify_command->add_flag("--json", options.is_json, "print one JSON object");
   CLI::App* export_command =
-      add(app, "export", "the entries as JSON lines, payloads in base64; faulty ranges in between",
+      add(app, "export", "prints entries and damaged ranges as JSON lines, payloads in base64",
           options);
   export_command->add_option("--from", options.from, "the first index");
   export_command->add_option("--to", options.to, "the last index");

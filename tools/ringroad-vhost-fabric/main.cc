@@ -55,14 +55,14 @@ int main(int argc, char** argv) {
       "  ringroad-fabric ctl show ports         and faults between them, at run time"};
   CardsOptions options{.socket_directory = runtime_directory(), .mtu = 9'000};
   std::string control = default_control_socket();
-  app.add_option("--ports", options.count, "how many ports")
+  app.add_option("--ports", options.count, "number of ports")
       ->required()
       ->check(CLI::Range(1u, kCardsMax));
   app.add_option("--socket-dir", options.socket_directory, "port N listens at DIR/port-N.sock")
       ->capture_default_str();
   app.add_option("--control", control, "control socket, for ringroad-fabric ctl")
       ->capture_default_str();
-  app.add_option("--mtu", options.mtu, "largest IP packet, bytes")
+  app.add_option("--mtu", options.mtu, "largest IP packet, in bytes")
       ->check(CLI::Range(68u, 9'000u))
       ->capture_default_str();
   if (const auto code = parse_command_line(app, argc, argv)) return *code;

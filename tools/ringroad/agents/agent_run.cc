@@ -145,8 +145,6 @@ Duration time_until(Deadline deadline) {
   return std::chrono::ceil<Duration>(deadline - Clock::now());
 }
 
-Option name_option() {
-  return {"--name", "this agent's name, which others see (a random one)", "NAME"};
-}
+Option name_option() { return {"--name", "this agent's name (default: random)", "NAME"}; }
 
 }  // namespace ringroad::cli

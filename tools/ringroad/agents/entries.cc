@@ -120,17 +120,19 @@ bool await_empty_pipe(Session& session, Deadline deadline) {
 // ---- In ----------------------------------------------------------------------------------------
 
 Argument text_argument(const std::string& entry) {
-  return {"TEXT", cat("one ", entry, " each; -: all of standard input; left out: each line of it"),
-          Source::kNothing, Count::kAny};
+  return {
+      "TEXT",
+      cat("one ", entry, " per argument; -: all of standard input; if omitted: one per input line"),
+      Source::kNothing, Count::kAny};
 }
 
 std::vector<Option> input_options(const std::string& entry) {
   return {{.names = "-f,--file",
-           .help = cat("this file is one ", entry, "; may be given several times"),
+           .help = cat("send this file as one ", entry, "; may be repeated"),
            .value = "FILE",
            .source = Source::kFile,
            .count = Count::kAny},
-          form_option("text, or hex: two digits for each byte (text)"),
+          form_option("text, or hex with two digits per byte (default: text)"),
           name_option()};
 }
 
@@ -244,11 +246,11 @@ absl::Status EntryReader::refuse(std::string_view why) const {
 // ---- Out ---------------------------------------------------------------------------------------
 
 Option raw_option() {
-  return {"--raw", "print only the bytes, without a line's end; not for a terminal"};
+  return {"--raw", "print only the bytes, without a newline; not for a terminal"};
 }
 
 std::vector<Option> output_options() {
-  return {form_option("text, or hex: two digits for each byte (text); with -j both are there"),
+  return {form_option("text, or hex with two digits per byte (default: text); -j prints both"),
           raw_option()};
 }
 
@@ -291,8 +293,8 @@ bool EntryPrinter::hand_over(const Message& message, Deadline deadline) const {
 }
 
 std::vector<Option> until_options() {
-  return {{"-c,--count", "end after so many; 0: never (0)", "N"},
-          {"--for", "end after so long", "SECONDS"}};
+  return {{"-c,--count", "stop after N; 0: no limit (default: 0)", "N"},
+          {"--for", "stop after this time", "SECONDS"}};
 }
 
 Until::Until(const Given& given) : count_max(given.whole("--count", 0, 1'000'000'000'000, 0)) {

@@ -110,7 +110,7 @@ absl::StatusOr<ExitCode> show_as_agent(
 
 Option copies_option() {
   return {"--copies",
-          "so many members keep it on their disks: 1, 3, 5 or all (all)",
+          "how many members store it on disk: 1, 3, 5 or all (default: all)",
           "N",
           Source::kNothing,
           {"1", "3", "5", "all"}};
@@ -132,9 +132,9 @@ absl::StatusOr<ExitCode> declare_stream(Session& session, const Given& given,
 }
 
 std::vector<Option> key_options(const std::string& entry) {
-  return {{"--idempotency-key", cat("of one ", entry, ": a repeat with this key stores nothing"),
-           "KEY"},
-          {"--key-window", "how long that key is remembered (10m)", "SECONDS"}};
+  return {{"--idempotency-key",
+           cat("identifies one ", entry, "; a retry with the same key stores nothing"), "KEY"},
+          {"--key-window", "how long that key is remembered (default: 10m)", "SECONDS"}};
 }
 
 WriteOptions write_options_of(const Session& session, const Given& given) {

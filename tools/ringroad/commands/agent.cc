@@ -83,26 +83,27 @@ absl::StatusOr<ExitCode> call_agent(Session& session, const Given& given) {
 std::vector<Command> agent_commands() {
   return {
       {.path = "agent list",
-       .summary = "Shows the agents of all nodes, and what they serve.",
-       .details = "An agent that was killed is listed until its lease ends. Commands of topics, "
-                  "queues and agents are agents too, while they run.",
-       .arguments = {{"SERVICE", "only those that serve this name; left out: all", Source::kNothing,
-                      Count::kMaybe}},
-       .examples = {{"ringroad agent list", "all of them"},
-                    {"ringroad agent list resize --watch", "who takes the jobs of a queue, live"}},
+       .summary = "Lists the agents on all nodes, and their services.",
+       .details = "An agent that was killed stays listed until its lease expires. The topic, queue "
+                  "and agent commands also appear as agents while they run.",
+       .arguments = {{"SERVICE", "only agents that provide this service (default: all)",
+                      Source::kNothing, Count::kMaybe}},
+       .examples = {{"ringroad agent list", "all agents"},
+                    {"ringroad agent list resize --watch", "watch the workers of a queue"}},
        .run = list_agents,
        .is_view = true},
       {.path = "agent call",
        .summary = "Calls an agent or a service, and prints the reply.",
-       .details = "Several requests are called one after the other, and each reply is a line. A "
-                  "call is sent once, and the first that fails ends the command. It ends with 1 "
-                  "when nobody has the name or the agent reports an error, and with 6 after "
-                  "--timeout. For an agent that may be away, use queue submit --inbox.",
-       .arguments = {{"NAME", "of an agent, or of a service"}, text_argument("request")},
+       .details = "Requests are sent one at a time, and each reply is printed on its own line. "
+                  "Calls are not retried, and the command stops at the first failure. Exits with 1 "
+                  "if no agent or service has the name or the agent returns an error, and with 6 "
+                  "after --timeout. For an agent that may be offline, use queue submit --inbox.",
+       .arguments = {{"NAME", "the name of an agent or a service"}, text_argument("request")},
        .options = joined({input_options("request"), {raw_option()}}),
        .examples = {{"ringroad agent call bob 'how are you?'", "one call"},
                     {"ringroad agent call translate < words.txt", "a call for each line"},
-                    {"ringroad agent call shrink -f a.png --raw > b.png", "a file for a file"}},
+                    {"ringroad agent call shrink -f a.png --raw > b.png",
+                     "send a file and save the reply"}},
        .run = call_agent},
   };
 }

@@ -43,13 +43,13 @@ std::vector<Command> app_commands() {
   return {{.path = "app show",
            .summary = "Shows the programs attached to the node.",
            .details =
-               "TYPES counts the message types a program is bound to, REFUSED messages the "
-               "node did not take from it, WAITED those that waited for room in its queue. READS "
-               "is NO of a program for which messages wait and which takes none.",
-           .examples = {{"ringroad app show", "all of them"},
-                        {"ringroad app show -o wide",
-                         "with outcomes, and deliveries put off "
-                         "because a program does not read (BUSY)"}},
+               "TYPES is the number of message types that a program is bound to. REFUSED counts "
+               "its messages that the node rejected, and WAITED those that waited for space in its "
+               "queue. READS is NO if a program has messages waiting but is not reading them.",
+           .examples =
+               {{"ringroad app show", "all programs"},
+                {"ringroad app show -o wide",
+                 "also outcomes, and deliveries deferred because a program is not reading (BUSY)"}},
            .run = showing({.fetch = asking("app.list"), .draw = applications_text}),
            .is_view = true}};
 }

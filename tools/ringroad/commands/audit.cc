@@ -155,25 +155,24 @@ absl::StatusOr<ExitCode> show_evidence(Session& session, const Given& given) {
 }
 
 Command evidence_command() {
-  return {
-      .path = "audit evidence",
-      .summary = "Shows and checks the proof that a member of a Byzantine cluster lied.",
-      .details =
-          "The proof is two votes that one member signed, and that contradict each other. This "
-          "command trusts neither node nor file: it checks the texts and both signatures itself. "
-          "Whose key it is, the cluster's founding file says. Ends with 0 without evidence, with 5 "
-          "if all of it holds, and with 1 if some does not.\n"
-          "OpenSSL checks a signature too. With e.json from -j, and for N of 0 and 1:\n"
-          "jq -r '.evidence[0].key_pem' e.json > key.pem\n"
-          "jq -r '.evidence[0].statements[N].text_hex' e.json | xxd -r -p > text\n"
-          "jq -r '.evidence[0].statements[N].signature_der_hex' e.json | xxd -r -p > sig\n"
-          "openssl dgst -sha256 -verify key.pem -signature sig text",
-      .arguments = {{"FILE", "what -j wrote; without it, the node is asked", Source::kFile,
-                     Count::kMaybe}},
-      .examples = {{"ringroad audit evidence", "what the node on this machine has"},
-                   {"ringroad audit evidence -j > e.json", "keeps it, for others to check"},
-                   {"ringroad audit evidence e.json", "checks it anywhere, without a node"}},
-      .run = show_evidence};
+  return {.path = "audit evidence",
+          .summary = "Shows and checks the proof that a member of a Byzantine cluster lied.",
+          .details =
+              "The proof is two conflicting votes signed by the same member. The command trusts "
+              "neither the node nor the file: it verifies the texts and both signatures itself. "
+              "The cluster's founding file shows which member owns the key. Exits with 0 if there "
+              "is no evidence, 5 if all of it is valid, and 1 if any is invalid.\n"
+              "To verify with OpenSSL, save the output of -j as e.json, and run for N = 0, 1:\n"
+              "jq -r '.evidence[0].key_pem' e.json > key.pem\n"
+              "jq -r '.evidence[0].statements[N].text_hex' e.json | xxd -r -p > text\n"
+              "jq -r '.evidence[0].statements[N].signature_der_hex' e.json | xxd -r -p > sig\n"
+              "openssl dgst -sha256 -verify key.pem -signature sig text",
+          .arguments = {{"FILE", "saved output of -j (default: query the node)", Source::kFile,
+                         Count::kMaybe}},
+          .examples = {{"ringroad audit evidence", "the local node's evidence"},
+                       {"ringroad audit evidence -j > e.json", "save it for others to verify"},
+                       {"ringroad audit evidence e.json", "verify it offline"}},
+          .run = show_evidence};
 }
 
 }  // namespace
@@ -186,18 +185,19 @@ std::vector<Command> audit_commands() {
       {.path = "audit show",
        .summary = "Shows a node's handshakes, changes and starts.",
        .arguments = {file},
-       .examples = {{"ringroad audit show /var/lib/ringroad/node-1-audit.log", "of node 1"}},
+       .examples = {{"ringroad audit show /var/lib/ringroad/node-1-audit.log",
+                     "the audit log of node 1"}},
        .run = show_audit_log},
       {.path = "audit verify",
-       .summary = "Names the first line of an audit log that was changed, removed or cut off.",
-       .details = "Each line has the hash of the one before it. What was cut off at the end, or "
-                  "written anew as a whole, only the logs of other nodes tell, which remember each "
-                  "other's last line once a minute. Of a log that was rotated, name all files, the "
-                  "oldest first. Missing first lines are a fault, unless --from allows it; the "
-                  "rest is checked in any case. Ends with 5 when something is wrong.",
+       .summary = "Reports the first line of an audit log that was changed, removed or truncated.",
+       .details = "Each line contains the hash of the previous line. Detecting a truncated or "
+                  "completely rewritten log requires another node's log: nodes record each other's "
+                  "last line once a minute. For a rotated log, list all files, oldest first. "
+                  "Missing lines at the start are an error unless --from allows them; the rest is "
+                  "checked either way. Exits with 5 if verification fails.",
        .arguments = {files},
        .options = {{"--peer",
-                    "another node's audit log; may be given again",
+                    "another node's audit log; may be repeated",
                     "FILE",
                     Source::kFile,
                     {},
@@ -205,18 +205,18 @@ std::vector<Command> audit_commands() {
                     Count::kAny},
                    {"--from",
                     "lines before this one were deleted on purpose; NODE:LINE for any node's log; "
-                    "may be given again",
+                    "may be repeated",
                     "LINE",
                     Source::kNothing,
                     {},
                     {},
                     Count::kAny}},
        .examples = {{"ringroad audit verify node-1-audit.log --peer node-2-audit.log",
-                     "the log of node 1, by the word of node 2"},
+                     "check node 1's log against node 2's"},
                     {"ringroad audit verify node-1-audit.log.1 node-1-audit.log",
-                     "after logrotate has moved its first part away"},
+                     "check a rotated log"},
                     {"ringroad audit verify node-1-audit.log --from 5001",
-                     "after it has deleted lines 1 to 5000"}},
+                     "after logrotate has deleted lines 1 to 5000"}},
        .run = verify_logs},
       evidence_command(),
   };

@@ -275,27 +275,25 @@ absl::StatusOr<ExitCode> revoke(Session& session, const Given& given) {
 }  // namespace
 
 std::vector<Command> authority_commands() {
-  const Option days = {"--days", "how long they are valid (90)", "N"};
+  const Option days = {"--days", "validity period in days (default: 90)", "N"};
   return {
       {.path = "cert create",
-       .summary = "Makes a cluster's authority and certificates for its nodes.",
-       .details =
-           "DIR gets a folder ca, and node-N for each node with ca.pem, node.pem and node.key. An "
-           "authority that is there already signs again, so that nodes can be added.",
-       .arguments = {{"DIR", "where they go", Source::kFile}},
-       .options = {{"--nodes", "their ids: 1-3 or 1,4", "LIST"},
+       .summary = "Creates a cluster's certificate authority (CA) and node certificates.",
+       .details = "Creates DIR/ca, and for each node DIR/node-N with ca.pem, node.pem and "
+                  "node.key. An existing CA is reused, so you can add nodes later.",
+       .arguments = {{"DIR", "the output directory", Source::kFile}},
+       .options = {{"--nodes", "node ids: 1-3 or 1,4", "LIST"},
                    {"--cluster",
                     "as in /cluster/name of the configuration (default: the cluster of earlier "
                     "certificates in DIR, else ringroad)",
                     "NAME"},
                    days,
-                   {"--operator", "for a person who tells nodes what to do, from other machines",
-                    "NAME"},
-                   {"--viewer", "for one who only looks", "NAME"},
+                   {"--operator", "for a person who manages nodes from other machines", "NAME"},
+                   {"--viewer", "for a person with read-only access", "NAME"},
                    {"--client", "for a program that connects to a gateway", "NAME"},
                    {"--gateway",
-                    "for a gateway: the names and addresses that its clients use, with commas "
-                    "between them",
+                    "for a gateway: the host names and addresses that its clients use, separated "
+                    "by commas",
                     "HOSTS"},
                    fips_option()},
        .examples = {{"ringroad cert create --cluster demo --nodes 1-3 certificates",
@@ -306,26 +304,26 @@ std::vector<Command> authority_commands() {
                      "for a gateway"}},
        .run = with_fips<create>},
       {.path = "cert renew",
-       .summary = "Signs new certificates, with new keys, for nodes that have one.",
-       .details = "Running nodes take changed files up by themselves and lose no message.",
-       .arguments = {{"DIR", "where cert create has put them", Source::kFile}},
-       .options = {{"--nodes", "only these: 1-3 or 1,4", "LIST"}, days, fips_option()},
-       .examples = {{"ringroad cert renew certificates", "of all nodes there"}},
+       .summary = "Replaces existing node certificates and their keys.",
+       .details = "Running nodes reload the files automatically, without losing messages.",
+       .arguments = {{"DIR", "the output directory of cert create", Source::kFile}},
+       .options = {{"--nodes", "only these nodes: 1-3 or 1,4", "LIST"}, days, fips_option()},
+       .examples = {{"ringroad cert renew certificates",
+                     "renew all node certificates in the directory"}},
        .run = with_fips<renew>},
       {.path = "cert revoke",
        .summary = "Revokes certificates: nodes no longer accept them.",
-       .details =
-           "With --node N: all certificates of node N. The list, crl.pem, goes into the "
-           "authority's "
-           "folder and those of nodes and people beside it. Earlier entries stay, and so do lists "
-           "of other authorities in that file. Naming no certificate only gives it a new date.",
+       .details = "With --node N, revokes all certificates of node N. The revocation list, "
+                  "crl.pem, is written to the CA directory and to the node and user directories "
+                  "next to it. Earlier entries and other CAs' lists in that file are kept. If no "
+                  "certificate is given, only the list's date is updated.",
        .arguments = {{"FILE", "a certificate in PEM", Source::kFile, Count::kMaybe}},
-       .options = {{"--ca", "the authority's folder, as cert create makes it", "DIR",
-                    Source::kFile},
-                   {"--days", "until nodes warn that the list is old (30)", "N"},
+       .options = {{"--ca", "the CA directory from cert create", "DIR", Source::kFile},
+                   {"--days", "days until nodes warn that the list is out of date (default: 30)",
+                    "N"},
                    fips_option()},
        .examples = {{"ringroad cert revoke --ca certificates/ca --node 3",
-                     "a machine that was lost"}},
+                     "after the machine of node 3 was lost"}},
        .run = with_fips<revoke>},
   };
 }

@@ -244,19 +244,19 @@ absl::StatusOr<ExitCode> restore(Session& session, const Given& given) {
 std::vector<Command> backup_commands() {
   return {
       {.path = "registry backup",
-       .summary = "Writes all keys and values into a file, as they were at one revision.",
-       .details = "Others may go on writing meanwhile. Streams and the ordered log of programs are "
-                  "not in it: cluster backup has those.",
-       .arguments = {{"FILE", "is replaced", Source::kFile}},
-       .options = {{"--stale", "read this node's own copy, when no majority can answer"}},
-       .examples = {{"ringroad registry backup registry.json", "with a checksum at its end"}},
+       .summary = "Saves all keys and values to a file, as of one revision.",
+       .details = "Writes can continue during the backup. It does not include streams or the "
+                  "programs' ordered log; use cluster backup for those.",
+       .arguments = {{"FILE", "the output file; replaced if it exists", Source::kFile}},
+       .options = {{"--stale", "read this node's local copy; use when no majority is available"}},
+       .examples = {{"ringroad registry backup registry.json", "write a backup with a checksum"}},
        .run = back_up},
       {.path = "registry restore",
        .summary = "Writes the keys of a backup into a new cluster's registry.",
-       .details = "Checks the whole file first. Leaves out keys with a lease, since their programs "
+       .details = "Verifies the whole file first. Skips keys with a lease, because their programs "
                   "write them again.",
-       .arguments = {{"FILE", "from: registry backup", Source::kFile}},
-       .options = {{"--overwrite", "also into a registry that has keys"}},
+       .arguments = {{"FILE", "a file from registry backup", Source::kFile}},
+       .options = {{"--overwrite", "restore even if the registry already has keys"}},
        .examples = {{"ringroad registry restore registry.json", "into an empty registry"}},
        .run = restore},
   };

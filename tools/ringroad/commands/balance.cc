@@ -102,31 +102,31 @@ std::vector<Command> balance_commands() {
   return {
       {.path = "lb show",
        .summary = "Shows how programs' requests are spread over the nodes.",
-       .details = "SHARE is what a node gets of a full share: less by its weight, and while it "
-                  "returns. Nodes that are FIRST get all requests while their load allows it.",
+       .details = "SHARE is the fraction of a full share that a node gets. It is reduced by the "
+                  "node's weight, and while the node ramps up after returning. Nodes marked FIRST "
+                  "get all requests as long as their load allows.",
        .examples = {{"ringroad lb show --watch", "live"}},
        .run = showing({.fetch = asking("lb.status"), .draw = draw_balance}),
        .is_view = true},
       {.path = "lb drain",
-       .summary = "Gives a node no new requests.",
-       .details =
-           "Sessions of the consistent hash stay until they have been silent for a minute or "
-           "two.",
+       .summary = "Stops sending new requests to a node.",
+       .details = "Consistent-hash sessions stay on the node until they have been idle for one to "
+                  "two minutes.",
        .arguments = {node},
        .examples = {{"ringroad lb drain 2", "before the services of node 2 are restarted"}},
        .run = draining(true)},
       {.path = "lb undrain",
-       .summary = "Gives a drained node requests again.",
+       .summary = "Resumes sending requests to a drained node.",
        .arguments = {node},
-       .examples = {{"ringroad lb undrain 2", "node 2 is as before"}},
+       .examples = {{"ringroad lb undrain 2", "return node 2 to service"}},
        .run = draining(false)},
       {.path = "lb weight",
-       .summary = "Changes how much of a full share a node gets.",
-       .arguments = {node, {"WEIGHT", "0 (nothing) to 1"}},
+       .summary = "Sets a node's load-balancing weight.",
+       .arguments = {node, {"WEIGHT", "0 (no requests) to 1 (a full share)"}},
        .examples = {{"ringroad lb weight 2 0.5", "node 2 gets half as much as the others"}},
        .run = weigh_node},
       {.path = "lb explain",
-       .summary = "Shows what the adaptive algorithm goes by: its model's weights and error.",
+       .summary = "Shows the weights and the error of the adaptive algorithm's model.",
        .examples = {{"ringroad lb explain", "once"}},
        .run = showing({.fetch = asking("lb.status"), .draw = draw_explanation}),
        .is_view = true},

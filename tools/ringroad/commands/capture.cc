@@ -171,25 +171,26 @@ absl::StatusOr<ExitCode> capture(Session& session, const Given& given) {
 std::vector<Command> capture_commands() {
   return {
       {.path = "capture",
-       .summary = "Captures the packets of a port: a line each, or a pcapng file.",
-       .details = "Ends after 1,000 packets or 60 s unless said, or with ctrl-C. The file is whole "
-                  "in any case, and is a right pcapng file: when the disk is full, the node is "
-                  "gone or its control process, it holds all packets up to then; how many, and "
-                  "why no more, is said, and the exit code is not 0.",
-       .options = {{"--port", "counted from 0 (0)", "INDEX", Source::kPort},
-                   {"--filter", "as tcpdump's: \"udp port 8801 and host 10.77.0.2\"", "EXPRESSION"},
-                   {"--direction",
-                    "in, out or both (both)",
-                    "WHICH",
-                    Source::kNothing,
-                    {"in", "out", "both"}},
-                   {"-c,--count", "end after so many (1,000)", "N"},
-                   {"--for", "end after so long (60)", "SECONDS"},
-                   {"--snap", "of each packet, at most (65,535: all)", "BYTES"},
-                   {"-w,--write", "pcapng; -: standard output", "FILE", Source::kFile}},
-       .examples = {{"ringroad capture -c 20", "twenty packets, a line each"},
+       .summary = "Captures a port's packets, as text or to a pcapng file.",
+       .details = "Stops on ctrl-C, or by default after 1,000 packets or 60 s. The file is always "
+                  "valid pcapng. If the disk fills up, or the node or its control process stops, "
+                  "the file holds all packets captured so far. The command then reports their "
+                  "number and the cause, and exits with a nonzero code.",
+       .options =
+           {{"--port", "the port's index (default: 0)", "INDEX", Source::kPort},
+            {"--filter", "in tcpdump syntax: \"udp port 8801 and host 10.77.0.2\"", "EXPRESSION"},
+            {"--direction",
+             "in, out or both (default: both)",
+             "WHICH",
+             Source::kNothing,
+             {"in", "out", "both"}},
+            {"-c,--count", "stop after N packets (default: 1,000)", "N"},
+            {"--for", "stop after this time (default: 60)", "SECONDS"},
+            {"--snap", "maximum bytes per packet (default: 65,535, the whole packet)", "BYTES"},
+            {"-w,--write", "write a pcapng file; -: standard output", "FILE", Source::kFile}},
+       .examples = {{"ringroad capture -c 20", "twenty packets, one per line"},
                     {"ringroad capture --filter arp -w - | tshark -r -",
-                     "the same for other tools"}},
+                     "pipe ARP packets to another tool"}},
        .run = capture}};
 }
 

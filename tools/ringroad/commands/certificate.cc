@@ -85,16 +85,15 @@ absl::StatusOr<ExitCode> check_certificates(Session& session, const Given& given
 std::vector<Command> certificate_commands() {
   return {
       {.path = "cert show",
-       .summary = "Shows whom a certificate names and how long it is valid.",
-       .arguments = {{"FILE", "a certificate in PEM, or a folder that cert create has made",
-                      Source::kFile}},
-       .examples = {{"ringroad cert show /etc/ringroad/tls/node-1", "a node's own"}},
+       .summary = "Shows a certificate's subject and validity period.",
+       .arguments = {{"FILE", "a PEM certificate, or a directory from cert create", Source::kFile}},
+       .examples = {{"ringroad cert show /etc/ringroad/tls/node-1", "the certificate of node 1"}},
        .run = show_certificates},
       {.path = "cert check",
-       .summary = "Judges a node's certificate as another node would, and changes nothing.",
-       .details = "Ends with 1 when something is wrong.",
+       .summary = "Validates a node's certificate as a peer would. Changes nothing.",
+       .details = "Exits with 1 if validation fails.",
        .options = {{"--config", "the node's configuration", "FILE", Source::kFile}},
-       .examples = {{"ringroad cert check --config node1.json", "before it is started"}},
+       .examples = {{"ringroad cert check --config node1.json", "before starting the node"}},
        .run = check_certificates},
   };
 }

@@ -133,31 +133,31 @@ ExitCode judge_partitions(const json& answer) {
 std::vector<Command> cluster_commands() {
   return {
       {.path = "cluster status",
-       .summary = "Shows all nodes, who sees whom, rates and latency, and what is wrong.",
-       .details = "Lines that open with ! name what is wrong, the commands that show more, and the "
-                  "one that mends it, to be run where that node is. Ends with 5 as long as there "
-                  "is such a line or a node that is not up, and with 0 when all is well.",
+       .summary = "Shows all nodes, their connectivity, rates, latency and problems.",
+       .details = "Lines that start with ! describe a problem, with commands to investigate and "
+                  "fix it. Run the fix on the affected node's machine. Exits with 5 if there is a "
+                  "problem or a node is not up, and with 0 if the cluster is healthy.",
        .examples = {{"ringroad cluster status", "all nodes at a glance"},
                     {"ringroad cluster status --watch -j | jq -c .problems",
-                     "what is wrong, every second"}},
+                     "print the problems every second"}},
        .run = showing(
            {.fetch = asking("cluster.status"), .draw = cluster_text, .judge = judge_problems}),
        .is_view = true},
       {.path = "cluster members",
-       .summary = "Lists the nodes that are configured or were discovered, up or not.",
-       .details = "KNOWN is the time since a node's first beacon, LINK UP since its link came up. "
-                  "GOSSIP is what members agree on: whether the node's control process answers "
-                  "any of them.",
+       .summary = "Lists all configured and discovered nodes, including those that are down.",
+       .details = "KNOWN is the time since a node's first beacon, and LINK UP the time since its "
+                  "link came up. GOSSIP is the members' shared view of whether the node's control "
+                  "process responds to any of them.",
        .examples = {{"ringroad cluster members -o wide",
-                     "with whole names, and each node's region, version, services and load"}},
+                     "with full names, and each node's region, version, services and load"}},
        .run = showing({.fetch = asking("cluster.members"), .draw = members_table}),
        .is_view = true},
       {.path = "cluster partitions",
-       .summary = "Shows the sides of the network, one-way cuts, and which side has the quorum.",
-       .details = "As the node sees it that is asked. Nodes that nobody on its side hears may be "
-                  "down, or on other sides: ask one of them, too. The last lines tell when "
-                  "partitions and cuts began and ended. Ends with 5 unless all nodes reach each "
-                  "other.",
+       .summary = "Shows network partitions, one-way failures, and which side has the quorum.",
+       .details = "This is the view of the queried node. Nodes that its side cannot reach may be "
+                  "down or in another partition, so query one of them too. The last lines show "
+                  "when partitions and one-way failures began and ended. Exits with 5 unless all "
+                  "nodes can reach each other.",
        .examples = {{"ringroad cluster partitions --node 3", "as node 3 sees it"}},
        .run = showing({.fetch = asking("cluster.partitions"),
                        .draw = partitions_text,

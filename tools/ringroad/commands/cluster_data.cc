@@ -93,28 +93,29 @@ absl::StatusOr<ExitCode> accept_losses(Session& session, const Given& /*given*/)
 std::vector<Command> cluster_data_commands() {
   return {
       {.path = "cluster backup",
-       .summary = "Writes all keys and streams into a file, as they were at one moment.",
-       .details =
-           "With followers' positions, open jobs and the ordered log. Others may go on writing "
-           "meanwhile. ringroad-log restore makes a new cluster's folders from the file. If no "
-           "majority is left, ringroad-log backup makes it from one node's folder.",
-       .arguments = {{"FILE", "is replaced when the backup is complete", Source::kFile}},
-       .examples = {{"ringroad cluster backup cluster.backup", "with a checksum at its end"}},
+       .summary = "Saves a point-in-time backup of all keys and streams to a file.",
+       .details = "Includes follower positions, open jobs and the ordered log. Writes can continue "
+                  "during the backup. ringroad-log restore creates a new cluster's data "
+                  "directories from the file. If the majority is lost, use ringroad-log backup on "
+                  "one node's data directory instead.",
+       .arguments = {{"FILE", "the output file; replaced once the backup is complete",
+                      Source::kFile}},
+       .examples = {{"ringroad cluster backup cluster.backup", "write a backup with a checksum"}},
        .run = back_up_cluster},
       {.path = "cluster losses",
-       .summary = "Lists the streams with entries that no member has any more.",
-       .details = "Ends with 5 if there is one. Followers skip such entries, and count them as "
+       .summary = "Lists streams with entries that were lost on all members.",
+       .details = "Exits with 5 if there are any. Followers skip lost entries and count them as "
                   "missed. A lost job becomes a dead letter.",
-       .examples = {{"ringroad cluster losses", "after cluster status has named a loss"}},
+       .examples = {{"ringroad cluster losses", "after cluster status has reported a loss"}},
        .run =
            showing({.fetch = [](Session& asked) { return ask_consensus(asked, "cluster.losses"); },
                     .draw = draw_losses,
                     .judge = judge_losses}),
        .is_view = true},
       {.path = "cluster accept-losses",
-       .summary = "Lets the cluster count as healthy again after it has lost entries.",
-       .details = "It changes no entry. A further loss is a problem again.",
-       .examples = {{"ringroad cluster accept-losses", "after a look at cluster losses"}},
+       .summary = "Acknowledges lost entries, so that the cluster is reported as healthy again.",
+       .details = "Changes no entries. Any later loss is reported as a new problem.",
+       .examples = {{"ringroad cluster accept-losses", "after reviewing cluster losses"}},
        .run = accept_losses},
   };
 }

@@ -164,50 +164,51 @@ absl::StatusOr<ExitCode> roll_back(Session& session, const Given& given) {
 }  // namespace
 
 std::vector<Command> config_commands() {
-  const Argument file{"FILE", "a whole configuration (JSON); -: standard input", Source::kFile};
-  const Option dry_run{"--dry-run", "say what would change, change nothing"};
+  const Argument file{"FILE", "a complete configuration (JSON); -: standard input", Source::kFile};
+  const Option dry_run{"--dry-run", "show the changes without applying them"};
   return {
       {.path = "config check",
-       .summary = "Says whether a file is a right configuration, and what is wrong with it.",
-       .details = "Needs no running node. Ends with 1 when something is wrong.",
+       .summary = "Validates a configuration file and reports its errors.",
+       .details = "Needs no running node. Exits with 1 if the file is invalid.",
        .arguments = {file},
-       .examples = {{"ringroad config check node1.json", "each fault with its mend"}},
+       .examples = {{"ringroad config check node1.json", "list each error with its fix"}},
        .run = check_file},
       {.path = "config show",
-       .summary = "Shows the configuration in force, defaults filled in.",
-       .examples = {{"ringroad config show", "as a file could hold it"},
-                    {"ringroad config show -j | jq .version", "which version that is"}},
+       .summary = "Shows the active configuration, including defaults.",
+       .examples = {{"ringroad config show", "in the format of a configuration file"},
+                    {"ringroad config show -j | jq .version", "print the active version number"}},
        .run = showing({.fetch = asking("config.get"), .draw = document_text}),
        .is_view = true},
       {.path = "config diff",
-       .summary = "Shows what applying a file would change, and what needs a restart for it.",
+       .summary = "Shows what applying a file would change, and which changes need a restart.",
        .arguments = {file},
-       .examples = {{"ringroad config diff node1.json", "against what is in force"}},
+       .examples = {{"ringroad config diff node1.json", "compare with the active configuration"}},
        .run = show_difference},
       {.path = "config apply",
-       .summary = "Applies a file: all that can change while the node runs, or nothing.",
+       .summary = "Applies a file to the running node: all changes that need no restart, or none.",
        .details =
-           "What needs a restart is named. The node's file is replaced. Each version that was "
-           "in force has a number, which counts up and is never given twice; the last ten "
-           "are kept beside the file (FILE.version-N-after-M), for config rollback.",
+           "Lists the changes that need a restart, and replaces the node's configuration file. "
+           "Each applied version gets an increasing number that is never reused. The last ten are "
+           "kept next to the file (FILE.version-N-after-M) for config rollback.",
        .arguments = {file},
-       .options = {dry_run, {"--expect-version", "refuse when another version is in force", "N"}},
-       .examples = {{"ringroad config apply node1.json --dry-run", "what it would do"},
+       .options = {dry_run, {"--expect-version", "fail unless version N is active", "N"}},
+       .examples = {{"ringroad config apply node1.json --dry-run", "preview the changes"},
                     {"ringroad config apply node1.json --expect-version 3",
-                     "unless somebody else was faster"},
-                    {"ringroad config apply - < node1.json", "as a pipe hands it over"}},
+                     "only if version 3 is still active"},
+                    {"ringroad config apply - < node1.json", "read from standard input"}},
        .run = apply},
       {.path = "config rollback",
-       .summary = "Goes back to the version before the one in force, and says which.",
-       .details =
-           "Done again, it goes back further. A file that was edited by hand is a version as "
-           "well, once it was read. What is applied afterwards has a new number, and leads "
-           "back to where it was applied. Ends with 3 when that version is not kept.",
-       .options = {{"--to", "to that version, before or after; config show -j has versions_kept",
+       .summary = "Restores the previous configuration, and prints its version.",
+       .details = "Repeat the command to go back further. A file edited by hand also counts as a "
+                  "version once the node has loaded it. A configuration applied after a rollback "
+                  "gets a new number, and rolls back to the version that it replaced. Exits with 3 "
+                  "if the version is not kept.",
+       .options = {{"--to",
+                    "restore this version, older or newer; see versions_kept in config show -j",
                     "N"},
                    dry_run},
-       .examples = {{"ringroad config rollback", "undoes the last config apply"},
-                    {"ringroad config rollback --to 3", "and it is as it was then"}},
+       .examples = {{"ringroad config rollback", "undo the last config apply"},
+                    {"ringroad config rollback --to 3", "restore version 3"}},
        .run = roll_back},
   };
 }

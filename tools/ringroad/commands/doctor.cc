@@ -151,18 +151,18 @@ json findings_json(const std::vector<Finding>& findings) {
 }
 
 std::vector<Command> doctor_commands() {
-  return {{.path = "doctor",
-           .summary = "Examines this machine for what slows or stops a node, and says how to mend "
-                      "it.",
-           .details = "Changes nothing. Needs no running node; with one, or its configuration, it "
-                      "looks at more: whatever the node itself calls a problem is wrong. Ends with "
-                      "5 when a line is wrong, and with 0 when there are only warnings, which are "
-                      "about what could go better.",
-           .options = {{"--config", "the node's configuration; default: what the node says", "FILE",
-                        Source::kFile}},
-           .examples = {{"ringroad doctor", "this machine, and the node on it"},
-                        {"ringroad doctor --config node1.json", "before a node is started"}},
-           .run = doctor}};
+  return {
+      {.path = "doctor",
+       .summary = "Checks this machine for problems that slow or stop a node, and suggests fixes.",
+       .details = "Changes nothing and needs no running node. With a running node or its "
+                  "configuration it checks more, and each problem that the node reports counts as "
+                  "a failed check. Exits with 5 if a check fails, and with 0 if there are only "
+                  "warnings, which suggest improvements.",
+       .options = {{"--config", "the node's configuration (default: query the node)", "FILE",
+                    Source::kFile}},
+       .examples = {{"ringroad doctor", "this machine, and the node on it"},
+                    {"ringroad doctor --config node1.json", "before a node is started"}},
+       .run = doctor}};
 }
 
 }  // namespace ringroad::cli

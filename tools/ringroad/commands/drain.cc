@@ -79,26 +79,26 @@ std::vector<Command> drain_commands() {
   const Argument node{"NODE", "the node's id", Source::kNode};
   return {
       {.path = "node drain",
-       .summary = "Makes a node ready to be taken down: it leads no longer, and takes no new work.",
+       .summary = "Prepares a node for shutdown: it gives up leadership and accepts no new work.",
        .details =
-           "Its consensus takes no new keys, leases and log entries from its programs, and hands "
-           "leadership over if it leads, again and again should it be elected. The command waits "
-           "until another node leads, and ends with 6 if none does within --timeout. The node goes "
-           "on to answer reads and watches, to keep leases and services, to delete keys, to vote, "
-           "and to carry messages. It stays so until node undrain, or until its dataplane is "
-           "restarted. In the Byzantine mode it passes its turns as leader on, and the command "
-           "does not wait. It first waits while another member checks or repairs its streams, and "
-           "is refused with 1 if one lacks entries that it cannot get.",
+           "The node rejects new keys, leases and log entries from its programs, and transfers "
+           "leadership whenever it is the leader. The command waits until another node leads, and "
+           "exits with 6 if none does within --timeout. The node still serves reads and watches, "
+           "maintains leases and services, deletes keys, votes and carries messages. It stays "
+           "drained until node undrain or a restart of its dataplane. In Byzantine mode the node "
+           "skips its turns as leader, and the command does not wait for a new one. Before "
+           "draining, the command waits for other members to finish checking or repairing their "
+           "streams. It exits with 1 if a member lacks entries that it cannot recover.",
        .arguments = {node},
-       .options = {{"--force", "even if another member lacks entries of its streams"}},
+       .options = {{"--force", "drain even if another member lacks stream entries"}},
        .examples = {{"ringroad node drain 2", "before node 2 is taken down"},
-                    {"ringroad node drain 2 --timeout 30 -j", "with half a minute for it"}},
+                    {"ringroad node drain 2 --timeout 30 -j", "wait up to 30 seconds"}},
        .run = drain},
       {.path = "node undrain",
-       .summary = "Lets a drained node take work again.",
-       .details = "It may be elected as any other; leadership does not come back by itself.",
+       .summary = "Lets a drained node accept work again.",
+       .details = "The node can be elected again, but leadership does not move back automatically.",
        .arguments = {node},
-       .examples = {{"ringroad node undrain 2", "node 2 is as before"}},
+       .examples = {{"ringroad node undrain 2", "return node 2 to service"}},
        .run = undrain},
   };
 }

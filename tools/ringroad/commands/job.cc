@@ -139,45 +139,46 @@ absl::StatusOr<ExitCode> resubmit_jobs(Session& session, const Given& given) {
 }  // namespace
 
 std::vector<Command> job_commands() {
-  const Argument queue{"QUEUE", "its name"}, id{"ID", "of the job, as queue submit told it"};
+  const Argument queue{"QUEUE", "the queue's name"}, id{"ID", "the job id from queue submit"};
   return {
       {.path = "queue work",
        .summary = "Runs a shell command for each job, one at a time.",
        .details =
-           "The job is the command's input, and its output is the result. Exit code 0 finishes the "
-           "job, 65 fails it for good, and 75 asks for a retry after --retry-after. Other codes "
-           "retry it after a backoff. The last line on stderr is the error. The command gets "
-           "SIGTERM when the job is cancelled or given to another worker. Its environment has "
-           "RINGROAD_JOB_ID, RINGROAD_JOB_ATTEMPT and RINGROAD_JOB_LAST_ERROR.",
-       .arguments = {queue, {"COMMAND", "for sh -c"}},
-       .options =
-           joined({until_options(),
-                   {{"--retry-after", "the delay that exit code 75 asks for (1m)", "SECONDS"},
-                    name_option()}}),
+           "The command reads the job from its input, and its output is the result. Exit code 0 "
+           "completes the job, 65 fails it permanently, and 75 retries it after --retry-after. "
+           "Other codes retry it after a backoff. The last line on stderr is the error message. "
+           "The command gets SIGTERM if the job is cancelled or reassigned to another worker. Its "
+           "environment has RINGROAD_JOB_ID, RINGROAD_JOB_ATTEMPT and RINGROAD_JOB_LAST_ERROR.",
+       .arguments = {queue, {"COMMAND", "the command, run with sh -c"}},
+       .options = joined(
+           {until_options(),
+            {{"--retry-after", "the retry delay after exit code 75 (default: 1m)", "SECONDS"},
+             name_option()}}),
        .examples = {{"ringroad queue work digest sha256sum", "each result is a checksum"},
-                    {"ringroad queue work parse 'jq .name || exit 65'", "bad input gets no retry"}},
+                    {"ringroad queue work parse 'jq .name || exit 65'",
+                     "do not retry invalid input"}},
        .run = work_on_jobs},
       {.path = "queue inspect",
        .summary = "Shows a job's state, its attempts, and its last error.",
        .details = "A job is waiting, delayed, reserved in a worker's window, running, or dead. The "
-                  "cluster forgets finished and cancelled jobs.",
+                  "cluster keeps no record of finished or cancelled jobs.",
        .arguments = {queue, id},
        .examples = {{"ringroad queue inspect resize 4815162342108001", "one job"}},
        .run = inspect_job},
       {.path = "queue cancel",
-       .summary = "Removes one job, also a running one.",
-       .details = "A submitter that waits for its result gets a failure. Its handler is told "
-                  "within about a second.",
+       .summary = "Cancels a job, even if it is running.",
+       .details = "A submitter that is waiting for the result gets a failure. The job's handler is "
+                  "notified within about a second.",
        .arguments = {queue, id},
        .options = {name_option()},
        .examples = {{"ringroad queue cancel resize 4815162342108001", "one job"}},
        .run = cancel_job},
       {.path = "queue resubmit",
        .summary = "Moves all dead letters back into their queue.",
-       .details = "They keep their ids, have all attempts again, and give no results. If the "
-                  "command is interrupted, run it again.",
+       .details = "The jobs keep their ids, their attempt counts are reset, and they return no "
+                  "results. If the command is interrupted, run it again.",
        .arguments = {queue},
-       .options = {{"--inbox", "QUEUE is an agent's name, and means its inbox"}},
+       .options = {{"--inbox", "use the inbox of the agent named QUEUE"}},
        .examples = {{"ringroad queue resubmit resize", "after the cause is fixed"}},
        .run = resubmit_jobs},
   };

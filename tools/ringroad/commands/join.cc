@@ -282,41 +282,44 @@ absl::StatusOr<ExitCode> join_cluster(Session& session, const Given& given) {
 std::vector<Command> join_commands() {
   return {
       {.path = "cluster join",
-       .summary = "Asks a node of the cluster who is there, and links to all of them.",
-       .details = "For a new node whose dataplane and control process run, and whose configuration "
-                  "lists no cluster_nodes. One living address is enough, and none where multicast "
-                  "or DNS leads to the others. What is found is kept for the next start.",
-       .arguments = {{"ADDRESS", "a node's address, or ADDRESS:PORT (8899)"}},
-       .options = {{"--token", "first fetch this node's certificate: what cert invite printed",
+       .summary = "Discovers a cluster's nodes through one of them, and connects to all.",
+       .details = "Use it on a new node whose dataplane and control process are running, and whose "
+                  "configuration lists no cluster_nodes. The address of one running node is "
+                  "enough; with multicast or DNS discovery, none is needed. Discovered nodes are "
+                  "saved for the next start.",
+       .arguments = {{"ADDRESS", "a node's address, or ADDRESS:PORT (default port: 8899)"}},
+       .options = {{"--token", "first fetch this node's certificate, with a token from cert invite",
                     "TOKEN"},
                    fips_option()},
        .examples = {{"ringroad cluster join 10.0.1.1", "on a new node that has its certificate"},
                     {"ringroad cluster join 10.0.1.1 --token 10.0.0.1:9443/0f3a/77c1",
-                     "on one that has none yet"}},
+                     "on a node without a certificate"}},
        .run = with_fips<join_cluster>},
       {.path = "cluster enroll",
-       .summary = "Has this node added to consensus by a token. A step of ringroad-deploy join.",
-       .arguments = {{"TOKEN", "what ringroad-deploy invite printed; -: standard input"},
-                     {"DIR", "the folder of the node's key", Source::kFile}},
-       .options = {{"--certificate", "the step before: fetch a node id and a certificate"}},
+       .summary = "Adds this node to consensus with a token. Used by ringroad-deploy join.",
+       .arguments = {{"TOKEN", "the token from ringroad-deploy invite; -: standard input"},
+                     {"DIR", "the directory of the node's key", Source::kFile}},
+       .options = {{"--certificate", "run the preceding step: fetch a node id and a certificate"}},
        .examples = {{"ringroad cluster enroll - tls --certificate", "before the node starts"}},
        .run = enroll,
        .is_hidden = true},
       {.path = "cert invite",
-       .summary = "Prints a token, by which a new machine gets its first certificate.",
-       .details =
-           "Asks the node whose configuration names the authority's folder, on its own machine. "
-           "The token is good for one certificate, for an hour. Who has it can be that node.",
+       .summary = "Prints a token that lets a new machine fetch its first certificate.",
+       .details = "Run it on the machine of the node that is configured with the CA directory. The "
+                  "token is valid for one certificate and expires after an hour. Anyone who has it "
+                  "can act as the new node.",
        .arguments = {{"NODE", "the id of the new node"}},
-       .options = {{"--at", "how the new machine reaches this one (as /control/remote/listen says)",
+       .options = {{"--at",
+                    "the address at which the new machine reaches this one (default: "
+                    "/control/remote/listen)",
                     "HOST:PORT"}},
-       .examples = {{"ringroad cert invite 4", "for node 4, to be typed where it is to run"}},
+       .examples = {{"ringroad cert invite 4", "a token to use on the machine of node 4"}},
        .run = invite},
       {.path = "cert join",
-       .summary = "Makes a key and fetches this machine's first certificate.",
-       .details = "Believes only the node that knows the authority which the token names.",
-       .arguments = {{"TOKEN", "what cert invite printed"},
-                     {"DIR", "a new folder for it", Source::kFile}},
+       .summary = "Generates a key and fetches this machine's first certificate.",
+       .details = "Trusts only a node that has the CA identified in the token.",
+       .arguments = {{"TOKEN", "the token from cert invite"},
+                     {"DIR", "a new directory for the key and the certificate", Source::kFile}},
        .options = {fips_option()},
        .examples = {{"ringroad cert join 10.0.0.1:9443/0f3a/77c1 /etc/ringroad/tls/node-4",
                      "on the machine of node 4"}},

@@ -205,19 +205,19 @@ std::vector<Command> link_commands() {
   return {
       {.path = "link show",
        .summary = "Shows the node's links, or one of them in detail.",
-       .details = "SENT/s and RECV/s are messages of the last second, p99 the round trip that 99 "
-                  "of 100 stay under, RESENT messages sent again, QUEUED messages not yet "
-                  "acknowledged.",
+       .details = "SENT/s and RECV/s count messages in the last second. p99 is the 99th percentile "
+                  "of the round-trip time. RESENT counts retransmitted messages, and QUEUED those "
+                  "not yet acknowledged.",
        .arguments = {maybe_peer},
        .examples = {{"ringroad link show", "all links"},
-                    {"ringroad link show 3 --watch", "the one to node 3, live"}},
+                    {"ringroad link show 3 --watch", "watch the link to node 3"}},
        .run = show_links,
        .is_view = true},
       {.path = "link reset",
-       .summary = "Drops a link's session and starts it anew.",
-       .details = "Messages in flight end as \"unknown\": delivered once, or not at all.",
+       .summary = "Drops a link's session and starts a new one.",
+       .details = "Messages in flight get the outcome \"unknown\": delivered once, or not at all.",
        .arguments = {peer},
-       .examples = {{"ringroad link reset 3", "starts the link to node 3 anew"}},
+       .examples = {{"ringroad link reset 3", "restart the link to node 3"}},
        .run = reset_link},
   };
 }

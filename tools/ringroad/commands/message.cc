@@ -235,28 +235,28 @@ absl::StatusOr<ExitCode> listen(Session& session, const Given& given) {
 std::vector<Command> message_commands() {
   return {
       {.path = "send",
-       .summary = "Sends a message to a node and says how it ended.",
-       .details = "Ends with 0 when it was delivered, 1 when nothing over there takes its type or "
-                  "nobody knows, 3 when there is no such node, 4 when its link is down. The TEXT - "
-                  "stands for standard input, to its last byte.",
+       .summary = "Sends a message to a node and reports the outcome.",
+       .details = "Exits with 0 if the message was delivered, 1 if no program there receives its "
+                  "type or the outcome is unknown, 3 if there is no such node, and 4 if the link "
+                  "is down. If TEXT is -, all of standard input is sent unchanged.",
        .arguments = {{"NODE", "the other node's id", Source::kPeer},
-                     {"TYPE", "a number that programs agreed on"},
-                     {"TEXT", "the payload; -: standard input; left out: empty", Source::kNothing,
+                     {"TYPE", "the message type, a number that the programs define"},
+                     {"TEXT", "the payload; -: standard input (default: empty)", Source::kNothing,
                       Count::kMaybe}},
-       .options = {{"-p,--priority", "1 (most urgent) to 7 (4)", "P"}},
+       .options = {{"-p,--priority", "1 (most urgent) to 7 (default: 4)", "P"}},
        .examples = {{"ringroad send 2 7 hello", "five bytes of type 7 to node 2"},
                     {"ringroad send 2 7 - < picture.png", "a file"},
-                    {"printf %s \"$text\" | ringroad send 2 7 -", "any text, \"-\" too"}},
+                    {"printf %s \"$text\" | ringroad send 2 7 -", "any text, including \"-\""}},
        .run = send},
       {.path = "listen",
-       .summary = "Prints messages that arrive at the node, a line each.",
-       .details = "Without TYPE, those that no program is bound to. Ends with 6 when --for (or "
-                  "--timeout) is over and nothing, or less than --count, has come.",
-       .arguments = {{"TYPE", "message types, numbers", Source::kNothing, Count::kAny}},
-       .options = {{"-c,--count", "end after so many; 0: never (0)", "N"},
-                   {"--for", "end after so long", "SECONDS"},
+       .summary = "Prints messages that arrive at the node, one per line.",
+       .details = "Without TYPE, prints messages of types that no program is bound to. Exits with "
+                  "6 if --for (or --timeout) expires with no messages, or fewer than --count.",
+       .arguments = {{"TYPE", "message type numbers", Source::kNothing, Count::kAny}},
+       .options = {{"-c,--count", "stop after N messages; 0: no limit (default: 0)", "N"},
+                   {"--for", "stop after this time", "SECONDS"},
                    {"--as",
-                    "of payloads: text or hex (text); with -j both are there",
+                    "payload format: text or hex (default: text); -j prints both",
                     "FORM",
                     Source::kNothing,
                     {"text", "hex"}}},

@@ -98,9 +98,9 @@ std::string node_text(const json& answer, const Look& look) {
 
 std::vector<Command> node_commands() {
   return {{.path = "node show",
-           .summary = "Shows the node that is asked: processes, links, buffers, drops, loops.",
-           .details = "Ends with what is wrong with the node and its links, and how to mend it. "
-                      "Figures are \"-\" while no dataplane is there that moves.",
+           .summary = "Shows a node's processes, links, buffers, drops and loops.",
+           .details = "The last lines list problems of the node and its links, and how to fix "
+                      "them. Values are \"-\" while the dataplane is stopped or stalled.",
            .examples = {{"ringroad node show", "the node on this machine"},
                         {"ringroad node show --node 3 -j | jq .drops", "what node 3 dropped"}},
            .run = showing({.fetch = asking("node.status"), .draw = node_text}),

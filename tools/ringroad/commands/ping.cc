@@ -77,15 +77,16 @@ absl::StatusOr<ExitCode> ping(Session& session, const Given& given) {
 
 std::vector<Command> ping_commands() {
   return {{.path = "ping",
-           .summary = "Sends messages to a node and back through the link, and times them.",
-           .details = "Ends with 6 when none came back in time (4: the link is down). --timeout "
-                      "is how long one may take, 1 s unless said. -j prints the figures alone.",
+           .summary = "Measures the round-trip time of messages over the link to a node.",
+           .details =
+               "Exits with 6 if no reply arrived in time, and with 4 if the link is down. Each "
+               "message times out after --timeout (default: 1 s). -j prints only the statistics.",
            .arguments = {{"NODE", "the other node's id", Source::kPeer}},
-           .options = {{"-c,--count", "how many (4); 0: until ctrl-C", "N"},
-                       {"-i,--interval", "from one to the next (1)", "SECONDS"},
-                       {"-s,--size", "of each, at most 1,024 (64)", "BYTES"}},
-           .examples = {{"ringroad ping 2", "four, a second apart"},
-                        {"ringroad ping 2 -c 100 -i 0 -j", "a hundred at once, as JSON"}},
+           .options = {{"-c,--count", "number of messages; 0: until ctrl-C (default: 4)", "N"},
+                       {"-i,--interval", "time between messages (default: 1)", "SECONDS"},
+                       {"-s,--size", "message size, at most 1,024 (default: 64)", "BYTES"}},
+           .examples = {{"ringroad ping 2", "four pings, one second apart"},
+                        {"ringroad ping 2 -c 100 -i 0 -j", "100 pings without a pause, as JSON"}},
            .run = ping}};
 }
 

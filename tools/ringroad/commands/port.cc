@@ -192,42 +192,44 @@ absl::StatusOr<ExitCode> unbind_card(Session& session, const Given& given) {
 
 std::vector<Command> port_commands() {
   const Argument device = {"DEVICE", "a PCI address, or an interface on the card"};
-  const Option dry_run = {"--dry-run", "print the command, change nothing"};
+  const Option dry_run = {"--dry-run", "print the command without running it"};
   return {
       {.path = "port show",
        .summary = "Shows the node's ports: packets, bytes, drops by reason.",
-       .details = "SENT/s and RECV/s are packets, OUT and IN bytes of the last second; DROPPED "
-                  "counts since the node started.",
-       .arguments = {{"INDEX", "of one port, counted from 0", Source::kPort, Count::kMaybe}},
+       .details = "SENT/s and RECV/s count packets in the last second, and OUT and IN count bytes. "
+                  "DROPPED is the total since the node started.",
+       .arguments = {{"INDEX", "the port's index, starting at 0", Source::kPort, Count::kMaybe}},
        .examples = {{"ringroad port show", "all ports"},
-                    {"ringroad port show 0 -o wide", "everything of the first one"}},
+                    {"ringroad port show 0 -o wide", "all details of the first port"}},
        .run = show_ports,
        .is_view = true},
       {.path = "port list",
        .summary = "Lists this machine's network cards. Needs no running node.",
-       .details = "NUMA is the card's NUMA node, and IOMMU its IOMMU group. BIND says whether port "
-                  "bind would take it; \"done\" means that a node can use it as it is.",
+       .details =
+           "NUMA is the card's NUMA node, and IOMMU its IOMMU group. BIND shows whether port bind "
+           "would accept the card; \"done\" means that it is ready for a node to use.",
        .examples = {{"ringroad port list", "all cards"},
                     {"ringroad port list -o json", "for scripts"}},
        .run = show_cards},
       {.path = "port bind",
-       .summary = "Gives a network card to DPDK, for a port of kind nic.",
-       .details = "The kernel's interfaces on it go. The choice lasts over a reboot. Cards "
-                  "that DPDK drives beside the kernel (mlx5, mlx4, mana) stay as they are. A "
-                  "virtual machine without an IOMMU gets uio_pci_generic in place of vfio-pci.",
+       .summary = "Binds a network card to DPDK, for a port of kind nic.",
+       .details = "Removes the card's kernel interfaces. The binding persists across reboots. "
+                  "Cards that DPDK shares with the kernel (mlx5, mlx4, mana) are left unchanged. A "
+                  "virtual machine without an IOMMU uses uio_pci_generic instead of vfio-pci.",
        .arguments = {device},
-       .options = {{"--yes-cut-me-off", "also a card with the default route or your SSH session"},
+       .options = {{"--yes-cut-me-off",
+                    "bind even if the card carries the default route or your SSH session"},
                    {"--no-iommu",
-                    "also on hardware without an IOMMU: the card can reach all memory"},
+                    "bind even on hardware without an IOMMU; the card can then access all memory"},
                    dry_run},
        .examples = {{"ringroad port bind 0000:3b:00.0", "for /ports/0/device"},
-                    {"ringroad port bind eth1 --dry-run", "says what it would do"}},
+                    {"ringroad port bind eth1 --dry-run", "show what would be done"}},
        .run = bind_card},
       {.path = "port unbind",
-       .summary = "Gives a network card back to the kernel.",
+       .summary = "Returns a network card to its kernel driver.",
        .arguments = {device},
        .options = {dry_run},
-       .examples = {{"ringroad port unbind 0000:3b:00.0", "undoes port bind"}},
+       .examples = {{"ringroad port unbind 0000:3b:00.0", "undo port bind"}},
        .run = unbind_card}};
 }
 

@@ -347,50 +347,50 @@ absl::StatusOr<ExitCode> remove_queue(Session& session, const Given& given) {
 }  // namespace
 
 std::vector<Command> queue_commands() {
-  const Argument queue{"QUEUE", "its name, which is also that of the service that takes its jobs"};
-  const Option inbox{"--inbox", "QUEUE is an agent's name, and means its inbox"};
+  const Argument queue{"QUEUE", "the queue's name, which is also its workers' service name"};
+  const Option inbox{"--inbox", "use the inbox of the agent named QUEUE"};
   return {
       {.path = "queue list",
-       .summary = "Shows the queues, their jobs, and how many agents take them.",
-       .details = "WAITING jobs are with no agent, and may be delayed. IN-WORK ones are with an "
-                  "agent that has not "
-                  "answered yet. DEAD ones have failed their last attempt: queue dead prints them.",
-       .options = {{"--inbox", "the inboxes of agents instead"}},
-       .examples = {{"ringroad queue list", "all of them"},
+       .summary = "Lists the queues, with their numbers of jobs and workers.",
+       .details = "WAITING jobs are not assigned to an agent, and may be delayed. IN-WORK jobs are "
+                  "assigned but not yet acknowledged. DEAD jobs have failed their last attempt; "
+                  "queue dead prints them.",
+       .options = {{"--inbox", "list agent inboxes instead"}},
+       .examples = {{"ringroad queue list", "all queues"},
                     {"ringroad queue list -o wide --watch", "with their limits, live"}},
        .run = list_queues,
        .is_view = true},
       {.path = "queue submit",
-       .summary = "Submits jobs: words, files, or the lines of standard input.",
-       .details =
-           "They are on the disks of a majority when the command ends. Nobody has to serve "
-           "the queue yet, and the first job makes it. With --wait the results are printed "
-           "in the order of the jobs. A job that fails its last attempt, or whose result was "
-           "dropped unread, is then told on stderr, and the command ends with 1.",
+       .summary = "Submits jobs from arguments, files, or lines of standard input.",
+       .details = "The jobs are durable on a majority when the command exits. The first job "
+                  "creates the queue, which needs no workers yet. With --wait, results are printed "
+                  "in job order. If a job then fails its last attempt, or its result was dropped "
+                  "unread, the command reports it on stderr and exits with 1.",
        .arguments = {queue, text_argument("job")},
        .options = joined({input_options("job"),
                           key_options("job"),
-                          {{"--delay", "no worker gets them earlier: 90, 10m, 24h", "SECONDS"},
-                           {"--wait", "print each job's result, in the form of --as"},
-                           {"--for", "with --wait: end with 6 after so long", "SECONDS"},
+                          {{"--delay", "delay the jobs by this time: 90, 10m, 24h", "SECONDS"},
+                           {"--wait", "print each job's result, in the format set by --as"},
+                           {"--for", "with --wait: exit with 6 after this time", "SECONDS"},
                            inbox}}),
        .examples = {{"ls *.png | ringroad queue submit resize", "a job for each line"},
-                    {"ringroad queue submit digest --wait -f report.pdf", "a file, and its result"},
+                    {"ringroad queue submit digest --wait -f report.pdf",
+                     "submit a file and print the result"},
                     {"ringroad queue submit --inbox bob 'call me'", "kept until bob is back"}},
        .run = submit_jobs},
       {.path = "queue take",
-       .summary = "Takes jobs, prints a line for each, and acknowledges it.",
+       .summary = "Receives jobs, prints one per line, and acknowledges them.",
        .details =
-           "A job is acknowledged when its line is written, and a pipe's reader has taken it. "
-           "Otherwise it is given out again, as after a kill or the queue's patience. With -j, an "
-           "attempt above 1 marks such a job. Results are empty, and calls to the name fail. Ends "
-           "with 6 when --for is over and nothing, or less than --count, has come.",
+           "A job is acknowledged once its line is written and, for a pipe, read. Otherwise it is "
+           "redelivered, for example if the command is killed or the job times out. With -j, a "
+           "redelivered job has an attempt above 1. Results are empty, and calls to the queue's "
+           "name fail. Exits with 6 if --for expires with no jobs, or fewer than --count.",
        .arguments = {queue},
        .options = joined(
            {until_options(),
             output_options(),
-            {{"--window", "jobs that it holds at once; more are faster (1)", "N"},
-             {"--extend", "while a job's line is unread, begin the queue's patience anew so often",
+            {{"--window", "maximum jobs in flight; higher is faster (default: 1)", "N"},
+             {"--extend", "restart a job's timeout at this interval while its line is unread",
               "SECONDS"},
              name_option(),
              inbox}}),
@@ -400,32 +400,36 @@ std::vector<Command> queue_commands() {
        .run = take_jobs},
       {.path = "queue dead",
        .summary = "Prints the jobs that have failed their last attempt.",
-       .details = "They stay until queue remove --dead removes them. With -j each has its id and "
-                  "its last error. queue resubmit tries them again.",
+       .details = "They are kept until you run queue remove --dead. With -j, each includes its id "
+                  "and last error. queue resubmit retries them.",
        .arguments = {{"QUEUE", "the name of a queue, or of an agent with an inbox"}},
        .options = joined(
-           {{{"--follow", "go on with those that come later"}}, until_options(), output_options()}),
-       .examples = {{"ringroad queue dead resize", "a line each"},
+           {{{"--follow", "keep printing new dead letters"}}, until_options(), output_options()}),
+       .examples = {{"ringroad queue dead resize", "one job per line"},
                     {"ringroad queue dead resize -j --follow", "as JSON, and wait for more"}},
        .run = print_dead_letters},
       {.path = "queue declare",
-       .summary = "Makes a queue, or changes its limits.",
-       .details = "A limit that is left out stays as it is. A queue drops no job: when it is full, "
-                  "submitters wait, or fail at once.",
+       .summary = "Creates a queue, or changes its limits.",
+       .details = "Omitted limits are unchanged. A queue never drops jobs: when it is full, "
+                  "submitters either wait or fail immediately.",
        .arguments = {queue},
-       .options =
-           {{"--size", "bytes that it keeps at most: 500K, 64M, 2G (1 GiB)", "BYTES"},
-            {"--attempts", "of a job, before it goes to the dead letters (5)", "N"},
-            {"--patience", "a job's timeout; without one, a running job has an hour", "SECONDS"},
-            {"--when-full", "wait or refuse (wait)", "WHAT", Source::kNothing, {"wait", "refuse"}},
-            copies_option(),
-            inbox},
+       .options = {{"--size", "maximum size: 500K, 64M, 2G (default: 1 GiB)", "BYTES"},
+                   {"--attempts", "attempts before a job becomes a dead letter (default: 5)", "N"},
+                   {"--patience", "the job timeout; if none is set, a job may run for one hour",
+                    "SECONDS"},
+                   {"--when-full",
+                    "wait or refuse (default: wait)",
+                    "WHAT",
+                    Source::kNothing,
+                    {"wait", "refuse"}},
+                   copies_option(),
+                   inbox},
        .examples = {{"ringroad queue declare resize --attempts 3 --patience 10m",
                      "three attempts, of ten minutes each"}},
        .run = declare_queue},
       {.path = "queue remove",
        .summary = "Removes a queue with its jobs, or its dead letters.",
-       .details = "The jobs are gone for good. The next job makes the queue again, with the "
+       .details = "The jobs are deleted permanently. The next job recreates the queue with the "
                   "default limits.",
        .arguments = {queue},
        .options = {{"--dead", "remove only its dead letters"}, inbox},

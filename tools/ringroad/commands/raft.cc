@@ -238,17 +238,16 @@ Command status_command(const char* noun) {
   const std::string line = cat("ringroad ", noun, " status");
   return {
       .path = cat(noun, " status"),
-      .summary = "Shows this node's part in consensus: leader, members, log, registry.",
+      .summary = "Shows this node's consensus state: leader, members, log and registry.",
       .details =
-          "Ends with 5 when there is no leader, consensus on this node has stopped, or its "
-          "disk has no room. HEARD and BEHIND are known to the leader only. Beyond their "
-          "limits, keys, leases and sessions are refused. The ordered log of programs drops "
-          "its oldest entries instead: it keeps 64 MiB of all programs together. In the "
-          "Byzantine mode it shows slots, each member's key, how many liars the voters survive, "
-          "and wishes for a change of the members. It then also ends with 5 when a member is a "
-          "proven liar.",
-      .examples = {{line, "of the node on this machine"},
-                   {cat(line, " --node 2 --watch"), "of node 2, each second"}},
+          "Exits with 5 if there is no leader, consensus has stopped on this node, or its disk is "
+          "full. Only the leader knows HEARD and BEHIND. New keys, leases and sessions are "
+          "rejected at their limits. The programs' ordered log drops its oldest entries instead, "
+          "and keeps 64 MiB in total. In Byzantine mode the command shows slots, each member's "
+          "key, how many faulty voters are tolerated, and pending requests to change the "
+          "membership. It then also exits with 5 if a member is proven to have lied.",
+      .examples = {{line, "the local node"},
+                   {cat(line, " --node 2 --watch"), "node 2, every second"}},
       .run = showing({.fetch = [](Session& asked) { return ask_consensus(asked, "raft.status"); },
                       .draw = draw_status,
                       .judge = judge}),
@@ -259,51 +258,53 @@ Command status_command(const char* noun) {
 
 std::vector<Command> raft_commands() {
   const Argument node{"NODE", "the node's id", Source::kNode};
-  const Option force{"--force", "even if that may stop all writes, or lose entries of streams"};
+  const Option force{"--force", "proceed even if this may stop all writes or lose stream entries"};
   const std::string waits =
-      "Waits for another change that is under way, and until the members are so. Is refused with 1 "
-      "if no majority of the new voters answers: until one does, nothing could be written, nor the "
-      "change undone. If the others are lost for good, so is the registry. "
-      "In the Byzantine mode no single voter changes the members. Give the same command to one "
-      "voter more than may lie, 2 of 4, within 10 minutes. Until the last one it ends with 1, and "
-      "names the next command. A quorum takes the place of the majority there.";
+      "Waits for any membership change in progress, then for this one to complete. Exits with 1 "
+      "unless a majority of the new voters responds: without one, the cluster could neither write "
+      "nor undo the change, and if those voters are permanently lost, so is the registry. In "
+      "Byzantine mode a single voter cannot change the membership. Within 10 minutes, run the same "
+      "command on one more voter than may be faulty (2 of 4). Each run except the last exits with "
+      "1 and prints the next command. That mode requires a quorum instead of a majority.";
   return {
       status_command("consensus"),
       status_command("raft"),
       {.path = "cluster add",
-       .summary = "Lets a node follow the cluster's log, without a vote.",
-       .details = cat("Its folder is made by ringroad-log format. Once it has caught up: cluster "
-                      "promote. ",
+       .summary = "Adds a node to consensus as a non-voting member.",
+       .details = cat("Create its data directory with ringroad-log format. Once it has caught up, "
+                      "run cluster promote. ",
                       waits),
        .arguments = {node},
        .options = {force},
        .examples = {{"ringroad cluster add 4", "node 4 begins to catch up"}},
        .run = changing("cluster.add")},
       {.path = "cluster promote",
-       .summary = "Gives a vote to a node that follows the log.",
-       .details = cat(
-           waits, " It also waits, with progress, until the node has all entries of its streams."),
+       .summary = "Promotes a non-voting member to a voter.",
+       .details = cat(waits,
+                      " The command also waits, showing progress, until the node has all entries "
+                      "of its streams."),
        .arguments = {node},
        .options = {force},
-       .examples = {{"ringroad cluster promote 4", "node 4 votes from then on"}},
+       .examples = {{"ringroad cluster promote 4", "make node 4 a voter"}},
        .run = changing("cluster.promote")},
       {.path = "cluster remove",
-       .summary = "Takes a node out of consensus; a leader hands over first.",
+       .summary = "Removes a node from consensus; a leader transfers leadership first.",
        .details = cat(waits,
-                      " It also waits, with progress, until the members that stay have checked "
-                      "their streams and have all entries. It is refused if they cannot get them. "
-                      "--force first says what is at stake."),
+                      " The command also waits, showing progress, until the remaining members have "
+                      "checked their streams and have all entries. It fails if they cannot recover "
+                      "them. With --force, it reports the risk before proceeding."),
        .arguments = {node},
        .options = {force},
-       .examples = {{"ringroad cluster remove 4", "the others go on without it"},
+       .examples = {{"ringroad cluster remove 4", "the cluster continues without node 4"},
                     {"ringroad cluster remove 4 --timeout 30", "on a busy cluster"}},
        .run = changing("cluster.remove")},
       {.path = "cluster transfer-leader",
        .summary = "Makes another node the leader.",
-       .details = "Waits until it leads. A drained node is refused: it would hand over again. In "
-                  "the Byzantine mode voters lead in turn, and this ends with 1.",
+       .details = "Waits until the node is the leader. A drained node is rejected, because it "
+                  "would transfer leadership again. In Byzantine mode leadership rotates among the "
+                  "voters, and the command exits with 1.",
        .arguments = {node},
-       .examples = {{"ringroad cluster transfer-leader 2", "before the present one is taken down"}},
+       .examples = {{"ringroad cluster transfer-leader 2", "before stopping the current leader"}},
        .run = changing("cluster.transfer_leader")},
   };
 }

@@ -114,21 +114,21 @@ absl::StatusOr<ExitCode> show_log(Session& session, const Given& given) {
 
 Command log_command(const char* noun) {
   const std::string line = cat("ringroad ", noun, " log");
-  return {.path = cat(noun, " log"),
-          .summary = "Shows entries of the node's replicated log: term, kind, size, what they are.",
-          .details =
-              "NODE is where an entry was asked for. An entry is in memory, durable on this "
-              "node's disk, committed by a majority, or applied to the registry. What was "
-              "compacted into a snapshot is no longer there: ends with 3. The log on the "
-              "disk of a node that does not run is looked into by ringroad-log. The Byzantine "
-              "mode has no such list: ends with 1.",
-          .options = {{"--from", "the first one (as many as --count before the end)", "INDEX"},
-                      {"-c,--count", "so many at most, up to 100,000 (20)", "N"}},
-          .examples = {{line, "the last twenty"},
-                       {cat(line, " --from 100 -c 5"), "entries 100 to 104"},
-                       {cat(line, " -c 1000 -j | jq '.entries[] | select(.kind==\"members\")'"),
-                        "who was added and removed"}},
-          .run = show_log};
+  return {
+      .path = cat(noun, " log"),
+      .summary = "Shows entries of the node's replicated log: term, kind, size and content.",
+      .details =
+          "NODE is the node that proposed the entry. An entry is in memory, durable on this node's "
+          "disk, committed by a majority, or applied to the registry. Exits with 3 if the entries "
+          "were compacted into a snapshot, and with 1 in Byzantine mode, which has no such list. "
+          "To inspect the log of a stopped node, use ringroad-log.",
+      .options = {{"--from", "the first entry (default: --count entries before the end)", "INDEX"},
+                  {"-c,--count", "maximum number of entries, up to 100,000 (default: 20)", "N"}},
+      .examples = {{line, "the last twenty entries"},
+                   {cat(line, " --from 100 -c 5"), "entries 100 to 104"},
+                   {cat(line, " -c 1000 -j | jq '.entries[] | select(.kind==\"members\")'"),
+                    "membership changes"}},
+      .run = show_log};
 }
 
 }  // namespace

@@ -85,20 +85,18 @@ absl::StatusOr<ExitCode> list_services(Session& session, const Given& given) {
 }  // namespace
 
 std::vector<Command> service_commands() {
-  return {
-      {.path = "service list",
-       .summary = "Shows the services that programs have registered, on all nodes.",
-       .details =
-           "HEALTH is unreachable while this node has no link to the service's node. AGE is the "
-           "time since the registration. Wide, MESSAGES is the type of messages that reach the "
-           "service.",
-       .arguments = {{"TYPE", "only services of this type; left out: all", Source::kNothing,
-                      Count::kMaybe}},
-       .examples = {{"ringroad service list", "all of them"},
-                    {"ringroad service list inference -o wide",
-                     "those of a type, with their metadata"}},
-       .run = list_services,
-       .is_view = true}};
+  return {{.path = "service list",
+           .summary = "Shows the services that programs have registered, on all nodes.",
+           .details = "HEALTH is unreachable while this node has no link to the service's node. "
+                      "AGE is the time since registration. With -o wide, MESSAGES is the message "
+                      "type that the service receives.",
+           .arguments = {{"TYPE", "only services of this type (default: all)", Source::kNothing,
+                          Count::kMaybe}},
+           .examples = {{"ringroad service list", "all services"},
+                        {"ringroad service list inference -o wide",
+                         "services of one type, with their metadata"}},
+           .run = list_services,
+           .is_view = true}};
 }
 
 }  // namespace ringroad::cli

@@ -187,13 +187,15 @@ absl::StatusOr<ExitCode> make_support_archive(Session& session, const Given& giv
 
 std::vector<Command> support_commands() {
   return {{.path = "support",
-           .summary = "Collects what helps to find a fault, in one archive.",
-           .details = "The node's configuration, counters and logs, its view of the cluster, its "
-                      "latest handshakes and changes, and what doctor finds. It has no keys, and "
-                      "nothing that programs sent or stored. It names nodes, addresses and users.",
-           .arguments = {{"FILE", "is replaced", Source::kFile}},
-           .examples = {{"ringroad support support.tar", "of the node on this machine"},
-                        {"ringroad support support.tar --node 3", "of one of several"}},
+           .summary = "Collects diagnostic information into one archive.",
+           .details = "The archive contains the node's configuration, counters and logs, its view "
+                      "of the cluster, its latest handshakes and changes, and the results of "
+                      "doctor. It contains no keys, and no data that programs sent or stored. It "
+                      "does identify nodes, addresses and users.",
+           .arguments = {{"FILE", "the output file; replaced if it exists", Source::kFile}},
+           .examples = {{"ringroad support support.tar", "the local node"},
+                        {"ringroad support support.tar --node 3",
+                         "one of several nodes on this machine"}},
            .run = make_support_archive}};
 }
 

@@ -121,16 +121,17 @@ absl::StatusOr<ExitCode> top(Session& session, const Given& given) {
 std::vector<Command> top_commands() {
   return {{.path = "top",
            .summary = "Shows nodes, links, loops and drops, live.",
-           .details = "Keys: n, s, r, l, d sort by node, sent, received, latency, or what is down "
-                      "first; q or ctrl-C ends it. Off a terminal, or on a dumb one, a frame after "
-                      "the other as text, or with -j as JSON, one object a line.",
-           .options = {{"--sort", "node, sent, received, latency or down (node)", "KEY",
+           .details =
+               "Press n, s, r, l or d to sort by node, sent, received, latency, or down first. "
+               "Press q or ctrl-C to quit. Without a terminal, or on a dumb one, frames are "
+               "printed one after another as text. With -j, each frame is one line of JSON.",
+           .options = {{"--sort", "node, sent, received, latency or down (default: node)", "KEY",
                         Source::kNothing, sort_words()},
-                       {"--interval", "from frame to frame (1)", "SECONDS"},
-                       {"-n,--frames", "end after so many; 0: never (0)", "N"},
+                       {"--interval", "time between frames (default: 1)", "SECONDS"},
+                       {"-n,--frames", "stop after N frames; 0: no limit (default: 0)", "N"},
                        {"--once", "the same as --frames 1"}},
            .examples = {{"ringroad top --sort latency", "the slowest links first"},
-                        {"ringroad top --once | less", "one frame, whole"}},
+                        {"ringroad top --once | less", "one complete frame"}},
            .run = top}};
 }
 

@@ -174,79 +174,81 @@ absl::StatusOr<ExitCode> remove_topic(Session& session, const Given& given) {
 }  // namespace
 
 std::vector<Command> topic_commands() {
-  const Argument topic{"TOPIC", "its name, with dots between parts: news.sport"};
+  const Argument topic{"TOPIC", "the topic's name, with dots between parts: news.sport"};
   return {
       {.path = "topic list",
-       .summary = "Shows the topics that keep events, and their slowest followers.",
-       .details = "SLOWEST is the named follower that has most left to read, and BEHIND is how "
-                  "many events that are. A topic that was never declared keeps nothing, and is "
-                  "not listed.",
-       .examples = {{"ringroad topic list", "all of them"},
+       .summary = "Lists the durable topics and their slowest followers.",
+       .details = "SLOWEST is the named follower with the most unread events, and BEHIND is their "
+                  "number. Undeclared topics store nothing and are not listed.",
+       .examples = {{"ringroad topic list", "all durable topics"},
                     {"ringroad topic list -o wide --watch", "with positions and limits, live"}},
        .run = list_topics,
        .is_view = true},
       {.path = "topic publish",
-       .summary = "Publishes events: words, files, or the lines of standard input.",
-       .details = "A declared topic has them on the disks of a majority when the command ends. Any "
-                  "other topic sends them to those who follow now, and keeps nothing. The command "
-                  "stops at an event that is too large, and says how many it has published.",
+       .summary = "Publishes events from arguments, files, or lines of standard input.",
+       .details = "For a declared topic, the events are durable on a majority when the command "
+                  "exits. Other topics deliver them to current followers and store nothing. If an "
+                  "event is too large, the command stops and reports how many it has published.",
        .arguments = {topic, text_argument("event")},
-       .options = joined(
-           {input_options("event"),
-            key_options("event"),
-            {{"--if-last",
-              "publish one event, only if the topic still ends at this position; else end with 1",
-              "POSITION"}}}),
+       .options = joined({input_options("event"),
+                          key_options("event"),
+                          {{"--if-last",
+                            "publish one event only if this is still the topic's last position; "
+                            "otherwise exit with 1",
+                            "POSITION"}}}),
        .examples = {{"ringroad topic publish news 'it rains'", "one event"},
-                    {"tail -f app.log | ringroad topic publish logs.app", "each line, as it comes"},
+                    {"tail -f app.log | ringroad topic publish logs.app",
+                     "each line as it arrives"},
                     {"ringroad topic publish pictures -f a.png -f b.png", "two files"}},
        .run = publish_events},
       {.path = "topic follow",
-       .summary = "Prints the events of topics as they come, a line each.",
-       .details =
-           "With -o wide a line begins with topic, position and sender. Missed events are told on "
-           "stderr. A named follower goes on where it was; --from and --since count only the "
-           "first time. Its position moves when the line is written, and a pipe's reader has "
-           "taken it. Ends with 6 when --for is over and nothing, or less than --count, has come.",
-       .arguments = {{"TOPIC", "a name or pattern; * is one part, > all further ones"}},
-       .options = joined({{{"--from", "beginning, now, or a position (now)", "WHERE"},
-                           {"--since", "begin so long ago: 90, 10m, 24h", "SECONDS"},
-                           {"--follower", "the cluster keeps the position of this name", "NAME"},
-                           {"--kept", "print what one topic keeps now, and end"}},
-                          until_options(),
-                          output_options()}),
+       .summary = "Prints the events of topics as they arrive, one per line.",
+       .details = "With -o wide, each line starts with the topic, position and sender. Missed "
+                  "events are reported on stderr. A named follower resumes at its saved position, "
+                  "so --from and --since apply only to its first run. The position advances once "
+                  "the line is written and, for a pipe, read. Exits with 6 if --for expires with "
+                  "no events, or fewer than --count.",
+       .arguments = {{"TOPIC", "a name or pattern; * matches one part, > all remaining parts"}},
+       .options =
+           joined({{{"--from", "beginning, now, or a position (default: now)", "WHERE"},
+                    {"--since", "start this far in the past: 90, 10m, 24h", "SECONDS"},
+                    {"--follower", "save the position in the cluster under this name", "NAME"},
+                    {"--kept", "print one topic's stored events, then exit"}},
+                   until_options(),
+                   output_options()}),
        .examples = {{"ringroad topic follow 'news.>' -o wide", "all news from now on"},
-                    {"ringroad topic follow news --kept > news.txt", "a copy of what is kept"},
+                    {"ringroad topic follow news --kept > news.txt", "export the stored events"},
                     {"ringroad topic follow news --follower mail --from beginning -j",
-                     "as JSON, and next time from where it ended"}},
+                     "as JSON; the next run resumes where this one stopped"}},
        .run = follow_topic},
       {.path = "topic declare",
-       .summary = "Makes a topic keep its events, or changes its limits.",
-       .details = "A limit that is left out stays as it is. A full topic drops its oldest events. "
-                  "With wait or refuse it keeps what a named follower has not read: publishers "
-                  "then wait, or fail at once.",
+       .summary = "Makes a topic durable, or changes its limits.",
+       .details = "Omitted limits are unchanged. By default, a full topic drops its oldest events. "
+                  "With wait or refuse, it keeps events that a named follower has not read, and "
+                  "publishers wait or fail immediately.",
        .arguments = {topic},
-       .options = {{"--size", "bytes that it keeps at most: 500K, 64M, 2G (1 GiB)", "BYTES"},
-                   {"--age", "how long it keeps an event: 90, 10m, 24h; 0: for ever (0)",
+       .options = {{"--size", "maximum size: 500K, 64M, 2G (default: 1 GiB)", "BYTES"},
+                   {"--age", "maximum age of events: 90, 10m, 24h; 0: no limit (default: 0)",
                     "SECONDS"},
                    {"--when-full",
-                    "drop, wait or refuse (drop)",
+                    "drop, wait or refuse (default: drop)",
                     "WHAT",
                     Source::kNothing,
                     {"drop", "wait", "refuse"}},
                    copies_option()},
-       .examples = {{"ringroad topic declare news", "keeps the last GiB"},
-                    {"ringroad topic declare logs.app --size 64M --age 24h", "a day, up to 64 MB"}},
+       .examples = {{"ringroad topic declare news", "keep the last 1 GiB"},
+                    {"ringroad topic declare logs.app --size 64M --age 24h",
+                     "keep one day of events, up to 64 MB"}},
        .run = declare_topic},
       {.path = "topic remove",
        .summary = "Removes a topic with its events, or one follower's position.",
-       .details = "The events are gone for good. Afterwards the topic keeps nothing, until it is "
+       .details = "The events are deleted permanently. The topic then stores nothing until it is "
                   "declared again.",
        .arguments = {topic},
-       .options = {{"--follower", "remove only the position of this name", "NAME"}},
-       .examples = {{"ringroad topic remove news", "the topic and all that it keeps"},
+       .options = {{"--follower", "remove only this follower's position", "NAME"}},
+       .examples = {{"ringroad topic remove news", "the topic and all its events"},
                     {"ringroad topic remove news --follower mail",
-                     "a follower that holds the publishers up"}},
+                     "remove a follower that is blocking publishers"}},
        .run = remove_topic},
   };
 }

@@ -27,25 +27,23 @@ absl::StatusOr<ExitCode> trace(Session& session, const Given& given) {
 }  // namespace
 
 std::vector<Command> trace_commands() {
-  return {{.path = "trace",
-           .summary = "Shows where the time of messages goes, stage by stage.",
-           .details =
-               "Follows some messages that programs of the node send, and marks the stage that "
-               "takes most. program: the library's call. ring: until the node takes the message. "
-               "batch: it is queued, and put into a frame. seal: the frame is copied and "
-               "encrypted. wire: from port to port. open: decrypted. deliver: until it is in the "
-               "receiver's ring. Writes that consensus orders have raft, the agreement, and "
-               "flush, this node's log. Programs send a little slower meanwhile. It ends by "
-               "itself, and with ctrl-C.",
-           .options = {{"--peer", "messages to this node only", "NODE", Source::kPeer},
-                       {"--every", "one in N messages (so that some hundreds a second are traced)",
-                        "N"},
-                       {"-c,--count", "end after so many (1,000)", "N"},
-                       {"--for", "end after so long (2)", "SECONDS"},
-                       {"--one", "a single message, the median"}},
-           .examples = {{"ringroad trace", "all programs of this node, for 2 s"},
-                        {"ringroad trace --peer 2 --every 1 --one", "one message to node 2"}},
-           .run = trace}};
+  return {
+      {.path = "trace",
+       .summary = "Breaks down message latency by stage.",
+       .details = "Samples messages that the node's programs send, and marks the slowest stage. "
+                  "The stages are program (the library call), ring (waiting for the node), batch "
+                  "(queueing and framing), seal (copying and encryption), wire (port to port), "
+                  "open (decryption) and deliver (into the receiver's ring). Consensus writes have "
+                  "the stages raft (agreement) and flush (writing this node's log). Tracing slows "
+                  "senders slightly. It stops at --count or --for, or on ctrl-C.",
+       .options = {{"--peer", "messages to this node only", "NODE", Source::kPeer},
+                   {"--every", "trace one in N messages (default: a few hundred per second)", "N"},
+                   {"-c,--count", "stop after N messages (default: 1,000)", "N"},
+                   {"--for", "stop after this time (default: 2)", "SECONDS"},
+                   {"--one", "show only the message with the median latency"}},
+       .examples = {{"ringroad trace", "all programs of this node, for 2 s"},
+                    {"ringroad trace --peer 2 --every 1 --one", "one message to node 2"}},
+       .run = trace}};
 }
 
 }  // namespace ringroad::cli

@@ -11,12 +11,12 @@ namespace {
 std::vector<Option> global_options() {
   return {
       {"--node",
-       "whom to ask: a node's id, its control process's socket, or HOST:PORT of another "
-       "machine; default $RINGROAD_NODE, else the one on this machine",
+       "the target node: its id, its control socket, or HOST:PORT of another machine (default: "
+       "$RINGROAD_NODE, else the local node)",
        "N|SOCKET", Source::kNode},
       {"--identity",
-       "who asks another machine: a folder with ca.pem, NAME.pem and NAME.key; default "
-       "$RINGROAD_IDENTITY",
+       "credentials for a remote node: a directory with ca.pem, NAME.pem and NAME.key (default: "
+       "$RINGROAD_IDENTITY)",
        "DIR", Source::kFile},
       {"-o,--output",
        "table (fits 80 columns), wide (everything) or json (base units, stable keys)",
@@ -25,14 +25,15 @@ std::vector<Option> global_options() {
        {"table", "wide", "json"}},
       {"-j,--json", "the same as --output json"},
       {"--watch",
-       "again and again, each second unless said; into a pipe: a JSON object a line",
+       "refresh at this interval (default: 1); into a pipe, print one JSON object per line",
        "SECONDS",
        Source::kNothing,
        {},
        "1"},
-      {"--timeout", "how long to wait for an answer (5; ping: 1; listen: --for)", "SECONDS"},
-      {"--no-color", "no colour on a terminal either; NO_COLOR in the environment does the same"},
-      {"-h,--help", "this text; of any command"},
+      {"--timeout", "how long to wait for a response (default: 5; ping: 1; listen: --for)",
+       "SECONDS"},
+      {"--no-color", "disable colour; setting NO_COLOR does the same"},
+      {"-h,--help", "show help for any command"},
       {"--version", "the same as: ringroad version"},
   };
 }
@@ -41,24 +42,23 @@ std::vector<Option> global_options() {
 
 Tree ringroad_tree() {
   Tree tree;
-  tree.nouns = {
-      {"cluster", "All the nodes."},
-      {"node", "The node that is asked, or one to be taken down."},
-      {"port", "The node's ports, and network cards for them."},
-      {"link", "The node's links to its peers."},
-      {"app", "The programs attached to the node."},
-      {"lb", "How programs' requests are spread over the nodes."},
-      {"config", "The node's configuration, in its file and in force."},
-      {"cert", "Certificates of nodes, in files."},
-      {"audit", "What a node's control process did and was told, and which members lied."},
-      {"registry", "The keys and values that the cluster agrees on."},
-      {"service", "The services that programs offer."},
-      {"topic", "Events for all who follow them."},
-      {"queue", "Jobs that are kept until an agent acknowledges them."},
-      {"agent", "The programs with a name, on all nodes."},
-      {"consensus", "The node's part in consensus."},
-      {"raft", "The same as consensus."},
-      {"completion", "Completion for shells."}};
+  tree.nouns = {{"cluster", "Cluster status, membership and backups."},
+                {"node", "Status and draining of a single node."},
+                {"port", "The node's ports, and network cards for them."},
+                {"link", "The node's links to its peers."},
+                {"app", "The programs attached to the node."},
+                {"lb", "How programs' requests are spread over the nodes."},
+                {"config", "The node's configuration file and active configuration."},
+                {"cert", "Certificate files and the certificate authority."},
+                {"audit", "A node's audit log, and evidence against Byzantine members."},
+                {"registry", "The cluster's replicated key-value store."},
+                {"service", "The services that programs offer."},
+                {"topic", "Topics, which deliver events to all their followers."},
+                {"queue", "Jobs that are kept until an agent acknowledges them."},
+                {"agent", "Named programs on all nodes."},
+                {"consensus", "The node's consensus state and log."},
+                {"raft", "An alias of consensus."},
+                {"completion", "Shell completion."}};
   tree.globals = global_options();
   for (const auto commands :
        {cluster_commands,     node_commands,       drain_commands,        port_commands,

@@ -32,7 +32,7 @@ absl::StatusOr<ExitCode> version(Session& session, const Given&) {
 std::vector<Command> version_commands() {
   return {
       {.path = "version",
-       .summary = "Shows this program's version, and the node's when it answers.",
+       .summary = "Shows this program's version, and the node's if it is reachable.",
        .examples = {{"ringroad version", "both"}, {"ringroad version -j --node 3", "for scripts"}},
        .run = version}};
 }

@@ -60,7 +60,7 @@ std::string command_help(const Tree& tree, const Command& command) {
     for (const Argument& argument : command.arguments) text += entry(argument.name, argument.help);
   }
   text += options_text("options", command.options);
-  text += options_text("options of every command", tree.globals);
+  text += options_text("options for all commands", tree.globals);
   text += "\nexamples:\n";
   for (const Example& example : command.examples) {
     text += cat("  ", example.line, "\n", entry("", example.meaning));
@@ -75,11 +75,11 @@ std::string help_text(const Tree& tree, const std::string& path) {
   if (const Noun* noun = tree.find_noun(path)) {
     return cat(noun->summary, "\n\nusage: ringroad ", noun->name,
                " COMMAND [OPTION...]\n\ncommands:\n", commands_text(tree, noun->name),
-               "\neach with --help\n");
+               "\nadd --help to a command for details\n");
   }
   return cat(kIntroduction,
-             "\n\nusage: ringroad COMMAND [OPTION...]\n\ncommands, each with --help:\n",
-             commands_text(tree, ""), options_text("options of every command", tree.globals),
+             "\n\nusage: ringroad COMMAND [OPTION...]\n\ncommands (add --help for details):\n",
+             commands_text(tree, ""), options_text("options for all commands", tree.globals),
              "\nexit codes: ", kExitCodes, "\n");
 }
 

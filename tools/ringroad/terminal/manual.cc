@@ -62,12 +62,12 @@ std::string exit_status() { return cat(".SH EXIT STATUS\n", kExitCodes, ".\n"); 
 
 constexpr const char* kEnvironment =
     ".SH ENVIRONMENT\n"
-    ".TP\n\\fBRINGROAD_NODE\\fR\nWhom to ask when \\-\\-node is not given.\n"
-    ".TP\n\\fBRINGROAD_IDENTITY\\fR\nWho asks when \\-\\-identity is not given.\n"
-    ".TP\n\\fBRINGROAD_RUNTIME_DIR\\fR\nWhere the sockets are; otherwise in "
+    ".TP\n\\fBRINGROAD_NODE\\fR\nThe target node when \\-\\-node is not given.\n"
+    ".TP\n\\fBRINGROAD_IDENTITY\\fR\nThe credentials to use when \\-\\-identity is not given.\n"
+    ".TP\n\\fBRINGROAD_RUNTIME_DIR\\fR\nThe directory of the sockets; by default "
     "/var/tmp/ringroad\\-UID or /run/ringroad.\n"
-    ".TP\n\\fBNO_COLOR\\fR\nNo colour, when it is set and not empty.\n"
-    ".TP\n\\fBTERM\\fR\nNeither colour nor movement, when it is dumb, empty or not set.\n"
+    ".TP\n\\fBNO_COLOR\\fR\nDisables colour when set and not empty.\n"
+    ".TP\n\\fBTERM\\fR\nDisables colour and cursor movement when dumb, empty or unset.\n"
     ".TP\n\\fBXDG_STATE_HOME\\fR\nWhere the shell's history is kept, in ringroad/history.\n";
 
 ManualPage command_page(const Tree& tree, const Command& command) {
@@ -83,7 +83,7 @@ ManualPage command_page(const Tree& tree, const Command& command) {
   for (const Argument& argument : command.arguments)
     text += entry(argument.name, "", argument.help);
   text += options_section("OPTIONS", command.options);
-  text += options_section("OPTIONS OF EVERY COMMAND", tree.globals);
+  text += options_section("OPTIONS FOR ALL COMMANDS", tree.globals);
   text += ".SH EXAMPLES\n";
   for (const Example& example : command.examples) text += entry(example.line, "", example.meaning);
   text += cat(exit_status(), ".SH SEE ALSO\n\\fBringroad\\fR(1)\n");
@@ -94,7 +94,7 @@ ManualPage command_page(const Tree& tree, const Command& command) {
 
 std::vector<ManualPage> manual_pages(const Tree& tree) {
   std::vector<ManualPage> pages;
-  std::string text = head("ringroad", "asks and tells a running Ringroad node");
+  std::string text = head("ringroad", "inspects and manages a running Ringroad node");
   text +=
       cat(".SH SYNOPSIS\n\\fBringroad\\fR \\fICOMMAND\\fR [\\fIOPTION\\fR...]\n.SH DESCRIPTION\n",
           kIntroduction, "\n.SH COMMANDS\n");
@@ -104,7 +104,7 @@ std::vector<ManualPage> manual_pages(const Tree& tree) {
                 roff(command.summary), "\n");
     pages.push_back(command_page(tree, command));
   }
-  text += options_section("OPTIONS OF EVERY COMMAND", tree.globals);
+  text += options_section("OPTIONS FOR ALL COMMANDS", tree.globals);
   text += cat(kEnvironment, exit_status());
   pages.insert(pages.begin(), {"ringroad.1", text});
   return pages;
