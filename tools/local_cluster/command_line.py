@@ -20,64 +20,64 @@ usage: {DEPLOY} COMMAND [options]
 Runs a cluster on several machines, or on this one. It needs no spare NIC, hugepages or root.
 
   init                       start a cluster with this machine's node; prints the next command
-  join TOKEN                 add this machine to that cluster; run again, it continues
-  invite                     print another token: for one machine, within an hour
+  join TOKEN                 add this machine to that cluster; run it again to resume
+  invite                     print another token, valid for one machine and one hour
   leave                      take this machine's node out of its cluster, then remove it
   restart --device CARD      move this machine's node from its socket to a network card
 
   deploy --cluster-size N    start N nodes (1 to 64) on this machine, with a fabric as their network
-  deploy --hosts FILE        one node on each host that the file lists, by ssh; run again, it
+  deploy --hosts FILE        one node on each host that the file lists, by ssh; a later run
                              updates only what changed
-  status                     what runs: a line a node; exit code 5 when something is dead or halted
-  logs NODE [WHICH]          the end of its logs; --follow to stay
-  stop NODE [WHICH]          end it
-  start [NODE [WHICH]]       start it (again); without NODE all that should run and does not
-  restart NODE [WHICH]       both
-  restart --rolling          all nodes, one after the other, while the cluster goes on serving
+  status                     one line per node; exits with 5 if a process is dead or halted
+  logs NODE [WHICH]          print the end of a node's logs
+  stop NODE [WHICH]          stop a node
+  start [NODE [WHICH]]       start a node; without NODE, start everything that is down
+  restart NODE [WHICH]       stop a node and start it again
+  restart --rolling          restart all nodes one at a time, while the cluster keeps serving
   lie NODE                   after deploy --byzantine: restart it as a member that lies, in the
-                             ways that $RINGROAD_LIES names (default: all); restart NODE ends that
-  destroy                    end everything, remove everything deploy made
+                             ways that $RINGROAD_LIES lists (default: all); undo with restart NODE
+  destroy                    stop all processes and remove everything that deploy created
 
-NODE is a node's number, or "fabric"; WHICH is "dataplane" or "control", and both when not given.
+NODE is a node's number, or "fabric"; WHICH is "dataplane" or "control" (default: both).
 After init or join, NODE may be left out.
 
 Options of init and join, besides --build. Allow TCP port 8801, and UDP ports 8801 and 8899
-  --address IP        which address of this machine; with --device, the card's own IP/PREFIX;
+  --address IP        this machine's address; with --device, the card's own IP/PREFIX;
                       for invite, where the new machine reaches this one
   --device CARD       bypass the kernel: bind this card, and reserve hugepages (needs root)
   --gateway IP        with --device: the router toward nodes in other networks
   --mtu BYTES         the largest packet (default: 1500, or the cluster's)
   --name NAME         init: the cluster's name
   --nodes-max N       init: how many nodes the cluster may grow to (default: 16)
-  --token-file FILE   join: read the token there; - is standard input
+  --token-file FILE   join: read the token from this file; - is standard input
 Options of deploy
-  --threads T         io threads a node; prints how many it gets, and why not more
-  --huge-pages P      have P hugepages of 2 MB free first (needs root); nodes do without if need be;
-                      destroy gives back what this added
+  --threads T         I/O threads per node; prints the actual number and what limits it
+  --huge-pages P      ensure that P hugepages of 2 MB are free (needs root); nodes can run without
+                      them; destroy releases the added pages
   --plain             frames are NOT encrypted: for benchmarks
-  --enable-tls        frames are encrypted, as they are unless --plain is given
+  --enable-tls        frames are encrypted (the default)
   --byzantine         consensus survives members that lie: 1 of 4 nodes, 2 of 7
-  --restore FILE      the cluster begins with the keys and streams of ringroad cluster backup
+  --restore FILE      start with the keys and streams saved by ringroad cluster backup
   --name NAME         the cluster's name (default: ringroad)
   --build DIR         where the programs are (default: {BUILD if IS_INSTALLED else "build"})
   --without-control   nodes without a control process: no CLI, no metrics, and plain frames
-  --discover          the nodes' configurations name no peer: they find each other by multicast
+  --discover          configure no peers: the nodes find each other by multicast
   --fabric KIND       the switch's ports: memif (default); or vhost, where the nodes' ports are of
                       kind nic, on DPDK's virtual cards
 Options of deploy --hosts, besides --build, --byzantine and --name
-  --certificates DIR  has a folder node-N for each node; made if it is not there (default:
-                      certificates, beside the file)
+  --certificates DIR  holds a directory node-N for each node; created if missing (default:
+                      certificates, next to the hosts file)
   --ssh-config FILE   for ssh -F: ports, keys, jump hosts
-  --first-members IDS who founded a cluster that has no record of that, such as 1,2,3
-Options of all
+  --first-members IDS the initial members, such as 1,2,3, if the cluster has no record of them
+Options of all commands
   --directory DIR     the deployment's directory (default: deployment in
                       $RINGROAD_RUNTIME_DIR, else in {places.user_directory(os.getuid())})
-  --patience SECONDS  how long a process may take to be ready, or to end (default: 20); to be ready
-                      it has as long for each 16 nodes
-  --dry-run           say each step, change nothing
+  --patience SECONDS  timeout for a process to become ready or to stop (default: 20); the startup
+                      timeout is this long for every 16 nodes
+  --dry-run           print each step, change nothing
   --force             restart --rolling, deploy --hosts: stop a node even if another member lacks
                       a quorum, log entries or copies of streams
-  --follow            logs: go on until ctrl-C
+  --follow            logs: keep printing until ctrl-C
   --json              status: one JSON object, for scripts
 
 Examples
@@ -87,8 +87,8 @@ Examples
   {DEPLOY} status
   {DEPLOY} destroy
 
-Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no such deployment or node, 5 (status) something
-that should run does not.
+Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no such deployment or node, 5 (status) a process
+that should be running is not.
 """
 COMMANDS = ("deploy", "status", "logs", "stop", "start", "restart", "destroy", "lie", "init",
             "join", "invite", "leave")
