@@ -10,7 +10,7 @@ coroutine_args = cxx.get_id() == 'gcc' ? ['-Wno-mismatched-new-delete'] : []
 
 control_core_lib = static_library('ringroad_control_core',
   'core/balance_model.cc', 'core/balance_news.cc', 'core/balancer.cc',
-  'core/beacon.cc', 'core/certificate_facts.cc', 'core/consensus_trouble.cc', 'core/dns_answer.cc',
+  'core/beacon.cc', 'core/certificate_facts.cc', 'core/consensus_trouble.cc',
   'core/earlier_releases.cc', 'core/gossip.cc', 'core/gossip_message.cc',
   'core/handshake_stream.cc', 'core/leader_choice.cc', 'core/membership_policy.cc',
   'core/node_record.cc', 'core/node_table.cc', 'core/partition.cc', 'core/peer_book.cc',
@@ -65,6 +65,11 @@ page_text = custom_target('page_text',
   input: 'page/page.html', output: 'page_text.cc',
   command: [find_program('python3'), files('page/embed_page.py'), '@INPUT@', '@OUTPUT@'])
 
+cares_dep = dependency('libcares', include_type: 'system')
+dns_answer_dep = declare_dependency(dependencies: control_core_dep,
+  link_with: static_library('ringroad_dns_answer', 'discovery/dns_answer.cc',
+    override_options: hot_options + cold_options, dependencies: [control_core_dep, cares_dep]))
+
 # Everything but main().
 control_deps = [control_shared_dep, report_dep, prometheus_dep, pcap_dep, service_notifier_dep]
 control_lib = static_library('ringroad_control',
@@ -90,7 +95,7 @@ control_lib = static_library('ringroad_control',
   'state/node_model.cc', 'state/zones.cc', 'streams/stream_table.cc', 'streams/stream_watch.cc',
   'tls/certificate_renewer.cc', 'tls/link_keys.cc', 'tls/tls_stream.cc', page_text,
   cpp_args: coroutine_args, override_options: large_options, link_with: agent_formats_lib,
-  dependencies: [control_deps, kernels_dep, dependency('libcares', include_type: 'system')])
+  dependencies: [control_deps, kernels_dep, cares_dep, dns_answer_dep])
 control_dep = declare_dependency(link_with: control_lib, dependencies: control_deps)
 
 control_exe = executable('ringroad-control', 'main.cc',

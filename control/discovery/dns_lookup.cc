@@ -15,7 +15,7 @@
 #include <utility>
 
 #include "absl/strings/match.h"
-#include "control/core/dns_answer.h"
+#include "control/discovery/dns_answer.h"
 #include "dataplane/base/freed.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/text.h"

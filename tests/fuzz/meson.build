@@ -17,7 +17,7 @@ fuzz_targets = {
   'control_handshake': ['control/fuzz_handshake.cc', 50, [control_tls_dep]],
   'signature': ['control/fuzz_signature.cc', 500, [control_tls_dep]],
   'beacon': ['control/fuzz_beacon.cc', 2000, [control_core_dep]],
-  'dns_answer': ['control/fuzz_dns_answer.cc', 5000, [control_core_dep]],
+  'dns_answer': ['control/fuzz_dns_answer.cc', 5000, [dns_answer_dep]],
   'control_names': ['control/fuzz_names.cc', 5000, [control_tls_dep]],
   'control_texts': ['control/fuzz_texts.cc', 2000, [control_dep, rpc_deps]],
   'control_others': ['control/fuzz_others.cc', 200, [control_dep, rpc_deps]],

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "control/core/dns_answer.h"
+#include "control/discovery/dns_answer.h"
 #include "dataplane/base/check.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -1,5 +1,5 @@
 // Answers to questions for services, as resolvers and attackers send them.
-#include "control/core/dns_answer.h"
+#include "control/discovery/dns_answer.h"
 
 #include <gtest/gtest.h>
 
@@ -58,6 +58,15 @@ TEST(DnsAnswer, ThatIsCutWrongOrAnErrorIsNone) {
   EXPECT_FALSE(with(3, '\x03')) << "no such name";
   EXPECT_FALSE(with(whole.size() - 1, static_cast<char>(whole.size() - 2))) << "a name in itself";
   EXPECT_FALSE(with(13, '\x07')) << "a control character in a name";
+}
+
+TEST(DnsAnswer, KeepsSpacesUtf8AndBackslashesInNames) {
+  const auto records = parse(answer_message(
+      kService, {record_bytes(kToService, 12, 60, name_bytes({"B\xc3\xbcro 1", "a\\007"})),
+                 record_bytes(kToService, 16, 60, std::string(1, '\0'))}));
+  ASSERT_TRUE(records);
+  EXPECT_EQ(records->at(0).target, "b\xc3\xbcro 1.a\\\\007");
+  EXPECT_EQ(records->at(1).texts, std::vector<std::string>{""});
 }
 
 TEST(DnsAnswer, MayBeEmpty) {

@@ -7,7 +7,7 @@ control_tests = {
   'problems': [control_core_dep],
   'consensus_trouble': [control_core_dep],
   'peer_book': [control_core_dep],
-  'dns_answer': [control_core_dep],
+  'dns_answer': [dns_answer_dep],
   'partition': [control_core_dep],
   'phi_accrual': [control_core_dep],
   'membership_policy': [control_core_dep],
