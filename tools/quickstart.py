@@ -192,6 +192,11 @@ class Quickstart:
             raise Failed("the job did not come again")
         return f"its worker on node 2 was killed; node 3 got it as attempt {job['attempt']}"
 
+    def page_address(self) -> str:
+        """Node 1 moves to another port when its configured one is in use."""
+        listen = json.loads(self.ask(1, "node", "show", "-j")).get("metrics_listen")
+        return f"http://{listen}/page" if listen else "none: node 1 found no free port for it"
+
     def show(self) -> None:
         """Shows the CLI's view of the cluster, while the receiver still runs."""
         leader = self.consensus(1, "leader_id")
@@ -252,15 +257,17 @@ def run(quickstart: Quickstart, with_setup: bool) -> int:
     quickstart.show()
     if not print_table(results, nodes):
         return 1
+    page = quickstart.page_address()
     check_signals()
     quickstart.is_deploying = False
     cli = f"{quickstart.build}/{programs.CLI}"
-    further = "man ringroad" if IS_INSTALLED else "tools/test, and the README's first five minutes"
+    further = "man ringroad" if IS_INSTALLED else "tools/test, and the README's first program"
     say(f"""
 running    {nodes} nodes and a fabric, in {quickstart.deployment.directory}
 look at    {cli} cluster status
            {cli} top
            {DEPLOY} status
+live page  {page}
 stop       {DEPLOY} destroy
 next       {further}""")
     return 0

@@ -13,6 +13,8 @@ const char* status_words(int status) {
       return "OK";
     case 202:
       return "Accepted";
+    case 303:
+      return "See Other";
     case 400:
       return "Bad Request";
     case 401:

@@ -61,6 +61,15 @@ bool is_probe(std::string_view text) {
                      request->path == "/syncz" || request->path == "/syncz/voter");
 }
 
+// Browsers go to the live page, or learn how to reach it. Other clients get the list of routes.
+HttpAnswer root_answer(const HttpRequest& request, const HttpVisit& visit) {
+  if (request.field("Accept").value_or("").find("text/html") == std::string_view::npos) {
+    return {.body = kIndex};
+  }
+  if (visit.is_local(request)) return redirect_to_page();
+  return {.body = cat(kIndex, "\n", kNotHere)};
+}
+
 HttpAnswer answer_to(std::string_view text, const HttpVisit& visit, SnapshotSource& source) {
   const auto request = parse_http_request(text);
   if (!request) {
@@ -79,7 +88,7 @@ HttpAnswer answer_to(std::string_view text, const HttpVisit& visit, SnapshotSour
   const auto page_json = [&] { return page_json_answer(source.page_json(visit.user())); };
   return answer_request(
       request->method, request->path,
-      {{"/", [] { return HttpAnswer{.body = kIndex}; }},
+      {{"/", [&] { return root_answer(*request, visit); }},
        {"/page", [&] { return if_seen(page_answer); }},
        {"/page.json", [&] { return if_seen(page_json); }},
        {"/metrics",

@@ -16,6 +16,10 @@ inline HttpAnswer page_answer() {
           .body = std::string(kPageHtml)};
 }
 
+inline HttpAnswer redirect_to_page() {
+  return {.status = 303, .more = "Location: page\r\n", .body = "the live page is /page\n"};
+}
+
 inline HttpAnswer page_json_answer(std::string json) {
   if (json.empty()) return {.status = 503, .body = "not known yet; ask again in a second\n"};
   return {.type = "application/json", .body = std::move(json)};

@@ -22,7 +22,9 @@ HttpAnswer answer_to(std::string_view text, std::string refusal,
   if (!refusal.empty()) return {.status = 403, .body = std::move(refusal) + "\n"};
   HttpAnswer answer = answer_request(
       request->method, request->path,
-      {{"/page", page_answer}, {"/page.json", [&] { return page_json_answer(page_json()); }}});
+      {{"/", redirect_to_page}, {"/page", page_answer}, {"/page.json", [&] {
+                                                           return page_json_answer(page_json());
+                                                         }}});
   if (answer.status == 404) answer.body = "not found; the live page is /page\n";
   return answer;
 }

@@ -29,6 +29,7 @@ FAKE_CLI = """case "$1 $2 $4" in
   "registry get "*) cat "$0.value" ;;
   "raft status --node") echo '{"leader_id": 1, "commit_index": 5, "applied_index": 5}' ;;
   "queue take -c") echo '{"text": "a job", "attempt": 2}' ;;
+  "node show --node") echo '{"metrics_listen": "127.0.0.1:9093"}' ;;
   *) echo "the CLI says $*" ;;
 esac
 """
@@ -63,7 +64,7 @@ def test_a_run_prints_a_line_a_step_and_a_table_and_leaves_its_cluster(scene: Sc
     with deployment_of(scene) as deployment:
         run = assert_ends(
             scene, 0, *(f"[{step}/8]" for step in range(1, 9)), "node 1 led and was killed",
-            "node 3 got it as attempt 2",
+            "node 3 got it as attempt 2", "live page  http://127.0.0.1:9093/page",
             "the CLI says cluster status", "the CLI says link show", "running    three nodes",
             "checksummed by the avx2 kernels", "deploy_distributed.sh destroy")  # fmt: skip
         assert run.text().count("2.5 ms") == 6, run.text()

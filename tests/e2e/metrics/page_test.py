@@ -62,6 +62,17 @@ def test_only_names_of_this_machine_lead_to_the_page(scene):
             assert answer.status == 403 and b"ssh -L" in answer.body, (path, host, answer.body)
 
 
+def test_the_root_leads_a_browser_to_the_page(scene):
+    address = start_page(scene)
+    local, remote, script = (
+        Answer(ask(address, f"GET / HTTP/1.1\r\nHost: {host}\r\naccept: {kind}\r\n\r\n".encode()))
+        for host, kind in (("localhost", "text/html,*/*;q=0.8"), ("node1", "text/html"),
+                           ("localhost", "*/*")))
+    assert (local.status, local.headers["location"]) == (303, "page")
+    assert remote.status == 200 and b"ssh -L" in remote.body
+    assert script.status == 200 and b"/metrics" in script.body
+
+
 def test_other_addresses_do_not_lead_to_the_page(scene):
     space = ["unshare", "--map-root-user", "--net", "sh", "-c",
              'ip link set lo up && ip address add 10.77.1.1/32 dev lo && exec "$@"',
