@@ -3,6 +3,7 @@
 //   team worker NAME NODE    serves "jobs", calls to its name, and its inbox, until it is killed
 //   team alice NODE          waits for two workers, leads, and makes a job of each word of input
 //   team reader NAME NODE    reads the news from their beginning, until "the end"
+//   team archiver NAME NODE  shares the news with the other members of a consumer group
 #include <chrono>
 #include <cstdio>
 #include <iostream>
@@ -114,6 +115,14 @@ void read_news(const Agent& me) {
   }
 }
 
+void archive_news(const Agent& me) {
+  const ringroad::FollowOptions group{.since = ringroad::Since::beginning(), .follower = "archive"};
+  for (auto&& event : me.topic("news").consume(group)) {
+    say(std::string(event.text()));
+    event.finish();
+  }
+}
+
 Agent join(const std::string& name, const std::string& node, ringroad::Duration lease = 3s) {
   const auto id = static_cast<raft_node_id_t>(std::stoul(node));
   return Agent(name, {.node = id, .lease = lease, .timeout = 60s});
@@ -129,8 +138,10 @@ int main(int argc, char** argv) try {
     dispatch(join("alice", words[1], 30s));  // her term outlasts a restart of her node
   } else if (words.size() == 3 && words[0] == "reader") {
     read_news(join(words[1], words[2]));
+  } else if (words.size() == 3 && words[0] == "archiver") {
+    archive_news(join(words[1], words[2]));
   } else {
-    throw std::invalid_argument("expected: worker NAME NODE, alice NODE, or reader NAME NODE");
+    throw std::invalid_argument("expected: worker|reader|archiver NAME NODE, or alice NODE");
   }
   return 0;
 } catch (const std::exception& error) {

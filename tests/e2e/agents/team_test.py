@@ -27,6 +27,19 @@ def test_the_example_has_at_most_200_lines(_scene: harness.Scene) -> None:
         assert len(file.readlines()) <= 200
 
 
+def test_each_event_goes_to_one_member_of_a_group(scene: harness.Scene) -> None:
+    cluster = Cluster(scene)
+    cluster.leader()
+    cluster.ask(1, "topic", "declare", "news", "--size", "64M")
+    members = [scene.start(name, scene.program(TEAM), "archiver", name, node)
+               for name, node in (("bob", 2), ("carol", 3))]
+    events = list("abcdefghij")
+    for event in events:
+        cluster.ask(1, "topic", "publish", "news", event)
+    harness.wait(lambda: set(members[0].out + members[1].out) == set(events), 60, "all events")
+    assert sorted(members[0].out + members[1].out) == events
+
+
 def restart(cluster: Cluster, node: int) -> None:
     """As an upgrade does. Returns when the node has caught up."""
     for program in cluster.controls[node], cluster.nodes[node]:

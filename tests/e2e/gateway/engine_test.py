@@ -284,5 +284,33 @@ def test_an_agent_joins_a_consumer_as_its_group(scene):
     wait(lambda: wire.api("CONSUMER.INFO.S.c")["ack_floor"]["stream_seq"] == 3, 20, "the acks")
 
 
+def test_an_async_agent_consumes_and_stops_when_its_group_is_deleted(scene):
+    wire = connect(scene, Gateways(scene).ports[1])
+    make(wire, "S", PATIENT)
+    wire.store("S", "ready")
+    scene.offer_python_client()
+    member = scene.start_ready("member", ["env", "RINGROAD_NODE=1", *scene.python(), "-uc", """
+import asyncio, ringroad
+async def main():
+    async with ringroad.AsyncAgent('alice') as me:
+        @me.consume('S', 'c', workers=3)
+        async def show(event): print(event.data.decode())
+        await me.wait()
+asyncio.run(main())"""])
+    wait(lambda: wire.api("CONSUMER.INFO.S.c")["ack_floor"]["stream_seq"] == 1, 20, "the ack")
+    wire.api("CONSUMER.DELETE.S.c")
+    member.wait_until(lambda: "the consumer of S stops" in member.text(), "the warning")
+    member.end(60)
+    assert "Traceback" not in member.text(), member.text()
+
+
+def test_the_cli_lists_streams_and_buckets(scene):
+    wire = connect(scene, Gateways(scene).ports[1])
+    make(wire, "S")
+    make(wire, "KV_b", subjects=["$KV.b.>"], max_msgs_per_subject=1)
+    listed = scene.run(scene.program(harness.programs.CLI), "topic", "list", "--node", 1)
+    assert {"S", "$KV.b.>"} <= set(listed.text().split()) and listed.code == 0, listed.tail()
+
+
 if __name__ == "__main__":
     harness.main(sys.modules[__name__])

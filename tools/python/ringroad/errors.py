@@ -1,11 +1,7 @@
 """The exceptions. Each carries what the library knows: the peer, its queue and the reason."""
 from __future__ import annotations
 
-import typing
-
-if typing.TYPE_CHECKING:
-    import ctypes
-    from ringroad.library import Library
+import ctypes
 
 # Of dist_net_error_t.
 WOULD_BLOCK, DISCONNECTED, NOT_CONNECTED, UNAVAILABLE, TIMEOUT = -1, -5, -7, -14, -16
@@ -174,7 +170,7 @@ _AGENT_CLASSES: dict[int, type[AgentError]] = {
     -16: NotLast}
 
 
-def last_error(library: Library) -> RingroadError:
+def last_error(library: ctypes.CDLL) -> RingroadError:
     """The last error of this thread."""
     details = library.dist_net_error_details()
     reason = library.dist_net_reason_name(details.reason).decode()
@@ -183,7 +179,7 @@ def last_error(library: Library) -> RingroadError:
         details.priority, reason.removeprefix("DIST_NET_REASON_"), details.used, details.limit)
 
 
-def registry_error(library: Library, code: int, registry: ctypes.c_void_p) -> RegistryError:
+def registry_error(library: ctypes.CDLL, code: int, registry: ctypes.c_void_p) -> RegistryError:
     """Of the call that this registry has just made."""
     reason = library.dist_registry_reason(registry).decode(errors="replace")
     text = library.dist_registry_strerror(code).decode() + (f": {reason}" if reason else "")
@@ -191,7 +187,7 @@ def registry_error(library: Library, code: int, registry: ctypes.c_void_p) -> Re
     return kind(text, code, reason=text)
 
 
-def agent_error(library: Library, code: int, text: str | None = None) -> AgentError:
+def agent_error(library: ctypes.CDLL, code: int, text: str | None = None) -> AgentError:
     """With that text, or else with that of this thread's last error."""
     if text is None:
         text = library.dist_agent_last_error().decode(errors="replace")

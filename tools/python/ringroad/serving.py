@@ -12,7 +12,7 @@ import time
 import typing
 
 from ringroad.arguments import Data, count_of, maybe_name_of, sized, text_of, timeout_ms
-from ringroad.errors import Closed, Disconnected, Failed, Pass, Reject, Retry
+from ringroad.errors import Closed, Disconnected, Failed, NotFound, Pass, Reject, Retry
 from ringroad.handles import Handle, check, message_at
 from ringroad.library import AgentFollow, load_agents
 from ringroad.sources import receive
@@ -118,12 +118,17 @@ class Service:
 
     def _work(self, source: Handle, handler: Handler) -> None:
         in_handler.set(True)
-        with contextlib.suppress(Closed, Disconnected):
+        try:
             while message := receive(self._agent, source, math.inf):
                 try:
                     _answer(message, handler)
                 finally:
                     message.close()
+        except (Closed, Disconnected):
+            pass
+        except NotFound as error:
+            _log.warning("the consumer of %s stops: %s", text_of(self._name), error)
+            self.stop()
 
 
 def _answer(handle: Handle, handler: Handler) -> None:
