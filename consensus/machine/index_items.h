@@ -19,8 +19,8 @@
 //
 // A filter is a list of patterns with spaces between them. The empty one passes all subjects.
 //
-// No request does unbounded work. With `more` in the answer, `erase` continues at the answer's
-// value, and `find entry` at its `next` and `skip`. A group continues with an empty `deliver`.
+// Work is bounded, except to import or remove a bucket's keys. After `more`, `erase` continues at
+// the answer's value, `find entry` at its `next` and `skip`, and a group with an empty `deliver`.
 #pragma once
 
 #include "consensus/machine/job_items.h"

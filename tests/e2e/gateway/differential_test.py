@@ -86,9 +86,14 @@ class Run:
         self.config |= limits
         self.api(f"STREAM.UPDATE.{self.name}", ["config"], **self.config)
 
+    def may_purge_some(self):
+        """Else nats-server recounts a consumer's pending messages as one for each subject."""
+        return all(one.get("deliver_policy") != "last_per_subject"
+                   for one in self.consumers.values())
+
     def may_purge_subjects(self):
         """Else nats-server's consumers skip messages that stay, or wait for purged ones."""
-        return not self.unacknowledged and not any(
+        return self.may_purge_some() and not self.unacknowledged and not any(
             "filter_subjects" in one for one in self.consumers.values())
 
     def publish(self):
@@ -133,6 +138,8 @@ class Run:
                                   {"keep": self.draw.randint(1, 4)}])
         if self.last == 0 or bound.get("seq") in self.deleted:
             return  # nats-server would show another first_seq
+        if not self.may_purge_some():
+            bound = {}
         self.api(f"STREAM.PURGE.{self.name}", ["purged"], **bound,
                  **self.maybe(0.6 * self.may_purge_subjects(), filter=self.subject(FILTERS)))
 
