@@ -31,7 +31,6 @@ PAIR_CPUS = ("--cpu-a", cpu(0), "--cpu-b", cpu(1))
 LOCAL_CPUS = ("--cpu-sender", cpu(0), "--cpu-receiver", cpu(1))
 MEMIF = "memif, shared memory, jumbo frames; one CPU a node"
 ONE_CPU = "one CPU, no port"
-SINGLE = ("--size", 64, "--cpu", cpu(0))
 
 HEADLINE_OFFERED = 4.2e6
 HEADLINE_SHARE = 0.7

@@ -2,22 +2,16 @@
 // one log, and flushes each. It drops entries a few segments later, so that segments are reused as
 // behind a snapshot. The log tries to compress the payloads, in vain.
 //
-// With --streams the entries are those of 8 streams, in one of three designs. `pointers` leaves
-// them in the log, `files` also writes them to a store, and `logs` has a log for each stream.
-//
 // It writes into a folder of its own below --folder, and removes it at the end. Prints the bytes of
 // entries a second.
 #include <CLI/CLI.hpp>
 #include <filesystem>
-#include <list>
-#include <optional>
 #include <string>
 #include <vector>
 
 #include "consensus/log/log_writer.h"
 #include "consensus/log/posix_file_system.h"
 #include "consensus/log/recovery.h"
-#include "consensus/stream/store.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/system/temporary_folder.h"
 #include "perf/program.h"
@@ -27,13 +21,12 @@ namespace {
 using namespace ringroad;
 using namespace ringroad::raft;
 
-constexpr std::uint64_t kStreams = 8;
-// A snapshot comes after so many bytes. It lets go of the log, and has the store flushed.
+// A snapshot comes after so many bytes. It lets go of the log.
 constexpr std::uint64_t kKeptBytes = 128 << 20;
 
 class Appender {
  public:
-  Appender(std::size_t size, std::size_t batch, std::uint64_t kept_bytes) {
+  Appender(std::size_t size, std::size_t batch) {
     Prng prng(1);
     payload_.resize(size * batch);
     for (std::byte& byte : payload_) byte = static_cast<std::byte>(prng.next());
@@ -41,10 +34,10 @@ class Appender {
     for (std::size_t i = 0; i < batch; ++i) {
       entries_[i] = {Term{1}, {}, payload_.data() + i * size, static_cast<std::uint32_t>(size)};
     }
-    kept_ = std::max<std::uint64_t>(kept_bytes / payload_.size(), 1) * batch;
+    kept_ = std::max<std::uint64_t>(kKeptBytes / payload_.size(), 1) * batch;
   }
 
-  absl::Status open(const std::string& folder, bool has_store) {
+  absl::Status open(const std::string& folder) {
     const durable::LogConfig config;
     auto files = durable::PosixFileSystem::create(folder);
     if (!files.ok()) return files.status();
@@ -58,7 +51,6 @@ class Appender {
     auto log = durable::LogWriter::open(*files_, config, *recovered);
     if (!log.ok()) return log.status();
     log_ = *std::move(log);
-    if (has_store) store_.emplace(*files_);
     return absl::OkStatus();
   }
 
@@ -70,53 +62,27 @@ class Appender {
     bool is_good =
         log_->append(work) == durable::Outcome::kOk && log_->flush() == durable::Outcome::kOk;
     if (last_.value > kept_) log_->release(Index{last_.value - kept_});
-    is_good = is_good && log_->prepare() != durable::PoolStep::kFailed && (!store_ || store());
+    is_good = is_good && log_->prepare() != durable::PoolStep::kFailed;
     if (is_good) return absl::OkStatus();
     return log_->failure().ok() ? absl::InternalError("the disk takes no more") : log_->failure();
   }
 
  private:
-  bool store() {
-    for (const Entry& e : entries_) {
-      store_->append(stream::StreamId{1 + e.index.value % kStreams}, 1 + e.index.value / kStreams,
-                     {e.data, e.size_bytes});
-    }
-    if (!store_->write()) return false;
-    if (last_.value % kept_ != 0) return true;
-    store_->begin_flush();
-    while (!store_->flush_some() && store_->failure().ok()) continue;
-    for (std::uint64_t id = 1; id <= kStreams; ++id) {
-      store_->drop(stream::StreamId{id}, (last_.value - kept_) / kStreams);
-    }
-    return store_->failure().ok();
-  }
-
   std::unique_ptr<durable::PosixFileSystem> files_;
   std::unique_ptr<durable::LogWriter> log_;
-  std::optional<stream::Store> store_;
   std::vector<std::byte> payload_;
   std::vector<Entry> entries_;
   std::uint64_t kept_;  // entries
   Index last_;
 };
 
-absl::Status measure(const std::string& folder, const std::string& design, std::size_t size,
-                     std::size_t batch, double run_seconds) {
-  const std::size_t logs = design == "logs" ? std::min<std::size_t>(kStreams, batch) : 1;
-  const std::uint64_t batch_bytes = batch / logs * logs * size;
-  std::list<Appender> appenders;
-  absl::Status status;
-  for (std::size_t i = 0; i < logs; ++i) {
-    appenders.emplace_back(size, batch / logs, kKeptBytes / logs);
-    status.Update(appenders.back().open(folder + "/" + std::to_string(i), design == "files"));
-  }
+absl::Status measure(const std::string& folder, std::size_t size, std::size_t batch,
+                     double run_seconds) {
+  Appender appender(size, batch);
+  absl::Status status = appender.open(folder + "/log");
   std::uint64_t bytes = 0;
   const auto append = [&] {
-    for (int i = 0; i < 16; ++i, bytes += batch_bytes) {
-      for (Appender& one : appenders) {
-        if (status.ok()) status = one.append();
-      }
-    }
+    for (int i = 0; i < 16 && status.ok(); ++i, bytes += batch * size) status = appender.append();
   };
   // Until segments are recycled.
   while (status.ok() && bytes < 320u << 20) append();
@@ -130,7 +96,6 @@ absl::Status measure(const std::string& folder, const std::string& design, std::
 
 int main(int argc, char** argv) {
   std::string folder = std::filesystem::temp_directory_path().string();
-  std::string design = "pointers";
   std::size_t size = 4096, batch = 16;
   double run_seconds = 1;
   CLI::App app{"Bytes of entries a second through a log writer, each batch flushed"};
@@ -141,12 +106,10 @@ int main(int argc, char** argv) {
   app.add_option("--batch", batch, "entries to a flush")
       ->check(CLI::Range(1, 65'536))
       ->capture_default_str();
-  app.add_option("--streams", design, "the design of streams")
-      ->check(CLI::IsMember({"pointers", "files", "logs"}));
   app.add_option("--seconds", run_seconds, "how long to run")->capture_default_str();
   CLI11_PARSE(app, argc, argv);
   const TemporaryFolder own(folder);
   if (own.path().empty()) return perf::fail("no folder can be made in " + folder);
-  const absl::Status status = measure(own.path(), design, size, batch, run_seconds);
+  const absl::Status status = measure(own.path(), size, batch, run_seconds);
   return status.ok() ? 0 : perf::fail(std::string{status.message()});
 }

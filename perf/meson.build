@@ -5,8 +5,6 @@ perf_programs = []
 perf_programs += executable('frame_build', 'frame_build.cc',
   dependencies: [core_dep, kernels_dep, aead_dep, micro_dep])
 perf_programs += executable('null_tx', 'null_tx.cc', dependencies: [runtime_dep, micro_dep])
-perf_programs += executable('single_message', 'single_message.cc',
-  dependencies: [runtime_dep, micro_dep])
 perf_programs += executable('api_loop', 'api_loop.cc', dependencies: [client_dep, cli11_dep])
 perf_programs += executable('api_calls', 'api_calls.cc', dependencies: [client_dep, cli11_dep])
 perf_programs += executable('agent_load', 'agent_load.cc',
@@ -18,7 +16,7 @@ perf_programs += executable('quiet_watches', 'quiet_watches.cc',
 perf_programs += executable('local_pair', 'local_pair.cc', cpp_args: aligned_loops,
   dependencies: [client_dep, cli11_dep])
 perf_programs += executable('log_append', 'log_append.cc',
-  dependencies: [consensus_log_dep, consensus_stream_dep, cli11_dep])
+  dependencies: [consensus_log_dep, cli11_dep])
 perf_programs += executable('embedded_leader', 'embedded_leader.cc',
   dependencies: [consensus_lcore_dep, gen_consensus_dep, heap_dep, cli11_dep])
 perf_programs += executable('raft_step', 'raft_step.cc', '../tests/sim/operator_new.cc',

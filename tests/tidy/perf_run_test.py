@@ -10,11 +10,13 @@ import subprocess
 import sys
 import tempfile
 from unittest import mock
+from xml.etree import ElementTree
 
 import perf_stand_ins
 import tap
 from perf_stand_ins import built, figure, script
 
+import chart
 import figures
 import measure
 import others
@@ -230,6 +232,17 @@ def test_command_line():
     assert listing.startswith("null.tx.64B") and listing.count("\n") == 1, listing
     wrong = subprocess.run(run + ["--only", "nul"], stderr=subprocess.PIPE, text=True, check=False)
     assert wrong.returncode == 2 and "null.tx.64B" in wrong.stderr
+
+
+def test_chart():
+    """A chart's bars are in proportion, and a figure that was not measured has none."""
+    row = {"name": "a<b", "unit": "ns", "value": 2000, "baseline_value": 8000, "ratio": 4,
+           "baseline": "peer"}
+    image = ElementTree.fromstring(chart.draw("", [(row, False), (row | {"ratio": None}, True)]))
+    assert [bar.get("width") for bar in image.findall("{*}rect[@x]")] == ["75", "300"]
+    assert [label.text for label in image.findall("{*}text")][1:] == [
+        "a<b", "lower is better", "2.0 us: Ringroad", "8.0 us: peer",
+        "a<b", "higher is better", "not measured"]
 
 
 if __name__ == "__main__":
