@@ -32,19 +32,19 @@ typedef enum {
   DIST_AGENT_TIMEOUT = -1,          /* nothing came in time; a write may have been done */
   DIST_AGENT_NO_RECEIVER = -2,      /* no agent has or serves that name */
   DIST_AGENT_FAILED = -3,           /* the other agent reports an error, or is gone */
-  DIST_AGENT_NAME_TAKEN = -4,       /* by another agent */
-  DIST_AGENT_FULL = -5,             /* a topic, queue or disk, or a limit of the cluster */
+  DIST_AGENT_NAME_TAKEN = -4,       /* another agent has that name */
+  DIST_AGENT_FULL = -5,             /* a topic, queue, disk or cluster limit is full */
   DIST_AGENT_TOO_LARGE = -6,        /* more than dist_agent_data_bytes_max() */
   DIST_AGENT_INVALID_ARGUMENT = -7, /* a null pointer, a bad name, a number out of range */
   DIST_AGENT_NOT_FOUND = -8,        /* no such topic or queue */
   DIST_AGENT_LOST = -9,             /* the agent does not lead any more */
   DIST_AGENT_UNAVAILABLE = -10,     /* no node, or no leader, quorum or consensus there */
-  DIST_AGENT_UNSUPPORTED = -11,     /* the cluster keeps no streams yet */
+  DIST_AGENT_UNSUPPORTED = -11,     /* the cluster does not support streams yet */
   DIST_AGENT_INTERRUPTED = -12,     /* by dist_agent_interrupt() */
   DIST_AGENT_DISCONNECTED = -13,    /* the agent belongs to the process that forked this one */
   DIST_AGENT_NO_MEMORY = -14,
-  DIST_AGENT_DENIED = -15,  /* by /rights of the node's configuration */
-  DIST_AGENT_NOT_LAST = -16 /* the stream ends elsewhere than DIST_AGENT_IF_LAST expects */
+  DIST_AGENT_DENIED = -15,  /* the node's /rights refuse this user */
+  DIST_AGENT_NOT_LAST = -16 /* the last position differs from DIST_AGENT_IF_LAST */
 } dist_agent_error_t;
 /* The constant's name. */
 DIST_NET_API const char* dist_agent_strerror(dist_agent_error_t error);

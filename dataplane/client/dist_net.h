@@ -70,7 +70,7 @@ typedef uint32_t raft_node_id_t;
 
 typedef enum {
   DIST_NET_SUCCESS = 0,
-  DIST_NET_WOULD_BLOCK = -1,      /* no room now; see dist_net_error_details() */
+  DIST_NET_WOULD_BLOCK = -1,      /* a queue is full; see dist_net_error_details() */
   DIST_NET_INVALID_ARGUMENT = -2, /* a null pointer, an unknown flag, or a claim that
                                      dist_net_claim() did not return */
   DIST_NET_NOT_STARTED = -3,      /* dist_net_init() or dist_net_start() was not called */
@@ -81,16 +81,16 @@ typedef enum {
   DIST_NET_TOO_LARGE = -8,        /* over the configured maximum */
   DIST_NET_BAD_PRIORITY = -9,     /* not 1 to 7 */
   DIST_NET_TYPE_TAKEN = -10,      /* another program is bound to that type */
-  DIST_NET_LIMIT_REACHED = -11,   /* applications of the node; bindings, channels of one */
+  DIST_NET_LIMIT_REACHED = -11,   /* too many programs, bindings or channels */
   DIST_NET_NO_MEMORY = -12,
   DIST_NET_CONFIGURATION = -13, /* the file cannot be read, or contradicts the dataplane */
   DIST_NET_UNAVAILABLE = -14,   /* no dataplane listens at the socket */
   DIST_NET_VERSION = -15,       /* library and dataplane have different protocol versions */
   DIST_NET_TIMEOUT = -16,
   DIST_NET_NO_CONSENSUS = -17,    /* this node takes no part in consensus */
-  DIST_NET_NO_SUCH_PROGRAM = -18, /* nobody of that name accepts local channels */
+  DIST_NET_NO_SUCH_PROGRAM = -18, /* no program of that name accepts local channels */
   DIST_NET_NAME_TAKEN = -19,      /* another program on this node has that name */
-  DIST_NET_DENIED = -20,          /* to this user: by control's socket, or by /rights */
+  DIST_NET_DENIED = -20,          /* control's socket or /rights refuses this user */
   DIST_NET_BAD_SIGNATURE = -21    /* not made by a node of this cluster for that data */
 } dist_net_error_t;
 
@@ -98,15 +98,15 @@ typedef enum {
 typedef enum {
   DIST_NET_REASON_NONE = 0,
   DIST_NET_REASON_RING = 1,           /* the dataplane has not taken earlier messages yet */
-  DIST_NET_REASON_ARENA = 2,          /* this program's memory for messages without outcome */
-  DIST_NET_REASON_UNRESOLVED = 3,     /* messages of this program without outcome */
-  DIST_NET_REASON_QUOTA_MESSAGES = 4, /* this program's share of them toward that node */
-  DIST_NET_REASON_QUOTA_BYTES = 5,    /* likewise, in bytes */
+  DIST_NET_REASON_ARENA = 2,          /* this program's memory for messages is full */
+  DIST_NET_REASON_UNRESOLVED = 3,     /* too many messages await their outcome */
+  DIST_NET_REASON_QUOTA_MESSAGES = 4, /* this program's message quota for that node is used */
+  DIST_NET_REASON_QUOTA_BYTES = 5,    /* this program's byte quota for that node is used */
   DIST_NET_REASON_OUTCOMES = 6,       /* outcomes were asked for and are not collected */
-  DIST_NET_REASON_QUEUE = 7,          /* the node's queue toward that node, at that priority */
-  DIST_NET_REASON_MESSAGE_CREDIT = 8, /* ... because its application is not reading */
-  DIST_NET_REASON_BYTE_CREDIT = 9,    /* ... likewise, in bytes */
-  DIST_NET_REASON_FLIGHT = 10,        /* ... because the network has not acknowledged enough */
+  DIST_NET_REASON_QUEUE = 7,          /* the queue to that node is full at that priority */
+  DIST_NET_REASON_MESSAGE_CREDIT = 8, /* no message credit: the receiver is not reading */
+  DIST_NET_REASON_BYTE_CREDIT = 9,    /* no byte credit: the receiver is not reading */
+  DIST_NET_REASON_FLIGHT = 10,        /* too much data is sent and not acknowledged */
   DIST_NET_REASON_LOCAL = 11,         /* the other end of a local channel is not releasing */
   DIST_NET_REASON_DELAY = 12,         /* enough is in flight to that node; more would only wait
                                          in a queue */
@@ -124,8 +124,8 @@ typedef struct {
 
 typedef enum {
   DIST_NET_DELIVERED = 1,   /* in the ring of the program bound to its type */
-  DIST_NET_NOT_SENT = 2,    /* no program got it, nor will */
-  DIST_NET_NO_RECEIVER = 3, /* arrived; nothing over there is bound to its type */
+  DIST_NET_NOT_SENT = 2,    /* it was not delivered, and never will be */
+  DIST_NET_NO_RECEIVER = 3, /* it arrived, but no program there is bound to its type */
   DIST_NET_UNKNOWN = 4      /* the link died with it in flight: delivered once, or not at all */
 } dist_net_outcome_t;
 

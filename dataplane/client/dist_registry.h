@@ -30,35 +30,35 @@ typedef enum {
   /* Answers of the cluster's state. */
   DIST_REGISTRY_NOT_FOUND = 1,       /* no such key */
   DIST_REGISTRY_COMPARE_FAILED = 2,  /* the key is not as was expected */
-  DIST_REGISTRY_COMPACTED = 3,       /* asked for what is no longer kept, or of another history */
+  DIST_REGISTRY_COMPACTED = 3,       /* the revision was compacted, or lost in a restore */
   DIST_REGISTRY_LEASE_UNKNOWN = 4,   /* expired, revoked or never granted */
   DIST_REGISTRY_SESSION_UNKNOWN = 5, /* expired while a write was repeated: it may have been done */
-  DIST_REGISTRY_TOO_LARGE = 8,       /* a key over 1,024 bytes; more than one message holds */
+  DIST_REGISTRY_TOO_LARGE = 8,       /* the key exceeds 1,024 bytes, or the request a message */
   DIST_REGISTRY_NO_ROOM = 9,         /* a limit of the state is reached */
   DIST_REGISTRY_BAD_REQUEST = 10,    /* a field is invalid, or two contradict each other */
   DIST_REGISTRY_UNSUPPORTED = 11,    /* not all nodes understand it yet */
-  DIST_REGISTRY_DENIED = 14,         /* /rights of the node does not let this user */
+  DIST_REGISTRY_DENIED = 14,         /* the node's /rights refuse this user */
   /* Why there is no answer. But for TIMED_OUT, STOPPED and DISCONNECTED, nothing was done. */
-  DIST_REGISTRY_NO_LEADER = -1,  /* none was elected in time */
+  DIST_REGISTRY_NO_LEADER = -1,  /* no leader was elected in time */
   DIST_REGISTRY_NO_QUORUM = -2,  /* this node does not reach a quorum of the voters */
-  DIST_REGISTRY_LOG_FULL = -3,   /* too much waits to be committed, or to be answered */
-  DIST_REGISTRY_TIMED_OUT = -4,  /* it may have been done, or still be */
+  DIST_REGISTRY_LOG_FULL = -3,   /* too many writes wait for their commit or answer */
+  DIST_REGISTRY_TIMED_OUT = -4,  /* no answer in time; a write may still be applied */
   DIST_REGISTRY_NOT_MEMBER = -5, /* this node is no member of the cluster */
   DIST_REGISTRY_STOPPED = -6,    /* consensus on this node has ended; see dist_consensus_status() */
   DIST_REGISTRY_DISCONNECTED = -7, /* the dataplane is gone */
   DIST_REGISTRY_INVALID_ARGUMENT = -8,
   DIST_REGISTRY_NO_CONSENSUS = -9, /* this node was not configured to take part */
   DIST_REGISTRY_NO_MEMORY = -10,
-  DIST_REGISTRY_BUSY = -11,          /* as many requests as this node holds wait for an answer */
+  DIST_REGISTRY_BUSY = -11,          /* this node has too many requests in flight */
   DIST_REGISTRY_TRANSFERRING = -12,  /* leadership is being handed over: try again */
   DIST_REGISTRY_DRAINING = -13,      /* this node is drained and takes no new work: ask another */
   DIST_REGISTRY_NOT_VOTER = -14,     /* the named node has no vote, so it cannot lead */
   DIST_REGISTRY_OTHER_VERSION = -15, /* library and dataplane have different protocol versions */
-  DIST_REGISTRY_OTHER_CHANGE = -16,  /* another change of the members is under way */
-  DIST_REGISTRY_LOSES_QUORUM = -17,  /* the voters that answer would be no majority any more */
+  DIST_REGISTRY_OTHER_CHANGE = -16,  /* another membership change is in progress */
+  DIST_REGISTRY_LOSES_QUORUM = -17,  /* the reachable voters would no longer be a majority */
   DIST_REGISTRY_NEEDS_OTHERS = -18,  /* Byzantine mode: more voters have to ask for this change */
-  DIST_REGISTRY_OTHER_MODE = -19,    /* the cluster's mode of consensus has no such thing */
-  DIST_REGISTRY_UNKNOWN_KEY = -20,   /* Byzantine mode: the named node has told no key of its own */
+  DIST_REGISTRY_OTHER_MODE = -19,    /* the cluster's consensus mode does not support it */
+  DIST_REGISTRY_UNKNOWN_KEY = -20,   /* Byzantine mode: that node has not announced its key */
   DIST_REGISTRY_LOSES_STREAM = -21   /* the node to remove may have the only copy of a stream */
 } dist_registry_error_t;
 

@@ -194,7 +194,7 @@ def test_usage_is_explained_and_exits_2(scene):
         process = cli.run(*words, code=2)
         assert any(said in line for line in process.err), f"{words}: {process.tail()}"
         assert not process.out
-    assert cli.run(code=2).err[0].startswith("Shows and changes a running Ringroad node")
+    assert cli.run(code=2).err[0].startswith("Inspects and manages a running Ringroad node")
 
 
 def test_whom_to_ask_is_the_only_one_or_the_lowest_that_answers(scene):
@@ -384,7 +384,7 @@ def test_ctrl_c_ends_a_ping_with_its_figures_and_a_question_by_the_signal(scene)
 
 def test_version_is_told_with_the_nodes_when_it_answers(scene):
     cli = Cli(scene)
-    assert cli.run("version").out == ["ringroad 0.1.0", "node 1   0.1.0"]
+    assert cli.run("version").out == ["ringroad 0.4.0", "node 1   0.1.0"]
     assert cli.json("version")["node"]["version"] == "0.1.0"
     cli.fake.close()
     assert cli.json("version")["node"] is None

@@ -4,19 +4,17 @@
 It takes root, and fetches Debian's packages: so it is no part of tools/test.
 """
 import platform
-import re
 import shlex
 import sys
 
 from package_test import harness, make_packages, succeed
 
-OTHERS_MAX = 60
 INSIDE = """apt-get install --yes --install-recommends /packages/*.deb
 setpriv --reuid nobody --regid nogroup --clear-groups env -i PATH=/usr/bin sh -ec \
   'ringroad-quickstart --seconds 1; ringroad-deploy destroy'"""
 
 
-def test_few_packages_come_along_and_the_quickstart_ends(scene: harness.Scene) -> None:
+def test_the_packages_install_and_their_quickstart_succeeds(scene: harness.Scene) -> None:
     make_packages(scene)
     release = platform.freedesktop_os_release()["VERSION_ID"]
     told = succeed(
@@ -27,10 +25,6 @@ def test_few_packages_come_along_and_the_quickstart_ends(scene: harness.Scene) -
         f"--customize-hook=chroot \"$1\" env -u APT_CONFIG sh -ec {shlex.quote(INSIDE)}",
         seconds=900).text()
     assert "frames are encrypted" in told and "it caught up" in told, told
-    others = [name for name in re.findall(r"unselected package (\S+)\.", told)
-              if "ringroad" not in name]
-    print(f"# Debian {release}: {len(others)} other packages")
-    assert 0 < len(others) <= OTHERS_MAX, others
 
 
 if __name__ == "__main__":

@@ -22,7 +22,7 @@ CONFIGURATION = "tools/manual/configuration.md"
 # By page, its sections with commands. They run in this order, and each leaves the cluster as the
 # next one needs it.
 ON_A_CLUSTER = {
-    "README.md": ["Ringroad", "The first five minutes"],
+    "README.md": ["Ringroad", "A first program"],
     "tools/manual/clusters.md": ["On this machine"],
     "tools/manual/operations.md": ["Look at consensus", "Take a node down for maintenance",
                                    "Back up and restore", "Back up the registry"],
@@ -118,10 +118,21 @@ def test_the_commands_of_each_section_are_known_to_this_test(_scene):
     assert [command.split()[0] for command in first] == list(ELSEWHERE)
 
 
+def run_first_program(shell):
+    with open(os.path.join(TREE, "README.md"), encoding="utf-8") as file:
+        shown = dict(re.findall(r"^```(\w*)\n(.*?)^```$", file.read(), re.M | re.S))
+    path = shell.scene.path("first.py")
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(shown["python"])
+    printed = shell.run(shown["sh"].replace("first.py", path))
+    assert sorted(printed.split()) == ["b'HELLO'", "b'ONE'", "b'TWO'"], printed
+
+
 def test_a_cluster_is_deployed_asked_and_ended_as_it_is_shown(scene):
     shell = Shell(scene)
     try:
         shell.run("tools/deploy_distributed.sh deploy --cluster-size 3")
+        run_first_program(shell)
         for _, commands in (block for page in ON_A_CLUSTER for block in blocks(page)[0]):
             for command in commands:
                 if command in ELSEWHERE:

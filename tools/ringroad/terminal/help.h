@@ -9,8 +9,8 @@ namespace ringroad::cli {
 
 // Also of the man pages.
 inline constexpr char kIntroduction[] =
-    "Shows and changes a running Ringroad node. Without a command, on a terminal: a\n"
-    "shell with history and completion.";
+    "Inspects and manages a running Ringroad node. Without a command, on a terminal,\n"
+    "it starts a shell with history and completion.";
 inline constexpr char kExitCodes[] =
     "0 ok, 1 failed, 2 wrong usage, 3 not found, 4 unreachable,\n"
     "5 unhealthy, 6 timed out, 7 denied";
