@@ -20,18 +20,20 @@ constexpr Metric<MetricsSnapshot> kControlMetrics[] = {
      "caught up. /readyz says why not.",
      &MetricsSnapshot::ready},
     {kGauge, "dist_partition_lost_nodes",
-     "Nodes that no link leads to, over other nodes either. They are down, or on another side of "
-     "the network.",
+     "Nodes that are unreachable, even through other nodes. They are down or partitioned from this "
+     "node.",
      &MetricsSnapshot::nodes_lost},
     {kGauge, "dist_partition_cut_links",
-     "Pairs of nodes on this side that do not reach each other directly, in one direction or both.",
+     "Pairs of nodes in this node's partition that cannot reach each other directly, in one or "
+     "both directions.",
      &MetricsSnapshot::links_cut},
     {kGauge, "dist_partition_lacks_quorum",
-     "1 while this side is known to have no majority of the voters of consensus.",
+     "1 while this node's partition is known to lack a majority of the consensus voters.",
      &MetricsSnapshot::lacks_quorum},
-    {kCounter, "dist_partition_begun_total", "Times this node began to miss others.",
+    {kCounter, "dist_partition_begun_total", "Network partitions that this node detected.",
      &MetricsSnapshot::partitions_begun},
-    {kCounter, "dist_partition_ended_total", "Times it reached all of them again.",
+    {kCounter, "dist_partition_ended_total",
+     "Times this node could reach all nodes again after a partition.",
      &MetricsSnapshot::partitions_ended},
 };
 
@@ -46,7 +48,7 @@ constexpr Metric<ChannelCounts> kChannelMetrics[] = {
 
 constexpr Metric<HandshakeCounts> kHandshakeMetrics[] = {
     {kCounter, "dist_handshakes_total",
-     "TLS handshakes with other nodes that gave a link a secret.", &HandshakeCounts::agreed},
+     "TLS handshakes with other nodes that established a link secret.", &HandshakeCounts::agreed},
     {kCounter, "dist_handshakes_failed_total",
      "TLS handshakes with other nodes that failed. The log says why.", &HandshakeCounts::failed},
 };
@@ -60,7 +62,7 @@ constexpr Metric<RpcCounts> kRpcMetrics[] = {
     {kCounter, "dist_rpc_connections_total", "Connections accepted at the JSON-RPC socket.",
      of<&RpcCounts::connections>},
     {kCounter, "dist_rpc_connections_refused_total",
-     "Connections to the JSON-RPC socket that were closed because the user has no right to it.",
+     "Connections to the JSON-RPC socket that were closed because the user lacks permission.",
      of<&RpcCounts::refused>},
     {kCounter, "dist_rpc_connections_displaced_total",
      "Connections to the JSON-RPC socket that were closed to make room for a new client.",
@@ -83,11 +85,10 @@ std::uint64_t events_of(const GossipTotals& totals) {
 
 constexpr Metric<DiscoveryCounts> kDiscoveryMetrics[] = {
     {kGauge, "dist_discovery_peers",
-     "Nodes that this one has heard of by beacons, configured ones among them.",
-     &DiscoveryCounts::peers},
+     "Nodes discovered through beacons, including configured nodes.", &DiscoveryCounts::peers},
     {kCounter,
      "dist_discovery_beacons_total",
-     "Beacons sent, and those received that were believed.",
+     "Discovery beacons sent, and beacons received and accepted.",
      "type",
      {{"sent", &DiscoveryCounts::sent}, {"received", &DiscoveryCounts::received}}},
     {kCounter,
@@ -108,7 +109,7 @@ constexpr Metric<DiscoveryCounts> kDiscoveryMetrics[] = {
 constexpr Metric<GossipTotals> kGossipMetrics[] = {
     {kGauge,
      "dist_gossip_members",
-     "Members by what gossip knows of them, this node among them.",
+     "Members by gossip state, including this node.",
      "state",
      {{"alive", members_that<MemberState::kAlive>},
       {"suspect", members_that<MemberState::kSuspect>},
@@ -116,7 +117,7 @@ constexpr Metric<GossipTotals> kGossipMetrics[] = {
       {"left", members_that<MemberState::kLeft>}}},
     {kCounter,
      "dist_gossip_events_total",
-     "What happened to members. duplicate: two live machines have one node id.",
+     "Gossip membership events. duplicate: two live machines have the same node id.",
      "event",
      {{"joined", events_of<GossipEventKind::kJoined>},
       {"failed", events_of<GossipEventKind::kFailed>},
@@ -126,16 +127,16 @@ constexpr Metric<GossipTotals> kGossipMetrics[] = {
       {"changed", events_of<GossipEventKind::kChanged>},
       {"duplicate", events_of<GossipEventKind::kDuplicate>}}},
     {kGauge, "dist_gossip_health",
-     "0 while this node is well, up to 8 while it runs late or hears nobody.",
+     "0 while this node is healthy, up to 8 while it is slow or receives no gossip.",
      &GossipTotals::health},
     {kCounter,
      "dist_gossip_messages_total",
-     "Messages of gossip. malformed: received, and ignored.",
+     "Gossip messages. malformed: received but ignored.",
      "type",
      {{"sent", &GossipTotals::sent},
       {"received", &GossipTotals::received},
       {"malformed", &GossipTotals::malformed}}},
-    {kCounter, "dist_gossip_sent_bytes_total", "Bytes of the messages of gossip that were sent.",
+    {kCounter, "dist_gossip_sent_bytes_total", "Bytes of gossip messages sent.",
      &GossipTotals::bytes_sent},
 };
 
@@ -169,7 +170,7 @@ void add_problems(std::uint16_t problems, FamilyList& families) {
 
 void add_balance_families(const BalanceCounts& balance, FamilyList& families) {
   families.counter("dist_lb_decisions_total",
-                   "Times that programs of this node chose a node by load_balancer.h.");
+                   "Load balancing decisions made by this node's programs.");
   for (std::size_t i = 0; i < kBalanceAlgorithms; ++i) {
     families.add(balance.decisions[i], {{"algorithm", kBalanceAlgorithmNames[i]}});
   }
@@ -186,7 +187,7 @@ void add_balance_families(const BalanceCounts& balance, FamilyList& families) {
 }  // namespace
 
 void add_control_families(const MetricsSnapshot& snapshot, FamilyList& families) {
-  families.gauge("dist_build_info", "Always 1. The label is the version that runs.");
+  families.gauge("dist_build_info", "Always 1. The label is the running version.");
   families.add(true, {{"version", snapshot.version}});
   families.gauge("dist_node_info", "Always 1. The labels are the node's configured names.");
   families.add(true,
@@ -194,7 +195,8 @@ void add_control_families(const MetricsSnapshot& snapshot, FamilyList& families)
   families.gauge("dist_frames_encrypted", "1 when frames between nodes are encrypted.");
   families.add(!snapshot.plain);
   families.gauge("dist_certificate_expiry_timestamp_seconds",
-                 "End of the node's certificate, in seconds since 1970. Absent without one.");
+                 "Expiry time of the node's certificate, in seconds since 1970. Absent without a "
+                 "certificate.");
   if (snapshot.certificate_expiry != 0) {
     families.add(static_cast<double>(snapshot.certificate_expiry));
   }

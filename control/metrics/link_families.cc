@@ -75,10 +75,11 @@ void add_round_trips(std::span<const Row> rows, FamilyList& families) {
         "Smoothed time from sending a frame to its acknowledgement. Absent until measured.",
         &LinkStatistics::smoothed_rtt);
   gauge("dist_link_smallest_round_trip_seconds",
-        "Smallest of these times in this session. Absent until measured.",
+        "Minimum round-trip time to the peer in this session. Absent until measured.",
         &LinkStatistics::smallest_rtt);
-  families.histogram("dist_link_round_trip_seconds",
-                     "Times from sending a frame to its acknowledgement, one an acknowledgement.");
+  families.histogram(
+      "dist_link_round_trip_seconds",
+      "Time from sending a frame to its acknowledgement, sampled once per acknowledgement.");
   for (const Row& row : rows) families.add(row.statistics.round_trip, {{"peer", peer_of(row)}});
 }
 

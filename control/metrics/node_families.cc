@@ -16,8 +16,8 @@ namespace {
 
 void add_drops(const NodeReport& report, FamilyList& families) {
   families.counter("dist_drops_total",
-                   "Packets, frames and messages that ended here, by layer and reason. A drop at "
-                   "link level is of a copy or of a peer's mistake, and loses no message.");
+                   "Packets, frames and messages dropped, by layer and reason. Drops in the link "
+                   "layer are duplicates or peer errors, and lose no message.");
   const std::vector<Drop> drops = drops_of(report);
   for (const Drop& drop : drops) {
     families.add(drop.count,

@@ -15,12 +15,13 @@ void add_stream_sums(const StreamFigures& figures, FamilyList& families) {
   };
   families.gauge("dist_streams", "Streams of the cluster.");
   add(&StreamFigures::Sums::streams);
-  families.gauge("dist_streams_bytes", "Bytes that all of them keep.");
+  families.gauge("dist_streams_bytes", "Bytes stored in all streams of this kind.");
   add(&StreamFigures::Sums::bytes);
-  families.gauge("dist_streams_waiting_entries", "Entries that wait in all of them.");
+  families.gauge("dist_streams_waiting_entries", "Entries waiting in all streams of this kind.");
   add(&StreamFigures::Sums::waiting);
-  families.counter("dist_streams_appended_total",
-                   "Entries appended to all of them, as this control process saw it.");
+  families.counter(
+      "dist_streams_appended_total",
+      "Entries appended to all streams of this kind, as observed by this control process.");
   add(&StreamFigures::Sums::appended);
 }
 
@@ -39,29 +40,29 @@ void add_stream_families(const StreamFigures& figures, FamilyList& families) {
   };
   const auto any = [](const ListedStream&) { return true; };
   const auto of_jobs = &ListedStream::has_jobs;
-  families.gauge("dist_stream_entries", "Events that the stream keeps, or jobs that are not done.");
+  families.gauge("dist_stream_entries", "Events or unfinished jobs stored in the stream.");
   add(&ListedStream::entries, any);
-  families.gauge("dist_stream_bytes", "Bytes that it keeps.");
+  families.gauge("dist_stream_bytes", "Bytes stored in the stream.");
   add(&ListedStream::bytes, any);
   families.gauge("dist_stream_bytes_max", "The limit of dist_stream_bytes.");
   add(&ListedStream::bytes_max, any);
   families.gauge("dist_stream_oldest_age_seconds",
-                 "Age of its oldest entry, roughly; 0 without one.");
+                 "Approximate age of the stream's oldest entry; 0 if the stream is empty.");
   add(&ListedStream::oldest_age, any);
-  families.counter("dist_stream_appended_total", "Entries appended since the stream was made.");
+  families.counter("dist_stream_appended_total", "Entries appended since the stream was created.");
   add(&ListedStream::appended, any);
   families.gauge("dist_stream_waiting_entries",
-                 "Jobs that no agent has, or events that the slowest named follower has not read.");
+                 "Unclaimed jobs, or events that the slowest named follower has not read.");
   add(&ListedStream::waiting, any);
-  families.gauge("dist_stream_jobs_in_work", "Jobs that an agent has.");
+  families.gauge("dist_stream_jobs_in_work", "Jobs currently claimed by an agent.");
   add(&ListedStream::in_work, of_jobs);
   families.counter("dist_stream_jobs_done_total",
-                   "Jobs that were acknowledged, or went to the dead letters.");
+                   "Jobs that were acknowledged or moved to the dead-letter stream.");
   add(&ListedStream::done, of_jobs);
   families.gauge("dist_stream_untaken_seconds",
-                 "For how long jobs have waited while none was in work or done.");
+                 "How long jobs have been waiting with none in progress or completed.");
   add(&ListedStream::untaken_for, of_jobs);
-  families.gauge("dist_stream_followers", "Named followers.");
+  families.gauge("dist_stream_followers", "Named followers of the stream.");
   add(&ListedStream::followers, std::not_fn(of_jobs));
   families.gauge("dist_stream_slowest_follower_info",
                  "Always 1. The label names the slowest follower. Absent while none is behind.");
