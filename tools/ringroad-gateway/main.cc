@@ -14,6 +14,7 @@
 #include "dataplane/system/stop_signals.h"
 #include "tools/ringroad-gateway/cluster/services.h"
 #include "tools/ringroad-gateway/jetstream/thread.h"
+#include "tools/ringroad-gateway/log.h"
 #include "tools/ringroad-gateway/server/server.h"
 
 namespace {
@@ -77,14 +78,15 @@ class Files {
 absl::Status agent_error() { return absl::UnavailableError(dist_agent_last_error()); }
 
 // True: /gateway has changed.
-bool run_loop(Server& server, Files& files, const JetStreamThread& jetstream,
-              ServiceNotifier& notifier) {
+bool run_loop(Server& server, Files& files, JetStreamThread& jetstream, ServiceNotifier& notifier) {
   const GatewayConfig started = files.config.gateway;
   for (Nanos tick_at; server.poll(tick_at);) {
     const Nanos now = monotonic_now();
     if (now < tick_at) continue;
     tick_at = now + seconds(1);
-    server.tick(now, jetstream.has_quorum(now));
+    const bool has_quorum = jetstream.has_quorum(now);
+    if (!has_quorum && server.is_almost_cut_off()) jetstream.dismiss("409 Leadership Change");
+    server.tick(now, has_quorum);
     notifier.ping();
     notifier.status(plural(server.connection_count(), "connection"));
     if (!files.have_changed()) continue;

@@ -3,8 +3,10 @@
 
 import json
 import pathlib
+import re
 import signal
 import sys
+import threading
 
 from gateway_scene import (EXPLICIT, Gateways, as_agent, connect, connect_to_nats_2_10, harness,
                            make)
@@ -214,6 +216,47 @@ def test_a_request_that_waits_for_the_cluster_holds_up_no_other(scene):
     assert [one["seq"] for one in answers(wire, 2000)] == list(range(1, 2001))
 
 
+def test_a_client_that_floods_the_gateway_pauses_only_itself(scene):
+    gateways = Gateways(scene)
+    bulk, asker, other = (connect(scene, gateways.ports[1]) for _ in range(3))
+    make(other, "S")
+    floods = {bulk: b"PUB S 40000\r\n%s\r\n" % bytes(40_000) * 1500,
+              asker: b"PUB $JS.API.STREAM.INFO.S _INBOX.no 0\r\n\r\n" * 20_000}
+    senders = [threading.Thread(target=wire.socket.sendall, args=[data], daemon=True)
+               for wire, data in floods.items()]
+    with harness.paused(gateways.nodes[1].process):
+        for sender in senders:
+            sender.start()
+        for _ in range(1000):  # with each of these, the gateway could read 128 KiB of each flood
+            assert other.store("S", "", {"Nats-Expected-Stream": "T"})["error"]["err_code"] == 10060
+        assert senders[0].is_alive(), "the other client had to wait until the flood had timed out"
+    for sender in senders:
+        sender.join(60)
+    wait(lambda: bulk.store("S")["seq"] > 0, 60, "the paused client to be read again")
+
+
+def test_a_pull_learns_that_its_gateway_is_cut_off(scene):
+    gateways, wire, _ = two_gateways(scene)
+    make(wire, "S")
+    wire.publish("$JS.API.CONSUMER.MSG.NEXT.S.c", "1", wire.inbox(1))
+    wait(lambda: wire.api("CONSUMER.INFO.S.c")["num_waiting"] == 1, 20, "the pull")
+    gateways.nodes[1].kill()
+    assert wire.next().status == "409 Leadership Change"
+
+
+def test_settings_without_effect_are_logged_and_limits_are_shown(scene):
+    gateways = Gateways(scene)
+    wire = connect(scene, gateways.ports[1])
+    make(wire, "S", {"sample_freq": "50%", "max_waiting": 10**6}, compression="s2")
+    assert wire.api("CONSUMER.INFO.S.c")["config"]["max_waiting"] == 65_536
+    gateways.programs[1].wait_for("setting sample_freq")
+    assert re.findall(r"setting (\w+), which has no effect", gateways.programs[1].text()) == [
+        "compression", "sample_freq"]
+    refused = wire.api("STREAM.CREATE.KV_b", name="KV_b", subjects=["$KV.b.>"],
+                       retention="workqueue")
+    assert "work queue" in refused["error"]["description"], refused
+
+
 def test_a_bucket_is_also_keys_of_the_registry(scene):
     def keys(code=""):
         return as_agent(scene, f"r = ringroad.Registry(1); {code}\n"
@@ -262,12 +305,13 @@ def test_an_agents_job_has_its_result_after_an_ack_or_after_max_deliver(scene):
     scene.offer_python_client()
     boss = scene.start("boss", "env", "RINGROAD_NODE=1", *scene.python(), "-c", "import ringroad\n"
                        "with ringroad.Agent('boss') as me: print(sorted((bool(one.error), "
-                       "one.attempts) for one in me.map('Q', ['good', 'bad'], deadline=60)))")
-    for _ in range(3):
+                       "one.attempts) for one in me.map('Q', ['good', 'bad', 'term'], deadline=60)))")
+    for _ in range(4):
         job = a.pull("Q.c")
-        b.request(job.reply, "+ACK" if job.data == b"good" else "-NAK")
+        b.request(job.reply, {b"good": "+ACK", b"bad": "-NAK", b"term": "+TERM"}[job.data])
     a.fetch("Q.c", 1)
-    assert boss.finish(60) == 0 and boss.out == ["[(False, 1), (True, 2)]"], boss.tail()
+    assert boss.finish(60) == 0, boss.tail()
+    assert boss.out == ["[(False, 1), (True, 1), (True, 2)]"], boss.tail()
 
 
 def test_an_agent_joins_a_consumer_as_its_group(scene):

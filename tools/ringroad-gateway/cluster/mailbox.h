@@ -11,6 +11,7 @@
 #include "dataplane/base/check.h"
 #include "dataplane/system/file_descriptor.h"
 #include "tools/ringroad-gateway/cluster/handles.h"
+#include "tools/ringroad-gateway/cluster/in_flight.h"
 #include "tools/ringroad-gateway/core/message.h"
 #include "tools/ringroad-gateway/core/permissions.h"
 
@@ -59,6 +60,7 @@ struct Letter {
   Kind kind = Kind::kMessage;
   OwnedMessage message;
   Permissions permissions;  // of the client
+  InFlight::Charge charge;
 
   std::size_t size() const { return sizeof *this + message.view().size(); }
 };

@@ -75,11 +75,17 @@ void Router::on_interest(std::string_view pattern, std::string_view group, bool 
 
 // ---- from clients ----
 
-bool Router::route(const Client& from, const Message& message, const Reach& reach) {
+bool Router::route(const Client& from, const InFlight& in_flight, const Message& message,
+                   const Reach& reach) {
   const std::string_view subject = message.subject;
   const auto letter = [&](Letter::Kind kind) {
-    return Letter{
+    Letter made{
         .kind = kind, .message = OwnedMessage::of(message), .permissions = from.permissions};
+    if (kind == Letter::Kind::kMessage) {
+      made.charge = in_flight.charge(
+          made.size() + (subject.starts_with("$JS.API.") ? InFlight::kRequestBytes : 0));
+    }
+    return made;
   };
   // Only gateways say that. It would take a delivery off the count, and end another's pull.
   if (subject.starts_with(kAckPrefix) && message.data.starts_with(kGoneVerdict)) return true;
@@ -310,7 +316,7 @@ void Router::on_letter(const Letter& letter) {
   if (letter.kind == Letter::Kind::kCaptures) {
     capture(message.data);
   } else if (letter.kind == Letter::Kind::kQueues) {
-    cluster_.services.put(letter);
+    cluster_.services.put({.kind = letter.kind, .message = letter.message});
   } else if (letter.kind == Letter::Kind::kCall) {
     if (broker_.deliver(message, {.subscribers = false}) > 0) return;
     cluster_.services.put(

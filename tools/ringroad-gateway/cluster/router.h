@@ -27,7 +27,8 @@ class Router {
   Router(Broker& broker, const Cluster& cluster, std::string address, Prng prng);
 
   // As in Broker::Host.
-  bool route(const Client& from, const Message& message, const Reach& reach);
+  bool route(const Client& from, const InFlight& in_flight, const Message& message,
+             const Reach& reach);
   void on_interest(std::string_view pattern, std::string_view group, bool has_come);
 
   // When the loop's bell has rung: delivers what the cluster and the other threads have sent.

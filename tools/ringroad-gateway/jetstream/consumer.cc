@@ -31,6 +31,7 @@ std::optional<machine::Settlement> read_verdict(std::uint64_t sequence, std::uin
     settlement.verdict = Verdict::kWorking;
   } else if (text.starts_with("+TERM")) {
     settlement.verdict = Verdict::kDead;
+    settlement.error = bytes_in("its consumer terminated it");
   } else if (!text.empty() && text != "+ACK" && text != "+OK" && !text.starts_with("+NXT")) {
     return std::nullopt;
   }
@@ -315,15 +316,18 @@ void Consumer::push(OwnedMessage message) {
 void Consumer::on_delivered(std::span<agent::Delivery> delivered) {
   const auto plan = std::exchange(plan_, {});
   if (!delivered.empty()) sent_at_ = line_.now();
+  const bool is_heard =
+      is_pushed() && outlet_.hears_push(settings().deliver_subject, settings().deliver_group);
   for (std::size_t i = 0; i < delivered.size(); ++i) {
     const machine::OfferItem& offer = delivered[i].offer;
     last_number_ = delivered[i].number;
     last_sequence_ = std::max(last_sequence_, offer.position);
-    if (plan.empty()) {
+    if (plan.empty() && is_heard) {
       push(message_of(delivered[i]));
-    } else if (Pull& pull = *plan[i].first; pull.messages == 0) {
+    } else if (plan.empty() || plan[i].first->messages == 0) {
       reader_->settle({offer.position, offer.attempt, Verdict::kUntried});
     } else {
+      Pull& pull = *plan[i].first;
       outlet_.send(pull.to, message_of(delivered[i]));
       pull.is_served = true;
       if (pull.heartbeat != Nanos{}) pull.heartbeat_at = sent_at_ + pull.heartbeat;

@@ -3,11 +3,12 @@
 
 #include "dataplane/system/text.h"
 #include "tools/ringroad-gateway/jetstream/migration.h"
+#include "tools/ringroad-gateway/log.h"
 
 namespace ringroad::gateway {
 namespace {
 
-constexpr std::size_t kTasksMax = 4096, kPostsBytesMax = 32 << 20, kMigrationsAtOnce = 8;
+constexpr std::size_t kTasksMax = 16'384, kPostsBytesMax = 32 << 20, kMigrationsAtOnce = 8;
 constexpr int kAttemptsMax = 8;  // of a request that is outdated
 
 // For a request whose answer is no JSON.
@@ -128,6 +129,7 @@ Task<> JetStream::serve(Letter letter) {
                                          : refusal->is_outdated && ++number <= kAttemptsMax))
       continue;
     if (method->type != nullptr) {
+      if (!refusal) warn_of_unused_settings(Fields(task.value()).object("config"));
       Json json = refusal ? refusal->json() : std::move(task.value());
       json["type"] = cat("io.nats.jetstream.api.v1.", method->type, "_response");
       outlet_.send(reply, {.data = text_of(json)});
@@ -135,6 +137,17 @@ Task<> JetStream::serve(Letter letter) {
       outlet_.send(reply, {.headers = status_of(*refusal)});
     }
     co_return Done{};
+  }
+}
+
+// They are not refused, because clients set them by default, and 0.3.0 accepted them.
+void JetStream::warn_of_unused_settings(const Json& config) {
+  for (const char* const name :
+       {"storage", "compression", "placement", "mem_storage", "direct", "sample_freq"}) {
+    if (Fields(config).is_set(name) && config[name] != "file" && config[name] != "none" &&
+        warned_of_.insert(name).second) {
+      log(cat("warning: a client uses JetStream's setting ", name, ", which has no effect here"));
+    }
   }
 }
 

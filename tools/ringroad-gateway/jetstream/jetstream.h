@@ -70,6 +70,7 @@ class JetStream {
   void start(Task<> task);
   Task<> serve(Letter letter);
   Task<Json> attempt(const Method& method, Request& request, int number);
+  void warn_of_unused_settings(const Json& config);
   void tick();
   Task<> catch_up();
   void on_stream_record(const std::string& name, std::string_view value, std::uint64_t revision);
@@ -135,6 +136,7 @@ class JetStream {
   agent::Appenders appenders_{line_};
   Records stream_records_, consumer_records_;
   Nanos answered_at_;
+  std::set<std::string_view> warned_of_;
 
   std::map<std::string, StreamPointer, std::less<>> streams_;
   std::map<std::string, ConsumerPointer> consumers_;  // by path, as is the next

@@ -120,6 +120,7 @@ void JetStream::hold(Post post) {
   Migration& migration = migration_of(post.stream->settings.name, false);
   if (migration.posts_bytes > kHeldBytesMax) return refuse(post, being_indexed());
   migration.posts_bytes += post.letter.size();
+  post.letter.charge.reset();  // a migration may last too long to pause the client
   post.held_at = line_.now();
   migration.posts.push_back(std::move(post));
 }

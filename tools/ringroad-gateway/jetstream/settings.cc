@@ -359,6 +359,7 @@ std::optional<Refusal> read_settings(const Json& json, ConsumerSettings& setting
       full["max_ack_pending"] = settings.pending_max = 1000;
     if (settings.pending_max == 0) settings.pending_max = machine::kGroupPendingMax;
   }
+  if (settings.pulls_max != 0) full["max_waiting"] = settings.pulls_max;
   if (settings.deliver_subject.empty() && settings.pulls_max == 0) {
     full["max_waiting"] = settings.pulls_max = 512;
   }

@@ -164,6 +164,8 @@ Task<Json> JetStream::write_stream(Request& request, Stream stream, bool sets_co
   const StreamSettings& settings = stream.settings;
   const Permissions& may = request.letter.permissions;
   if (!stream.lets_manage(may)) co_return stream.denied();
+  if (stream.is_bucket() && stream.revision == 0 && settings.json["retention"] == "workqueue")
+    co_return bad_stream(not_offered("a bucket that is a work queue"));
   for (const std::string& subject : settings.subjects) {
     if (!stream.is_bucket() && !may.allow(Right::kFollow, subject)) {
       co_return Refusal{403, 10003, cat("/rights does not let this client follow ", subject)};

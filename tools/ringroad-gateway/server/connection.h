@@ -6,6 +6,7 @@
 #include "control/tls/remote_peer.h"
 #include "dataplane/net/address.h"
 #include "dataplane/system/file_descriptor.h"
+#include "tools/ringroad-gateway/cluster/in_flight.h"
 #include "tools/ringroad-gateway/core/broker.h"
 
 namespace ringroad::gateway {
@@ -34,6 +35,7 @@ struct Connection : Client {
   bool is_paused = false;     // it is not read until the cluster has caught up
   bool has_said_all = false;  // its end of the stream has come
   std::string token_hash;
+  InFlight in_flight;
 };
 
 }  // namespace ringroad::gateway

@@ -12,6 +12,7 @@
 #include "dataplane/system/clock.h"
 #include "dataplane/system/random_seed.h"
 #include "dataplane/system/text.h"
+#include "tools/ringroad-gateway/log.h"
 
 namespace ringroad::gateway {
 namespace {
@@ -77,10 +78,6 @@ std::string address_for_clients(const GatewayConfig& config, const Listener& lis
 }
 
 }  // namespace
-
-void log(std::string_view text) {
-  std::fputs(cat("ringroad-gateway: ", text, "\n").c_str(), stderr);
-}
 
 absl::StatusOr<Listener> Listener::open(const IpEndpoint& place) {
   SocketAddress address = SocketAddress::of(place);
@@ -232,7 +229,8 @@ void Server::on_ready(Connection& connection, std::uint32_t events) {
   if ((events & EPOLLIN) != 0 || connection.is_shaking_hands()) {
     if (const std::optional<std::size_t> bytes = connection.read(buffer_)) {
       if (*bytes > 0 && connection.is_open()) broker_.receive(connection, {buffer_.data(), *bytes});
-      if (router_.has_overloaded()) has_paused_ = connection.is_paused = true;
+      if (router_.has_overloaded() || connection.in_flight.is_full())
+        has_paused_ = connection.is_paused = true;
     } else {
       connection.has_said_all = true;
       broker_.close(connection, {});
@@ -284,7 +282,10 @@ void Server::drop(Connection& connection) {
 void Server::resume_paused() {
   has_paused_ = false;
   for (const auto& connection : connections_) {
-    if (std::exchange(connection->is_paused, false)) watch(*connection);
+    if (!connection->is_paused) continue;
+    connection->is_paused = connection->in_flight.is_full();
+    has_paused_ |= connection->is_paused;
+    watch(*connection);
   }
 }
 
@@ -297,6 +298,8 @@ void Server::relieve() {
 
 // ---- now and then ----
 
+bool Server::is_almost_cut_off() const { return ticks_cut_off_ + 1 == kTicksUntilCutOff; }
+
 void Server::tick(Nanos now, bool has_quorum) {
   reports_ = 0;
   router_.tick(now);
@@ -304,6 +307,7 @@ void Server::tick(Nanos now, bool has_quorum) {
   ticks_cut_off_ = has_quorum || !router_.peers().is_forsaken() ? 0 : ticks_cut_off_ + 1;
   const bool is_cut_off = ticks_cut_off_ >= kTicksUntilCutOff;
   if (is_cut_off != was_cut_off) {
+    router_.receive(now);  // the last status of waiting pulls
     log(is_cut_off ? "the node is down or cut off: clients are sent to the other gateways"
                    : "the node is back: clients are welcome");
   }

@@ -28,6 +28,8 @@ class Server final : Broker::Host {
   bool poll(Nanos until);
   // About once a second. Without a quorum and other gateways, it sends its clients elsewhere.
   void tick(Nanos now, bool has_quorum);
+  // The next tick without a quorum will send the clients elsewhere.
+  bool is_almost_cut_off() const;
   // Judges the clients anew, over the next ticks.
   void replace_door(std::shared_ptr<const Door> door);
   // Tells the clients and the other gateways, and hangs up.
@@ -38,7 +40,7 @@ class Server final : Broker::Host {
  private:
   std::optional<std::string_view> admit(Client& client, std::string_view json) override;
   bool route(const Client& from, const Message& message, const Reach& reach) override {
-    return router_.route(from, message, reach);
+    return router_.route(from, static_cast<const Connection&>(from).in_flight, message, reach);
   }
   void on_interest(std::string_view pattern, std::string_view group, bool has_come) override {
     router_.on_interest(pattern, group, has_come);
@@ -74,8 +76,5 @@ class Server final : Broker::Host {
   std::uint32_t ticks_cut_off_ = 0;
   std::uint32_t reports_ = 0;  // since the last tick
 };
-
-// A line on standard error.
-void log(std::string_view text);
 
 }  // namespace ringroad::gateway
