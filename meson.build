@@ -62,6 +62,8 @@ endif
 if get_option('fuzz')
   # Every object carries coverage; only the fuzz targets link libFuzzer's main.
   sanitize_args += ['-fsanitize=fuzzer-no-link']
+  # Line counts for tools/fuzz --coverage, which names the file for them.
+  sanitize_args += ['-fprofile-instr-generate=/dev/null', '-fcoverage-mapping']
 endif
 # Where simulators and fuzzers spend their time: a sanitizer build that optimises nothing else,
 # which halves its compile time, still optimises this.
