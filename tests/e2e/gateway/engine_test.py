@@ -305,7 +305,8 @@ def test_an_agents_job_has_its_result_after_an_ack_or_after_max_deliver(scene):
     scene.offer_python_client()
     boss = scene.start("boss", "env", "RINGROAD_NODE=1", *scene.python(), "-c", "import ringroad\n"
                        "with ringroad.Agent('boss') as me: print(sorted((bool(one.error), "
-                       "one.attempts) for one in me.map('Q', ['good', 'bad', 'term'], deadline=60)))")
+                       "one.attempts) for one in me.map('Q', ['good', 'bad', 'term'], "
+                       "deadline=60)))")
     for _ in range(4):
         job = a.pull("Q.c")
         b.request(job.reply, {b"good": "+ACK", b"bad": "-NAK", b"term": "+TERM"}[job.data])
