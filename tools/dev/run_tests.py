@@ -23,6 +23,7 @@ import time
 import typing
 import xml.etree.ElementTree as ElementTree
 
+sys.path.append(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import allowed_skips
 from local_cluster.programs import search_path
 
