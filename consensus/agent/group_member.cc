@@ -1,4 +1,6 @@
 // An agent as a member of a topic's consumer group.
+#include <utility>
+
 #include "consensus/agent/agent.h"
 #include "consensus/agent/group_reader.h"
 #include "consensus/agent/job_timeout.h"
