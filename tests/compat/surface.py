@@ -55,7 +55,7 @@ def flags(command: list[str]) -> typing.Iterator[str]:
     for line in text.replace("\\\n", "").splitlines():  # an example may continue with a flag
         if line and not line.startswith(" "):
             section = line.lower()
-        if line.lstrip().startswith("-"):
+        if re.match(r" {0,15}-", line):  # further right, it is a wrapped description
             head = re.split(r"\s{2,}", line.strip())[0]
             for flag in re.findall(r"(?:^|[ ,])(--?[a-z][\w-]*)", head):
                 yield f"flag {name} {flag}"
