@@ -38,6 +38,7 @@ def test_each_event_goes_to_one_member_of_a_group(scene: harness.Scene) -> None:
         cluster.ask(1, "topic", "publish", "news", event)
     harness.wait(lambda: set(members[0].out + members[1].out) == set(events), 60, "all events")
     assert sorted(members[0].out + members[1].out) == events
+    assert all(one.child.poll() is None for one in members), [one.tail() for one in members]
 
 
 def restart(cluster: Cluster, node: int) -> None:
