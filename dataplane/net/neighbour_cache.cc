@@ -116,6 +116,11 @@ void NeighbourCache::on_deadline(Entry& entry, Nanos now) {
     case State::kResolving:
     case State::kConfirming:
       if (entry.requests < rounds * kRetryAfter.size()) return ask_again(entry, now);
+      // Only the way back may be cut. Our frames then tell the peer which direction still works.
+      if (entry.state == State::kConfirming && in_use(entry, now)) {
+        set_due(entry, true);
+        return set_deadline(entry, now + kRetryAfter.back());
+      }
       if (entry.state == State::kConfirming) forget_answers();
       set_due(entry, false);
       entry.state = State::kUnreachable;

@@ -6,7 +6,7 @@
 // Life of an entry: resolve() makes one and asks everybody after 0, 100 and 400 ms; unanswered 1.4
 // s after the first it is unreachable for a second and then forgotten. An answered entry is valid
 // for 60 s. If it was used, it is confirmed after 45 s, by three requests to the MAC itself and
-// then three to all hosts, and can be used meanwhile. If it was not used, it is forgotten at 60 s.
+// then to all hosts for as long as it is in use. If it was not used, it is forgotten at 60 s.
 //
 // Invariant: an entry in use (resolve() asked for it within the last 60 s, for a peer) is never
 // evicted. So a flood of requests from invented hosts does not affect our peers. Invariant: `due_`

@@ -98,10 +98,29 @@ TEST(NeighbourCache, ConfirmsAUsedEntryByUnicastThenBroadcastAndServesItMeanwhil
   for (int i = 3; i < 6; ++i) EXPECT_EQ(sent[i].to, kMacBroadcast) << i;
   EXPECT_EQ(cache.resolve(kPeerAddress, begin + milliseconds(2'799)).answer, Answer::kReady);
   EXPECT_EQ(cache.generation(), generation);
+}
 
-  cache.on_time(begin + milliseconds(2'800));
-  EXPECT_EQ(cache.resolve(kPeerAddress, begin + milliseconds(2'800)).answer, Answer::kUnreachable);
-  EXPECT_NE(cache.generation(), generation) << "answers handed out before must be dropped";
+TEST(NeighbourCache, KeepsASilentPeersMacWhileItIsInUseAndAsksEverybodyEachSecond) {
+  NeighbourCache cache = resolved_cache();
+  Nanos now = kStart;
+  for (; now < kStart + seconds(600); now = now + seconds(1)) {
+    const auto resolution = cache.resolve(kPeerAddress, now);
+    ASSERT_EQ(resolution.answer, Answer::kReady);
+    ASSERT_EQ(resolution.mac, kPeerMac);
+    const auto sent = run(cache, now, now + seconds(1));
+    if (now < kStart + seconds(48)) continue;
+    ASSERT_EQ(sent.size(), 1u);
+    ASSERT_EQ(sent[0].to, kMacBroadcast);
+  }
+  const std::uint32_t generation = cache.generation();
+  NeighbourCache replaced = cache;
+  EXPECT_TRUE(replaced.learn(Claim::kReply, kPeerAddress, kOtherMac, now));
+  EXPECT_EQ(replaced.resolve(kPeerAddress, now).mac, kOtherMac);
+  EXPECT_NE(replaced.generation(), generation);
+
+  run(cache, now, now + seconds(62));
+  EXPECT_EQ(cache.size(), 0u) << "nobody uses it any more";
+  EXPECT_NE(cache.generation(), generation);
 }
 
 TEST(NeighbourCache, AnAnsweredConfirmationKeepsTheEntryWithoutDisturbance) {
