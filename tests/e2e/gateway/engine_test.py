@@ -244,6 +244,23 @@ def test_a_pull_learns_that_its_gateway_is_cut_off(scene):
     assert wire.next().status == "409 Leadership Change"
 
 
+def test_a_push_whose_subscriber_has_just_left_uses_no_attempt(scene):
+    port = Gateways(scene).ports[1]
+    wire, reader = connect(scene, port), connect(scene, port)
+    make(wire, "S")
+    made = wire.api("CONSUMER.CREATE.S.p", config=EXPLICIT | PATIENT | {
+        "durable_name": "p", "deliver_subject": "out", "max_deliver": 1})
+    assert "error" not in made, made
+    for number in range(300):
+        reader.ask("SUB out 1\r\n")
+        wire.store("S")
+        for _ in range(number % 10):  # leaves at different stages of the delivery
+            reader.ask()
+        reader.ask("UNSUB 1\r\n")
+    reader.ask("SUB out 1\r\n")
+    assert sorted(reader.next().delivery for _ in range(300)) == [(n + 1, 1) for n in range(300)]
+
+
 def test_settings_without_effect_are_logged_and_limits_are_shown(scene):
     gateways = Gateways(scene)
     wire = connect(scene, gateways.ports[1])

@@ -9,6 +9,7 @@ import socket
 import ssl
 import subprocess
 import sys
+import time
 import typing
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -166,7 +167,9 @@ class Wire:
 
     def read(self) -> bytes:
         """The next operation but INFO and PING. A message also goes into `messages`."""
+        deadline = time.monotonic() + harness.SECONDS_LEAST
         while (line := self.line()).startswith((b"INFO ", b"PING")):
+            assert time.monotonic() < deadline, "the server sends nothing but INFO and PING"
             if line.startswith(b"PING"):
                 self.say("PONG\r\n")
         if not re.match(rb"H?MSG ", line):

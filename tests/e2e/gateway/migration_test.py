@@ -22,15 +22,19 @@ WRITE_RECORDS = "; ".join(f"r.put('nats/{key}', {json.dumps(value)!r})"
 
 def test_a_migration_continues_after_its_gateway_and_node_were_killed(scene):
     gateways = Gateways(scene)
+    gateway, node = gateways.programs[1].child.pid, gateways.nodes[1].child.pid
     revision, was_unfinished = as_agent(
         scene, f"t = me.topic('S', keep='1 GiB'); r = ringroad.Registry(1); "
         f"[t.publish(*'.' * 10_000, timeout=60) for _ in range({COUNT // 10_000})]; "
         "[r.put(key, str(i)) for i in range(200) for key in (f'nats/kv/b/k{i}', 'other')]; "
-        f"print(r.get('nats/kv/b/k7').modified); {WRITE_RECORDS}\n"
-        "while b'settings' not in r.get('nats/streams/S').value: pass\n"
-        f"import os; os.kill({gateways.programs[1].child.pid}, 9)\n"
-        "print(b'progress' in r.get('nats/consumers/S/c').value)")
-    print(f"# killed during the backfill: {was_unfinished}")
+        "print(r.get('nats/kv/b/k7').modified); from os import kill; from signal import *; "
+        f"import time; kill({gateway}, SIGSTOP); {WRITE_RECORDS}\n"
+        # The two run in turns, so that the migration cannot finish between two checks.
+        "while b'settings' not in r.get('nats/streams/S').value:\n"
+        f"  kill({node}, SIGSTOP); kill({gateway}, SIGCONT); time.sleep(0.005)\n"
+        f"  kill({gateway}, SIGSTOP); kill({node}, SIGCONT)\n"
+        f"kill({gateway}, SIGKILL); print(b'progress' in r.get('nats/consumers/S/c').value)")
+    assert was_unfinished == "True"
     gateways.nodes[1].kill()
     gateways.nodes[1].finish()
     scene.dataplane(gateways.configs[1])

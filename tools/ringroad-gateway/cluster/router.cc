@@ -153,7 +153,7 @@ bool Router::spread(const Message& message, const Reach& reach, bool is_kept_the
   return is_received || is_followed;
 }
 
-// Tells a consumer that the client of a pull has gone, so that another one gets the message.
+// Tells a consumer that its client has gone, so that another one gets the message.
 void Router::return_delivery(const Message& message) {
   cluster_.jetstream.put({.message = {.subject = std::string(message.reply),
                                       .data = std::string(kGoneVerdict).append(message.subject)},

@@ -14,6 +14,8 @@ constexpr std::size_t kFlowWindowBytes = 2 << 20;
 constexpr std::size_t kBatchesWaitingMax = 256;
 // A push consumer counts as bound for so long after a gateway has last said so.
 constexpr Nanos kBoundTime = seconds(3);
+// After a push that reached nobody. A subscriber without rights would otherwise cause a busy loop.
+constexpr Nanos kPushPause = seconds(1);
 
 }  // namespace
 
@@ -133,7 +135,7 @@ void Consumer::on_acknowledgement(std::uint64_t sequence, std::uint32_t attempt,
                                   std::string_view verdict, const std::string& reply) {
   if (reader_->batches_waiting() > kBatchesWaitingMax) return;
   if (verdict.starts_with(kGoneVerdict)) {
-    if (is_pushed()) return;  // a subscriber without rights would get it again and again
+    if (settings().acks != ConsumerSettings::Acks::kNone) push_at_ = line_.now() + kPushPause;
     for (Pull& pull : pulls_) {
       if (pull.to == verdict.substr(kGoneVerdict.size())) pull.messages = 0;
     }
@@ -272,6 +274,10 @@ OwnedMessage Consumer::message_of(const agent::Delivery& delivery) const {
 }
 
 std::size_t Consumer::wanted() {
+  if (is_subscribed_ && line_.now() < push_at_) {
+    wake_at(push_at_);
+    return 0;
+  }
   std::size_t count =
       is_subscribed_ && unanswered_bytes_ < 2 * kFlowWindowBytes ? machine::kTakenMax : 0;
   for (const Pull& pull : pulls_)

@@ -107,7 +107,7 @@ class Consumer final : agent::GroupReader::Host {
   std::vector<std::pair<Pulls::iterator, std::uint64_t>> plan_;
   std::uint64_t last_number_ = 0, last_sequence_ = 0;  // for heartbeats
   bool is_subscribed_ = false;
-  Nanos touch_at_, sent_at_;
+  Nanos push_at_, touch_at_, sent_at_;
   std::size_t unanswered_bytes_ = 0;  // of flow control
   std::string flow_subject_;
 };
