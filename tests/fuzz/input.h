@@ -30,6 +30,15 @@ class Input {
   }
   // A length of 16 bits, little-endian, and so many bytes.
   std::span<const std::uint8_t> take_piece() { return take_bytes(take<std::uint16_t>()); }
+  // Overwrites up to eight bytes. A search reaches more from valid data than from nothing.
+  void patch(std::span<std::byte> bytes) {
+    if (bytes.empty()) return;
+    const auto tail = bytes.last(1 + take<std::uint16_t>() % bytes.size());
+    const auto shape = take<std::uint8_t>();
+    const auto part = tail.first(std::min<std::size_t>(1 + shape % 8, tail.size()));
+    std::ranges::fill(part, (shape & 8) == 0 ? std::byte{0} : std::byte{0xff});
+    part.back() = take<std::byte>();
+  }
 
  private:
   std::span<const std::uint8_t> rest_;

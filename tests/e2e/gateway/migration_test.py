@@ -29,8 +29,10 @@ def test_a_migration_continues_after_its_gateway_and_node_were_killed(scene):
         "[r.put(key, str(i)) for i in range(200) for key in (f'nats/kv/b/k{i}', 'other')]; "
         "print(r.get('nats/kv/b/k7').modified); from os import kill; from signal import *; "
         f"import time; kill({gateway}, SIGSTOP); {WRITE_RECORDS}\n"
+        "deadline = time.monotonic() + 50\n"
         # The two run in turns, so that the migration cannot finish between two checks.
         "while b'settings' not in r.get('nats/streams/S').value:\n"
+        "  assert time.monotonic() < deadline\n"
         f"  kill({node}, SIGSTOP); kill({gateway}, SIGCONT); time.sleep(0.005)\n"
         f"  kill({gateway}, SIGSTOP); kill({node}, SIGCONT)\n"
         f"kill({gateway}, SIGKILL); print(b'progress' in r.get('nats/consumers/S/c').value)")

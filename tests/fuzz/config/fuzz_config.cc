@@ -5,9 +5,14 @@
 
 #include "dataplane/base/check.h"
 #include "dataplane/config/config.h"
+#include "dataplane/config/strict_json.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
+  if (text.ends_with("\t\t\t")) {  // the fuzzer's inputs stay far below the size limit
+    const std::string padded = std::string(text).append(ringroad::kConfigBytesMax, ' ');
+    RR_CHECK(!ringroad::parse_config(padded, "padded").ok());
+  }
   const auto config = ringroad::parse_config(text, "fuzz");
   if (!config.ok()) {
     RR_CHECK(config.status().message().substr(0, 5) == "fuzz:");

@@ -48,13 +48,13 @@ void read_from_the_cluster(const Parts& parts) {
   RR_CHECK(!peers.has_groups());
 }
 
+// The first part configures a stream, and the second its consumer.
 void consume(const Parts& parts) {
   StreamSettings stream, again;
-  if (!read_settings(parse_object(parts[0]), stream)) {
-    RR_CHECK(!read_settings(stream.json, again) && again.json == stream.json);
-  }
+  if (read_settings(parse_object(parts[0]), stream)) return;
+  RR_CHECK(!read_settings(stream.json, again) && again.json == stream.json);
   ConsumerSettings settings;
-  if (read_settings(parse_object(parts[0]), {.subjects = {"k.*"}}, settings)) return;
+  if (parts.size() < 2 || read_settings(parse_object(parts[1]), stream, settings)) return;
   for (const std::string_view part : parts) {
     Pull pull;
     RR_CHECK(!pull.read(part, settings, {}).empty() || pull.messages > 0);

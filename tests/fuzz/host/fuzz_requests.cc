@@ -5,9 +5,11 @@
 // when all have gone.
 #include <sys/socket.h>
 
+#include <sys/mman.h>
 #include <cstring>
 
 #include "dataplane/base/check.h"
+#include "dataplane/host/control_protocol.h"
 #include "dataplane/host/host_server.h"
 #include "tests/fuzz/input.h"
 #include "tests/temporary_directory.h"
@@ -39,6 +41,14 @@ class CheckingNode final : public HostedNode {
   std::bitset<kEndpointsMax> attached;
 };
 
+void send_rights(int socket, std::span<const std::uint8_t> rules) {
+  const FileDescriptor file{::memfd_create("rights", MFD_CLOEXEC)};
+  RR_CHECK(::write(file.get(), rules.data(), rules.size()) == std::ssize(rules));
+  auto request = make_message<SetRights>();
+  request.bytes = static_cast<std::uint32_t>(rules.size());
+  (void)send_message(socket, request, std::array{file.get()});
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -58,6 +68,13 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto piece = input.take_piece();
     if (piece.empty()) {
       program = connect_to(*unix_address(config.socket), SOCK_SEQPACKET | SOCK_NONBLOCK);
+    } else if (piece.size() == 1 && Kind{piece.front()} == Kind::kControlHello) {
+      auto hello = make_message<ControlHello>();
+      hello.version = kControlVersion;
+      hello.report_bytes = sizeof(NodeReport);
+      (void)send_message(program.get(), hello);
+    } else if (Kind{piece.front()} == Kind::kSetRights && count % 2 == 1) {
+      send_rights(program.get(), piece.subspan(1));
     } else {
       std::vector<std::uint8_t> message(sizeof(Header) - 1);
       message.insert(message.end(), piece.begin(), piece.end());

@@ -15,6 +15,26 @@ void check_encoding(Bytes command) {
   RR_CHECK(std::ranges::equal(encoded(request), command));
 }
 
+// Requests of streams share one body. Each kind allows only some of its fields.
+void check_stream_request(ringroad::fuzz::Input input) {
+  constexpr std::array<std::string_view, 5> kNames = {"", "t/a", "q/a", "s/a", "g"};
+  const auto kind = static_cast<Kind>(input.take<std::uint8_t>() % 96);
+  const auto field = [used = input.take<std::uint8_t>()](unsigned bit) { return used >> bit & 1U; };
+  auto command = encoded({.kind = Kind::kPublish,
+                          .key = bytes_of(kNames[input.take<std::uint8_t>() % kNames.size()]),
+                          .end = bytes_of(kNames[input.take<std::uint8_t>() % kNames.size()]),
+                          .value = std::as_bytes(input.take_bytes(field(0) * std::size_t{256})),
+                          .revision = Revision{field(1)},
+                          .lease = LeaseId{field(2)},
+                          .position = LogPosition{field(3)},
+                          .after = field(4),
+                          .limit = field(5),
+                          .time = ringroad::seconds(field(6))});
+  command[0] = static_cast<std::byte>(level_of(kind).value);
+  command[1] = static_cast<std::byte>(kind);
+  check_encoding(command);
+}
+
 void check_limits(const State& state) {
   RR_CHECK(state.registry.keys().map().size() <= kFuzzLimits.keys_max);
   RR_CHECK(state.registry.leases().size() <= kFuzzLimits.leases_max);
@@ -26,6 +46,7 @@ void check_limits(const State& state) {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   ringroad::fuzz::Input input(data, size);
+  check_stream_request(input);
   Driven first(kFuzzLimits), second(kFuzzLimits);
   while (!input.empty() && !first.machine().is_halted()) {
     const Bytes command = std::as_bytes(input.take_piece());

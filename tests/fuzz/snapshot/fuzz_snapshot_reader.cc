@@ -1,13 +1,15 @@
 // Fuzzes the reader of snapshots of the replicated state: what a leader may send. The input:
 //
 //   1 byte    flags: 1, the hash at the end is made right, so that the search reaches what stands
-//             behind it; 2, the snapshot comes in pieces of 7 bytes, else of 4096
+//             behind it; 2, the snapshot comes in pieces of 7 bytes, else of 4096; 4, the rest is
+//             a change to make, and commands for streams whose snapshot gets it
 //   then the snapshot
 //
 // Invariants: reading ends, in a state or without one; and a state that was read writes the very
 // snapshot that it was read from, and goes on applying.
 #include "consensus/machine/snapshot_records.h"
 #include "tests/fuzz/machine/commands.h"
+#include "tests/unit/stream/index_commands.h"
 
 namespace {
 
@@ -26,12 +28,23 @@ Bytes take(Bytes& rest, Item& item) {
   return record;
 }
 
+Bytes take_row(Bytes& rest) {
+  const StreamTables tables;
+  Bytes record;
+  for_each_table(tables, [&]<typename T>(std::uint8_t number, const T&) {
+    TableRow<T> row;
+    if (record.empty() && !rest.empty() && rest[0] == std::byte{number}) record = take(rest, row);
+  });
+  return record;
+}
+
 Bytes take_of(Section section, Bytes& rest) {
   LeaseItem lease;
   SessionItem session;
   KeyItem key;
   EventItem event;
   LogItem entry;
+  StreamRecord stream;
   switch (section) {
     case Section::kLeases:
       return take(rest, lease);
@@ -41,6 +54,10 @@ Bytes take_of(Section section, Bytes& rest) {
       return take(rest, key);
     case Section::kEvents:
       return take(rest, event);
+    case Section::kStreams:
+      return take(rest, stream);
+    case Section::kRows:
+      return take_row(rest);
     default:
       return take(rest, entry);
   }
@@ -64,12 +81,29 @@ void mend(std::vector<std::byte>& snapshot) {
   ringroad::store_le(snapshot.data() + (snapshot.size() - rest.size()), hash.value());
 }
 
+std::vector<std::byte> changed_snapshot_of_streams(ringroad::fuzz::Input input) {
+  const auto change = input.take_bytes(4);
+  Driven driven;
+  for (const Request& first :
+       {raise_level(4), grant(ringroad::seconds(100)), grant(ringroad::seconds(9999))}) {
+    driven.apply(first);
+  }
+  while (!input.empty()) {
+    driven.apply(random_index_command(
+        driven, [&](unsigned count) { return input.take<std::uint8_t>() % count; }));
+  }
+  auto snapshot = snapshot_of(driven.machine());
+  ringroad::fuzz::Input(change.data(), change.size()).patch(snapshot);
+  return snapshot;
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size == 0) return 0;
   const Bytes input = std::as_bytes(std::span(data + 1, size - 1));
   std::vector<std::byte> snapshot(input.begin(), input.end());
+  if ((data[0] & 4) != 0) snapshot = changed_snapshot_of_streams({data + 1, size - 1});
   if ((data[0] & 1) != 0) mend(snapshot);
   auto state = restored(snapshot, (data[0] & 2) != 0 ? 7 : 4096);
   if (state == nullptr) return 0;

@@ -146,6 +146,28 @@ void check_formats(Bytes bytes) {
   RR_CHECK(!is_name || (matches(text, text) && matches(">", text)));
 }
 
+// Live events or a call, whole or as the first piece, with a few bytes changed.
+void check_built_note(fuzz::Input& input) {
+  const auto small = [&input](unsigned count) { return input.take<std::uint8_t>() % count; };
+  agent::Buffer events;
+  for (unsigned count = 1 + small(3); count > 0; --count) {
+    append_item(
+        agent::LiveEvent{.name = bytes_of(small(2) == 0 ? "a" : "b"), .data = bytes_of("event")},
+        events);
+  }
+  agent::Note note{.type = static_cast<agent::Note::Type>(small(6)),
+                   .name = bytes_of("a"),
+                   .sender = bytes_of("b"),
+                   .data = events};
+  agent::Buffer bytes = agent::encode(note);
+  if (small(2) == 1) input.patch(bytes);
+  check_formats(bytes);
+  note.type = agent::Note::Type::kPiece;
+  note.number = bytes.size();
+  note.data = Bytes(bytes).first(bytes.size() - small(24));
+  check_formats(agent::encode(note));
+}
+
 // Each of two notes arrives whole or not at all, whichever of their pieces are lost.
 void check_pieces(Bytes data, unsigned lost) {
   agent::Courier receiver(nullptr, 2, 100);
@@ -184,6 +206,7 @@ void check_file(Bytes damage, std::size_t offset) {
   auto& file = files.bytes_of(files.list()->front());
   file.resize(std::max(file.size(), offset + damage.size()));
   std::ranges::copy(damage, file.begin() + static_cast<std::ptrdiff_t>(offset));
+  if (offset % 8 == 7) files.unreadable[files.list()->front()] = {offset};
   stream::Store second(files);
   for (stream::Store* const store : {&first, &second}) {
     std::vector<std::byte> items;
@@ -193,6 +216,7 @@ void check_file(Bytes damage, std::size_t offset) {
       return true;
     }));
   }
+  if (!files.unreadable.empty()) return;
   for (std::uint64_t at = 1; at <= 9; ++at) second.append(id, at, bytes_of(payload_at(at)));
   RR_CHECK(second.write());
   stream::Store repaired(files);
@@ -220,10 +244,13 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       check_file(std::as_bytes(input.take_bytes(4)), offset);
     }
     if (step >= 0x80) command(driven, input);
-    if (step >= 0x20 && step < 0x60) {
+    if (step == 'n') check_built_note(input);
+    if (step < 0x60) {
       driven.apply(raise_level(4));
-      driven.apply(random_index_command(
-          driven, [&](unsigned count) { return input.take<std::uint8_t>() % count; }));
+      auto built = random_index_command(
+          driven, [&](unsigned count) { return input.take<std::uint8_t>() % count; });
+      if (step < 0x20) input.patch(built);
+      driven.apply(built);
     }
   }
   for (const std::string_view name : kIndexedNames) check_index(driven.machine().state(), name);

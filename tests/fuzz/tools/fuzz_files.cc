@@ -8,6 +8,7 @@
 #include "consensus/replica/request_table.h"
 #include "dataplane/aead/p256.h"
 #include "dataplane/base/check.h"
+#include "tests/fuzz/input.h"
 #include "tools/ringroad-log/backup_commands.h"
 #include "tools/ringroad/formats/evidence.h"
 #include "tools/ringroad/formats/registry_backup.h"
@@ -25,6 +26,12 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (text.starts_with("-----")) {  // OpenSSL takes long to refuse anything
     expect_reason(p256::read_public_key(text));
     expect_reason(p256::PrivateKey::read(text));
+  }
+  if (size == 4) {  // a change to a valid key, so that no seed has to hold a private one
+    static const std::string kKey = p256::make_key();
+    std::string key = kKey;
+    fuzz::Input(data, size).patch(std::as_writable_bytes(std::span(key)));
+    expect_reason(p256::PrivateKey::read(key));
   }
   if (const auto founding = byzantine::read_founding(text); founding.ok()) {
     const auto again = byzantine::read_founding(text_of(*founding));

@@ -5,6 +5,7 @@
 #include "dataplane/system/quantity.h"
 #include "dataplane/system/text.h"
 #include "drivers/card.h"
+#include "tests/temporary_directory.h"
 #include "tests/unit/tools/fabric/memory_port.h"
 #include "tools/ringroad-fabric/commands.h"
 #include "tools/ringroad-fabric/fault_words.h"
@@ -35,10 +36,14 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   RR_CHECK(fabric::parse_count(text, 64).value_or(0) <= 64);
   (void)fabric::parse_bits_per_s(text);
   (void)fabric::parse_direction(text, 8);
-  if (text.find("capture") == text.npos) {  // it would write a file
-    static fabric::WiredFabric wired{3};
-    RR_CHECK(execute(text, wired.fabric, wired.now, {}).find("\"ok\":") != text.npos);
-  }
+  static fabric::WiredFabric wired{3};
+  const auto run = [](std::string_view command) {
+    RR_CHECK(execute(command, wired.fabric, wired.now, {}).find("\"ok\":") != command.npos);
+  };
+  if (text.find("capture") == text.npos) run(text);  // the input must not name a file to write
+  static const TemporaryDirectory kDirectory;
+  run(cat("capture ", kDirectory / "frames", " ", text));
+  run("capture stop");
 
   (void)gen::SizeMix::parse(text);
   (void)gen::Limits::parse(text, "input");

@@ -1,6 +1,8 @@
 // Requests of indexed streams and groups, random ones, and the invariants that they have to keep.
 #pragma once
 
+#include <map>
+
 #include "consensus/machine/groups.h"
 #include "consensus/machine/payload.h"
 #include "consensus/machine/stream_names.h"
