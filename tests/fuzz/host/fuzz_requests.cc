@@ -54,7 +54,7 @@ void send_rights(int socket, std::span<const std::uint8_t> rules) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   static const TemporaryDirectory kDirectory;
   HostServerConfig config{.socket = kDirectory / "node.sock", .self = NodeId{1}, .lanes = 2};
-  config.limits.applications_max = 3;
+  config.limits.applications_max = size % 2 == 0 ? 3 : 1;
   config.limits.message_bytes_max = 1'024;
   config.limits.application_arena_bytes = 64 * 1'024;
   CheckingNode node;
@@ -62,11 +62,17 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   server->set_node(node);
   Nanos now = seconds(1);
   std::array<FileDescriptor, 4> programs;
+  std::vector<FileDescriptor> crowd;
   fuzz::Input input(data, size);
   for (int count = 0; count < 64 && !input.empty(); ++count) {
     FileDescriptor& program = programs[input.take<std::uint8_t>() % programs.size()];
     const auto piece = input.take_piece();
-    if (piece.empty()) {
+    if (piece.size() == 1 && piece.front() == 0xff) {  // more than the node lets wait
+      while (crowd.size() < 200) {
+        crowd.push_back(connect_to(*unix_address(config.socket), SOCK_SEQPACKET | SOCK_NONBLOCK));
+        server->service(now);
+      }
+    } else if (piece.empty()) {
       program = connect_to(*unix_address(config.socket), SOCK_SEQPACKET | SOCK_NONBLOCK);
     } else if (piece.size() == 1 && Kind{piece.front()} == Kind::kControlHello) {
       auto hello = make_message<ControlHello>();
