@@ -162,11 +162,13 @@ void Streams::upgrade_queues() {
   for (auto at = map_.lower_bound(Bytes{}); at != map_.end(); ++at) {
     const bool has_ids = has_job_ids(text_in(at->first.bytes()));
     if (!has_ids && !at->second.keep.is_queue) continue;
+    const Blob name = at->first;
     change(at, [&](Stream& stream) {
       if (has_ids) stream.unindexed_until = stream.last;
       if (stream.keep.is_queue) Queue(stream, tables_, news_, stream.used_at).upgrade();
       return Answer{};
     });
+    at = map_.find(name);  // the pieces of finished jobs may have been dropped
   }
 }
 

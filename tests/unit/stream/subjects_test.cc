@@ -35,6 +35,34 @@ class Subjects : public testing::Test {
   Driven driven_;
 };
 
+// The upgrade frees the pieces of a job that has finished before an older one.
+TEST(LevelFour, UpgradesEveryQueueWhileItDropsPieces) {
+  for (std::size_t count = 1; count <= 30; ++count) {
+    Driven driven;
+    driven.apply(raise_level(2));
+    driven.apply(grant(seconds(9999)));
+    const Streams& streams = driven.machine().state().streams;
+    for (std::size_t i = 0; i < count; ++i) {
+      const std::string name = std::string("q/").append(std::to_string(i));
+      OfStream large = publish(name, {entry_of("")});
+      large.request.end = bytes_of("s/a");
+      for (const OfStream& step : {declare(name, kQueue), publish(name, {entry_of("open")}),
+                                   declare("s/a"), publish("s/a", {entry_of("piece")}), large}) {
+        driven.apply(step);
+      }
+      driven.apply(take(name, 2, 2));
+      driven.apply(settle(name, streams.find(bytes_of(name))->id.value, 2, {2, 1}));
+    }
+    ASSERT_EQ(streams.map().size(), 2 * count);
+    driven.apply(raise_level(4));
+    ASSERT_EQ(streams.map().size(), count);
+    for (const auto& [name, queue] : streams.map()) {
+      ASSERT_TRUE(queue.is_scheduled && queue.entries() == 1) << text_of(name.bytes());
+    }
+    ASSERT_NE(restored(snapshot_of(driven.machine())), nullptr);
+  }
+}
+
 TEST_F(Subjects, RandomCommandsKeepTheCountsAndASnapshotContinuesAlike) {
   std::uint64_t entries = 0, deliveries = 0;
   for (std::uint64_t seed = 1; seed <= 150; ++seed) {
