@@ -31,7 +31,7 @@ Runs a cluster on several machines, or on this one. It needs no spare NIC, hugep
   status                     one line per node; exits with 5 if a process is dead or halted
   logs NODE [WHICH]          print the end of a node's logs
   stop NODE [WHICH]          stop a node
-  start [NODE [WHICH]]       start a node; without NODE, start everything that is down
+  start [NODE [WHICH]]       start a node; without NODE, start everything that has crashed
   restart NODE [WHICH]       stop a node and start it again
   restart --rolling          restart all nodes one at a time, while the cluster keeps serving
   lie NODE                   after deploy --byzantine: restart it as a member that lies, in the

@@ -46,8 +46,7 @@ def _see_ended(deployment: Deployment, name: str, state: str) -> None:
         say(f"would end {name} (process {process.pid})")
         return
     if not state:
-        say(f"{name}   is gone (process {process.pid} has ended, or that id is somebody else's by "
-            "now)")
+        say(f"{name}   is gone (process {process.pid} has exited, or its id has been reused)")
     elif process.await_end(patience, lambda waited: say(
             f"         waiting for {name} to end, {waited} of {patience} s, then it is killed")):
         say(f"{name}   ended (process {process.pid})")

@@ -101,8 +101,8 @@ def _say_what_next(deployment: Deployment) -> None:
     if deployment.sockets not in places.known_directories():
         say(f"look at  export RINGROAD_RUNTIME_DIR={deployment.sockets}    (so that programs find "
             "the node)")
-    say("reboot   " + ("systemd starts the node again" if deployment.has_units
-                       else f"then run {DEPLOY} start{deployment.option}"))
+    say("note     after a reboot, " + ("systemd starts the node again" if deployment.has_units
+                                       else f"run {DEPLOY} start{deployment.option}"))
     members.say_state(deployment)
 
 

@@ -332,5 +332,5 @@ def await_heard(deployment: Deployment) -> None:
 
     until(lambda: all(map(is_well, deployment.nodes)) or time.monotonic() > deadline,
           2 * HEARD_SECONDS, "all to be well", report=lambda _: say(
-              "         waiting for the nodes to tell each other how they are, at most "
+              "         waiting for the nodes to exchange their health, at most "
               f"{HEARD_SECONDS} s"))

@@ -327,7 +327,7 @@ def test_an_id_that_is_somebody_elses_is_not_signalled(scene):
             file.write(f"{pid} {start - 1}\n")
         assert_answers(deployment.run("status"), 5, "node-1-dataplane has died")
         shown = deployment.succeed("stop", "1", "dataplane")
-        assert "somebody else's" in shown.text(), shown.tail()
+        assert "has been reused" in shown.text(), shown.tail()
         assert alive(pid)
         deployment.succeed("destroy")
         assert alive(pid)

@@ -60,7 +60,7 @@ absl::StatusOr<ExitCode> back_up_cluster(Session& session, const Given& given) {
                         {"bytes", file.bytes()},
                         {"checksum", *checksum},
                         {"lost_entries", *lost}},
-                       cat(printable(path), ": ", megabytes(file.bytes()), ", checksum ",
+                       cat(printable(path), ": ", plural(file.bytes(), "byte"), ", checksum ",
                            checksum->substr(0, 16), "\n"));
 }
 
