@@ -81,7 +81,7 @@ def check_cards(deployment: Deployment) -> None:
 def say_what_next(deployment: Deployment) -> None:
     where = deployment.option
     cli = f"{deployment.build}/{programs.CLI}"
-    say(f"running  {count_nodes(deployment.cluster_size)} and the fabric, until they are ended")
+    say(f"running  {count_nodes(deployment.cluster_size)} and the fabric, until you stop them")
     if deployment.sockets not in places.known_directories():
         say(f"look at  export RINGROAD_RUNTIME_DIR={deployment.sockets}    (so that programs find "
             "them)")
@@ -95,10 +95,15 @@ def say_what_next(deployment: Deployment) -> None:
 
 def read_target(deployment: Deployment, command: str, words: list[str]) -> list[str]:
     """The names of the processes that NODE and WHICH select, in the order of their start."""
+    if words[:1] == ["all"] and command != "lie":
+        if words[1:]:
+            raise wrong_usage(f'{command} all takes no "{words[1]}"')
+        return [name for name in reversed(deployment.names())
+                if deployment.with_control or not name.endswith("-control")]
     if deployment.is_single and not (words and words[0].isdigit()):
         words = [str(deployment.node), *words]
     if not 1 <= len(words) <= 2:
-        raise wrong_usage(f"{command} takes a node's number, or \"fabric\"")
+        raise wrong_usage(f"{command} takes a node's number, \"fabric\" or \"all\"")
     target, which = (*words, "both")[:2]
     if target == "fabric":
         if which != "both":
@@ -126,7 +131,7 @@ def run_change(deployment: Deployment, command: str, words: list[str]) -> int:
     if command == "start" and not words and not deployment.is_single:
         names = [name for name in reversed(deployment.names()) if deployment.state(name) == "dead"]
         if not names:
-            say("nothing has died; what was stopped starts by name: start NODE")
+            say("nothing has died; to start what was stopped: start NODE, or start all")
     else:
         names = read_target(deployment, command, words)
     if command != "start":
@@ -173,7 +178,7 @@ def run_lie(deployment: Deployment, words: list[str]) -> int:
     starting.start(deployment, name, programs.LIAR)
     if not deployment.dry_run:
         say(f"node {node} lies now\nlook at  ringroad audit evidence    (once something is "
-            f"written)\nend it   {ME} restart {node}{deployment.option}")
+            f"written)\nstop it  {ME} restart {node}{deployment.option}")
     return 0
 
 

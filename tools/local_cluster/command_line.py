@@ -30,7 +30,7 @@ Runs a cluster on several machines, or on this one. It needs no spare NIC, hugep
                              updates only what changed
   status                     one line per node; exits with 5 if a process is dead or halted
   logs NODE [WHICH]          print the end of a node's logs
-  stop NODE [WHICH]          stop a node
+  stop NODE [WHICH]          stop a node; its data is kept
   start [NODE [WHICH]]       start a node; without NODE, start everything that has crashed
   restart NODE [WHICH]       stop a node and start it again
   restart --rolling          restart all nodes one at a time, while the cluster keeps serving
@@ -38,7 +38,7 @@ Runs a cluster on several machines, or on this one. It needs no spare NIC, hugep
                              ways that $RINGROAD_LIES lists (default: all); undo with restart NODE
   destroy                    stop all processes and remove everything that deploy created
 
-NODE is a node's number, or "fabric"; WHICH is "dataplane" or "control" (default: both).
+NODE is a node's number, "fabric" or "all"; WHICH is "dataplane" or "control" (default: both).
 After init or join, NODE may be left out.
 
 Options of init and join, besides --build. Allow TCP port 8801, and UDP ports 8801 and 8899

@@ -131,12 +131,26 @@ def messages_flow_after_the_fabric_was_killed_and_started(deployment):
     assert_messages_arrive(deployment.scene, deployment)
 
 
+def the_whole_cluster_stops_and_starts_with_its_keys(deployment):
+    def registry(*words):
+        scene = deployment.scene
+        return scene.run(scene.program(harness.programs.CLI), "registry", *words, "--node", 1)
+    wait(lambda: registry("put", "kept", "yes").code == 0, 60, "a write")
+    before = [deployment.pid(name) for name in NAMES]
+    deployment.succeed("stop", "all")
+    assert not any(map(alive, before))
+    deployment.succeed("start", "all")
+    assert all(alive(deployment.pid(name)) for name in NAMES)
+    wait(lambda: registry("get", "kept").out == ["yes"], 60, "the key")
+
+
 def test_a_deployment_is_damaged_and_repaired(scene):
     with Deployment(scene, real_tree(scene)) as deployment:
         deployment.succeed("deploy", "--cluster-size", 3)
         work_is_spread_over_the_zones(deployment)
         killed_processes_are_told_and_started_again(deployment)
         one_process_of_a_node_is_ended_alone(deployment)
+        the_whole_cluster_stops_and_starts_with_its_keys(deployment)
         messages_flow_after_the_fabric_was_killed_and_started(deployment)
         deployment.succeed("destroy")
         deployment.assert_nothing_left()
@@ -243,6 +257,7 @@ def test_what_is_wrong_at_the_command_line_is_told_with_its_mend(scene):
         for arguments, code, text in (
             (("stop", "3"), 3, "1 to 2"),
             (("stop",), 2, "number"),
+            (("stop", "all", "control"), 2, "takes no"),
             (("stop", "one"), 2, "number"),
             (("lie", "fabric"), 2, "number"),
             (("lie", "1"), 3, "deploy --byzantine"),
