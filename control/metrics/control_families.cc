@@ -15,9 +15,8 @@ constexpr Metric<MetricsSnapshot> kControlMetrics[] = {
      "are absent.",
      &MetricsSnapshot::attached},
     {kGauge, "dist_ready",
-     "1 while a dataplane is attached, its port and every configured link are up, and consensus "
-     "has "
-     "caught up. /readyz says why not.",
+     "1 while a dataplane is attached, at least one port and every configured link are up, and "
+     "consensus has caught up. /readyz says why not.",
      &MetricsSnapshot::ready},
     {kGauge, "dist_partition_lost_nodes",
      "Nodes that are unreachable, even through other nodes. They are down or partitioned from this "

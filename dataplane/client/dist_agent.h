@@ -29,7 +29,7 @@ extern "C" {
 
 typedef enum {
   DIST_AGENT_OK = 0,
-  DIST_AGENT_TIMEOUT = -1,          /* nothing came in time; a write may have been done */
+  DIST_AGENT_TIMEOUT = -1,          /* timed out; a write may have taken effect */
   DIST_AGENT_NO_RECEIVER = -2,      /* no agent has or serves that name */
   DIST_AGENT_FAILED = -3,           /* the other agent reports an error, or is gone */
   DIST_AGENT_NAME_TAKEN = -4,       /* another agent has that name */

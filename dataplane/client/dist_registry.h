@@ -29,22 +29,22 @@ typedef enum {
   DIST_REGISTRY_OK = 0,
   /* Answers of the cluster's state. */
   DIST_REGISTRY_NOT_FOUND = 1,       /* no such key */
-  DIST_REGISTRY_COMPARE_FAILED = 2,  /* the key is not as was expected */
+  DIST_REGISTRY_COMPARE_FAILED = 2,  /* the key does not match the condition */
   DIST_REGISTRY_COMPACTED = 3,       /* the revision was compacted, or lost in a restore */
   DIST_REGISTRY_LEASE_UNKNOWN = 4,   /* expired, revoked or never granted */
   DIST_REGISTRY_SESSION_UNKNOWN = 5, /* expired while a write was repeated: it may have been done */
-  DIST_REGISTRY_TOO_LARGE = 8,       /* the key exceeds 1,024 bytes, or the request a message */
+  DIST_REGISTRY_TOO_LARGE = 8,       /* the key (over 1,024 bytes) or the request is too large */
   DIST_REGISTRY_NO_ROOM = 9,         /* a limit of the state is reached */
   DIST_REGISTRY_BAD_REQUEST = 10,    /* a field is invalid, or two contradict each other */
   DIST_REGISTRY_UNSUPPORTED = 11,    /* not all nodes understand it yet */
   DIST_REGISTRY_DENIED = 14,         /* the node's /rights refuse this user */
   /* Why there is no answer. But for TIMED_OUT, STOPPED and DISCONNECTED, nothing was done. */
-  DIST_REGISTRY_NO_LEADER = -1,  /* no leader was elected in time */
-  DIST_REGISTRY_NO_QUORUM = -2,  /* this node does not reach a quorum of the voters */
-  DIST_REGISTRY_LOG_FULL = -3,   /* too many writes wait for their commit or answer */
-  DIST_REGISTRY_TIMED_OUT = -4,  /* no answer in time; a write may still be applied */
-  DIST_REGISTRY_NOT_MEMBER = -5, /* this node is no member of the cluster */
-  DIST_REGISTRY_STOPPED = -6,    /* consensus on this node has ended; see dist_consensus_status() */
+  DIST_REGISTRY_NO_LEADER = -1,    /* no leader was elected in time */
+  DIST_REGISTRY_NO_QUORUM = -2,    /* this node does not reach a quorum of the voters */
+  DIST_REGISTRY_LOG_FULL = -3,     /* too many writes wait for their commit or answer */
+  DIST_REGISTRY_TIMED_OUT = -4,    /* no answer in time; a write may still be applied */
+  DIST_REGISTRY_NOT_MEMBER = -5,   /* this node is not a member of the cluster */
+  DIST_REGISTRY_STOPPED = -6,      /* consensus has stopped here; see dist_consensus_status() */
   DIST_REGISTRY_DISCONNECTED = -7, /* the dataplane is gone */
   DIST_REGISTRY_INVALID_ARGUMENT = -8,
   DIST_REGISTRY_NO_CONSENSUS = -9, /* this node was not configured to take part */

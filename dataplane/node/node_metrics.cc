@@ -52,7 +52,7 @@ constexpr Metric<Report> kTraffic[] = {
     {kCounter, "dist_messages_delivered_total",
      "Messages delivered to programs of this node, from any node.",
      of<&Report::node, &NodeStatistics::messages_delivered>},
-    {kGauge, "dist_port_up", "1 while the port has a link.",
+    {kGauge, "dist_port_up", "1 while all ports have a link.",
      [](const Report& report) -> std::uint64_t { return report.are_ports_up(); }},
     {kGauge, "dist_port_state_seconds", "Time since the port's link last came up or went down.",
      [](const Report& report) { return age(report, report.ports_since()); }},

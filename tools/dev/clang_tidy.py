@@ -178,7 +178,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("build_dir")
     parser.add_argument("paths", nargs="*",
-                        help="folders or files; default: what changed since the base commit")
+                        help="directories or files; default: what changed since the base commit")
     parser.add_argument("--changed", action="store_true",
                         help="keep to what differs from the commit before")
     parser.add_argument("--since", metavar="COMMIT", help="keep to what differs from that commit")

@@ -48,7 +48,7 @@ using Command = int (*)(ringroad::raft::durable::FileSystem&, const Options&, st
 
 CLI::App* add(CLI::App& app, const char* name, const char* about, Options& options) {
   CLI::App* command = app.add_subcommand(name, about);
-  command->add_option("FOLDER", options.folder, "one node's log directory")->required();
+  command->add_option("DIRECTORY", options.folder, "one node's log directory")->required();
   return command;
 }
 
@@ -70,7 +70,8 @@ CLI::App* add_found(CLI::App& app, FoundOptions& options) {
 
 void add_node_options(CLI::App* command, FormatOptions& options) {
   const CLI::Range node_ids(1u, 64u);
-  command->add_option("FOLDER", options.folder, "the log directory; created if it does not exist")
+  command
+      ->add_option("DIRECTORY", options.folder, "the log directory; created if it does not exist")
       ->required();
   command->add_option("--node", options.node, "the node's id: 1 to 64")
       ->required()

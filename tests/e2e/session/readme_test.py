@@ -149,7 +149,8 @@ def test_a_cluster_is_deployed_asked_and_ended_as_it_is_shown(scene):
                     shell.eventually(command)
                 else:
                     shell.run(command)
-            shell.finish()
+            if not commands[-1].endswith("&"):  # otherwise it waits for the next block
+                shell.finish()
     finally:
         shell.close()
 

@@ -1,6 +1,6 @@
 // A machine with the little that tests need around it: entries get the next index by themselves,
 // requests are made in a word, and everything goes through the encoding, as it does in a cluster.
-// Also used by the fuzz targets and perf/machine_apply.
+// Also used by the fuzz targets.
 #pragma once
 
 #include <string>
