@@ -17,10 +17,16 @@ from images import call
 sys.path.insert(0, str(manual.TREE / "tools"))
 from local_cluster.waiting import until
 
-BOARD = ("-accel tcg -cpu max -machine q35,kernel-irqchip=split -nodefaults -display none").split()
+# QEMU copies strings byte by byte, so the guest is faster if it does not see ERMS and FSRM.
+BOARD = ("-accel tcg -cpu max,erms=off,fsrm=off,la57=off "
+         "-machine q35,kernel-irqchip=split -nodefaults -display none").split()
 IOMMU = ["-device", "intel-iommu,intremap=on"]
-# The kernel's check of its timer fails when the emulator is short of CPU.
-KERNEL_OPTIONS = "console=ttyS0 quiet mitigations=off no_timer_check intel_iommu=on"
+# With the memory-mapped APIC, a guest CPU can stop receiving interrupts while another one opens a
+# card. x2APIC does not depend on the memory map. Debian 12's QEMU cannot emulate it.
+X2APIC = ["-global", "intel-iommu.eim=on"]
+# The kernel's check of its timer fails when the emulator is short of CPU. A kernel that distrusts
+# the TSC reads the emulated HPET instead, which is slow.
+KERNEL_OPTIONS = "console=ttyS0 quiet mitigations=off no_timer_check tsc=reliable intel_iommu=on"
 VIRTIO = "virtio-net-pci,disable-legacy=on"
 TIMEOUT = 120  # seconds, for anything but a boot
 
@@ -62,7 +68,7 @@ class Guest:
         call("ip", "address", "replace", "10.99.0.254/24", "dev", "management")
         ours, theirs = socket.socketpair()
         command = [
-            *images.qemu(), *BOARD, *(IOMMU if has_iommu else []), "-m", "3G",
+            *images.qemu(), *BOARD, *(IOMMU + X2APIC if has_iommu else []), "-m", "3G",
             "-serial", f"file:{self.folder}/console.log",
             "-chardev", f"socket,id=qmp,fd={theirs.fileno()}", "-mon", "qmp,mode=control",
             "-kernel", rig.image / "vmlinuz", "-initrd", rig.image / "initrd.img",
