@@ -72,8 +72,7 @@ class Guest:
             "-serial", f"file:{self.folder}/console.log",
             "-chardev", f"socket,id=qmp,fd={theirs.fileno()}", "-mon", "qmp,mode=control",
             "-kernel", rig.image / "vmlinuz", "-initrd", rig.image / "initrd.img",
-            "-append", f"{KERNEL_OPTIONS} root=/dev/vda rw systemd.setenv=ADDRESS={self.address} "
-                       "systemd.default_device_timeout_sec=600",
+            "-append", f"{KERNEL_OPTIONS} root=/dev/vda rw systemd.setenv=ADDRESS={self.address}",
             "-drive", f"file={disk},if=none,id=disk,cache=unsafe",
             "-device", "virtio-blk-pci,drive=disk,addr=1",
             "-netdev", f"tap,id=ssh,ifname=ssh{number},script=no,downscript=no",

@@ -33,6 +33,8 @@ printf '%s\n' '127.0.0.1 localhost guest' '10.99.0.1 host1' '10.99.0.2 host2' >e
 : >etc/resolv.conf
 : >etc/apt/sources.list
 rm -f etc/systemd/system/timers.target.wants/*
+# On a busy host, udev needs more than the default 90 s to find the interface.
+printf '%s\n' '[Manager]' DefaultDeviceTimeoutSec=600 >>etc/systemd/system.conf
 # The kernel's command line sets ADDRESS.
 cat >etc/systemd/system/management.service <<'UNIT'
 [Unit]
