@@ -49,8 +49,10 @@ dist_net_error_t Attachment::attach(const std::string& socket, const std::string
   socket_ = connect_to(*address, SOCK_SEQPACKET);
   if (!socket_.valid()) {
     if (errno == EMFILE || errno == ENFILE) return fail(DIST_NET_NO_MEMORY, kNoFiles);
-    return fail(DIST_NET_UNAVAILABLE,
-                socket + ": " + std::strerror(errno) + " (is ringroad-dataplane running?)");
+    const char* const hint =
+        errno == EACCES ? " (run as the node's user, or join the group that /host/group names)"
+                        : " (is ringroad-dataplane running?)";
+    return fail(DIST_NET_UNAVAILABLE, socket + ": " + std::strerror(errno) + hint);
   }
   auto hello = host::make_message<host::Hello>();
   hello.protocol_version = host::kProtocolVersion;

@@ -14,16 +14,17 @@ import typing
 from local_cluster import cards, machine, places, sockets, traces, units
 from local_cluster.console import say, warn
 from local_cluster.deployment import FOLDERS, JOIN_KEY, Deployment
-from local_cluster.process import HALTED, TRACED
+from local_cluster.process import HALTED, TRACED, Process
 from local_cluster.process import end_all as end_processes
 
 
 def end(deployment: Deployment, names: typing.Sequence[str]) -> None:
     """Signals all of these processes, then waits for each."""
-    states = {name: process.state() for name in names if (process := deployment.process(name))}
+    # Read once: a stopped unit no longer names its process, and the record may be of an older one.
+    processes = {name: process for name in names if (process := deployment.process(name))}
+    states = {name: process.state() for name, process in processes.items()}
     for name, state in states.items():
-        process = deployment.process(name)
-        if not process or deployment.dry_run:
+        if deployment.dry_run:
             continue
         if state == HALTED:
             say(f"{name}   is halted (SIGSTOP): continued, so that it can end")
@@ -32,13 +33,13 @@ def end(deployment: Deployment, names: typing.Sequence[str]) -> None:
                 f"{deployment.patience} s")
         if deployment.has_units:
             units.stop(name, deployment.directory)
-        process.ask_to_end()
+        processes[name].ask_to_end()
     for name in names:
-        _see_ended(deployment, name, states.get(name, ""))
+        _see_ended(deployment, name, processes.get(name), states.get(name, ""))
 
 
-def _see_ended(deployment: Deployment, name: str, state: str) -> None:
-    process, patience = deployment.process(name), deployment.patience
+def _see_ended(deployment: Deployment, name: str, process: Process | None, state: str) -> None:
+    patience = deployment.patience
     if not process:
         say(f"{name}   is not running")
         return

@@ -136,8 +136,14 @@ def _finish_init(deployment: Deployment) -> int:
         "certificates")
     _say_what_next(deployment)
     say("next     within an hour, on the next machine:")
-    say(f"  {DEPLOY} join {shlex.quote(_make_token(deployment))}")
+    say("  " + _join_command(deployment, _make_token(deployment)))
     return 0
+
+
+def _join_command(deployment: Deployment, token: str) -> str:
+    """A host's sockets may have no route to the network of the cards."""
+    command = f"{DEPLOY} join {shlex.quote(token)}"
+    return f"sudo {command} --device CARD --address IP/PREFIX" if deployment.card else command
 
 
 def _make_token(deployment: Deployment, ip: str = "") -> str:
@@ -163,7 +169,7 @@ def invite(deployment: Deployment, options: Options) -> int:
         single_node.become_issuer(deployment)
     say(_make_token(deployment, options.get("--address", "").partition("/")[0]))
     if sys.stdout.isatty():
-        say(f"for one machine, within an hour: {DEPLOY} join TOKEN", sys.stderr)
+        say(f"for one machine, within an hour: {_join_command(deployment, 'TOKEN')}", sys.stderr)
     return 0
 
 

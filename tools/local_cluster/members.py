@@ -6,7 +6,7 @@ further one would survive no further failure.
 import contextlib
 import typing
 
-from local_cluster import programs, sockets, sync
+from local_cluster import addresses, programs, sockets, sync
 from local_cluster.console import count_nodes, say, warn
 from local_cluster.deployment import Deployment
 from local_cluster.node_files import Json
@@ -66,6 +66,12 @@ def _fault_of_link(deployment: Deployment, node: int, address: str,
     fix = (f"allow UDP ports {LINK_PORT} and {DISCOVERY_PORT} between all nodes, in both "
            "directions and without NAT" + "; check the card's cable and network" * bool(
                deployment.card))
+    if link is None and not deployment.card:
+        try:
+            addresses.toward(address)
+        except Failed as failed:
+            return Failed(f"node {node}: {failed}",
+                          "add a route. If that node is on a network of cards, join with --device")
     if link is None:
         return Failed(f"{peer} does not answer on UDP port {DISCOVERY_PORT}: the port is blocked",
                       fix)

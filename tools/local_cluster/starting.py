@@ -232,7 +232,7 @@ def _await(deployment: Deployment, name: str, what: str,
 
 def await_ready(deployment: Deployment, name: str) -> None:
     """Waits until the fabric or a dataplane has printed that it is ready."""
-    _await(deployment, name, "being ready",
+    _await(deployment, name, "readiness",
            lambda: re.search("^ready", deployment.said(name), re.M) is not None)
 
 

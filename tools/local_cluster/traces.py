@@ -59,7 +59,7 @@ def absence_of(directory: str) -> Failed:
                       "on", f"{DEPLOY} destroy --directory {directory}", code=3)
     text = f"nothing is deployed in {directory}"
     if os.getuid() != 0 and os.path.isdir(places.SYSTEM_NODE):
-        return Failed(f"{text}; root has a node", f"sudo {DEPLOY} status", code=3)
+        return Failed(f"{text}; root has a node", "run the same command with sudo", code=3)
     for place in running:
         return Failed(f"{text}; a cluster runs in {place}",
                       f"{DEPLOY} status --directory {place}", code=3)

@@ -393,7 +393,7 @@ def assert_deploy_fails(deployment, *texts):
 def test_a_program_that_is_not_ready_fails_the_deploy_with_its_last_words(scene):
     for body, text in (
         ("echo no room here; exit 1\n", "ended before it was ready"),
-        ("echo no room here\n" + STAY, "node-1-dataplane: no sign of being ready within"),
+        ("echo no room here\n" + STAY, "node-1-dataplane: no sign of readiness within"),
     ):
         with Deployment(scene, fake_tree(scene, dataplane=body)) as deployment:
             assert_deploy_fails(deployment, text, "no room here")
@@ -415,7 +415,7 @@ def test_a_node_that_is_not_well_says_why_and_a_mended_one_need_not_wait_for_oth
 def test_waiting_is_told_every_two_seconds(scene):
     with Deployment(scene, fake_tree(scene, fabric=STAY)) as deployment:
         shown = deployment.run("deploy", "--cluster-size", 1, "--patience", 6)
-        assert_answers(shown, 1, "waiting for being ready of fabric")
+        assert_answers(shown, 1, "waiting for readiness of fabric")
 
 
 def test_a_second_deploy_says_what_runs_and_elsewhere_works(scene):

@@ -78,6 +78,10 @@ def test_a_failed_join_names_the_cause_and_leaves_no_member(scene):
         network.drop(f"ip daddr {a.ip} {protocol} dport {port}")
         refused(f"{protocol.upper()} port {port}")
     network.drop()
+    b.as_root(f"ip rule add to {a.ip} ipproto udp unreachable")
+    refused("node 1: .*no route.*--device",
+            f"ringroad-deploy join {token} {SHORT} --address {b.ip}")
+    b.as_root(f"ip rule del to {a.ip} ipproto udp unreachable")
     refused("token is used", machine=c)
     c.run("test ! -e $DIR")
     a.eventually("ringroad cluster status")

@@ -60,6 +60,16 @@ def one_leaves_its_card_and_joins_on_a_socket(a, b, c):
               "sudo ringroad-deploy start")
 
 
+def stop_names_the_process_that_systemd_restarted(a, b, c):
+    def process():
+        return int(b.run("systemctl show -P MainPID ringroad-node-2-dataplane"))
+    old = process()
+    b.run(f"kill -9 {old}")
+    new = wait(lambda: (now := process()) != old and now, "a new dataplane")
+    assert f"ended (process {new})" in deploy(b, "sudo ringroad-deploy stop")
+    deploy(b, "sudo ringroad-deploy start")
+
+
 def both_kinds_come_back_after_a_reboot(a, b, c):
     c.begin_reboot()
     a.reboot()
@@ -77,5 +87,6 @@ def run(rig):
         guest.run(manual.block("1. Install"), user="tester", seconds=600)
     for case in (two_join_on_sockets_and_one_on_a_card,
                  the_others_move_to_cards_and_a_dead_card_is_given_back,
-                 one_leaves_its_card_and_joins_on_a_socket, both_kinds_come_back_after_a_reboot):
+                 one_leaves_its_card_and_joins_on_a_socket, both_kinds_come_back_after_a_reboot,
+                 stop_names_the_process_that_systemd_restarted):
         rig.case(case, *guests)

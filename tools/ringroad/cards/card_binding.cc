@@ -257,7 +257,7 @@ absl::StatusOr<CardBinding> plan_bind(const std::string& device, bool may_cut_of
   if (!uses.empty() && !may_cut_off) {
     return absl::FailedPreconditionError(
         cat(card->address, " (", join(interfaces, ", "), ") carries ", join_and(uses),
-            ", which would end; mend: another card, or --yes-cut-me-off"));
+            ", which binding would cut; mend: another card, or --yes-cut-me-off"));
   }
   return CardBinding{card->address,
                      {"driverctl", "set-override", card->address, driver},

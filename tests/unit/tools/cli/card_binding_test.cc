@@ -84,9 +84,10 @@ TEST_F(CardBindingTest, BifurcatedCardsStayAsTheyAre) {
 
 TEST_F(CardBindingTest, TheDefaultRouteIsKept) {
   plant_routes(route("eth0", "00000000", "00000000"));
-  EXPECT_EQ(refusal("eth0"),
-            "0000:3b:00.0 (eth0) carries the default route, which would end; mend: another card, "
-            "or --yes-cut-me-off");
+  EXPECT_EQ(
+      refusal("eth0"),
+      "0000:3b:00.0 (eth0) carries the default route, which binding would cut; mend: another card, "
+      "or --yes-cut-me-off");
   EXPECT_EQ(refusal("eth1"), "");
   EXPECT_TRUE(plan_bind("eth0", true, cards_.root()).ok());
 }
@@ -123,7 +124,7 @@ TEST_F(CardBindingTest, TheCallersSshSessionIsKept) {
   plant_routes(route("eth1", "0000A8C0", "0000FFFF") + route("eth0", "0007A8C0", "00FFFFFF"));
   EXPECT_EQ(refusal("eth0"), "") << "without a session";
   plant_session("192.168.7.9");
-  EXPECT_THAT(refusal("eth0"), HasSubstr("carries your SSH session, which would end"));
+  EXPECT_THAT(refusal("eth0"), HasSubstr("carries your SSH session, which binding would cut"));
   EXPECT_EQ(refusal("eth1"), "");
   plant_session("192.168.8.9");
   EXPECT_EQ(refusal("eth0"), "");
