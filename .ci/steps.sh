@@ -4,7 +4,7 @@
 
 gate_steps=(format scripts python tests quickstart vm clang clang-tidy)
 full_steps=(long clang-full thread fuzz debian-unit debian-nodes containers releases vm-12 vm-13)
-step_seconds_max=7200  # vm-13 builds packages and then emulates for more than an hour
+step_seconds_max=7200  # a vm step can take more than an hour
 
 # ---- the gate ----
 

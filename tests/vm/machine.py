@@ -21,8 +21,8 @@ from local_cluster.waiting import until
 BOARD = ("-accel tcg -cpu max,erms=off,fsrm=off,la57=off "
          "-machine q35,kernel-irqchip=split -nodefaults -display none").split()
 IOMMU = ["-device", "intel-iommu,intremap=on"]
-# With the memory-mapped APIC, a guest CPU can stop receiving interrupts while another one opens a
-# card. x2APIC does not depend on the memory map. Debian 12's QEMU cannot emulate it.
+# A guest CPU can stop receiving interrupts while a node starts. The suspected cause is a lost write
+# to the memory-mapped APIC, which x2APIC avoids. Debian 12's QEMU cannot emulate x2APIC.
 X2APIC = ["-global", "intel-iommu.eim=on"]
 # The kernel's check of its timer fails when the emulator is short of CPU. A kernel that distrusts
 # the TSC reads the emulated HPET instead, which is slow.

@@ -39,7 +39,7 @@ Runs a cluster on several machines, or on this one. It needs no spare NIC, hugep
   destroy                    stop all processes and remove everything that deploy created
 
 NODE is a node's number, "fabric" or "all"; WHICH is "dataplane" or "control" (default: both).
-After init or join, NODE may be left out.
+After init or join, NODE may be left out, and "all" means only this machine's node.
 
 Options of init and join, besides --build. Allow TCP port 8801, and UDP ports 8801 and 8899
   --address IP        this machine's address; with --device, the card's own IP/PREFIX;
