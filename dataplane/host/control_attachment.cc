@@ -60,8 +60,9 @@ absl::StatusOr<std::unique_ptr<ControlAttachment>> ControlAttachment::connect(
   auto attachment = std::unique_ptr<ControlAttachment>(new ControlAttachment());
   attachment->socket_ = connect_to(*address, SOCK_SEQPACKET | SOCK_NONBLOCK);
   if (!attachment->socket_.valid()) {
-    return absl::UnavailableError(
-        absl::StrCat(socket, ": ", std::strerror(errno), " (is ringroad-dataplane running?)"));
+    const char* const hint =
+        errno == EACCES ? " (run as the dataplane's user)" : " (is ringroad-dataplane running?)";
+    return absl::UnavailableError(absl::StrCat(socket, ": ", std::strerror(errno), hint));
   }
   auto hello = make_message<ControlHello>();
   hello.version = kControlVersion;

@@ -69,6 +69,17 @@ def note(kind, name, sender=b"guest", reply_type=OWN_TYPE):
     return head + name + sender + data
 
 
+def test_a_user_without_access_to_the_socket_is_told_how_to_get_it(scene):
+    start(scene)
+    with as_nobody():
+        try:
+            attach(scene, ringroad.Node, node=2)
+        except ringroad.RingroadError as error:
+            assert "join the group that /host/group names" in str(error), error
+        else:
+            raise AssertionError("node 2 has no /host/group, but let another user attach")
+
+
 def test_the_node_refuses_what_goes_around_the_library(scene):
     cluster = start(scene)
     with as_nobody():

@@ -1,7 +1,9 @@
 // The channel between a dataplane and its control process: attaching, everything that passes, and
 // either side going away.
 #include <gtest/gtest.h>
+#include <sys/fsuid.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <array>
@@ -268,6 +270,16 @@ TEST_F(AttachedControl, ControlNoticesThatTheDataplaneIsGone) {
   auto report = std::make_unique<NodeReport>();
   EXPECT_FALSE(control->read_report(*report)) << "its memory stays readable";
   EXPECT_FALSE(ControlAttachment::connect(dataplane.socket()).ok());
+}
+
+TEST(ControlChannel, AUserWithoutAccessIsToldWhichUserToRunAs) {
+  const Dataplane dataplane;
+  ASSERT_EQ(::chmod(dataplane.socket().c_str(), 0), 0);
+  constexpr uid_t kNobody = 65'534;
+  ::setfsuid(kNobody);  // root would ignore the mode; for other users this changes nothing
+  const absl::Status status = ControlAttachment::connect(dataplane.socket()).status();
+  ::setfsuid(::geteuid());
+  EXPECT_NE(status.ToString().find("run as the dataplane's user"), std::string::npos) << status;
 }
 
 // Hellos of a control process of another build, or of anything else.
