@@ -45,6 +45,8 @@ def the_others_move_to_cards_and_a_dead_card_is_given_back(a, b, c):
     for guest in (a, b):
         deploy(guest, move)
     check((a, b, c), ["nic"] * 3)
+    on_a_terminal = a.run("script -qec 'ringroad-deploy invite' /dev/null")
+    assert "join TOKEN --device CARD" in on_a_terminal, on_a_terminal
     b.run("systemd-run --unit sink ringroad-gen sink --verify full")
     wait(lambda: b.succeeds("journalctl -u sink | grep receives"), "the sink")
     nodes.check_traffic(json.loads(a.run(f"ringroad-gen run --to 2 {nodes.TRAFFIC}")))
