@@ -4,7 +4,7 @@
 
 gate_steps=(format scripts python tests quickstart vm clang clang-tidy)
 full_steps=(long clang-full thread fuzz debian-unit debian-nodes containers releases vm-12 vm-13)
-step_seconds_max=7200  # a vm step can take more than an hour
+step_seconds_max=10800  # on 2 CPUs, a first vm step builds packages and can take over two hours
 
 # ---- the gate ----
 
