@@ -44,6 +44,13 @@ if meson.version().version_compare('>=1.4')
   endif
 endif
 
+# The assertions of Abseil and asio are for debugging, and slow both the build and the B-trees.
+# RR_CHECK ignores NDEBUG. JSON's assertions stay: without them, a missing key is a wild read.
+if get_option('sanitize') == 'none' and not get_option('fuzz')
+  add_project_arguments('-DNDEBUG', '-DJSON_ASSERT(x)=((x)?void():__builtin_abort())',
+    language: 'cpp')
+endif
+
 if get_option('sanitize') == 'address'
   sanitize_args = ['-fsanitize=address,undefined', '-fno-sanitize-recover=all',
                    '-fno-omit-frame-pointer']
@@ -71,7 +78,7 @@ hot_options = get_option('optimization') == '0' ? ['optimization=1'] : []
 # The other way round: what answers people need not be fast, but shall compile fast.
 cold_options = get_option('optimization') in ['2', '3'] ? ['optimization=1'] : []
 # The largest libraries are compiled in parts, so that a changed line recompiles only its part.
-large_options = cold_options + ['unity_size=8']
+large_options = cold_options + ['unity_size=24']
 add_project_arguments(sanitize_args, language: ['c', 'cpp'])
 add_project_link_arguments(sanitize_args, language: ['c', 'cpp'])
 

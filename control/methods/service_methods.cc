@@ -22,7 +22,7 @@ RpcError no_such_process() {
       "let both share their process ids");
 }
 
-asio::awaitable<RpcResult> enroll(MethodParts& parts, Json params, Client client) {
+asio::awaitable<RpcResult> enroll_service(MethodParts& parts, Json params, Client client) {
   const auto service = std::make_unique<ServiceRecord>();
   const std::string fault = read_service(params, *service);
   if (!fault.empty()) co_return RpcError::invalid_params(absl::StrCat("/params", fault));
@@ -101,7 +101,7 @@ RpcResult list_services(MethodParts& parts, const Json& params) {
 }  // namespace
 
 std::vector<Method> service_methods() {
-  return {{.name = "service.register", .act = enroll},
+  return {{.name = "service.register", .act = enroll_service},
           {.name = "service.deregister", .act = withdraw},
           {.name = "service.list", .read = list_services}};
 }

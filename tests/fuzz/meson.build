@@ -59,7 +59,8 @@ foreach name, row : fuzz_targets
   endif
   test('fuzz-' + name.replace('_', '-'),
     executable(target, row[0], cpp_args: coroutine_args, dependencies: row[2],
-      override_options: hot_options, link_with: get_option('fuzz') ? [] : [replay_lib],
+      override_options: hot_options + cold_options,
+      link_with: get_option('fuzz') ? [] : [replay_lib],
       link_args: get_option('fuzz') ? ['-fsanitize=fuzzer'] : []),
     suite: 'fuzz', kwargs: options)
 endforeach

@@ -244,8 +244,7 @@ def main():
         return 2
     if arguments.needs:
         targets = introspect(arguments.build_dir, "--targets")
-        needs = needs_of(tests, targets, arguments.build_dir) if arguments.suites else ["all"]
-        print("\n".join(needs))
+        print("\n".join(needs_of(tests, targets, arguments.build_dir)))
         return 0
     total = run_all(tests, arguments)
     print(total)
