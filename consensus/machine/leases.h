@@ -19,24 +19,12 @@ struct Lease {
 class Leases : public Deadlines<LeaseId, Lease> {
  public:
   // Invariant (this and the following): the lease exists. No key is attached.
-  void remove(LeaseId id) {
-    RR_CHECK(change(id).keys == 0);
-    Deadlines::remove(id);
-  }
+  void remove(LeaseId id);
 
-  void attach(LeaseId id, const Blob& key) {
-    RR_CHECK(attached_.insert({id, key}).second);
-    ++change(id).keys;
-  }
-  void detach(LeaseId id, const Blob& key) {
-    RR_CHECK(attached_.erase(Attached{id, key}) == 1);
-    --change(id).keys;
-  }
+  void attach(LeaseId id, const Blob& key);
+  void detach(LeaseId id, const Blob& key);
   // The first of its keys in order; nullptr when it has none.
-  const Blob* first_key(LeaseId id) const {
-    const auto at = attached_.lower_bound(Attached{id, Blob()});
-    return at == attached_.end() || at->first != id ? nullptr : &at->second;
-  }
+  const Blob* first_key(LeaseId id) const;
 
  private:
   using Attached = std::pair<LeaseId, Blob>;
@@ -46,11 +34,7 @@ class Leases : public Deadlines<LeaseId, Lease> {
     }
   };
 
-  Lease& change(LeaseId id) {
-    const auto at = map().find(id);
-    RR_CHECK(at != map().end());
-    return map().change(at);
-  }
+  Lease& change(LeaseId id);
 
   absl::btree_set<Attached, AttachedLess> attached_;
 };

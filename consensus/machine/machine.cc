@@ -6,6 +6,9 @@
 
 namespace ringroad::machine {
 
+State::State(const Limits& l) : limits(l) { RR_CHECK(is_valid(limits)); }
+State::~State() = default;
+
 void Machine::pass(Index index) {
   if (is_halted_) return;
   RR_CHECK(index == next(state_->applied));
@@ -99,6 +102,14 @@ Answer Machine::raise_level(const Request& request) {
   state_->level = std::max(state_->level, request.level);
   state_->streams.set_level(state_->level);
   return {.value = state_->level.value};
+}
+
+std::size_t Machine::tidy() {
+  std::size_t rows = 0;
+  for_each_table(state_->streams.tables(),
+                 [&](auto, auto& table) { rows += table.map().tidy(kTidyMax); });
+  return rows + state_->registry.tidy(kTidyMax) + state_->sessions.map().tidy(kTidyMax) +
+         state_->streams.map().tidy(kTidyMax);
 }
 
 }  // namespace ringroad::machine

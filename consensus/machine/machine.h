@@ -51,13 +51,7 @@ class Machine {
   void end_idle_readings() { readings_.end_idle(*state_); }
   // Frees memory that readings and snapshots no longer need, a little at a time. Returns how much
   // work that was.
-  std::size_t tidy() {
-    std::size_t rows = 0;
-    for_each_table(state_->streams.tables(),
-                   [&](auto, auto& table) { rows += table.map().tidy(kTidyMax); });
-    return rows + state_->registry.tidy(kTidyMax) + state_->sessions.map().tidy(kTidyMax) +
-           state_->streams.map().tidy(kTidyMax);
-  }
+  std::size_t tidy();
 
   bool is_halted() const { return is_halted_; }
   Index applied() const { return state_->applied; }

@@ -145,4 +145,34 @@ void Registry::on_clock(Nanos now) {
   }
 }
 
+void Leases::remove(LeaseId id) {
+  RR_CHECK(change(id).keys == 0);
+  Deadlines::remove(id);
+}
+
+void Leases::attach(LeaseId id, const Blob& key) {
+  RR_CHECK(attached_.insert({id, key}).second);
+  ++change(id).keys;
+}
+
+void Leases::detach(LeaseId id, const Blob& key) {
+  RR_CHECK(attached_.erase(Attached{id, key}) == 1);
+  --change(id).keys;
+}
+
+const Blob* Leases::first_key(LeaseId id) const {
+  const auto at = attached_.lower_bound(Attached{id, Blob()});
+  return at == attached_.end() || at->first != id ? nullptr : &at->second;
+}
+
+Lease& Leases::change(LeaseId id) {
+  const auto at = map().find(id);
+  RR_CHECK(at != map().end());
+  return map().change(at);
+}
+
+std::size_t Registry::tidy(std::size_t entries_max) {
+  return keys_.map().tidy(entries_max) + leases_.map().tidy(entries_max);
+}
+
 }  // namespace ringroad::machine

@@ -30,9 +30,7 @@ class Registry {
   // keys a reading; the rest at the next.
   void on_clock(Nanos now);
   // See SnapshotMap.
-  std::size_t tidy(std::size_t entries_max) {
-    return keys_.map().tidy(entries_max) + leases_.map().tidy(entries_max);
-  }
+  std::size_t tidy(std::size_t entries_max);
 
  private:
   friend class Readings;

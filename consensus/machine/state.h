@@ -11,7 +11,9 @@
 namespace ringroad::machine {
 
 struct State {
-  explicit State(const Limits& l) : limits(l) { RR_CHECK(is_valid(limits)); }
+  // Not inline, or each user of this header would compile the code of all its B-trees.
+  explicit State(const Limits& l);
+  ~State();
   State(const State&) = delete;
   State& operator=(const State&) = delete;
 

@@ -216,4 +216,74 @@ std::uint32_t StreamTables::erase_some(StreamId stream, std::uint32_t rows_max) 
   return std::min(erased, rows_max);
 }
 
+void DeletedRanges::add(const Key& key, Value first) {
+  map_.insert(map_.lower_bound(key), key, first);
+}
+
+void DeletedRanges::erase(Map::Iterator at) { map_.erase(at); }
+
+void IdempotencyKeys::add_unless_taken(const Key& key, Value record) {
+  if (!by_expiry_.contains({record.expires_at, {key.first, record.position}})) add(key, record);
+}
+
+const GroupRecord* GroupRecords::named(StreamId stream, Bytes name) const {
+  const auto at = map_.find(std::pair{stream, name});
+  return at == map_.end() ? nullptr : &at->second;
+}
+
+GroupRecords::Map::Iterator GroupRecords::with_id(std::uint64_t id) {
+  const auto key = keys_.find(id);
+  return key == keys_.end() ? map_.end() : map_.find(key->second);
+}
+
+GroupRecords::Map::Iterator GroupRecords::first_idle(Nanos now) {
+  const bool is_due = needs_clock() && by_expiry_.begin()->first <= now;
+  return is_due ? with_id(by_expiry_.begin()->second) : map_.end();
+}
+
+void GroupRecords::renew(GroupRecord& group, Nanos now) {
+  const Nanos idle_max = group.rules.idle_max;
+  const Nanos time = idle_max == Nanos{} ? kNever : now + idle_max + kClockStep;
+  if (time == group.expires_at) return;
+  by_expiry_.erase({std::exchange(group.expires_at, time), group.id});
+  by_expiry_.insert({time, group.id});
+}
+
+void GroupRecords::add(const Key& key, Value group) {
+  keys_[group.id] = key;
+  by_expiry_.insert({group.expires_at, group.id});
+  map_.insert(map_.lower_bound(key), key, std::move(group));
+}
+
+void GroupRecords::erase(Map::Iterator at) {
+  keys_.erase(at->second.id);
+  by_expiry_.erase({at->second.expires_at, at->second.id});
+  map_.erase(at);
+}
+
+std::uint64_t PendingRecords::first_from(const Key& key) const {
+  const auto at = map_.lower_bound(key);
+  return at == map_.end() ? 0 : position_in(key, at->first);
+}
+
+std::uint64_t PendingRecords::first_ready_from(const Key& key) const {
+  const auto at = by_time_.lower_bound({Nanos{}, key});
+  return at == by_time_.end() || at->first != Nanos{} ? 0 : position_in(key, at->second);
+}
+
+std::optional<PendingRecords::Key> PendingRecords::first_due(Nanos now) const {
+  const auto at = by_time_.lower_bound({Nanos{1}, {}});
+  return at == by_time_.end() || at->first > now ? std::nullopt : std::optional(at->second);
+}
+
+void PendingRecords::add(const Key& key, Value row) {
+  by_time_.insert({row.due, key});
+  map_.insert(map_.lower_bound(key), key, row);
+}
+
+void PendingRecords::erase(Map::Iterator at) {
+  by_time_.erase({at->second.due, at->first});
+  map_.erase(at);
+}
+
 }  // namespace ringroad::machine

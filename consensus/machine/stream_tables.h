@@ -25,8 +25,8 @@ class DeletedRanges : public StreamTable<EntryKey, std::uint64_t> {
   // Removes the ranges that touch or overlap this one, and returns them joined with it.
   PositionRange absorb(StreamId stream, PositionRange range);
 
-  void add(const Key& key, Value first) { map_.insert(map_.lower_bound(key), key, first); }
-  void erase(Map::Iterator at) { map_.erase(at); }
+  void add(const Key& key, Value first);
+  void erase(Map::Iterator at);
 };
 
 // Only a job that was delayed or has come back has one, until it ends.
@@ -111,9 +111,7 @@ class IdempotencyKeys : public StreamTable<NameInStream, IdempotencyRecord, Name
   bool is_full() const { return bytes_ >= kBytesMax; }
   void on_clock(Nanos now);
   // For an older entry, which may have another key with the same expiry.
-  void add_unless_taken(const Key& key, Value record) {
-    if (!by_expiry_.contains({record.expires_at, {key.first, record.position}})) add(key, record);
-  }
+  void add_unless_taken(const Key& key, Value record);
 
   void add(const Key& key, Value record);
   void erase(Map::Iterator at);
