@@ -6,7 +6,6 @@
 #include <sched.h>
 #include <signal.h>
 
-#include <CLI/CLI.hpp>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
@@ -102,7 +101,7 @@ int run(const std::string& file, const NodeConfig& config) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app(
+  args::App app(
       "The control process of one Ringroad node. It serves the ringroad command on the control\n"
       "socket and metrics over HTTP, applies configuration changes at run time, and reports\n"
       "this node's health to the other nodes' control processes.\n\n"

@@ -4,7 +4,6 @@
 // Exit codes: 0 stopped as asked, 1 failed, 2 the command line or the configuration is wrong.
 #include <signal.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cerrno>
 #include <functional>
@@ -146,7 +145,7 @@ int run(const NodeConfig& config) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app{
+  args::App app{
       "Runs a Ringroad node: drives its port, maintains its links and serves local programs.\n\n"
       "  ringroad-dataplane --config node1.json          run until SIGTERM or ctrl-C\n"
       "  ringroad-dataplane --config node1.json --check  validate the file; exit code 0 or 2\n"

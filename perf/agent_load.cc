@@ -1,7 +1,6 @@
 // Loads a cluster through dist_agent.h: events into a kept topic, their replay, jobs, calls,
 // or live events. Prints {"value": entries a second}, or for calls the median round trip
 // in ns. "fill" prepares a replay, and prints how many entries it has published.
-#include <CLI/CLI.hpp>
 #include <array>
 #include <cstdio>
 #include <memory>
@@ -10,6 +9,7 @@
 
 #include "dataplane/base/prng.h"
 #include "dataplane/client/dist_agent.h"
+#include "dataplane/system/command_line.h"
 #include "perf/program.h"
 
 namespace ringroad::perf {
@@ -171,17 +171,19 @@ double calls(const Load& load, const dist_agent_bytes_t& data) {
 int main(int argc, char** argv) {
   using namespace ringroad::perf;
   Load load;
-  CLI::App app{"Loads a cluster through dist_agent.h."};
+  ringroad::args::App app{"Loads a cluster through dist_agent.h."};
   app.add_option("what", load.what)
       ->required()
-      ->check(CLI::IsMember({"publish", "fill", "replay", "jobs", "call", "live", "hear"}));
+      ->check(
+          ringroad::args::one_of({"publish", "fill", "replay", "jobs", "call", "live", "hear"}));
   app.add_option("--node", load.node, "its configuration")->required();
   app.add_option("--other", load.other, "that of the node that is called");
   app.add_option("--size", load.size, "bytes of an entry");
-  app.add_option("--window", load.window, "entries at once")->check(CLI::Range(1, 65536));
+  app.add_option("--window", load.window, "entries at once")
+      ->check(ringroad::args::range(1, 65536));
   app.add_option("--count", load.count, "entries of fill, replay and jobs");
   app.add_option("--seconds", load.seconds, "of the others");
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = ringroad::parse_command_line(app, argc, argv)) return *code;
   // Random bytes, so that the log cannot compress them.
   std::vector<std::uint64_t> words(load.size * load.window / 8 + 1);
   ringroad::Prng prng(1);

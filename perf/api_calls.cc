@@ -3,10 +3,10 @@
 // `broadcast` and `each` it sends to nodes 2 to 5 instead, and counts the copies.
 //
 // Prints one JSON object. `value` is the median round trip in ns, or messages a second.
-#include <CLI/CLI.hpp>
 #include <string>
 #include <vector>
 
+#include "dataplane/system/command_line.h"
 #include "perf/dataplane_child.h"
 
 namespace {
@@ -74,14 +74,14 @@ int main(int argc, char** argv) {
   std::string mode, socket;
   std::size_t size = 64;
   double seconds = 1;
-  CLI::App app{"What a message costs with a call for each"};
+  args::App app{"What a message costs with a call for each"};
   app.add_option("mode", mode, "roundtrip, send, broadcast or each")
       ->required()
-      ->check(CLI::IsMember({"roundtrip", "send", "broadcast", "each"}));
+      ->check(args::one_of({"roundtrip", "send", "broadcast", "each"}));
   app.add_option("--socket", socket, "the node's socket")->required();
   app.add_option("--size", size, "message bytes")->capture_default_str();
   app.add_option("--seconds", seconds, "how long to run")->capture_default_str();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
 
   dist_net_context_t* const context = perf::attach(socket);
   const std::vector<char> payload(size);

@@ -4,11 +4,11 @@
 //
 // Prints one JSON object. `value` counts a message each time it crosses between the two processes:
 // once out, once back. The baseline is an rte_ring between two processes with the same copies.
-#include <CLI/CLI.hpp>
 #include <array>
 #include <cstring>
 #include <vector>
 
+#include "dataplane/system/command_line.h"
 #include "perf/dataplane_child.h"
 
 namespace {
@@ -61,12 +61,12 @@ int main(int argc, char** argv) {
   std::size_t size = 64;
   double run_seconds = 1;
   int io_cpu = 0, application_cpu = 1;
-  CLI::App app{"Messages a second through the C API, an io lcore looping them back"};
+  args::App app{"Messages a second through the C API, an io lcore looping them back"};
   app.add_option("--size", size, "message bytes")->capture_default_str();
   app.add_option("--seconds", run_seconds, "how long to run")->capture_default_str();
   app.add_option("--io-cpu", io_cpu)->capture_default_str();
   app.add_option("--application-cpu", application_cpu)->capture_default_str();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
 
   perf::DataplaneChild dataplane("{\"idle\": \"poll\", \"io\": [" + std::to_string(io_cpu) + "]}");
   perf::pin_to(application_cpu);

@@ -8,7 +8,6 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
@@ -20,6 +19,7 @@
 
 #include "control/core/balance_tables.h"
 #include "dataplane/client/load_balancer.h"
+#include "dataplane/system/command_line.h"
 #include "perf/dataplane_child.h"
 #include "perf/microbenchmark.h"
 
@@ -125,13 +125,13 @@ int main(int argc, char** argv) {
   std::size_t nodes = 16;
   std::vector<int> cpus = {0};
   double run_seconds = 1;
-  CLI::App app{"Nanoseconds a choice of a node"};
+  args::App app{"Nanoseconds a choice of a node"};
   app.add_option("--algorithm", algorithm, "0 to 4, as in load_balancer.h")
-      ->check(CLI::Range(0, 4));
-  app.add_option("--nodes", nodes, "in the table")->check(CLI::Range(1u, 64u));
+      ->check(args::range(0, 4));
+  app.add_option("--nodes", nodes, "in the table")->check(args::range(1u, 64u));
   app.add_option("--cpu", cpus, "a thread on each");
   app.add_option("--seconds", run_seconds, "how long to run")->capture_default_str();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
 
   const TemporaryFolder folder;
   if (folder.path().empty()) fail_call("mkdtemp");

@@ -9,7 +9,6 @@
 //
 // Before each the cluster is whole and caught up again. At the end all keys are read back: a lost
 // write fails the run. Prints one JSON object: p50, p99 and the longest, in ns.
-#include <CLI/CLI.hpp>
 #include <chrono>
 #include <cstdio>
 #include <filesystem>
@@ -18,6 +17,7 @@
 #include <vector>
 
 #include "consensus/lcore/embedded_cluster.h"
+#include "dataplane/system/command_line.h"
 #include "dataplane/system/temporary_folder.h"
 #include "perf/program.h"
 #include "tests/pmd/eal_start.h"
@@ -177,21 +177,21 @@ int main(int argc, char** argv) {
   std::uint32_t times = 0;
   std::uint16_t nodes = 3;
   std::uint64_t seed = 1;
-  CLI::App app{"How long a cluster commits nothing when its leader is killed, or hands over"};
+  args::App app{"How long a cluster commits nothing when its leader is killed, or hands over"};
   app.require_subcommand(1);
   auto* failover = app.add_subcommand("failover", "kill the leader");
   auto* transfer = app.add_subcommand("transfer", "hand leadership over");
   bool is_byzantine = false;
   failover->add_flag("--byzantine", is_byzantine, "in that mode; it takes --nodes 4 or more");
-  for (CLI::App* command : {failover, transfer}) {
+  for (args::App* command : {failover, transfer}) {
     command->add_option("--times", times, "how often (default: 200 kills, 100 transfers)");
     command->add_option("--nodes", nodes, "of the cluster")
-        ->check(CLI::Range(3, 9))
+        ->check(args::range(3, 9))
         ->capture_default_str();
     command->add_option("--folder", folder, "for the logs")->capture_default_str();
     command->add_option("--seed", seed, "of nodes and load")->capture_default_str();
   }
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
   if (times == 0) times = failover->parsed() ? 200 : 100;
   const std::string memory = std::to_string(256 * nodes);
   if (!start_eal(argv[0], {"--no-huge", "-m", memory})) return 1;

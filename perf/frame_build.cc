@@ -6,13 +6,13 @@
 // Source payloads and frames together fit L2. Prints the cycles a message of both ends.
 #include <x86intrin.h>
 
-#include <CLI/CLI.hpp>
 #include <array>
 #include <vector>
 
 #include "dataplane/aead/libraries.h"
 #include "dataplane/core/link.h"
 #include "dataplane/kernels/choose.h"
+#include "dataplane/system/command_line.h"
 #include "perf/microbenchmark.h"
 
 namespace {
@@ -144,14 +144,14 @@ int main(int argc, char** argv) {
   std::uint32_t size = 1'024, frame_bytes = 8'972;
   double run_seconds = 1;
   bool encrypts = false;
-  CLI::App app{"Cycles a message to batch, copy and checksum messages into frames"};
+  args::App app{"Cycles a message to batch, copy and checksum messages into frames"};
   app.add_option("--size", size, "message bytes")->capture_default_str();
   app.add_option("--frame-bytes", frame_bytes, "header to trailer")
       ->capture_default_str()
-      ->check(CLI::Range(kFrameBytesMaxLeast, std::uint32_t{kFrameBytesMax}));
+      ->check(args::range(kFrameBytesMaxLeast, std::uint32_t{kFrameBytesMax}));
   app.add_option("--seconds", run_seconds, "how long to run")->capture_default_str();
   app.add_flag("--encrypt", encrypts, "encrypt frames instead of checksumming them");
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
 
   Bench bench{size, frame_bytes, encrypts};
   if (!bench.connect()) return perf::fail("the two links did not come up");

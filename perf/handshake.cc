@@ -3,12 +3,12 @@
 //
 // `--directory` holds node-1 and node-2, as `ringroad cert create --cluster perf` makes them.
 // Prints one JSON object: `value` is handshakes a second.
-#include <CLI/CLI.hpp>
 #include <array>
 #include <string>
 
 #include "control/core/handshake_stream.h"
 #include "control/tls/handshake.h"
+#include "dataplane/system/command_line.h"
 #include "perf/microbenchmark.h"
 
 namespace {
@@ -59,10 +59,10 @@ bool shake_hands(const std::array<std::shared_ptr<const control::Credentials>, 2
 int main(int argc, char** argv) {
   std::string directory;
   double seconds_wanted = 1;
-  CLI::App app{"Handshakes a second of two control processes in one"};
+  args::App app{"Handshakes a second of two control processes in one"};
   app.add_option("--directory", directory, "with node-1 and node-2")->required();
   app.add_option("--seconds", seconds_wanted)->capture_default_str();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
   std::array<std::shared_ptr<const control::Credentials>, 2> credentials;
   for (std::uint16_t node = 1; node <= 2; ++node) {
     auto read = control::Credentials::read(directory + "/node-" + std::to_string(node), kCluster,

@@ -13,7 +13,6 @@
 #include <sys/mman.h>
 #include <x86intrin.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <array>
 #include <cstring>
@@ -21,6 +20,7 @@
 #include <new>
 
 #include "dataplane/base/histogram.h"
+#include "dataplane/system/command_line.h"
 #include "perf/dataplane_child.h"
 
 namespace {
@@ -190,15 +190,15 @@ int main(int argc, char** argv) {
   std::size_t size = 1'024;
   double run_seconds = 1;
   int cpus[2] = {0, 1};
-  CLI::App app{"Latency and rate of a direct channel between two programs of one node"};
-  app.add_option("mode", mode, "latency or rate")->check(CLI::IsMember({"latency", "rate"}));
+  args::App app{"Latency and rate of a direct channel between two programs of one node"};
+  app.add_option("mode", mode, "latency or rate")->check(args::one_of({"latency", "rate"}));
   app.add_option("--size", size, "message bytes")
-      ->check(CLI::Range(1, 1 << 18))
+      ->check(args::range(1, 1 << 18))
       ->capture_default_str();
   app.add_option("--seconds", run_seconds, "how long to run")->capture_default_str();
   app.add_option("--cpu-sender", cpus[0])->capture_default_str();
   app.add_option("--cpu-receiver", cpus[1])->capture_default_str();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
   const bool touch = mode == "rate";
 
   perf::DataplaneChild dataplane(R"({"idle": "adaptive"})");

@@ -4,7 +4,6 @@
 //
 // It writes into a folder of its own below --folder, and removes it at the end. Prints the bytes of
 // entries a second.
-#include <CLI/CLI.hpp>
 #include <filesystem>
 #include <string>
 #include <vector>
@@ -13,6 +12,7 @@
 #include "consensus/log/posix_file_system.h"
 #include "consensus/log/recovery.h"
 #include "dataplane/base/prng.h"
+#include "dataplane/system/command_line.h"
 #include "dataplane/system/temporary_folder.h"
 #include "perf/program.h"
 
@@ -98,16 +98,16 @@ int main(int argc, char** argv) {
   std::string folder = std::filesystem::temp_directory_path().string();
   std::size_t size = 4096, batch = 16;
   double run_seconds = 1;
-  CLI::App app{"Bytes of entries a second through a log writer, each batch flushed"};
+  args::App app{"Bytes of entries a second through a log writer, each batch flushed"};
   app.add_option("--folder", folder, "on the disk to be measured")->capture_default_str();
   app.add_option("--size", size, "payload bytes of an entry")
-      ->check(CLI::Range(1, 1 << 20))
+      ->check(args::range(1, 1 << 20))
       ->capture_default_str();
   app.add_option("--batch", batch, "entries to a flush")
-      ->check(CLI::Range(1, 65'536))
+      ->check(args::range(1, 65'536))
       ->capture_default_str();
   app.add_option("--seconds", run_seconds, "how long to run")->capture_default_str();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
   const TemporaryFolder own(folder);
   if (own.path().empty()) return perf::fail("no folder can be made in " + folder);
   const absl::Status status = measure(own.path(), size, batch, run_seconds);

@@ -5,12 +5,12 @@
 // driver, which also writes headers and no more. Prints one JSON object.
 #include <rte_mbuf.h>
 
-#include <CLI/CLI.hpp>
 #include <array>
 #include <cstring>
 
 #include "dataplane/net/stack.h"
 #include "dataplane/process/runtime.h"
+#include "dataplane/system/command_line.h"
 #include "perf/microbenchmark.h"
 
 namespace {
@@ -52,13 +52,13 @@ bool resolve(Stack& stack, Stack::Destination& to, Nanos now) {
 int main(int argc, char** argv) {
   double run_seconds = 1;
   std::uint32_t cpu = 0, packet_bytes = 64;
-  CLI::App app{"Packets a second into the null port"};
+  args::App app{"Packets a second into the null port"};
   app.add_option("--seconds", run_seconds, "how long to run")->capture_default_str();
   app.add_option("--cpu", cpu)->capture_default_str();
   app.add_option("--size", packet_bytes, "packet bytes, Ethernet header on")
       ->capture_default_str()
-      ->check(CLI::Range(64, 1'500));
-  CLI11_PARSE(app, argc, argv);
+      ->check(args::range(64, 1'500));
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
 
   const NodeConfig config = null_node(cpu);
   auto runtime = Runtime::create(config, {.applications = false});

@@ -4,13 +4,13 @@
 //
 // Prints "ready" when all have had their first answer. Runs until it is ended, or a watch is
 // refused.
-#include <CLI/CLI.hpp>
 #include <cstring>
 #include <vector>
 
 #include "consensus/machine/answer.h"
 #include "dataplane/core/local_service.h"
 #include "dataplane/host/registry_protocol.h"
+#include "dataplane/system/command_line.h"
 #include "perf/dataplane_child.h"
 
 namespace {
@@ -45,10 +45,10 @@ void ask_for_news(dist_net_context_t* context, raft_node_id_t node, std::uint64_
 int main(int argc, char** argv) {
   std::string socket;
   std::uint64_t count = 10'000;
-  CLI::App app{"Watches keys that never change"};
+  args::App app{"Watches keys that never change"};
   app.add_option("--socket", socket, "the node's")->required();
   app.add_option("--count", count, "watches")->capture_default_str();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
 
   dist_net_context_t* const context = perf::attach(socket);
   dist_net_set_spin(context, 0);

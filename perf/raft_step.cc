@@ -6,11 +6,11 @@
 // Prints one JSON object: entries a second, and the number of allocations for each. These are calls
 // of operator new and chunks for payloads. Memory that grows only at first has grown before the
 // counting begins.
-#include <CLI/CLI.hpp>
 #include <memory>
 #include <vector>
 
 #include "consensus/core/raft.h"
+#include "dataplane/system/command_line.h"
 #include "perf/microbenchmark.h"
 #include "tests/sim/operator_new.h"
 #include "tests/unit/consensus/ready_loop.h"
@@ -83,16 +83,16 @@ int main(int argc, char** argv) {
   std::uint16_t nodes = 3;
   std::uint32_t size = 256, batch = 256, kept = 0;
   double run_seconds = 1;
-  CLI::App app{"Entries a second through Raft cores, without network and disk"};
-  app.add_option("--nodes", nodes, "1 to 64")->check(CLI::Range(1, 64))->capture_default_str();
+  args::App app{"Entries a second through Raft cores, without network and disk"};
+  app.add_option("--nodes", nodes, "1 to 64")->check(args::range(1, 64))->capture_default_str();
   app.add_option("--size", size, "payload bytes of an entry")->capture_default_str();
   app.add_option("--batch", batch, "entries proposed at a time")
-      ->check(CLI::Range(1, 65'536))
+      ->check(args::range(1, 65'536))
       ->capture_default_str();
   app.add_option("--kept", kept, "entries a log keeps behind what is applied")
       ->capture_default_str();
   app.add_option("--seconds", run_seconds, "how long to run")->capture_default_str();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
 
   ringroad::sim::on_operator_new([](std::size_t) { ++allocations; });
   Cores cores{nodes, kept};

@@ -7,14 +7,15 @@
 // to the 14 in either case. The pairs take turns, since a machine's speed changes by more than the
 // difference within a second. The other pair's process is halted meanwhile: it shares the CPU.
 // After a failure the caller has to continue it.
-#include <CLI/CLI.hpp>
 #include <array>
+#include <climits>
 #include <csignal>
 #include <cstring>
 #include <vector>
 
 #include "dataplane/base/histogram.h"
 #include "dataplane/base/prng.h"
+#include "dataplane/system/command_line.h"
 #include "perf/dataplane_child.h"
 
 namespace {
@@ -167,7 +168,7 @@ int main(int argc, char** argv) {
   std::vector<pid_t> pids;
   std::size_t size = 64;
   double run_seconds = 1;
-  CLI::App app{"What 14 programs get beside a halted and a slow one"};
+  args::App app{"What 14 programs get beside a halted and a slow one"};
   app.add_option("--from", from, "sockets of the senders' nodes; the baseline's last")
       ->expected(2)
       ->required();
@@ -175,12 +176,12 @@ int main(int argc, char** argv) {
   app.add_option("--pids", pids, "of the processes that run the pairs")
       ->expected(2)
       ->required()
-      ->check(CLI::PositiveNumber);
+      ->check(args::range(1, INT_MAX));
   app.add_option("--size", size, "message bytes")
-      ->check(CLI::Range(sizeof(Stamp), std::size_t{1} << 24))
+      ->check(args::range(sizeof(Stamp), std::size_t{1} << 24))
       ->capture_default_str();
   app.add_option("--seconds", run_seconds, "how long each pair runs")->capture_default_str();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
 
   Programs ours(from[0], to[0], size, false), baseline(from[1], to[1], size, true);
   const auto take_turns = [&] {

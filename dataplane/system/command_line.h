@@ -1,56 +1,97 @@
-// Shared by all programs: reads their command line, and says why they end.
+// Shared by all programs: reads their command line, and reports why they exit.
 //
-// CLI11 takes the next word for the value of "--name=". Here that is refused: most often it comes
-// from a shell variable that was empty.
+// CLI11 does the parsing. Its header costs each unit 13 s, so only command_line.cc includes it.
+// App and Option forward to CLI11's classes of the same names, and behave as those do.
 #pragma once
 
-#include <CLI/CLI.hpp>
-#include <cerrno>
-#include <iostream>
+#include <cstddef>
+#include <functional>
+#include <memory>
 #include <optional>
-#include <sstream>
 #include <string>
 #include <vector>
 
-#include "dataplane/system/text.h"
-#include "dataplane/system/typed_words.h"
+#include "absl/status/status.h"
+
+namespace CLI {  // NOLINT(readability-identifier-naming)
+class App;
+class Option;
+class Validator;
+}  // namespace CLI
 
 namespace ringroad {
+namespace args {
 
-// Throws a CLI::ParseError that names the first option with nothing behind its "=".
-inline void refuse_empty_values(const std::vector<std::string>& words) {
-  for (const std::string& word : words) {
-    if (word == "--") return;
-    if (!word.starts_with("--") || word.find('=') != word.size() - 1) continue;
-    throw CLI::ArgumentMismatch(word + " has no value; write it behind the \"=\", or " +
-                                word.substr(0, word.size() - 1) + " \"\" for an empty one");
-  }
-}
+using Check = std::shared_ptr<const CLI::Validator>;
 
-// Returns an exit code when the program is to end: 0 after --help, 2 when the line is wrong.
-[[nodiscard]] inline std::optional<int> parse_command_line(CLI::App& app, int argc,
-                                                           const char* const* argv) {
-  try {
-    refuse_empty_values({argv, argv + argc});
-    app.parse(argc, argv);
-  } catch (const CLI::ParseError& error) {
-    std::ostringstream refusal;
-    const bool is_help = app.exit(error, std::cout, refusal) == 0;
-    std::cerr << with_short_words(refusal.str(), {argv, argv + argc});
-    return is_help ? 0 : 2;
-  }
-  return std::nullopt;
-}
+// Both bounds are allowed. command_line.cc lists the types.
+template <typename Number>
+Check range(Number least, Number most);
+Check one_of(const std::vector<std::string>& words);
+// For an option's function: ends the parsing with a usage error.
+[[noreturn]] void reject(const std::string& option, const std::string& reason);
 
-// Prints the reason and returns the exit code. Each line begins with the program's name, but a mend
-// stands under what it mends.
-inline int fail(int code, const absl::Status& status) {
-  const std::string text = with_short_words(std::string(message_of(status)), words_of_process());
-  for (const std::string& line : split_lines(text)) {
-    if (!line.starts_with("  ")) std::cerr << program_invocation_short_name << ": ";
-    std::cerr << line << "\n";
-  }
-  return code;
-}
+// Owned by its App. Each method returns this option.
+class Option {
+ public:
+  explicit Option(CLI::Option* option) : option_(option) {}
+
+  Option* required();
+  Option* check(const Check& check);
+  Option* capture_default_str();
+  Option* type_name(const std::string& name);
+  Option* group(const std::string& name);
+  Option* expected(int count);
+  Option* delimiter(char separator);
+  Option* allow_extra_args(bool is_allowed);
+  Option* excludes(const Option* other);
+
+ private:
+  CLI::Option* option_;
+};
+
+// A program, a subcommand or a group of options. The variables that it fills outlive the parsing.
+class App {
+ public:
+  explicit App(const std::string& description, const std::string& name = "");
+  ~App();
+
+  // command_line.cc lists the types.
+  template <typename Value>
+  Option* add_option(const std::string& name, Value& value, const std::string& help = "");
+  Option* add_option_function(const std::string& name,
+                              const std::function<void(const std::string&)>& take,
+                              const std::string& help);
+  Option* add_flag(const std::string& name, bool& value, const std::string& help = "");
+  App* add_subcommand(const std::string& name, const std::string& description);
+  App* add_option_group(const std::string& name);
+  void footer(const std::string& text);
+  void require_subcommand(int count);
+  void require_option(std::size_t least, std::size_t most);
+
+  bool parsed() const;
+  std::size_t count(const std::string& option) const;
+  CLI::App& parser() { return *app_; }
+
+ private:
+  explicit App(CLI::App* part);
+  Option* keep(CLI::Option* option);
+
+  std::unique_ptr<CLI::App> program_;  // null in a subcommand or group
+  CLI::App* app_;
+  std::vector<std::unique_ptr<App>> parts_;
+  std::vector<std::unique_ptr<Option>> options_;
+};
+
+}  // namespace args
+
+// Returns an exit code when the program is to exit: 0 after --help, 2 when the line is wrong.
+// "--name=" without a value is wrong: most often it comes from an empty shell variable.
+[[nodiscard]] std::optional<int> parse_command_line(args::App& app, int argc,
+                                                    const char* const* argv);
+
+// Prints the reason and returns the exit code. Each line that is not indented begins with the
+// program's name.
+int fail(int code, const absl::Status& status);
 
 }  // namespace ringroad

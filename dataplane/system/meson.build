@@ -10,3 +10,9 @@ service_notifier_lib = static_library('ringroad_service_notifier', 'service_noti
   dependencies: [base_dep, systemd_dep])
 service_notifier_dep = declare_dependency(link_with: service_notifier_lib,
   dependencies: [base_dep, systemd_dep])
+
+# The only unit that compiles CLI11. A command line is parsed once, so its speed does not matter.
+cli11_dep = declare_dependency(dependencies: system_dep,
+  link_with: static_library('ringroad_command_line', 'command_line.cc',
+    override_options: cold_options,
+    dependencies: [system_dep, dependency('CLI11', include_type: 'system')]))

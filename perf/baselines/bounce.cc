@@ -4,7 +4,6 @@
 // programs on it were late.
 #include <x86intrin.h>
 
-#include <CLI/CLI.hpp>
 #include <atomic>
 #include <functional>
 #include <memory>
@@ -12,6 +11,7 @@
 #include <vector>
 
 #include "dataplane/base/histogram.h"
+#include "dataplane/system/command_line.h"
 #include "perf/program.h"
 
 namespace {
@@ -49,11 +49,11 @@ void echo(Line& line, int cpu) {
 int main(int argc, char** argv) {
   int cpu_a = 0, cpu_b = 1;
   double seconds = 1;
-  CLI::App app{"two threads bounce a cache line: nanoseconds there and back"};
+  args::App app{"two threads bounce a cache line: nanoseconds there and back"};
   app.add_option("--cpu-a", cpu_a);
   app.add_option("--cpu-b", cpu_b);
-  app.add_option("--seconds", seconds)->check(CLI::Range(0.01, 60.0));
-  CLI11_PARSE(app, argc, argv);
+  app.add_option("--seconds", seconds)->check(args::range(0.01, 60.0));
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
   if (cpu_a == cpu_b) {
     return perf::fail("--cpu-a and --cpu-b must differ: on one CPU nothing bounces");
   }

@@ -3,10 +3,10 @@
 // on the load before it. Prints nanoseconds.
 #include <rte_hash_crc.h>
 
-#include <CLI/CLI.hpp>
 #include <cstring>
 #include <vector>
 
+#include "dataplane/system/command_line.h"
 #include "perf/microbenchmark.h"
 
 int main(int argc, char** argv) {
@@ -14,10 +14,10 @@ int main(int argc, char** argv) {
   constexpr std::size_t kEntries = 64 * 1024;  // a power of two: finding the place is no division
   double run_seconds = 1;
   int cpu = 0;
-  CLI::App app{"Nanoseconds for a hash of 16 bytes and a load"};
+  args::App app{"Nanoseconds for a hash of 16 bytes and a load"};
   app.add_option("--seconds", run_seconds, "how long to run")->capture_default_str();
   app.add_option("--cpu", cpu, "where to run")->capture_default_str();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
   perf::pin_to(cpu);
 
   std::vector<std::uint32_t> table(kEntries);

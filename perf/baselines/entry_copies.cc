@@ -2,10 +2,10 @@
 // times, as they are into three logs. Each log is a window of `--kept` entries, written round and
 // round; a batch is copied as a whole before the next, from one node's window to the next.
 // Prints entries a second.
-#include <CLI/CLI.hpp>
 #include <cstring>
 #include <vector>
 
+#include "dataplane/system/command_line.h"
 #include "perf/microbenchmark.h"
 
 int main(int argc, char** argv) {
@@ -13,14 +13,14 @@ int main(int argc, char** argv) {
   std::size_t size = 256, batch = 256, kept = 256;
   double run_seconds = 1;
   int cpu = 0;
-  CLI::App app{"Entries a second, each copied three times"};
+  args::App app{"Entries a second, each copied three times"};
   app.add_option("--size", size, "payload bytes of an entry")->capture_default_str();
   app.add_option("--batch", batch, "entries at a time")->capture_default_str();
   app.add_option("--kept", kept, "entries in each window, a multiple of the batch")
       ->capture_default_str();
   app.add_option("--seconds", run_seconds, "how long to run")->capture_default_str();
   app.add_option("--cpu", cpu, "where to run")->capture_default_str();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
   perf::pin_to(cpu);
 
   const std::vector<unsigned char> source(size * batch, 0x5a);

@@ -6,10 +6,10 @@
 #include <intel-ipsec-mb.h>
 #include <x86intrin.h>
 
-#include <CLI/CLI.hpp>
 #include <cstdlib>
 #include <vector>
 
+#include "dataplane/system/command_line.h"
 #include "perf/baselines/frame_filler.h"
 #include "perf/microbenchmark.h"
 
@@ -103,16 +103,16 @@ void parse(const Options& options) {
 
 int main(int argc, char** argv) {
   Options options;
-  CLI::App app{"memcpy and CRC32C of messages into frames: cycles a message"};
-  app.add_option("--size", options.size, "payload bytes")->check(CLI::Range(1, 1 << 18));
-  app.add_option("--frame-bytes", options.frame_bytes)->check(CLI::Range(64, 65'000));
-  app.add_option("--frames", options.frames, "buffers in turn")->check(CLI::Range(1, 1'024));
-  app.add_option("--arena-bytes", options.arena_bytes)->check(CLI::Range(1 << 18, 1 << 26));
-  app.add_option("--seconds", options.seconds)->check(CLI::Range(0.01, 60.0));
+  args::App app{"memcpy and CRC32C of messages into frames: cycles a message"};
+  app.add_option("--size", options.size, "payload bytes")->check(args::range(1, 1 << 18));
+  app.add_option("--frame-bytes", options.frame_bytes)->check(args::range(64, 65'000));
+  app.add_option("--frames", options.frames, "buffers in turn")->check(args::range(1, 1'024));
+  app.add_option("--arena-bytes", options.arena_bytes)->check(args::range(1 << 18, 1 << 26));
+  app.add_option("--seconds", options.seconds)->check(args::range(0.01, 60.0));
   app.add_option("--cpu", options.cpu);
   app.add_flag("--parse", options.parse, "take frames apart instead");
   app.add_flag("--seal", options.seal, "encrypt frames instead of checksumming them");
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
   if (options.cpu >= 0) perf::pin_to(options.cpu);
 
   Sealer sealer(options.frame_bytes);

@@ -5,11 +5,11 @@
 // counted by the receiver.
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <array>
 #include <string>
 #include <vector>
 
+#include "dataplane/system/command_line.h"
 #include "drivers/memif/interface.h"
 #include "perf/baselines/frame_filler.h"
 #include "perf/program.h"
@@ -106,15 +106,15 @@ double receive(const Options& options, memif::Interface& port) {
 
 int main(int argc, char** argv) {
   Options options;
-  CLI::App app{"frames over our memif with copies and CRC32C, no protocol: bytes a second"};
-  app.add_option("--size", options.size, "message bytes")->check(CLI::Range(1, 1 << 18));
-  app.add_option("--frame-bytes", options.frame_bytes)->check(CLI::Range(64, 65'000));
-  app.add_option("--arena-bytes", options.arena_bytes)->check(CLI::Range(1 << 18, 1 << 26));
-  app.add_option("--log2-slots", options.log2_slots, "ring slots")->check(CLI::Range(1, 14));
-  app.add_option("--seconds", options.seconds)->check(CLI::Range(0.01, 60.0));
+  args::App app{"frames over our memif with copies and CRC32C, no protocol: bytes a second"};
+  app.add_option("--size", options.size, "message bytes")->check(args::range(1, 1 << 18));
+  app.add_option("--frame-bytes", options.frame_bytes)->check(args::range(64, 65'000));
+  app.add_option("--arena-bytes", options.arena_bytes)->check(args::range(1 << 18, 1 << 26));
+  app.add_option("--log2-slots", options.log2_slots, "ring slots")->check(args::range(1, 14));
+  app.add_option("--seconds", options.seconds)->check(args::range(0.01, 60.0));
   app.add_option("--cpu-a", options.cpu_a, "the receiver's CPU");
   app.add_option("--cpu-b", options.cpu_b, "the sender's CPU");
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
 
   const std::string socket = "@ringroad-memif-bare-" + std::to_string(getpid());
   const pid_t sender = fork();

@@ -12,11 +12,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstring>
 #include <vector>
 
+#include "dataplane/system/command_line.h"
 #include "perf/program.h"
 
 namespace {
@@ -132,16 +132,17 @@ double consume(Shared& shared, const Options& options) {
 
 int main(int argc, char** argv) {
   Options options;
-  CLI::App app{"an rte_ring between two processes, payloads in a shared arena: messages a second"};
-  app.add_option("--size", options.size, "payload bytes")->check(CLI::Range(1, 1 << 20));
-  app.add_option("--arena-bytes", options.arena_bytes)->check(CLI::Range(1 << 14, 1 << 26));
-  auto* mode = app.add_option_group("mode")->require_option(1);
+  args::App app{"an rte_ring between two processes, payloads in a shared arena: messages a second"};
+  app.add_option("--size", options.size, "payload bytes")->check(args::range(1, 1 << 20));
+  app.add_option("--arena-bytes", options.arena_bytes)->check(args::range(1 << 14, 1 << 26));
+  auto* mode = app.add_option_group("mode");
+  mode->require_option(1, 1);
   mode->add_flag("--copies", options.copies);
   mode->add_flag("--touch", options.touch);
-  app.add_option("--seconds", options.seconds)->check(CLI::Range(0.01, 60.0));
+  app.add_option("--seconds", options.seconds)->check(args::range(0.01, 60.0));
   app.add_option("--cpu-a", options.cpu_a, "the consumer's CPU");
   app.add_option("--cpu-b", options.cpu_b, "the producer's CPU");
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
 
   Shared* shared = make_shared_memory(options);
   if (shared == nullptr) return std::perror("shared memory"), 1;

@@ -4,10 +4,10 @@
 // `value` is handshakes a second.
 #include <openssl/ssl.h>
 
-#include <CLI/CLI.hpp>
 #include <array>
 #include <string>
 
+#include "dataplane/system/command_line.h"
 #include "perf/microbenchmark.h"
 
 namespace {
@@ -53,10 +53,10 @@ bool shake_hands(const std::array<SSL_CTX*, 2>& contexts) {
 int main(int argc, char** argv) {
   std::string directory;
   double seconds = 1;
-  CLI::App app{"TLS 1.3 handshakes a second of two ends in one process"};
+  args::App app{"TLS 1.3 handshakes a second of two ends in one process"};
   app.add_option("--directory", directory, "with node-1 and node-2")->required();
   app.add_option("--seconds", seconds)->capture_default_str();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
   const std::array<SSL_CTX*, 2> contexts{context_of(directory + "/node-1"),
                                          context_of(directory + "/node-2")};
   if (contexts[0] == nullptr || contexts[1] == nullptr) {

@@ -8,11 +8,11 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <filesystem>
 #include <string>
 #include <vector>
 
+#include "dataplane/system/command_line.h"
 #include "dataplane/system/temporary_folder.h"
 #include "perf/program.h"
 
@@ -79,11 +79,11 @@ int main(int argc, char** argv) {
   std::string folder = std::filesystem::temp_directory_path().string();
   std::size_t bytes = 65'536;
   double run_seconds = 1;
-  CLI::App app{"Bytes a second by pwrite and fdatasync"};
+  args::App app{"Bytes a second by pwrite and fdatasync"};
   app.add_option("--folder", folder, "on the disk to be measured")->capture_default_str();
-  app.add_option("--bytes", bytes, "of a batch")->check(CLI::Range(1, 1 << 26));
+  app.add_option("--bytes", bytes, "of a batch")->check(args::range(1, 1 << 26));
   app.add_option("--seconds", run_seconds, "how long to run")->capture_default_str();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
   const TemporaryFolder own(folder);
   const Measured measured =
       own.path().empty() ? Measured{} : measure(own.path(), bytes, run_seconds);

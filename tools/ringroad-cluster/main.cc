@@ -1,6 +1,5 @@
 // ringroad-cluster: a whole cluster in one process. One loop runs the nodes and the fabric between
 // them. README.md says what it is for.
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
@@ -149,7 +148,7 @@ int run(const std::vector<std::string>& paths, const std::string& control_socket
 int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);
   std::signal(SIGXFSZ, SIG_IGN);  // a write beyond a limit fails like any other
-  CLI::App app{
+  args::App app{
       "Runs a whole cluster in one process: the nodes and the fabric between them. With few\n"
       "CPUs, this is faster than one process per node. All nodes stop together.\n\n"
       "  ringroad-cluster node-1.json node-2.json        ringroad-dataplane configurations whose\n"

@@ -187,10 +187,10 @@ int ctl(const ControlOptions& options) {
   return refused ? 1 : 0;
 }
 
-void declare_run(CLI::App& app, RunOptions& o) {
+void declare_run(args::App& app, RunOptions& o) {
   app.add_option("--ports", o.ports.count, "number of ports, with memif ids 1 to N")
       ->required()
-      ->check(CLI::Range(1, static_cast<int>(kPortsMax)));
+      ->check(args::range(1, static_cast<int>(kPortsMax)));
   auto* socket = app.add_option("--socket", o.ports.socket,
                                 "one memif socket for all ports (default: <runtime>/fabric.sock)");
   app.add_option("--socket-dir", o.ports.socket_directory,
@@ -198,31 +198,31 @@ void declare_run(CLI::App& app, RunOptions& o) {
       ->excludes(socket);
   app.add_option("--control", o.control, "control socket (default: <runtime>/fabric-control.sock)");
   app.add_option("--mtu", o.mtu, "largest IP packet, in bytes")
-      ->check(CLI::Range(68u, kMtuMax))
+      ->check(args::range(68u, kMtuMax))
       ->capture_default_str();
   app.add_option("--ring-slots", o.ports.ring_slots, "slots per ring, a power of two")
-      ->check(CLI::Range(2u, 16'384u))
+      ->check(args::range(2u, 16'384u))
       ->capture_default_str();
   app.add_option("--buffer-bytes", o.ports.buffer_bytes,
                  "bytes per buffer (default: enough for the MTU)")
-      ->check(CLI::Range(128u, 65'536u));
+      ->check(args::range(128u, 65'536u));
   app.add_option("--delayed-frames", o.limits.delayed_frames, "maximum delayed frames in flight")
-      ->check(CLI::Range(1u, 1'000'000u))
+      ->check(args::range(1u, 1'000'000u))
       ->capture_default_str();
   app.add_option("--queued-frames", o.limits.queued_frames,
                  "maximum frames queued for each port's ring, a power of two")
-      ->check(CLI::Range(1u, 65'536u))
+      ->check(args::range(1u, 65'536u))
       ->capture_default_str();
   app.add_option("--seed", o.seed, "random seed for faults")->capture_default_str();
   app.add_option("--capture", o.capture, "write every incoming frame to this pcap file");
   app.add_option("--idle", o.idle, "adaptive sleeps when idle; poll needs a dedicated CPU")
-      ->check(CLI::IsMember({"adaptive", "poll"}))
+      ->check(args::one_of({"adaptive", "poll"}))
       ->capture_default_str();
   app.add_option("--duration", o.duration, "stop after this long: 500ms, 10s (default: never)");
   app.add_flag("--json", o.json, "print the final counters as JSON on standard output");
   for (const FaultWord& word : fault_words()) {
     const std::string name(word.name);
-    app.add_option_function<std::string>(
+    app.add_option_function(
            "--" + name,
            [&o, name](const std::string& value) {
              o.all_pairs_words.push_back(cat(name, "=", value));
@@ -244,7 +244,7 @@ int main(int argc, char** argv) {
   // A reader of our output or of a capture may end; the switch goes on.
   std::signal(SIGPIPE, SIG_IGN);
   raise_file_limit();
-  CLI::App app{"A userspace Ethernet switch over memif that can drop, delay and corrupt frames"};
+  args::App app{"A userspace Ethernet switch over memif that can drop, delay and corrupt frames"};
   app.footer(kExamples);
   app.require_subcommand(1);
   RunOptions run_options;

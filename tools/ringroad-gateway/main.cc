@@ -162,7 +162,7 @@ int run(Files& files) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app(
+  args::App app(
       "The gateway of one Ringroad node. It lets NATS clients, in any language and on any\n"
       "machine, publish, subscribe, send requests, and use streams and key-value buckets.\n\n"
       "It reads /gateway and /rights from the node's configuration. It reloads them, its\n"

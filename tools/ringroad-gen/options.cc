@@ -1,7 +1,6 @@
 #include "tools/ringroad-gen/options.h"
 
 #include <fcntl.h>
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cerrno>
 #include <cstdlib>
@@ -73,8 +72,8 @@ std::vector<std::uint32_t> number_list(const std::string& field, const std::stri
 }
 
 // These two read their option while the line is parsed.
-void add_duration(CLI::App& command, const std::string& name, Nanos& value, const std::string& help,
-                  Nanos least = {}) {
+void add_duration(args::App& command, const std::string& name, Nanos& value,
+                  const std::string& help, Nanos least = {}) {
   const auto read = [name, &value, least](const std::string& text) {
     const auto duration = parse_duration(text);
     if (!duration) refuse(name, text, "is not a duration; write 10s, 250ms or 2m");
@@ -83,17 +82,17 @@ void add_duration(CLI::App& command, const std::string& name, Nanos& value, cons
     }
     value = *duration;
   };
-  command.add_option_function<std::string>(name, read, help);
+  command.add_option_function(name, read, help);
 }
 
-void add_quantity(CLI::App& command, const std::string& name, std::uint64_t& value,
+void add_quantity(args::App& command, const std::string& name, std::uint64_t& value,
                   const std::string& help, const std::string& expected) {
   const auto read = [name, &value, expected](const std::string& text) {
     const auto quantity = parse_quantity(text, 1000);
     if (!quantity || *quantity == 0) refuse(name, text, expected);
     value = *quantity;
   };
-  command.add_option_function<std::string>(name, read, help);
+  command.add_option_function(name, read, help);
 }
 
 void understand_destination(const Typed& typed, Options& options) {
@@ -219,26 +218,26 @@ void understand(const Typed& typed, Options& options) {
 
 // One of the three values of an enum, by its name.
 template <typename Enum>
-void add_choice(CLI::App& command, const std::string& name, Enum& value, const std::string& help) {
+void add_choice(args::App& command, const std::string& name, Enum& value, const std::string& help) {
   std::vector<std::string> names;
   for (int i = 0; i < 3; ++i) names.emplace_back(name_of(static_cast<Enum>(i)));
   const auto choose = [names, &value](const std::string& text) {
     value = static_cast<Enum>(std::ranges::find(names, text) - names.begin());
   };
-  command.add_option_function<std::string>(name, choose, help)->check(CLI::IsMember(names));
+  command.add_option_function(name, choose, help)->check(args::one_of(names));
 }
 
-void add_node(CLI::App& command, Options& options) {
+void add_node(args::App& command, Options& options) {
   command.add_option("--node", options.node,
                      "the running node: its configuration file, socket or id (default: the only "
                      "node on this machine)");
   command.add_option(
       "--spin", options.spin_us,
       "microseconds to spin before sleeping when idle (default 50; on two CPUs 200, and 20 for an "
-      "embedded cluster)");
+      "embedded cluster; 2000 with --inline)");
 }
 
-void add_output(CLI::App& command, Options& options) {
+void add_output(args::App& command, Options& options) {
   add_node(command, options);
   add_duration(command, "--duration", options.duration,
                "how long to measure: 10s, 250ms, 2m (default 10s; a sink: until ctrl-C)",
@@ -248,31 +247,31 @@ void add_output(CLI::App& command, Options& options) {
   command.add_option("--hdr", options.hdr_path, "write latencies as HdrHistogram text (.hgrm)");
 }
 
-void add_hosting(CLI::App& command, Options& options) {
+void add_hosting(args::App& command, Options& options) {
   command.add_flag("--inline", options.is_inline, "host the node in this process instead");
   command.add_option("--config", options.config, "its configuration, with --inline");
   command.add_option("--type", options.type,
                      "message type of the data; the next two are used as well");
 }
 
-void add_common(CLI::App& command, Options& options) {
+void add_common(args::App& command, Options& options) {
   add_output(command, options);
   add_hosting(command, options);
   add_choice(command, "--verify", options.verify, "off, stamp or full (default stamp)");
 }
 
-void add_connect_timeout(CLI::App& command, Options& options) {
+void add_connect_timeout(args::App& command, Options& options) {
   add_duration(command, "--connect-timeout", options.connect_timeout,
                "how long to wait for the peers' links (default 10s)");
 }
 
-void add_limits(CLI::App& command, Typed& typed) {
+void add_limits(args::App& command, Typed& typed) {
   command.add_option("--limits", typed.limits,
                      "output of perf/run --json on this machine, to report utilization (default: "
                      "$RINGROAD_LIMITS)");
 }
 
-void add_sending(CLI::App& command, Typed& typed, Options& options) {
+void add_sending(args::App& command, Typed& typed, Options& options) {
   command.add_option("--to", typed.to, "node ids (2 or 2,3); run also accepts all, to broadcast")
       ->required();
   command.add_option("--size", typed.size, "payload bytes (default 1024; pingpong 64)");
@@ -287,7 +286,7 @@ void add_sending(CLI::App& command, Typed& typed, Options& options) {
   add_connect_timeout(command, options);
 }
 
-void add_qualify(CLI::App& command, Typed& typed, Options& options) {
+void add_qualify(args::App& command, Typed& typed, Options& options) {
   add_node(command, options);
   add_hosting(command, options);
   command.add_option("--peer", typed.peer, "the node at the other end, where a sink runs")
@@ -312,34 +311,34 @@ void add_qualify(CLI::App& command, Typed& typed, Options& options) {
   add_connect_timeout(command, options);
 }
 
-void add_consensus(CLI::App& command, Typed& typed, Options& options) {
+void add_consensus(args::App& command, Typed& typed, Options& options) {
   add_output(command, options);
   ConsensusOptions& consensus = options.consensus;
   ConsensusLoad& load = consensus.load;
   command
       .add_option("--embedded", consensus.embedded,
                   "host a cluster of this many nodes in this process instead")
-      ->check(CLI::Range(1U, 9U));
+      ->check(args::range(1U, 9U));
   command.add_option("--folder", consensus.folder,
                      "directory for the embedded nodes' logs, on the disk to measure (default: a "
                      "temporary directory, removed afterwards)");
   command
       .add_option("--flush-interval", consensus.flush_interval_us,
                   "minimum microseconds between an embedded node's log flushes (default 0)")
-      ->check(CLI::Range(0U, 10'000U));
+      ->check(args::range(0U, 10'000U));
   command.add_option("--clients", load.clients, "sessions (default 4)")
-      ->check(CLI::Range(1U, 512U));
+      ->check(args::range(1U, 512U));
   command.add_option("--depth", load.depth, "maximum requests in flight per client (default 64)")
-      ->check(CLI::Range(1U, kDepthMax));
+      ->check(args::range(1U, kDepthMax));
   command.add_option("--batch", load.batch, "requests that a client submits together (default 1)")
-      ->check(CLI::Range(1U, kDepthMax));
+      ->check(args::range(1U, kDepthMax));
   command.add_option("--size", typed.size, "value size in bytes (default 256)");
   command.add_option("--rate", typed.rate,
                      "requests per second, open loop (250K), or max: closed loop (default)");
   command
       .add_option("--read-share", load.read_percent,
                   "percentage of requests that are reads (default 0)")
-      ->check(CLI::Range(0U, 100U));
+      ->check(args::range(0U, 100U));
   add_choice(command, "--reads", load.reads, "linearizable (default), lease or stale");
   command.add_flag("--spread", load.spreads,
                    "send requests to all nodes of the embedded cluster, not just the leader");
@@ -356,7 +355,7 @@ void add_consensus(CLI::App& command, Typed& typed, Options& options) {
 std::variant<Options, int> read_options(int argc, char** argv) {
   Options options;
   Typed typed;
-  CLI::App app{kIntroduction, "ringroad-gen"};
+  args::App app{kIntroduction, "ringroad-gen"};
   app.require_subcommand(1);
   auto* run = app.add_subcommand("run", "send at a rate, or as fast as possible");
   auto* pingpong = app.add_subcommand("pingpong", "round trips, one message at a time");
@@ -375,13 +374,13 @@ std::variant<Options, int> read_options(int argc, char** argv) {
   report->add_option("--output", options.report.output, "the page (default: report.html in DIR)");
   add_consensus(*consensus, typed, options);
   add_qualify(*qualify, typed, options);
-  for (CLI::App* command : {run, pingpong, sink}) add_common(*command, options);
-  for (CLI::App* command : {run, pingpong}) add_sending(*command, typed, options);
+  for (args::App* command : {run, pingpong, sink}) add_common(*command, options);
+  for (args::App* command : {run, pingpong}) add_sending(*command, typed, options);
   run->add_option("--rate", typed.rate, "messages per second (250K, 1.5M), or max (default)");
   run->add_option("--arena-kb", options.arena_kb,
                   "KiB of payload memory in flight (default 256, which fits in L2 with the rings; "
                   "4096 at a fixed rate, used only as far as unacknowledged messages need it)")
-      ->check(CLI::Range(1U, 1U << 20));
+      ->check(args::range(1U, 1U << 20));
   add_limits(*run, typed);
   run->add_option("--limit-msgs", options.limit_msgs,
                   "the medium's measured capacity in messages per second, to report utilization");

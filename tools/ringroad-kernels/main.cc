@@ -1,6 +1,5 @@
 // ringroad-kernels: which of the dataplane's inner loops run on this machine, whether they are
 // right here, and how fast.
-#include <CLI/CLI.hpp>
 #include <csignal>
 #include <iostream>
 
@@ -35,7 +34,7 @@ Exit codes:
 int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);  // `| head` is no error
   bool is_json = false, checks = false, measures = false;
-  CLI::App app{kAbout, "ringroad-kernels"};
+  args::App app{kAbout, "ringroad-kernels"};
   app.footer(kEnd);
   app.add_flag("--json", is_json, "print one JSON object");
   auto* modes = app.add_option_group("instead of the list");

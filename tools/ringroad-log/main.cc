@@ -1,6 +1,5 @@
 // ringroad-log: makes the folder where a node keeps its log, and looks into it. Only `format`
 // and `restore` write to a folder.
-#include <CLI/CLI.hpp>
 #include <csignal>
 #include <iostream>
 
@@ -46,14 +45,15 @@ and in its configuration: "consensus": {"mode": "byzantine", "directory": ...})"
 using Command = int (*)(ringroad::raft::durable::FileSystem&, const Options&, std::ostream&,
                         std::ostream&);
 
-CLI::App* add(CLI::App& app, const char* name, const char* about, Options& options) {
-  CLI::App* command = app.add_subcommand(name, about);
+ringroad::args::App* add(ringroad::args::App& app, const char* name, const char* about,
+                         Options& options) {
+  ringroad::args::App* command = app.add_subcommand(name, about);
   command->add_option("DIRECTORY", options.folder, "one node's log directory")->required();
   return command;
 }
 
-CLI::App* add_found(CLI::App& app, FoundOptions& options) {
-  CLI::App* command = app.add_subcommand(
+ringroad::args::App* add_found(ringroad::args::App& app, FoundOptions& options) {
+  ringroad::args::App* command = app.add_subcommand(
       "found", "prints a Byzantine cluster's founding file: its initial voters and their keys");
   command->footer(kFoundEnd);
   command->add_option("VOTER", options.voters, "NODE=FILE: its certificate or public key, in PEM")
@@ -64,12 +64,12 @@ CLI::App* add_found(CLI::App& app, FoundOptions& options) {
   command
       ->add_option("--checkpoint-kb", options.checkpoint_kb,
                    "minimum KiB written between two snapshots (default: 16384)")
-      ->check(CLI::Range(4u, 131'072u));
+      ->check(ringroad::args::range(4u, 131'072u));
   return command;
 }
 
-void add_node_options(CLI::App* command, FormatOptions& options) {
-  const CLI::Range node_ids(1u, 64u);
+void add_node_options(ringroad::args::App* command, FormatOptions& options) {
+  const auto node_ids = ringroad::args::range(1u, 64u);
   command
       ->add_option("DIRECTORY", options.folder, "the log directory; created if it does not exist")
       ->required();
@@ -86,8 +86,8 @@ void add_node_options(CLI::App* command, FormatOptions& options) {
       "the value of /cluster/name (default: ringroad, or the name in the founding file)");
 }
 
-CLI::App* add_restore(CLI::App& app, Options& options, FormatOptions& node) {
-  CLI::App* command = app.add_subcommand(
+ringroad::args::App* add_restore(ringroad::args::App& app, Options& options, FormatOptions& node) {
+  ringroad::args::App* command = app.add_subcommand(
       "restore", "like format, but the new cluster starts with the data of a backup");
   command->footer("Checks the whole file first. Restore the same file for each of --members.");
   command->add_option("FILE", options.file, "from ringroad cluster backup, or ringroad-log backup")
@@ -97,8 +97,8 @@ CLI::App* add_restore(CLI::App& app, Options& options, FormatOptions& node) {
   return command;
 }
 
-CLI::App* add_backup(CLI::App& app, Options& options) {
-  CLI::App* command =
+ringroad::args::App* add_backup(ringroad::args::App& app, Options& options) {
+  ringroad::args::App* command =
       add(app, "backup", "saves all keys and streams of a stopped node to a file", options);
   command->footer(
       "For a cluster that has permanently lost its majority; else use ringroad cluster backup.\n"
@@ -109,13 +109,13 @@ CLI::App* add_backup(CLI::App& app, Options& options) {
   return command;
 }
 
-CLI::App* add_format(CLI::App& app, FormatOptions& options) {
-  CLI::App* command = app.add_subcommand(
+ringroad::args::App* add_format(ringroad::args::App& app, FormatOptions& options) {
+  ringroad::args::App* command = app.add_subcommand(
       "format", "creates the log of a new node; fails if the directory already has one");
   add_node_options(command, options);
   command->add_option("--mode", options.mode, "the value of /consensus/mode")
       ->capture_default_str()
-      ->check(CLI::IsMember({"raft", "byzantine"}));
+      ->check(ringroad::args::one_of({"raft", "byzantine"}));
   command->add_option("--founding", options.founding,
                       "byzantine: the file that ringroad-log found printed");
   command->add_option("--key", options.key,
@@ -139,28 +139,28 @@ int run(Command command, const Options& options) {
 int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);  // `| head` is no error
   Options options;
-  CLI::App app{kAbout, "ringroad-log"};
+  ringroad::args::App app{kAbout, "ringroad-log"};
   app.footer(kEnd);
   app.require_subcommand(1);
-  CLI::App* inspect_command = add(
+  ringroad::args::App* inspect_command = add(
       app, "inspect", "shows the identity, hard state, entries, segments and snapshot", options);
   inspect_command->add_flag("--json", options.is_json, "print one JSON object");
   inspect_command->add_flag("--records", options.with_records, "also list each record");
-  CLI::App* verify_command =
+  ringroad::args::App* verify_command =
       add(app, "verify", "reads every byte; reports the file, offset and entries of any damage",
           options);
   verify_command->add_flag("--json", options.is_json, "print one JSON object");
-  CLI::App* export_command =
+  ringroad::args::App* export_command =
       add(app, "export", "prints entries and damaged ranges as JSON lines, payloads in base64",
           options);
   export_command->add_option("--from", options.from, "the first index");
   export_command->add_option("--to", options.to, "the last index");
   FormatOptions format_options;
-  const CLI::App* format_command = add_format(app, format_options);
-  const CLI::App* backup_command = add_backup(app, options);
-  const CLI::App* restore_command = add_restore(app, options, format_options);
+  const ringroad::args::App* format_command = add_format(app, format_options);
+  const ringroad::args::App* backup_command = add_backup(app, options);
+  const ringroad::args::App* restore_command = add_restore(app, options, format_options);
   FoundOptions found_options;
-  const CLI::App* found_command = add_found(app, found_options);
+  const ringroad::args::App* found_command = add_found(app, found_options);
   if (const auto code = ringroad::parse_command_line(app, argc, argv)) return *code;
   if (format_command->parsed()) return format(format_options, std::cout, std::cerr);
   if (found_command->parsed()) return found(found_options, std::cout, std::cerr);

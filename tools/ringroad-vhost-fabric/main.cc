@@ -2,7 +2,6 @@
 // cluster of up to kCardsMax nodes runs on ports of kind nic, on a machine without a card.
 //
 // Exit codes: 0 stopped as asked, 1 failed, 2 the command line is wrong.
-#include <CLI/CLI.hpp>
 #include <csignal>
 #include <iostream>
 #include <string>
@@ -47,7 +46,7 @@ absl::Status run(const CardsOptions& options, const std::string& control_socket)
 
 int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);
-  CLI::App app{
+  args::App app{
       "A userspace Ethernet switch over DPDK's virtual cards, until SIGINT or SIGTERM.\n"
       "\n"
       "  ringroad-vhost-fabric --ports 3        node N has a port of kind nic, net_virtio_user0,\n"
@@ -57,13 +56,13 @@ int main(int argc, char** argv) {
   std::string control = default_control_socket();
   app.add_option("--ports", options.count, "number of ports")
       ->required()
-      ->check(CLI::Range(1u, kCardsMax));
+      ->check(args::range(1u, kCardsMax));
   app.add_option("--socket-dir", options.socket_directory, "port N listens at DIR/port-N.sock")
       ->capture_default_str();
   app.add_option("--control", control, "control socket, for ringroad-fabric ctl")
       ->capture_default_str();
   app.add_option("--mtu", options.mtu, "largest IP packet, in bytes")
-      ->check(CLI::Range(68u, 9'000u))
+      ->check(args::range(68u, 9'000u))
       ->capture_default_str();
   if (const auto code = parse_command_line(app, argc, argv)) return *code;
   const absl::Status status = run(options, control);

@@ -10,7 +10,6 @@
 #include <signal.h>
 #include <sys/prctl.h>
 
-#include <CLI/CLI.hpp>
 #include <cinttypes>
 #include <cstdio>
 #include <cstring>
@@ -19,6 +18,7 @@
 #include <vector>
 
 #include "dataplane/system/clock.h"
+#include "dataplane/system/command_line.h"
 #include "drivers/memif/interface.h"
 
 namespace ringroad::memif {
@@ -152,14 +152,15 @@ int run(const Options& options) {
 int main(int argc, char** argv) {
   ringroad::memif::Options options;
   bool master = false;
-  CLI::App app("one end of a memif, for tests");
+  ringroad::args::App app("one end of a memif, for tests");
   app.add_option("--socket", options.config.socket_path)->required();
   app.add_option("--id", options.config.id);
-  app.add_option("--mode", options.mode)->check(CLI::IsMember({"blast", "sink", "verify"}));
-  app.add_option("--size", options.size)->check(CLI::Range(60, 16'384));
+  app.add_option("--mode", options.mode)
+      ->check(ringroad::args::one_of({"blast", "sink", "verify"}));
+  app.add_option("--size", options.size)->check(ringroad::args::range(60, 16'384));
   app.add_option("--packets", options.packets);
   app.add_flag("--master", master);
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = ringroad::parse_command_line(app, argc, argv)) return *code;
   options.config.role = master ? ringroad::memif::Role::kMaster : ringroad::memif::Role::kSlave;
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   signal(SIGTERM, [](int) { ringroad::memif::stopped = 1; });

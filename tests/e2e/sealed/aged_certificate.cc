@@ -1,10 +1,10 @@
 // Gives a node a certificate that is old already, signed by the cluster's authority, and prints its
 // number.
-#include <CLI/CLI.hpp>
 #include <iostream>
 #include <string>
 
 #include "control/tls/authority_folder.h"
+#include "dataplane/system/command_line.h"
 
 namespace {
 
@@ -38,13 +38,13 @@ absl::StatusOr<std::string> make(const Options& options) {
 
 int main(int argc, char** argv) {
   Options options;
-  CLI::App app{"Makes a certificate that is old already"};
+  ringroad::args::App app{"Makes a certificate that is old already"};
   app.add_option("--ca", options.authority, "the authority's folder")->required();
   app.add_option("--seconds-old", options.seconds_old)->required();
   app.add_option("--seconds-left", options.seconds_left)->required();
   app.add_option("URI", options.uri)->required();
   app.add_option("FOLDER", options.folder, "the node's")->required();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = ringroad::parse_command_line(app, argc, argv)) return *code;
   const auto number = make(options);
   if (!number.ok()) std::cerr << number.status().message() << "\n";
   if (number.ok()) std::cout << *number << "\n";

@@ -9,7 +9,6 @@
 #include <signal.h>
 #include <sys/prctl.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -26,6 +25,7 @@
 #include "dataplane/net/packet_writer.h"
 #include "dataplane/net/stack.h"
 #include "dataplane/system/clock.h"
+#include "dataplane/system/command_line.h"
 #include "drivers/factory.h"
 #include "drivers/memif/interface.h"
 
@@ -172,11 +172,11 @@ int run(const memif::Config& config, std::int64_t rate) {
 int main(int argc, char** argv) {
   ringroad::memif::Config config;
   std::int64_t rate = 50'000;
-  CLI::App app("false frames for a test's nodes");
+  ringroad::args::App app("false frames for a test's nodes");
   app.add_option("--socket", config.socket_path, "the test's fabric")->required();
   app.add_option("--id", config.id, "the port to send from")->required();
-  app.add_option("--rate", rate, "frames a second")->check(CLI::Range(1, 1'000'000));
-  CLI11_PARSE(app, argc, argv);
+  app.add_option("--rate", rate, "frames a second")->check(ringroad::args::range(1, 1'000'000));
+  if (const auto code = ringroad::parse_command_line(app, argc, argv)) return *code;
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   signal(SIGTERM, [](int) { ringroad::stopped = 1; });
   setvbuf(stdout, nullptr, _IOLBF, 0);

@@ -5,7 +5,6 @@
 //
 // The adaptive algorithm was tuned on seeds below 1000, so it is judged on others. Output is TAP; a
 // case fails if adaptive misses one of its three goals (see judge()).
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <array>
 #include <cmath>
@@ -14,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "dataplane/system/command_line.h"
 #include "tests/sim/balance/plot.h"
 #include "tests/sim/balance/scenarios.h"
 
@@ -111,16 +111,16 @@ int main(int argc, char** argv) {
   Seeds seeds;
   bool is_silent = false;
   std::string plot;
-  CLI::App app{"Balancing algorithms in simulated fleets"};
+  args::App app{"Balancing algorithms in simulated fleets"};
   app.add_option("--servers", fleets, "how many; several fleets run one after the other")
-      ->check(CLI::Range(5u, 64u));
+      ->check(args::range(5u, 64u));
   app.add_option("--from", seeds.from, "the first seed")->capture_default_str();
   app.add_option("--seeds", seeds.count, "how many")
-      ->check(CLI::Range(1u, 1'000u))
+      ->check(args::range(1u, 1'000u))
       ->capture_default_str();
   app.add_flag("--silent", is_silent, "replies do not say how many requests their server has");
   app.add_option("--plot", plot, "an SVG of the last fleet's p99");
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
 
   int number = 0;
   bool is_fine = true;

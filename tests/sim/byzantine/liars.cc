@@ -4,13 +4,13 @@
 //   byzantine_liars [--timeout TICKS] [--length TIMES] [--mixes COUNT] [--from SEED]
 //
 // A message takes one tick. So a longer timeout stands for a faster network.
-#include <CLI/CLI.hpp>
 #include <map>
 #include <string>
 #include <vector>
 
 #include "consensus/byzantine/founding.h"
 #include "dataplane/base/prng.h"
+#include "dataplane/system/command_line.h"
 #include "tests/sim/byzantine/fake_signer.h"
 #include "tests/sim/byzantine/world.h"
 #include "tests/sim/consensus/tap.h"
@@ -213,13 +213,14 @@ void check_outdated_founding(Tap& tap) {
 int main(int argc, char** argv) {
   using namespace ringroad::byzantine::twins;
   Options options;
-  CLI::App app{"Write rates beside each kind of liar"};
+  ringroad::args::App app{"Write rates beside each kind of liar"};
   app.add_option("--timeout", options.timeout_ticks, "of the fast writer's cluster, in ticks")
-      ->check(CLI::Range(24, 10'000));
-  app.add_option("--length", options.length, "run so many times as long")->check(CLI::Range(1, 20));
+      ->check(ringroad::args::range(24, 10'000));
+  app.add_option("--length", options.length, "run so many times as long")
+      ->check(ringroad::args::range(1, 20));
   app.add_option("--mixes", options.mixes, "liars with random plans, instead of the named ones");
   app.add_option("--from", options.from, "the seed of the first mix");
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = ringroad::parse_command_line(app, argc, argv)) return *code;
   Tap tap;
   check_order_across_restart(tap);
   check_outdated_founding(tap);

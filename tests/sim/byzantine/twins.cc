@@ -6,7 +6,6 @@
 // Each number of nodes has its count of scenarios. README.md of the folder above has examples.
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
 #include <cinttypes>
@@ -16,6 +15,7 @@
 #include <thread>
 #include <vector>
 
+#include "dataplane/system/command_line.h"
 #include "tests/sim/byzantine/world.h"
 #include "tests/sim/consensus/tap.h"
 
@@ -105,22 +105,22 @@ void run_all(Tap& tap, const Options& options, std::uint32_t nodes, std::uint64_
 
 int main(int argc, char** argv) {
   Options options;
-  CLI::App app{"Twins scenarios for the Byzantine mode"};
-  app.add_option("--nodes", options.nodes, "voters")->check(CLI::Range(4U, kVotersMax));
-  const CLI::Option* const counted =
-      app.add_option("--scenarios", options.scenarios, "so many for each number of nodes");
+  ringroad::args::App app{"Twins scenarios for the Byzantine mode"};
+  app.add_option("--nodes", options.nodes, "voters")->check(ringroad::args::range(4U, kVotersMax));
+  app.add_option("--scenarios", options.scenarios, "so many for each number of nodes");
   app.add_option("--from", options.from, "the first seed")->capture_default_str();
   app.add_option("--enumerate", options.slots, "all leaders and splits of so many slots")
-      ->check(CLI::Range(1, 4));
-  app.add_option("--jobs", options.jobs, "threads")->check(CLI::Range(1, 256));
+      ->check(ringroad::args::range(1, 4));
+  app.add_option("--jobs", options.jobs, "threads")->check(ringroad::args::range(1, 256));
   app.add_flag("--trace", options.traces, "run one scenario, and print all that happens");
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = ringroad::parse_command_line(app, argc, argv)) return *code;
   std::signal(SIGABRT, on_abort);
   Tap tap;
   for (std::size_t i = 0; i < options.nodes.size(); ++i) {
     const std::uint32_t nodes = options.nodes[i];
     std::uint64_t count = options.scenarios[std::min(i, options.scenarios.size() - 1)];
-    if (options.slots > 0 && counted->empty()) count = count_enumerated(nodes, options.slots);
+    if (options.slots > 0 && app.count("--scenarios") == 0)
+      count = count_enumerated(nodes, options.slots);
     run_all(tap, options, nodes, options.traces ? 1 : count);
   }
   return tap.finish();

@@ -8,7 +8,6 @@
 // command that replays it (explain.h). At the end stand the counts of all kinds of fault (tally.h);
 // with --every-fault a count of 0 is a failure. So is, with --every-pair, a pair of long operations
 // that never met (operations.h).
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
 #include <cinttypes>
@@ -17,6 +16,7 @@
 #include <optional>
 #include <string>
 
+#include "dataplane/system/command_line.h"
 #include "tests/sim/consensus/explain.h"
 #include "tests/sim/consensus/runner.h"
 #include "tests/sim/consensus/tap.h"
@@ -56,21 +56,23 @@ std::optional<TroubleSet> parse_troubles(const std::string& text) {
   return TroubleSet{bits};
 }
 
-void add_options(CLI::App& app, Options& options) {
+void add_options(args::App& app, Options& options) {
   app.add_option("--from", options.from, "the first seed")->capture_default_str();
   app.add_option("--seeds", options.seeds, "how many")->capture_default_str();
   app.add_option("--minutes", options.minutes, "as many as fit into these instead");
-  app.add_option("--mode", options.mode, "links or direct: what carries messages")
-      ->transform(CLI::Transformer(
-          std::map<std::string, Mode>{{"links", Mode::kLinks}, {"direct", Mode::kDirect}}));
+  const auto set_mode = [&options](const std::string& name) {
+    options.mode = name == "links" ? Mode::kLinks : Mode::kDirect;
+  };
+  app.add_option_function("--mode", set_mode, "links or direct: what carries messages")
+      ->check(args::one_of({"links", "direct"}));
   app.add_option("--processes", options.processes, "at a time")
-      ->check(CLI::Range(1, 64))
+      ->check(args::range(1, 64))
       ->capture_default_str();
-  app.add_option_function<std::string>(
+  app.add_option_function(
       "--troubles",
       [&options](const std::string& text) {
         const auto troubles = parse_troubles(text);
-        if (!troubles) throw CLI::ValidationError("--troubles", "no such kind in " + text);
+        if (!troubles) args::reject("--troubles", "no such kind in " + text);
         options.troubles = *troubles;
       },
       "of those that a seed has, only these: A,B,...");
@@ -195,9 +197,9 @@ void run_with_timelines(const Options& options, const TakeReport& take) {
 
 int main(int argc, char** argv) {
   Options options;
-  CLI::App app{"Clusters of nodes in seeded worlds"};
+  args::App app{"Clusters of nodes in seeded worlds"};
   add_options(app, options);
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
   constexpr std::size_t kFailuresMax = 5;
   constexpr std::uint64_t kProgressEvery = 250;
   const auto begun = std::chrono::steady_clock::now();

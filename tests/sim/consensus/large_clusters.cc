@@ -18,12 +18,12 @@
 //
 // For each size it prints the shortest and the longest time with their bound, and the counts of the
 // kinds of trouble; with --every-fault a count of 0 is a failure. Every invariant has to hold.
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cinttypes>
 #include <cstdio>
 #include <string>
 
+#include "dataplane/system/command_line.h"
 #include "tests/sim/consensus/tap.h"
 #include "tests/sim/consensus/world.h"
 
@@ -246,10 +246,10 @@ void try_size(Tap& tap, std::uint32_t size, std::uint64_t seeds, bool every_faul
 int main(int argc, char** argv) {
   std::uint64_t seeds = 80;
   bool every_fault = false;
-  CLI::App app{"Large clusters, and how long they take"};
+  args::App app{"Large clusters, and how long they take"};
   app.add_option("--seeds", seeds, "worlds of 7 and of 9 nodes")->capture_default_str();
   app.add_flag("--every-fault", every_fault, "fail when a kind of trouble never happened");
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
   Tap tap;
   for (const std::uint32_t size : {7u, 9u}) try_size(tap, size, seeds, every_fault);
   for (const std::uint32_t size : {33u, 64u}) try_size(tap, size, (seeds + 3) / 4, every_fault);

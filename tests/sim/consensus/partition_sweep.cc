@@ -11,11 +11,11 @@
 // - a proposal to it commits in that time.
 //
 // After any cut the invariants hold (invariants.h), and the cluster recovers when it is healed.
-#include <CLI/CLI.hpp>
 #include <cinttypes>
 #include <cstdio>
 #include <string>
 
+#include "dataplane/system/command_line.h"
 #include "tests/sim/consensus/tap.h"
 #include "tests/sim/consensus/world.h"
 
@@ -165,9 +165,9 @@ void sweep_five(Tap& tap, std::uint64_t seeds) {
 
 int main(int argc, char** argv) {
   std::uint64_t seeds = 4'000;
-  CLI::App app{"Directed partitions of small clusters"};
+  args::App app{"Directed partitions of small clusters"};
   app.add_option("--seeds", seeds, "partitions of five nodes")->capture_default_str();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
   Tap tap;
   sweep_three(tap);
   sweep_five(tap, seeds);

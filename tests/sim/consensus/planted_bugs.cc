@@ -7,7 +7,6 @@
 // simulator changes all runs. If a seed then misses its mistake, the program searches seeds 1 to N
 // (default: 2,000) and prints one that finds it, for the table. That world has to hold without the
 // mistake.
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cinttypes>
 #include <cstdio>
@@ -16,6 +15,7 @@
 
 #include "consensus/core/planted.h"
 #include "consensus/log/planted.h"
+#include "dataplane/system/command_line.h"
 #include "tests/sim/consensus/explain.h"
 #include "tests/sim/consensus/runner.h"
 #include "tests/sim/consensus/situations.h"
@@ -233,15 +233,15 @@ void look_in_situations(Tap& tap, const Options& options) {
 
 int main(int argc, char** argv) {
   Options options;
-  CLI::App app{"Planted bugs, and whether the simulator finds them"};
+  ringroad::args::App app{"Planted bugs, and whether the simulator finds them"};
   app.add_option("--search", options.search, "search so many seeds")->capture_default_str();
   app.add_option("--bug", options.only, "only this one");
   app.add_option("--processes", options.processes, "at a time")
-      ->check(CLI::Range(1, 64))
+      ->check(ringroad::args::range(1, 64))
       ->capture_default_str();
   app.add_flag("--explain", options.explains,
                "print the smallest run that finds it, and its last events");
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = ringroad::parse_command_line(app, argc, argv)) return *code;
   Tap tap;
   look_for_each(tap, options, kCoreBugs, planted_bug);
   look_for_each(tap, options, kLogBugs, durable::planted_bug);

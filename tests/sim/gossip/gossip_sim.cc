@@ -5,7 +5,6 @@
 // In each world a node dies. Prints percentiles of the time until the first node knows it and until
 // all do, and the bytes that a node sends a second. Output is TAP: a case fails if a death is known
 // too late, or if any live node is declared dead.
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
@@ -13,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "dataplane/system/command_line.h"
 #include "tests/sim/gossip/world.h"
 
 namespace {
@@ -76,22 +76,22 @@ int main(int argc, char** argv) {
   std::uint64_t from = 1, seeds = 100;
   std::string profile = "lan";
   double loss = 0, minutes = 1.0 / 6;
-  CLI::App app{"How soon gossip knows that a node died"};
+  args::App app{"How soon gossip knows that a node died"};
   app.add_option("--nodes", sizes, "one or more sizes of cluster")
-      ->check(CLI::Range(2, 64))
+      ->check(args::range(2, 64))
       ->capture_default_str();
   app.add_option("--from", from, "the first seed")->capture_default_str();
   app.add_option("--seeds", seeds, "worlds of each size")->capture_default_str();
   app.add_option("--minutes", minutes, "simulated, in which all live before one dies")
-      ->check(CLI::Range(0.1, 10'000.0))
+      ->check(args::range(0.1, 10'000.0))
       ->capture_default_str();
   app.add_option("--profile", profile, "the timers")
-      ->check(CLI::IsMember({"lan", "wide"}))
+      ->check(args::one_of({"lan", "wide"}))
       ->capture_default_str();
   app.add_option("--loss", loss, "percent of all messages that are lost")
-      ->check(CLI::Range(0, 50))
+      ->check(args::range(0, 50))
       ->capture_default_str();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = parse_command_line(app, argc, argv)) return *code;
 
   const bool is_wide = profile == "wide";
   const Nanos limit = is_wide ? seconds(15) : seconds(3);

@@ -5,11 +5,11 @@
 // Runs seeds S to S+N-1, and further ones until D messages were delivered. Each failure prints its
 // seed and the command that replays it. Output is TAP: one line a hundred seeds, so that the test
 // runner sees progress.
-#include <CLI/CLI.hpp>
 #include <cinttypes>
 #include <cstdio>
 #include <cstdlib>
 
+#include "dataplane/system/command_line.h"
 #include "tests/sim/link/link_world.h"
 #include "tests/sim/operator_new.h"
 
@@ -30,15 +30,15 @@ int main(int argc, char** argv) {
   std::uint64_t from = 1, seeds = 100, at_least = 0;
   std::uint32_t messages = 40'000;
   bool verbose = false;
-  CLI::App app{"Links in seeded worlds"};
+  ringroad::args::App app{"Links in seeded worlds"};
   app.add_option("--from", from, "the first seed")->capture_default_str();
   app.add_option("--seeds", seeds, "how many")->capture_default_str();
   app.add_option("--messages", messages, "that are sent in each")
-      ->check(CLI::Range(1u, (1u << 29) - 1))
+      ->check(ringroad::args::range(1u, (1u << 29) - 1))
       ->capture_default_str();
   app.add_option("--at-least", at_least, "further seeds until so many messages are delivered");
   app.add_flag("--verbose", verbose, "a line for each seed");
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = ringroad::parse_command_line(app, argc, argv)) return *code;
 
   std::uint64_t delivered = 0;
   std::uint64_t bursts = 0;

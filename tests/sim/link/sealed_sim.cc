@@ -10,7 +10,6 @@
 // N frames are closed, a session for each 1,000 and a secret for each 10,000; half of the frames
 // are in the last session, in which keys follow each other. Then N false ones are sent. Ten
 // million frames take 80 MB. Output is TAP.
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cinttypes>
 #include <cstdio>
@@ -19,6 +18,7 @@
 #include <tuple>
 
 #include "dataplane/aead/libraries.h"
+#include "dataplane/system/command_line.h"
 #include "tests/sim/link/nonce_ledger.h"
 #include "tests/sim/link/sealed_pair.h"
 #include "tests/unit/core/frame_records.h"
@@ -194,10 +194,10 @@ bool report(int number, const char* promise, const std::string& error) {
 int main(int argc, char** argv) {
   using namespace ringroad::sim;
   std::uint64_t frames = 1'000'000, seed = 1;
-  CLI::App app{"Encrypted links, at length"};
+  ringroad::args::App app{"Encrypted links, at length"};
   app.add_option("--frames", frames, "true ones, and then false ones")->capture_default_str();
   app.add_option("--seed", seed, "what all follows from")->capture_default_str();
-  CLI11_PARSE(app, argc, argv);
+  if (const auto code = ringroad::parse_command_line(app, argc, argv)) return *code;
 
   std::printf("1..2\n");
   const bool is_unique = report(1, "no key and nonce close two frames", close_frames(frames, seed));
