@@ -1,5 +1,5 @@
 project('ringroad', 'cpp', 'c',
-  version: '0.4.0',
+  version: '0.5.0',
   meson_version: '>=1.0',
   license: 'Apache-2.0',
   default_options: ['cpp_std=c++20', 'c_std=c11', 'warning_level=3',
@@ -37,11 +37,10 @@ if cxx.get_id() == 'gcc' and cxx.version().version_compare('>=13')
     '-Wno-free-nonheap-object', language: 'cpp')
 endif
 
-# From 1.4 on, meson turns on libstdc++'s checks. They cost raft.step 18 %, so only tests keep them.
-if meson.version().version_compare('>=1.4')
-  if not get_option('tests') or get_option('buildtype') == 'release'
-    add_project_arguments('-U_GLIBCXX_ASSERTIONS', language: 'cpp')
-  endif
+# From 1.4 on, meson turns on libstdc++'s checks. They cost raft.step 18 %, so only sanitizer builds
+# keep them. The tests can then use what the quickstart has compiled.
+if meson.version().version_compare('>=1.4') and get_option('sanitize') == 'none'
+  add_project_arguments('-U_GLIBCXX_ASSERTIONS', language: 'cpp')
 endif
 
 # The assertions of Abseil and asio are for debugging, and slow both the build and the B-trees.
@@ -87,6 +86,14 @@ add_project_link_arguments(sanitize_args, language: ['c', 'cpp'])
 request_arguments = cxx.get_supported_arguments(
   '-mmemset-strategy=vector_loop:256:noalign,libcall:-1:noalign')
 
+# For the libraries that each frame passes through. They are position-independent, and gcc would
+# then inline none of their functions, in case the dynamic linker replaces one.
+fast_path_arguments = ['-fno-semantic-interposition']
+if cxx.get_id() == 'gcc'
+  # Skylake and Cascade Lake decode a jump across such a boundary each time (Intel's JCC erratum).
+  fast_path_arguments += '-Wa,-mbranches-within-32B-boundaries'
+endif
+
 root_inc = include_directories('.')
 
 # System headers: they don't pass our warnings.
@@ -122,13 +129,6 @@ absl_status_dep = [dependency('absl_status', include_type: 'system'),
                    dependency('absl_str_format', include_type: 'system')]
 absl_container_dep = [dependency('absl_flat_hash_map', include_type: 'system')]
 absl_btree_dep = dependency('absl_btree', include_type: 'system')
-cli11_dep = dependency('CLI11', include_type: 'system')
-if cli11_dep.version().version_compare('>=2.3')  # its parser can be compiled once for all programs
-  cli11_dep = declare_dependency(compile_args: '-DCLI11_COMPILE', dependencies: cli11_dep)
-  cli11_dep = declare_dependency(dependencies: cli11_dep,
-    link_with: static_library('cli11', 'dataplane/system/cli11_parser.cc',
-      override_options: cold_options, dependencies: cli11_dep))
-endif
 # asio 1.22 knows of clang's coroutines only by their experimental name. clang-tidy reads the
 # options of gcc's build, too.
 asio_dep = declare_dependency(
@@ -171,6 +171,6 @@ subdir('dataplane')
 subdir('control')
 subdir('tools')
 if get_option('tests') or get_option('fuzz')
-  subdir('tests')
   subdir('perf')
+  subdir('tests')
 endif

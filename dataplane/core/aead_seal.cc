@@ -146,6 +146,11 @@ void AeadSeal::close(std::span<std::byte> frame, const FramePayloads& payloads) 
     // while the frame is encrypted.
     prefetch_to_write(frame.data());
     prefetch_to_write(frame.data() + frame.size() - 1);
+    // So do all lines of a frame that is copied through the cache.
+    for (std::size_t at = kCacheLineBytes; payloads.bytes < kAwayBytesMin && at < frame.size();
+         at += kCacheLineBytes) {
+      prefetch_to_write(frame.data() + at);
+    }
   }
   const std::size_t covered = frame.size() - kHeader - trailer_bytes();
   const std::size_t records = covered - payloads.bytes;
@@ -177,7 +182,7 @@ void AeadSeal::close(std::span<std::byte> frame, const FramePayloads& payloads) 
                  out + kHeader);
   if (!goes_away) return;
   if (payloads.bytes < kAwayBytesMin) {
-    copy_bytes(frame.data(), stage_, frame.size());
+    std::memcpy(frame.data(), stage_, frame.size());
   } else {
     (is_far ? kernels_.copy_away : kernels_.copy)(frame.data(), stage_, frame.size());
   }

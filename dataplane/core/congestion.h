@@ -13,9 +13,10 @@
 //   - Else, if the window was the limit, it grows by a step, which doubles after some calm.
 // A window below one frame is a pace: one frame now and then.
 //
-// A frame that waited for its receiver's processor shows no queue in the path. Both ends know how
-// long it may have waited, and such round trips do not count. Where they are all there is, nothing
-// is cut.
+// The nodes' own work is no queue in the path. A frame counts as sent when it is built, and both
+// ends report how long it and its acknowledgement may have waited for their CPUs. A round trip does
+// not count if that wait explains its excess over the target. If most round trips do not count,
+// nothing is cut.
 //
 // Invariant: the window is at least an eighth of a frame.
 #pragma once
@@ -31,7 +32,7 @@ class CongestionWindow {
  public:
   static constexpr std::uint64_t kUnlimited = std::uint64_t{1} << 62;
 
-  // Values to tune: tests/sim/link/bottleneck_test.cc shows their effect.
+  // Values to tune: tests/sim/link/{bottleneck,busy_hosts}_test.cc show their effect.
   //
   // How long a queue may be: half the base, within these bounds, or on a long path a part of it.
   static constexpr Nanos kQueueLeast = microseconds(24);
@@ -49,6 +50,13 @@ class CongestionWindow {
   static constexpr std::uint64_t kFramesTold = 4;
   // A long frame takes so much longer than a short one, at least.
   static constexpr Nanos kFrameTime = microseconds(10);
+
+  // The longest that a finished frame may wait for the rest of its burst. Neither end can report
+  // that time, so twice of it has to stay below kQueueLeast.
+  static constexpr Nanos kBurstWaitMax = microseconds(8);
+  static constexpr Nanos kWaitDiscountMax = microseconds(16);  // see is_explained()
+  // A round trip that is mostly a longer wait says nothing, such as after a sleep on a slow wire.
+  static constexpr Nanos kWaitLong = microseconds(100);
 
   // The size of the longest frames that are sent.
   void set_frame_bytes(std::uint32_t bytes) {
@@ -97,7 +105,7 @@ class CongestionWindow {
     // A short frame takes less time on a slow wire, and is no measure for a long one.
     if (bytes * 2 < frame_bytes_) return;
     smallest_long_ = std::min(smallest_long_, round_trip);
-    if (waited * 2 > round_trip && window_ >= kFramesTold * frame_bytes_) return;
+    if (is_explained(round_trip, waited)) return;
     ++samples_told_;
     shortest_ = std::min(shortest_, round_trip);
     longest_ = std::max(longest_, round_trip);
@@ -126,6 +134,16 @@ class CongestionWindow {
 
   std::uint32_t samples_least() const {
     return phase_ == Phase::kOpen ? kSamplesLeast : phase_ == Phase::kFirst ? 1 : 0;
+  }
+
+  bool is_explained(Nanos round_trip, Nanos waited) const {
+    if (waited >= round_trip && window_ < kFramesTold * frame_bytes_) return false;
+    if (waited > kWaitLong && waited * 2 > round_trip) return true;
+    // `waited` is an upper bound, and the busiest host overstates it most. Taken in full, it would
+    // let that host keep its share of a bottleneck while the others yield.
+    const Nanos likely = waited - std::min(waited * 3 / 10, kWaitDiscountMax);
+    const Nanos excess = round_trip - target();
+    return excess > Nanos{} && excess <= likely;
   }
 
   void end_round(std::uint64_t settled, Nanos now) {

@@ -89,6 +89,8 @@ class Link {
   // or 0 when there is nothing to send now. Packs as many messages as fit, most urgent priority
   // first. Call until it returns 0 or the port is full. `reader` tells whether the frame stays with
   // this core, or its memory goes back and forth between this one and another.
+  // With kFeatureWaits, `now` includes the caller's work since its pass began, so it may be later
+  // than the time of the next call. The frame must leave within CongestionWindow::kBurstWaitMax.
   std::size_t poll_frame(Nanos now, std::span<std::byte> out,
                          FrameReader reader = FrameReader::kThisCore);
 

@@ -44,7 +44,8 @@ void Link::note_sent(Nanos now, bool repeats) {
   if (repeats && repeats_left_ > 0) --repeats_left_;
   if (tells_waits_) {
     congestion_.on_sent(sent_.window_bytes());
-    pace_time_ = now + congestion_.interval();
+    const Nanos interval = congestion_.interval();
+    pace_time_ = interval > Nanos{} ? now + interval : Nanos{};
   } else if (config_.backs_off_on_loss) {
     loss_window_.on_sent(sent_.window_bytes());
   } else {

@@ -4,5 +4,6 @@ core_sources = files(
   'link_receive.cc', 'link_send.cc', 'link_session.cc', 'link_trace.cc', 'link_window.cc',
   'received_packets.cc', 'receiver_gates.cc', 'receiver_lines.cc')
 core_lib = static_library('ringroad_core', core_sources,
+  cpp_args: fast_path_arguments,
   override_options: hot_options, dependencies: [base_dep])
 core_dep = declare_dependency(link_with: core_lib, dependencies: [base_dep])

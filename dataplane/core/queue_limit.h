@@ -2,9 +2,12 @@
 // round trip and a few milliseconds more. More than that would only wait.
 //
 // A queue that is found empty though the limit was in use was too short: the limit doubles. One
-// that never was empty, for a round trip, shows how much the peer takes. A round trip far above the
-// shortest says that the queue stands in the network: then the limit is cut. Where that costs
-// throughput, the peer is just slow to answer, and the cut is undone for a second. Owned by a link.
+// that never was empty, for a round trip, shows how much the peer takes. On a short path it also
+// shrinks toward a few round trips, since milliseconds of a fast link do not fit the L2 cache.
+//
+// A round trip far above the shortest says that the queue stands in the network: then the limit is
+// cut. Where that costs throughput, the peer is just slow to answer, and the cut is undone for a
+// second. Owned by a link.
 #pragma once
 
 #include <algorithm>
@@ -47,7 +50,8 @@ class QueueLimit {
     } else if (was_empty_) {
       bytes_ = std::min(kMost, is_cut_ ? bytes_ + bytes_ / 8 : bytes_ * 2);
     } else {
-      bytes_ = worth(rate, round_trip + kWait);
+      const std::uint64_t needed = worth(rate, std::max(shortest * 6, round_trip * 3 / 2));
+      bytes_ = std::min(worth(rate, round_trip + kWait), std::max(needed, bytes_ - bytes_ / 8));
     }
     was_empty_ = false;
     taken_ = taken;

@@ -8,6 +8,7 @@ ringroad_net = static_library('ringroad_net',
   'stack_groups.cc',
   'stack_ipv6.cc',
   'stack_outbound.cc',
+  cpp_args: fast_path_arguments,
   override_options: hot_options,
   dependencies: base_dep)
 net_dep = declare_dependency(link_with: ringroad_net, dependencies: base_dep)

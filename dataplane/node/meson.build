@@ -6,6 +6,7 @@ report_dep = declare_dependency(link_with: report_lib,
 
 # The endpoints of a node. Pure.
 delivery_lib = static_library('ringroad_delivery', 'bindings.cc', 'delivery.cc',
+  cpp_args: fast_path_arguments,
   override_options: hot_options, dependencies: [base_dep, core_dep])
 delivery_dep = declare_dependency(link_with: delivery_lib, dependencies: [base_dep, core_dep])
 
@@ -14,4 +15,5 @@ node_deps = [loop_dep, delivery_dep, aead_dep, kernels_dep, host_dep, net_dep, d
   absl_status_dep]
 node_sources = files('node.cc', 'node_loop.cc', 'node_paths.cc', 'node_trace.cc', 'node_wire.cc')
 node_lib = static_library('ringroad_node', node_sources,
+  cpp_args: fast_path_arguments,
   override_options: hot_options, dependencies: node_deps)

@@ -1,6 +1,6 @@
 // One pass of a node's loop. poll() is its table of contents. The order matters: received frames
 // free credit and memory for the endpoints' messages, and acknowledgements leave with these. The
-// time is read once a pass, by the caller.
+// caller reads the time once a pass. Only the frames of a card get a later one: see node_wire.h.
 //
 // Nothing here allocates (mbufs come from the pool), locks, logs or calls the system, ringing a
 // sleeping application's bell aside.
@@ -23,6 +23,7 @@ constexpr Nanos kRefusedRetry = microseconds(20), kRefusedRetryMax = millisecond
 [[gnu::hot]] std::uint32_t Node::poll(Nanos now) {
   impl_->pass_time = now;
   impl_->delivery.begin_pass(now);
+  impl_->for_each_port([](Impl::NodePort& one) { one.wire.begin_pass(); });
   std::uint32_t work = 0;
   impl_->for_each_port([this, now, &work](Impl::NodePort& from) {
     if (const std::uint32_t sent = from.wire.retry_refused(); sent != 0) {
@@ -236,6 +237,7 @@ void Node::close(Nanos now) {
   set_unknown_source_sink(nullptr);
   for (int pass = 0; pass < 3; ++pass) {
     impl_->for_each_port([now](Impl::NodePort& to) {
+      to.wire.begin_pass();
       to.port.service(now);
       to.wire.retry_refused();
     });

@@ -53,7 +53,8 @@ Wire::Wire(const Port& port, PortQueue& queue, rte_mempool* pool, const StackCon
       burst_limit_(burst_limit(port.capabilities())),
       is_socket_(port.capabilities().is_socket),
       // A checksum of the stack's reads all of the packet again.
-      is_read_by_core_(port.capabilities().is_read_by_core && !stack.fill_udp_checksum) {}
+      is_read_by_core_(port.capabilities().is_read_by_core && !stack.fill_udp_checksum),
+      times_frames_(port.capabilities().kind == row_of(PortKind::kNic).name) {}
 
 Wire::~Wire() {
   for (std::uint16_t i = 0; i < burst_count_; ++i) rte_pktmbuf_free(burst_[i]);
@@ -86,16 +87,17 @@ std::uint32_t Wire::end_send() {
   const FrameReader reader = is_read_by_core_ ? reader_ : FrameReader::kThisCore;
   // Then the others get their turn.
   for (std::uint32_t i = 0; i < burst_limit_; ++i) {
+    const Nanos time = times_frames_ ? now + (clock_.now() - pass_began_) : now;
     rte_mbuf* packet = take_buffer();
     if (packet == nullptr) return;
     const std::span<std::byte> room = room_of(packet);
-    const std::size_t bytes = link.poll_frame(now, room.subspan(headroom), reader);
+    const std::size_t bytes = link.poll_frame(time, room.subspan(headroom), reader);
     if (bytes == 0) {
       spare_[spares_++] = packet;
       return;
     }
     stack_.encapsulate(to, room.data(), bytes);
-    if (!add_to_burst(packet, headroom + bytes, now)) return;
+    if (!add_to_burst(packet, headroom + bytes, time)) return;
   }
 }
 
@@ -146,8 +148,10 @@ bool Wire::add_to_burst(rte_mbuf* packet, std::size_t bytes, Nanos now) {
   packet->pkt_len = static_cast<std::uint32_t>(bytes);
   if (tap_ != nullptr) [[unlikely]]
     tap_->on_packet(true, packet_bytes(packet), now);
+  if (burst_count_ == 0) burst_began_ = now;
   burst_[burst_count_++] = packet;
-  if (burst_count_ >= burst_limit_) flush();
+  if (burst_count_ >= burst_limit_ || now - burst_began_ >= CongestionWindow::kBurstWaitMax)
+    flush();
   return !port_full_;
 }
 

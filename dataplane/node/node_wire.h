@@ -4,8 +4,8 @@
 // Owned by that lcore. Nothing is allocated after construction. Packets come from the pool, or are
 // built in the port's memory. Those that the port refuses are kept, and go first in the next pass.
 //
-// A pass: retry_refused(), receive(); then begin_send(), send_own(), send_from() for each link that
-// has work, end_send().
+// A pass: begin_pass(), retry_refused(), receive(); then begin_send(), send_own(), send_from() for
+// each link that has work, end_send().
 #pragma once
 
 #include <rte_mbuf.h>
@@ -20,6 +20,7 @@
 #include "dataplane/core/link.h"
 #include "dataplane/net/stack.h"
 #include "dataplane/node/node.h"
+#include "dataplane/system/loop_clock.h"
 #include "drivers/port.h"
 
 struct rte_mempool;
@@ -54,6 +55,9 @@ class Wire {
   Wire(const Wire&) = delete;
   Wire& operator=(const Wire&) = delete;
 
+  void begin_pass() {
+    if (times_frames_) pass_began_ = clock_.now();
+  }
   std::uint32_t retry_refused();
   // Hands each packet of a burst to take(packet, inbound), which owns it then. Returns their count.
   template <typename Take>
@@ -110,7 +114,13 @@ class Wire {
   Stack stack_;
   const std::uint16_t burst_limit_;  // packets, at most kBurst
   const bool is_socket_;
-  const bool is_read_by_core_;                  // another one, where packets lie
+  const bool is_read_by_core_;  // another one, where packets lie
+  // On a card, round trips steer the congestion window. So each frame gets its own time, which
+  // leaves the decryption and encryption of this pass out of them.
+  const bool times_frames_;
+  LoopClock clock_;
+  Nanos pass_began_;                            // by clock_
+  Nanos burst_began_;                           // the time of the first frame in burst_
   FrameReader reader_ = FrameReader::kFarCore;  // of frames at the other end of shared memory
   PacketTap* tap_ = nullptr;
   WireStatistics statistics_;

@@ -436,6 +436,33 @@ TEST_F(NodePair, APortThatIsNeverEmptyTellsHowLongAPacketMayHaveWaited) {
   EXPECT_EQ(wire.waited_max(), microseconds(10)) << "the pass before took all";
 }
 
+// Otherwise the time that a burst takes to encrypt would count as a queue in the network.
+TEST_F(NodePair, OnACardEachFrameHasItsOwnTimeAndDoesNotWaitForASlowBurst) {
+  struct SlowTap final : PacketTap {
+    void on_packet(bool is_outgoing, std::span<const std::byte>, Nanos now) override {
+      if (!is_outgoing) return;
+      times.push_back(now);
+      gone = cable->direction[1].size();
+      for (const Nanos end = monotonic_now() + microseconds(100); monotonic_now() < end;) continue;
+    }
+    const PatchCable* cable = nullptr;
+    std::vector<Nanos> times;
+    std::size_t gone = 0;  // when the last frame was built
+  } tap;
+  tap.cable = cable_.get();
+  ports_[0]->pose_as_card();
+  start_node(0, 100);
+  ASSERT_TRUE(connect_and_bind());
+  (void)run_until([] { return false; }, milliseconds(1));
+  send_all(std::vector<std::string>(5, std::string(8'000, 'f')));
+  nodes_[0]->set_tap(&tap);
+  nodes_[0]->poll(now_);
+  nodes_[0]->set_tap(nullptr);
+  ASSERT_EQ(tap.times.size(), 5u);
+  EXPECT_GT(tap.times.back() - now_, microseconds(300));
+  EXPECT_EQ(tap.gone, 4u);
+}
+
 TEST_F(NodePair, ANodeWithoutBuffersLooksAgainSoon) {
   ASSERT_TRUE(connect_and_bind());
   std::vector<rte_mbuf*> taken;

@@ -94,6 +94,7 @@ class PatchPort final : public SingleQueuePort {
     committed_.clear();
   }
   std::uint64_t built_in_place = 0;
+  void pose_as_card() { capabilities_.kind = "nic"; }
 
   std::uint32_t service(Nanos) override {
     if (on_service) on_service();

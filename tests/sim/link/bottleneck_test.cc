@@ -29,7 +29,7 @@ constexpr Group kGroups[] = {{4, 0.2, milliseconds(10)},
                              {64, 0.4, milliseconds(30)}
 #endif
 };
-constexpr Nanos kSpan = milliseconds(20);
+constexpr Nanos kMeasured = milliseconds(20);
 
 SharedWireOptions options_of(const Group& group) {
   SharedWireOptions options;
@@ -42,7 +42,7 @@ SharedWireOptions options_of(const Group& group) {
 void measure(SharedWire& wire, const Group& group) {
   wire.run(group.warm_up);
   wire.begin_count();
-  wire.run(kSpan);
+  wire.run(kMeasured);
 }
 
 void expect_shared(const SharedWire& wire, const Group& group, const std::string& name) {

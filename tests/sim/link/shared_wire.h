@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "tests/sim/link/stream_end.h"
+#include "tests/sim/link/busy_host.h"
 
 namespace ringroad::sim {
 
@@ -21,11 +21,13 @@ struct SharedWireOptions {
   Nanos latency = microseconds(10);                // one way
   std::uint64_t bits_per_second = 10'000'000'000;  // of the wire, and of each port
   std::uint64_t port_bits_per_second = 10'000'000'000;
-  bool has_busy_ports = false;  // see StreamEnd
-  bool heeds_limits = false;    // senders have no more unresolved than Link::queue_bytes()
-  std::uint8_t stalled = 0;     // priorities that no receiver reads, a bit each
-  Nanos queue_max = kNever;     // the wire drops frames that would wait longer
-  PathFaults faults;            // of frames that have left their sender's port
+  bool has_busy_ports = false;       // see StreamEnd
+  bool heeds_limits = false;         // senders have no more unresolved than Link::queue_bytes()
+  std::uint8_t stalled = 0;          // priorities that no receiver reads, a bit each
+  Nanos queue_max = kNever;          // the wire drops frames that would wait longer
+  PathFaults faults;                 // of frames that have left their sender's port
+  HostCpu sender_cpu, receiver_cpu;  // both take time, or neither
+  bool is_duplex = false;            // receivers send as well, on their own way back
 };
 
 class SharedWire {
@@ -141,7 +143,9 @@ class SharedWire {
         : port(prng.fork(), options.latency / 2, options.port_bits_per_second),
           back(prng.fork(), options.latency, options.port_bits_per_second),
           sender(config_of(options, 1, 2), prng.next(), now),
-          receiver(config_of(options, 2, 1), prng.next(), now) {}
+          receiver(config_of(options, 2, 1), prng.next(), now),
+          sending_host(options.sender_cpu),
+          receiving_host(options.receiver_cpu) {}
 
     SimulatedPath port, back;  // to the wire, and of the receiver
     std::vector<std::byte> payload;
@@ -149,6 +153,7 @@ class SharedWire {
     Nanos next;  // when either end has something to do
     std::uint64_t flight_most = 0, unresolved_most = 0;
     StreamEnd sender, receiver;
+    BusyHost sending_host, receiving_host;
   };
 
   static LinkConfig config_of(const SharedWireOptions& options, std::uint16_t self,
@@ -220,11 +225,35 @@ class SharedWire {
     return end.link.has_work() ? std::min(next, room) : next;
   }
 
+  bool charges_cpu() const { return options_.sender_cpu.frame_time > Nanos{}; }
+
+  void serve_hosts(Lane& lane, std::size_t which) {
+    if (options_.is_duplex && now_ >= lane.stream_time) {
+      OutboundMessage message = message_of(lane.payload, Priority{1});
+      message.to = NodeId{1};
+      while (lane.receiver.link.offer(message) == SendResult::kAccepted) continue;
+    }
+    const auto run_host = [&](BusyHost& host, StreamEnd& end, SimulatedPath& path) {
+      host.run_pass(end, path, wire_, which, now_);
+      const Nanos wanted = host.has_frames() ? now_ : next_time(end, path);
+      return std::min(path.next_arrival(), std::max(wanted, host.free_time()));
+    };
+    lane.next = run_host(lane.sending_host, lane.sender, lane.port);
+    lane.next = std::min(lane.next, run_host(lane.receiving_host, lane.receiver, lane.back));
+    if (now_ < lane.stream_time) lane.next = std::min(lane.next, lane.stream_time);
+  }
+
+  void arrive(BusyHost& host, StreamEnd& end, std::unique_ptr<Buffer> frame) {
+    if (charges_cpu()) return host.on_arrival(std::move(frame));
+    end.receive(std::move(frame), now_, wire_);
+  }
+
   // Lets both ends of a link do what is due, and finds out when they are next to be asked.
   void serve(std::size_t which) {
     Lane& lane = *lanes_[which];
     const bool may_offer = lane.sender.may_offer || options_.heeds_limits;
     if (now_ >= lane.stream_time && may_offer) offer(lane);
+    if (charges_cpu()) return serve_hosts(lane, which);
     pump(lane.sender, lane.port, which);
     const std::uint64_t flight = lane.sender.link.statistics().payload_bytes_sent -
                                  lane.receiver.link.statistics().payload_bytes_received;
@@ -253,14 +282,14 @@ class SharedWire {
         }
       }
       while (lane->back.next_arrival() <= now_) {
-        lane->sender.receive(lane->back.arrive(), now_, wire_);
+        arrive(lane->sending_host, lane->sender, lane->back.arrive());
       }
     }
     while (wire_.next_arrival() <= now_) {
       auto buffer = wire_.arrive();
       wire_bits_ += (buffer->size + SimulatedPath::kHeaderBytes) * 8;
       Lane& lane = *lanes_[buffer->owner];
-      lane.receiver.receive(std::move(buffer), now_, wire_);
+      arrive(lane.receiving_host, lane.receiver, std::move(buffer));
       lane.next = now_;
     }
   }

@@ -39,13 +39,15 @@ class StreamEnd final : public LinkSink {
   const Kernels& kernels() const override { return kIdleKernels; }
 
   // A frame off the wire. Buffers that are no longer needed go back to `pool`.
-  void receive(std::unique_ptr<Buffer> frame, Nanos now, SimulatedPath& pool) {
+  void receive(std::unique_ptr<Buffer> frame, Nanos now, SimulatedPath& pool,
+               Nanos waited_max = kNever) {
+    if (has_busy_port) waited_max = microseconds(1);
     Buffer* const buffer = frame.release();
     FrameError error{};
     const ReceivedFrame received{.bytes = std::span(buffer->bytes).first(buffer->size),
                                  .handle = reinterpret_cast<std::uintptr_t>(buffer),
-                                 .silence = has_busy_port ? Nanos{} : now - heard,
-                                 .waited_max = has_busy_port ? microseconds(1) : kNever};
+                                 .silence = waited_max != kNever ? Nanos{} : now - heard,
+                                 .waited_max = waited_max};
     heard = now;
     if (link.on_frame(received, now, error) == FrameDisposition::kDone) {
       released_.emplace_back(buffer);

@@ -9,11 +9,12 @@ namespace {
 constexpr std::uint64_t kBytesLeast = 256'000;
 
 // Looks once a millisecond while the peer takes that many bytes in one.
-void look_for(QueueLimit& limit, int milliseconds_count, std::uint64_t bytes, bool is_empty) {
+void look_for(QueueLimit& limit, int milliseconds_count, std::uint64_t bytes, bool is_empty,
+              Nanos round_trip = milliseconds(1)) {
   static std::uint64_t sent = 0;
   static Nanos now = seconds(1);
   for (int i = 0; i < milliseconds_count; ++i) {
-    (void)limit.look(sent, is_empty, milliseconds(1), milliseconds(1), now);
+    (void)limit.look(sent, is_empty, round_trip, round_trip, now);
     sent += bytes;
     now = now + milliseconds(1);
   }
@@ -23,6 +24,15 @@ TEST(QueueLimit, IsWhatThePeerTakesInAFewMilliseconds) {
   QueueLimit limit(kBytesLeast);
   look_for(limit, 20, 160'000, false);
   EXPECT_NEAR(static_cast<double>(limit.bytes()), 6 * 160'000, 10'000);
+}
+
+TEST(QueueLimit, ShrinksSlowlyOnAShortPathWhileTheQueueNeverRunsDry) {
+  QueueLimit limit(kBytesLeast);
+  look_for(limit, 50, 1'000'000, true, microseconds(20));
+  look_for(limit, 15, 1'000'000, false, microseconds(20));
+  EXPECT_GT(limit.bytes(), 3'000'000);
+  look_for(limit, 150, 1'000'000, false, microseconds(20));
+  EXPECT_EQ(limit.bytes(), kBytesLeast);
 }
 
 TEST(QueueLimit, IsNeverLessThanAFewMessages) {
