@@ -7,9 +7,11 @@
 //
 // Beside a CPU-bound program a yield is expensive. That program takes the CPU for milliseconds, and
 // the scheduler charges the loop for a whole slice. A sleeping loop is woken at once. So a loop
-// that has lost ten milliseconds by yields sleeps without spinning for a second. A busy loop of
-// ours on the same CPU also keeps it for a turn or two, until the scheduler moves one of them. Most
-// of its turns are shorter than a slice, and lost time is forgotten after four times as long.
+// that has lost ten milliseconds by yields sleeps without spinning for a while. A program's start
+// takes that long too, so the first pause is short. It grows to a second if the CPU stays crowded.
+// A busy loop of ours on the same CPU also keeps it for a turn or two, until the scheduler moves
+// one of them. Most of its turns are shorter than a slice, and lost time is forgotten after four
+// times as long.
 #pragma once
 
 #include <emmintrin.h>
@@ -30,6 +32,7 @@ struct Spin {
   Nanos crowded_until{};
   Nanos long_turn_ended{};  // the latest
   Nanos lost{};             // by long turns
+  Nanos crowded_for{};      // the length of the latest pause
 
   // Between two looks.
   void pause() {
@@ -50,15 +53,17 @@ struct Spin {
     lost = std::max(lost - forgotten, Nanos{}) + (after - before);
     long_turn_ended = after;
     if (lost < kLostMax) return;
-    // The first long turn after this second is enough for another one.
+    // The first long turn after this pause is enough for another one.
     lost = kLostMax;
-    crowded_until = long_turn_ended = after + kCrowded;
+    const bool is_repeated = before - crowded_until < std::max(crowded_for, kLostMax * 4);
+    crowded_for = std::clamp(is_repeated ? crowded_for * 2 : Nanos{}, kCrowdedMin, kCrowdedMax);
+    crowded_until = long_turn_ended = after + crowded_for;
   }
 
  private:
   static constexpr Nanos kTurnMax = microseconds(1300);  // Linux's slices on two CPUs are longer
   static constexpr Nanos kLostMax = milliseconds(10);
-  static constexpr Nanos kCrowded = seconds(1);
+  static constexpr Nanos kCrowdedMin = milliseconds(16), kCrowdedMax = seconds(1);
 };
 
 inline constexpr std::size_t kCpusFew = 2;

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "dataplane/loop/blind_sleep.h"
 #include "dataplane/loop/loop_loan.h"
 #include "dataplane/system/prompt_thread.h"
 
@@ -17,8 +18,8 @@ namespace {
 // A full fence that g++ takes under ThreadSanitizer, too.
 void fence() { __sync_synchronize(); }
 
-constexpr std::int64_t kCrowdedSleeps = 20;    // as many sleeps without a signal in one
-constexpr std::uint32_t kExchangeWorkMax = 4;  // of a pass that handles a single message
+constexpr std::uint32_t kExchangeWorkMax = 4;   // of a pass that handles a single message
+constexpr Nanos kBusyTurn = microseconds(150);  // less than a program spins
 constexpr Nanos kPassCredit = milliseconds(1), kLivelyCredit = milliseconds(100);
 
 // One writer: a load and a store, not a locked instruction.
@@ -133,14 +134,19 @@ void Loop::count_crossed(std::uint64_t messages, std::uint64_t packets) {
 
 // After a pass of an adaptive loop: continues, spins or sleeps.
 void Loop::rest(Nanos now) {
-  if (work_ > kExchangeWorkMax) return;
+  // A busy card always has more packets. A program on this CPU would get no turn until its ring is
+  // full, and would then sleep and be woken for each burst.
+  const bool is_busy = work_ > kExchangeWorkMax;
+  if (is_busy && now - rested_ < kBusyTurn) return;
+  rested_ = now;
+  if (is_busy && std::ranges::all_of(members_, &Pollable::has_signal)) return;
   host::Spin& spin = options_.spin;
   const bool may_spin = is_lively(now) && now >= spin.crowded_until;
   // Programs have the default slice, and a loop that yields to them needs the same.
   const bool yields = may_spin && spin.yields;
   if (std::exchange(has_default_slice_, yields) != yields) set_slice(yields ? 0 : kSliceNs);
   if (work_ != 0) {
-    if (yields) spin.pause();  // the receiver of that one message may be waiting for this CPU
+    if (yields) spin.pause();  // the receiver may be waiting for this CPU
   } else if ((may_spin && !spin.is_over(now - last_work_, now)) || !sleep(now)) {
     spin.pause();
   }
@@ -178,9 +184,9 @@ bool Loop::sleep(Nanos now) {
 }
 
 Nanos Loop::wake_time(Nanos now) const {
-  // Where CPU-bound programs want this CPU, each look takes it from them.
+  const Nanos usual = options_.sleep_without_signal;
   const Nanos blind =
-      options_.sleep_without_signal * (now < options_.spin.crowded_until ? kCrowdedSleeps : 1);
+      now < options_.spin.crowded_until ? crowded_blind_sleep(now - last_work_, usual) : usual;
   Nanos time = now + options_.sleep_max;
   for (const Pollable* member : members_) {
     time = std::min(time, member->next_deadline());

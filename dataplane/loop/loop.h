@@ -92,6 +92,7 @@ class Loop {
   LoopLoan* loan_ = nullptr;
   LoopClock clock_;
   Nanos started_, pass_started_, last_work_;
+  Nanos rested_;            // when it last could have yielded
   std::uint32_t work_ = 0;  // of the latest pass
   bool has_default_slice_ = false;
   Nanos credit_until_;  // see is_lively()

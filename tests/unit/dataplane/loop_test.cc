@@ -9,6 +9,7 @@
 #include <string>
 #include <thread>
 
+#include "dataplane/loop/blind_sleep.h"
 #include "dataplane/loop/loop_loan.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/file_descriptor.h"
@@ -263,6 +264,26 @@ TEST(Spin, EndsBesideACpuBoundProgramAndNotAfterAFewLongTurns) {
   EXPECT_TRUE(close.is_over(Nanos{}, now));
   now = now + seconds(2);
   EXPECT_FALSE(close.is_over(Nanos{}, now));
+}
+
+TEST(Spin, ResumesSoonAfterOneLongTurnAndPausesLongerWhileTheyGoOn) {
+  host::Spin spin = host::spin_on(1);
+  const auto pause_after = [&](Nanos begin, Nanos turn) {
+    spin.note_long_turn(begin, begin + turn);
+    return spin.crowded_until - begin - turn;
+  };
+  EXPECT_EQ(pause_after(seconds(10), milliseconds(30)), milliseconds(16)) << "a program starts";
+  for (const std::int64_t pause_ms : {32, 64, 128, 256, 512, 1'000, 1'000}) {
+    EXPECT_EQ(pause_after(spin.crowded_until, milliseconds(4)), milliseconds(pause_ms));
+  }
+  EXPECT_EQ(pause_after(seconds(20), milliseconds(30)), milliseconds(16));
+}
+
+TEST(BlindSleep, IsShortAfterWorkAlsoOnACrowdedCpu) {
+  const Nanos usual = microseconds(100);
+  EXPECT_EQ(crowded_blind_sleep(microseconds(30), usual), usual);
+  EXPECT_EQ(crowded_blind_sleep(milliseconds(4), usual), microseconds(500));
+  EXPECT_EQ(crowded_blind_sleep(seconds(1), usual), milliseconds(2));
 }
 
 }  // namespace
