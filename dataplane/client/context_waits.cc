@@ -28,6 +28,10 @@ constexpr std::uint32_t kWaitsPerLook = 64;
 // when outcomes are collected.
 constexpr Nanos kTryAgainAfter = ringroad::milliseconds(100);
 
+// An embedded node lends its loop only to a thread that polls often (loop/loop_loan.h). One that
+// yielded to the busy node after each look would never qualify, and the two would take turns.
+constexpr std::uint32_t kLooksBeforeYield = 32;
+
 // A caller's timeout, cut to 35 years so that sums with it do not overflow.
 Nanos patience_of(std::int64_t timeout_us) {
   return Nanos{std::clamp<std::int64_t>(timeout_us, 0, std::int64_t{1} << 50) * 1'000};
@@ -116,7 +120,7 @@ dist_net_error_t dist_net_context::wait(std::int64_t timeout_us) {
   const std::int64_t began = monotonic_now().count;
   const std::int64_t spin_us =
       timeout_us < 0 ? spin_.us : std::min<std::int64_t>(spin_.us, timeout_us);
-  for (;;) {
+  for (std::uint32_t look = 0;; ++look) {
     const bool was_busy = poll_node();
     if (is_ready()) {
       changes_seen_ = changes();
@@ -125,7 +129,7 @@ dist_net_error_t dist_net_context::wait(std::int64_t timeout_us) {
     }
     const std::int64_t now = monotonic_now().count;
     if (now - began >= spin_us * 1'000 || spin_.is_over({}, Nanos{now})) break;
-    if (!was_busy) spin_.pause();
+    if (!was_busy && (embedded_ == nullptr || look >= kLooksBeforeYield)) spin_.pause();
   }
   int woken = 1;
   bool was_bell_only = false;
@@ -181,9 +185,10 @@ bool dist_net_context::spin_for_room(const Progress& before, Nanos time_max) {
   spin.us = spin_.us;
   spin.yields = spin_.yields;
   const Nanos began = monotonic_now();
+  std::uint32_t look = 0;
   for (Nanos now = began; !spin.is_over(now - began, now); now = monotonic_now()) {
     if (progress() != before || now - began >= time_max) return true;
-    if (!poll_node()) spin.pause();
+    if (!poll_node() && (embedded_ == nullptr || ++look > kLooksBeforeYield)) spin.pause();
   }
   return false;
 }

@@ -10,7 +10,7 @@ client_lib = static_library('ringroad_client',
   'dist_net.cc', 'dist_registry.cc', 'embedding.cc', 'error.cc', 'fork.cc', 'lease_keeper.cc',
   'load_balancer.cc', 'local_channel.cc', 'names.cc', 'registry.cc', 'registry_transport.cc',
   'transmit_admission.cc', 'transmit_half.cc', 'transmit_outcomes.cc',
-  link_with: [client_json_lib, registry_client_lib],
+  link_with: [client_json_lib, registry_client_lib], cpp_args: fast_path_arguments,
   include_directories: root_inc, dependencies: [base_dep, threads_dep], pic: true,
   gnu_symbol_visibility: 'hidden')
 

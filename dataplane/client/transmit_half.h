@@ -140,7 +140,7 @@ class TransmitHalf {
     return units_ >= kDrainAboveUnits || block_bytes_ >= kDrainAboveBytes;
   }
   void give_back(Record& record, std::uint32_t index);
-  void report(std::uint32_t index, std::uint32_t node, std::uint8_t result);
+  void report(std::uint32_t index, std::uint32_t node, std::uint8_t result, std::uint32_t run = 1);
   void count(std::uint8_t result, std::uint32_t messages);
 
   Attachment& attachment_;

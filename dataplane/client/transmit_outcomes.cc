@@ -68,8 +68,7 @@ bool TransmitHalf::finds_room() {
   return has_room;
 }
 
-// Ends what `completion` speaks of. Messages to one node of which nobody asked for the outcome, the
-// common ones, are given back together.
+// Ends what `completion` speaks of. Messages to one node, the common ones, are given back together.
 void TransmitHalf::end_run(const host::Completion& completion) {
   const auto first = static_cast<std::uint32_t>(completion.token);
   const bool is_final = (completion.flags & host::kCompletionFinal) != 0;
@@ -80,8 +79,8 @@ void TransmitHalf::end_run(const host::Completion& completion) {
   const std::uint32_t last = first + completion.count;
   while (index != last) {
     const Record::Held held = records[std::min(index, kTransmitUnits - 1)].held;
-    const bool is_plain = is_final && index < kTransmitUnits && held.in_use && held.flags == 0 &&
-                          held.to != kBroadcast.value;
+    const bool is_plain = is_final && index < kTransmitUnits && held.in_use &&
+                          (held.flags & ~DIST_NET_WANT_OUTCOME) == 0 && held.to != kBroadcast.value;
     if (!is_plain) {
       end(completion, index++);
       continue;
@@ -100,7 +99,7 @@ void TransmitHalf::end_run(const host::Completion& completion) {
     quota_.give_back_many(held.to, {run, run * held.block_bytes()});
     blocks_.release_burst(std::span{offsets}.first(run),
                           static_cast<host::BlockAllocator::Order>(held.order));
-    count(completion.result, run);
+    report(index - run, held.to, completion.result, run);
   }
 }
 
@@ -167,17 +166,21 @@ void TransmitHalf::count(std::uint8_t result, std::uint32_t messages) {
   statistics_.refused_late += messages;
 }
 
-void TransmitHalf::report(std::uint32_t index, std::uint32_t node, std::uint8_t result) {
-  count(result, 1);
+// For `run` records from `index` on, which have the same flags.
+void TransmitHalf::report(std::uint32_t index, std::uint32_t node, std::uint8_t result,
+                          std::uint32_t run) {
+  count(result, run);
   if ((records_[index].held.flags & DIST_NET_WANT_OUTCOME) == 0) return;
-  --outcomes_owed_;
+  outcomes_owed_ -= run;
   const bool is_refusal = result >= host::kRefused;
-  outcomes_[outcome_tail_++ % kOutcomesMax] = {
-      .token = asked_[index].token,
-      .node = node,
-      .outcome = is_refusal ? DIST_NET_NOT_SENT : static_cast<dist_net_outcome_t>(result),
-      .error = is_refusal ? error_of(static_cast<SendResult>(result - host::kRefused))
-                          : DIST_NET_SUCCESS};
+  const auto outcome = is_refusal ? DIST_NET_NOT_SENT : static_cast<dist_net_outcome_t>(result);
+  const auto error =
+      is_refusal ? error_of(static_cast<SendResult>(result - host::kRefused)) : DIST_NET_SUCCESS;
+  const std::uint32_t tail = std::exchange(outcome_tail_, outcome_tail_ + run);
+  for (std::uint32_t i = 0; i < run; ++i) {
+    outcomes_[(tail + i) % kOutcomesMax] = {
+        .token = asked_[index + i].token, .node = node, .outcome = outcome, .error = error};
+  }
 }
 
 bool TransmitHalf::has_new_outcomes() {
@@ -186,10 +189,11 @@ bool TransmitHalf::has_new_outcomes() {
 }
 
 std::uint32_t TransmitHalf::take_outcomes(dist_net_outcome_report_t* reports, std::uint32_t count) {
-  std::uint32_t taken = 0;
-  while (taken < count && outcome_head_ != outcome_tail_) {
-    reports[taken++] = outcomes_[outcome_head_++ % kOutcomesMax];
-  }
+  const std::uint32_t taken = std::min(count, outcome_tail_ - outcome_head_);
+  const std::uint32_t head = std::exchange(outcome_head_, outcome_head_ + taken) % kOutcomesMax;
+  const std::uint32_t before_wrap = std::min(taken, kOutcomesMax - head);
+  std::copy_n(&outcomes_[0], taken - before_wrap,
+              std::copy_n(&outcomes_[head], before_wrap, reports));
   return taken;
 }
 
