@@ -11,6 +11,7 @@
 #include "dataplane/client/dist_net.h"
 #include "dataplane/host/spin.h"
 #include "dataplane/system/clock.h"
+#include "tools/ringroad-gen/claiming_sender.h"
 #include "tools/ringroad-gen/node_choice.h"
 
 namespace ringroad::gen {
@@ -54,7 +55,7 @@ class ApplicationDriver final : public Host {
   absl::StatusOr<std::uint32_t> collect_outcomes(Role& role);
   absl::Status wait(const Role& role);
 
-  static constexpr std::uint32_t kBurst = 256;
+  static constexpr std::uint32_t kBurst = 1'024;
 
   dist_net_context_t* context_;
   Surroundings facts_;
@@ -65,10 +66,11 @@ class ApplicationDriver final : public Host {
   std::size_t received_from_ = 0, received_end_ = 0;  // those of them that it has not had
   std::vector<std::span<const std::byte>> payloads_;  // scratch of give_next()
   std::vector<dist_net_outcome_report_t> outcomes_;
+  std::vector<OutboundMessage> ended_;  // scratch of collect_outcomes()
 };
 
 // The node, as it looks through the C API.
-class ApplicationDriver::Attached final : public Sender {
+class ApplicationDriver::Attached final : public ClaimingSender {
  public:
   Attached(dist_net_context_t* context, const Surroundings& facts, Role& role)
       : context_(context), facts_(facts), role_(role) {}
@@ -81,20 +83,25 @@ class ApplicationDriver::Attached final : public Sender {
 
   std::uint32_t send_burst(std::span<const OutboundMessage> messages,
                            SendResult& refusal) override {
-    outgoing_.clear();
+    const auto count = static_cast<std::uint32_t>(messages.size());
+    if (outgoing_.size() < count) outgoing_.resize(count);
+    dist_net_outgoing_t* out = outgoing_.data();
     for (const OutboundMessage& m : messages) {
-      outgoing_.push_back({.node = m.to.value,
-                           .type = m.type.value,
-                           .priority = m.priority.value,
-                           .flags = DIST_NET_WANT_OUTCOME,
-                           .token = m.token,
-                           .payload = m.payload,
-                           .size = m.length,
-                           .accepted = 0});
+      out->node = m.to.value;
+      out->type = m.type.value;
+      out->priority = m.priority.value;
+      out->flags = DIST_NET_WANT_OUTCOME;
+      out->token = m.token;
+      out->payload = m.payload;
+      out->size = m.length;
+      ++out;
     }
-    const auto count = static_cast<std::uint32_t>(outgoing_.size());
     std::uint32_t sent = 0;
-    while ((sent += dist_net_send(context_, &outgoing_[sent], count - sent)) < count) {
+    while (sent < count) {
+      const std::uint32_t accepted = dist_net_send(context_, &outgoing_[sent], count - sent);
+      unresolved_ += accepted;
+      sent += accepted;
+      if (sent == count) break;
       const auto error = dist_net_error_details().error;
       // Without a dataplane too, of which the next call for messages tells.
       if (error == DIST_NET_WOULD_BLOCK || error == DIST_NET_NOT_CONNECTED ||
@@ -104,10 +111,31 @@ class ApplicationDriver::Attached final : public Sender {
       }
       // Never to be sent: the node said no to this one, not to now.
       role_.on_outcome(messages[sent].to, messages[sent].token, Outcome::kNotSent);
-      if (++sent == count) break;
+      ++sent;
     }
     return count;
   }
+
+  std::span<const dist_net_claim_t> claim(std::uint32_t length, std::uint32_t count) override {
+    claimed_ = static_cast<std::uint32_t>(std::max(
+        dist_net_claim_burst(context_, length, claims_.data(), std::min(count, kBurst)), 0));
+    return {claims_.data(), claimed_};
+  }
+
+  std::uint32_t commit(const OutboundMessage& first) override {
+    const dist_net_outgoing_t common{.node = first.to.value,
+                                     .type = first.type.value,
+                                     .priority = first.priority.value,
+                                     .flags = DIST_NET_WANT_OUTCOME,
+                                     .token = first.token};
+    const std::uint32_t sent = dist_net_commit_burst(context_, claims_.data(), claimed_, &common);
+    for (std::uint32_t i = sent; i < claimed_; ++i) dist_net_abandon(context_, &claims_[i]);
+    unresolved_ += sent;
+    return sent;
+  }
+
+  bool awaits_outcomes() const { return unresolved_ != 0; }
+  void on_resolved(std::uint32_t count) { unresolved_ -= count; }
 
   NodeId self() const override { return facts_.self; }
   std::span<const NodeId> peers() const override { return facts_.peers; }
@@ -120,11 +148,14 @@ class ApplicationDriver::Attached final : public Sender {
   dist_net_context_t* context_;
   const Surroundings& facts_;
   Role& role_;
+  std::uint64_t unresolved_ = 0;
+  std::vector<dist_net_claim_t> claims_{kBurst};
+  std::uint32_t claimed_ = 0;
   std::vector<dist_net_outgoing_t> outgoing_;  // scratch of send_burst()
 };
 
 ApplicationDriver::ApplicationDriver(dist_net_context_t* context)
-    : context_(context), received_(kBurst), outcomes_(kBurst) {
+    : context_(context), received_(kBurst), outcomes_(kBurst), ended_(kBurst) {
   payloads_.reserve(kBurst);
 }
 
@@ -174,8 +205,11 @@ absl::Status ApplicationDriver::run(Role& role) {
     const Nanos now = monotonic_now();
     const auto received = receive(role);
     if (!received.ok()) return received.status();
-    const auto resolved = collect_outcomes(role);
+    // An embedded node makes a pass when it has no outcome. A sink that always asked would receive
+    // two bursts for each one that it reads, and overflow its ring.
+    const auto resolved = node.awaits_outcomes() ? collect_outcomes(role) : 0U;
     if (!resolved.ok()) return resolved.status();
+    node.on_resolved(*resolved);
     const std::uint32_t polled = role.poll(now, node);
     for (int i = 0; i < 2; ++i) role.publish();  // twice a pass, as a node does
     if (*received + *resolved + polled == 0 && spin_.us != kSpinsForEver) {
@@ -233,10 +267,17 @@ bool ApplicationDriver::give_next(Role& role) {
 absl::StatusOr<std::uint32_t> ApplicationDriver::collect_outcomes(Role& role) {
   const std::int32_t count = dist_net_poll_outcomes(context_, outcomes_.data(), kBurst);
   if (count < 0) return status_of(static_cast<dist_net_error_t>(count));
-  for (std::int32_t i = 0; i < count; ++i) {
-    const auto& report = outcomes_[static_cast<std::size_t>(i)];
-    role.on_outcome(NodeId{static_cast<std::uint16_t>(report.node)}, report.token,
-                    static_cast<Outcome>(report.outcome));
+  // The role gets runs with the same node and outcome.
+  for (auto left = std::span(outcomes_).first(static_cast<std::size_t>(count)); !left.empty();) {
+    const dist_net_outcome_report_t first = left.front();
+    std::size_t run = 0;
+    for (const dist_net_outcome_report_t& report : left) {
+      if (report.node != first.node || report.outcome != first.outcome) break;
+      ended_[run].to = NodeId{static_cast<std::uint16_t>(first.node)};
+      ended_[run++].token = report.token;
+    }
+    role.on_outcomes(std::span(ended_).first(run), static_cast<Outcome>(first.outcome));
+    left = left.subspan(run);
   }
   return static_cast<std::uint32_t>(count);
 }

@@ -12,6 +12,10 @@
 namespace ringroad::gen {
 namespace {
 
+// A sleep hands the loop to the node's thread, and the two then take turns on one CPU. So a short
+// pause of the peer should not cause one.
+constexpr std::uint32_t kInlineSpinUs = 2'000;
+
 // Takes the speed from the kernel, or else from the port. Virtual devices, which the kernel or
 // nothing carries, report a speed without a meaning.
 std::uint64_t speed_of(const NodeConfig& config, std::uint64_t port_bits_per_s) {
@@ -57,9 +61,9 @@ absl::Status InlineHost::start() {
   if (!node.ok()) return node.status();
   node_ = *std::move(node);
   runtime_ = &node_->runtime();
-  auto program =
-      attach_to(config_.host.socket,
-                config_.cpu.idle_of_io() == IdlePolicy::kPoll ? kSpinsForEver : options_.spin_us);
+  auto program = attach_to(config_.host.socket, config_.cpu.idle_of_io() == IdlePolicy::kPoll
+                                                    ? kSpinsForEver
+                                                    : options_.spin_us.value_or(kInlineSpinUs));
   if (!program.ok()) return program.status();
   program_ = *std::move(program);
   std::cerr << describe(runtime_->plan(), config_);

@@ -2,6 +2,7 @@ gen_deps = [base_dep, system_dep, config_dep, cards_dep, json_dep, threads_dep, 
 gen_traffic_lib = static_library('ringroad_gen_traffic',
   'feedback.cc', 'pinger.cc', 'sequence_checker.cc', 'size_mix.cc', 'traffic_plan.cc',
   'traffic_role.cc', 'traffic_sink.cc', 'traffic_source.cc', 'trial_role.cc',
+  cpp_args: fast_path_arguments,
   dependencies: gen_deps)
 # What comes before the traffic, and after it.
 gen_results_lib = static_library('ringroad_gen_results',
@@ -21,7 +22,7 @@ gen_consensus_dep = declare_dependency(link_with: gen_consensus_lib,
 
 # The generator as a program of a node.
 gen_driver_lib = static_library('ringroad_gen_driver', 'application_driver.cc', 'node_choice.cc',
-  dependencies: [gen_dep, client_dep, host_dep])
+  cpp_args: fast_path_arguments, dependencies: [gen_dep, client_dep, host_dep])
 gen_driver_dep = declare_dependency(link_with: gen_driver_lib,
   dependencies: [gen_dep, client_dep, host_dep])
 

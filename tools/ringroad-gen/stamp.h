@@ -142,21 +142,32 @@ struct BodyPattern {
         step(start * 0x9e37'79b9'7f4a'7c15ULL | 1) {}
 
   constexpr std::uint64_t word(std::uint64_t index) const { return start + index * step; }
+  // Two words at a time. Ringroad runs on little-endian CPUs only.
+  using Pair [[gnu::vector_size(16)]] = std::uint64_t;
+  Pair pair(std::uint64_t index) const { return Pair{word(index), word(index + 1)}; }
 };
 
 inline void fill_body(std::span<std::byte> body, const Stamp& stamp) {
   if (body.empty()) return;
   const BodyPattern pattern{stamp};
-  const std::size_t words = body.size() / 8;
-  for (std::size_t i = 0; i < words; ++i) store_le(body.data() + 8 * i, pattern.word(i));
-  std::byte last[8];
-  store_le(last, pattern.word(words));
-  std::memcpy(body.data() + 8 * words, last, body.size() % 8);
+  std::size_t at = 0;
+  BodyPattern::Pair pair = pattern.pair(0);
+  for (; at + sizeof pair <= body.size(); at += sizeof pair, pair += 2 * pattern.step) {
+    std::memcpy(body.data() + at, &pair, sizeof pair);
+  }
+  std::uint64_t last = pair[0];
+  if (at + 8 <= body.size()) {
+    store_le(body.data() + at, last);
+    last = pair[1];
+    at += 8;
+  }
+  for (; at < body.size(); ++at, last >>= 8) body[at] = static_cast<std::byte>(last);
 }
 
-// Compares a piece of the body that begins `offset` bytes into it, in any cut.
-[[nodiscard]] inline bool body_matches(std::span<const std::byte> piece, std::size_t offset,
-                                       const Stamp& stamp) {
+// Compares a piece of the body that begins `offset` bytes into it, in any cut. Inlined, since the
+// call is half of the time for a short body.
+[[nodiscard, gnu::always_inline]] inline bool body_matches(std::span<const std::byte> piece,
+                                                           std::size_t offset, const Stamp& stamp) {
   const BodyPattern pattern{stamp};
   std::size_t at = 0;
   const auto byte_matches = [&] {
@@ -167,9 +178,16 @@ inline void fill_body(std::span<std::byte> body, const Stamp& stamp) {
   for (; at < piece.size() && (offset + at) % 8 != 0; ++at) {
     if (!byte_matches()) return false;
   }
-  std::uint64_t differences = 0;
-  for (; at + 8 <= piece.size(); at += 8) {
-    differences |= load_le<std::uint64_t>(piece.data() + at) ^ pattern.word((offset + at) / 8);
+  BodyPattern::Pair pair = pattern.pair((offset + at) / 8), wrong{};
+  for (; at + sizeof pair <= piece.size(); at += sizeof pair, pair += 2 * pattern.step) {
+    BodyPattern::Pair found;
+    std::memcpy(&found, piece.data() + at, sizeof found);
+    wrong |= found ^ pair;
+  }
+  std::uint64_t differences = wrong[0] | wrong[1];
+  if (at + 8 <= piece.size()) {
+    differences |= load_le<std::uint64_t>(piece.data() + at) ^ pair[0];
+    at += 8;
   }
   for (; at < piece.size(); ++at) {
     if (!byte_matches()) return false;

@@ -92,7 +92,8 @@ std::size_t TrafficSink::on_followers(Stamp stamp,
   Run& run = runs_[latest_];
   SequenceChecker& stream = run.streams[stamp.head.stream_index()];
   const bool is_latest = stream.next() == stamp.head.sequence() + 1;
-  if (!is_latest || (config_.verify == Verify::kFull && stamp.head.has(kBodyFilled))) return 0;
+  if (!is_latest) return 0;
+  const bool checks_body = config_.verify == Verify::kFull && stamp.head.has(kBodyFilled);
   const NodeId to = stamp.head.receiver(config_.self);
   const bool measured = stamp.head.has(kMeasured);
   std::size_t count = 0;
@@ -103,6 +104,7 @@ std::size_t TrafficSink::on_followers(Stamp stamp,
     stamp.head = stamp.head.next();
     stamp.intended = intended_in(payload.data());
     if (!is_stamp(payload.data(), stamp, length, to)) break;
+    if (checks_body && !body_matches(payload.subspan(kStampBytes), 0, stamp)) break;
     if (measured) recorder_.note(&run.latency, stamp.intended);
     ++count;
     bytes += length;

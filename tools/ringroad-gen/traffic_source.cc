@@ -3,11 +3,34 @@
 #include <algorithm>
 #include <utility>
 
+#include "tools/ringroad-gen/claiming_sender.h"
+
 namespace ringroad::gen {
+namespace {
+
+// The token of a message written in place is this, plus its slot times kBatch, plus its position.
+constexpr std::uint64_t kInPlace = std::uint64_t{1} << 31;
+
+[[gnu::always_inline]] inline void write_payload(std::byte* payload, const Stamp& stamp,
+                                                 std::uint32_t length, NodeId to) {
+  write_stamp(payload, stamp, length, to);
+  if (stamp.head.has(kBodyFilled)) fill_body({payload + kStampBytes, length - kStampBytes}, stamp);
+}
+
+// An unfilled body is left to the copy, so that the sender still writes each of its cache lines.
+bool may_write_in_place(const SourceConfig& config) {
+  return config.rate_per_s == 0 && config.messages_max == 0 && config.sizes.parts().size() == 1 &&
+         config.slots_max <= kInPlace / TrafficSource::kBatch &&
+         (config.verify == Verify::kFull || config.sizes.only() <= kCacheLineBytes);
+}
+
+}  // namespace
 
 TrafficSource::TrafficSource(SourceConfig config)
     : config_(std::move(config)),
       prng_(config_.seed),
+      batch_max_(
+          std::clamp(kBatchBytes / std::max(config_.sizes.largest(), 1U), kBatchMin, kBatch)),
       // At least 8 messages in flight, of any size: with fewer, the pauses would be measured.
       arena_(
           config_.sizes.largest(),
@@ -92,7 +115,7 @@ bool TrafficSource::may_draw(Stream& stream, Nanos now) {
   }
   const Nanos intended = stream.schedule.intended(now);
   if (intended >= stream.phase_end && !enter_phase_of(stream, intended)) return false;
-  if (!arena_.empty()) return true;
+  if (free_slots() != 0) return true;
   ++counters_.waited_for_slot;
   stream.blocked = met_backpressure_ = true;
   return false;
@@ -105,20 +128,21 @@ std::uint32_t TrafficSource::send_batch(Stream& stream, Nanos now, Sender& sende
   const bool was_blocked = stream.blocked;
   if (!may_draw(stream, now)) return 0;
   // Where messages are counted toward a limit, each begins a batch: may_draw() looks.
-  most = config_.messages_max > 0 ? 1 : std::min(most, kBatch);
-  if (batch_of_ != &stream) address_batch(stream);
+  most = config_.messages_max > 0 ? 1 : std::min({most, stream.batch, free_slots()});
+  if (auto* claiming =
+          may_write_in_place(config_) ? dynamic_cast<ClaimingSender*>(&sender) : nullptr) {
+    if (const std::uint32_t sent = send_in_place(stream, now, *claiming, most)) return sent;
+    most = 1;  // the ordinary way finds out why
+  }
   Schedule schedule = stream.schedule;
-  const std::uint32_t count = schedule.take_due(
-      now, stream.phase_end, std::span(times_).first(std::min(most, arena_.free_count())));
+  const std::uint32_t count =
+      schedule.take_due(now, stream.phase_end, std::span(times_).first(most));
+  address_batch(stream, count);
   write_messages(stream, std::span(times_).first(count), batch_);
-  const bool measured = stream.head.has(kMeasured);
   SendResult refusal = SendResult::kAccepted;
   const std::uint32_t accepted = sender.send_burst({batch_.data(), count}, refusal);
   if (!was_blocked) count_lateness(now, stream.schedule, accepted);
-  counters_.sent_all_phases += accepted;
-  if (measured) counters_.sent += accepted;
-  if (measured) payloads_measured_ += accepted;
-  stream.sequence += accepted;
+  count_accepted(stream, accepted, count);
   if (accepted == count) {
     stream.schedule = schedule;
     return accepted;
@@ -127,6 +151,44 @@ std::uint32_t TrafficSource::send_batch(Stream& stream, Nanos now, Sender& sende
   on_refused(stream, refusal);
   stream.length = batch_[accepted].length;
   for (std::uint32_t i = accepted; i < count; ++i) take_back(batch_[i]);
+  return accepted;
+}
+
+void TrafficSource::count_accepted(Stream& stream, std::uint32_t accepted, std::uint32_t offered) {
+  const bool measured = stream.head.has(kMeasured);
+  counters_.sent_all_phases += accepted;
+  if (measured) counters_.sent += accepted;
+  if (measured) payloads_measured_ += accepted;
+  stream.sequence += accepted;
+  stream.batch =
+      std::clamp(accepted == offered ? stream.batch * 2 : accepted, kBatchMin, batch_max_);
+}
+
+// Messages that share a slot still count toward the limit on those in flight.
+std::uint32_t TrafficSource::free_slots() const { return arena_.free_count() - sharing_slots_; }
+
+std::uint32_t TrafficSource::send_in_place(Stream& stream, Nanos now, ClaimingSender& sender,
+                                           std::uint32_t most) {
+  OutboundMessage first = addressed(stream);
+  const std::uint32_t length = first.length;
+  const NodeId to = first.to;
+  const std::span<const dist_net_claim_t> claims = sender.claim(length, most);
+  Stamp stamp{stream.head.with_sequence(stream.sequence), now, config_.run};
+  for (const dist_net_claim_t& claim : claims) {
+    write_payload(static_cast<std::byte*>(claim.data), stamp, length, to);
+    stamp.head = stamp.head.next();
+  }
+  const std::uint32_t slot = arena_.take();
+  first.token = kInPlace + std::uint64_t{slot} * kBatch;
+  const std::uint32_t accepted = sender.commit(first);
+  count_accepted(stream, accepted, most);
+  copies_[slot] = static_cast<std::uint16_t>(accepted);
+  intended_[slot] = now;
+  if (accepted == 0) {
+    arena_.give_back(slot);
+  } else {
+    sharing_slots_ += accepted - 1;
+  }
   return accepted;
 }
 
@@ -147,22 +209,12 @@ void TrafficSource::write_messages(Stream& stream, std::span<const Nanos> times,
     const std::uint32_t slot = slots[i];
     std::byte* const payload = places[slot];
     stamp.intended = times[i];
-    write_stamp(payload, stamp, messages[i].length, to);
+    write_payload(payload, stamp, messages[i].length, to);
     stamp.head = stamp.head.next();
     copies_by_slot[slot] = copies;
     intended_by_slot[slot] = times[i];
     messages[i].payload = payload;
     messages[i].token = slot;
-  }
-  if (config_.verify == Verify::kFull) fill_bodies(slots, messages);
-}
-
-void TrafficSource::fill_bodies(std::span<const std::uint32_t> slots,
-                                std::span<const OutboundMessage> messages) {
-  for (std::size_t i = 0; i < slots.size(); ++i) {
-    std::byte* const payload = arena_.data(slots[i]);
-    const Stamp stamp{StampHead{load_le<std::uint64_t>(payload)}, {}, config_.run};
-    fill_body({payload + kStampBytes, messages[i].length - kStampBytes}, stamp);
   }
 }
 
@@ -184,9 +236,9 @@ OutboundMessage TrafficSource::addressed(const Stream& stream) const {
           .length = config_.sizes.only()};
 }
 
-void TrafficSource::address_batch(const Stream& stream) {
-  batch_.fill(addressed(stream));
-  batch_of_ = &stream;
+void TrafficSource::address_batch(const Stream& stream, std::uint32_t count) {
+  if (std::exchange(batch_of_, &stream) != &stream) addressed_ = 0;
+  for (; addressed_ < count; ++addressed_) batch_[addressed_] = addressed(stream);
 }
 
 // One payload to several peers: held until each of them has taken it. Returns 1 when all have.
@@ -284,19 +336,21 @@ void TrafficSource::maybe_finish(Nanos now) {
 }
 
 void TrafficSource::on_outcome(std::uint32_t slot, Outcome outcome) {
-  const bool varies = slot < lengths_.size();
-  const OutboundMessage message{.length = varies ? lengths_[slot] : config_.sizes.largest(),
-                                .token = slot};
+  const OutboundMessage message{.token = slot};
   RR_CHECK(on_outcomes({&message, 1}, outcome) == 1);
 }
 
 std::size_t TrafficSource::on_outcomes(std::span<const OutboundMessage> messages, Outcome outcome) {
   std::size_t count = 0;
   while (count < messages.size()) {
-    const std::uint64_t slot = messages[count].token;
+    const std::uint64_t token = messages[count].token;
+    const bool is_in_place = token / kInPlace == 1;
+    const std::uint64_t slot = is_in_place ? (token - kInPlace) / kBatch : token;
     if (slot >= arena_.slots()) break;
     const Nanos intended = intended_[slot];
-    const Ended ended = end_messages(messages.subspan(count), intended);
+    const Ended ended =
+        is_in_place ? end_in_place(messages.subspan(count), static_cast<std::uint32_t>(slot))
+                    : end_messages(messages.subspan(count), intended);
     count += ended.messages;
     counters_.resolved_all_phases += ended.messages;
     if (intended < measured_from_) continue;
@@ -314,18 +368,41 @@ TrafficSource::Ended TrafficSource::end_messages(std::span<const OutboundMessage
   Ended ended;
   std::array<std::uint32_t, kBatch> free;
   std::uint32_t free_count = 0;
+  // Locals, since the compiler must assume that a store to `free` changes any member.
+  const std::uint64_t slots = arena_.slots();
+  const Nanos* const intended_by_slot = intended_.data();
+  std::uint16_t* const copies = copies_.data();
   for (const OutboundMessage& message :
        messages.first(std::min<std::size_t>(messages.size(), kBatch))) {
     const std::uint64_t slot = message.token;
-    if (slot >= arena_.slots() || intended_[slot] != intended) break;
-    RR_CHECK(copies_[slot] > 0);
+    if (slot >= slots || intended_by_slot[slot] != intended) break;
+    RR_CHECK(copies[slot] > 0);
     free[free_count] = static_cast<std::uint32_t>(slot);
-    free_count += --copies_[slot] == 0;
+    free_count += --copies[slot] == 0;
     ++ended.messages;
-    ended.bytes += message.length;
+  }
+  if (lengths_.empty()) {
+    ended.bytes = ended.messages * config_.sizes.only();
+  } else {
+    for (const OutboundMessage& message : messages.first(ended.messages))
+      ended.bytes += lengths_[message.token];
   }
   arena_.give_back({free.data(), free_count});
   return ended;
+}
+
+// Ends the first of `messages`, as many as share the slot.
+TrafficSource::Ended TrafficSource::end_in_place(std::span<const OutboundMessage> messages,
+                                                 std::uint32_t slot) {
+  const std::uint64_t batch = messages.front().token / kBatch;
+  std::uint16_t count = 0;
+  while (count < messages.size() && messages[count].token / kBatch == batch) ++count;
+  RR_CHECK(count <= copies_[slot]);
+  copies_[slot] = static_cast<std::uint16_t>(copies_[slot] - count);
+  const bool is_last = copies_[slot] == 0;
+  if (is_last) arena_.give_back(slot);
+  sharing_slots_ -= count - (is_last ? 1U : 0U);
+  return {.messages = count, .bytes = std::uint64_t{count} * config_.sizes.only()};
 }
 
 Nanos TrafficSource::next_deadline() const {

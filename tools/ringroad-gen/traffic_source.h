@@ -7,6 +7,9 @@
 // intended time: waiting is latency. A broadcast that some peers refused stays with its stream
 // until each of them has taken it; its payload is one slot. Tokens are numbers of slots.
 //
+// At the maximum rate, a batch of equal messages is written in the sender's memory instead, and
+// shares one slot. Otherwise the generator would cost more than the node that it measures.
+//
 // Life: waits until every peer is connected; warm-up; measured; drains (no more is sent, outcomes
 // come in, for at most drain_timeout); done.
 #pragma once
@@ -28,6 +31,8 @@
 
 namespace ringroad::gen {
 
+class ClaimingSender;
+
 struct SourceConfig {
   NodeId self;
   std::vector<NodeId> to;  // at least one
@@ -44,8 +49,8 @@ struct SourceConfig {
   std::uint32_t run = 1;
   Verify verify = Verify::kStamp;        // kFull fills bodies
   std::size_t arena_bytes = 256 * 1024;  // payloads in flight; what fits L2 beside rings and pool
-  std::uint32_t slots_max = 1'024;
-  std::uint32_t burst = 256;     // a stream, a poll
+  std::uint32_t slots_max = 4'096;
+  std::uint32_t burst = 1'024;   // a stream, a poll
   bool outcome_latency = false;  // record intended time to outcome
   std::uint16_t owner = 0;       // the endpoint's index, for OutboundMessage
   LatencyRecorder::Clock clock = nullptr;
@@ -56,14 +61,17 @@ enum class SourceState : std::uint8_t { kWaiting, kSending, kDraining, kDone };
 class TrafficSource {
  public:
   static constexpr Nanos kLateAfter = microseconds(100);
-  // Messages that are offered together. Refused ones get a new stamp.
-  static constexpr std::uint32_t kBatch = 32;
+  // Messages that are offered together. An embedded node makes a pass for each offer, so small
+  // batches leave in half-empty frames. But refused messages need a new stamp, so a stream's
+  // batches shrink to what was last accepted.
+  static constexpr std::uint32_t kBatchMin = 32, kBatch = 512, kBatchBytes = 64 * 1024;
 
   explicit TrafficSource(SourceConfig config);
 
   std::uint32_t poll(Nanos now, Sender& sender);
   void on_outcome(std::uint32_t slot, Outcome outcome);
-  // Up to the first message that is not this source's. Returns how many those are.
+  // Up to the first message that is not this source's. Returns how many those are. Reads only their
+  // tokens.
   std::size_t on_outcomes(std::span<const OutboundMessage> messages, Outcome outcome);
   void settle(Nanos now) { recorder_.settle(now); }
 
@@ -92,9 +100,10 @@ class TrafficSource {
     Schedule schedule;
     Nanos phase_end;
     std::uint64_t sequence = 0;
-    std::uint32_t length = 0;  // of the next message; 0: not drawn yet
-    bool blocked = false;      // refused since it last caught up with its schedule
-    bool refused = false;      // in this poll
+    std::uint32_t length = 0;         // of the next message; 0: not drawn yet
+    std::uint32_t batch = kBatchMin;  // the most messages in its next offer
+    bool blocked = false;             // refused since it last caught up with its schedule
+    bool refused = false;             // in this poll
     bool finished = false;
     // Broadcast: a message not yet taken by to[next_peer] and those after it.
     bool holds_message = false;
@@ -106,19 +115,23 @@ class TrafficSource {
   std::uint32_t send_due(Stream& stream, Nanos now, Sender& sender);
   bool may_draw(Stream& stream, Nanos now);
   std::uint32_t send_batch(Stream& stream, Nanos now, Sender& sender, std::uint32_t most);
+  std::uint32_t send_in_place(Stream& stream, Nanos now, ClaimingSender& sender,
+                              std::uint32_t most);
+  void count_accepted(Stream& stream, std::uint32_t accepted, std::uint32_t offered);
+  std::uint32_t free_slots() const;
   std::uint32_t send_broadcast(Stream& stream, Nanos now, Sender& sender);
   void write_messages(Stream& stream, std::span<const Nanos> times,
                       std::span<OutboundMessage> messages);
-  void fill_bodies(std::span<const std::uint32_t> slots, std::span<const OutboundMessage> messages);
   void draw_lengths(Stream& stream, std::span<const std::uint32_t> slots,
                     std::span<OutboundMessage> messages);
   OutboundMessage addressed(const Stream& stream) const;
-  void address_batch(const Stream& stream);
+  void address_batch(const Stream& stream, std::uint32_t count);
   void take_back(const OutboundMessage& message);
   struct Ended {
     std::uint64_t messages = 0, bytes = 0;
   };
   Ended end_messages(std::span<const OutboundMessage> messages, Nanos intended);
+  Ended end_in_place(std::span<const OutboundMessage> messages, std::uint32_t slot);
   void on_refused(Stream& stream, SendResult result);
   bool enter_phase_of(Stream& stream, Nanos intended);
   void count_lateness(Nanos now, Schedule schedule, std::uint32_t count);
@@ -127,6 +140,7 @@ class TrafficSource {
 
   SourceConfig config_;
   Prng prng_;
+  const std::uint32_t batch_max_;
   SlotArena arena_;
   std::vector<std::uint32_t> lengths_;  // by slot, if they differ
   std::vector<std::uint16_t> copies_;   // by slot: without an outcome
@@ -135,11 +149,13 @@ class TrafficSource {
   std::array<OutboundMessage, kBatch> batch_;
   std::array<Nanos, kBatch> times_;   // of the batch: when each was due
   const Stream* batch_of_ = nullptr;  // whose addresses the batch has
+  std::uint32_t addressed_ = 0;       // in so many messages
   LatencyRecorder recorder_;
   Histogram outcome_latency_;
   SendCounters counters_;
   std::uint64_t payloads_measured_ = 0;
-  std::size_t first_stream_ = 0;  // rotates, so that none is always last
+  std::uint32_t sharing_slots_ = 0;  // messages in flight beyond the first of each slot
+  std::size_t first_stream_ = 0;     // rotates, so that none is always last
   SourceState state_ = SourceState::kWaiting;
   bool stop_ = false;
   bool met_backpressure_ = false;  // in this poll
