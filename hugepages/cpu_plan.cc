@@ -265,9 +265,17 @@ void note_distant_loops(const Topology& topology, CpuPlan& plan) {
 
 }  // namespace
 
+std::uint64_t io_lcore_bits_per_s(const SecurityConfig& security, CipherInstructions cpu) {
+  constexpr std::uint64_t kGigabit = 1'000'000'000;
+  if (!security.tls_enabled) return 13 * kGigabit;
+  if (security.fips || security.suite != AeadSuite::kAes256Gcm) return 4 * kGigabit;
+  if (!cpu.has_aes) return kGigabit;
+  return (cpu.has_vaes ? 10 : 7) * kGigabit;
+}
+
 std::uint32_t suggest_io_lcores(const Topology& topology, std::span<const std::uint32_t> allowed,
-                                std::uint64_t bits_per_s, std::span<const CardLocation> cards) {
-  constexpr std::uint64_t kBitsOfOne = 25'000'000'000;
+                                std::uint64_t bits_per_s, std::uint64_t lcore_bits_per_s,
+                                std::span<const CardLocation> cards) {
   const auto card_node = usable_card_node(topology, allowed, cards);
   std::set<std::uint32_t> cores;
   for (const std::uint32_t id : allowed) {
@@ -275,7 +283,7 @@ std::uint32_t suggest_io_lcores(const Topology& topology, std::span<const std::u
     if (cpu == nullptr || (card_node && cpu->numa_node != *card_node)) continue;
     if (cpu->kind == CoreKind::kPerformance) cores.insert(cpu->core);
   }
-  const std::uint64_t wanted = (bits_per_s + kBitsOfOne - 1) / kBitsOfOne;
+  const std::uint64_t wanted = (bits_per_s + lcore_bits_per_s - 1) / lcore_bits_per_s;
   const std::uint64_t most = std::max<std::uint64_t>(cores.size(), 2) - 1;
   return static_cast<std::uint32_t>(
       std::clamp<std::uint64_t>(wanted, 1, std::min<std::uint64_t>(most, kIoLcoresMax)));

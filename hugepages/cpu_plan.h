@@ -67,11 +67,20 @@ struct CpuRoles {
   bool background = true;
 };
 
-// The number of io lcores for "auto": one for each 25 Gb/s, but at least one allowed P-core stays
-// free for the other roles. With 0 bits a second, an unknown speed, it is one. Only cores on the
-// first card's NUMA node count, if any of them is allowed.
+struct CipherInstructions {
+  bool has_aes = true, has_vaes = false;
+};
+
+// The line rate that one io lcore keeps up with in one direction, for messages of 1 KB at MTU
+// 1,500. The manual's page on sizing derives the values.
+std::uint64_t io_lcore_bits_per_s(const SecurityConfig& security, CipherInstructions cpu);
+
+// The number of io lcores for "auto": enough for `bits_per_s`, but at least one allowed P-core
+// stays free for the other roles. With 0 bits a second, an unknown speed, it is one. Only cores on
+// the first card's NUMA node count, if any of them is allowed.
 std::uint32_t suggest_io_lcores(const Topology& topology, std::span<const std::uint32_t> allowed,
-                                std::uint64_t bits_per_s, std::span<const CardLocation> cards = {});
+                                std::uint64_t bits_per_s, std::uint64_t lcore_bits_per_s,
+                                std::span<const CardLocation> cards = {});
 
 // `allowed` is the affinity mask, in any order. An error names the JSON pointer, the value and the
 // mend.

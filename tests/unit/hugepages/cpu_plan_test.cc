@@ -174,9 +174,21 @@ TEST(CpuPlan, PlacesRoles) {
   }
 }
 
-TEST(CpuPlan, AutoTakesOneIoLcoreForEach25GigabitsAndLeavesACore) {
+TEST(CpuPlan, AutoFollowsTheCpuAndTheCipher) {
+  const auto for_25_gigabits = [](const SecurityConfig& security, CipherInstructions cpu) {
+    return suggest_io_lcores(flat(32), all_of(flat(32)), 25'000'000'000,
+                             io_lcore_bits_per_s(security, cpu));
+  };
+  EXPECT_EQ(for_25_gigabits({}, {}), 4u);
+  EXPECT_EQ(for_25_gigabits({}, {.has_vaes = true}), 3u);
+  EXPECT_EQ(for_25_gigabits({}, {.has_aes = false}), 16u);
+  EXPECT_EQ(for_25_gigabits({.tls_enabled = false}, {}), 2u);
+  EXPECT_EQ(for_25_gigabits({.fips = true}, {.has_vaes = true}), 7u);
+}
+
+TEST(CpuPlan, AutoTakesEnoughIoLcoresForTheLineRateAndLeavesACore) {
   const auto suggested = [](const Topology& topology, std::uint64_t gigabits) {
-    return suggest_io_lcores(topology, all_of(topology), gigabits * 1'000'000'000);
+    return suggest_io_lcores(topology, all_of(topology), gigabits * 1'000'000'000, 25'000'000'000);
   };
   EXPECT_EQ(suggested(flat(8), 0), 1u) << "the speed is not known";
   EXPECT_EQ(suggested(flat(8), 10), 1u);
@@ -333,7 +345,7 @@ TEST(CpuPlan, AllRolesGoToTheNumaNodeOfTheCard) {
   for (const std::uint32_t cpu : floating_cpus(t, all_of(t), *plan))
     EXPECT_EQ(t.find(cpu)->numa_node, 1u);
   EXPECT_TRUE(plan->warnings.empty());
-  EXPECT_EQ(suggest_io_lcores(t, all_of(t), 400'000'000'000, cards), 7u);
+  EXPECT_EQ(suggest_io_lcores(t, all_of(t), 400'000'000'000, 25'000'000'000, cards), 7u);
   EXPECT_EQ(plan_cpus(t, all_of(t), {.io_lcores = 9}, {}, cards)->placements[8].numa_node, 1u)
       << "an SMT sibling there comes before a free core elsewhere";
 }
