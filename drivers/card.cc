@@ -237,6 +237,15 @@ std::uint64_t card_speed_max(const Card& card, const std::string& root) {
   return 0;
 }
 
+bool shares_i40e_with_kernel(const Card& card, const std::string& root) {
+  const std::string chip = card.address.substr(0, card.address.rfind('.')) + ".";
+  return std::ranges::any_of(names_in(root + "/sys/bus/pci/devices"),
+                             [&](const std::string& other) {
+                               return other != card.address && other.starts_with(chip) &&
+                                      driver_of(folder_of(other, root)) == "i40e";
+                             });
+}
+
 absl::Status check_binding(const Card& card) {
   if (card.is_free_for_dpdk()) return absl::OkStatus();
   return absl::FailedPreconditionError(

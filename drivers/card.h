@@ -76,6 +76,10 @@ std::uint64_t card_speed(const Card& card, const std::string& root = "");
 // The fastest Ethernet that its PCIe link keeps up with; 0: not known.
 std::uint64_t card_speed_max(const Card& card, const std::string& root = "");
 
+// Whether the kernel's i40e drives another port of the card's chip. DPDK's driver must then leave
+// the chip's global registers alone ("Support multiple driver" in DPDK's i40e guide).
+bool shares_i40e_with_kernel(const Card& card, const std::string& root = "");
+
 // The address of the card under an interface; none when it is virtual.
 std::optional<std::string> card_under(const std::string& interface, const std::string& root = "");
 

@@ -31,6 +31,13 @@ struct DeviceCalls {
   decltype(&rte_eth_allmulticast_enable) enable_multicast = rte_eth_allmulticast_enable;
   decltype(&rte_eth_dev_set_mc_addr_list) set_groups = rte_eth_dev_set_mc_addr_list;
   decltype(&rte_eth_dev_vlan_filter) filter_vlan = rte_eth_dev_vlan_filter;
+  decltype(&rte_eth_dev_rss_hash_conf_get) get_rss_key = rte_eth_dev_rss_hash_conf_get;
+  decltype(&rte_eth_dev_rss_hash_update) set_rss_key = rte_eth_dev_rss_hash_update;
+  decltype(&rte_eth_dev_rss_reta_query) get_rss_table = rte_eth_dev_rss_reta_query;
+  decltype(&rte_eth_dev_rss_reta_update) set_rss_table = rte_eth_dev_rss_reta_update;
+  decltype(&rte_eth_fec_set) set_fec = rte_eth_fec_set;
+  decltype(&rte_eth_dev_flow_ctrl_get) get_pause = rte_eth_dev_flow_ctrl_get;
+  decltype(&rte_eth_dev_flow_ctrl_set) set_pause = rte_eth_dev_flow_ctrl_set;
   decltype(&rte_eth_link_get_nowait) get_link = rte_eth_link_get_nowait;
   decltype(&rte_eth_stats_get) get_statistics = rte_eth_stats_get;
   decltype(&rte_eth_stats_reset) reset_statistics = rte_eth_stats_reset;

@@ -12,9 +12,7 @@ namespace ringroad {
 namespace {
 
 // Descriptors of virtual devices. tap keeps one buffer of the pool for each receive descriptor.
-constexpr std::uint16_t kVirtualReceive = 64;
-constexpr std::uint16_t kCardReceive = 512;
-constexpr std::uint16_t kTransmit = 512;
+constexpr std::uint16_t kVirtualReceive = 64, kVirtualTransmit = 512;
 // The memory plan has buffers for as many, in each direction.
 constexpr std::uint16_t kDescriptorsMost = 1'024;
 
@@ -80,9 +78,13 @@ DevicePlan plan_device(const rte_eth_dev_info& info, const DeviceRequest& reques
   plan.mtu_max = largest_mtu(info, request.is_card);
   plan.mtu = std::min(request.mtu, plan.mtu_max);
   plan.conf.rxmode.mtu = plan.mtu;
-  plan.receive_descriptors =
-      descriptors_of(info.default_rxportconf, request.is_card ? kCardReceive : kVirtualReceive);
-  plan.transmit_descriptors = descriptors_of(info.default_txportconf, kTransmit);
+  // Not a card's preferred size: i40e, ixgbe and mlx5 prefer 256, which holds 126 us of 25 Gb/s.
+  plan.receive_descriptors = request.is_card
+                                 ? request.card_descriptors
+                                 : descriptors_of(info.default_rxportconf, kVirtualReceive);
+  plan.transmit_descriptors = request.is_card
+                                  ? request.card_descriptors
+                                  : descriptors_of(info.default_txportconf, kVirtualTransmit);
   plan.receive_burst = burst_of(info.default_rxportconf);
   plan.transmit_burst = burst_of(info.default_txportconf);
   plan.receive = info.default_rxconf;

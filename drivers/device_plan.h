@@ -14,6 +14,7 @@ struct DeviceRequest {
   bool is_card = false;            // a NIC, or a virtual device that acts as one: it has offloads
   bool fill_udp_checksum = false;  // of packets sent, if it can
   bool has_vlan = false;
+  std::uint16_t card_descriptors = 1'024;  // of each ring
 };
 
 struct DevicePlan {

@@ -21,6 +21,7 @@
 #include "dataplane/system/clock.h"
 #include "drivers/card.h"
 #include "drivers/device_calls.h"
+#include "drivers/host_traffic.h"
 #include "drivers/vhost_socket.h"
 
 namespace ringroad {
@@ -227,6 +228,14 @@ bool Ethdev::attach() {
     name_ = card->address;  // so far, only its interface's name was known
     which_ = {.interface = card->interface, .index = card->port};
     removal_ = watch_for_removal(name_);
+  }
+  if (const auto card = find_card(absl::StrCat(name_, "@", which_.index)); card.ok()) {
+    if (const auto fault = find_cut_off(*card, CutOff::kLockout)) {
+      rte_log(RTE_LOG_WARNING, RTE_LOGTYPE_USER1, "port nic: %s; mend: %s\n", fault->cause.c_str(),
+              fault->fix.c_str());
+      next_probe_ = monotonic_now() + seconds(60);
+      return false;
+    }
   }
   const int error = calls_.attach(name_.c_str(), arguments_.c_str(), &id_);
   // Each failed probe of a card writes several lines to the log.

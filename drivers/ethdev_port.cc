@@ -18,6 +18,7 @@
 #include "drivers/card.h"
 #include "drivers/device_calls.h"
 #include "drivers/kernel_interface.h"
+#include "drivers/rss.h"
 
 namespace ringroad {
 namespace {
@@ -101,7 +102,8 @@ bool EthdevPort::plan_again() {
                               .mtu = capabilities_.mtu,
                               .is_card = true,
                               .fill_udp_checksum = capabilities_.fills_udp_checksum,
-                              .has_vlan = options_.vlan.has_value()};
+                              .has_vlan = options_.vlan.has_value(),
+                              .card_descriptors = options_.card_descriptors};
   return make_plan(request, info) == 0 && plan_.queues == queue_count() &&
          (plan_.conf.txmode.offloads != 0) == request.fill_udp_checksum;
 }
@@ -129,7 +131,8 @@ absl::Status EthdevPort::probe() {
                               .mtu = options_.mtu,
                               .is_card = options_.is_card,
                               .fill_udp_checksum = options_.fill_udp_checksum,
-                              .has_vlan = options_.vlan.has_value()};
+                              .has_vlan = options_.vlan.has_value(),
+                              .card_descriptors = options_.card_descriptors};
   if (const int error = make_plan(request, info); error != 0) {
     return failed("asking for capabilities", error, "choose another kind of port");
   }
@@ -198,6 +201,7 @@ absl::Status EthdevPort::configure_device() {
 int EthdevPort::try_to_configure() {
   rte_eth_conf conf = plan_.conf;
   if (!plan_.rss_key.empty()) conf.rx_adv_conf.rss_conf.rss_key = plan_.rss_key.data();
+  conf.link_speeds = link_speeds_of(options_.link);
   conf.intr_conf.rxq = options_.kind == "tap" || options_.wants_interrupts;
   return device_->calls().configure(device_->id(), plan_.queues, plan_.queues, &conf);
 }
@@ -223,6 +227,11 @@ absl::Status EthdevPort::set_up_queues() {
   std::uint16_t receive = plan_.receive_descriptors, transmit = plan_.transmit_descriptors;
   if (const int error = calls.adjust_descriptors(device, &receive, &transmit); error != 0) {
     return failed("sizing its queues", error, "choose another kind of port");
+  }
+  // The default stands for "as far as the card allows".
+  const std::uint16_t wanted = options_.card_descriptors, got = std::min(receive, transmit);
+  if (wanted > Options{}.card_descriptors && got < wanted) {
+    fall_short(absl::StrCat("ring_slots ", wanted, ": the device takes ", got, " at most"));
   }
   const auto socket = static_cast<unsigned>(calls.get_numa_node(device));
   for (std::uint16_t i = 0; i < plan_.queues; ++i) {
@@ -257,7 +266,10 @@ absl::Status EthdevPort::try_to_start() {
   if (options_.is_card) take_mac();
   const DeviceCalls& calls = device_->calls();
   if (const int error = calls.start(device_->id()); error != 0) {
-    return failed("starting", error, advice_for(error));
+    return failed(
+        "starting", error,
+        advice_for(error) +
+            (options_.link.speed_mbps ? ", and check that the card supports speed_mbps" : ""));
   }
   // A driver without this mode sees every packet anyway.
   if (promiscuous_) (void)calls.enable_promiscuous(device_->id());
@@ -265,8 +277,19 @@ absl::Status EthdevPort::try_to_start() {
   if (!options_.is_card) return absl::OkStatus();
   let_groups_in();
   let_vlan_in();
+  apply_card_settings();
   if (is_link_polled()) card_link_.store(ask_for_link(), std::memory_order_relaxed);
   return absl::OkStatus();
+}
+
+void EthdevPort::apply_card_settings() {
+  for (const std::string& refusal :
+       apply_link_settings(*device_, capabilities_.driver, options_.link)) {
+    fall_short(refusal);
+  }
+  if (!enforce_rss(*device_, plan_)) {
+    fall_short("RSS: the card keeps its own key or table, so io lcores pass packets to each other");
+  }
 }
 
 // vmxnet3 and ixgbe's virtual functions take only a power of two, and do not report that.
@@ -436,8 +459,8 @@ std::uint32_t EthdevPort::service(Nanos now) {
   const bool is_time = is_due(now, kLinkInterval, link_read_at_);
   if (is_time && options_.is_card) run_driver_timers();
   std::uint32_t events = events_.take();
-  was_silent_ = is_time && plan_.restarts_when_silent && is_silent(now);
-  if (was_silent_) events |= DeviceEvents::kReset;
+  stall_ = is_time ? find_stall(now) : nullptr;
+  if (stall_ != nullptr) events |= DeviceEvents::kReset;
   if (device_->take_removal()) events |= DeviceEvents::kRemoved;
   if ((events & (DeviceEvents::kReset | DeviceEvents::kRemoved)) != 0) {
     leave_device((events & DeviceEvents::kRemoved) != 0);
@@ -492,8 +515,8 @@ std::uint32_t EthdevPort::follow_mender() {
 bool EthdevPort::mend() {
   const DeviceCalls& calls = device_->calls();
   if (monotonic_now() < next_start_) return false;
-  if (was_silent_)
-    log_once(absl::StrCat("port nic ", options_.device, ": restarting it: it receives nothing"));
+  if (stall_ != nullptr)
+    log_once(absl::StrCat("port nic ", options_.device, ": restarting it: ", stall_));
   is_removed_ |= device_->take_removal();
   is_device_running_ = false;
   if (device_->is_attached()) (void)calls.stop(device_->id());  // DPDK closes only what is stopped
@@ -528,78 +551,6 @@ bool EthdevPort::mend() {
   (void)calls.reset_statistics(device_->id());
   poll_card();
   return true;
-}
-
-// With a link interrupt, DPDK answers from memory. Without one it asks the card, and gve may wait
-// 20 ms for that. So the mender's thread asks.
-bool EthdevPort::is_link_polled() const {
-  return options_.is_card && plan_.conf.intr_conf.lsc == 0 && !is_virtual_device(options_.device);
-}
-
-rte_eth_link EthdevPort::ask_for_link() const {
-  rte_eth_link answer{};
-  return device_->calls().get_link(device_->id(), &answer) == 0 ? answer : rte_eth_link{};
-}
-
-rte_eth_link EthdevPort::link() const {
-  return is_link_polled() ? card_link_.load(std::memory_order_relaxed) : ask_for_link();
-}
-
-bool EthdevPort::read_link() const {
-  if (!options_.interface.empty()) return is_interface_running(options_.interface);
-  return link().link_status == RTE_ETH_LINK_UP;
-}
-
-// 0: a virtual device's speed means nothing.
-std::uint64_t EthdevPort::read_speed() const {
-  if (!options_.is_card || is_virtual_device(options_.device)) return 0;
-  const std::uint32_t megabits = link().link_speed;
-  return megabits == RTE_ETH_SPEED_NUM_UNKNOWN ? 0 : megabits * 1'000'000ull;
-}
-
-// Queue 0 is this lcore's own. The card's count covers the other queues.
-bool EthdevPort::is_silent(Nanos now) {
-  const PortStatistics own = queues_.front().statistics();
-  const std::uint64_t others =
-      queue_count() > 1 ? card_received_.load(std::memory_order_relaxed) : 0;
-  return silence_.wants_restart(own.packets_sent + own.send_ring_full,
-                                own.packets_received + others, link_up_, now);
-}
-
-PortStatistics EthdevPort::statistics() const {
-  PortStatistics sum = before_mending_;
-  sum.add(queues_.front().statistics());
-  sum.link_changes = link_changes_;
-  if (mending_ == Mending::kNo && device_->is_attached()) sum.add(device_statistics());
-  return sum;
-}
-
-// On the mender's thread.
-void EthdevPort::poll_card() {
-  if (!is_device_running_) return;
-  if (is_link_polled()) card_link_.store(ask_for_link(), std::memory_order_relaxed);
-  rte_eth_stats card{};
-  if (device_->calls().get_statistics(device_->id(), &card) != 0) return;
-  if (card.ipackets > std::exchange(card_received_last_, card.ipackets)) {
-    card_received_.fetch_add(1, std::memory_order_relaxed);
-  }
-  card_lost_.store(card.rx_nombuf + card.imissed, std::memory_order_relaxed);
-  card_malformed_.store(card.ierrors, std::memory_order_relaxed);
-}
-
-// Counters that only the device has.
-PortStatistics EthdevPort::device_statistics() const {
-  PortStatistics counts;
-  if (options_.is_card) {
-    counts.received_no_buffer = card_lost_.load(std::memory_order_relaxed);
-    counts.received_malformed = card_malformed_.load(std::memory_order_relaxed);
-    return counts;
-  }
-  rte_eth_stats device{};
-  if (device_->calls().get_statistics(device_->id(), &device) != 0) return counts;
-  counts.received_no_buffer = device.rx_nombuf;
-  if (options_.kind == "tap") counts.received_too_long = device.ierrors;
-  return counts;
 }
 
 }  // namespace ringroad

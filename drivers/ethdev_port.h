@@ -27,6 +27,7 @@
 #include "drivers/device_plan.h"
 #include "drivers/ethdev.h"
 #include "drivers/ethdev_queue.h"
+#include "drivers/link_settings.h"
 #include "drivers/port.h"
 #include "drivers/silence_watch.h"
 
@@ -50,9 +51,11 @@ class EthdevPort final : public Port {
     std::optional<std::uint16_t> vlan;  // that a card has to let in
     // Why the device is not attached. Such a port starts without a link, and has one queue.
     std::string absence;
-    bool may_wait = false;          // for a card that does not start, instead of failing
-    bool wants_interrupts = false;  // of a card's receive queues
-    int socket = -1;                // of af_packet's or af_xdp's driver, to wait on
+    bool may_wait = false;                   // for a card that does not start, instead of failing
+    bool wants_interrupts = false;           // of a card's receive queues
+    int socket = -1;                         // of af_packet's or af_xdp's driver, to wait on
+    std::uint16_t card_descriptors = 1'024;  // of each ring
+    LinkSettings link;
   };
 
   // Errors name port, value and mend.
@@ -102,6 +105,8 @@ class EthdevPort final : public Port {
   void leave_device(bool is_removed);
   std::uint32_t follow_mender();
   bool mend();
+  void apply_card_settings();
+  const char* find_stall(Nanos now);
   bool is_silent(Nanos now);
   void poll_card();
   bool is_link_polled() const;
@@ -127,7 +132,7 @@ class EthdevPort final : public Port {
   enum class Mending : std::uint8_t { kNo, kLeaving, kRunning };
   Mending mending_ = Mending::kNo;
   bool is_removed_ = false;        // the mender's while it runs
-  bool was_silent_ = false;        // likewise
+  const char* stall_ = nullptr;    // likewise: why it is restarted, if it did not ask for that
   Nanos next_start_;               // likewise: after a start that failed
   std::set<std::string> logged_;   // likewise
   PortStatistics before_mending_;  // what the device had counted then
@@ -140,8 +145,10 @@ class EthdevPort final : public Port {
   std::atomic<std::uint64_t> card_lost_{0}, card_malformed_{0};
   std::atomic<std::uint64_t> card_received_{0};  // grows whenever the card has received packets
   std::uint64_t card_received_last_ = 0;         // the card's own count, which a restart clears
+  std::atomic<std::uint64_t> card_sent_{0};      // by the card's own count
   std::atomic<rte_eth_link> card_link_{};        // see is_link_polled()
   SilenceWatch silence_;
+  Nanos stalled_at_, stall_pause_;  // the latest restart for a stall, and the time until another
   // Held by the mender's thread while it uses the device, and by join(). Drivers take one command
   // at a time. No polling lcore waits for it.
   std::mutex device_mutex_;

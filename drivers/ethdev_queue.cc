@@ -215,7 +215,15 @@ std::uint16_t EthdevQueue::transmit_burst(std::span<rte_mbuf*> packets) {
   statistics_.packets_sent += sent;
   statistics_.bytes_sent += bytes;
   statistics_.send_ring_full += offered.size() - sent;
+  sent_.store(statistics_.packets_sent, std::memory_order_relaxed);
+  refused_.store(statistics_.send_ring_full, std::memory_order_relaxed);
   return static_cast<std::uint16_t>(sent);
+}
+
+bool EthdevQueue::stays_full(bool has_link, Nanos now) {
+  if (!has_link) full_ring_ = {};
+  return has_link && full_ring_.wants_restart(refused_.load(std::memory_order_relaxed),
+                                              sent_.load(std::memory_order_relaxed), true, now);
 }
 
 // The driver prepares what its device needs for it. One that it finds wrong goes as it is, and the

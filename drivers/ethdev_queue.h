@@ -24,6 +24,7 @@
 #include "dataplane/system/file_descriptor.h"
 #include "drivers/interrupt_trust.h"
 #include "drivers/port.h"
+#include "drivers/silence_watch.h"
 
 namespace ringroad {
 
@@ -65,6 +66,9 @@ class EthdevQueue final : public PortQueue {
   // Looks whether the interface under the queue was deleted. True the first time it was.
   bool notice_loss();
   bool is_lost() const { return is_lost_; }
+  // Whether the transmit ring has refused all packets for seconds, in spite of a link. For the
+  // port's lcore, which asks regularly.
+  bool stays_full(bool has_link, Nanos now);
 
   std::uint16_t receive_burst(std::span<rte_mbuf*> out) override;
   std::uint16_t transmit_burst(std::span<rte_mbuf*> packets) override;
@@ -108,6 +112,8 @@ class EthdevQueue final : public PortQueue {
   InterruptTrust trust_;
   bool is_armed_ = false, was_empty_when_armed_ = false;
   PortStatistics statistics_;
+  std::atomic<std::uint64_t> sent_{0}, refused_{0};  // copies of statistics_, for the port's lcore
+  SilenceWatch full_ring_;                           // the port's lcore owns it
   CoreDistance distance_;
   std::array<rte_mbuf*, kAheadMost> ahead_{};
   std::size_t ahead_first_ = 0, ahead_end_ = 0;

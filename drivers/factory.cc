@@ -17,6 +17,7 @@
 #include "drivers/ethdev.h"
 #include "drivers/ethdev_port.h"
 #include "drivers/frame_bytes.h"
+#include "drivers/host_traffic.h"
 #include "drivers/kernel_interface.h"
 #include "drivers/memif_port.h"
 #include "drivers/udp/port.h"
@@ -178,6 +179,10 @@ absl::StatusOr<std::vector<Card>> cards_of(std::span<const PortConfig> ports) {
     const absl::Status status = card.ok() ? check_binding(*card) : card.status();
     if (!status.ok()) faults.push_back(status);
     cards.push_back(card.value_or(missing_card(port.device)));
+    if (const auto fault = find_cut_off(cards.back(), CutOff::kLockout)) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("port nic: ", fault->cause, "; mend: ", fault->fix));
+    }
   }
   if (faults.empty() || faults.size() < ports.size()) return cards;
   return absl::Status(faults.front().code(), absl::StrCat("port nic: ", faults.front().message()));
@@ -196,6 +201,13 @@ absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::u
   const PortKindRow& row = row_of(config.kind);
   const std::string interface = row.has_key("interface") ? config.interface : "";
   if (absl::Status status = check_need(config, interface); !status.ok()) return status;
+  if (config.kind == PortKind::kAfXdp) {
+    if (const HostTraffic traffic = host_traffic_of(interface); traffic.has_ssh) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "port af_xdp: ", traffic.text,
+          ", and the node would take all its packets; mend: use another interface, or a udp port"));
+    }
+  }
   std::string name = absl::StrCat("port ", row.name);
   if (config.kind == PortKind::kMemif) {
     absl::StrAppend(&name, " \"", config.socket, "\" id ", config.id);

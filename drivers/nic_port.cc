@@ -90,7 +90,12 @@ absl::StatusOr<std::unique_ptr<Port>> make_nic_port(const PortConfig& config, Ma
                              .vlan = is_pci ? config.vlan : std::nullopt,
                              .absence = std::move(absence),
                              .may_wait = may_wait,
-                             .wants_interrupts = config.is_waited_on && card.driver == "vfio-pci"});
+                             .wants_interrupts = config.is_waited_on && card.driver == "vfio-pci",
+                             .card_descriptors = config.ring_slots,
+                             .link = {.speed_mbps = config.speed_mbps,
+                                      .negotiates = config.autonegotiation.value_or(true),
+                                      .fec = config.fec,
+                                      .pause_frames = config.pause_frames}});
 }
 
 }  // namespace ringroad

@@ -270,7 +270,17 @@ void check_port(const PortConfig& port, const Json& document, const std::string&
     faults.add(pointer + "/driver_arguments",
                "is for PCI cards; put a virtual device's arguments into its --vdev in /eal_extra");
   }
+  if (port.kind == PortKind::kNic && port.autonegotiation == false && !port.speed_mbps) {
+    faults.add(pointer + "/speed_mbps", "missing: a link without autonegotiation needs it");
+  }
   check_power_of_two(pointer + "/ring_slots", port.ring_slots, faults);
+  // Drivers raise fewer to their own minimum, for which the memory plan would lack buffers.
+  constexpr std::uint16_t kCardSlotsMin = 256;
+  if (port.kind == PortKind::kNic && port.ring_slots < kCardSlotsMin) {
+    faults.add(
+        pointer + "/ring_slots",
+        absl::StrCat(port.ring_slots, " is too few for a card; expected at least ", kCardSlotsMin));
+  }
   constexpr std::uint32_t kBufferBytesMin = 512;
   if (port.buffer_bytes == 0 || port.buffer_bytes >= kBufferBytesMin) return;
   faults.add(pointer + "/buffer_bytes",

@@ -95,7 +95,7 @@ struct PortConfig {  // /ports/*
   std::string socket;  // a path, or "@name"
   MemifRole role = MemifRole::kSlave;
   std::uint32_t id = 0;
-  std::uint16_t ring_slots = 1'024;  // a power of two
+  std::uint16_t ring_slots = 1'024;  // a power of two; of nic, too
   std::uint32_t buffer_bytes = 0;    // 0: what the MTU needs in one buffer
   // tap, af_packet, af_xdp
   std::string interface;  // the kernel's interface name
@@ -104,6 +104,10 @@ struct PortConfig {  // /ports/*
   // nic: a PCI address, the name of an interface on the card, or a device that eal_extra makes
   std::string device;
   std::optional<std::string> driver_arguments;  // nic: DPDK's devargs, "key=value,key=value"
+  // nic: to match a switch port with fixed settings. The default of each is the driver's.
+  std::optional<std::uint32_t> speed_mbps;
+  std::optional<bool> autonegotiation, pause_frames;
+  std::optional<std::string> fec;  // "auto", "off", "baser" or "rs"
   // No key: its loops start with the idle policy adaptive.
   bool is_waited_on = false;
 
@@ -130,6 +134,10 @@ struct PortConfig {  // /ports/*
     key("write_file", &PortConfig::write_file);
     key("device", &PortConfig::device);
     key("driver_arguments", &PortConfig::driver_arguments);
+    key("speed_mbps", &PortConfig::speed_mbps);
+    key("autonegotiation", &PortConfig::autonegotiation);
+    key("fec", &PortConfig::fec);
+    key("pause_frames", &PortConfig::pause_frames);
   }
 };
 

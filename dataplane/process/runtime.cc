@@ -102,6 +102,12 @@ struct Runtime::Impl {
         index == 0 ? config.ports.size() > 1 : port->capabilities().absence.empty();
     PortConfig wanted = config.ports[index];
     wanted.is_waited_on = config.cpu.idle_of_io() == IdlePolicy::kAdaptive;
+    if (wanted.kind == PortKind::kNic && config.memory.buffers != 0) {
+      // Each descriptor holds a buffer. Rings that took the whole pool would stop the node.
+      const std::size_t rings = 2 * (config.ports.size() + io_lcores - own_pools.size());
+      while (wanted.ring_slots > 256 && rings * wanted.ring_slots + 512 > pools.of(0)->size + 1)
+        wanted.ring_slots /= 2;
+    }
     auto made =
         make_port(wanted, index, config.local_node.node_id, pools, plan.kernels,
                   static_cast<std::uint16_t>(queues),

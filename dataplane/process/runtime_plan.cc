@@ -7,9 +7,11 @@
 
 #include <algorithm>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "dataplane/aead/fips.h"
+#include "dataplane/aead/libraries.h"
 #include "dataplane/kernels/choose.h"
 #include "dataplane/system/advice.h"
 #include "dataplane/system/interface_speed.h"
@@ -30,6 +32,7 @@ const char* describe(IdlePolicy idle) {
 
 std::uint64_t speed_of(const PortConfig& port) {
   if (port.kind != PortKind::kNic) return interface_speed(port.interface);
+  if (port.speed_mbps) return *port.speed_mbps * std::uint64_t{1'000'000};
   const auto card = find_card(port.device);
   if (!card.ok()) return 0;
   const std::uint64_t speed = card_speed(*card);
@@ -65,8 +68,12 @@ absl::Status add_cards(const NodeConfig& node, EalCards& all, RuntimePlan& plan)
       all.untranslated = card;
     }
     if (card.address.empty()) continue;
-    all.devices.push_back(port.driver_arguments ? cat(card.address, ",", *port.driver_arguments)
-                                                : card.address);
+    std::string device = card.address;
+    if (port.driver_arguments) device += "," + *port.driver_arguments;
+    const bool is_chosen =
+        absl::StrContains(device + join(node.eal_extra, " "), "support-multi-driver");
+    if (!is_chosen && shares_i40e_with_kernel(card)) device += ",support-multi-driver=1";
+    all.devices.push_back(device);
   }
   return absl::OkStatus();
 }
@@ -139,8 +146,11 @@ absl::StatusOr<RuntimePlan> plan_runtime(const NodeConfig& given,
   const std::vector<CardLocation> cards = locate_cards(config.ports);
   const bool is_auto = config.dataplane.io_lcores == LcoreCount{} && config.cpu.io.empty();
   if (is_auto && config.cpu.io_lcores == 1) {
-    config.cpu.io_lcores =
-        suggest_io_lcores(plan.topology, plan.allowed, speed_of(config.ports.front()), cards);
+    config.cpu.io_lcores = suggest_io_lcores(
+        plan.topology, plan.allowed, speed_of(config.ports.front()),
+        io_lcore_bits_per_s(config.security, {.has_aes = has_aes(),
+                                              .has_vaes = __builtin_cpu_supports("vaes") != 0}),
+        cards);
   }
   // Nodes that share a process share its one io lcore.
   if (!others.empty()) config.cpu.io_lcores = 1;

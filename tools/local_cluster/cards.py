@@ -52,6 +52,8 @@ def choose(build: str, options: Options) -> Card:
                                  else address.network.prefixlen)
     if "--gateway" in options:
         port["gateway"] = options["--gateway"]
+    if "--driver-arguments" in options:
+        port["driver_arguments"] = options["--driver-arguments"]
     return Card(str(address.ip), port, card["is_bound"], former)
 
 

@@ -45,6 +45,8 @@ Options of init and join, besides --build. Allow TCP port 8801, and UDP ports 88
   --address IP        this machine's address; with --device, the card's own IP/PREFIX;
                       for invite, where the new machine reaches this one
   --device CARD       bypass the kernel: bind this card, and reserve hugepages (needs root)
+  --driver-arguments KEY=VALUE,...
+                      with --device: options for the card's DPDK driver
   --gateway IP        with --device: the router toward nodes in other networks
   --mtu BYTES         the largest packet (default: 1500, or the cluster's)
   --name NAME         init: the cluster's name
@@ -114,6 +116,7 @@ OPTIONS: dict[str, tuple[str, Kind]] = {
     "--first-members": ("deploy", A_WORD),
     "--address": ("init join invite restart", AN_ADDRESS),
     "--device": ("init join restart", A_WORD),
+    "--driver-arguments": ("init join restart", A_WORD),
     "--gateway": ("init join restart", AN_ADDRESS),
     "--mtu": ("init join restart", range(1280, 9001)),
     "--nodes-max": ("init", range(2, 65)),

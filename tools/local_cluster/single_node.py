@@ -49,6 +49,8 @@ def make_folder(deployment: Deployment) -> None:
 def choose_port(deployment: Deployment, options: Options, peer: str = "") -> Port:
     if "--device" in options:
         return cards.choose(deployment.build, options)
+    if "--driver-arguments" in options:
+        raise wrong_usage("--driver-arguments: is for --device")
     if "--gateway" in options or "/" in options.get("--address", ""):
         raise wrong_usage("--gateway and a prefix length are for --device; the kernel routes here")
     address = (addresses.named(options["--address"]) if "--address" in options

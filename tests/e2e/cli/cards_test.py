@@ -2,6 +2,7 @@
 """port bind and port unbind on a machine of the test's own: folders in place of /sys, a network
 namespace, and a driverctl that only changes these folders."""
 
+import json
 import os
 import shutil
 import sys
@@ -19,6 +20,8 @@ MACHINE = """set -e
 mkdir -p {sys}/devices/system
 mount --rbind /sys/devices/system {sys}/devices/system
 mount --rbind {sys} /sys
+mkdir -p {sys}-records /etc/ringroad-cards
+mount --bind {sys}-records /etc/ringroad-cards
 ip link add eth0 type veth peer name eth1
 ip address add 10.1.0.1/24 dev eth0
 ip address add 10.2.0.1/24 dev eth1
@@ -90,6 +93,11 @@ class Machine:
         link = self.scene.path(f"sys/bus/pci/devices/{ADDRESSES[interface]}/driver")
         return os.path.basename(os.readlink(link))
 
+    def set_driver(self, interface, driver):
+        link = f"sys/devices/pci0000:00/{ADDRESSES[interface]}/driver"
+        os.remove(self.scene.path(link))
+        self.link(link, f"../../../bus/pci/drivers/{driver}")
+
     def calls(self):
         """Of driverctl."""
         if not os.path.exists(self.scene.path("calls")):
@@ -121,9 +129,65 @@ def test_a_card_that_its_caller_needs_is_kept(scene):
     scene.environment["SSH_CONNECTION"] = SESSION
     text = machine.port("bind", "eth1", code=1)
     assert "(eth1) carries your SSH session" in text and "--yes-cut-me-off" in text, text
+    scene.environment["SSH_CONNECTION"] = "10.9.0.9 50000 10.2.0.1 22"  # in by eth1, out by eth0
+    assert "(eth1) carries your SSH session" in machine.port("bind", "eth1", code=1)
     assert not machine.calls()
     machine.port("bind", "eth1", "--yes-cut-me-off")
     assert machine.driver("eth1") == "vfio-pci"
+
+
+def test_no_command_takes_a_shared_card_from_its_caller_without_the_override(scene):
+    machine = Machine(scene)
+    machine.set_driver("eth1", "mlx5_core")
+    config = scene.config(1, (), ports=[{"kind": "nic", "device": "eth1"}])
+    node = (harness.programs.DATAPLANE, "--config", config)
+    deploy = os.path.join(os.path.dirname(__file__), "../../../tools/deploy_distributed.py")
+
+    def expect_refusals():
+        for done in (machine.run(*node),
+                     machine.run(harness.programs.CLI, "port", "bind", "eth1"),
+                     machine.run(harness.programs.CLI, "doctor", "--config", config),
+                     machine.run(sys.executable, deploy, "init", "--build", scene.build,
+                                 "--directory", scene.path("node"), "--device", "eth1",
+                                 "--address", "10.2.0.7/24")):
+            text = " ".join(done.text().split())
+            assert done.code != 0 and "carries your SSH session" in text, text
+            assert f"port bind --yes-cut-me-off {ADDRESSES['eth1']}" in text, text
+        card = json.loads(machine.port("list", "-o", "json"))["cards"][1]
+        assert not card["is_bound"] and not card["can_bind"], card
+
+    assert machine.run(*node, "--plan").code == 0
+    scene.environment["SSH_CONNECTION"] = SESSION
+    machine.port("bind", "eth1", "--yes-cut-me-off", "--dry-run")
+    expect_refusals()
+    machine.port("bind", "eth1", "--yes-cut-me-off")
+    assert "it is ready" in machine.port("bind", "eth1")
+    assert machine.run(*node, "--plan").code == 0
+    machine.port("unbind", "eth1")
+    expect_refusals()
+    assert not machine.calls()
+
+
+def test_af_xdp_leaves_the_interface_of_an_ssh_session_alone(scene):
+    machine = Machine(scene)
+    scene.environment["SSH_CONNECTION"] = SESSION
+    config = scene.config(1, (), ports=[{"kind": "af_xdp", "interface": "eth1"}])
+    done = machine.run(harness.programs.DATAPLANE, "--config", config)
+    assert done.code == 1 and "eth1 carries your SSH session" in done.text(), done.tail()
+
+
+def test_i40e_is_told_when_the_kernel_drives_another_port_of_its_chip(scene):
+    machine = Machine(scene)
+    machine.set_driver("eth1", "vfio-pci")
+
+    def eal(**port):
+        config = scene.config(1, (), ports=[{"kind": "nic", "device": ADDRESSES["eth1"], **port}])
+        return machine.run(harness.programs.DATAPLANE, "--config", config, "--print-eal").text()
+
+    assert "-a 0000:3b:00.1,support-multi-driver=1 " in eal()
+    assert "00.1,support-multi-driver=0 " in eal(driver_arguments="support-multi-driver=0")
+    machine.set_driver("eth0", "vfio-pci")
+    assert "-a 0000:3b:00.1 " in eal()
 
 
 def test_only_root_binds_cards(scene):

@@ -52,6 +52,16 @@ def test_either_node_may_die_and_come_back(scene):
         exchange(scene, configs)
 
 
+def test_rings_fit_a_pool_that_was_configured_for_smaller_ones(scene):
+    configs = [scene.config(node, [3 - node], memory={"mode": "none", "buffers": 1023},
+                            **node_files.vhost_end(scene.path("pair.sock"), node == 1,
+                                                   ",queue_size=1024" * (node == 2)))
+               for node in (1, 2)]
+    for config in configs:
+        scene.dataplane(config)
+    exchange(scene, configs)
+
+
 def test_the_end_that_connects_says_that_the_other_has_to_start_first(scene):
     config = write_configs(scene)[1]
     alone = scene.run(scene.program(programs.DATAPLANE), "--config", config)

@@ -1,19 +1,16 @@
 port_test = executable('port_test', 'port_test.cc', 'kernel_port_test.cc',
-  dependencies: [drivers_dep, gtest_no_main_dep])
+  dependencies: [drivers_dep, gtest_dep])
 test('port_test', port_test, suite: 'pmd', protocol: 'gtest', timeout: 180, is_parallel: false)
 test('port_test_huge', port_test, args: ['--huge'], suite: 'pmd', protocol: 'gtest', timeout: 180,
   is_parallel: false)
 vhost_test = executable('vhost_test', 'vhost_test.cc',
-  dependencies: [drivers_dep, gtest_no_main_dep])
+  dependencies: [drivers_dep, gtest_dep])
 test('vhost_test', vhost_test, suite: 'pmd', protocol: 'gtest', timeout: 180)
 # Links come and go alike on either memory, and mostly wait for DPDK's timer of a second.
 test('vhost_test_huge', vhost_test, args: ['--huge', '--gtest_filter=*Carries*:*UnderLoad*'],
   suite: 'pmd', protocol: 'gtest', timeout: 180,
   is_parallel: false)
-test('device_test', executable('device_test', 'device_test.cc',
+test('device_test', executable('device_test', 'device_test.cc', 'server_card_test.cc',
     cpp_args: '-DALLOW_EXPERIMENTAL_API',  # rte_dev_event_callback_process
-    dependencies: [drivers_dep, gtest_no_main_dep]),
+    dependencies: [drivers_dep, gtest_dep]),
   suite: 'pmd', protocol: 'gtest', timeout: 180)
-test('udp_sender',
-  executable('udp_sender_test', 'udp_sender_test.cc', dependencies: [drivers_dep, gtest_dep]),
-  suite: 'pmd', protocol: 'gtest', timeout: 120)

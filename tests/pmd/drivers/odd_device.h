@@ -46,6 +46,7 @@ class OddDevice {
     int vlan_error = 0;
     bool starts_only_powers_of_two = false;  // of queues
     void (*on_start)() = nullptr;
+    int fec_error = 0, rss_error = 0;
   };
 
   explicit OddDevice(const Limits& device_limits) : limits(device_limits) {
@@ -106,6 +107,12 @@ class OddDevice {
   std::atomic<unsigned> promiscuous_calls = 0;
   std::atomic<std::uint16_t> vlan = 0;  // in its filter, which a stop clears
   std::uint16_t queues_configured = 0;
+  std::uint16_t receive_descriptors = 0, transmit_descriptors = 0;
+  std::atomic<std::uint64_t> sent = 0;  // as the card counts them
+  std::atomic<std::uint32_t> fec = 0;
+  rte_eth_fc_conf pause{.high_water = 77};
+  std::vector<std::uint8_t> rss_key;  // like gve, it ignores the configured one
+  rte_eth_rss_reta_entry64 rss_table{};
 
  private:
   static DeviceCalls make_calls() {
@@ -134,8 +141,9 @@ class OddDevice {
     };
     table.set_mtu = [](std::uint16_t, std::uint16_t) { return current_->limits.set_mtu_error; };
     table.adjust_descriptors = [](std::uint16_t, std::uint16_t* receive, std::uint16_t* transmit) {
-      *receive = std::min(*receive, current_->limits.descriptors);
-      *transmit = std::min(*transmit, current_->limits.descriptors);
+      current_->receive_descriptors = *receive = std::min(*receive, current_->limits.descriptors);
+      current_->transmit_descriptors = *transmit =
+          std::min(*transmit, current_->limits.descriptors);
       return 0;
     };
     table.set_up_receive = [](std::uint16_t, std::uint16_t queue, std::uint16_t count, unsigned,
@@ -168,6 +176,7 @@ class OddDevice {
     table.get_statistics = [](std::uint16_t, rte_eth_stats* counts) {
       if (std::this_thread::get_id() == current_->thread_) ++current_->questions_by_lcore;
       counts->imissed = current_->missed;
+      counts->opackets = current_->sent;
       return 0;
     };
     table.start = [](std::uint16_t) {
@@ -186,7 +195,39 @@ class OddDevice {
     };
     table.close = [](std::uint16_t) { return 0; };
     add_events(table);
+    add_settings(table);
     return table;
+  }
+
+  static void add_settings(DeviceCalls& table) {
+    table.set_fec = [](std::uint16_t, std::uint32_t modes) {
+      current_->fec = modes;
+      return current_->limits.fec_error;
+    };
+    table.get_pause = [](std::uint16_t, rte_eth_fc_conf* settings) {
+      *settings = current_->pause;
+      return 0;
+    };
+    table.set_pause = [](std::uint16_t, rte_eth_fc_conf* settings) {
+      current_->pause = *settings;
+      return 0;
+    };
+    table.get_rss_key = [](std::uint16_t, rte_eth_rss_conf* rss) {
+      std::ranges::copy(current_->rss_key, rss->rss_key);
+      return current_->rss_key.empty() ? -ENOTSUP : 0;
+    };
+    table.set_rss_key = [](std::uint16_t, rte_eth_rss_conf* rss) {
+      current_->rss_key.assign(rss->rss_key, rss->rss_key + rss->rss_key_len);
+      return 0;
+    };
+    table.get_rss_table = [](std::uint16_t, rte_eth_rss_reta_entry64* queues, std::uint16_t) {
+      std::ranges::copy(current_->rss_table.reta, queues->reta);
+      return 0;
+    };
+    table.set_rss_table = [](std::uint16_t, rte_eth_rss_reta_entry64* queues, std::uint16_t) {
+      if (current_->limits.rss_error == 0) current_->rss_table = *queues;
+      return current_->limits.rss_error;
+    };
   }
 
   static void add_events(DeviceCalls& table) {
@@ -223,6 +264,8 @@ class OddDevice {
     info.max_rx_queues = info.max_tx_queues = limits.queues;
     info.max_mtu = limits.mtu;
     info.max_rx_pktlen = limits.mtu + 14u;  // without a VLAN tag
+    info.reta_size = RTE_ETH_RETA_GROUP_SIZE;
+    info.default_rxportconf.ring_size = info.default_txportconf.ring_size = 256;
     info.hash_key_size = limits.key_bytes;
     info.flow_type_rss_offloads = RTE_ETH_RSS_NONFRAG_IPV4_UDP;
     info.rx_offload_capa = limits.receive_offloads;

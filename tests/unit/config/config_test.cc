@@ -246,6 +246,10 @@ TEST(Config, PrintsEachWordAsItWasRead) {
                  for (const Json& word : schema.value("enum", Json::array())) {
                    Json document = full();
                    if (pointer == "/consensus/mode") document.erase("consensus");
+                   if (is_of_other_port(pointer)) {
+                     document = small();
+                     document["ports"][0] = {{"kind", "nic"}, {"device", "eth0"}};
+                   }
                    document[Json::json_pointer(pointer)] = word;
                    const Json printed = Json::parse(print_config(config_of(document)));
                    EXPECT_EQ(printed[Json::json_pointer(pointer)], word) << pointer;
@@ -344,7 +348,7 @@ TEST(ConfigFaults, EachWrongValueIsNamedWithWhatWasExpected) {
       {"/ports/0/mac", R"("01:00:00:00:00:01")",
        R"(n.json: /ports/0/mac: "01:00:00:00:00:01" names no single station; expected a unicast MAC address, like "02:52:52:00:00:01")"},
       {"/ports/0/sockte", R"("@x")",
-       R"(n.json: /ports/0/sockte: unknown key; did you mean "socket"? (known here: address, buffer_bytes, device, driver_arguments, gateway, gateway6, id, interface, kind, mac, mtu, prefix_length, prefix_length6, read_file, ring_slots, role, socket, udp_checksum, vlan, write_file))"},
+       R"(n.json: /ports/0/sockte: unknown key; did you mean "socket"? (known here: address, autonegotiation, buffer_bytes, device, driver_arguments, fec, gateway, gateway6, id, interface, kind, mac, mtu, pause_frames, prefix_length, prefix_length6, read_file, ring_slots, role, socket, speed_mbps, udp_checksum, vlan, write_file))"},
       {"/nothing~1like~0it", "1",
        "n.json: /nothing~1like~0it: unknown key (known here: balance, cluster, cluster_nodes, "
        "consensus, "
@@ -403,6 +407,10 @@ TEST(ConfigFaults, ValuesThatDoNotFitEachOtherAreNamed) {
        R"(n.json: /ports/0/gateway: "10.0.1.1" is this node's own bind_address)"},
       {"/ports/0/ring_slots", "1000",
        "n.json: /ports/0/ring_slots: 1000 is not a power of two; did you mean 1024?"},
+      {"/ports/0", R"({"kind": "nic", "device": "eth0", "ring_slots": 64})",
+       "n.json: /ports/0/ring_slots: 64 is too few for a card; expected at least 256"},
+      {"/ports/0", R"({"kind": "nic", "device": "eth0", "autonegotiation": false})",
+       "n.json: /ports/0/speed_mbps: missing: a link without autonegotiation needs it"},
       {"/ports/0/buffer_bytes", "100",
        "n.json: /ports/0/buffer_bytes: 100 is too small for a packet's parts; expected 0 (what the "
        "MTU needs) or at least 512"},

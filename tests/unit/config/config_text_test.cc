@@ -227,5 +227,22 @@ TEST(Config, KeepsItsSocketsWhereTheEnvironmentSays) {
   EXPECT_EQ(runtime_directory().front(), '/');
 }
 
+TEST(CardSettings, ArePrintedOnlyIfSetSoThatAnEarlierControlProcessReadsThem) {
+  const Json settings = {{"ring_slots", 4096},
+                         {"speed_mbps", 25000},
+                         {"autonegotiation", false},
+                         {"fec", "rs"},
+                         {"pause_frames", true}};
+  Json document = small();
+  document["ports"][0] = {{"kind", "nic"}, {"device", "eth0"}};
+  const Json unset = Json::parse(print_started_config(config_of(document)))["ports"][0];
+  document["ports"][0].update(settings);
+  const Json set = Json::parse(print_started_config(config_of(document)))["ports"][0];
+  for (const auto& [key, value] : settings.items()) {
+    EXPECT_FALSE(unset.contains(key)) << key;
+    EXPECT_EQ(set.at(key), value) << key;
+  }
+}
+
 }  // namespace
 }  // namespace ringroad

@@ -76,11 +76,25 @@ def a_wrong_driver_argument_is_named(pair, cards):
 
 def driver_arguments_reach_the_driver(pair, cards):
     virtio = cards[1].address
-    arguments = manual.example_port("Driver arguments")["driver_arguments"]
+    arguments = "speed=25000"  # virtio reports it
     for settings in ({"port": {"driver_arguments": arguments}},
                      {"eal_extra": ["-a", f"{virtio},{arguments}"]}):
         pair.start_with(nodes.configuration(1, [virtio], **settings))
         assert "25000 Mb/s" in pair.one.log(), settings
+
+
+def link_settings_are_applied_or_reported(pair, cards):
+    example = manual.example_port("Speed and FEC")
+    port = {key: example[key] for key in ("speed_mbps", "autonegotiation", "fec", "pause_frames")}
+    pair.start_with(nodes.configuration(1, [cards[1].address], port=port))
+    for setting in ("speed_mbps 25000", "fec rs", "pause_frames"):
+        assert f"{setting}: the driver cannot set it" in pair.one.log(), pair.one.log()
+    pair.stop()
+    said = failed_start(pair, cards[0].address, port=port)
+    assert "check that the card supports speed_mbps" in said, said
+    pair.start(cards, port={"speed_mbps": 1000, "pause_frames": False, "ring_slots": 4096})
+    pair.exchange()
+    assert "cannot set it" not in pair.one.log().split("supports speed_mbps")[-1], pair.one.log()
 
 
 def await_silence(node):
@@ -152,6 +166,7 @@ def run(rig):
     rig.case(a_shared_iommu_group_is_named_and_works_once_it_is_free, pair, *grouped, cards[1])
     for case in (a_low_memlock_limit_is_named, missing_rights_are_named, a_card_in_use_is_named,
                  a_missing_driver_is_named, a_wrong_driver_argument_is_named,
-                 driver_arguments_reach_the_driver, doctor_names_the_vlan_of_a_silent_port,
+                 driver_arguments_reach_the_driver, link_settings_are_applied_or_reported,
+                 doctor_names_the_vlan_of_a_silent_port,
                  late_messages_are_not_called_lost, doctor_finds_iommu_faults):
         rig.case(case, pair, cards)

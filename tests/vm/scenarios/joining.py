@@ -31,7 +31,10 @@ def check(guests, kinds):
 def two_join_on_sockets_and_one_on_a_card(a, b, c):
     deploy(b, "sudo " + deploy(a, "sudo ringroad-deploy init").splitlines()[-1].strip())
     a.run("ringroad registry put greeting hello --timeout 60")
-    said = deploy(c, *manual.blocks("Network cards", page=PAGE), a.run("ringroad-deploy invite"))
+    (join,) = manual.blocks("Network cards", page=PAGE)
+    said = deploy(c, f"{join.strip()} --driver-arguments speed=25000",
+                  a.run("ringroad-deploy invite"))
+    c.run("grep -q '25000 Mb/s' /var/lib/ringroad-deploy/logs/*-dataplane.log")  # as virtio reports
     assert said.endswith("survives 1 failure\n"), said
     check((a, b, c), ("udp", "udp", "nic"))
 

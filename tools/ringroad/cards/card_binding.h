@@ -22,6 +22,9 @@ struct CardBinding {
   std::string text;                  // how the card is bound then, for people
   Card card;                         // as it is now
   std::string driver;                // that holds it for DPDK afterwards; empty: the kernel has it
+  // What becomes of the recorded --yes-cut-me-off of a card that keeps its kernel driver.
+  enum class Override : std::uint8_t { kKeep, kRecord, kRemove };
+  Override cut_off = Override::kKeep;
 };
 
 // Without an IOMMU, a card that is bound for DPDK can reach all memory.
@@ -33,7 +36,7 @@ enum class WithoutIommu : std::uint8_t {
 // How to bind the card on a machine that has no IOMMU.
 std::string no_iommu_advice(const std::string& address);
 
-// Refuses a card over which the default route or the caller's SSH session runs, unless that
+// Refuses a card over which the default route or an SSH session runs, unless that
 // `may_cut_off`.
 absl::StatusOr<CardBinding> plan_bind(const std::string& device, bool may_cut_off,
                                       const std::string& root = "",

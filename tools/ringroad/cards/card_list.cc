@@ -31,7 +31,7 @@ json card_json(const Card& card, const std::string& root) {
           {"driver", card.driver.empty() ? json() : json(card.driver)},
           {"numa_node", or_null(card.numa_node)},
           {"iommu_group", or_null(card.has_iommu ? card.iommu_group : std::nullopt)},
-          {"is_bound", card.is_free_for_dpdk()},
+          {"is_bound", card.is_bifurcated() ? binding.ok() : card.is_free_for_dpdk()},
           {"can_bind", binding.ok()},
           {"note", note_on(binding, root)}};
 }

@@ -5,6 +5,7 @@
 
 #include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
+#include "drivers/host_traffic.h"
 
 namespace ringroad::cli {
 namespace {
@@ -44,6 +45,17 @@ absl::Status record_binding(const CardBinding& binding, const std::string& root)
   const std::string folder =
       cat(root, "/etc/systemd/system/driverctl@pci-", binding.address, ".service.d");
   const std::string drop_in = folder + "/ringroad.conf";
+  const std::string override_file = root + cut_off_override_file(binding.card);
+  if (binding.cut_off == CardBinding::Override::kRecord) {
+    if (auto made = make_public_folder(root + kCardNamesFolder); !made.ok()) return made;
+    return replace_files({{override_file, "ringroad port bind --yes-cut-me-off\n", 0644}});
+  }
+  if (binding.cut_off == CardBinding::Override::kRemove) {
+    std::error_code error;
+    if (std::filesystem::exists(override_file, error))
+      std::filesystem::remove(override_file, error);
+    if (error) return absl::ErrnoToStatus(error.value(), override_file);
+  }
   if (binding.driver.empty()) {
     std::error_code ignored;  // none of them does harm, and the folder may hold others' files
     for (const std::string& name : binding.card.former_interfaces) {

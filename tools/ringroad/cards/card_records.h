@@ -1,6 +1,7 @@
 // The files in /etc that go with a card's binding, next to driverctl's own:
 //   - the names of its interfaces, which disappear with the kernel's driver;
-//   - a drop-in that lets driverctl bind it again whenever it is plugged in.
+//   - a drop-in that lets driverctl bind it again whenever it is plugged in;
+//   - for a card that keeps its kernel driver, that a node may take the host's traffic.
 //
 // `root` stands before /etc and /sys, so that a test can plant its own.
 #pragma once

@@ -134,7 +134,8 @@ absl::Status run_program(const std::vector<std::string>& command) {
 
 // Also for a card that is bound already: an earlier release, or driverctl, kept no records.
 absl::Status change_binding(const CardBinding& binding) {
-  if (binding.command.empty() && Advice().is_in_container()) return absl::OkStatus();
+  if (binding.command.empty() && !binding.card.is_bifurcated() && Advice().is_in_container())
+    return absl::OkStatus();
   const bool goes_to_dpdk = !binding.driver.empty();
   absl::Status status = goes_to_dpdk ? record_binding(binding) : absl::OkStatus();
   if (status.ok() && !binding.command.empty()) status = run_program(binding.command);
@@ -148,7 +149,9 @@ absl::StatusOr<ExitCode> carry_out(Session& session, const Given& given,
                                    const absl::StatusOr<CardBinding>& binding) {
   if (!binding.ok()) return binding.status();
   const bool is_done = !given.has("--dry-run") && !binding->command.empty();
-  if (is_done && geteuid() != 0) {
+  const bool records =
+      !given.has("--dry-run") && binding->cut_off == CardBinding::Override::kRecord;
+  if ((is_done || records) && geteuid() != 0) {
     return absl::PermissionDeniedError(
         cat(binding->address, ": only root may bind it; mend: the same with sudo"));
   }
@@ -214,11 +217,12 @@ std::vector<Command> port_commands() {
       {.path = "port bind",
        .summary = "Binds a network card to DPDK, for a port of kind nic.",
        .details = "Removes the card's kernel interfaces. The binding persists across reboots. "
-                  "Cards that DPDK shares with the kernel (mlx5, mlx4, mana) are left unchanged. A "
+                  "Cards that DPDK shares with the kernel (mlx5, mlx4, mana) keep their driver, "
+                  "but a node takes their traffic; for them, it records --yes-cut-me-off. A "
                   "virtual machine without an IOMMU uses uio_pci_generic instead of vfio-pci.",
        .arguments = {device},
        .options = {{"--yes-cut-me-off",
-                    "bind even if the card carries the default route or your SSH session"},
+                    "bind even if the card carries the default route or an SSH session"},
                    {"--no-iommu",
                     "bind even on hardware without an IOMMU; the card can then access all memory"},
                    dry_run},

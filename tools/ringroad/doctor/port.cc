@@ -7,6 +7,7 @@
 #include "drivers/capture_file.h"
 #include "drivers/card.h"
 #include "drivers/card_checks.h"
+#include "drivers/host_traffic.h"
 #include "drivers/udp/socket.h"
 #include "tools/ringroad/cards/card_binding.h"
 #include "tools/ringroad/doctor/checks.h"
@@ -198,6 +199,9 @@ void check_card(const Machine& machine, const PortConfig& port, const std::strin
     return findings.wrong(fault->cause, fault->fix);
   }
   if (say_netvsc(machine, *card, findings)) return;
+  if (const auto fault = find_cut_off(*card, CutOff::kAny, machine.real(""))) {
+    return findings.wrong(fault->cause, fault->fix);
+  }
   if (card->takes_physical_addresses()) return check_untranslated(machine, *card, findings);
   if (say_numa(machine, card->address, "/sys/bus/pci/devices/" + card->address, findings)) return;
   findings.ok(card->address, " is bound to ", driver,

@@ -6,6 +6,7 @@
 
 #include <string>
 
+#include "drivers/host_traffic.h"
 #include "tests/planted_cards.h"
 #include "tests/temporary_directory.h"
 #include "tools/ringroad/cards/card_list.h"
@@ -109,6 +110,14 @@ TEST_F(CardBindingTest, TheDefaultRouteIsFoundOnAVirtualFunctionOfTheCard) {
   EXPECT_EQ(refusal("eth1"), "");
 }
 
+TEST_F(CardBindingTest, TheDefaultRouteIsFoundUnderOpenVswitch) {
+  cards_.plant_link("/sys/class/net/ovs-system/lower_eth0", "../eth0");
+  plant_routes(route("br-ex", "00000000", "00000000"));
+  EXPECT_THAT(refusal("eth0"), HasSubstr("the default route"));
+  plant_routes(route("eth1", "00000000", "00000000"));
+  EXPECT_EQ(refusal("eth0"), "");
+}
+
 TEST_F(CardBindingTest, TheDefaultRouteOfIpv6Too) {
   const std::string zeros(32, '0');
   const std::string everywhere = zeros + " 00 " + zeros + " 00 " + zeros;
@@ -129,6 +138,40 @@ TEST_F(CardBindingTest, TheCallersSshSessionIsKept) {
   plant_session("192.168.8.9");
   EXPECT_EQ(refusal("eth0"), "");
   EXPECT_THAT(refusal("eth1"), HasSubstr("your SSH session"));
+}
+
+// Under systemd or tmux, only the kernel's table shows the session. Its client is 192.168.7.9.
+TEST_F(CardBindingTest, AnyConnectionToSshdIsKept) {
+  plant_routes(route("eth0", "0007A8C0", "00FFFFFF"));
+  cards_.plant("/proc/net/tcp",
+               " 0: 0107A8C0:0050 0907A8C0:C350 01\n 1: 0107A8C0:0016 0907A8C0:C351 06\n");
+  EXPECT_EQ(refusal("eth0"), "") << "another port, and a closed session";
+  cards_.plant("/proc/net/tcp", " 0: 0107A8C0:0016 0907A8C0:C350 01\n");
+  EXPECT_THAT(refusal("eth0"), HasSubstr("carries an SSH session"));
+  EXPECT_EQ(refusal("eth1"), "");
+  cards_.plant("/proc/net/tcp", "");
+  const std::string mapped = "0000000000000000FFFF0000";
+  cards_.plant("/proc/net/tcp6",
+               " 0: " + mapped + "0107A8C0:0016 " + mapped + "0907A8C0:C350 01\n");
+  EXPECT_THAT(refusal("eth0"), HasSubstr("carries an SSH session"));
+}
+
+TEST_F(CardBindingTest, ANodeMayTakeASecondDefaultRouteAndASparePortOfASharedCard) {
+  cards_.plant_card(kCard, "mlx4_core", "eth0");
+  cards_.plant_card(kCard, "mlx4_core", "eth2");
+  cards_.plant("/sys/class/net/eth2/dev_port", "1\n");
+  const auto is_refused = [&](const std::string& name, CutOff which) {
+    return find_cut_off(*find_card(name, cards_.root()), which, cards_.root()).has_value();
+  };
+  const std::string everywhere = "00000000";
+  plant_routes(route("eth0", everywhere, everywhere));
+  EXPECT_TRUE(is_refused("eth0", CutOff::kLockout));
+  EXPECT_FALSE(is_refused("eth2", CutOff::kAny));
+  plant_routes("eth0 00000000 00000000 0001 0 0 200 00000000\n" +
+               route("eth1", everywhere, everywhere));
+  plant_session("192.168.7.9");
+  EXPECT_FALSE(is_refused("eth0", CutOff::kLockout));
+  EXPECT_TRUE(is_refused("eth0", CutOff::kAny));
 }
 
 TEST_F(CardBindingTest, WithoutAnIommuNothingIsBound) {
