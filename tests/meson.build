@@ -1,4 +1,8 @@
-gtest_main_dep = dependency('gtest', main: true, include_type: 'system')
+# The linker takes this main() only for a program that has none.
+gtest_library_dep = dependency('gtest', include_type: 'system')
+gtest_main_dep = declare_dependency(dependencies: gtest_library_dep,
+  link_with: static_library('gtest_main', 'gtest_main.cc', cpp_args: '-O0',
+    dependencies: [base_dep, gtest_library_dep]))
 # Nobody times the tests' own code, so it is compiled fast.
 gtest_dep = declare_dependency(compile_args: ['-O0', '-g1'], dependencies: gtest_main_dep)
 # But simulations spend their time in it.

@@ -43,24 +43,51 @@ fuzz_targets = {
   'scenario': ['scenarios/fuzz_scenario.cc', 5000, [scenarios_dep]],
 }
 fs = import('fs')
-replay_lib = static_library('fuzz_replay', 'replay.cc', dependencies: [base_dep])
+
+# For replays, the targets of these areas share a program.
+replay_programs = {
+  'dataplane': ['net', 'config', 'frame', 'host', 'memif', 'node'],
+  'consensus': ['raft', 'forward', 'byzantine', 'log', 'machine', 'snapshot', 'stream',
+                'scenarios'],
+  'control': ['control', 'tools', 'gateway'],
+}
+replay_of = {}
+foreach program, areas : get_option('fuzz') ? {} : replay_programs
+  names = []
+  sources = []
+  dependencies = []
+  foreach name, row : fuzz_targets
+    if fs.parent(row[0]) in areas
+      names += name
+      sources += row[0]
+      dependencies += row[2]
+    endif
+  endforeach
+  joined = custom_target(input: sources, output: program + '_targets.cc', capture: true,
+    command: [find_program('python3'), files('join_targets.py'), ','.join(names), '@INPUT@'])
+  exe = executable('replay_' + program, joined, 'replay.cc', cpp_args: coroutine_args,
+    override_options: hot_options + cold_options + ['unity=off'], dependencies: dependencies)
+  foreach name : names
+    replay_of += {name: exe}
+  endforeach
+endforeach
+
 foreach name, row : fuzz_targets
   target = 'fuzz_' + name
   seeds = meson.current_source_dir() / fs.parent(row[0]) / 'seeds'
   if fs.is_dir(seeds / target)
     seeds = seeds / target
   endif
-  options = {'protocol': 'tap', 'timeout': 120, 'args': [seeds, row[1].to_string()]}
   if get_option('fuzz')
     corpus = meson.current_build_dir() / 'corpus' / name
     run_command('mkdir', '-p', corpus, check: true)
+    exe = executable(target, row[0], cpp_args: coroutine_args, dependencies: row[2],
+      override_options: hot_options, link_args: '-fsanitize=fuzzer')
     options = {'protocol': 'exitcode', 'timeout': 60,
                'args': ['-max_total_time=5', corpus, seeds]}
+  else
+    exe = replay_of[name]
+    options = {'protocol': 'tap', 'timeout': 120, 'args': [name, seeds, row[1].to_string()]}
   endif
-  test('fuzz-' + name.replace('_', '-'),
-    executable(target, row[0], cpp_args: coroutine_args, dependencies: row[2],
-      override_options: hot_options + cold_options,
-      link_with: get_option('fuzz') ? [] : [replay_lib],
-      link_args: get_option('fuzz') ? ['-fsanitize=fuzzer'] : []),
-    suite: 'fuzz', kwargs: options)
+  test('fuzz-' + name.replace('_', '-'), exe, suite: 'fuzz', kwargs: options)
 endforeach

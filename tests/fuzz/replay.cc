@@ -1,7 +1,9 @@
 // Runs a fuzz target's kept seeds, and seeded mutations of them, as an ordinary test: every build
 // tries them, with any compiler and sanitizer. Linked in place of libFuzzer's main.
 //
-//   replay DIRECTORY [MUTATIONS]    prints one TAP case for each seed
+//   replay TARGET DIRECTORY [MUTATIONS]    prints one TAP case for each seed
+#include "tests/fuzz/replay.h"
+
 #include <malloc.h>
 
 #include <algorithm>
@@ -16,8 +18,6 @@
 
 #include "dataplane/base/prng.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
-
 namespace {
 
 using Bytes = std::vector<std::uint8_t>;
@@ -27,11 +27,11 @@ Bytes read_file(const std::filesystem::path& path) {
   return {std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
 }
 
-void run(const Bytes& input) {
+void run(FuzzTarget target, const Bytes& input) {
   // A copy of exactly its size, so that a sanitizer sees reads beyond it; never a null pointer.
   const Bytes exact(input.begin(), input.end());
   static const std::uint8_t kNothing = 0;
-  LLVMFuzzerTestOneInput(exact.empty() ? &kNothing : exact.data(), exact.size());
+  target(exact.empty() ? &kNothing : exact.data(), exact.size());
 }
 
 Bytes mutated(Bytes input, ringroad::Prng& prng) {
@@ -60,25 +60,26 @@ Bytes mutated(Bytes input, ringroad::Prng& prng) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc < 2) {
-    std::fprintf(stderr, "usage: %s DIRECTORY [MUTATIONS]\n", argv[0]);
+  const FuzzTarget target = argc < 3 ? nullptr : find_fuzz_target(argv[1]);
+  if (target == nullptr) {
+    std::fprintf(stderr, "usage: %s TARGET DIRECTORY [MUTATIONS]\n", argv[0]);
     return 2;
   }
   // Each run takes the same memory. Returned to the kernel, it would cost more than the run.
   (void)mallopt(M_MMAP_MAX, 0);
   (void)mallopt(M_TRIM_THRESHOLD, -1);
-  const int mutations = argc > 2 ? std::atoi(argv[2]) : 0;
+  const int mutations = argc > 3 ? std::atoi(argv[3]) : 0;
   std::vector<std::filesystem::path> paths;
-  for (const auto& entry : std::filesystem::directory_iterator(argv[1])) {
+  for (const auto& entry : std::filesystem::directory_iterator(argv[2])) {
     paths.push_back(entry.path());
   }
   std::ranges::sort(paths);
   std::printf("1..%zu\n", paths.size());
   for (std::size_t i = 0; i < paths.size(); ++i) {
     const Bytes seed = read_file(paths[i]);
-    run(seed);
+    run(target, seed);
     ringroad::Prng prng(i);
-    for (int round = 0; round < mutations; ++round) run(mutated(seed, prng));
+    for (int round = 0; round < mutations; ++round) run(target, mutated(seed, prng));
     std::printf("ok %zu - %s\n", i + 1, paths[i].filename().c_str());
     std::fflush(stdout);
   }

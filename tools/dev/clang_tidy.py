@@ -155,7 +155,7 @@ def write_commands(build_dir: str) -> None:
     commands = pathlib.Path(build_dir, "compile_commands.json").read_text("utf-8")
     copy = pathlib.Path(build_dir, "tidy-commands", "compile_commands.json")
     copy.parent.mkdir(exist_ok=True)
-    copy.write_text(re.sub(r" (--param|-mmemset-strategy)=\S+", "", commands), "utf-8")
+    copy.write_text(re.sub(r" (--param=|-mmemset-strategy=|-Wa,)\S+", "", commands), "utf-8")
 
 
 def check(unit, build_dir, changed):

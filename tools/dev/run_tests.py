@@ -39,6 +39,7 @@ ENVIRONMENTS = dict.fromkeys(("sim", "long"), {"MALLOC_PERTURB_": "0"})
 # Tests start Python a thousand times, and those processes store no bytecode.
 MODULES = ("local_cluster", "python/ringroad")
 BAD = {"FAIL", "TIMEOUT", "ERROR", "INTERRUPT", "UNEXPECTEDPASS"}
+SLOWEST_SHOWN = 10
 REASON_LINES = 60  # told again at the end for each test that failed
 # Lines of GoogleTest and TAP about cases that began or passed.
 UNEVENTFUL = ("[ RUN      ]", "[       OK ]", "[----------]", "[==========]", "ok ", "# ", "1..")
@@ -201,6 +202,16 @@ def run_suite(suite: str, names: list[str], arguments: argparse.Namespace,
     return count, failed
 
 
+def slowest(build_dir: str) -> list[str]:
+    """The tests of this run that took longest. meson prints the time of each as it ends."""
+    runs = []
+    for path in glob.glob(os.path.join(glob.escape(build_dir), "meson-logs/testlog-*.json")):
+        with open(path, encoding="utf-8") as lines:
+            runs += [json.loads(line) for line in lines if line.strip()]
+    runs.sort(key=lambda run: -run["duration"])
+    return [f"{run['duration']:5.0f} s  {run['name']}" for run in runs[:SLOWEST_SHOWN]]
+
+
 def run_all(tests: list[dict], arguments: argparse.Namespace) -> Count:
     """Runs them suite by suite, and then repeats why those failed that did."""
     # Otherwise, if a program crashes now, the results of an earlier run would count as its own.
@@ -221,6 +232,8 @@ def run_all(tests: list[dict], arguments: argparse.Namespace) -> Count:
         count, bad = run_suite(suite, names, arguments, may_skip)
         total.add(count)
         failed += bad
+    if len(tests) > SLOWEST_SHOWN:
+        print("slowest tests:", *slowest(arguments.build_dir), sep="\n")
     for name, reason in failed:
         print(f"failed: {name}", *reason[:REASON_LINES], sep="\n  ")
     return total

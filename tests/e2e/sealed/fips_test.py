@@ -67,7 +67,7 @@ def test_the_provider_alone_makes_certificates_keys_and_nonces(scene: harness.Sc
 
 def test_the_unit_tests_hold_with_the_real_provider(scene: harness.Scene) -> None:
     use_provider(scene)
-    tests = scene.program("tests/unit/control_tls/control_fips_test")
+    tests = scene.program("tests/unit/control_tls_test")
     if not os.path.exists(tests):
         raise harness.Skip("the unit tests are not built")
     done = scene.run(tests, "--gtest_filter=Fips.*")

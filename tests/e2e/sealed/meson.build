@@ -6,6 +6,6 @@ foreach name : ['fips', 'passage', 'renewal', 'strangers']
   test('sealed-' + name, find_program(name + '_test.py'),
     args: ['--build', meson.project_build_root()],
     depends: [dataplane_exe, control_exe, ringroad_exe, fabric_exe, gen_exe, frame_forger,
-              aged_certificate, control_fips_test],
+              aged_certificate] + (name == 'fips' ? [unit_exes['control_tls']] : []),
     suite: 'e2e', protocol: 'tap', timeout: 300)
 endforeach

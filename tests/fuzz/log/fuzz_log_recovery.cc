@@ -69,7 +69,8 @@ void go_on(MemoryFileSystem& files, const LogConfig& config, const Recovered& fo
   const Entry entry{term, index, payload, 3};
   Work work;
   work.entries = {&entry, 1};
-  RR_CHECK((*log)->append(work) == Outcome::kOk && (*log)->flush() == Outcome::kOk);
+  RR_CHECK((*log)->append(work) == durable::Outcome::kOk &&
+           (*log)->flush() == durable::Outcome::kOk);
   const auto again = recover(files);
   RR_CHECK(again.ok() && again->standing == Standing::kKnown);
   RR_CHECK(again->last_index() == index);

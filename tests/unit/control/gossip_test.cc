@@ -14,7 +14,7 @@
 namespace ringroad::control {
 namespace {
 
-constexpr NodeId kFour{4};
+constexpr NodeId kFourth{4};
 
 NodeRecord full_record(const std::string& label) {
   NodeRecord record{
@@ -151,7 +151,7 @@ class OneGossip : public testing::Test {
   Nanos now = kStart;
   NodeTable table{kOne, {}, kStart};
   Gossip gossip{table, 1, kLanTimers, kStart};
-  std::uint64_t links = bits({kTwo, kThree, kFour}), vouched_for = 0, version = 0;
+  std::uint64_t links = bits({kTwo, kThree, kFourth}), vouched_for = 0, version = 0;
   std::vector<Gossip::Outgoing> sent;
   std::vector<GossipEvent> events;
 };
@@ -196,11 +196,11 @@ TEST_F(OneGossip, NoMemberCanMakeAnotherOneFailOrLeave) {
     hear(kTwo, {.node = kThree, .version = ~std::uint64_t{0} - 99 + version, .fields = left});
     EXPECT_FALSE(table.at(kThree).record.has_left) << "we hear node 3 ourselves";
     // Node 4 is heard through node 3.
-    if (i == 5) hear(kTwo, {.node = kFour, .version = ~std::uint64_t{0}, .fields = left});
-    hear(kThree, {kFour});
+    if (i == 5) hear(kTwo, {.node = kFourth, .version = ~std::uint64_t{0}, .fields = left});
+    hear(kThree, {kFourth});
   }
   EXPECT_EQ(count(kFailed) + count(kLeft), 0);
-  EXPECT_FALSE(table.at(kFour).record.has_left);
+  EXPECT_FALSE(table.at(kFourth).record.has_left);
   hear(kThree, {.node = kThree, .fields = left});
   pass(milliseconds(50));
   EXPECT_EQ(state_of(kThree), MemberState::kLeft) << "its own word counts at once";
@@ -249,10 +249,10 @@ TEST_F(OneGossip, BlamesNobodyForTheTimeThatItSlept) {
 }
 
 TEST_F(OneGossip, BlamesNobodyForAWhileWhenItHearsNobody) {
-  pass(seconds(1), {kTwo, kThree, kFour});
+  pass(seconds(1), {kTwo, kThree, kFourth});
   pass(seconds(10));
   pass(seconds(1), {kTwo});  // one link is back before the others
-  pass(seconds(1), {kTwo, kThree, kFour});
+  pass(seconds(1), {kTwo, kThree, kFourth});
   EXPECT_EQ(count(kFailed), 0);
   pass(seconds(12));
   EXPECT_EQ(count(kFailed), 3) << "it is cut off for good";

@@ -9,7 +9,7 @@ namespace ringroad::control {
 namespace {
 
 constexpr NodeId kSelf{1}, kOther{2};
-constexpr std::uint64_t kStart = 1'800'000'000'000;  // of the clocks on the wall, in milliseconds
+constexpr std::uint64_t kStartMs = 1'800'000'000'000;  // of the clocks on the wall, in milliseconds
 
 Beacon beacon_of(NodeId node, std::uint64_t instance, std::uint64_t time_ms) {
   return {.flags = kBeaconToGroup,
@@ -24,7 +24,7 @@ Beacon beacon_of(NodeId node, std::uint64_t instance, std::uint64_t time_ms) {
 }
 
 TEST(Beacon, IsReadAsItWasWritten) {
-  const Beacon sent = beacon_of(kOther, 7, kStart);
+  const Beacon sent = beacon_of(kOther, 7, kStartMs);
   std::vector<std::byte> datagram = encode(sent);
   const std::size_t told = datagram.size();
   datagram.resize(told + 3, std::byte{9});
@@ -38,12 +38,12 @@ TEST(Beacon, IsReadAsItWasWritten) {
 }
 
 TEST(Beacon, WithAnythingOutOfRangeIsNone) {
-  const std::vector<std::byte> whole = encode(beacon_of(kOther, 7, kStart));
+  const std::vector<std::byte> whole = encode(beacon_of(kOther, 7, kStartMs));
   for (std::size_t size = 0; size < whole.size(); ++size) {
     EXPECT_FALSE(decode_beacon(std::span(whole).first(size))) << size;
   }
   const auto with = [&](auto&& change) {
-    Beacon beacon = beacon_of(kOther, 7, kStart);
+    Beacon beacon = beacon_of(kOther, 7, kStartMs);
     change(beacon);
     return decode_beacon(encode(beacon)).has_value();
   };
@@ -61,12 +61,12 @@ TEST(Beacon, WithAnythingOutOfRangeIsNone) {
 
 class Book : public testing::Test {
  protected:
-  Book() { book_.begin(100, kStart); }
+  Book() { book_.begin(100, kStartMs); }
 
   // Hears a beacon of node `node` when so many seconds have passed. Returns whether it is news.
   bool hears(NodeId node, std::uint64_t instance, std::int64_t second) {
     const Beacon beacon =
-        beacon_of(node, instance, kStart + static_cast<std::uint64_t>(second) * 1'000);
+        beacon_of(node, instance, kStartMs + static_cast<std::uint64_t>(second) * 1'000);
     EXPECT_EQ(book_.age_of(beacon, beacon.time_ms), PeerBook::Age::kNew);
     return book_.take(beacon, encode(beacon), kSeenByMulticast, seconds(second));
   }
@@ -86,13 +86,13 @@ TEST_F(Book, TellsNewsOnce) {
 TEST_F(Book, BelievesNoBeaconTwiceAndNoneOfAnotherTime) {
   hears(kOther, 7, 10);
   const auto age = [&](NodeId node, std::uint64_t instance, std::uint64_t ms) {
-    return book_.age_of(beacon_of(node, instance, kStart + ms), kStart + 10'000);
+    return book_.age_of(beacon_of(node, instance, kStartMs + ms), kStartMs + 10'000);
   };
   EXPECT_EQ(age(kOther, 7, 10'000), PeerBook::Age::kOld);
   EXPECT_EQ(age(kOther, 7, 10'001), PeerBook::Age::kNew);
   EXPECT_EQ(age(kOther, 7, 10'000 + 300'001), PeerBook::Age::kOtherClock);
   EXPECT_EQ(age(NodeId{3}, 7, 10'000 + 300'000), PeerBook::Age::kNew);
-  EXPECT_EQ(book_.age_of(beacon_of(NodeId{3}, 7, 0), kStart), PeerBook::Age::kOtherClock);
+  EXPECT_EQ(book_.age_of(beacon_of(NodeId{3}, 7, 0), kStartMs), PeerBook::Age::kOtherClock);
   EXPECT_EQ(age(kSelf, 100, 10'000), PeerBook::Age::kOwn);
 }
 
@@ -131,14 +131,14 @@ class PlainBook : public Book {
  protected:
   PlainBook() {
     book_ = PeerBook(kSelf, {.is_signed = false, .tries_former = true});
-    book_.begin(100, kStart);
+    book_.begin(100, kStartMs);
   }
   static PeerPlace place(std::uint32_t host) {
     return {.address = Ipv4Address{0x0a00'0100u + host}, .port = 8801};
   }
   static Beacon told(std::uint64_t instance, std::uint32_t host, std::int64_t second) {
     Beacon beacon =
-        beacon_of(kOther, instance, kStart + static_cast<std::uint64_t>(second) * 1'000);
+        beacon_of(kOther, instance, kStartMs + static_cast<std::uint64_t>(second) * 1'000);
     beacon.address = place(host).address;
     return beacon;
   }
@@ -215,7 +215,7 @@ TEST_F(PlainBook, GivesEachPlaceItsTurnWhereOnlyOneCanBeTried) {
 }
 
 TEST_F(Book, TriesOnlyTheLatestPlaceWhereBeaconsAreSigned) {
-  Beacon beacon = beacon_of(kOther, 7, kStart + 1'000);
+  Beacon beacon = beacon_of(kOther, 7, kStartMs + 1'000);
   book_.take(beacon, encode(beacon), kSeenByMulticast, seconds(1));
   for (const std::uint32_t host : {9u, 2u}) {
     beacon.time_ms += 1'000;
@@ -229,7 +229,7 @@ TEST_F(Book, TriesOnlyTheLatestPlaceWhereBeaconsAreSigned) {
 TEST_F(Book, WhoContradictsALiveNodeIsAnotherMachine) {
   hears(kOther, 7, 1);
   const auto contradict = [&](std::int64_t second) {
-    book_.contradict(beacon_of(kOther, 8, kStart + static_cast<std::uint64_t>(second) * 1'000),
+    book_.contradict(beacon_of(kOther, 8, kStartMs + static_cast<std::uint64_t>(second) * 1'000),
                      seconds(second));
   };
   for (const std::int64_t second : {2, 3, 4}) contradict(second);

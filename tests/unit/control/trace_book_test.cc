@@ -175,22 +175,22 @@ TEST(TraceMessage, BelievesNothingThatIsOutOfRange) {
   EXPECT_FALSE(decode_trace_message(encode(none)));
 }
 
-constexpr NodeId kSelfish{2}, kOther{3};
+constexpr NodeId kSelfish{2}, kOtherNode{3};
 
 TEST(TraceTurn, EndsForOthersHoweverOftenANodeAsksAgain) {
   TraceTurn turn;
-  EXPECT_EQ(turn.wait_of(kOther, kBegin), Nanos{});
+  EXPECT_EQ(turn.wait_of(kOtherNode, kBegin), Nanos{});
   turn.take(kSelfish, kBegin + seconds(60), kBegin);
   EXPECT_EQ(turn.wait_of(kSelfish, kBegin), Nanos{});
   for (Nanos now = kBegin; now < kBegin + TraceTurn::kMost; now = now + seconds(1)) {
-    EXPECT_EQ(turn.wait_of(kOther, now), kBegin + TraceTurn::kMost - now);
+    EXPECT_EQ(turn.wait_of(kOtherNode, now), kBegin + TraceTurn::kMost - now);
     turn.end(now);
-    EXPECT_EQ(turn.wait_of(kOther, now), Nanos{});
+    EXPECT_EQ(turn.wait_of(kOtherNode, now), Nanos{});
     turn.take(kSelfish, now + seconds(60), now);
   }
   const Nanos later = kBegin + TraceTurn::kMost;
-  EXPECT_EQ(turn.wait_of(kOther, later), Nanos{});
-  turn.take(kOther, later + seconds(2), later);
+  EXPECT_EQ(turn.wait_of(kOtherNode, later), Nanos{});
+  turn.take(kOtherNode, later + seconds(2), later);
   EXPECT_EQ(turn.wait_of(kSelfish, later), seconds(2)) << "the other one has its turn now";
 }
 
@@ -200,7 +200,7 @@ TEST(TraceTurn, BeginsAnewAfterAPause) {
   EXPECT_FALSE(turn.lasts(kBegin + seconds(2)));
   const Nanos later = kBegin + seconds(2) + TraceTurn::kMost;
   turn.take(kSelfish, later + seconds(2), later);
-  EXPECT_EQ(turn.wait_of(kOther, later), seconds(2));
+  EXPECT_EQ(turn.wait_of(kOtherNode, later), seconds(2));
 }
 
 }  // namespace

@@ -1,14 +1,6 @@
-test('stream', executable('stream_test', 'index_test.cc', 'cluster_test.cc', 'rights_test.cc',
-    'durability_test.cc', '../replica/replica_cluster.cc',
-    override_options: hot_options,
-    dependencies: [consensus_replica_dep, memory_files_dep, gtest_dep, gmock_dep]),
-  suite: 'sim', protocol: 'gtest', timeout: 300)
 test('stream_subjects', executable('subjects_test', 'subjects_test.cc',
     override_options: hot_options, dependencies: [consensus_machine_dep, gtest_sim_dep]),
   suite: 'sim', protocol: 'gtest', timeout: 300)
-test('stream_store', executable('store_test', 'store_test.cc',
-    dependencies: [consensus_stream_dep, memory_files_dep, gtest_dep]),
-  suite: 'unit', protocol: 'gtest', timeout: 120)
 # With an index of its own, in which mistakes can be planted.
 planted_index_lib = static_library('planted_index', stream_index_sources,
   cpp_args: '-DRINGROAD_PLANTED_STREAM_BUGS', override_options: hot_options + cold_options,

@@ -1,8 +1,0 @@
-subdir('gen')
-subdir('fabric')
-subdir('doctor')
-subdir('cli')
-subdir('kernels')
-subdir('log')
-subdir('liar')
-subdir('gateway')
