@@ -3,7 +3,8 @@
 . tools/dev/compile_cache.sh
 
 gate_steps=(format scripts python tests quickstart vm clang clang-tidy)
-full_steps=(long clang-full thread fuzz debian-unit debian-nodes containers releases vm-12 vm-13)
+full_steps=(long benchmarks clang-full thread fuzz debian-unit debian-nodes containers releases
+  vm-12 vm-13)
 step_seconds_max=10800  # on 2 CPUs, a first vm step builds packages and can take over two hours
 
 # ---- the gate ----
@@ -31,11 +32,14 @@ step_python() {
 
 # A warning fails the step. -Werror would keep the build from sharing the compiler's cache with a
 # plain tools/test. The cache repeats the warnings of what it has stored.
-run_tests() {
-  # shellcheck disable=SC2266  # it is not the shell's test
-  tools/test --no-setup --build-only "$@" 2>&1 |
+without_warnings() {
+  "$@" 2>&1 |
     awk '{ print } /: warning: .*\[-W/ { count++ }
          END { if (count) print "failed: " count " warnings of the compiler"; exit count > 0 }'
+}
+
+run_tests() {
+  without_warnings tools/test --no-setup --build-only "$@"
   tools/test --no-setup "$@"
 }
 
@@ -82,6 +86,12 @@ step_clang_tidy() {
 
 step_long() {
   run_tests long
+}
+
+# The gate builds only the benchmarks that a test runs.
+step_benchmarks() {
+  build tidy
+  without_warnings ninja -C build perf-programs
 }
 
 simulation_digests() {

@@ -15,6 +15,7 @@ import jetstream
 import lone_node
 import lcores
 import measure
+import nic_figures
 import node_pair
 import others
 import program_figures
@@ -250,7 +251,7 @@ def leader(*options):
 
 
 FIGURES = [
-    *program_figures.FIGURES, *lcores.FIGURES,
+    *nic_figures.FIGURES, *program_figures.FIGURES, *lcores.FIGURES,
     frame_build(64, 8192, 1.0),
     frame_build(1024, 8192, 1.1),
     frame_build(16384, 32768, 1.5),

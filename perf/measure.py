@@ -23,6 +23,10 @@ class NotMeasured(Failed):
     """A figure has no value: a program is not built, failed, or printed something unreadable."""
 
 
+class NotInstalled(NotMeasured):
+    """An optional peer is missing. Its rows say so, and the run still succeeds."""
+
+
 class NotInBuild(NotMeasured):
     """The sources of this build do not have the program: they are of another release."""
 
@@ -46,6 +50,7 @@ class Figure:
     value_to_reach: float = 0  # aimed at instead; the measured baseline makes a ratio of it
     note: str = ""
     rounds_max: int = 0  # for samples that take long; 0: as many as asked for
+    measure_limit: typing.Callable[["Context"], str] | None = None  # appended to `limit`
 
 
 @dataclasses.dataclass
@@ -57,6 +62,7 @@ class Context:
     baseline_notes: dict[str, str] = dataclasses.field(default_factory=dict)
     memory: Json = dataclasses.field(default_factory=dict)  # results that several figures share
     other_build: "Context | None" = None  # the other build of a comparison, under the same load
+    build: typing.Callable[[str], None] | None = None  # brings a program up to date, by its path
 
 
 def shown(path: str) -> str:
@@ -69,6 +75,8 @@ def find_program(context: Context, name: str) -> str:
     """The path of a built program. A name without a folder is a program of perf/."""
     paths = [name] if "/" in name else [f"perf/{name}", f"perf/baselines/{name}"]
     for path in paths:
+        if context.build:
+            context.build(path)
         full = os.path.join(context.build_dir, path)
         if os.access(full, os.X_OK) and os.path.isfile(full):
             return full
@@ -177,6 +185,8 @@ def measure(figure: Figure, context: Context, rounds: int) -> Json:
                 samples.append(side(context))
             except Failed as reason:
                 problems.append(str(reason))
+                if isinstance(reason, NotInstalled):
+                    return row | {"note": str(reason), "skipped": True}
     notes = [*problems_of_ours, *problems_of_baseline, context.notes.get(figure.name),
              context.baseline_notes.get(figure.name), figure.note]
     if figure.value_to_reach:
@@ -189,6 +199,11 @@ def measure(figure: Figure, context: Context, rounds: int) -> Json:
         row["baseline_value"] = statistics.median(baselines)
     row["limit"] = figure.limit.replace("{baseline}", (
         f"{quantity(row['baseline_value'])} {figure.unit}" if baselines else "not measured"))
+    if figure.measure_limit and ours:
+        try:
+            row["limit"] += f": {figure.measure_limit(context)}"
+        except Failed as reason:
+            row["limit"] += f": not measured ({reason})"
     if baselines and figure.value_to_reach:
         row["to_reach"] = round(ratio(figure, figure.value_to_reach, row["baseline_value"]), 3)
     if ours and baselines:

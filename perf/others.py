@@ -54,13 +54,14 @@ def read(path: str) -> str:
         return ""
 
 
-def testpmd_command(cpu: int, folder: str, prefix: str, vdevs: str, *options: str) -> list[str]:
+def testpmd_command(cpu: int, folder: str, prefix: str, vdevs: str, *options: str,
+                    hugepages: bool = True) -> list[str]:
     """`vdevs` are the devices, with a space between two."""
     # The main lcore only prints, so it shares the CPU of the forwarding one. Like our nodes, it
     # uses hugepages when some are free, mounted or not. virtio_user gives its peer all memory, in 8
     # files at most.
-    memory = (["--in-memory", "--single-file-segments"] if free_hugepages_mb() >= 256 else
-              ["--no-huge"])
+    memory = (["--in-memory", "--single-file-segments"] if hugepages and free_hugepages_mb() >= 256
+              else ["--no-huge"])
     return ["dpdk-testpmd", "--lcores", f"0@{cpu},1@{cpu}", "-m", "256", *memory, "--no-pci",
             "--no-telemetry", f"--file-prefix={prefix}-{os.path.basename(folder)}",
             *[f"--vdev={vdev}" for vdev in vdevs.split()],
@@ -76,7 +77,7 @@ def free_hugepages_mb() -> int:
 
 
 def frames_between(context: Context, listening: str, connecting: str, size: int,
-                   written: bool = False) -> float:
+                   written: bool = False, hugepages: bool = True) -> float:
     """Frames a second that testpmd receives at the one device from another testpmd at the other.
 
     "SOCKET" in the devices' arguments becomes the path of a socket. testpmd makes headers only, and
@@ -91,9 +92,9 @@ def frames_between(context: Context, listening: str, connecting: str, size: int,
     with tempfile.TemporaryDirectory(prefix="ringroad-perf-") as folder:
         path = f"{folder}/pair.sock"
         receiver = testpmd_command(context.cpus[0], folder, "rx", listening.replace("SOCKET", path),
-                                   "--forward-mode=rxonly")
+                                   "--forward-mode=rxonly", hugepages=hugepages)
         sender = testpmd_command(context.cpus[1], folder, "tx", connecting.replace("SOCKET", path),
-                                 *sending)
+                                 *sending, hugepages=hugepages)
         with start(receiver, folder) as receiving:
             receiving.wait_until(lambda: listens_at(path), "its socket")
             with start(sender, folder):

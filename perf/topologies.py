@@ -1,12 +1,13 @@
 """Sets up what two programs talk through: hosts, nodes and servers. All of it ends with its block.
 
-Ringroad's frames are always encrypted, and those of its peers never.
+Ringroad's frames are always encrypted. Of its peers, only TLS encrypts.
 """
 import contextlib
 import dataclasses
 import os
 import socket
 import subprocess
+import tempfile
 import typing
 
 import measure
@@ -15,10 +16,11 @@ import others
 import scale
 from measure import Context, Json
 
-from local_cluster import programs
+from local_cluster import node_files, programs
 from local_cluster.deployment import Deployment
 from local_cluster.programs import CLI, CONTROL, DATAPLANE
 from local_cluster.temporary_cluster import TemporaryCluster
+from local_cluster.waiting import Failed
 
 NODES = (1, 2)
 FIRST_HOST = "10.77.0.1"
@@ -30,6 +32,7 @@ class Side:
     prefix: list[str] = dataclasses.field(default_factory=list)  # runs a command there
     options: list[object] = dataclasses.field(default_factory=list)  # for its program
     pids: list[int] = dataclasses.field(default_factory=list)  # that serve its program
+    launcher: list[str] = dataclasses.field(default_factory=list)  # runs only its program
 
 
 @dataclasses.dataclass
@@ -50,12 +53,21 @@ def one_host(_: TemporaryCluster) -> list[Side]:
 
 
 def veth(cluster: TemporaryCluster, offload: bool = True) -> list[Side]:
-    """Two network namespaces, joined by a veth with an MTU of 1,500."""
+    """Two network namespaces, joined by a veth with an MTU of 1,500. Without root, they belong to
+    one user namespace."""
+    def hold(*command: str) -> int:
+        try:
+            return cluster.start_ready(
+                "host", [*command, "sh", "-c", "echo ready; exec sleep 3600"]).process.pid
+        except Failed as failed:
+            raise measure.NotMeasured(f"no network namespace, try sudo: {failed}") from None
+
+    enter = []
     if os.geteuid() != 0:
-        raise measure.NotMeasured("network namespaces need root")
-    holder = ["unshare", "--net", "sh", "-c", "echo ready; exec sleep 3600"]
-    pids = [cluster.start_ready("host", holder).process.pid for _ in NODES]
-    sides = [Side(["nsenter", f"--net=/proc/{pid}/ns/net"]) for pid in pids]
+        owner = hold("unshare", "--map-root-user")
+        enter = ["nsenter", "--preserve-credentials", f"--user=/proc/{owner}/ns/user"]
+    pids = [hold(*enter, "unshare", "--net") for _ in NODES]
+    sides = [Side([*enter, "nsenter", f"--net=/proc/{pid}/ns/net"]) for pid in pids]
     for node, side in zip(NODES, sides):
         script = [f"ip link add wire type veth peer name wire netns {pids[1]}"] * (node == 1)
         script += [f"ip address add 10.77.0.{node}/24 dev wire", "ip link set wire up",
@@ -73,9 +85,19 @@ def veth_without_offload(cluster: TemporaryCluster) -> list[Side]:
     return veth(cluster, offload=False)
 
 
+def virtual_cards(cluster: TemporaryCluster) -> list[Side]:
+    """The first host's virtio-user card connects to the second host's vhost, so it waits for it.
+    A program that is about to start counts as ready."""
+    wait = ('echo ready >&2; until grep " 00010000 " /proc/net/unix | grep -qF "$0"; '  # listening
+            'do sleep 0.02; done; exec "$@"')
+    return [Side(launcher=["sh", "-c", wait, cluster.path("pair.sock")]), Side()]
+
+
 def _port(kind: str, cluster: TemporaryCluster, node: int) -> Json:
     if kind == "memif":
         return node_pair.memif_end(cluster.path("pair.sock"), node == 1)
+    if kind == "nic":
+        return node_files.vhost_end(cluster.path("pair.sock"), node == 2)
     return {"ports": [{"kind": kind} | ({} if kind == "udp" else {"interface": "wire"})]}
 
 
@@ -85,7 +107,8 @@ def ringroad(hosts: Hosts, kind: str, embedded: bool = False, **keys: Json) -> O
     def opened(context: Context) -> typing.Iterator[Topology]:
         with node_pair.open_cluster(context, CLI, CONTROL, DATAPLANE) as cluster:
             sides, keys_of = hosts(cluster), node_pair.certified(cluster)
-            for node, side in zip(NODES, sides):
+            # Of two virtual cards, the one that listens starts first.
+            for node, side in sorted(zip(NODES, sides), reverse=kind == "nic"):
                 config = cluster.config(node, NODES, **_port(kind, cluster, node), **keys_of(node),
                                         **keys)
                 side.options = ["--address", config, "--peer", 3 - node]
@@ -122,7 +145,7 @@ _TUNINGS: dict[str, typing.Sequence[tuple[object, ...]]] = {
 
 
 def peer(hosts: Hosts, name: str, always_polls: bool = False) -> Opener:
-    """ZeroMQ, NATS or TCP. The first host listens."""
+    """ZeroMQ, NATS, TCP or TLS. The first host listens."""
     @contextlib.contextmanager
     def opened(context: Context) -> typing.Iterator[Topology]:
         with node_pair.open_cluster(context) as cluster:
@@ -138,3 +161,19 @@ def peer(hosts: Hosts, name: str, always_polls: bool = False) -> Opener:
             yield Topology(cluster, f"over_{name}", sides,
                            [("--poll",)] if always_polls else _TUNINGS[name])
     return opened
+
+
+@contextlib.contextmanager
+def aeron(context: Context) -> typing.Iterator[Topology]:
+    """Each host's program has a media driver, with its files in memory."""
+    try:
+        measure.find_program(context, "perf/programs/over_aeron")
+    except measure.NotInBuild:
+        raise measure.NotInstalled("Aeron is not installed: see perf/programs/README.md") from None
+    with (tempfile.TemporaryDirectory(prefix="ringroad-perf-", dir="/dev/shm") as files,
+          node_pair.open_cluster(context) as cluster):
+        sides = veth(cluster)
+        for node, side in zip(NODES, sides):
+            side.launcher = ["env", f"AERON_DIR={files}/{node}"]
+            side.options = ["--address", f"10.77.0.{node}:8801,10.77.0.{3 - node}:8801"]
+        yield Topology(cluster, "over_aeron", sides, ((), ("--poll",)))

@@ -17,10 +17,11 @@ from topologies import Opener, Topology
 from local_cluster.waiting import Failed
 
 TRIAL_SECONDS = 0.2
+CPU_PER_HOST = "a CPU for each host"
 # For each side: the CPU of its program, and of the processes that serve it. None: both CPUs.
 PLACEMENTS: dict[str, tuple[tuple[int | None, int | None], ...]] = {
     "unpinned": ((None, None), (None, None)),
-    "a CPU for each host": ((0, 0), (1, 1)),
+    CPU_PER_HOST: ((0, 0), (1, 1)),
     "programs share a CPU": ((0, 1), (0, 1)),
     "all on one CPU": ((0, 0), (0, 0)),
 }
@@ -34,13 +35,15 @@ class Load:
     size: int = 64
     rate: float = 0
     is_busy: bool = False  # each CPU also has a program that only computes
+    placements: tuple[str, ...] = tuple(PLACEMENTS)  # to choose from
+    options: tuple[object, ...] = ()  # for both programs
 
 
 def _cpus(context: Context, index: int | None) -> list[int]:
     return context.cpus if index is None else [context.cpus[index]]
 
 
-def _pin(pid: int, cpus: list[int]) -> None:
+def pin(pid: int, cpus: list[int]) -> None:
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
         for thread in os.listdir(f"/proc/{pid}/task"):
             os.sched_setaffinity(int(thread), cpus)
@@ -56,11 +59,12 @@ def run_pair(context: Context, topology: Topology, load: Load, setting: Setting,
     commands = []
     for side, role, (own, serving) in zip(topology.sides, load.roles, PLACEMENTS[setting[0]]):
         for pid in side.pids * topology.may_pin:
-            _pin(pid, _cpus(context, serving))
+            pin(pid, _cpus(context, serving))
         commands.append([
-            "env", f"RINGROAD_RUNTIME_DIR={topology.cluster.directory}", *side.prefix, "taskset",
-            "--cpu-list", ",".join(map(str, _cpus(context, own))), program, role, *side.options,
-            *setting[1], "--size", load.size, "--rate", load.rate])
+            "env", f"RINGROAD_RUNTIME_DIR={topology.cluster.directory}", *side.prefix,
+            *side.launcher, "taskset", "--cpu-list", ",".join(map(str, _cpus(context, own))),
+            program, role, *side.options, *setting[1], *load.options,
+            "--size", load.size, "--rate", load.rate])
     # Linux may share the CPUs among sessions. So all of these stay in ours.
     with contextlib.ExitStack() as stack:
         first = stack.enter_context(topology.cluster.start(topology.program, *commands[0]))
@@ -74,6 +78,9 @@ def run_pair(context: Context, topology: Topology, load: Load, setting: Setting,
                                       timeout=seconds + 60, own_session=False)
         except Failed as failed:
             raise measure.NotMeasured(f"{failed}; the other end: {first.err[-1]}") from None
+    if load.placements == (CPU_PER_HOST,):
+        result["first_host_ns"] = sum(result["process_ns"][1:2 + len(topology.sides[0].pids)])
+        result["second_host_ns"] = result["cpu_ns"] - result["first_host_ns"]
     return result
 
 
@@ -82,7 +89,7 @@ def _best_setting(context: Context, topology: Topology, load: Load) -> Setting:
         value = measure.pick(run_pair(context, topology, load, setting, TRIAL_SECONDS), load.key)
         return value if load.key == "per_s" else -value
 
-    placements = list(PLACEMENTS) if topology.may_pin else ["unpinned"]
+    placements = list(load.placements) if topology.may_pin else ["unpinned"]
     settings = list(itertools.product(placements, topology.tunings))
     return max(settings, key=score) if len(settings) > 1 else settings[0]
 
@@ -93,6 +100,9 @@ def summary(results: list[Json]) -> str:
         return float(statistics.median(result[key] for result in results))
 
     words = [f"{measure.quantity(median('per_s'))}/s", f"{median('cpu_ns'):,.0f} ns of CPU each"]
+    if "first_host_ns" in results[0]:
+        words += [f"{median('first_host_ns'):,.0f} + {median('second_host_ns'):,.0f} ns by host",
+                  f"{median('kernel_share'):.0%} in the kernel"]
     words += [f"{name} {median(f'{name}_ns') / 1e3:,.1f} us" for name in ("p50", "p95", "p99")
               if median("p50_ns")]
     return ", ".join(words)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 enum { kBucketNs = 50, kBuckets = 1 << 21 };
 static uint32_t latencies[kBuckets];
@@ -30,6 +31,8 @@ struct Options read_options(int argc, char** argv) {
                                          {"poll", 0, NULL, 'p'},
                                          {"pid", 1, NULL, 'i'},
                                          {"pair", 1, NULL, 't'},
+                                         {"batch", 1, NULL, 'c'},
+                                         {"first-trips", 1, NULL, 'f'},
                                          {0}};
   struct Options options = {.size = 64, .seconds = 1, .warmup_seconds = 0.2, .window = 1000};
   bool is_wrong = false;
@@ -43,15 +46,19 @@ struct Options read_options(int argc, char** argv) {
     if (key == 'u') options.warmup_seconds = number;
     if (key == 'r') options.rate = number;
     if (key == 'w') options.window = (uint32_t)number;
+    if (key == 'c') options.batch_bytes = (size_t)number;
+    if (key == 'f') options.first_trips = (uint32_t)number;
     if (key == 'p') options.polls = true;
     is_wrong = is_wrong || key == '?' || (key == 'i' && options.pid_count == kPidsMax);
     if (key == 'i' && !is_wrong) options.pids[options.pid_count++] = (int)number;
   }
   if (is_wrong || optind + 1 != argc || options.address == NULL || options.size == 0 ||
-      options.size % 32 != 0 || options.size > 8192) {
+      options.size % 32 != 0 || options.size > 8192 ||
+      (options.batch_bytes != 0 && options.batch_bytes < options.size)) {
     die("usage",
         "source|sink|ping|pong|put --address A [--peer NODE] [--size 32,64,...,8192] [--seconds S] "
-        "[--warmup S] [--rate N] [--window N] [--poll] [--pair N] [--pid PID]...");
+        "[--warmup S] [--rate N] [--window N] [--poll] [--pair N] [--batch BYTES] [--first-trips "
+        "N] [--pid PID]...");
   }
   options.role = argv[optind];
   return options;
@@ -65,14 +72,43 @@ static uint64_t read_clock(clockid_t clock) {
 
 uint64_t now_ns(void) { return read_clock(CLOCK_MONOTONIC); }
 
-static uint64_t cpu_ns(const struct Options* options) {
-  uint64_t sum = read_clock(CLOCK_PROCESS_CPUTIME_ID);
-  for (int i = 0; i < options->pid_count; ++i) {
+struct CpuTimes {
+  uint64_t ns[1 + kPidsMax]; /* of this process, and of each --pid */
+};
+struct Ticks {
+  double user, kernel; /* of all these processes */
+};
+
+/* Fields 14 and 15 of proc_pid_stat(5). The second field is a name in parentheses. */
+static void add_ticks(int pid, struct Ticks* ticks) {
+  char text[1024];
+  snprintf(text, sizeof text, "/proc/%d/stat", pid);
+  FILE* file = fopen(text, "re");
+  if (file == NULL || fgets(text, sizeof text, file) == NULL) die("--pid", "no such process");
+  fclose(file);
+  char* at = strrchr(text, ')');
+  for (int field = 2; field < 14 && at != NULL; ++field) at = strchr(at + 1, ' ');
+  if (at == NULL) die("/proc", "has an unknown format");
+  ticks->user += strtod(at, &at);
+  ticks->kernel += strtod(at, NULL);
+}
+
+static struct CpuTimes read_cpu_times(const struct Options* options) {
+  struct CpuTimes times = {0};
+  for (int i = 0; i <= options->pid_count; ++i) {
+    const int pid = i == 0 ? getpid() : options->pids[i - 1];
     clockid_t clock;
-    if (clock_getcpuclockid(options->pids[i], &clock) != 0) die("--pid", "no such process");
-    sum += read_clock(clock);
+    if (clock_getcpuclockid(pid, &clock) != 0) die("--pid", "no such process");
+    times.ns[i] = read_clock(clock);
   }
-  return sum;
+  return times;
+}
+
+static struct Ticks read_ticks(const struct Options* options) {
+  struct Ticks ticks = {0};
+  add_ticks(getpid(), &ticks);
+  for (int i = 0; i < options->pid_count; ++i) add_ticks(options->pids[i], &ticks);
+  return ticks;
 }
 
 int open_tcp(const struct Options* options, bool listens) {
@@ -143,13 +179,25 @@ static uint64_t run_for(double seconds, uint64_t (*step)(void)) {
 }
 
 void measure(const struct Options* options, uint64_t (*step)(void)) {
-  run_for(0, step); /* the connection may take a while */
+  run_for(0, step);                               /* the connection may take a while */
+  const struct Ticks first = read_ticks(options); /* slow, so it comes before the warm-up */
   run_for(options->warmup_seconds, step);
   is_measuring = true;
-  const uint64_t cpu_before = cpu_ns(options), began = now_ns();
+  const struct CpuTimes before = read_cpu_times(options);
+  const uint64_t began = now_ns();
   const double count = (double)run_for(options->seconds, step);
-  const double took = (double)(now_ns() - began), cpu = (double)(cpu_ns(options) - cpu_before);
-  printf("{\"per_s\": %.0f, \"cpu_ns\": %.1f, \"p50_ns\": %u, \"p95_ns\": %u, \"p99_ns\": %u}\n",
-         count * 1e9 / took, cpu / count, percentile_ns(50), percentile_ns(95), percentile_ns(99));
+  const double took = (double)(now_ns() - began);
+  const struct CpuTimes after = read_cpu_times(options);
+  const struct Ticks last = read_ticks(options);
+  const double kernel = last.kernel - first.kernel, ticks = kernel + last.user - first.user;
+  double cpu = 0;
+  printf("{\"kernel_share\": %.3f, \"process_ns\": [", ticks > 0 ? kernel / ticks : 0);
+  for (int i = 0; i <= options->pid_count; ++i) {
+    const double each = (double)(after.ns[i] - before.ns[i]) / count;
+    printf("%s%.1f", i == 0 ? "" : ", ", each);
+    cpu += each;
+  }
+  printf("], \"per_s\": %.0f, \"cpu_ns\": %.1f, \"p50_ns\": %u, \"p95_ns\": %u, \"p99_ns\": %u}\n",
+         count * 1e9 / took, cpu, percentile_ns(50), percentile_ns(95), percentile_ns(99));
   fflush(stdout);
 }

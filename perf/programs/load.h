@@ -17,6 +17,8 @@ struct Options {
   double seconds, warmup_seconds;
   double rate;                   /* messages a second; 0: as many as it can */
   uint32_t window;               /* writes in flight, or ZeroMQ's high-water mark */
+  size_t batch_bytes;            /* of a source's batch; 0: as many as a transport takes */
+  uint32_t first_trips;          /* single round trips before a source begins */
   bool polls;                    /* it never sleeps */
   int pids[kPidsMax], pid_count; /* other processes whose CPU time counts */
 };

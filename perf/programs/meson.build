@@ -2,12 +2,19 @@
 load_args = ['-D_GNU_SOURCE', '-idirafter' + meson.project_source_root() / 'dataplane/client']
 embedded_dep = declare_dependency(compile_args: '-DEMBEDDED', link_with: [embedded, client])
 user_programs = []
-foreach name, parts : {
+# Only where Aeron is installed.
+cc = meson.get_compiler('c')
+aeron_deps = [cc.find_library('aeron', required: false, has_headers: 'aeron/aeronc.h'),
+              cc.find_library('aeron_driver', required: false, has_headers: 'aeronmd/aeronmd.h')]
+has_aeron = aeron_deps[0].found() and aeron_deps[1].found()
+optional_peers = has_aeron ? {'over_aeron': ['roles.c', 'over_aeron.c', aeron_deps]} : {}
+foreach name, parts : optional_peers + {
   'over_ringroad': ['roles.c', 'over_ringroad.c', client_dep],
   'over_embedded': ['roles.c', 'over_ringroad.c', embedded_dep],
   'over_zeromq': ['roles.c', 'over_zeromq.c', dependency('libzmq')],
   'over_nats': ['roles.c', 'over_nats.c', cxx.find_library('nats')],
-  'over_tcp': ['roles.c', 'over_tcp.c', []],
+  'over_tcp': ['roles.c', ['over_stream.c', 'over_tcp.c'], []],
+  'over_tls': ['roles.c', ['over_stream.c', 'over_tls.c'], [ssl_dep, crypto_dep]],
   'put_ringroad': ['puts.c', 'put_ringroad.c', client_dep],
   'put_etcd': ['puts.c', 'put_etcd.c', dependency('libnghttp2')],
 }

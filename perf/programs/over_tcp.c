@@ -1,39 +1,23 @@
-/* Bare TCP: one write for each batch, and no framing. */
+/* Bare TCP. */
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
 
-#include "perf/programs/transport.h"
+#include "perf/programs/byte_stream.h"
 
-static const struct Options* given;
-static int stream;
+static int stream, receive_flags;
 
-void open_transport(const struct Options* options, bool listens) {
-  given = options;
+void open_stream(const struct Options* options, bool listens) {
   stream = open_tcp(options, listens);
+  receive_flags = options->polls ? MSG_DONTWAIT : 0;
 }
 
-void send_batch(uint64_t first, uint32_t count) {
-  static _Alignas(64) char batch[kBatchBytes];
-  for (uint32_t i = 0; i < count; ++i)
-    write_message(batch + i * given->size, given->size, first + i);
-  const size_t bytes = count * given->size;
-  if (send(stream, batch, bytes, MSG_NOSIGNAL) != (ssize_t)bytes) die("send", strerror(errno));
+void write_stream(const char* bytes, size_t count) {
+  if (send(stream, bytes, count, MSG_NOSIGNAL) != (ssize_t)count) die("send", strerror(errno));
 }
 
-uint32_t receive_batch(uint64_t first, uint32_t count_max) {
-  static _Alignas(64) char batch[kBatchBytes];
-  static size_t held;
-  const size_t size = given->size,
-               room = count_max * size < kBatchBytes ? count_max * size : kBatchBytes;
-  while (held < size) {
-    const ssize_t got = recv(stream, batch + held, room - held, given->polls ? MSG_DONTWAIT : 0);
-    if (got == 0 || (got < 0 && errno != EAGAIN)) die("recv", "the connection has ended");
-    if (got > 0) held += (size_t)got;
-  }
-  const uint32_t count = (uint32_t)(held / size);
-  for (uint32_t i = 0; i < count; ++i) check_message(batch + i * size, size, first + i);
-  held %= size;
-  memmove(batch, batch + count * size, held);
-  return count;
+size_t read_stream(char* bytes, size_t count_max) {
+  const ssize_t got = recv(stream, bytes, count_max, receive_flags);
+  if (got == 0 || (got < 0 && errno != EAGAIN)) die("recv", "the connection has ended");
+  return got > 0 ? (size_t)got : 0;
 }

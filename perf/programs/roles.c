@@ -19,12 +19,14 @@ static void sleep_until(uint64_t ns) {
   clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &time, NULL);
 }
 
-/* The sink's second message leaves at the begin of a period. The schedule starts with the next. */
+/* The sink's last message leaves at the begin of a period. The schedule starts with the next. */
 static void agree_on_start(bool is_sink) {
   const uint64_t period_ns = 100000000;
-  if (!is_sink) receive_batch(0, 1);
-  send_batch(0, 1);
-  if (is_sink) receive_batch(0, 1);
+  for (uint32_t i = 0; i <= options.first_trips; ++i) {
+    if (!is_sink) receive_batch(0, 1);
+    send_batch(0, 1);
+    if (is_sink) receive_batch(0, 1);
+  }
   if (is_sink && options.rate > 0) sleep_until((now_ns() / period_ns + 1) * period_ns);
   if (is_sink) send_batch(1, 1);
   if (!is_sink) receive_batch(1, 1);
@@ -32,7 +34,8 @@ static void agree_on_start(bool is_sink) {
 }
 
 static void run_source(void) {
-  const uint64_t fitting = kBatchBytes / options.size;
+  const bool is_smaller = options.batch_bytes != 0 && options.batch_bytes < kBatchBytes;
+  const uint64_t fitting = (is_smaller ? options.batch_bytes : kBatchBytes) / options.size;
   const uint64_t batch = fitting < kBatchMax ? fitting : kBatchMax;
   if (options.rate > 0) sleep_until(start_ns);
   for (;;) {

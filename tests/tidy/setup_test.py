@@ -32,6 +32,7 @@ def test_packages_of_each_use():
     assert cards - build == {"driverctl"}, cards
     assert build < tests and "libgtest-dev" in tests and "driverctl" not in tests, tests
     assert missing("--tests", "--cards") == cards | tests
+    assert build < missing("--perf") < tests and "chromium" not in missing("--perf")
 
 
 def test_apt_is_asked_for_exactly_the_missing_packages() -> None:
