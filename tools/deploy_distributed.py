@@ -326,7 +326,7 @@ def main() -> int:
         raise wrong_usage("--force: is for restart --rolling and deploy --hosts")
     if command in ("init", "join", "invite", "leave") or "--device" in options:
         return run_single(deployment, command, words, options)
-    for option in options.keys() & {"--address", "--gateway", "--mtu"}:
+    for option in options.keys() & {"--address", "--driver-arguments", "--gateway", "--mtu"}:
         raise wrong_usage(f"{option}: is for restart --device")
     if "--rolling" in options:
         if words:
