@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""port bind and port unbind on a machine of the test's own: folders in place of /sys, a network
-namespace, and a driverctl that only changes these folders."""
+"""port bind and port unbind on a machine of the test's own: folders in place of /sys and /etc, a
+network namespace, and a driverctl that only changes these folders."""
 
 import json
 import os
@@ -17,11 +17,12 @@ SESSION = "10.2.0.9 50000 10.2.0.1 22"  # of SSH, over eth1
 # Its arguments are a command, which it runs there. eth0 has the default route. A driverctl that is
 # installed here is never found.
 MACHINE = """set -e
-mkdir -p {sys}/devices/system
+mkdir -p {sys}/devices/system {sys}/module
 mount --rbind /sys/devices/system {sys}/devices/system
 mount --rbind {sys} /sys
-mkdir -p {sys}-records /etc/ringroad-cards
-mount --bind {sys}-records /etc/ringroad-cards
+mkdir -p {sys}-etc
+cp /etc/passwd /etc/group /etc/ld.so.cache {sys}-etc
+mount --bind {sys}-etc /etc
 ip link add eth0 type veth peer name eth1
 ip address add 10.1.0.1/24 dev eth0
 ip address add 10.2.0.1/24 dev eth1
