@@ -73,17 +73,16 @@ class RandomHistory {
     return workload_.values == 0 ? ++values_written_ : 1 + prng_.below(workload_.values);
   }
   Invocation draw_invocation(std::uint32_t client) {
-    using Kind = Invocation::Kind;
     Invocation drawn{.client = client,
                      .key = static_cast<std::uint32_t>(prng_.below(workload_.keys))};
     const std::uint64_t dice = prng_.below(1'000'000);
     if (dice < workload_.get_ppm) return drawn;
-    drawn.kind = Kind::kDelete;
+    drawn.kind = Invocation::Kind::kDelete;
     if (dice < workload_.get_ppm + workload_.delete_ppm) return drawn;
-    drawn.kind = Kind::kPut;
+    drawn.kind = Invocation::Kind::kPut;
     drawn.argument = draw_value();
     if (dice < workload_.get_ppm + workload_.delete_ppm + workload_.cas_ppm) {
-      drawn.kind = Kind::kCompareAndSwap;
+      drawn.kind = Invocation::Kind::kCompareAndSwap;
       drawn.expected = prng_.chance_ppm(700'000) ? registers_[drawn.key] : some_value();
     }
     return drawn;

@@ -8,15 +8,15 @@
 namespace ringroad {
 namespace {
 
-constexpr std::uint32_t kBoth = 3, kSecondAlone = 2, kFirstAlone = 1;
+constexpr std::uint32_t kBothUp = 3, kSecondAlone = 2, kFirstAlone = 1;
 
 TEST(PathChoice, APortWithoutALinkIsLeftAtOnce) {
   PathChoice choice(true);
   const Nanos now = seconds(1);
-  EXPECT_FALSE(choice.look(kBoth, kNever, {}, now));
+  EXPECT_FALSE(choice.look(kBothUp, kNever, {}, now));
   EXPECT_TRUE(choice.look(kSecondAlone, kNever, {}, now));
   EXPECT_EQ(choice.path(), 1);
-  EXPECT_FALSE(choice.look(kBoth, kNever, {}, now + seconds(10))) << "one that works is kept";
+  EXPECT_FALSE(choice.look(kBothUp, kNever, {}, now + seconds(10))) << "one that works is kept";
   EXPECT_TRUE(choice.look(kFirstAlone, kNever, {}, now + seconds(11)));
   EXPECT_FALSE(choice.look(0, kNever, {}, now + seconds(12))) << "there is none better";
 }
@@ -24,19 +24,20 @@ TEST(PathChoice, APortWithoutALinkIsLeftAtOnce) {
 TEST(PathChoice, ASilentPathIsLeftWithin20Milliseconds) {
   PathChoice choice(true);
   const Nanos asked = seconds(1);
-  EXPECT_FALSE(choice.look(kBoth, asked, {}, asked + milliseconds(19)));
+  EXPECT_FALSE(choice.look(kBothUp, asked, {}, asked + milliseconds(19)));
   EXPECT_FALSE(choice.look(kFirstAlone, asked, {}, asked + milliseconds(20)));
-  EXPECT_TRUE(choice.look(kBoth, asked, {}, asked + milliseconds(20)));
+  EXPECT_TRUE(choice.look(kBothUp, asked, {}, asked + milliseconds(20)));
   EXPECT_EQ(choice.path(), 1);
 }
 
 TEST(PathChoice, APeerFarAwayHasTheTimeThatItsAnswerTakes) {
   PathChoice choice(true);
   const Nanos asked = seconds(1), round_trip = milliseconds(60);
-  EXPECT_FALSE(choice.look(kBoth, asked, round_trip, asked + milliseconds(79)));
-  EXPECT_TRUE(choice.look(kBoth, asked, round_trip, asked + milliseconds(80)));
-  EXPECT_FALSE(choice.look(kBoth, asked, round_trip, asked + milliseconds(179))) << "on the other";
-  EXPECT_TRUE(choice.look(kBoth, asked, round_trip, asked + milliseconds(180)));
+  EXPECT_FALSE(choice.look(kBothUp, asked, round_trip, asked + milliseconds(79)));
+  EXPECT_TRUE(choice.look(kBothUp, asked, round_trip, asked + milliseconds(80)));
+  EXPECT_FALSE(choice.look(kBothUp, asked, round_trip, asked + milliseconds(179)))
+      << "on the other";
+  EXPECT_TRUE(choice.look(kBothUp, asked, round_trip, asked + milliseconds(180)));
 }
 
 TEST(PathChoice, APeerThatIsAwayIsAskedOnBothPathsAndMoreAndMoreRarely) {
@@ -46,7 +47,7 @@ TEST(PathChoice, APeerThatIsAwayIsAskedOnBothPathsAndMoreAndMoreRarely) {
   Nanos turn = PathChoice::kSilenceMax;
   int changes = 0;
   for (Nanos now = asked; now < asked + seconds(10); now = now + milliseconds(1)) {
-    if (!choice.look(kBoth, asked, {}, now)) continue;
+    if (!choice.look(kBothUp, asked, {}, now)) continue;
     EXPECT_EQ(now - last, turn) << changes;
     turn = std::min(turn * 2, PathChoice::kTurnMax);
     last = now;
@@ -55,8 +56,8 @@ TEST(PathChoice, APeerThatIsAwayIsAskedOnBothPathsAndMoreAndMoreRarely) {
   EXPECT_GT(changes, 15);
   // It answers: the next silence is noticed as soon as the first.
   const Nanos answered = asked + seconds(10);
-  EXPECT_FALSE(choice.look(kBoth, answered, {}, answered + milliseconds(19)));
-  EXPECT_TRUE(choice.look(kBoth, answered, {}, answered + milliseconds(20)));
+  EXPECT_FALSE(choice.look(kBothUp, answered, {}, answered + milliseconds(19)));
+  EXPECT_TRUE(choice.look(kBothUp, answered, {}, answered + milliseconds(20)));
 }
 
 // Our frames vanish, while the peer's come: it has noticed, and we have not.
@@ -64,16 +65,16 @@ TEST(PathChoice, AnEndFollowsTheOtherOne) {
   PathChoice choice(true);
   Nanos now = seconds(1);
   choice.on_frame(0, now);
-  EXPECT_FALSE(choice.look(kBoth, kNever, {}, now));
+  EXPECT_FALSE(choice.look(kBothUp, kNever, {}, now));
   now = now + milliseconds(21);
   choice.on_frame(1, now);
-  EXPECT_TRUE(choice.look(kBoth, now, {}, now));
+  EXPECT_TRUE(choice.look(kBothUp, now, {}, now));
   EXPECT_EQ(choice.path(), 1);
   // Late frames on the old path do not lead it back, while the peer goes on here.
   choice.on_frame(0, now + milliseconds(6));
-  EXPECT_FALSE(choice.look(kBoth, now, {}, now + milliseconds(7)));
+  EXPECT_FALSE(choice.look(kBothUp, now, {}, now + milliseconds(7)));
   choice.on_frame(1, now + milliseconds(8));
-  EXPECT_FALSE(choice.look(kBoth, kNever, {}, now + milliseconds(30)));
+  EXPECT_FALSE(choice.look(kBothUp, kNever, {}, now + milliseconds(30)));
 }
 
 TEST(PathChoice, TwoEndsThatSeeSilenceMeetOnOnePath) {
@@ -84,7 +85,7 @@ TEST(PathChoice, TwoEndsThatSeeSilenceMeetOnOnePath) {
   std::array<Nanos, 2> owed_since{cut, cut + milliseconds(3)};
   for (Nanos now = cut; now < cut + milliseconds(100); now = now + milliseconds(1)) {
     for (std::size_t i = 0; i < 2; ++i) {
-      (void)ends[i].look(kBoth, owed_since[i], {}, now);
+      (void)ends[i].look(kBothUp, owed_since[i], {}, now);
       if (ends[i].path() == 0) continue;
       ends[1 - i].on_frame(1, now);
       owed_since[1 - i] = now;
@@ -110,8 +111,8 @@ TEST(PathChoice, TwoEndsThatPartedMeetHoweverFarApart) {
       for (; !frames.empty() && frames.front().arrival <= now; frames.pop_front()) {
         ends[frames.front().to].on_frame(frames.front().path, now);
       }
-      std::array<std::uint32_t, 2> usable{kBoth, kBoth};
-      if (now == kParted - milliseconds(1)) usable = {kSecondAlone, kBoth};
+      std::array<std::uint32_t, 2> usable{kBothUp, kBothUp};
+      if (now == kParted - milliseconds(1)) usable = {kSecondAlone, kBothUp};
       if (now == kParted) usable = {kFirstAlone, kSecondAlone};
       for (std::size_t i = 0; i < 2; ++i) {
         (void)ends[i].look(usable[i], kNever, delay * 2, now);

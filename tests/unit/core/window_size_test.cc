@@ -7,18 +7,18 @@
 namespace ringroad {
 namespace {
 
-constexpr std::uint64_t kLeast = 1'000'000, kWindowMost = 16'000'000, kMessage = 10'000;
+constexpr std::uint64_t kWindowMin = 1'000'000, kWindowMost = 16'000'000, kMessage = 10'000;
 
 // A peer that sends whole windows: each takes `busy` to arrive, then nothing comes for `silence`.
 class Peer {
  public:
-  WindowSize window{kLeast, kWindowMost};
+  WindowSize window{kWindowMin, kWindowMost};
 
   void send_windows(int count, Nanos busy, Nanos silence) {
     for (int i = 0; i < count; ++i) {
       window.maybe_shrink(received_);
       // Silence elsewhere is the sender's own: it had credit left.
-      const std::uint64_t unused = uses_all_ ? 0 : kLeast * 3 / 7;
+      const std::uint64_t unused = uses_all_ ? 0 : kWindowMin * 3 / 7;
       const std::uint64_t limit = received_ + window.bytes();
       window.on_grant(limit);
       received_ = limit - unused;
@@ -37,7 +37,7 @@ class Peer {
 TEST(WindowSize, GrowsWhileThePeerWaitsForCredit) {
   Peer peer;
   peer.send_windows(5, milliseconds(1), milliseconds(1));
-  EXPECT_GT(peer.window.bytes(), 2 * kLeast);
+  EXPECT_GT(peer.window.bytes(), 2 * kWindowMin);
   peer.send_windows(20, milliseconds(1), milliseconds(9));
   EXPECT_EQ(peer.window.bytes(), kWindowMost);
 }
@@ -46,20 +46,20 @@ TEST(WindowSize, StaysWhenThePeerIsSilentWithCreditLeft) {
   Peer peer;
   peer.leave_credit();
   peer.send_windows(20, milliseconds(1), milliseconds(9));
-  EXPECT_EQ(peer.window.bytes(), kLeast);
+  EXPECT_EQ(peer.window.bytes(), kWindowMin);
 }
 
 TEST(WindowSize, StaysWhenLittleTimeIsLost) {
   Peer peer;
   peer.send_windows(20, milliseconds(1), microseconds(20));
-  EXPECT_EQ(peer.window.bytes(), kLeast);
+  EXPECT_EQ(peer.window.bytes(), kWindowMin);
 }
 
 TEST(WindowSize, ShrinksWhenItIsNotNeeded) {
   Peer peer;
   peer.send_windows(20, milliseconds(1), milliseconds(9));
   peer.send_windows(150, milliseconds(1), Nanos{});
-  EXPECT_EQ(peer.window.bytes(), kLeast);
+  EXPECT_EQ(peer.window.bytes(), kWindowMin);
 }
 
 TEST(WindowSize, IsTheLeastAgainAfterAnIdleSecond) {
@@ -67,12 +67,12 @@ TEST(WindowSize, IsTheLeastAgainAfterAnIdleSecond) {
   peer.send_windows(20, milliseconds(1), milliseconds(9));
   peer.window.on_message(1'000'000'000, kMessage, {}, seconds(10));
   peer.window.on_message(1'000'000'000 + kMessage, kMessage, seconds(1), seconds(11));
-  EXPECT_EQ(peer.window.bytes(), kLeast);
+  EXPECT_EQ(peer.window.bytes(), kWindowMin);
 }
 
 TEST(WindowSize, AMostBelowTheLeastMeansTheLeast) {
-  WindowSize window(kLeast, 64);
-  EXPECT_EQ(window.bytes(), kLeast);
+  WindowSize window(kWindowMin, 64);
+  EXPECT_EQ(window.bytes(), kWindowMin);
 }
 
 }  // namespace
