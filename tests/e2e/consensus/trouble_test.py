@@ -89,7 +89,8 @@ def test_a_member_that_stays_behind_is_named_everywhere_until_it_has_caught_up(s
     assert any(line.startswith("behind ") for line in cluster.ask(3, "raft", "status").out)
     cluster.free(3)
     wait(cluster.is_well, 60, "node 3 to have caught up")
-    assert cluster.status(3)["entries_behind"] < 20
+    # The problem ends with the first progress, and the control process samples once a second.
+    wait(lambda: cluster.status(3)["entries_behind"] < 20, 60, "node 3 to report its entries")
 
 
 def test_a_change_of_members_and_leases_that_wait_are_named_until_they_go_on(scene):
