@@ -18,9 +18,7 @@ from local_cluster.command_line import (HELP, Options, check_directory, parse, r
                                         wrong_usage)
 from local_cluster.console import count_nodes, report, say, warn
 from local_cluster.deploying import deploy
-from local_cluster.deploying_hosts import HostDeployment
 from local_cluster.deployment import COMPLETE, JOIN_KEY, Deployment
-from local_cluster.hosts import read_hosts
 from local_cluster.place import BUILD, IS_INSTALLED, RESERVE, ROOT, DEPLOY as ME
 from local_cluster.sockets import metrics_address_of
 from local_cluster.waiting import Failed
@@ -30,13 +28,17 @@ COLUMNS = "{:<7}{:<11}{:<9}{:<9}{:<9}{:<9}{:<9}{}"
 
 
 def deploy_hosts(options: Options) -> int:
+    # Imported here, since these modules would add a fifth to the start of every other command.
+    from local_cluster.deploying_hosts import HostDeployment
+    from local_cluster.hosts import connected, read_hosts
+
     allowed = ("--hosts", "--certificates", "--ssh-config", "--build", "--patience", "--dry-run",
                "--force", "--byzantine", "--name", "--first-members")
     for option in options:
         if option not in allowed:
             raise wrong_usage(f"{option}: is not for --hosts; each node's configuration decides")
-    hosts = read_hosts(options["--hosts"], options.get("--ssh-config", ""))
-    return HostDeployment(hosts, options).deploy()
+    with connected(read_hosts(options["--hosts"], options.get("--ssh-config", ""))) as hosts:
+        return HostDeployment(hosts, options).deploy()
 
 
 def run_deploy(deployment: Deployment, options: Options) -> int:

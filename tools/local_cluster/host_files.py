@@ -1,5 +1,5 @@
 """The files that deploy --hosts puts on each host: programs, configuration and certificates."""
-import hashlib
+import functools
 import json
 import os
 import subprocess
@@ -120,10 +120,14 @@ class HostFiles:
         say(f"made     {self.certificates}: keep its ca/ca.key apart" if is_new
             else f"made     certificates for {', '.join(missing)}")
 
+    @functools.cached_property
+    def _programs(self) -> dict[str, File]:
+        return {f"programs/{name}": File(_read(f"{self.build}/{local}"), 0o755)
+                for name, local in FILES.items()}
+
     def differing(self, host: Host, seen: list[str]) -> dict[str, File]:
         """`seen` has a line for each file there: its SHA-256 and its path."""
-        files = {f"programs/{name}": File(_read(f"{self.build}/{local}"), 0o755)
-                 for name, local in FILES.items()}
+        files = dict(self._programs)
         text = json.dumps(self.configs[host.node], indent=2) + "\n"
         files["node.json"] = File(text.encode(), 0o640)
         folder = f"{self.certificates}/node-{host.node}"
@@ -131,8 +135,7 @@ class HostFiles:
             for name in filter(lambda name: os.path.isfile(f"{folder}/{name}"),
                                sorted(os.listdir(folder))):
                 files[f"tls/{name}"] = File(_read(f"{folder}/{name}"), 0o600)
-        return {path: file for path, file in files.items()
-                if f"{hashlib.sha256(file.content).hexdigest()}  {path}" not in seen}
+        return {path: file for path, file in files.items() if f"{file.sha256}  {path}" not in seen}
 
 
 def _as_peer(own: Json) -> Json:

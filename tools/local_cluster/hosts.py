@@ -13,7 +13,10 @@ The configuration's path counts from the file's folder. Words behind a # are ign
 may have one host, each with a folder of its own.
 """
 import collections
+import contextlib
 import dataclasses
+import functools
+import hashlib
 import io
 import json
 import os
@@ -21,6 +24,7 @@ import re
 import shlex
 import subprocess
 import tarfile
+import tempfile
 import typing
 
 from local_cluster.place import ON_HOST as SCRIPT
@@ -29,6 +33,7 @@ from local_cluster.waiting import Failed
 
 DIRECTORY = "/opt/ringroad"
 CONNECT_SECONDS = 10
+IDLE_SECONDS = 20  # after which a shared connection closes itself, also if this program was killed
 MISSING = Failed("ssh is missing", "sudo apt install openssh-client")
 
 
@@ -37,6 +42,10 @@ class File:
     """To be put on a host."""
     content: bytes
     mode: int = 0o644
+
+    @functools.cached_property
+    def sha256(self) -> str:
+        return hashlib.sha256(self.content).hexdigest()
 
 
 @dataclasses.dataclass(frozen=True)
@@ -47,18 +56,31 @@ class Host:
     directory: str = DIRECTORY
     ssh_config: str = ""
     is_plain: bool = False  # its configuration is ours to write
+    control_path: str = ""  # the socket of a shared connection; see connected()
 
     @property
     def name(self) -> str:
         return f"node {self.node} ({self.destination})"
 
-    def _try_ssh(self, command: list[str], given: bytes,
-                 seconds: float) -> subprocess.CompletedProcess[bytes]:
-        options = ["-o", "BatchMode=yes", "-o", f"ConnectTimeout={CONNECT_SECONDS}"]
+    def _ssh_command(self, *more: str) -> list[str]:
+        options = ["-oBatchMode=yes", f"-oConnectTimeout={CONNECT_SECONDS}"]
         if self.ssh_config:
             options += ["-F", self.ssh_config]
+        if self.control_path:
+            options += ["-oControlMaster=auto", f"-oControlPath={self.control_path}",
+                        f"-oControlPersist={IDLE_SECONDS}",
+                        f"-oServerAliveInterval={CONNECT_SECONDS}"]
+        return ["ssh", *options, *more, "--", self.destination]
+
+    def disconnect(self) -> None:
+        if os.path.exists(self.control_path):
+            subprocess.run(self._ssh_command("-O", "exit"), stdin=subprocess.DEVNULL,
+                           capture_output=True, check=False)
+
+    def _try_ssh(self, command: list[str], given: bytes,
+                 seconds: float) -> subprocess.CompletedProcess[bytes]:
         try:
-            return subprocess.run(["ssh", *options, "--", self.destination, shlex.join(command)],
+            return subprocess.run([*self._ssh_command(), shlex.join(command)],
                                   input=given, capture_output=True, timeout=seconds, check=False)
         except subprocess.TimeoutExpired:
             raise Failed(f"{self.name}: no answer within {seconds:g} s") from None
@@ -131,6 +153,22 @@ class Host:
         self._ssh(["sh", "-c", f"rm -rf {draft} && mkdir -p {draft} && tar -xf - -C {draft}"],
                   packed.getvalue(), 600)
         self.run("place")
+
+
+@contextlib.contextmanager
+def connected(hosts: list[Host]) -> typing.Iterator[list[Host]]:
+    """The same hosts, each with one connection for all its commands. A deployment sends dozens of
+    them, and a login costs several round trips and a key exchange."""
+    with tempfile.TemporaryDirectory(prefix="ringroad-ssh-") as folder:
+        # A socket's path has at most 107 bytes, and ssh expands some characters in it.
+        if re.fullmatch(r"[A-Za-z0-9/._+-]{1,80}", folder):
+            hosts = [dataclasses.replace(host, control_path=f"{folder}/{host.node}")
+                     for host in hosts]
+        try:
+            yield hosts
+        finally:
+            for host in hosts:
+                host.disconnect()
 
 
 def read_hosts(path: str, ssh_config: str = "") -> list[Host]:
