@@ -33,9 +33,11 @@ running() {
   fi
   [ -f "run/$1.process" ] || return 0
   read -r id start < "run/$1.process"
-  [ "$(cut -d' ' -f22 "/proc/$id/stat" 2>/dev/null)" = "$start" ] || return 0
-  [ "$(cut -d' ' -f3 "/proc/$id/stat" 2>/dev/null)" != Z ] || return 0
-  echo "$id"
+  # State, threads and start time in one read, since the process may end at any moment.
+  case $(cut -d' ' -f3,20,22 "/proc/$id/stat" 2>/dev/null || true) in
+    [ZX]" "[01]" $start") ;;
+    *" $start") echo "$id" ;;
+  esac
 }
 
 # Started again after a failure, and with the machine. See tools/packaging/systemd.
@@ -93,13 +95,13 @@ stop_process() { # NAME
   fi
   id=$(running "$1")
   [ -n "$id" ] || return 0
-  kill -TERM "$id"
+  kill -TERM "$id" || [ -z "$(running "$1")" ]
   tries=0
   while [ -n "$(running "$1")" ] && [ "$tries" -lt 150 ]; do
     sleep 0.1
     tries=$((tries + 1))
   done
-  if [ -n "$(running "$1")" ]; then kill -KILL "$id"; fi
+  if [ -n "$(running "$1")" ]; then kill -KILL "$id" || [ -z "$(running "$1")" ]; fi
   rm -f "run/$1.process"
 }
 
