@@ -3,9 +3,9 @@
 . tools/dev/compile_cache.sh
 
 gate_steps=(format scripts python tests quickstart vm clang clang-tidy)
-full_steps=(long benchmarks clang-full thread fuzz debian-unit debian-nodes containers releases
-  vm-12 vm-13)
-step_seconds_max=10800  # on 2 CPUs, a first vm step builds packages and can take over two hours
+full_steps=(long-{sim,e2e} benchmarks clang-full thread fuzz debian-{unit,nodes} containers
+  releases-{1,2,3,4} vm-{12,13}-{setups,cards,hosts,joining})
+step_seconds_max=3600  # on 2 CPUs with empty caches; split a step that gets near it
 
 # ---- the gate ----
 
@@ -68,8 +68,7 @@ run_sanitized() {
 }
 
 step_clang() {
-  run_sanitized --build-dir build-clang -Dfuzz=false unit \
-    e2e:{consensus,sealed-strangers,agents-streams,gateway-wire,gateway-streams,mcp-tools}
+  run_sanitized --build-dir build-clang -Dfuzz=false unit sanitized
 }
 
 # Some steps need the ordinary build, also when they run alone.
@@ -84,8 +83,12 @@ step_clang_tidy() {
 
 # ---- what --full adds ----
 
-step_long() {
-  run_tests long
+step_long_sim() {
+  run_tests long-sim
+}
+
+step_long_e2e() {
+  run_tests long-e2e
 }
 
 # The gate builds only the benchmarks that a test runs.
@@ -152,15 +155,26 @@ step_containers() {
   run_tests containers
 }
 
-step_releases() {
+run_with_release() {
   build e2e
-  for release in 4811b6c e60434e6 b5550bf2; do tests/compat/run --build-old --release $release; done
+  tests/compat/run --build-old --release "$1"
 }
 
-step_vm_12() {
-  tests/vm/run --debian 12
+step_releases_1() { run_with_release 4811b6c; }
+step_releases_2() { run_with_release e60434e6; }
+step_releases_3() { run_with_release b5550bf2; }
+step_releases_4() { run_with_release 70cdecfa; }
+
+run_vm() {
+  tests/vm/run --debian "$@"
 }
 
-step_vm_13() {
-  tests/vm/run --debian 13
-}
+# The first step of a release also builds its packages and image, so it has the shortest scenarios.
+step_vm_12_setups() { run_vm 12 diagnosis no_iommu numa; }
+step_vm_12_cards() { run_vm 12 cards two_ports; }
+step_vm_12_hosts() { run_vm 12 two_hosts; }
+step_vm_12_joining() { run_vm 12 joining; }
+step_vm_13_setups() { run_vm 13 diagnosis no_iommu numa; }
+step_vm_13_cards() { run_vm 13 cards two_ports; }
+step_vm_13_hosts() { run_vm 13 two_hosts; }
+step_vm_13_joining() { run_vm 13 joining; }

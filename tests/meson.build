@@ -1,6 +1,7 @@
 # The linker takes this main() only for a program that has none.
 gtest_library_dep = dependency('gtest', include_type: 'system')
 gtest_main_dep = declare_dependency(dependencies: gtest_library_dep,
+  link_args: cxx.get_supported_link_arguments('-fuse-ld=gold'),  # in less than half the time
   link_with: static_library('gtest_main', 'gtest_main.cc', cpp_args: '-O0',
     dependencies: [base_dep, gtest_library_dep]))
 # Nobody times the tests' own code, so it is compiled fast.
@@ -14,6 +15,13 @@ timing_files = ['balance/balance_test.py', 'consensus/faults_test.py',
   'consensus/generator_test.py', 'demo/demo_test.py', 'deploy/rolling_test.py',
   'discovery/gossip_test.py', 'field/field_test.py', 'metrics/metrics_test.py',
   'qualify/qualify_test.py', 'session/session_test.py']
+# Those that use @harness.long or harness.sized().
+long_files = ['deploy/hosts_test.py', 'metrics/watch_test.py', 'gateway/differential_test.py',
+  'client/wrap_test.py', 'consensus/backup_test.py', 'consensus/byzantine_test.py',
+  'consensus/durability_test.py', 'consensus/faults_test.py', 'consensus/pairs_test.py',
+  'endurance/endurance_test.py', 'field/field_test.py', 'package/package_test.py',
+  'python/forwarding_test.py', 'qualify/qualify_test.py', 'users/misuse_test.py',
+  'users/short_scripts_test.py']
 
 # Advice is worded as on a machine, also where the tests run in a container.
 add_test_setup('machine', is_default: true, exclude_suites: ['long', 'containers'],

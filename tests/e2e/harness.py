@@ -5,7 +5,8 @@ test. `main` runs every function named test_* of a module in the order they stan
 scene unless the test before it kept its own, and prints TAP. No test sleeps for a fixed time:
 `wait` polls a condition until a deadline.
 
-Nodes get generous timers, except in tests that are marked with `timing`.
+Nodes get generous timers, except in tests that are marked with `timing`. With --long, tests
+that are marked with `long` run too, and others run at their full size.
 """
 
 import argparse
@@ -34,10 +35,11 @@ from local_cluster.temporary_cluster import TemporaryCluster  # noqa: E402
 from local_cluster.waiting import TimedOut, until  # noqa: E402
 from readiness import Readiness  # noqa: E402
 
-__all__ = ["TREE", "Program", "Scene", "Skip", "TimedOut", "hold_port", "main", "paused",
-           "programs", "timing", "until", "wait"]
+__all__ = ["TREE", "Program", "Scene", "Skip", "TimedOut", "hold_port", "long", "main", "paused",
+           "programs", "sized", "timing", "until", "wait"]
 
 SECONDS_LEAST = 60  # that a test waits for something before it fails
+IS_LONG = "--long" in sys.argv  # modules need it for their constants, before `main`
 
 
 class Skip(Exception):
@@ -53,6 +55,17 @@ def timing(test):
 
 def is_timing(test) -> bool:
     return hasattr(test, "is_timing")
+
+
+def long(test):
+    """Marks a test that runs only in the suite `long`. Another test must cover its feature."""
+    test.is_long = True
+    return test
+
+
+def sized(usual, *, long):
+    """Chooses a count or a duration: the suite `long` repeats a test at a larger size."""
+    return long if IS_LONG else usual
 
 
 class Scene(TemporaryCluster):
@@ -155,9 +168,10 @@ def take_sanitizer_reports(folder: str) -> str:
 
 def choose_tests(module: types.ModuleType) -> tuple[str, dict[str, typing.Callable]]:
     """Reads the command line. Returns the build directory, and the tests by name."""
-    parser = argparse.ArgumentParser(description=module.__doc__)
+    parser = argparse.ArgumentParser(description=module.__doc__, allow_abbrev=False)
     parser.add_argument("--build", required=True, help="meson's build directory")
     parser.add_argument("--timing", action="store_true", help="only the tests about timing")
+    parser.add_argument("--long", action="store_true", help="also the long tests, at full size")
     parser.add_argument("tests", nargs="*", help="names of tests; all when none is given")
     options = parser.parse_args()
     tests = {name: test for name, test in vars(module).items() if name.startswith("test_")}
@@ -165,6 +179,10 @@ def choose_tests(module: types.ModuleType) -> tuple[str, dict[str, typing.Callab
         near = difflib.get_close_matches(name, tests, 1) or tests
         parser.error(f"no test is named {name}; did you mean {', '.join(near)}?")
     tests = {name: test for name, test in tests.items() if name in (options.tests or tests)}
+    if options.long:
+        return options.build, tests
+    if not options.tests:
+        tests = {name: test for name, test in tests.items() if not hasattr(test, "is_long")}
     # meson runs the timing tests of these files separately.
     timing_files = tuple(os.environ.get("RINGROAD_TIMING_FILES", "").split())
     if timing_files and any(map(is_timing, tests.values())):

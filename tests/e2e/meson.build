@@ -1,6 +1,9 @@
 # For libraries that are loaded before the runtime of a sanitizer.
 preloaded = {'c_args': ['-D_GNU_SOURCE', '-fno-sanitize=all'], 'link_args': '-fno-sanitize=all'}
 
+# CI runs these tests again under sanitizers, and builds only what they list in `depends`.
+also_sanitized = ['e2e', 'sanitized']
+
 # The tests that take longest begin first.
 subdir('package')
 subdir('services')  # consensus uses its program
@@ -34,6 +37,12 @@ foreach file : timing_files
   test(file.split('/')[1].replace('_test.py', ''), find_program(file),
     args: ['--build', meson.project_build_root(), '--timing'],
     suite: ['timing', 'e2e'], protocol: 'tap', timeout: 600, is_parallel: false)
+endforeach
+foreach file : get_option('sanitize') == 'none' ? long_files : []
+  test(file.replace('/', '-').replace('_test.py', '-long'), find_program(file),
+    args: ['--build', meson.project_build_root(), '--long'],
+    suite: ['long', 'long-e2e'], protocol: 'tap', timeout: 1500,
+    is_parallel: file not in timing_files)
 endforeach
 foreach name, file : {'image': 'container/image_test.py',
                       'manifests': 'container/manifests_test.py',

@@ -54,5 +54,6 @@ foreach name, command : sim_runs + long_runs
     arguments += command[index]
   endforeach
   test(name, command[0], args: arguments, protocol: 'tap',
-    suite: name in sim_runs ? 'sim' : 'long', timeout: name in sim_runs ? 300 : 1500)
+    suite: name in sim_runs ? 'sim' : ['long', 'long-sim'],
+    timeout: name in sim_runs ? 300 : 1500)
 endforeach

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """How .ci/run treats its steps, and how the harness of e2e treats its tests."""
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -21,6 +22,8 @@ step_extra_step() { echo "100 passed, 0 failed"; }
 E2E_TEST = """
 import os, sys, harness
 def test_good(scene): pass
+@harness.long
+def test_slow(scene): print("size", harness.sized(1, long=9))
 def test_sanitizer_reports(scene):
     with open(os.environ["ASAN_OPTIONS"].split("log_path=")[-1] + ".7", "w") as file:
         file.write("heap-use-after-free")
@@ -49,7 +52,7 @@ def test_sums():
     """The last line sums up the gate, all steps, or the named ones."""
     assert ci() == (0, "17 passed, 0 failed")
     assert ci("--full") == (0, "117 passed, 0 failed")
-    assert ci("extra-step") == (0, "100 passed, 0 failed")
+    assert ci("extra-step") == ci("extra") == (0, "100 passed, 0 failed")
 
 
 def test_first_failure():
@@ -77,6 +80,29 @@ def test_sanitizer_reports():
     """A sanitizer's report fails a test that noticed nothing."""
     done = e2e("test_sanitizer_reports")
     assert done.returncode == 1 and "heap-use-after-free" in done.stderr, done
+
+
+def test_long_cases():
+    """A long case runs with --long, at its full size, or when it is named."""
+    assert "test_slow" not in e2e().stdout
+    assert "size 9" in e2e("--long").stdout and "size 1" in e2e("test_slow").stdout
+
+
+def test_long_files():
+    """The suite long runs exactly the files that have a long case or size."""
+    listed = re.search(r"long_files = \[(.*?)\]", (ROOT / "tests/meson.build").read_text(), re.S)[1]
+    found = {f"{path.parent.name}/{path.name}" for path in ROOT.glob("tests/e2e/*/*.py")
+             if re.search(r"harness\.(long|sized)\b", path.read_text())}
+    assert not (odd := found ^ set(re.findall("'(.*?)'", listed))), f"see long_files: {odd}"
+
+
+def test_vm_steps():
+    """The steps of --full run each scenario of tests/vm once on each release."""
+    script = ('. .ci/steps.sh; run_vm() { for name in "${@:2}"; do echo "$1 $name"; done; }; '
+              'for step in "${full_steps[@]}"; do [[ $step != vm-* ]] || "step_${step//-/_}"; done')
+    ran = subprocess.check_output(["bash", "-ec", script], cwd=ROOT, text=True).splitlines()
+    assert sorted(ran) == sorted(f"{release} {path.stem}" for release in (12, 13)
+                                 for path in ROOT.glob("tests/vm/scenarios/*.py")), ran
 
 
 if __name__ == "__main__":

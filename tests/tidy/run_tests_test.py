@@ -102,6 +102,8 @@ def test_needs():
     whole = {"suite": ["ringroad:e2e"], "depends": []}
     assert run_tests.needs_of([unit, unit], targets, "/b") == ["tests/unit/a"]
     assert run_tests.needs_of([whole], targets, "/b") == ["control/c", "tests/e2e/helper"]
+    listed = {"suite": ["ringroad:e2e", "ringroad:sanitized"], "depends": ["control/c"]}
+    assert run_tests.needs_of([listed], targets, "/b") == ["control/c"]
 
 
 def test_choice():

@@ -29,9 +29,10 @@ from local_cluster.programs import search_path
 
 ORDER = ["tidy", "unit", "scenarios", "sim", "model", "fuzz", "pmd", "e2e", "timing"]
 ON_REQUEST = ["long", "containers"]  # for .ci/run --full
-OF_PROCESSES = {"e2e", "timing", "containers"}
+OF_PROCESSES = {"e2e", "timing", "containers", "long-e2e"}
+LISTS_ITS_NEEDS = "sanitized"  # the label of the e2e tests that CI builds a second time
 ONE_AT_A_TIME = {"pmd", "timing"}  # they poll, or depend on having a CPU
-JOBS_PER_CPU = {"e2e": 1.5}  # a cluster under test waits most of the time
+JOBS_PER_CPU = {"e2e": 2}  # a cluster under test waits most of the time
 TIMEOUT_MULTIPLIER = 2  # the tests' limits are for an idle machine
 # meson has malloc fill all memory, which takes simulations a third of their time. The build with
 # AddressSanitizer finds what that would.
@@ -150,11 +151,12 @@ def choose(tests: list[dict], words: list[str]) -> list[dict]:
 
 def needs_of(tests: list[dict], targets: list[dict], build_dir: str) -> list[str]:
     """What ninja has to build for `tests`. Those of real processes may start any program of the
-    product, and any of their own helpers."""
+    product, and any of their own helpers, unless they have the label LISTS_ITS_NEEDS."""
     files = {target["id"]: [os.path.relpath(path, build_dir) for path in target["filename"]]
              for target in targets}
     needs = {path for test in tests for target in test["depends"] for path in files[target]}
-    if any(suites_of(test)[0] in OF_PROCESSES for test in tests):
+    if any(OF_PROCESSES.intersection(suites_of(test)) and LISTS_ITS_NEEDS not in suites_of(test)
+           for test in tests):
         needs.update(path for target in targets if target["build_by_default"]
                      for path in files[target["id"]] if not re.match("perf/|tests/(?!e2e/)", path))
     return sorted(needs)

@@ -59,7 +59,7 @@ def until(condition: typing.Callable[[], T], seconds: float, what: str,
     """Returns the first true result of `condition`. A timeout shows the output of `watched`.
 
     `report` is called every two seconds with the seconds that have passed. A condition that starts
-    a program takes a CPU for a quarter of the time at most.
+    a program takes a CPU for a quarter of the time at most, and a quick one for a tenth.
     """
     begun = looked = time.monotonic()
     next_report = 2
@@ -73,6 +73,6 @@ def until(condition: typing.Callable[[], T], seconds: float, what: str,
         if waited >= next_report:
             report(int(waited))
             next_report += 2
-        time.sleep(min(0.001 + waited / 8, max(0.02, 3 * took)))
+        time.sleep(min(0.001 + waited / 8, max(0.02, 3 * took, min(9 * took, 0.4))))
         looked = time.monotonic()
     return result

@@ -12,5 +12,5 @@ foreach name : ['team', 'commands', 'streams', 'jobs']
     args: ['--build', meson.project_build_root()],
     depends: [control_exe, dataplane_exe, fabric_exe, log_tool_exe, ringroad_exe,
               posts_exe, shrink_results_exe, stop_server_exe, team_exe],
-    suite: 'e2e', protocol: 'tap', timeout: 300)
+    suite: name == 'streams' ? also_sanitized : 'e2e', protocol: 'tap', timeout: 300)
 endforeach

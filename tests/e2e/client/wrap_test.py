@@ -52,7 +52,9 @@ def test_a_project_takes_the_library_by_a_wrap(scene: harness.Scene) -> None:
     # The compiler's cache knows the sources of earlier runs, whose folders had other names.
     scene.environment.update(PKG_CONFIG_LIBDIR=scene.path("packages"),
                              CCACHE_BASEDIR=scene.directory, CCACHE_NOHASHDIR="1")
-    succeed(scene, "meson", "setup", scene.path("build"), scene.directory)
+    # With meson's defaults, the build takes three times as long.
+    options = harness.sized(["-Ddebug=false", "-Dunity=on", "-Dunity_size=100"], long=[])
+    succeed(scene, "meson", "setup", *options, scene.path("build"), scene.directory)
     succeed(scene, "ninja", "-C", scene.path("build"), "mine")
     assert succeed(scene, scene.path("build/mine")) == ["DIST_NET_WOULD_BLOCK"]
 

@@ -6,7 +6,7 @@ test('nodes_in_hugepages', find_program('hugepages_test.py'),
   args: ['--build', meson.project_build_root()],
   depends: [dataplane_exe, gen_exe, fabric_exe],
   # It begins first, so that no other test has to end before.
-  suite: 'e2e', protocol: 'tap', timeout: 120, is_parallel: false, priority: 1)
+  suite: 'e2e', protocol: 'tap', timeout: 120, is_parallel: false, priority: 2)
 test('two_ports', find_program('ports_test.py'),
   args: ['--build', meson.project_build_root()],
   depends: [dataplane_exe, gen_exe, fabric_exe],

@@ -127,6 +127,7 @@ def test_three_nodes_lose_no_acknowledged_write(scene):
 
 
 @harness.timing
+@harness.long
 def test_five_nodes_lose_no_acknowledged_write(scene):
     endure(scene, 5)
 
@@ -155,6 +156,8 @@ def read_options():
     parser.add_argument("--seconds", type=float)
     parser.add_argument("--seed", type=int, default=OPTIONS.seed)
     _, sys.argv[1:] = parser.parse_known_args(namespace=OPTIONS)
+    if OPTIONS.nodes or OPTIONS.seconds:
+        sys.argv.append("--long")
 
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@ foreach name : ['consensus', 'operator', 'backup', 'pairs', 'sync']
     args: ['--build', meson.project_build_root()],
     depends: [control_exe, dataplane_exe, fabric_exe, gen_exe, ringroad_exe, log_tool_exe,
               proposals],
-    suite: 'e2e', protocol: 'tap', timeout: 600)
+    suite: name == 'consensus' ? also_sanitized : 'e2e', protocol: 'tap', timeout: 600)
 endforeach
 bad_disk = shared_library('bad_disk', 'bad_disk.c', kwargs: preloaded)
 test('trouble', find_program('trouble_test.py'),

@@ -15,6 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import harness  # noqa: E402  pylint: disable=wrong-import-position
 from deployment import SCRIPT, running  # noqa: E402  pylint: disable=wrong-import-position
 from harness import Skip, wait  # noqa: E402  pylint: disable=wrong-import-position
+from local_cluster.host_files import FILES
 # pylint: disable-next=wrong-import-position
 from local_cluster.hosts import SCRIPT as ON_HOST  # noqa: E402
 from local_cluster.process import Process  # noqa: E402  pylint: disable=wrong-import-position
@@ -30,6 +31,7 @@ StrictModes no
 UsePAM no
 PermitRootLogin yes
 """
+# The default key exchange and cipher cost several times as much CPU time.
 SSH = """\
 Host *
   User root
@@ -37,6 +39,8 @@ Host *
   UserKnownHostsFile /dev/null
   StrictHostKeyChecking no
   IdentityAgent none
+  KexAlgorithms curve25519-sha256
+  Ciphers aes128-gcm@openssh.com
   LogLevel ERROR
 """
 # sshd takes a folder in /run, a user of its own, and a root who is not locked out. It gets them in
@@ -90,6 +94,7 @@ class Hosts:
             self.make_network()
             self.start_daemons()
             self.write_configs()
+            self.strip_programs()
         except BaseException:
             self.__exit__()
             raise
@@ -158,6 +163,13 @@ class Hosts:
             file.writelines(f"{node}  10.99.0.{node}  node-{node}.json  {self.place(node)}\n"
                             for node in self.nodes)  # fmt: skip
 
+    def strip_programs(self):
+        """As the packages have them. Symbols are most of what would be copied and hashed."""
+        for name in FILES.values():
+            stripped = self.scene.path(f"stripped/{name}")
+            os.makedirs(os.path.dirname(stripped), exist_ok=True)
+            subprocess.run(["strip", "-o", stripped, self.scene.program(name)], check=True)
+
     def list_plainly(self, count):
         with open(self.scene.path("hosts"), "w", encoding="ascii") as file:
             file.writelines(f"10.99.0.{node} {self.place(node)}\n" for node in self.nodes[:count])
@@ -180,7 +192,7 @@ class Hosts:
 
     def deploy(self, *options, code=0, seconds=60):
         done = self.scene.run(SCRIPT, "deploy", "--hosts", self.scene.path("hosts"), "--build",
-                              self.scene.build, "--ssh-config", self.scene.path("ssh"),
+                              self.scene.path("stripped"), "--ssh-config", self.scene.path("ssh"),
                               "--patience", seconds, *options, prefix=self.inside(0), seconds=400)
         assert done.code == code, f"{done.code}, not {code}\n{done.tail()}"
         return done
@@ -207,6 +219,8 @@ def test_nodes_are_deployed_where_hosts_answer_and_again_where_something_differs
 
         hosts.start_daemon(3)
         again = hosts.deploy()
+        assert hosts.daemons[3].text().count("Accepted publickey") == 1, hosts.daemons[3].tail()
+        hosts.daemons[3].wait_for("Disconnected from")
         assert len([line for line in again.out if "has all files" in line]) == 2, again.tail()
         assert {node: hosts.pid(node) for node in (1, 2)} == before
         assert not hosts.answer(1)["plain"]
@@ -230,8 +244,9 @@ def test_nodes_are_deployed_where_hosts_answer_and_again_where_something_differs
         assert [node for node in NODES if after[node] != before[node]] == [2], (before, after)
 
 
-def test_a_plain_list_grows_from_1_to_3_to_7_and_never_founds_again(scene):
-    with Hosts(scene, tuple(range(1, 8))) as hosts:
+def test_a_plain_list_grows_and_never_founds_again(scene):
+    counts = harness.sized((3,), long=(3, 7))
+    with Hosts(scene, tuple(range(1, counts[-1] + 1))) as hosts:
         hosts.list_plainly(1)
         hosts.deploy()
         hosts.ask(1, "registry", "put", "first", "key")
@@ -241,7 +256,7 @@ def test_a_plain_list_grows_from_1_to_3_to_7_and_never_founds_again(scene):
         assert "none is founded" in hosts.deploy(code=1).text()
         assert not os.path.exists(hosts.place(2))
         hosts.start_daemon(1)
-        for count in (3, 7):
+        for count in counts:
             hosts.list_plainly(count)
             hosts.deploy()
             hosts.check_one_cluster(count)

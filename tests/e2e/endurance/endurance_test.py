@@ -117,6 +117,7 @@ def test_each_broken_promise_to_agents_is_noticed(_: Scene) -> None:
         assert len(found) == 1 and words in found[0], (words, found)
 
 
+@harness.long
 def test_a_round_of_the_soak_holds(scene: Scene) -> None:
     kinds = "power-cut-all", "stop-leader", "lossy-both-ways"
     soak = scene.run(f"{TREE}/tests/soak", "--build", scene.build, "--hours", 0, "--mode", "raft",
@@ -127,6 +128,7 @@ def test_a_round_of_the_soak_holds(scene: Scene) -> None:
     assert result["jobs"] > 0 and result["events"] > 0, result
 
 
+@harness.long
 def test_availability_counts_gaps_and_repairs_at_the_rates_of_its_page(scene: Scene) -> None:
     done = scene.run(f"{TREE}/tests/availability", "--build", scene.build, "--times", 1, "--kinds",
                      "kill-leader,fabric-restart", "--json", seconds=300)

@@ -24,7 +24,7 @@ from deployment import Deployment, kill, real_tree  # noqa: E402
 from harness import programs, wait  # noqa: E402  pylint: disable=wrong-import-position
 from steady_load import Load  # noqa: E402  pylint: disable=wrong-import-position
 
-KILLS = int(os.environ.get("RINGROAD_NODE_KILLS", "12"))
+KILLS = int(os.environ.get("RINGROAD_NODE_KILLS", harness.sized(4, long=12)))
 HOUR = 3600
 
 

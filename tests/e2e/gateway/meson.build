@@ -3,9 +3,5 @@ foreach name : ['clients', 'cluster', 'differential', 'engine', 'identity', 'mig
   test('gateway-' + name, find_program(name + '_test.py'),
     args: ['--build', meson.project_build_root()],
     depends: [dataplane_exe, fabric_exe, gateway_exe, log_tool_exe, ringroad_exe],
-    suite: 'e2e', protocol: 'tap', timeout: 400)
+    suite: name in ['streams', 'wire'] ? also_sanitized : 'e2e', protocol: 'tap', timeout: 400)
 endforeach
-test('gateway-differential-long', find_program('differential_test.py'),
-  args: ['--build', meson.project_build_root()], env: {'RINGROAD_SEEDS': '1000'},
-  depends: [dataplane_exe, fabric_exe, gateway_exe, log_tool_exe, ringroad_exe],
-  suite: 'long', protocol: 'tap', timeout: 1500)

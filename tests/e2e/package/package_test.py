@@ -86,8 +86,6 @@ def test_packages_install_run_and_go(scene: harness.Scene) -> None:
     nodes, = glob.glob(scene.path("packages/ringroad_*.deb"))
     needed = succeed(scene, "dpkg-deb", "--field", nodes, "Depends").text().split(",")
     assert len(needed) < 35, needed  # DPDK's drivers would bring another hundred
-    # It takes long, and needs the packages alone.
-    lintian = scene.start("lintian", "lintian", "--allow-root", "--fail-on", "error", *packages)
     for package in packages:
         assert "test" not in succeed(scene, "dpkg-deb", "--contents", package).text(), package
     files = succeed(scene, "dpkg-deb", "--contents", nodes).text()
@@ -144,7 +142,13 @@ def test_packages_install_run_and_go(scene: harness.Scene) -> None:
     enabled = "/etc/systemd/system/ringroad.target.wants"
     in_root(scene, f"mkdir -p {enabled}; {APT} purge ringroad; test ! -e {enabled}; "
                    "test ! -e /etc/ringroad; test ! -e /var/lib/ringroad")
-    assert lintian.finish(300) == 0, lintian.tail()
+
+
+@harness.long
+def test_lintian_finds_no_error(scene: harness.Scene) -> None:
+    make_packages(scene)
+    succeed(scene, "lintian", "--allow-root", "--fail-on", "error",
+            *glob.glob(scene.path("packages/*.deb")), seconds=300)
 
 
 def would_copy(scene: harness.Scene, deploy: str) -> str:

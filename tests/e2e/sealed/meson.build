@@ -7,5 +7,5 @@ foreach name : ['fips', 'passage', 'renewal', 'strangers']
     args: ['--build', meson.project_build_root()],
     depends: [dataplane_exe, control_exe, ringroad_exe, fabric_exe, gen_exe, frame_forger,
               aged_certificate] + (name == 'fips' ? [unit_exes['control_tls']] : []),
-    suite: 'e2e', protocol: 'tap', timeout: 300)
+    suite: name == 'strangers' ? also_sanitized : 'e2e', protocol: 'tap', timeout: 300)
 endforeach

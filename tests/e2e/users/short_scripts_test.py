@@ -18,7 +18,7 @@ import harness
 from harness import wait
 from session import Session
 
-MANY = 100
+MANY = harness.sized(30, long=100)
 WRITERS = int(os.environ.get("RINGROAD_SHORT_WRITERS", "1100"))  # more than there can be sessions
 PROCESSES = int(os.environ.get("RINGROAD_SHORT_WRITERS", MANY))
 WATCHERS = 30

@@ -5,5 +5,5 @@ agents_sim = executable('agents_sim', 'chaos_test.cc', 'groups_test.cc', 'jobs_t
 test('agents_sim', agents_sim, suite: 'sim', protocol: 'gtest', timeout: 600)
 if not is_sanitized
   test('agents_sim_long', agents_sim, args: '--gtest_filter=Chaos.*',
-    env: {'RINGROAD_SEEDS': '500'}, suite: 'long', protocol: 'gtest', timeout: 1500)
+    env: {'RINGROAD_SEEDS': '500'}, suite: ['long', 'long-sim'], protocol: 'gtest', timeout: 1500)
 endif

@@ -9,5 +9,5 @@ streams_sim = executable('streams_sim', 'ledger.cc', 'streams_sim.cc', 'world.cc
 test('streams_sim', streams_sim, suite: 'sim', protocol: 'gtest', timeout: 300)
 if not is_sanitized
   test('streams_sim_long', streams_sim, env: {'RINGROAD_SEEDS': '2000'},
-    suite: 'long', protocol: 'gtest', timeout: 1500)
+    suite: ['long', 'long-sim'], protocol: 'gtest', timeout: 1500)
 endif
