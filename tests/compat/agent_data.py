@@ -11,9 +11,15 @@ from harness import Program, Scene, wait
 from model import LONG, Model, foreign, id_in
 
 
-def start_client(scene: Scene, verb: str, node: int, batch: str) -> Program:
-    return scene.start(verb, sys.executable, os.path.join(released.HERE, "agent_client.py"), verb,
-                       node, batch, prefix=released.python_client(scene))
+def start_client(scene: Scene, verb: str, node: int, batch: str,
+                 script: str = "agent_client.py") -> Program:
+    return scene.start(verb, sys.executable, os.path.join(released.HERE, script), verb, node, batch,
+                       prefix=released.python_client(scene))
+
+
+def run_job_client(scene: Scene, verb: str, node: int, batch: str) -> None:
+    client = start_client(scene, verb, node, batch, "job_client.py")
+    assert client.finish(120) == 0, client.tail()
 
 
 def finish_job(scene: Scene, node: int, queue: str, text: str) -> None:

@@ -27,7 +27,7 @@ COMMANDS = ("topic declare t", "topic publish t x", "topic publish t y --if-last
             "queue submit q x", "queue list", "queue list --inbox", "queue take q --count 1",
             "queue dead a.jobs", "queue remove q", "agent list", "agent call echo x",
             "queue submit echo x --wait", "registry session list", "registry lease list",
-            "consensus status", "consensus log")
+            "consensus status", "consensus log", "cluster losses", "queue resubmit a.jobs")
 ECHO = ("import ringroad; me = ringroad.Agent('echoer', 1, lease=60, timeout=60); "
         "me.serve('echo')(lambda request: request.data); print('ready', flush=True); me.wait()")
 ROUTES = ("/", "/page", "/page.json", "/metrics", "/healthz", "/readyz")
@@ -89,6 +89,10 @@ def of_agents(scene: Scene) -> typing.Iterator[str]:
     scene.at_end.callback(scene.start_ready("echo", [*python, "-c", ECHO]).kill)
     scene.control(cluster.configs[1])  # last, so that its first metrics have all kinds of streams
     for words in COMMANDS:
+        yield from printed(scene, words)
+    job = cluster.ask(1, "queue", "submit", "later", "x", "--delay", 3600)["first_id"]
+    for words in (f"queue inspect later {job}", f"queue cancel later {job}",
+                  f"cluster backup {scene.path('backup')}"):
         yield from printed(scene, words)
     yield from mcp(scene)
     yield from served(cluster, "dist_stream_slowest_follower_info")

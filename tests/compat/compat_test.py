@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""What worked with a release works with this build: its configurations, its log, its programs, and
-the names that other programs use. The first argument is the release's commit."""
+"""What worked with each release works with this build: its configurations, its log, its programs,
+and the names that other programs use."""
+import functools
 import glob
 import sys
 
@@ -9,26 +10,24 @@ import released  # also finds harness and local_cluster
 import surface
 from first_program import FirstRegistry
 from harness import Scene, main, programs
-from released import differences
-
-RELEASE = released.FIRST
+from released import RELEASES, Release, differences
 
 
-def test_configurations_mean_the_same(scene: Scene) -> None:
-    paths = glob.glob(RELEASE.path_of("configurations/*.json"))
+def configurations_mean_the_same(release: Release, scene: Scene) -> None:
+    paths = glob.glob(release.path_of("configurations/*.json"))
     assert paths
     for path in paths:
         for program in (programs.DATAPLANE, programs.CONTROL):
             checked = scene.run(*programs.node(scene.build, program, path), "--check")
             assert checked.code == 0, checked.tail()
         printed = scene.run(*programs.node(scene.build, programs.DATAPLANE, path), "--print-config")
-        found = list(differences(RELEASE.read_json(path), printed.json()))
+        found = list(differences(release.read_json(path), printed.json()))
         assert not found, "\n".join([path, *found])
 
 
-def test_a_log_gives_what_was_written(scene: Scene) -> None:
-    cluster = released.Cluster(scene, RELEASE)
-    expected = RELEASE.read_json("log.json")
+def a_log_gives_what_was_written(release: Release, scene: Scene) -> None:
+    cluster = released.Cluster(scene, release)
+    expected = release.read_json("log.json")
     for _ in range(2):
         keys = cluster.ask("registry", "range", "--json").json()["keys"]
         assert not list(differences(expected["keys"], keys)), keys
@@ -42,19 +41,23 @@ def test_a_log_gives_what_was_written(scene: Scene) -> None:
         cluster.await_leader()
 
 
-def test_programs_exchange_messages(scene: Scene) -> None:
-    released.exchange_messages(released.Cluster(scene, RELEASE))
+def programs_exchange_messages(release: Release, scene: Scene) -> None:
+    released.exchange_messages(released.Cluster(scene, release))
 
 
-def test_no_name_is_gone(scene: Scene) -> None:
-    names = set(surface.read_names(RELEASE.path_of("surface.txt")))
-    gone = names - surface.collect(released.Cluster(scene, RELEASE))
-    if RELEASE.has_agents:
-        scene.stop()
-        gone -= agent_surface.collect(scene.build)
-    assert not gone, "\n".join(["no longer there:", *sorted(gone)])
+def test_no_name_of_any_release_is_gone(scene: Scene) -> None:
+    found = surface.collect(released.Cluster(scene, RELEASES[-1]))
+    scene.stop()
+    found |= agent_surface.collect(scene.build)
+    gone = [f"{release.commit}: {name}" for release in RELEASES
+            for name in surface.read_names(release.path_of("surface.txt")) if name not in found]
+    assert not gone, "\n".join(["no longer there:", *gone])
 
 
 if __name__ == "__main__":
-    RELEASE = released.Release(sys.argv.pop(1))
+    globals().update({
+        f"test_{check.__name__}_from_{release.commit}": functools.partial(check, release)
+        for release in RELEASES
+        for check in (configurations_mean_the_same, a_log_gives_what_was_written,
+                      programs_exchange_messages)})
     main(sys.modules[__name__])

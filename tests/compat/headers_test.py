@@ -17,7 +17,7 @@ sys.path.insert(0, os.path.join(HERE, "..", "tidy"))
 from tap import Tap
 
 HEADERS = ("dist_net.h", "dist_registry.h", "load_balancer.h", "service_discovery.h",
-           "dist_agent.h")
+           "dist_agent.h", "dist_embedded.h")
 WARNINGS = ["-Wall", "-Wextra", "-Wpedantic", "-Werror"]
 
 

@@ -4,14 +4,12 @@ test('compat-headers', find_program('headers_test.py'),
   suite: 'e2e', protocol: 'tap')
 # Python cannot load a sanitized library.
 if get_option('sanitize') == 'none' and not get_option('fuzz')
-  foreach release : ['4811b6c', 'e60434e6', 'b5550bf2']
-    test('compat-' + release, find_program('compat_test.py'),
-      args: [release, '--build', meson.project_build_root()],
-      depends: [client, cluster_exe, control_exe, dataplane_exe, demo_exe, fabric_exe, gen_exe,
-                gateway_exe, kernels_tool_exe, log_tool_exe, ringroad_exe, vhost_fabric_exe],
-      suite: 'e2e', protocol: 'tap', timeout: 300)
-  endforeach
+  test('compat-releases', find_program('compat_test.py'),
+    args: ['--build', meson.project_build_root()],
+    depends: [client, cluster_exe, control_exe, dataplane_exe, demo_exe, fabric_exe, gen_exe,
+              gateway_exe, kernels_tool_exe, log_tool_exe, ringroad_exe, vhost_fabric_exe],
+    suite: 'e2e', protocol: 'tap', timeout: 300, priority: 1)
   test('compat-data', find_program('data_test.py'), args: ['--build', meson.project_build_root()],
     depends: [client, dataplane_exe, fabric_exe, gateway_exe, log_tool_exe, ringroad_exe],
-    suite: 'e2e', protocol: 'tap', timeout: 300)
+    suite: 'e2e', protocol: 'tap', timeout: 600, priority: 1)
 endif

@@ -5,14 +5,28 @@ import pathlib
 
 import agent_data
 import byzantine_data
+import cpp_programs
 import gateway_data
+import joined_data
 import members
 import released  # also finds harness
-from harness import Scene, programs, wait
+from harness import TREE, Scene, programs, wait
 
 IDS = (1, 2, 3)
+RELEASE = released.RELEASES[-1]  # of `old`; `run` sets it
 
 
+def before_level_4(test):
+    test.level_4 = False
+    return test
+
+
+def with_level_4(test):
+    test.level_4 = True
+    return test
+
+
+@before_level_4
 def test_work_continues_while_nodes_and_gateways_are_upgraded(old: Scene, new: Scene) -> None:
     """Work begins at each node before its upgrade, and ends there afterwards. Gateways go last."""
     cluster = members.create(old, IDS)
@@ -34,6 +48,7 @@ def test_work_continues_while_nodes_and_gateways_are_upgraded(old: Scene, new: S
         gateway_data.resume(cluster.connect(node), f"last{node}")
 
 
+@before_level_4
 def test_gateways_that_are_upgraded_with_their_nodes_resume_after_the_last(old: Scene,
                                                                            new: Scene) -> None:
     cluster = members.create(old, IDS)
@@ -53,6 +68,7 @@ def topic(scene: Scene, *words: object, code: int = 0) -> str:
     return done.text()
 
 
+@before_level_4
 def test_a_smaller_limit_waits_for_the_upgrade_and_then_keeps_what_fits(old: Scene,
                                                                         new: Scene) -> None:
     cluster = members.create(old, IDS)
@@ -68,6 +84,7 @@ def test_a_smaller_limit_waits_for_the_upgrade_and_then_keeps_what_fits(old: Sce
     assert "event055" in kept and "event099" in kept and "event045" not in kept, kept
 
 
+@before_level_4
 def test_an_old_follower_passes_a_lost_event(old: Scene, new: Scene) -> None:
     cluster = members.create(new, [1])
     topic(old, "declare", "news")
@@ -100,7 +117,7 @@ def hand_over(writer: Scene, reader: Scene, gateways: Scene) -> None:
         return bool(status["snapshots_installed_total"] and status["streams_whole"])
 
     wait(has_fetched, 60, "node 3 to fetch the snapshot and the streams")
-    gateway_data.resume(cluster.connect(3, gateways), "batch")
+    gateway_data.resume(cluster.connect(3, gateways), "batch", RELEASE.has_level_4)
     agent_data.resume(reader, 3, "batch")
 
 
@@ -146,25 +163,37 @@ def test_new_agents_work_on_an_old_node(old: Scene, new: Scene) -> None:
     work_on(old, new)
 
 
-def run_cpp_program(built_with: Scene, new: Scene) -> None:
-    program = new.path("program")
-    built = new.run("c++", "-std=c++20", "-pthread", "-o", program,
-                    released.Release("b5550bf2").path_of("program.cc"),
-                    f"-I{released.source_of(built_with.build)}/dataplane/client",
-                    built_with.program(released.LIBRARY), seconds=300)
-    assert built.code == 0, built.tail()
-    members.create(new, [1])
-    ran = new.run("env", f"LD_LIBRARY_PATH={os.path.dirname(new.program(released.LIBRARY))}",
-                  program, seconds=120)
-    assert ran.code == 0, ran.tail()
-
-
-def test_an_old_cpp_binary_runs_with_the_new_library(old: Scene, new: Scene) -> None:
-    run_cpp_program(old, new)
+def test_an_old_cpp_binary_runs_with_the_new_libraries(old: Scene, new: Scene) -> None:
+    cpp_programs.run(RELEASE, old, new)
 
 
 def test_an_old_cpp_source_runs_with_the_new_header(_: Scene, new: Scene) -> None:
-    run_cpp_program(new, new)
+    cpp_programs.run(RELEASE, new, new)
+
+
+@with_level_4
+def test_jobs_and_nats_clients_work_after_each_step_of_an_upgrade(old: Scene, new: Scene) -> None:
+    cluster = members.create(old, IDS)
+    for node in IDS:
+        batch = f"batch{node}"
+        agent_data.run_job_client(old, "write", node, batch)
+        agent_data.write(old, node, batch).kill()
+        gateway_data.write(cluster.connect(node), f"nats{node}")
+        cluster.restart(node, new)
+        gateway_data.resume(cluster.connect(node), f"nats{node}", at_level_4=True)
+        agent_data.run_job_client(new, "resume", node, batch)
+        agent_data.resume(new, node, batch)
+
+
+@with_level_4
+def test_joined_machines_are_upgraded_one_by_one(old: Scene, new: Scene) -> None:
+    machines = joined_data.create(old)
+    machines[0].network.install(new.build, TREE)
+    for machine in machines:  # a package would replace the programs in place
+        machine.run(f"echo build={new.build} >>$DIR/deployment; ringroad-deploy restart --rolling")
+        assert all(os.readlink(f"/proc/{one.pid}/exe") in map(new.program, (
+            programs.DATAPLANE, programs.CONTROL)) for one in machine.processes())
+    joined_data.resume(machines)
 
 
 def test_byzantine_voters_are_upgraded_one_by_one(old: Scene, new: Scene) -> None:

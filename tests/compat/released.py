@@ -13,12 +13,14 @@ import typing
 from first_program import DELIVERED, FirstProgram
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path += [os.path.join(HERE, "..", folder) for folder in ("e2e", "e2e/gateway", "e2e/mcp")]
+sys.path += [os.path.join(HERE, "..", folder)
+             for folder in ("e2e", "e2e/deploy", "e2e/gateway", "e2e/mcp")]
 import harness
 from harness import programs
 from local_cluster.program import Program
 
 LIBRARY = "dataplane/client/libringroad.so"
+EMBEDDED_LIBRARY = "dataplane/embedded/libringroad-embedded.so"
 GREETING = 7  # a message type
 NOT_PRINTED = {"$schema", "protocol_version", "cipher_suites"}  # they change nothing
 BATCHES = ("early", "late")  # of recorded data: in the snapshot, and in the log behind it
@@ -35,6 +37,11 @@ class Release:
         """And so streams, the gateway, MCP and the Byzantine mode."""
         return self not in RELEASES[:2]
 
+    @property
+    def has_level_4(self) -> bool:
+        """And so cluster backups, embedded nodes, and init and join."""
+        return self not in RELEASES[:3]
+
     def path_of(self, name: str) -> str:
         return os.path.join(HERE, self.commit, name)
 
@@ -47,7 +54,7 @@ class Release:
             archive.extractall(folder)
 
 
-RELEASES = (Release("4811b6c"), Release("e60434e6"), Release("b5550bf2"))
+RELEASES = (Release("4811b6c"), Release("e60434e6"), Release("b5550bf2"), Release("70cdecfa"))
 FIRST = RELEASES[0]
 
 

@@ -15,7 +15,7 @@ import subprocess
 import typing
 
 from first_program import FirstProgram
-from released import FIRST, GREETING, Cluster  # also finds the modules below
+from released import EMBEDDED_LIBRARY, FIRST, GREETING, Cluster, source_of  # finds those below
 from harness import wait
 from local_cluster import programs, sockets
 
@@ -129,9 +129,8 @@ def generated(cluster: Cluster) -> typing.Iterator[str]:
         assert shown.code == 0, shown.tail()
         for key in keys(shown.json()):
             yield f"json ringroad-gen {words.split()[0]}: {key}"
-    if cluster.release != FIRST:
-        for key in keys(wait(lambda: qualified(cluster, program), 120, "a path to pass")):
-            yield f"json ringroad-gen qualify: {key}"
+    for key in keys(wait(lambda: qualified(cluster, program), 120, "a path to pass")):
+        yield f"json ringroad-gen qualify: {key}"
     sink.end()
     for key in keys(sink.json()):
         yield f"json ringroad-gen sink: {key}"
@@ -164,8 +163,10 @@ def collect(cluster: Cluster) -> set[str]:
         scene.path("node-1-control.sock"), "rpc.discover", seconds=60)))
     listen = cluster.ask("node", "show", "--json").json()["metrics_listen"]
     found.update(metrics(sockets.http_get(listen, "/metrics")))
-    symbols = subprocess.run(["nm", "-D", "--defined-only", cluster.library(1)],
+    symbols = subprocess.run(["nm", "-D", "--defined-only", "--just-symbols", cluster.library(1),
+                              f"{build}/{EMBEDDED_LIBRARY}"],
                              capture_output=True, text=True, check=True).stdout
-    found.update(f"symbol {line.split()[2]}" for line in symbols.splitlines())
+    found.update(f"symbol {line}" for line in symbols.splitlines() if "_private_" not in line)
+    found.update(flags([f"{source_of(build)}/tools/deploy_distributed.sh"]))
     program.close()
     return found

@@ -42,7 +42,7 @@ class Machine:
         return self.scene.start(
             line, "bash", "-eo", "pipefail", "-c", line,
             prefix=[*self.inside, "env", "-i", "--chdir=/var/tmp", f"PATH={self.network.path}",
-                    "RINGROAD_TIMERS=generous", f"DIR={self.folder}", "setpriv", f"--reuid={user}",
+                    *self.network.environment, f"DIR={self.folder}", "setpriv", f"--reuid={user}",
                     f"--regid={user}", "--clear-groups"])
 
     def run(self, line, code=0):
@@ -84,13 +84,14 @@ class Machine:
 
 class Network:
     """`root` is a prefix that enters a system with our packages. Without it, machines use the
-    source tree."""
+    scene's build and the scripts in `tree`."""
 
-    def __init__(self, scene, root=()):
+    def __init__(self, scene, root=(), tree=harness.TREE):
         if os.geteuid() != 0:
             raise harness.Skip("namespaces and another user take root")
         self.scene, self.root, self.user = scene, root, 1_000_000 + os.getpid()
-        self.path = "/usr/bin:/bin" if root else f"{self._offer_programs()}:/usr/bin:/bin"
+        self.environment = ["RINGROAD_TIMERS=generous"]
+        self.path = "/usr/bin:/bin" if root else f"{self.install(scene.build, tree)}:/usr/bin:/bin"
         self.switch, self.count = Machine(self, 0), 0
         self.switch.as_root("ip link add name lan up type bridge", "nft add table bridge cloud",
                             *(f"nft 'add chain bridge cloud {chain} "
@@ -98,14 +99,16 @@ class Network:
                               for chain in ("own", "faults")),
                             "nft add rule bridge cloud own ip daddr 224.0.0.0/4 drop")
 
-    def _offer_programs(self):
-        folder, build = pathlib.Path(self.scene.path("bin")), os.path.abspath(self.scene.build)
+    def install(self, build, tree):
+        """Points the machines' commands at these programs, and returns their directory."""
+        folder, build = pathlib.Path(self.scene.path("bin")), os.path.abspath(build)
         os.chmod(self.scene.directory, 0o711)
-        folder.mkdir()
+        folder.mkdir(exist_ok=True)
+        (folder / "ringroad").unlink(missing_ok=True)
         (folder / "ringroad").symlink_to(f"{build}/{programs.CLI}")
         (folder / "ringroad-deploy").write_text(
             f'#!/bin/sh\ncase $1 in init | join) set -- "$@" --build "{build}" ;; esac\n'
-            f'exec "{harness.TREE}/tools/deploy_distributed.sh" "$@"\n')
+            f'exec "{tree}/tools/deploy_distributed.sh" "$@"\n')
         (folder / "ringroad-deploy").chmod(0o755)
         return folder
 
