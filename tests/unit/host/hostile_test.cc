@@ -15,6 +15,7 @@
 #include "dataplane/base/prng.h"
 #include "dataplane/host/control_attachment.h"
 #include "dataplane/host/socket.h"
+#include "dataplane/system/spare_descriptor.h"
 #include "tests/unit/host/client.h"
 #include "tests/unit/host/fake_node.h"
 
@@ -434,6 +435,7 @@ TEST(Places, AProgramHasSomeAttachmentsInOnePlace) {
 }
 
 TEST(Places, AsManyProgramsAttachAsTheLimitAllows) {
+  raise_file_limit();  // as the dataplane does; a login shell allows only 1,024
   NodeThread node{{}, [](HostServerConfig& config) {
                     config.limits.applications_max = kProgramsMax;
                     config.limits.application_arena_bytes = 64 * 1024;
