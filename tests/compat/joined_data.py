@@ -1,7 +1,7 @@
 """The directories of three machines that formed a cluster with init and join.
 
 Their certificates expire, so the machines' clocks are set back to the time of the recording. The
-user's id and the paths of the programs are placeholders in the stored files.
+user's id and the paths of the programs are variables in the stored files.
 """
 import os
 import pathlib
@@ -31,7 +31,7 @@ def directory_of(machine):
     return f"/proc/{machine.pid}/root{machine.folder}"
 
 
-def placeholders(machine, tree):
+def variables(machine, tree):
     return {"@BUILD@": os.path.abspath(machine.scene.build), "@TREE@": tree,
             "@SOCKETS@": os.path.dirname(machine.folder)}
 
@@ -51,7 +51,7 @@ def save(machines, folder):
     for node, machine in zip(IDS, machines):
         shutil.copytree(directory_of(machine), f"{folder}/{node}",
                         ignore=shutil.ignore_patterns("*-dataplane.log", "*-control.log", "dpdk"))
-        names = placeholders(machine, released.source_of(machine.scene.build))
+        names = variables(machine, released.source_of(machine.scene.build))
         replace_texts(f"{folder}/{node}", [(text, name) for name, text in names.items()])
     pathlib.Path(folder, "time").write_text(f"{time.time():.0f}\n")
 
@@ -67,7 +67,7 @@ def load(scene, folder):
     machines = [network.add() for _ in IDS]
     for node, machine in zip(IDS, machines):
         sockets = os.path.dirname(machine.folder)
-        replace_texts(f"{folder}/{node}", placeholders(machine, TREE).items())
+        replace_texts(f"{folder}/{node}", variables(machine, TREE).items())
         machine.as_root(f"mkdir -m 700 {sockets}", f"cp -a {folder}/{node} {machine.folder}",
                         f"chown -R {network.user}:{network.user} {sockets}")
     for starting in [machine.start("ringroad-deploy start") for machine in machines]:

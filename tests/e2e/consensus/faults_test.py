@@ -4,7 +4,7 @@ full disks, in a seeded schedule. Afterwards the whole history of what clients w
 linearizable, reads of every key at the end included, and all nodes have to be alike; for each fault
 it is told how long no write of a probe was acknowledged (gaps over 100 ms count).
 
-faults_test.py --build DIR                                        3 nodes and 5, briefly
+faults_test.py --build DIR                                        3 nodes, briefly; --long adds 5
 faults_test.py --build DIR --nodes 5 --seconds 600 --seed 7       a long one, or one again"""
 
 import argparse

@@ -117,7 +117,6 @@ def test_each_broken_promise_to_agents_is_noticed(_: Scene) -> None:
         assert len(found) == 1 and words in found[0], (words, found)
 
 
-@harness.long
 def test_a_round_of_the_soak_holds(scene: Scene) -> None:
     kinds = "power-cut-all", "stop-leader", "lossy-both-ways"
     soak = scene.run(f"{TREE}/tests/soak", "--build", scene.build, "--hours", 0, "--mode", "raft",

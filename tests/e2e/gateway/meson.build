@@ -2,6 +2,6 @@ foreach name : ['clients', 'cluster', 'differential', 'engine', 'identity', 'mig
                 'streams', 'wire']
   test('gateway-' + name, find_program(name + '_test.py'),
     args: ['--build', meson.project_build_root()],
-    depends: [dataplane_exe, fabric_exe, gateway_exe, log_tool_exe, ringroad_exe],
+    depends: [client, dataplane_exe, fabric_exe, gateway_exe, log_tool_exe, ringroad_exe],
     suite: name in ['streams', 'wire'] ? also_sanitized : 'e2e', protocol: 'tap', timeout: 400)
 endforeach

@@ -48,6 +48,7 @@ def test_a_clean_path_passes_with_all_its_figures(scene):
     assert [row["frame_bytes"] for row in frames[:2]] == [128, 256], frames
     assert len(frames) == 3 and frames[2]["frame_bytes"] >= 1518, frames
     assert all(row["frames_per_s"] > 0 for row in frames), frames
+    assert 0 < size["goodput_bits_per_s"] < 1.03 * WIRE_BITS_PER_S, run.tail()
     soak = result["soak"]
     assert soak["carried"] and soak["sent"] == soak["received"] > 0, soak
     text = "\n".join(run.out)

@@ -165,7 +165,7 @@ class Misuse:
         end = time.monotonic() + SECONDS
         pause = min(SECONDS / 3, 60)
         next_restart = time.monotonic() + pause
-        while time.monotonic() < end:
+        while time.monotonic() < end or self.restarts < 2:  # an orderly one, and a kill
             self.fill_up()
             self.wake()
             self.strike()
