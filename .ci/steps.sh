@@ -3,7 +3,7 @@
 . tools/dev/compile_cache.sh
 
 gate_steps=(format scripts python tests quickstart vm clang clang-tidy)
-full_steps=(long-{sim,e2e} benchmarks clang-full thread fuzz debian-{unit,nodes} containers
+full_steps=(long-{sim,e2e,gateway} benchmarks clang-full thread fuzz debian-{unit,nodes} containers
   releases-{1,2,3,4} vm-{12,13}-{setups,cards,hosts,joining})
 step_seconds_max=3600  # on 2 CPUs with empty caches; split a step that gets near it
 
@@ -83,13 +83,9 @@ step_clang_tidy() {
 
 # ---- what --full adds ----
 
-step_long_sim() {
-  run_tests long-sim
-}
-
-step_long_e2e() {
-  run_tests long-e2e
-}
+step_long_sim() { run_tests long-sim; }
+step_long_e2e() { run_tests long-e2e; }
+step_long_gateway() { run_tests long-gateway; }
 
 # The gate builds only the benchmarks that a test runs.
 step_benchmarks() {

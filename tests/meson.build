@@ -15,17 +15,11 @@ timing_files = ['balance/balance_test.py', 'consensus/faults_test.py',
   'consensus/generator_test.py', 'demo/demo_test.py', 'deploy/rolling_test.py',
   'discovery/gossip_test.py', 'field/field_test.py', 'metrics/metrics_test.py',
   'qualify/qualify_test.py', 'session/session_test.py']
-# Those that use @harness.long or harness.sized().
-long_files = ['deploy/hosts_test.py', 'metrics/watch_test.py', 'gateway/differential_test.py',
-  'client/wrap_test.py', 'consensus/backup_test.py', 'consensus/byzantine_test.py',
-  'consensus/durability_test.py', 'consensus/faults_test.py', 'consensus/pairs_test.py',
-  'endurance/endurance_test.py', 'field/field_test.py', 'package/package_test.py',
-  'python/forwarding_test.py', 'qualify/qualify_test.py', 'users/misuse_test.py',
-  'users/short_scripts_test.py']
 
 # Advice is worded as on a machine, also where the tests run in a container.
 add_test_setup('machine', is_default: true, exclude_suites: ['long', 'containers'],
   env: {'container': '', 'RINGROAD_SOURCES': meson.project_source_root(),
+        'RINGROAD_LONG_CASES': meson.current_source_dir() / 'e2e/long_cases.txt',
         'RINGROAD_TIMING_FILES': ' '.join(timing_files)})
 
 subdir('scenarios')

@@ -5,8 +5,8 @@ test. `main` runs every function named test_* of a module in the order they stan
 scene unless the test before it kept its own, and prints TAP. No test sleeps for a fixed time:
 `wait` polls a condition until a deadline.
 
-Nodes get generous timers, except in tests that are marked with `timing`. With --long, tests
-that are marked with `long` run too, and others run at their full size.
+Nodes get generous timers, except in tests that are marked with `timing`. meson's default run leaves
+out the cases in long_cases.txt.
 """
 
 import argparse
@@ -15,6 +15,7 @@ import difflib
 import glob
 import os
 import pathlib
+import re
 import signal
 import socket
 import sys
@@ -35,7 +36,7 @@ from local_cluster.temporary_cluster import TemporaryCluster  # noqa: E402
 from local_cluster.waiting import TimedOut, until  # noqa: E402
 from readiness import Readiness  # noqa: E402
 
-__all__ = ["TREE", "Program", "Scene", "Skip", "TimedOut", "hold_port", "long", "main", "paused",
+__all__ = ["TREE", "Program", "Scene", "Skip", "TimedOut", "hold_port", "main", "paused",
            "programs", "sized", "timing", "until", "wait"]
 
 SECONDS_LEAST = 60  # that a test waits for something before it fails
@@ -55,12 +56,6 @@ def timing(test):
 
 def is_timing(test) -> bool:
     return hasattr(test, "is_timing")
-
-
-def long(test):
-    """Marks a test that runs only in the suite `long`. Another test must cover its feature."""
-    test.is_long = True
-    return test
 
 
 def sized(usual, *, long):
@@ -166,12 +161,18 @@ def take_sanitizer_reports(folder: str) -> str:
     return text
 
 
+def read_long_cases(path) -> dict[str, list[str]]:
+    """The names of the cases, by their file."""
+    blocks = re.findall(r"^(\w\S+)((?:\n  \w+)*)", pathlib.Path(path).read_text("utf-8"), re.M)
+    return {file: names.split() for file, names in blocks}
+
+
 def choose_tests(module: types.ModuleType) -> tuple[str, dict[str, typing.Callable]]:
     """Reads the command line. Returns the build directory, and the tests by name."""
     parser = argparse.ArgumentParser(description=module.__doc__, allow_abbrev=False)
     parser.add_argument("--build", required=True, help="meson's build directory")
     parser.add_argument("--timing", action="store_true", help="only the tests about timing")
-    parser.add_argument("--long", action="store_true", help="also the long tests, at full size")
+    parser.add_argument("--long", action="store_true", help="all tests, at their full size")
     parser.add_argument("tests", nargs="*", help="names of tests; all when none is given")
     options = parser.parse_args()
     tests = {name: test for name, test in vars(module).items() if name.startswith("test_")}
@@ -181,8 +182,10 @@ def choose_tests(module: types.ModuleType) -> tuple[str, dict[str, typing.Callab
     tests = {name: test for name, test in tests.items() if name in (options.tests or tests)}
     if options.long:
         return options.build, tests
-    if not options.tests:
-        tests = {name: test for name, test in tests.items() if not hasattr(test, "is_long")}
+    if listed := os.environ.get("RINGROAD_LONG_CASES"):
+        own = "/".join(pathlib.Path(sys.argv[0]).resolve().parts[-2:])
+        left_out = read_long_cases(listed).get(own, ())
+        tests = {name: test for name, test in tests.items() if name not in left_out}
     # meson runs the timing tests of these files separately.
     timing_files = tuple(os.environ.get("RINGROAD_TIMING_FILES", "").split())
     if timing_files and any(map(is_timing, tests.values())):

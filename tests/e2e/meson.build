@@ -38,11 +38,13 @@ foreach file : timing_files
     args: ['--build', meson.project_build_root(), '--timing'],
     suite: ['timing', 'e2e'], protocol: 'tap', timeout: 600, is_parallel: false)
 endforeach
-foreach file : get_option('sanitize') == 'none' ? long_files : []
-  test(file.replace('/', '-').replace('_test.py', '-long'), find_program(file),
-    args: ['--build', meson.project_build_root(), '--long'],
-    suite: ['long', 'long-e2e'], protocol: 'tap', timeout: 1500,
-    is_parallel: file not in timing_files)
+foreach file : import('fs').read('long_cases.txt').split('\n')
+  if file.endswith('_test.py') and get_option('sanitize') == 'none'
+    test(file.replace('/', '-').replace('_test.py', '-long'), find_program(file),
+      args: ['--build', meson.project_build_root(), '--long'],
+      suite: ['long', 'long-e2e'], protocol: 'tap', timeout: 1200,
+      is_parallel: file not in timing_files)
+  endif
 endforeach
 foreach name, file : {'image': 'container/image_test.py',
                       'manifests': 'container/manifests_test.py',

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """How .ci/run treats its steps, and how the harness of e2e treats its tests."""
+import os
 import pathlib
-import re
 import shutil
 import subprocess
 import sys
@@ -10,6 +10,9 @@ import tempfile
 import tap
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "tests/e2e"))
+import harness
+
 STEPS = """
 gate_steps=(plain middle counted)
 full_steps=(extra-step)
@@ -22,7 +25,6 @@ step_extra_step() { echo "100 passed, 0 failed"; }
 E2E_TEST = """
 import os, sys, harness
 def test_good(scene): pass
-@harness.long
 def test_slow(scene): print("size", harness.sized(1, long=9))
 def test_sanitizer_reports(scene):
     with open(os.environ["ASAN_OPTIONS"].split("log_path=")[-1] + ".7", "w") as file:
@@ -43,9 +45,10 @@ def ci(*words, middle="true", seconds=60):
         return done.returncode, "".join(done.stdout.splitlines()[-1:])
 
 
-def e2e(*names):
+def e2e(*names, **environment):
     return subprocess.run([sys.executable, "-B", "-c", E2E_TEST, "--build", "build", *names],
-                          cwd=ROOT / "tests/e2e", capture_output=True, text=True)
+                          cwd=ROOT / "tests/e2e", capture_output=True, text=True,
+                          env=os.environ | environment)
 
 
 def test_sums():
@@ -83,17 +86,24 @@ def test_sanitizer_reports():
 
 
 def test_long_cases():
-    """A long case runs with --long, at its full size, or when it is named."""
-    assert "test_slow" not in e2e().stdout
-    assert "size 9" in e2e("--long").stdout and "size 1" in e2e("test_slow").stdout
+    """A listed case is left out, but runs with --long, at its full size."""
+    with tempfile.NamedTemporaryFile("w") as listed:
+        print("other/file.py\n  test_good\ne2e/-c\n  test_slow", file=listed, flush=True)
+        usual = e2e(RINGROAD_LONG_CASES=listed.name).stdout
+        assert "test_slow" not in usual and "test_good" in usual, usual
+        assert "size 9" in e2e("--long", RINGROAD_LONG_CASES=listed.name).stdout
+    assert "size 1" in e2e().stdout
 
 
-def test_long_files():
-    """The suite long runs exactly the files that have a long case or size."""
-    listed = re.search(r"long_files = \[(.*?)\]", (ROOT / "tests/meson.build").read_text(), re.S)[1]
-    found = {f"{path.parent.name}/{path.name}" for path in ROOT.glob("tests/e2e/*/*.py")
-             if re.search(r"harness\.(long|sized)\b", path.read_text())}
-    assert not (odd := found ^ set(re.findall("'(.*?)'", listed))), f"see long_files: {odd}"
+def test_long_list():
+    """long_cases.txt names only cases that exist, and each file that has a larger size."""
+    listed = harness.read_long_cases(ROOT / "tests/e2e/long_cases.txt")
+    texts = {f"{path.parent.name}/{path.name}": path.read_text()
+             for path in ROOT.glob("tests/e2e/*/*.py")}
+    for file, names in listed.items():
+        assert all(f"def {name}(" in texts[file] for name in names), file
+    for file, text in texts.items():
+        assert "harness.sized(" not in text or file in listed, file
 
 
 def test_vm_steps():

@@ -37,7 +37,7 @@ def succeed(scene: harness.Scene, *command: str) -> list[str]:
     return program.out
 
 
-def test_a_project_takes_the_library_by_a_wrap(scene: harness.Scene) -> None:
+def set_up_project(scene: harness.Scene) -> None:
     if not os.path.exists(f"{harness.TREE}/.git"):
         raise harness.Skip("the sources are no git repository")
     for name, text in FILES.items():
@@ -52,11 +52,18 @@ def test_a_project_takes_the_library_by_a_wrap(scene: harness.Scene) -> None:
     # The compiler's cache knows the sources of earlier runs, whose folders had other names.
     scene.environment.update(PKG_CONFIG_LIBDIR=scene.path("packages"),
                              CCACHE_BASEDIR=scene.directory, CCACHE_NOHASHDIR="1")
-    # With meson's defaults, the build takes three times as long.
-    options = harness.sized(["-Ddebug=false", "-Dunity=on", "-Dunity_size=100"], long=[])
-    succeed(scene, "meson", "setup", *options, scene.path("build"), scene.directory)
+    succeed(scene, "meson", "setup", scene.path("build"), scene.directory)
+
+
+def test_a_project_takes_the_library_by_a_wrap(scene: harness.Scene) -> None:
+    set_up_project(scene)
     succeed(scene, "ninja", "-C", scene.path("build"), "mine")
     assert succeed(scene, scene.path("build/mine")) == ["DIST_NET_WOULD_BLOCK"]
+
+
+def test_a_wrap_gives_the_headers_without_the_packages_of_a_node(scene: harness.Scene) -> None:
+    set_up_project(scene)
+    succeed(scene, "ninja", "-C", scene.path("build"), "mine.p/main.c.o")
 
 
 if __name__ == "__main__":

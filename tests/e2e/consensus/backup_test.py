@@ -126,7 +126,6 @@ def test_a_backup_is_what_the_events_until_its_revision_make(scene):
         assert items == state, one
 
 
-@harness.long
 def test_a_backup_beside_all_the_load_there_can_be(scene):
     cluster = Cluster(scene)
     cluster.leader()

@@ -160,7 +160,7 @@ def test_three_honest_members_agree_beside_a_liar_and_prove_who_it_is(scene: Sce
     scene.at_end.callback(faults.close)
     cluster, load = faults.cluster, start_load(faults, HONEST)
     come_back_behind_a_checkpoint(faults)
-    for lie in ("withhold", "replay", "garbage"):
+    for lie in harness.sized((), long=("withhold", "replay", "garbage")):
         restart_as_liar(cluster, lie)
         await_lies(cluster, lie)
         await_progress(faults, HONEST, ROUND_SLOTS)
@@ -184,7 +184,6 @@ def test_three_honest_members_agree_beside_a_liar_and_prove_who_it_is(scene: Sce
              f"{words[0]} to name the liar")
 
 
-@harness.long
 def test_halted_members_and_a_full_disk_lose_no_write(scene: Scene) -> None:
     faults = FaultCluster(scene, 4, disk_bytes=256 << 20, mode="byzantine")
     scene.at_end.callback(faults.close)

@@ -79,7 +79,6 @@ def expect_state(cluster, node, state, words):
     wait(lambda: words in http(cluster, node, "/page.json"), LONG, "the page")
 
 
-@harness.long
 def test_replacing_all_members_without_a_pause_keeps_each_event(scene):
     cluster, events = Cluster(scene), numbered("event", 6000, 10_000)
     with agent(scene, 1) as me:

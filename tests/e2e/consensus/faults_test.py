@@ -4,7 +4,7 @@ full disks, in a seeded schedule. Afterwards the whole history of what clients w
 linearizable, reads of every key at the end included, and all nodes have to be alike; for each fault
 it is told how long no write of a probe was acknowledged (gaps over 100 ms count).
 
-faults_test.py --build DIR                                        3 nodes, briefly; --long adds 5
+faults_test.py --build DIR                                        3 nodes and 5, briefly
 faults_test.py --build DIR --nodes 5 --seconds 600 --seed 7       a long one, or one again"""
 
 import argparse
@@ -127,7 +127,6 @@ def test_three_nodes_lose_no_acknowledged_write(scene):
 
 
 @harness.timing
-@harness.long
 def test_five_nodes_lose_no_acknowledged_write(scene):
     endure(scene, 5)
 
@@ -156,8 +155,6 @@ def read_options():
     parser.add_argument("--seconds", type=float)
     parser.add_argument("--seed", type=int, default=OPTIONS.seed)
     _, sys.argv[1:] = parser.parse_known_args(namespace=OPTIONS)
-    if OPTIONS.nodes or OPTIONS.seconds:
-        sys.argv.append("--long")
 
 
 if __name__ == "__main__":

@@ -51,7 +51,6 @@ def parts(scene: Scene, node: int) -> list[str]:
     return glob.glob(os.path.join(scene.path(f"log-{node}"), "snapshot-0*.part"))
 
 
-@harness.long
 def test_a_member_comes_back_though_its_own_snapshot_is_due(scene: Scene) -> None:
     cluster = Cluster(scene, **SHORT)
     fill(cluster, 4)

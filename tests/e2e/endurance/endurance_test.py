@@ -127,7 +127,6 @@ def test_a_round_of_the_soak_holds(scene: Scene) -> None:
     assert result["jobs"] > 0 and result["events"] > 0, result
 
 
-@harness.long
 def test_availability_counts_gaps_and_repairs_at_the_rates_of_its_page(scene: Scene) -> None:
     done = scene.run(f"{TREE}/tests/availability", "--build", scene.build, "--times", 1, "--kinds",
                      "kill-leader,fabric-restart", "--json", seconds=300)

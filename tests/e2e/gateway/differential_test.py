@@ -236,8 +236,7 @@ def test_random_operations_get_the_answers_of_nats_server(scene):
     real = connect_to_nats_2_10(scene)
     gateways = [connect(scene, port) for port in Gateways(scene, 2).ports.values()]
     only = os.environ.get("RINGROAD_SEED")
-    seeds = int(os.environ.get("RINGROAD_SEEDS", harness.sized(4, long=1000)))
-    for seed in [int(only)] if only else range(1, 1 + seeds):
+    for seed in [int(only)] if only else range(1, 1 + int(os.environ.get("RINGROAD_SEEDS", 4))):
         Run(seed, real, gateways).run()
 
 

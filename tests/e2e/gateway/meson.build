@@ -5,3 +5,7 @@ foreach name : ['clients', 'cluster', 'differential', 'engine', 'identity', 'mig
     depends: [client, dataplane_exe, fabric_exe, gateway_exe, log_tool_exe, ringroad_exe],
     suite: name in ['streams', 'wire'] ? also_sanitized : 'e2e', protocol: 'tap', timeout: 400)
 endforeach
+test('gateway-differential-long', find_program('differential_test.py'),
+  args: ['--build', meson.project_build_root()], env: {'RINGROAD_SEEDS': '1000'},
+  depends: [dataplane_exe, fabric_exe, gateway_exe, log_tool_exe, ringroad_exe],
+  suite: ['long', 'long-gateway'], protocol: 'tap', timeout: 1500)

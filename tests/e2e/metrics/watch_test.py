@@ -154,7 +154,6 @@ def leads(cluster, node):
     return leader == [node]
 
 
-@harness.long
 def test_bad_disks_and_nodes_that_end_fire_their_alerts(scene):
     scene.environment["LD_PRELOAD"] = scene.program("tests/e2e/consensus/libbad_disk.so")
     cluster = Watched(scene)
@@ -196,7 +195,6 @@ def has_cut_its_log(cluster, node):
     return cluster.ask("raft", "status", "-j", "--node", node).json()["first_index"] > 1000
 
 
-@harness.long
 def test_a_damaged_snapshot_and_stuck_disks_fire_their_alerts(scene):
     scene.environment["LD_PRELOAD"] = scene.program("tests/e2e/consensus/libbad_disk.so")
     cluster = Watched(scene)
@@ -232,7 +230,6 @@ def as_agent(scene, code):
     assert done.code == 0, done.tail()
 
 
-@harness.long
 def test_each_state_of_streams_fires_its_alert(scene):
     def empty_files(node, count):
         for path in sorted(glob.glob(scene.path(f"log-{node}/stream-*")))[:count]:
@@ -268,7 +265,6 @@ def test_each_state_of_streams_fires_its_alert(scene):
                     "--timeout", 600)
 
 
-@harness.long
 def test_a_voter_that_is_down_and_then_lies_fires_its_alerts(scene: harness.Scene) -> None:
     cluster = Watched(scene, ids=(1, 2, 3, 4), byzantine=True, cluster={"name": "ringroad"})
     write_at_node_3(cluster, 300)
@@ -288,7 +284,6 @@ def fill(disk):
             assert error.errno == errno.ENOSPC, error
 
 
-@harness.long
 def test_a_flooded_port_and_a_full_disk_fire_their_alerts(scene):
     disk = scene.path("log-1")
     os.mkdir(disk)
@@ -311,7 +306,6 @@ def test_a_flooded_port_and_a_full_disk_fire_their_alerts(scene):
                         "10m", "--quiet")  # fmt: skip
 
 
-@harness.long
 def test_there_is_no_alert_whose_fault_was_not_made(_):
     installed("prometheus")  # the other tests were left out without it
     left = set(monitoring.alerts()) - Watched.fired

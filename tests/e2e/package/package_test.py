@@ -144,7 +144,6 @@ def test_packages_install_run_and_go(scene: harness.Scene) -> None:
                    "test ! -e /etc/ringroad; test ! -e /var/lib/ringroad")
 
 
-@harness.long
 def test_lintian_finds_no_error(scene: harness.Scene) -> None:
     make_packages(scene)
     succeed(scene, "lintian", "--allow-root", "--fail-on", "error",

@@ -127,8 +127,7 @@ def test_the_forwarding_node_checks_rights(scene):
 
 
 def test_an_agent_on_each_node_does_jobs_while_the_leader_is_killed(scene):
-    ids = range(1, int(os.environ.get("RINGROAD_NODES", 10)) + 1)
-    jobs = harness.sized(2_000, long=10_000)
+    ids, jobs = range(1, int(os.environ.get("RINGROAD_NODES", 10)) + 1), 10_000
     use_client(scene)
     with Deployment(scene, scene.build) as deployment:
         deployment.succeed("deploy", "--cluster-size", len(ids), "--patience", 150)

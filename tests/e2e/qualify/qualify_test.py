@@ -59,7 +59,6 @@ def test_a_clean_path_passes_with_all_its_figures(scene):
 
 
 @harness.timing
-@harness.long
 def test_the_rate_from_which_on_a_path_loses_frames_is_found(scene):
     scene.fabric(2, "--fault", f"1->2 rate={WIRE_BITS_PER_S}")
     start_inline_sink(scene)

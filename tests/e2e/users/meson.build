@@ -1,6 +1,6 @@
 # Habits of users, each in a file. A sanitized library needs its runtime in Python, too.
 if get_option('sanitize') == 'none' and not get_option('fuzz')
-  foreach name : ['misuse', 'upgrades', 'containers', 'cron', 'forks', 'halted_programs',
+  foreach name : ['upgrades', 'containers', 'cron', 'forks', 'halted_programs',
                   'logout', 'many_programs', 'short_scripts', 'windows_files', 'bad_input']
     test('users-' + name, find_program(name + '_test.py'),
       args: ['--build', meson.project_build_root()],

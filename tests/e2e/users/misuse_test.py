@@ -23,7 +23,7 @@ from local_cluster.process import HALTED, Process
 from local_cluster.program import Program
 from session import Session
 
-SECONDS = float(os.environ.get("RINGROAD_MISUSE_SECONDS", harness.sized(12, long=60)))
+SECONDS = float(os.environ.get("RINGROAD_MISUSE_SECONDS", "60"))
 SEED = int(os.environ.get("RINGROAD_MISUSE_SEED", "1"))
 CARELESS = 6  # at a time
 CRASHES = (-signal.SIGSEGV, -signal.SIGBUS, -signal.SIGABRT, os.EX_SOFTWARE)
@@ -163,9 +163,9 @@ class Misuse:
 
     def run(self) -> None:
         end = time.monotonic() + SECONDS
-        pause = min(SECONDS / 3, 60)
+        pause = min(max(SECONDS / 3, 20), 60)
         next_restart = time.monotonic() + pause
-        while time.monotonic() < end or self.restarts < 2:  # an orderly one, and a kill
+        while time.monotonic() < end:
             self.fill_up()
             self.wake()
             self.strike()

@@ -5,4 +5,4 @@ test('vhost', find_program('vhost_test.py'),
 # Alone, since its programs poll.
 test('benchmark', find_program('benchmark_test.py'),
   args: ['--build', meson.project_build_root()], depends: user_programs,
-  suite: ['timing', 'e2e'], protocol: 'tap', timeout: 300, is_parallel: false)
+  suite: ['long', 'long-e2e'], protocol: 'tap', timeout: 300, is_parallel: false)

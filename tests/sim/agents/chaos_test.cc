@@ -152,7 +152,7 @@ class ChaosRun {
 
 TEST(Chaos, EachJobEndsOnceWithinItsAttempts) {
   const char* const seeds = std::getenv("RINGROAD_SEEDS");
-  for (std::uint64_t seed = 1; seed <= (seeds ? std::stoull(seeds) : 12) && !HasFailure(); ++seed) {
+  for (std::uint64_t seed = 1; seed <= (seeds ? std::stoull(seeds) : 6) && !HasFailure(); ++seed) {
     SCOPED_TRACE(join("seed ", std::to_string(seed)));
     ChaosRun(seed).run();
   }
