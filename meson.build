@@ -76,8 +76,6 @@ endif
 hot_options = get_option('optimization') == '0' ? ['optimization=1'] : []
 # The other way round: what answers people need not be fast, but shall compile fast.
 cold_options = get_option('optimization') in ['2', '3'] ? ['optimization=1'] : []
-# The largest libraries are compiled in parts, so that a changed line recompiles only its part.
-large_options = cold_options + ['unity_size=24']
 add_project_arguments(sanitize_args, language: ['c', 'cpp'])
 add_project_link_arguments(sanitize_args, language: ['c', 'cpp'])
 

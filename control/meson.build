@@ -56,7 +56,7 @@ control_shared_lib = static_library('ringroad_control_shared',
   'registry/consensus_answer.cc', 'registry/registry_calls.cc', 'registry/registry_link.cc',
   'rpc/connection.cc', 'rpc/interface.cc', 'rpc/message.cc', 'rpc/peer_check.cc', 'rpc/server.cc',
   'methods/stream_methods.cc', 'state/restart_commands.cc', rpc_schema_text,
-  cpp_args: coroutine_args, override_options: large_options, link_with: client_lib,
+  cpp_args: coroutine_args, override_options: cold_options, link_with: client_lib,
   dependencies: control_shared_deps)
 control_shared_dep = declare_dependency(link_with: control_shared_lib,
   dependencies: control_shared_deps)
@@ -94,7 +94,7 @@ control_lib = static_library('ringroad_control',
   'services/services.cc', 'state/answers.cc', 'state/cores.cc', 'state/counts_by_reason.cc',
   'state/node_model.cc', 'state/zones.cc', 'streams/stream_table.cc', 'streams/stream_watch.cc',
   'tls/certificate_renewer.cc', 'tls/link_keys.cc', 'tls/tls_stream.cc', page_text,
-  cpp_args: coroutine_args, override_options: large_options, link_with: agent_formats_lib,
+  cpp_args: coroutine_args, override_options: cold_options, link_with: agent_formats_lib,
   dependencies: [control_deps, kernels_dep, cares_dep, dns_answer_dep])
 control_dep = declare_dependency(link_with: control_lib, dependencies: control_deps)
 

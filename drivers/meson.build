@@ -10,7 +10,7 @@ memif_dep = declare_dependency(link_with: memif_lib,
 # Network cards as the kernel shows them, and the sockets of virtual ones, without DPDK.
 cards_lib = static_library('cards', 'card.cc', 'card_checks.cc', 'kernel_interface.cc',
   'capture_file.cc', 'host_traffic.cc', 'vhost_socket.cc',
-  dependencies: [system_dep, absl_status_dep])
+  override_options: cold_options, dependencies: [system_dep, absl_status_dep])
 cards_dep = declare_dependency(link_with: cards_lib, dependencies: [system_dep, absl_status_dep])
 
 # The port over the kernel's UDP sockets.
