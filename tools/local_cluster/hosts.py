@@ -95,15 +95,19 @@ class Host:
         said = done.stderr.decode(errors="replace").strip().splitlines()
         raise Failed(f"{self.name}: {said[-1] if said else f'exit code {done.returncode}'}")
 
-    def place(self) -> tuple[str, ...]:
-        """Host, port and folder, as ssh's configuration has them; it is not asked over the net."""
+    def ssh_settings(self) -> dict[str, str]:
+        """From ssh's configuration; the host is not contacted."""
         command = ["ssh", "-G", *(["-F", self.ssh_config] if self.ssh_config else []), "--",
                    self.destination]
         try:
             done = subprocess.run(command, capture_output=True, text=True, check=False)
         except FileNotFoundError:
             raise MISSING from None
-        found = dict(line.split(" ", 1) for line in done.stdout.splitlines() if " " in line)
+        return dict(line.split(" ", 1) for line in done.stdout.splitlines() if " " in line)
+
+    def place(self) -> tuple[str, ...]:
+        """Host, port and folder."""
+        found = self.ssh_settings()
         return (found.get("hostname", self.destination), found.get("port", ""),
                 os.path.normpath(self.directory))
 
@@ -158,11 +162,13 @@ class Host:
 @contextlib.contextmanager
 def connected(hosts: list[Host]) -> typing.Iterator[list[Host]]:
     """The same hosts, each with one connection for all its commands. A deployment sends dozens of
-    them, and a login costs several round trips and a key exchange."""
+    them, and a login costs several round trips and a key exchange. A user's own shared connection
+    is left alone: its login may have needed a password."""
     with tempfile.TemporaryDirectory(prefix="ringroad-ssh-") as folder:
         # A socket's path has at most 107 bytes, and ssh expands some characters in it.
         if re.fullmatch(r"[A-Za-z0-9/._+-]{1,80}", folder):
-            hosts = [dataclasses.replace(host, control_path=f"{folder}/{host.node}")
+            hosts = [host if "controlpath" in host.ssh_settings()
+                     else dataclasses.replace(host, control_path=f"{folder}/{host.node}")
                      for host in hosts]
         try:
             yield hosts

@@ -16,6 +16,7 @@ import harness  # noqa: E402  pylint: disable=wrong-import-position
 from deployment import SCRIPT, running  # noqa: E402  pylint: disable=wrong-import-position
 from harness import Skip, wait  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster.host_files import FILES
+from local_cluster.hosts import Host, connected
 # pylint: disable-next=wrong-import-position
 from local_cluster.hosts import SCRIPT as ON_HOST  # noqa: E402
 from local_cluster.process import Process  # noqa: E402  pylint: disable=wrong-import-position
@@ -370,6 +371,13 @@ def test_wrong_files_are_refused_before_any_host_is_asked(scene):
     ):  # fmt: skip
         said = refused(pair, **odd)
         assert text in said, f"no {text!r}\n{said}"
+
+
+def test_a_users_own_shared_connection_is_not_replaced(scene):
+    with open(scene.path("ssh"), "w", encoding="ascii") as file:
+        file.write(f"Host 127.0.0.1\n  ControlPath {scene.path('own')}\n")
+    with connected([Host(n, f"127.0.0.{n}", "", ssh_config=file.name) for n in (1, 2)]) as hosts:
+        assert [bool(host.control_path) for host in hosts] == [False, True], hosts
 
 
 def test_a_folder_on_a_host_is_one_nodes(scene):
