@@ -86,7 +86,9 @@ class SnapshotMap {
   void thaw(std::size_t reading) {
     frozen_ &= ~(1U << reading);
     Reading ended = std::exchange(readings_[reading], {});
-    if (!ended.saved.empty()) left_behind_.push_back(std::move(ended.saved));
+    for (Map* entries : {&ended.saved, &ended.added}) {
+      if (!entries->empty()) left_behind_.push_back(std::move(*entries));
+    }
   }
 
   // Hands out the next entries as they were at freeze(): calls take(key, value) until it returns
@@ -101,13 +103,17 @@ class SnapshotMap {
       const bool is_saved =
           saved != r.saved.end() && (live == map_.end() || !less_(live->first, saved->first));
       if (is_saved) {
-        if (saved->second && !take(saved->first, *saved->second)) return true;
+        if (!take(saved->first, saved->second)) return true;
         if (live != map_.end() && !less_(saved->first, live->first)) ++live;
         r.last = saved->first;
         r.saved.erase(saved);
       } else {
         if (live == map_.end()) return false;
-        if (!take(live->first, live->second)) return true;
+        if (!r.added.empty() && !less_(live->first, r.added.begin()->first)) {
+          r.added.erase(r.added.begin());
+        } else if (!take(live->first, live->second)) {
+          return true;
+        }
         r.last = live->first;
         ++live;
       }
@@ -129,7 +135,7 @@ class SnapshotMap {
   std::size_t tidy(std::size_t entries_max) {
     std::size_t freed = 0;
     while (!left_behind_.empty() && freed < entries_max) {
-      Saved& saved = left_behind_.back();
+      Map& saved = left_behind_.back();
       for (; !saved.empty() && freed < entries_max; ++freed) saved.erase(saved.begin());
       if (saved.empty()) left_behind_.pop_back();
     }
@@ -137,21 +143,26 @@ class SnapshotMap {
   }
 
  private:
-  // Values at the moment, and marks (nothing) for keys that did not exist then.
-  using Saved = absl::btree_map<Key, std::optional<Value>, Less>;
   struct Reading {
     // The last key handed out: all up to it may change freely.
     std::optional<Key> last;
-    Saved saved;  // only keys behind `last`
+    // Both hold only keys behind `last`, and no key is in both. They have the live map's type,
+    // because each further B-tree type costs a second of compile time.
+    Map saved;  // values at the moment
+    Map added;  // live keys that did not exist then; the values are unused
 
     // Before the entry changes. `value` is nullptr when it is new.
     void save(const Key& key, const Value* value, bool is_erased) {
       if (last && !Less{}(*last, key)) return;
-      const auto [at, is_first] = saved.try_emplace(key);
-      if (is_first) {
-        if (value != nullptr) at->second = *value;
-      } else if (is_erased && !at->second) {
-        saved.erase(at);  // neither then nor now
+      const Iterator old = saved.lower_bound(key);
+      if (old != saved.end() && !Less{}(key, old->first)) return;
+      const Iterator mark = added.lower_bound(key);
+      if (value == nullptr) {
+        added.emplace_hint(mark, Key(key), Value{});
+      } else if (mark == added.end() || Less{}(key, mark->first)) {
+        saved.emplace_hint(old, Key(key), Value(*value));
+      } else if (is_erased) {
+        added.erase(mark);  // neither then nor now
       }
     }
   };
@@ -166,7 +177,7 @@ class SnapshotMap {
   Map map_;
   std::uint32_t frozen_ = 0;  // a bit for each reading
   std::array<Reading, kReadings> readings_;
-  std::vector<Saved> left_behind_;
+  std::vector<Map> left_behind_;
   Less less_;
 };
 

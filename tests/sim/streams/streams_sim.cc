@@ -34,6 +34,7 @@ TEST(StreamsSim, KeepsEachAcknowledgedEntryOrReportsItsLoss) {
   }
 }
 
+#ifdef RINGROAD_PLANTED_STREAM_BUGS
 // Returns the first seed that breaks that promise; 0: none does.
 std::uint64_t find_planted(machine::Bug bug, std::string_view promise) {
   machine::planted_bug = bug;
@@ -55,6 +56,7 @@ TEST(StreamsSim, FindsASmallerLimitThatDropsTooMuch) {
 TEST(StreamsSim, FindsDamageThatHidesTheRestOfAFile) {
   EXPECT_NE(find_planted(machine::Bug::kDamageHidesTheRest, "lost though it had a copy"), 0U);
 }
+#endif
 
 }  // namespace
 }  // namespace ringroad::stream_sim

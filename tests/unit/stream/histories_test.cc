@@ -254,6 +254,7 @@ TEST(Histories, AThousandKeepEachPromise) {
   }
 }
 
+#ifdef RINGROAD_PLANTED_STREAM_BUGS
 TEST(Histories, EachPlantedMistakeIsFound) {
   for (std::uint8_t bug = 1; bug < kBugs; ++bug) {
     planted_bug = static_cast<Bug>(bug);
@@ -267,6 +268,7 @@ TEST(Histories, EachPlantedMistakeIsFound) {
   }
   planted_bug = Bug::kNone;
 }
+#endif
 
 }  // namespace
 }  // namespace ringroad::machine
