@@ -124,9 +124,11 @@ def catching_up(context: Context) -> float:
         until(lambda: registry.status()["first_index"] > 1, 120, "a snapshot")
         with registry.timed() as took:
             registry.ask("cluster", "add", 3)
-            until(lambda: registry.status(3)["snapshots_installed_total"] > 0, 120, "the snapshot")
+            until(lambda: registry.status(3)["snapshots_installed_total"] > 0, 120, "the snapshot",
+                  is_timed=True)
             wanted = registry.status()["commit_index"]
-            until(lambda: registry.status(3)["applied_index"] >= wanted, 120, "node 3 to catch up")
+            until(lambda: registry.status(3)["applied_index"] >= wanted, 120, "node 3 to catch up",
+                  is_timed=True)
         snapshots = registry.status(3)["snapshots_installed_total"]
     context.notes["registry.catch_up"] = (
         f"{took['seconds']:.1f} s and {snapshots} snapshot, beside {took['writes'] / 1e3:.0f} K "

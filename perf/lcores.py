@@ -59,7 +59,7 @@ def _next_count(topology: topologies.Topology) -> tuple[int, float]:
         return int(_ask(topology, 2, "node")["messages_delivered_total"])
 
     old = delivered()
-    until(lambda: delivered() != old, 60, "messages")
+    until(lambda: delivered() != old, 60, "messages", is_timed=True)
     return delivered(), time.monotonic()
 
 

@@ -55,11 +55,12 @@ class _Watched(typing.Protocol):
 
 def until(condition: typing.Callable[[], T], seconds: float, what: str,
           watched: _Watched | None = None,
-          report: typing.Callable[[int], None] = lambda _: None) -> T:
+          report: typing.Callable[[int], None] = lambda _: None, is_timed: bool = False) -> T:
     """Returns the first true result of `condition`. A timeout shows the output of `watched`.
 
     `report` is called every two seconds with the seconds that have passed. A condition that starts
     a program takes a CPU for a quarter of the time at most, and a quick one for a tenth.
+    `is_timed` gives a quick one a quarter too, for a caller that measures the wait.
     """
     begun = looked = time.monotonic()
     next_report = 2
@@ -73,6 +74,7 @@ def until(condition: typing.Callable[[], T], seconds: float, what: str,
         if waited >= next_report:
             report(int(waited))
             next_report += 2
-        time.sleep(min(0.001 + waited / 8, max(0.02, 3 * took, min(9 * took, 0.4))))
+        longest = max(0.02, 3 * took, 0 if is_timed else min(9 * took, 0.4))
+        time.sleep(min(0.001 + waited / 8, longest))
         looked = time.monotonic()
     return result
