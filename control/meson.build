@@ -88,17 +88,16 @@ control_lib = static_library('ringroad_control',
   'metrics/application_families.cc', 'metrics/control_families.cc', 'metrics/family_list.cc',
   'metrics/link_families.cc', 'metrics/metrics_server.cc', 'metrics/node_collector.cc',
   'metrics/node_families.cc', 'metrics/stream_families.cc',
-  'page/page_answers.cc', 'process/control_process.cc', 'process/dataplane_channel.cc',
+  'page/page_answers.cc', 'process/control_main.cc',
+  'process/control_process.cc', 'process/dataplane_channel.cc',
   'remote/listener.cc', 'remote/page_visit.cc', 'services/program_life.cc', 'services/receivers.cc',
   'services/service_file.cc', 'services/service_registry.cc', 'services/service_text.cc',
   'services/services.cc', 'state/answers.cc', 'state/cores.cc', 'state/counts_by_reason.cc',
   'state/node_model.cc', 'state/zones.cc', 'streams/stream_table.cc', 'streams/stream_watch.cc',
   'tls/certificate_renewer.cc', 'tls/link_keys.cc', 'tls/tls_stream.cc', page_text,
-  cpp_args: coroutine_args, override_options: cold_options, link_with: agent_formats_lib,
-  dependencies: [control_deps, kernels_dep, cares_dep, dns_answer_dep])
+  cpp_args: [coroutine_args, '-DRINGROAD_VERSION="' + meson.project_version() + '"'],
+  override_options: cold_options, link_with: agent_formats_lib,
+  dependencies: [control_deps, kernels_dep, cares_dep, dns_answer_dep, p256_dep, cli11_dep])
 control_dep = declare_dependency(link_with: control_lib, dependencies: control_deps)
 
-control_exe = executable('ringroad-control', 'main.cc',
-  cpp_args: ['-DRINGROAD_VERSION="' + meson.project_version() + '"'],
-  override_options: cold_options,
-  dependencies: [control_dep, p256_dep, cli11_dep], install: true)
+control_exe = executable('ringroad-control', 'main.cc', dependencies: control_dep, install: true)

@@ -9,14 +9,7 @@ answer_text_dep = declare_dependency(link_with: answer_text_lib,
 # Installed programs find libringroad below any prefix. The system knows its own folder.
 library_rpath = get_option('prefix') == '/usr' ? '' : '$ORIGIN/..' / get_option('libdir')
 
-subdir('distributed_network_demo')
-subdir('ringroad-fabric')
-subdir('ringroad-cluster')
-subdir('ringroad-vhost-fabric')
-subdir('ringroad-gateway')
-subdir('ringroad-gen')
-subdir('ringroad-kernels')
-subdir('ringroad-liar')
+# The CLI comes early, so that no CPU waits for its large unit at the end of a build.
 subdir('ringroad-log')
 
 cli_dependencies = [base_dep, net_dep, cards_dep, config_dep, json_dep, answer_text_dep,
@@ -25,6 +18,14 @@ cli_dependencies = [base_dep, net_dep, cards_dep, config_dep, json_dep, answer_t
 version_argument = '-DRINGROAD_VERSION="' + meson.project_version() + '"'
 subdir('mcp')
 subdir('ringroad')
+subdir('distributed_network_demo')
+subdir('ringroad-fabric')
+subdir('ringroad-cluster')
+subdir('ringroad-vhost-fabric')
+subdir('ringroad-gateway')
+subdir('ringroad-gen')
+subdir('ringroad-kernels')
+subdir('ringroad-liar')
 subdir('packaging/systemd')
 
 # Clusters on one machine, from the installed programs. They find each other below any prefix.

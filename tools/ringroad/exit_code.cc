@@ -1,5 +1,7 @@
 #include "tools/ringroad/exit_code.h"
 
+#include "nlohmann/json.hpp"
+
 #include <array>
 #include <utility>
 

@@ -22,8 +22,7 @@ cli_lib = static_library('ringroad_cli',
   'doctor/limits.cc', 'doctor/machine.cc', 'doctor/memory.cc', 'doctor/node.cc', 'doctor/port.cc',
   'doctor/sockets.cc', 'doctor/storage.cc', 'doctor/port_state.cc', 'commands/cluster_data.cc',
   cpp_args: version_argument,
-  # In parts: one unit is no faster, and a changed line recompiles only its part.
-  override_options: cold_options + ['unity_size=24'], dependencies: cli_dependencies)
+  override_options: cold_options, dependencies: cli_dependencies)
 cli_dep = declare_dependency(link_with: [cli_lib, mcp_lib, agent_lib],
   dependencies: cli_dependencies)
 

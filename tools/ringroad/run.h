@@ -4,9 +4,14 @@
 #include <string>
 #include <vector>
 
-#include "tools/ringroad/session.h"
+#include "tools/ringroad/exit_code.h"
 
 namespace ringroad::cli {
+
+class Session;
+
+// The body of main(). Returns the exit code.
+int run_program(int argc, char** argv);
 
 // Errors are told as talk. If the output could not be printed, that is a failure too, unless its
 // reader has left.

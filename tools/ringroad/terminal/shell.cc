@@ -1,6 +1,7 @@
 // libedit does the editing. It reads keys through this file, so that ctrl-C and the terminal's size
 // come from Interrupts as everywhere. Its own state is one EditLine and one History.
 #include "tools/ringroad/run.h"
+#include "tools/ringroad/session.h"
 
 #include <fcntl.h>
 #include <histedit.h>
