@@ -1,8 +1,8 @@
 #include "consensus/machine/snapshot_map.h"
 
 #include <functional>
-#include <random>
 
+#include "dataplane/base/prng.h"
 #include "gtest/gtest.h"
 
 namespace ringroad::machine {
@@ -16,24 +16,24 @@ TEST(SnapshotMap, EachReadingGivesItsMomentWhileKeysChangeComeAndGo) {
   };
   int completed = 0;
   for (const unsigned keys : {1U, 8U, 500U}) {
-    std::mt19937 random(keys);
+    Prng prng(keys);
     SnapshotMap<int, int, std::less<>> map;
     std::array<Comparison, kReadings> readings;
     for (int step = 1; step <= 10'000; ++step) {
-      const auto key = static_cast<int>(random() % keys);
+      const auto key = static_cast<int>(prng.below(keys));
       if (const auto at = map.find(key); at == map.end()) {
         map.insert(map.lower_bound(key), key, step);
-      } else if (random() % 2 == 0) {
+      } else if (prng.below(2) == 0) {
         map.erase(at);
       } else {
         map.change(at) = step;
       }
       map.tidy(2);
 
-      const std::size_t number = random() % kReadings;
+      const std::size_t number = prng.below(kReadings);
       Comparison& reading = readings[number];
       const auto take = [&](int read_key, int value) {
-        if (random() % 4 == 0) return false;
+        if (prng.below(4) == 0) return false;
         reading.seen.emplace_back(read_key, value);
         return true;
       };
@@ -45,7 +45,7 @@ TEST(SnapshotMap, EachReadingGivesItsMomentWhileKeysChangeComeAndGo) {
         ++completed;
         reading.is_open = false;
       } else {
-        reading.is_open = random() % 1000 != 0;
+        reading.is_open = prng.below(1000) != 0;
       }
       if (!reading.is_open) map.thaw(number);
     }
