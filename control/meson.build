@@ -56,8 +56,8 @@ control_shared_lib = static_library('ringroad_control_shared',
   'registry/consensus_answer.cc', 'registry/registry_calls.cc', 'registry/registry_link.cc',
   'rpc/connection.cc', 'rpc/interface.cc', 'rpc/message.cc', 'rpc/peer_check.cc', 'rpc/server.cc',
   'methods/stream_methods.cc', 'state/restart_commands.cc', rpc_schema_text,
-  cpp_args: coroutine_args, override_options: cold_options, link_with: client_lib,
-  dependencies: control_shared_deps)
+  cpp_args: coroutine_args, override_options: cold_options,
+  link_with: [client_lib, needed_right_lib], dependencies: control_shared_deps)
 control_shared_dep = declare_dependency(link_with: control_shared_lib,
   dependencies: control_shared_deps)
 

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "consensus/core/conf_change.h"
 #include "consensus/lcore/consensus_lcore.h"
+#include "consensus/replica/needed_right.h"
 #include "consensus/replica/request_table.h"
 
 namespace ringroad::consensus {
@@ -197,6 +198,8 @@ void ConsensusLcore::show_log(const ProgramRequest& request) {
   std::memcpy(&asked, request.body.data(), sizeof asked);
   const auto reply =
       reply_header(request.header.token, host::RegistryVerb::kLog, RegistryOutcome::kDone);
+  (void)share_of(request);
+  const bool is_restricted = permit_of(request) != nullptr;
   const raft::Log& log = raft_->raft().log();
   host::LogPage page{.first = log.first_index().value,
                      .last = log.last_index().value,
@@ -215,7 +218,8 @@ void ConsensusLcore::show_log(const ProgramRequest& request) {
   if (from <= page.last && rows_max > 0) {
     const auto entries = log.range(Index{from}, std::min(rows_max, page.last - from + 1));
     for (const raft::Entry& entry : entries) {
-      const host::LogRow row = row_of(entry);
+      host::LogRow row = row_of(entry);
+      if (is_restricted) redact(row);
       std::byte* const at = out.data() + sizeof reply + sizeof page + page.rows * sizeof row;
       std::memcpy(at, &row, sizeof row);
       ++page.rows;

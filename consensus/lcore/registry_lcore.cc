@@ -174,12 +174,15 @@ Share RegistryLcore::share_of(const ProgramRequest& request) {
   return (flags & host::kGoesOn) != 0 ? Share::kAgents : Share::kPrograms;
 }
 
-bool RegistryLcore::is_denied(const ProgramRequest& request) {
+const Permit* RegistryLcore::permit_of(const ProgramRequest& request) const {
   static const Rights kNoRules;
   static const Permit kNothing{&kNoRules};
   const KnownProgram& program = programs_[request.from.owner];
-  const Permit* const permit =
-      program.is_anonymous && attached_.has_restricted() ? &kNothing : program.permit();
+  return program.is_anonymous && attached_.has_restricted() ? &kNothing : program.permit();
+}
+
+bool RegistryLcore::is_denied(const ProgramRequest& request) {
+  const Permit* const permit = permit_of(request);
   machine::Request asked;
   if (permit == nullptr ||
       machine::decode(request.body, machine::kLevelKnown, asked) != machine::Status::kOk ||

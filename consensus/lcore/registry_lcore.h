@@ -71,6 +71,8 @@ class RegistryLcore : public Pollable {
 
   // Its share of the replicated state's room. Learns who the program is.
   Share share_of(const ProgramRequest& request);
+  // Null if the program is unrestricted. Follows share_of().
+  const Permit* permit_of(const ProgramRequest& request) const;
   // Answers a request that /rights does not allow. Follows share_of().
   bool is_denied(const ProgramRequest& request);
   bool is_attached(const ProgramName& program) const {

@@ -3,15 +3,19 @@ byzantine_folder_dep = declare_dependency(dependencies: byzantine_folder_deps,
   link_with: static_library('ringroad_byzantine_folder', 'byzantine_folder.cc',
     dependencies: byzantine_folder_deps))
 
-# Without rights and the Byzantine mode: the simulator compiles these again, with planted bugs.
+# Separate, because control checks its clients' rights too.
+needed_right_lib = static_library('ringroad_needed_right', 'needed_right.cc',
+  link_with: agent_formats_lib, override_options: hot_options, dependencies: consensus_machine_dep)
+
+# Without the Byzantine mode: the simulator compiles these again, with planted bugs.
 consensus_replica_sources = files('programs.cc', 'replica.cc', 'replica_jobs.cc',
   'replica_programs.cc', 'replica_requests.cc', 'replica_streams.cc', 'request_table.cc',
   'room.cc', 'vitals.cc', 'raft_levels.cc', 'raft_members.cc', 'raft_ready.cc', 'raft_replica.cc',
   'raft_snapshots.cc', 'replica_backup.cc', 'watches.cc')
 consensus_replica_deps = [byzantine_folder_dep, consensus_core_dep, consensus_stream_dep]
 consensus_replica_lib = static_library('ringroad_consensus_replica', consensus_replica_sources,
-  'byzantine_ready.cc', 'byzantine_replica.cc', 'byzantine_snapshots.cc', 'needed_right.cc',
-  link_with: agent_formats_lib,
+  'byzantine_ready.cc', 'byzantine_replica.cc', 'byzantine_snapshots.cc',
+  link_with: needed_right_lib,
   override_options: hot_options, dependencies: consensus_replica_deps)
 consensus_replica_dep = declare_dependency(link_with: consensus_replica_lib,
   dependencies: consensus_replica_deps)

@@ -1,5 +1,6 @@
 #include "consensus/replica/needed_right.h"
 
+#include <cstring>
 #include <tuple>
 
 #include "consensus/agent/formats.h"
@@ -191,6 +192,11 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
     default:
       return level_of(request.kind) == machine::kLevelFirst || asker.may_use_stream(request);
   }
+}
+
+void redact(host::LogRow& row) {
+  if (row.kind != host::LogEntryKind::kRequest) return;
+  std::strncpy(row.what, "hidden by /rights", sizeof row.what);  // also clears the rest
 }
 
 std::string rights_text(const Permit* permit, bool lists_all) {

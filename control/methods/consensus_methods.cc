@@ -4,6 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "asio/this_coro.hpp"
 #include "consensus/client/consensus_questions.h"
+#include "consensus/replica/needed_right.h"
 #include "control/base/wait_for_call.h"
 #include "control/core/partition.h"
 #include "control/methods/byzantine_answers.h"
@@ -220,7 +221,8 @@ const char* stage_text(std::uint64_t index, const host::LogPage& log) {
   return index <= log.stable ? "durable" : "in memory";
 }
 
-Json entry_json(const host::LogRow& entry, const host::LogPage& log) {
+Json entry_json(host::LogRow entry, const host::LogPage& log, bool is_restricted) {
+  if (is_restricted) consensus::redact(entry);
   const auto kind = static_cast<std::size_t>(entry.kind);
   return {{"index", entry.index},
           {"term", entry.term},
@@ -249,7 +251,8 @@ Result log(RegistryCall& call, const Json& params) {
     const auto read = read_log_rows(reply.body, request.count);
     if (!read) co_return malformed();
     page = read->page;
-    for (const host::LogRow& row : read->rows) entries.push_back(entry_json(row, page));
+    for (const host::LogRow& row : read->rows)
+      entries.push_back(entry_json(row, page, call.is_restricted()));
     if (request.count == 0) {
       const std::uint64_t last_ones = page.last + 1 - std::min(wanted, page.last + 1 - page.first);
       request.from = params.value("from", last_ones);

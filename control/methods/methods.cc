@@ -1,16 +1,39 @@
 #include "control/methods/methods.h"
 
+#include "absl/strings/str_cat.h"
 #include "asio/steady_timer.hpp"
 #include "asio/this_coro.hpp"
 #include "control/base/wait_for_call.h"
 #include "dataplane/base/check.h"
+#include "dataplane/host/permits.h"
 #include "dataplane/system/clock.h"
 
 namespace ringroad::control {
 namespace {
 
+// What /rights allows the caller of one method. It has its own copy of the rules, since they can be
+// reloaded during the call.
+class CallerRights {
+ public:
+  CallerRights(const Rights& rights, const RpcClient* client, RpcRights needed) {
+    const PeerIdentity* const user = client == nullptr ? nullptr : client->user();
+    if (needed == RpcRights::kNone || user == nullptr || client->is_owner()) return;
+    std::vector<gid_t> groups = user->groups;
+    groups.push_back(user->group);
+    permit_ = permits_.emplace(rights).slot_of(user->user, std::move(groups)).load();
+  }
+
+  // Null if the caller is unrestricted.
+  const Permit* permit() const { return permit_; }
+
+ private:
+  std::optional<host::Permits> permits_;
+  const Permit* permit_ = nullptr;
+};
+
 asio::awaitable<RpcResult> ask_consensus(MethodParts& parts, const Method& method,
-                                         nlohmann::json params, std::shared_ptr<RpcClient> client) {
+                                         nlohmann::json params, std::shared_ptr<RpcClient> client,
+                                         const Permit* permit) {
   // A dataplane that stands still would not answer. One that control has not found yet may be
   // there all the same.
   if (parts.state.is_attached()) {
@@ -21,7 +44,8 @@ asio::awaitable<RpcResult> ask_consensus(MethodParts& parts, const Method& metho
     const std::string reason = method.refuses(parts.state.table(), params);
     if (!reason.empty()) co_return RpcError::failed(reason);
   }
-  RpcResult result = co_await parts.registry.run(method.ask, std::move(params), std::move(client));
+  RpcResult result =
+      co_await parts.registry.run(method.ask, std::move(params), std::move(client), permit);
   if (method.shows != nullptr && !std::holds_alternative<RpcError>(result)) {
     const NodeId self = parts.state.config().local_node.node_id;
     co_await see_report(
@@ -44,6 +68,8 @@ Methods::Methods(MethodParts parts) : parts_(std::move(parts)) {
         trace_methods()}) {
     for (const Method& method : group) {
       RR_CHECK(parts_.interface.has_method(method.name));
+      RR_CHECK(method.ask != nullptr ||
+               parts_.interface.rights_of(method.name) != RpcRights::kRequests);
       methods_.emplace(method.name, method);
     }
   }
@@ -53,12 +79,20 @@ Methods::Methods(MethodParts parts) : parts_(std::move(parts)) {
 asio::awaitable<RpcResult> Methods::call(std::string name, nlohmann::json params,
                                          std::shared_ptr<RpcClient> client) {
   const Method& method = methods_.at(name);
+  const RpcRights needed = parts_.interface.rights_of(name);
+  const CallerRights caller(parts_.state.config().rights, client.get(), needed);
+  if (needed == RpcRights::kUnrestricted && caller.permit() != nullptr) {
+    co_return RpcError::denied(
+        absl::StrCat(name, " reaches the data of all users, and /rights restricts ", client->who(),
+                     "; fix: ask as root or the user that runs the node"));
+  }
   if (method.read) {
     parts_.refresh();
     co_return method.read(parts_, params);
   }
   if (method.ask != nullptr) {
-    RpcResult answer = co_await ask_consensus(parts_, method, std::move(params), client);
+    RpcResult answer =
+        co_await ask_consensus(parts_, method, std::move(params), client, caller.permit());
     co_return answer;
   }
   RpcResult result = co_await method.act(parts_, std::move(params), std::move(client));

@@ -1,9 +1,11 @@
 #include "control/registry/registry_calls.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
+#include "consensus/replica/needed_right.h"
 #include "dataplane/base/hex.h"
 
 namespace ringroad::control {
@@ -18,10 +20,11 @@ std::size_t bytes_counted(const nlohmann::json& params) {
 
 }  // namespace
 
-RegistryCall::RegistryCall(RegistryLink& link, const RpcClient* client,
+RegistryCall::RegistryCall(RegistryLink& link, const RpcClient* client, const Permit* permit,
                            const nlohmann::json& params)
     : link_(link),
       client_(client),
+      permit_(permit),
       patience_{static_cast<std::int64_t>(params.value("timeout_seconds", kTimeoutSeconds) * 1e9)} {
 }
 
@@ -33,14 +36,24 @@ asio::awaitable<RegistryReply> RegistryCall::ask(RegistryQuestion question) {
 
 asio::awaitable<std::vector<RegistryReply>> RegistryCall::ask_all(
     std::span<RegistryQuestion> questions) {
-  for (RegistryQuestion& question : questions) question.flags |= host::kOfOperator;
-  std::vector<RegistryReply> replies(questions.size());
-  if (!is_given_up_) replies = co_await link_.ask_all(questions, patience_, this);
+  for (RegistryQuestion& question : questions) {
+    question.flags |= host::kOfOperator;
+    if (is_restricted()) question.flags &= static_cast<std::uint8_t>(~host::kOfService);
+  }
+  const auto denied = std::ranges::find_if(questions, [this](const RegistryQuestion& question) {
+    return is_restricted() && question.verb == host::RegistryVerb::kAsk &&
+           !consensus::is_allowed(*permit_->rights, permit_->grant, question.request);
+  });
+  const std::span<RegistryQuestion> allowed(questions.begin(), denied);
+  std::vector<RegistryReply> replies(allowed.size());
+  if (!is_given_up_ && !allowed.empty()) replies = co_await link_.ask_all(allowed, patience_, this);
+  replies.resize(questions.size(), {.error = DIST_REGISTRY_DENIED});
   co_return replies;
 }
 
 asio::awaitable<RpcResult> RegistryCalls::run(Method method, nlohmann::json params,
-                                              std::shared_ptr<RpcClient> client) {
+                                              std::shared_ptr<RpcClient> client,
+                                              const Permit* permit) {
   if (client != nullptr && !client->may_open(link_.socket())) {
     co_return may_not_open(absl::StrCat(link_.socket(), ": ", std::strerror(EACCES)));
   }
@@ -55,7 +68,7 @@ asio::awaitable<RpcResult> RegistryCalls::run(Method method, nlohmann::json para
   if (auto error = read_bytes(params)) co_return *error;
   bytes_ += bytes;
   viewers_bytes_ += of_viewer;
-  const auto call = running_.emplace(running_.end(), link_, client.get(), params);
+  const auto call = running_.emplace(running_.end(), link_, client.get(), permit, params);
   RpcResult result;
   try {
     result = co_await method(*call, params);

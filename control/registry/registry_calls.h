@@ -1,6 +1,7 @@
 // Methods of the control socket that consensus answers. Each is a coroutine that asks through the
 // process's one RegistryLink. A client of this machine must have the right to attach to the
-// dataplane itself.
+// dataplane itself. The dataplane sees only control's user, so the client's /rights are checked
+// here.
 //
 // Invariant: the calls under way count for kRegistryCallBytesMax at most, half of it for clients
 // who may only look. Further calls are refused; none waits for its turn.
@@ -12,6 +13,7 @@
 
 #include "control/registry/registry_link.h"
 #include "control/rpc/server.h"
+#include "dataplane/base/rights.h"
 
 namespace ringroad::control {
 
@@ -23,10 +25,13 @@ inline constexpr std::size_t kRegistryCallBytesLeast = 16 << 10;
 // parameters. Once its client is gone, they end at once with DIST_REGISTRY_TIMED_OUT.
 class RegistryCall {
  public:
-  RegistryCall(RegistryLink& link, const RpcClient* client, const nlohmann::json& params);
+  RegistryCall(RegistryLink& link, const RpcClient* client, const Permit* permit,
+               const nlohmann::json& params);
 
   asio::awaitable<RegistryReply> ask(RegistryQuestion question);
+  // The first question that the permit denies, and all after it, end with DIST_REGISTRY_DENIED.
   asio::awaitable<std::vector<RegistryReply>> ask_all(std::span<RegistryQuestion> questions);
+  bool is_restricted() const { return permit_ != nullptr; }
   Nanos patience() const { return patience_; }
 
  private:
@@ -34,6 +39,7 @@ class RegistryCall {
 
   RegistryLink& link_;
   const RpcClient* const client_;
+  const Permit* const permit_;
   const Nanos patience_;
   bool is_given_up_ = false;
 };
@@ -45,10 +51,10 @@ class RegistryCalls {
 
   explicit RegistryCalls(RegistryLink& link) : link_(link) {}
 
-  // `client` is null where the process asks for its own user. Errors: denied, busy, and the
-  // method's.
+  // `client` is null where the process asks for its own user. `permit` outlives the call, and is
+  // null for an unrestricted client. Errors: denied, busy, and the method's.
   asio::awaitable<RpcResult> run(Method method, nlohmann::json params,
-                                 std::shared_ptr<RpcClient> client);
+                                 std::shared_ptr<RpcClient> client, const Permit* permit = nullptr);
   // Ends the client's calls.
   void on_gone(const RpcClient& client);
 

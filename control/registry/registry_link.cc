@@ -234,6 +234,9 @@ RpcError error_of(const RegistryReply& reply) {
       return RpcError::conflict(absl::StrCat(
           text, ", or this one from before; mend: try again when it is done; next: ringroad raft ",
           "status"));
+    case DIST_REGISTRY_DENIED:
+      return RpcError::denied(absl::StrCat(
+          text, "; fix: add a rule to /rights, or ask as root or the user that runs the node"));
     case DIST_REGISTRY_BUSY:
       return RpcError::busy(
           absl::StrCat(text, "; mend: try again, or ask another node (--node N)"));

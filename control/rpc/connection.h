@@ -36,6 +36,7 @@ class RpcServer::Connection final : public RpcClient,
   bool may_open(const std::string& socket) const override {
     return !peer_.user || control::may_open(*peer_.user, socket);
   }
+  const PeerIdentity* user() const override { return peer_.user ? &*peer_.user : nullptr; }
   std::uint32_t process() const override {
     return peer_.user ? static_cast<std::uint32_t>(peer_.user->process) : 0;
   }

@@ -37,6 +37,7 @@ RpcInterface::RpcInterface()
   for (const Json& method : description_["methods"]) {
     methods_.emplace(method["name"].get<std::string>(),
                      Method{.role = method.at("x-role").get<RpcRole>(),
+                            .rights = method.at("x-rights").get<RpcRights>(),
                             .local_command = method.value("x-local", "")});
     if (!method.contains("notifications")) continue;
     for (const auto& [name, unused] : method["notifications"].items()) notifications_.insert(name);

@@ -31,6 +31,17 @@ NLOHMANN_JSON_SERIALIZE_ENUM(RpcRole, {{RpcRole::kOwner, "owner"},
                                        {RpcRole::kViewer, "viewer"},
                                        {RpcRole::kAnybody, "anybody"}})
 
+// How /rights applies to a method that a user of this machine calls.
+enum class RpcRights : std::uint8_t {
+  kNone,          // the method gives no access to stored or sent data
+  kRequests,      // each request to consensus is checked, as a program's is
+  kUnrestricted,  // a restricted user is denied
+};
+// An unknown word counts as the first.
+NLOHMANN_JSON_SERIALIZE_ENUM(RpcRights, {{RpcRights::kUnrestricted, "unrestricted"},
+                                         {RpcRights::kRequests, "requests"},
+                                         {RpcRights::kNone, "none"}})
+
 class RpcInterface {
  public:
   RpcInterface();
@@ -40,6 +51,7 @@ class RpcInterface {
   std::vector<std::string> methods() const;
   // The least role that may call a known method.
   RpcRole role_of(const std::string& method) const;
+  RpcRights rights_of(const std::string& method) const { return methods_.at(method).rights; }
   // The command to use on the node's own machine, if the method is answered only there. Else empty.
   const std::string& local_command(const std::string& method) const;
 
@@ -51,6 +63,7 @@ class RpcInterface {
  private:
   struct Method {
     RpcRole role;
+    RpcRights rights;
     std::string local_command;
   };
   // The first fault of a value, by a definition of `schema_`.

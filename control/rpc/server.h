@@ -44,6 +44,8 @@ class RpcClient {
   // Whether another Unix socket may be opened for it. A user of this machine needs the right to do
   // that himself. For a client on another machine, the method's role is enough.
   virtual bool may_open(const std::string& socket) const = 0;
+  // Null for a client on another machine, and for a part of this process.
+  virtual const PeerIdentity* user() const { return nullptr; }
   // Its id on this machine; 0 if it is not known.
   virtual std::uint32_t process() const { return 0; }
   // For the audit log: "uid 1000".

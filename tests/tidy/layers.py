@@ -90,7 +90,8 @@ MAY_INCLUDE = {
     "control": SYSTEM + READING + ["dataplane/aead/fips.h", "dataplane/client", "dataplane/core",
                                    "dataplane/host", "dataplane/kernels/choose.h",
                                    "consensus/agent/formats.h", "consensus/client",
-                                   "consensus/core", "consensus/machine"],
+                                   "consensus/core", "consensus/machine",
+                                   "consensus/replica/needed_right.h"],
     "tools/ringroad-gateway/core": BASE,
     "tools": [""],
     "tests": [""],
@@ -99,7 +100,7 @@ MAY_INCLUDE = {
 
 PURE = ["dataplane/base", "dataplane/core", "dataplane/net", "consensus/core",
         "consensus/byzantine", "consensus/client", "consensus/machine", "control/core",
-        "consensus/agent", "tools/ringroad-gateway/core"]
+        "consensus/agent", "consensus/forward", "tools/ringroad-gateway/core"]
 
 # Kernels are pure but for intrinsics and ISA-L.
 WITHOUT_EAL = PURE + ["dataplane/aead", "dataplane/kernels", "dataplane/system", "dataplane/client",

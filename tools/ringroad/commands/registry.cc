@@ -161,6 +161,7 @@ void print_event(Session& session, const json& event) {
 absl::StatusOr<std::uint64_t> next_revision(Session& session, const Given& given) {
   const auto page = ask_consensus(session, "registry.range",
                                   {{"prefix", bytes_json(given.text("KEY"))}, {"limit", 1}});
+  if (absl::IsPermissionDenied(page.status())) return 0;  // /rights may allow just the one key
   if (!page.ok()) return page.status();
   const bool is_told = child_of(*page, "registry_revision").is_number();
   return is_told ? count_of(*page, "registry_revision") + 1 : 0;
