@@ -1,5 +1,5 @@
 # Everything but main is a library, so that tests drive it without a process.
-cli_lib = static_library('ringroad_cli',
+cli_lib = static_library('ringroad_cli', mcp_sources,
   'rpc/attachment.cc', 'formats/capture_line.cc', 'formats/capture_sink.cc',
   'cards/card_binding.cc', 'terminal/complete.cc', 'rpc/consensus.cc', 'formats/evidence.cc',
   'exit_code.cc', 'formats/filter_text.cc', 'terminal/help.cc', 'terminal/input.cc',
@@ -21,9 +21,9 @@ cli_lib = static_library('ringroad_cli',
   'doctor/clock.cc', 'doctor/cpu.cc', 'doctor/doctor.cc', 'doctor/kernels.cc', 'doctor/leaks.cc',
   'doctor/limits.cc', 'doctor/machine.cc', 'doctor/memory.cc', 'doctor/node.cc', 'doctor/port.cc',
   'doctor/sockets.cc', 'doctor/storage.cc', 'doctor/port_state.cc', 'commands/cluster_data.cc',
-  cpp_args: version_argument,
+  cpp_args: [coroutine_args, version_argument],
   override_options: cold_options, dependencies: cli_dependencies)
-cli_dep = declare_dependency(link_with: [cli_lib, mcp_lib, agent_lib],
+cli_dep = declare_dependency(link_with: [cli_lib, agent_lib],
   dependencies: cli_dependencies)
 
 ringroad_exe = executable('ringroad', 'main.cc', dependencies: cli_dep,
