@@ -5,9 +5,13 @@ gtest_main_dep = declare_dependency(dependencies: gtest_library_dep,
   link_with: static_library('gtest_main', 'gtest_main.cc', cpp_args: '-O0',
     dependencies: [base_dep, gtest_library_dep]))
 # Nobody times the tests' own code, so it is compiled fast.
-gtest_dep = declare_dependency(compile_args: ['-O0', '-g1'], dependencies: gtest_main_dep)
+# Only sanitizers need its line numbers.
+test_debug_level = get_option('sanitize') == 'none' ? '-g0' : '-g1'
+unoptimized = ['-O0', test_debug_level]
+gtest_dep = declare_dependency(compile_args: unoptimized, dependencies: gtest_main_dep)
 # But simulations spend their time in it.
-gtest_sim_dep = declare_dependency(compile_args: ['-O1', '-g1'], dependencies: gtest_main_dep)
+gtest_sim_dep = declare_dependency(compile_args: ['-O1', test_debug_level],
+  dependencies: gtest_main_dep)
 gmock_dep = dependency('gmock', include_type: 'system')
 
 # The files of e2e/ that have tests marked with @harness.timing.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/stream/deletion_checks.h"
+
 namespace ringroad::stream {
 
 namespace {
@@ -271,8 +273,17 @@ raft::durable::Errand* Keeper::poll_errand(const machine::Streams& streams, raft
   if (errand_.compacts) compact_at_ = kNever;
   errand_.flush = flush_;
   if (flush_ == Flush::kBegin) flush_ = Flush::kGoOn;
+  check_deletions(streams);
   is_out_ = true;
   return &errand_;
+}
+
+void Keeper::check_deletions(const machine::Streams& streams) const {
+  for (const auto& [stream, first] : errand_.drops) check_drop(streams, stream, first);
+  for (const auto& [last, first] : errand_.deleted.map())
+    check_deleted(streams, last.first, {first, last.second});
+  if (errand_.retained) check_retained(streams, errand_.retained->streams, errand_.retained->last);
+  for (const auto& [stream, last] : errand_.sheds) check_shed(streams, stream, placement_);
 }
 
 absl::Status Keeper::on_errand_done(Nanos now) {

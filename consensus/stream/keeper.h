@@ -131,6 +131,7 @@ class Keeper {
 
   bool lacks_room() const { return has_unwritten_ || free_bytes_ < kReserveBytes; }
   bool holds_files(Nanos now) const { return now < holds_until_ && !lacks_room(); }
+  void check_deletions(const machine::Streams& streams) const;
   void place_anew();
   void note_deleted(StreamId stream, machine::PositionRange range);
   void on_fetch(NodeId from, const PeerMessage& fetch, const machine::Streams& streams);

@@ -1,4 +1,5 @@
-consensus_stream_sources = files('backup_source.cc', 'keeper.cc', 'placement.cc', 'remote_reads.cc',
+consensus_stream_sources = files('backup_source.cc', 'deletion_checks.cc',
+  'keeper.cc', 'placement.cc', 'remote_reads.cc',
   'store.cc',
   'store_compaction.cc', 'stream_file.cc', 'survey.cc', 'walk.cc', 'log_copies.cc')
 consensus_stream_deps = [consensus_log_dep, consensus_machine_dep]

@@ -279,6 +279,7 @@ bool Store::patch(Place place) {
   bytes_scanned_ += file.size();
   if (must_load_again_ || has_open_failed_) return false;
   Segment patched;
+  std::uint32_t merged = 0;
   EntryScanner scanner(place->first, file);
   std::optional<EntryScanner::Entry> intact = scanner.next();
   for (std::uint64_t at = first; intact || at < first + place->second.entries; ++at) {
@@ -292,9 +293,12 @@ bool Store::patch(Place place) {
       if (at - first < place->second.gap_from(at - first).entry) ++damages_found_;
       append_filler(stream, at, patched.unwritten);
     }
+    if (payload || is_intact) ++merged;
     if (is_intact) intact = scanner.next();
   }
   patched.count_all(place->first, patched.unwritten);
+  // Invariant: each merged entry can be read from the new file.
+  RR_CHECK(patched.intact_entries() == merged || planted(machine::Bug::kDamageHidesTheRest));
   patched.unwritten.resize(patched.bytes);
   patched.replaces_file = true;
   place->second = std::move(patched);

@@ -2,6 +2,7 @@
 // quarter of its entries are needed. Each of the others leaves a filler of 16 bytes.
 #include <algorithm>
 
+#include "consensus/machine/planted.h"
 #include "consensus/stream/store.h"
 
 namespace ringroad::stream {
@@ -66,19 +67,23 @@ void Store::rewrite(Place place) {
   bytes_scanned_ += file.size();
   if (has_load_failed_) return;
   std::vector<std::byte> kept;
-  std::uint64_t next = first, intact = 0;
+  std::uint64_t next = first, intact = 0, copied = 0;
   for (EntryScanner scanner(place->first, file); const auto entry = scanner.next(); ++intact) {
     if (deleted_.has(stream, entry->position)) continue;
     for (; next < entry->position; ++next) append_filler(stream, next, kept);
     kept.insert(kept.end(), entry->bytes.begin(), entry->bytes.end());
     ++next;
+    ++copied;
   }
+  // Invariant: each copied entry can be read from the new file.
+  Segment rewritten;
+  rewritten.count_all(place->first, kept);
+  RR_CHECK(rewritten.intact_entries() == copied || planted(machine::Bug::kDamageHidesTheRest));
   if (intact < place->second.intact_entries()) ++damages_found_;
   close(place->first);
   const absl::Status status = raft::durable::replace_file(files_, file_name_of(place->first), kept);
   if (status.ok()) {
-    place->second = {};
-    place->second.count_all(place->first, kept);
+    place->second = std::move(rewritten);
   } else if (absl::IsResourceExhausted(status)) {
     files_.remove(file_name_of(place->first) + ".part").IgnoreError();
     scan(place);  // it may have been replaced all the same

@@ -1,6 +1,11 @@
 memory_files_dep = declare_dependency(dependencies: consensus_log_dep,
   link_with: static_library('memory_files', 'log/memory_file_system.cc',
     override_options: hot_options, dependencies: consensus_log_dep))
+# Optimized, because three programs spend much of their time in it.
+replica_cluster_deps = [consensus_replica_dep, memory_files_dep, gtest_library_dep]
+replica_cluster_dep = declare_dependency(dependencies: replica_cluster_deps,
+  link_with: static_library('replica_cluster', 'replica/replica_cluster.cc',
+    cpp_args: test_debug_level, override_options: hot_options, dependencies: replica_cluster_deps))
 sample_snapshot_dep = declare_dependency(dependencies: control_dep,
   link_with: static_library('sample_snapshot', 'control_metrics/sample_snapshot.cc',
     override_options: cold_options, dependencies: control_dep))
@@ -80,13 +85,12 @@ unit_programs = {
       'machine': ['machine', ['model', 'readings', 'snapshot_map', 'snapshot_queue', 'watch']],
       'consensus-client': ['consensus_client', ['registry_client', 'registry_words',
         'job_timeout']],
-      'stream_store': ['stream', ['store']],
+      'stream_store': ['stream', ['store', 'deletion_checks']],
       'log_tool': ['tools/log', ['commands', 'founding_commands']],
     },
   },
   'replica': {
-    'dependencies': [consensus_replica_dep, memory_files_dep],
-    'sources': ['replica/replica_cluster.cc'],
+    'dependencies': [replica_cluster_dep],
     'suite': 'sim',
     'tests': {
       'replica': ['replica', ['replica_disk', 'replica_members', 'replica_programs',

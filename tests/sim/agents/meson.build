@@ -1,7 +1,7 @@
 agents_sim = executable('agents_sim', 'chaos_test.cc', 'groups_test.cc', 'jobs_test.cc',
-  'space_test.cc', 'team.cc', 'world.cc', '../../unit/replica/replica_cluster.cc',
+  'space_test.cc', 'team.cc', 'world.cc',
   link_with: agent_core_lib, override_options: hot_options,
-  dependencies: [consensus_replica_dep, memory_files_dep, gtest_dep])
+  dependencies: [replica_cluster_dep, gtest_dep])
 test('agents_sim', agents_sim, suite: 'sim', protocol: 'gtest', timeout: 600)
 if not is_sanitized
   test('agents_sim_long', agents_sim, args: '--gtest_filter=Chaos.*',

@@ -1,6 +1,5 @@
-streams_sim_sources = files('ledger.cc', 'streams_sim.cc', 'world.cc',
-  '../../unit/replica/replica_cluster.cc')
-streams_sim_deps = [consensus_replica_dep, memory_files_dep, gtest_dep]
+streams_sim_sources = files('ledger.cc', 'streams_sim.cc', 'world.cc')
+streams_sim_deps = [replica_cluster_dep, gtest_dep]
 test('streams_sim', executable('streams_sim', streams_sim_sources, override_options: hot_options,
     dependencies: streams_sim_deps),
   suite: 'sim', protocol: 'gtest', timeout: 300)

@@ -34,6 +34,17 @@ TEST(StreamsSim, KeepsEachAcknowledgedEntryOrReportsItsLoss) {
   }
 }
 
+TEST(StreamsSim, EachMembersIndexStaysConsistentThroughTheFaults) {
+  const std::uint64_t first = number_in("RINGROAD_FIRST_SEED", 1),
+                      seeds = number_in("RINGROAD_SEEDS", kUsualSeeds);
+  Tally tally;
+  for (std::uint64_t seed = first; seed < first + seeds; seed += 4) {
+    EXPECT_EQ(run_world(seed, tally, true), "") << "seed " << seed;
+  }
+  if (seeds < kUsualSeeds) return;
+  EXPECT_GT(tally["indexed entries checked"], 1000U);
+}
+
 #ifdef RINGROAD_PLANTED_STREAM_BUGS
 // Returns the first seed that breaks that promise; 0: none does.
 std::uint64_t find_planted(machine::Bug bug, std::string_view promise) {

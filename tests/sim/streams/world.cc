@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "tests/sim/streams/ledger.h"
+#include "tests/unit/stream/index_commands.h"
 #include "tests/unit/stream/stream_cluster.h"
 
 namespace ringroad::stream_sim {
@@ -46,7 +47,7 @@ class World {
     });
   }
 
-  void run() {
+  void run(bool has_indexed_streams) {
     has_few_copies_ = one_in(2);
     for (Ledger& ledger : ledgers_) {
       insist(
@@ -54,7 +55,14 @@ class World {
     }
     lease_ = insist(machine::grant(seconds(86'400))).answer.value;
     for (int i = 0; i < 20; ++i) publish(some_ledger());
-    for (int i = 0; i < 60; ++i) step();
+    for (int i = 0; i < 60; ++i) {
+      step();
+      if (has_indexed_streams) use_indexed_streams();
+    }
+    for (const std::string_view name : machine::kIndexedNames) {
+      while (has_indexed_streams && latest_index().find(machine::bytes_of(name)) != nullptr)
+        cluster_.told(witness_, machine::remove_stream(name));
+    }
     check_end();
   }
   const std::string& story() const { return story_; }
@@ -156,6 +164,27 @@ class World {
     for (; queue().needed_from < jobs.next; ++queue().needed_from) {
       insist(
           machine::settle(queue().name, jobs.id.value, lease_, {.position = queue().needed_from}));
+    }
+  }
+
+  // The commands are drawn against a copy of a member's state, so that they name what exists.
+  void use_indexed_streams() {
+    const std::uint16_t node = some_of(running()).value;
+    if (cluster_.any(node).is_saving()) return;  // a state has one snapshot writer at a time
+    machine::Driven copy(machine::restored(
+        machine::snapshot_of(const_cast<machine::Machine&>(cluster_.any(node).machine()))));
+    for (int i = 0; i < 10; ++i) {
+      const auto command = machine::random_index_command(
+          copy, [this](unsigned count) { return static_cast<unsigned>(chance_.below(count)); });
+      if (static_cast<machine::Kind>(command[1]) == machine::Kind::kAdvanceClock) continue;
+      (void)cluster_.submit(node, {.bytes = command, .deadline = cluster_.now() + seconds(1)});
+    }
+    cluster_.run_for(milliseconds(50));
+    for (const NodeId id : running()) {
+      for (const std::string_view name : machine::kIndexedNames) {
+        tally_["indexed entries checked"] +=
+            machine::check_index(cluster_.any(id.value).machine().state(), name);
+      }
     }
   }
 
@@ -467,10 +496,10 @@ class World {
 
 }  // namespace
 
-std::string run_world(std::uint64_t seed, Tally& tally) {
+std::string run_world(std::uint64_t seed, Tally& tally, bool has_indexed_streams) {
   World world(seed, tally);
   try {
-    world.run();
+    world.run(has_indexed_streams);
   } catch (const std::runtime_error& broken) {
     return StrCat(broken.what(), "\n", world.story());
   }

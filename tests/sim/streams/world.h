@@ -7,7 +7,8 @@
 //   none of its keepers a copy;
 // - a node that tells a reader of a loss is not healthy, and no other loss is counted;
 // - in the end each keeper has each entry on its disk again, or all members report its loss. With
-//   some seeds, the scrub alone has to bring that about.
+//   some seeds, the scrub alone has to bring that about;
+// - with indexed streams: check_index() holds on each running member after each step.
 #pragma once
 
 #include <cstdint>
@@ -19,6 +20,7 @@ namespace ringroad::stream_sim {
 using Tally = std::map<std::string, std::uint64_t>;
 
 // Returns the first promise that was broken, with the steps before it; else nothing.
-std::string run_world(std::uint64_t seed, Tally& tally);
+// `has_indexed_streams` adds three streams with subjects and groups, which get random commands.
+std::string run_world(std::uint64_t seed, Tally& tally, bool has_indexed_streams = false);
 
 }  // namespace ringroad::stream_sim
