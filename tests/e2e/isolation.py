@@ -4,8 +4,12 @@ It gets a network, a /run and a /var/tmp of its own. That needs root. Other user
 a runtime directory of their own, and ports from `harness.hold_port`.
 """
 import ctypes
+import glob
 import os
+import pathlib
+import re
 import subprocess
+import sys
 import tempfile
 
 from local_cluster import programs
@@ -13,10 +17,25 @@ from local_cluster import programs
 CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
 MEMORY_FOLDER = "/dev/shm"
 PRIVATE_FOLDERS = {"/run": "755", "/var/tmp": "1777", MEMORY_FOLDER: "1777"}
+# Tests in these folders use no network card. DPDK loads all installed drivers, over a hundred, each
+# time a node starts, so they see only the virtual ones.
+FOLDERS_WITHOUT_CARDS = {"agents", "consensus", "demo", "discovery", "field", "gateway",
+                         "mcp", "python", "sealed", "services", "session", "users"}
+VIRTUAL_DRIVERS = (r"librte_(mempool_ring|bus_(vdev|pci)|"
+                   r"net_(af_packet|null|pcap|ring|tap|vhost|virtio))\.")
 
 
 def _run(*command):
     subprocess.run(command, check=True, env={"PATH": programs.search_path()})
+
+
+def _hide_card_drivers():
+    for folder in glob.glob("/usr/lib/*/dpdk/pmds-*"):
+        kept = {path: os.readlink(path) if path.is_symlink() else path.read_bytes()
+                for path in pathlib.Path(folder).iterdir() if re.match(VIRTUAL_DRIVERS, path.name)}
+        _run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", folder)
+        for path, content in kept.items():
+            (path.symlink_to if isinstance(content, str) else path.write_bytes)(content)
 
 
 def isolate(needed_paths, on_disk):
@@ -31,5 +50,7 @@ def isolate(needed_paths, on_disk):
     for folder, mode in PRIVATE_FOLDERS.items():
         if not any(path.startswith(folder + "/") for path in needed):
             _run("mount", "-t", "tmpfs", "-o", f"mode={mode}", "tmpfs", folder)
+    if pathlib.Path(sys.argv[0]).resolve().parent.name in FOLDERS_WITHOUT_CARDS:
+        _hide_card_drivers()
     if not on_disk:
         tempfile.tempdir = os.environ["TMPDIR"] = MEMORY_FOLDER

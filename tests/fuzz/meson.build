@@ -65,7 +65,8 @@ foreach program, areas : get_option('fuzz') ? {} : replay_programs
   endforeach
   joined = custom_target(input: sources, output: program + '_targets.cc', capture: true,
     command: [find_program('python3'), files('join_targets.py'), ','.join(names), '@INPUT@'])
-  exe = executable('replay_' + program, joined, 'replay.cc', cpp_args: coroutine_args,
+  exe = executable('replay_' + program, joined, 'replay.cc',
+    cpp_args: [coroutine_args, test_debug_level],
     override_options: hot_options + cold_options + ['unity=off'], dependencies: dependencies)
   foreach name : names
     replay_of += {name: exe}

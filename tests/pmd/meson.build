@@ -27,7 +27,7 @@ foreach program, parts : {
   exe = executable(program + '_test', all_sources, dependencies: [parts['dependencies'], gtest_dep])
   foreach name, sources : parts['tests']
     test(name, exe, args: sources, suite: 'pmd', protocol: 'gtest', timeout: 300,
-      is_parallel: name != 'embedded_cluster')
+      is_parallel: name != 'embedded_cluster', priority: name == 'embedded_cluster' ? -1 : 0)
   endforeach
 endforeach
 subdir('drivers')
