@@ -210,9 +210,10 @@ absl::StatusOr<ExitCode> restore(Session& session, const Given& given) {
   if (!text.ok()) return text.status();
   const auto backup = read_backup(*text);
   if (!backup.ok()) return on_file(path, backup.status());
-  const auto is_used = has_keys(session);
+  // /rights may allow a user to write these keys, but not to list all.
+  const auto is_used = given.has("--overwrite") ? absl::StatusOr<bool>(false) : has_keys(session);
   if (!is_used.ok()) return is_used.status();
-  if (*is_used && !given.has("--overwrite")) {
+  if (*is_used) {
     return absl::FailedPreconditionError(
         "the registry has keys already; mend: --overwrite writes over those that the backup has, "
         "and keeps the others");
