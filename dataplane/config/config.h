@@ -172,10 +172,13 @@ struct CpuConfig {  // /cpu
 struct MemoryConfig {  // /memory
   MemoryMode mode = MemoryMode::kAuto;
   std::uint32_t buffers = 0;  // packet buffers a NUMA node; 0: derived from the limits
+  // For the dataplane without programs' arenas, in MiB. Default: by the machine or its cgroup.
+  std::optional<std::uint32_t> budget_mb;
 
   static void for_each_key(auto&& key) {
     key("mode", &MemoryConfig::mode);
     key("buffers", &MemoryConfig::buffers);
+    key("budget_mb", &MemoryConfig::budget_mb);
   }
 };
 

@@ -9,6 +9,7 @@
 
 #include "dataplane/base/histogram.h"
 #include "dataplane/base/ids.h"
+#include "dataplane/base/table_use.h"
 #include "dataplane/core/stream_counts.h"
 
 namespace ringroad {
@@ -118,6 +119,9 @@ struct ConsensusCounts {
     std::uint64_t signatures_checked = 0, signatures_bad = 0;
     std::uint64_t repair_bytes = 0;  // sent to members that lack something
   } byzantine;
+
+  TableUses tables{};
+  NodeId smallest_member;  // whose memory budget sets the limits; kNoNode: none does
 };
 static_assert(std::is_trivially_copyable_v<ConsensusCounts>);
 
