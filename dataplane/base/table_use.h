@@ -28,7 +28,7 @@ inline constexpr std::array kStateTableNames = {
     "streams",      "followers", "index_bytes",  "message_ttls",   "message_id_bytes",
     "delayed_jobs", "job_ids",   "running_jobs", "consumer_bytes", "unacknowledged"};
 
-struct TableUse {
+struct StateTableUse {
   // From `limit` on, the largest holder is refused. Smaller ones have a reserve above it, so `used`
   // can be higher. A limit of 0 is none.
   std::uint64_t used = 0, limit = 0;
@@ -39,6 +39,6 @@ struct TableUse {
 };
 
 // By StateTable.
-using TableUses = std::array<TableUse, kStateTableNames.size()>;
+using TableUses = std::array<StateTableUse, kStateTableNames.size()>;
 
 }  // namespace ringroad

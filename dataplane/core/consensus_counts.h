@@ -16,10 +16,11 @@ namespace ringroad {
 
 // Why consensus has stopped on a node.
 enum class StopCause : std::uint8_t {
-  kDisk,          // its log could not be read or written
-  kNeedsUpgrade,  // the cluster uses commands that its release does not know
-  kLostLog,       // it lacks entries that it had acknowledged
-  kRolledBack,    // its directory is older than a change of members that it took part in
+  kDisk,             // its log could not be read or written
+  kNeedsUpgrade,     // the cluster uses commands that its release does not know
+  kLostLog,          // it lacks entries that it had acknowledged
+  kRolledBack,       // its directory is older than a change of members that it took part in
+  kTooLittleMemory,  // its budget cannot hold the cluster's data
 };
 
 struct ConsensusCounts {
