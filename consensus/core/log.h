@@ -90,6 +90,7 @@ class Log {
   }
   void accept_applying(Index up_to, std::uint64_t bytes);
   void applied_to(Index index, std::uint64_t bytes);
+  void hand_out_again_after(Index index) { applying_ = std::max(index, applied_); }
   Index applied() const { return applied_; }
   Index applying() const { return applying_; }
 

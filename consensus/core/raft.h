@@ -128,6 +128,9 @@ class Raft {
   // that is now in force. All nodes refuse an invalid change alike, and keep the configuration.
   // They also keep it if a snapshot, taken in meanwhile, already has the change.
   absl::StatusOr<ConfState> apply_conf_change(Index index, const ConfChange& change);
+  // Leaves `rest`, the end of the latest batch's `committed`, to the next batch, and shortens that
+  // batch's `applied` to match. Invariant: at least one entry was applied.
+  void postpone(std::span<const Entry> rest, Message& applied);
   // The driver has a snapshot that can be sent to others. Ignored if it is older than the one that
   // a leader has sent meanwhile.
   void snapshot_made(const Snapshot& snapshot);

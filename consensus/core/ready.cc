@@ -105,6 +105,13 @@ const Ready& Raft::ready() {
   return ready_;
 }
 
+void Raft::postpone(std::span<const Entry> rest, Message& applied) {
+  RR_CHECK(!rest.empty() && rest.back().index == applied.index);
+  applied.index = Index{rest.front().index.value - 1};
+  applied.context -= payload_bytes(rest);
+  log_.hand_out_again_after(applied.index);
+}
+
 // Entries of earlier terms were never counted as uncommitted. If they are applied in this term,
 // that makes a little room too early.
 void Raft::on_applied(Index index, std::uint64_t stored, std::uint64_t payload) {

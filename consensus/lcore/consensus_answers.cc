@@ -54,6 +54,10 @@ std::string describe(const machine::Request& request) {
       return absl::StrCat("name the history ", absl::Hex(request.after, absl::kZeroPad16));
     case machine::Kind::kDescribeMember:
       return absl::StrCat("record the zone of node ", request.limit);
+    case machine::Kind::kLimitState:
+      return absl::StrCat("record the memory of node ", request.limit);
+    case machine::Kind::kShortenKeyWindow:
+      return absl::StrCat("shorten the duplicate window of ", key);
     case machine::Kind::kJumpRevision:
       return absl::StrCat("jump past revision ", request.revision.value);
     case machine::Kind::kTakeDigest:

@@ -47,6 +47,7 @@ inline ReplicaConfig replica_config_of(const NodeConfig& config) {
   raft.snapshot_chunk_bytes_max = config.limits.message_bytes_max / 2;
   raft.snapshot_chunks_inflight_max = kInflightMessagesMax;
   raft.uncommitted_bytes_max = kUncommittedBytesMax;
+  raft.applying_bytes_max = 256 << 10;  // a pass looks at all of a batch, even if it applies less
   // As many small entries as fit before a snapshot is due. Memory is used only for entries that
   // exist.
   raft.log_entries_reserved = kHeldBytesMax / 64;

@@ -12,12 +12,16 @@ namespace ringroad::machine {
 
 class ApplicationLog {
  public:
-  LogPosition append(Bytes payload, const Limits& limits) {
+  // A log that is above `memory_bytes_max` already loses only what this entry replaces.
+  LogPosition append(Bytes payload, const Limits& limits,
+                     std::uint64_t memory_bytes_max = UINT64_MAX) {
+    memory_bytes_max = std::max(memory_bytes_max, memory_bytes());
     bytes_ += kOverheadBytes + payload.size();
     entries_.push_back(Blob(payload));
     // The newest entry always stays.
     while (entries_.size() > 1 &&
-           (entries_.size() > limits.log_entries_max || bytes_ > limits.log_bytes_max)) {
+           (entries_.size() > limits.log_entries_max || bytes_ > limits.log_bytes_max ||
+            memory_bytes() > memory_bytes_max)) {
       bytes_ -= kOverheadBytes + entries_.front().size();
       entries_.pop_front();
     }
@@ -29,6 +33,8 @@ class ApplicationLog {
   // Entries up to this one are gone.
   LogPosition compacted() const { return LogPosition{entries_.first() - 1}; }
   std::uint64_t bytes() const { return bytes_; }
+  // Size classes add up to a quarter.
+  std::uint64_t memory_bytes() const { return bytes_ + bytes_ / 4; }
   LogItem item(LogPosition position) const {
     return {position, entries_.at(position.value).bytes()};
   }

@@ -33,6 +33,17 @@ class Blob {
     if (head_ != nullptr && --head_->references == 0) release(head_);
   }
 
+  // With `extra_bytes` of zeros behind it, which all holders share and may change.
+  static Blob with_extra(Bytes bytes, std::size_t extra_bytes) {
+    Blob blob;
+    blob.head_ = allocate(bytes.size(), extra_bytes);
+    std::ranges::copy(bytes, reinterpret_cast<std::byte*>(blob.head_ + 1));
+    std::fill_n(blob.extra(), extra_bytes, std::byte{});
+    return blob;
+  }
+  // Invariant: it is from with_extra().
+  std::byte* extra() const { return reinterpret_cast<std::byte*>(head_ + 1) + head_->size_bytes; }
+
   Bytes bytes() const {
     if (head_ == nullptr) return {};
     return {reinterpret_cast<const std::byte*>(head_ + 1), head_->size_bytes};
@@ -45,8 +56,8 @@ class Blob {
     std::uint32_t size_bytes = 0;
   };
 
-  static Head* allocate(std::size_t bytes) {
-    return new (::operator new(sizeof(Head) + bytes))
+  static Head* allocate(std::size_t bytes, std::size_t extra_bytes = 0) {
+    return new (::operator new(sizeof(Head) + bytes + extra_bytes))
         Head{.size_bytes = static_cast<std::uint32_t>(bytes)};
   }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "consensus/machine/machine.h"
+#include "consensus/machine/memory.h"
 #include "consensus/machine/state_hash.h"
 
 namespace ringroad::machine {
@@ -31,8 +32,9 @@ void begin_new_history(State& state, Bytes backup_id, raft::NodeSet members) {
   state.cluster = {.origin = origin.value() | 1, .number_base = state.cluster.number_base};
   // So a client learns of the restore before any of its writes takes effect.
   while (state.sessions.size() > 0) state.sessions.remove(state.sessions.last());
-  state.level = std::max(state.level, kLevelHistory);
+  state.level = std::max(state.level, kLevelBounds);
   state.streams.set_level(state.level);
+  follow_smallest_member(state);
 }
 
 // Several leaders may have proposed a name. The first one counts.
@@ -63,7 +65,15 @@ Answer Machine::jump_revision(const Request& request) {
 
 Answer Machine::describe_member(const Request& request) {
   state_->cluster.described.insert(NodeId{static_cast<std::uint16_t>(request.limit)});
-  state_->cluster.members.at(request.limit) = {.zone = request.after};
+  state_->cluster.members.at(request.limit).zone = request.after;
+  return {};
+}
+
+Answer Machine::limit_state(const Request& request) {
+  if (!state_->cluster.described.contains(NodeId{static_cast<std::uint16_t>(request.limit)}))
+    return {.status = Status::kStale};
+  state_->cluster.members.at(request.limit).state_bytes_max = std::min(request.after, kUnlimited);
+  follow_smallest_member(*state_);
   return {};
 }
 
@@ -74,6 +84,7 @@ void Machine::note_members(raft::EntryId entry, raft::NodeSet members) {
   cluster.latest_change = entry;
   for (const NodeId id : cluster.described - members) cluster.members.at(id.value) = {};
   cluster.described = cluster.described & members;
+  follow_smallest_member(*state_);
 }
 
 }  // namespace ringroad::machine

@@ -18,7 +18,8 @@ inline constexpr std::uint64_t kRestoreMargin = 1'000'000'000;
 inline constexpr std::uint64_t kNumberBaseMax = std::uint64_t{1} << 61;
 
 struct MemberFacts {
-  std::uint64_t zone = 0;  // zone_number() of its zone
+  std::uint64_t zone = 0;             // zone_number() of its zone
+  std::uint64_t state_bytes_max = 0;  // that it can hold, from level 6 on; 0: no limit
 
   bool operator==(const MemberFacts&) const = default;
 };

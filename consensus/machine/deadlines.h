@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "absl/container/btree_set.h"
+#include "consensus/machine/shares.h"
 #include "consensus/machine/snapshot_map.h"
 #include "dataplane/base/check.h"
 #include "dataplane/base/ids.h"
@@ -25,6 +26,11 @@ class Deadlines {
  public:
   using Map = SnapshotMap<Id, Record, std::less<>>;
 
+  // Each record counts towards `table`, and as `record_bytes` of memory.
+  Deadlines(Shares& shares, StateTable table, std::int64_t record_bytes)
+      : shares_(shares), table_(table), record_bytes_(record_bytes) {}
+
+  bool is_full(std::uint64_t limit) const { return size() >= shares_.ceiling(limit); }
   const Map& map() const { return map_; }
   Map& map() { return map_; }
   const Record* find(Id id) const {
@@ -37,6 +43,7 @@ class Deadlines {
 
   // A record that begins, or was read from a snapshot. Invariant: its id is above all others.
   void add(Id id, Record record) {
+    count(record, 1);
     if (record.expires_at == kNever) {
       waiting_.insert(id);
     } else {
@@ -64,6 +71,7 @@ class Deadlines {
     const std::size_t removed =
         expires_at == kNever ? waiting_.erase(id) : ends_.erase({expires_at, id});
     RR_CHECK(removed == 1);
+    count(at->second, -1);
     map_.erase(at);
     return true;
   }
@@ -82,6 +90,13 @@ class Deadlines {
   Id first_due() const { return ends_.begin()->second; }
 
  private:
+  void count(const Record& record, std::int64_t sign) {
+    shares_.add(program_holder(stamp_of(record.time_to_live)), table_, sign, sign * record_bytes_);
+  }
+
+  Shares& shares_;
+  const StateTable table_;
+  const std::int64_t record_bytes_;
   Map map_;
   absl::btree_set<Id> waiting_;
   absl::btree_set<std::pair<Nanos, Id>> ends_;

@@ -54,21 +54,37 @@ void Entries::erase(PositionRange range, std::uint64_t pieces_bytes) {
   }
 }
 
+void Entries::tell_groups(std::uint64_t position, Bytes subject) {
+  // Looking for each group's first position pays only in a run of removals.
+  const bool looks = tables_.work.is_bounded() && removals_++ % 64 == 1;
+  std::uint64_t from = kEndOfStream;
+  int groups = 0;
+  tables_.groups.for_each(stream_.id, [&](auto at) {
+    if (++groups % kGroupsPerRemoval == 0) --removals_left_;
+    Group group(stream_, tables_, news_, now_, at);
+    group.on_erase(position, subject);
+    if (looks) from = std::min(from, group.view().first_needed());
+  });
+  if (looks) groups_from_ = from;
+}
+
+// The first removal is always allowed, so that each step advances.
+bool Entries::may_remove() {
+  return removals_left_ == kRowsPerReading || (removals_left_ > 0 && tables_.work.allows_more());
+}
+
 void Entries::unindex(std::uint64_t position) {
   const IndexedEntry* const entry = tables_.entries.entry(stream_.id, position);
   if (entry == nullptr) return;
   const Bytes subject = entry->subject.bytes();
-  int groups = 0;
-  tables_.groups.for_each(stream_.id, [&](auto group) {
-    if (++groups % kGroupsPerRemoval == 0) --removals_left_;
-    Group(stream_, tables_, news_, now_, group).on_erase(position, subject);
-  });
+  if (position >= groups_from_) tell_groups(position, subject);
   const auto is_replaced = [&] {
     const IndexedEntry* const last = tables_.entries.entry(stream_.id, stream_.last);
     return (last != nullptr && last != entry && same_bytes(last->subject.bytes(), subject)) ||
            tables_.entries.next_of(stream_.id, subject, position) != 0;
   };
   if (is_mirrored(subject) && !is_replaced()) {
+    tables_.work.add(2 * kRowWork);  // the registry follows after the command
     news_.keys.push_back({bucket_key_of(text_in(subject)), std::nullopt});
   }
   tables_.expiries.remove({stream_.id, position});
@@ -77,7 +93,7 @@ void Entries::unindex(std::uint64_t position) {
 
 void Entries::forget_dropped() {
   tables_.groups.for_each(stream_.id, [&](auto group) {
-    Group(stream_, tables_, news_, now_, group).forget_before(stream_.first);
+    Group(stream_, tables_, news_, now_, group).forget_dropped();
   });
   while (stream_.index.is_on) {
     Scan scan{.end = stream_.first};
@@ -89,6 +105,7 @@ void Entries::forget_dropped() {
 
 void Entries::remove(std::uint64_t position) {
   --removals_left_;
+  tables_.work.add(kLookupWork + stream_.followers.size() / 8);
   if (!stream_.keep.is_queue) return erase({position, position}, 0);
   Queue(stream_, tables_, news_, now_).cancel(position, 0);
 }
@@ -104,7 +121,7 @@ void Entries::remove_if_unneeded(std::uint64_t position) {
 std::uint32_t Entries::remove_passing(Bytes filter, Scan& scan) {
   for (std::uint32_t removed = 0;; ++removed) {
     tables_.entries.scan(stream_.id, filter, scan, [](auto, auto&) { return false; });
-    if (scan.is_done() || scan.budget <= 0 || removals_left_ <= 0) return removed;
+    if (scan.is_done() || scan.budget <= 0 || !may_remove()) return removed;
     remove(scan.position);
   }
 }
@@ -135,7 +152,31 @@ bool Entries::displaces_entry(const PostTerms& terms) const {
          (drops_oldest() && limit_met(1, terms.size_bytes) != Rejection::kNone);
 }
 
-Answer Entries::admit(const PostTerms& terms) {
+bool Entries::has_space_for(const PostItem& item, const PostTerms& terms) const {
+  constexpr std::uint64_t kBucketHistoryMax = 64;
+  const Shares& shares = tables_.shares;
+  const HolderId holder = stream_.id.value;
+  const bool has_expiry =
+      terms.time_to_live == Nanos{} || shares.admits_row(holder, StateTable::kExpiries);
+  if (has_expiry && shares.admits_row(holder, StateTable::kIndexBytes)) return true;
+  if (!shares.has_reserves()) return has_expiry && displaces_entry(terms);
+  const std::uint64_t of_subject = tables_.entries.count(stream_.id, terms.subject);
+  // A bucket's key is deleted by an entry without data.
+  if (const auto body = PayloadBody::of(item.payload);
+      body && body->data.empty() && is_mirrored(terms.subject) && of_subject > 0 &&
+      of_subject <= kBucketHistoryMax &&
+      (displaces_entry(terms) ||
+       size_of(tables_.entries.previous_of(stream_.id, terms.subject)) != terms.size_bytes)) {
+    return true;
+  }
+  // The new entry may take more memory than the one that it displaces.
+  const std::uint64_t limit = shares.limit(StateTable::kMemory);
+  return has_expiry && displaces_entry(terms) &&
+         shares.admits(holder, StateTable::kMemory, limit + limit / 16) &&
+         shares.used(StateTable::kMemory) < with_reserve(limit);
+}
+
+Answer Entries::admit(const PostItem& item, const PostTerms& terms) {
   const EntryIndex& index = tables_.entries;
   if (rules_.is_sealed) return rejected(Rejection::kSealed);
   if (terms.expected_of_subject != kAnyPosition) {
@@ -151,10 +192,7 @@ Answer Entries::admit(const PostTerms& terms) {
   }
   if (terms.rollup != Rollup::kNone && !rules_.allows_rollups)
     return rejected(Rejection::kNoRollups);
-  if ((index.is_full() && !displaces_entry(terms)) ||
-      (terms.time_to_live != Nanos{} && tables_.expiries.map().size() >= Expiries::kRowsMax)) {
-    return rejected(Rejection::kIndexFull);
-  }
+  if (!has_space_for(item, terms)) return rejected(Rejection::kIndexFull);
   // As in nats-server, a stream that refuses stays below its bytes.
   const std::uint64_t bytes = terms.size_bytes + 1;
   if (drops_oldest() || (!rules_.refuses_full_subject && limit_met(1, bytes) == Rejection::kNone))
@@ -174,7 +212,7 @@ Answer Entries::admit(const PostTerms& terms) {
     if (limit == Rejection::kNone) return {};
     const bool may_drop = stream_.keep.when_full == WhenFull::kWait && !stream_.followers.empty() &&
                           !waits_for_follower(stream_) && stream_.entries() > 0;
-    if (!may_drop || removals_left_ <= 0) return rejected(limit);
+    if (!may_drop || !may_remove()) return rejected(limit);
   }
 }
 
@@ -199,6 +237,7 @@ bool Entries::is_mirrored(Bytes subject) const {
 
 void Entries::mirror(const PostItem& item, const PostTerms& terms) {
   if (!is_mirrored(terms.subject)) return;
+  tables_.work.add(kRowWork);
   news_.keys.push_back({bucket_key_of(text_in(terms.subject)), std::nullopt});
   if (const auto body = PayloadBody::of(item.payload)) {
     news_.keys.back().value.emplace(text_in(terms.mirror_head)).append(text_in(body->data));
@@ -215,13 +254,17 @@ void Entries::apply_rules(const PostTerms& terms) {
     remove(tables_.entries.next_of(stream_.id, terms.subject));
   }
   trim();
+  if (terms.rollup == Rollup::kSubject && tables_.work.is_bounded()) {
+    if (!roll_up(terms.subject, position))
+      tables_.tasks.add({stream_.id, {TaskKind::kRollup, position}}, {.text = Blob(terms.subject)});
+    return;
+  }
   const bool is_all = terms.rollup == Rollup::kAll;
   while (terms.rollup != Rollup::kNone) {
     const auto oldest = is_all ? stream_.first : tables_.entries.next_of(stream_.id, terms.subject);
     if (oldest == 0 || oldest >= position) return;
     // The sweep takes one rollup at a time. A second large one is done here.
-    if (IndexState& index = stream_.index;
-        removals_left_ <= 0 && (is_all || index.rollup_end == 0)) {
+    if (IndexState& index = stream_.index; !may_remove() && (is_all || index.rollup_end == 0)) {
       index.rollup_end = position;
       index.rollup_subject = is_all ? Blob() : Blob(terms.subject);
       index.sweep_from = stream_.first;
@@ -231,12 +274,21 @@ void Entries::apply_rules(const PostTerms& terms) {
   }
 }
 
+bool Entries::roll_up(Bytes subject, std::uint64_t end) {
+  for (;;) {
+    const std::uint64_t oldest = tables_.entries.next_of(stream_.id, subject);
+    if (oldest == 0 || oldest >= end) return true;
+    if (!may_remove()) return false;
+    remove(oldest);
+  }
+}
+
 // ---- retention ----
 
 void Entries::trim() {
   while (drops_oldest() && stream_.entries() > 0 && limit_met(0, 0) != Rejection::kNone) {
     remove(stream_.first);
-    if (removals_left_ > 0) continue;
+    if (may_remove()) continue;
     if (stream_.index.sweep_from == 0) stream_.index.sweep_from = stream_.last + 1;
     return;
   }
@@ -264,22 +316,32 @@ void Entries::sweep() {
   std::int64_t readers = std::ssize(stream_.followers);
   tables_.groups.for_each(stream_.id, [&](auto) { ++readers; });
   if (rules_.keeps_for_groups) scan.budget /= 1 + readers / kGroupsPerRemoval;
-  while (removals_left_ > 0) {
+  while (may_remove()) {
     tables_.entries.scan(stream_.id, {}, scan, [&](std::uint64_t position, const auto& entry) {
       return !is_displaced(position, entry);
     });
     index.sweep_from = scan.is_done() ? 0 : scan.position;
     if (scan.is_done()) index.rollup_end = 0;
-    if (scan.is_done() || scan.budget <= 0) return;
+    if (scan.is_done()) return;
+    if (scan.budget <= 0) {
+      // Readers restart the sweep for groups all the time, so it hurries only while it removes.
+      if (!rules_.keeps_for_groups || removals_left_ < kRowsPerReading) tables_.work.postpone();
+      return;
+    }
     remove(scan.position);
   }
 }
 
-void Entries::on_clock() {
-  if (stream_.index.sweep_from != 0) sweep();
-  for (update_span(); removals_left_ > 0 && first_expires_at(stream_) <= now_; update_span()) {
+void Entries::drop_by_age() {
+  for (update_span(); first_expires_at(stream_) <= now_ && may_remove(); update_span()) {
     remove(stream_.first);
   }
+}
+
+void Entries::on_clock() {
+  if (tables_.work.is_bounded()) drop_by_age();  // a sweep may use up the work without a removal
+  if (stream_.index.sweep_from != 0) sweep();
+  drop_by_age();
 }
 
 void Entries::update_span() {

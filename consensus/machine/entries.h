@@ -29,7 +29,7 @@ class Entries {
   // ---- Only for an indexed stream. ----
 
   // kOk, or a rejection. It may drop entries that all followers have read.
-  Answer admit(const PostTerms& terms);
+  Answer admit(const PostItem& item, const PostTerms& terms);
   // Copies the data of a bucket's new entry to the registry.
   void mirror(const PostItem& item, const PostTerms& terms);
   // Removes what the last entry displaces.
@@ -39,6 +39,8 @@ class Entries {
   void remove_if_unneeded(std::uint64_t position);
   // Returns how many it has removed. The scan says where it has stopped.
   std::uint32_t remove_passing(Bytes filter, Scan& scan);
+  // Removes the subject's entries before that position. False: the work is used up first.
+  bool roll_up(Bytes subject, std::uint64_t end);
   // The rules, or the groups, have changed.
   void begin_sweep();
   // Drops by age, and continues a sweep.
@@ -47,6 +49,10 @@ class Entries {
 
  private:
   void unindex(std::uint64_t position);
+  void tell_groups(std::uint64_t position, Bytes subject);
+  bool may_remove();
+  bool has_space_for(const PostItem& item, const PostTerms& terms) const;
+  void drop_by_age();
   bool is_mirrored(Bytes subject) const;
   bool drops_oldest() const;
   Rejection limit_met(std::uint64_t more_entries, std::uint64_t more_bytes) const;
@@ -62,6 +68,8 @@ class Entries {
   const Nanos now_;
   const IndexRules& rules_ = stream_.index.rules;
   std::int64_t removals_left_ = kRowsPerReading;
+  std::uint64_t removals_ = 0;     // that the groups were told of
+  std::uint64_t groups_from_ = 0;  // no group has to learn of the removal of an earlier entry
 };
 
 }  // namespace ringroad::machine

@@ -11,10 +11,14 @@
 
 namespace ringroad::machine {
 
-// What one request may spend on looking at entries. An entry costs 1 under a short filter.
+// What one request may spend on looking at entries. An entry costs 1 under a short filter. From
+// level 6 on, a scan's budget ends with the request's work (work.h).
 inline constexpr std::int64_t kScanBudget = 131'072;
 
 bool passes(Bytes filter, Bytes subject);
+inline std::uint64_t match_work(Bytes filter, Bytes subject) {
+  return filter.empty() ? 0 : 1 + filter.size() / 32 + subject.size() / 256;
+}
 
 struct IndexedEntry {
   static constexpr std::uint64_t kBlock = 64, kBytesMax = (1 << 25) - 1;
@@ -42,7 +46,7 @@ struct Scan {
 class EntryIndex : public StreamTable<EntryKey, std::vector<IndexedEntry>> {
  public:
   static constexpr std::uint32_t kRowCost = IndexedEntry::kBlock;
-  // The memory of all indexes, as counted with these sizes and the subjects' own.
+  // The limit of all indexes, as counted with these sizes and the subjects' own.
   static constexpr std::uint64_t kBytesMax = std::uint64_t{2} << 30;
   static constexpr std::uint64_t kEntryBytes = 16, kBlockBytes = 80, kSubjectBytes = 64,
                                  kSubjectInBlockBytes = 24;
@@ -52,9 +56,9 @@ class EntryIndex : public StreamTable<EntryKey, std::vector<IndexedEntry>> {
   using Subjects = absl::btree_map<NameInStream, std::uint64_t, NameInStreamLess>;
   // False ends the scan, with its position at that entry. It must not change the index.
   using Visitor = absl::FunctionRef<bool(std::uint64_t position, const IndexedEntry&)>;
+  using SubjectVisitor = absl::FunctionRef<void(const Blob& subject, std::uint64_t entries)>;
 
-  std::uint64_t counted_bytes() const;
-  bool is_full() const { return counted_bytes() >= kBytesMax; }
+  std::uint64_t counted_bytes() const { return shares_->used(StateTable::kIndexBytes); }
   Totals totals(StreamId stream) const;
   // With the number of entries of each.
   const Subjects& subjects() const { return subjects_; }
@@ -65,6 +69,15 @@ class EntryIndex : public StreamTable<EntryKey, std::vector<IndexedEntry>> {
   std::uint64_t previous_of(StreamId stream, Bytes subject,
                             std::uint64_t position = kEndOfStream) const;
   void scan(StreamId stream, Bytes filter, Scan& scan, Visitor visit) const;
+  // Visits the subjects that pass the filter in order, from `from` on. If the work or `work_max` is
+  // used up first, it returns the subject to continue at.
+  std::optional<Blob> for_each_subject(StreamId stream, Bytes filter, Bytes from,
+                                       std::uint64_t work_max, SubjectVisitor visit) const;
+
+  // A snapshot walks the entries in order, and marks each. mark() returns the position at which
+  // this walk has last met the subject, or 0. One walk runs at a time; loading is walk 0.
+  std::uint64_t begin_walk() { return ++walks_; }
+  static std::uint64_t mark(const IndexedEntry& entry, std::uint64_t walk, std::uint64_t position);
 
   // Invariant: the position is absent.
   void insert(const EntryKey& at, Bytes subject, std::uint64_t size_bytes, Nanos time);
@@ -74,7 +87,18 @@ class EntryIndex : public StreamTable<EntryKey, std::vector<IndexedEntry>> {
   void erase(Map::Iterator at);
 
  private:
-  void scan_subject(StreamId stream, Bytes subject, Scan& scan, Visitor visit) const;
+  void scan_subject(StreamId stream, Bytes subject, Scan& scan, std::int64_t cost,
+                    Visitor visit) const;
+  // subject_walk.cc
+  void scan_bounded(StreamId stream, Bytes filter, Scan& scan, Visitor visit) const;
+  bool scan_by_subjects(StreamId stream, Bytes filter, std::uint64_t work_max, Scan& scan,
+                        Visitor visit) const;
+
+  void count_block(std::int64_t sign, StreamId stream) {
+    count_row(sign, stream, kBlockBytes, StateTable::kIndexBytes, kBlockBytes);
+  }
+  void count_subject(std::int64_t sign, StreamId stream, std::size_t size);
+  void count_entry(std::int64_t sign, StreamId stream, bool is_only_of_subject);
   void enter(const Key& block, Bytes subject, IndexedEntry& entry);
   void leave(StreamId stream, const IndexedEntry& entry);
 
@@ -82,13 +106,13 @@ class EntryIndex : public StreamTable<EntryKey, std::vector<IndexedEntry>> {
   // The blocks of each subject, by the address of its name. No result depends on that order.
   absl::btree_set<std::pair<std::uintptr_t, std::uint64_t>> blocks_;
   absl::btree_map<StreamId, Totals> totals_;
-  std::uint64_t entries_ = 0, names_bytes_ = 0;
+  std::uint64_t walks_ = 0;
 };
 
 // When entries with a time to live of their own go.
 class Expiries : public StreamTable<EntryKey, Nanos> {
  public:
-  static constexpr std::uint64_t kRowsMax = 4'000'000;
+  static constexpr std::uint64_t kRowsMax = 4'000'000, kRowBytes = 96;
 
   std::optional<Key> first_due(Nanos now) const;
   void remove(const Key& key);

@@ -15,6 +15,8 @@ struct GroupRecord {
   std::uint64_t cursor = 1;  // it wants no further entry before this position
   // It wants `remaining` entries from `cursor` to before `counted_end`.
   std::uint64_t remaining = 0, counted_end = 1;
+  // From level 6 on. If not empty, `remaining` lacks this subject and all later ones.
+  Blob uncounted_subject = {};
   Nanos expires_at = kNever, subscribed_until = {};
   bool is_contended = false;
   // These follow from PendingRecords.
@@ -37,6 +39,8 @@ class GroupRecords : public StreamTable<NameInStream, GroupRecord, NameInStreamL
   bool needs_clock() const { return !by_expiry_.empty() && by_expiry_.begin()->first != kNever; }
   Map::Iterator first_idle(Nanos now);
   void renew(GroupRecord& group, Nanos now);
+  // Removes (-1) or adds (1) the group's memory, around a change of its settings.
+  void count(std::int64_t sign, const Key& key, const GroupRecord& group);
 
   void add(const Key& key, Value group);
   void erase(Map::Iterator at);
@@ -63,6 +67,8 @@ class PendingRecords : public StreamTable<std::pair<StreamId, GroupPosition>, Pe
   // The first position from the key's on, in its group: of all rows, or of the ready ones. 0: none.
   std::uint64_t first_from(const Key& key) const;
   std::uint64_t first_ready_from(const Key& key) const;
+  // Or of those that are not ready.
+  std::uint64_t first_waiting_from(const Key& key) const;
   std::optional<Key> first_due(Nanos now) const;
   bool needs_clock() const { return first_due(kNever).has_value(); }
 

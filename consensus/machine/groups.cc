@@ -19,10 +19,13 @@ bool is_needed(const Stream& stream, const StreamTables& tables, std::uint64_t p
   for (auto at = groups.lower_bound(std::pair{stream.id, Bytes()});
        at != groups.end() && at->first.first == stream.id; ++at) {
     const GroupView group(stream, tables, at->second);
-    if (position >= at->second.cursor ? group.wants(position, subject)
-                                      : tables.pending.find(group.key(position)) != nullptr)
+    tables.work.add(at->second.pending > 0 ? kLookupWork : 1);
+    if (position >= at->second.cursor
+            ? group.wants(position, subject)
+            : at->second.pending > 0 && tables.pending.find(group.key(position)) != nullptr)
       return true;
   }
+  tables.work.add(stream.followers.size());
   return std::ranges::any_of(stream.followers, [&](const auto& follower) {
     if (follower.second > position) return false;
     const GroupRecord* const group = tables.groups.named(stream.id, follower.first.bytes());
@@ -30,7 +33,33 @@ bool is_needed(const Stream& stream, const StreamTables& tables, std::uint64_t p
   });
 }
 
+bool drop_pending(Stream& stream, StreamTables& tables, StreamNews& news, Nanos now,
+                  std::uint64_t group) {
+  const auto record = tables.groups.with_id(group);
+  const bool is_gone = record == tables.groups.map().end();
+  while (const std::uint64_t position = tables.pending.first_from({stream.id, {group, 0}})) {
+    if (!is_gone && position >= stream.first) break;
+    if (!tables.work.allows_more()) return false;
+    if (!is_gone) {
+      Group(stream, tables, news, now, record).take_pending(position);
+      continue;
+    }
+    tables.pending.erase(
+        tables.pending.map().find(PendingRecords::Key{stream.id, {group, position}}));
+    const JobRecord* const job = tables.jobs.find({stream.id, position});
+    if (job != nullptr && job->phase == JobRecord::Phase::kInGroup)
+      Queue(stream, tables, news, now).take_from_group(position);
+  }
+  return true;
+}
+
 // ---- looking ----
+
+std::uint64_t GroupView::first_needed() const {
+  if (group_.pending == 0) return group_.cursor;
+  tables_.work.add(kLookupWork);
+  return tables_.pending.first_from(key(0));
+}
 
 GroupItem GroupView::describe(Nanos now) const {
   const std::uint64_t unread = stream_.last + 1 - std::max(group_.cursor, stream_.first);
@@ -58,12 +87,14 @@ bool GroupView::is_current(std::uint64_t position, Bytes subject) const {
 }
 
 bool GroupView::wants(std::uint64_t position, Bytes subject) const {
+  tables_.work.add(match_work(group_.filter.bytes(), subject));
   return passes(group_.filter.bytes(), subject) && is_current(position, subject);
 }
 
 std::uint64_t GroupView::room() const {
   if (group_.rules.acks == Acks::kNone) return kTakenMax;
-  if (tables_.pending.map().size() >= kAllPendingMax) return group_.pending == 0 ? 1 : 0;
+  if (!tables_.shares.admits(stream_.id.value, StateTable::kUnacknowledged))
+    return group_.pending == 0 ? 1 : 0;
   return group_.rules.pending_max - std::min(group_.pending, group_.rules.pending_max);
 }
 
@@ -84,6 +115,7 @@ void GroupView::scan(Scan& scan, absl::FunctionRef<bool(std::uint64_t)> visit) c
 
 std::uint32_t GroupView::first_attempt(std::uint64_t position) const {
   if (!stream_.keep.is_queue) return 1;
+  tables_.work.add(kLookupWork);
   if (const JobRecord* const job = tables_.jobs.find({stream_.id, position})) {
     return job->phase == JobRecord::Phase::kReady ? job->attempts + 1 : 0;
   }
@@ -97,7 +129,8 @@ bool GroupView::is_returned_job(std::uint64_t position) const {
          first_attempt(position) != 0;
 }
 
-std::vector<OfferItem> GroupView::offers(std::uint32_t count_max, bool& needs_step) const {
+std::vector<OfferItem> GroupView::offers(std::uint32_t count_max, std::uint64_t from,
+                                         bool& needs_step) const {
   std::vector<OfferItem> offers;
   std::uint64_t bytes = 0, room = this->room();
   const auto is_full = [&] { return offers.size() == count_max || bytes >= kOffersBytesMax; };
@@ -112,9 +145,10 @@ std::vector<OfferItem> GroupView::offers(std::uint32_t count_max, bool& needs_st
     const IndexedEntry* const entry = tables_.entries.entry(stream_.id, offer.position);
     bytes += entry != nullptr ? entry->size_bytes() : stream_.bytes / stream_.entries();
     offers.push_back(offer);
+    tables_.work.add(kLookupWork);
   };
-  for (auto at = tables_.pending.first_ready_from(key(0)); at != 0 && !is_full();
-       at = tables_.pending.first_ready_from(key(at + 1))) {
+  for (auto at = tables_.pending.first_ready_from(key(std::max(from, stream_.first)));
+       at != 0 && !is_full(); at = tables_.pending.first_ready_from(key(at + 1))) {
     const std::uint32_t attempts = tables_.pending.find(key(at))->attempts;
     add({.position = at, .attempt = attempts + 1, .is_spent = is_spent(attempts)});
   }
@@ -128,10 +162,12 @@ std::vector<OfferItem> GroupView::offers(std::uint32_t count_max, bool& needs_st
   };
   std::uint32_t tried = 0;
   tables_.jobs.for_each_ready(stream_.id, [&](std::uint64_t at) {
-    return (!is_returned_job(at) || add_first(at)) && ++tried < kRowsPerReading;
+    return (at < from || !is_returned_job(at) || add_first(at)) && ++tried < kRowsPerReading;
   });
-  Scan unread{.position = group_.cursor, .end = stream_.last + 1};
-  if (room > 0 && (!stream_.is_indexed() || group_.remaining > 0)) scan(unread, add_first);
+  tables_.work.ensure(kStepWork / 2);
+  Scan unread{.position = std::max(group_.cursor, from), .end = stream_.last + 1};
+  if (room > 0 && is_counted() && (!stream_.is_indexed() || group_.remaining > 0))
+    scan(unread, add_first);
   needs_step = !is_counted() || (offers.empty() && unread.budget <= 0);
   if (needs_step) offers.clear();
   return offers;
@@ -142,11 +178,13 @@ std::vector<OfferItem> GroupView::offers(std::uint32_t count_max, bool& needs_st
 void Group::configure(const GroupDeclaration& declaration, bool is_new) {
   const bool has_other_filter = !same_bytes(group_.filter.bytes(), declaration.filter);
   const bool is_follower = is_new ? declaration.rules.is_follower : group_.rules.is_follower;
+  tables_.groups.count(-1, at_->first, group_);
   group_.rules = declaration.rules;
   group_.rules.is_follower = is_follower;
   group_.filter = Blob(declaration.filter);
   group_.timeouts = Blob(declaration.timeouts);
   if (!declaration.record.key.empty()) group_.record_key = Blob(declaration.record.key);
+  tables_.groups.count(1, at_->first, group_);
   if (is_new) {
     group_.delivered = std::clamp(declaration.start, stream_.first, stream_.last + 1) - 1;
     group_.lasts_end = std::min(declaration.lasts_end, stream_.last);
@@ -182,15 +220,14 @@ void Group::move_follower() {
 }
 
 void Group::remove() {
-  while (const std::uint64_t position = tables_.pending.first_from(view_.key(0))) {
-    take_pending(position);
-    if (stream_.keep.is_queue) Queue(stream_, tables_, news_, now_).take_from_group(position);
-  }
+  const std::uint64_t id = group_.id;
   if (group_.rules.is_follower) stream_.followers.erase(at_->first.second);
   if (group_.record_key.size() > 0) {
     news_.keys.push_back({std::string(text_in(group_.record_key.bytes())), std::nullopt});
   }
   tables_.groups.erase(at_);
+  if (!drop_pending(stream_, tables_, news_, now_, id))
+    tables_.tasks.add({stream_.id, {TaskKind::kDropPending, id}}, {});
   if (stream_.is_indexed() && stream_.index.rules.keeps_for_groups) {
     Entries(stream_, tables_, news_, now_).begin_sweep();
   }
@@ -201,12 +238,59 @@ void Group::remove() {
 void Group::recount() {
   group_.remaining = 0;
   group_.counted_end = group_.cursor;
+  group_.uncounted_subject = {};
+}
+
+void Group::skip_to(std::uint64_t position) {
+  if (group_.cursor >= position) return;
+  group_.cursor = position;
+  recount();
+}
+
+bool Group::has_counted(Bytes subject) const {
+  return group_.uncounted_subject.size() == 0 || KeyLess{}(subject, group_.uncounted_subject);
+}
+
+// For a group that has all entries ahead of it.
+void Group::count_by_subjects() {
+  const EntryIndex& index = tables_.entries;
+  const bool wants_only_lasts = group_.lasts_end == stream_.last;
+  group_.counted_end = stream_.last + 1;
+  if (wants_only_lasts && group_.filter.size() == 0) {
+    group_.remaining = index.totals(stream_.id).subjects;
+    return;
+  }
+  const auto add = [&](const Blob& subject, std::uint64_t entries) {
+    if (group_.lasts_end == 0 || entries == 1) {
+      group_.remaining += entries;
+      return;
+    }
+    // The later entries have come since the count began, so they are few.
+    std::uint64_t later = 0;
+    for (std::uint64_t at = group_.lasts_end;
+         !wants_only_lasts && (at = index.next_of(stream_.id, subject.bytes(), at)) != 0;) {
+      ++later;
+    }
+    group_.remaining += std::min(entries, later + 1);
+  };
+  group_.uncounted_subject = index
+                                 .for_each_subject(stream_.id, group_.filter.bytes(),
+                                                   group_.uncounted_subject.bytes(), kStepWork, add)
+                                 .value_or(Blob());
 }
 
 void Group::count_on() {
   if (view_.is_counted()) return;
-  Scan scan{.position = std::max(group_.counted_end, stream_.first), .end = stream_.last + 1};
+  constexpr std::uint64_t kLaterEntriesMax = 2048;
   const bool wants_all = group_.filter.size() == 0 && group_.lasts_end == 0;
+  const bool has_begun = group_.uncounted_subject.size() > 0;
+  if (tables_.work.is_bounded() && !wants_all &&
+      (has_begun || group_.counted_end <= stream_.first) &&
+      (group_.lasts_end == 0 || stream_.last - group_.lasts_end <= kLaterEntriesMax)) {
+    return count_by_subjects();
+  }
+  if (has_begun) recount();
+  Scan scan{.position = std::max(group_.counted_end, stream_.first), .end = stream_.last + 1};
   if (wants_all && (stream_.deleted_entries == 0 || scan.position == stream_.first)) {
     group_.remaining += scan.end - std::exchange(scan.position, scan.end) - stream_.deleted_entries;
   }
@@ -219,9 +303,9 @@ void Group::count_on() {
 
 void Group::on_append(Bytes subject) {
   if (!stream_.is_indexed() || group_.counted_end != stream_.last) return;
-  if (group_.remaining == 0) group_.cursor = stream_.last;
+  if (group_.remaining == 0 && group_.uncounted_subject.size() == 0) group_.cursor = stream_.last;
   ++group_.counted_end;
-  group_.remaining += view_.wants(stream_.last, subject) ? 1 : 0;
+  group_.remaining += has_counted(subject) && view_.wants(stream_.last, subject) ? 1 : 0;
 }
 
 void Group::on_erase(std::uint64_t position, Bytes subject) {
@@ -230,7 +314,7 @@ void Group::on_erase(std::uint64_t position, Bytes subject) {
   };
   if (position < group_.cursor) {
     if (group_.pending > 0 && take_pending(position)) move_follower();
-  } else if (view_.wants(position, subject)) {
+  } else if (has_counted(subject) && view_.wants(position, subject)) {
     if (is_counted(position) && group_.remaining > 0) --group_.remaining;
     // The entry before it becomes the last one of its subject.
     if (position <= group_.lasts_end &&
@@ -240,10 +324,10 @@ void Group::on_erase(std::uint64_t position, Bytes subject) {
   }
 }
 
-void Group::forget_before(std::uint64_t position) {
-  for (auto at = tables_.pending.first_from(view_.key(0)); at != 0 && at < position;
-       at = tables_.pending.first_from(view_.key(at))) {
-    take_pending(at);
+void Group::forget_dropped() {
+  if (view_.first_needed() < stream_.first && group_.pending > 0 &&
+      !drop_pending(stream_, tables_, news_, now_, group_.id)) {
+    tables_.tasks.add({stream_.id, {TaskKind::kDropPending, group_.id}}, {});
   }
 }
 
@@ -279,6 +363,7 @@ void Group::add_pending(std::uint64_t position, const PendingRecord& row) {
 }
 
 std::optional<PendingRecord> Group::take_pending(std::uint64_t position) {
+  tables_.work.add(kLookupWork);
   const auto at = tables_.pending.map().find(view_.key(position));
   if (at == tables_.pending.map().end()) return std::nullopt;
   const PendingRecord row = at->second;
@@ -293,17 +378,31 @@ std::uint32_t Group::deliver(Bytes offers) {
   std::uint32_t count = 0;
   count_on();
   if (offers.empty()) advance(budget);
+  if (!offers.empty()) tables_.work.ensure(kBatchWork);
   for_each_item<OfferItem>(offers, [&](const OfferItem& offer) {
     const bool holds = deliver(offer, budget);
     count += holds ? 1 : 0;
-    return holds;
+    return holds && !tables_.work.is_spent();
   });
   group_.is_contended = false;
   return count;
 }
 
+// The reader has fetched it in time, so a bucket's watcher also sees a value that lived shortly.
+bool Group::deliver_deleted(std::uint64_t position, std::int64_t& budget) {
+  advance(budget);
+  if (group_.cursor <= position) return false;
+  group_.delivered = position;
+  ++group_.deliveries;
+  return true;
+}
+
 bool Group::deliver(const OfferItem& offer, std::int64_t& budget) {
   const std::uint64_t position = offer.position;
+  if (tables_.work.is_bounded() && group_.rules.acks == Acks::kNone && !stream_.keep.is_queue &&
+      !offer.is_spent && position > group_.delivered && !keeps(stream_, tables_, position)) {
+    return deliver_deleted(position, budget);
+  }
   PendingRecord row{.number = group_.deliveries + 1};
   const bool is_new = position >= group_.cursor;
   if (const PendingRecord* const old =
@@ -353,24 +452,39 @@ void Group::on_timeout(std::uint64_t position) {
   move_follower();
 }
 
-// An entry ends by anybody's word. Other verdicts with an attempt hold only during that attempt.
-// A retry of position 0 is one of all pending entries.
-void Group::settle(const Settlement& settlement) {
-  const auto& [position, attempt, verdict, results, result, delay, error] = settlement;
-  if (position == 0) {
-    if (verdict != Verdict::kRetry || std::exchange(has_retried_all_, true)) return;
-    for (auto at = tables_.pending.first_from(view_.key(0)); at != 0;
-         at = tables_.pending.first_from(view_.key(at + 1))) {
-      on_timeout(at);
-    }
-    return;
+bool Group::retry_all() {
+  // A repeated command must get past the rows that are ready already.
+  const auto next_from = [this](std::uint64_t at) {
+    return tables_.work.is_bounded() ? tables_.pending.first_waiting_from(view_.key(at))
+                                     : tables_.pending.first_from(view_.key(at));
+  };
+  for (auto at = next_from(0); at != 0; at = next_from(at + 1)) {
+    on_timeout(at);
+    if (tables_.work.is_spent()) return false;
   }
-  while (verdict == Verdict::kDone && group_.rules.acks == Acks::kAll) {
+  return true;
+}
+
+// A retry of position 0 is one of all pending entries.
+bool Group::settle(const Settlement& settlement) {
+  if (settlement.position == 0) {
+    return settlement.verdict != Verdict::kRetry || std::exchange(has_retried_all_, true) ||
+           retry_all();
+  }
+  while (settlement.verdict == Verdict::kDone && group_.rules.acks == Acks::kAll) {
     const std::uint64_t earlier = tables_.pending.first_from(view_.key(0));
-    if (earlier == 0 || earlier >= position) break;
+    if (earlier == 0 || earlier >= settlement.position) break;
+    if (tables_.work.is_spent()) return false;
     take_pending(earlier);
     finish(earlier);
   }
+  settle_one(settlement);
+  return true;
+}
+
+// An entry ends by anybody's word. Other verdicts with an attempt hold only during that attempt.
+void Group::settle_one(const Settlement& settlement) {
+  const auto& [position, attempt, verdict, results, result, delay, error] = settlement;
   auto row = take_pending(position);
   // A job may have been delivered before its consumer was a group.
   const auto is_tried_job = [this, at = settlement.position] {

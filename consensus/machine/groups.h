@@ -9,7 +9,8 @@
 // In a queue, an acknowledgement deletes the job, and groups share the jobs with workers. Filters
 // and queues need an indexed stream.
 //
-// Invariant: pending entries are kept, and lie before the cursor. Pure.
+// Invariant: pending entries are kept, and lie before the cursor, except for the rows that a task
+// (tasks.h) is dropping. Pure.
 #pragma once
 
 #include "consensus/machine/stream.h"
@@ -20,6 +21,11 @@ namespace ringroad::machine {
 bool is_needed(const Stream& stream, const StreamTables& tables, std::uint64_t position,
                Bytes subject);
 
+// Removes a group's pending rows of entries that are gone, or all of them if the group is gone.
+// False: the work is used up first.
+bool drop_pending(Stream& stream, StreamTables& tables, StreamNews& news, Nanos now,
+                  std::uint64_t group);
+
 class GroupView {
  public:
   GroupView(const Stream& stream, const StreamTables& tables, const GroupRecord& group)
@@ -27,9 +33,15 @@ class GroupView {
 
   GroupItem describe(Nanos now) const;
   // False: `remaining` is too low, since the group has not looked at all entries.
-  bool is_counted() const { return !stream_.is_indexed() || group_.counted_end > stream_.last; }
+  bool is_counted() const {
+    return !stream_.is_indexed() ||
+           (group_.counted_end > stream_.last && group_.uncounted_subject.size() == 0);
+  }
+  // It needs no entry before this position.
+  std::uint64_t first_needed() const;
   // In the order of delivery. `needs_step`: there may be some, beyond the budget of a request.
-  std::vector<OfferItem> offers(std::uint32_t count_max, bool& needs_step) const;
+  std::vector<OfferItem> offers(std::uint32_t count_max, std::uint64_t from,
+                                bool& needs_step) const;
 
   PendingRecords::Key key(std::uint64_t position) const {
     return {stream_.id, {group_.id, position}};
@@ -67,7 +79,8 @@ class Group {
   void configure(const GroupDeclaration& declaration, bool is_new);
   // Takes the offers up to the first one that no longer holds. Returns how many.
   std::uint32_t deliver(Bytes offers);
-  void settle(const Settlement& settlement);
+  // False: it covers many entries, and the work was used up. Repeating it continues.
+  bool settle(const Settlement& settlement);
   void on_timeout(std::uint64_t position);
   // After a reader's command.
   void on_use();
@@ -78,16 +91,24 @@ class Group {
   void on_append(Bytes subject);
   // The index is about to lose the entry.
   void on_erase(std::uint64_t position, Bytes subject);
-  void forget_before(std::uint64_t position);
+  // Retention by spans has moved the stream's first position.
+  void forget_dropped();
+  // All entries before that position are about to be erased.
+  void skip_to(std::uint64_t position);
+  std::optional<PendingRecord> take_pending(std::uint64_t position);
   // Counts the remaining entries from the start.
   void recount();
 
  private:
   void count_on();
+  void count_by_subjects();
+  bool has_counted(Bytes subject) const;
+  bool deliver_deleted(std::uint64_t position, std::int64_t& budget);
+  bool retry_all();
+  void settle_one(const Settlement& settlement);
   bool advance(std::int64_t& budget);
   bool deliver(const OfferItem& offer, std::int64_t& budget);
   void add_pending(std::uint64_t position, const PendingRecord& row);
-  std::optional<PendingRecord> take_pending(std::uint64_t position);
   void make_ready(std::uint64_t position, PendingRecord row);
   void finish(std::uint64_t position);
   void move_follower();

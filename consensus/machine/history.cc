@@ -11,11 +11,12 @@ void History::append(Event event) {
   events_.push_back(std::move(event));
 }
 
-void History::append_deletion(Event event, Deleted deleted) {
+void History::append_deletion(Event event, Deleted deleted, std::uint64_t deleted_bytes_max) {
   append(std::move(event));
   deleted_.push_back({.number = events_.last(), .deleted = std::move(deleted)});
   deleted_bytes_ += deleted_.back().bytes();
-  while (deleted_bytes_ > kDeletedBytesMax || deleted_.front().number < events_.first()) {
+  while (!deleted_.empty() &&
+         (deleted_bytes_ > deleted_bytes_max || deleted_.front().number < events_.first())) {
     deleted_bytes_ -= deleted_.front().bytes();
     deleted_.pop_front();
   }
@@ -38,14 +39,22 @@ bool History::is_trimmed(const Limits& limits) const {
   return events_.front().revision == events_.back().revision;
 }
 
+void History::drop_oldest_revision() {
+  compacted_ = events_.front().revision;
+  while (events_.front().revision == compacted_) {
+    bytes_ -= stored_bytes(events_.front());
+    events_.pop_front();
+  }
+}
+
 void History::trim(const Limits& limits) {
-  while (!is_trimmed(limits)) {
-    const Revision oldest = events_.front().revision;
-    while (events_.front().revision == oldest) {
-      bytes_ -= stored_bytes(events_.front());
-      events_.pop_front();
-    }
-    compacted_ = oldest;
+  while (!is_trimmed(limits)) drop_oldest_revision();
+}
+
+void History::shrink_to(std::uint64_t memory_bytes) {
+  while (this->memory_bytes() > memory_bytes &&
+         events_.front().revision != events_.back().revision) {
+    drop_oldest_revision();
   }
 }
 

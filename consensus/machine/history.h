@@ -13,6 +13,7 @@
 #include "consensus/machine/answer.h"
 #include "consensus/machine/blob.h"
 #include "consensus/machine/bounds.h"
+#include "consensus/machine/shares.h"
 #include "consensus/machine/snapshot_queue.h"
 
 namespace ringroad::machine {
@@ -41,9 +42,11 @@ struct Deleted {
 class History {
  public:
   void append(Event event);
-  void append_deletion(Event event, Deleted deleted);
+  void append_deletion(Event event, Deleted deleted, std::uint64_t deleted_bytes_max);
   // Called after each command that appended something: removes the oldest entries.
   void trim(const Limits& limits);
+  // Drops old revisions while the events take more memory than that.
+  void shrink_to(std::uint64_t memory_bytes);
 
   // Drops all events. Invariant: none is later than `revision`.
   void forget_up_to(Revision revision);
@@ -54,6 +57,8 @@ class History {
   // Events up to this revision are gone.
   Revision compacted() const { return compacted_; }
   std::uint64_t bytes() const { return bytes_; }
+  // Size classes add up to a quarter.
+  std::uint64_t memory_bytes() const { return bytes_ + bytes_ / 4 + events_.size() * 32; }
   // The number of the first event at `revision` or later; one past the last when there is none.
   std::uint64_t first_from(Revision revision) const;
   const SnapshotQueue<Event>& events() const { return events_; }
@@ -70,6 +75,7 @@ class History {
     std::uint64_t bytes() const { return kOverheadBytes + deleted.value.size(); }
   };
 
+  void drop_oldest_revision();
   static std::uint64_t stored_bytes(const Event& event) {
     return kOverheadBytes + event.key.size() + event.value.size();
   }

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "consensus/machine/bounds.h"
+#include "consensus/machine/shares.h"
 #include "consensus/machine/state_hash.h"
 #include "dataplane/base/limits.h"
 
@@ -41,7 +42,7 @@ constexpr Nanos with_holder(Nanos time_to_live, const Holder& holder) {
 }
 
 constexpr Holder holder_of(Nanos time_to_live) {
-  const auto digits = static_cast<std::uint32_t>(time_to_live.count % milliseconds(1).count);
+  const std::uint32_t digits = stamp_of(time_to_live);
   if (digits % kProgramNumbers == 0) return {};
   return {.node = NodeId{static_cast<std::uint16_t>(digits / kProgramNumbers + 1)},
           .program = digits % kProgramNumbers};

@@ -19,8 +19,13 @@
 //
 // A filter is a list of patterns with spaces between them. The empty one passes all subjects.
 //
-// Work is bounded, except to import or remove a bucket's keys. After `more`, `erase` continues at
-// the answer's value, `find entry` at its `next` and `skip`, and a group with an empty `deliver`.
+// Work is bounded (work.h). After `more`, `erase` continues at the answer's value, `find entry` at
+// its `next` and `skip`, a group with an empty `deliver`, and `acknowledge` with the settlement at
+// the answer's count.
+//
+// `describe index` and `list offers` give the cluster's level as `skip`; release 0.4.0 gives 0. At
+// level 6, `list offers` takes a `position` to begin at. And a group without acknowledgements can
+// deliver a topic's entry that was deleted after its offer, since the reader has it already.
 #pragma once
 
 #include "consensus/machine/job_items.h"
@@ -34,6 +39,8 @@ inline constexpr std::size_t kTimeoutsMax = 1024;
 // Delivered entries without an acknowledgement: of a group, and of all. Each group may have one.
 inline constexpr std::uint64_t kGroupPendingMax = 262'144, kAllPendingMax = 4'000'000;
 inline constexpr std::uint64_t kStreamGroupsMax = 10'000, kGroupsMax = 1'000'000;
+// Of all groups of a stream, from level 6 on: each new entry is matched with these filters.
+inline constexpr std::uint64_t kStreamFilterBytesMax = 1 << 20;
 
 constexpr bool is_of_index(Kind kind) {
   return (kind >= Kind::kIndex && kind <= Kind::kAcknowledge) || kind >= Kind::kDescribeIndex;

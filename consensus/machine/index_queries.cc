@@ -47,22 +47,24 @@ Answer find_entry(const EntryIndex& index, const Stream& stream, const Request& 
   return {.more = !is_found && !scan.is_done(), .count = is_found ? 1U : 0U};
 }
 
-Answer list_subjects(const EntryIndex& index, const Stream& stream, const Request& request,
+Answer list_subjects(const StreamTables& tables, const Stream& stream, const Request& request,
                      AnswerWriter& out) {
   const auto search = item_in<SubjectSearch>(request.value);
   const std::string_view pattern = text_in(search.pattern);
   const std::string_view prefix = pattern.substr(0, pattern.find_first_of("*>"));
-  const EntryIndex::Subjects& all = index.subjects();
+  const EntryIndex::Subjects& all = tables.entries.subjects();
   auto at = search.after.empty() ? all.lower_bound(std::pair{stream.id, bytes_in(prefix)})
                                  : all.upper_bound(std::pair{stream.id, search.after});
   for (std::uint32_t seen = 1; at != all.end() && at->first.first == stream.id; ++at, ++seen) {
     const Bytes subject = at->first.second.bytes();
     if (!text_in(subject).starts_with(prefix)) break;
+    tables.work.add(match_work(search.pattern, subject));
+    const bool is_last = seen == kScanMax || tables.work.is_spent();
     const LogPosition count{matches(pattern, text_in(subject)) ? at->second : 0};
-    if ((count.value > 0 || seen == kScanMax) && !out.add(LogItem{count, subject})) {
+    if ((count.value > 0 || is_last) && !out.add(LogItem{count, subject})) {
       return out.items() > 0 ? Answer{.more = true} : Answer{.status = Status::kTooLarge};
     }
-    if (seen == kScanMax) return {.more = true};
+    if (is_last) return {.more = true};
   }
   return {};
 }
@@ -75,7 +77,7 @@ Answer query_group(const State& state, const Stream& stream, const Request& requ
   Answer answer{.more = !group.is_counted()};
   std::vector<OfferItem> offers;
   if (request.kind == Kind::kListOffers) {
-    offers = group.offers(request.limit, answer.more);
+    offers = group.offers(request.limit, request.position.value, answer.more);
     if (offers.empty() && !answer.more) return answer;
   }
   if (!out.add(group.describe(state.clock))) return {.status = Status::kTooLarge};
@@ -93,13 +95,17 @@ Answer query_index(const State& state, const Request& request, AnswerWriter& out
   if (stream == nullptr) return {.status = Status::kNotFound};
   const EntryIndex& index = state.streams.tables().entries;
   Answer answer = rejected(Rejection::kNoIndex);
+  if (state.streams.tables().tasks.has(stream->id, TaskKind::kImport)) return answer;
+  if (request.kind == Kind::kDescribeIndex || request.kind == Kind::kListOffers)
+    next.skip = state.level.value;
   if (request.kind == Kind::kDescribeGroup || request.kind == Kind::kListOffers) {
     answer = query_group(state, *stream, request, out);
   } else if (request.kind == Kind::kDescribeIndex) {
     if (stream->index.is_on) answer = describe_index(state.streams, *stream, request, out);
   } else if (stream->is_indexed()) {
-    answer = request.kind == Kind::kFindEntry ? find_entry(index, *stream, request, next)
-                                              : list_subjects(index, *stream, request, out);
+    answer = request.kind == Kind::kFindEntry
+                 ? find_entry(index, *stream, request, next)
+                 : list_subjects(state.streams.tables(), *stream, request, out);
   }
   answer.value = stream->id.value;
   return answer;

@@ -18,6 +18,9 @@ namespace ringroad::machine {
 // Streams::execute(), with the request's record.
 Answer execute_with_record(State& state, const Request& request, Index index);
 
+// Continues the tasks (tasks.h) at a reading of the clock.
+void continue_tasks(State& state);
+
 // After each command. `events_before` is the number of the registry's last event before it.
 void mirror_keys(State& state, std::uint64_t events_before);
 

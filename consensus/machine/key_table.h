@@ -8,6 +8,7 @@
 #include "consensus/machine/answer.h"
 #include "consensus/machine/blob.h"
 #include "consensus/machine/bounds.h"
+#include "consensus/machine/shares.h"
 #include "consensus/machine/snapshot_map.h"
 
 namespace ringroad::machine {
@@ -29,6 +30,11 @@ class KeyTable {
   using Map = SnapshotMap<Blob, KeyRecord, KeyLess>;
   using Place = Map::Iterator;
 
+  explicit KeyTable(Shares& shares);
+
+  static std::uint64_t memory_bytes(std::size_t key_bytes, std::size_t value_bytes) {
+    return 112 + blob_bytes(key_bytes) + blob_bytes(value_bytes);
+  }
   static std::uint64_t stored_bytes(std::size_t key_bytes, std::size_t value_bytes) {
     return kOverheadBytes + key_bytes + value_bytes;
   }
@@ -44,35 +50,27 @@ class KeyTable {
   Bytes last() const { return map_.last_key().bytes(); }
   const Map& map() const { return map_; }
   Map& map() { return map_; }
-  std::uint64_t bytes() const { return bytes_; }
+  std::uint64_t bytes() const { return shares_.used(StateTable::kKeyBytes); }
 
   // Whether these limits let `key` have a value of so many bytes. Invariant, here and below:
   // `exists` is is_at(place, key), which compares two keys: once is enough.
   bool has_room(Place place, bool exists, Bytes key, std::size_t value_bytes,
                 const Limits& limits) {
     const std::uint64_t freed = exists ? stored_bytes(key.size(), place->second.value.size()) : 0;
-    return (exists || map_.size() < limits.keys_max) &&
-           bytes_ - freed + stored_bytes(key.size(), value_bytes) <= limits.registry_bytes_max;
+    return (exists || map_.size() < shares_.ceiling(limits.keys_max)) &&
+           bytes() - freed + stored_bytes(key.size(), value_bytes) <=
+               shares_.ceiling(limits.registry_bytes_max);
   }
-  Place put(Place place, bool exists, Bytes key, KeyRecord record) {
-    bytes_ += stored_bytes(key.size(), record.value.size());
-    if (!exists) return map_.insert(place, Blob(key), std::move(record));
-    KeyRecord& old = map_.change(place);
-    bytes_ -= stored_bytes(key.size(), old.value.size());
-    old = std::move(record);
-    return place;
-  }
+  Place put(Place place, bool exists, Bytes key, KeyRecord record);
   // Returns the place of the next key.
-  Place erase(Place place) {
-    bytes_ -= stored_bytes(place->first.size(), place->second.value.size());
-    return map_.erase(place);
-  }
+  Place erase(Place place);
 
  private:
   static bool names(Place place, Bytes key) { return same_bytes(place->first.bytes(), key); }
+  void count(const Blob& key, std::size_t value_bytes, std::int64_t sign);
 
   Map map_;
-  std::uint64_t bytes_ = 0;
+  Shares& shares_;
 };
 
 }  // namespace ringroad::machine

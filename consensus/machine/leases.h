@@ -18,6 +18,8 @@ struct Lease {
 
 class Leases : public Deadlines<LeaseId, Lease> {
  public:
+  explicit Leases(Shares& shares) : Deadlines(shares, StateTable::kLeases, 96) {}
+
   // Invariant (this and the following): the lease exists. No key is attached.
   void remove(LeaseId id);
 

@@ -6,7 +6,10 @@
 
 namespace ringroad::machine {
 
-State::State(const Limits& l) : limits(l) { RR_CHECK(is_valid(limits)); }
+State::State(const Limits& l) : limits(l) {
+  RR_CHECK(is_valid(limits));
+  sessions.map().count_work_in(work());
+}
 State::~State() = default;
 
 void Machine::pass(Index index) {
@@ -19,15 +22,21 @@ Answer Machine::apply(Index index, Term term, Bytes payload) {
   if (is_halted_) return {.status = Status::kHalted};
   RR_CHECK(index == next(state_->applied));
   state_->streams.forget_news();
+  state_->shares().set_refused(std::nullopt);
+  state_->work().add(kRowWork + payload.size() / 256);
+  state_->work().begin(kStepWork);
   Answer answer;
   if (!payload.empty()) {
     Request request;
     answer.status = decode(payload, state_->level, request);
     const std::uint64_t events = state_->registry.history().events().last();
+    const std::uint64_t events_bytes = state_->registry.history().memory_bytes();
     if (answer.status == Status::kOk) answer = execute(request, index, term);
     if (is_halted_) return answer;
     const Streams& streams = state_->streams;
     if (streams.has_buckets() || !streams.news().keys.empty()) mirror_keys(*state_, events);
+    if (state_->registry.history().events().last() != events)
+      state_->registry.limit_history(events_bytes);
   }
   state_->applied = index;
   if (!answer.repeated) answer.revision = revision();
@@ -44,6 +53,8 @@ Answer Machine::execute(const Request& request, Index index, Term term) {
       return name_history(request, {term, index});
     case Kind::kDescribeMember:
       return describe_member(request);
+    case Kind::kLimitState:
+      return limit_state(request);
     case Kind::kTakeDigest:
       return {};  // the replica's work
     case Kind::kOpenSession:
@@ -67,6 +78,8 @@ Answer Machine::execute(const Request& request, Index index, Term term) {
 
 Answer Machine::execute_once(const Request& request, Index index) {
   Registry& registry = state_->registry;
+  if (writes_value(request) && !registry.has_memory_for(request.key, request.value.size()))
+    return {.status = Status::kNoRoom};
   switch (request.kind) {
     case Kind::kPut:
       return registry.put(request);
@@ -81,7 +94,10 @@ Answer Machine::execute_once(const Request& request, Index index) {
     case Kind::kRevokeLease:
       return registry.revoke(request.lease);
     case Kind::kAppend:
-      return {.value = state_->log.append(request.value, state_->limits).value};
+      return {.value = state_->log
+                           .append(request.value, state_->limits,
+                                   state_->shares().bytes_of_part(kOrderedLogPart))
+                           .value};
     case Kind::kJumpRevision:
       return jump_revision(request);
     case Kind::kPutWhile: {
@@ -100,6 +116,8 @@ Answer Machine::advance_clock(const Request& request, Term term) {
   state_->registry.on_clock(state_->clock);
   state_->sessions.on_clock(state_->clock);
   state_->streams.on_clock(state_->clock, state_->registry.leases());
+  continue_tasks(*state_);
+  has_backlog_ = state_->work().has_postponed();
   return {.value = static_cast<std::uint64_t>(state_->clock.count)};
 }
 
@@ -114,6 +132,7 @@ Answer Machine::raise_level(const Request& request) {
 }
 
 std::size_t Machine::tidy() {
+  readings_.limit_memory(*state_);
   std::size_t rows = 0;
   for_each_table(state_->streams.tables(),
                  [&](auto, auto& table) { rows += table.map().tidy(kTidyMax); });

@@ -55,6 +55,11 @@ class Machine {
   // work that was.
   std::size_t tidy();
 
+  // Of all commands and queries so far (work.h).
+  std::uint64_t work() const { return state_->work().done(); }
+  // The latest reading of the clock has left work, so the next one should come soon.
+  bool has_backlog() const { return has_backlog_; }
+
   bool is_halted() const { return is_halted_; }
   Index applied() const { return state_->applied; }
   Nanos cluster_time() const { return state_->clock; }
@@ -67,6 +72,7 @@ class Machine {
   State& state() { return *state_; }
 
  private:
+  std::size_t answer_query(Bytes bytes, std::span<std::byte> to);
   Answer execute(const Request& request, Index index, Term term);
   Answer execute_once(const Request& request, Index index);
   Answer advance_clock(const Request& request, Term term);
@@ -75,9 +81,10 @@ class Machine {
   Answer name_history(const Request& request, raft::EntryId entry);
   Answer jump_revision(const Request& request);
   Answer describe_member(const Request& request);
+  Answer limit_state(const Request& request);
 
   Level known_;
-  bool is_halted_ = false;
+  bool is_halted_ = false, has_backlog_ = false;
   std::unique_ptr<State> state_;
   Readings readings_;
 };

@@ -73,6 +73,7 @@ Result watch(const State& state, const Request& request, AnswerWriter& out) {
   std::uint64_t at = history.first_from(request.revision);
   at += std::min<std::uint64_t>(request.skip, end - at);
   const std::uint64_t stop = at + std::min<std::uint64_t>(end - at, kScanMax);
+  state.work().add(stop - at);
   Answer answer;
   for (; at < stop; ++at) {
     const Event& event = events.at(at);
@@ -200,7 +201,9 @@ Answer list_jobs(const State& state, const Request& request, AnswerWriter& out) 
   return has_room ? Answer{} : cut(out);
 }
 
-StreamItem item_of(Bytes name, const Stream& stream, const GroupRecords& groups, Nanos now) {
+StreamItem item_of(Bytes name, const Stream& stream, const StreamTables& tables, Nanos now) {
+  const GroupRecords& groups = tables.groups;
+  tables.work.add(stream.followers.size() / 8);
   StreamItem item{.keep = stream.keep,
                   .first = stream.first,
                   .last = stream.last,
@@ -215,6 +218,7 @@ StreamItem item_of(Bytes name, const Stream& stream, const GroupRecords& groups,
     for (auto at = groups.map().lower_bound(std::pair{stream.id, Bytes()});
          at != groups.map().end() && at->first.first == stream.id; ++at) {
       item.in_work += at->second.pending;
+      tables.work.add(1);
     }
     item.waiting = stream.entries() - item.in_work;
   }
@@ -230,15 +234,15 @@ Answer list_streams(const State& state, const Request& request, AnswerWriter& ou
   for (auto at = map.lower_bound(request.key); at != map.end(); ++at) {
     const Bytes name = at->first.bytes();
     if (!request.end.empty() && compare_bytes(name, request.end) >= 0) break;
-    if (out.items() == bounded(request.limit)) return {.more = true};
-    if (!out.add(item_of(name, at->second, state.streams.tables().groups, state.clock)))
-      return cut(out);
+    if (out.items() == bounded(request.limit) || state.work().is_spent()) return {.more = true};
+    if (!out.add(item_of(name, at->second, state.streams.tables(), state.clock))) return cut(out);
   }
   return {};
 }
 
 Answer list_losses(const Streams& streams, const Request& request, AnswerWriter& out) {
   if (streams.lost_entries() == 0) return {};
+  streams.tables().work.add(streams.map().size());
   for (auto at = streams.map().lower_bound(request.key); at != streams.map().end(); ++at) {
     const LogItem item{LogPosition{at->second.lost_entries}, at->first.bytes()};
     if (at->second.lost_entries > 0 && !out.add(item)) return cut(out);
@@ -288,7 +292,14 @@ Result answer_to(const State& state, const Request& request, AnswerWriter& out) 
 
 }  // namespace
 
-std::size_t Machine::query(Bytes bytes, std::span<std::byte> to) {
+std::size_t Machine::query(Bytes request, std::span<std::byte> to) {
+  state_->work().begin(kStepWork);
+  const std::size_t bytes = answer_query(request, to);
+  state_->work().add(2 * kRowWork + bytes / 32);
+  return bytes;
+}
+
+std::size_t Machine::answer_query(Bytes bytes, std::span<std::byte> to) {
   AnswerWriter out(to);
   Request request;
   Result result;

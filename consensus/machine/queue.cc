@@ -24,7 +24,15 @@ std::uint64_t first_returned(const Stream& inbox, const JobRecords& records) {
 }
 
 Claimed new_jobs(const Stream& queue, const StreamTables& tables, std::uint64_t most) {
-  if (tables.jobs.map().size() >= 2 * JobRecords::kDelayedMax) return {};
+  // Each job may fail and get a record. So a queue with many records has to finish those first.
+  const Shares& shares = tables.shares;
+  const bool lacks_memory =
+      shares.used(StateTable::kMemory) >= with_reserve(shares.limit(StateTable::kMemory)) &&
+      shares.used_by(queue.id.value, StateTable::kDelayedJobs) > kTakenMax;
+  if (lacks_memory || tables.tasks.has(queue.id, TaskKind::kAdvanceQueue) ||
+      !shares.admits(queue.id.value, StateTable::kDelayedJobs, 2 * JobRecords::kDelayedMax)) {
+    return {};
+  }
   const std::uint64_t end = std::min({queue.next + most, queue.last + 1,
                                       tables.jobs.next_recorded({queue.id, queue.next}),
                                       tables.deleted.from(queue.id, queue.next).first});
@@ -40,6 +48,8 @@ Claimed next_jobs(const Stream& queue, const StreamTables& tables, LeaseId lease
       leases.find(queue.held.begin()->second.lease) == nullptr) {
     return {};  // the next reading of the clock takes them back
   }
+  tables.work.add(kRowWork + queue.workers.size() / 8 +
+                  (queue.is_inbox ? queue.held.size() / 8 : 0));
   const Dispatch dispatch(queue, queue.is_inbox ? kNoLease : lease, now);
   const auto fits = [&](const JobRecord& job) {
     return job.phase == Phase::kReady && dispatch.may_have(job);
@@ -119,7 +129,9 @@ void Queue::delay_last(Nanos delay) {
 
 void Queue::give_out(const Taken& jobs, LeaseId lease, std::uint32_t ticket,
                      std::uint64_t starting) {
-  const bool are_new = jobs.first == queue_.next;
+  const bool are_new =
+      jobs.first == queue_.next && !tables_.tasks.has(queue_.id, TaskKind::kAdvanceQueue);
+  tables_.work.add(jobs.count * kLookupWork);
   for (std::uint64_t at = jobs.first; at < jobs.first + jobs.count; ++at) {
     queue_.held.insert(queue_.held.end(), {at,
                                            {jobs.attempt, lease, now_ + queue_.keep.patience,
@@ -131,13 +143,16 @@ void Queue::give_out(const Taken& jobs, LeaseId lease, std::uint32_t ticket,
   }
   if (are_new) queue_.next += jobs.count;
   advance_next();
-  if (!queue_.is_inbox && queue_.workers.size() < kQueueWorkersMax) queue_.workers[lease];
+  if (!queue_.is_inbox && queue_.workers.size() < kQueueWorkersMax &&
+      tables_.shares.admits(queue_.id.value, StateTable::kMemory))
+    queue_.workers[lease];
   count(lease, Outcome::kNone);
 }
 
 // Jobs that fail in one command share their jitter, so that one claim can take them again.
 bool Queue::settle(const Settlement& job, LeaseId lease, std::uint64_t pieces_bytes,
                    Index command) {
+  tables_.work.add(2 * kLookupWork);
   if (job.verdict == Verdict::kDone || job.verdict == Verdict::kDead) {
     const bool had_record = tables_.jobs.take({queue_.id, job.position}).has_value();
     if (queue_.held.erase(job.position) == 0 && !had_record) return planted(Bug::kResultRepeated);
@@ -171,6 +186,7 @@ bool Queue::settle(const Settlement& job, LeaseId lease, std::uint64_t pieces_by
               .due = backs_off ? backoff_after(record.attempts, command.value) : job.delay,
               .returned_by = backs_off ? lease : kNoLease,
               .error = Blob(job.error)};
+    if (!tables_.shares.admits(queue_.id.value, StateTable::kMemory)) record.error = {};
     if (job.delay == Nanos{}) std::tie(record.phase, record.due) = std::pair(Phase::kReady, now_);
     if (job.delay != Nanos{}) count(lease, Outcome::kFailure);
   }
@@ -239,13 +255,25 @@ void Queue::take_from_group(std::uint64_t position) {
   tables_.jobs.add({queue_.id, position}, std::move(record));
 }
 
-void Queue::advance_next() {
-  for (std::uint64_t at = std::max(queue_.next, queue_.first);;) {
-    queue_.next = tables_.jobs.next_unrecorded({queue_.id, at});
+bool Queue::advance_some() {
+  constexpr std::uint64_t kRecordsAtOnce = 64;
+  queue_.next = std::max(queue_.next, queue_.first);
+  for (int round = 0; round < 2 || tables_.work.allows_more(); ++round) {
+    const std::uint64_t from = queue_.next;
+    queue_.next = tables_.jobs.next_unrecorded({queue_.id, from}, kRecordsAtOnce);
+    tables_.work.add(kLookupWork + (queue_.next - from) / 4);
     const PositionRange deleted = tables_.deleted.from(queue_.id, queue_.next);
-    if (deleted.first > queue_.next) return;
-    at = deleted.last + 1;
+    if (deleted.first <= queue_.next) {
+      queue_.next = deleted.last + 1;
+    } else if (queue_.next - from < kRecordsAtOnce) {
+      return true;
+    }
   }
+  return false;
+}
+
+void Queue::advance_next() {
+  if (!advance_some()) tables_.tasks.add({queue_.id, {TaskKind::kAdvanceQueue}}, {});
 }
 
 void Queue::count(LeaseId worker, Outcome outcome) {

@@ -8,7 +8,8 @@
 // A job is done by whoever says so first, also by a worker that was late. Only its holder can
 // change it otherwise. An inbox gives out its messages in order, so a retry delays those behind it.
 //
-// Invariant: the job at `next` has no record, and is not deleted. Pure.
+// Invariant: the job at `next` has no record, and is not deleted, unless a task (tasks.h) is
+// advancing it. Pure.
 #pragma once
 
 #include "consensus/machine/leases.h"
@@ -43,6 +44,8 @@ class Queue {
   void give_to_group(std::uint64_t position);
   void take_from_group(std::uint64_t position);
   void forget_workers(const Leases& leases);
+  // Moves `next` to the first new job. False: the work is used up first.
+  bool advance_some();
 
  private:
   enum class Outcome : std::uint8_t { kNone, kSuccess, kFailure };

@@ -93,6 +93,19 @@ void Readings::end(State& state, std::size_t place) {
   readings_[place] = {};
 }
 
+void Readings::limit_memory(State& state) {
+  const KeyTable::Map& keys = state.registry.keys_.map();
+  std::uint64_t bytes = keys.saved_bytes(kSnapshotReading);
+  std::size_t largest = 1;
+  for (std::size_t place = 1; place < readings_.size(); ++place) {
+    bytes += keys.saved_bytes(place);
+    if (keys.saved_bytes(place) > keys.saved_bytes(largest)) largest = place;
+  }
+  const std::uint64_t bytes_max = with_reserve(
+      std::min(state.shares().limit(StateTable::kMemory), 2 * state.limits.registry_bytes_max));
+  if (bytes > bytes_max && keys.saved_bytes(largest) > 0) end(state, largest);
+}
+
 void Readings::end_idle(State& state) {
   for (std::size_t place = 0; place < readings_.size(); ++place) {
     Reading& reading = readings_[place];

@@ -26,6 +26,8 @@ class Readings {
   std::size_t answer(State& state, const Request& request, std::span<std::byte> to);
   // Ends those that nobody has continued since the last call.
   void end_idle(State& state);
+  // Ends the largest one if all together keep more old values than the keys themselves may take.
+  void limit_memory(State& state);
 
  private:
   struct Reading {

@@ -1,6 +1,82 @@
 #include "consensus/machine/registry.h"
 
+#include "consensus/machine/stream_names.h"
+#include "dataplane/base/text_bytes.h"
+
 namespace ringroad::machine {
+
+KeyTable::KeyTable(Shares& shares) : shares_(shares) {
+  map_.weigh_with([](const Blob& key, const KeyRecord& record) {
+    return memory_bytes(key.size(), record.value.size());
+  });
+}
+
+void KeyTable::count(const Blob& key, std::size_t value_bytes, std::int64_t sign) {
+  const HolderId holder = key_holder(key.bytes());
+  shares_.add(holder, StateTable::kKeys, sign);
+  shares_.add(holder, StateTable::kKeyBytes, times(sign, stored_bytes(key.size(), value_bytes)));
+  shares_.add(holder, memory_table_of(key.bytes()),
+              times(sign, memory_bytes(key.size(), value_bytes)));
+  if (sign > 0) shares_.set_key(holder, key);
+}
+
+KeyTable::Place KeyTable::put(Place place, bool exists, Bytes key, KeyRecord record) {
+  if (!exists) {
+    place = map_.insert(place, Blob(key), std::move(record));
+    count(place->first, place->second.value.size(), 1);
+    return place;
+  }
+  KeyRecord& old = map_.change(place);
+  if (old.value.size() != record.value.size()) {
+    count(place->first, record.value.size(), 1);
+    count(place->first, old.value.size(), -1);
+  }
+  old = std::move(record);
+  return place;
+}
+
+KeyTable::Place KeyTable::erase(Place place) {
+  count(place->first, place->second.value.size(), -1);
+  return map_.erase(place);
+}
+
+Registry::Registry(const Limits& limits, Shares& shares, Work& work)
+    : limits_(&limits), shares_(shares), work_(work), keys_(shares), leases_(shares) {
+  keys_.map().count_work_in(work);
+  leases_.map().count_work_in(work);
+}
+
+bool Registry::has_memory_for(Bytes key, std::size_t value_bytes) const {
+  const StateTable table = memory_table_of(key);
+  const std::uint64_t limit = shares_.limit(table);
+  if (shares_.used(table) < limit) return true;
+  // Each write of a bucket's key also adds an entry to the index.
+  const bool may_replace =
+      !text_in(key).starts_with(kBucketKeys) || shares_.used(table) < limit + limit / 16;
+  const KeyRecord* const old = keys_.find(key);
+  if (may_replace && old != nullptr && blob_bytes(value_bytes) <= blob_bytes(old->value.size()))
+    return true;
+  const HolderId holder = key_holder(key);
+  return (text_in(key).starts_with(kSystemKeys) &&
+          shares_.used_by(holder, table) < shares_.bytes_of_part(kSystemKeysPart)) ||
+         shares_.admits(holder, table);
+}
+
+void Registry::limit_history(std::uint64_t memory_bytes_before) {
+  constexpr std::uint64_t kShrinkBytes = 4096;
+  history_.shrink_to(std::max(shares_.bytes_of_part(kEventsPart),
+                              memory_bytes_before - std::min(memory_bytes_before, kShrinkBytes)));
+}
+
+void Registry::discard_some() {
+  while (keys_.map().size() > 0 && work_.allows_more()) {
+    const KeyTable::Place first = keys_.place_of({});
+    if (first->second.lease != kNoLease) leases_.detach(first->second.lease, first->first);
+    keys_.erase(first);
+  }
+  for (; !history_.events().empty() && work_.allows_more(); work_.add(kLookupWork))
+    history_.events().pop_front();
+}
 
 Answer Registry::put(const Request& request) {
   return store(keys_.place_of(request.key), request.key, request.value, request.lease);
@@ -103,12 +179,13 @@ KeyTable::Place Registry::erase_at(KeyTable::Place place, EventType why) {
   if (lease != kNoLease) leases_.detach(lease, key);
   history_.append_deletion(
       {.type = why, .key = key, .revision = revision_, .lease = lease},
-      {.value = record.value, .created = record.created, .version = record.version});
+      {.value = record.value, .created = record.created, .version = record.version},
+      std::min(kDeletedBytesMax, shares_.bytes_of_part(kDeletedValuesPart)));
   return keys_.erase(place);
 }
 
 Answer Registry::grant(LeaseId id, Nanos time_to_live) {
-  if (leases_.size() >= limits_->leases_max) return {.status = Status::kNoRoom};
+  if (leases_.is_full(limits_->leases_max)) return {.status = Status::kNoRoom};
   leases_.add(id, {.time_to_live = time_to_live});
   return {.value = id.value};
 }

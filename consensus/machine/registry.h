@@ -11,8 +11,8 @@ namespace ringroad::machine {
 
 class Registry {
  public:
-  // `limits` outlives this.
-  explicit Registry(const Limits& limits) : limits_(&limits) {}
+  // The arguments outlive this.
+  Registry(const Limits& limits, Shares& shares, Work& work);
 
   Revision revision() const { return revision_; }
   const KeyTable& keys() const { return keys_; }
@@ -31,6 +31,12 @@ class Registry {
   void on_clock(Nanos now);
   // Continues at a higher revision. Watches from any earlier one are told that events are gone.
   void jump_to(Revision revision);
+  // Whether the memory budget allows a key that a client writes.
+  bool has_memory_for(Bytes key, std::size_t value_bytes) const;
+  // After a command that has added events. A history above its memory shrinks gradually.
+  void limit_history(std::uint64_t memory_bytes_before);
+  // See memory.h.
+  void discard_some();
   // See SnapshotMap.
   std::size_t tidy(std::size_t entries_max);
 
@@ -45,6 +51,8 @@ class Registry {
   void end_lease(LeaseId id, EventType why);
 
   const Limits* limits_;
+  const Shares& shares_;
+  Work& work_;
   Revision revision_;
   KeyTable keys_;
   Leases leases_;

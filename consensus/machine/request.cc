@@ -34,7 +34,9 @@ std::uint16_t flags_of(Kind kind) {
   }
 }
 
-bool is_kind(std::uint8_t kind) { return (kind >= 1 && kind <= 37) || (kind >= 64 && kind <= 84); }
+bool is_kind(std::uint8_t kind) {
+  return (kind >= 1 && kind <= 38) || kind == 48 || (kind >= 64 && kind <= 84);
+}
 
 template <typename C, typename R>
 void code_head(C& c, R& r) {
@@ -174,6 +176,7 @@ bool session_makes_sense(const Request& r) {
     case Kind::kNameHistory:
     case Kind::kDescribeMember:
     case Kind::kTakeDigest:
+    case Kind::kLimitState:
       return r.session == kNoClient && r.number.value == 0 && r.answered.value == 0;
     case Kind::kKeepSession:
     case Kind::kCloseSession:
@@ -253,7 +256,7 @@ bool index_body_makes_sense(const Request& r) {
     case Kind::kDescribeGroup:
       return uses(kEnd, 0);
     default:
-      return uses(kEnd | kLimit, 0) && r.limit <= kTakenMax;
+      return uses(kEnd | kLimit, kAt) && r.limit <= kTakenMax;
   }
 }
 
@@ -264,13 +267,14 @@ bool cluster_body_makes_sense(const Request& r) {
     return uses(0, kRevision | kTime | kLimit) && r.time >= Nanos{} && r.limit <= 1;
   }
   if (r.kind == Kind::kNameHistory) return uses(kId, kTime) && r.time >= Nanos{};
-  return r.kind == Kind::kDescribeMember ? uses(kLimit, kId) && r.limit <= kNodesMax : uses(0, 0);
+  return r.kind == Kind::kTakeDigest ? uses(0, 0) : uses(kLimit, kId) && r.limit <= kNodesMax;
 }
 
 // Not inlined, so that the other kinds do not pay for it.
 [[gnu::noinline]] bool stream_body_makes_sense(const Request& r) {
   const auto uses = field_test(r);
-  if (level_of(r.kind) == kLevelHistory) return cluster_body_makes_sense(r);
+  if (level_of(r.kind) == kLevelHistory || r.kind == Kind::kLimitState)
+    return cluster_body_makes_sense(r);
   if (r.kind == Kind::kListStreams) return uses(0, kEnd | kLimit);
   if (r.kind == Kind::kListLosses) return uses(0, 0);
   if (r.kind == Kind::kBackUp) return r.key.empty() && (uses(0, 0) || uses(kId | kAt, 0));
@@ -313,6 +317,8 @@ bool cluster_body_makes_sense(const Request& r) {
       return uses(kId | kValue, kRevision) && is_row<Settlement>(r.value, 1);
     case Kind::kPurge:
       return uses(kId | kAt, 0);
+    case Kind::kShortenKeyWindow:
+      return uses(kTime, 0) && r.time > Nanos{} && r.time <= kKeptTimeMax;
     case Kind::kAwaitWork:
       return uses(kLease, 0);
     case Kind::kReadJob:

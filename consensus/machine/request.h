@@ -84,6 +84,11 @@
 //   describe member   limit: the node; after: its zone
 //   take digest       changes nothing. Each member hashes its state as it is after this entry
 //
+// Level 6 bounds memory (shares.h) and work (work.h, tasks.h). It adds, in the same layout:
+//
+//   limit state         limit: the node; after: the bytes of state that it can hold, or 0
+//   shorten key window  the stream's idempotency keys last for `time` at most
+//
 // `delete` and `watch` mean one key, or with kRange all of [key, end), where an empty end is the
 // end of everything; `range` always does. A limit of 0 is the most there is.
 //
@@ -111,8 +116,9 @@ inline constexpr Level kLevelStreams{2};
 inline constexpr Level kLevelLosses{3};
 inline constexpr Level kLevelJobs{4};
 inline constexpr Level kLevelHistory{5};
+inline constexpr Level kLevelBounds{6};
 // The highest that this program understands.
-inline constexpr Level kLevelKnown = kLevelHistory;
+inline constexpr Level kLevelKnown = kLevelBounds;
 
 enum class Kind : std::uint8_t {
   kNone = 0,
@@ -153,6 +159,8 @@ enum class Kind : std::uint8_t {
   kNameHistory = 35,
   kDescribeMember = 36,
   kTakeDigest = 37,
+  kLimitState = 38,
+  kShortenKeyWindow = 48,  // from here on, clients' commands again
   kGet = 64,
   kRange = 65,
   kWatch = 66,
@@ -176,6 +184,7 @@ enum class Kind : std::uint8_t {
   kListOffers = 84,
 };
 constexpr Level level_of(Kind kind) {
+  if (kind >= Kind::kLimitState && kind < Kind::kGet) return kLevelBounds;
   if (kind == Kind::kJumpRevision) return kLevelHistory;
   if (kind >= Kind::kNameHistory && kind < Kind::kGet) return kLevelHistory;
   if ((kind >= Kind::kPost && kind < Kind::kAdvanceClock) || kind >= Kind::kAwaitWork) {
@@ -193,7 +202,9 @@ constexpr bool is_query(Kind kind) { return kind >= Kind::kGet; }
 constexpr bool adds_entries(Kind kind) { return kind == Kind::kPublish || kind == Kind::kPost; }
 // Proposed by the leader and the operator, never on a client's behalf: the node that takes requests
 // from clients lets none of these in.
-constexpr bool is_internal(Kind kind) { return kind >= Kind::kAdvanceClock && kind < Kind::kGet; }
+constexpr bool is_internal(Kind kind) {
+  return kind >= Kind::kAdvanceClock && kind < Kind::kShortenKeyWindow;
+}
 
 // Exactly one of the first three in a compare and swap.
 enum Flag : std::uint16_t {
@@ -232,6 +243,11 @@ struct Request {
 
   bool has(Flag flag) const { return (flags & flag) != 0; }
 };
+
+constexpr bool writes_value(const Request& request) {
+  return request.kind == Kind::kPut || request.kind == Kind::kPutWhile ||
+         (request.kind == Kind::kCompareAndSwap && !request.has(kThenDelete));
+}
 
 // What a drained node refuses. It goes on to answer questions, to keep leases, and to delete.
 constexpr bool begins_work(const Request& request) {

@@ -117,10 +117,10 @@ void join_closest_losses(Stream& stream) {
 
 }  // namespace
 
-void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, Level level) {
+void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, Level level, bool may_grow) {
   const bool is_fine = has_fine_spans(stream, level);
   if (needs_span(stream, bytes, now, is_fine)) {
-    if (stream.spans.size() >= (is_fine ? kSpansMax : kCoarseSpansMax)) {
+    if (stream.spans.size() >= (!may_grow ? kSpansMin : is_fine ? kSpansMax : kCoarseSpansMax)) {
       join_smallest_spans(stream.spans);
     }
     stream.spans.push_back({.begun = now, .ended = now});

@@ -12,8 +12,8 @@
 
 namespace ringroad::machine {
 
-// Counts a further entry.
-void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, Level level);
+// Counts a further entry. Without `may_grow`, it joins spans instead of taking more memory.
+void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, Level level, bool may_grow);
 // Drops old entries, as far as it may, until `bytes` more fit. An empty stream takes any size.
 [[nodiscard]] bool make_room(Stream& stream, std::uint64_t bytes, Level level);
 void drop_span(Stream& stream);

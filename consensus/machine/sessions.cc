@@ -31,7 +31,7 @@ void Session::remember(RequestNumber number, const Answer& answer) {
 }
 
 Answer Sessions::open(ClientId id, Nanos time_to_live) {
-  if (size() >= limits_->sessions_max) return {.status = Status::kNoRoom};
+  if (is_full(limits_->sessions_max)) return {.status = Status::kNoRoom};
   add(id, {.time_to_live = time_to_live});
   return {.value = id.value};
 }

@@ -38,7 +38,8 @@ struct Session {
 
 class Sessions : public Deadlines<ClientId, Session> {
  public:
-  explicit Sessions(const Limits& limits) : limits_(&limits) {}
+  Sessions(const Limits& limits, Shares& shares)
+      : Deadlines(shares, StateTable::kSessions, 1024), limits_(&limits) {}
 
   Answer open(ClientId id, Nanos time_to_live);
   Answer keep(ClientId id);

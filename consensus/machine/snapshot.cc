@@ -29,7 +29,28 @@ SnapshotHeader header_of(const State& s) {
           .counts = {s.registry.leases().size(), s.sessions.map().size(),
                      s.registry.keys().map().size(), s.registry.history().events().size(),
                      s.log.entries().size(), s.streams.map().size(), s.streams.tables().rows()},
-          .cluster = s.cluster};
+          .cluster = s.cluster,
+          .turns = s.streams.turns()};
+}
+
+// Calls `with` for the row's record. `previous` gives the position of the entry before that one
+// with the same subject, or 0.
+template <typename Table, typename Previous, typename With>
+void with_row(Level level, std::uint8_t table, const typename Table::Key& key,
+              const typename Table::Value& value, Previous previous, With with) {
+  if constexpr (std::same_as<Table, EntryIndex>) {
+    if (level >= kLevelBounds) {
+      BlockRow row{.table = table, .key = key, .entries = {}};
+      for (const IndexedEntry& entry : value) {
+        const std::uint64_t position = key.second * IndexedEntry::kBlock + entry.offset();
+        const std::uint64_t before = previous(key.first, entry, position);
+        row.entries[row.count++] = {entry.packed, before == 0 ? 0 : position - before,
+                                    entry.subject.bytes()};
+      }
+      return with(row);
+    }
+  }
+  with(TableRow<Table>{table, key, value});
 }
 
 }  // namespace
@@ -51,14 +72,22 @@ std::uint64_t hash_of(const State& state) {
     add(state.log.item(at));
   }
   for (const auto& [name, stream] : state.streams.map()) add(StreamRecord{name, stream});
+  // Without marks, since a writer may be using them.
+  const auto previous = [&](StreamId stream, const IndexedEntry& entry, std::uint64_t position) {
+    return state.streams.tables().entries.previous_of(stream, entry.subject.bytes(), position);
+  };
   for_each_table(state.streams.tables(), [&]<typename T>(std::uint8_t number, const T& table) {
-    for (const auto& [key, value] : table.map()) add(TableRow<T>{number, key, value});
+    for (const auto& [key, value] : table.map())
+      with_row<T>(state.level, number, key, value, previous, add);
   });
   return hash.value();
 }
 
 SnapshotWriter::SnapshotWriter(State& state)
-    : state_(&state), index_(state.applied), header_(header_of(state)) {
+    : state_(&state),
+      index_(state.applied),
+      walk_(state.streams.tables().entries.begin_walk()),
+      header_(header_of(state)) {
   state.registry.leases_.map().freeze(kSnapshotReading);
   state.sessions.map().freeze(kSnapshotReading);
   state.registry.keys_.map().freeze(kSnapshotReading);
@@ -82,9 +111,15 @@ SnapshotWriter::~SnapshotWriter() {
 
 std::size_t SnapshotWriter::write(std::span<std::byte> to) {
   std::size_t written = 0;
-  while (written < to.size()) {
+  while (written < to.size() && !is_done()) written += write_some(to.subspan(written));
+  return written;
+}
+
+std::size_t SnapshotWriter::write_some(std::span<std::byte> to) {
+  std::size_t written = 0;
+  for (std::uint64_t rows = 0; written < to.size();) {
     if (taken_ == record_.size()) {
-      if (section_ == Section::kEnd) break;
+      if (section_ == Section::kEnd || ++rows > kStepWork / kLookupWork) break;
       next_record();
       continue;
     }
@@ -118,22 +153,33 @@ void SnapshotWriter::next_record() {
   }
 }
 
+// A row that is newer than the snapshot gives an empty record. False: the map has ended.
+template <typename Map, typename Take>
+bool SnapshotWriter::read_one(Map& map, Take take) {
+  bool is_taken = false;
+  const bool has_more = map.read(kSnapshotReading, 1, [&](const auto& key, const auto& value) {
+    take(key, value);
+    return is_taken = true;
+  });
+  if (!is_taken) record_.clear();
+  return has_more;
+}
+
 bool SnapshotWriter::read_out() {
   Registry& registry = state_->registry;
   if (section_ == Section::kLeases) {
-    const auto entry = registry.leases_.map().next(kSnapshotReading);
-    if (entry) set_record(LeaseItem{entry->first, entry->second});
-    return entry.has_value();
+    return read_one(registry.leases_.map(),
+                    [this](LeaseId id, const Lease& lease) { set_record(LeaseItem{id, lease}); });
   }
   if (section_ == Section::kSessions) {
-    const auto entry = state_->sessions.map().next(kSnapshotReading);
-    if (entry) set_record(SessionItem{entry->first, entry->second});
-    return entry.has_value();
+    return read_one(state_->sessions.map(), [this](ClientId id, const Session& session) {
+      set_record(SessionItem{id, session});
+    });
   }
   if (section_ == Section::kKeys) {
-    const auto entry = registry.keys_.map().next(kSnapshotReading);
-    if (entry) set_record(item_of(entry->first.bytes(), entry->second));
-    return entry.has_value();
+    return read_one(registry.keys_.map(), [this](const Blob& key, const KeyRecord& record) {
+      set_record(item_of(key.bytes(), record));
+    });
   }
   if (section_ == Section::kEvents) {
     const auto event = registry.history_.events().next();
@@ -141,18 +187,22 @@ bool SnapshotWriter::read_out() {
     return event.has_value();
   }
   if (section_ == Section::kStreams) {
-    auto entry = state_->streams.map().next(kSnapshotReading);
-    if (entry) set_record(StreamRecord{entry->first, std::move(entry->second)});
-    return entry.has_value();
+    return read_one(state_->streams.map(), [this](const Blob& name, const Stream& stream) {
+      set_record(StreamRecord{name, stream});
+    });
   }
   if (section_ == Section::kRows) {
+    const auto previous = [this](StreamId, const IndexedEntry& entry, std::uint64_t position) {
+      return EntryIndex::mark(entry, walk_, position);
+    };
+    const auto set = [this](const auto& row) { set_record(row); };
     bool has_row = false;
     for_each_table(state_->streams.tables(), [&]<typename T>(std::uint8_t number, T& table) {
       if (has_row || number <= tables_done_) return;
-      const auto row = table.map().next(kSnapshotReading);
-      if (row) set_record(TableRow<T>{number, row->first, row->second});
-      if (!row) tables_done_ = number;
-      has_row = row.has_value();
+      has_row = read_one(table.map(), [&](const auto& key, const auto& value) {
+        with_row<T>(header_.level, number, key, value, previous, set);
+      });
+      if (!has_row) tables_done_ = number;
     });
     return has_row;
   }

@@ -15,7 +15,8 @@
 //                  and from level 2 on: streams 8, from level 4 on: rows 8. From level 5 on, the
 //                  cluster's record follows: history 8, named at 8, origin 8, number base 8,
 //                  changes 4, zero 4, the latest one's term 8 and index 8, the described members 8,
-//                  and for each of them: zone 8
+//                  and for each of them: zone 8. From level 6 on: each one's limit of the state 8,
+//                  and the turns of streams 2 x 8
 //   leases         id 8, time to live 8, expires at 8
 //   sessions       id 8, time to live 8, expires at 8, answered 8, highest 8, count 4, zero 4, and
 //                  for each answer: number 8, status 1, more 1, zero 2, count 4, revision 8, value
@@ -30,11 +31,13 @@
 //                  row of lost ranges: last 8, first 8. From level 4 on, bit 0 of the fourth byte
 //                  announces: is scheduled 1, unindexed until 8, and if scheduled: each span's
 //                  entries 8, each hold's ticket 4 and has started 1, and a row of workers: lease
-//                  8, failures 4, seen at 8. With bit 1, the IndexState follows
+//                  8, failures 4, seen at 8. With bit 1, the IndexState follows, and with bit 2 the
+//                  creator 4
 //   rows           table 1 (stream_tables.h), stream 8, and then by table. 1: last 8, first 8.
 //                  2: position 8, phase 1, has crashed 1, passes 1, attempts 4, due 8, returned by
 //                  8, error size 2, error. 3: id 8, first 8, last 8. 4: key size 2, key, expires at
-//                  8, position 8, id 8. 5 to 8 have subjects and groups (snapshot_records.h)
+//                  8, position 8, id 8. 5 to 8 have subjects and groups, and 9 has tasks
+//                  (snapshot_records.h)
 //   trailer        the state's hash 8
 //
 // Leases, sessions, keys, streams and rows stand in ascending order, all once. A time of 2^63 - 1
@@ -81,6 +84,7 @@ struct SnapshotHeader {
   LogPosition log_first;
   std::array<std::uint64_t, kCounts> counts{};  // from kLeases on
   ClusterRecord cluster;
+  Streams::Turns turns{};
 
   std::uint64_t count(Section s) const {
     return counts[static_cast<std::size_t>(s) - static_cast<std::size_t>(Section::kLeases)];
@@ -89,6 +93,7 @@ struct SnapshotHeader {
 
 struct LeaseItem;
 struct SessionItem;
+struct BlockRow;
 
 class SnapshotWriter {
  public:
@@ -102,6 +107,9 @@ class SnapshotWriter {
   Index index() const { return index_; }
   // Writes the next bytes and returns how many; fewer than there is room for only at the end.
   std::size_t write(std::span<std::byte> to);
+  // Likewise, but with a bounded number of rows. Those added since the start take time and give no
+  // bytes, so it may write fewer before the end, or none.
+  std::size_t write_some(std::span<std::byte> to);
   bool is_done() const { return section_ == Section::kEnd && taken_ == record_.size(); }
   // Once it is done: hash_of() the state that it has written.
   std::uint64_t hash() const { return hash_.value(); }
@@ -109,11 +117,14 @@ class SnapshotWriter {
  private:
   void next_record();
   bool read_out();
+  template <typename Map, typename Take>
+  bool read_one(Map& map, Take take);
   template <typename Item>
   void set_record(const Item& item);
 
   State* state_;
   Index index_;
+  std::uint64_t walk_;
   SnapshotHeader header_;
   Section section_ = Section::kHeader;
   StateHash hash_;
@@ -128,6 +139,9 @@ class SnapshotReader {
   [[nodiscard]] bool feed(Bytes bytes);
   // The state, once all of it was fed and is right; nullptr otherwise.
   std::unique_ptr<State> finish();
+  // What has been read so far, to weigh or discard it; nullptr before the header.
+  const State* partial() const { return state_.get(); }
+  std::unique_ptr<State> abandon() { return std::move(state_); }
 
  private:
   enum class Taken : std::uint8_t { kRecord, kNeedsMore, kBad };
@@ -135,6 +149,9 @@ class SnapshotReader {
   Taken take_record(Bytes& rest);
   Taken take_header(Bytes& rest);
   Taken take_row(Bytes& rest);
+  template <typename Table>
+  bool load_row(Table& table, const typename Table::Key& key, typename Table::Value value);
+  bool load_block(const BlockRow& row);
   Taken take_trailer(Bytes& rest);
   template <typename Item, typename Load>
   Taken take(Bytes& rest, Load load);

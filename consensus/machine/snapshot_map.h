@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "consensus/machine/work.h"
 #include "dataplane/base/check.h"
 
 namespace ringroad::machine {
@@ -33,6 +34,14 @@ class SnapshotMap {
   using Map = absl::btree_map<Key, Value, Less>;
   using Iterator = typename Map::iterator;
   using ConstIterator = typename Map::const_iterator;
+
+  // All changes count as work from now on.
+  void count_work_in(Work& work) { work_ = &work; }
+  // For saved_bytes().
+  using Weigh = std::uint64_t (*)(const Key&, const Value&);
+  void weigh_with(Weigh weigh) { weigh_ = weigh; }
+  // The memory of the old values that a reading keeps.
+  std::uint64_t saved_bytes(std::size_t reading) const { return readings_[reading].saved_bytes; }
 
   std::size_t size() const { return map_.size(); }
   ConstIterator begin() const { return map_.begin(); }
@@ -106,6 +115,7 @@ class SnapshotMap {
         if (!take(saved->first, saved->second)) return true;
         if (live != map_.end() && !less_(saved->first, live->first)) ++live;
         r.last = saved->first;
+        if (weigh_ != nullptr) r.saved_bytes -= weigh_(saved->first, saved->second);
         r.saved.erase(saved);
       } else {
         if (live == map_.end()) return false;
@@ -119,16 +129,6 @@ class SnapshotMap {
       }
     }
     return true;
-  }
-  // The next entry; nothing when all have been handed out.
-  std::optional<std::pair<Key, Value>> next(std::size_t reading) {
-    std::optional<std::pair<Key, Value>> entry;
-    const auto take = [&entry](const Key& key, const Value& value) {
-      entry.emplace(key, value);
-      return true;
-    };
-    while (!entry && read(reading, 1, take)) continue;
-    return entry;
   }
 
   // Frees what readings left behind, so many entries at most. Returns how many.
@@ -150,9 +150,10 @@ class SnapshotMap {
     // because each further B-tree type costs a second of compile time.
     Map saved;  // values at the moment
     Map added;  // live keys that did not exist then; the values are unused
+    std::uint64_t saved_bytes = 0;
 
     // Before the entry changes. `value` is nullptr when it is new.
-    void save(const Key& key, const Value* value, bool is_erased) {
+    void save(const Key& key, const Value* value, bool is_erased, Weigh weigh) {
       if (last && !Less{}(*last, key)) return;
       const Iterator old = saved.lower_bound(key);
       if (old != saved.end() && !Less{}(key, old->first)) return;
@@ -161,6 +162,7 @@ class SnapshotMap {
         added.emplace_hint(mark, Key(key), Value{});
       } else if (mark == added.end() || Less{}(key, mark->first)) {
         saved.emplace_hint(old, Key(key), Value(*value));
+        if (weigh != nullptr) saved_bytes += weigh(key, *value);
       } else if (is_erased) {
         added.erase(mark);  // neither then nor now
       }
@@ -168,9 +170,10 @@ class SnapshotMap {
   };
 
   void save(const Key& key, const Value* value, bool is_erased = false) {
+    if (work_ != nullptr) work_->add(value == nullptr || is_erased ? kRowWork : 1);
     for (std::uint32_t frozen = frozen_; frozen != 0; frozen &= frozen - 1) {
       const auto reading = static_cast<std::size_t>(std::countr_zero(frozen));
-      readings_[reading].save(key, value, is_erased);
+      readings_[reading].save(key, value, is_erased, weigh_);
     }
   }
 
@@ -179,6 +182,8 @@ class SnapshotMap {
   std::array<Reading, kReadings> readings_;
   std::vector<Map> left_behind_;
   Less less_;
+  Work* work_ = nullptr;
+  Weigh weigh_ = nullptr;
 };
 
 }  // namespace ringroad::machine

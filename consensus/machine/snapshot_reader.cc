@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/machine/memory.h"
 #include "consensus/machine/snapshot_records.h"
 
 namespace ringroad::machine {
@@ -116,10 +117,13 @@ SnapshotReader::Taken SnapshotReader::take_header(Bytes& rest) {
     // Each revision and each position of the log took an entry that was applied, or a lease's end.
     if (h.log_first.value == 0 || h.log_first.value > h.applied.value + 1) return false;
     const Limits& l = h.limits;
+    const auto most = [&h](std::uint64_t limit) {
+      return h.level >= kLevelBounds ? with_reserve(limit) : limit;
+    };
     const std::array maximum = {
-        l.leases_max,      l.sessions_max,
-        l.keys_max,        l.history_events_max + 2 * std::uint64_t{kDeletesMax},
-        l.log_entries_max, kStreamsMax};
+        most(l.leases_max), most(l.sessions_max),
+        most(l.keys_max),   l.history_events_max + 2 * std::uint64_t{kDeletesMax},
+        l.log_entries_max,  most(kStreamsMax)};
     for (std::size_t i = 0; i < maximum.size(); ++i) {
       if (h.counts[i] > maximum[i]) return false;
     }
@@ -130,10 +134,47 @@ SnapshotReader::Taken SnapshotReader::take_header(Bytes& rest) {
     state_->applied = h.applied;
     state_->clock = h.clock;
     state_->cluster = h.cluster;
+    follow_smallest_member(*state_);
+    state_->streams.set_turns(h.turns);
     state_->registry.revision_ = h.revision;
     state_->registry.history_.set_compacted(h.compacted);
     state_->log.entries().start_at(h.log_first.value);
     return true;
+  });
+}
+
+template <typename Table>
+bool SnapshotReader::load_row(Table& table, const typename Table::Key& key,
+                              typename Table::Value value) {
+  const bool is_good = key.first.value <= header_.applied.value && table.would_be_last(key) &&
+                       state_->streams.accept_row(key, value);
+  if (is_good) table.add(key, std::move(value));
+  return is_good;
+}
+
+bool SnapshotReader::load_block(const BlockRow& row) {
+  EntryIndex& index = state_->streams.tables().entries;
+  const std::uint64_t base = row.key.second * IndexedEntry::kBlock;
+  EntryIndex::Value block(row.count);
+  std::array<const IndexedEntry*, IndexedEntry::kBlock> by_offset{};
+  for (std::size_t i = 0; i < block.size(); ++i) {
+    const auto& [packed, distance, subject] = row.entries[i];
+    block[i].packed = packed;
+    const std::uint64_t offset = block[i].offset();
+    if ((i > 0 && block[i - 1].offset() >= offset) || distance >= base + offset) return false;
+    by_offset[offset] = &block[i];
+    const IndexedEntry* const before = distance <= offset
+                                           ? by_offset[offset - distance]
+                                           : index.entry(row.key.first, base + offset - distance);
+    if (before == nullptr) return false;
+    block[i].subject = distance == 0 ? Blob(subject) : before->subject;
+  }
+  if (!load_row(index, row.key, std::move(block))) return false;
+  // A state has one encoding, so each distance must lead to the nearest entry.
+  auto written = row.entries.begin();
+  return std::ranges::all_of(*index.find(row.key), [&](const IndexedEntry& entry) {
+    const std::uint64_t position = base + entry.offset(), distance = (written++)->distance;
+    return EntryIndex::mark(entry, 0, position) == (distance == 0 ? 0 : position - distance);
   });
 }
 
@@ -144,13 +185,12 @@ SnapshotReader::Taken SnapshotReader::take_row(Bytes& rest) {
   Taken taken = Taken::kBad;
   for_each_table(state_->streams.tables(), [&]<typename T>(std::uint8_t number, T& table) {
     if (number != wanted) return;
-    taken = take<TableRow<T>>(rest, [&](const TableRow<T>& row) {
-      const bool is_good = row.key.first.value <= header_.applied.value &&
-                           table.would_be_last(row.key) &&
-                           state_->streams.accept_row(row.key, row.value);
-      if (is_good) table.add(row.key, row.value);
-      return is_good;
-    });
+    if (std::same_as<T, EntryIndex> && header_.level >= kLevelBounds) {
+      taken = take<BlockRow>(rest, [this](const BlockRow& row) { return load_block(row); });
+      return;
+    }
+    taken = take<TableRow<T>>(
+        rest, [&](TableRow<T>& row) { return load_row(table, row.key, std::move(row.value)); });
   });
   return taken;
 }

@@ -35,6 +35,17 @@ struct TableRow {
   typename Table::Key key;
   typename Table::Value value;
 };
+// A block of the index from level 6 on. Only a subject's first entry has its name. Each later one
+// has the distance back to the one before it.
+struct BlockRow {
+  struct Entry {
+    std::uint64_t packed = 0, distance = 0;
+    Bytes subject;
+  };
+  std::uint8_t table = 0, count = 0;
+  EntryKey key;
+  std::array<Entry, IndexedEntry::kBlock> entries;
+};
 struct TrailerItem {
   std::uint64_t hash = 0;
 };
@@ -71,6 +82,13 @@ void code(C& c, H& h) {
                                                                                 : 0);
   for (auto& count : std::span(h.counts).first(counts)) c.number(count);
   if (h.level >= kLevelHistory) code(c, h.cluster);
+  if (h.level < kLevelBounds) return;
+  for (const NodeId id : h.cluster.described) {
+    auto& bytes = h.cluster.members[id.value].state_bytes_max;
+    c.number(bytes);
+    if constexpr (C::kReads) c.require(bytes <= kUnlimited);
+  }
+  for (auto& turn : h.turns) code_id(c, turn);
 }
 
 template <typename C, Coded<LeaseItem> L>
@@ -217,10 +235,10 @@ void code(C& c, R& r) {
   bool has_losses = s.lost_entries > 0 || !s.lost.empty();
   c.number(spans);
   code_flag(c, has_losses);
-  constexpr unsigned kSchedule = 1, kIndex = 2;
-  unsigned parts =
-      (s.is_scheduled || s.unindexed_until != 0 ? kSchedule : 0) | (s.index.is_on ? kIndex : 0);
-  code_enum(c, parts, 4);
+  constexpr unsigned kSchedule = 1, kIndex = 2, kCreator = 4;
+  unsigned parts = (s.is_scheduled || s.unindexed_until != 0 ? kSchedule : 0) |
+                   (s.index.is_on ? kIndex : 0) | (s.creator != 0 ? kCreator : 0);
+  code_enum(c, parts, 8);
   if constexpr (C::kReads) {
     c.require(spans <= kSpansMax);
     s.spans.resize(std::min<std::size_t>(spans, kSpansMax));
@@ -252,6 +270,9 @@ void code(C& c, R& r) {
   if (has_losses) code_losses(c, s);
   if ((parts & kSchedule) != 0) code_schedule(c, s);
   if ((parts & kIndex) != 0) code(c, s.index);
+  if ((parts & kCreator) == 0) return;
+  c.number(s.creator);
+  if constexpr (C::kReads) c.require(s.creator != 0);
 }
 
 template <typename C, typename Row>
@@ -295,7 +316,34 @@ void code(C& c, R& r) {
   c.number(r.value.id);
 }
 
-// An empty subject is that of the entry before.
+// A tag of 2 bytes is the size of a name, or kNear plus a distance, or kFar before a distance of 8.
+template <typename C, Coded<BlockRow::Entry> E>
+void code(C& c, E& e) {
+  constexpr std::uint64_t kNear = kSubjectBytesMax, kFar = UINT16_MAX;
+  c.number(e.packed);
+  auto tag = static_cast<std::uint16_t>(e.distance == 0 ? e.subject.size()
+                                                        : std::min(kNear + e.distance, kFar));
+  c.number(tag);
+  if (tag == kFar) c.number(e.distance);
+  if constexpr (C::kReads) {
+    c.require(tag != 0 && (tag != kFar || e.distance >= kFar - kNear));
+    if (tag <= kNear) e.subject = c.take(tag);
+    if (tag > kNear && tag != kFar) e.distance = tag - kNear;
+  } else if (e.distance == 0) {
+    c.bytes(e.subject);
+  }
+}
+
+template <typename C, Coded<BlockRow> R>
+void code(C& c, R& r) {
+  code_row_head(c, r);
+  c.number(r.key.second);
+  c.number(r.count);
+  if constexpr (C::kReads) c.require(r.count >= 1 && r.count <= r.entries.size());
+  for (std::size_t i = 0; i < r.count && i < r.entries.size(); ++i) code(c, r.entries[i]);
+}
+
+// Below level 6. An empty subject is that of the entry before.
 template <typename C, Coded<TableRow<EntryIndex>> R>
 void code(C& c, R& r) {
   code_row_head(c, r);
@@ -346,7 +394,12 @@ void code(C& c, R& r) {
   }
   code_nanos(c, g.expires_at);
   code_nanos(c, g.subscribed_until);
-  code_flag(c, g.is_contended);
+  constexpr unsigned kContended = 1, kCounting = 2;
+  unsigned flags =
+      (g.is_contended ? kContended : 0) | (g.uncounted_subject.size() > 0 ? kCounting : 0);
+  code_enum(c, flags, 4);
+  if constexpr (C::kReads) g.is_contended = (flags & kContended) != 0;
+  if ((flags & kCounting) != 0) code_name(c, g.uncounted_subject, kSubjectBytesMax);
 }
 
 template <typename C, Coded<TableRow<PendingRecords>> R>
@@ -356,6 +409,18 @@ void code(C& c, R& r) {
     c.number(*field);
   c.number(r.value.attempts);
   code_nanos(c, r.value.due);
+}
+
+template <typename C, Coded<TableRow<Tasks>> R>
+void code(C& c, R& r) {
+  auto& t = r.value;
+  code_row_head(c, r);
+  code_enum(c, r.key.second.kind, kTaskKinds);
+  for (auto* field : {&r.key.second.number, &t.first, &t.position, &t.end, &t.count})
+    c.number(*field);
+  code_nanos(c, t.time);
+  code_name(c, t.text, kFilterBytesMax, 0);
+  code_name(c, t.name, kKeyBytesMax, 0);
 }
 
 template <typename C, Coded<TrailerItem> T>

@@ -23,10 +23,14 @@ struct State {
   Index applied;
   Nanos clock;
   ClusterRecord cluster;
-  Registry registry{limits};
-  Sessions sessions{limits};
-  ApplicationLog log;
   Streams streams;
+  Registry registry{limits, streams.tables().shares, work()};
+  Sessions sessions{limits, streams.tables().shares};
+  ApplicationLog log;
+
+  // Of the whole state.
+  const Shares& shares() const { return streams.tables().shares; }
+  Work& work() const { return streams.tables().work; }
 };
 
 // Turns a backup's state into the first one of a new history. Machines that restore the same backup

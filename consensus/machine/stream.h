@@ -12,7 +12,7 @@
 
 namespace ringroad::machine {
 
-inline constexpr std::size_t kSpansMax = 1024;
+inline constexpr std::size_t kSpansMax = 1024, kSpansMin = 4;
 // Beyond so many ranges of lost entries in one stream, the two closest are joined.
 inline constexpr std::size_t kLostRangesMax = 4096;
 
@@ -87,6 +87,7 @@ struct Stream {
   bool is_inbox = false;              // follows from the name
 
   IndexState index;
+  std::uint32_t creator = 0;  // the stamp of that program (shares.h), from level 6 on
 
   // Then the index decides what goes, and one span only repeats its totals.
   bool is_indexed() const { return index.is_on && index.backfill_end == 0; }

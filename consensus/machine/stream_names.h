@@ -18,6 +18,8 @@ constexpr bool has_job_ids(std::string_view stream) {
 
 // The topic of a bucket is named by the pattern of its subjects: "t/$KV.notes.>".
 inline constexpr std::string_view kBucketSubjects = "$KV.", kBucketKeys = "nats/kv/";
+// The gateway's records of consumers, and the keys of services and agents.
+inline constexpr std::string_view kConsumerKeys = "nats/consumers/", kSystemKeys = "ringroad/";
 
 // "$KV.notes."; empty if the stream is no bucket.
 constexpr std::string_view bucket_subjects_of(std::string_view stream) {

@@ -7,11 +7,13 @@
 #include "absl/functional/function_ref.h"
 #include "consensus/machine/blob.h"
 #include "consensus/machine/index_items.h"
+#include "consensus/machine/shares.h"
 #include "consensus/machine/snapshot_map.h"
 
 namespace ringroad::machine {
 
-// Rows of one table that a reading of the clock wakes, expires or removes.
+// Rows of one table that a reading of the clock wakes, expires or removes. From level 6 on, its
+// work (work.h) is the tighter limit.
 inline constexpr std::uint32_t kRowsPerReading = 16'384;
 inline constexpr std::uint64_t kEndOfStream = ~std::uint64_t{0};
 
@@ -30,6 +32,13 @@ class StreamTable {
   using Map = SnapshotMap<Key, Value, Less>;
   static constexpr std::uint32_t kRowCost = 1;  // towards kRowsPerReading
 
+  // For a table of the state. Both outlive it.
+  void count_in(Shares& shares, Work& work) {
+    shares_ = &shares;
+    work_ = &work;
+    map_.count_work_in(work);
+  }
+
   const Map& map() const { return map_; }
   Map& map() { return map_; }
   const Value* find(const Key& key) const {
@@ -41,7 +50,16 @@ class StreamTable {
   }
 
  protected:
+  // A row's memory includes its further indexes, and the free slots of their B-trees.
+  void count_row(std::int64_t sign, StreamId stream, std::uint64_t memory_bytes,
+                 StateTable table = StateTable::kMemory, std::uint64_t amount = 0) {
+    if (shares_ != nullptr)
+      shares_->add(stream.value, table, times(sign, amount), times(sign, memory_bytes));
+  }
+
   Map map_;
+  Shares* shares_ = nullptr;
+  Work* work_ = nullptr;
 };
 
 // The cluster's clock may be this far behind. Timers add it, so that they do not end early.

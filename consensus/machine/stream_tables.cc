@@ -12,6 +12,18 @@ using Phase = JobRecord::Phase;
 constexpr Nanos kNotDated{-1};
 constexpr int kReadyJobsTried = 32;
 
+// No more than an entry of the index, so that deleting one never takes memory.
+constexpr std::uint64_t kRangeBytes = 32;
+constexpr std::uint64_t kIdRunBytes = 112;
+
+std::uint64_t memory_of(const JobRecord& job) { return 128 + blob_bytes(job.error.size()); }
+std::uint64_t memory_of(const IdempotencyKeys::Key& key) {
+  return 144 + blob_bytes(key.second.size());
+}
+std::uint64_t memory_of(const Task& task) {
+  return Tasks::kRowBytes + blob_bytes(task.text.size()) + blob_bytes(task.name.size());
+}
+
 Nanos timer_of(const JobRecord& record) {
   return record.phase == Phase::kUndated ? kNotDated : record.due;
 }
@@ -41,6 +53,7 @@ PositionRange DeletedRanges::absorb(StreamId stream, PositionRange range) {
        at != map_.end() && at->first.first == stream && at->second <= range.last + 1;
        at = map_.erase(at)) {
     range = {std::min(range.first, at->second), std::max(range.last, at->first.second)};
+    count_row(-1, stream, kRangeBytes);
   }
   return range;
 }
@@ -50,6 +63,7 @@ PositionRange DeletedRanges::absorb(StreamId stream, PositionRange range) {
 void JobRecords::add(const Key& key, Value record) {
   if (error_bytes_ + record.error.size() > kErrorBytesMax) record.error = {};
   error_bytes_ += record.error.size();
+  count_row(1, key.first, memory_of(record), StateTable::kDelayedJobs, 1);
   if (record.phase < Phase::kReady) timers_.insert({timer_of(record), key});
   if (record.phase == Phase::kReady) ready_.insert({key.first, record.due, key.second});
   map_.insert(map_.lower_bound(key), key, std::move(record));
@@ -58,6 +72,7 @@ void JobRecords::add(const Key& key, Value record) {
 void JobRecords::erase(Map::Iterator at) {
   const auto& [key, record] = *at;
   error_bytes_ -= record.error.size();
+  count_row(-1, key.first, memory_of(record), StateTable::kDelayedJobs, 1);
   if (record.phase < Phase::kReady) timers_.erase({timer_of(record), key});
   if (record.phase == Phase::kReady) ready_.erase({key.first, record.due, key.second});
   map_.erase(at);
@@ -76,8 +91,11 @@ std::uint64_t JobRecords::next_recorded(const Key& from) const {
   return at == map_.end() || at->first.first != from.first ? kEndOfStream : at->first.second;
 }
 
-std::uint64_t JobRecords::next_unrecorded(Key from) const {
-  for (auto at = map_.lower_bound(from); at != map_.end() && at->first == from; ++at) ++from.second;
+std::uint64_t JobRecords::next_unrecorded(Key from, std::uint64_t records_max) const {
+  for (auto at = map_.lower_bound(from); records_max > 0 && at != map_.end() && at->first == from;
+       ++at, --records_max) {
+    ++from.second;
+  }
   return from.second;
 }
 
@@ -86,6 +104,7 @@ void JobRecords::for_each_ready(StreamId queue,
   for (auto at = ready_.lower_bound({queue, Nanos{}, 0}); at != ready_.end(); ++at) {
     const auto& [stream, since, position] = *at;
     if (stream != queue || !visit(position)) return;
+    work_->add(kLookupWork);
   }
 }
 
@@ -103,7 +122,7 @@ std::uint64_t JobRecords::find_ready(StreamId queue,
 void JobRecords::on_clock(Nanos now, absl::FunctionRef<void(StreamId)> on_ready) {
   for (std::uint32_t i = 0; i < kRowsPerReading && needs_clock(); ++i) {
     const auto [time, key] = *timers_.begin();
-    if (time > now) return;
+    if (time > now || !work_->allows_more()) return;
     JobRecord record = take(key).value_or(JobRecord{});
     if (time == kNotDated) record.due = now + record.due;
     record.phase = record.due <= now ? Phase::kReady : Phase::kDelayed;
@@ -115,11 +134,13 @@ void JobRecords::on_clock(Nanos now, absl::FunctionRef<void(StreamId)> on_ready)
 // ---- ids ----
 
 void JobIds::add(const Key& key, Value positions) {
+  count_row(1, key.first, kIdRunBytes, StateTable::kJobIds, 1);
   by_position_[{key.first, positions.first}] = key.second;
   map_.insert(map_.lower_bound(key), key, positions);
 }
 
 void JobIds::erase(Map::Iterator at) {
+  count_row(-1, at->first.first, kIdRunBytes, StateTable::kJobIds, 1);
   by_position_.erase({at->first.first, at->second.first});
   map_.erase(at);
 }
@@ -139,7 +160,7 @@ bool JobIds::enter(StreamId stream, std::uint64_t id, std::uint64_t position) {
       return true;
     }
   }
-  if (map_.size() >= kRunsMax) return false;
+  if (!shares_->admits_row(stream.value, StateTable::kJobIds)) return false;
   add({stream, id}, {position, position});
   return true;
 }
@@ -154,12 +175,13 @@ void JobIds::forget(StreamId stream, std::uint64_t id) {
     add({stream, id + 1}, {position + 1, positions.last});
 }
 
-void JobIds::erase_within(StreamId stream, PositionRange range) {
+bool JobIds::erase_within(StreamId stream, PositionRange range, bool may_stop) {
   for (;;) {
     const auto next = by_position_.lower_bound({stream, range.first});
-    if (next == by_position_.end() || next->first > Key{stream, range.last}) return;
+    if (next == by_position_.end() || next->first > Key{stream, range.last}) return true;
     const auto run = map_.find(Key{stream, next->second});
-    if (run->second.last > range.last) return;
+    if (run->second.last > range.last) return true;
+    if (may_stop && !work_->allows_more()) return false;
     erase(run);
   }
 }
@@ -167,14 +189,16 @@ void JobIds::erase_within(StreamId stream, PositionRange range) {
 // ---- idempotency keys ----
 
 void IdempotencyKeys::add(const Key& key, Value record) {
-  bytes_ += kRowBytes + key.second.size();
+  count_row(1, key.first, memory_of(key), StateTable::kMessageIdBytes,
+            kRowBytes + key.second.size());
   by_expiry_[{record.expires_at, {key.first, record.position}}] = key.second;
   map_.insert(map_.lower_bound(key), key, record);
 }
 
 void IdempotencyKeys::erase(Map::Iterator at) {
   const auto& [key, record] = *at;
-  bytes_ -= kRowBytes + key.second.size();
+  count_row(-1, key.first, memory_of(key), StateTable::kMessageIdBytes,
+            kRowBytes + key.second.size());
   by_expiry_.erase({record.expires_at, {key.first, record.position}});
   map_.erase(at);
 }
@@ -182,12 +206,43 @@ void IdempotencyKeys::erase(Map::Iterator at) {
 void IdempotencyKeys::on_clock(Nanos now) {
   for (std::uint32_t i = 0; i < kRowsPerReading && !by_expiry_.empty(); ++i) {
     const auto& [when, name] = *by_expiry_.begin();
-    if (when.first > now) return;
+    if (when.first > now || !work_->allows_more()) return;
+    work_->add(kRowWork);
     erase(map_.find(Key{when.second.first, name}));
   }
 }
 
+// ---- tasks ----
+
+std::optional<Tasks::Key> Tasks::next_from(Key key) const {
+  for (auto at = map_.lower_bound(key); at != map_.end(); at = map_.lower_bound(key)) {
+    work_->add(kLookupWork);
+    if (at->first.second.kind != TaskKind::kImportKey) return at->first;
+    key = {at->first.first, {static_cast<TaskKind>(kTaskKinds)}};
+  }
+  return std::nullopt;
+}
+
+void Tasks::add(const Key& key, Value task) {
+  remove(key);
+  count_row(1, key.first, memory_of(task));
+  map_.insert(map_.lower_bound(key), key, std::move(task));
+}
+
+void Tasks::remove(const Key& key) {
+  if (const auto at = map_.find(key); at != map_.end()) erase(at);
+}
+
+void Tasks::erase(Map::Iterator at) {
+  count_row(-1, at->first.first, memory_of(at->second));
+  map_.erase(at);
+}
+
 // ---- all tables ----
+
+StreamTables::StreamTables() {
+  for_each_table(*this, [this](std::uint8_t, auto& table) { table.count_in(shares, work); });
+}
 
 std::uint64_t StreamTables::rows() const {
   std::uint64_t rows = 0;
@@ -198,6 +253,7 @@ std::uint64_t StreamTables::rows() const {
 bool StreamTables::has_rows(StreamId stream) const {
   bool has_any = false;
   for_each_table(*this, [&]<typename Table>(std::uint8_t, const Table& table) {
+    if (std::same_as<Table, Tasks>) return;
     const auto at = table.map().lower_bound(typename Table::Key{stream, {}});
     has_any |= at != table.map().end() && at->first.first == stream;
   });
@@ -207,9 +263,15 @@ bool StreamTables::has_rows(StreamId stream) const {
 std::uint32_t StreamTables::erase_some(StreamId stream, std::uint32_t rows_max) {
   std::uint32_t erased = 0;
   for_each_table(*this, [&]<typename Table>(std::uint8_t, Table& table) {
+    if (std::same_as<Table, Tasks>) return;
     for (; erased < rows_max; erased += Table::kRowCost) {
       const auto at = table.map().lower_bound(typename Table::Key{stream, {}});
       if (at == table.map().end() || at->first.first != stream) return;
+      if (!work.allows_more()) {
+        erased = rows_max;
+        return;
+      }
+      work.add(kLookupWork);
       table.erase(at);
     }
   });
@@ -217,10 +279,14 @@ std::uint32_t StreamTables::erase_some(StreamId stream, std::uint32_t rows_max) 
 }
 
 void DeletedRanges::add(const Key& key, Value first) {
+  count_row(1, key.first, kRangeBytes);
   map_.insert(map_.lower_bound(key), key, first);
 }
 
-void DeletedRanges::erase(Map::Iterator at) { map_.erase(at); }
+void DeletedRanges::erase(Map::Iterator at) {
+  count_row(-1, at->first.first, kRangeBytes);
+  map_.erase(at);
+}
 
 void IdempotencyKeys::add_unless_taken(const Key& key, Value record) {
   if (!by_expiry_.contains({record.expires_at, {key.first, record.position}})) add(key, record);
@@ -249,13 +315,22 @@ void GroupRecords::renew(GroupRecord& group, Nanos now) {
   by_expiry_.insert({time, group.id});
 }
 
+void GroupRecords::count(std::int64_t sign, const Key& key, const GroupRecord& group) {
+  std::uint64_t bytes = 448;
+  for (const Blob* blob : {&key.second, &group.filter, &group.timeouts, &group.record_key})
+    bytes += blob_bytes(blob->size());
+  count_row(sign, key.first, 0, StateTable::kConsumerBytes, bytes);
+}
+
 void GroupRecords::add(const Key& key, Value group) {
+  count(1, key, group);
   keys_[group.id] = key;
   by_expiry_.insert({group.expires_at, group.id});
   map_.insert(map_.lower_bound(key), key, std::move(group));
 }
 
 void GroupRecords::erase(Map::Iterator at) {
+  count(-1, at->first, at->second);
   keys_.erase(at->second.id);
   by_expiry_.erase({at->second.expires_at, at->second.id});
   map_.erase(at);
@@ -271,17 +346,28 @@ std::uint64_t PendingRecords::first_ready_from(const Key& key) const {
   return at == by_time_.end() || at->first != Nanos{} ? 0 : position_in(key, at->second);
 }
 
+std::uint64_t PendingRecords::first_waiting_from(const Key& key) const {
+  std::uint64_t passed = 0;
+  auto at = map_.lower_bound(key);
+  for (; at != map_.end() && position_in(key, at->first) != 0 && at->second.due == Nanos{}; ++at)
+    ++passed;
+  work_->add(passed / 4);
+  return at == map_.end() ? 0 : position_in(key, at->first);
+}
+
 std::optional<PendingRecords::Key> PendingRecords::first_due(Nanos now) const {
   const auto at = by_time_.lower_bound({Nanos{1}, {}});
   return at == by_time_.end() || at->first > now ? std::nullopt : std::optional(at->second);
 }
 
 void PendingRecords::add(const Key& key, Value row) {
+  count_row(1, key.first, 0, StateTable::kUnacknowledged, 1);
   by_time_.insert({row.due, key});
   map_.insert(map_.lower_bound(key), key, row);
 }
 
 void PendingRecords::erase(Map::Iterator at) {
+  count_row(-1, at->first.first, 0, StateTable::kUnacknowledged, 1);
   by_time_.erase({at->second.due, at->first});
   map_.erase(at);
 }

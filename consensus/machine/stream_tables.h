@@ -12,6 +12,7 @@
 
 #include "consensus/machine/entry_index.h"
 #include "consensus/machine/group_tables.h"
+#include "consensus/machine/tasks.h"
 
 namespace ringroad::machine {
 
@@ -56,9 +57,10 @@ class JobRecords : public StreamTable<EntryKey, JobRecord> {
 
   // Removes the record, if there is one.
   std::optional<JobRecord> take(const Key& key);
-  // The first position from that one on that has a record, or that has none.
+  // The first position from that one on that has a record.
   std::uint64_t next_recorded(const Key& from) const;
-  std::uint64_t next_unrecorded(Key from) const;
+  // Or that has none. It passes `records_max` at most.
+  std::uint64_t next_unrecorded(Key from, std::uint64_t records_max) const;
   // Of the jobs that have been ready longest, the first that fits. 0: none.
   std::uint64_t find_ready(StreamId queue, absl::FunctionRef<bool(const JobRecord&)> fits) const;
   // Calls `visit` with the position of each ready job, until it returns false.
@@ -66,7 +68,6 @@ class JobRecords : public StreamTable<EntryKey, JobRecord> {
   // `on_ready` gets the queue of each job whose delay ends.
   void on_clock(Nanos now, absl::FunctionRef<void(StreamId)> on_ready);
   bool needs_clock() const { return !timers_.empty(); }
-  bool is_full() const { return map_.size() >= kDelayedMax; }
 
   void add(const Key& key, Value record);
   void erase(Map::Iterator at);
@@ -89,8 +90,8 @@ class JobIds : public StreamTable<EntryKey, PositionRange> {
   [[nodiscard]] bool enter(StreamId stream, std::uint64_t id, std::uint64_t position);
   // Invariant: it has a position.
   void forget(StreamId stream, std::uint64_t id);
-  // Removes the rows that lie wholly in the range.
-  void erase_within(StreamId stream, PositionRange range);
+  // Removes the rows that lie wholly in the range. False: it `may_stop`, and the work is used up.
+  bool erase_within(StreamId stream, PositionRange range, bool may_stop = false);
 
   void add(const Key& key, Value positions);
   void erase(Map::Iterator at);
@@ -108,7 +109,6 @@ class IdempotencyKeys : public StreamTable<NameInStream, IdempotencyRecord, Name
  public:
   static constexpr std::uint64_t kBytesMax = 256 << 20, kRowBytes = 128;
 
-  bool is_full() const { return bytes_ >= kBytesMax; }
   void on_clock(Nanos now);
   // For an older entry, which may have another key with the same expiry.
   void add_unless_taken(const Key& key, Value record);
@@ -118,10 +118,13 @@ class IdempotencyKeys : public StreamTable<NameInStream, IdempotencyRecord, Name
 
  private:
   absl::btree_map<std::pair<Nanos, EntryKey>, Blob> by_expiry_;
-  std::uint64_t bytes_ = 0;
 };
 
 struct StreamTables {
+  StreamTables();
+
+  Shares shares;
+  mutable Work work;  // queries count, too
   DeletedRanges deleted;
   JobRecords jobs;
   JobIds ids;
@@ -130,8 +133,10 @@ struct StreamTables {
   Expiries expiries;
   GroupRecords groups;
   PendingRecords pending;
+  Tasks tasks;
 
   std::uint64_t rows() const;
+  // These two leave out tasks, which end by themselves.
   bool has_rows(StreamId stream) const;
   // Removes some rows of the stream. Returns how many: fewer than `rows_max` if none is left.
   std::uint32_t erase_some(StreamId stream, std::uint32_t rows_max);
@@ -148,6 +153,7 @@ void for_each_table(Tables& tables, With with) {
   with(std::uint8_t{6}, tables.expiries);
   with(std::uint8_t{7}, tables.groups);
   with(std::uint8_t{8}, tables.pending);
+  with(std::uint8_t{9}, tables.tasks);
 }
 
 }  // namespace ringroad::machine

@@ -38,7 +38,7 @@ Blob pieces_name(StreamId owner, std::uint64_t position) {
 
 // Lets the entries with pieces count as they would under the new limit.
 void count_pieces_anew(const Streams::Map& map, Stream& stream, const Keep& keep) {
-  auto pieces = map.lower_bound(pieces_name(stream.id, 0));
+  auto pieces = map.lower_bound(pieces_name(stream.id, stream.first));
   for (Stream::Span& span : stream.spans) {
     std::uint64_t before = 0, after = 0;
     for (const Blob end = pieces_name(stream.id, span.last + 1);
@@ -165,13 +165,46 @@ Level Streams::level_needed(const Request& command) const {
 
 void Streams::set_level(Level level) {
   const Level before = std::exchange(level_, level);
+  if (level >= kLevelBounds) {
+    tables_.work.set_bounded(true);
+    tables_.shares.enable_reserves();
+  }
+  if (before >= kLevelJobs) return;
   absl::erase_if(
       due_, [&](const auto& due) { return due_of(*find(due.second.bytes()), level) == kNever; });
-  if (before < kLevelJobs && level >= kLevelJobs) upgrade_queues();
+  if (level >= kLevelJobs) upgrade_queues();
+}
+
+// A member also needs 2 KiB for each file of 4 MiB.
+Streams::Sizes Streams::Sizes::of(const Stream& stream) {
+  return {stream.followers.size(), stream.open_jobs(),
+          std::bit_ceil(std::max(stream.spans.size(), kSpansMin)) * 80 +
+              stream.workers.size() * 48 + stream.lost.size() * 32 + (stream.bytes >> 22) * 2048};
+}
+
+void Streams::count(std::int64_t sign, HolderId holder, const Sizes& sizes) {
+  constexpr std::uint64_t kFollowerBytes = 32 + blob_bytes(kFollowerNameBytesMax);
+  Shares& shares = tables_.shares;
+  shares.add(holder, StateTable::kFollowers, times(sign, sizes.followers));
+  shares.add(holder, StateTable::kConsumerBytes, times(sign, sizes.followers * kFollowerBytes));
+  shares.add(holder, StateTable::kRunningJobs, times(sign, sizes.open_jobs),
+             times(sign, sizes.memory_bytes));
+}
+
+// A stream counts for the program that made it, and pieces count for their entry's stream.
+void Streams::count(std::int64_t sign, const Blob& name, const Stream& stream) {
+  constexpr std::uint64_t kStreamBytes = 2048;  // with what a member knows of its files
+  const StreamId home = home_of(name.bytes(), stream.id);
+  tables_.shares.add(home == stream.id ? program_holder(stream.creator) : home.value,
+                     StateTable::kStreams, sign,
+                     times(sign, kStreamBytes + blob_bytes(name.size())));
+  count(sign, home.value, Sizes::of(stream));
+  tables_.work.add(3 * kRowWork + stream.followers.size() + stream.held.size() / 8);
 }
 
 // Dropping pieces invalidates the iterator.
-void Streams::end_change(Map::Iterator at, std::uint64_t first_before, std::size_t deleted_before) {
+void Streams::end_change(Map::Iterator at, std::uint64_t first_before, std::size_t deleted_before,
+                         const Sizes& sizes_before) {
   Stream& stream = at->second;
   const StreamId id = stream.id;
   const std::uint64_t first = stream.first;
@@ -181,11 +214,16 @@ void Streams::end_change(Map::Iterator at, std::uint64_t first_before, std::size
     entries.forget_dropped();
   }
   enter(at->first, stream);
-  news_.changed.push_back({at->first, id, first});
-  if (first != first_before) {
-    tables_.ids.erase_within(id, {1, first - 1});
-    drop_pieces(id, first);
+  tables_.work.add(kRowWork + stream.followers.size() / 4);
+  if (const Sizes sizes = Sizes::of(stream); sizes != sizes_before) {
+    const HolderId holder = home_of(at->first.bytes(), id).value;
+    count(1, holder, sizes);
+    count(-1, holder, sizes_before);
+    if (stream.spans.size() < stream.spans.capacity() / 4) stream.spans.shrink_to_fit();
   }
+  news_.changed.push_back({at->first, id, first});
+  if (first != first_before && !drop_rows_before(id, first))
+    tables_.tasks.add({id, {TaskKind::kDropRows}}, {});
   if (news_.deleted.size() == deleted_before || !has_pieces(id)) return;
   for (const auto& one : std::span(news_.deleted).subspan(deleted_before)) {
     drop_pieces(id, one.range.last + 1, one.range.first);
@@ -194,8 +232,6 @@ void Streams::end_change(Map::Iterator at, std::uint64_t first_before, std::size
 
 void Streams::enter(const Blob& name, const Stream& stream) {
   if (const Nanos due = due_of(stream, level_); due != kNever) due_.insert({due, name});
-  open_jobs_ += stream.open_jobs();
-  followers_ += stream.followers.size();
   few_copies_ += stream.keep.copies == 0 ? 0 : 1;
   waiting_with_age_ += waits_with_age(stream.keep) ? 1 : 0;
   buckets_ += stream.index.mirrored_subjects.size() > 0 ? 1 : 0;
@@ -206,8 +242,6 @@ void Streams::enter(const Blob& name, const Stream& stream) {
 void Streams::leave(const Blob& name, const Stream& stream) {
   if (const Nanos due = due_of(stream, level_); due != kNever)
     RR_CHECK(due_.erase({due, name}) == 1);
-  open_jobs_ -= stream.open_jobs();
-  followers_ -= stream.followers.size();
   few_copies_ -= stream.keep.copies == 0 ? 0 : 1;
   waiting_with_age_ -= waits_with_age(stream.keep) ? 1 : 0;
   buckets_ -= stream.index.mirrored_subjects.size() > 0 ? 1 : 0;
@@ -216,6 +250,7 @@ void Streams::leave(const Blob& name, const Stream& stream) {
 }
 
 void Streams::erase(Map::Iterator at) {
+  count(-1, at->first, at->second);
   leave(at->first, at->second);
   news_.changed.push_back({at->first, at->second.id, StreamNews::kAllGone});
   names_.erase(at->second.id);
@@ -244,6 +279,8 @@ void Streams::take_over(Bytes staged, Bytes owner) {
   pieces.keep = {.copies = stream->keep.copies, .age_max = {}};
   const bool is_lost = std::exchange(pieces.lost_entries, 0) > 0 || !pieces.lost.empty();
   leave(from->first, from->second);
+  count(-1, from->first, from->second);
+  count(1, name, pieces);
   names_.erase(pieces.id);
   if (tables_.has_rows(pieces.id)) removed_.insert(pieces.id);
   map_.erase(from);
@@ -254,13 +291,20 @@ void Streams::take_over(Bytes staged, Bytes owner) {
   if (is_lost) count_lost_entry(map_.find(owner));
 }
 
-// Those of the entries from `from` to before `end`.
-void Streams::drop_pieces(StreamId owner, std::uint64_t end, std::uint64_t from) {
+// Those of the entries from `from` to before `end`. Only with `from` 0 can they be more than the
+// entries that the command has deleted.
+bool Streams::drop_pieces(StreamId owner, std::uint64_t end, std::uint64_t from) {
   const Blob first = pieces_name(owner, from), behind = pieces_name(owner, end);
   for (auto at = map_.lower_bound(first); at != map_.end() && KeyLess{}(at->first, behind);
        at = map_.lower_bound(first)) {
+    if (from == 0 && !tables_.work.allows_more()) return false;
     erase(at);
   }
+  return true;
+}
+
+bool Streams::drop_rows_before(StreamId owner, std::uint64_t end) {
+  return tables_.ids.erase_within(owner, {1, end - 1}, true) && drop_pieces(owner, end);
 }
 
 bool Streams::has_pieces(StreamId owner) const {
@@ -278,8 +322,9 @@ bool Streams::load(Bytes name, Stream stream, Index applied, Nanos clock) {
   if (name.empty() || !is_next || stream.id.value == 0 || stream.id.value > applied.value ||
       stream.first == 0 || stream.last > kKeptBytesMax || stream.used_at < Nanos{} ||
       stream.used_at > clock || stream.open_jobs() > kQueueOpenJobsMax ||
-      followers_ + stream.followers.size() > kFollowersMax || !has_valid_spans(stream, clock) ||
-      !has_valid_jobs(stream, level_) || names_.contains(stream.id) || !has_valid_losses(stream)) {
+      followers() + stream.followers.size() > tables_.shares.ceiling(kFollowersMax) ||
+      !has_valid_spans(stream, clock) || !has_valid_jobs(stream, level_) ||
+      names_.contains(stream.id) || !has_valid_losses(stream)) {
     return false;
   }
   for (const Stream::Span& span : stream.spans) stream.bytes += span.bytes;
@@ -291,6 +336,7 @@ bool Streams::load(Bytes name, Stream stream, Index applied, Nanos clock) {
   const auto at = map_.insert(map_.end(), Blob(name), std::move(stream));
   if (!text_in(name).starts_with(kPiecesPrefix)) names_[at->second.id] = at->first;
   enter(at->first, at->second);
+  count(1, at->first, at->second);
   return true;
 }
 
@@ -301,6 +347,8 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
   if (request.kind == Kind::kIndex) return declare_index(request, index, now);
   const auto at = map_.find(request.key);
   if (at == map_.end()) return {.status = Status::kNotFound};
+  if (request.kind != Kind::kRemoveStream && tables_.tasks.has(at->second.id, TaskKind::kImport))
+    return rejected(Rejection::kNoIndex);
   if (is_of_index(request.kind)) return execute_on_index(at, request, index, now);
   switch (request.kind) {
     case Kind::kPublish:
@@ -321,10 +369,10 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
       return change(at, [&](Stream& topic) {
         return Answer{.value = drop_before(topic, request.position.value)};
       });
-    case Kind::kSeek: {
-      const bool has_room = followers_ < kFollowersMax;
-      return change(at, [&](Stream& stream) { return seek(stream, request, has_room); });
-    }
+    case Kind::kSeek:
+      return change(at, [&](Stream& stream) { return seek(stream, request); });
+    case Kind::kShortenKeyWindow:
+      return shorten_key_window(at->second, request.time, now);
     case Kind::kConfigure: {
       const Keep keep = with_settings(at->second.keep, keep_in(request), request.limit);
       return is_valid(keep) ? configure(at, keep, now) : Answer{.status = Status::kCompareFailed};
@@ -357,17 +405,32 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
 void Streams::remove(Map::Iterator at) {
   const StreamId id = at->second.id;
   erase(at);
-  drop_pieces(id, StreamNews::kAllGone);
+  if (!drop_pieces(id, StreamNews::kAllGone)) tables_.tasks.add({id, {TaskKind::kDropRows}}, {});
+}
+
+// Finishing a job may need a stream for its dead letter or its result. These use the memory that
+// is left for the system's keys.
+bool Streams::may_make(Bytes name) const {
+  const Shares& shares = tables_.shares;
+  const bool ends_job = text_in(name).starts_with("d/") || text_in(name).starts_with(kStagedPrefix);
+  const std::uint64_t bytes_max =
+      with_reserve(shares.limit(StateTable::kMemory)) + shares.bytes_of_part(kSystemKeysPart);
+  if (ends_job && shares.used(StateTable::kMemory) < bytes_max &&
+      map_.size() < shares.ceiling(kStreamsMax)) {
+    return true;
+  }
+  return shares.admits_row(program_holder(program_), StateTable::kStreams);
 }
 
 Streams::Map::Iterator Streams::find_or_make(Bytes name, const Keep& keep, Index index,
                                              std::uint64_t first) {
   auto at = map_.lower_bound(name);
   if (at != map_.end() && same_bytes(at->first.bytes(), name)) return at;
-  if (map_.size() >= kStreamsMax) return map_.end();
+  if (!may_make(name)) return map_.end();
   Stream made;
   made.id = StreamId{index.value};
   made.keep = keep;
+  made.creator = level_ >= kLevelBounds ? program_ : 0;
   made.first = first;
   made.last = first - 1;
   made.next = keep.is_queue ? first : 1;
@@ -376,6 +439,7 @@ Streams::Map::Iterator Streams::find_or_make(Bytes name, const Keep& keep, Index
   at = map_.insert(at, Blob(name), std::move(made));
   names_[at->second.id] = at->first;
   enter(at->first, at->second);
+  count(1, at->first, at->second);
   return at;
 }
 
@@ -393,10 +457,11 @@ Answer Streams::configure(Map::Iterator at, const Keep& keep, Nanos now) {
     const Blob end = pieces_name(at->second.id, StreamNews::kAllGone);
     for (auto pieces = map_.lower_bound(pieces_name(at->second.id, 0));
          pieces != map_.end() && KeyLess{}(pieces->first, end); ++pieces) {
-      change(pieces, [&](Stream& stream) {
-        stream.keep.copies = keep.copies;
-        return Answer{};
-      });
+      // Not by change(), which is too slow for the 90,000 that there may be.
+      Stream& stream = map_.change(pieces);
+      few_copies_ += (keep.copies == 0 ? 0 : 1) - (stream.keep.copies == 0 ? 0 : 1);
+      stream.keep.copies = keep.copies;
+      wake(pieces);
     }
   }
   return change(at, [&](Stream& stream) {
@@ -467,8 +532,19 @@ Answer Streams::post(Stream& stream, const Request& request, std::uint64_t piece
     if (answer.count == 0) answer = why;
     return false;
   };
+  const auto is_full = [&](StateTable table) {
+    return !tables_.shares.admits_row(stream.id.value, table);
+  };
+  // The staged stream was its writer's, and would now count for this one.
+  if (pieces_bytes != 0 && level_ >= kLevelBounds && !stream.is_indexed() &&
+      !text_in(request.key).starts_with("d/") && is_full(StateTable::kStreams)) {
+    return no_room(WhenFull::kRefuse);
+  }
   Entries entries(stream, tables_, news_, now);
+  tables_.work.ensure(kBatchWork);
   for_each_post(request.kind, request.value, [&](const PostItem& item) {
+    if (tables_.work.is_spent()) return stop({});
+    tables_.work.add(kLookupWork);
     if (item.terms && !stream.is_indexed()) return stop(rejected(Rejection::kNoIndex));
     const bool has_key = !item.key.empty(), is_delayed = item.delay != Nanos{};
     const IdempotencyKeys::Key key{stream.id, has_key ? Blob(item.key) : Blob()};
@@ -477,7 +553,8 @@ Answer Streams::post(Stream& stream, const Request& request, std::uint64_t piece
     }
     if (is_delayed && (!stream.is_scheduled || stream.is_inbox))
       return stop({.status = Status::kBadRequest});
-    if ((has_key && tables_.keys.is_full()) || (is_delayed && tables_.jobs.is_full())) {
+    if ((has_key && is_full(StateTable::kMessageIdBytes)) ||
+        (is_delayed && is_full(StateTable::kDelayedJobs))) {
       return stop(no_room(WhenFull::kRefuse));
     }
     std::optional<PostTerms> terms;
@@ -503,22 +580,27 @@ Answer Streams::post(Stream& stream, const Request& request, std::uint64_t piece
 bool Streams::append(Stream& stream, Bytes payload, std::uint64_t pieces_bytes, Nanos now) {
   const std::uint64_t bytes = payload.size() + counted_bytes(pieces_bytes, stream.keep);
   if (!make_room(stream, bytes, level_)) return false;
-  add_to_spans(stream, bytes, now, level_);
+  add_to_spans(stream, bytes, now, level_,
+               tables_.shares.admits(stream.id.value, StateTable::kMemory));
   stream.used_at = now;
   news_.appended.push_back({stream.id, stream.last, payload});
   return true;
 }
 
+bool Streams::may_add_follower(const Stream& stream) const {
+  return stream.followers.size() < kStreamFollowersMax &&
+         tables_.shares.admits(stream.id.value, StateTable::kFollowers) &&
+         tables_.shares.admits(stream.id.value, StateTable::kConsumerBytes);
+}
+
 // A position moves only forward, since two requests may pass each other.
-Answer Streams::seek(Stream& stream, const Request& request, bool has_room) {
+Answer Streams::seek(Stream& stream, const Request& request) {
   if (stream.keep.is_queue) return {.status = Status::kBadRequest};
   const std::uint64_t position = std::min(request.position.value, stream.last + 1);
   auto at = stream.followers.find(request.end);
   if (request.has(kIfAbsent)) {
     if (at != stream.followers.end()) return {.value = at->second};
-    if (!has_room || stream.followers.size() >= kStreamFollowersMax) {
-      return {.status = Status::kNoRoom};
-    }
+    if (!may_add_follower(stream)) return {.status = Status::kNoRoom};
     at = stream.followers.emplace(Blob(request.end), position).first;
   } else if (at == stream.followers.end() || stream.id.value != request.after) {
     return {.status = Status::kNotFound};
@@ -528,43 +610,13 @@ Answer Streams::seek(Stream& stream, const Request& request, bool has_room) {
   return {.value = at->second};
 }
 
-void Streams::on_clock(Nanos now, const Leases& leases) {
-  expire_rows(now);
-  expire_index_rows(now);
-  std::vector<Blob> names;
-  std::uint32_t aged = 0;
-  for (const auto& [due, name] : due_) {
-    if (due > now || (due != Nanos{} && ++aged > kExpirationsMax)) break;
-    names.push_back(name);
-  }
-  for (const Blob& name : names) {
-    const auto at = map_.find(name);
-    if (at == map_.end()) continue;  // it has gone with its owner's entry
-    const Stream& old = at->second;
-    const bool is_indexed = old.is_indexed();
-    if (!old.held.empty() || !old.workers.empty()) {
-      check_workers(at, now, leases);
-      if (!is_indexed) continue;
-    }
-    if (is_indexed) {
-      if (old.index.sweep_from == 0 && first_expires_at(old) > now) continue;
-      change(at, [&](Stream& stream) {
-        Entries(stream, tables_, news_, now).on_clock();
-        return Answer{};
-      });
-      continue;
-    }
-    if (old.spans.empty()) {
-      erase(at);
-      continue;
-    }
-    change(at, [&](Stream& stream) {
-      while (!stream.keep.is_queue && !stream.spans.empty() && due_of(stream, level_) <= now) {
-        drop_span(stream);
-      }
-      return Answer{};
-    });
-  }
+void Streams::discard_some() {
+  for_each_table(tables_, [this]<typename Table>(std::uint8_t, Table& table) {
+    while (table.map().size() > 0 && tables_.work.allows_more())
+      table.erase(table.map().lower_bound(typename Table::Key{}));
+  });
+  while (map_.size() > 0 && tables_.work.allows_more()) erase(map_.lower_bound(Bytes{}));
+  forget_news();
 }
 
 }  // namespace ringroad::machine

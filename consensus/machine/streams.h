@@ -3,7 +3,7 @@
 // each node keeps them on its disk (consensus/stream).
 //
 // Files: streams.cc (commands), streams_jobs.cc (jobs, and the rows of level 4),
-// streams_index.cc (subjects and groups).
+// streams_index.cc (subjects and groups), streams_clock.cc (timers), streams_tasks.cc.
 #pragma once
 
 #include <optional>
@@ -25,6 +25,8 @@ class Streams {
  public:
   using Map = SnapshotMap<Blob, Stream, KeyLess>;
 
+  Streams() { map_.count_work_in(tables_.work); }
+
   // A command about streams, as Request describes it.
   Answer execute(const Request& request, Index index, Nanos now, const Leases& leases);
   // A reading of the clock. Takes jobs back from workers that are late or gone, and drops by age.
@@ -32,8 +34,17 @@ class Streams {
   bool needs_clock() const {
     return !due_.empty() || !removed_.empty() || tables_.jobs.needs_clock() ||
            tables_.keys.map().size() > 0 || tables_.expiries.map().size() > 0 ||
-           tables_.groups.needs_clock() || tables_.pending.needs_clock();
+           tables_.groups.needs_clock() || tables_.pending.needs_clock() ||
+           tables_.tasks.map().size() > 0;
   }
+  // One step of a task that does not touch the registry. True: it is done.
+  bool continue_task(const Tasks::Key& key, Task& task, Nanos now);
+  // Where the next reading of the clock continues among the queues with workers, and the sweeps.
+  using Turns = std::array<StreamId, 2>;
+  const Turns& turns() const { return turns_; }
+  void set_turns(const Turns& turns) { turns_ = turns; }
+  // See memory.h.
+  void discard_some();
   // Of the state. It never falls.
   void set_level(Level level);
   // The lowest level at which the command drops nothing that it should keep.
@@ -57,7 +68,7 @@ class Streams {
   }
   // 0: the stream keeps no such job, unless it is unindexed.
   std::uint64_t position_of_job(const Stream& stream, std::uint64_t id) const;
-  std::uint64_t followers() const { return followers_; }
+  std::uint64_t followers() const { return tables_.shares.used(StateTable::kFollowers); }
   std::uint64_t lost_entries() const { return lost_entries_; }
   const Map& map() const { return map_; }
   Map& map() { return map_; }
@@ -75,6 +86,8 @@ class Streams {
   // ---- for key_mirror.h ----
   bool has_buckets() const { return buckets_ > 0; }
   void set_registry_full(bool is_full) { is_registry_full_ = is_full; }
+  // The program that the next command is from, as its stamp (shares.h).
+  void set_program(std::uint32_t stamp) { program_ = stamp; }
   std::vector<StreamNews::KeyWrite> take_key_writes() { return std::exchange(news_.keys, {}); }
   // Lets the next entry have at least that position. Invariant: an indexed topic without groups.
   void skip_to(Bytes name, std::uint64_t position);
@@ -92,6 +105,7 @@ class Streams {
   [[nodiscard]] bool accept_row(const EntryKey& entry, Nanos expires_at);
   [[nodiscard]] bool accept_row(const NameInStream& name, const GroupRecord& group);
   [[nodiscard]] bool accept_row(const PendingRecords::Key& key, const PendingRecord& row);
+  [[nodiscard]] bool accept_row(const Tasks::Key& key, const Task& task);
 
  private:
   struct DueLess {
@@ -100,10 +114,22 @@ class Streams {
     }
   };
 
+  // The parts of a stream's record that vary in size.
+  struct Sizes {
+    std::uint64_t followers = 0, open_jobs = 0, memory_bytes = 0;
+    static Sizes of(const Stream& stream);
+    bool operator==(const Sizes&) const = default;
+  };
+
   // Calls `with` for the stream, and keeps up all that follows from it.
   template <typename With>
   Answer change(Map::Iterator at, With with);
-  void end_change(Map::Iterator at, std::uint64_t first_before, std::size_t deleted_before);
+  void end_change(Map::Iterator at, std::uint64_t first_before, std::size_t deleted_before,
+                  const Sizes& sizes_before);
+  void count(std::int64_t sign, HolderId holder, const Sizes& sizes);
+  void count(std::int64_t sign, const Blob& name, const Stream& stream);
+  bool may_make(Bytes name) const;
+  bool may_add_follower(const Stream& stream) const;
   void enter(const Blob& name, const Stream& stream);
   void leave(const Blob& name, const Stream& stream);
   void erase(Map::Iterator at);
@@ -121,8 +147,10 @@ class Streams {
   // Of the staged stream that the request names, if any. Nothing: it is not there, or not whole.
   std::optional<std::uint64_t> bytes_staged(const Request& request) const;
   void take_over(Bytes staged, Bytes owner);
-  void drop_pieces(StreamId owner, std::uint64_t end, std::uint64_t from = 0);
-  Answer seek(Stream& stream, const Request& request, bool has_room);
+  // These two return false if the work is used up first.
+  bool drop_pieces(StreamId owner, std::uint64_t end, std::uint64_t from = 0);
+  bool drop_rows_before(StreamId owner, std::uint64_t end);
+  Answer seek(Stream& stream, const Request& request);
   Answer post(Stream& stream, const Request& request, std::uint64_t pieces_bytes, Nanos now);
   // 0: it has no pieces.
   std::uint64_t counted_pieces_bytes(const Stream& owner, std::uint64_t position) const;
@@ -136,7 +164,6 @@ class Streams {
   void append_result(const Settlement& job, const Request& request, Nanos now);
   void check_workers(Map::Iterator at, Nanos now, const Leases& leases);
   void upgrade_queues();
-  void expire_rows(Nanos now);
   void wake(Map::ConstIterator at) {
     news_.changed.push_back({at->first, at->second.id, at->second.first});
   }
@@ -151,19 +178,33 @@ class Streams {
   Answer use_group(Map::Iterator at, const Request& request, Nanos now);
   Answer append_indexed(Stream& stream, Entries& entries, const PostItem& item,
                         const PostTerms& terms, std::uint64_t pieces_bytes, Nanos now);
+  bool may_declare(const Stream& stream, const GroupRecord* known,
+                   const GroupDeclaration& declaration);
+
+  // streams_clock.cc
+  void expire_rows(Nanos now);
   void expire_index_rows(Nanos now);
+  StreamId check_due(std::pair<Nanos, Blob> after, Nanos until, Nanos now, const Leases& leases);
+  void check_stream(const Blob& name, Nanos now, const Leases& leases);
+
+  // streams_tasks.cc
+  Answer erase_entries(Stream& stream, const Request& request, Nanos now);
+  Answer shorten_key_window(const Stream& stream, Nanos window, Nanos now);
+  bool shorten_some_keys(StreamId stream, Task& task);
 
   Map map_;
   StreamTables tables_;
   Level level_ = kLevelFirst;
+  Turns turns_{};
   // These follow from the map.
   absl::btree_set<std::pair<Nanos, Blob>, DueLess> due_;  // when a stream needs the clock
-  std::uint64_t open_jobs_ = 0, followers_ = 0, few_copies_ = 0;
+  std::uint64_t few_copies_ = 0;
   std::uint64_t lost_entries_ = 0, waiting_with_age_ = 0, queues_ = 0, buckets_ = 0;
   absl::btree_map<StreamId, Blob> names_;  // without pieces
   absl::btree_set<StreamId> removed_;      // streams that are gone, and still have rows
   StreamNews news_;
   bool is_registry_full_ = false;  // during a post
+  std::uint32_t program_ = 0;      // during a command
 };
 
 template <typename With>
@@ -172,8 +213,9 @@ Answer Streams::change(Map::Iterator at, With with) {
   Stream& stream = map_.change(at);
   const std::uint64_t first = stream.first;
   const std::size_t deleted = news_.deleted.size();
+  const Sizes sizes = Sizes::of(stream);
   const Answer answer = with(stream);
-  end_change(at, first, deleted);
+  end_change(at, first, deleted, sizes);
   return answer;
 }
 

@@ -1,4 +1,4 @@
-// The commands of index_items.h, and the timers and snapshot rows of their tables.
+// The commands of index_items.h, and the snapshot rows of their tables.
 #include "consensus/machine/entries.h"
 #include "consensus/machine/groups.h"
 #include "consensus/machine/payload.h"
@@ -59,7 +59,10 @@ void Streams::complete_index(Stream& stream, Nanos now) {
 Answer Streams::backfill(Stream& stream, const Request& request, Nanos now) {
   IndexState& state = stream.index;
   if (state.backfill_end == 0) return {};
-  if (tables_.entries.is_full()) return rejected(Rejection::kIndexFull);
+  const auto has_space = [&](StateTable table) {
+    return tables_.shares.admits_row(stream.id.value, table);
+  };
+  if (!has_space(StateTable::kIndexBytes)) return rejected(Rejection::kIndexFull);
   const auto next = [&] {
     return state.backfill_from = kept_from(stream, state.backfill_from).first;
   };
@@ -73,7 +76,7 @@ Answer Streams::backfill(Stream& stream, const Request& request, Nanos now) {
       state.last_key = key.second;
       state.last_time_ns = state.clock_zero_ns + now.count - item.age.count;
     }
-    if (!item.key.empty() && item.key_window != Nanos{} && !tables_.keys.is_full() &&
+    if (!item.key.empty() && item.key_window != Nanos{} && has_space(StateTable::kMessageIdBytes) &&
         tables_.keys.find(key) == nullptr) {
       tables_.keys.add_unless_taken(key, {now + item.key_window, item.position, 0});
     }
@@ -86,14 +89,17 @@ Answer Streams::backfill(Stream& stream, const Request& request, Nanos now) {
 Answer Streams::append_indexed(Stream& stream, Entries& entries, const PostItem& item,
                                const PostTerms& terms, std::uint64_t pieces_bytes, Nanos now) {
   if (!stream.is_indexed()) {
-    if (tables_.entries.is_full() || !append(stream, item.payload, pieces_bytes, now))
+    if (!tables_.shares.admits_row(stream.id.value, StateTable::kIndexBytes) ||
+        !append(stream, item.payload, pieces_bytes, now))
       return rejected(Rejection::kBytesFull);
     entries.index_last(item, terms);
     return {};
   }
-  if (const Answer refusal = entries.admit(terms); refusal.status != Status::kOk) return refusal;
+  if (const Answer refusal = entries.admit(item, terms); refusal.status != Status::kOk)
+    return refusal;
   // Each entry in pieces is one of the cluster's streams. A tenth of those is left to others.
-  if (pieces_bytes != 0 && map_.size() > kStreamsMax / 10 * 9)
+  if (pieces_bytes != 0 &&
+      !tables_.shares.admits(stream.id.value, StateTable::kStreams, kStreamsMax / 10 * 9 + 1))
     return rejected(Rejection::kPiecesFull);
   if (is_registry_full_ && stream.index.mirrored_subjects.size() > 0) {
     // A key can still be deleted, or get a smaller value.
@@ -148,15 +154,33 @@ Answer Streams::execute_on_index(Map::Iterator at, const Request& request, Index
     if (request.kind == Kind::kDeclareGroup) return declare_group(stream, request, index, now);
     if (request.kind == Kind::kBackfill) return backfill(stream, request, now);
     if (!stream.is_indexed()) return rejected(Rejection::kNoIndex);
-    Scan scan{.position = request.position.value,
-              .end = std::min(request.revision.value, stream.last) + 1};
-    const std::uint32_t count =
-        Entries(stream, tables_, news_, now).remove_passing(request.value, scan);
-    return {.more = !scan.is_done(), .count = count, .value = scan.position};
+    return erase_entries(stream, request, now);
   });
 }
 
 // ---- groups ----
+
+// `known` is null for a new group.
+bool Streams::may_declare(const Stream& stream, const GroupRecord* known,
+                          const GroupDeclaration& declaration) {
+  if (known != nullptr && declaration.filter.size() <= known->filter.size() &&
+      declaration.timeouts.size() <= known->timeouts.size()) {
+    return true;
+  }
+  std::uint64_t groups = 0, filter_bytes = declaration.filter.size();
+  tables_.groups.for_each(stream.id, [&](auto at) {
+    ++groups;
+    if (&at->second != known) filter_bytes += at->second.filter.size();
+  });
+  tables_.work.add(groups / 2);
+  if ((level_ >= kLevelBounds && filter_bytes > kStreamFilterBytesMax) ||
+      !tables_.shares.admits(stream.id.value, StateTable::kConsumerBytes)) {
+    return false;
+  }
+  return known != nullptr ||
+         (groups < kStreamGroupsMax && tables_.groups.map().size() < kGroupsMax &&
+          (!declaration.rules.is_follower || may_add_follower(stream)));
+}
 
 Answer Streams::declare_group(Stream& stream, const Request& request, Index index, Nanos now) {
   auto declaration = item_in<GroupDeclaration>(request.value);
@@ -171,15 +195,9 @@ Answer Streams::declare_group(Stream& stream, const Request& request, Index inde
       !same_bytes(known->record_key.bytes(), declaration.record.key)) {
     return rejected(Rejection::kOtherRecord);
   }
+  if ((is_new || !request.has(kIfAbsent)) && !may_declare(stream, known, declaration))
+    return rejected(Rejection::kGroupsFull);
   if (is_new) {
-    std::uint64_t groups = 0;
-    tables_.groups.for_each(stream.id, [&](auto) { ++groups; });
-    const bool fits_followers = stream.followers.size() < kStreamFollowersMax &&
-                                followers_ + stream.followers.size() < kFollowersMax;
-    if (groups >= kStreamGroupsMax || tables_.groups.map().size() >= kGroupsMax ||
-        (declaration.rules.is_follower && !fits_followers)) {
-      return rejected(Rejection::kGroupsFull);
-    }
     // A named follower that becomes a group keeps its position.
     if (const auto old = stream.followers.find(request.end);
         declaration.rules.is_follower && old != stream.followers.end()) {
@@ -215,9 +233,17 @@ Answer Streams::use_group(Map::Iterator at, const Request& request, Nanos now) {
       answer.count = group.deliver(request.value);
       answer.value = group.view().describe(now).remaining;
     } else {
+      // Release 0.4.0 does not continue after `more`, so its full batches have to fit.
+      tables_.work.ensure(
+          std::clamp<std::uint64_t>(6 * request.value.size(), kBatchWork, 8 * kStepWork));
+      std::uint32_t settled = 0;
       for_each_item<Settlement>(request.value, [&](const Settlement& one) {
         const std::uint64_t entries = stream.entries();
-        group.settle(one);
+        if (tables_.work.is_spent() || !group.settle(one)) {
+          answer = {.more = true, .count = settled};
+          return false;
+        }
+        ++settled;
         if (stream.keep.is_queue && stream.entries() < entries && !one.results.empty())
           with_results.push_back(one);
         return true;
@@ -228,45 +254,6 @@ Answer Streams::use_group(Map::Iterator at, const Request& request, Nanos now) {
   });
   for (const Settlement& job : with_results) append_result(job, {}, now);
   return result;
-}
-
-// ---- timers ----
-
-void Streams::expire_index_rows(Nanos now) {
-  // False: the stream is gone, and its rows are about to go.
-  const auto change_owner = [&](StreamId id, absl::FunctionRef<void(Stream&)> with) {
-    const auto name = names_.find(id);
-    if (name == names_.end()) return false;
-    change(map_.find(name->second), [&](Stream& stream) {
-      with(stream);
-      return Answer{};
-    });
-    return true;
-  };
-  for (std::uint32_t i = 0; i < kRowsPerReading; ++i) {
-    const auto entry = tables_.expiries.first_due(now);
-    if (!entry) break;
-    tables_.expiries.remove(*entry);
-    change_owner(entry->first, [&, position = entry->second](Stream& stream) {
-      Entries(stream, tables_, news_, now).remove(position);
-    });
-  }
-  for (std::uint32_t i = 0; i < kRowsPerReading; ++i) {
-    const auto key = tables_.pending.first_due(now);
-    if (!key) break;
-    const auto time_out = [&, row = key->second](Stream& stream) {
-      Group(stream, tables_, news_, now, tables_.groups.with_id(row.group))
-          .on_timeout(row.position);
-    };
-    if (!change_owner(key->first, time_out))
-      tables_.pending.erase(tables_.pending.map().find(*key));
-  }
-  for (std::uint32_t i = 0; i < kExpirationsMax; ++i) {
-    const auto group = tables_.groups.first_idle(now);
-    if (group == tables_.groups.map().end()) break;
-    const auto remove = [&](Stream& stream) { Group(stream, tables_, news_, now, group).remove(); };
-    if (!change_owner(group->first.first, remove)) tables_.groups.erase(group);
-  }
 }
 
 // ---- rows of a snapshot ----
@@ -303,10 +290,14 @@ bool Streams::accept_row(const PendingRecords::Key& key, const PendingRecord& ro
   if (stream == nullptr) return true;
   const auto [id, position] = key.second;
   const auto found = tables_.groups.with_id(id);
-  if (found == tables_.groups.map().end() || found->first.first != key.first) return false;
+  const bool may_be_left =
+      level_ >= kLevelBounds && position != 0 && row.due >= Nanos{};  // to a task
+  if (found == tables_.groups.map().end()) return may_be_left;
+  if (found->first.first != key.first) return false;
   GroupRecord& group = tables_.groups.map().change(found);
   ++group.pending;
   group.repeated += row.attempts > 1 ? 1 : 0;
+  if (position < stream->first) return may_be_left && !stream->keep.is_queue;
   const JobRecord* const job = tables_.jobs.find({key.first, position});
   return position <= group.delivered && keeps(*stream, tables_, position) && row.due >= Nanos{} &&
          (!stream->is_indexed() || tables_.entries.entry(key.first, position) != nullptr) &&

@@ -33,8 +33,14 @@ bool is_on_clock(Nanos time) { return time >= Nanos{} && time <= kClockMax + kKe
 // ---- jobs ----
 
 std::uint64_t Streams::room_for_jobs(const Stream& queue) const {
-  const std::uint64_t room = std::min(kQueueOpenJobsMax - queue.open_jobs(),
-                                      kOpenJobsMax - std::min(open_jobs_, kOpenJobsMax));
+  const Shares& shares = tables_.shares;
+  const std::uint64_t limit = shares.limit(StateTable::kRunningJobs),
+                      used = shares.used(StateTable::kRunningJobs);
+  const std::uint64_t free = used < limit ? limit - used
+                             : shares.admits(queue.id.value, StateTable::kRunningJobs)
+                                 ? (with_reserve(limit) - used) / 2
+                                 : 0;
+  const std::uint64_t room = std::min(kQueueOpenJobsMax - queue.open_jobs(), free);
   return room == 0 && queue.held.empty() ? 1 : room;
 }
 
@@ -54,7 +60,9 @@ std::uint64_t Streams::position_of_job(const Stream& stream, std::uint64_t id) c
 bool Streams::index_last_job(const Stream& stream, std::uint64_t id) {
   JobIds& ids = tables_.ids;
   if (ids.enter(stream.id, id, stream.last)) return true;
-  if (ids.map().size() >= JobIds::kRunsMax || position_of_job(stream, id) != 0) return false;
+  if (!tables_.shares.admits_row(stream.id.value, StateTable::kJobIds) ||
+      position_of_job(stream, id) != 0)
+    return false;
   ids.forget(stream.id, id);
   return ids.enter(stream.id, id, stream.last);
 }
@@ -100,6 +108,7 @@ Answer Streams::settle(Map::Iterator at, const Request& request, Index index, Na
     return (job_id == 0 || position_of_job(stream, job_id) == job.position) &&
            queue.cancel(job.position, pieces_bytes);
   };
+  tables_.work.ensure(kBatchWork);
   Answer answer;
   std::vector<Settlement> with_results;
   change(at, [&](Stream& queue) {
@@ -133,6 +142,7 @@ void Streams::append_result(const Settlement& job, const Request& request, Nanos
 
 void Streams::check_workers(Map::Iterator at, Nanos now, const Leases& leases) {
   const Stream& queue = at->second;
+  tables_.work.add(queue.held.size() / 2 + queue.workers.size() * kLookupWork);
   const std::vector<std::uint64_t> lost = lost_jobs(queue, now, leases);
   const bool forgets = std::ranges::any_of(queue.workers, [&](const auto& worker) {
     return leases.find(worker.first) == nullptr || is_forgotten(worker.second, now);
@@ -145,6 +155,8 @@ void Streams::check_workers(Map::Iterator at, Nanos now, const Leases& leases) {
   change(at, [&](Stream& stream) {
     Queue scheduled(stream, tables_, news_, now);
     for (const std::uint64_t position : lost) {
+      if (position != lost.front() && !tables_.work.allows_more()) break;
+      tables_.work.add(kRowWork);
       if (stream.is_scheduled) {
         scheduled.take_back(position, leases.find(stream.held.at(position).lease) == nullptr);
       } else {
@@ -172,19 +184,6 @@ void Streams::upgrade_queues() {
   }
 }
 
-// Invariant: the same rows go whether or not `removed_` still names a stream that has none.
-void Streams::expire_rows(Nanos now) {
-  for (std::uint32_t left = kRowsPerReading; left > 0 && !removed_.empty();) {
-    left -= tables_.erase_some(*removed_.begin(), left);
-    if (left > 0) removed_.erase(removed_.begin());
-  }
-  tables_.keys.on_clock(now);
-  StreamId woken;
-  tables_.jobs.on_clock(now, [&](StreamId queue) {
-    if (std::exchange(woken, queue) != queue && names_.contains(queue)) wake(find(queue));
-  });
-}
-
 Stream* Streams::owner_of_row(StreamId id) {
   const auto name = names_.find(id);
   if (name != names_.end()) return &map_.change(map_.find(name->second));
@@ -208,8 +207,8 @@ bool Streams::accept_row(const EntryKey& job, const JobRecord& record) {
   if (!is_on_clock(record.due) || (is_undated && record.due > kKeptTimeMax)) return false;
   const Stream* const queue = owner_of_row(job.first);
   return queue == nullptr ||
-         (queue->is_scheduled && job.second != queue->next && job.second <= queue->last &&
-          kept_from(*queue, job.second).first == job.second &&
+         (queue->is_scheduled && (job.second != queue->next || level_ >= kLevelBounds) &&
+          job.second <= queue->last && kept_from(*queue, job.second).first == job.second &&
           queue->held.contains(job.second) == (record.phase == JobRecord::Phase::kHeld));
 }
 

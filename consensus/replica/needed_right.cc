@@ -189,6 +189,7 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
       [[fallthrough]];
     case Kind::kIndex:
     case Kind::kBackfill:
+    case Kind::kShortenKeyWindow:
       return asker.may_use_for_gateway(Right::kPublish, "") && asker.may_use_stream(request);
     case Kind::kPublish:
     case Kind::kPost:

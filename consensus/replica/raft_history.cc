@@ -200,7 +200,9 @@ void RaftReplica::maybe_name_history() {
 
 void RaftReplica::maybe_describe_self() {
   const machine::ClusterRecord& record = cluster();
-  const machine::MemberFacts facts{.zone = config_.zone};
+  const machine::MemberFacts facts{
+      .zone = config_.zone,
+      .state_bytes_max = machine_->level() < machine::kLevelBounds ? 0 : config_.state_bytes_max};
   const bool is_current =
       record.described.contains(self()) && record.members.at(self().value) == facts;
   if (is_current || record.history == 0 || now_ < describe_at_ || !all_members().contains(self()) ||
@@ -209,6 +211,9 @@ void RaftReplica::maybe_describe_self() {
   }
   describe_at_ = now_ + PeerReports::kInterval;
   propose_own({.kind = machine::Kind::kDescribeMember, .after = facts.zone, .limit = self().value});
+  if (record.members.at(self().value).state_bytes_max == facts.state_bytes_max) return;
+  propose_own(
+      {.kind = machine::Kind::kLimitState, .after = facts.state_bytes_max, .limit = self().value});
 }
 
 // A peer that is no member gets a report when its link comes up. It may be a removed member whose

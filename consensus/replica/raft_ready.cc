@@ -36,10 +36,12 @@ void RaftReplica::take_ready() {
     on_read(read);
   }
   // The next calls change the core and invalidate the Ready, but not the payloads.
-  const std::optional<raft::Message> applied = ready.applied;
+  std::optional<raft::Message> applied = ready.applied;
   committing_.assign(ready.committed.begin(), ready.committed.end());
-  apply(committing_);
-  if (applied && !is_stopped()) step(*applied);
+  const std::span<const raft::Entry> rest = apply(committing_);
+  if (!applied || is_stopped()) return;
+  if (!rest.empty()) raft_->postpone(rest, *applied);
+  step(*applied);
 }
 
 void RaftReplica::store(const raft::Ready& ready) {
@@ -138,8 +140,10 @@ void RaftReplica::send(const raft::Message& message) {
   }
 }
 
-void RaftReplica::apply(std::span<const raft::Entry> entries) {
-  for (const raft::Entry& entry : entries) {
+// Returns the entries that this pass has no time for.
+std::span<const raft::Entry> RaftReplica::apply(std::span<const raft::Entry> entries) {
+  for (; !entries.empty() && apply_work_ < kPassWork; entries = entries.subspan(1)) {
+    const raft::Entry& entry = entries.front();
     if (entry.index <= machine_->applied()) continue;  // a snapshot was faster
     ++counts_.entries_applied;
     bytes_since_snapshot_ += entry.size_bytes;
@@ -151,7 +155,7 @@ void RaftReplica::apply(std::span<const raft::Entry> entries) {
       continue;
     }
     apply_command(entry.index, entry.term, entry.payload(), true);
-    if (is_stopped()) return;
+    if (is_stopped()) break;
     if (request_of_kind(entry, machine::Kind::kTakeDigest)) begin_digest();
     if (entry.term == raft_->term() && clock_term_ != entry.term) {
       clock_term_ = entry.term;
@@ -164,6 +168,7 @@ void RaftReplica::apply(std::span<const raft::Entry> entries) {
       clock_proposed_at_ = now_ - config_.clock_interval;
     }
   }
+  return entries;
 }
 
 void RaftReplica::apply_conf_change(const raft::Entry& entry) {

@@ -12,6 +12,8 @@ namespace ringroad::consensus {
 namespace {
 
 constexpr Nanos kRoundTripInterval = milliseconds(10);
+// A step of postponed work takes about a quarter of this.
+constexpr Nanos kBacklogInterval = milliseconds(4);
 
 // The restored log owns the payloads until Raft has copied them.
 struct RestoredLog {
@@ -246,7 +248,10 @@ std::uint32_t RaftReplica::poll(Nanos now) {
   work += propose_requests();
   work += start_reads(raft::ReadMode::kLease);
   work += start_reads(raft::ReadMode::kSafe);
-  for (std::uint32_t i = 0; i < kReadysPerPass && may_take_ready() && raft_->has_ready(); ++i) {
+  apply_work_ = 0;
+  for (std::uint32_t i = 0;
+       i < kReadysPerPass && apply_work_ < kPassWork && may_take_ready() && raft_->has_ready();
+       ++i) {
     take_ready();
     ++work;
     if (is_stopped()) return work;
@@ -270,9 +275,18 @@ std::uint32_t RaftReplica::poll(Nanos now) {
   return work;
 }
 
+// Readings that do not commit, or are not applied, must not pile up in front of other commands.
+bool RaftReplica::has_clock_backlog() const {
+  const Nanos slack = timeout() - config_.raft.election_timeout + kBacklogInterval * 4;
+  return machine_->has_backlog() && raft_->role() == raft::Role::kLeader &&
+         clock_term_ == raft_->term() && needs_clock() &&
+         clock_base_ + (clock_proposed_at_ - clock_since_) - machine_->cluster_time() < slack;
+}
+
 void RaftReplica::propose_clock() {
+  const Nanos interval = has_clock_backlog() ? kBacklogInterval : config_.clock_interval;
   if (raft_->role() != raft::Role::kLeader || clock_term_ != raft_->term() ||
-      now_ - clock_proposed_at_ < config_.clock_interval || !needs_clock()) {
+      now_ - clock_proposed_at_ < interval || !needs_clock()) {
     return;
   }
   const auto bytes = clock_entry(clock_base_ + (now_ - clock_since_), clock_term_);
@@ -288,7 +302,8 @@ Nanos RaftReplica::next_deadline() const {
   const Nanos look_at =
       timeout() == config_.raft.election_timeout ? kNever : now_ + config_.raft.heartbeat_interval;
   const Nanos deadline = std::min({raft_->next_deadline(), look_at, own_deadline(!changes_.empty()),
-                                   hashing_ != nullptr ? hash_at_ : kNever});
+                                   hashing_ != nullptr ? hash_at_ : kNever,
+                                   has_clock_backlog() ? now_ + kBacklogInterval / 4 : kNever});
   const bool gathers = jobs_ >= kJobs / 2 && can_take_ready() && raft_->has_ready();
   return gathers ? std::min(deadline, next_ready_at()) : deadline;
 }

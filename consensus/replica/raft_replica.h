@@ -101,6 +101,7 @@ class RaftReplica final : public Replica {
   }
   bool hears_quorum() const override;
   void propose_clock();
+  bool has_clock_backlog() const;
 
   // raft_levels.cc
   bool may_raise_level() const override { return true; }
@@ -155,7 +156,7 @@ class RaftReplica final : public Replica {
   void store(const raft::Ready& ready);
   void on_stored(std::size_t place, const durable::LogJob& job) override;
   void release(std::size_t place) override;
-  void apply(std::span<const raft::Entry> entries);
+  std::span<const raft::Entry> apply(std::span<const raft::Entry> entries);
   void apply_conf_change(const raft::Entry& entry);
   void send(const raft::Message& message);
 

@@ -81,6 +81,7 @@ void Replica::stop(std::string why, StopCause cause) {
   hashing_.reset();
   backup_ = {};
   reads_.clear();
+  postponed_.clear();
   watches_ = {};
   for (std::size_t i = 0; i < requests_.slots(); ++i) {
     const auto slot = requests_.used(i);
@@ -118,6 +119,7 @@ bool Replica::note_mode(NodeId from, std::span<const std::byte> message, bool is
 }
 
 Nanos Replica::own_deadline(bool has_change) const {
+  if (!postponed_.empty()) return now_;
   Nanos deadline = writing_ != nullptr && jobs_ < kJobsOfABusyDisk ? next_piece_at_ : kNever;
   if (may_propose()) deadline = std::min(deadline, programs_.next_due());
   if (can_take_ready()) deadline = std::min({deadline, keeper_.next_deadline(), read_gaps_at_});
@@ -143,6 +145,7 @@ ConsensusCounts Replica::shared_counts(bool is_member) const {
   counts.is_disk_slow = vitals_.is_disk_slow();
   const machine::State& state = machine_->state();
   count_room(state, counts);
+  count_tables(state, holders_, programs_, counts);
   counts.members = all_members().bits();
   if (is_member && !is_stopped()) counts.streams = keeper_.counts(state.streams, now_);
   counts.agreement.history = state.cluster.history;

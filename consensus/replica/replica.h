@@ -19,7 +19,7 @@
 // Files: replica.cc (start and end, counts), replica_jobs.cc (the log's jobs, its own snapshots),
 // replica_requests.cc (requests of programs), replica_repeats.cc (when they are proposed again),
 // replica_programs.cc (watches, what programs hold), replica_streams.cc (requests that need the
-// disk), replica_backup.cc.
+// disk), replica_admission.cc (when commands enter the log), replica_backup.cc.
 #pragma once
 
 #include <array>
@@ -29,6 +29,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -42,11 +43,13 @@
 #include "consensus/log/recovery.h"
 #include "consensus/machine/machine.h"
 #include "consensus/machine/snapshot.h"
+#include "consensus/replica/largest_holders.h"
 #include "consensus/replica/outbox.h"
 #include "consensus/replica/request_table.h"
 #include "consensus/replica/room.h"
 #include "consensus/replica/vitals.h"
 #include "consensus/replica/watches.h"
+#include "consensus/replica/work_window.h"
 #include "consensus/stream/backup_source.h"
 #include "consensus/stream/keeper.h"
 #include "dataplane/base/ids.h"
@@ -61,6 +64,8 @@ namespace durable = raft::durable;
 struct ReplicaConfig {
   raft::Config raft;
   machine::Limits limits;
+  // The replicated state that this member can hold (machine/memory.h). 0: no limit.
+  std::uint64_t state_bytes_max = 0;
   // A snapshot is made, and the log cut, after compaction_entries, or held_bytes_max. These must
   // also have at least compaction_percent of the last snapshot's bytes, or of a quarter of
   // held_bytes_max if that is less. So the cost stays in proportion to the writes.
@@ -119,6 +124,9 @@ class Replica {
   static constexpr std::size_t kJobs = 256;
   // From this many on, the disk is busy: snapshots wait.
   static constexpr std::size_t kJobsOfABusyDisk = 32;
+  // A pass applies no further command after so much work (machine/work.h), and likewise for
+  // queries.
+  static constexpr std::uint64_t kPassWork = machine::kStepWork;
 
   virtual ~Replica() = default;
   Replica(const Replica&) = delete;
@@ -215,6 +223,8 @@ class Replica {
   // A quorum of the voters has links to this node.
   virtual bool hears_quorum() const = 0;
   virtual bool is_log_full() const { return false; }
+  // Commands that add data wait meanwhile.
+  virtual bool is_log_nearly_full() const { return false; }
   // Of streams: whether the core takes care of `to_raise_`; the other members with a link.
   virtual bool may_raise_level() const { return false; }
   virtual raft::NodeSet linked_members() const { return {}; }
@@ -256,6 +266,7 @@ class Replica {
   void hold(Request& waiting, machine::Request& decoded);
   bool is_refused_for_room(const ClientRequest& request, const machine::Request& decoded);
   std::span<const std::byte> answer_with_reason(Limit limit, const machine::Request& request);
+  machine::Holder holder_of(const Program& program, Share share) const;
   void end_unasked_session(std::span<const std::byte> request, const machine::Answer& result);
   std::uint32_t close_sessions();
 
@@ -268,6 +279,9 @@ class Replica {
   void on_read(const raft::ReadState& read);
   std::uint32_t answer_reads();
   bool answer_query(RequestSlot slot);
+  bool run_query(RequestSlot slot);
+  std::uint32_t answer_postponed();
+  std::string describe_refusal(const machine::Request& request, const machine::Answer& result);
   std::uint32_t update_readings();
   void apply_command(Index index, Term term, std::span<const std::byte> entry, bool may_be_own);
   void answer_command(std::span<const std::byte> entry, const machine::Answer& result);
@@ -313,11 +327,18 @@ class Replica {
   }
   void record_loss(const machine::Request& loss);
   void submit_of_streams(RequestSlot slot, const machine::Request& request);
-  void admit_stream_writes();
-  void size_stream_window(const Request& committed);
   void refuse(RequestSlot slot, machine::Answer result, const std::string& reason);
   std::span<const std::byte> with_reason(machine::Kind kind, const machine::Answer& result,
                                          const std::string& reason);
+
+  // replica_admission.cc
+  bool has_slot_for(const ClientRequest& request, const machine::Request& decoded) const;
+  void submit_of_registry(RequestSlot slot, const machine::Request& command);
+  void queue_of_streams(RequestSlot slot, const machine::Request& command);
+  void admit_commands();
+  std::uint64_t stream_bytes_allowed() const;
+  void size_windows(const Request& committed);
+  void leave_window(const Request& request);
 
   // replica_backup.cc
   void begin_backup(RequestSlot slot);
@@ -363,6 +384,12 @@ class Replica {
 
   RequestTable requests_;
   std::deque<RequestSlot> to_propose_;
+  std::deque<RequestSlot> held_writes_;    // of keys, until the log has space
+  std::set<std::uint32_t> held_programs_;  // the places of those
+  std::deque<RequestSlot> postponed_;      // queries that are due, and wait for a later pass
+  std::uint64_t query_work_ = 0, apply_work_ = 0;  // of this pass
+  std::uint64_t command_work_ = 0;                 // of the latest command
+  LargestHolders holders_;
   bool has_proposed_ = false;  // since propose_again()
   struct {
     Nanos proposed_at, committed_at;
@@ -387,12 +414,7 @@ class Replica {
   std::vector<RequestSlot> woken_;
   Programs programs_;
   std::vector<machine::ClientId> to_close_;
-  std::uint64_t growth_ = 0;  // bytes that the writes under way add to the registry
-  struct Reason {             // why there was no room, as of some time ago
-    std::string text;
-    Nanos told_at;
-  };
-  std::array<Reason, kLimits> reasons_;
+  std::uint64_t growth_ = 0;       // bytes that the writes under way add to the registry
   std::vector<std::byte> reason_;  // an answer with one, or with entries of a stream
   std::uint64_t last_context_ = 0;
   Nanos next_idle_readings_at_;
@@ -427,7 +449,7 @@ class Replica {
     Replica& replica_;
   } keeper_host_{*this};
   stream::Keeper keeper_;
-  std::deque<RequestSlot> stream_writes_;  // that wait for room in flight
+  WorkWindow stream_writes_, costly_;
   std::uint64_t stream_bytes_in_flight_ = 0;
   std::uint64_t stream_window_bytes_ = config_.stream_bytes_in_flight_max;
   std::vector<RequestSlot> to_raise_;  // commands that wait for a higher level

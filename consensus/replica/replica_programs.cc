@@ -2,7 +2,6 @@
 // closes the sessions of programs that are gone, and keeps a share of the state's room for the
 // cluster's own services.
 #include <algorithm>
-#include <cstring>
 
 #include "consensus/machine/holder.h"
 #include "consensus/replica/replica.h"
@@ -14,9 +13,6 @@ namespace {
 // An unanswered order to close a session is repeated after so many election timeouts.
 constexpr std::int64_t kElectionsUntilClosedAgain = 4;
 constexpr std::size_t kClosingsMax = 256;
-// Who has most of something is counted anew after this time.
-constexpr Nanos kReasonLasts = seconds(1);
-constexpr std::size_t kReasonBytesMax = 512;
 
 }  // namespace
 
@@ -90,6 +86,12 @@ std::uint32_t Replica::answer_watches() {
 
 // ---- who holds sessions and leases ----
 
+machine::Holder Replica::holder_of(const Program& program, Share share) const {
+  return {
+      program.node() == kNoNode ? config_.raft.id : program.node(),
+      share == Share::kOperators ? programs_.number_of_operators() : programs_.number_of(program)};
+}
+
 // Of a command that goes into the log.
 void Replica::hold(Request& waiting, machine::Request& request) {
   const Program& program = waiting.program;
@@ -102,11 +104,10 @@ void Replica::hold(Request& waiting, machine::Request& request) {
   }
   const bool begins_hold =
       request.kind == machine::Kind::kOpenSession || request.kind == machine::Kind::kGrantLease;
-  const std::uint32_t number = waiting.share == Share::kOperators ? programs_.number_of_operators()
-                                                                  : programs_.number_of(program);
-  if (!begins_hold || number == 0) return;
-  const NodeId node = program.node() == kNoNode ? config_.raft.id : program.node();
-  request.time = machine::with_holder(request.time, {node, number});
+  if (!begins_hold) return;
+  const machine::Holder holder = holder_of(program, waiting.share);
+  if (holder.program == 0) return;
+  request.time = machine::with_holder(request.time, holder);
   machine::encode(request, waiting.bytes());
 }
 
@@ -164,7 +165,8 @@ std::uint32_t Replica::close_sessions() {
 bool Replica::is_refused_for_room(const ClientRequest& request, const machine::Request& decoded) {
   if (request.share == Share::kServices || machine::is_query(decoded.kind)) return false;
   const machine::State& state = machine_->state();
-  const Limit limit = limit_met(state, decoded, request.share, growth_);
+  const Limit limit = limit_met(
+      state, decoded, {request.share, holder_of(request.program, request.share)}, growth_);
   if (limit == Limit::kNone) return false;
   const machine::Session* const session = state.sessions.find(decoded.session);
   if (session != nullptr && session->find(decoded.number) != nullptr) return false;
@@ -179,17 +181,9 @@ bool Replica::is_refused_for_room(const ClientRequest& request, const machine::R
 // The answer to a request that found no room, and the reason as a text behind it.
 std::span<const std::byte> Replica::answer_with_reason(Limit limit,
                                                        const machine::Request& request) {
-  Reason& reason = reasons_[static_cast<std::size_t>(limit)];
-  if (reason.text.empty() || limit == Limit::kLeaseKeys || now_ - reason.told_at > kReasonLasts) {
-    reason = {.text = describe(limit, machine_->state(), request.lease, programs_),
-              .told_at = now_};
-    reason.text.resize(std::min(reason.text.size(), kReasonBytesMax));
-  }
-  reason_.resize(machine::kAnswerHeaderBytes + reason.text.size());
-  machine::AnswerWriter(reason_).finish(
-      request.kind, {.status = machine::Status::kNoRoom, .revision = machine_->revision()});
-  std::memcpy(reason_.data() + machine::kAnswerHeaderBytes, reason.text.data(), reason.text.size());
-  return reason_;
+  return with_reason(request.kind,
+                     {.status = machine::Status::kNoRoom, .revision = machine_->revision()},
+                     describe(limit, machine_->state(), request.lease, holders_, programs_));
 }
 
 }  // namespace ringroad::consensus

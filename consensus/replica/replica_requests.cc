@@ -44,11 +44,7 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
   }
   if (!abandoned_.empty() && resume(request, decoded)) return true;
   if (is_refused_for_room(request, decoded)) return true;
-  if (request.waits && watches_.size() >= config_.requests.waiting_max) return false;
-  if (is_stream_write(decoded) && (requests_.bytes() > config_.requests.bytes_max / 2 ||
-                                   stream_writes_.size() > config_.requests.requests_max / 8)) {
-    return false;
-  }
+  if (!has_slot_for(request, decoded)) return false;
   first_deadline_ = std::min(first_deadline_, request.deadline);
   const auto slot = requests_.add(request, config_.raft.id, life_);
   if (!slot) return false;
@@ -70,7 +66,7 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
   } else {
     hold(waiting, decoded);
     if (decoded.version == machine::kLevelFirst) {
-      to_propose_.push_back(*slot);
+      submit_of_registry(*slot, decoded);
     } else {
       submit_of_streams(*slot, decoded);
     }
@@ -81,7 +77,7 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
 // ---- commands ----
 
 std::uint32_t Replica::propose_requests() {
-  admit_stream_writes();
+  admit_commands();
   std::uint32_t proposed = 0;
   // A link's room changes only after the pass, when the proposals have been sent.
   const std::uint64_t pass_bytes_max =
@@ -142,7 +138,10 @@ void Replica::apply_command(Index index, Term term, std::span<const std::byte> e
                             bool may_be_own) {
   const auto request = entry.subspan(std::min(entry.size(), kEnvelopeBytes));
   const machine::Level level = machine_->level();
+  const std::uint64_t work = machine_->work();
   const machine::Answer result = machine_->apply(index, term, request);
+  command_work_ = machine_->work() - work;
+  apply_work_ += command_work_;
   if (machine_->is_halted()) {
     return stop("the cluster uses commands that this program does not know: upgrade it",
                 StopCause::kNeedsUpgrade);
@@ -164,21 +163,29 @@ void Replica::answer_command(std::span<const std::byte> entry, const machine::An
     return end_unasked_session(bytes, result);
   }
   latest_commit_ = {request->proposed_at, now_};
-  if (request->is_admitted) size_stream_window(*request);
+  if (request->is_admitted) size_windows(*request);
   if (request->kind == machine::Kind::kOpenSession && result.status == machine::Status::kOk) {
     programs_.own(machine::ClientId{result.value}, request->program, now_);
   }
-  std::span<const std::byte> reason;
   machine::Request decoded;
-  if (result.status == machine::Status::kNoRoom &&
-      machine::decode(bytes, machine_->level(), decoded) == machine::Status::kOk) {
-    if (decoded.version != machine::kLevelFirst && decoded.kind != machine::Kind::kPutWhile) {
-      return refuse(envelope->slot, result, describe_full(machine_->state().streams, decoded));
-    }
-    const Limit limit = limit_met(machine_->state(), decoded, Share::kServices, 0);
-    reason = answer_with_reason(limit, decoded);
-  }
-  answer(envelope->slot, RegistryOutcome::kDone, result, reason);
+  const bool is_at_limit = result.status == machine::Status::kNoRoom ||
+                           machine::rejection_in(result) >= machine::Rejection::kIndexFull;
+  if (is_at_limit && machine::decode(bytes, machine_->level(), decoded) == machine::Status::kOk)
+    return refuse(envelope->slot, result, describe_refusal(decoded, result));
+  answer(envelope->slot, RegistryOutcome::kDone, result);
+}
+
+// Right after the machine has refused the command. Empty if the result says it all.
+std::string Replica::describe_refusal(const machine::Request& request,
+                                      const machine::Answer& result) {
+  const machine::State& state = machine_->state();
+  if (const std::optional<StateTable> table = state.shares().refused())
+    return describe_table(*table, state, holders_, programs_);
+  if (result.status != machine::Status::kNoRoom) return "";
+  if (request.version != machine::kLevelFirst && request.kind != machine::Kind::kPutWhile)
+    return describe_full(state.streams, request);
+  return describe(limit_met(state, request, {Share::kServices}, 0), state, request.lease, holders_,
+                  programs_);
 }
 
 // ---- queries ----
@@ -214,9 +221,23 @@ void Replica::on_read(const raft::ReadState& read) {
   }
 }
 
+// Begins a pass's queries.
+std::uint32_t Replica::answer_postponed() {
+  std::uint32_t work = 0;
+  for (query_work_ = 0; !postponed_.empty() && query_work_ < kPassWork; ++work) {
+    const RequestSlot slot = postponed_.front();
+    postponed_.pop_front();
+    if (requests_.find(slot) == nullptr) continue;
+    requests_.at(slot).state = Request::State::kReading;
+    if (!run_query(slot)) wait_for_change(slot);
+  }
+  return work;
+}
+
 std::uint32_t Replica::answer_reads() {
+  const std::uint32_t postponed = answer_postponed();
   std::uint32_t answered = 0;
-  if (reads_.empty()) return 0;
+  if (reads_.empty()) return postponed;
   const Nanos patience = repeat_timeout(read_repeats_);
   bool has_lost = false;
   for (std::size_t i = 0; i < reads_.size();) {
@@ -244,17 +265,31 @@ std::uint32_t Replica::answer_reads() {
   }
   if (has_lost) ++read_repeats_;
   counts_.reads_answered += answered;
-  return answered;
+  return postponed + answered;
 }
 
 // False: nothing has changed yet, and the request waits.
 bool Replica::answer_query(RequestSlot slot) {
+  Request& request = requests_.at(slot);
+  // A lookup need not wait for the searches of others.
+  const bool is_lookup =
+      request.kind == machine::Kind::kGet || request.kind == machine::Kind::kLeaseLeft;
+  if (is_lookup ? query_work_ < 3 * kPassWork : postponed_.empty() && query_work_ < kPassWork)
+    return run_query(slot);
+  request.state = Request::State::kPostponed;
+  postponed_.push_back(slot);
+  return true;
+}
+
+bool Replica::run_query(RequestSlot slot) {
   const Request& request = requests_.at(slot);
   if (request.kind == machine::Kind::kBackUp) {
     answer_backup(slot);
     return true;
   }
+  const std::uint64_t work = machine_->work();
   const std::size_t bytes = machine_->query(request.bytes(), answer_buffer_);
+  query_work_ += machine_->work() - work;
   const auto answer_bytes = std::span<const std::byte>(answer_buffer_).first(bytes);
   const machine::AnswerReader reader(answer_bytes);
   RR_CHECK(reader.is_good());
@@ -273,6 +308,7 @@ bool Replica::answer_query(RequestSlot slot) {
 }
 
 std::uint32_t Replica::update_readings() {
+  holders_.update(machine_->state(), now_);
   if (now_ >= next_idle_readings_at_ ||
       (durable::planted(durable::Bug::kReadingEndsBesideWrites) && requests_.size() > 0)) {
     next_idle_readings_at_ = now_ + kReadingPatience;
@@ -289,7 +325,7 @@ void Replica::answer(RequestSlot slot, RegistryOutcome outcome, const machine::A
   if (request.state == Request::State::kWaiting) stop_waiting(slot);
   const std::uint64_t client = request.client;
   growth_ -= request.growth;
-  if (std::exchange(request.is_admitted, false)) stream_bytes_in_flight_ -= request.entry.size();
+  if (std::exchange(request.is_admitted, false)) leave_window(request);
   if (request.is_abandoned) {
     forget_abandoned(request);
     return requests_.remove(slot);
@@ -324,6 +360,12 @@ std::uint32_t Replica::expire() {
     if (!slot) continue;
     --left;
     Request& request = requests_.at(*slot);
+    // A watch ends with an empty answer, and never with a timeout.
+    if (request.state == Request::State::kPostponed && request.asked_to_wait) {
+      first_deadline_ = std::min(first_deadline_, request.deadline);
+      request.waits = request.waits && now_ < request.deadline;
+      continue;
+    }
     const bool is_proposed = request.state == Request::State::kProposed;
     const bool is_waiting = request.state == Request::State::kWaiting;
     if (now_ < request.deadline) first_deadline_ = std::min(first_deadline_, request.deadline);

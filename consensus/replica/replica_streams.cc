@@ -173,33 +173,11 @@ void Replica::submit_of_streams(RequestSlot slot, const machine::Request& reques
                                " to the log; mend: make room, or let streams keep less"));
   }
   if (machine_->level() >= machine_->state().streams.level_needed(request)) {
-    return (is_stream_write(request) ? stream_writes_ : to_propose_).push_back(slot);
+    return queue_of_streams(slot, request);
   }
   if (may_raise_level()) return to_raise_.push_back(slot);
   refuse(slot, {.status = machine::Status::kUnsupported},
          "the Byzantine mode keeps no streams; mend: a cluster with /consensus/mode \"raft\"");
-}
-
-void Replica::admit_stream_writes() {
-  for (; !stream_writes_.empty(); stream_writes_.pop_front()) {
-    Request* const request = requests_.find(stream_writes_.front());
-    if (request == nullptr) continue;
-    if (stream_bytes_in_flight_ >= stream_window_bytes_) return;
-    request->is_admitted = true;
-    stream_bytes_in_flight_ += request->entry.size();
-    to_propose_.push_back(stream_writes_.front());
-  }
-}
-
-// On a slow path a full window holds up all other writes for seconds. So it halves in each round in
-// which writes take over two election timeouts, and otherwise grows by a quarter.
-void Replica::size_stream_window(const Request& committed) {
-  const std::uint64_t bytes = committed.entry.size(), most = config_.stream_bytes_in_flight_max;
-  const bool is_late =
-      timeout() != config_.raft.election_timeout && now_ - committed.proposed_at > timeout() * 2;
-  stream_window_bytes_ = is_late ? stream_window_bytes_ - std::min(stream_window_bytes_, bytes / 2)
-                                 : stream_window_bytes_ + bytes / 4;
-  stream_window_bytes_ = std::clamp(stream_window_bytes_, most / 16, most);
 }
 
 // A member that is behind may not know all members. Under load each is a little behind.

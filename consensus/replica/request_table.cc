@@ -43,12 +43,16 @@ std::optional<RequestSlot> RequestTable::add(const ClientRequest& request, NodeI
   const std::uint32_t index = free_.back();
   free_.pop_back();
   bytes_ += request.bytes.size();
+  Use& use = uses_[request.program.place % uses_.size()];
+  ++use.requests;
+  use.waiting += request.waits ? 1 : 0;
+  use.bytes += request.bytes.size();
   Request& r = slots_[index];
   r.state = Request::State::kQueued;
   ++r.generation;
   r.client = request.client;
   r.deadline = request.deadline;
-  r.waits = request.waits;
+  r.waits = r.asked_to_wait = request.waits;
   r.may_repeat = r.met_full_log = r.was_proposed = r.is_abandoned = false;
   r.repeats = 0;
   r.program = request.program;
@@ -66,6 +70,10 @@ std::optional<RequestSlot> RequestTable::add(const ClientRequest& request, NodeI
 void RequestTable::remove(RequestSlot slot) {
   Request& r = at(slot);
   bytes_ -= r.bytes().size();
+  Use& use = uses_[r.program.place % uses_.size()];
+  --use.requests;
+  use.waiting -= r.asked_to_wait ? 1 : 0;
+  use.bytes -= r.bytes().size();
   r.state = Request::State::kFree;
   free_.push_back(slot.index);
 }

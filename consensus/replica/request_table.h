@@ -14,6 +14,7 @@
 // slot keeps its memory for the next request.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -57,7 +58,8 @@ class RequestSink {
 
 struct RequestLimits {
   std::uint32_t requests_max = 16'384;
-  // Reads that may wait for a change at a time, so that others always find a place.
+  // Reads that may wait for a change at a time, so that others always find a place. Programs that
+  // have few may use an eighth more.
   std::uint32_t waiting_max = 12'288;
   std::uint64_t bytes_max = 64 << 20;
 };
@@ -80,7 +82,7 @@ void write_envelope(const Envelope& envelope, std::span<std::byte, kEnvelopeByte
 std::optional<Envelope> read_envelope(std::span<const std::byte> entry);
 
 struct Request {
-  enum class State : std::uint8_t { kFree, kQueued, kProposed, kReading, kWaiting };
+  enum class State : std::uint8_t { kFree, kQueued, kProposed, kReading, kWaiting, kPostponed };
 
   State state = State::kFree;
   std::uint32_t generation = 0;
@@ -88,13 +90,13 @@ struct Request {
   Nanos deadline;
   Nanos asked_at, proposed_at;
   machine::Kind kind = machine::Kind::kNone;
-  bool waits = false;
+  bool waits = false, asked_to_wait = false;
   bool may_repeat = false;  // safe to propose twice
   bool met_full_log = false;
   bool was_proposed = false;  // at least once, so it may take effect
   bool is_abandoned = false;  // its client has had a timeout, and will probably ask again
   std::uint8_t repeats = 0;   // proposals after a timeout, since the last reported loss
-  bool is_admitted = false;   // it counts as stream bytes in flight
+  bool is_admitted = false;   // it counts as in flight in its WorkWindow
   Program program;
   Share share = Share::kServices;
   std::uint64_t growth = 0;      // of the registry, in bytes
@@ -129,6 +131,11 @@ class RequestTable {
   std::size_t size() const { return slots_.size() - free_.size(); }
   std::uint64_t bytes() const { return bytes_; }
   std::size_t slots() const { return slots_.size(); }
+  // The requests of a program. A few programs may count together.
+  struct Use {
+    std::uint64_t requests = 0, waiting = 0, bytes = 0;
+  };
+  const Use& use_of(const Program& program) const { return uses_[program.place % uses_.size()]; }
   // The slot at this index, if it is used.
   std::optional<RequestSlot> used(std::size_t place) const;
 
@@ -137,6 +144,7 @@ class RequestTable {
   std::vector<std::uint32_t> free_;
   std::uint64_t bytes_ = 0;
   std::uint64_t bytes_max_;
+  std::array<Use, 509> uses_{};
 };
 
 }  // namespace ringroad::consensus

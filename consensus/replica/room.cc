@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
-#include "absl/container/btree_map.h"
 #include "absl/strings/str_cat.h"
-#include "consensus/machine/holder.h"
+#include "consensus/machine/memory.h"
 #include "dataplane/base/agent_names.h"
 #include "dataplane/base/text_bytes.h"
+#include "dataplane/core/table_fixes.h"
 
 namespace ringroad::consensus {
 
@@ -40,34 +40,34 @@ bool is_of_agent(const machine::Request& request, Share share) {
          (key.starts_with(kAgentKeys) || key.starts_with(kAgentLeaders));
 }
 
-bool writes_value(const machine::Request& request) {
-  return request.kind == Kind::kPut || request.kind == Kind::kPutWhile ||
-         (request.kind == Kind::kCompareAndSwap && !request.has(machine::kThenDelete));
-}
-
 bool has_much_room(const machine::State& state) {
   return state.registry.keys().bytes() < state.limits.registry_bytes_max / 2 &&
          state.registry.keys().map().size() < state.limits.keys_max / 2;
 }
 
 // "; ringroad-gen of node 2 holds 900 of them"
-template <typename Map>
-std::string most_of(const Map& map, const Programs& programs) {
-  absl::btree_map<std::uint32_t, std::uint64_t> counts;
-  const auto key_of = [](const machine::Holder& holder) {
-    return std::uint32_t{holder.node.value} * machine::kProgramNumbers + holder.program;
-  };
-  for (const auto& [id, record] : map) {
-    const machine::Holder holder = machine::holder_of(record.time_to_live);
-    if (holder.node != kNoNode) ++counts[key_of(holder)];
+std::string most_of(const LargestHolders::Holder& holder) {
+  if (holder.used == 0) return "";
+  return absl::StrCat("; ", holder.name, " holds ", holder.used, " of them");
+}
+
+// From where the largest holder is refused. 0: there is no limit.
+std::uint64_t limit_of(StateTable table, const machine::State& state) {
+  const machine::Limits& limits = state.limits;
+  const std::uint64_t bytes_max = limits.registry_bytes_max;
+  switch (table) {
+    case StateTable::kKeys:
+      return left_by_agents(limits.keys_max, kKeysPart);
+    case StateTable::kKeyBytes:  // as soon as the largest value would be refused
+      return left_by_agents(bytes_max, kBytesPart) -
+             std::min<std::uint64_t>(machine::kValueBytesMax, bytes_max / 16);
+    case StateTable::kLeases:
+      return left_by_agents(limits.leases_max, kLeasesPart);
+    case StateTable::kSessions:
+      return left_to_programs(limits.sessions_max, kSessionsPart);
+    default:
+      return state.shares().limit(table) % machine::kUnlimited;
   }
-  if (counts.empty()) return "";
-  const auto most = std::ranges::max_element(
-      counts, [](const auto& a, const auto& b) { return a.second < b.second; });
-  const auto name = programs.names().find(most->first % machine::kProgramNumbers);
-  return absl::StrCat("; ", name == programs.names().end() ? "a program" : name->second,
-                      " of node ", most->first / machine::kProgramNumbers, " holds ", most->second,
-                      " of them");
 }
 
 }  // namespace
@@ -83,22 +83,30 @@ std::uint64_t growth_of(const machine::State& state, const machine::Request& req
   return std::max(stored(request.value.size()), before) - before;
 }
 
-Limit limit_met(const machine::State& state, const machine::Request& request, Share share,
+Limit limit_met(const machine::State& state, const machine::Request& request, const Requester& who,
                 std::uint64_t growth) {
   const machine::Limits& limits = state.limits;
-  const auto room = [&](std::uint64_t limit, std::uint64_t part, Share needed) {
-    if (share >= needed) return limit;
-    const bool has_agents_part = needed == Share::kOperators || is_of_agent(request, share);
-    return has_agents_part ? left_to_programs(limit, part) : left_by_agents(limit, part);
+  const machine::Shares& shares = state.shares();
+  const auto fits = [&](StateTable table, std::uint64_t limit, std::uint64_t part, Share needed,
+                        std::uint64_t more = 0) {
+    if (who.share >= needed) return shares.used(table) + more < shares.ceiling(limit);
+    const bool has_agents_part = needed == Share::kOperators || is_of_agent(request, who.share);
+    const Nanos stamp = who.holder.program == 0 ? Nanos{} : machine::with_holder({}, who.holder);
+    return shares.admits(
+        request.key.empty() ? machine::program_holder(machine::stamp_of(stamp))
+                            : machine::key_holder(request.key),
+        table, has_agents_part ? left_to_programs(limit, part) : left_by_agents(limit, part), more);
   };
   if (request.kind == Kind::kOpenSession) {
-    const auto most = room(limits.sessions_max, kSessionsPart, Share::kOperators);
-    return state.sessions.size() >= most ? Limit::kSessions : Limit::kNone;
+    return fits(StateTable::kSessions, limits.sessions_max, kSessionsPart, Share::kOperators)
+               ? Limit::kNone
+               : Limit::kSessions;
   }
   const machine::Registry& registry = state.registry;
   if (request.kind == Kind::kGrantLease) {
-    const auto most = room(limits.leases_max, kLeasesPart, Share::kServices);
-    return registry.leases().size() >= most ? Limit::kLeases : Limit::kNone;
+    return fits(StateTable::kLeases, limits.leases_max, kLeasesPart, Share::kServices)
+               ? Limit::kNone
+               : Limit::kLeases;
   }
   if (!writes_value(request)) return Limit::kNone;
   if (request.lease == machine::kNoLease && has_much_room(state)) return Limit::kNone;
@@ -109,56 +117,82 @@ Limit limit_met(const machine::State& state, const machine::Request& request, Sh
   }
   const std::uint64_t own = growth_of(state, request);
   if (own == 0) return Limit::kNone;
-  const auto keys_most = room(limits.keys_max, kKeysPart, Share::kServices);
-  if (old == nullptr && registry.keys().map().size() >= keys_most) return Limit::kKeys;
-  const auto bytes_most = room(limits.registry_bytes_max, kBytesPart, Share::kServices);
-  return registry.keys().bytes() + growth + own > bytes_most ? Limit::kBytes : Limit::kNone;
+  if (old == nullptr && !fits(StateTable::kKeys, limits.keys_max, kKeysPart, Share::kServices))
+    return Limit::kKeys;
+  return fits(StateTable::kKeyBytes, limits.registry_bytes_max, kBytesPart, Share::kServices,
+              growth + own - 1)
+             ? Limit::kNone
+             : Limit::kBytes;
 }
 
 void count_room(const machine::State& state, ConsensusCounts& counts) {
   const machine::Limits& limits = state.limits;
-  const machine::KeyTable& keys = state.registry.keys();
-  const auto room = [](std::uint64_t used, std::uint64_t most, std::uint64_t part) {
-    return ConsensusCounts::Room{used, most, used >= left_by_agents(most, part)};
+  const auto room = [&](StateTable table, std::uint64_t most) {
+    const std::uint64_t used = state.shares().used(table);
+    return ConsensusCounts::Room{used, most, used >= limit_of(table, state)};
   };
-  counts.keys = room(keys.map().size(), limits.keys_max, kKeysPart);
-  counts.leases = room(state.registry.leases().size(), limits.leases_max, kLeasesPart);
-  // Full as soon as the largest value would be refused.
-  const std::uint64_t bytes_max = limits.registry_bytes_max;
-  const std::uint64_t slack = std::min<std::uint64_t>(machine::kValueBytesMax, bytes_max / 16);
-  counts.key_bytes = {keys.bytes(), bytes_max,
-                      keys.bytes() + slack > left_by_agents(bytes_max, kBytesPart)};
-  counts.sessions = {state.sessions.size(), limits.sessions_max,
-                     state.sessions.size() >= left_to_programs(limits.sessions_max, kSessionsPart)};
-  counts.program_log_bytes = {state.log.bytes(), limits.log_bytes_max};
+  counts.keys = room(StateTable::kKeys, limits.keys_max);
+  counts.leases = room(StateTable::kLeases, limits.leases_max);
+  counts.key_bytes = room(StateTable::kKeyBytes, limits.registry_bytes_max);
+  counts.sessions = room(StateTable::kSessions, limits.sessions_max);
+  counts.program_log_bytes = {
+      state.log.bytes(), std::min(limits.log_bytes_max,
+                                  state.shares().bytes_of_part(machine::kOrderedLogPart) / 5 * 4)};
+}
+
+void count_tables(const machine::State& state, const LargestHolders& holders,
+                  const Programs& programs, ConsensusCounts& counts) {
+  for (std::size_t i = 0; i < counts.tables.size(); ++i) {
+    const auto table = static_cast<StateTable>(i);
+    const LargestHolders::Holder holder = holders.of(table, state, programs);
+    StateTableUse& use = counts.tables[i];
+    use = {state.shares().used(table), limit_of(table, state), holder.used};
+    holder.name.copy(use.holder.data(), use.holder.size() - 1);
+  }
+  counts.smallest_member = machine::smallest_member(state.cluster);
+}
+
+std::string describe_table(StateTable table, const machine::State& state,
+                           const LargestHolders& holders, const Programs& programs) {
+  const auto number = static_cast<std::size_t>(table);
+  const LargestHolders::Holder holder = holders.of(table, state, programs);
+  std::string text =
+      absl::StrCat("the cluster's table ", kStateTableNames[number], " is full, with ",
+                   state.shares().used(table), " of ", limit_of(table, state));
+  if (table == StateTable::kMemory || table == StateTable::kConsumerBytes) {
+    absl::StrAppend(&text, " by the memory budget of node ",
+                    machine::smallest_member(state.cluster).value);
+  }
+  if (holder.used > 0) absl::StrAppend(&text, "; largest holder: ", holder.name);
+  return absl::StrCat(text, "; fix: ", kTableFixes[number]);
 }
 
 std::string describe(Limit limit, const machine::State& state, machine::LeaseId lease,
-                     const Programs& programs) {
+                     const LargestHolders& holders, const Programs& programs) {
+  const auto most = [&](StateTable table) { return most_of(holders.of(table, state, programs)); };
   const machine::Limits& limits = state.limits;
   const machine::Registry& registry = state.registry;
   switch (limit) {
     case Limit::kSessions:
       return absl::StrCat("the cluster has ", state.sessions.size(), " sessions of at most ",
                           limits.sessions_max, ", some of them left to operators and services",
-                          most_of(state.sessions.map(), programs),
-                          "; next: ringroad registry session list");
+                          most(StateTable::kSessions), "; next: ringroad registry session list");
     case Limit::kLeases:
       return absl::StrCat("the cluster has ", registry.leases().size(), " leases of at most ",
                           limits.leases_max, ", some of them left to services and agents",
-                          most_of(registry.leases().map(), programs),
-                          "; next: ringroad registry lease list");
+                          most(StateTable::kLeases), "; next: ringroad registry lease list");
     case Limit::kLeaseKeys:
       return absl::StrCat("lease ", lease.value, " has ", limits.lease_keys_max,
                           " keys, as many as one may have; mend: a second lease");
     case Limit::kKeys:
       return absl::StrCat("the registry has ", registry.keys().map().size(), " keys of at most ",
-                          limits.keys_max,
-                          ", some of them left to services and agents; mend: delete some of them");
+                          limits.keys_max, ", some of them left to services and agents",
+                          most(StateTable::kKeys), "; mend: delete some of them");
     case Limit::kBytes:
       return absl::StrCat("the registry's keys and values take ", registry.keys().bytes(),
                           " bytes of at most ", limits.registry_bytes_max,
-                          ", some of them left to services and agents; mend: delete some of them");
+                          ", some of them left to services and agents", most(StateTable::kKeyBytes),
+                          "; mend: delete some of them");
     case Limit::kNone:
       break;
   }
@@ -175,22 +209,6 @@ std::string describe_full(const machine::Streams& streams, const machine::Reques
     return absl::StrCat("it has ", stream->followers.size(), " named followers of at most ",
                         machine::kStreamFollowersMax, ", and the cluster ", streams.followers(),
                         " of ", machine::kFollowersMax, "; mend: remove some of them");
-  }
-  machine::PostItem first;
-  machine::for_each_post(request.kind, request.value, [&](const machine::PostItem& item) {
-    first = item;
-    return false;
-  });
-  if (!first.key.empty() && streams.tables().keys.is_full()) {
-    return absl::StrCat("the cluster remembers ", streams.tables().keys.map().size(),
-                        " idempotency keys, and has no room for more; mend: a shorter key window");
-  }
-  if (first.delay != Nanos{} && streams.tables().jobs.is_full()) {
-    return absl::StrCat("the cluster has ", machine::JobRecords::kDelayedMax,
-                        " jobs that are delayed or retried; mend: let some finish, or cancel them");
-  }
-  if (stream->index.is_on && streams.tables().entries.is_full()) {
-    return "the cluster's index of subjects is full; fix: let the gateway's streams keep less";
   }
   if (const machine::IndexRules& rules = stream->index.rules;
       rules.refuses_full_subject || rules.is_sealed ||

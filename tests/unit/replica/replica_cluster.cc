@@ -293,7 +293,14 @@ void ReplicaCluster::step() {
   }
   for (const auto& [id, node] : nodes_) {
     if (node->replica == nullptr) continue;
+    const machine::Machine* const machine = &node->replica->machine();
+    const std::uint64_t work = machine->work();
+    const bool is_bounded = machine->level() >= machine::kLevelBounds;
     node->replica->poll(now_);
+    if (is_bounded && &node->replica->machine() == machine &&
+        machine->work() > work + kPassWorkMax) {
+      ADD_FAILURE() << "a pass of node " << id << " did " << machine->work() - work << " work";
+    }
     if (splits_) flush_pieces(*node);
     if (node->is_stalled) continue;
     node->service->serve();

@@ -29,6 +29,9 @@ inline ReplicaConfig short_log() {
   return config;
 }
 
+// The simulators fail if one pass does more work than this: about 8 ms.
+inline constexpr std::uint64_t kPassWorkMax = 8 * machine::kStepWork;
+
 struct Told {
   RegistryOutcome outcome = RegistryOutcome::kDone;
   machine::Answer answer;

@@ -26,7 +26,7 @@ TEST(FirstStream, WaitsForAWordOfEachMemberAndNamesWhoIsAway) {
   EXPECT_THAT(reason_in(refused), HasSubstr("node 3 is away"));
   cluster.start(3);
   cluster.run_for(seconds(1));
-  EXPECT_EQ(cluster.any(1).machine().level(), machine::kLevelHistory);
+  EXPECT_EQ(cluster.any(1).machine().level(), machine::kLevelKnown);
   cluster.kill(3);
   EXPECT_TRUE(is_ok(cluster.told(1, machine::declare("t"))));
 }
