@@ -23,7 +23,7 @@ Answer Machine::apply(Index index, Term term, Bytes payload) {
   RR_CHECK(index == next(state_->applied));
   state_->streams.forget_news();
   state_->shares().set_refused(std::nullopt);
-  state_->work().add(kRowWork + payload.size() / 256);
+  state_->work().add(kRowWork + payload.size() / 64);
   state_->work().begin(kStepWork);
   Answer answer;
   if (!payload.empty()) {

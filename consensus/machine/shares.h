@@ -2,8 +2,9 @@
 // replicated state, so members decide alike.
 //
 // Below a table's limit, anybody may add to it. From level 6 on, an eighth more is a reserve for
-// small holders. A holder may use it while it has less than eight times the free space, so the
-// largest is refused first (Choudhury and Hahne, "Dynamic queue length thresholds", 1998).
+// small holders. The less of it is free, the smaller a holder has to be, so the largest is refused
+// first. This is a dynamic threshold (Choudhury and Hahne, 1998), but with the fourth power of the
+// free part: a linear one lets a few large holders take all of it.
 //
 // Pure.
 #pragma once
@@ -24,7 +25,11 @@ inline constexpr std::uint64_t kUnlimited = std::uint64_t{1} << 56;
 
 constexpr std::uint64_t with_reserve(std::uint64_t limit) { return limit + limit / 8; }
 constexpr bool is_within_share(std::uint64_t own, std::uint64_t used, std::uint64_t limit) {
-  return used < limit || (own < limit / 2 && used + own / 8 < with_reserve(limit));
+  if (used < limit) return true;
+  if (used >= with_reserve(limit) || own >= limit / 2) return false;
+  __extension__ unsigned __int128 allowed = limit;
+  for (int i = 0; i < 4; ++i) allowed = allowed * (with_reserve(limit) - used) / (limit / 8);
+  return own <= allowed;
 }
 
 // For adding (1) or removing (-1) an amount.

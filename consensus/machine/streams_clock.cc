@@ -35,10 +35,14 @@ void Streams::on_clock(Nanos now, const Leases& leases) {
 StreamId Streams::check_due(std::pair<Nanos, Blob> after, Nanos until, Nanos now,
                             const Leases& leases) {
   tables_.work.ensure();
+  const std::uint64_t end = tables_.work.end();  // the last stream may go beyond it
   for (StreamId last;;) {
     const auto next = due_.upper_bound(after);
     if (next == due_.end() || next->first > until) return {};
-    if (!tables_.work.allows_more()) return last;
+    if (tables_.work.done() >= end) {
+      tables_.work.postpone();
+      return last;
+    }
     after = *next;
     last = find(after.second.bytes())->id;
     check_stream(after.second, now, leases);
@@ -57,6 +61,7 @@ void Streams::check_stream(const Blob& name, Nanos now, const Leases& leases) {
   }
   if (is_indexed) {
     if (old.index.sweep_from == 0 && first_expires_at(old) > now) return;
+    tables_.work.ensure();
     change(at, [&](Stream& stream) {
       Entries(stream, tables_, news_, now).on_clock();
       return Answer{};

@@ -153,9 +153,10 @@ void Streams::check_workers(Map::Iterator at, Nanos now, const Leases& leases) {
     return;
   }
   change(at, [&](Stream& stream) {
+    tables_.work.ensure(kStepWork / 2);
     Queue scheduled(stream, tables_, news_, now);
     for (const std::uint64_t position : lost) {
-      if (position != lost.front() && !tables_.work.allows_more()) break;
+      if (!tables_.work.allows_more()) break;
       tables_.work.add(kRowWork);
       if (stream.is_scheduled) {
         scheduled.take_back(position, leases.find(stream.held.at(position).lease) == nullptr);

@@ -37,6 +37,7 @@ class Work {
   void ensure(std::uint64_t allowance = kStepWork / 8) {
     end_ = std::max(end_, done_ + (allowance >> shift_));
   }
+  std::uint64_t end() const { return end_; }
   bool is_spent() const { return is_bounded_ && done_ >= end_; }
   // Call it when there is more to do. False records that the rest was postponed.
   bool allows_more() {

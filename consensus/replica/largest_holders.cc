@@ -14,7 +14,7 @@ std::string words_for_keys(std::string_view prefix) {
   };
   if (prefix.starts_with(machine::kBucketKeys)) return "bucket " + name_after(machine::kBucketKeys);
   if (prefix.starts_with(machine::kConsumerKeys))
-    return "the consumers of " + name_after(machine::kConsumerKeys);
+    return "stream " + name_after(machine::kConsumerKeys);
   return prefix.empty() ? "the empty key prefix" : std::string("key prefix ").append(prefix);
 }
 

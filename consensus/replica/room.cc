@@ -51,6 +51,10 @@ std::string most_of(const LargestHolders::Holder& holder) {
   return absl::StrCat("; ", holder.name, " holds ", holder.used, " of them");
 }
 
+std::string fix(StateTable table) {
+  return absl::StrCat("; fix: ", kTableFixes[static_cast<std::size_t>(table)]);
+}
+
 // From where the largest holder is refused. 0: there is no limit.
 std::uint64_t limit_of(StateTable table, const machine::State& state) {
   const machine::Limits& limits = state.limits;
@@ -164,7 +168,7 @@ std::string describe_table(StateTable table, const machine::State& state,
                     machine::smallest_member(state.cluster).value);
   }
   if (holder.used > 0) absl::StrAppend(&text, "; largest holder: ", holder.name);
-  return absl::StrCat(text, "; fix: ", kTableFixes[number]);
+  return text + fix(table);
 }
 
 std::string describe(Limit limit, const machine::State& state, machine::LeaseId lease,
@@ -176,11 +180,13 @@ std::string describe(Limit limit, const machine::State& state, machine::LeaseId 
     case Limit::kSessions:
       return absl::StrCat("the cluster has ", state.sessions.size(), " sessions of at most ",
                           limits.sessions_max, ", some of them left to operators and services",
-                          most(StateTable::kSessions), "; next: ringroad registry session list");
+                          most(StateTable::kSessions), fix(StateTable::kSessions),
+                          "; next: ringroad registry session list");
     case Limit::kLeases:
       return absl::StrCat("the cluster has ", registry.leases().size(), " leases of at most ",
                           limits.leases_max, ", some of them left to services and agents",
-                          most(StateTable::kLeases), "; next: ringroad registry lease list");
+                          most(StateTable::kLeases), fix(StateTable::kLeases),
+                          "; next: ringroad registry lease list");
     case Limit::kLeaseKeys:
       return absl::StrCat("lease ", lease.value, " has ", limits.lease_keys_max,
                           " keys, as many as one may have; mend: a second lease");

@@ -98,7 +98,8 @@ unit_programs = {
       'replica': ['replica', ['replica_disk', 'replica_members', 'replica_programs',
         'replica_readings', 'replica_repeats', 'replica_snapshots', 'replica', 'vitals', 'watches',
         'byzantine', 'byzantine_paths', 'message_parts']],
-      'stream': ['stream', ['index', 'cluster', 'rights', 'durability', 'zones', 'comparison']],
+      'stream': ['stream', ['index', 'cluster', 'rights', 'durability', 'zones', 'comparison',
+        'overload']],
     },
   },
   # These two compile sources of libringroad, which hides all but its C API.

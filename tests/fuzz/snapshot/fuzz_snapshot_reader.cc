@@ -81,11 +81,13 @@ void mend(std::vector<std::byte>& snapshot) {
   ringroad::store_le(snapshot.data() + (snapshot.size() - rest.size()), hash.value());
 }
 
-std::vector<std::byte> changed_snapshot_of_streams(ringroad::fuzz::Input input) {
+std::vector<std::byte> changed_snapshot_of_streams(ringroad::fuzz::Input input,
+                                                   std::uint32_t level) {
   const auto change = input.take_bytes(4);
   Driven driven;
+  driven.machine().state().work().shrink_allowances(10);
   for (const Request& first :
-       {raise_level(4), grant(ringroad::seconds(100)), grant(ringroad::seconds(9999))}) {
+       {raise_level(level), grant(ringroad::seconds(100)), grant(ringroad::seconds(9999))}) {
     driven.apply(first);
   }
   while (!input.empty()) {
@@ -103,7 +105,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (size == 0) return 0;
   const Bytes input = std::as_bytes(std::span(data + 1, size - 1));
   std::vector<std::byte> snapshot(input.begin(), input.end());
-  if ((data[0] & 4) != 0) snapshot = changed_snapshot_of_streams({data + 1, size - 1});
+  if ((data[0] & 4) != 0)
+    snapshot = changed_snapshot_of_streams({data + 1, size - 1}, (data[0] & 8) != 0 ? 6 : 4);
   if ((data[0] & 1) != 0) mend(snapshot);
   auto state = restored(snapshot, (data[0] & 2) != 0 ? 7 : 4096);
   if (state == nullptr) return 0;

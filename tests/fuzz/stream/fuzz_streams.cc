@@ -239,6 +239,7 @@ void check_file(Bytes damage, std::size_t offset) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   fuzz::Input input(data, size);
   Driven driven;
+  driven.machine().state().work().shrink_allowances(static_cast<int>(size % 12));
   for (const Request& first : {raise_level(2), grant(seconds(100)), grant(seconds(9999))}) {
     driven.apply(first);
   }
@@ -257,7 +258,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (step >= 0x80) command(driven, input);
     if (step == 'n') check_built_note(input);
     if (step < 0x60) {
-      driven.apply(raise_level(4));
+      driven.apply(raise_level(step % 16 == 15 ? 6 : 4));
       auto built = random_index_command(
           driven, [&](unsigned count) { return input.take<std::uint8_t>() % count; });
       if (step < 0x20) input.patch(built);

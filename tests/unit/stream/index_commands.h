@@ -165,7 +165,7 @@ inline std::uint64_t check_index(const State& state, std::string_view name) {
     RR_CHECK(tables.entries.previous_of(stream->id, bytes_of(subject)) == all.back());
   }
   for (const auto& [key, group] : tables.groups.map()) {
-    if (key.first != stream->id || group.counted_end <= stream->last) continue;
+    if (key.first != stream->id || !GroupView(*stream, tables, group).is_counted()) continue;
     std::uint64_t remaining = 0;
     for (const auto& [subject, all] : subjects) {
       for (std::size_t i = 0; i < all.size() && passes(group.filter.bytes(), bytes_of(subject));
@@ -173,7 +173,7 @@ inline std::uint64_t check_index(const State& state, std::string_view name) {
         const bool is_replaced = i + 1 < all.size() && all[i + 1] <= group.lasts_end;
         remaining += all[i] >= group.cursor && !is_replaced ? 1 : 0;
         RR_CHECK(all[i] <= std::max(group.delivered, group.lasts_end) || all[i] >= group.cursor ||
-                 stream->keep.is_queue);
+                 stream->keep.is_queue || tables.tasks.map().size() > 0);
       }
     }
     RR_CHECK(remaining == group.remaining);

@@ -1,4 +1,4 @@
-test('stream_subjects', executable('subjects_test', 'subjects_test.cc',
+test('stream_subjects', executable('subjects_test', 'subjects_test.cc', 'bounds_test.cc',
     override_options: hot_options, dependencies: [consensus_machine_dep, gtest_sim_dep]),
   suite: 'sim', protocol: 'gtest', timeout: 300)
 test('stream_histories', executable('histories_test', 'histories_test.cc',

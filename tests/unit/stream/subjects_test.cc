@@ -63,22 +63,37 @@ TEST(LevelFour, UpgradesEveryQueueWhileItDropsPieces) {
   }
 }
 
+std::map<HolderId, Shares::Amounts> amounts_of(const State& state) {
+  std::map<HolderId, Shares::Amounts> amounts;
+  for (const auto& [holder, holding] : state.shares().holders()) amounts[holder] = holding.amounts;
+  return amounts;
+}
+
 TEST_F(Subjects, RandomCommandsKeepTheCountsAndASnapshotContinuesAlike) {
   std::uint64_t entries = 0, deliveries = 0;
-  for (std::uint64_t seed = 1; seed <= 150; ++seed) {
+  for (std::uint64_t seed = 1; seed <= 400; ++seed) {
     Prng prng(seed);
     Driven driven;
-    for (const Request& first : {raise_level(4), grant(seconds(30)), grant(seconds(9999))})
+    // At level 6, tiny allowances leave most work to tasks.
+    const bool is_bounded = seed > 150;
+    const int shift = static_cast<int>(8 + seed % 5);
+    driven.machine().state().work().shrink_allowances(shift);
+    for (const Request& first :
+         {raise_level(is_bounded ? 6 : 4), grant(seconds(30)), grant(seconds(9999))})
       driven.apply(first);
     for (int round = 0; round < 20; ++round) {
       auto state = restored(snapshot_of(driven.machine()));
       ASSERT_NE(state, nullptr) << "seed " << seed;
+      state->work().shrink_allowances(shift);
+      ASSERT_EQ(amounts_of(*state), amounts_of(driven.machine().state())) << "seed " << seed;
       Driven twin(std::move(state));
       for (int step = 0; step < 50; ++step) {
         const auto command = random_index_command(
             driven, [&](unsigned count) { return static_cast<unsigned>(prng.below(count)); });
+        const std::uint64_t lead = driven.machine().work() - twin.machine().work();
         const Answer answer = driven.apply(command);
         ASSERT_EQ(answer, twin.apply(command)) << "seed " << seed;
+        ASSERT_EQ(driven.machine().work() - twin.machine().work(), lead) << "seed " << seed;
         deliveries += static_cast<Kind>(command[1]) == Kind::kDeliver ? answer.count : 0;
         for (const std::string_view name : kIndexedNames)
           entries += check_index(driven.machine().state(), name);
