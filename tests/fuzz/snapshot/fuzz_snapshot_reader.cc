@@ -2,7 +2,7 @@
 //
 //   1 byte    flags: 1, the hash at the end is made right, so that the search reaches what stands
 //             behind it; 2, the snapshot comes in pieces of 7 bytes, else of 4096; 4, the rest is
-//             a change to make, and commands for streams whose snapshot gets it
+//             a change to make, and commands for streams whose snapshot gets it; 8, at level 6
 //   then the snapshot
 //
 // Invariants: reading ends, in a state or without one; and a state that was read writes the very
@@ -28,7 +28,9 @@ Bytes take(Bytes& rest, Item& item) {
   return record;
 }
 
-Bytes take_row(Bytes& rest) {
+Bytes take_row(Level level, Bytes& rest) {
+  if (BlockRow block; level >= kLevelBounds && !rest.empty() && rest[0] == std::byte{5})
+    return take(rest, block);
   const StreamTables tables;
   Bytes record;
   for_each_table(tables, [&]<typename T>(std::uint8_t number, const T&) {
@@ -38,7 +40,7 @@ Bytes take_row(Bytes& rest) {
   return record;
 }
 
-Bytes take_of(Section section, Bytes& rest) {
+Bytes take_of(Section section, Level level, Bytes& rest) {
   LeaseItem lease;
   SessionItem session;
   KeyItem key;
@@ -57,7 +59,7 @@ Bytes take_of(Section section, Bytes& rest) {
     case Section::kStreams:
       return take(rest, stream);
     case Section::kRows:
-      return take_row(rest);
+      return take_row(level, rest);
     default:
       return take(rest, entry);
   }
@@ -72,7 +74,7 @@ void mend(std::vector<std::byte>& snapshot) {
   hash.add(first);
   for (Section s = Section::kLeases; s < Section::kTrailer; s = next(s)) {
     for (std::uint64_t i = 0; i < header.count(s); ++i) {
-      const Bytes record = take_of(s, rest);
+      const Bytes record = take_of(s, header.level, rest);
       if (record.empty()) return;
       hash.add(record);
     }
