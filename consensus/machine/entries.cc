@@ -85,7 +85,7 @@ void Entries::unindex(std::uint64_t position) {
   };
   if (is_mirrored(subject) && !is_replaced()) {
     tables_.work.add(2 * kRowWork);  // the registry follows after the command
-    news_.keys.push_back({bucket_key_of(text_in(subject)), std::nullopt});
+    news_.keys.push_back({bucket_key_of(text_in(subject)), std::nullopt, stream_.id});
   }
   tables_.expiries.remove({stream_.id, position});
   tables_.entries.remove({stream_.id, position});
@@ -161,19 +161,19 @@ bool Entries::has_space_for(const PostItem& item, const PostTerms& terms) const 
   if (has_expiry && shares.admits_row(holder, StateTable::kIndexBytes)) return true;
   if (!shares.has_reserves()) return has_expiry && displaces_entry(terms);
   const std::uint64_t of_subject = tables_.entries.count(stream_.id, terms.subject);
-  // A bucket's key is deleted by an entry without data.
+  const std::uint64_t limit = shares.limit(StateTable::kMemory);
+  const bool has_reserve = shares.used(StateTable::kMemory) < with_reserve(limit);
+  // A bucket's key is deleted by an entry without data. One of the same size is likely a repeat.
   if (const auto body = PayloadBody::of(item.payload);
       body && body->data.empty() && is_mirrored(terms.subject) && of_subject > 0 &&
       of_subject <= kBucketHistoryMax &&
-      (displaces_entry(terms) ||
+      (has_reserve || displaces_entry(terms) ||
        size_of(tables_.entries.previous_of(stream_.id, terms.subject)) != terms.size_bytes)) {
     return true;
   }
   // The new entry may take more memory than the one that it displaces.
-  const std::uint64_t limit = shares.limit(StateTable::kMemory);
   return has_expiry && displaces_entry(terms) &&
-         shares.admits(holder, StateTable::kMemory, limit + limit / 16) &&
-         shares.used(StateTable::kMemory) < with_reserve(limit);
+         shares.admits(holder, StateTable::kMemory, limit + limit / 16) && has_reserve;
 }
 
 Answer Entries::admit(const PostItem& item, const PostTerms& terms) {

@@ -162,7 +162,8 @@ std::vector<OfferItem> GroupView::offers(std::uint32_t count_max, std::uint64_t 
   };
   std::uint32_t tried = 0;
   tables_.jobs.for_each_ready(stream_.id, [&](std::uint64_t at) {
-    return (at < from || !is_returned_job(at) || add_first(at)) && ++tried < kRowsPerReading;
+    return room > 0 && (at < from || !is_returned_job(at) || add_first(at)) &&
+           ++tried < kRowsPerReading;
   });
   tables_.work.ensure(kStepWork / 2);
   Scan unread{.position = std::max(group_.cursor, from), .end = stream_.last + 1};

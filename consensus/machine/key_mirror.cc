@@ -100,6 +100,15 @@ void append_change(State& state, std::string_view key, const Blob* value, Revisi
       state.clock);
 }
 
+// An import may have a newer value for a key whose entry has just gone.
+bool awaits_import(const State& state, StreamId bucket, std::string_view key) {
+  const Tasks& tasks = state.streams.tables().tasks;
+  if (!tasks.has(bucket, TaskKind::kImport)) return false;
+  const KeyRecord* const record = state.registry.keys().find(bytes_in(key));
+  return record != nullptr &&
+         tasks.find({bucket, {TaskKind::kImportKey, record->modified.value}}) != nullptr;
+}
+
 // True: it is done. If the bucket is gone, it only drops the list.
 bool import_some(State& state, StreamId bucket, Task& task) {
   Tasks& tasks = state.streams.tables().tasks;
@@ -128,6 +137,7 @@ bool import_some(State& state, StreamId bucket, Task& task) {
     tasks.erase(at);
     const KeyRecord* const record = state.registry.keys().find(key.bytes());
     if (!exists || record == nullptr || record->modified != revision) continue;
+    state.streams.cancel_key_writes(text_in(key.bytes()));
     state.streams.skip_to(name.bytes(), std::min(revision.value, kKeptBytesMax / 2));
     append_change(state, text_in(key.bytes()), &record->value, revision, true);
   }
@@ -254,12 +264,20 @@ Answer execute_with_record(State& state, const Request& request, Index index) {
   return state.streams.execute(request, index, state.clock, state.registry.leases());
 }
 
+// Streams take turns, so that a long task delays no short one.
 void continue_tasks(State& state) {
   const Tasks& tasks = state.streams.tables().tasks;
+  StreamId& turn = state.streams.turns().tasks;
   state.work().ensure(kStepWork / 2);
-  for (auto key = tasks.next_from({}); key && state.work().allows_more();
-       key = tasks.next_from(Tasks::after(*key))) {
-    run_task(state, *key, *tasks.find(*key));
+  const StreamId first = std::exchange(turn, {});
+  for (const bool has_wrapped : {false, true}) {
+    for (auto key = tasks.next_from({has_wrapped ? StreamId{} : first, {}});
+         key && !(has_wrapped && key->first >= first); key = tasks.next_from(Tasks::after(*key))) {
+      run_task(state, *key, *tasks.find(*key));
+      if (state.work().allows_more()) continue;
+      turn = StreamId{key->first.value + 1};
+      return;
+    }
   }
 }
 
@@ -272,7 +290,8 @@ void mirror_keys(State& state, std::uint64_t events_before) {
                   event.type == EventType::kPut ? &event.value : nullptr, event.revision);
   }
   // A key that cannot take its new value goes, so that nobody reads an old one.
-  for (const auto& [key, value] : state.streams.take_key_writes()) {
+  for (const auto& [key, value, bucket] : state.streams.take_key_writes()) {
+    if (awaits_import(state, bucket, key)) continue;
     const bool is_put =
         value && key.size() <= kKeyBytesMax && value->size() <= kValueBytesMax &&
         registry.put({.key = bytes_in(key), .value = bytes_in(*value)}).status == Status::kOk;

@@ -24,11 +24,10 @@ std::uint64_t first_returned(const Stream& inbox, const JobRecords& records) {
 }
 
 Claimed new_jobs(const Stream& queue, const StreamTables& tables, std::uint64_t most) {
-  // Each job may fail and get a record. So a queue with many records has to finish those first.
+  // Each job may fail and get a record. So a queue with many retries has to finish those first.
   const Shares& shares = tables.shares;
-  const bool lacks_memory =
-      shares.used(StateTable::kMemory) >= with_reserve(shares.limit(StateTable::kMemory)) &&
-      shares.used_by(queue.id.value, StateTable::kDelayedJobs) > kTakenMax;
+  const bool lacks_memory = !shares.admits(queue.id.value, StateTable::kMemory) &&
+                            tables.jobs.returned(queue.id) > kTakenMax;
   if (lacks_memory || tables.tasks.has(queue.id, TaskKind::kAdvanceQueue) ||
       !shares.admits(queue.id.value, StateTable::kDelayedJobs, 2 * JobRecords::kDelayedMax)) {
     return {};

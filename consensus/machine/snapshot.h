@@ -16,7 +16,7 @@
 //                  cluster's record follows: history 8, named at 8, origin 8, number base 8,
 //                  changes 4, zero 4, the latest one's term 8 and index 8, the described members 8,
 //                  and for each of them: zone 8. From level 6 on: each one's limit of the state 8,
-//                  and the turns of streams 2 x 8
+//                  and the turns of streams 3 x 8
 //   leases         id 8, time to live 8, expires at 8
 //   sessions       id 8, time to live 8, expires at 8, answered 8, highest 8, count 4, zero 4, and
 //                  for each answer: number 8, status 1, more 1, zero 2, count 4, revision 8, value

@@ -135,7 +135,7 @@ SnapshotReader::Taken SnapshotReader::take_header(Bytes& rest) {
     state_->clock = h.clock;
     state_->cluster = h.cluster;
     follow_smallest_member(*state_);
-    state_->streams.set_turns(h.turns);
+    state_->streams.turns() = h.turns;
     state_->registry.revision_ = h.revision;
     state_->registry.history_.set_compacted(h.compacted);
     state_->log.entries().start_at(h.log_first.value);

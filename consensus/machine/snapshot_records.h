@@ -88,7 +88,7 @@ void code(C& c, H& h) {
     c.number(bytes);
     if constexpr (C::kReads) c.require(bytes <= kUnlimited);
   }
-  for (auto& turn : h.turns) code_id(c, turn);
+  for (auto* turn : {&h.turns.workers, &h.turns.sweeps, &h.turns.tasks}) code_id(c, *turn);
 }
 
 template <typename C, Coded<LeaseItem> L>

@@ -122,6 +122,7 @@ struct StreamNews {
   struct KeyWrite {
     std::string key;
     std::optional<std::string> value;
+    StreamId bucket = {};  // whose entry has gone
   };
   static constexpr std::uint64_t kAllGone = ~std::uint64_t{0};
 

@@ -63,6 +63,7 @@ PositionRange DeletedRanges::absorb(StreamId stream, PositionRange range) {
 void JobRecords::add(const Key& key, Value record) {
   if (error_bytes_ + record.error.size() > kErrorBytesMax) record.error = {};
   error_bytes_ += record.error.size();
+  if (record.attempts + record.passes > 0) ++returned_[key.first];
   count_row(1, key.first, memory_of(record), StateTable::kDelayedJobs, 1);
   if (record.phase < Phase::kReady) timers_.insert({timer_of(record), key});
   if (record.phase == Phase::kReady) ready_.insert({key.first, record.due, key.second});
@@ -72,10 +73,17 @@ void JobRecords::add(const Key& key, Value record) {
 void JobRecords::erase(Map::Iterator at) {
   const auto& [key, record] = *at;
   error_bytes_ -= record.error.size();
+  if (record.attempts + record.passes > 0 && --returned_[key.first] == 0)
+    returned_.erase(key.first);
   count_row(-1, key.first, memory_of(record), StateTable::kDelayedJobs, 1);
   if (record.phase < Phase::kReady) timers_.erase({timer_of(record), key});
   if (record.phase == Phase::kReady) ready_.erase({key.first, record.due, key.second});
   map_.erase(at);
+}
+
+std::uint64_t JobRecords::returned(StreamId queue) const {
+  const auto at = returned_.find(queue);
+  return at == returned_.end() ? 0 : at->second;
 }
 
 std::optional<JobRecord> JobRecords::take(const Key& key) {

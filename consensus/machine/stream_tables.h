@@ -68,6 +68,8 @@ class JobRecords : public StreamTable<EntryKey, JobRecord> {
   // `on_ready` gets the queue of each job whose delay ends.
   void on_clock(Nanos now, absl::FunctionRef<void(StreamId)> on_ready);
   bool needs_clock() const { return !timers_.empty(); }
+  // The records of jobs that a worker has given back.
+  std::uint64_t returned(StreamId queue) const;
 
   void add(const Key& key, Value record);
   void erase(Map::Iterator at);
@@ -76,6 +78,7 @@ class JobRecords : public StreamTable<EntryKey, JobRecord> {
   absl::btree_set<std::pair<Nanos, Key>> timers_;
   absl::btree_set<std::tuple<StreamId, Nanos, std::uint64_t>> ready_;
   std::uint64_t error_bytes_ = 0;
+  std::map<StreamId, std::uint64_t> returned_;
 };
 
 // Finds a job by its id. Jobs whose ids and positions both count up share a row, under the first

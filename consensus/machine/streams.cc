@@ -412,7 +412,13 @@ void Streams::remove(Map::Iterator at) {
 // is left for the system's keys.
 bool Streams::may_make(Bytes name) const {
   const Shares& shares = tables_.shares;
-  const bool ends_job = text_in(name).starts_with("d/") || text_in(name).starts_with(kStagedPrefix);
+  constexpr std::uint64_t kFewStreams = 64;
+  const std::string_view text = text_in(name);
+  const bool ends_job =
+      text.starts_with("d/")
+          ? find(bytes_in(std::string("q").append(text.substr(1)))) != nullptr
+          : text.starts_with(kStagedPrefix) &&
+                shares.used_by(program_holder(program_), StateTable::kStreams) < kFewStreams;
   const std::uint64_t bytes_max =
       with_reserve(shares.limit(StateTable::kMemory)) + shares.bytes_of_part(kSystemKeysPart);
   if (ends_job && shares.used(StateTable::kMemory) < bytes_max &&

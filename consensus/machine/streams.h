@@ -39,10 +39,12 @@ class Streams {
   }
   // One step of a task that does not touch the registry. True: it is done.
   bool continue_task(const Tasks::Key& key, Task& task, Nanos now);
-  // Where the next reading of the clock continues among the queues with workers, and the sweeps.
-  using Turns = std::array<StreamId, 2>;
+  // Where the next reading of the clock continues.
+  struct Turns {
+    StreamId workers, sweeps, tasks;
+  };
   const Turns& turns() const { return turns_; }
-  void set_turns(const Turns& turns) { turns_ = turns; }
+  Turns& turns() { return turns_; }
   // See memory.h.
   void discard_some();
   // Of the state. It never falls.
@@ -89,6 +91,12 @@ class Streams {
   // The program that the next command is from, as its stamp (shares.h).
   void set_program(std::uint32_t stamp) { program_ = stamp; }
   std::vector<StreamNews::KeyWrite> take_key_writes() { return std::exchange(news_.keys, {}); }
+  // The key's old entry may have gone earlier in this command. Below level 6 it has none.
+  void cancel_key_writes(std::string_view key) {
+    if (level_ < kLevelBounds) return;
+    tables_.work.add(news_.keys.size() / 8);
+    std::erase_if(news_.keys, [key](const auto& write) { return write.key == key; });
+  }
   // Lets the next entry have at least that position. Invariant: an indexed topic without groups.
   void skip_to(Bytes name, std::uint64_t position);
   // Appends to an indexed stream, whatever its limits say.

@@ -22,10 +22,10 @@ void Streams::on_clock(Nanos now, const Leases& leases) {
   }
   // Queues with workers are always due at 0, and sweeps at 1 (retention.h). So these take turns.
   Nanos due;
-  for (StreamId& turn : turns_) {
-    const auto name = names_.find(turn);
-    turn = check_due({due, name == names_.end() ? Blob() : name->second}, std::min(due, now), now,
-                     leases);
+  for (StreamId* turn : {&turns_.workers, &turns_.sweeps}) {
+    const auto name = names_.find(*turn);
+    *turn = check_due({due, name == names_.end() ? Blob() : name->second}, std::min(due, now), now,
+                      leases);
     ++due.count;
   }
   check_due({due, Blob()}, now, now, leases);

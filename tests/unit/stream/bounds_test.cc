@@ -203,7 +203,32 @@ TEST_F(Bounds, ABucketIsImportedAndRemovedInSteps) {
   apply(bucket);
   EXPECT_EQ(check_index(state(), kBucket), 1U);
   EXPECT_EQ(driven_.value_of("nats/kv/b/9"), "later");
-  EXPECT_EQ(total_work_, 4'036'616U);
+  EXPECT_EQ(total_work_, 4'036'348U);
+}
+
+TEST_F(Bounds, AnImportKeepsANewValueWhoseOldEntryExpires) {
+  for (int i = 0; i < 5000; ++i) apply(put(numbered("nats/kv/b/", i), "old"));
+  apply(index_of(kBucket));
+  while (stream(kBucket).entries() == 0) apply(clock_at(kClockStep));
+  apply(erase("nats/kv/b/0"));
+  apply(put("nats/kv/b/0", "new"));
+  finish(seconds(9));
+  EXPECT_EQ(driven_.value_of("nats/kv/b/0"), "new");
+  EXPECT_EQ(check_index(state(), kBucket), 5000U);
+}
+
+TEST_F(Bounds, ALongTaskDelaysNoShortOne) {
+  for (const auto& [name, count] : {std::pair{"t/long", 30'000U}, {"t/t", 2000U}}) {
+    apply(index_of(name));
+    post(name, count, conversation);
+    apply({.kind = Kind::kErase,
+           .key = bytes_of(name),
+           .revision = Revision{count},
+           .position = LogPosition{1}});
+  }
+  for (int i = 0; i < 4; ++i) apply(clock_at(kClockStep));
+  EXPECT_EQ(stream().entries(), 0U);
+  EXPECT_GT(stream("t/long").entries(), 0U);
 }
 
 TEST_F(Bounds, ManyTimersOfOneKindDelayNoOtherKind) {
@@ -352,7 +377,19 @@ TEST_F(Bounds, WhateverFillsTheMemoryOthersGoOnAndDeletingFreesIt) {
     finish();
     EXPECT_LT(used(StateTable::kMemory), 1000U);
   }
-  EXPECT_EQ(total_work_, 22'540'510U);
+  EXPECT_EQ(total_work_, 22'540'390U);
+}
+
+TEST_F(Bounds, AFullQueueGivesOutJobsButItsRetriesLeaveTheReserve) {
+  limit(1, kStateBytesMin);
+  const std::uint64_t lease = apply(grant(seconds(99))).value;
+  apply(declare("q/q", kQueue));
+  post("q/q", 1'000'000, each(""), {.delay = seconds(3600)});
+  post("q/q", 5000, each(""), {});
+  std::uint64_t failed = 0;
+  for (Taken job; (job = Taken::of(apply(take("q/q", lease)))).count > 0; ++failed)
+    apply(settle("q/q", stream("q/q").id.value, lease, {job.first, 1, Verdict::kFailed}));
+  EXPECT_EQ(failed, kTakenMax + 1);
 }
 
 TEST_F(Bounds, AllPartsTogetherFitTheLimit) {
