@@ -25,12 +25,13 @@ STATE_MB, STATE_WRITES = 150, 15_000
 
 
 class Registry:
-    """Node 1 leads."""
+    """Node 1 leads. `changes` has further keys of its configuration."""
 
-    def __init__(self, nodes: TemporaryCluster, members: typing.Sequence[int]) -> None:
+    def __init__(self, nodes: TemporaryCluster, members: typing.Sequence[int],
+                 **changes: typing.Any) -> None:
         self.nodes = nodes
-        self.configs = [nodes.config(node, NODES, **nodes.make_log(node, members))
-                        for node in NODES]
+        self.configs = [nodes.config(node, NODES, **nodes.make_log(node, members),
+                                     **(changes if node == 1 else {})) for node in NODES]
         node_pair.start_apart(nodes, self.configs)
         nodes.controls(self.configs)
         self.ask("registry", "put", "begun", "yes")

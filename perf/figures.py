@@ -18,6 +18,7 @@ import measure
 import nic_figures
 import node_pair
 import others
+import overload
 import path_figures
 import program_figures
 import puts
@@ -415,6 +416,7 @@ FIGURES = [
       for name, what, window, goal in (("gateway.jetstream.publish", "publish", 768, 1.5),
                                        ("gateway.jetstream.consume", "consume", 768, 1),
                                        ("gateway.kv.put", "put", 2000, 1))),
+    *overload.FIGURES,
     pingpong("agent.call.64B", agents.call,
              "two agents, two nodes and the fabric, all adaptive on two CPUs",
              node_pair.fabric_round_trip, "pingpong.fabric.64B", 0.8),

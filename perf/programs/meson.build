@@ -17,6 +17,7 @@ foreach name, parts : optional_peers + {
   'over_tcp': ['roles.c', ['over_stream.c', 'over_tcp.c'], []],
   'over_tls': ['roles.c', ['over_stream.c', 'over_tls.c'], [ssl_dep, crypto_dep]],
   'put_ringroad': ['puts.c', 'put_ringroad.c', client_dep],
+  'paced_puts': ['paced_puts.c', 'put_ringroad.c', client_dep],
   'put_etcd': ['puts.c', 'put_etcd.c', dependency('libnghttp2')],
 }
   user_programs += executable(name, 'load.c', parts[0], parts[1], c_args: load_args,
