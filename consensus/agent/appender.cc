@@ -286,7 +286,8 @@ void Appender::on_ended() {
 
 Appender::At Appender::end_decided(At batch) {
   return end(batch, batch->reply.answer().value,
-             batch->reply.ok() ? DIST_AGENT_OK : DIST_AGENT_NOT_LAST, {});
+             batch->reply.ok() ? DIST_AGENT_OK : DIST_AGENT_NOT_LAST,
+             std::string(batch->reply.reason()));
 }
 
 // A duplicate or a failed condition seldom comes alone, and each would break the row. So the rest

@@ -140,9 +140,11 @@ dist_agent_error_t consume(Agent& agent, const std::string& topic, const dist_ag
                 stream_words(stream) + ": a group needs a kept topic; fix: declare it first");
   }
   if (reply.error == DIST_REGISTRY_COMPARE_FAILED) {
-    return fail(DIST_AGENT_FULL,
-                stream_words(stream) +
-                    ": it has no room for more groups and named followers; fix: remove some");
+    const std::string_view why =
+        reply.reason().empty()
+            ? "it has no room for more groups and named followers; fix: remove some"
+            : reply.reason();
+    return fail(DIST_AGENT_FULL, stream_words(stream).append(": ").append(why));
   }
   if (!reply.ok()) return reply.fail(stream_words(stream));
   const auto member =

@@ -11,12 +11,19 @@ using machine::Verdict;
 
 // The winner of a race waits up to so long for the loser, which may be on a slower node.
 constexpr Nanos kYieldTime = milliseconds(30), kYieldStep = milliseconds(1);
+constexpr Nanos kPollInterval = milliseconds(500);
+constexpr std::size_t kReadAheadBytesMax = 1 << 20;
 constexpr std::size_t kOfferBytesMax = 16, kBatchSettlements = 2048;
 constexpr std::string_view kSpentError =
     "a client of NATS did not acknowledge it within max_deliver";
 
 bool ends_entry(const machine::Settlement& one) {
   return one.verdict == Verdict::kDone || one.verdict == Verdict::kDead;
+}
+
+StoredEntry* entry_at(Fetched& fetched, std::uint64_t position) {
+  const auto at = std::ranges::lower_bound(fetched.entries, position, {}, &StoredEntry::position);
+  return at != fetched.entries.end() && at->position == position ? &*at : nullptr;
 }
 
 }  // namespace
@@ -75,7 +82,6 @@ void GroupReader::begin_batch() {
 // What does not fit stays in the batch.
 void GroupReader::send_batch(const std::vector<StoredEntry>& entries) {
   Batch& batch = batches_.front();
-  if (batch.restores != line_.restores()) return end_batch(DIST_REGISTRY_SESSION_UNKNOWN);
   Buffer value;
   auto next = batch.settlements.begin();
   for (; next != batch.settlements.end() && value.size() <= line_.inline_bytes_max(); ++next) {
@@ -100,12 +106,28 @@ void GroupReader::send_batch(const std::vector<StoredEntry>& entries) {
         value);
   }
   batch.settlements.erase(batch.settlements.begin(), next);
+  acknowledge(std::move(value));
+}
+
+// A command that has used up its work answers with `more`, and counts the settlements it has done.
+void GroupReader::acknowledge(Buffer settlements) {
+  const Batch& batch = batches_.front();
+  if (batch.restores != line_.restores()) return end_batch(DIST_REGISTRY_SESSION_UNKNOWN);
+  const auto sent = std::make_shared<const Buffer>(std::move(settlements));
+  const auto on_end = [self = shared_from_this(), sent](const RegistryEnd& end) {
+    const machine::Answer answer = end.reader().answer();
+    if (end.error != DIST_REGISTRY_OK || !answer.more) return self->end_batch(end.error);
+    Reader reader(*sent);
+    machine::Settlement done;
+    for (std::uint32_t i = 0; i < answer.count; ++i) code(reader, done);
+    self->acknowledge({reader.rest().begin(), reader.rest().end()});
+  };
   line_.ask({.request = {.kind = Kind::kAcknowledge,
                          .key = bytes_in(stream_),
                          .end = bytes_in(group_),
-                         .value = value,
+                         .value = *sent,
                          .time = batch.subscribed_for}},
-            [self = shared_from_this()](const RegistryEnd& end) { self->end_batch(end.error); });
+            on_end);
 }
 
 void GroupReader::end_batch(dist_registry_error_t error) {
@@ -123,10 +145,7 @@ void GroupReader::end_batch(dist_registry_error_t error) {
 // ---- rounds ----
 
 std::uint64_t GroupReader::check() {
-  if (state_ == State::kWaiting) {
-    line_.forget(waiting_tag_);
-    state_ = State::kIdle;
-  }
+  if (state_ == State::kWaiting) state_ = State::kIdle;
   wait_for_settlements();
   return ++checks_;
 }
@@ -134,32 +153,53 @@ std::uint64_t GroupReader::check() {
 void GroupReader::close() {
   host_ = nullptr;
   begin_batch();
-  if (state_ == State::kWaiting) line_.forget(waiting_tag_);
+  line_.forget(std::exchange(waiting_tag_, 0));
+}
+
+std::size_t GroupReader::wanted() {
+  if (host_ == nullptr) return 0;
+  return std::min<std::size_t>(
+      {host_->wanted(), machine::kTakenMax, line_.value_bytes_max() / kOfferBytesMax});
+}
+
+RegistryQuestion GroupReader::list_offers(std::size_t count, std::uint64_t from) const {
+  return {.request = {.kind = Kind::kListOffers,
+                      .key = bytes_in(stream_),
+                      .end = bytes_in(group_),
+                      .position = machine::LogPosition{from},
+                      .limit = static_cast<std::uint32_t>(count)},
+          .consistency = DIST_REGISTRY_STALE};
+}
+
+void GroupReader::wait_for_offers(std::size_t count, std::uint64_t from) {
+  if (waiting_tag_ != 0) return;
+  RegistryQuestion question = list_offers(count, from);
+  question.flags = host::kWaits;
+  waiting_tag_ = line_.ask(question, [self = shared_from_this()](const RegistryEnd& end) {
+    self->waiting_tag_ = 0;
+    if (self->state_ == State::kWaiting) return self->on_offers(end, 0);
+    if (self->ahead_ != nullptr) self->on_offers_ahead(end);
+  });
 }
 
 void GroupReader::poll() {
   begin_batch();
   if (host_ == nullptr || state_ != State::kIdle || batches_before_round_ > 0) return;
-  const std::size_t wanted = std::min<std::size_t>(
-      {host_->wanted(), machine::kTakenMax, line_.value_bytes_max() / kOfferBytesMax});
-  if (wanted == 0) return;
+  const std::size_t count = wanted();
+  if (count == 0) return;
   const std::uint64_t check = checks_ > checks_answered_ ? checks_ : 0;
-  state_ = check == 0 ? State::kWaiting : State::kBusy;
-  RegistryQuestion question{.request = {.kind = Kind::kListOffers,
-                                        .key = bytes_in(stream_),
-                                        .end = bytes_in(group_),
-                                        .limit = static_cast<std::uint32_t>(wanted)}};
-  if (check == 0) {
-    question.consistency = DIST_REGISTRY_STALE;
-    question.flags = host::kWaits;
-  }
-  waiting_tag_ = line_.ask(question, [self = shared_from_this(), check](const RegistryEnd& end) {
+  state_ = check == 0 && host_->may_wait() ? State::kWaiting : State::kBusy;
+  if (state_ == State::kWaiting) return wait_for_offers(count, 0);
+  RegistryQuestion question = list_offers(count, 0);
+  if (check != 0) question.consistency = DIST_REGISTRY_LINEARIZABLE;
+  line_.ask(question, [self = shared_from_this(), check](const RegistryEnd& end) {
     self->on_offers(end, check);
   });
 }
 
 void GroupReader::end_round(Nanos pause) {
   round_.clear();
+  discard_ahead();
   if (pause != Nanos{})
     return line_.later(pause, [self = shared_from_this()] { self->end_round({}); });
   state_ = State::kIdle;
@@ -182,7 +222,7 @@ void GroupReader::on_offers(const RegistryEnd& end, std::uint64_t check) {
   machine::AnswerReader reader = end.reader();
   if (!reader.take(seen_)) {
     if (check != 0) host_->on_empty(checks_answered_ = check);
-    return end_round({});
+    return end_round(check != 0 || host_->may_wait() ? Nanos{} : kPollInterval);
   }
   if (reader.answer().more) return deliver(false);
   if ((seen_.is_contended || yields_until_ != kNever) && seen_.deliveries == last_number_) {
@@ -190,36 +230,39 @@ void GroupReader::on_offers(const RegistryEnd& end, std::uint64_t check) {
     if (line_.now() < yields_until_) return end_round(kYieldStep);
   }
   yields_until_ = kNever;
+  may_read_ahead_ = reader.next().skip >= machine::kLevelBounds.value && !is_of_queue() &&
+                    !host_->has_acks() && !seen_.is_contended;
+  fetch_offers(reader, wanted(), std::bind_front(&GroupReader::on_fetched, shared_from_this()));
+}
+
+void GroupReader::fetch_offers(machine::AnswerReader reader, std::size_t count_max,
+                               std::function<void(const Offers&, Fetched)> on_end) {
   Fetch fetch{.stream = stream_,
               .id = machine::StreamId{reader.answer().value},
               .consistency = DIST_REGISTRY_STALE};
-  std::vector<machine::OfferItem> offers;
-  const std::size_t wanted = host_->wanted();
-  for (machine::OfferItem offer; offers.size() < wanted && reader.take(offer);) {
+  Offers offers;
+  for (machine::OfferItem offer; offers.size() < count_max && reader.take(offer);) {
     if (!offer.is_near || offers.empty()) fetch.ranges.emplace_back(offer.position, 0);
     fetch.ranges.back().second = offer.position;
     offers.push_back(offer);
   }
-  if (offers.empty()) return end_round({});
   fetch_entries(line_, fetch,
-                [self = shared_from_this(), offers = std::move(offers)](Fetched fetched) {
-                  self->on_fetched(offers, std::move(fetched));
+                [on_end = std::move(on_end), offers = std::move(offers)](Fetched fetched) {
+                  on_end(offers, std::move(fetched));
                 });
 }
 
 // An entry that nobody can get has a round of its own.
-void GroupReader::on_fetched(const std::vector<machine::OfferItem>& offers, Fetched fetched) {
+void GroupReader::on_fetched(const Offers& offers, Fetched fetched) {
   if (host_ == nullptr) return;
-  if (is_round_outdated()) return end_round({});
+  if (offers.empty() || is_round_outdated()) return end_round({});
   if (fetched.error != DIST_REGISTRY_OK) {
     host_->on_error({.error = fetched.error});
     return end_round(Line::kRetryPause);
   }
-  std::uint64_t remaining = seen_.remaining;
   for (const machine::OfferItem& offer : offers) {
-    const auto entry =
-        std::ranges::lower_bound(fetched.entries, offer.position, {}, &StoredEntry::position);
-    if (entry == fetched.entries.end() || entry->position != offer.position) break;
+    StoredEntry* const entry = entry_at(fetched, offer.position);
+    if (entry == nullptr) break;
     const bool ends = offer.is_spent || entry->is_lost;
     if (ends && !round_.empty()) break;
     // Its pieces may just have gone with it. It is lost only if it is offered again.
@@ -227,15 +270,32 @@ void GroupReader::on_fetched(const std::vector<machine::OfferItem>& offers, Fetc
       ++checks_;
       return end_round({});
     }
-    remaining -= offer.is_new && remaining > 0 ? 1 : 0;
-    round_.push_back({offer, std::move(*entry), seen_.deliveries + round_.size() + 1, remaining});
+    round_.push_back({offer, std::move(*entry)});
     if (ends) return bury(std::exchange(round_.front().offer.is_spent, true), true);
   }
-  if (round_.empty()) return end_round(milliseconds(1));
+  if (!round_.empty()) return offer_round();
+  const std::uint64_t missing = offers.front().position;
+  end_round(std::exchange(maybe_deleted_, missing) == missing ? milliseconds(1) : Nanos{});
+}
+
+void GroupReader::offer_round() {
+  std::uint64_t number = seen_.deliveries, remaining = seen_.remaining;
+  for (Delivery& one : round_) {
+    remaining -= one.offer.is_new && remaining > 0 ? 1 : 0;
+    one.number = ++number;
+    one.remaining = remaining;
+  }
+  const std::size_t offered = round_.size();
   round_.resize(host_->choose(round_));
-  if (!round_.empty()) return deliver(true);
-  host_->on_delivered({});
-  end_round({});
+  if (round_.empty()) {
+    host_->on_delivered({});
+    return end_round({});
+  }
+  deliver(true);
+  if (round_.size() < offered || !may_read_ahead_ || !host_->may_wait()) return discard_ahead();
+  if (ahead_ == nullptr)
+    ahead_ = std::make_shared<ReadAhead>(ReadAhead{round_.back().offer.position + 1});
+  read_ahead();
 }
 
 // A job ends only when its dead letter is kept. A key stores that once, if there is room for it.
@@ -295,6 +355,7 @@ void GroupReader::deliver(bool is_for_host) {
 void GroupReader::on_deliver(const RegistryEnd& end, bool is_for_host) {
   const bool is_ok = end.error == DIST_REGISTRY_OK;
   const machine::Answer answer = end.reader().answer();
+  if (!is_ok || answer.count < round_.size() || answer.more) discard_ahead();
   round_.resize(is_ok && is_for_host ? std::min<std::size_t>(answer.count, round_.size()) : 0);
   if (!round_.empty()) last_number_ = round_.back().number;
   if (!round_.empty() && answer.more) yields_until_ = line_.now() + kYieldTime;
@@ -306,7 +367,66 @@ void GroupReader::on_deliver(const RegistryEnd& end, bool is_for_host) {
   }
   if (host_ != nullptr && is_for_host) host_->on_delivered(round_);
   if (host_ != nullptr && end.error == DIST_REGISTRY_DENIED) host_->on_error(Reply::of(end));
-  end_round(is_ok ? Nanos{} : Line::kRetryPause);
+  if (ahead_ == nullptr) return end_round(is_ok ? Nanos{} : Line::kRetryPause);
+  seen_.deliveries = last_number_;
+  seen_.delivered = round_.back().offer.position;
+  seen_.remaining = answer.value;
+  round_.clear();
+  continue_ahead();
+}
+
+// ---- reading ahead. It leaves errors and lost entries to an ordinary round. ----
+
+void GroupReader::read_ahead() {
+  std::size_t bytes = 0;
+  for (const auto* const part : {&round_, &ahead_->fetched}) {
+    for (const Delivery& one : *part) bytes += one.entry.headers.size() + one.entry.data.size();
+  }
+  const std::size_t held = round_.size() + ahead_->fetched.size(), count = wanted();
+  if (!ahead_->is_fetching && held < count && bytes < kReadAheadBytesMax)
+    wait_for_offers(count - held, ahead_->next_position);
+}
+
+void GroupReader::on_offers_ahead(const RegistryEnd& end) {
+  machine::AnswerReader reader = end.reader();
+  machine::GroupItem group;
+  if (end.error != DIST_REGISTRY_OK || !reader.take(group) || group.id != seen_.id) return;
+  ahead_->is_fetching = true;
+  fetch_offers(reader, machine::kTakenMax,
+               [self = shared_from_this(), ahead = ahead_](const Offers& offers, Fetched fetched) {
+                 if (self->ahead_ == ahead) self->on_fetched_ahead(offers, std::move(fetched));
+               });
+}
+
+// It skips missing entries. If one of them still exists, `deliver` stops before it.
+void GroupReader::on_fetched_ahead(const Offers& offers, Fetched fetched) {
+  ahead_->is_fetching = false;
+  const std::uint64_t from = ahead_->next_position;
+  for (const machine::OfferItem& offer : offers) {
+    StoredEntry* const entry = entry_at(fetched, offer.position);
+    if (fetched.error != DIST_REGISTRY_OK || (entry != nullptr && entry->is_lost)) break;
+    if (offer.position < from) continue;
+    if (entry != nullptr) ahead_->fetched.push_back({offer, std::move(*entry)});
+    ahead_->next_position = offer.position + 1;
+  }
+  if (round_.empty()) return continue_ahead();
+  if (ahead_->next_position != from) read_ahead();
+}
+
+// Invariant: the cluster has counted all of the last round.
+void GroupReader::continue_ahead() {
+  if (is_round_outdated() || ahead_->fetched.size() > wanted()) return end_round({});
+  round_ = std::exchange(ahead_->fetched, {});
+  if (!round_.empty()) return offer_round();
+  if (ahead_->is_fetching) return;
+  // If nothing is left before the waiting read's position, the next round can use that read.
+  if (seen_.remaining == 0 || ahead_->next_position == seen_.delivered + 1) ahead_ = nullptr;
+  end_round({});
+}
+
+// The waiting read would not report the entries before its position.
+void GroupReader::discard_ahead() {
+  if (std::exchange(ahead_, nullptr) != nullptr) line_.forget(std::exchange(waiting_tag_, 0));
 }
 
 }  // namespace ringroad::agent

@@ -3,6 +3,9 @@
 //
 // A round lists the offers, fetches their entries, lets the host choose, and has the cluster count
 // the chosen ones as delivered. If another reader was faster, the round gets nothing.
+//
+// A bucket's next put may delete an entry within one round. So a group without acknowledgements
+// reads ahead: it fetches the next round's entries while the cluster counts those of this one.
 #pragma once
 
 #include <deque>
@@ -33,6 +36,10 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
     virtual void on_empty(std::uint64_t /*check*/) {}
     // Whether it also takes entries on a drained node.
     virtual bool ignores_drain() const { return false; }
+    // False: the group has Acks::kNone.
+    virtual bool has_acks() const { return true; }
+    // Whether the reader may keep a waiting read at the node. If not, it polls.
+    virtual bool may_wait() { return true; }
     // The reader tries again by itself.
     virtual void on_error(const Reply& reply) = 0;
 
@@ -81,32 +88,55 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
     bool is_sent = false;
     std::uint32_t restores = 0;  // of the line, when the batch was opened
   };
+  struct ReadAhead {
+    std::uint64_t next_position = 0;
+    std::vector<Delivery> fetched = {};
+    bool is_fetching = false;
+  };
+  using Offers = std::vector<machine::OfferItem>;
 
   Batch& open_batch();
   bool is_of_queue() const { return stream_.starts_with(stream_name(DIST_AGENT_QUEUE, "")); }
   bool is_round_outdated() const { return round_restores_ != line_.restores(); }
   void begin_batch();
   void send_batch(const std::vector<StoredEntry>& entries);
+  void acknowledge(Buffer settlements);
   void end_batch(dist_registry_error_t error);
   void wait_for_settlements();
+  std::size_t wanted();
+  RegistryQuestion list_offers(std::size_t count, std::uint64_t from) const;
+  void wait_for_offers(std::size_t count, std::uint64_t from);
+  void fetch_offers(machine::AnswerReader reader, std::size_t count_max,
+                    std::function<void(const Offers&, Fetched)> on_end);
   void on_offers(const RegistryEnd& end, std::uint64_t check);
-  void on_fetched(const std::vector<machine::OfferItem>& offers, Fetched fetched);
+  void on_fetched(const Offers& offers, Fetched fetched);
+  void offer_round();
   void bury(bool is_pending, bool is_keyed);
   void deliver(bool is_for_host);
   void on_deliver(const RegistryEnd& end, bool is_for_host);
   void end_round(Nanos pause);
+  void read_ahead();
+  void on_offers_ahead(const RegistryEnd& end);
+  void on_fetched_ahead(const Offers& offers, Fetched fetched);
+  void continue_ahead();
+  void discard_ahead();
 
   Line& line_;
   Appenders& appenders_;
   const std::string name_, stream_, group_;
   Host* host_;
   State state_ = State::kIdle;
-  std::uint64_t waiting_tag_ = 0, checks_ = 0, checks_answered_ = 0;
+  // Of the waiting read; 0: none. It outlasts checks and rounds, since the node would keep it
+  // anyway.
+  std::uint64_t waiting_tag_ = 0;
+  std::uint64_t checks_ = 0, checks_answered_ = 0;
   machine::GroupItem seen_;
   std::vector<Delivery> round_;
   std::uint32_t round_restores_ = 0;  // of the line, when the offers came
   std::uint64_t last_number_ = 0;     // of its own deliveries
-  std::uint64_t maybe_lost_ = 0;
+  std::uint64_t maybe_lost_ = 0, maybe_deleted_ = 0;
+  bool may_read_ahead_ = false;
+  std::shared_ptr<ReadAhead> ahead_;  // only while the state is kBusy
   Nanos yields_until_ = kNever;
   std::deque<Batch> batches_;
   std::size_t batches_before_round_ = 0;

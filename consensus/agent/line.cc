@@ -52,7 +52,7 @@ dist_agent_error_t Reply::fail(const std::string& what) const {
     return agent::fail(code, what + ": " + std::string(why));
   };
   if (is_interrupted) return as(DIST_AGENT_INTERRUPTED, "interrupted; a write may still be done");
-  const std::string_view reason = text_in(reader().rest());
+  const std::string_view reason = this->reason();
   switch (error) {
     case DIST_REGISTRY_NOT_FOUND:
       return as(DIST_AGENT_NOT_FOUND, "there is none");
@@ -196,15 +196,15 @@ std::uint64_t Line::ask(const RegistryQuestion& question, OnEnd on_end, Nanos pa
   const Nanos now = this->now();
   const bool writes =
       question.verb == host::RegistryVerb::kAsk && !machine::is_query(question.request.kind);
-  asked_[++last_tag_] = {std::move(on_end), (question.flags & host::kWaits) != 0,
-                         writes ? now : kNever};
-  client_.ask(question, last_tag_, now + std::max(patience, Nanos{}));
+  Asked& asked = asked_[++last_tag_] = {std::move(on_end), (question.flags & host::kWaits) != 0,
+                                        writes ? now : kNever};
+  asked.slot = client_.ask(question, last_tag_, now + std::max(patience, Nanos{}));
   on_request(now);
   return last_tag_;
 }
 
 void Line::forget(std::uint64_t tag) {
-  if (asked_.erase(tag) == 1) client_.forget(tag, 1);
+  if (const auto asked = asked_.extract(tag)) client_.forget_at(asked.mapped().slot, tag);
 }
 
 Line::Timer Line::at(Nanos time, std::function<void()> action) {

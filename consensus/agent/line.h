@@ -41,6 +41,8 @@ struct Reply {
   bool ok() const { return error == DIST_REGISTRY_OK; }
   machine::AnswerReader reader() const { return machine::AnswerReader(body); }
   machine::Answer answer() const { return reader().answer(); }
+  // Of a refusal for a limit: the node's text with cause, largest holder and fix. May be empty.
+  std::string_view reason() const { return text_in(reader().rest()); }
   // As an error of `what`, which is a topic or the like.
   dist_agent_error_t fail(const std::string& what) const;
 };
@@ -162,6 +164,7 @@ class Line {
     OnEnd on_end;
     bool waits = false;
     Nanos written_at = kNever;  // of a command
+    RegistryClient::Place slot = 0;
   };
 
   void on_write_time(Nanos time);

@@ -76,8 +76,14 @@ bool ran_out_of_time(dist_registry_error_t error) {
 
 // ---- questions ----
 
-void RegistryClient::ask(const RegistryQuestion& question, std::uint64_t tag, Nanos deadline) {
+RegistryClient::Place RegistryClient::ask(const RegistryQuestion& question, std::uint64_t tag,
+                                          Nanos deadline) {
   const Place place = begin(question, tag, deadline);
+  submit(place, question);
+  return place;
+}
+
+inline void RegistryClient::submit(Place place, const RegistryQuestion& question) {
   Call& call = calls_[place];
   if (question.verb != RegistryVerb::kAsk) {
     call.bytes.resize(sizeof(host::RegistryRequestHeader) + question.body.size());
@@ -102,7 +108,7 @@ void RegistryClient::ask(const RegistryQuestion& question, std::uint64_t tag, Na
     encode(request);
   } else {
     encode(question.request);
-    return wait_for_number(place);
+    return wait_for_number(place, question.request.key);
   }
   queue(place);
 }
@@ -136,6 +142,15 @@ void RegistryClient::forget(std::uint64_t first, std::uint64_t count) {
       drop(place);
     }
   }
+  drop_unneeded_opening();
+}
+
+void RegistryClient::forget_at(Place place, std::uint64_t tag) {
+  if (calls_[place].state != State::kFree && calls_[place].end.tag == tag) drop(place);
+  drop_unneeded_opening();
+}
+
+void RegistryClient::drop_unneeded_opening() {
   if (opening_ && calls_[*opening_].end.tag == kNoTag && unnumbered_.empty()) drop(*opening_);
 }
 
@@ -165,9 +180,21 @@ inline void RegistryClient::queue(Place place) {
   queued_.push_back(place);
 }
 
-void RegistryClient::wait_for_number(Place place) {
-  enter(place, State::kUnnumbered, calls_[place].deadline + options_.grace);
-  unnumbered_.push_back(place);
+// The consumer groups of one stream can have many windows' worth of commands. So these take turns
+// with those of other streams, and with all other writes, which keep their order. This is
+// stochastic fair queuing (McKenney, 1990).
+void RegistryClient::wait_for_number(Place place, machine::Bytes key) {
+  Call& call = calls_[place];
+  enter(place, State::kUnnumbered, call.deadline + options_.grace);
+  const bool is_of_group = call.kind == Kind::kDeclareGroup || call.kind == Kind::kDeliver ||
+                           call.kind == Kind::kAcknowledge;
+  const std::size_t flow =
+      is_of_group ? 1 + std::hash<std::string_view>{}(text_in(key)) % (last_turns_.size() - 1) : 0;
+  const auto turn_of = [this](Place one) { return calls_[one].turn; };
+  if (unnumbered_.empty()) last_turns_ = {};
+  const std::uint64_t current = unnumbered_.empty() ? 0 : turn_of(unnumbered_.front());
+  call.turn = last_turns_[flow] = std::max(last_turns_[flow], current) + 1;
+  unnumbered_.insert(std::ranges::upper_bound(unnumbered_, call.turn, {}, turn_of), place);
 }
 
 inline void RegistryClient::leave_queues(Place place) {

@@ -17,6 +17,7 @@
 // Pure; one thread's.
 #pragma once
 
+#include <array>
 #include <bitset>
 #include <cstdint>
 #include <deque>
@@ -53,6 +54,7 @@ struct RegistryEnd {
 
 class RegistryClient {
  public:
+  using Place = std::uint32_t;  // in calls_
   struct Options {
     std::uint16_t name = 0;  // tells apart clients that share an attachment; see name_of()
     // How long the node may keep a request. Then it is asked again: it may have been restarted.
@@ -71,9 +73,11 @@ class RegistryClient {
   explicit RegistryClient(const Options& options) : options_(options) {}
 
   // It ends soon after `deadline` at the latest. kOpenSession opens the session ahead of a write.
-  void ask(const RegistryQuestion& question, std::uint64_t tag, Nanos deadline);
+  Place ask(const RegistryQuestion& question, std::uint64_t tag, Nanos deadline);
   // Questions with a tag in [first, first + count) do not end. A write may still take effect.
   void forget(std::uint64_t first, std::uint64_t count);
+  // The same for one question, without a search. ask() has returned `place`.
+  void forget_at(Place place, std::uint64_t tag);
   void forget_all();
   // Gives the session back, since a cluster keeps only so many. Invariant: !is_writing().
   void close_session(Nanos deadline);
@@ -115,7 +119,6 @@ class RegistryClient {
   bool has_session() const { return session_ != machine::kNoClient; }
 
  private:
-  using Place = std::uint32_t;  // in calls_
   static constexpr std::uint64_t kWindow = machine::Limits{}.session_window;
 
   enum class State : std::uint8_t { kFree, kUnnumbered, kQueued, kSent, kPaused, kEnded };
@@ -138,6 +141,7 @@ class RegistryClient {
   struct Call : Progress {
     std::uint32_t attempt = 0;     // counts on from the place's earlier calls
     std::vector<std::byte> bytes;  // header and body
+    std::uint64_t turn = 0;        // `unnumbered_` is sorted by it
 
     std::span<std::byte> body() {
       return std::span(bytes).subspan(sizeof(host::RegistryRequestHeader));
@@ -146,12 +150,14 @@ class RegistryClient {
   };
 
   Place begin(const RegistryQuestion& question, std::uint64_t tag, Nanos deadline);
+  void submit(Place place, const RegistryQuestion& question);
   void enter(Place place, State state, Nanos due);
   void queue(Place place);
-  void wait_for_number(Place place);
+  void wait_for_number(Place place, machine::Bytes key = {});
   void leave_queues(Place place);
   void end(Place place, dist_registry_error_t error, machine::Bytes body = {});
   void drop(Place place);
+  void drop_unneeded_opening();
   void release(Place place);
   std::uint64_t token_of(Place place, std::uint32_t attempt) const;
   std::optional<Place> find_sent(std::uint64_t token) const;
@@ -173,7 +179,8 @@ class RegistryClient {
   std::vector<Call> calls_;
   std::vector<Place> free_;
   std::deque<Place> unnumbered_, queued_, ended_;
-  Nanos next_due_ = kNever;  // no call is due earlier
+  std::array<std::uint64_t, 64> last_turns_{};  // see wait_for_number()
+  Nanos next_due_ = kNever;                     // no call is due earlier
   // Why the first of `queued_` was not sent, and when it is tried again.
   dist_registry_error_t hindrance_ = DIST_REGISTRY_OK;
   Nanos send_again_at_;

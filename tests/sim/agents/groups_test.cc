@@ -1,4 +1,5 @@
 // Agents in consumer groups.
+#include "consensus/agent/group_reader.h"
 #include "tests/sim/agents/world.h"
 #include "tests/unit/stream/index_commands.h"
 
@@ -89,6 +90,84 @@ TEST(Groups, ALargeEventStaysWithItsMemberUntilItFailsAndAClosedSourceUsesNoAtte
     EXPECT_EQ(member.take(world.now() + seconds(15)), nullptr);
     member.source->give_up(*event, {});
   }
+}
+
+// Reads the group "w" of a topic that keeps only its last entry, as a bucket does for a key.
+struct Watcher final : GroupReader::Host {
+  Watcher(World& world, const std::string& name, std::uint16_t node, bool can_wait = true)
+      : waits(can_wait) {
+    Agent& agent = world.open(name, node);
+    world.cluster.told(1, machine::index_of("t/key", {.rules = {.subject_entries_max = 1}}));
+    world.cluster.told(1,
+                       machine::group_of("t/key", "w", {.rules = {.acks = machine::Acks::kNone}}));
+    reader =
+        std::make_shared<GroupReader>(agent.line(), agent.appenders(), name, "t/key", "w", *this);
+    reader->poll();
+  }
+  ~Watcher() { reader->close(); }
+
+  std::size_t wanted() override { return 100; }
+  std::size_t choose(std::span<const Delivery> offered) override { return offered.size(); }
+  void on_delivered(std::span<Delivery> delivered) override {
+    for (const Delivery& one : delivered) {
+      EXPECT_EQ(one.entry.data, std::to_string(one.offer.position));
+      EXPECT_TRUE(positions.emplace(one.number, last = one.offer.position).second);
+    }
+  }
+  void on_error(const Reply&) override {}
+  bool has_acks() const override { return false; }
+  bool may_wait() override { return waits; }
+
+  bool waits;
+  std::shared_ptr<GroupReader> reader;
+  std::map<std::uint64_t, std::uint64_t> positions;  // by the delivery's number
+  std::uint64_t last = 0;
+};
+
+void put_in_turn(World& world, int count) {
+  Agent& writer = world.open("writer");
+  for (int i = 1; i <= count; ++i) {
+    const std::string text = std::to_string(i);
+    const std::array events{dist_agent_bytes_t{text.data(), text.size()}};
+    dist_agent_written_t written{};
+    ASSERT_EQ(append(writer, "t/key", writer.new_entry(), events, world.soon(), written),
+              DIST_AGENT_OK);
+  }
+}
+
+TEST(Groups, AWatcherSeesEachOfManyQuickPuts) {
+  for (const std::uint16_t node : consensus::kNodes) {
+    World world(node);
+    world.set_paths({.round_trip = milliseconds(6), .bits_per_second = 1'000'000'000});
+    Watcher watcher(world, "watcher", node);
+    put_in_turn(world, 200);
+    ASSERT_TRUE(world.run_until([&] { return watcher.last == 200; }, seconds(1)));
+    EXPECT_EQ(watcher.positions.size(), 200U) << "node " << node;
+  }
+}
+
+TEST(Groups, WatchersOfOneGroupGetNoEntryTwice) {
+  for (std::uint64_t seed = 1; seed <= 5; ++seed) {
+    World world(seed);
+    Watcher one(world, "one", 1), two(world, "two", 2);
+    put_in_turn(world, 100);
+    ASSERT_TRUE(world.run_until([&] { return std::max(one.last, two.last) == 100; }, seconds(1)));
+    one.positions.merge(two.positions);
+    EXPECT_TRUE(two.positions.empty());
+    std::uint64_t count = 0, before = 0;
+    for (const auto& [number, position] : one.positions) {
+      EXPECT_EQ(number, ++count);
+      EXPECT_GT(position, std::exchange(before, position));
+    }
+  }
+}
+
+TEST(Groups, AReaderThatMayNotWaitPolls) {
+  World world;
+  Watcher watcher(world, "watcher", 1, false);
+  put_in_turn(world, 1);
+  EXPECT_FALSE(world.run_until([&] { return watcher.last == 1; }, milliseconds(100)));
+  EXPECT_TRUE(world.run_until([&] { return watcher.last == 1; }, seconds(1)));
 }
 
 }  // namespace

@@ -114,6 +114,21 @@ class RegistryClientTest : public testing::Test {
   std::uint16_t restore_tag_ = 0;
 };
 
+TEST_F(RegistryClientTest, TheGroupsOfOneStreamTakeTurnsWithOtherWrites) {
+  open_session();
+  for (std::uint64_t tag = 0; tag < 3'000; ++tag) {
+    ask({.request = {.kind = Kind::kAcknowledge, .key = bytes_in("t/a"), .end = bytes_in("g")}},
+        tag);
+  }
+  ask(put("first"), 3'000);
+  ask(put("second"), 3'001);
+  const std::vector<Sent> window = send();
+  for (const Sent& sent : std::span(window).first(5)) answer(sent);
+  std::string keys;
+  for (const Sent& sent : send()) keys.append(text_in(sent.request().key)).append(" ");
+  EXPECT_EQ(keys, "t/a t/a first t/a second ");
+}
+
 TEST_F(RegistryClientTest, EachTimeoutGivesTheNextAttemptMoreTime) {
   open_session();
   ask(put("a"), 1, seconds(60));
