@@ -78,6 +78,37 @@ def test_a_message_id_is_stored_once(scene):
     assert get(b, "k").data == b"new"
 
 
+def test_a_shorter_duplicate_window_applies_to_stored_ids(scene):
+    wire = connect(scene, Gateways(scene).ports[1])
+    make(wire, "S", duplicate_window=HOUR)
+    fill(wire, "S", 1)
+    assert "error" not in wire.api("STREAM.UPDATE.S", name="S", duplicate_window=10**8)
+    wait(lambda: wire.store("S", "", {"Nats-Msg-Id": 0})["seq"] == 2, 20, "the id to expire")
+
+
+def test_work_that_takes_many_commands_is_complete(scene):
+    wire = connect(scene, Gateways(scene).ports[1])
+    make(wire, "S", PATIENT | {"max_ack_pending": 5000}, subjects=["w.>"], retention="interest")
+    inbox = wire.inbox(8000)
+    wire.say("".join(f"PUB w.{n // 2 % 200}.{'ab'[n % 2]} {inbox} 0\r\n\r\n" for n in range(8000)))
+    assert [one["seq"] for one in answers(wire, 8000)] == list(range(1, 8001))
+    for number in range(200):
+        wire.publish("$JS.API.CONSUMER.CREATE.S", json.dumps({"config": EXPLICIT | {
+            "durable_name": f"f{number}", "filter_subject": f"w.{number}.*"}}), wire.inbox())
+    assert {one["num_pending"] for one in answers(wire, 200)} == {40}
+    assert wire.api("STREAM.PURGE.S", filter="w.*.a")["purged"] == 4000
+    wire.say("".join(f"PUB {one.reply} 0\r\n\r\n" for one in wire.fetch("S.c", 4000)))
+    assert wire.api("CONSUMER.INFO.S.c")["num_ack_pending"] == 0
+
+    as_agent(scene, "r = ringroad.Registry(1); "
+             "[w.result() for w in [r.put_nowait(f'nats/kv/b/{n}', 'v') for n in range(3000)]]")
+    for messages in 3001, 1:
+        make_bucket(wire)
+        assert "error" not in wire.store("$KV.b.new", "v")
+        assert state(wire, "KV_b")["messages"] == messages
+        assert wire.api("STREAM.DELETE.KV_b")["success"]
+
+
 def test_of_conflicting_creations_at_once_one_succeeds(scene):
     def create_all(subject, request):
         for number in range(20):
@@ -216,11 +247,13 @@ def test_a_request_that_waits_for_the_cluster_holds_up_no_other(scene):
     assert [one["seq"] for one in answers(wire, 2000)] == list(range(1, 2001))
 
 
-def test_a_client_that_floods_the_gateway_pauses_only_itself(scene):
+def test_clients_that_flood_a_stream_pause_only_themselves(scene):
     gateways = Gateways(scene)
-    bulk, asker, other = (connect(scene, gateways.ports[1]) for _ in range(3))
+    bulk, asker, other, *more = (connect(scene, gateways.ports[1]) for _ in range(8))
     make(other, "S")
-    floods = {bulk: b"PUB S 40000\r\n%s\r\n" % bytes(40_000) * 1500,
+    make(other, "O")
+    large = b"PUB S 40000\r\n%s\r\n" % bytes(40_000)
+    floods = {bulk: large * 800, **dict.fromkeys(more, large * 200),
               asker: b"PUB $JS.API.STREAM.INFO.S _INBOX.no 0\r\n\r\n" * 20_000}
     senders = [threading.Thread(target=wire.socket.sendall, args=[data], daemon=True)
                for wire, data in floods.items()]
@@ -228,7 +261,7 @@ def test_a_client_that_floods_the_gateway_pauses_only_itself(scene):
         for sender in senders:
             sender.start()
         for _ in range(1000):  # with each of these, the gateway could read 128 KiB of each flood
-            assert other.store("S", "", {"Nats-Expected-Stream": "T"})["error"]["err_code"] == 10060
+            assert other.store("O", "", {"Nats-Expected-Stream": "T"})["error"]["err_code"] == 10060
         assert senders[0].is_alive(), "the other client had to wait until the flood had timed out"
     for sender in senders:
         sender.join(60)

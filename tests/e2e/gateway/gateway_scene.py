@@ -124,8 +124,9 @@ class Wire:
     """A connection that speaks the protocol itself."""
 
     def __init__(self, port: int, tls: ssl.SSLContext | None = None,
-                 host: str = "127.0.0.1") -> None:
-        self.socket = socket.create_connection((host, port), harness.SECONDS_LEAST)
+                 host: str = "127.0.0.1", source: str = "") -> None:
+        self.socket = socket.create_connection((host, port), harness.SECONDS_LEAST,
+                                               (source, 0) if source else None)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.buffer = bytearray()
         self.messages: list[Message] = []

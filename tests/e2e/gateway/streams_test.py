@@ -135,7 +135,8 @@ def test_requests_go_on_while_a_long_topic_is_read(scene: Scene) -> None:
 
 
 def test_many_streams_and_queue_groups_leave_room_in_the_gateways_lease(scene: Scene) -> None:
-    wire = connect(scene, Gateways(scene).ports[1])
+    port = Gateways(scene).ports[1]
+    wire = connect(scene, port)
     make(wire, "S")
     for data in "ab":
         wire.request("S", data)
@@ -147,6 +148,8 @@ def test_many_streams_and_queue_groups_leave_room_in_the_gateways_lease(scene: S
     count = ("print(*(len(list(ringroad.Registry(1).items('ringroad/agents/' + keys))) "
              "for keys in ('follows/T', 'serves/name')))")
     wait(lambda: as_agent(scene, count) == ["0 256"], 20, "the limit of services")
+    connect(scene, port).ask("SUB name.other group 1\r\n")
+    wait(lambda: as_agent(scene, count) == ["0 257"], 20, "another client's service")
     assert work_off(wire, "S") == b"b"
 
 

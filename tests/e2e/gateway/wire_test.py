@@ -98,6 +98,8 @@ def test_ten_thousand_clients_get_a_message_and_one_more_is_refused(scene: Scene
     assert all(wire.next().data == b"hello" for wire in wires)
     with Wire(port) as further:
         assert further.read() == b"-ERR 'maximum connections exceeded'\r\n"
+    with Wire(port, source="127.0.0.2") as other:
+        assert other.greet() == b"", "another address has a reserve"
     wires[0].socket.close()
 
     def is_welcome() -> bool:

@@ -19,13 +19,20 @@ class InFlight {
   // Counts until it is destroyed or reset. It may outlive the client.
   using Charge = std::unique_ptr<std::atomic<std::size_t>, Release>;
 
-  // An API request counts as so many bytes more than its size.
-  static constexpr std::size_t kBytesMax = 8 << 20, kRequestBytes = kBytesMax / 1024;
+  // An API request or an acknowledgement counts as so many bytes more than its size.
+  static constexpr std::size_t kBytesMax = 8 << 20, kRequestBytes = kBytesMax / 1024,
+                               kAckBytes = 1024;
 
   bool is_full() const { return *bytes_ >= kBytesMax; }
   Charge charge(std::size_t bytes) const {
     *bytes_ += bytes;
     return {bytes_.get(), Release{bytes_, bytes}};
+  }
+  // Keeps the client of that charge at its limit, if there is one.
+  static Charge pause(const Charge& charge) {
+    if (charge == nullptr) return {};
+    *charge += kBytesMax;
+    return {charge.get(), Release{charge.get_deleter().keeps_counter, kBytesMax}};
   }
 
  private:

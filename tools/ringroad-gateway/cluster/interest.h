@@ -1,11 +1,11 @@
 // The patterns that this gateway's clients subscribe to, for threads other than the loop.
 #pragma once
 
-#include <atomic>
 #include <map>
 #include <mutex>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "tools/ringroad-gateway/core/subjects.h"
 
@@ -16,7 +16,7 @@ class Interest {
   void change(std::string_view pattern, std::string_view group, bool has_come) {
     const std::lock_guard lock(mutex_);
     const auto at = patterns_.try_emplace(std::string(pattern)).first;
-    has_changed_ = true;
+    changed_.emplace(pattern);
     std::set<std::string>& groups = at->second.groups;
     if (has_come) {
       if (groups.empty()) index_.add(pattern, {}, at->second);
@@ -36,7 +36,11 @@ class Interest {
     const auto at = patterns_.find(subject);
     return at != patterns_.end() && (group.empty() || at->second.groups.contains(group));
   }
-  bool take_has_changed() { return has_changed_.exchange(false); }
+  // The patterns whose subscriptions have changed since the last call.
+  std::set<std::string> take_changed() {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(changed_, {});
+  }
 
  private:
   struct Pattern {
@@ -44,8 +48,8 @@ class Interest {
     std::size_t slot = 0;
   };
 
-  std::atomic<bool> has_changed_ = false;
   std::mutex mutex_;
+  std::set<std::string> changed_;
   std::map<std::string, Pattern, std::less<>> patterns_;
   SubjectIndex<Pattern> index_;
 };

@@ -59,7 +59,8 @@ struct Letter {
   };
   Kind kind = Kind::kMessage;
   OwnedMessage message;
-  Permissions permissions;  // of the client
+  Permissions permissions;   // of the client
+  std::uint64_t client = 0;  // its id
   InFlight::Charge charge;
 
   std::size_t size() const { return sizeof *this + message.view().size(); }

@@ -58,7 +58,8 @@ Router::Router(Broker& broker, const Cluster& cluster, std::string address, Prng
   cluster_.loop.bell().attach(cluster_.listener);
 }
 
-void Router::on_interest(std::string_view pattern, std::string_view group, bool has_come) {
+void Router::on_interest(const Subscription& subscription, bool has_come) {
+  const std::string_view pattern = subscription.pattern, group = subscription.group;
   cluster_.interest.change(pattern, group, has_come);
   if (!group.empty()) peers_.on_own_group(pattern, group, has_come);
   // Each client has such a pattern, and the cluster keeps only 512 apart. Replies need none.
@@ -70,7 +71,8 @@ void Router::on_interest(std::string_view pattern, std::string_view group, bool 
     return;
   }
   cluster_.services.put({.kind = has_come ? Letter::Kind::kServe : Letter::Kind::kRetire,
-                         .message = {.subject = std::string(pattern)}});
+                         .message = {.subject = std::string(pattern)},
+                         .client = subscription.client->id});
 }
 
 // ---- from clients ----
@@ -79,11 +81,15 @@ bool Router::route(const Client& from, const InFlight& in_flight, const Message&
                    const Reach& reach) {
   const std::string_view subject = message.subject;
   const auto letter = [&](Letter::Kind kind) {
-    Letter made{
-        .kind = kind, .message = OwnedMessage::of(message), .permissions = from.permissions};
+    Letter made{.kind = kind,
+                .message = OwnedMessage::of(message),
+                .permissions = from.permissions,
+                .client = from.id};
     if (kind == Letter::Kind::kMessage) {
-      made.charge = in_flight.charge(
-          made.size() + (subject.starts_with("$JS.API.") ? InFlight::kRequestBytes : 0));
+      const std::size_t extra_bytes = !subject.starts_with(kJetStreamPrefix) ? 0
+                                      : subject.starts_with("$JS.API.") ? InFlight::kRequestBytes
+                                                                        : InFlight::kAckBytes;
+      made.charge = in_flight.charge(made.size() + extra_bytes);
     }
     return made;
   };
@@ -180,12 +186,13 @@ const std::string* Router::asker_of(std::string_view subject) const {
 
 void Router::pass(Mailbox& mailbox, Letter letter) {
   mailbox.put(std::move(letter));
-  has_passed_on_ = true;
+  used_queues_ |= &mailbox == &cluster_.services ? kToServices : kToJetStream;
 }
 
-bool Router::is_congested() const {
-  return posts_bytes_ > kPostsFullBytes || cluster_.jetstream.is_full() ||
-         cluster_.services.is_full();
+Router::Queues Router::full_queues() const {
+  return static_cast<Queues>((posts_bytes_ > kPostsFullBytes ? kToCluster : 0) |
+                             (cluster_.services.is_full() ? kToServices : 0) |
+                             (cluster_.jetstream.is_full() ? kToJetStream : 0));
 }
 
 // ---- to the cluster ----
@@ -205,7 +212,7 @@ void Router::enqueue(std::string_view topic, std::string_view to, std::string he
                      std::string_view data) {
   posts_.push_back({std::string(topic), std::string(to), std::move(headers), std::string(data)});
   posts_bytes_ += posts_.back().size();
-  has_passed_on_ = true;
+  used_queues_ |= kToCluster;
 }
 
 Nanos Router::flush(Nanos now) {
@@ -213,7 +220,7 @@ Nanos Router::flush(Nanos now) {
   if (const std::string text = peers_.poll_announcement(now); !text.empty()) {
     enqueue(kGatewaysTopic, {}, {}, text);
   }
-  has_passed_on_ = false;
+  used_queues_ = 0;
   while (!posts_.empty()) {
     std::array<dist_agent_post_t, kBurst> burst;
     const std::size_t count = std::min(posts_.size(), burst.size());

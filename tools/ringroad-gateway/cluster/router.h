@@ -29,7 +29,7 @@ class Router {
   // As in Broker::Host.
   bool route(const Client& from, const InFlight& in_flight, const Message& message,
              const Reach& reach);
-  void on_interest(std::string_view pattern, std::string_view group, bool has_come);
+  void on_interest(const Subscription& subscription, bool has_come);
 
   // When the loop's bell has rung: delivers what the cluster and the other threads have sent.
   void receive(Nanos now);
@@ -38,9 +38,12 @@ class Router {
   void tick(Nanos now);
   void say_farewell();
 
-  // Whether a message was passed on since the last call, to where too much waits already.
-  bool has_overloaded() { return std::exchange(has_passed_on_, false) && is_congested(); }
-  bool is_congested() const;
+  // A set of the queues that take clients' messages. A full one pauses only those who send to it.
+  using Queues = std::uint8_t;
+  static constexpr Queues kToCluster = 1, kToServices = 2, kToJetStream = 4;
+  Queues full_queues() const;
+  // The full ones that have taken a client's message since the last call.
+  Queues take_overloaded() { return std::exchange(used_queues_, 0) & full_queues(); }
   Peers& peers() { return peers_; }
 
  private:
@@ -77,7 +80,8 @@ class Router {
   Peers peers_;
   std::deque<Post> posts_;
   std::size_t posts_bytes_ = 0;
-  bool has_passed_on_ = false, has_left_letters_ = false;
+  Queues used_queues_ = 0;
+  bool has_left_letters_ = false;
   // The latest answer of the library, which holds for one pass.
   std::string audience_subject_;
   std::uint32_t audience_ = 0;

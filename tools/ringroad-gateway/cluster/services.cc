@@ -9,6 +9,8 @@ namespace {
 
 constexpr std::uint32_t kJobsAtOnce = 16;  // of one name
 constexpr std::size_t kCallsMax = 16'384, kAskedMax = 65'536, kReplyBytesMax = 16 << 20;
+// A call keeps its data until the reply. It counts once more for each such part.
+constexpr std::size_t kCallPartBytes = 128 << 10;
 constexpr std::size_t kAskedBytesMax = 256 << 20;
 // Each takes one of the 1,024 keys of the agent's lease. Patterns and streams need the others.
 constexpr std::size_t kServedMax = 256;
@@ -31,14 +33,21 @@ std::string headers_of_error(dist_agent_error_t error) {
 }  // namespace
 
 Services::Services(dist_agent_t* agent, Mailbox& loop)
-    : agent_(agent), loop_(loop), thread_([this](const std::stop_token& stop) { run(stop); }) {}
+    : agent_(agent),
+      loop_(loop),
+      served_names_(kServedMax),
+      calls_by_client_(kCallsMax),
+      calls_by_name_(kCallsMax),
+      asked_count_(kAskedMax),
+      asked_bytes_(kAskedBytesMax),
+      thread_([this](const std::stop_token& stop) { run(stop); }) {}
 
 void Services::run(const std::stop_token& stop) {
   const std::stop_callback wake(stop, [this] { mailbox_.bell().ring(); });
   for (Nanos tick_at; !stop.stop_requested();) {
     mailbox_.bell().wait(loop_.is_full() ? 1 : 1000);
     for (const Letter& letter : mailbox_.take()) on_letter(letter);
-    for (const auto& [name, source] : sources_) take_requests(source);
+    for (const auto& [name, served] : sources_) take_requests(name, served.source);
     std::erase_if(calls_, [this](Call& call) { return has_ended(call); });
     if (const Nanos now = monotonic_now(); now >= tick_at) {
       tick(now);
@@ -50,9 +59,10 @@ void Services::run(const std::stop_token& stop) {
 void Services::on_letter(const Letter& letter) {
   const std::string& subject = letter.message.subject;
   if (letter.kind == Letter::Kind::kServe) {
-    if (groups_[subject]++ == 0) serve(subject);
+    Groups& groups = groups_.try_emplace(subject, Groups{0, letter.client}).first->second;
+    if (groups.count++ == 0) serve(subject, letter.client);
   } else if (letter.kind == Letter::Kind::kRetire) {
-    if (--groups_[subject] > 0) return;
+    if (--groups_[subject].count > 0) return;
     groups_.erase(subject);
     sources_.erase(subject);
   } else if (letter.kind == Letter::Kind::kQueues) {
@@ -60,7 +70,7 @@ void Services::on_letter(const Letter& letter) {
     queues_ = {queues.begin(), queues.end()};
     for (const std::string& queue : queues) sources_.erase(queue);
   } else if (letter.kind == Letter::Kind::kCall) {
-    begin_call(letter.message.view());
+    begin_call(letter.message.view(), letter.client);
   } else {
     answer(letter.message.view());
   }
@@ -68,28 +78,27 @@ void Services::on_letter(const Letter& letter) {
 
 void Services::tick(Nanos now) {
   // To release a request fails it.
-  std::erase_if(asked_, [&](const auto& one) {
-    if (now >= one.second.deadline) asked_bytes_ -= one.second.request->size;
-    return now >= one.second.deadline;
-  });
-  for (const auto& [name, count] : groups_) serve(name);
+  std::erase_if(asked_, [&](const auto& one) { return now >= one.second.deadline; });
+  for (const auto& [name, groups] : groups_) serve(name, groups.first_client);
 }
 
-void Services::serve(const std::string& name) {
-  if (sources_.size() == kServedMax || sources_.contains(name) || queues_.contains(name)) return;
+void Services::serve(const std::string& name, std::uint64_t client) {
+  if (!served_names_.has_space_for(client) || sources_.contains(name) || queues_.contains(name))
+    return;
   dist_agent_source_t* source = nullptr;
   if (dist_agent_serve(agent_, name.c_str(), kJobsAtOnce, kClusterPatienceMs, &source) !=
       DIST_AGENT_OK) {
     return;
   }
-  mailbox_.bell().attach(sources_[name] = Source(source));
+  sources_[name] = {Source(source), served_names_.claim(client)};
+  mailbox_.bell().attach(sources_[name].source);
 }
 
-void Services::take_requests(const Source& source) {
+void Services::take_requests(const std::string& name, const Source& source) {
   while (!loop_.is_full()) {
     Arrival request = next_of(source);
     if (request == nullptr) return;
-    if (asked_.size() == kAskedMax || asked_bytes_ > kAskedBytesMax) {
+    if (!asked_count_.has_space_for(name) || !asked_bytes_.has_space_for(name)) {
       dist_agent_fail(request.get(), "too many requests wait for the gateway's clients");
       continue;
     }
@@ -100,8 +109,9 @@ void Services::take_requests(const Source& source) {
                            .reply = reply,
                            .headers = decode_envelope(headers_of(*request)).headers,
                            .data = std::string(data_of(*request))}});
-    asked_bytes_ += request->size;
-    asked_[reply] = {std::move(request), monotonic_now() + kReplyPatience};
+    const std::size_t bytes = request->size;
+    asked_[reply] = {std::move(request), monotonic_now() + kReplyPatience, asked_count_.claim(name),
+                     asked_bytes_.claim(name, bytes)};
   }
 }
 
@@ -116,24 +126,29 @@ void Services::answer(const Message& reply) {
   } else {
     dist_agent_finish(request, reply.data.data(), reply.data.size());
   }
-  asked_bytes_ -= request->size;
   asked_.erase(asked);
 }
 
-void Services::begin_call(const Message& request) {
-  const std::string reply(request.reply);
-  if (calls_.size() == kCallsMax) {
+void Services::begin_call(const Message& request, std::uint64_t client) {
+  const std::string name(request.subject), reply(request.reply);
+  if (!calls_by_client_.has_space_for(client) || !calls_by_name_.has_space_for(name)) {
     return loop_.put({.message = {.subject = reply,
                                   .headers = error_headers("too many calls wait for agents")}});
   }
   dist_agent_source_t* replies = nullptr;
   const dist_agent_error_t error =
-      dist_agent_begin_call(agent_, std::string(request.subject).c_str(), request.data.data(),
-                            request.data.size(), kReplyPatience.count / 1'000'000, &replies);
+      dist_agent_begin_call(agent_, name.c_str(), request.data.data(), request.data.size(),
+                            kReplyPatience.count / 1'000'000, &replies);
   if (error != DIST_AGENT_OK) {
     return loop_.put({.message = {.subject = reply, .headers = headers_of_error(error)}});
   }
-  calls_.push_back({Source(replies), reply, {}, monotonic_now() + kReplyPatience});
+  const std::size_t parts = 1 + request.data.size() / kCallPartBytes;
+  calls_.push_back({Source(replies),
+                    reply,
+                    {},
+                    monotonic_now() + kReplyPatience,
+                    calls_by_client_.claim(client, parts),
+                    calls_by_name_.claim(name, parts)});
   mailbox_.bell().attach(calls_.back().replies);
 }
 

@@ -11,6 +11,7 @@
 
 #include "dataplane/base/ids.h"
 #include "tools/ringroad-gateway/cluster/mailbox.h"
+#include "tools/ringroad-gateway/core/shares.h"
 
 namespace ringroad::gateway {
 
@@ -23,33 +24,47 @@ class Services {
   Mailbox& mailbox() { return mailbox_; }
 
  private:
+  using ByClient = Shares<std::uint64_t>;
+  using ByName = Shares<std::string>;
   struct Asked {  // by an agent
     Arrival request;
     Nanos deadline;
+    ByName::Claim count, bytes;
   };
   struct Call {  // of a client
     Source replies;
     std::string reply, parts;
     Nanos deadline;
+    ByClient::Claim of_client;
+    ByName::Claim of_name;
+  };
+  struct Groups {  // the queue groups with one subject
+    std::size_t count = 0;
+    std::uint64_t first_client = 0;
+  };
+  struct Served {
+    Source source;
+    ByClient::Claim claim;
   };
 
   void run(const std::stop_token& stop);
   void on_letter(const Letter& letter);
-  void serve(const std::string& name);
-  void take_requests(const Source& source);
+  void serve(const std::string& name, std::uint64_t client);
+  void take_requests(const std::string& name, const Source& source);
   void answer(const Message& reply);
-  void begin_call(const Message& request);
+  void begin_call(const Message& request, std::uint64_t client);
   bool has_ended(Call& call);
   void tick(Nanos now);
 
   dist_agent_t* const agent_;
   Mailbox& loop_;
   Mailbox mailbox_;
-  std::map<std::string, std::size_t> groups_;  // how many have each name
-  std::map<std::string, Source> sources_;      // of those names that are served by now
+  ByClient served_names_, calls_by_client_;
+  ByName calls_by_name_, asked_count_, asked_bytes_;
+  std::map<std::string, Groups> groups_;
+  std::map<std::string, Served> sources_;  // of those names that are served by now
   std::set<std::string> queues_;
   std::map<std::string, Asked, std::less<>> asked_;  // by reply subject
-  std::size_t asked_bytes_ = 0;
   std::vector<Call> calls_;
   std::jthread thread_;
 };

@@ -4,6 +4,8 @@
 #include <array>
 #include <charconv>
 
+#include "tools/ringroad-gateway/core/shares.h"
+
 namespace ringroad::gateway {
 namespace {
 
@@ -275,7 +277,7 @@ void Broker::on_subscribe(Client& client, const Operation& operation) {
   }
   const std::size_t cost = cost_of(pattern, group, operation.id);
   if (client.subscription_bytes + cost > limits_.subscription_bytes_max ||
-      (!group.empty() && group_bytes_ >= limits_.group_bytes_max)) {
+      (!group.empty() && !has_space(limits_.group_bytes_max, group_bytes_, client.group_bytes))) {
     return complain(client, "maximum subscriptions exceeded");
   }
   const auto [at, is_new] = client.subscriptions.try_emplace(std::string(operation.id));
@@ -285,6 +287,7 @@ void Broker::on_subscribe(Client& client, const Operation& operation) {
                   .pattern = std::string(pattern),
                   .group = std::string(group)};
     client.subscription_bytes += cost;
+    if (!group.empty()) client.group_bytes += cost;
     held_bytes_ += cost;
     if (index_.add(pattern, group, at->second)) on_interest(at->second, true);
   }
@@ -296,7 +299,7 @@ void Broker::on_interest(const Subscription& subscription, bool has_come) {
     const std::size_t cost = cost_of(subscription.pattern, subscription.group, {});
     group_bytes_ = has_come ? group_bytes_ + cost : group_bytes_ - cost;
   }
-  host_.on_interest(subscription.pattern, subscription.group, has_come);
+  host_.on_interest(subscription, has_come);
 }
 
 void Broker::on_unsubscribe(Client& client, const Operation& operation) {
@@ -311,6 +314,7 @@ void Broker::end(Subscription& subscription) {
   Client& client = *subscription.client;
   const std::size_t cost = cost_of(subscription.pattern, subscription.group, subscription.id);
   client.subscription_bytes -= cost;
+  if (!subscription.group.empty()) client.group_bytes -= cost;
   held_bytes_ -= cost;
   if (index_.remove(subscription.pattern, subscription.group, subscription)) {
     on_interest(subscription, false);

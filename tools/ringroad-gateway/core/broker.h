@@ -23,7 +23,8 @@ struct BrokerLimits {
   std::size_t pending_bytes_max = 64 << 20;       // of one backlog
   std::size_t subscription_bytes_max = 64 << 20;  // of one client
   std::size_t held_bytes_max = 2ULL << 30;        // of all clients, for whatever purpose
-  // Of all different queue groups. So their announcement fits one event.
+  // Of all different queue groups, without the reserve (shares.h). So their announcement fits one
+  // event.
   std::size_t group_bytes_max = 32 << 20;
   Nanos greeting_patience = seconds(10);
   Nanos writing_patience = seconds(10);  // for a client that reads nothing of its backlog
@@ -60,6 +61,7 @@ struct Client {
   explicit Client(BlockPool& pool) : backlog(pool) {}
   bool is_open() const { return state <= State::kAdmitted; }
 
+  std::uint64_t id = 0;
   State state = State::kNew;
   bool is_listed = false;                     // among those that need the host
   bool has_spoken = false, has_read = false;  // since the last tick
@@ -71,7 +73,8 @@ struct Client {
   std::string partial;  // the beginning of an operation
   std::map<std::string, Subscription, std::less<>> subscriptions;
   std::size_t subscription_bytes = 0;
-  Nanos ping_at;  // of a new client: when its time is over
+  std::size_t group_bytes = 0;  // the part of them that is in queue groups
+  Nanos ping_at;                // of a new client: when its time is over
   Nanos stuck_since = kNever;
   std::string_view fate;  // why it is closed: a constant
 };
@@ -93,7 +96,7 @@ class Broker {
     // For PUB: calls deliver(), and passes it on. False: nobody is there to get it.
     virtual bool route(const Client& from, const Message& message, const Reach& reach) = 0;
     // The first subscription with that pattern and group has come, or the last one has gone.
-    virtual void on_interest(std::string_view pattern, std::string_view group, bool has_come) = 0;
+    virtual void on_interest(const Subscription& subscription, bool has_come) = 0;
 
    protected:
     ~Host() = default;

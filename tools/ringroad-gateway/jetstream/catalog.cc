@@ -16,6 +16,7 @@ StreamPointer Stream::read(std::string_view name, std::string_view record, std::
   Fields fields(json);
   Stream stream{.created = fields.text("created"),
                 .topic = fields.text("topic"),
+                .creator = fields.text("creator"),
                 .revision = revision,
                 .is_legacy = fields.is_set("config"),
                 .legacy_first = fields.count("first"),
@@ -58,10 +59,12 @@ Task<agent::Reply> declare(agent::Line& line, Engine& engine, const Stream& stre
   const StreamSettings& settings = stream.settings;
   const std::string name = stream.key(), key = cat(kStreamRecords, settings.name),
                     folder = cat(kConsumerRecords, settings.name, "/");
-  const std::string record = text_of(Json{{"settings", settings.json},
-                                          {"created", stream.created},
-                                          {"topic", stream.topic},
-                                          {"migrated", stream.is_migrated}});
+  Json json = {{"settings", settings.json},
+               {"created", stream.created},
+               {"topic", stream.topic},
+               {"migrated", stream.is_migrated}};
+  if (!stream.creator.empty()) json["creator"] = stream.creator;
+  const std::string record = text_of(json);
   declaration.record = {bytes_in(key), stream.revision, bytes_in(record),
                         declaration.record.folder_revision};
   declaration.folder = bytes_in(folder);

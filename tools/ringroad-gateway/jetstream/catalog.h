@@ -1,7 +1,7 @@
 // The configurations of streams and consumers. They are keys of the registry, which the engine
 // writes in one step with its own state:
 //
-//   nats/streams/NAME           {settings, created, topic, migrated}
+//   nats/streams/NAME           {settings, created, topic, migrated, creator}
 //   nats/consumers/STREAM/NAME  {settings, created, owner}
 //
 // A legacy record has "config" instead of "settings", and state of its own (migration.cc).
@@ -47,6 +47,7 @@ struct Stream {
 
   StreamSettings settings;
   std::string created, topic;
+  std::string creator;  // a client's identity, for its share of the streams; may be empty
   std::uint64_t revision = 0;
   bool is_legacy = false;
   std::uint64_t legacy_first = 0;  // the messages before it were purged

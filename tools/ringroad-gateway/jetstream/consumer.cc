@@ -77,10 +77,11 @@ std::string Pull::read(std::string_view request, const ConsumerSettings& setting
 }
 
 Consumer::Consumer(agent::Line& line, agent::Appenders& appenders, const std::string& gateway,
-                   Outlet& outlet, const Stream& stream, ConsumerPointer record,
-                   std::function<void()> on_missing)
+                   Outlet& outlet, ConsumerShares& shares, const Stream& stream,
+                   ConsumerPointer record, std::function<void()> on_missing)
     : line_(line),
       outlet_(outlet),
+      shares_(shares),
       stream_key_(stream.key()),
       record_(std::move(record)),
       on_missing_(std::move(on_missing)),
@@ -115,7 +116,7 @@ void Consumer::change(ConsumerPointer record) {
   wake();
 }
 
-void Consumer::on_pull(const std::string& to, std::string_view request) {
+void Consumer::on_pull(const std::string& to, std::string_view request, std::uint64_t client) {
   Pull pull{.to = to};
   const Nanos now = line_.now();
   std::string status = pull.read(request, settings(), now);
@@ -124,16 +125,18 @@ void Consumer::on_pull(const std::string& to, std::string_view request) {
            pulls_.size() - std::ranges::count(pulls_, 0U, &Pull::messages) >= settings().pulls_max;
   };
   if (is_full()) poll_pulls(now);
-  if (status.empty() && is_full()) status = "409 Exceeded MaxWaiting";
+  if (status.empty() && (is_full() || !shares_.pulls.has_space_for(client)))
+    status = "409 Exceeded MaxWaiting";
   if (!status.empty()) return outlet_.send(to, {.headers = status_headers(status)});
   if (pull.is_hasty) pull.check = reader_->check();
+  pull.claim = shares_.pulls.claim(client);
   pulls_.push_back(std::move(pull));
   wake();
 }
 
 void Consumer::on_acknowledgement(std::uint64_t sequence, std::uint32_t attempt,
                                   std::uint64_t time_ns, std::string_view verdict,
-                                  const std::string& reply) {
+                                  const std::string& reply, std::uint64_t client) {
   if (reader_->batches_waiting() > kBatchesWaitingMax) return;
   if (verdict.starts_with(kGoneVerdict)) {
     if (settings().acks != ConsumerSettings::Acks::kNone) push_at_ = line_.now() + kPushPause;
@@ -148,7 +151,7 @@ void Consumer::on_acknowledgement(std::uint64_t sequence, std::uint32_t attempt,
   wake();
   if (reply.empty()) return;
   if (verdict.starts_with("+NXT"))
-    return on_pull(reply, verdict.substr(std::min(verdict.size(), 5UL)));
+    return on_pull(reply, verdict.substr(std::min(verdict.size(), 5UL)), client);
   // After a timeout the client gets no answer: some take any answer for a confirmation.
   reader_->after_settled([&outlet = outlet_, reply](dist_registry_error_t error) {
     if (error == DIST_REGISTRY_OK) outlet.send(reply, {});
@@ -288,6 +291,12 @@ std::size_t Consumer::wanted() {
   if (count == 0 || outlet_.has_room()) return count;
   wake_at(line_.now() + milliseconds(1));
   return 0;
+}
+
+bool Consumer::may_wait() {
+  if (waiting_read_ == nullptr && shares_.waiting_reads.has_space_for(stream_key_))
+    waiting_read_ = shares_.waiting_reads.claim(stream_key_);
+  return waiting_read_ != nullptr;
 }
 
 // The pulls take turns, with one message each.

@@ -7,6 +7,7 @@
 
 #include "consensus/agent/group_reader.h"
 #include "tools/ringroad-gateway/core/message.h"
+#include "tools/ringroad-gateway/core/shares.h"
 #include "tools/ringroad-gateway/jetstream/catalog.h"
 
 namespace ringroad::gateway {
@@ -30,6 +31,13 @@ class Outlet {
 std::optional<machine::Settlement> read_verdict(std::uint64_t sequence, std::uint32_t attempt,
                                                 std::string_view text);
 
+// What all consumers of a gateway share.
+struct ConsumerShares {
+  Shares<std::uint64_t> pulls{1 << 20};  // by client
+  // By stream. With the reserve, 768 of the node's 12,288 are left for other programs.
+  Shares<std::string> waiting_reads{10'240};
+};
+
 struct Pull {
   // Returns the status that refuses the request; else nothing.
   std::string read(std::string_view request, const ConsumerSettings& settings, Nanos now);
@@ -44,22 +52,24 @@ struct Pull {
   // Of the round in flight.
   std::uint64_t planned = 0, planned_bytes = 0;
   bool is_too_small = false;
+
+  Shares<std::uint64_t>::Claim claim;
 };
 
 class Consumer final : agent::GroupReader::Host {
  public:
   // `on_missing`: the engine has no such group.
   Consumer(agent::Line& line, agent::Appenders& appenders, const std::string& gateway,
-           Outlet& outlet, const Stream& stream, ConsumerPointer record,
+           Outlet& outlet, ConsumerShares& shares, const Stream& stream, ConsumerPointer record,
            std::function<void()> on_missing);
   ~Consumer();
   Consumer(const Consumer&) = delete;
   Consumer& operator=(const Consumer&) = delete;
 
   void change(ConsumerPointer record);
-  void on_pull(const std::string& to, std::string_view request);
+  void on_pull(const std::string& to, std::string_view request, std::uint64_t client);
   void on_acknowledgement(std::uint64_t sequence, std::uint32_t attempt, std::uint64_t time_ns,
-                          std::string_view verdict, const std::string& reply);
+                          std::string_view verdict, const std::string& reply, std::uint64_t client);
   void on_flow_answer();
   // Ends the pulls with a status such as "409 Consumer Deleted".
   void dismiss(std::string_view status);
@@ -92,9 +102,13 @@ class Consumer final : agent::GroupReader::Host {
   void on_empty(std::uint64_t check) override;
   void on_error(const agent::Reply& reply) override;
   bool ignores_drain() const override { return true; }
+  bool has_acks() const override { return settings().acks != machine::Acks::kNone; }
+  bool may_wait() override;
 
   agent::Line& line_;
   Outlet& outlet_;
+  ConsumerShares& shares_;
+  Shares<std::string>::Claim waiting_read_;
   const std::string stream_key_;
   ConsumerPointer record_;
   const std::function<void()> on_missing_;

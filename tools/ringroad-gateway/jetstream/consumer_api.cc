@@ -118,7 +118,7 @@ Task<Json> JetStream::create_consumer(Request& request) {
   const std::optional<Refusal> refusal = co_await written.refusal();
   co_await catch_up().refusal();
   unanswered_.erase(unanswered);
-  on_interest();
+  wake_consumer(consumer->path());
   if (refusal) co_return *refusal;
   co_return std::move(written.value());
 }
@@ -160,10 +160,13 @@ Task<Json> JetStream::update_consumer(StreamPointer stream, ConsumerPointer old,
     const std::string key = stream->key();
     agent::Buffer all;
     machine::append_item(machine::Settlement{.verdict = machine::Verdict::kRetry}, all);
-    co_await engine_.ask({.kind = machine::Kind::kAcknowledge,
-                          .key = bytes_in(key),
-                          .end = bytes_in(old->name),
-                          .value = all});
+    for (bool more = true; more;) {
+      const agent::Reply reply = co_await engine_.ask({.kind = machine::Kind::kAcknowledge,
+                                                       .key = bytes_in(key),
+                                                       .end = bytes_in(old->name),
+                                                       .value = all});
+      more = reply.answer().more && reply.answer().count == 0;
+    }
   }
   co_await declare(engine_, *stream, *consumer, {});
   co_return co_await info_of(stream, consumer);
@@ -235,7 +238,9 @@ Consumer& JetStream::running(const Stream& stream, const ConsumerPointer& consum
   const std::string path = consumer->path();
   if (const auto found = running_.find(path); found != running_.end()) return found->second;
   const auto on_missing = [this, name = consumer->stream] { migration_of(name, false); };
-  return running_.try_emplace(path, line_, appenders_, name_, outlet_, stream, consumer, on_missing)
+  return running_
+      .try_emplace(path, line_, appenders_, name_, outlet_, consumer_shares_, stream, consumer,
+                   on_missing)
       .first->second;
 }
 
@@ -250,19 +255,33 @@ void JetStream::maybe_push(const ConsumerPointer& consumer) {
   if (const StreamPointer stream = find_stream(consumer->stream)) running(*stream, consumer).wake();
 }
 
-void JetStream::on_interest() {
-  for (auto& [path, consumer] : running_) consumer.wake();
-  for (const auto& [path, consumer] : consumers_) maybe_push(consumer);
+void JetStream::wake_consumer(const std::string& path) {
+  if (const auto found = running_.find(path); found != running_.end()) return found->second.wake();
+  if (const auto found = consumers_.find(path); found != consumers_.end())
+    maybe_push(found->second);
+}
+
+// A pull consumer checks its pulls' subscriptions before each delivery, and at each tick.
+void JetStream::on_interest(const std::string& pattern) {
+  for (auto at = push_targets_.lower_bound({pattern, ""});
+       at != push_targets_.end() && at->first == pattern; ++at) {
+    wake_consumer(at->second);
+  }
 }
 
 void JetStream::dismiss(std::string_view status) {
+  for (auto& [lane, queue] : std::exchange(deferred_, {})) {
+    for (Deferred& one : queue) admit(std::move(one.letter));
+  }
+  flush();
   for (auto& [path, consumer] : running_) consumer.dismiss(status);
   running_.clear();
 }
 
 Task<Json> JetStream::pull(Request& request) {
   const OwnedMessage& message = request.letter.message;
-  running(*request.stream, request.consumer).on_pull(message.reply, message.data);
+  running(*request.stream, request.consumer)
+      .on_pull(message.reply, message.data, request.letter.client);
   co_return Json();
 }
 
@@ -279,7 +298,7 @@ Task<Json> JetStream::acknowledge(Request& request) {
   if (!parse_count(take_part(rest), time_ns) || time_ns < kTimeNsMin) time_ns = 0;
   running(*request.stream, request.consumer)
       .on_acknowledgement(sequence, static_cast<std::uint32_t>(count), time_ns, message.data,
-                          message.reply);
+                          message.reply, request.letter.client);
   co_return Json();
 }
 

@@ -1,5 +1,7 @@
 #include "tools/ringroad-gateway/jetstream/engine.h"
 
+#include <deque>
+
 #include "dataplane/system/text.h"
 
 namespace ringroad::gateway {
@@ -7,7 +9,10 @@ namespace ringroad::gateway {
 using machine::LogPosition;
 using machine::Rejection;
 
-Refusal refusal_of(Rejection rejection, std::uint64_t value) {
+Refusal refusal_of(Rejection rejection, std::uint64_t value, std::string_view reason) {
+  const auto reason_or = [reason](std::string_view usual) {
+    return std::string(reason.empty() ? usual : reason);
+  };
   switch (rejection) {
     case Rejection::kOtherLast:
     case Rejection::kOtherLastOfSubject:
@@ -27,15 +32,18 @@ Refusal refusal_of(Rejection rejection, std::uint64_t value) {
     case Rejection::kOtherRecord:
       return {503, 10008, "too many changes at once; try again", true, true};
     case Rejection::kIndexFull:
-      return {503, 10023, "the cluster's index of messages is full; fix: let streams keep less"};
+      return {503, 10023,
+              reason_or("the cluster's index of messages is full; fix: let streams keep less")};
     case Rejection::kRegistryFull:
-      return {503, 10077, "the cluster's registry is full; fix: purge buckets, or delete keys"};
+      return {503, 10077,
+              reason_or("the cluster's registry is full; fix: purge buckets, or delete keys")};
     case Rejection::kPiecesFull:
       return {503, 10023,
-              "the cluster keeps 90000 large messages; fix: delete some, or raise "
-              "/limits/message_bytes_max"};
+              reason_or("the cluster keeps 90000 large messages; fix: delete some, or raise "
+                        "/limits/message_bytes_max")};
     case Rejection::kGroupsFull:
-      return {400, 10026, "maximum consumers limit reached"};
+      return {400, 10026,
+              cat("maximum consumers limit reached", reason.empty() ? "" : ": ", reason)};
     default:
       return outdated();
   }
@@ -44,7 +52,7 @@ Refusal refusal_of(Rejection rejection, std::uint64_t value) {
 Refusal refusal_of(const agent::Reply& reply) {
   if (reply.error == DIST_REGISTRY_NOT_FOUND) return outdated();
   if (reply.error == DIST_REGISTRY_COMPARE_FAILED)
-    return refusal_of(rejection_in(reply.answer()), reply.answer().value);
+    return refusal_of(rejection_in(reply.answer()), reply.answer().value, reply.reason());
   Refusal refusal = unavailable();
   (void)reply.fail(refusal.description);
   refusal.description = agent::last_error();
@@ -77,6 +85,7 @@ Task<StreamState> Engine::describe(std::string stream) {
   StreamState state{.id = machine::StreamId{reply.answer().value}};
   if (!reply.reader().take(state.index)) co_return unavailable();
   state.last_key = text_in(std::exchange(state.index.last_key, {}));
+  state.has_short_commands = reply.reader().next().skip >= machine::kLevelBounds.value;
   co_return state;
 }
 
@@ -128,20 +137,49 @@ Task<agent::StoredEntry> Engine::find(std::string stream, std::string filter, Se
   }
 }
 
+// A command does about a millisecond of work, so a long path needs many in flight. Each removes the
+// oldest entries that are left: a key's earlier value never shows again.
 Task<std::uint64_t> Engine::erase(std::string stream, std::string filter, std::uint64_t first,
                                   std::uint64_t last) {
+  constexpr std::int64_t kInFlightMax = 256;
+  const std::int64_t path_commands =
+      std::clamp<std::int64_t>(line_.write_time().count / milliseconds(1).count, 2, kInFlightMax);
+  std::deque<Task<agent::Reply>> in_flight;
   std::uint64_t count = 0;
-  for (bool more = first <= last; more;) {
-    const agent::Reply reply = co_await ask({.kind = machine::Kind::kErase,
-                                             .key = bytes_in(stream),
-                                             .value = bytes_in(filter),
-                                             .revision = machine::Revision{last},
-                                             .position = LogPosition{first}});
-    count += reply.answer().count;
-    first = reply.answer().value;
-    more = reply.answer().more;
+  std::int64_t window = 1, window_max = 0;
+  for (bool more = first <= last; more || !in_flight.empty(); in_flight.pop_front()) {
+    while (more && std::ssize(in_flight) < window) {
+      in_flight.push_back(ask({.kind = machine::Kind::kErase,
+                               .key = bytes_in(stream),
+                               .value = bytes_in(filter),
+                               .revision = machine::Revision{last},
+                               .position = LogPosition{first}}));
+    }
+    Task<agent::Reply>& oldest = in_flight.front();
+    const agent::Reply reply = co_await oldest;
+    const machine::Answer answer = reply.answer();
+    count += answer.count;
+    more = more && answer.more;
+    if (more && window_max == 0) {
+      const StreamState state = co_await describe(stream);
+      window_max = state.has_short_commands ? path_commands : 1;
+    }
+    // A command without progress has spent its work on entries that the one before it had passed.
+    if (more)
+      window =
+          std::clamp<std::int64_t>(answer.value > first ? window + 3 : window / 2, 1, window_max);
+    first = std::max(first, answer.value);
   }
   co_return count;
+}
+
+Task<> Engine::shorten_key_window(std::string stream, Nanos window) {
+  // A node of an earlier release would take the command for a malformed one.
+  const StreamState state = co_await describe(stream);
+  if (state.has_short_commands)
+    co_await ask(
+        {.kind = machine::Kind::kShortenKeyWindow, .key = bytes_in(stream), .time = window});
+  co_return Done{};
 }
 
 }  // namespace ringroad::gateway

@@ -16,9 +16,11 @@ struct StreamState {
   machine::StreamId id;
   machine::IndexItem index;  // without its key
   std::string last_key;
+  bool has_short_commands = false;  // the cluster has level 6
 };
 
-Refusal refusal_of(machine::Rejection rejection, std::uint64_t value);
+// `reason` is the node's text for a limit of the cluster. Earlier releases send none.
+Refusal refusal_of(machine::Rejection rejection, std::uint64_t value, std::string_view reason = {});
 Refusal refusal_of(const agent::Reply& reply);
 
 class Engine {
@@ -43,6 +45,8 @@ class Engine {
   // Returns how many entries have gone.
   Task<std::uint64_t> erase(std::string stream, std::string filter, std::uint64_t first,
                             std::uint64_t last);
+  // Applies the window to the stored message ids. Below level 6 they keep their own.
+  Task<> shorten_key_window(std::string stream, Nanos window);
 
  private:
   agent::Line& line_;

@@ -8,7 +8,9 @@
 namespace ringroad::gateway {
 namespace {
 
-constexpr std::size_t kTasksMax = 16'384, kPostsBytesMax = 32 << 20, kMigrationsAtOnce = 8;
+// With their reserve, they stay below the 16,384 requests that a node holds.
+constexpr std::size_t kRequestsMax = 14'336;
+constexpr std::size_t kPostsBytesMax = 32 << 20, kMigrationsAtOnce = 8;
 constexpr int kAttemptsMax = 8;  // of a request that is outdated
 
 // For a request whose answer is no JSON.
@@ -30,6 +32,8 @@ JetStream::JetStream(agent::Line& line, Outlet& outlet, std::string name)
       consumer_records_(line, std::string(kConsumerRecords),
                         std::bind_front(&JetStream::on_consumer_record, this),
                         [this] { on_current(); }),
+      post_bytes_(kPostsBytesMax),
+      requests_(kRequestsMax),
       last_job_(agent::kJobIdsFirst + line.draw() % agent::kJobIdsDrawn) {
   author_->on_written = std::bind_front(&JetStream::on_written, this);
   tick();
@@ -39,16 +43,12 @@ void JetStream::start(Task<> task) {
   if (!task.is_done()) tasks_.push_back(std::move(task));
 }
 
-bool JetStream::is_full() {
-  tasks_.remove_if([](const Task<>& task) { return task.is_done(); });
-  return tasks_.size() >= kTasksMax || author_->unwritten_bytes >= kPostsBytesMax;
-}
-
 void JetStream::tick() {
   line_.later(seconds(1), [this] { tick(); });
   start(catch_up());
   std::erase_if(running_, [](const auto& one) { return one.second.is_idle(); });
-  on_interest();
+  for (const auto& [path, consumer] : consumers_) wake_consumer(path);
+  tasks_after_sweep_ = 0;
   for (auto& [name, migration] : migrations_) refuse_overdue(migration);
   const auto migrate_soon = [this](const std::string& stream) {
     if (migrations_.size() < kMigrationsAtOnce && streams_.contains(stream))
@@ -96,13 +96,59 @@ const JetStream::Method* JetStream::find_method(std::string_view& subject) {
   return nullptr;
 }
 
+JetStream::Lane JetStream::lane_of(const Letter& letter) {
+  std::string_view subject = letter.message.subject;
+  if (!subject.starts_with(kJetStreamPrefix)) {
+    const auto& found = subjects_.match(subject);
+    return {found.empty() ? "" : found.front()->second.front()->stream->settings.name};
+  }
+  subject.remove_prefix(kJetStreamPrefix.size());
+  const Method* const method = find_method(subject);
+  if (method == nullptr) return {};
+  return {std::string(take_part(subject)), method->needs_consumer && method->type == nullptr};
+}
+
+bool JetStream::has_space_for(const Letter& letter, const Lane& lane) const {
+  const bool is_request = letter.message.subject.starts_with(kJetStreamPrefix);
+  return (is_request ? requests_ : post_bytes_).has_space_for(lane.stream);
+}
+
 void JetStream::on_letter(Letter letter) {
+  if (deferred_.empty() && post_bytes_.is_below_limit() && requests_.is_below_limit())
+    return admit(std::move(letter));
+  const Lane lane = lane_of(letter);
+  if (!deferred_.contains(lane) && has_space_for(letter, lane)) return admit(std::move(letter));
+  InFlight::Charge pause = InFlight::pause(letter.charge);
+  deferred_[lane].push_back({std::move(letter), std::move(pause)});
+}
+
+// The lanes take turns at being first.
+void JetStream::poll() {
+  if (tasks_.size() > 2 * tasks_after_sweep_) {
+    tasks_.remove_if([](const Task<>& task) { return task.is_done(); });
+    tasks_after_sweep_ = tasks_.size();
+  }
+  auto at = deferred_.upper_bound(last_admitted_);
+  bool is_first = true;
+  for (std::size_t left = deferred_.size(); left > 0; --left) {
+    if (at == deferred_.end()) at = deferred_.begin();
+    auto& [lane, queue] = *at;
+    for (; !queue.empty() && has_space_for(queue.front().letter, lane); queue.pop_front()) {
+      if (std::exchange(is_first, false)) last_admitted_ = lane;
+      admit(std::move(queue.front().letter));
+    }
+    at = queue.empty() ? deferred_.erase(at) : std::next(at);
+  }
+}
+
+void JetStream::admit(Letter letter) {
   if (!letter.message.subject.starts_with(kJetStreamPrefix))
     return publish(std::move(letter), false);
   start(serve(std::move(letter)));
 }
 
-Task<> JetStream::serve(Letter letter) {
+Task<> JetStream::serve(Letter received) {
+  const Letter letter = std::move(received);  // a parameter would keep its charge until the sweep
   const std::string& reply = letter.message.reply;
   std::string_view subject =
       std::string_view(letter.message.subject).substr(kJetStreamPrefix.size());
@@ -122,12 +168,19 @@ Task<> JetStream::serve(Letter letter) {
   request.rest = subject;
   if (is_api) request.json = parse_object(letter.message.data);
   const Nanos deadline = is_api ? line_.now() + kClusterTimeout : Nanos{};
+  const auto claim = requests_.claim(request.stream_name);
+  std::optional<std::string> turn;
   for (int number = 1;;) {
     Task<Json> task = attempt(*method, request, number);
     const std::optional<Refusal> refusal = co_await task.refusal();
+    if (refusal && refusal->is_conflict && !turn) {
+      turn = request.consumer_name.empty() ? "" : request.stream_name;
+      co_await await_turn(*turn);
+    }
     if (refusal && (refusal->is_conflict ? line_.now() < deadline
                                          : refusal->is_outdated && ++number <= kAttemptsMax))
       continue;
+    if (turn) end_turn(*turn);
     if (method->type != nullptr) {
       if (!refusal) warn_of_unused_settings(Fields(task.value()).object("config"));
       Json json = refusal ? refusal->json() : std::move(task.value());
@@ -138,6 +191,27 @@ Task<> JetStream::serve(Letter letter) {
     }
     co_return Done{};
   }
+}
+
+// Only one of many conflicting changes succeeds. Repeating all at once would take quadratic work.
+Future<Done> JetStream::await_turn(const std::string& directory) {
+  Future<Done> turn;
+  if (const auto [at, is_free] = turns_.try_emplace(directory); is_free) {
+    turn.setter()({});
+  } else {
+    at->second.emplace_back(turn.setter());
+  }
+  return turn;
+}
+
+void JetStream::end_turn(const std::string& directory) {
+  auto& waiting = turns_.at(directory);
+  if (waiting.empty()) {
+    turns_.erase(directory);
+    return;
+  }
+  line_.later({}, [set = std::move(waiting.front())] { set({}); });
+  waiting.pop_front();
 }
 
 // They are not refused, because clients set them by default, and 0.3.0 accepted them.
@@ -217,15 +291,16 @@ std::vector<ConsumerPointer> JetStream::consumers_of(const std::string& stream) 
 void JetStream::on_stream_record(const std::string& name, std::string_view value,
                                  std::uint64_t revision) {
   const StreamPointer old = find_stream(name), stream = Stream::read(name, value, revision);
-  if (old != nullptr && (stream == nullptr || stream->created != old->created)) {
+  if (old == nullptr || stream == nullptr || stream->created != old->created) {
     for (const ConsumerPointer& consumer : consumers_of(name)) {
+      changed_consumers_.insert(consumer->path());
       if (auto ended = running_.extract(consumer->path()))
         ended.mapped().dismiss("409 Consumer Deleted");
     }
   }
   streams_.erase(name);
   if (stream != nullptr) streams_[name] = stream;
-  have_streams_changed_ = have_consumers_changed_ = true;
+  have_streams_changed_ = true;
 }
 
 void JetStream::on_consumer_record(const std::string& path, std::string_view value,
@@ -238,13 +313,17 @@ void JetStream::on_consumer_record(const std::string& path, std::string_view val
       running_.extract(found).mapped().dismiss("409 Consumer Deleted");
     }
   }
-  consumers_.erase(path);
-  if (consumer != nullptr) consumers_[path] = consumer;
-  have_consumers_changed_ = true;
+  if (const auto old = consumers_.extract(path))
+    push_targets_.erase({old.mapped()->settings.deliver_subject, path});
+  if (consumer == nullptr) return;
+  consumers_[path] = consumer;
+  if (const std::string& target = consumer->settings.deliver_subject; !target.empty())
+    push_targets_.emplace(target, path);
+  changed_consumers_.insert(path);
 }
 
 void JetStream::on_current() {
-  if (std::exchange(have_consumers_changed_, false)) on_interest();
+  for (const std::string& path : std::exchange(changed_consumers_, {})) wake_consumer(path);
   if (!std::exchange(have_streams_changed_, false)) return;
   std::string lines, queues;
   subjects_ = {};

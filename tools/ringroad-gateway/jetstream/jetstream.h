@@ -21,12 +21,13 @@ class JetStream {
   // A message to "$JS.>", or to a stream's subject. flush() follows a series of them.
   void on_letter(Letter letter);
   void flush();
-  // Some subscriptions have come or gone.
-  void on_interest();
+  // Frees finished tasks, and starts the deferred messages that have space now. flush() follows.
+  void poll();
+  bool has_deferred() const { return !deferred_.empty(); }
+  // A subscription with that pattern has come or gone.
+  void on_interest(const std::string& pattern);
   // Tells the waiting pulls that they have to ask another gateway.
   void dismiss(std::string_view status);
-  // It has too much in flight to take more letters.
-  bool is_full();
   // When a majority of the cluster has last answered. 0: never.
   Nanos answered_at() const { return answered_at_; }
 
@@ -57,6 +58,18 @@ class JetStream {
     Letter letter;
     bool is_repeated = false;  // after a migration
     Nanos held_at = {};
+    Shares<std::string>::Claim claim = {};
+  };
+  // A message whose stream has used up its share. Its client is not read meanwhile.
+  struct Deferred {
+    Letter letter;
+    InFlight::Charge pause;
+  };
+  // Messages of one lane start in order. Pulls and acknowledgements do not wait behind posts.
+  struct Lane {
+    std::string stream;
+    bool is_of_consumers = false;
+    auto operator<=>(const Lane&) const = default;
   };
   using OnEnd = std::function<void(std::optional<Refusal>)>;
   struct Migration {
@@ -68,7 +81,12 @@ class JetStream {
   // jetstream.cc
   static const Method* find_method(std::string_view& subject);
   void start(Task<> task);
-  Task<> serve(Letter letter);
+  Lane lane_of(const Letter& letter);
+  bool has_space_for(const Letter& letter, const Lane& lane) const;
+  void admit(Letter letter);
+  Task<> serve(Letter received);
+  Future<Done> await_turn(const std::string& directory);
+  void end_turn(const std::string& directory);
   Task<Json> attempt(const Method& method, Request& request, int number);
   void warn_of_unused_settings(const Json& config);
   void tick();
@@ -126,6 +144,7 @@ class JetStream {
   Task<Json> acknowledge(Request& request);
   Task<Json> answer_flow(Request& request);
   Task<Json> info_of(StreamPointer stream, ConsumerPointer consumer);
+  void wake_consumer(const std::string& path);
   void maybe_push(const ConsumerPointer& consumer);
   Consumer& running(const Stream& stream, const ConsumerPointer& consumer);
 
@@ -138,11 +157,21 @@ class JetStream {
   Nanos answered_at_;
   std::set<std::string_view> warned_of_;
 
+  Shares<std::string> post_bytes_, requests_;  // in flight, by stream
+  ConsumerShares consumer_shares_;
+  std::map<Lane, std::deque<Deferred>> deferred_;
+  Lane last_admitted_;
+  // Requests that wait to repeat a conflicting change, by its directory of records. Each entry also
+  // stands for one that is running.
+  std::map<std::string, std::deque<std::function<void(Done)>>> turns_;
+
   std::map<std::string, StreamPointer, std::less<>> streams_;
   std::map<std::string, ConsumerPointer> consumers_;  // by path, as is the next
   std::map<std::string, Consumer> running_;
   std::multiset<std::string> unanswered_;  // they push nothing before their creation is answered
-  bool have_streams_changed_ = true, have_consumers_changed_ = false;
+  std::set<std::pair<std::string, std::string>> push_targets_;  // delivery subject and path
+  std::set<std::string> changed_consumers_;                     // paths, until on_current()
+  bool have_streams_changed_ = true;
   std::deque<Capture> captures_;
   SubjectIndex<Capture> subjects_;
   std::map<std::string, Migration> migrations_;
@@ -155,6 +184,7 @@ class JetStream {
   std::multimap<std::uint64_t, std::function<void(Done)>> after_posts_;
   std::uint64_t last_token_ = 0, last_job_;
   std::list<Task<>> tasks_;
+  std::size_t tasks_after_sweep_ = 0;
 };
 
 template <typename T>

@@ -108,6 +108,7 @@ void JetStream::append(Post post, machine::PostTerms terms) {
        .options = {.key = key, .key_window = stream.settings.duplicate_window, .terms = &terms}});
   unflushed_.insert(appender);
   last_posts_[stream.settings.name] = last_token_;
+  post.claim = post_bytes_.claim(stream.settings.name, post.letter.size());
   posts_.emplace(last_token_, std::move(post));
 }
 
@@ -121,6 +122,7 @@ void JetStream::hold(Post post) {
   if (migration.posts_bytes > kHeldBytesMax) return refuse(post, being_indexed());
   migration.posts_bytes += post.letter.size();
   post.letter.charge.reset();  // a migration may last too long to pause the client
+  post.claim.reset();
   post.held_at = line_.now();
   migration.posts.push_back(std::move(post));
 }
@@ -153,7 +155,7 @@ void JetStream::on_written(const agent::Written& written) {
     } else if (written.rejection == Rejection::kOtherLastKey) {
       start(refuse_with_last_id(std::move(post)));
     } else if (written.rejection != Rejection::kNone) {
-      refuse(post, refusal_of(written.rejection, written.first));
+      refuse(post, refusal_of(written.rejection, written.first, written.why));
     } else {
       refuse(post, {503, 10077, std::string(written.why)});
     }

@@ -128,6 +128,7 @@ std::string JetStream::free_topic(Stream stream) const {
 
 Task<Json> JetStream::create_stream(Request& request) {
   Stream stream{.created = time_text(line_.wall_clock()),
+                .creator = request.letter.permissions.identity,
                 .revision = stream_records_.revision_of(request.stream_name)};
   if (const auto refusal = read_settings(request.json, stream.settings)) co_return *refusal;
   if (stream.settings.name != request.stream_name) co_return other_name();
@@ -140,7 +141,8 @@ Task<Json> JetStream::create_stream(Request& request) {
       co_return Refusal{400, 10058, "stream name already in use with a different configuration"};
     co_return co_await info_of(old, false);
   }
-  if (streams_.size() >= kStreamsMax)
+  const auto is_own = [&](const auto& other) { return other.second->creator == stream.creator; };
+  if (!has_space(kStreamsMax, streams_.size(), std::ranges::count_if(streams_, is_own)))
     co_return Refusal{400, 10027, "maximum number of streams reached"};
   stream.topic = free_topic(stream);
   if (stream.topic.empty()) co_return bad_stream("the stream's name is too long, or no UTF-8");
@@ -157,7 +159,10 @@ Task<Json> JetStream::update_stream(Request& request) {
   if (std::ranges::any_of(consumers_of(old.name), &ConsumerRecord::is_legacy)) co_return outdated();
   // Clients send back the num_replicas that they were shown, though they never asked for it.
   const bool sets_copies = old.json["num_replicas"] != stream.settings.json["num_replicas"];
-  co_return co_await write_stream(request, stream, sets_copies);
+  Json info = co_await write_stream(request, stream, sets_copies);
+  if (stream.settings.duplicate_window < old.duplicate_window)
+    co_await engine_.shorten_key_window(stream.key(), stream.settings.duplicate_window);
+  co_return info;
 }
 
 Task<Json> JetStream::write_stream(Request& request, Stream stream, bool sets_copies) {
@@ -193,10 +198,14 @@ Task<Json> JetStream::write_stream(Request& request, Stream stream, bool sets_co
   co_return co_await info_of(written, false);
 }
 
-// A bucket's keys go first, in steps.
+// Below level 6, one command would delete all keys of a bucket. So they go first, in steps.
 Task<Json> JetStream::delete_stream(Request& request) {
-  if (request.stream->is_bucket())
-    co_await engine_.erase(request.stream->key(), std::string(), 1, kStreamEnd).refusal();
+  if (request.stream->is_bucket()) {
+    Task<StreamState> state = engine_.describe(request.stream->key());
+    co_await state.refusal();
+    if (!state.value().has_short_commands)
+      co_await engine_.erase(request.stream->key(), std::string(), 1, kStreamEnd).refusal();
+  }
   co_await declare(line_, engine_, *request.stream, {.removes = true});
   co_await catch_up();
   co_return success();

@@ -53,22 +53,20 @@ class ThreadedJetStream final : public JetStreamThread, Outlet, agent::Line::Lis
  private:
   void run(const std::stop_token& stop) {
     const std::stop_callback wake(stop, [this] { mailbox_.bell().ring(); });
-    for (Nanos interest_at; !stop.stop_requested();) {
+    while (!stop.stop_requested()) {
       auto lock = line_.lock();
-      const bool is_full = jetstream_->is_full();
-      if (!is_full) take_letters();
-      const Nanos now = line_.now();
-      if (now >= interest_at && interest_.take_has_changed()) {
-        jetstream_->on_interest();
-        interest_at = now + kInterestInterval;
-      }
+      take_letters();
+      const bool has_deferred = jetstream_->has_deferred();
+      for (const std::string& pattern : interest_.take_changed()) jetstream_->on_interest(pattern);
       answered_at_ns_ = std::max(answered_at_ns_.load(), jetstream_->answered_at().count);
       lock.unlock();
-      mailbox_.bell().wait(is_full ? 1 : static_cast<int>(kInterestInterval.count / 1'000'000));
+      mailbox_.bell().wait(has_deferred ? 1
+                                        : static_cast<int>(kInterestInterval.count / 1'000'000));
     }
   }
 
   void take_letters() {
+    jetstream_->poll();
     for (Letter& letter : mailbox_.take()) jetstream_->on_letter(std::move(letter));
     jetstream_->flush();
   }

@@ -8,6 +8,7 @@
 #include "dataplane/system/file_descriptor.h"
 #include "tools/ringroad-gateway/cluster/in_flight.h"
 #include "tools/ringroad-gateway/core/broker.h"
+#include "tools/ringroad-gateway/core/shares.h"
 
 namespace ringroad::gateway {
 
@@ -28,12 +29,13 @@ struct Connection : Client {
   FileDescriptor socket;
   control::Tls tls;
   IpAddress address;
-  std::uint64_t id = 0;
-  std::size_t slot = 0;       // in the server's list
-  std::uint32_t events = 0;   // that epoll watches
-  std::uint32_t door = 0;     // the number of the one that has judged it; 0: none
-  bool is_paused = false;     // it is not read until the cluster has caught up
-  bool has_said_all = false;  // its end of the stream has come
+  Shares<std::string>::Claim claim;  // of its address
+  std::size_t slot = 0;              // in the server's list
+  std::uint32_t events = 0;          // that epoll watches
+  std::uint32_t door = 0;            // the number of the one that has judged it; 0: none
+  bool is_paused = false;            // it is not read until the cluster has caught up
+  std::uint8_t overloaded = 0;       // the Router::Queues that it waits for
+  bool has_said_all = false;         // its end of the stream has come
   std::string token_hash;
   InFlight in_flight;
 };

@@ -100,7 +100,7 @@ absl::StatusOr<Listener> Listener::open(const IpEndpoint& place) {
 
 Server::Server(const NodeConfig& config, std::shared_ptr<const Door> door, Listener listener,
                const Cluster& cluster, int stop)
-    : connections_max_(config.gateway.connections_max),
+    : connection_shares_(config.gateway.connections_max),
       door_(std::move(door)),
       listener_(std::move(listener)),
       bell_(cluster.loop.bell()),
@@ -150,7 +150,7 @@ bool Server::poll(Nanos until) {
   if (router_.peers().has_news()) tell_news();
   write_backlogs();
   flush_at_ = router_.flush(now);
-  if (has_paused_ && !router_.is_congested()) resume_paused();
+  if (has_paused_) resume_paused();
   return goes_on;
 }
 
@@ -166,7 +166,7 @@ void Server::accept_clients(Nanos now) {
         accept4(listener_.socket.get(), &address.any, &address.size, SOCK_NONBLOCK | SOCK_CLOEXEC)};
     if (!socket.valid()) {
       if (!spare_.shed_connection(listener_.socket.get(), refuse)) return;
-    } else if (connections_.size() >= connections_max_) {
+    } else if (!connection_shares_.has_space_for(to_string(address.place().address))) {
       refuse(socket.get());
     } else if (ticks_cut_off_ < kTicksUntilCutOff) {
       welcome(std::move(socket), address.place().address, now);
@@ -178,6 +178,7 @@ void Server::welcome(FileDescriptor socket, const IpAddress& address, Nanos now)
   auto connection = std::make_unique<Connection>(broker_.pool());
   connection->socket = std::move(socket);
   connection->address = address;
+  connection->claim = connection_shares_.claim(to_string(address));
   connection->id = ++last_id_;
   connection->events = EPOLLIN;
   const int descriptor = connection->socket.get();
@@ -229,7 +230,8 @@ void Server::on_ready(Connection& connection, std::uint32_t events) {
   if ((events & EPOLLIN) != 0 || connection.is_shaking_hands()) {
     if (const std::optional<std::size_t> bytes = connection.read(buffer_)) {
       if (*bytes > 0 && connection.is_open()) broker_.receive(connection, {buffer_.data(), *bytes});
-      if (router_.has_overloaded() || connection.in_flight.is_full())
+      connection.overloaded = router_.take_overloaded();
+      if (connection.overloaded != 0 || connection.in_flight.is_full())
         has_paused_ = connection.is_paused = true;
     } else {
       connection.has_said_all = true;
@@ -281,9 +283,10 @@ void Server::drop(Connection& connection) {
 
 void Server::resume_paused() {
   has_paused_ = false;
+  const Router::Queues full = router_.full_queues();
   for (const auto& connection : connections_) {
     if (!connection->is_paused) continue;
-    connection->is_paused = connection->in_flight.is_full();
+    connection->is_paused = (connection->overloaded & full) != 0 || connection->in_flight.is_full();
     has_paused_ |= connection->is_paused;
     watch(*connection);
   }

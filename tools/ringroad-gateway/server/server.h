@@ -42,8 +42,8 @@ class Server final : Broker::Host {
   bool route(const Client& from, const Message& message, const Reach& reach) override {
     return router_.route(from, static_cast<const Connection&>(from).in_flight, message, reach);
   }
-  void on_interest(std::string_view pattern, std::string_view group, bool has_come) override {
-    router_.on_interest(pattern, group, has_come);
+  void on_interest(const Subscription& subscription, bool has_come) override {
+    router_.on_interest(subscription, has_come);
   }
 
   void accept_clients(Nanos now);
@@ -58,7 +58,7 @@ class Server final : Broker::Host {
   std::optional<Permissions> judge(Connection& connection);
   void report(const Connection& connection, std::string_view what);
 
-  const std::size_t connections_max_;
+  Shares<std::string> connection_shares_;  // by address
   std::shared_ptr<const Door> door_;
   std::uint32_t door_number_ = 1;
   Listener listener_;

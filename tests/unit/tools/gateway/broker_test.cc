@@ -96,6 +96,26 @@ TEST(Broker, BoundsTheQueueGroupsOfAllClients) {
   EXPECT_EQ(two.subscriptions.size(), 2U);
 }
 
+TEST(Broker, AClientWithTooManyQueueGroupsLeavesSomeForOthers) {
+  LoneBroker lone({.group_bytes_max = 128 * 528});
+  std::vector<std::size_t> counts;
+  for (const std::string group : {"a", "b", "c"}) {
+    Client& client = lone.add();
+    for (int i = 1000; i < 1200; ++i) {
+      const std::string number = std::to_string(i);
+      lone.broker.receive(client, std::string("SUB ")
+                                      .append(number)
+                                      .append(" ")
+                                      .append(group)
+                                      .append(" ")
+                                      .append(number)
+                                      .append("\n"));
+    }
+    counts.push_back(client.subscriptions.size());
+  }
+  EXPECT_EQ(counts, (std::vector<std::size_t>{129, 8, 4}));
+}
+
 TEST(Broker, HangsUpOnTheNinthGreeting) {
   LoneBroker lone;
   Client& client = lone.add();

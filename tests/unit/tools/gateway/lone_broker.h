@@ -44,9 +44,7 @@ class LoneBroker : Broker::Host {
   bool route(const Client&, const Message& message, const Reach& reach) override {
     return broker.deliver(message, reach) > 0;
   }
-  void on_interest(std::string_view, std::string_view, bool has_come) override {
-    patterns += has_come ? 1 : -1;
-  }
+  void on_interest(const Subscription&, bool has_come) override { patterns += has_come ? 1 : -1; }
 };
 
 }  // namespace ringroad::gateway::test
