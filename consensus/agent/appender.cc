@@ -11,6 +11,7 @@ using machine::Status;
 
 constexpr std::size_t kBatchesUnderWay = 16, kStagedAhead = 8;
 constexpr Nanos kFullPauseMin = milliseconds(2), kFullPauseMax = milliseconds(100);
+constexpr Nanos kEntriesMaxAge = seconds(2);
 // Pieces wait so long for their entry.
 constexpr Nanos kStagedAge = seconds(600);
 
@@ -156,6 +157,9 @@ void Appender::go_on() {
       return declare();
     } else if (!at->large.empty()) {
       stage(at);
+    } else if (at->has_terms && at->tokens.size() > entries_max_ &&
+               all_.line_.now() < entries_max_until_) {
+      at = split(at, entries_max_);
     } else {
       send(at++);
     }
@@ -187,6 +191,12 @@ void Appender::send(At batch) {
       [appender = shared_from_this(), batch](const RegistryEnd& ended) {
         batch->reply = Reply::of(ended);
         batch->state = State::kEnded;
+        // The first entry is fine, so the request before had used up its work.
+        if (const std::size_t count = batch->written_before;
+            count > 0 && batch->reply.ok() && batch->reply.answer().count > 0) {
+          appender->entries_max_ = count - count / 8;
+          appender->entries_max_until_ = appender->all_.line_.now() + kEntriesMaxAge;
+        }
         appender->on_ended();
       },
       batch->deadline - all_.line_.now());
@@ -268,7 +278,7 @@ void Appender::on_ended() {
     if (is_done(*at) || (at->reply.ok() && at->tokens.size() == 1)) {
       at = end_decided(at);
     } else if (at->has_terms && is_decided(at->reply)) {
-      at = split(at);
+      at = on_partial(at);
     } else if (is_again(*at)) {
       (at++)->state = State::kWaiting;
     } else {
@@ -292,20 +302,36 @@ Appender::At Appender::end_decided(At batch) {
 
 // A duplicate or a failed condition seldom comes alone, and each would break the row. So the rest
 // of the batch goes in requests of one entry, which do not.
-Appender::At Appender::split(At batch) {
-  if (batch->reply.ok()) remove_written(*batch, batch->reply.answer());
-  auto token = batch->tokens.begin();
+// An answer that counts entries does not say why it stopped. The next request shows that.
+Appender::At Appender::on_partial(At batch) {
+  const At next = std::next(batch);
+  const machine::Answer answer = batch->reply.answer();
+  if (batch->reply.ok()) remove_written(*batch, answer);
+  batch->written_before = batch->reply.ok() ? answer.count : 0;
+  batch->state = State::kWaiting;
+  if (batch->written_before == 0) split(batch, 1);
+  return next;
+}
+
+// Returns the first part.
+Appender::At Appender::split(At batch, std::size_t entries_max) {
+  At first = batch, part = batch;
+  std::size_t count = 0;
   machine::for_each_post(batch->kind, batch->entries, [&](const machine::PostItem& item) {
-    const At one = batches_.insert(batch, {.author = batch->author,
-                                           .deadline = batch->deadline,
-                                           .kind = batch->kind,
-                                           .has_terms = true,
-                                           .tokens = {*token++}});
-    machine::append_item(item, one->entries);
+    if (count % entries_max == 0) {
+      part = batches_.insert(batch, {.author = batch->author,
+                                     .deadline = batch->deadline,
+                                     .kind = batch->kind,
+                                     .has_terms = true});
+    }
+    if (count == 0) first = part;
+    part->tokens.push_back(batch->tokens[count++]);
+    machine::append_item(item, part->entries);
     return true;
   });
-  std::prev(batch)->counted_bytes = batch->counted_bytes;
-  return batches_.erase(batch);
+  part->counted_bytes = batch->counted_bytes;
+  batches_.erase(batch);
+  return first;
 }
 
 // The count 0 says that the first entry is a duplicate.

@@ -69,6 +69,7 @@ class Appender final : public std::enable_shared_from_this<Appender> {
     Buffer large = {};  // of its one entry, until it is staged
     std::string staged = {};
     std::size_t counted_bytes = 0;
+    std::size_t written_before = 0;  // by the request that has left these entries
     Reply reply = {};
   };
   using At = std::list<Batch>::iterator;
@@ -81,7 +82,8 @@ class Appender final : public std::enable_shared_from_this<Appender> {
   bool is_again(Batch& batch);
   At end(At batch, std::uint64_t first, dist_agent_error_t error, std::string_view why);
   static void remove_written(Batch& batch, const machine::Answer& answer);
-  At split(At batch);
+  At on_partial(At batch);
+  At split(At batch, std::size_t entries_max);
   At end_decided(At batch);
   void drop_overdue();
 
@@ -92,6 +94,9 @@ class Appender final : public std::enable_shared_from_this<Appender> {
   std::size_t under_way_ = 0, window_;
   bool must_declare_, is_resting_ = false, is_broken_ = false;
   Nanos pause_;
+  // How many entries with terms the work of one command covers, and until when that is assumed.
+  std::size_t entries_max_ = SIZE_MAX;
+  Nanos entries_max_until_;
 };
 
 // An agent's appenders. Each lives while it has entries.

@@ -13,7 +13,7 @@ using machine::Verdict;
 constexpr Nanos kYieldTime = milliseconds(30), kYieldStep = milliseconds(1);
 constexpr Nanos kPollInterval = milliseconds(500);
 constexpr std::size_t kReadAheadBytesMax = 1 << 20;
-constexpr std::size_t kOfferBytesMax = 16, kBatchSettlements = 2048;
+constexpr std::size_t kOfferBytesMax = 16, kBatchSettlements = 1024;
 constexpr std::string_view kSpentError =
     "a client of NATS did not acknowledge it within max_deliver";
 

@@ -71,7 +71,7 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
   void touch(Nanos subscribed_for);
   // Calls back when the cluster has applied all settlements so far, or has failed to.
   void after_settled(OnSettled on_settled);
-  // Each has up to 2,048 settlements.
+  // Each has up to 1,024 settlements.
   std::size_t batches_waiting() const { return batches_.size(); }
   bool is_idle() const { return batches_.empty() && state_ != State::kBusy; }
 

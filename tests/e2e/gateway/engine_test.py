@@ -87,15 +87,19 @@ def test_a_shorter_duplicate_window_applies_to_stored_ids(scene):
 
 
 def test_work_that_takes_many_commands_is_complete(scene):
+    def store_4000(first):
+        inbox, numbers = wire.inbox(4000), range(first, first + 4000)
+        wire.say("".join(f"PUB w.{n // 2 % 200}.{'ab'[n % 2]} {inbox} 0\r\n\r\n" for n in numbers))
+        assert [one["seq"] for one in answers(wire, 4000)] == list(numbers)
+
     wire = connect(scene, Gateways(scene).ports[1])
     make(wire, "S", PATIENT | {"max_ack_pending": 5000}, subjects=["w.>"], retention="interest")
-    inbox = wire.inbox(8000)
-    wire.say("".join(f"PUB w.{n // 2 % 200}.{'ab'[n % 2]} {inbox} 0\r\n\r\n" for n in range(8000)))
-    assert [one["seq"] for one in answers(wire, 8000)] == list(range(1, 8001))
+    store_4000(1)
     for number in range(200):
         wire.publish("$JS.API.CONSUMER.CREATE.S", json.dumps({"config": EXPLICIT | {
             "durable_name": f"f{number}", "filter_subject": f"w.{number}.*"}}), wire.inbox())
-    assert {one["num_pending"] for one in answers(wire, 200)} == {40}
+    assert {one["num_pending"] for one in answers(wire, 200)} == {20}
+    store_4000(4001)
     assert wire.api("STREAM.PURGE.S", filter="w.*.a")["purged"] == 4000
     wire.say("".join(f"PUB {one.reply} 0\r\n\r\n" for one in wire.fetch("S.c", 4000)))
     assert wire.api("CONSUMER.INFO.S.c")["num_ack_pending"] == 0

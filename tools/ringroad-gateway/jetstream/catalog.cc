@@ -68,7 +68,6 @@ Task<agent::Reply> declare(agent::Line& line, Engine& engine, const Stream& stre
   declaration.record = {bytes_in(key), stream.revision, bytes_in(record),
                         declaration.record.folder_revision};
   declaration.folder = bytes_in(folder);
-  declaration.time_ns = line.wall_clock().count;
   machine::Keep& keep = declaration.keep;
   keep.is_queue = stream.is_queue();
   keep.when_full =
@@ -82,9 +81,17 @@ Task<agent::Reply> declare(agent::Line& line, Engine& engine, const Stream& stre
                      (settings.bytes_max != 0 || rules.entries_max != 0);
   rules.allows_rollups |= stream.is_bucket();
   rules.mirrored_bytes_max = static_cast<std::uint32_t>(line.inline_bytes_max());
-  agent::Buffer value;
-  machine::append_item(declaration, value);
-  return engine.ask({.kind = machine::Kind::kIndex, .key = bytes_in(name), .value = value});
+  for (const Nanos deadline = line.now() + kClusterTimeout; line.now() < deadline;) {
+    declaration.time_ns = line.wall_clock().count;
+    agent::Buffer value;
+    machine::append_item(declaration, value);
+    agent::Reply reply = co_await engine.send(
+        {.kind = machine::Kind::kIndex, .key = bytes_in(name), .value = value});
+    if (reply.ok()) co_return reply;
+    if (rejection_in(reply.answer()) != machine::Rejection::kNoIndex) co_return refusal_of(reply);
+    co_await engine.pause(kBackgroundPause);
+  }
+  co_return being_deleted();
 }
 
 // An agent's job has the queue's name as its subject. A consumer of all subjects gets it, too.

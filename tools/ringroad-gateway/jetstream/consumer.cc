@@ -11,7 +11,7 @@ using machine::Verdict;
 
 constexpr std::size_t kFlowWindowBytes = 2 << 20;
 // Beyond it acknowledgements are dropped, and their messages come again.
-constexpr std::size_t kBatchesWaitingMax = 256;
+constexpr std::size_t kBatchesWaitingMax = 512;
 // A push consumer counts as bound for so long after a gateway has last said so.
 constexpr Nanos kBoundTime = seconds(3);
 // After a push that reached nobody. A subscriber without rights would otherwise cause a busy loop.

@@ -1,7 +1,5 @@
 #include "tools/ringroad-gateway/jetstream/engine.h"
 
-#include <deque>
-
 #include "dataplane/system/text.h"
 
 namespace ringroad::gateway {
@@ -137,38 +135,18 @@ Task<agent::StoredEntry> Engine::find(std::string stream, std::string filter, Se
   }
 }
 
-// A command does about a millisecond of work, so a long path needs many in flight. Each removes the
-// oldest entries that are left: a key's earlier value never shows again.
 Task<std::uint64_t> Engine::erase(std::string stream, std::string filter, std::uint64_t first,
                                   std::uint64_t last) {
-  constexpr std::int64_t kInFlightMax = 256;
-  const std::int64_t path_commands =
-      std::clamp<std::int64_t>(line_.write_time().count / milliseconds(1).count, 2, kInFlightMax);
-  std::deque<Task<agent::Reply>> in_flight;
   std::uint64_t count = 0;
-  std::int64_t window = 1, window_max = 0;
-  for (bool more = first <= last; more || !in_flight.empty(); in_flight.pop_front()) {
-    while (more && std::ssize(in_flight) < window) {
-      in_flight.push_back(ask({.kind = machine::Kind::kErase,
-                               .key = bytes_in(stream),
-                               .value = bytes_in(filter),
-                               .revision = machine::Revision{last},
-                               .position = LogPosition{first}}));
-    }
-    Task<agent::Reply>& oldest = in_flight.front();
-    const agent::Reply reply = co_await oldest;
-    const machine::Answer answer = reply.answer();
-    count += answer.count;
-    more = more && answer.more;
-    if (more && window_max == 0) {
-      const StreamState state = co_await describe(stream);
-      window_max = state.has_short_commands ? path_commands : 1;
-    }
-    // A command without progress has spent its work on entries that the one before it had passed.
-    if (more)
-      window =
-          std::clamp<std::int64_t>(answer.value > first ? window + 3 : window / 2, 1, window_max);
-    first = std::max(first, answer.value);
+  for (bool more = first <= last; more;) {
+    const agent::Reply reply = co_await ask({.kind = machine::Kind::kErase,
+                                             .key = bytes_in(stream),
+                                             .value = bytes_in(filter),
+                                             .revision = machine::Revision{last},
+                                             .position = LogPosition{first}});
+    count += reply.answer().count;
+    first = reply.answer().value;
+    more = reply.answer().more;
   }
   co_return count;
 }

@@ -9,6 +9,8 @@ namespace ringroad::gateway {
 
 // Clients of JetStream wait five seconds.
 inline constexpr Nanos kClusterTimeout = seconds(4);
+// Between two checks of whether the cluster has finished work in the background.
+inline constexpr Nanos kBackgroundPause = milliseconds(20);
 // Beyond the last entry of any stream.
 inline constexpr std::uint64_t kStreamEnd = machine::kKeptBytesMax;
 

@@ -96,6 +96,17 @@ Task<Progress> progress_of(Engine& engine, StreamPointer stream, ConsumerPointer
   co_return progress;
 }
 
+// A new bucket has no index until it has imported the registry's keys.
+Task<> await_import(agent::Line& line, Engine& engine, std::string bucket) {
+  for (const Nanos deadline = line.now() + agent::Line::kPatience; line.now() < deadline;) {
+    const agent::Reply reply =
+        co_await engine.send({.kind = machine::Kind::kDescribeIndex, .key = bytes_in(bucket)});
+    if (rejection_in(reply.answer()) != machine::Rejection::kNoIndex) break;
+    co_await engine.pause(kBackgroundPause);
+  }
+  co_return Done{};
+}
+
 }  // namespace
 
 // A gateway that starts or stops lacks its mark for a moment.
@@ -128,6 +139,7 @@ Task<> migrate_stream(agent::Line& line, Engine& engine, StreamPointer stream, b
     if (stream->is_legacy && stream->is_bucket()) first = found.answer().revision.value + 1;
     first = std::clamp<std::uint64_t>(first, 1, kStreamEnd / 2);
     co_await declare(line, engine, *stream, {.settings = 0, .first = first});
+    if (stream->is_bucket()) co_await await_import(line, engine, name);
   }
   const StreamState state = co_await engine.describe(name);
   for (std::uint64_t at = state.index.backfill_from; at != 0;) {

@@ -37,6 +37,9 @@ inline Refusal bad_consumer(std::string why) { return {500, 10012, std::move(why
 inline Refusal being_indexed() {
   return {503, 10008, "the stream's older messages are being indexed; try again"};
 }
+inline Refusal being_deleted() {
+  return {503, 10008, "an earlier stream of that name is still being deleted; try again"};
+}
 inline Refusal sealed() { return {400, 10109, "invalid operation on sealed stream"}; }
 
 }  // namespace ringroad::gateway
