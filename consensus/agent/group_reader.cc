@@ -117,10 +117,13 @@ void GroupReader::acknowledge(Buffer settlements) {
   const auto on_end = [self = shared_from_this(), sent](const RegistryEnd& end) {
     const machine::Answer answer = end.reader().answer();
     if (end.error != DIST_REGISTRY_OK || !answer.more) return self->end_batch(end.error);
-    Reader reader(*sent);
-    machine::Settlement done;
-    for (std::uint32_t i = 0; i < answer.count; ++i) code(reader, done);
-    self->acknowledge({reader.rest().begin(), reader.rest().end()});
+    Buffer rest;
+    std::uint32_t number = 0;
+    machine::for_each_item<machine::Settlement>(*sent, [&](const machine::Settlement& one) {
+      if (++number > answer.count) machine::append_item(one, rest);
+      return true;
+    });
+    self->acknowledge(std::move(rest));
   };
   line_.ask({.request = {.kind = Kind::kAcknowledge,
                          .key = bytes_in(stream_),

@@ -101,7 +101,9 @@ def test_work_that_takes_many_commands_is_complete(scene):
     assert {one["num_pending"] for one in answers(wire, 200)} == {20}
     store_4000(4001)
     assert wire.api("STREAM.PURGE.S", filter="w.*.a")["purged"] == 4000
-    wire.say("".join(f"PUB {one.reply} 0\r\n\r\n" for one in wire.fetch("S.c", 4000)))
+    left = wire.fetch("S.c", 4000)
+    assert deliveries(left) == [(n, 1) for n in range(1, 8000, 2)]
+    wire.say("".join(f"PUB {one.reply} 0\r\n\r\n" for one in left))
     assert wire.api("CONSUMER.INFO.S.c")["num_ack_pending"] == 0
 
     as_agent(scene, "r = ringroad.Registry(1); "
