@@ -35,8 +35,8 @@ class Nats:
         self.socket.sendall(b'CONNECT {"verbose":false}\r\nSUB r 1\r\n')
 
     @staticmethod
-    def request(subject: bytes, data: bytes) -> bytes:
-        return b"PUB %s r %d\r\n%s\r\n" % (subject, len(data), data)
+    def request(subject: bytes, data: bytes, reply: bytes = b"r") -> bytes:
+        return b"PUB %s %s %d\r\n%s\r\n" % (subject, reply, len(data), data)
 
     def exchange(self, requests: bytes, mark: bytes, count: int) -> bytes:
         """Sends, and returns what comes until the mark has come so often."""

@@ -36,8 +36,8 @@ def api(port: int, subject: str, **request: object) -> Json:
         return api_response(nats)
 
 
-def api_request(subject: str, request: Json) -> bytes:
-    return Nats.request(f"$JS.API.{subject}".encode(), json.dumps(request).encode())
+def api_request(subject: str, request: Json, reply: bytes = b"r") -> bytes:
+    return Nats.request(f"$JS.API.{subject}".encode(), json.dumps(request).encode(), reply)
 
 
 def api_response(nats: Nats) -> Json:
@@ -78,18 +78,19 @@ def create_consumers(port: int, count: int) -> float:
     """Each has its own connection. Returns the ns from the first request to the last response."""
     with contextlib.ExitStack() as stack:
         clients = [Nats(port) for _ in range(CONSUMERS)]
-        for nats in clients:
+        for n, nats in enumerate(clients):
             stack.enter_context(nats.socket)
-            nats.exchange(b"PING\r\n", b"PONG", 1)
+            nats.exchange(b"UNSUB 1\r\nSUB _INBOX.%d 2\r\nPING\r\n" % n, b"PONG", 1)
         begun = time.monotonic_ns()
         for n, nats in enumerate(clients):
             nats.socket.sendall(api_request(f"CONSUMER.DURABLE.CREATE.w.c{n}", {
                 "stream_name": "w", "config": {"durable_name": f"c{n}", "ack_policy": "explicit",
-                                               "filter_subject": f"w.conv{n}.*"}}))
-        pending = {api_response(nats)["num_pending"] for nats in clients}
+                                               "filter_subject": f"w.conv{n}.*"}}, b"_INBOX.%d" % n))
+        created = [api_response(nats) for nats in clients]
         took = time.monotonic_ns() - begun
-    if pending != {count // CONVERSATIONS}:
-        raise NotMeasured(f"the consumers count {sorted(pending)} messages")
+    for n, one in enumerate(created):
+        if (one["name"], one["num_pending"]) != (f"c{n}", count // CONVERSATIONS):
+            raise NotMeasured(f"client {n} got {one['name']} with {one['num_pending']} messages")
     return took
 
 
