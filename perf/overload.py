@@ -85,7 +85,8 @@ def create_consumers(port: int, count: int) -> float:
         for n, nats in enumerate(clients):
             nats.socket.sendall(api_request(f"CONSUMER.DURABLE.CREATE.w.c{n}", {
                 "stream_name": "w", "config": {"durable_name": f"c{n}", "ack_policy": "explicit",
-                                               "filter_subject": f"w.conv{n}.*"}}, b"_INBOX.%d" % n))
+                                               "filter_subject": f"w.conv{n}.*"}},
+                b"_INBOX.%d" % n))
         created = [api_response(nats) for nats in clients]
         took = time.monotonic_ns() - begun
     for n, one in enumerate(created):

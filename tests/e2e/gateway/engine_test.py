@@ -258,8 +258,9 @@ def test_clients_that_flood_a_stream_pause_only_themselves(scene):
     bulk, asker, other, *more = (connect(scene, gateways.ports[1]) for _ in range(8))
     make(other, "S")
     make(other, "O")
-    large = b"PUB S 40000\r\n%s\r\n" % bytes(40_000)
-    floods = {bulk: large * 800, **dict.fromkeys(more, large * 200),
+    other.ask("SUB timeouts 1\r\n")
+    large = b"PUB S timeouts 500000\r\n%s\r\n" % bytes(500_000)  # these time out after 30 s
+    floods = {bulk: large * 64, **dict.fromkeys(more, large * 14),
               asker: b"PUB $JS.API.STREAM.INFO.S _INBOX.no 0\r\n\r\n" * 20_000}
     senders = [threading.Thread(target=wire.socket.sendall, args=[data], daemon=True)
                for wire, data in floods.items()]
@@ -268,7 +269,7 @@ def test_clients_that_flood_a_stream_pause_only_themselves(scene):
             sender.start()
         for _ in range(1000):  # with each of these, the gateway could read 128 KiB of each flood
             assert other.store("O", "", {"Nats-Expected-Stream": "T"})["error"]["err_code"] == 10060
-        assert senders[0].is_alive(), "the other client had to wait until the flood had timed out"
+        assert senders[0].is_alive(), "the gateway has read all of the flood"
     for sender in senders:
         sender.join(60)
     wait(lambda: bulk.store("S")["seq"] > 0, 60, "the paused client to be read again")
