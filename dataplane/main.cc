@@ -22,6 +22,7 @@
 #include "drivers/factory.h"
 #include "hugepages/eal.h"
 #include "hugepages/heap.h"
+#include "hugepages/heap_guard.h"
 
 namespace {
 
@@ -121,12 +122,21 @@ int run(const NodeConfig& config) {
       config, {.on_event = [](const std::string& text) { std::cerr << text << std::endl; }});
   restart_without_hugepages(runtime.status());
   if (!runtime.ok()) return fail(kFailed, runtime.status());
-  auto started = consensus::ConsensusThreads::start(config, **runtime);
+  const RuntimePlan& plan = (*runtime)->plan();
+  std::jthread heap_guard;
+  if (plan.memory.consensus > 0) {
+    heap_guard = guard_heap(
+        plan.memory.budgeted_bytes() - plan.memory.buffer_bytes() - plan.memory.base, plan.allowed);
+  }
+  auto started = consensus::ConsensusThreads::start(
+      config, **runtime, [&](const char* step, std::uint64_t done, std::uint64_t total) {
+        manager.extend_start(absl::StrCat(step, ": ", done, " of ", total), monotonic_now());
+      });
   if (!started.ok()) return fail(kFailed, started.status());
   const std::unique_ptr<consensus::ConsensusThreads> consensus = *std::move(started);
   if (consensus != nullptr) tell(consensus->take_events());
   return_free_pages();  // recovery has read the log into memory of this thread
-  std::cerr << describe((*runtime)->plan(), config);
+  std::cerr << describe(plan, config);
   std::cerr << print_capabilities((*runtime)->node().port());
   if (const Port* second = (*runtime)->second_port()) std::cerr << print_capabilities(*second);
   std::cerr << describe_security(config) << "ready    node " << config.local_node.node_id.value

@@ -70,11 +70,11 @@ std::vector<NodePages> read_all_pages(const fs::path& root) {
   return pages;
 }
 
-std::uint64_t read_available(const fs::path& root) {
+std::uint64_t read_meminfo(const fs::path& root, std::string_view name) {
   std::ifstream meminfo(root / "proc/meminfo");
   std::string key;
   for (std::uint64_t kilobytes = 0; meminfo >> key >> kilobytes;) {
-    if (key == "MemAvailable:") return kilobytes * 1'024;
+    if (key == name) return kilobytes * 1'024;
     meminfo.ignore(256, '\n');
   }
   return 0;
@@ -82,8 +82,16 @@ std::uint64_t read_available(const fs::path& root) {
 
 // The machine's available memory, or less where a control group's limit is nearer.
 void read_plain_memory(const std::string& root, MemoryOffer& offer) {
-  offer.available_bytes = read_available(root.empty() ? "/" : root);
-  const auto room = read_group_limits(root).room;
+  const fs::path base = root.empty() ? "/" : root;
+  offer.available_bytes = read_meminfo(base, "MemAvailable:");
+  const std::uint64_t total = read_meminfo(base, "MemTotal:");
+  offer.total_bytes = total - std::min(total, read_meminfo(base, "Hugetlb:"));
+  const GroupLimits limits = read_group_limits(root);
+  if (limits.memory) {
+    const auto limit = static_cast<std::uint64_t>(limits.memory->value);
+    offer.total_bytes = total == 0 ? limit : std::min(offer.total_bytes, limit);
+  }
+  const auto& room = limits.room;
   if (!room) return;
   const auto left = std::max<std::uint64_t>(1, static_cast<std::uint64_t>(room->value));
   if (offer.available_bytes != 0 && left >= offer.available_bytes) return;

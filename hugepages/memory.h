@@ -32,6 +32,8 @@ struct MemoryOffer {
   std::uint64_t available_bytes = 0;  // of plain memory; 0: not known
   std::string limit_file;  // of the control group whose limit leaves no more; empty: the machine
   bool were_pages_refused = false;  // kHugepagesRefusedVariable is set
+  // The machine's plain memory, or its control group's limit if that is less. 0: not known.
+  std::uint64_t total_bytes = 0;
 };
 
 // `root` stands before /sys and /proc, so that a test can plant its own.

@@ -156,7 +156,8 @@ std::uint32_t lanes_in(const NodeConfig& config, const CpuPlan& cpus) {
   return std::min(planned, config.limits.lanes_max.value_or(planned));
 }
 
-MemoryPlan plan_memory(const NodeConfig& config, const CpuPlan& cpus, const MemorySizes& sizes) {
+MemoryPlan plan_memory(const NodeConfig& config, const CpuPlan& cpus, std::uint64_t machine_bytes,
+                       const MemorySizes& sizes) {
   MemoryPlan plan;
   plan.base = sizes.base;
   plan.per_link = link_bytes(config, sizes);
@@ -164,11 +165,14 @@ MemoryPlan plan_memory(const NodeConfig& config, const CpuPlan& cpus, const Memo
   plan.links = static_cast<std::uint32_t>(config.cluster_nodes.size());
   plan.lanes = lanes_in(config, cpus);
   plan.relays = plan.lanes * plan.lanes / 4 * sizes.relay;
-  if (!config.consensus.directory.empty()) {
-    plan.consensus = sizes.consensus_base +
-                     sizes.consensus_messages * plan.lanes * config.limits.message_bytes_max;
-    plan.consensus_log = sizes.consensus_log;
-    plan.consensus_state = sizes.consensus_state;
+  plan.links_to_come =
+      std::max(static_cast<std::uint32_t>(config.peers_planned()), plan.links) - plan.links;
+  const std::uint64_t messages =
+      sizes.consensus_messages * plan.lanes * config.limits.message_bytes_max;
+  if (config.consensus.directory.empty()) {
+    plan.forwarding = messages;
+  } else {
+    plan.consensus = sizes.consensus_base + messages;
   }
   plan.per_application = application_bytes(config.limits, sizes);
   // A receive arena for each further lane, and a sixth of that for its ring and its allocator.
@@ -179,7 +183,16 @@ MemoryPlan plan_memory(const NodeConfig& config, const CpuPlan& cpus, const Memo
 
   plan.pools = plan_pools(config, cpus);
   plan.drivers = plan_drivers(config, cpus, plan.pools.front().numa_node, sizes);
+  plan.budget = divide_budget(config, plan.fixed_bytes(), machine_bytes);
   return plan;
+}
+
+absl::Status check_budget(const MemoryPlan& plan) {
+  if (plan.budget.bytes >= plan.budget.bytes_min) return absl::OkStatus();
+  return absl::ResourceExhaustedError(
+      cat("/memory/budget_mb: ", plan.budget.bytes >> 20, " is too small for this configuration",
+          "\n  fix: set it to at least ", plan.budget.bytes_min >> 20,
+          ", or lower /limits/nodes_max, /limits/message_bytes_max or /memory/buffers"));
 }
 
 bool has_buffers_for(const NodeConfig& config, std::uint32_t buffers, std::size_t peers) {
@@ -238,12 +251,23 @@ std::string describe(const MemoryPlan& plan) {
   line("at start", "", plan.start_bytes());
   line("busy links", absl::StrFormat("%s each, with all queues full", megabytes(plan.per_link)),
        plan.busy_bytes());
+  const MemoryBudget& budget = plan.budget;
+  if (plan.consensus == 0) {
+    line("forwarding", "requests to a member", plan.forwarding + budget.queues);
+  } else {
+    line("queues", "requests, replies, streams, backups", budget.queues);
+    line("log", "the part that is in memory", budget.log);
+    line("state", "keys and all other tables, when full", budget.state);
+    line("snapshots", "a second state, while one is in progress", budget.snapshots);
+    line("allocator", "free and partly used pages", budget.allocator);
+  }
+  line("dataplane",
+       cat("at most; ", budget.is_default ? "default " : "", "budget ", megabytes(budget.bytes)),
+       plan.budgeted_bytes());
   line("applications",
        absl::StrFormat("%s each, at most %u", megabytes(plan.per_application),
                        plan.applications_max),
        plan.per_application * plan.applications_max);
-  if (plan.consensus > 0) line("log", "of consensus, at most, if it leads", plan.consensus_log);
-  if (plan.consensus > 0) line("registry", "when it is full", plan.consensus_state);
   line("at most", "with all of these", plan.most_bytes());
   return text;
 }

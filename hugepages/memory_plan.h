@@ -11,8 +11,10 @@
 #include <string>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "dataplane/config/config.h"
 #include "hugepages/cpu_plan.h"
+#include "hugepages/memory_budget.h"
 
 namespace ringroad {
 
@@ -47,12 +49,6 @@ struct MemorySizes {
   // consensus/lcore/consensus_lcore.cc), and memory of the log's writer and of recovery.
   std::uint64_t consensus_messages = 512;
   std::uint64_t consensus_base = 16ull << 20;
-  // A leader's log: its bytes, and a quarter more for the descriptors of entries of 150 bytes.
-  std::uint64_t consensus_log = ConsensusConfig::kLogBytesMax / 4 * 5;
-  // A full registry: keys, events and the ordered log of programs (consensus/machine/bounds.h), and
-  // a quarter more for the allocator. It keeps most of that for the next keys when they are
-  // deleted.
-  std::uint64_t consensus_state = ((256ull + 64 + 64) << 20) / 4 * 5;
 
   // One application: session, its private copy of the rings' geometry, statistics.
   std::uint64_t application = 64ull << 10;
@@ -82,10 +78,10 @@ struct MemoryPlan {
   std::uint64_t per_link = 0;  // at most
   std::uint64_t per_quiet_link = 0;
   std::uint32_t links = 0;
+  std::uint32_t links_to_come = 0;            // that the configuration expects
   std::uint32_t lanes = 1;                    // of each link
   std::uint64_t consensus = 0;                // without log and keys; 0: none here
-  std::uint64_t consensus_log = 0;            // at most, when this node leads
-  std::uint64_t consensus_state = 0;          // at most, when the registry is full
+  std::uint64_t forwarding = 0;               // messages between lcores, at most, without consensus
   std::vector<PoolPlan> pools;                // by lane
   std::uint64_t eal_bytes_per_pool_node = 0;  // on each NUMA node with pools
   std::uint64_t relays = 0;                   // between lanes
@@ -94,11 +90,14 @@ struct MemoryPlan {
   std::vector<MemoryDemand> drivers;
   std::uint64_t per_application = 0;
   std::uint32_t applications_max = 0;
+  MemoryBudget budget;
 
   // Memory of all further lanes. Each takes as much as a link.
   std::uint64_t lane_bytes() const { return per_quiet_link * links * (lanes - 1) + relays; }
   // What traffic can add to all links and lanes.
-  std::uint64_t busy_bytes() const { return (per_link - per_quiet_link) * links * lanes; }
+  std::uint64_t busy_bytes() const {
+    return ((per_link - per_quiet_link) * links + per_link * links_to_come) * lanes;
+  }
   // From the start on, without applications.
   std::uint64_t node_bytes() const {
     return base + per_quiet_link * links + lane_bytes() + consensus;
@@ -107,17 +106,21 @@ struct MemoryPlan {
   std::vector<PoolPlan> pools_by_numa_node() const;
   std::uint64_t buffer_bytes() const;
   std::uint64_t start_bytes() const { return node_bytes() + buffer_bytes(); }
-  std::uint64_t most_bytes() const {
-    return start_bytes() + busy_bytes() + consensus_log + consensus_state +
-           per_application * applications_max;
-  }
+  // The most that does not depend on the budget.
+  std::uint64_t fixed_bytes() const { return start_bytes() + busy_bytes() + forwarding; }
+  std::uint64_t budgeted_bytes() const { return fixed_bytes() + budget.parts_bytes(); }
+  std::uint64_t most_bytes() const { return budgeted_bytes() + per_application * applications_max; }
 };
 
 // How many of the planned io lcores run.
 std::uint32_t lanes_in(const NodeConfig& config, const CpuPlan& cpus);
 
+// The default budget follows `machine_bytes` (MemoryOffer::total_bytes). With 0 it is the smallest.
 MemoryPlan plan_memory(const NodeConfig& config, const CpuPlan& cpus,
-                       const MemorySizes& sizes = {});
+                       std::uint64_t machine_bytes = 0, const MemorySizes& sizes = {});
+
+// An error if the configured budget is too small.
+absl::Status check_budget(const MemoryPlan& plan);
 
 // The size of an rte_pktmbuf pool with `count` buffers of `buffer_bytes`. An upper bound, exact but
 // for the allocator's rounding.

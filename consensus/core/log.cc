@@ -18,6 +18,9 @@ namespace {
 // Forgotten descriptors before the live ones are removed when there are this many, and more than
 // live ones. So removing them costs less than one move an entry.
 constexpr std::size_t kForgottenMin = 256;
+// Moving more live ones takes long, and further compaction probably follows. So that waits until
+// the array's capacity requires it.
+constexpr std::size_t kMovedMax = 16'384;
 }  // namespace
 
 Log::~Log() {
@@ -25,7 +28,7 @@ Log::~Log() {
 }
 
 void Log::load(EntryId compacted, std::span<const Entry> entries) {
-  RR_CHECK(entries_.empty());
+  RR_CHECK(entries_.empty() || compacted == compacted_);
   compacted_ = compacted;
   push(entries);
   committed_ = applied_ = applying_ = compacted.index;
@@ -219,7 +222,8 @@ void Log::compact(Index index) {
     ++head_;
   }
   compacted_ = {kept, index};
-  if (head_ >= kForgottenMin && head_ >= entries_.size() / 2) {
+  if (head_ >= kForgottenMin &&
+      head_ >= (size() <= kMovedMax ? entries_.size() : entries_.capacity()) / 2) {
     entries_.erase(entries_.begin(), entries_.begin() + static_cast<std::ptrdiff_t>(head_));
     head_ = 0;
   }

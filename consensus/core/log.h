@@ -38,6 +38,7 @@ class Log {
   ~Log();
 
   // The state after a restart: everything given is durable. Entries follow `compacted` directly.
+  // Further calls with the same `compacted` add entries.
   void load(EntryId compacted, std::span<const Entry> entries);
 
   Index first_index() const { return next(compacted_.index); }
@@ -86,8 +87,9 @@ class Log {
   // Committed entries that are durable here, and that the machine has not received yet.
   std::span<const Entry> next_committed() const;
   bool has_committed() const {
-    return !applying_paused_ && !has_pending_snapshot() && appliable() > applying_;
+    return !applying_paused_ && !is_held_ && !has_pending_snapshot() && appliable() > applying_;
   }
+  void hold_committed(bool is_held) { is_held_ = is_held; }
   void accept_applying(Index up_to, std::uint64_t bytes);
   void applied_to(Index index, std::uint64_t bytes);
   void hand_out_again_after(Index index) { applying_ = std::max(index, applied_); }
@@ -99,6 +101,7 @@ class Log {
   Index compacted() const { return compacted_.index; }
 
   PayloadArena& arena() { return arena_; }
+  const PayloadArena& arena() const { return arena_; }
   std::uint64_t bytes() const { return bytes_; }
 
  private:
@@ -120,7 +123,7 @@ class Log {
   std::uint64_t bytes_ = 0;  // stored, of all entries held
   std::uint64_t applying_bytes_max_;
   std::uint64_t applying_bytes_ = 0;
-  bool applying_paused_ = false;
+  bool applying_paused_ = false, is_held_ = false;
 };
 
 }  // namespace ringroad::raft

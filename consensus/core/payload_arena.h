@@ -32,11 +32,7 @@ class PayloadArena {
   PayloadArena& operator=(const PayloadArena&) = delete;
   ~PayloadArena() {
     if (current_ != nullptr) drop(std::exchange(current_, nullptr));
-    while (free_ != nullptr) {
-      Chunk* chunk = free_;
-      free_ = chunk->next_free;
-      std::free(chunk);
-    }
+    while (free_ != nullptr) free_spare_chunk();
   }
 
   // Holds one reference to what it returns; nullptr for no bytes.
@@ -64,11 +60,21 @@ class PayloadArena {
 
   // Chunks taken from the system since construction; constant in the steady state.
   std::uint64_t allocations() const { return allocations_; }
+  // The ends of chunks that no payload can use any more.
+  std::uint64_t wasted_bytes() const { return wasted_bytes_; }
+  // Of the chunks that are kept for reuse.
+  std::uint64_t spare_bytes() const { return spare_bytes_; }
+  // Invariant: there is one.
+  void free_spare_chunk() {
+    spare_bytes_ -= kChunkBytes;
+    std::free(std::exchange(free_, free_->next_free));
+  }
 
  private:
   struct Chunk {
     std::uint32_t references = 0;
     std::uint32_t used_bytes = 0;
+    std::uint32_t wasted_bytes = 0;
     bool is_shared = false;
     Chunk* next_free = nullptr;
   };
@@ -84,10 +90,14 @@ class PayloadArena {
     if (bytes > kChunkBytes - kHeaderBytes) {
       Chunk* own = allocate(kHeaderBytes + bytes);
       own->references = 1;
+      count_waste(*own, kHeaderBytes + bytes);
       return reinterpret_cast<std::byte*>(own) + kHeaderBytes;
     }
     if (current_ == nullptr || current_->used_bytes + bytes > kChunkBytes) {
-      if (current_ != nullptr) drop(std::exchange(current_, nullptr));
+      if (current_ != nullptr) {
+        count_waste(*current_, current_->used_bytes);
+        drop(std::exchange(current_, nullptr));
+      }
       current_ = take_chunk();
     }
     std::byte* place = reinterpret_cast<std::byte*>(current_) + current_->used_bytes;
@@ -96,11 +106,18 @@ class PayloadArena {
     return place;
   }
 
+  void count_waste(Chunk& chunk, std::size_t used_bytes) {
+    chunk.wasted_bytes =
+        static_cast<std::uint32_t>((kChunkBytes - used_bytes % kChunkBytes) % kChunkBytes);
+    wasted_bytes_ += chunk.wasted_bytes;
+  }
+
   // With the arena's own reference.
   Chunk* take_chunk() {
     Chunk* chunk = free_;
     if (chunk != nullptr) {
       free_ = chunk->next_free;
+      spare_bytes_ -= kChunkBytes;
     } else {
       chunk = allocate(kChunkBytes);
     }
@@ -122,17 +139,19 @@ class PayloadArena {
       if (chunk == current_ && chunk->references == 1) chunk->used_bytes = kHeaderBytes;
       return;
     }
+    wasted_bytes_ -= chunk->wasted_bytes;
     if (!chunk->is_shared) {
       std::free(chunk);
       return;
     }
     chunk->next_free = free_;
     free_ = chunk;
+    spare_bytes_ += kChunkBytes;
   }
 
   Chunk* current_ = nullptr;
   Chunk* free_ = nullptr;
-  std::uint64_t allocations_ = 0;
+  std::uint64_t allocations_ = 0, wasted_bytes_ = 0, spare_bytes_ = 0;
 };
 
 }  // namespace ringroad::raft

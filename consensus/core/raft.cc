@@ -56,23 +56,30 @@ Raft::Raft(const Config& config, const Restored& restored, Prng prng, Nanos now)
   RR_CHECK(config_.validate().ok());
   Index expected = restored.snapshot.index;
   Term term_before = restored.snapshot.term;
-  for (const Entry& e : restored.entries) {
-    expected = next(expected);
-    require(e.index == expected,
-            absl::StrCat("entry ", e.index.value, " stands at the place of ", expected.value));
-    require(e.term >= term_before, absl::StrCat("entry ", e.index.value, " has a term below that ",
-                                                "of the one before it"));
-    term_before = e.term;
-  }
-  log_.load(restored.snapshot.last(), restored.entries);
+  const auto load = [&](std::span<const Entry> entries) {
+    for (const Entry& e : entries) {
+      expected = next(expected);
+      require(e.index == expected,
+              absl::StrCat("entry ", e.index.value, " stands at the place of ", expected.value));
+      require(
+          e.term >= term_before,
+          absl::StrCat("entry ", e.index.value, " has a term below that ", "of the one before it"));
+      term_before = e.term;
+    }
+    log_.load(restored.snapshot.last(), entries);
+    return !entries.empty();
+  };
+  load(restored.entries);
+  while (restored.more_entries && load(restored.more_entries())) continue;
 
   const HardState& hard = restored.hard_state;
   require(hard.commit <= log_.last_index(),
           absl::StrCat("commit ", hard.commit.value, " is beyond the last entry ",
                        log_.last_index().value));
   // A node that has only a snapshot may start with it, before any term of its own.
-  require(hard.term >= log_.last().term || (hard.term == Term{} && restored.entries.empty()),
-          "the term is below that of the last entry");
+  require(
+      hard.term >= log_.last().term || (hard.term == Term{} && expected == restored.snapshot.index),
+      "the term is below that of the last entry");
   require(hard.vote == kNoNode || is_node(hard.vote), "the vote is for no node");
   require(restored.applied <= log_.last_index(),
           absl::StrCat("applied ", restored.applied.value, " is beyond the last entry ",

@@ -131,6 +131,8 @@ class Raft {
   // Leaves `rest`, the end of the latest batch's `committed`, to the next batch, and shortens that
   // batch's `applied` to match. Invariant: at least one entry was applied.
   void postpone(std::span<const Entry> rest, Message& applied);
+  // While they are held, batches have no `committed`.
+  void hold_committed(bool is_held) { log_.hold_committed(is_held); }
   // The driver has a snapshot that can be sent to others. Ignored if it is older than the one that
   // a leader has sent meanwhile.
   void snapshot_made(const Snapshot& snapshot);

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 
@@ -49,6 +50,9 @@ struct Restored {
   // Until the driver calls readmit(), the node takes no part in elections: it could vote for a log
   // that lacks entries which it helped to commit. The leader sends it the lost entries again.
   Index awaited;
+  // Returns further entries, none of them applied, until it returns none. So the driver need not
+  // hold a long log a second time.
+  std::function<std::span<const Entry>()> more_entries = {};
 };
 
 // Index 0: the read was dropped, since this node no longer leads; ask again.

@@ -17,25 +17,30 @@ std::optional<Message> decode(Bytes bytes) {
 
 void Channel::write(Record record, Bytes head, Bytes rest) {
   record.body_bytes = static_cast<std::uint32_t>(head.size() + rest.size());
-  for (const Bytes part : {raw_bytes(record), head, rest}) {
-    out_.insert(out_.end(), part.begin(), part.end());
+  unsent_bytes_ += sizeof record + record.body_bytes;
+  const std::size_t payload_bytes_max = message_bytes_max_ - sizeof(Header);
+  for (Bytes part : {raw_bytes(record), head, rest}) {
+    while (!part.empty()) {
+      if (out_.back().size() == payload_bytes_max) out_.emplace_back().reserve(payload_bytes_max);
+      const Bytes piece = part.first(std::min(part.size(), payload_bytes_max - out_.back().size()));
+      out_.back().insert(out_.back().end(), piece.begin(), piece.end());
+      part = part.subspan(piece.size());
+    }
   }
 }
 
 void Channel::flush(Header header, const Send& send) {
   header.connection = id_;
   while (has_unsent()) {
-    const std::size_t bytes = std::min(unsent_bytes(), message_bytes_max_ - sizeof header);
+    const std::size_t bytes = out_.front().size();
     header.offset = sent_;
-    if (!send(peer_, raw_bytes(header), Bytes(out_).subspan(out_sent_, bytes))) break;
+    if (!send(peer_, raw_bytes(header), out_.front())) break;
     owes_message_ = false;
-    out_sent_ += bytes;
+    unsent_bytes_ -= bytes;
     sent_ += bytes;
+    out_.front().clear();
+    if (out_.size() > 1) out_.pop_front();
   }
-  // Waiting for half of the buffer keeps the cost of moving linear.
-  if (out_sent_ < unsent_bytes()) return;
-  out_.erase(out_.begin(), out_.begin() + static_cast<std::ptrdiff_t>(out_sent_));
-  out_sent_ = 0;
 }
 
 }  // namespace ringroad::forward

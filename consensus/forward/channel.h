@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <deque>
 #include <functional>
 #include <optional>
 #include <span>
@@ -100,13 +101,18 @@ class Channel {
 
   NodeId peer() const { return peer_; }
   std::uint64_t id() const { return id_; }
-  std::size_t unsent_bytes() const { return out_.size() - out_sent_; }
+  std::size_t unsent_bytes() const { return unsent_bytes_; }
   bool has_unsent() const { return unsent_bytes() > 0 || owes_message_; }
 
   // Queues a record whose body is the two parts.
   void write(Record record, Bytes head, Bytes rest = {});
   // The next flush sends a message even without records.
   void force_message() { owes_message_ = true; }
+  // Breaks the stream: the caller has to end the connection.
+  void drop_unsent() {
+    out_.assign(1, {});
+    unsent_bytes_ = 0;
+  }
   // Sends as much as the link takes.
   void flush(Header header, const Send& send);
 
@@ -133,8 +139,9 @@ class Channel {
   NodeId peer_;
   std::uint64_t id_;
   std::uint32_t message_bytes_max_;
-  std::vector<std::byte> in_, out_;
-  std::size_t out_sent_ = 0;
+  std::vector<std::byte> in_;
+  std::deque<std::vector<std::byte>> out_{1};  // a message each; the last one is being filled
+  std::size_t unsent_bytes_ = 0;
   std::uint64_t sent_ = 0, received_ = 0;  // offsets
   bool owes_message_ = false;
 };

@@ -68,7 +68,7 @@ void Forwarder::submit(const Asker& asker, std::uint8_t share,
   const std::size_t unsent = channel_ ? channel_->unsent_bytes() : queued_bytes_;
   if (sizeof header + body.size() > kRecordBytesMax)
     return fail(request, RegistryOutcome::kTooLarge);
-  if (queued_.size() + in_flight_.size() >= kRequestsMax || unsent > kUnsentBytesMax) {
+  if (queued_.size() + in_flight_.size() >= kRequestsMax || unsent > config_.unsent_bytes_max) {
     return fail(request, RegistryOutcome::kBusy);
   }
   if (channel_) return write(request, body);

@@ -35,8 +35,8 @@ struct Asker {
 
 class Forwarder {
  public:
-  // Beyond either limit, a request is refused as busy.
-  static constexpr std::size_t kRequestsMax = 16'384, kUnsentBytesMax = 64 << 20;
+  // Beyond this or Config::unsent_bytes_max, a request is refused as busy.
+  static constexpr std::size_t kRequestsMax = 16'384;
   // For so long after the start, requests wait for links that may lead to a member.
   static constexpr Nanos kStartTime = seconds(5);
 
@@ -50,6 +50,7 @@ class Forwarder {
     std::uint64_t first_connection = 0;  // random, so that it differs after a restart
     // Of the link to a peer. 0: none was measured.
     std::function<Nanos(NodeId)> round_trip = [](NodeId) { return Nanos{}; };
+    std::size_t unsent_bytes_max = 64 << 20;
   };
   // Must not call the forwarder.
   using OnReply = std::function<void(const Asker&, const host::RegistryReplyHeader&, Bytes body)>;

@@ -36,8 +36,6 @@ static_assert(sizeof(PieceHeader) == 16);
 
 class MessageSplitter {
  public:
-  // A peer's queue takes no further message from this size on.
-  static constexpr std::size_t kQueueBytesMax = 32 << 20;
   // A peer that has not replied to a hello for so long counts as an earlier release.
   static constexpr Nanos kReplyTimeout = seconds(1);
 
@@ -67,7 +65,9 @@ class MessageSplitter {
 
   // A message that must keep its order may bypass the queue only if this is false.
   bool has_queue(NodeId peer) const { return queued_.contains(peer); }
-  bool has_room(NodeId peer) const { return at(peer).queue_bytes < kQueueBytesMax; }
+  bool has_room(NodeId peer) const { return at(peer).queue_bytes < queue_bytes_max_; }
+  // A peer's queue takes no further message from this size on.
+  void limit_queues(std::size_t bytes) { queue_bytes_max_ = bytes; }
   // Queues a message of any size. False: it is dropped, since the queue is full, the link is down,
   // or the message cannot reach the peer.
   bool queue(NodeId peer, std::vector<std::byte> message, Nanos now);
@@ -105,6 +105,7 @@ class MessageSplitter {
                                                   Bytes bytes);
 
   const std::uint32_t own_bytes_max_;
+  std::size_t queue_bytes_max_ = 32 << 20;
   std::uint32_t number_;
   const Send send_;
   std::array<Peer, kNodesMax> peers_;

@@ -23,6 +23,8 @@ void Server::on_message(NodeId from, const Message& message) {
   auto at = channels_.find(from);
   if (at == channels_.end() || at->second.id() != header.connection) {
     const std::uint32_t bytes_max = std::min(message_bytes_max_, header.message_bytes_max);
+    if (at != channels_.end()) unsent_bytes_ -= at->second.unsent_bytes();
+    to_reset_.erase(from);
     at = channels_.insert_or_assign(from, Channel(from, header.connection, bytes_max)).first;
     handler_.on_connected(from);
   }
@@ -36,7 +38,8 @@ void Server::on_message(NodeId from, const Message& message) {
 }
 
 void Server::on_unreachable(NodeId node) {
-  channels_.erase(node);
+  if (const auto ended = channels_.extract(node)) unsent_bytes_ -= ended.mapped().unsent_bytes();
+  to_reset_.erase(node);
   to_flush_.erase(node);
   to_offer_.erase(node);
 }
@@ -51,13 +54,23 @@ void Server::reset(NodeId node, std::uint64_t connection) {
 
 bool Server::reply(NodeId node, std::uint64_t connection, Bytes bytes) {
   const auto at = channels_.find(node);
-  if (at == channels_.end() || at->second.id() != connection ||
-      at->second.unsent_bytes() > kUnsentBytesMax) {
+  if (at == channels_.end() || at->second.id() != connection || to_reset_.contains(node)) {
     return false;
   }
   at->second.write({.type = Record::Type::kReply}, bytes);
+  unsent_bytes_ += sizeof(Record) + bytes.size();
   to_flush_.insert(node);
-  return true;
+  if (unsent_bytes_ > unsent_bytes_max_) drop_longest_queue();
+  return !to_reset_.contains(node);
+}
+
+// The channel may be delivering a record now, so only flush() removes it.
+void Server::drop_longest_queue() {
+  auto& [node, channel] = *std::ranges::max_element(
+      channels_, {}, [](const auto& one) { return one.second.unsent_bytes(); });
+  unsent_bytes_ -= channel.unsent_bytes();
+  channel.drop_unsent();
+  to_reset_.insert(node);
 }
 
 void Server::flush(std::uint64_t applied) {
@@ -67,11 +80,13 @@ void Server::flush(std::uint64_t applied) {
   }
   for (const NodeId node : to_flush_) {
     Channel& channel = channels_.at(node);
-    if (channel.unsent_bytes() > kUnsentBytesMax) {
+    if (to_reset_.contains(node)) {
       reset(node, channel.id());
       continue;
     }
+    unsent_bytes_ -= channel.unsent_bytes();
     channel.flush(header_of(Header::Type::kReplies, applied), send_);
+    unsent_bytes_ += channel.unsent_bytes();
     if (!channel.has_unsent()) to_flush_.erase(node);
   }
 }

@@ -9,9 +9,6 @@ namespace ringroad::forward {
 
 class Server {
  public:
-  // A connection with more unsent replies is closed. Its programs then repeat their requests.
-  static constexpr std::size_t kUnsentBytesMax = 32 << 20;
-
   // Its methods may call reply().
   class Handler {
    public:
@@ -25,8 +22,14 @@ class Server {
     ~Handler() = default;
   };
 
-  Server(std::uint32_t message_bytes_max, Send send, Handler& handler)
-      : message_bytes_max_(message_bytes_max), send_(std::move(send)), handler_(handler) {}
+  // With more than `unsent_bytes_max` of replies for all nodes together, the connection that has
+  // the most is closed. Its programs then repeat their requests.
+  Server(std::uint32_t message_bytes_max, Send send, Handler& handler,
+         std::size_t unsent_bytes_max = 32 << 20)
+      : message_bytes_max_(message_bytes_max),
+        unsent_bytes_max_(unsent_bytes_max),
+        send_(std::move(send)),
+        handler_(handler) {}
 
   void set_health(Health health) { health_ = health; }
   // Connected nodes are told of a change.
@@ -43,14 +46,18 @@ class Server {
  private:
   Header header_of(Header::Type type, std::uint64_t applied) const;
   void reset(NodeId node, std::uint64_t connection);
+  void drop_longest_queue();
 
   const std::uint32_t message_bytes_max_;
+  const std::size_t unsent_bytes_max_;
+  std::size_t unsent_bytes_ = 0;
   const Send send_;
   Handler& handler_;
   Health health_ = Health::kNoMember;
   History history_;
   std::map<NodeId, Channel> channels_;
   raft::NodeSet to_offer_, to_flush_;
+  raft::NodeSet to_reset_;  // their replies were dropped
 };
 
 }  // namespace ringroad::forward

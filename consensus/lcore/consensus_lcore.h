@@ -37,12 +37,13 @@ struct LcoreConfig {
   std::string directory;  // of the log
   ConsensusMode mode = ConsensusMode::kRaft;
   std::vector<std::uint32_t> checker_cpus;  // of the thread that checks signatures
+  MemoryLimits memory;
   ReplicaConfig replica;
   durable::LogConfig log;
 };
 
 // From a node's configuration.
-LcoreConfig lcore_config(const NodeConfig& config);
+LcoreConfig lcore_config(const NodeConfig& config, const MemoryLimits& memory);
 
 class ConsensusLcore final : public RegistryLcore,
                              private Outbox,

@@ -16,7 +16,7 @@ namespace {
 
 using machine::Kind;
 
-constexpr std::size_t kHeldRequestsMax = 1024, kHeldRequestBytesMax = 16 << 20;
+constexpr std::size_t kHeldRequestsMax = 1024;
 constexpr Nanos kSweepInterval = seconds(2);
 // Names no held request, so the reply is dropped.
 constexpr std::uint64_t kNoReplyWanted = UINT64_MAX;
@@ -43,7 +43,7 @@ void ConsensusLcore::submit_for_owner(const ProgramRequest& request, Share share
                : check_owner(replica_->machine().state(), actor, asked) == Ownership::kAllowed) {
     return submit_allowed(request, share, now);
   }
-  if (held_.size() >= kHeldRequestsMax || held_bytes_ > kHeldRequestBytesMax) {
+  if (held_.size() >= kHeldRequestsMax || held_bytes_ > config_.memory.held_request_bytes()) {
     return answer_plainly(request, RegistryOutcome::kBusy);
   }
   HeldRequest& held = held_[++last_held_];

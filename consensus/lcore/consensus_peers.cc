@@ -80,6 +80,7 @@ void ConsensusLcore::share_buffers() {
   const std::uint32_t queue_messages = node_.config().limits.queue_messages;
   buffers_per_peer_ = std::min(std::max(2U, kBuffers / 2 / peers), queue_messages);
   small_buffers_per_peer_ = std::min(kSmallBuffers / peers, queue_messages - buffers_per_peer_);
+  splitter_.limit_queues(config_.memory.peer_bytes() / peers);
   if (raft_ != nullptr) raft_->limit_inflight(std::max(1U, buffers_per_peer_ / 2));
 }
 

@@ -77,12 +77,13 @@ void set_zones(const NodeConfig& config, raft::Config& raft) {
 
 }  // namespace
 
-LcoreConfig lcore_config(const NodeConfig& config) {
+LcoreConfig lcore_config(const NodeConfig& config, const MemoryLimits& memory) {
   LcoreConfig lcore;
   lcore.cluster = config.cluster_name;
   lcore.directory = config.consensus.directory;
   lcore.mode = config.consensus.mode;
-  lcore.replica = replica_config_of(config);
+  lcore.memory = memory;
+  lcore.replica = replica_config_of(config, memory);
   lcore.replica.wall_clock = wall_clock_now;
   set_zones(config, lcore.replica.raft);
   return lcore;
@@ -93,7 +94,8 @@ ConsensusLcore::ConsensusLcore(const LcoreConfig& config, Node& node, Loop& loop
       config_(config),
       log_done_(loop),
       server_(
-          message_bytes_max_, [this](auto... all) { return send_to_forwarder(all...); }, *this),
+          message_bytes_max_, [this](auto... all) { return send_to_forwarder(all...); }, *this,
+          config.memory.reply_bytes()),
       splitter_(message_bytes_max_, static_cast<std::uint32_t>(prng.next()),
                 [this](NodeId to, forward::Bytes head, forward::Bytes rest) {
                   return has_spare_buffers(to) && send_parts(to, head, rest, true);
@@ -116,7 +118,7 @@ absl::StatusOr<std::unique_ptr<ConsensusLcore>> ConsensusLcore::create(
   if (absl::IsNotFound(files.status())) return no_log(config, files.status().message());
   if (!files.ok()) return refuse(config, files.status().code(), files.status().message());
   made->files_ = *std::move(files);
-  auto recovered = durable::recover(*made->files_);
+  auto recovered = durable::recover(*made->files_, config.replica.on_progress);
   if (!recovered.ok() && !absl::IsDataLoss(recovered.status())) {
     return refuse(config, recovered.status().code(), recovered.status().message());
   }

@@ -32,8 +32,8 @@ void prefer_interrupted(std::vector<std::uint32_t>& cpus, const std::string& dir
 ConsensusThreads::ConsensusThreads(const Loop::Options& options) : loop_(options) {}
 ConsensusThreads::~ConsensusThreads() { stop(); }
 
-absl::StatusOr<std::unique_ptr<ConsensusThreads>> ConsensusThreads::start(const NodeConfig& config,
-                                                                          Runtime& runtime) {
+absl::StatusOr<std::unique_ptr<ConsensusThreads>> ConsensusThreads::start(
+    const NodeConfig& config, Runtime& runtime, const durable::OnProgress& on_progress) {
   if (config.consensus.directory.empty()) {
     if (config.consensus.mode == ConsensusMode::kByzantine ||
         config.limits.message_bytes_max < forward::kMessageBytesMin) {
@@ -47,14 +47,15 @@ absl::StatusOr<std::unique_ptr<ConsensusThreads>> ConsensusThreads::start(const 
   const RuntimePlan& plan = runtime.plan();
   auto threads = std::make_unique<ConsensusThreads>(Loop::Options{
       .idle = config.cpu.idle_of_consensus(), .spin = host::spin_on(plan.loop_cpus.size())});
-  auto added = threads->add(config, runtime, {});
+  auto added = threads->add(config, runtime, {}, 0, on_progress);
   if (!added.ok()) return added.status();
   threads->run(plan.cpus_of(CpuRole::kConsensus));
   return threads;
 }
 
 absl::Status ConsensusThreads::forward_from(const NodeConfig& config, Runtime& runtime) {
-  auto lcore = ForwardingLcore::create(runtime.lanes(), loop_);
+  auto lcore = ForwardingLcore::create(runtime.lanes(), loop_,
+                                       runtime.plan().memory.budget.limits.request_bytes());
   if (!lcore.ok()) return lcore.status();
   forwarding_.node = config.local_node.node_id;
   forwarding_.lcore = *std::move(lcore);
@@ -65,7 +66,8 @@ absl::Status ConsensusThreads::forward_from(const NodeConfig& config, Runtime& r
 
 absl::StatusOr<ConsensusLcore*> ConsensusThreads::add(const NodeConfig& config, Runtime& runtime,
                                                       const durable::LogConfig& log,
-                                                      std::uint64_t seed) {
+                                                      std::uint64_t seed,
+                                                      const durable::OnProgress& on_progress) {
   if (seed == 0) seed = random_seed();
   Member member{.node = config.local_node.node_id, .writer = nullptr, .lcore = nullptr};
   durable::WriterThreadOptions writer;
@@ -80,7 +82,8 @@ absl::StatusOr<ConsensusLcore*> ConsensusThreads::add(const NodeConfig& config, 
     prefer_interrupted(writer.cpus, config.consensus.directory);
   }
   member.writer = std::make_unique<durable::WriterThread>(writer);
-  LcoreConfig lcore_config = consensus::lcore_config(config);
+  LcoreConfig lcore_config = consensus::lcore_config(config, runtime.plan().memory.budget.limits);
+  lcore_config.replica.on_progress = on_progress;
   lcore_config.log = log;
   lcore_config.checker_cpus = runtime.plan().cpus_of(CpuRole::kBackground);
   auto lcore = ConsensusLcore::create(lcore_config, runtime.lanes(), loop_, *member.writer, seed,

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "consensus/log/on_progress.h"
 #include "consensus/log/writer_thread.h"
 #include "dataplane/config/config.h"
 #include "dataplane/loop/loop.h"
@@ -25,8 +26,9 @@ class ConsensusThreads {
  public:
   // Runs the consensus of a process's only node. Without a folder the node forwards requests to a
   // member; null if it cannot do that either. The runtime outlives it.
-  static absl::StatusOr<std::unique_ptr<ConsensusThreads>> start(const NodeConfig& config,
-                                                                 Runtime& runtime);
+  static absl::StatusOr<std::unique_ptr<ConsensusThreads>> start(
+      const NodeConfig& config, Runtime& runtime,
+      const raft::durable::OnProgress& on_progress = {});
 
   explicit ConsensusThreads(const Loop::Options& options);
   ~ConsensusThreads();
@@ -36,7 +38,8 @@ class ConsensusThreads {
   // While the loop runs or before. No loop polls the node yet, and none at its removal. The seed is
   // that of the election timers; 0: from the operating system. The pointer is valid until remove().
   absl::StatusOr<ConsensusLcore*> add(const NodeConfig& config, Runtime& runtime,
-                                      const raft::durable::LogConfig& log, std::uint64_t seed = 0);
+                                      const raft::durable::LogConfig& log, std::uint64_t seed = 0,
+                                      const raft::durable::OnProgress& on_progress = {});
   void remove(const ConsensusLcore* lcore);
   void run(std::vector<std::uint32_t> cpus);
   void stop();

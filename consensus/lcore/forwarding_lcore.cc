@@ -7,7 +7,7 @@
 
 namespace ringroad::consensus {
 
-ForwardingLcore::ForwardingLcore(Node& node, Loop& loop)
+ForwardingLcore::ForwardingLcore(Node& node, Loop& loop, std::size_t unsent_bytes_max)
     : RegistryLcore(node, loop,
                     std::min(node.config().limits.message_bytes_max, forward::kRecordBytesMax)),
       forwarder_(
@@ -16,7 +16,8 @@ ForwardingLcore::ForwardingLcore(Node& node, Loop& loop)
            .peers_expected = node.config().peers_planned(),
            .timeout = node.config().consensus.election_timeout() * 2,
            .first_connection = random_seed(),
-           .round_trip = [this](NodeId peer) { return endpoint_->round_trip(peer); }},
+           .round_trip = [this](NodeId peer) { return endpoint_->round_trip(peer); },
+           .unsent_bytes_max = unsent_bytes_max},
           [this](auto... all) { return send_parts(all..., true); },
           [this](const auto&... all) { on_reply(all...); }, monotonic_now()) {
   buffers_per_peer_ = kBuffers / 8;  // one peer at a time gets more than probes
@@ -26,8 +27,9 @@ ForwardingLcore::ForwardingLcore(Node& node, Loop& loop)
       std::min(kSmallBuffers / 4, queue_messages - std::min(queue_messages, buffers_per_peer_));
 }
 
-absl::StatusOr<std::unique_ptr<ForwardingLcore>> ForwardingLcore::create(Lanes& lanes, Loop& loop) {
-  std::unique_ptr<ForwardingLcore> made(new ForwardingLcore(lanes.first(), loop));
+absl::StatusOr<std::unique_ptr<ForwardingLcore>> ForwardingLcore::create(
+    Lanes& lanes, Loop& loop, std::size_t unsent_bytes_max) {
+  std::unique_ptr<ForwardingLcore> made(new ForwardingLcore(lanes.first(), loop, unsent_bytes_max));
   if (auto status = made->add_lanes(lanes); !status.ok()) return status;
   made->attach_endpoints(lanes, &made->is_forwarding_);
   return made;

@@ -13,7 +13,8 @@ namespace ringroad::consensus {
 class ForwardingLcore final : public RegistryLcore {
  public:
   // The lanes and the loop outlive it.
-  static absl::StatusOr<std::unique_ptr<ForwardingLcore>> create(Lanes& lanes, Loop& loop);
+  static absl::StatusOr<std::unique_ptr<ForwardingLcore>> create(Lanes& lanes, Loop& loop,
+                                                                 std::size_t unsent_bytes_max);
 
   std::uint32_t poll(Nanos now) override;
   Nanos next_deadline() const override { return forwarder_.next_deadline(); }
@@ -23,7 +24,7 @@ class ForwardingLcore final : public RegistryLcore {
   std::uint64_t replies_lost() const { return replies_lost_.load(std::memory_order_relaxed); }
 
  private:
-  ForwardingLcore(Node& node, Loop& loop);
+  ForwardingLcore(Node& node, Loop& loop, std::size_t unsent_bytes_max);
 
   void on_peer_message(NodeId from, std::span<const std::byte> bytes, Nanos now) override;
   void on_unreachable(NodeId peer) override { forwarder_.on_unreachable(peer); }

@@ -167,7 +167,7 @@ void Walk::apply(const SegmentFile& file, std::uint64_t offset, const RecordHead
   if (h.kind == RecordKind::kSnapshot && h.rewinds_log()) out_.runs.clear();
   if (body == BodyResult::kOk) {
     if (h.kind == RecordKind::kEntries) {
-      out_.runs.push_back({h.first_index, h.last.index, file.epoch, offset});
+      out_.runs.push_back({h.first_index, h.last.index, file.epoch, offset, plain.size()});
     } else {
       apply_body(h, plain);
     }
@@ -341,10 +341,11 @@ std::optional<Position> base_after(const std::vector<UsedSegment>& used, std::ui
 }
 
 absl::Status walk_segments(FileSystem& files, std::span<const SegmentFile> segments, Walk& walk,
-                           Recovered& out) {
+                           Recovered& out, const OnProgress& on_progress) {
   SegmentBytes bytes;
-  std::uint64_t missing = 0;
+  std::uint64_t missing = 0, done = 0;
   for (const SegmentFile& file : segments) {
+    if (on_progress) on_progress("checking log segments", done++, segments.size());
     if (absl::Status status = read_segment(files, file, bytes); !status.ok()) return status;
     walk.segment(file, bytes, base_after(out.segments, file.epoch));
     const bool is_used = !out.segments.empty() && out.segments.back().epoch == file.epoch;
@@ -369,12 +370,13 @@ absl::Status walk_segments(FileSystem& files, std::span<const SegmentFile> segme
   return absl::OkStatus();
 }
 
-absl::Status walk_log(FileSystem& files, Recovered& out) {
+absl::Status walk_log(FileSystem& files, Recovered& out, const OnProgress& on_progress) {
   const auto segments = find_segments(files);
   if (!segments.ok()) return segments.status();
   Position proven = 0, witness = 0;  // the first record that proves so much
   std::vector<UsedSegment> bases;
   for (SegmentBytes bytes; const SegmentFile& file : *segments) {
+    if (on_progress) on_progress("reading log segments", bases.size(), segments->size());
     if (absl::Status status = read_segment(files, file, bytes); !status.ok()) return status;
     SegmentScan scan(bytes, file.epoch, base_after(bases, file.epoch));
     while (scan.next()) {
@@ -385,13 +387,13 @@ absl::Status walk_log(FileSystem& files, Recovered& out) {
     if (scan.base()) bases.push_back({file.epoch, *scan.base(), file.bytes, {}});
   }
   Walk walk(out, planted(Bug::kDamageTakenForTornTail) ? 0 : proven);
-  absl::Status status = walk_segments(files, *segments, walk, out);
+  absl::Status status = walk_segments(files, *segments, walk, out, on_progress);
   // The only witness of a damage stays, also if it is torn itself. Were it cut and zeroed, the next
   // start would take the damage for a torn tail, and the node would vote without the entries.
   if (status.ok() && walk.lacks_proof()) {
     out = {};
     Walk again(out, witness + 1);
-    status = walk_segments(files, *segments, again, out);
+    status = walk_segments(files, *segments, again, out, on_progress);
   }
   out.proven = proven;
   return status;
@@ -434,10 +436,10 @@ Index Recovered::intact_last() const {
   return faulty.empty() ? last_index() : Index{faulty.front().first.value - 1};
 }
 
-absl::StatusOr<Recovered> recover(FileSystem& files) {
+absl::StatusOr<Recovered> recover(FileSystem& files, const OnProgress& on_progress) {
   Recovered out;
   const auto identity = read_identity(files);
-  if (absl::Status status = walk_log(files, out); !status.ok()) return status;
+  if (absl::Status status = walk_log(files, out, on_progress); !status.ok()) return status;
   if (absl::Status status = take_snapshot(files, out); !status.ok()) return status;
   if (!out.segments.empty()) {
     if (absl::Status status = reconcile(files, out); !status.ok()) return status;

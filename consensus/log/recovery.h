@@ -28,6 +28,7 @@
 #include "consensus/log/file_system.h"
 #include "consensus/log/identity.h"
 #include "consensus/log/log_state.h"
+#include "consensus/log/on_progress.h"
 #include "consensus/log/segment_pool.h"
 #include "consensus/log/snapshot_store.h"
 
@@ -58,6 +59,7 @@ struct EntryRun {
   Index first, last;
   std::uint64_t epoch = 0;
   std::uint64_t offset = 0;
+  std::uint64_t bytes = 0;  // of the record's body, decompressed
 };
 
 // Bytes of records that were cut.
@@ -110,7 +112,8 @@ struct Recovered {
 };
 
 // Fails only when the folder cannot be read at all.
-[[nodiscard]] absl::StatusOr<Recovered> recover(FileSystem& files);
+[[nodiscard]] absl::StatusOr<Recovered> recover(FileSystem& files,
+                                                const OnProgress& on_progress = {});
 
 // Gives the entries that are there, record by record.
 class EntryReader {

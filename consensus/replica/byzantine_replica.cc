@@ -94,7 +94,7 @@ absl::StatusOr<std::unique_ptr<ByzantineReplica>> ByzantineReplica::start(
       .clock_interval = config.clock_interval,
       .batch_bytes_max = std::min(config.message_bytes_max - kBesideBatchBytes, kBatchBytesMax),
       .history_bytes = config.held_bytes_max / 4,
-      .history_bytes_max = config.catch_up_bytes_max};
+      .history_bytes_max = config.log_bytes_max};
   replica->core_ = std::make_unique<byzantine::Simplex>(core, parts.founding, restored,
                                                         parts.signer, prng.fork(), now);
   replica->run_ = replica->core_->run();
@@ -191,6 +191,7 @@ std::uint32_t ByzantineReplica::poll(Nanos now) {
   work += answer_reads();
   work += answer_watches();
   work += update_readings();
+  work += discard_machines();
   work += write_snapshot();
   work += expire();
   const byzantine::Slot latest = std::max(core_->finalized().slot, core_->applied_by_others());

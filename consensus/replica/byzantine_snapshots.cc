@@ -42,6 +42,8 @@ absl::StatusOr<byzantine::Ledger> ByzantineReplica::load_snapshot(
   for (std::size_t i = 0; i < (*source)->chunks(); ++i) {
     const auto chunk = (*source)->chunk(i);
     if (!chunk.ok()) return chunk.status();
+    if (config_.on_progress)
+      config_.on_progress("loading the snapshot, MiB", i, (*source)->chunks());
     intake.add(*chunk);
     if (!intake.unpack()) break;
   }
@@ -142,8 +144,9 @@ void ByzantineReplica::on_want_piece(NodeId from, const byzantine::WantPiece& wa
 void ByzantineReplica::fetch_snapshot() {
   const Nanos timeout = core_->base_timeout();
   // While blocks are committed, somebody has them.
-  if (!arrival_ && now_ >= next_offer_at_ && now_ - committed_at_ >= timeout && !is_saving_ &&
-      !is_checkpoint_due_ && jobs_ < kJobsOfABusyDisk) {
+  if (!arrival_ && discarded_.empty() && now_ >= next_offer_at_ &&
+      now_ - committed_at_ >= timeout && !is_saving_ && !is_checkpoint_due_ &&
+      jobs_ < kJobsOfABusyDisk) {
     next_offer_at_ = now_ + timeout / 8;
     if (const std::optional<byzantine::Offer> offer = core_->offer()) begin_arrival(*offer);
   }
@@ -266,7 +269,7 @@ void ByzantineReplica::shun_source() {
 void ByzantineReplica::install() {
   std::optional<Arrival> arrival = std::exchange(arrival_, std::nullopt);
   if (!arrival || !arrival->content) return;
-  machine_ = std::make_unique<machine::Machine>(std::move(arrival->content->state));
+  replace_machine(std::move(arrival->content->state));
   vitals_.on_clock(machine_->cluster_time(), now_);
   core_->restore(arrival->content->ledger);
   keep_snapshot(arrival->snapshot, arrival->checkpoint);

@@ -191,6 +191,7 @@ std::uint32_t RaftReplica::make_change(WaitingChange& first) {
   // A leader would drop it, and is told when the other one is made.
   if (raft_->role() == raft::Role::kLeader && raft_->has_pending_change()) return 1;
   const bool checks = !change.may_lose_quorum && !durable::planted(durable::Bug::kQuorumNotChecked);
+  if (checks && !has_enough_memory(first)) return 1;
   const bool is_safe = !checks || keeps_streams(first);
   if (checks && !keeps_quorum(first)) return 1;
   first.loses_quorum_since.reset();

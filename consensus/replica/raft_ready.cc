@@ -2,6 +2,7 @@
 // when the job is durable, and applies committed entries. A Ready's data is valid until the next
 // call of the core. A job references the payloads that it needs longer.
 
+#include "consensus/machine/memory.h"
 #include "consensus/replica/raft_replica.h"
 
 namespace ringroad::consensus {
@@ -105,10 +106,11 @@ void RaftReplica::on_stored(std::size_t place, const durable::LogJob& job) {
     forget_sessions_if_planted(*sequel.state);
     backup_ = {};
     hashing_.reset();
-    machine_ = std::make_unique<machine::Machine>(std::move(sequel.state));
+    replace_machine(std::move(sequel.state));
+    snapshot_state_bytes_ = machine::memory_bytes(machine_->state());
     vitals_.on_clock(machine_->cluster_time(), now_);
     on_new_streams();
-    is_installing_ = false;
+    is_installing_ = is_outdated_ = false;
     given_up_ = 0;
     bytes_since_snapshot_ = bytes_in_snapshot_ = 0;
   }

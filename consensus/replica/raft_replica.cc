@@ -1,11 +1,7 @@
-// How Raft's replica starts from its folder, takes inputs, and runs its passes.
+// How Raft's replica takes inputs, and runs its passes.
 #include "consensus/replica/raft_replica.h"
 
 #include <algorithm>
-#include <stdexcept>
-
-#include "absl/strings/str_cat.h"
-#include "consensus/log/snapshot_store.h"
 
 namespace ringroad::consensus {
 
@@ -15,103 +11,7 @@ constexpr Nanos kRoundTripInterval = milliseconds(10);
 // A step of postponed work takes about a quarter of this.
 constexpr Nanos kBacklogInterval = milliseconds(4);
 
-// The restored log owns the payloads until Raft has copied them.
-struct RestoredLog {
-  std::deque<std::vector<std::byte>> payloads;
-  std::vector<raft::Entry> entries;
-};
-
-absl::StatusOr<RestoredLog> read_entries(durable::FileSystem& files,
-                                         const durable::Recovered& recovered) {
-  RestoredLog log;
-  durable::EntryReader reader(files, recovered);
-  for (;;) {
-    const auto run = reader.next();
-    if (!run.ok()) return run.status();
-    if (run->empty()) return log;
-    for (raft::Entry e : *run) {
-      // Entries after a lost one are fetched again with it.
-      if (e.index > recovered.intact_last()) return log;
-      log.payloads.emplace_back(e.payload().begin(), e.payload().end());
-      e.data = log.payloads.back().data();
-      log.entries.push_back(e);
-    }
-  }
-}
-
 }  // namespace
-
-absl::StatusOr<std::unique_ptr<machine::Machine>> read_machine(durable::FileSystem& files,
-                                                               const raft::Snapshot& snapshot,
-                                                               const machine::Limits& limits) {
-  if (snapshot.empty()) return std::make_unique<machine::Machine>(limits);
-  auto source = durable::SnapshotReader::open(files, snapshot.last());
-  if (!source.ok()) return source.status();
-  machine::SnapshotReader reader;
-  for (std::size_t i = 0; i < (*source)->chunks(); ++i) {
-    const auto chunk = (*source)->chunk(i);
-    if (!chunk.ok()) return chunk.status();
-    if (!reader.feed(*chunk)) break;
-  }
-  std::unique_ptr<machine::State> state = reader.finish();
-  if (state == nullptr || state->applied != snapshot.index) {
-    return absl::DataLossError(absl::StrCat("the snapshot at ", snapshot.index.value,
-                                            " holds no state that this program understands"));
-  }
-  forget_sessions_if_planted(*state);
-  return std::make_unique<machine::Machine>(std::move(state));
-}
-
-void forget_sessions_if_planted(machine::State& state) {
-  if (!durable::planted(durable::Bug::kSessionsLostInSnapshot)) return;
-  while (state.sessions.map().size() > 0) (void)state.sessions.close(state.sessions.last());
-}
-
-absl::StatusOr<std::unique_ptr<RaftReplica>> RaftReplica::start(
-    const ReplicaConfig& config, durable::FileSystem& files, const durable::Recovered& recovered,
-    durable::LogChannel& channel, Outbox& outbox, RequestSink& requests, Prng prng, Nanos now) {
-  if (absl::Status status = may_take_part(recovered, config.raft.id); !status.ok()) return status;
-  auto log = read_entries(files, recovered);
-  if (!log.ok()) return log.status();
-  auto state = read_machine(files, recovered.snapshot, config.limits);
-  if (!state.ok()) return state.status();
-
-  std::unique_ptr<RaftReplica> replica(new RaftReplica(config, channel, outbox, requests, now));
-  replica->draw_life(prng);
-  replica->machine_ = std::move(*state);
-  replica->on_new_streams();
-  raft::Restored restored{.hard_state = recovered.hard_state.value_or(raft::HardState{}),
-                          .snapshot = recovered.snapshot,
-                          .entries = log->entries,
-                          .applied = recovered.snapshot.index,
-                          .awaited = recovered.state.awaited};
-  restored.hard_state.commit =
-      std::min(restored.hard_state.commit, std::max(recovered.intact_last(), restored.applied));
-  if (restored.snapshot.empty()) restored.snapshot.conf = recovered.state.first_members;
-  replica->conf_ = restored.snapshot.conf;
-  replica->snapshot_ = recovered.snapshot;
-  try {
-    replica->raft_ =
-        std::make_unique<raft::Raft>(replica->config_.raft, restored, prng.fork(), now);
-  } catch (const std::invalid_argument& e) {
-    return absl::DataLossError(e.what());
-  }
-  replica->history_to_propose_ = std::max<std::uint64_t>(prng.next(), 1);
-  for (const raft::Entry& entry : log->entries) replica->note_entry(entry);
-  return replica;
-}
-
-std::unique_ptr<RaftReplica> RaftReplica::stopped(const ReplicaConfig& config,
-                                                  durable::LogChannel& channel, Outbox& outbox,
-                                                  RequestSink& requests, Prng prng, Nanos now,
-                                                  std::string why) {
-  std::unique_ptr<RaftReplica> replica(new RaftReplica(config, channel, outbox, requests, now));
-  replica->machine_ = std::make_unique<machine::Machine>(config.limits);
-  replica->raft_ =
-      std::make_unique<raft::Raft>(replica->config_.raft, raft::Restored{}, prng.fork(), now);
-  replica->stop(std::move(why));
-  return replica;
-}
 
 RaftReplica::~RaftReplica() {
   for (std::size_t i = 0; i < jobs_; ++i) RaftReplica::release((first_job_ + i) % kJobs);
@@ -135,6 +35,7 @@ void RaftReplica::read_round_trips() {
     if (outbox_.silence(id) < config_.raft.election_timeout_for(round_trip)) heard.insert(id);
   }
   raft_->set_round_trips(round_trips, heard);
+  for (const NodeId id : all_members() - linked_members()) catch_ups_.at(id.value) = {};
 }
 
 void RaftReplica::on_message(NodeId from, std::span<const std::byte> bytes) {
@@ -147,7 +48,8 @@ void RaftReplica::on_message(NodeId from, std::span<const std::byte> bytes) {
   }
   if (const auto of_streams = stream::decode(bytes)) {
     const bool needs_stamp = cluster().history != 0 || cluster().origin != 0;
-    if (stamp || !needs_stamp || of_streams->is_greeting()) on_stream_message(from, *of_streams);
+    const bool is_accepted = stamp || !needs_stamp || of_streams->is_greeting();
+    if (is_accepted && !on_memory_message(from, *of_streams)) on_stream_message(from, *of_streams);
     return;
   }
   raft::Message message;
@@ -168,12 +70,13 @@ void RaftReplica::on_message(NodeId from, std::span<const std::byte> bytes) {
   }
   if (message.type == raft::MessageType::kSnapshot && !take_arrival(message)) return;
   if (is_refused(message)) return;
+  note_progress(message);
   step(message);
 }
 
 // A full log drops new entries of other nodes, as if they were lost. They are sent again.
 bool RaftReplica::is_refused(const raft::Message& message) const {
-  if (message.entries.empty() || !is_log_full()) return false;
+  if (message.entries.empty() || !(is_log_full() || is_log_at_bound())) return false;
   return message.type == raft::MessageType::kPropose ||
          message.entries.back().index > raft_->log().last_index();
 }
@@ -249,6 +152,7 @@ std::uint32_t RaftReplica::poll(Nanos now) {
   work += start_reads(raft::ReadMode::kLease);
   work += start_reads(raft::ReadMode::kSafe);
   apply_work_ = 0;
+  raft_->hold_committed(keeper_.has_backlog());
   for (std::uint32_t i = 0;
        i < kReadysPerPass && apply_work_ < kPassWork && may_take_ready() && raft_->has_ready();
        ++i) {
@@ -263,6 +167,8 @@ std::uint32_t RaftReplica::poll(Nanos now) {
   work += update_readings();
   work += continue_digest();
   work += write_snapshot();
+  work += trim_log();
+  work += discard_machines();
   work += expire();
   work += serve_streams();
   send_reports();

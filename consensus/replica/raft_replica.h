@@ -1,6 +1,7 @@
 // The replica (replica.h) around a Raft.
 //
-// Files: raft_replica.cc (start, inputs, time), raft_ready.cc (the batch), raft_snapshots.cc,
+// Files: raft_start.cc, raft_replica.cc (inputs, time), raft_ready.cc (the batch),
+// raft_snapshots.cc, raft_memory.cc (the bound of the log, and who has enough memory to join),
 // raft_members.cc (members, and who should lead), raft_levels.cc (when streams begin),
 // raft_history.cc (one history, and digests).
 #pragma once
@@ -45,6 +46,8 @@ class RaftReplica final : public Replica {
   void set_zone_loss(raft::ZoneLossPolicy policy) { raft_->set_zone_loss(policy); }
   void limit_inflight(std::uint32_t messages) { raft_->limit_inflight(messages); }
   const raft::Raft& raft() const { return *raft_; }
+  // What counts against ReplicaConfig::log_bytes_max.
+  std::uint64_t log_memory_bytes() const;
   // Holds the payloads of sent entries.
   raft::PayloadArena& payloads() { return raft_->arena(); }
   // Tests only: direct access to the core, to inject unexpected calls.
@@ -75,9 +78,39 @@ class RaftReplica final : public Replica {
     // An entry that was appended after the request came, and the members that have it.
     raft::EntryId probe;
     raft::NodeSet storers;
+    std::optional<Nanos> memory_asked_at;
+    std::optional<std::uint64_t> state_bytes_max;  // of the node, once it has replied
+  };
+
+  // Whether a leader's log waits for a follower.
+  struct CatchUp {
+    Nanos waits_until;
+    Nanos waits_again_at;  // for one that has made no progress, and needs a snapshot
+    std::pair<Index, std::uint64_t> stored;  // the latest snapshot, and its bytes that it has
+    std::uint64_t snapshot_bytes = 0;        // of the one that it is sent
   };
 
   using Replica::Replica;
+
+  // raft_start.cc
+  absl::Status replay(durable::FileSystem& files, durable::EntryReader& reader, Index last,
+                      raft::Snapshot& base);
+  absl::Status make_core(raft::Restored restored, durable::EntryReader& reader, Index last,
+                         Prng prng);
+
+  // raft_memory.cc
+  bool is_log_nearly_full() const override;
+  bool is_log_at_bound() const;
+  void note_progress(const raft::Message& response);
+  bool lacks_snapshot(NodeId follower) const;
+  bool is_snapshot_awaited() const;
+  std::optional<Index> waited_for(NodeId follower);
+  std::uint32_t trim_log();
+  void slow_writers(bool is_slowed);
+  bool on_memory_message(NodeId from, const stream::PeerMessage& message);
+  bool has_enough_memory(WaitingChange& first);
+  bool is_outdated_for(const raft::Message& chunk) const;
+  bool is_too_large_to_join(const raft::Snapshot& snapshot);
 
   // raft_replica.cc
   void read_round_trips();
@@ -164,6 +197,8 @@ class RaftReplica final : public Replica {
   void read_chunk(const raft::Message& message);
   void finish_chunk(raft::Message message, const std::byte* bytes, bool is_read);
   bool take_arrival(const raft::Message& message);
+  void drop_arrival();
+  bool wait_for_backup();
   void take_chunks(const raft::Ready& ready, durable::LogJob& job, Sequel& sequel);
   std::uint32_t write_snapshot();
   void finish_snapshot(const raft::Snapshot& snapshot);
@@ -172,7 +207,7 @@ class RaftReplica final : public Replica {
   bool wants_snapshot() const;
   bool is_arriving() const;
   bool is_log_full() const override {
-    return given_up_ > 0 && raft_->log().bytes() >= config_.log_bytes_max;
+    return given_up_ > 0 && log_memory_bytes() >= config_.log_bytes_max;
   }
 
   std::unique_ptr<raft::Raft> raft_;
@@ -196,6 +231,11 @@ class RaftReplica final : public Replica {
   std::uint64_t bytes_since_snapshot_ = 0;  // applied
   std::uint64_t bytes_in_snapshot_ = 0;     // bytes_since_snapshot_ when the open one began
   std::uint64_t stream_bytes_at_snapshot_ = 0;
+  std::uint64_t snapshot_state_bytes_ = 0, saving_state_bytes_ = 0;  // once they are in memory
+  bool is_outdated_ = false;  // the latest snapshot: another one is made if a follower needs any
+  Index compact_to_;          // the log is cut a part in each pass
+  std::array<CatchUp, kNodesMax + 1> catch_ups_{};
+  Nanos slowed_until_, tell_slowed_at_;
   struct Arrival {
     raft::EntryId id;
     std::uint64_t bytes = 0, size_bytes = 0;
@@ -246,9 +286,9 @@ class RaftReplica final : public Replica {
 };
 
 // The machine of a folder's snapshot; a new one with those limits if the snapshot is empty.
-absl::StatusOr<std::unique_ptr<machine::Machine>> read_machine(durable::FileSystem& files,
-                                                               const raft::Snapshot& snapshot,
-                                                               const machine::Limits& limits);
+absl::StatusOr<std::unique_ptr<machine::Machine>> read_machine(
+    durable::FileSystem& files, const raft::Snapshot& snapshot, const machine::Limits& limits,
+    const durable::OnProgress& on_progress = {});
 
 // A planted bug for tests, on a state from a snapshot (consensus/log/planted.h).
 void forget_sessions_if_planted(machine::State& state);

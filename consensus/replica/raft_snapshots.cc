@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/machine/memory.h"
 #include "consensus/replica/raft_replica.h"
 #include "dataplane/base/check.h"
 
@@ -15,6 +16,8 @@ namespace {
 // So many election timeouts after its latest piece a snapshot does not arrive any more. A leader
 // sends a lost piece again after one.
 constexpr std::int64_t kElectionsUntilSilent = 10;
+// A snapshot waits for a backup until the log on disk has this size, and that of four snapshots.
+constexpr std::uint64_t kLogBytesForBackup = 1 << 30;
 }  // namespace
 
 // ---- to a peer ----
@@ -22,6 +25,7 @@ constexpr std::int64_t kElectionsUntilSilent = 10;
 // Without a free job the chunk is not sent; the peer asks again.
 void RaftReplica::read_chunk(const raft::Message& message) {
   if (jobs_ >= kJobs - 1) return;
+  catch_ups_.at(message.to.value).snapshot_bytes = message.snapshot.size_bytes;
   durable::LogJob& job = claim();
   job.must_sync = false;
   sequels_[last_place()].chunk = message;
@@ -40,6 +44,11 @@ void RaftReplica::finish_chunk(raft::Message message, const std::byte* bytes, bo
     }
     raft_->report_snapshot(message.to, false);
     return;
+  }
+  if (is_outdated_for(message)) {
+    is_outdated_ = true;
+    raft_->snapshot_lost();
+    return raft_->report_snapshot(message.to, false);
   }
   message.chunk = bytes;
   ++counts_.snapshot_chunks_sent;
@@ -61,6 +70,7 @@ bool RaftReplica::take_arrival(const raft::Message& message) {
   if (raft_->log().has_pending_snapshot()) return false;  // a checked one is being installed
   if (!raft_->takes_chunk(message)) return true;
   if (message.chunk_offset == 0) {
+    drop_arrival();
     arrival_ = {.id = message.snapshot.last(),
                 .size_bytes = message.snapshot.size_bytes,
                 .reader = std::make_unique<machine::SnapshotReader>()};
@@ -69,7 +79,9 @@ bool RaftReplica::take_arrival(const raft::Message& message) {
     raft_->forget_chunks();  // asks for the first piece again
     return true;
   }
+  discard_machines();  // faster than the new state grows
   const bool is_good = arrival_.reader->feed({message.chunk, message.chunk_bytes});
+  if (is_too_large_to_join(message.snapshot)) return false;
   arrival_.bytes += message.chunk_bytes;
   arrival_.latest_at = now_;
   if (arrival_.bytes < arrival_.size_bytes) return true;  // the last piece shows an error
@@ -80,6 +92,13 @@ bool RaftReplica::take_arrival(const raft::Message& message) {
   arrival_ = {};
   raft_->forget_chunks();
   return false;
+}
+
+void RaftReplica::drop_arrival() {
+  if (auto state = arrival_.reader == nullptr ? nullptr : arrival_.reader->abandon()) {
+    discarded_.push_back(std::make_unique<machine::Machine>(std::move(state)));
+  }
+  arrival_ = {};
 }
 
 void RaftReplica::take_chunks(const raft::Ready& ready, durable::LogJob& job, Sequel& sequel) {
@@ -125,9 +144,7 @@ Index RaftReplica::needed_by_followers() const {
 // The index of subjects can make a snapshot larger than the log that it replaces.
 bool RaftReplica::is_long_by_streams() const {
   return keeper_.applied_bytes() - stream_bytes_at_snapshot_ >=
-         std::max<std::uint64_t>(
-             config_.compaction_stream_bytes,
-             std::min<std::uint64_t>(snapshot_.size_bytes, config_.held_bytes_max));
+         std::max<std::uint64_t>(config_.compaction_stream_bytes, snapshot_.size_bytes);
 }
 
 // A snapshot is not replaced while a follower receives it.
@@ -135,9 +152,13 @@ bool RaftReplica::wants_snapshot() const {
   const Index applied = machine_->applied();
   if (waits_for_room() || applied != raft_->log().applied()) return false;
   if (is_damaged_ && !durable::planted(durable::Bug::kDamagedSnapshotKept)) return true;
+  if (applied > snapshot_.index && (is_log_full() || is_snapshot_awaited())) return true;
   const std::uint64_t since = applied.value - std::min(applied, snapshot_.index).value;
   const std::uint64_t worth =
-      std::min(snapshot_.size_bytes, config_.held_bytes_max / 4) * config_.compaction_percent / 100;
+      std::max(
+          std::min(snapshot_.size_bytes, config_.held_bytes_max / 4) * config_.compaction_percent,
+          snapshot_.size_bytes * std::min(config_.compaction_percent, 100U)) /
+      100;
   const bool is_large = bytes_since_snapshot_ >= config_.held_bytes_max;
   const bool is_due = since >= config_.compaction_entries || is_large || is_long_by_streams();
   if (!is_due || bytes_since_snapshot_ < worth) return false;
@@ -146,26 +167,37 @@ bool RaftReplica::wants_snapshot() const {
   return !is_held;
 }
 
+// Only one writer can walk the state. False: there is nothing to do until the client reads on.
+bool RaftReplica::wait_for_backup() {
+  if (backup_.source->copy_state()) return true;
+  if (!is_log_full() && bytes_since_snapshot_ < kLogBytesForBackup + 4 * snapshot_.size_bytes)
+    return false;
+  backup_ = {};
+  return true;
+}
+
 // Begins a snapshot when one is due, and writes its next piece, slowly enough for the log.
 std::uint32_t RaftReplica::write_snapshot() {
   if (jobs_ >= kJobsOfABusyDisk || is_installing_) return 0;
   const bool comes_first = durable::planted(durable::Bug::kOwnSnapshotFirst) || !is_arriving();
   if (!is_saving_ && comes_first && wants_snapshot()) {
     if (backup_.source != nullptr && backup_.source->uses_state()) {
-      backup_.source->copy_state();
-      return 1;
+      return wait_for_backup() ? 1 : 0;
     }
-    const bool is_urgent = is_damaged_ || bytes_since_snapshot_ >= config_.held_bytes_max;
+    const bool is_urgent =
+        is_damaged_ || is_snapshot_awaited() || bytes_since_snapshot_ >= config_.held_bytes_max;
     if (hashing_ != nullptr && !is_urgent) return 0;
     hashing_.reset();
     const Index applied = machine_->applied();
-    arrival_ = {};
+    drop_arrival();
     raft_->forget_chunks();
+    saving_state_bytes_ = machine::memory_bytes(machine_->state());
     begin_snapshot({.index = applied, .term = *raft_->log().term(applied), .conf = conf_});
     bytes_in_snapshot_ = bytes_since_snapshot_;
   }
+  if (writing_ == nullptr) return 0;
   // A follower waits for one that replaces a damaged one, and a full log for any. So may writes.
-  return write_piece(is_damaged_ || is_log_full()) ? 1 : 0;
+  return write_piece(is_damaged_ || is_log_full() || is_snapshot_awaited()) ? 1 : 0;
 }
 
 void RaftReplica::finish_snapshot(const raft::Snapshot& snapshot) {
@@ -182,15 +214,10 @@ void RaftReplica::finish_snapshot(const raft::Snapshot& snapshot) {
   if (!is_replaced) previous_snapshot_ = snapshot_.index;
   snapshot_ = snapshot;
   raft_->snapshot_made(snapshot);
-  const raft::Log& log = raft_->log();
-  Index to = log.before_last(snapshot.index, kept_bytes, config_.kept_entries);
-  if (const Index needed = needed_by_followers(); needed < to) {
-    const std::uint64_t bytes_max = config_.catch_up_bytes_max;
-    const Index least =
-        log.bytes() <= bytes_max ? needed : log.before_last(log.last_index(), bytes_max, bytes_max);
-    to = std::min(to, std::max(needed, least));
-  }
-  if (to > log.compacted()) raft_->compact(to);
+  snapshot_state_bytes_ = saving_state_bytes_;
+  is_outdated_ = false;
+  compact_to_ = std::min(raft_->log().before_last(snapshot.index, kept_bytes, config_.kept_entries),
+                         needed_by_followers());
 }
 
 }  // namespace ringroad::consensus

@@ -42,7 +42,7 @@ Replica::Replica(const ReplicaConfig& config, durable::LogChannel& channel, Outb
               std::min(config.answer_bytes_max, config.message_bytes_max) -
                   std::max(machine::kAnswerHeaderBytes,
                            HistoryStamp::kBytes + stream::PeerMessage::kHeadBytes),
-              config.raft.id) {}
+              config.raft.id, config.read_ahead_bytes_max) {}
 
 absl::Status Replica::may_take_part(const durable::Recovered& recovered, NodeId self) {
   const std::string mend = admit_anew(self, recovered.identity.is_byzantine);

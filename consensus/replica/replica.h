@@ -67,8 +67,8 @@ struct ReplicaConfig {
   // The replicated state that this member can hold (machine/memory.h). 0: no limit.
   std::uint64_t state_bytes_max = 0;
   // A snapshot is made, and the log cut, after compaction_entries, or held_bytes_max. These must
-  // also have at least compaction_percent of the last snapshot's bytes, or of a quarter of
-  // held_bytes_max if that is less. So the cost stays in proportion to the writes.
+  // also have compaction_percent of the last snapshot's bytes, up to a quarter of held_bytes_max,
+  // and at least all of its bytes. So the cost stays in proportion to the writes.
   std::uint64_t compaction_entries = 10'000;
   std::uint32_t compaction_percent = 100;
   // Or after so many bytes for streams, and then no more stay in the log. Their files have them
@@ -77,15 +77,14 @@ struct ReplicaConfig {
   // Entries before the snapshot that the log keeps for followers that are a little behind. They
   // have at most held_bytes_max.
   std::uint64_t kept_entries = 5'000;
-  // A leader also keeps the snapshot that it is sending, up to these bounds, and the entries that
-  // connected followers lack, up to catch_up_bytes_max. Under load they would otherwise be gone
-  // before they arrive.
+  // A leader does not replace a snapshot that a follower still needs, up to these bounds.
   std::uint64_t held_entries_max = 160'000;
   std::uint64_t held_bytes_max = 64 << 20;
-  std::uint64_t catch_up_bytes_max = 256 << 20;
-  // For the log in memory. While the disk has no room for a snapshot, a log of this size takes no
-  // more entries.
-  std::uint64_t log_bytes_max = 128 << 20;
+  // For the log in memory (raft_memory.cc). An entry counts as its payload and kLogEntryBytes.
+  std::uint64_t log_bytes_max = 512 << 20;
+  static constexpr std::uint64_t kLogEntryBytes = 256;
+  // For each of: what a repair reads ahead, what a backup does, and a backup's pages of state.
+  std::uint64_t read_ahead_bytes_max = 32 << 20;
   // The replica writes its own snapshots in pieces of this size.
   std::uint32_t snapshot_piece_bytes = 256 * 1024;
   // Limits of one proposal.
@@ -107,6 +106,7 @@ struct ReplicaConfig {
   std::uint64_t zone = 0;  // machine::zone_number() of this node's zone
   // The time since 1970. Read only to name a history.
   std::function<Nanos()> wall_clock = [] { return Nanos{}; };
+  durable::OnProgress on_progress;  // called only during the start
 };
 
 // A change of one member that an operator asks for.
@@ -257,6 +257,8 @@ class Replica {
   void give_up_snapshot();
   void count_snapshot();
   bool waits_for_room() const;
+  void replace_machine(std::unique_ptr<machine::State> state);
+  std::uint32_t discard_machines();
 
   // replica_programs.cc
   void wait_for_change(RequestSlot slot);
@@ -357,7 +359,8 @@ class Replica {
   StopCause stop_cause_ = StopCause::kDisk;
 
   std::unique_ptr<machine::Machine> machine_;
-  NodeId leader_ = kNoNode;  // whom requests wait for
+  std::vector<std::unique_ptr<machine::Machine>> discarded_;  // freed a part in each pass
+  NodeId leader_ = kNoNode;                                   // whom requests wait for
   bool is_drained_ = false, is_leaving_ = false;
   Vitals vitals_;
   std::array<Nanos, kNodesMax + 1> other_mode_until_{};

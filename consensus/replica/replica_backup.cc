@@ -39,7 +39,7 @@ void Replica::answer_backup(RequestSlot slot) {
   if (request.after != backup_.id || request.position.value - pages > 1) {
     return refuse(slot, {.status = machine::Status::kCompacted},
                   "this backup has ended: the node was restarted, or took over the leader's state, "
-                  "or nobody continued the backup; mend: begin it again");
+                  "or the backup was read too slowly; mend: begin it again");
   }
   backup_.asked_at = now_;
   if (backup_.source == nullptr) {
@@ -48,7 +48,7 @@ void Replica::answer_backup(RequestSlot slot) {
     backup_.source = std::make_unique<stream::BackupSource>(
         machine_->state(),
         std::min(config_.answer_bytes_max, config_.message_bytes_max) - machine::kAnswerHeaderBytes,
-        keeper_.items_bytes_max());
+        keeper_.items_bytes_max(), config_.read_ahead_bytes_max);
   }
   if (request.position.value > pages) {
     using Page = stream::BackupSource::Page;

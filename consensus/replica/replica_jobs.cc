@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/machine/memory.h"
 #include "consensus/replica/replica.h"
 #include "dataplane/base/check.h"
 
@@ -96,7 +97,8 @@ std::optional<std::span<const std::byte>> Replica::write_piece(bool is_awaited) 
   const std::vector<std::byte> front = std::exchange(front_, {});
   const std::span<std::byte> buffer = take_buffer(front.size() + config_.snapshot_piece_bytes);
   std::ranges::copy(front, buffer.begin());
-  const auto piece = buffer.first(front.size() + writing_->write(buffer.subspan(front.size())));
+  const auto piece =
+      buffer.first(front.size() + writing_->write_some(buffer.subspan(front.size())));
   const bool is_last = writing_->is_done();
   job.pieces.push_back({.id = to_write_.last(),
                         .is_first = written_bytes_ == 0,
@@ -136,6 +138,19 @@ bool Replica::waits_for_room() const {
   if (given_up_ == 0) return false;
   const std::uint32_t doublings = is_log_full() ? 0 : std::min(given_up_ - 1, 5u);
   return now_ - gave_up_at_ < kSnapshotRetry * (std::int64_t{1} << doublings);
+}
+
+// ---- received snapshots ----
+
+void Replica::replace_machine(std::unique_ptr<machine::State> state) {
+  discarded_.push_back(
+      std::exchange(machine_, std::make_unique<machine::Machine>(std::move(state))));
+}
+
+std::uint32_t Replica::discard_machines() {
+  if (discarded_.empty()) return 0;
+  if (machine::discard_some(discarded_.back()->state())) discarded_.pop_back();
+  return 1;
 }
 
 }  // namespace ringroad::consensus

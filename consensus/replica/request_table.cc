@@ -1,6 +1,7 @@
 #include "consensus/replica/request_table.h"
 
 #include <cstring>
+#include <utility>
 
 #include "dataplane/base/byte_order.h"
 #include "dataplane/base/check.h"
@@ -30,7 +31,7 @@ machine::Request Request::decoded() const {
 }
 
 RequestTable::RequestTable(const RequestLimits& limits)
-    : slots_(limits.requests_max), bytes_max_(limits.bytes_max) {
+    : slots_(limits.requests_max), kept_(limits.requests_max), bytes_max_(limits.bytes_max) {
   free_.reserve(slots_.size());
   for (std::size_t i = slots_.size(); i > 0; --i) {
     free_.push_back(static_cast<std::uint32_t>(i - 1));
@@ -59,11 +60,13 @@ std::optional<RequestSlot> RequestTable::add(const ClientRequest& request, NodeI
   r.share = request.share;
   r.growth = 0;
   const RequestSlot slot{index, r.generation};
+  r.entry.reserve(kEnvelopeBytes + request.bytes.size());
   r.entry.resize(kEnvelopeBytes + request.bytes.size());
   write_envelope({self, life, slot}, std::span(r.entry).first<kEnvelopeBytes>());
   if (!request.bytes.empty()) {
     std::memcpy(r.entry.data() + kEnvelopeBytes, request.bytes.data(), request.bytes.size());
   }
+  to_free_.clear();
   return slot;
 }
 
@@ -76,6 +79,11 @@ void RequestTable::remove(RequestSlot slot) {
   use.bytes -= r.bytes().size();
   r.state = Request::State::kFree;
   free_.push_back(slot.index);
+  kept_bytes_ -= kept_[slot.index];
+  if (kept_bytes_ + r.entry.capacity() > bytes_max_ / 2)
+    to_free_.push_back(std::exchange(r.entry, {}));
+  kept_[slot.index] = r.entry.capacity();
+  kept_bytes_ += kept_[slot.index];
 }
 
 Request* RequestTable::find(RequestSlot slot) {

@@ -11,7 +11,7 @@
 //   16
 //
 // The envelope says which node answers. It does not change the replicated state. Not thread-safe. A
-// slot keeps its memory for the next request.
+// slot keeps its memory for the next request, while all slots keep less than half of `bytes_max`.
 #pragma once
 
 #include <array>
@@ -142,6 +142,10 @@ class RequestTable {
  private:
   std::vector<Request> slots_;
   std::vector<std::uint32_t> free_;
+  std::vector<std::size_t> kept_;  // by slot: the capacity that counts in `kept_bytes_`
+  std::uint64_t kept_bytes_ = 0;
+  // Freed by the next add(), since the caller of remove() may still read the request.
+  std::vector<std::vector<std::byte>> to_free_;
   std::uint64_t bytes_ = 0;
   std::uint64_t bytes_max_;
   std::array<Use, 509> uses_{};

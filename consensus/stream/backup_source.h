@@ -34,7 +34,11 @@ class BackupSource {
   };
 
   // Invariant: no snapshot of the state is being written. The state outlives this.
-  BackupSource(machine::State& state, std::size_t page_bytes, std::size_t items_bytes_max);
+  BackupSource(machine::State& state, std::size_t page_bytes, std::size_t items_bytes_max,
+               std::uint64_t ahead_bytes_max);
+  ~BackupSource();
+  BackupSource(const BackupSource&) = delete;
+  BackupSource& operator=(const BackupSource&) = delete;
 
   // Makes the next page, if it can. `now` is the present index of streams.
   [[nodiscard]] Page make_page(const machine::Streams& now);
@@ -44,12 +48,15 @@ class BackupSource {
   void on_read(const Read& read) { ahead_.on_read(read); }
   std::uint64_t pages() const { return pages_; }
   machine::Bytes page() const { return page_; }  // the latest
-  bool is_done() const { return !uses_state() && state_pages_.empty() && parts_.empty(); }
+  bool is_done() const {
+    return !uses_state() && state_pages_.empty() && parts_.empty() && streams_.empty();
+  }
 
   // The member can make no snapshot of its own meanwhile.
   bool uses_state() const { return writer_ != nullptr; }
   // Puts a further page of the state aside, so that this ends without waiting for the client.
-  void copy_state();
+  // False: `ahead_bytes_max` are aside already.
+  bool copy_state();
 
  private:
   // Consecutive entries of a stream.
@@ -62,10 +69,17 @@ class BackupSource {
     machine::LostRanges lost;
   };
 
+  void list_streams(std::uint64_t rows_max);
+  void end_listing();
+  bool cut_part();
   std::uint64_t count_lost(const Read& read, const machine::Streams& now) const;
   void set_page(machine::StreamId stream, machine::Bytes bytes, std::uint32_t lost);
 
   const std::size_t page_bytes_;
+  const std::uint64_t ahead_bytes_max_;
+  machine::Streams* listed_;  // null once the next two are complete
+  std::deque<Part> streams_;  // what is not in `parts_` yet, including deleted entries
+  std::deque<std::pair<machine::EntryKey, std::uint64_t>> deleted_;  // as machine::DeletedRanges
   std::unique_ptr<machine::SnapshotWriter> writer_;
   std::deque<std::vector<std::byte>> state_pages_;
   std::deque<Part> parts_;

@@ -26,6 +26,8 @@ constexpr Nanos kCheckTimeUntold = seconds(2);
 constexpr std::size_t kReadsAtOnce = 64;
 constexpr std::size_t kBackupReadsAtOnce = 16;
 constexpr std::size_t kKeptBytesMax = 1 << 20;  // of a buffer, for the next errand
+constexpr std::size_t kBacklogBytes = 2 << 20;
+constexpr std::size_t kDeletionsAtOnce = 1024;
 
 Nanos pause_after(std::uint64_t bytes, Nanos after_full_file) {
   return after_full_file * static_cast<std::int64_t>(bytes) / kFileBytes;
@@ -49,13 +51,15 @@ void Keeper::Work::run(FileSystem& files) {
       store->forget(last.first, {first, last.second});
   };
   forget_deleted();
+  const std::size_t files_before = store->files();
   Bytes payloads = appends.payloads;
   for (const Appends::One& one : appends.all) {
     store->append(one.stream, one.position, payloads.first(one.size));
     payloads = payloads.subspan(one.size);
   }
   forget_deleted();
-  for (const auto& [stream, first] : drops) store->drop(stream, first);
+  // Files go faster than they come.
+  drop_some(Store::kRemovalsAtOnce + 2 * (store->files() - files_before));
   for (const auto& [stream, last] : sheds) store->drop(stream, last + 1);
   if (retained) store->drop_others(retained->streams, retained->last);
   is_written = store->write();
@@ -79,6 +83,13 @@ void Keeper::Work::run(FileSystem& files) {
   if (flush == Flush::kBegin) store->begin_flush();
   is_flushed = flush != Flush::kNone && is_written && store->flush_some();
   free_bytes = files.free_bytes().value_or(kReserveBytes);
+}
+
+void Keeper::Work::drop_some(std::size_t files_max) {
+  for (auto at = drops.begin(); at != drops.end(); at = drops.erase(at)) {
+    files_max -= store->drop(at->first, at->second, files_max);
+    if (files_max == 0) return;
+  }
 }
 
 void Keeper::Work::serve(Read& read) const {
@@ -106,10 +117,7 @@ void Keeper::on_index(const machine::Streams& streams, raft::Index applied) {
     if (stream.first > 1) drops_[stream.id] = stream.first;
     if (stream.keep.copies != 0) distrusted_.push_back(stream.id);  // the number may be new
   }
-  for (const auto& [last, first] : streams.tables().deleted.map()) {
-    if (streams.find(last.first) != streams.map().end())
-      note_deleted(last.first, {first, last.second});
-  }
+  deleted_from_ = machine::EntryKey{};
   std::ranges::sort(retained_->streams);
   tidy_at_ = {};
   comparison_.repeat_all();
@@ -248,6 +256,53 @@ std::optional<Keeper::FullDisk> Keeper::full_disk(Nanos now) const {
 
 // ---- errands ----
 
+bool Keeper::has_backlog() const {
+  return appends_.payloads.size() + appends_.all.size() * sizeof(Appends::One) >= kBacklogBytes;
+}
+
+absl::Status Keeper::store_now(const machine::Streams& streams, FileSystem& files) {
+  in_log_ = {};
+  for (bool has_more = true; has_more || !errand_.drops.empty();) {
+    has_more = hand_over_deletions(streams);
+    if (!has_more) std::swap(errand_.appends, appends_);
+    errand_.run(files);
+    errand_.appends = {};
+    errand_.deleted = {};
+  }
+  return errand_.store->failure();
+}
+
+// Gives the next errand a bounded number of them, each checked. True: more are left.
+bool Keeper::hand_over_deletions(const machine::Streams& streams) {
+  if (deleted_from_) {
+    const auto& ranges = streams.tables().deleted.map();
+    auto at = ranges.lower_bound(*deleted_from_);
+    for (std::size_t i = 0; i < kDeletionsAtOnce && at != ranges.end(); ++i, ++at) {
+      note_deleted(at->first.first, {at->second, at->first.second});
+    }
+    deleted_from_ = at == ranges.end() ? std::nullopt : std::optional(at->first);
+  }
+  for (std::size_t i = 0; i < kDeletionsAtOnce && deleted_.map().size() > 0; ++i) {
+    const auto at = deleted_.map().lower_bound(machine::EntryKey{});
+    const auto [id, last] = at->first;
+    // After the drop that covers a range, the store would never forget it.
+    const auto stream = streams.find(id);
+    if (stream != streams.map().end() && last >= stream->second.first) {
+      check_deleted(streams, id, {at->second, last});
+      errand_.deleted.add(at->first, at->second);
+    }
+    deleted_.erase(at);
+  }
+  if (errand_.drops.empty()) {
+    for (auto at = drops_.begin(); at != drops_.end() && errand_.drops.size() < kDeletionsAtOnce;
+         at = drops_.erase(at)) {
+      check_drop(streams, at->first, at->second);
+      errand_.drops.insert(*at);
+    }
+  }
+  return deleted_from_ || deleted_.map().size() > 0 || !drops_.empty();
+}
+
 raft::durable::Errand* Keeper::poll_errand(const machine::State& state, Nanos now) {
   remote_.on_time(now);
   server_.send_replies(now);
@@ -259,6 +314,7 @@ raft::durable::Errand* Keeper::poll_errand(const machine::State& state, Nanos no
   if (tidies) watch_peers(streams, now);
   follow_members(state);
   tend_copies(streams, now);
+  is_tidying_ = (is_tidying_ || tidies) && !holds_files(now);
   walk_on(streams, now);
   if (state.level >= machine::kLevelHistory) comparison_.poll(streams, now, errand_.digests);
   const bool flushes = flush_ == Flush::kBegin || (flush_ == Flush::kGoOn && !has_unwritten_);
@@ -270,18 +326,22 @@ raft::durable::Errand* Keeper::poll_errand(const machine::State& state, Nanos no
   }
   server_.take_reads(errand_.reads);
   if (appends_.all.empty() && !errand_.compacts && errand_.reads.empty() && !errand_.check &&
-      errand_.sheds.empty() && errand_.digests.empty() && !tidies && !flushes && !errand_.scrubs) {
+      errand_.sheds.empty() && errand_.digests.empty() && !tidies && !flushes && !errand_.scrubs &&
+      !is_tidying_ && errand_.drops.empty()) {
     return nullptr;
   }
   std::swap(errand_.appends, appends_);
   errand_.distrusted = std::exchange(distrusted_, {});
   errand_.retained.reset();
   if (tidies) tidy_at_ = now + kTidyInterval;
-  if (tidies && !holds_files(now)) {
+  if (is_tidying_) {
     errand_.retained.swap(retained_);
-    errand_.drops.swap(drops_);
-    errand_.compacts |= deleted_.map().size() > 0;
-    std::swap(errand_.deleted, deleted_);
+    is_tidying_ = hand_over_deletions(streams);
+    // A file that is rewritten too early would be rewritten again.
+    if (errand_.deleted.map().size() > 0) {
+      errand_.compacts |= !is_tidying_;
+      compact_at_ = std::min(compact_at_, now + kScanPause);
+    }
   }
   if (errand_.compacts) compact_at_ = kNever;
   errand_.flush = flush_;
@@ -292,9 +352,6 @@ raft::durable::Errand* Keeper::poll_errand(const machine::State& state, Nanos no
 }
 
 void Keeper::check_deletions(const machine::Streams& streams) const {
-  for (const auto& [stream, first] : errand_.drops) check_drop(streams, stream, first);
-  for (const auto& [last, first] : errand_.deleted.map())
-    check_deleted(streams, last.first, {first, last.second});
   if (errand_.retained) check_retained(streams, errand_.retained->streams, errand_.retained->last);
   for (const auto& [stream, last] : errand_.sheds) check_shed(streams, stream, placement_);
 }
@@ -325,7 +382,6 @@ absl::Status Keeper::on_errand_done(Nanos now) {
   errand_.digests.clear();
   errand_.sheds.clear();
   errand_.reads.clear();
-  errand_.drops.clear();
   if (errand_.deleted.map().size() > 0) errand_.deleted = {};
   if (errand_.compacts) compact_at_ = now + kScanPause;
   errand_.appends.all.clear();
@@ -404,6 +460,10 @@ void Keeper::tend_copies(const machine::Streams& streams, Nanos now) {
   copies_at_ = now + kCopiesInterval;
   if (now >= removal_until_ && !holds_files(now)) {
     errand_.sheds = placement_.take_sheddable(streams, applied_);
+    if (placement_.is_in_round()) {
+      copies_at_ = now + kScanPause;
+      return;
+    }
   }
   if (!is_whole() || to_tell_) return;
   to_tell_ = {.type = PeerMessage::Type::kKept,
@@ -424,7 +484,8 @@ void Keeper::place_anew() {
 // Fetched entries must not take the log's room.
 void Keeper::walk_on(const machine::Streams& streams, Nanos now) {
   errand_.check.reset();
-  if (walk_.is_done()) return;
+  // Without the deleted ranges, the store would begin a file after each of them.
+  if (walk_.is_done() || (is_tidying_ && deleted_from_)) return;
   errand_.check = walk_.poll(streams, !has_unwritten_ && free_bytes_ >= kReserveBytes / 2, now,
                              [this](StreamId stream, const machine::LogItem& item) {
                                appends_.add(stream, item.position.value, item.payload);

@@ -36,15 +36,16 @@ class Keeper {
  public:
   using Host = stream::Host;
 
-  // `items_bytes_max` limits the items of a read.
-  Keeper(Host& host, std::size_t items_bytes_max, NodeId self)
+  // `items_bytes_max` limits the items of a read, `ahead_bytes_max` what a repair reads ahead.
+  Keeper(Host& host, std::size_t items_bytes_max, NodeId self,
+         std::uint64_t ahead_bytes_max = ReadAhead::kBytesMax)
       : self_(self),
         host_(host),
         errand_(items_bytes_max),
         remote_(host, items_bytes_max, [this](Read read) { on_remote_read(std::move(read)); }),
         server_(host),
         placement_(self),
-        walk_(host, placement_, self, items_bytes_max),
+        walk_(host, placement_, self, items_bytes_max, ahead_bytes_max),
         comparison_(host, placement_, self) {}
 
   // The index is new: after a start, or from a snapshot of the entries up to `applied`.
@@ -58,6 +59,16 @@ class Keeper {
   // A further read of a backup would not have to wait behind others.
   bool wants_backup_read() const;
   std::size_t items_bytes_max() const { return errand_.items_bytes_max; }
+
+  // So many payloads wait for the store that no more entries should be applied.
+  bool has_backlog() const;
+  // For a start, while the log's writer does not run: stores the news so far, and forgets where
+  // their payloads were.
+  [[nodiscard]] absl::Status store_now(const machine::Streams& streams, FileSystem& files);
+  // The log in memory begins at another index.
+  void on_compaction() { in_log_.forget_before(host_.log_first()); }
+  // Its memory for the entries of that log.
+  std::uint64_t log_bytes() const { return in_log_.memory_bytes(); }
 
   // Of all payloads since the start.
   std::uint64_t applied_bytes() const { return applied_bytes_; }
@@ -117,11 +128,12 @@ class Keeper {
     explicit Work(std::size_t bytes_max) : items_bytes_max(bytes_max) {}
     void run(FileSystem& files) override;
     void serve(Read& read) const;
+    void drop_some(std::size_t files_max);
 
     const std::size_t items_bytes_max;
     std::unique_ptr<Store> store;
     Appends appends;
-    absl::btree_map<StreamId, std::uint64_t> drops;
+    absl::btree_map<StreamId, std::uint64_t> drops;  // afterwards: those that are left
     machine::DeletedRanges deleted;
     bool compacts = false;  // afterwards: it has more to compact
     Placement::Ends sheds;
@@ -141,6 +153,7 @@ class Keeper {
 
   bool lacks_room() const { return has_unwritten_ || free_bytes_ < kReserveBytes; }
   bool holds_files(Nanos now) const { return now < holds_until_ && !lacks_room(); }
+  bool hand_over_deletions(const machine::Streams& streams);
   void check_deletions(const machine::Streams& streams) const;
   void place_anew();
   void note_deleted(StreamId stream, machine::PositionRange range);
@@ -174,6 +187,9 @@ class Keeper {
   Appends appends_;
   absl::btree_map<StreamId, std::uint64_t> drops_;
   machine::DeletedRanges deleted_;
+  // The next of the index's deleted ranges that the store has to learn after on_index().
+  std::optional<machine::EntryKey> deleted_from_;
+  bool is_tidying_ = false;  // one errand did not take all deletions
   std::optional<Retained> retained_;
   std::vector<StreamId> distrusted_;
   std::deque<Read> reads_;

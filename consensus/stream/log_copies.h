@@ -19,8 +19,11 @@ class LogCopies {
   void forget_before(raft::Index first);
   // For a read that is lacking: gives it entries, or ends its gap where the log has some.
   void serve(Read& read, std::size_t items_bytes_max) const;
+  std::uint64_t memory_bytes() const { return by_index_.size() * kRunBytes; }
 
  private:
+  static constexpr std::uint64_t kRunBytes = 144;  // in both containers, with half-empty nodes
+
   // Entries that follow each other in one command.
   struct Run {
     std::uint64_t first = 0;

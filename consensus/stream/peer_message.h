@@ -29,9 +29,13 @@ struct PeerMessage {
     kReport,  // on `token`: `first` entries to go; it cannot get `last`, of `stream` and others
     kHold,    // a backup runs: remove no file for now
     // From level 5 on.
-    kCompare,  // `token` is the digest of its entries from `first` to `last`. Items: the name
-    kDigest,   // the reply, likewise. It may end earlier; `last` 0: the sender lacks `first`
+    kCompare,   // `token` is the digest of its entries from `first` to `last`. Items: the name
+    kDigest,    // the reply, likewise. It may end earlier; `last` 0: the sender lacks `first`
+    kSlowDown,  // from the leader. `first` 1: its log is nearly full; 0: it no longer is
   };
+  // A kHello with this token asks for a kWelcome with the token, and with the bytes of state that
+  // its sender can hold as `first`. Earlier releases send a plain one.
+  static constexpr std::uint64_t kAsksForMemory = 1;
   static constexpr std::uint16_t kFront = 0x0200;
   static constexpr std::size_t kHeadBytes = 48;
 
@@ -51,7 +55,7 @@ template <typename C, Coded<PeerMessage> M>
 void code(C& c, M& m) {
   std::uint16_t front = PeerMessage::kFront;
   c.number(front);
-  code_enum(c, m.type, 12);
+  code_enum(c, m.type, 13);
   c.zeros(1);
   code_id(c, m.level);
   code_id(c, m.stream);

@@ -1,12 +1,15 @@
 #include "consensus/stream/placement.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "dataplane/base/prng.h"
 
 namespace ringroad::stream {
 
 namespace {
+
+constexpr std::uint32_t kStreamsAtOnce = 1024;
 
 std::uint64_t digest_of_zones(raft::NodeSet members, const machine::ClusterRecord& cluster) {
   std::uint64_t digest = 0, previous = 0;
@@ -63,8 +66,13 @@ void Placement::on_kept(NodeId peer, raft::Index index, raft::NodeSet members,
 
 Placement::Ends Placement::take_sheddable(const machine::Streams& streams, raft::Index applied) {
   Ends sheddable;
-  absl::btree_map<machine::StreamId, Mark> marks;
-  for (const auto& [name, stream] : streams.map()) {
+  std::uint32_t count = 0;
+  for (auto at = streams.map().lower_bound(round_at_); at != streams.map().end(); ++at) {
+    const auto& [name, stream] = *at;
+    if (++count > kStreamsAtOnce) {
+      round_at_ = name;
+      return sheddable;
+    }
     const raft::NodeSet others = keepers(name, stream);
     if (others.contains(self_) || others.empty() || !members_.contains(self_)) continue;
     const Mark present{.last = stream.last, .index = applied};
@@ -76,9 +84,10 @@ Placement::Ends Placement::take_sheddable(const machine::Streams& streams, raft:
     }
     if (is_kept) sheddable.emplace_back(stream.id, mark.last);
     mark.is_shed |= is_kept;
-    marks[stream.id] = mark.is_shed && mark.last != stream.last ? present : mark;
+    next_marks_[stream.id] = mark.is_shed && mark.last != stream.last ? present : mark;
   }
-  marks_.swap(marks);
+  marks_ = std::exchange(next_marks_, {});
+  round_at_ = {};
   return sheddable;
 }
 

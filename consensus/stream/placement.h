@@ -47,11 +47,15 @@ class Placement {
 
   // The peer has flushed all that it has to keep among those members and zones, as of that index.
   void on_kept(NodeId peer, raft::Index index, raft::NodeSet members, std::uint64_t zones_digest);
-  // What this member can shed now. Notes the present ends of streams, for a later call.
+  // What this member can shed now. Notes the present ends of streams, for a later round.
+  // Each call continues a round over all streams.
   Ends take_sheddable(const machine::Streams& streams, raft::Index applied);
+  bool is_in_round() const { return round_at_.size() > 0; }
   // Streams may have other keepers from now on.
   void forget() {
     marks_.clear();
+    next_marks_.clear();
+    round_at_ = {};
     placed_at_.reset();
   }
   // Tells the index from which the present keepers hold, unless it is known.
@@ -74,7 +78,9 @@ class Placement {
   std::array<raft::NodeSet, kNodesMax + 1> zone_of_{};
   std::array<raft::Index, kNodesMax + 1> kept_{};
   std::optional<raft::Index> placed_at_;
-  absl::btree_map<machine::StreamId, Mark> marks_;
+  absl::btree_map<machine::StreamId, Mark> marks_,
+      next_marks_;  // of the last round, and of this one
+  machine::Blob round_at_;
 };
 
 }  // namespace ringroad::stream

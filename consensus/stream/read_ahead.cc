@@ -40,7 +40,7 @@ std::optional<Read> ReadAhead::next_read() {
   if (unread_.empty()) return std::nullopt;
   const Key key = *unread_.begin();
   // Half of the memory is reserved for the rests of short results, which hold up all later parts.
-  const std::uint64_t bytes_max = key < furthest_ ? kBytesMax : kBytesMax / 2;
+  const std::uint64_t bytes_max = key < furthest_ ? bytes_max_ : bytes_max_ / 2;
   if (bytes_ >= bytes_max && key != parts_.begin()->first) return std::nullopt;
   unread_.erase(unread_.begin());
   furthest_ = std::max(furthest_, key);

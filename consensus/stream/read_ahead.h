@@ -7,6 +7,7 @@
 // Pure; owned by the replica's thread.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <optional>
@@ -29,7 +30,9 @@ class ReadAhead {
     const Read* result = nullptr;  // null: not yet
   };
 
-  explicit ReadAhead(std::size_t items_bytes_max) : items_bytes_max_(items_bytes_max) {}
+  // A small memory budget lowers that size to `bytes_max`.
+  explicit ReadAhead(std::size_t items_bytes_max, std::uint64_t bytes_max = kBytesMax)
+      : items_bytes_max_(items_bytes_max), bytes_max_(std::min(bytes_max, kBytesMax)) {}
 
   bool wants_range() const;
   // Its reads are copies of `range` with fewer positions. Their token counts the earlier ranges.
@@ -67,6 +70,7 @@ class ReadAhead {
   void set_bytes(Part& part, std::uint64_t bytes);
 
   const std::size_t items_bytes_max_;
+  const std::uint64_t bytes_max_;
   std::deque<Range> ranges_;
   std::map<Key, Part> parts_;
   absl::btree_set<Key> unread_;

@@ -368,19 +368,22 @@ bool Store::flush_some() {
   return failure_.ok();
 }
 
-void Store::drop(StreamId stream, std::uint64_t first) {
+std::size_t Store::drop(StreamId stream, std::uint64_t first, std::size_t files_max) {
   (void)deleted_.absorb(stream, {1, std::min(first - 1, machine::kKeptBytesMax)});
   const auto is_before = [&](Place at) {
     return at != segments_.end() && at->first.first == stream && at->first.second <= first;
   };
-  for (Place place = segments_.lower_bound({stream, 0}); is_before(place);) {
+  std::size_t removed = 0;
+  for (Place place = segments_.lower_bound({stream, 0}); is_before(place) && removed < files_max;
+       ++removed) {
     if (first <= machine::kKeptBytesMax && !is_before(std::next(place))) {
-      if (place->first.second == first) return;
-      if (first < place->first.second + place_of(stream, first)->second.entries) return;
-      if (place->second.is_doubtful) return;
+      if (place->first.second == first) break;
+      if (first < place->first.second + place_of(stream, first)->second.entries) break;
+      if (place->second.is_doubtful) break;
     }
     place = remove(place);
   }
+  return removed;
 }
 
 void Store::drop_others(const std::vector<StreamId>& kept, StreamId last) {

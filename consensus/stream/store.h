@@ -27,6 +27,8 @@ using raft::durable::FileSystem;
 class Store {
  public:
   static constexpr std::uint64_t kNoPosition = ~std::uint64_t{0};
+  // The log waits while a file is removed, which can take a millisecond.
+  static constexpr std::size_t kRemovalsAtOnce = 2;
 
   // Only lists the folder. `files` outlives this. With kRead, nothing may be appended or dropped.
   explicit Store(FileSystem& files, raft::durable::OpenMode mode = raft::durable::OpenMode::kWrite);
@@ -35,11 +37,11 @@ class Store {
   void append(StreamId stream, std::uint64_t position, Bytes payload);
   // Writes what was appended. False: some of it found no room.
   bool write();
-  // Removes the files that hold nothing from `first` on.
-  void drop(StreamId stream, std::uint64_t first);
+  // Removes the files that hold nothing from `first` on, up to `files_max`. Returns how many.
+  std::size_t drop(StreamId stream, std::uint64_t first, std::size_t files_max = SIZE_MAX);
   // These entries are deleted. compact_next() frees their space.
   void forget(StreamId stream, machine::PositionRange range);
-  // Removes files without a needed entry, and rewrites one that is mostly deleted. False: done.
+  // Removes a few files without a needed entry, or rewrites a mostly deleted one. False: done.
   bool compact_next();
   // Removes the streams up to `last` that are not among `kept`, which ascends.
   void drop_others(const std::vector<StreamId>& kept, StreamId last);
@@ -80,6 +82,7 @@ class Store {
   // held_until() reads each present file of the stream from the disk again. Id 0: of all streams.
   void distrust(StreamId stream);
 
+  std::size_t files() const { return segments_.size(); }
   // Of the files that it has read whole, to learn what they hold.
   std::uint64_t bytes_scanned() const { return bytes_scanned_; }
   // How often a file had lost entries when it was read again.

@@ -42,8 +42,8 @@ std::uint64_t Store::needed_entries(Place place) const {
 }
 
 bool Store::compact_next() {
-  for (const std::uint64_t scanned = bytes_scanned_;
-       !to_compact_.empty() && bytes_scanned_ == scanned;) {
+  for (const std::uint64_t scanned = bytes_scanned_, before = files();
+       !to_compact_.empty() && bytes_scanned_ == scanned && before - files() < kRemovalsAtOnce;) {
     const Key key = to_compact_.extract(to_compact_.begin()).value();
     const Place place = place_of(key.first, key.second);
     const Segment& segment = place->second;

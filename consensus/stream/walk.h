@@ -37,8 +37,9 @@ class Walk {
 
   using StoreEntry = absl::FunctionRef<void(machine::StreamId, const machine::LogItem&)>;
 
-  Walk(Host& host, const Placement& placement, NodeId self, std::size_t items_bytes_max)
-      : host_(host), placement_(placement), self_(self), ahead_(items_bytes_max) {}
+  Walk(Host& host, const Placement& placement, NodeId self, std::size_t items_bytes_max,
+       std::uint64_t ahead_bytes_max = ReadAhead::kBytesMax)
+      : host_(host), placement_(placement), self_(self), ahead_(items_bytes_max, ahead_bytes_max) {}
 
   // Gives up the present round for a new one.
   void restart();

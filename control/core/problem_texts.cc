@@ -83,6 +83,9 @@ std::string describe_stop(StopCause cause, NodeId node) {
     case StopCause::kNeedsUpgrade:
       return "the cluster uses commands that its release does not know; fix: upgrade it, and "
              "restart it";
+    case StopCause::kTooLittleMemory:
+      return "its memory budget is too small for the cluster's data; fix: raise its "
+             "/memory/budget_mb or delete data, and restart it";
     case StopCause::kLostLog:
       return "it lacks entries that it had acknowledged, so its disk was rolled back or has lost "
              "writes" +

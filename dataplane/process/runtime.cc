@@ -351,7 +351,8 @@ absl::StatusOr<std::unique_ptr<Runtime>> Runtime::create(const NodeConfig& confi
     impl->io_lcores = impl->plan.lanes;
   } else {
     impl->plan = shared->plan;
-    impl->plan.memory = plan_memory(config, impl->plan.cpus);
+    impl->plan.memory = plan_memory(config, impl->plan.cpus, impl->plan.machine_bytes);
+    if (auto status = check_budget(impl->plan.memory); !status.ok()) return status;
     auto kernels = kernels_for(config);
     if (!kernels.ok()) return kernels.status();
     impl->plan.kernels = *kernels;

@@ -166,14 +166,17 @@ absl::StatusOr<RuntimePlan> plan_runtime(const NodeConfig& given,
   plan.loop_cpus = floating_cpus(plan.topology, plan.allowed, plan.cpus);
   plan.pins_consensus = has_consensus && (config.cpu.consensus.has_value() ||
                                           config.cpu.idle_of_consensus() == IdlePolicy::kPoll);
-  plan.memory = plan_memory(config, plan.cpus);
+  auto offer = read_memory_offer();
+  if (!offer.ok()) return offer.status();
+  plan.machine_bytes = offer->total_bytes / (1 + others.size());
+  plan.memory = plan_memory(config, plan.cpus, plan.machine_bytes);
+  plan.lack = check_budget(plan.memory);
+  if (!plan.lack.ok()) return plan;
   std::vector<MemoryDemand> demands = memory_demands(plan.memory);
   for (const NodeConfig& other : others) {
     for (const MemoryDemand& more : memory_demands(plan_memory(other, plan.cpus)))
       add_demand(more, demands);
   }
-  auto offer = read_memory_offer();
-  if (!offer.ok()) return offer.status();
   auto mode = choose_memory_mode(config.memory.mode, demands, *offer);
   if (!mode.ok()) {
     plan.lack = mode.status();

@@ -22,7 +22,8 @@ struct RuntimePlan {
   Topology topology;
   std::vector<std::uint32_t> allowed;  // CPUs
   CpuPlan cpus;
-  std::uint32_t lanes = 1;  // the io lcores that run
+  std::uint32_t lanes = 1;          // the io lcores that run
+  std::uint64_t machine_bytes = 0;  // which a default budget follows
   MemoryPlan memory;
   MemoryChoice mode;
   const Kernels* kernels = nullptr;

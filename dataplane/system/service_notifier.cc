@@ -41,6 +41,14 @@ void ServiceNotifier::status(const std::string& status) {
   send("STATUS=" + told_);
 }
 
+// The longest step of a start checks two whole snapshots.
+void ServiceNotifier::extend_start(const std::string& status, Nanos now) {
+  if (now < extend_at_) return;
+  extend_at_ = now + seconds(1);
+  told_ = one_line(status);
+  send("EXTEND_TIMEOUT_USEC=300000000\nSTATUS=" + told_);
+}
+
 void ServiceNotifier::ping() { send("WATCHDOG=1"); }
 
 void ServiceNotifier::stopping() { send("STOPPING=1\nSTATUS=stopping"); }

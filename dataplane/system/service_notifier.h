@@ -27,6 +27,8 @@ class ServiceNotifier {
   // `status` is one line for people, as systemctl status shows it.
   void ready(const std::string& status);
   void status(const std::string& status);  // told only when it is another one
+  // Before ready(): the start has made progress, and needs more time. Sent at most once a second.
+  void extend_start(const std::string& status, Nanos now);
   void ping();
   void stopping();
 
@@ -35,6 +37,7 @@ class ServiceNotifier {
 
   bool heard_ = false;
   std::optional<Nanos> ping_interval_;
+  Nanos extend_at_;
   std::string told_;  // the last status
 };
 

@@ -23,7 +23,8 @@ def obstacle(status: Json) -> str:
     the commits, only further restarts help.
     """
     problems = status.get("problems", [])
-    fixed, states = {"settings_differ", "restart_needed"}, {"up"}
+    fixed = {"settings_differ", "restart_needed", "table_nearly_full", "table_full"}
+    states = {"up"}
     if {"settings_differ", "commit_stalled"} <= {problem.get("name") for problem in problems}:
         fixed, states = fixed | {"commit_stalled", "leases_still"}, states | {"degraded"}
     # Earlier releases give restart_needed no name.

@@ -57,7 +57,7 @@ OF_THE_MACHINE = _keys("""
     /ports/0 ring_slots buffer_bytes interface read_file write_file device driver_arguments
     /ports/0 speed_mbps autonegotiation fec pause_frames dscp
     /cpu idle io_idle consensus_idle io_lcores io consensus control
-    /memory mode buffers
+    /memory mode buffers budget_mb
     /host socket group
     /control socket group
     /control/audit file

@@ -83,7 +83,7 @@ def test_problems_that_restarts_fix_do_not_hold_them_up(_: harness.Scene) -> Non
         return sync.obstacle({"nodes": [{"node_id": 2, "state": state}],
                               "problems": [{"name": name, "text": name} for name in names]})
 
-    assert obstacle("settings_differ", "restart_needed") == ""
+    assert obstacle("settings_differ", "restart_needed", "table_nearly_full", "table_full") == ""
     assert obstacle("settings_differ", "commit_stalled", "leases_still", state="degraded") == ""
     assert obstacle("commit_stalled", state="degraded") == "commit_stalled"
     assert obstacle("settings_differ", "state_differs") == "state_differs"

@@ -57,7 +57,8 @@ bool Liveness::is_snapshot_outrun() const {
   const Raft& raft = world_.node(leading).raft();
   const Scenario& scenario = world_.scenario();
   const std::uint64_t entry_bytes_max = scenario.replica.batch_bytes_max;
-  if (raft.log().bytes() + entry_bytes_max < scenario.replica.catch_up_bytes_max) return false;
+  const std::uint64_t bytes = world_.node(leading).replica().log_memory_bytes();
+  if (bytes + entry_bytes_max < scenario.replica.log_bytes_max / 2) return false;
   for (const NodeId id : raft.tracker().members()) {
     const Progress& progress = raft.tracker().progress(id);
     const bool gets_snapshot = progress.state == ProgressState::kSnapshot;

@@ -24,7 +24,7 @@ class World;
 // No protocol lets a member catch up with writers that use all the capacity of its path. In two
 // such cases they are slowed to a quarter, once, and the time begins anew:
 //
-// - they fill all of ReplicaConfig::catch_up_bytes_max while a snapshot travels;
+// - they fill half of ReplicaConfig::log_bytes_max while a snapshot travels;
 // - at most kNarrowWindow appends may be in flight, and a member's window stays full for kWatched.
 inline constexpr std::uint32_t kNarrowWindow = 16;
 inline constexpr Nanos kWellWithin = seconds(10);

@@ -87,6 +87,7 @@ class Node final : private consensus::Outbox, private consensus::RequestSink {
   State state() const { return state_; }
   bool is_running() const { return state_ == State::kRunning; }
   // Invariant, for this and the next five: running.
+  const consensus::RaftReplica& replica() const { return *replica_; }
   const Raft& raft() const { return replica_->raft(); }
   Index applied() const { return replica_->machine().applied(); }
   std::uint64_t digest() const;  // of the replicated state

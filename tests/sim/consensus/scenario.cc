@@ -131,8 +131,7 @@ void draw_load(Prng& prng, Scenario& s) {
   replica.kept_entries = entries / 2;
   replica.held_entries_max = entries * 16;
   replica.held_bytes_max = 64'000;
-  replica.catch_up_bytes_max = 256'000;
-  replica.log_bytes_max = 128'000;
+  replica.log_bytes_max = 512'000;
   replica.snapshot_piece_bytes = chunk_bytes;
   replica.limits.history_events_max = 4;
   s.wire.latency_max = std::min(s.wire.latency_max, milliseconds(2));

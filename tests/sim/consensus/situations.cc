@@ -20,7 +20,7 @@ Scenario with_writers() {
 std::string catch_up_beside_writers() {
   Scenario scenario = with_writers();
   scenario.replica.raft.snapshot_chunks_inflight_max = 1;
-  scenario.replica.catch_up_bytes_max = 3'000'000;
+  scenario.replica.log_bytes_max = 8'000'000;
   scenario.replica.raft.snapshot_chunk_bytes_max = 100;
   World world(scenario);
   world.begin();

@@ -354,5 +354,20 @@ TEST(Forwarder, AnswersEachRequestOnceUnderRandomFaults) {
   EXPECT_GT(seen[RegistryOutcome::kTimedOut], 100);
 }
 
+TEST(ForwardServer, NodesShareOneBoundAndTheLongestQueueIsDropped) {
+  Member handler;
+  Server server(kMessageBytesMin, [](NodeId, Bytes, Bytes) { return false; }, handler, 100'000);
+  server.set_health(Health::kReady);
+  for (const NodeId node : {NodeId{1}, NodeId{2}}) {
+    server.on_message(node, {{.type = Header::Type::kRequests, .connection = 7}, {}});
+  }
+  EXPECT_TRUE(server.reply(NodeId{1}, 7, Buffer(70'000)));
+  EXPECT_TRUE(server.reply(NodeId{2}, 7, Buffer(40'000)));
+  EXPECT_FALSE(server.reply(NodeId{1}, 7, Buffer(1)));
+  server.flush(0);
+  EXPECT_TRUE(server.reply(NodeId{2}, 7, Buffer(40'000)));
+  EXPECT_FALSE(server.reply(NodeId{2}, 7, Buffer(40'000)));
+}
+
 }  // namespace
 }  // namespace ringroad::forward

@@ -147,9 +147,10 @@ TEST_F(MessageSplitterTest, OneOfFourVotersCannotKeepALargeMessageFromAQuorumBut
 }
 
 TEST_F(MessageSplitterTest, BoundsItsQueueAndEmptiesItWithTheLink) {
+  high_.limit_queues(3 << 20);
   std::size_t queued = 0;
   while (queued < 100 && high_.queue(kLow, Payload(1 << 20), now_)) ++queued;
-  EXPECT_EQ(queued, MessageSplitter::kQueueBytesMax >> 20);
+  EXPECT_EQ(queued, 3u);
   high_.on_link_down(kLow);
   EXPECT_FALSE(high_.has_unsent());
   EXPECT_FALSE(high_.queue(kLow, Payload(10), now_));

@@ -68,14 +68,43 @@ TEST(MemoryPlan, ConsensusIsCountedWhereANodeTakesPart) {
   EXPECT_GE(with.node_bytes() - without.node_bytes(), 512 * config.limits.message_bytes_max);
   EXPECT_LE(with.node_bytes(), 128ull << 20);
   EXPECT_NE(describe(with).find("consensus"), std::string::npos);
-  // A leader's log comes to be long after the start.
-  EXPECT_GE(with.most_bytes() - with.start_bytes(),
-            without.most_bytes() - without.start_bytes() + ConsensusConfig::kLogBytesMax);
-  EXPECT_NE(describe(with).find("\nlog "), std::string::npos) << describe(with);
-  // A full registry takes more than its keys and values.
-  EXPECT_GT(with.consensus_state, 256ull << 20);
-  EXPECT_GE(with.most_bytes() - without.most_bytes(), with.consensus_state);
-  EXPECT_NE(describe(with).find("\nregistry "), std::string::npos) << describe(with);
+}
+
+TEST(MemoryBudget, AllPartsFitIntoEachBudgetThatIsAccepted) {
+  for (const std::uint32_t message_bytes : {8'192u, 65'536u, 16u << 20}) {
+    for (int role = 0; role < 3; ++role) {
+      NodeConfig config = node_with_peers(role == 0 ? 63 : 3);
+      config.limits.message_bytes_max = message_bytes;
+      if (role > 0) config.consensus.directory = "log";
+      if (role > 1) config.consensus.mode = ConsensusMode::kByzantine;
+      const MemoryPlan least = plan_memory(config, cpus_on({0}), 64 * kMegabyte);
+      EXPECT_TRUE(check_budget(least).ok()) << "the default is never refused";
+      const auto mb_min = static_cast<std::uint32_t>(least.budget.bytes >> 20);
+      config.memory.budget_mb = mb_min - 1;
+      EXPECT_NE(check_budget(plan_memory(config, cpus_on({0})))
+                    .message()
+                    .find("fix: set it to at least " + std::to_string(mb_min)),
+                std::string::npos);
+      for (std::uint32_t more = 0; more < 10'000'000; more += 1 + more / 8) {
+        config.memory.budget_mb = mb_min + more;
+        const MemoryPlan plan = plan_memory(config, cpus_on({0}));
+        ASSERT_TRUE(check_budget(plan).ok());
+        ASSERT_LE(plan.budgeted_bytes(), (mb_min + more) * kMegabyte) << describe(plan);
+      }
+    }
+  }
+}
+
+TEST(MemoryBudget, TheStateGetsAFifthOfASmallOneAndAThirdOfALargeOne) {
+  NodeConfig config = node_with_peers(2);
+  config.consensus.directory = "log";
+  const MemoryBudget small = plan_memory(config, cpus_on({0}), 1'030 * kMegabyte).budget;
+  EXPECT_EQ(small.bytes, 512 * kMegabyte);
+  EXPECT_GE(small.limits.state_bytes, 95 * kMegabyte);
+  const MemoryLimits large = plan_memory(config, cpus_on({0}), 24'576 * kMegabyte).budget.limits;
+  EXPECT_GE(large.state_bytes, 4'096 * kMegabyte);
+  EXPECT_EQ(large.log_bytes, MemoryLimits{}.log_bytes);
+  EXPECT_EQ(large.queue_bytes, MemoryLimits{}.queue_bytes);
 }
 
 TEST(MemoryPlan, CountsFollowTheLimits) {
@@ -339,6 +368,16 @@ class FakeMachine : public ::testing::Test {
   TemporaryDirectory directory_;
   const fs::path root_ = directory_.path();
 };
+
+TEST_F(FakeMachine, TheTotalIsWithoutHugepagesAndWithinTheGroupsLimit) {
+  write("proc/meminfo", "MemTotal: 4096000 kB\nHugetlb: 1024000 kB\n");
+  EXPECT_EQ(read_memory_offer(root_.string())->total_bytes, 3'000 * kMegabyte);
+  write("proc/mounts", "cgroup2 /sys/fs/cgroup cgroup2 rw\n");
+  write("proc/self/cgroup", "0::/\n");
+  write("sys/fs/cgroup/memory.max", "1073741824\n");
+  write("sys/fs/cgroup/memory.current", "500000000\n");
+  EXPECT_EQ(read_memory_offer(root_.string())->total_bytes, 1'024 * kMegabyte);
+}
 
 TEST_F(FakeMachine, OfferIsReadByNode) {
   node(1, 512, 100);

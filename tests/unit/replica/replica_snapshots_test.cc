@@ -1,4 +1,5 @@
 // Snapshots that meet other work: the node's own, writes that never pause, damage.
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -113,7 +114,7 @@ TEST(ReplicaSnapshots, AMemberCatchesUpWhileOthersWrite) {
   ReplicaConfig config = short_log();
   config.held_entries_max = 200;
   config.held_bytes_max = 50'000;
-  config.catch_up_bytes_max = 1'000'000;
+  config.log_bytes_max = 2'500'000;
   config.raft.snapshot_chunks_inflight_max = 4;
   ReplicaCluster cluster(3, config);
   Writes writes{cluster, 2'000};
@@ -131,7 +132,7 @@ TEST(ReplicaSnapshots, TheLogWaitsForAMemberWithinItsLimitsOfMemoryAndDisk) {
   ReplicaConfig config = short_log();
   config.limits.history_events_max = 4;
   config.held_bytes_max = 500'000;
-  config.catch_up_bytes_max = 2 * config.held_bytes_max;
+  config.log_bytes_max = 4 * config.held_bytes_max;
   ReplicaCluster cluster(3, config);
   Writes writes{.cluster = cluster, .value_bytes = 2'000, .noise = Prng{1}};
   const std::uint16_t lead = cluster.leader(), stuck = cluster.follower();
@@ -140,16 +141,123 @@ TEST(ReplicaSnapshots, TheLogWaitsForAMemberWithinItsLimitsOfMemoryAndDisk) {
   std::uint64_t memory = 0, disk = 0;
   for (int i = 0; i < 250; ++i) {  // 5 MB
     writes.go_on(milliseconds(2));
-    memory = std::max(memory, cluster.replica(lead).raft().log().bytes());
+    memory = std::max(memory, cluster.replica(lead).log_memory_bytes());
     disk = std::max(disk, cluster.files(lead).used_bytes());
   }
   const std::uint64_t state = cluster.replica(lead).counts().snapshot_bytes;
-  EXPECT_GT(memory, config.catch_up_bytes_max) << "the log has waited";
-  EXPECT_LT(memory, 3 * config.held_bytes_max + state);
+  EXPECT_GT(memory, config.log_bytes_max / 2) << "the log has waited";
+  EXPECT_LT(memory, config.log_bytes_max);
   EXPECT_LT(disk, empty + 2 * config.held_bytes_max + 4 * state);
   cluster.stall_disk(stuck, false);
   writes.go_on(seconds(1), milliseconds(10));
   EXPECT_TRUE(has_caught_up(cluster, stuck));
+}
+
+// ---- the memory budget ----
+
+ReplicaConfig bounded_log() {
+  ReplicaConfig config;
+  config.compaction_entries = 1'000'000;
+  config.limits.history_events_max = 4;
+  config.log_bytes_max = 400'000;
+  config.raft.snapshot_chunk_bytes_max = 8192;
+  return config;
+}
+
+// Each put waits for the one before. Returns the most that a log has held.
+std::uint64_t put_keys(ReplicaCluster& cluster, std::uint16_t at, int count, int keys = 200,
+                       std::size_t bytes = 2'000) {
+  std::uint64_t most = 0;
+  const std::string value(bytes, 'x');
+  for (int i = 0; i < count; ++i) {
+    const Told told = cluster.told(at, machine::put("key-" + std::to_string(i % keys), value));
+    EXPECT_TRUE(told.outcome == RegistryOutcome::kDone &&
+                told.answer.status == machine::Status::kOk);
+    for (const NodeId id : cluster.replica(at).raft().tracker().members()) {
+      if (cluster.runs(id.value))
+        most = std::max(most, cluster.replica(id.value).log_memory_bytes());
+    }
+  }
+  return most;
+}
+
+TEST(ReplicaMemory, AStuckFollowerKeepsItsBoundAndDelaysWritersOnlyBriefly) {
+  ReplicaConfig config = bounded_log();
+  config.raft.inflight_messages_max = 4096;
+  ReplicaCluster cluster(3, config);
+  const std::uint16_t lead = cluster.leader(), stuck = cluster.follower();
+  put_keys(cluster, lead, 10);
+  cluster.stall_disk(stuck, true);
+  const Nanos begun = cluster.now();
+  EXPECT_LT(put_keys(cluster, lead, 2'000), config.log_bytes_max + 5'000);
+  EXPECT_LT(cluster.now() - begun, seconds(2));
+  cluster.stall_disk(stuck, false);
+  cluster.run_until([&] { return has_caught_up(cluster, stuck); }, "the follower");
+}
+
+TEST(ReplicaMemory, WritersOnAnyMemberAreSlowedUntilOneOnASlowPathHasItsSnapshot) {
+  ReplicaCluster cluster(3, bounded_log());
+  cluster.run_for(seconds(1));
+  const std::uint16_t lead = cluster.leader(), slow = cluster.follower();
+  cluster.kill(slow);
+  const std::uint16_t other = cluster.follower();
+  put_keys(cluster, other, 400);
+  ASSERT_EQ(cluster.replica(lead).counts().snapshots_made, 0u);
+  cluster.set_path(lead, slow, {.round_trip = milliseconds(4), .bits_per_second = 10'000'000});
+  cluster.start(slow);
+  EXPECT_LT(put_keys(cluster, other, 1'000), bounded_log().log_bytes_max);
+  EXPECT_EQ(cluster.replica(slow).counts().snapshots_installed, 1u);
+  EXPECT_GE(cluster.replica(lead).raft().tracker().progress(NodeId{slow}).match,
+            cluster.replica(lead).raft().log().compacted());
+}
+
+TEST(ReplicaMemory, ASnapshotFollowsAtLeastItsOwnSizeOfLog) {
+  ReplicaConfig config = bounded_log();
+  config.held_bytes_max = 20'000;
+  ReplicaCluster cluster(1, config);
+  put_keys(cluster, cluster.leader(), 400);
+  const std::uint64_t before = cluster.replica(1).counts().snapshots_made;
+  put_keys(cluster, 1, 1'000);  // five times the state
+  EXPECT_THAT(cluster.replica(1).counts().snapshots_made - before, testing::AnyOf(4, 5));
+}
+
+TEST(ReplicaMemory, ANodeThatIsTooSmallJoinsOnlyAfterDataIsDeleted) {
+  ReplicaConfig config = bounded_log();
+  config.log_bytes_max = 4 << 20;
+  config.raft.snapshot_chunk_bytes_max = 256 << 10;
+  ReplicaCluster cluster(1, config);
+  put_keys(cluster, cluster.leader(), 350, 350, 100'000);
+  config.state_bytes_max = machine::kStateBytesMin;
+  cluster.configure(config);
+  cluster.format(2);
+  cluster.start(2);
+  const auto change = [&](raft::ConfChangeType type, bool is_forced) {
+    return cluster.await(cluster.ask(1, MemberChange{type, NodeId{2}, is_forced}));
+  };
+  const Told refused = change(raft::ConfChangeType::kAddLearner, false);
+  ASSERT_NE(refused.outcome, RegistryOutcome::kDone);
+  EXPECT_THAT(machine::text_of(refused.bytes),
+              testing::HasSubstr("node 2 has memory for 32 MiB of state"));
+
+  ASSERT_EQ(change(raft::ConfChangeType::kAddLearner, true).outcome, RegistryOutcome::kDone);
+  cluster.run_until([&] { return cluster.any(2).is_stopped(); }, "the node's own check");
+  EXPECT_THAT(cluster.any(2).why_stopped(), testing::HasSubstr("fix: raise /memory/budget_mb"));
+
+  cluster.kill(2);
+  put_keys(cluster, 1, 350, 350, 1);
+  cluster.start(2);
+  cluster.run_until([&] { return has_caught_up(cluster, 2); }, "a smaller snapshot");
+}
+
+TEST(ReplicaMemory, FreeRequestSlotsKeepLittleMemory) {
+  RequestTable table({.requests_max = 100, .bytes_max = 100'000});
+  const std::vector<std::byte> large(20'000), small(10);
+  std::size_t kept = 0;
+  for (int i = 0; i < 100; ++i) {
+    table.remove(table.add({.bytes = large}, NodeId{1}, 0).value());
+    kept += table.at(table.add({.bytes = small}, NodeId{1}, 0).value()).entry.capacity();
+  }
+  EXPECT_LT(kept, 60'000u);
 }
 
 }  // namespace

@@ -67,6 +67,54 @@ TEST_F(Durability, NobodyIsPromotedOrRemovedBeforeANewMemberHasAllEntries) {
   EXPECT_TRUE(is_ok(change(ConfChangeType::kRemoveNode, 3)));
 }
 
+TEST(Replay, ALogAboveTheBoundRestoresStreamsAndMembersWithinIt) {
+  ReplicaConfig config;
+  StreamCluster cluster(1, config);
+  cluster.add(1, 100, 10'000);
+  ASSERT_TRUE(
+      is_ok(cluster.await(cluster.ask(1, MemberChange{ConfChangeType::kAddLearner, NodeId{4}}))));
+  cluster.add(1, 300, 10'000);
+  config.log_bytes_max = 400'000;
+  std::set<std::string> steps;
+  config.on_progress = [&](const char* step, std::uint64_t, std::uint64_t) { steps.insert(step); };
+  cluster.configure(config);
+  for (const std::uint16_t node : kNodes) {
+    ASSERT_EQ(cluster.any(node).counts().snapshots_made, 0u);
+    cluster.kill(node);
+    for (const std::string& name : cluster.stream_files(node))
+      ASSERT_TRUE(cluster.files(node).remove(name).ok());
+    cluster.start(node);
+    EXPECT_LT(cluster.replica(node).log_memory_bytes(), config.log_bytes_max);
+  }
+  EXPECT_TRUE(steps.contains("replaying log entries"));
+  cluster.format(4);
+  cluster.start(4);
+  for (std::uint16_t node = 1; node <= 4; ++node)
+    EXPECT_TRUE(cluster.read(node) == cluster.kept) << node;
+}
+
+TEST(Backup, ASnapshotWaitsForAStateThatIsTooLargeToCopy) {
+  ReplicaConfig config = short_log_of_streams();
+  config.read_ahead_bytes_max = 100'000;
+  config.log_bytes_max = 400'000;
+  StreamCluster cluster(1, config);
+  for (int i = 0; i < 10; ++i)
+    cluster.told(1, machine::put(std::to_string(i), std::string(20'000, 'x')));
+  machine::Request page{.kind = machine::Kind::kBackUp};
+  page.after = cluster.told(1, page).answer.value;
+  page.position = machine::LogPosition{1};
+  ASSERT_TRUE(is_ok(cluster.told(1, page)));
+  cluster.add(1, 300, 4'000);
+  EXPECT_EQ(cluster.any(1).counts().snapshots_made, 0u);
+  EXPECT_LT(cluster.replica(1).log_memory_bytes(), config.log_bytes_max);
+  for (bool has_more = true; has_more; page.position = next(page.position)) {
+    const Told said = cluster.told(1, page);
+    ASSERT_TRUE(is_ok(said));
+    has_more = said.answer.more;
+  }
+  cluster.run_until([&] { return cluster.any(1).counts().snapshots_made > 0; }, "the snapshot");
+}
+
 TEST_F(Durability, ARemovalFindsDamageThatMakesTheLeavingCopyTheLastOne) {
   damage(1, 7);
   damage(2, 7);

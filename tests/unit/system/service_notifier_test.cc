@@ -60,6 +60,15 @@ TEST(ServiceNotifier, SaysNothingWithoutAManager) {
   service.stopping();
 }
 
+TEST(ServiceNotifier, ExtendsAStartOnceASecond) {
+  FakeManager manager(nullptr);
+  ServiceNotifier service;
+  for (const int ms : {1'000, 1'500, 2'000})
+    service.extend_start(std::to_string(ms), milliseconds(ms));
+  EXPECT_EQ(manager.take(), "EXTEND_TIMEOUT_USEC=300000000\nSTATUS=1000");
+  EXPECT_EQ(manager.take(), "EXTEND_TIMEOUT_USEC=300000000\nSTATUS=2000");
+}
+
 TEST(ServiceNotifier, TellsReadinessStatusPingsAndItsEnd) {
   FakeManager manager("2000000");
   ServiceNotifier service;

@@ -117,6 +117,7 @@ spec:
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
           resources:
             requests: {cpu: 500m}
+            # The dataplane's memory budget is half of this. The rest is for programs' arenas.
             limits: {memory: 2Gi}
           securityContext: &least
             allowPrivilegeEscalation: false

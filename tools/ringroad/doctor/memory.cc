@@ -60,6 +60,10 @@ void check_hugepages(const Machine& machine, Findings& findings) {
                             machine.advice().reserve_hugepages(512));
   }
   if (is_running(machine)) return findings.ok("the node has its memory; ", pages_text);
+  if (!check_budget(*plan).ok()) {
+    return findings.wrong("/memory/budget_mb is too small for this configuration",
+                          cat("set it to at least ", plan->budget.bytes_min >> 20));
+  }
   const auto demands = memory_demands(*plan);
   const auto choice = choose_memory_mode(machine.config()->memory.mode, demands, *offer);
   if (!choice.ok()) {
