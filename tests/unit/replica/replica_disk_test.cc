@@ -147,6 +147,7 @@ TEST(ReplicaDisk, ALeaderAloneSaysThatItsLogIsFullUntilASnapshotFindsRoom) {
 TEST(ReplicaDisk, LongEntriesAreCutFromTheLogBeforeThereAreMany) {
   ReplicaConfig config = short_log_in_memory();
   config.compaction_entries = config.kept_entries = 1'000;
+  config.limits.history_events_max = 4;  // a growing state would be written less and less often
   ReplicaCluster cluster(1, config);
   const std::uint16_t node = cluster.leader();
   for (int i = 0; i < 100; ++i) {

@@ -141,6 +141,7 @@ TEST(ReplicaSnapshots, TheLogWaitsForAMemberWithinItsLimitsOfMemoryAndDisk) {
   std::uint64_t memory = 0, disk = 0;
   for (int i = 0; i < 250; ++i) {  // 5 MB
     writes.go_on(milliseconds(2));
+    cluster.run_until([&] { return cluster.any(lead).counts().requests_waiting < 10; }, "replies");
     memory = std::max(memory, cluster.replica(lead).log_memory_bytes());
     disk = std::max(disk, cluster.files(lead).used_bytes());
   }

@@ -2,6 +2,7 @@
 // health, and backups. tests/sim/streams draws these in combination.
 #include <gmock/gmock.h>
 
+#include "tests/unit/stream/index_commands.h"
 #include "tests/unit/stream/stream_cluster.h"
 
 namespace ringroad::consensus {
@@ -70,6 +71,7 @@ TEST_F(Durability, NobodyIsPromotedOrRemovedBeforeANewMemberHasAllEntries) {
 TEST(Replay, ALogAboveTheBoundRestoresStreamsAndMembersWithinIt) {
   ReplicaConfig config;
   StreamCluster cluster(1, config);
+  cluster.told(1, machine::declare("t"));
   cluster.add(1, 100, 10'000);
   ASSERT_TRUE(
       is_ok(cluster.await(cluster.ask(1, MemberChange{ConfChangeType::kAddLearner, NodeId{4}}))));
@@ -104,6 +106,7 @@ TEST(Backup, ASnapshotWaitsForAStateThatIsTooLargeToCopy) {
   page.after = cluster.told(1, page).answer.value;
   page.position = machine::LogPosition{1};
   ASSERT_TRUE(is_ok(cluster.told(1, page)));
+  cluster.told(1, machine::declare("t"));
   cluster.add(1, 300, 4'000);
   EXPECT_EQ(cluster.any(1).counts().snapshots_made, 0u);
   EXPECT_LT(cluster.replica(1).log_memory_bytes(), config.log_bytes_max);
@@ -113,6 +116,63 @@ TEST(Backup, ASnapshotWaitsForAStateThatIsTooLargeToCopy) {
     has_more = said.answer.more;
   }
   cluster.run_until([&] { return cluster.any(1).counts().snapshots_made > 0; }, "the snapshot");
+}
+
+TEST(Backup, ListsManyDeletedRangesInStepsAsTheyWereAtItsStart) {
+  ReplicaConfig config;
+  config.message_bytes_max = 8192;
+  ReplicaCluster cluster(1, config);
+  ASSERT_TRUE(is_ok(cluster.told(1, machine::index_of("t/t"))));
+  const std::string payload = machine::entry_of("x");
+  for (int i = 0; i < 3'000; ++i) {
+    const machine::PostItem item{
+        .payload = machine::bytes_of(payload),
+        .terms = machine::PostTerms{machine::bytes_of(i % 2 == 0 ? "a" : "b"), 1}};
+    cluster.told(1, machine::with_item(
+                        {.kind = machine::Kind::kPost, .key = machine::bytes_of("t/t")}, item));
+  }
+  const auto erase = [&](std::string_view subject) {
+    const machine::Request request{.kind = machine::Kind::kErase,
+                                   .key = machine::bytes_of("t/t"),
+                                   .value = machine::bytes_of(subject),
+                                   .revision = machine::Revision{4'000},
+                                   .position = machine::LogPosition{1}};
+    while (cluster.told(1, request).answer.more) continue;
+  };
+  erase("b");
+  machine::Request page{.kind = machine::Kind::kBackUp};
+  page.after = cluster.told(1, page).answer.value;
+  std::uint64_t expected = 1;
+  for (bool has_more = true; has_more;) {
+    page.position = next(page.position);
+    const Told said = cluster.told(1, page);
+    ASSERT_TRUE(is_ok(said));
+    if (page.position.value == 1) erase("a");
+    has_more = said.answer.more;
+    if (said.answer.value == 0) continue;
+    machine::for_each_item<machine::LogItem>(
+        machine::AnswerReader(said.bytes).rest(), [&](const auto& item) {
+          EXPECT_EQ(item.position.value, std::exchange(expected, expected + 2));
+          return true;
+        });
+  }
+  EXPECT_EQ(expected, 3'001u);
+}
+
+TEST(StreamFiles, ThoseOfARemovedStreamGoAFewAtATime) {
+  StreamCluster cluster;
+  cluster.told(1, machine::declare("t"));
+  for (int i = 0; i < 6; ++i) {  // each start begins a file
+    cluster.add(1, 1);
+    cluster.run_for(milliseconds(5));
+    cluster.kill(1);
+    cluster.start(1);
+  }
+  cluster.told(1, machine::remove_stream("t"));
+  ASSERT_EQ(cluster.stream_files(1).size(), 6u);
+  cluster.run_until([&] { return cluster.stream_files(1).size() < 6; }, "the first removal");
+  EXPECT_EQ(cluster.stream_files(1).size(), 6 - stream::Store::kRemovalsAtOnce);
+  cluster.run_until([&] { return cluster.stream_files(1).empty(); }, "the rest", milliseconds(10));
 }
 
 TEST_F(Durability, ARemovalFindsDamageThatMakesTheLeavingCopyTheLastOne) {
