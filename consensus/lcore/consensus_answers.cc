@@ -284,8 +284,11 @@ void ConsensusLcore::report(const ProgramRequest& request, Nanos now) {
   report.bytes_room = {state.registry.keys().bytes(), limits.registry_bytes_max};
   report.leases_room = {report.leases, limits.leases_max};
   report.sessions_room = {report.sessions, limits.sessions_max};
-  report.log_bytes_room = {state.log.bytes(), limits.log_bytes_max};
-  report.history_bytes_room = {state.registry.history().bytes(), limits.history_bytes_max};
+  report.log_bytes_room = {state.log.bytes(), counts.program_log_bytes.most};
+  report.history_bytes_room = {
+      state.registry.history().bytes(),
+      std::min(limits.history_bytes_max,
+               state.shares().bytes_of_part(machine::kEventsPart) / 5 * 4)};
   const std::string& why = replica_->why_stopped();
   std::memcpy(report.stopped, why.data(), std::min(why.size(), sizeof report.stopped - 1));
   std::memcpy(out.data(), &reply, sizeof reply);

@@ -73,6 +73,7 @@ TEST(Replay, ALogAboveTheBoundRestoresStreamsAndMembersWithinIt) {
   StreamCluster cluster(1, config);
   cluster.told(1, machine::declare("t"));
   cluster.add(1, 100, 10'000);
+  cluster.format(4);
   ASSERT_TRUE(
       is_ok(cluster.await(cluster.ask(1, MemberChange{ConfChangeType::kAddLearner, NodeId{4}}))));
   cluster.add(1, 300, 10'000);
@@ -89,7 +90,6 @@ TEST(Replay, ALogAboveTheBoundRestoresStreamsAndMembersWithinIt) {
     EXPECT_LT(cluster.replica(node).log_memory_bytes(), config.log_bytes_max);
   }
   EXPECT_TRUE(steps.contains("replaying log entries"));
-  cluster.format(4);
   cluster.start(4);
   for (std::uint16_t node = 1; node <= 4; ++node)
     EXPECT_TRUE(cluster.read(node) == cluster.kept) << node;
