@@ -7,14 +7,12 @@
 // All threads share one arena, since each arena takes two huge pages at once. Only consensus
 // allocates often, and each thread has its own cache.
 //
-// By default, a large allocation takes one more page, for a random offset. That would leave a gap
-// of 252 KiB after each aligned chunk of the log, which huge pages make resident. And a small
-// allocation would take new pages rather than split a large free range.
+// By default, a small allocation would take new pages rather than split a large free range.
 //
 // Only programs link this file, and no library does.
 extern "C" {
 extern const char* const malloc_conf;
 const char* const malloc_conf =
     "thp:always,narenas:1,dirty_decay_ms:60000,muzzy_decay_ms:0,"
-    "cache_oblivious:false,lg_extent_max_active_fit:32";
+    "lg_extent_max_active_fit:32";
 }

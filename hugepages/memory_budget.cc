@@ -61,8 +61,8 @@ MemoryBudget divide_for_member(const NodeConfig& config, std::uint64_t spare) {
     budget.queues = 2 * limits.request_bytes() + limits.held_request_bytes() +
                     limits.reply_bytes() + limits.peer_bytes() + 3 * limits.read_ahead_bytes() +
                     kDiskBufferBytes + (kStreamReads + 4 * config.peers_planned()) * entry_bytes;
-    // The array of descriptors keeps its size when larger entries follow.
-    budget.log = limits.log_bytes / 4 * 5;
+    // The array of descriptors keeps its size when larger entries follow, and chunks have gaps.
+    budget.log = limits.log_bytes / 5 * 7;
     return budget;
   };
   MemoryBudget budget = without_state(spare);

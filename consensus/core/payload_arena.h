@@ -2,9 +2,9 @@
 // with the last reference to its chunk. The log holds one for each entry. The driver may hold more,
 // to send or write a payload from here after the log has dropped the entry.
 //
-// Small payloads share chunks of 256 KiB, filled from front to back. Freed chunks are kept for
+// Small payloads share chunks of 224 KiB, filled from front to back. Freed chunks are kept for
 // reuse. The chunk being filled begins anew as soon as nothing in it is referenced. So a log that
-// is compacted often stays within the cache. Chunks are aligned to their size, so that a payload's
+// is compacted often stays within the cache. Chunks are aligned to 256 KiB, so that a payload's
 // address names its chunk. A larger payload has a chunk of its own, which is freed at once.
 //
 // Owned by one Log. References are not atomic: only the thread that drives the log takes and drops
@@ -25,7 +25,9 @@ namespace ringroad::raft {
 
 class PayloadArena {
  public:
-  static constexpr std::size_t kChunkBytes = 256 * 1024;
+  // jemalloc adds a page to each. Chunks as large as their alignment would be twice that apart, and
+  // huge pages make the gaps resident. So they have the next smaller size class.
+  static constexpr std::size_t kChunkBytes = 224 * 1024, kAlignment = 256 * 1024;
 
   PayloadArena() = default;
   PayloadArena(const PayloadArena&) = delete;
@@ -60,7 +62,7 @@ class PayloadArena {
 
   // Chunks taken from the system since construction; constant in the steady state.
   std::uint64_t allocations() const { return allocations_; }
-  // The ends of chunks that no payload can use any more.
+  // The ends of chunks that no payload can use any more, and the gaps after large payloads.
   std::uint64_t wasted_bytes() const { return wasted_bytes_; }
   // Of the chunks that are kept for reuse.
   std::uint64_t spare_bytes() const { return spare_bytes_; }
@@ -83,19 +85,19 @@ class PayloadArena {
 
   static Chunk* chunk_of(const std::byte* payload) {
     const auto address = reinterpret_cast<std::uintptr_t>(payload);
-    return reinterpret_cast<Chunk*>(address & ~(kChunkBytes - 1));
+    return reinterpret_cast<Chunk*>(address & ~(kAlignment - 1));
   }
 
   std::byte* room_for(std::size_t bytes) {
     if (bytes > kChunkBytes - kHeaderBytes) {
       Chunk* own = allocate(kHeaderBytes + bytes);
       own->references = 1;
-      count_waste(*own, kHeaderBytes + bytes);
+      count_waste(*own, kAlignment);
       return reinterpret_cast<std::byte*>(own) + kHeaderBytes;
     }
     if (current_ == nullptr || current_->used_bytes + bytes > kChunkBytes) {
       if (current_ != nullptr) {
-        count_waste(*current_, current_->used_bytes);
+        count_waste(*current_, kChunkBytes - current_->used_bytes);
         drop(std::exchange(current_, nullptr));
       }
       current_ = take_chunk();
@@ -106,9 +108,8 @@ class PayloadArena {
     return place;
   }
 
-  void count_waste(Chunk& chunk, std::size_t used_bytes) {
-    chunk.wasted_bytes =
-        static_cast<std::uint32_t>((kChunkBytes - used_bytes % kChunkBytes) % kChunkBytes);
+  void count_waste(Chunk& chunk, std::size_t bytes) {
+    chunk.wasted_bytes = static_cast<std::uint32_t>(bytes);
     wasted_bytes_ += chunk.wasted_bytes;
   }
 
@@ -126,9 +127,8 @@ class PayloadArena {
   }
 
   Chunk* allocate(std::size_t bytes) {
-    const std::size_t rounded = (bytes + kChunkBytes - 1) / kChunkBytes * kChunkBytes;
-    void* memory = std::aligned_alloc(kChunkBytes, rounded);
-    if (memory == nullptr) throw std::bad_alloc();
+    void* memory = nullptr;
+    if (::posix_memalign(&memory, kAlignment, bytes) != 0) throw std::bad_alloc();
     ++allocations_;
     return new (memory) Chunk;
   }

@@ -129,7 +129,7 @@ TEST_F(LogTest, PayloadsOutliveTheLogsOwnInterestWhileReferenced) {
 
 TEST_F(LogTest, PayloadsOfAChunkThatIsFullAreLeftAloneAsLongAsOneIsReferenced) {
   PayloadArena arena;
-  const std::string most(200'000, 'm'), rest(60'000, 'r');
+  const std::string most(200'000, 'm'), rest(28'000, 'r');
   const auto copy = [&arena](const std::string& text) {
     return arena.copy({reinterpret_cast<const std::byte*>(text.data()), text.size()});
   };
@@ -148,7 +148,7 @@ TEST_F(LogTest, PayloadsOfAChunkThatIsFullAreLeftAloneAsLongAsOneIsReferenced) {
 }
 
 TEST_F(LogTest, PayloadsOfAnySizeAreCopiedWhole) {
-  for (const std::size_t size : {1u, 63u, 262'079u, 262'080u, 262'081u, 1'000'000u}) {
+  for (const std::size_t size : {1u, 63u, 229'311u, 229'312u, 229'313u, 1'000'000u}) {
     const std::string big(size, 'b');
     const Index at = log.append(Term{5}, entries(0, {0, 0}, big));
     for (const Entry& e : log.range(Index{at.value - 1}, 2)) {
