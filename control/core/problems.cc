@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "control/core/stream_trouble.h"
+#include "control/core/table_problems.h"
 
 namespace ringroad::control {
 namespace {
@@ -187,17 +188,15 @@ class Finder {
   }
 
   void find_full_limits(NodeId self) {
-    const auto check = [&](const ConsensusCounts::Room& room, const char* unit, const char* next) {
-      if (!room.is_full) return;
-      add(kWarning, kNode, self, kNoNode,
-          absl::StrCat("the registry has reached its limit of ", unit, ": ", room.used, " of ",
-                       room.most, " are used and the rest is reserved, so programs get no more"),
-          {at_node(next, self)});
-    };
-    check(local_.keys, "keys", "registry range");
-    check(local_.key_bytes, "bytes", "registry range");
-    check(local_.leases, "leases", "registry lease list");
-    check(local_.sessions, "sessions", "registry session list");
+    for (const TableProblem& found : describe(local_.tables, local_.smallest_member)) {
+      add(found.is_grave ? kWrong : kWarning, kNode, self, kNoNode, found.text,
+          {at_node("raft status", self), at_node(found.next, self)})
+          .name = found.name;
+    }
+  }
+
+  bool is_table_full(StateTable table) const {
+    return is_full(local_.tables[static_cast<std::size_t>(table)]);
   }
 
   void find_other_mode(NodeId self) {
@@ -256,7 +255,12 @@ class Finder {
     }
   }
 
-  void streams(NodeId node, const StreamHealth& health) {
+  void streams(NodeId node, StreamHealth health) {
+    // A member reports the table instead, with its largest holder.
+    if (is_table_full(StateTable::kStreams) || is_table_full(StateTable::kFollowers)) {
+      health.states &=
+          static_cast<std::uint16_t>(~(1 << static_cast<int>(StreamState::kLimitReached)));
+    }
     for (const StreamProblem& told : describe(health)) {
       if (told.is_of_cluster && !told_of_streams_.insert(told.text).second) continue;
       add(told.is_grave ? kWrong : kWarning, kNode, node, kNoNode, told.text,

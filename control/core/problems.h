@@ -112,7 +112,8 @@ struct LocalFacts {
   std::vector<Disagreement> disagreements;
   int leaderless_looks = 0;  // in a row, a second apart, at which nobody led
   ConsensusTrouble consensus;
-  ConsensusCounts::Room keys, key_bytes, leases, sessions;
+  TableUses tables{};
+  NodeId smallest_member;
   StreamHealth streams;
   // Each member learns all evidence itself, so nobody tells of it.
   ConsensusCounts::Byzantine byzantine;

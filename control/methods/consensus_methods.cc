@@ -7,6 +7,7 @@
 #include "consensus/replica/needed_right.h"
 #include "control/base/wait_for_call.h"
 #include "control/core/partition.h"
+#include "control/core/table_problems.h"
 #include "control/methods/byzantine_answers.h"
 #include "control/methods/method.h"
 #include "control/registry/consensus_answer.h"
@@ -133,7 +134,9 @@ Json status_json(const ConsensusReport& s) {
                 {"unchecked_entries", nullptr},
                 {"missing_entries", nullptr},
                 {"lost_entries", nullptr}}},
-              {"change_waits_seconds", nullptr}};
+              {"change_waits_seconds", nullptr},
+              {"tables", nullptr},
+              {"smallest_member_id", nullptr}};
 }
 
 // How full the replicated state is. Null: the dataplane is of an earlier release.
@@ -193,8 +196,27 @@ Json streams_json(const StreamHealth& health) {
           {"lost_entries", health.entries_lost}};
 }
 
+Json tables_json(const TableUses& tables) {
+  Json rows = Json::array();
+  for (std::size_t i = 0; i < tables.size(); ++i) {
+    const StateTableUse& use = tables[i];
+    const bool has_holder = use.holder[0] != '\0';
+    const char* const state = is_full(use) ? "full" : is_nearly_full(use) ? "nearly_full" : "ok";
+    rows.push_back({{"name", kStateTableNames[i]},
+                    {"state", state},
+                    {"used", use.used},
+                    {"limit", use.limit == 0 ? Json(nullptr) : Json(use.limit)},
+                    {"holder", has_holder ? Json(use.holder.data()) : Json(nullptr)},
+                    {"holder_used", has_holder ? Json(use.holder_used) : Json(nullptr)}});
+  }
+  return rows;
+}
+
 // What lies behind the problems that cluster.status names, and whom the leader sends a snapshot.
-void add_trouble(const ConsensusTrouble& trouble, const NodeTable& table, Json& result) {
+void add_trouble(const ConsensusCounts& counts, const ConsensusTrouble& trouble,
+                 const NodeTable& table, Json& result) {
+  result["tables"] = tables_json(counts.tables);
+  result["smallest_member_id"] = node_or_null(counts.smallest_member.value);
   result["entries_behind"] = trouble.entries_behind;
   result["behind_seconds"] = seconds_of(trouble.behind_for);
   result["leader_changes_in_a_minute"] = trouble.leader_changes;

@@ -67,7 +67,7 @@ struct Method {
   // Why `ask` would be in vain, by what is known here. Empty: it may not be.
   std::string (*refuses)(const NodeTable& table, const nlohmann::json& params) = nullptr;
   // Adds to the result of `ask` what this process knows: of its own node, and of the others.
-  void (*adds)(const ConsensusTrouble& own, const NodeTable& table,
+  void (*adds)(const ConsensusCounts& counts, const ConsensusTrouble& own, const NodeTable& table,
                nlohmann::json& result) = nullptr;
 };
 

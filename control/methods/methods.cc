@@ -54,7 +54,9 @@ asio::awaitable<RpcResult> ask_consensus(MethodParts& parts, const Method& metho
   }
   if (auto* answer = std::get_if<nlohmann::json>(&result); answer && method.adds != nullptr) {
     parts.refresh();
-    if (parts.state.is_live()) method.adds(parts.state.trouble(), parts.state.table(), *answer);
+    const NodeModel& state = parts.state;
+    if (state.is_live())
+      method.adds(state.report().consensus, state.trouble(), state.table(), *answer);
   }
   co_return result;
 }

@@ -215,6 +215,32 @@ void add_control_families(const MetricsSnapshot& snapshot, FamilyList& families)
   add_balance_families(snapshot.balance, families);
 }
 
+void add_table_families(const ConsensusCounts& consensus, FamilyList& families) {
+  const TableUses& tables = consensus.tables;
+  families.gauge("dist_table_used",
+                 "Use of a table of the replicated state: bytes if its name ends in _bytes, "
+                 "otherwise items.");
+  for (std::size_t i = 0; i < tables.size(); ++i) {
+    families.add(tables[i].used, {{"table", kStateTableNames[i]}});
+  }
+  families.gauge(
+      "dist_table_limit",
+      "The value of dist_table_used at which the table is full. Absent without a limit.");
+  for (std::size_t i = 0; i < tables.size(); ++i) {
+    if (tables[i].limit != 0) families.add(tables[i].limit, {{"table", kStateTableNames[i]}});
+  }
+  families.gauge("dist_table_holder_used",
+                 "The largest holder's part of dist_table_used. Absent without a holder.");
+  for (std::size_t i = 0; i < tables.size(); ++i) {
+    if (tables[i].holder[0] == '\0') continue;
+    families.add(tables[i].holder_used,
+                 {{"table", kStateTableNames[i]}, {"holder", tables[i].holder.data()}});
+  }
+  families.gauge("dist_table_smallest_member_id",
+                 "Id of the member whose memory budget sets the tables' limits; 0 if none does.");
+  families.add(std::uint64_t{consensus.smallest_member.value});
+}
+
 void add_agreement_families(const ConsensusCounts::Agreement& agreement, FamilyList& families) {
   families.gauge("dist_raft_history_info",
                  "Always 1. The label is the id of the node's history. Absent until it has one.");

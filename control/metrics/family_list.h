@@ -1,8 +1,8 @@
 // The metric families of one scrape. A family begins with its name and help text, and takes all
 // values until the next one begins. Every series has the node's id as its first label.
 //
-// Label values come from fixed tables and small numbers. Only the names of a few streams come from
-// programs. So the number of series has a bound.
+// Label values come from fixed tables and small numbers. Only the names of a few streams and of the
+// tables' largest holders come from programs. So the number of series has a bound.
 #pragma once
 
 #include <functional>

@@ -18,6 +18,7 @@ std::vector<prometheus::MetricFamily> collect(const MetricsSnapshot& snapshot) {
     if (consensus.is_here) {
       families.add_metrics(consensus_metrics(), consensus);
       add_agreement_families(consensus.agreement, families);
+      add_table_families(consensus, families);
     }
     if (consensus.is_here && consensus.byzantine.is_on) {
       families.add_metrics(byzantine_metrics(), consensus.byzantine);

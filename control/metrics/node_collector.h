@@ -22,6 +22,7 @@ std::string exposition(const MetricsSnapshot& snapshot);
 
 // The parts of collect().
 void add_control_families(const MetricsSnapshot& snapshot, FamilyList& families);
+void add_table_families(const ConsensusCounts& consensus, FamilyList& families);
 void add_agreement_families(const ConsensusCounts::Agreement& agreement, FamilyList& families);
 void add_node_families(const NodeReport& report, FamilyList& families);
 void add_link_families(const NodeReport& report, FamilyList& families);

@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "control/core/stream_trouble.h"
+#include "control/core/table_problems.h"
 #include "control/methods/byzantine_answers.h"
 #include "control/state/cores.h"
 #include "control/state/counts_by_reason.h"
@@ -615,12 +616,13 @@ std::string unready_reason(const NodeModel& state) {
 std::vector<std::string> warnings(const NodeModel& state) {
   std::vector<std::string> texts;
   if (!state.is_live()) return texts;
-  const bool is_on = state.report().consensus.byzantine.is_on;
-  for (const TroubleText& told : describe(state.trouble(), is_on)) {
+  const ConsensusCounts& consensus = state.report().consensus;
+  for (const TroubleText& told : describe(state.trouble(), consensus.byzantine.is_on)) {
     if (told.problem != kProblemBehind) texts.push_back(told.text);
   }
-  for (const StreamProblem& told : describe(state.report().consensus.streams.health))
-    texts.push_back(told.text);
+  for (const StreamProblem& told : describe(consensus.streams.health)) texts.push_back(told.text);
+  for (const TableProblem& found : describe(consensus.tables, consensus.smallest_member))
+    texts.push_back(found.text);
   for (const Disagreement& found : state.disagreements()) {
     if (!makes_unready(found, state)) texts.push_back(cause_of(found));
   }

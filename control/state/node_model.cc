@@ -19,6 +19,7 @@
 #include "control/state/settings.h"
 #include "control/state/zones.h"
 #include "dataplane/config/shared_settings.h"
+#include "dataplane/system/text.h"
 
 namespace ringroad::control {
 namespace {
@@ -217,6 +218,13 @@ void NodeModel::on_reports(const NodeReport& report, const host::ApplicationsRep
     return link.peer.value < 1 || link.peer.value > kNodesMax;
   });
   report_->link_count = rows.size() - invalid.size();
+  // Users choose these names. JSON and Prometheus need UTF-8, and terminals no control characters.
+  for (StateTableUse& use : report_->consensus.tables) {
+    use.holder.back() = '\0';
+    const std::string name = printable(use.holder.data());
+    use.holder = {};
+    name.copy(use.holder.data(), use.holder.size() - 1);
+  }
   *applications_ = applications;
   has_report_ = true;
   look_at_dataplane(now);
@@ -557,10 +565,8 @@ LocalFacts NodeModel::local_facts() const {
   facts.disagreements = disagreements();
   facts.leaderless_looks = consensus_.leaderless_looks();
   facts.consensus = trouble();
-  facts.keys = report_->consensus.keys;
-  facts.key_bytes = report_->consensus.key_bytes;
-  facts.leases = report_->consensus.leases;
-  facts.sessions = report_->consensus.sessions;
+  facts.tables = report_->consensus.tables;
+  facts.smallest_member = report_->consensus.smallest_member;
   facts.streams = report_->consensus.streams.health;
   facts.byzantine = report_->consensus.byzantine;
   facts.of_other_mode = report_->consensus.of_other_mode;

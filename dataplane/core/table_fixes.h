@@ -22,7 +22,7 @@ inline constexpr std::array kTableFixes = {
     "cancel delayed jobs, let them run, or remove the queue",
     "let workers finish the jobs, or remove the queue",
     "let workers finish their jobs, or give them smaller windows",
-    "delete unused consumers",
+    "delete unused consumers or named followers",
     "acknowledge the messages, or delete the consumers that do not"};
 static_assert(kTableFixes.size() == kStateTableNames.size());
 

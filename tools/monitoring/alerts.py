@@ -24,6 +24,10 @@ LEADERS = ('max by (cluster, exported_cluster) (dist_raft_has_leader * on (job, 
 # Each member tells the same streams, and one alert is enough.
 UNTAKEN = ('max by (cluster, exported_cluster, stream) (dist_stream_untaken_seconds{kind="queue"} '
            '* on (job, instance, node) group_left (cluster, exported_cluster) dist_node_info)')
+TABLE_USE = ('max by (cluster, exported_cluster, table) (dist_table_used%s / dist_table_limit '
+             '* on (job, instance, node) group_left (cluster, exported_cluster) dist_node_info)')
+# The other two tables only pause delivery when they are full.
+REFUSING_TABLES = '{table!~"running_jobs|unacknowledged"}'
 DISAGREEMENTS = "other_history|earlier_release|two_leaders|state_differs|streams_differ"
 
 ALERTS = (
@@ -158,6 +162,16 @@ ALERTS = (
           "The cluster takes no further stream or named follower.",
           "ringroad topic list; ringroad queue list",
           "remove those that are not needed"),
+    # control/core/table_problems.h has the same thresholds.
+    Alert("RingroadTableNearlyFull", f"{TABLE_USE % ''} >= 0.8", "1m",
+          "A table of the replicated state has reached 80 % of its limit.",
+          "ringroad cluster status on a member names the largest holder and the fix",
+          "delete data of that holder; for memory_bytes, you can also raise /memory/budget_mb"),
+    Alert("RingroadTableFull", f"{TABLE_USE % REFUSING_TABLES} >= 0.99", "0s",
+          "A table of the replicated state is full, and its largest holder's writes are refused.",
+          "ringroad cluster status on a member names the largest holder and the fix",
+          "delete data of that holder; for memory_bytes, you can also raise /memory/budget_mb",
+          "page"),
     Alert("RingroadMemberLies", "dist_byzantine_accused_members > 0", "0s",
           "A member signed two votes that contradict each other: it was taken over, or is broken.",
           "ringroad audit evidence",

@@ -58,6 +58,11 @@ DASHBOARDS: dict[str, list[Panel]] = {
                              "rate(dist_raft_log_batches_total[~])"}),
         ("Stopped, or out of room", "none", {"node {{node}} stopped": "dist_raft_stopped",
                                              "node {{node}} wants room": "dist_raft_wants_room"}),
+        ("Tables: use of the limit", "percentunit", {
+            "{{table}}": "max by (table) (dist_table_used / dist_table_limit)"}),
+        ("Tables: largest holders", "percentunit", {
+            "{{table}}: {{holder}}": "max by (table, holder) (dist_table_holder_used / "
+                                     "ignoring(holder) group_left dist_table_limit)"}),
     ],
     "Streams": [
         ("Waiting", "none", {STREAM: f"{OF_STREAM} (dist_stream_waiting_entries)"}),

@@ -79,6 +79,17 @@ FAULTS = {
         ('dist_streams_state{node="1",state="disk_full"}', OFF, ON)],
     "RingroadStreamsLimitReached": [
         ('dist_streams_state{node="1",state="limit_reached"}', OFF, ON)],
+    "RingroadTableNearlyFull": [  # one alert for two members, and none without a limit
+        ('dist_table_used{node="1",instance="a:1",table="keys"}', "79x40", "80x40"),
+        ('dist_table_used{node="2",instance="a:2",table="keys"}', "79x40", "80x40"),
+        ('dist_table_limit{node="1",instance="a:1",table="keys"}', "100x40", "100x40"),
+        ('dist_table_limit{node="2",instance="a:2",table="keys"}', "100x40", "100x40"),
+        ('dist_table_used{node="1",instance="a:1",table="memory_bytes"}', STAYS, STAYS)],
+    "RingroadTableFull": [  # at once, and not if only delivery pauses
+        ('dist_table_used{node="1",instance="a:1",table="leases"}', "0x18 98x21", "0x18 99x21"),
+        ('dist_table_limit{node="1",instance="a:1",table="leases"}', "100x40", "100x40"),
+        ('dist_table_used{node="1",instance="a:1",table="running_jobs"}', "0x18 7x21", OFF),
+        ('dist_table_limit{node="1",instance="a:1",table="running_jobs"}', STAYS, STAYS)],
     "RingroadMemberLies": [('dist_byzantine_accused_members{node="1"}', OFF, ON)],
     "RingroadFalseSignatures": [('dist_byzantine_forging_peers{node="1"}', OFF, ON)],
     "RingroadTurnsSkipped": [('dist_byzantine_windows_skipped_total{node="1"}', STAYS, GROWS)],

@@ -31,7 +31,7 @@ def expressions():
              for target in panel["targets"]]  # fmt: skip
     found = [text.replace("$node", ".*").replace("$__rate_interval", "1m") for text in found]
     for alert in ALERTS:
-        value, count = re.subn(r" (==|>|<) [\d.]+$", "", alert.expr)
+        value, count = re.subn(r" (==|>=?|<) [\d.]+$", "", alert.expr)
         assert count == 1, f"no threshold: {alert.expr}"
         found.append(value)
     return found

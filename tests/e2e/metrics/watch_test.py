@@ -277,7 +277,8 @@ def test_each_state_of_streams_fires_its_alert(scene):
             empty_files(node, 1)
         cluster.ask("topic", "follow", "news", "--from", "beginning", "--count", 1, "--node", 1,
                     "--timeout", 60)
-    with cluster.fault("100,000 topics are declared", "RingroadStreamsLimitReached"):
+    with cluster.fault("100,000 topics are declared", "RingroadStreamsLimitReached",
+                       "RingroadTableNearlyFull", "RingroadTableFull"):
         as_agent(scene, "list(concurrent.futures.ThreadPoolExecutor(32).map("
                  "lambda n: me.declare('topic', f't{n}', timeout=60), range(99_999)))")
     wait(lambda: leads(cluster, 1), 60, "node 1 to lead")

@@ -44,6 +44,44 @@ class Problems : public testing::Test {
 
 TEST_F(Problems, AreNoneWhenAllIsWell) { EXPECT_TRUE(find().empty()); }
 
+TEST_F(Problems, WarnOfEachTableBeforeItIsFullAndAreGraveIfItRefusesWrites) {
+  for (std::size_t i = 0; i < kStateTableNames.size(); ++i) {
+    const std::string name = kStateTableNames[i];
+    SCOPED_TRACE(name);
+    facts_.tables = {};
+    StateTableUse& use = facts_.tables[i];
+    use.used = 799;
+    EXPECT_TRUE(find().empty()) << "it has no limit";
+    use.limit = 1'000;
+    EXPECT_TRUE(find().empty());
+    for (const std::uint64_t used : {800U, 989U}) {
+      use.used = used;
+      EXPECT_STREQ(only().name, "table_nearly_full");
+      EXPECT_EQ(only().severity, ProblemSeverity::kWarning);
+    }
+    use.used = 990;
+    EXPECT_STREQ(only().name, "table_full");
+    EXPECT_EQ(only().severity == ProblemSeverity::kWarning,
+              name == "running_jobs" || name == "unacknowledged");
+  }
+}
+
+TEST_F(Problems, NameAFullTablesHolderAndTheMemberThatSetsItsLimit) {
+  facts_.tables[0] = {61'000'000, 60'000'000, 59'500'000, {"bucket notes"}};
+  facts_.smallest_member = kThree;
+  EXPECT_EQ(only().text,
+            "node 1: the cluster's table memory_bytes is full, so writes are refused: 61.0 MB of "
+            "60.0 MB; bucket notes holds 59.5 MB; the budget of node 3 sets the limit; fix: delete "
+            "data, or raise /memory/budget_mb on the smallest members");
+}
+
+TEST_F(Problems, ReportTheLimitOfStreamsOnce) {
+  facts_.streams.set(StreamState::kLimitReached, true);
+  EXPECT_TRUE(only().text.starts_with("node 1: limit reached"));
+  facts_.tables[static_cast<std::size_t>(StateTable::kStreams)] = {7, 7};
+  EXPECT_STREQ(only().name, "table_full");
+}
+
 constexpr ConsensusCounts::Byzantine kFourVoters{
     .is_on = true, .voters = 0b1111, .liars_max = 1, .quorum = 3};
 

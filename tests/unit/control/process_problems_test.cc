@@ -212,6 +212,25 @@ TEST(NodeModel, IsUnreadyWhileItsConsensusLacksEntriesAndWarnsOfTheRest) {
   EXPECT_TRUE(warnings(model).empty());
 }
 
+TEST(NodeModel, StaysReadyWithAFullTableAndMakesItsHolderPrintable) {
+  const auto report = std::make_unique<NodeReport>();
+  report->time = monotonic_now();
+  report->port_count = 1;
+  report->ports[0].is_up = true;
+  report->consensus.is_here = true;
+  report->consensus.leader = kTwo;
+  report->consensus.tables[1] = {9, 9, 8, {"topic \x1b[2J\n\xc2\x9b \xc3\xa9\xc3"}};
+  report->consensus.tables[2].holder.fill('x');
+  NodeModel model(NodeConfig{.local_node = {.node_id = kOne}}, report->time);
+  model.on_attached(report->time);
+  model.on_reports(*report, host::ApplicationsReport{}, report->time);
+  EXPECT_EQ(model.report().consensus.tables[2].holder.data(), std::string(71, 'x'));
+  EXPECT_EQ(unready_reason(model), "");
+  EXPECT_EQ(unsynced_reason(model), "");
+  ASSERT_EQ(warnings(model).size(), 1u);
+  EXPECT_NE(warnings(model)[0].find("9 of 9; topic ?[2J?? \xc3\xa9? holds 8;"), std::string::npos);
+}
+
 TEST(NodeModel, IsReadyOnOneOfTwoPortsAndFindsTheOneThatIsSilent) {
   const auto report = std::make_unique<NodeReport>();
   report->started = report->ports[0].since = report->time = monotonic_now();

@@ -43,8 +43,8 @@ TEST(NodeCollector, HasNoConsensusFamiliesWithoutConsensus) {
   const std::set<std::string> with = family_names(*snapshot);
   snapshot->report.consensus.is_here = false;
   EXPECT_EQ(family_names(*snapshot).size(),
-            with.size() - consensus_metrics().size() - byzantine_metrics().size() - 3)
-      << "three are about agreement";
+            with.size() - consensus_metrics().size() - byzantine_metrics().size() - 7)
+      << "three are about agreement, and four about tables";
   EXPECT_FALSE(family_names(*snapshot).contains(consensus_metrics().front().name()));
 }
 

@@ -107,6 +107,9 @@ void fill_consensus(ConsensusCounts& counts) {
             .sessions = {347, 348},
             .program_log_bytes = {349, 350},
             .streams = {{0b101010, 351, 352, 353, 0, 354}, 355, 356, 357, 358, 359}};
+  counts.tables[0] = {381, 1'382, 380, {R"(topic a"b\c)"}};
+  counts.tables[1] = {383, 1'384};
+  counts.smallest_member = NodeId{3};
   counts.log_write.record(2'000'000, 4);
   counts.byzantine = {.is_on = true,
                       .epoch = 361,
@@ -289,6 +292,7 @@ std::unique_ptr<MetricsSnapshot> sample_snapshot() {
 std::unique_ptr<MetricsSnapshot> full_snapshot() {
   auto snapshot = attached_node();
   NodeReport& report = snapshot->report;
+  report.consensus.tables.fill({1, 2, 1, {"topic news"}});
   report.link_count = kNodesMax - 1;
   for (std::size_t i = 0; i < report.link_count; ++i) {
     report.links[i] = link_to(NodeId{static_cast<std::uint16_t>(i + 2)}, 10'000 * i);

@@ -91,6 +91,7 @@ TEST(MetricsTexts, ThePageHasARowForEachMetric) {
   add_application_families(snapshot->applications, programs);
   consensus.add_metrics(consensus_metrics(), report.consensus);
   add_agreement_families(report.consensus.agreement, consensus);
+  add_table_families(report.consensus, consensus);
   add_stream_families(snapshot->streams, streams);
   byzantine.add_metrics(byzantine_metrics(), report.consensus.byzantine);
 

@@ -108,6 +108,31 @@ std::string status_head(const json& answer, const Look& look) {
              "\n");
 }
 
+std::string tables_text(const json& answer, const Look& look) {
+  const json& tables = list_of(answer, "tables");
+  if (tables.empty()) return "";
+  const auto amount = [](const char* key) {
+    return [key](const json& table) {
+      return text_of(table, "name").ends_with("_bytes") ? bytes_text(number_of(table, key))
+                                                        : figure_text(table, key);
+    };
+  };
+  const auto share = [](const json& table) {
+    const std::uint64_t limit = count_of(table, "limit");
+    const std::string state = text_of(table, "state");
+    if (state == "full") return Cell{"full", Tone::kBad};
+    return Cell{limit == 0 ? "-" : cat(count_of(table, "used") * 100 / limit, " %"),
+                state == "nearly_full" ? Tone::kWarning : Tone::kPlain};
+  };
+  return table_of(tables, {{{"TABLE"}, field("name")},
+                           {{"USED", true}, amount("used")},
+                           {{"LIMIT", true}, amount("limit")},
+                           {{"USE", true}, share},
+                           {{"LARGEST HOLDER", false, 14}, field("holder")},
+                           {{"HOLDS", true}, amount("holder_used")}})
+      .text(look);
+}
+
 std::string draw_status(const json& answer, const Look& look) {
   const auto fact = [&](std::string_view label, std::string_view text) {
     return fact_line(look, label, text);
@@ -148,14 +173,21 @@ std::string draw_status(const json& answer, const Look& look) {
     const auto bytes = [&](const char* used, const char* most) {
       return cat(bytes_text(number_of(answer, used)), " of ", bytes_text(number_of(answer, most)));
     };
-    text +=
-        fact("room", cat("keys ", of("keys", "keys_max"), ", ",
-                         bytes("registry_bytes", "registry_bytes_max"), "; leases ",
-                         of("leases", "leases_max"), "; sessions ", of("sessions", "sessions_max"),
-                         "; the log ", bytes("log_bytes", "log_bytes_max")));
+    // Without the control process, there are no tables.
+    const std::string registry =
+        !list_of(answer, "tables").empty()
+            ? ""
+            : cat("keys ", of("keys", "keys_max"), ", ",
+                  bytes("registry_bytes", "registry_bytes_max"), "; leases ",
+                  of("leases", "leases_max"), "; sessions ", of("sessions", "sessions_max"), "; ");
+    text += fact("room", cat(registry, "the log ", bytes("log_bytes", "log_bytes_max")));
+  }
+  if (const std::uint64_t smallest = count_of(answer, "smallest_member_id"); smallest != 0) {
+    text += fact("limits", cat("follow the memory budget of node ", smallest));
   }
   text += fact("requests",
                cat(counts_text(answer, "requests"), "; ", number("requests_waiting"), " waiting"));
+  text += tables_text(answer, look);
   if (has_slots(answer)) return text + keys_table(answer, look);
   if (text_of(answer, "role") != "leader") return text;
   const std::uint64_t last = count_of(answer, "last_index");
