@@ -17,8 +17,8 @@ gmock_dep = dependency('gmock', include_type: 'system')
 # The files of e2e/ that have tests marked with @harness.timing.
 timing_files = ['balance/balance_test.py', 'consensus/faults_test.py',
   'consensus/generator_test.py', 'demo/demo_test.py', 'deploy/rolling_test.py',
-  'discovery/gossip_test.py', 'field/field_test.py', 'metrics/metrics_test.py',
-  'qualify/qualify_test.py', 'session/session_test.py']
+  'discovery/gossip_test.py', 'field/field_test.py', 'gateway/budget_test.py',
+  'metrics/metrics_test.py', 'qualify/qualify_test.py', 'session/session_test.py']
 
 # Advice is worded as on a machine, also where the tests run in a container.
 add_test_setup('machine', is_default: true, exclude_suites: ['long', 'containers'],
