@@ -89,6 +89,8 @@ void dist_registry::on_write_ended(const RegistryEnd& end) {
     const machine::AnswerReader reader = end.reader();
     revision_ = write.revision = reader.answer().revision.value;
     (reader.kind() == machine::Kind::kPut ? write.version : write.position) = reader.answer().value;
+  } else if (end.error == DIST_REGISTRY_NO_ROOM) {
+    write_reason_ = reason_of(end);
   }
   free_tags_.push_back(end.tag);
   ended_writes_.push_back(write);
@@ -115,6 +117,9 @@ std::uint32_t dist_registry::poll_writes(std::span<dist_registry_write_t> writes
   if (ended_writes_.empty() && context_->is_attached()) context_->check_alive();
   const auto count = static_cast<std::uint32_t>(std::min(writes.size(), ended_writes_.size()));
   std::copy_n(ended_writes_.begin(), count, writes.begin());
+  const bool has_refusal = std::ranges::any_of(
+      writes.first(count), [](const auto& write) { return write.error == DIST_REGISTRY_NO_ROOM; });
+  reason_ = has_refusal ? write_reason_ : "";
   ended_writes_.erase(ended_writes_.begin(), ended_writes_.begin() + count);
   return count;
 }

@@ -70,6 +70,7 @@ struct dist_registry final : ringroad::client::Forkable {
   ringroad::Nanos next_reconnect_;
   std::uint64_t revision_ = 0;
   std::string reason_;
+  std::string write_reason_;  // of the latest asynchronous write that met a limit
   std::unique_ptr<ringroad::client::LeaseKeeper> keeper_;
   ringroad::client::ForkWatch fork_watch_{*this};
 };

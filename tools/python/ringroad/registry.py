@@ -23,6 +23,7 @@ from ringroad.waiting import SLICE, Renewed
 
 LINEARIZABLE, LEASE, STALE = 0, 1, 2  # dist_registry_consistency_t
 _NOT_FOUND, _COMPARE_FAILED, _LEASE_UNKNOWN = 1, 2, 4
+_NO_ROOM = 9
 # No leader, no quorum, log full, disconnected, busy, transferring, draining: a watch outlives them.
 _PASSING = (-1, -2, -3, REGISTRY_TIMED_OUT, -7, -11, -12, -13)
 _IF_REVISION, _IF_VALUE, _IF_ABSENT = 1, 2, 4
@@ -410,8 +411,9 @@ class Registry(Renewed):
             self._call("dist_registry_poll_writes", _ms(wait), self._reports, self._report_count)
         for report in self._reports[:self._report_count.value]:
             if write := self._writes.get(report.token):
+                explains = self._pointer if report.error == _NO_ROOM else ctypes.c_void_p()
                 write._outcome = (
-                    registry_error(self._library, report.error, ctypes.c_void_p()) if report.error
+                    registry_error(self._library, report.error, explains) if report.error
                     else report.position or report.revision)
                 del self._writes[report.token]
         self._report_count.value = 0
