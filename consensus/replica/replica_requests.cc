@@ -181,6 +181,8 @@ std::string Replica::describe_refusal(const machine::Request& request,
   const machine::State& state = machine_->state();
   if (const std::optional<StateTable> table = state.shares().refused())
     return describe_table(*table, state, holders_, programs_);
+  if (machine::rejection_in(result) == machine::Rejection::kGroupsFull)
+    return describe_group_limits();
   if (result.status != machine::Status::kNoRoom) return "";
   if (request.version != machine::kLevelFirst && request.kind != machine::Kind::kPutWhile)
     return describe_full(state.streams, request);

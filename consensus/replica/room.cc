@@ -205,6 +205,14 @@ std::string describe(Limit limit, const machine::State& state, machine::LeaseId 
   return "a limit of the cluster's state was reached just now; mend: try again";
 }
 
+std::string describe_group_limits() {
+  return absl::StrCat(
+      "a stream can have ", machine::kStreamGroupsMax, " consumers, with ",
+      machine::kStreamFilterBytesMax, " bytes of filters in all, and ",
+      machine::kStreamFollowersMax,
+      " named followers; fix: delete unused consumers, or use wildcards in filters");
+}
+
 std::string describe_full(const machine::Streams& streams, const machine::Request& request) {
   const machine::Stream* const stream = streams.find(request.key);
   if (stream == nullptr) {

@@ -44,5 +44,6 @@ std::string describe_table(StateTable table, const machine::State& state,
                            const LargestHolders& holders, const Programs& programs);
 // Of a command that met a limit of its own stream.
 std::string describe_full(const machine::Streams& streams, const machine::Request& request);
+std::string describe_group_limits();
 
 }  // namespace ringroad::consensus

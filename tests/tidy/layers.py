@@ -79,6 +79,7 @@ MAY_INCLUDE = {
                                  "consensus/agent/formats.h", "consensus/machine",
                                  "consensus/stream",
                                  "dataplane/core/consensus_counts.h",
+                                 "dataplane/core/table_fixes.h",
                                  "dataplane/host/registry_protocol.h"],
     "consensus/agent": BASE + ["consensus/client", "consensus/machine",
                                "dataplane/client/dist_agent.h"],
