@@ -12,6 +12,8 @@ constexpr std::uint64_t kDefaultStepBytes = 64 * kMiB;
 // pieces of snapshots.
 constexpr std::uint64_t kDiskBufferBytes = 24 * kMiB;
 constexpr std::uint64_t kStreamReads = 96;  // at a time, for programs and peers
+// The results that 1,152 sessions remember, if each has had a full window of requests in flight.
+constexpr std::uint64_t kSessionBytes = 41 * kMiB;
 
 std::uint64_t round_up(std::uint64_t bytes, std::uint64_t step) {
   return (bytes + step - 1) / step * step;
@@ -39,7 +41,7 @@ MemoryBudget divide_for_byzantine(const NodeConfig& config) {
   MemoryLimits& limits = budget.limits;
   limits.log_bytes = ConsensusConfig::kLogBytesMax;
   budget.queues = 2 * limits.request_bytes() + limits.held_request_bytes() + limits.peer_bytes() +
-                  kPeerBytes * config.peers_planned();
+                  kSessionBytes + kPeerBytes * config.peers_planned();
   budget.log = limits.log_bytes / 4 * 5;
   budget.state = (256 + 64 + 64) * kMiB / 4 * 5;
   budget.snapshots = budget.state;
@@ -60,7 +62,8 @@ MemoryBudget divide_for_member(const NodeConfig& config, std::uint64_t spare) {
     // Free request slots keep memory, too. Each peer can have a few incomplete messages.
     budget.queues = 2 * limits.request_bytes() + limits.held_request_bytes() +
                     limits.reply_bytes() + limits.peer_bytes() + 3 * limits.read_ahead_bytes() +
-                    kDiskBufferBytes + (kStreamReads + 4 * config.peers_planned()) * entry_bytes;
+                    kDiskBufferBytes + kSessionBytes +
+                    (kStreamReads + 4 * config.peers_planned()) * entry_bytes;
     // The array of descriptors keeps its size when larger entries follow, and chunks have gaps.
     budget.log = limits.log_bytes / 5 * 7;
     return budget;

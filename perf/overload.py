@@ -25,7 +25,7 @@ from local_cluster.waiting import Failed, until
 
 SIZES = {"100K": 100_000, "1M": 1_000_000}
 CONSUMERS, CONVERSATIONS, MESSAGE_BYTES = 200, 1000, 64
-PUTS_PER_SECOND, SECONDS_MIN = 1000, 1.0
+PUTS_PER_SECOND = 1000
 DISTURBANCES = ("consumers", "backup", "purge", "expiry", "bucket")
 MEDIUM = "three nodes with default timers and a gateway, on two CPUs and one disk"
 
@@ -150,12 +150,13 @@ def observe(context: Context, registry: Registry,
         bystander.wait_for("ready")
         begun = time.monotonic_ns()
         disturb()
-        seconds = (time.monotonic_ns() - begun) / 1e9
-        time.sleep(max(0.0, SECONDS_MIN - seconds))
+        ended = time.monotonic_ns()
         bystander.kill(signal.SIGTERM)
         if bystander.finish() != 0:
             raise NotMeasured(" ".join(bystander.err[-1:]))
-    times = sorted(int(took) for at, took in map(str.split, bystander.out) if int(at) >= begun)
+    times = sorted(int(took) for at, took in map(str.split, bystander.out)
+                   if begun <= int(at) <= ended)
+    seconds = (ended - begun) / 1e9
     return Observation(times[math.ceil(0.99 * len(times)) - 1],
                        f"{seconds:.1f} s, {len(times):,} puts, slowest {times[-1] / 1e6:.1f} ms")
 

@@ -428,7 +428,8 @@ void RegistryClient::on_restore() {
     const Call& call = calls_[place];
     if (call.state == State::kFree || call.state == State::kEnded) continue;
     const bool awaits_entries =
-        call.waits_for_news() && (call.kind == Kind::kReadStream || call.kind == Kind::kReadLog);
+        call.waits_for_news() && (call.kind == Kind::kReadStream || call.kind == Kind::kReadLog ||
+                                  call.kind == Kind::kListOffers);
     if (awaits_entries) {
       end(place, DIST_REGISTRY_TIMED_OUT);
     } else if (call.kind == Kind::kSeek || call.kind == Kind::kDeliver ||

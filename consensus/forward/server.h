@@ -39,6 +39,10 @@ class Server {
   // False: that connection has ended, and the reply is dropped.
   [[nodiscard]] bool reply(NodeId node, std::uint64_t connection, Bytes bytes);
 
+  // False: a further large reply should wait, or the connection may be closed.
+  bool has_space_for(NodeId node) const {
+    return unsent_bytes_ < unsent_bytes_max_ / 2 || !to_flush_.contains(node);
+  }
   bool has_unsent() const { return !(to_offer_ | to_flush_).empty(); }
   // `applied` is the log index up to which replies may have seen the state.
   void flush(std::uint64_t applied);

@@ -107,6 +107,7 @@ class ConsensusLcore final : public RegistryLcore,
   // RequestSink
   void on_answer(std::uint64_t client, RegistryOutcome outcome, const machine::Answer& answer,
                  std::span<const std::byte> bytes) override;
+  bool has_space_for(NodeId node) const override { return server_.has_space_for(node); }
   // RegistryLcore
   void on_peer_message(NodeId from, std::span<const std::byte> bytes, Nanos now) override;
   void on_unreachable(NodeId peer) override;

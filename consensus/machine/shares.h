@@ -37,10 +37,12 @@ constexpr std::int64_t times(std::int64_t sign, std::uint64_t amount) {
   return sign * static_cast<std::int64_t>(amount);
 }
 
-// The heap memory of a Blob. The allocator has four size classes for each doubling.
+// The heap memory of a Blob. The allocator has four size classes for each doubling, and adds a page
+// to large ones.
 constexpr std::uint64_t blob_bytes(std::uint64_t size) {
   const std::uint64_t step = std::max<std::uint64_t>(std::bit_floor(size + 7) / 4, 16);
-  return (size + 7 + step) & ~(step - 1);
+  const std::uint64_t bytes = (size + 7 + step) & ~(step - 1);
+  return bytes < 16'384 ? bytes : bytes + 4096;
 }
 
 // The parts of the state's memory, in 64ths. With the reserves they add up to 62; the rest is for

@@ -16,6 +16,9 @@
 
 namespace ringroad::machine {
 
+// With more streams than this, an indexed one takes no entry in pieces.
+inline constexpr std::uint64_t kStreamsMaxForPieces = kStreamsMax / 10 * 9;
+
 class Entries;
 
 // The id by which a stream is placed: its own, or for pieces that of their entry's stream.

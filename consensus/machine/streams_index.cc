@@ -99,7 +99,7 @@ Answer Streams::append_indexed(Stream& stream, Entries& entries, const PostItem&
     return refusal;
   // Each entry in pieces is one of the cluster's streams. A tenth of those is left to others.
   if (pieces_bytes != 0 &&
-      !tables_.shares.admits(stream.id.value, StateTable::kStreams, kStreamsMax / 10 * 9 + 1))
+      !tables_.shares.admits(stream.id.value, StateTable::kStreams, kStreamsMaxForPieces + 1))
     return rejected(Rejection::kPiecesFull);
   if (is_registry_full_ && stream.index.mirrored_subjects.size() > 0) {
     // A key can still be deleted, or get a smaller value.

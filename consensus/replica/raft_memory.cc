@@ -28,6 +28,9 @@ constexpr std::uint64_t kDroppedEntriesMax = 4096, kDroppedBytesMax = 1 << 20;
 constexpr std::int64_t kStuckAfter = 2, kStuckInSnapshotAfter = 12, kWaitAgainAfter = 400;
 // Likewise: for how long a kSlowDown holds, and a new node may take to state its memory.
 constexpr std::int64_t kSlowedFor = 2, kMemoryReplyWithin = 4;
+// Writers wait so long in all for one follower. It is then left behind for several times as long.
+constexpr Nanos kSlowedMax = seconds(10);
+constexpr std::int64_t kIgnoredFactor = 6;
 
 std::string memory_fix(NodeId node) {
   return absl::StrCat("; fix: raise /memory/budget_mb on node ", node.value,
@@ -94,6 +97,7 @@ std::optional<Index> RaftReplica::waited_for(NodeId follower) {
   CatchUp& catch_up = catch_ups_.at(follower.value);
   const raft::Progress& progress = raft_->tracker().progress(follower);
   const Index compacted = raft_->log().compacted();
+  if (now_ < catch_up.ignored_until) return std::nullopt;
   Index has = progress.match >= compacted ? progress.match : previous(progress.next);
   if (progress.state == raft::ProgressState::kSnapshot) has = progress.pending_snapshot;
   if (lacks_snapshot(follower)) {
@@ -105,6 +109,22 @@ std::optional<Index> RaftReplica::waited_for(NodeId follower) {
     }
   }
   return now_ < catch_up.waits_until && has >= compacted ? std::optional(has) : std::nullopt;
+}
+
+// One slow disk or path must not set the cluster's rate for good. But a large snapshot may need
+// longer, so each interrupted one doubles the time.
+void RaftReplica::limit_slowing(NodeId follower) {
+  constexpr std::uint32_t kDoublingsMax = 6;
+  CatchUp& catch_up = catch_ups_.at(follower.value);
+  const Nanos allowed = kSlowedMax * (std::int64_t{1} << catch_up.doublings);
+  const Nanos pause = now_ - std::exchange(catch_up.slowed_at, now_);
+  catch_up.slowed_for = pause <= timeout()
+                            ? catch_up.slowed_for + pause
+                            : std::max(Nanos{}, catch_up.slowed_for - pause / kIgnoredFactor);
+  if (catch_up.slowed_for < allowed) return;
+  catch_up.ignored_until = now_ + allowed * kIgnoredFactor;
+  if (raft_->tracker().progress(follower).match < raft_->log().compacted())
+    catch_up.doublings = std::min(catch_up.doublings + 1, kDoublingsMax);
 }
 
 std::uint32_t RaftReplica::trim_log() {
@@ -120,6 +140,7 @@ std::uint32_t RaftReplica::trim_log() {
       const std::optional<Index> has = waited_for(id);
       if (!has) continue;
       unneeded = std::min(unneeded, *has);
+      if (*has == log.compacted() && is_log_nearly_full()) limit_slowing(id);
       const CatchUp& catch_up = catch_ups_.at(id.value);
       if (*has != log.compacted() || *has <= raft_->tracker().progress(id).match) continue;
       const std::uint64_t stored = catch_up.stored.first == *has ? catch_up.stored.second : 0;
@@ -150,8 +171,8 @@ void RaftReplica::slow_writers(bool is_slowed) {
   if (is_slowed == is_log_nearly_full() && (!is_slowed || now_ < tell_slowed_at_)) return;
   slowed_until_ = is_slowed ? now_ + timeout() * kSlowedFor : Nanos{};
   tell_slowed_at_ = now_ + config_.raft.heartbeat_interval;
-  if (machine_->level() < machine::kLevelHistory) return;
   for (const NodeId id : linked_members()) {
+    if (std::max(machine_->level(), levels_.at(id.value)) < machine::kLevelBounds) continue;
     send_to_keeper(id, {.type = PeerMessage::Type::kSlowDown, .first = is_slowed ? 1U : 0U});
   }
 }

@@ -88,6 +88,9 @@ class RaftReplica final : public Replica {
     Nanos waits_again_at;  // for one that has made no progress, and needs a snapshot
     std::pair<Index, std::uint64_t> stored;  // the latest snapshot, and its bytes that it has
     std::uint64_t snapshot_bytes = 0;        // of the one that it is sent
+    Nanos slowed_for, slowed_at;  // for how long writers have waited for it lately, and when last
+    Nanos ignored_until;
+    std::uint32_t doublings = 0;  // of the time that they may wait
   };
 
   using Replica::Replica;
@@ -107,6 +110,7 @@ class RaftReplica final : public Replica {
   std::optional<Index> waited_for(NodeId follower);
   std::uint32_t trim_log();
   void slow_writers(bool is_slowed);
+  void limit_slowing(NodeId follower);
   bool on_memory_message(NodeId from, const stream::PeerMessage& message);
   bool has_enough_memory(WaitingChange& first);
   bool is_outdated_for(const raft::Message& chunk) const;
@@ -236,6 +240,7 @@ class RaftReplica final : public Replica {
   Index compact_to_;          // the log is cut a part in each pass
   std::array<CatchUp, kNodesMax + 1> catch_ups_{};
   Nanos slowed_until_, tell_slowed_at_;
+  Nanos backup_yields_at_ = kNever;  // to a snapshot that a follower awaits
   struct Arrival {
     raft::EntryId id;
     std::uint64_t bytes = 0, size_bytes = 0;

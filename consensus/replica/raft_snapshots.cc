@@ -104,6 +104,7 @@ void RaftReplica::drop_arrival() {
 void RaftReplica::take_chunks(const raft::Ready& ready, durable::LogJob& job, Sequel& sequel) {
   for (const raft::SnapshotChunk& chunk : ready.chunks) {
     if (chunk.is_first) {
+      backup_ = {};  // its old rows would be a third state
       writing_.reset();
       is_saving_ = false;
     }
@@ -170,7 +171,10 @@ bool RaftReplica::wants_snapshot() const {
 // Only one writer can walk the state. False: there is nothing to do until the client reads on.
 bool RaftReplica::wait_for_backup() {
   if (backup_.source->copy_state()) return true;
-  if (!is_log_full() && bytes_since_snapshot_ < kLogBytesForBackup + 4 * snapshot_.size_bytes)
+  const bool is_awaited = is_damaged_ || is_snapshot_awaited();
+  backup_yields_at_ = is_awaited ? std::min(backup_yields_at_, now_ + timeout() * 20) : kNever;
+  if (now_ < backup_yields_at_ && !is_log_full() &&
+      bytes_since_snapshot_ < kLogBytesForBackup + 4 * snapshot_.size_bytes)
     return false;
   backup_ = {};
   return true;
@@ -191,6 +195,7 @@ std::uint32_t RaftReplica::write_snapshot() {
     const Index applied = machine_->applied();
     drop_arrival();
     raft_->forget_chunks();
+    backup_yields_at_ = kNever;
     saving_state_bytes_ = machine::memory_bytes(machine_->state());
     begin_snapshot({.index = applied, .term = *raft_->log().term(applied), .conf = conf_});
     bytes_in_snapshot_ = bytes_since_snapshot_;

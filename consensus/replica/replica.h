@@ -282,6 +282,7 @@ class Replica {
   std::uint32_t answer_reads();
   bool answer_query(RequestSlot slot);
   bool run_query(RequestSlot slot);
+  bool lacks_reply_space(const Request& request) const;
   std::uint32_t answer_postponed();
   std::string describe_refusal(const machine::Request& request, const machine::Answer& result);
   std::uint32_t update_readings();
@@ -392,6 +393,7 @@ class Replica {
   std::deque<RequestSlot> postponed_;      // queries that are due, and wait for a later pass
   std::uint64_t query_work_ = 0, apply_work_ = 0;  // of this pass
   std::uint64_t command_work_ = 0;                 // of the latest command
+  std::uint64_t memory_before_ = 0;                // the state's, before the latest command
   LargestHolders holders_;
   bool has_proposed_ = false;  // since propose_again()
   struct {

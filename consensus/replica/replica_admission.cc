@@ -6,6 +6,14 @@
 
 namespace ringroad::consensus {
 
+namespace {
+
+bool adds_to_registry(const machine::Request& command) {
+  return machine::writes_value(command) || command.kind == machine::Kind::kAppend;
+}
+
+}  // namespace
+
 // Each limit has a reserve for the programs that use little of it (machine/shares.h).
 bool Replica::has_slot_for(const ClientRequest& request, const machine::Request& decoded) const {
   using machine::is_within_share;
@@ -13,9 +21,12 @@ bool Replica::has_slot_for(const ClientRequest& request, const machine::Request&
   const RequestTable::Use& own = requests_.use_of(request.program);
   if (request.waits && !is_within_share(own.waiting, watches_.size(), limits.waiting_max))
     return false;
-  if (is_stream_write(decoded) &&
+  const bool would_wait =
+      adds_to_registry(decoded) && (!held_writes_.empty() || is_log_nearly_full());
+  if ((is_stream_write(decoded) || would_wait) &&
       (!is_within_share(own.bytes, requests_.bytes(), limits.bytes_max / 2 + 1) ||
-       !is_within_share(own.requests - own.waiting, stream_writes_.waiting.size(),
+       !is_within_share(own.requests - own.waiting,
+                        stream_writes_.waiting.size() + held_writes_.size(),
                         limits.requests_max / 8 + 1))) {
     return false;
   }
@@ -29,11 +40,11 @@ bool Replica::has_slot_for(const ClientRequest& request, const machine::Request&
 void Replica::submit_of_registry(RequestSlot slot, const machine::Request& command) {
   using machine::Kind;
   Request& request = requests_.at(slot);
-  const bool adds_data = machine::writes_value(command) || command.kind == Kind::kAppend;
   const bool deletes = command.kind == Kind::kDelete || command.kind == Kind::kCompareAndSwap ||
                        command.kind == Kind::kRevokeLease;
-  const bool waits = adds_data ? !held_writes_.empty() || is_log_nearly_full()
-                               : deletes && held_programs_.contains(request.program.place);
+  const bool waits = adds_to_registry(command)
+                         ? !held_writes_.empty() || is_log_nearly_full()
+                         : deletes && held_programs_.contains(request.program.place);
   if (!waits) return to_propose_.push_back(slot);
   request.met_full_log = true;
   held_writes_.push_back(slot);

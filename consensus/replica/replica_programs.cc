@@ -114,6 +114,7 @@ void Replica::hold(Request& waiting, machine::Request& request) {
 void Replica::end_programs(std::uint32_t place, std::uint32_t generation, Nanos now) {
   now_ = std::max(now_, now);
   programs_.end(place, generation, now_);
+  requests_.use_of({.place = place}).key_memory_bytes = 0;
   for (std::size_t i = 0; i < requests_.slots(); ++i) {
     const auto slot = requests_.used(i);
     if (!slot) continue;
@@ -165,8 +166,10 @@ std::uint32_t Replica::close_sessions() {
 bool Replica::is_refused_for_room(const ClientRequest& request, const machine::Request& decoded) {
   if (request.share == Share::kServices || machine::is_query(decoded.kind)) return false;
   const machine::State& state = machine_->state();
-  const Limit limit = limit_met(
-      state, decoded, {request.share, holder_of(request.program, request.share)}, growth_);
+  const Limit limit = limit_met(state, decoded,
+                                {request.share, holder_of(request.program, request.share),
+                                 requests_.use_of(request.program).key_memory_bytes},
+                                growth_);
   if (limit == Limit::kNone) return false;
   const machine::Session* const session = state.sessions.find(decoded.session);
   if (session != nullptr && session->find(decoded.number) != nullptr) return false;

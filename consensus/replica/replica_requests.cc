@@ -139,6 +139,7 @@ void Replica::apply_command(Index index, Term term, std::span<const std::byte> e
   const auto request = entry.subspan(std::min(entry.size(), kEnvelopeBytes));
   const machine::Level level = machine_->level();
   const std::uint64_t work = machine_->work();
+  memory_before_ = machine_->state().shares().used(StateTable::kMemory);
   const machine::Answer result = machine_->apply(index, term, request);
   command_work_ = machine_->work() - work;
   apply_work_ += command_work_;
@@ -164,6 +165,11 @@ void Replica::answer_command(std::span<const std::byte> entry, const machine::An
   }
   latest_commit_ = {request->proposed_at, now_};
   if (request->is_admitted) size_windows(*request);
+  if (request->kind <= machine::Kind::kCompareAndSwap && request->share == Share::kPrograms) {
+    std::uint64_t& held = requests_.use_of(request->program).key_memory_bytes;
+    held += machine_->state().shares().used(StateTable::kMemory);
+    held -= std::min(held, memory_before_);
+  }
   if (request->kind == machine::Kind::kOpenSession && result.status == machine::Status::kOk) {
     programs_.own(machine::ClientId{result.value}, request->program, now_);
   }
@@ -283,6 +289,12 @@ bool Replica::answer_query(RequestSlot slot) {
   return true;
 }
 
+// Pages that were asked for together must not pass each other.
+bool Replica::lacks_reply_space(const Request& request) const {
+  return request.program.node() != kNoNode && request.kind != machine::Kind::kReadAll &&
+         !sink_.has_space_for(request.program.node());
+}
+
 bool Replica::run_query(RequestSlot slot) {
   const Request& request = requests_.at(slot);
   if (request.kind == machine::Kind::kBackUp) {
@@ -298,6 +310,10 @@ bool Replica::run_query(RequestSlot slot) {
   if (request.waits && reader.answer().status == machine::Status::kOk &&
       reader.answer().count == 0 && !reader.answer().more) {
     return false;
+  }
+  if (reader.answer().count > 0 && lacks_reply_space(request)) {
+    ask_again_soon(slot);
+    return true;
   }
   if ((request.kind == machine::Kind::kReadStream || request.kind == machine::Kind::kReadJob ||
        request.kind == machine::Kind::kFindEntry) &&

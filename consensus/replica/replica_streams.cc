@@ -114,6 +114,7 @@ void Replica::on_stream_read(const stream::Read& read) {
   if (read.purpose == stream::Read::Purpose::kBackup) return on_backup_read(read);
   const RequestSlot slot = slot_of(read);
   if (requests_.find(slot) == nullptr) return;
+  if (lacks_reply_space(requests_.at(slot))) return ask_again_soon(slot);
   if (!read.is_lacking) return answer_with_entries(slot, read);
   stream::Read lost = read;
   if (stand_in_for_lost(slot, lost)) return answer_with_entries(slot, lost);

@@ -44,7 +44,7 @@ std::optional<RequestSlot> RequestTable::add(const ClientRequest& request, NodeI
   const std::uint32_t index = free_.back();
   free_.pop_back();
   bytes_ += request.bytes.size();
-  Use& use = uses_[request.program.place % uses_.size()];
+  Use& use = use_of(request.program);
   ++use.requests;
   use.waiting += request.waits ? 1 : 0;
   use.bytes += request.bytes.size();
@@ -73,7 +73,7 @@ std::optional<RequestSlot> RequestTable::add(const ClientRequest& request, NodeI
 void RequestTable::remove(RequestSlot slot) {
   Request& r = at(slot);
   bytes_ -= r.bytes().size();
-  Use& use = uses_[r.program.place % uses_.size()];
+  Use& use = use_of(r.program);
   --use.requests;
   use.waiting -= r.asked_to_wait ? 1 : 0;
   use.bytes -= r.bytes().size();

@@ -51,6 +51,8 @@ class RequestSink {
   // its bytes (machine/answer.h). They live during the call.
   virtual void on_answer(std::uint64_t client, RegistryOutcome outcome,
                          const machine::Answer& answer, std::span<const std::byte> bytes) = 0;
+  // False: many replies to that forwarding node are queued, so its queries should wait.
+  virtual bool has_space_for(NodeId /*node*/) const { return true; }
 
  protected:
   ~RequestSink() = default;
@@ -134,8 +136,11 @@ class RequestTable {
   // The requests of a program. A few programs may count together.
   struct Use {
     std::uint64_t requests = 0, waiting = 0, bytes = 0;
+    std::uint64_t key_memory_bytes =
+        0;  // that its writes have added to the state, less its deletions
   };
   const Use& use_of(const Program& program) const { return uses_[program.place % uses_.size()]; }
+  Use& use_of(const Program& program) { return uses_[program.place % uses_.size()]; }
   // The slot at this index, if it is used.
   std::optional<RequestSlot> used(std::size_t place) const;
 

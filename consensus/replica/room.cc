@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/machine/memory.h"
+#include "consensus/machine/stream_names.h"
 #include "dataplane/base/agent_names.h"
 #include "dataplane/base/text_bytes.h"
 #include "dataplane/core/table_fixes.h"
@@ -65,6 +66,8 @@ std::uint64_t limit_of(StateTable table, const machine::State& state) {
     case StateTable::kKeyBytes:  // as soon as the largest value would be refused
       return left_by_agents(bytes_max, kBytesPart) -
              std::min<std::uint64_t>(machine::kValueBytesMax, bytes_max / 16);
+    case StateTable::kStreams:
+      return machine::kStreamsMaxForPieces;
     case StateTable::kLeases:
       return left_by_agents(limits.leases_max, kLeasesPart);
     case StateTable::kSessions:
@@ -94,6 +97,10 @@ Limit limit_met(const machine::State& state, const machine::Request& request, co
   const auto fits = [&](StateTable table, std::uint64_t limit, std::uint64_t part, Share needed,
                         std::uint64_t more = 0) {
     if (who.share >= needed) return shares.used(table) + more < shares.ceiling(limit);
+    // A program can spread its keys over any number of prefixes.
+    const bool has_many_keys = !request.key.empty() && !is_of_agent(request, who.share) &&
+                               who.key_memory_bytes > state.registry.keys().bytes() / 2;
+    if (has_many_keys) return shares.used(table) + more < left_by_agents(limit, part);
     const bool has_agents_part = needed == Share::kOperators || is_of_agent(request, who.share);
     const Nanos stamp = who.holder.program == 0 ? Nanos{} : machine::with_holder({}, who.holder);
     return shares.admits(
@@ -113,6 +120,12 @@ Limit limit_met(const machine::State& state, const machine::Request& request, co
                : Limit::kLeases;
   }
   if (!writes_value(request)) return Limit::kNone;
+  if (!machine::is_within_share(who.key_memory_bytes, shares.used(StateTable::kMemory),
+                                shares.limit(StateTable::kMemory)) &&
+      !text_in(request.key).starts_with(machine::kSystemKeys) &&
+      registry.keys().find(request.key) == nullptr) {
+    return Limit::kMemory;
+  }
   if (request.lease == machine::kNoLease && has_much_room(state)) return Limit::kNone;
   const machine::KeyRecord* const old = registry.keys().find(request.key);
   if (request.lease != machine::kNoLease && (old == nullptr || old->lease != request.lease)) {
@@ -133,7 +146,7 @@ void count_room(const machine::State& state, ConsensusCounts& counts) {
   const machine::Limits& limits = state.limits;
   const auto room = [&](StateTable table, std::uint64_t most) {
     const std::uint64_t used = state.shares().used(table);
-    return ConsensusCounts::Room{used, most, used >= limit_of(table, state)};
+    return ConsensusCounts::Room{used, most};
   };
   counts.keys = room(StateTable::kKeys, limits.keys_max);
   counts.leases = room(StateTable::kLeases, limits.leases_max);
@@ -199,6 +212,8 @@ std::string describe(Limit limit, const machine::State& state, machine::LeaseId 
                           " bytes of at most ", limits.registry_bytes_max,
                           ", some of them left to services and agents", most(StateTable::kKeyBytes),
                           "; mend: delete some of them");
+    case Limit::kMemory:
+      return describe_table(StateTable::kMemory, state, holders, programs);
     case Limit::kNone:
       break;
   }

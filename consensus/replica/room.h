@@ -18,11 +18,12 @@
 
 namespace ringroad::consensus {
 
-enum class Limit : std::uint8_t { kNone, kSessions, kLeases, kLeaseKeys, kKeys, kBytes };
+enum class Limit : std::uint8_t { kNone, kSessions, kLeases, kLeaseKeys, kKeys, kBytes, kMemory };
 
 struct Requester {
   Share share = Share::kPrograms;
   machine::Holder holder = {};
+  std::uint64_t key_memory_bytes = 0;  // what its writes through this member have added
 };
 
 // By how many bytes the request makes the registry grow; 0 for most.

@@ -81,8 +81,8 @@ DIST_NET_API const char* dist_registry_strerror(dist_registry_error_t error);
  * A watch from the next revision on misses nothing that this answer does not have. Of a list that
  * takes several calls, the first one counts. */
 DIST_NET_API uint64_t dist_registry_revision(dist_registry_t* registry);
-/* More about the latest call if it returned DIST_REGISTRY_NO_ROOM: which limit it met, how much of
- * it is used, and by whom. Else "". */
+/* More about the latest call or polled write that ended with DIST_REGISTRY_NO_ROOM: which limit it
+ * met, how much of it is used, and by whom. Else "". */
 DIST_NET_API const char* dist_registry_reason(dist_registry_t* registry);
 
 typedef struct {

@@ -27,7 +27,6 @@ struct ConsensusCounts {
   // A part of the replicated state that has a limit.
   struct Room {
     std::uint64_t used = 0, most = 0;
-    bool is_full = false;  // for programs: only the reserves are left
   };
   // How a request ended, in the order of the replica's outcomes.
   static constexpr std::size_t kOutcomes = 8;

@@ -14,6 +14,8 @@ BEHIND_SECONDS_MAX, BEHIND_ENTRIES_MAX = 1, 1000  # as in control/core/consensus
 Json = dict[str, typing.Any]
 # Runs `raft status` at a node. Returns the exit code and the JSON, which is empty without a reply.
 AskStatus = typing.Callable[[int], tuple[int, Json]]
+# These come from the data, so they are no reason to stop a deployment or a restart.
+TABLE_PROBLEMS = ("table_nearly_full", "table_full")
 
 
 def obstacle(status: Json) -> str:
@@ -23,7 +25,7 @@ def obstacle(status: Json) -> str:
     the commits, only further restarts help.
     """
     problems = status.get("problems", [])
-    fixed = {"settings_differ", "restart_needed", "table_nearly_full", "table_full"}
+    fixed = {"settings_differ", "restart_needed", *TABLE_PROBLEMS}
     states = {"up"}
     if {"settings_differ", "commit_stalled"} <= {problem.get("name") for problem in problems}:
         fixed, states = fixed | {"commit_stalled", "leases_still"}, states | {"degraded"}

@@ -92,7 +92,10 @@ class Cluster:
 
     def write_other(self, wire: Wire) -> None:
         number = self.written + 1
-        answer = wire.store("other", str(number), {"Nats-Msg-Id": number})
+        for _ in range(5):  # after a timeout, as the manual tells clients to
+            answer = wire.store("other", str(number), {"Nats-Msg-Id": number})
+            if answer.get("error", {}).get("err_code") != 10008:
+                break
         assert answer.get("seq") == number, answer
         self.written = number
 

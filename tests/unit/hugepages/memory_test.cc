@@ -95,12 +95,12 @@ TEST(MemoryBudget, AllPartsFitIntoEachBudgetThatIsAccepted) {
   }
 }
 
-TEST(MemoryBudget, TheStateGetsAFifthOfASmallOneAndAThirdOfALargeOne) {
+TEST(MemoryBudget, TheStateGetsASixthOfASmallOneAndAThirdOfALargeOne) {
   NodeConfig config = node_with_peers(2);
   config.consensus.directory = "log";
   const MemoryBudget small = plan_memory(config, cpus_on({0}), 1'030 * kMegabyte).budget;
   EXPECT_EQ(small.bytes, 512 * kMegabyte);
-  EXPECT_GE(small.limits.state_bytes, 95 * kMegabyte);
+  EXPECT_GE(small.limits.state_bytes, 85 * kMegabyte);
   const MemoryLimits large = plan_memory(config, cpus_on({0}), 24'576 * kMegabyte).budget.limits;
   EXPECT_GE(large.state_bytes, 4'096 * kMegabyte);
   EXPECT_EQ(large.log_bytes, MemoryLimits{}.log_bytes);

@@ -163,6 +163,10 @@ struct SmallState : OneReplica {
       if (told.answer.status != Status::kOk) return {granted, told};
     }
   }
+  bool is_full(StateTable table) {
+    const auto use = cluster.replica(1).counts().tables.at(static_cast<std::size_t>(table));
+    return use.used >= use.limit;
+  }
 };
 
 TEST_F(SmallState, LeavesLeasesToServicesAndSaysWhoHasTheOthers) {
@@ -171,7 +175,7 @@ TEST_F(SmallState, LeavesLeasesToServicesAndSaysWhoHasTheOthers) {
   EXPECT_EQ(refusal.answer.status, Status::kNoRoom);
   EXPECT_THAT(reason_of(refusal), HasSubstr("28 leases of at most 32"));
   EXPECT_THAT(reason_of(refusal), HasSubstr("worker of node 1 holds 28 of them"));
-  EXPECT_TRUE(cluster.replica(1).counts().leases.is_full);
+  EXPECT_TRUE(is_full(StateTable::kLeases));
   cluster.ask_as(kWorker, Share::kAgents);
   EXPECT_EQ(exhaust(machine::grant(seconds(600))).first, 2);
   cluster.ask_as(kWorker, Share::kServices);
@@ -183,12 +187,12 @@ TEST_F(SmallState, LeavesBytesToTheNamesOfAgents) {
   const auto puts = [&](const machine::Request& request) {
     return cluster.told(1, request).answer.status == Status::kOk;
   };
-  EXPECT_FALSE(cluster.replica(1).counts().key_bytes.is_full);
+  EXPECT_FALSE(is_full(StateTable::kKeyBytes));
   int written = 0;
   for (const std::size_t size : {5'000U, 500U, 1U}) {
     while (puts(machine::put(std::to_string(written), std::string(size, 'x')))) ++written;
   }
-  EXPECT_TRUE(cluster.replica(1).counts().key_bytes.is_full);
+  EXPECT_TRUE(is_full(StateTable::kKeyBytes));
   EXPECT_FALSE(puts(machine::put("a key of a program", "1 7", lease)));
   EXPECT_TRUE(puts(machine::put("ringroad/agents/name/late", "1 7", lease)));
 }

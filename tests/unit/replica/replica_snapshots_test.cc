@@ -212,6 +212,35 @@ TEST(ReplicaMemory, WritersOnAnyMemberAreSlowedUntilOneOnASlowPathHasItsSnapshot
             cluster.replica(lead).raft().log().compacted());
 }
 
+TEST(ReplicaMemory, AMemberThatStaysSlowIsLeftBehindAndCatchesUpLater) {
+  ReplicaCluster cluster(3, bounded_log());
+  cluster.set_step(microseconds(500));
+  const std::uint16_t lead = cluster.leader(), slow = cluster.follower();
+  cluster.set_path(lead, slow, {.round_trip = milliseconds(4), .bits_per_second = 2'000'000});
+  const Nanos begun = cluster.now();
+  put_keys(cluster, lead, 5'000, 20);  // 40 s at that member's pace
+  EXPECT_GT(cluster.now() - begun, seconds(10));
+  EXPECT_LT(cluster.now() - begun, seconds(25));
+  cluster.run_until([&] { return has_caught_up(cluster, slow); }, "the follower",
+                    cluster.queue_delay(lead, slow) + seconds(10));
+}
+
+TEST(ReplicaMemory, ABackupThatIsNotReadGivesWayToAFollower) {
+  ReplicaConfig config = bounded_log();
+  config.read_ahead_bytes_max = 65'536;
+  ReplicaCluster cluster(3, config);
+  const std::uint16_t lead = cluster.leader(), away = cluster.follower();
+  cluster.kill(away);
+  put_keys(cluster, lead, 400, 400);
+  machine::Request backup{.kind = machine::Kind::kBackUp};
+  backup.after = cluster.told(lead, backup).answer.value;
+  backup.position.value = 1;
+  ASSERT_EQ(cluster.told(lead, backup).answer.status, machine::Status::kOk);
+  cluster.start(away);
+  cluster.run_until([&] { return has_caught_up(cluster, away); }, "the follower");
+  EXPECT_EQ(cluster.told(lead, backup).answer.status, machine::Status::kCompacted);
+}
+
 TEST(ReplicaMemory, ASnapshotFollowsAtLeastItsOwnSizeOfLog) {
   ReplicaConfig config = bounded_log();
   config.held_bytes_max = 20'000;

@@ -116,5 +116,15 @@ TEST_F(SmallMember, SetsTheLimitOfAllAndTheRefusalNamesAFixThatWorks) {
   EXPECT_TRUE(is_ok(post(12, 4000)));
 }
 
+TEST_F(SmallMember, AProgramWithManyKeyPrefixesLeavesTheReserve) {
+  restart_with(machine::kStateBytesMin);
+  const std::string value(50'000, 'v');
+  cluster_.ask_as({1, 1});
+  for (int i = 0; i < 450; ++i) cluster_.told(1, machine::put(std::to_string(i) + "/state", value));
+  cluster_.ask_as({2, 1});
+  for (int i = 0; i < 10; ++i)
+    EXPECT_TRUE(is_ok(cluster_.told(1, machine::put("other/" + std::to_string(i), value))));
+}
+
 }  // namespace
 }  // namespace ringroad::consensus

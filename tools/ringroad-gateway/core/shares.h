@@ -36,10 +36,12 @@ class Shares {
   Shares(const Shares&) = delete;
   Shares& operator=(const Shares&) = delete;
 
-  bool is_below_limit() const { return used_ < limit_; }
-  bool has_space_for(const Holder& holder) const {
+  std::size_t used() const { return used_; }
+  // `elsewhere` counts towards the limit without a claim.
+  bool is_below_limit(std::size_t elsewhere = 0) const { return used_ + elsewhere < limit_; }
+  bool has_space_for(const Holder& holder, std::size_t elsewhere = 0) const {
     const auto found = held_.find(holder);
-    return has_space(limit_, used_, found == held_.end() ? 0 : found->second);
+    return has_space(limit_, used_ + elsewhere, found == held_.end() ? 0 : found->second);
   }
   // It does not check for space.
   Claim claim(const Holder& holder, std::size_t amount = 1) {

@@ -8,8 +8,9 @@
 namespace ringroad::gateway {
 namespace {
 
-// With their reserve, they stay below the 16,384 requests that a node holds.
-constexpr std::size_t kRequestsMax = 14'336;
+// Including the consumers' waiting reads. With their reserve and a session's window of writes, they
+// stay below the 14,336 requests that a node holds for one program.
+constexpr std::size_t kRequestsMax = 11'776;
 constexpr std::size_t kPostsBytesMax = 32 << 20, kMigrationsAtOnce = 8;
 constexpr int kAttemptsMax = 8;  // of a request that is outdated
 
@@ -110,13 +111,24 @@ JetStream::Lane JetStream::lane_of(const Letter& letter) {
 
 bool JetStream::has_space_for(const Letter& letter, const Lane& lane) const {
   const bool is_request = letter.message.subject.starts_with(kJetStreamPrefix);
-  return (is_request ? requests_ : post_bytes_).has_space_for(lane.stream);
+  return is_request ? requests_.has_space_for(lane.stream, consumer_shares_.waiting_reads.used())
+                    : post_bytes_.has_space_for(lane.stream);
 }
 
 void JetStream::on_letter(Letter letter) {
-  if (deferred_.empty() && post_bytes_.is_below_limit() && requests_.is_below_limit())
+  if (deferred_.empty() && post_bytes_.is_below_limit() &&
+      requests_.is_below_limit(consumer_shares_.waiting_reads.used()))
     return admit(std::move(letter));
-  const Lane lane = lane_of(letter);
+  Lane lane = lane_of(letter);
+  // A request that reports the present state must not pass the messages before it.
+  const std::string_view subject = letter.message.subject;
+  if (subject.starts_with("$JS.API.CONSUMER.")) {
+    const bool is_pull = subject.starts_with("$JS.API.CONSUMER.MSG.NEXT.");
+    const Lane other{lane.stream, !is_pull};
+    if (deferred_.contains(other) &&
+        (!is_pull || parse_object(letter.message.data).contains("no_wait")))
+      lane = other;
+  }
   if (!deferred_.contains(lane) && has_space_for(letter, lane)) return admit(std::move(letter));
   InFlight::Charge pause = InFlight::pause(letter.charge);
   deferred_[lane].push_back({std::move(letter), std::move(pause)});

@@ -172,7 +172,8 @@ void JetStream::refuse(const Post& post, const Refusal& refusal) {
   outlet_.send(post.letter.message.reply, {.data = text_of(json)});
 }
 
-Task<> JetStream::refuse_with_last_id(Post post) {
+Task<> JetStream::refuse_with_last_id(Post refused) {
+  const Post post = std::move(refused);  // a parameter would keep its charge until the sweep
   Task<StreamState> state = engine_.describe(post.stream->key());
   co_await state.refusal();
   Refusal refusal = refusal_of(machine::Rejection::kOtherLastKey, 0);

@@ -160,8 +160,10 @@ Task<Json> JetStream::update_stream(Request& request) {
   // Clients send back the num_replicas that they were shown, though they never asked for it.
   const bool sets_copies = old.json["num_replicas"] != stream.settings.json["num_replicas"];
   Json info = co_await write_stream(request, stream, sets_copies);
-  if (stream.settings.duplicate_window < old.duplicate_window)
-    co_await engine_.shorten_key_window(stream.key(), stream.settings.duplicate_window);
+  // Also for a repeated update: the first attempt may have ended after it wrote the record.
+  const Nanos window = stream.settings.duplicate_window;
+  if (window > Nanos{} && (window < old.duplicate_window || old.json == stream.settings.json))
+    co_await engine_.shorten_key_window(stream.key(), window);
   co_return info;
 }
 

@@ -35,7 +35,11 @@ bool say_problems(const Machine& machine, const std::string& subject, Findings& 
   bool any = false;
   for (const json& problem : list_of(machine.status(), "problems")) {
     if (text_of(problem, "subject") != subject) continue;
-    findings.wrong(lines_of(problem, "text"), fix_of_problem(problem));
+    if (text_of(problem, "name") == "table_nearly_full") {
+      findings.warning(lines_of(problem, "text"), fix_of_problem(problem));
+    } else {
+      findings.wrong(lines_of(problem, "text"), fix_of_problem(problem));
+    }
     any = true;
   }
   return any;
