@@ -37,11 +37,11 @@ struct Known {
 
 constexpr Known<Bug> kCoreBugs[] = {
     {Bug::kVoteNotDurable, "vote_not_durable", 1},
-    {Bug::kLeadsBeforeOwnVoteIsDurable, "leads_before_own_vote_is_durable", 4},
+    {Bug::kLeadsBeforeOwnVoteIsDurable, "leads_before_own_vote_is_durable", 33},
     {Bug::kTermNotDurable, "term_not_durable", 1},
     {Bug::kAcknowledgedBeforeFlush, "acknowledged_before_flush", 1},
     {Bug::kOldTermCommittedByCounting, "old_term_committed_by_counting", 4},
-    {Bug::kNoUpToDateCheck, "no_up_to_date_check", 18},
+    {Bug::kNoUpToDateCheck, "no_up_to_date_check", 5},
     {Bug::kUpToDateByLengthOnly, "up_to_date_by_length_only", 37},
     {Bug::kPreVoteSkipped, "pre_vote_skipped", 2},
     {Bug::kVotesTwice, "votes_twice", 5},
@@ -53,9 +53,9 @@ constexpr Known<Bug> kCoreBugs[] = {
     {Bug::kConflictKept, "conflict_kept", 7},
     {Bug::kStaleLeaderReads, "stale_leader_reads", 37},
     {Bug::kReadBeforeFirstCommit, "read_before_first_commit", 88},
-    {Bug::kLeaseWithoutDrift, "lease_without_drift", 377},
-    {Bug::kLeaseNotPromised, "lease_not_promised", 47},
-    {Bug::kNoPromiseAfterRestart, "no_promise_after_restart", 47},
+    {Bug::kLeaseWithoutDrift, "lease_without_drift", 1049},
+    {Bug::kLeaseNotPromised, "lease_not_promised", 921},
+    {Bug::kNoPromiseAfterRestart, "no_promise_after_restart", 218},
     {Bug::kPromiseOfOneTerm, "promise_of_one_term", 377},
     {Bug::kPromiseShortened, "promise_shortened", 115},
     {Bug::kLeaseKeptInTransfer, "lease_kept_in_transfer", 122},
@@ -98,7 +98,7 @@ constexpr Known<durable::Bug> kLogBugs[] = {
     {durable::Bug::kChangeDoneWhenProposed, "change_done_when_proposed", 11},
     {durable::Bug::kOwnSnapshotFirst, "own_snapshot_first", 25, true},
     {durable::Bug::kClockBeginsAnew, "clock_begins_anew", 23, true},
-    {durable::Bug::kDamagedSnapshotKept, "damaged_snapshot_kept", 48, true},
+    {durable::Bug::kDamagedSnapshotKept, "damaged_snapshot_kept", 391, true},
 };
 
 struct Situated {
