@@ -9,9 +9,11 @@ namespace ringroad {
 
 class InterruptTrust {
  public:
-  // Packets have arrived during a sleep.
+  // Packets have arrived during a sleep. An interrupt clears a negative score: on an idle link, it
+  // would take minutes to make up for the misses of one burst.
   void on_packets(bool was_announced) {
-    score_ = std::min(kScoreMax, score_ + (was_announced ? 1 : -kMissCost));
+    if (is_useless()) return;
+    score_ = was_announced ? std::clamp(score_ + 1, 1, kScoreMax) : score_ - kMissCost;
   }
   bool is_reliable() const { return score_ >= kScoreMax / 2; }
   // It is not worth asking for any more.

@@ -16,5 +16,17 @@ TEST(InterruptTrust, IsEarnedSurvivesRareMissesAndEndsWithTheInterrupts) {
   EXPECT_TRUE(trust.is_useless());
 }
 
+TEST(InterruptTrust, ReturnsSoonAfterABurstOfMisses) {
+  InterruptTrust trust;
+  for (int i = 0; i < 200; ++i) trust.on_packets(false);
+  for (int i = 0; i < 15; ++i) trust.on_packets(true);
+  EXPECT_FALSE(trust.is_reliable());
+  trust.on_packets(true);
+  EXPECT_TRUE(trust.is_reliable());
+  trust.give_up();
+  trust.on_packets(true);
+  EXPECT_TRUE(trust.is_useless());
+}
+
 }  // namespace
 }  // namespace ringroad
