@@ -87,7 +87,8 @@ MAY_INCLUDE = {
     "consensus": ["dataplane", "drivers", "hugepages"],
     # Beacons carry addresses. The counts of consensus show whether it is well.
     "control/core": BASE + ["dataplane/core/consensus_counts.h", "dataplane/net/address.h",
-                            "dataplane/core/stream_counts.h", "dataplane/net/source_shares.h"],
+                            "dataplane/core/stream_counts.h", "dataplane/net/source_shares.h",
+                            "dataplane/core/table_fixes.h"],
     # It asks consensus as a program does, by the client library.
     "control": SYSTEM + READING + ["dataplane/aead/fips.h", "dataplane/client", "dataplane/core",
                                    "dataplane/host", "dataplane/kernels/choose.h",
