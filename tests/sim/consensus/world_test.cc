@@ -30,10 +30,11 @@ TEST(World, SeedsThatOnceFailedHold) {
   }
 }
 
-// Four appends of 200 bytes may be in flight, and five clients keep all windows full. Whether a
+// Two appends of 200 bytes may be in flight, and five clients keep all windows full. Whether a
 // member falls that far behind depends on chance, which each new message between the nodes changes.
 TEST(World, AMemberBehindASaturatedWindowCatchesUpOnceWritersSlowDown) {
   Scenario scenario = draw_scenario(752'922'273, Mode::kDirect);
+  scenario.replica.raft.inflight_messages_max = 2;
   for (scenario.seed = 1; scenario.seed <= 100; ++scenario.seed) {
     const Report report = World(scenario).run();
     ASSERT_EQ(report.failure, "") << "seed " << scenario.seed;
