@@ -56,6 +56,7 @@ def test_the_dataplane_answers_the_same_as_control(scene):
     before = [node.run(*words).json() for words in questions]
     node.kill_control()
     after = [json.loads("\n".join(node.without_control(*words))) for words in questions]
+    assert before[0].pop("tables") and after[0].pop("tables") is None  # only control reads them
     assert [keys_of(answer) for answer in after] == [keys_of(answer) for answer in before]
     assert after[2:] == before[2:], after
 
