@@ -114,7 +114,7 @@ std::optional<Index> RaftReplica::waited_for(NodeId follower) {
 // One slow disk or path must not set the cluster's rate for good. But a large snapshot may need
 // longer, so each interrupted one doubles the time.
 void RaftReplica::limit_slowing(NodeId follower) {
-  constexpr std::uint32_t kDoublingsMax = 6;
+  constexpr std::uint32_t kSlowedDoublingsMax = 6;
   CatchUp& catch_up = catch_ups_.at(follower.value);
   const Nanos allowed = kSlowedMax * (std::int64_t{1} << catch_up.doublings);
   const Nanos pause = now_ - std::exchange(catch_up.slowed_at, now_);
@@ -124,7 +124,7 @@ void RaftReplica::limit_slowing(NodeId follower) {
   if (catch_up.slowed_for < allowed) return;
   catch_up.ignored_until = now_ + allowed * kIgnoredFactor;
   if (raft_->tracker().progress(follower).match < raft_->log().compacted())
-    catch_up.doublings = std::min(catch_up.doublings + 1, kDoublingsMax);
+    catch_up.doublings = std::min(catch_up.doublings + 1, kSlowedDoublingsMax);
 }
 
 std::uint32_t RaftReplica::trim_log() {
