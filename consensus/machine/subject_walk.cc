@@ -63,7 +63,8 @@ std::optional<Blob> EntryIndex::for_each_subject(StreamId stream, Bytes filter, 
     const auto next = next_possible(filter, subject.bytes());
     if (!next) break;
     const std::pair wanted{stream, bytes_in(*next)};
-    if (++at != subjects_.end() && NameInStreamLess{}(at->first, wanted)) {
+    ++at;
+    if (at != subjects_.end() && NameInStreamLess{}(at->first, wanted)) {
       work_->add(2 * kLookupWork);
       at = subjects_.lower_bound(wanted);
     }
