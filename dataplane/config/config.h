@@ -46,6 +46,12 @@ struct LocalNodeConfig {  // /local_node
   IpAddress bind_address = Ipv4Address{};
   std::optional<IpAddress> bind_address6;  // of IPv6, beside an IPv4 bind_address
   std::uint16_t bind_port = kUdpPortDefault;
+  std::optional<IpAddress> advertise_address{};  // where peers reach bind_address through NAT
+
+  // The address that peers use for one of this node's own.
+  IpAddress advertised(const IpAddress& own) const {
+    return own == bind_address ? advertise_address.value_or(own) : own;
+  }
 
   static void for_each_key(auto&& key) {
     key("node_id", &LocalNodeConfig::node_id);
@@ -55,6 +61,7 @@ struct LocalNodeConfig {  // /local_node
     key("bind_address", &LocalNodeConfig::bind_address);
     key("bind_address6", &LocalNodeConfig::bind_address6);
     key("bind_port", &LocalNodeConfig::bind_port);
+    key("advertise_address", &LocalNodeConfig::advertise_address);
   }
 };
 
@@ -301,6 +308,7 @@ struct ControlConfig {  // /control
   LogFormat log_format = LogFormat::kLogfmt;
   // Empty: there is none. Default: control::audit_file_of().
   std::optional<std::string> audit_file;
+  std::uint32_t audit_rotate_mb = 0;  // 0: never
   std::string remote_listen;  // "address:port" for people on other machines; empty: not at all
 
   static void for_each_key(auto&& key) {
@@ -309,6 +317,7 @@ struct ControlConfig {  // /control
     key("log/level", &ControlConfig::log_level);
     key("log/format", &ControlConfig::log_format);
     key("audit/file", &ControlConfig::audit_file);
+    key("audit/rotate_mb", &ControlConfig::audit_rotate_mb);
     key("remote/listen", &ControlConfig::remote_listen);
   }
 };

@@ -51,7 +51,7 @@ REFUSED = _keys("""
 # These describe the node's own machine and network, which no check of a file can know. A wrong
 # value takes only that node out, and `restart --rolling` then stops no other one.
 OF_THE_MACHINE = _keys("""
-    /local_node bind_address6
+    /local_node bind_address6 advertise_address
     /ports
     /ports/0 kind mac address prefix_length gateway prefix_length6 gateway6 vlan socket role id
     /ports/0 ring_slots buffer_bytes interface read_file write_file device driver_arguments
@@ -60,7 +60,7 @@ OF_THE_MACHINE = _keys("""
     /memory mode buffers budget_mb
     /host socket group
     /control socket group
-    /control/audit file
+    /control/audit file rotate_mb
     /control/remote listen
     /metrics listen
     /eal_extra
