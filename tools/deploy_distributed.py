@@ -3,6 +3,8 @@
 Each command returns the exit code: 0 done, 1 failed, 2 wrong usage, 3 no such deployment or node,
 5 something that should run does not (status).
 """
+from __future__ import annotations
+
 import json
 import os
 import re

@@ -56,7 +56,7 @@ def of_machine() -> list[Address]:
             ip, mask = (ipaddress.ip_address(ctypes.string_at(pointer, part.stop)[part])
                         for pointer in (entry.address, entry.netmask))
             if not ip.is_loopback and not (ip.version == 6 and ip.is_link_local):
-                found.append(Address(str(ip), int(mask).bit_count(), entry.name.decode()))
+                found.append(Address(str(ip), bin(int(mask)).count("1"), entry.name.decode()))
     libc.freeifaddrs(first)
     return sorted(found, key=lambda address: ":" in address.ip)
 

@@ -1,4 +1,6 @@
 """Gives a network card to the node of init or join, and back to the kernel."""
+from __future__ import annotations
+
 import contextlib
 import dataclasses
 import ipaddress

@@ -2,6 +2,8 @@
 
 An unknown word is wrong usage, and so is an option that the command does not use.
 """
+from __future__ import annotations
+
 import difflib
 import ipaddress
 import os
@@ -98,7 +100,7 @@ that should be running is not.
 COMMANDS = ("deploy", "status", "logs", "stop", "start", "restart", "destroy", "lie", "init",
             "join", "invite", "leave")
 A_NAME, A_DIRECTORY, AN_ADDRESS, A_WORD, A_FLAG = "name", "directory", "address", "word", ""
-Kind = range | str | tuple[str, ...]  # a tuple has the allowed words
+Kind = typing.Union[range, str, tuple[str, ...]]  # a tuple has the allowed words
 # By name: the commands that take the option ("" for all), and the kind of its value.
 OPTIONS: dict[str, tuple[str, Kind]] = {
     "--cluster-size": ("deploy", range(1, 65)),

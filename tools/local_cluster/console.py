@@ -1,4 +1,6 @@
 """Prints for deploy_distributed.sh: steps to stdout, problems and their mends to stderr."""
+from __future__ import annotations
+
 import os
 import sys
 import typing
@@ -35,7 +37,7 @@ def report(failed: Failed) -> None:
     if failed.log:
         warn(f"--- the end of {failed.log}:")
         say(last_lines(failed.log).removesuffix("\n"), sys.stderr)
-    for note in getattr(failed, "__notes__", ()):
+    for note in failed.notes:
         warn(note)
     if failed.mend:
         say(f"  mend: {failed.mend}", sys.stderr)

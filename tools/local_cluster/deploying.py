@@ -3,6 +3,8 @@
 A failure or a signal before the cluster is ready undoes everything: the processes are ended, and
 the folder is removed.
 """
+from __future__ import annotations
+
 import contextlib
 import io
 import os

@@ -10,6 +10,8 @@ however old their files are. Nothing restarts a process that dies, unless it is 
 
 init and join make a deployment without a fabric, with one node of a cluster of several machines.
 """
+from __future__ import annotations
+
 import contextlib
 import dataclasses
 import fcntl

@@ -2,6 +2,8 @@
 
 Files and hugepages that the deployment did not make, or that are in use, stay.
 """
+from __future__ import annotations
+
 import contextlib
 import glob
 import io

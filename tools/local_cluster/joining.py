@@ -7,6 +7,8 @@ A join has three stages, which the marker records:
   enrolling  The node may be a member, so its log stays whatever happens. The next join continues.
   complete   It has caught up, and votes if the cluster needs that.
 """
+from __future__ import annotations
+
 import contextlib
 import copy
 import dataclasses

@@ -3,6 +3,8 @@
 When the machine has less than requested, the reason is printed, and the deployment goes on. Tests
 set RINGROAD_RESERVE_ROOT to a folder with another /sys and /proc, as for hugepages/reserve.
 """
+from __future__ import annotations
+
 import glob
 import os
 import re

@@ -3,6 +3,8 @@
 Every such node is a member of consensus. The voters are an odd number where possible, since a
 further one would survive no further failure.
 """
+from __future__ import annotations
+
 import contextlib
 import typing
 

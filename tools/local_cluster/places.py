@@ -3,6 +3,8 @@
 The programs follow the same rule, in dataplane/host/socket_path.{h,cc}. It takes nothing from the
 session, so cron, su and sudo lead to the same folders.
 """
+from __future__ import annotations
+
 import contextlib
 import glob
 import os

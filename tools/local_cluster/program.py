@@ -2,6 +2,8 @@
 
 Threads read the output at once, so the child never blocks on a full pipe.
 """
+from __future__ import annotations
+
 import contextlib
 import json
 import os

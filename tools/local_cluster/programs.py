@@ -1,4 +1,6 @@
 """The built programs of a cluster, and their command lines."""
+from __future__ import annotations
+
 import json
 import os
 import shutil

@@ -10,6 +10,7 @@ import os
 import shutil
 import socket
 import tempfile
+import typing
 
 from local_cluster import (addresses, cards, deploying, ending, members, node_files, places,
                            programs, rolling, starting, units)
@@ -24,7 +25,7 @@ from local_cluster.waiting import Failed, catch_signals, ignore_signals
 MTU = 1500
 FIRST_MEMBERS = (1,)
 FORGET_SECONDS = 10  # of nodes that are no members: they have left, or failed to join
-Port = addresses.Address | cards.Card
+Port = typing.Union[addresses.Address, cards.Card]
 
 
 def describe(deployment: Deployment, options: Options) -> None:

@@ -279,7 +279,7 @@ def await_control(deployment: Deployment, node: int) -> None:
         _await(deployment, name, "being well (/readyz)", is_well)
     except Failed as failed:
         if answer:
-            failed.add_note(f"node {node} says of itself: {answer.splitlines()[-1]}")
+            failed.notes.append(f"node {node} says of itself: {answer.splitlines()[-1]}")
         raise
 
 

@@ -2,6 +2,8 @@
 
 The fabric, the nodes and their applications are started one by one.
 """
+from __future__ import annotations
+
 import os
 import shutil
 import tempfile

@@ -1,5 +1,7 @@
 """Finds clusters by their running processes, where no file leads to them: a deployment may be in
 another folder, belong to another user, or have lost its folder to somebody who tidied."""
+from __future__ import annotations
+
 import contextlib
 import os
 import pwd

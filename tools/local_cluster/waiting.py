@@ -3,6 +3,8 @@
 A program that must clean up after itself catches the signals that would end it. They make the next
 wait fail. A signal handler that raises would not do: Python drops exceptions in some places.
 """
+from __future__ import annotations
+
 import signal
 import time
 import typing
@@ -20,6 +22,7 @@ class Failed(Exception):
     def __init__(self, text: str, mend: str = "", log: str = "", code: int = 1) -> None:
         super().__init__(text)
         self.mend, self.log, self.code = mend, log, code
+        self.notes: list[str] = []  # added on the way up, and printed after the log
 
 
 class TimedOut(Failed):
