@@ -209,7 +209,7 @@ class ProcessTest : public testing::Test {
   asio::io_context loop_{1};
   Log log_{std::make_shared<spdlog::sinks::null_sink_st>(), {}};
   RpcInterface interface_;
-  NodeReport report_;
+  NodeReport report_{};
   std::uint64_t version_ = 0;  // of the records of other nodes
   std::unique_ptr<FakeDataplane> dataplane_;
   std::unique_ptr<ControlProcess> process_;
