@@ -45,6 +45,22 @@ dist_net_error_t read_config_file(const std::string& path, ConfigFile& config) {
   return DIST_NET_SUCCESS;
 }
 
+dist_net_error_t find_only_node(raft_node_id_t& node_id) {
+  const auto nodes = host::nodes_here(host::kHostSuffix);
+  if (nodes.empty()) {
+    return fail(DIST_NET_UNAVAILABLE, "no node runs on this machine; mend: start one" +
+                                          host::nodes_elsewhere(host::kHostSuffix));
+  }
+  if (nodes.size() > 1) {
+    std::string ids;
+    for (const NodeId node : nodes) ids += (ids.empty() ? "" : ", ") + std::to_string(node.value);
+    return fail(DIST_NET_INVALID_ARGUMENT,
+                "several nodes run on this machine; fix: pass the id of one: " + ids);
+  }
+  node_id = nodes.front().value;
+  return DIST_NET_SUCCESS;
+}
+
 }  // namespace
 
 dist_net_error_t find_socket(raft_node_id_t node_id, const char* config_file, const char* socket,
@@ -65,7 +81,12 @@ dist_net_error_t find_socket(raft_node_id_t node_id, const char* config_file, co
   if (socket != nullptr) found.socket = socket;
   if (!found.socket.empty()) return DIST_NET_SUCCESS;
   if (found.node_id == DIST_NET_ANY_NODE) {
-    return fail(DIST_NET_INVALID_ARGUMENT, "neither a node, a socket nor a file names the node");
+    // The file may belong to a node other than the one that runs.
+    if (config_file != nullptr) {
+      return fail(DIST_NET_INVALID_ARGUMENT, "neither a node, a socket nor a file names the node");
+    }
+    const dist_net_error_t error = find_only_node(found.node_id);
+    if (error != DIST_NET_SUCCESS) return error;
   }
   found.socket =
       host::find_socket(NodeId{static_cast<std::uint16_t>(found.node_id)}, host::kHostSuffix);
@@ -80,18 +101,6 @@ dist_net_error_t find_node_here(raft_node_id_t wanted, ConfigFile& found) {
   if (is_meant) {
     found = *named;
     return DIST_NET_SUCCESS;
-  }
-  if (wanted == DIST_NET_ANY_NODE) {
-    const auto nodes = host::nodes_here(host::kHostSuffix);
-    if (nodes.empty()) {
-      return fail(DIST_NET_UNAVAILABLE, "no node runs on this machine; mend: start one" +
-                                            host::nodes_elsewhere(host::kHostSuffix));
-    }
-    if (nodes.size() > 1) {
-      return fail(DIST_NET_INVALID_ARGUMENT,
-                  "several nodes run on this machine: name one to dist_net_init()");
-    }
-    wanted = nodes.front().value;
   }
   return find_socket(wanted, nullptr, nullptr, found);
 }

@@ -14,7 +14,8 @@ struct ConfigFile {
 };
 
 // Finds the socket, and the node expected behind it: by the caller's arguments, then by the file,
-// then by the node's default. A file that contradicts `node_id` is DIST_NET_CONFIGURATION.
+// then by the node's default. Without any argument, it is that of the machine's only node. A file
+// that contradicts `node_id` is DIST_NET_CONFIGURATION.
 dist_net_error_t find_socket(raft_node_id_t node_id, const char* config_file, const char* socket,
                              ConfigFile& found);
 

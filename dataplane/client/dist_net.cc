@@ -175,7 +175,11 @@ dist_net_error_t dist_net_open(const dist_net_options_t* options, dist_net_conte
       return fail(DIST_NET_INVALID_ARGUMENT);
     }
     ConfigFile where;
-    dist_net_error_t error = find_socket(known.node_id, known.config_file, known.socket, where);
+    const bool names_node = known.node_id != DIST_NET_ANY_NODE || known.config_file != nullptr ||
+                            known.socket != nullptr;
+    dist_net_error_t error =
+        names_node ? find_socket(known.node_id, known.config_file, known.socket, where)
+                   : find_node_here(DIST_NET_ANY_NODE, where);
     if (error != DIST_NET_SUCCESS) return error;
     auto made = std::make_unique<dist_net_context>(
         std::move(where), known.name != nullptr ? known.name : "", known.flags);

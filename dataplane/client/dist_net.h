@@ -56,7 +56,7 @@ extern "C" {
 typedef uint32_t raft_node_id_t;
 /* As a destination of dist_net_send() and dist_net_commit(): every node but this one. */
 #define DIST_NET_BROADCAST ((raft_node_id_t)0xffff)
-/* As a node id for dist_net_init(): whichever node the configuration or the socket names. */
+/* As a node id: the node that the configuration or the socket names, else the only one here. */
 #define DIST_NET_ANY_NODE ((raft_node_id_t)0)
 
 /* From 1 (most urgent) to 7. Priority 0 belongs to consensus and is refused. */
@@ -171,7 +171,7 @@ typedef struct {
   const char* config_file; /* as for dist_net_init(), or NULL */
   const char* socket;      /* the node's socket; NULL: as the configuration or the default says */
   const char* name;        /* up to 31 bytes, unique on the node; NULL: the process's */
-  raft_node_id_t node_id;  /* or DIST_NET_ANY_NODE, when one of the above says it */
+  raft_node_id_t node_id;  /* or DIST_NET_ANY_NODE; a node named to dist_net_init() goes first */
   uint32_t flags;          /* DIST_NET_ACCEPT_LOCAL, _BY_REFERENCE, _TOOL, _ON_LCORE(), _SIZED */
 } dist_net_options_t;
 

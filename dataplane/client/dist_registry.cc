@@ -163,8 +163,6 @@ dist_net_error_t dist_registry_open(const dist_net_options_t* options, dist_regi
     own.node_id = options->node_id;
   } else if (const auto* const named = ringroad::client::default_node()) {
     own.socket = named->socket.c_str();
-  } else {
-    return ringroad::client::fail(DIST_NET_NOT_STARTED);
   }
   dist_net_context_t* context = nullptr;
   const dist_net_error_t error = dist_net_open(&own, &context);

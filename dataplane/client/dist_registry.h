@@ -72,7 +72,7 @@ typedef enum {
 /* dist_registry_close() ends the handle's session. The node does so for a program that is killed.
  *
  * Like dist_net_open(), but reads only `config_file`, `socket` and `node_id` of the options. NULL:
- * the node that dist_net_init() named; DIST_NET_NOT_STARTED if it named none. */
+ * the node that dist_net_init() named, else the machine's only node. */
 DIST_NET_API dist_net_error_t dist_registry_open(const dist_net_options_t* options,
                                                  dist_registry_t** registry);
 DIST_NET_API void dist_registry_close(dist_registry_t* registry);

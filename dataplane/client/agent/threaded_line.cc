@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "dataplane/client/attachment.h"
-#include "dataplane/client/config_file.h"
 #include "dataplane/client/registry_transport.h"
 #include "dataplane/client/signals_blocked.h"
 
@@ -49,13 +48,7 @@ dist_agent_error_t ThreadedLine::start(const dist_net_options_t* where) {
     options.node_id = where->node_id;
     options.flags = where->flags & (DIST_NET_TOOL | client::kLcoreFlags);
   }
-  dist_net_error_t error = DIST_NET_SUCCESS;
-  client::ConfigFile here;
-  if (!options.config_file && !options.socket && options.node_id == DIST_NET_ANY_NODE) {
-    error = client::find_node_here(DIST_NET_ANY_NODE, here);
-    options.socket = here.socket.c_str();
-  }
-  if (error == DIST_NET_SUCCESS) error = dist_net_open(&options, &context_);
+  dist_net_error_t error = dist_net_open(&options, &context_);
   if (error != DIST_NET_SUCCESS) return fail(DIST_AGENT_UNAVAILABLE, dist_net_last_error());
   std::uint32_t type = 0;
   do {

@@ -45,8 +45,8 @@ int main(int argc, char** argv) {
   size_t size = 0;
   check(sizeof constants / sizeof *constants > 80, "every constant has a value");
   check(dist_net_send_message(1, 1, "x", 1, 4) == DIST_NET_NOT_STARTED, "sending needs a start");
-  check(dist_net_init(DIST_NET_ANY_NODE, NULL, NULL, NULL) == DIST_NET_INVALID_ARGUMENT,
-        "some node must be named");
+  check(dist_net_init(DIST_NET_ANY_NODE, NULL, NULL, NULL) == DIST_NET_UNAVAILABLE,
+        "no node is there to be found");
   check(dist_net_init(64, NULL, NULL, NULL) == DIST_NET_SUCCESS, "certificate and key may be NULL");
   check(dist_net_start(NULL, 0) == DIST_NET_UNAVAILABLE, "a node without a dataplane says so");
   check(strstr(dist_net_last_error(), "node-64.sock") != NULL, "and names its socket");

@@ -63,7 +63,6 @@ static void read_what_is_gone(dist_registry_t* registry) {
 int main(int argc, char** argv) {
   dist_registry_t* registry = NULL;
   if (argc != 3) return 2;
-  check(dist_registry_open(NULL, &registry) == DIST_NET_NOT_STARTED, "no node is the default yet");
   check(dist_net_init((raft_node_id_t)atoi(argv[1]), argv[2], NULL, NULL) == DIST_NET_SUCCESS &&
             dist_net_start(NULL, 0) == DIST_NET_SUCCESS,
         "the node is there");

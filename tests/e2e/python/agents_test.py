@@ -33,6 +33,19 @@ def test_the_manuals_first_program_finds_the_only_node(scene: harness.Scene) -> 
     assert sorted(program.out) == ["1 b'it works'", "b'HELLO'", "b'ONE' 1", "b'TWO' 1"], (
         program.tail())
 
+    def attach() -> str:
+        return scene.run(sys.executable, "-c", "import ringroad\n"
+                         "for kind in (ringroad.Node, ringroad.Registry):\n"
+                         "    try:\n"
+                         "        kind().close()\n"
+                         "        print('attached')\n"
+                         "    except ringroad.RingroadError as error:\n"
+                         "        print(error)\n").text()
+
+    assert attach().count("attached") == 2, attach()
+    scene.environment["RINGROAD_NODE"] = "2"
+    assert attach().count("node-2.sock") == 2, attach()
+
 
 def test_the_examples_use_the_main_verbs(scene: harness.Scene) -> None:
     Cluster(scene)

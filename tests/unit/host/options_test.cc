@@ -1,9 +1,13 @@
-// dist_net_options_t of programs that were built with another release than the library.
+// dist_net_options_t of programs that were built with another release than the library, and options
+// that name no node.
 #include <gtest/gtest.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <cstdlib>
 #include <cstring>
+#include <filesystem>
+#include <fstream>
 #include <new>
 
 #include "dataplane/client/dist_net.h"
@@ -102,6 +106,63 @@ TEST(Options, ASizeBelowThatOfTheFirstReleaseIsRefused) {
   options.socket = node.socket.c_str();
   options.flags = std::uint32_t{sizeof(FirstOptions) - 1} << 16;
   EXPECT_EQ(open(&options), DIST_NET_INVALID_ARGUMENT);
+}
+
+// Node 1 runs, in the only directory in which the library looks.
+class UnnamedNode : public testing::Test {
+ protected:
+  UnnamedNode() { ::setenv("RINGROAD_RUNTIME_DIR", folder_.c_str(), 1); }
+  ~UnnamedNode() override {
+    dist_net_shutdown();
+    ::unsetenv("RINGROAD_RUNTIME_DIR");
+  }
+
+  // Of dist_net_open(), and of dist_registry_open() with empty options and with none.
+  static std::vector<dist_net_error_t> open_results() {
+    const dist_net_options_t empty{};
+    dist_net_context_t* context = nullptr;
+    std::vector results{dist_net_open(&empty, &context)};
+    dist_net_close(context);
+    for (const dist_net_options_t* options : {&empty, static_cast<decltype(&empty)>(nullptr)}) {
+      dist_registry_t* registry = nullptr;
+      results.push_back(dist_registry_open(options, &registry));
+      dist_registry_close(registry);
+    }
+    return results;
+  }
+  static dist_net_error_t init(raft_node_id_t id) {
+    return dist_net_init(id, nullptr, nullptr, nullptr);
+  }
+
+  NodeThread node_;
+  const std::string folder_ = std::filesystem::path(node_.socket).parent_path();
+};
+
+TEST_F(UnnamedNode, IsTheOnlyOneOfTheMachine) {
+  EXPECT_EQ(open_results(), std::vector(3, DIST_NET_SUCCESS));
+  ASSERT_EQ(init(DIST_NET_ANY_NODE), DIST_NET_SUCCESS);
+  EXPECT_EQ(dist_net_start(nullptr, 0), DIST_NET_SUCCESS);
+}
+
+TEST_F(UnnamedNode, IsNotGuessedAmongSeveralUnlessInitNamedOne) {
+  std::ofstream(folder_ + "/node-5.sock").close();
+  EXPECT_EQ(open_results(), std::vector(3, DIST_NET_INVALID_ARGUMENT));
+  EXPECT_EQ(init(DIST_NET_ANY_NODE), DIST_NET_INVALID_ARGUMENT);
+  EXPECT_TRUE(std::string_view(dist_net_last_error()).ends_with(": 1, 5")) << dist_net_last_error();
+  ASSERT_EQ(init(1), DIST_NET_SUCCESS);
+  EXPECT_EQ(open_results(), std::vector(3, DIST_NET_SUCCESS));
+}
+
+TEST_F(UnnamedNode, IsUnavailableIfNoneRuns) {
+  node_.stop();
+  EXPECT_EQ(open_results(), std::vector(3, DIST_NET_UNAVAILABLE));
+  EXPECT_EQ(init(DIST_NET_ANY_NODE), DIST_NET_UNAVAILABLE);
+}
+
+TEST_F(UnnamedNode, NeverStandsInForANamedOne) {
+  ASSERT_EQ(init(2), DIST_NET_SUCCESS);
+  EXPECT_EQ(dist_net_start(nullptr, 0), DIST_NET_UNAVAILABLE);
+  EXPECT_EQ(open_results(), std::vector(3, DIST_NET_UNAVAILABLE));
 }
 
 }  // namespace

@@ -18,7 +18,8 @@ import typing
 from ringroad import stopping
 from ringroad.arguments import (KINDS, WHEN_FULL, Copies, Data, Kind, Since, WhenFull, choice_of,
                                 count_of, deadline_in, follow_of, invalid, job_id_of, keep_of,
-                                maybe_name_of, name_of, sized, text_of, timeout_ms, write_of)
+                                maybe_name_of, name_of, node_of, sized, text_of, timeout_ms,
+                                write_of)
 from ringroad.errors import Closed, NotFound
 from ringroad.handles import Function, Handle, message_at
 from ringroad.helpers import interruptibly
@@ -82,13 +83,6 @@ def _stream_info(info: AgentStreamInfo) -> StreamInfo:
                       keep.patience_ms / 1000, keep.copies or None)
 
 
-def _node_of_environment() -> int:
-    text = os.environ.get("RINGROAD_NODE") or "0"
-    if not text.isdecimal():
-        raise invalid(f"RINGROAD_NODE is the number of a node, not {text!r}")
-    return int(text)
-
-
 class Agent:
     """A program with a name that is unique in the cluster. It lasts until close(), or the exit.
 
@@ -102,8 +96,7 @@ class Agent:
                  socket: str | None = None, lease: float = 3,
                  timeout: float | None = TIMEOUT) -> None:
         self._library = library = load_agents()
-        if not node and config is None and socket is None:
-            node = _node_of_environment()
+        node = node_of(node, config, socket)
         arguments = (maybe_name_of(name),
                      options(count_of(node, "node", 64, least=0), config, socket),
                      count_of(lease * 1000, "lease, in ms,", least=100), timeout_ms(timeout))

@@ -4,6 +4,7 @@ It refuses what ctypes would cut or wrap in silence. The library checks the rest
 """
 import datetime
 import math
+import os
 import re
 import time
 import typing
@@ -29,6 +30,16 @@ _FOR_EVER = 1e9  # seconds
 
 def invalid(text: str) -> AgentError:
     return agent_error(load_agents(), AGENT_INVALID, text)
+
+
+def node_of(node: int, config: str | None, socket: str | None) -> int:
+    """$RINGROAD_NODE if no argument names a node. With 0, the library finds the only one."""
+    if node or config is not None or socket is not None:
+        return node
+    text = os.environ.get("RINGROAD_NODE") or "0"
+    if not text.isdecimal():
+        raise invalid(f"RINGROAD_NODE is the number of a node, not {text!r}")
+    return int(text)
 
 
 def bytes_of(data: Data) -> bytes:

@@ -10,6 +10,7 @@ import threading
 import time
 import typing
 
+from ringroad.arguments import node_of
 from ringroad.arrivals import REPLIES, TYPE_MAX, Arrivals, Message, Outcome, Question, reply_to
 from ringroad.attachment import Attachment, Claim
 from ringroad.errors import (DISCONNECTED, UNAVAILABLE, Disconnected, NotConnected, RingroadError,
@@ -48,7 +49,7 @@ class _ChosenReplies(typing.NamedTuple):
 class Node:
     """Attaches to the dataplane of a node on this machine.
 
-    node     its number, 1 to 64; 0: the one that `config` or `socket` belongs to
+    node     its number. 0: that of `config` or `socket`, else $RINGROAD_NODE, else the only one
     config   the node's configuration file, instead of the default socket
     socket   the node's socket
     name     of this program, unique on the node; the process's when None
@@ -57,7 +58,7 @@ class Node:
 
     def __init__(self, node: int = 0, *, config: str | None = None, socket: str | None = None,
                  name: str | None = None, lcore: int | None = None) -> None:
-        self._options = options(node, config, socket, name)
+        self._options = options(node_of(node, config, socket), config, socket, name)
         if lcore is not None:
             if lcore not in range(16):
                 raise ValueError(f"lcore is {lcore!r}; it must be 0 to 15")

@@ -13,6 +13,7 @@ import threading
 import time
 import typing
 
+from ringroad.arguments import node_of
 from ringroad.attachment import Owned
 from ringroad.errors import (REGISTRY_COMPACTED, REGISTRY_TIMED_OUT, HistoryLost, RegistryError,
                              Unsupported, last_error, registry_error)
@@ -204,6 +205,7 @@ class Registry(Renewed):
                  socket: str | None = None) -> None:
         super().__init__()
         self._library, self._process = load(), os.getpid()
+        node = node_of(node, config, socket)
         self._handle: _Handle | None = _Handle(options(node, config, socket))
         self._writes: dict[int, Write] = {}  # in flight, by token
         self._last_token = 0
