@@ -16,7 +16,7 @@ control_core_lib = static_library('ringroad_control_core',
   'core/node_record.cc', 'core/node_table.cc', 'core/partition.cc', 'core/peer_book.cc',
   'core/phi_accrual.cc', 'core/problems.cc', 'core/rates.cc', 'core/trace_book.cc',
   'core/disagreement.cc', 'core/problem_texts.cc', 'core/stream_trouble.cc',
-  'core/table_problems.cc', 'core/trace_message.cc',
+  'core/clock_skew.cc', 'core/table_problems.cc', 'core/trace_message.cc',
   # Apart, to be fully optimized: the tables of 64 nodes take a tenth of a second even so.
   link_with: static_library('ringroad_balance_tables', 'core/balance_tables.cc',
     override_options: hot_options, dependencies: base_dep),

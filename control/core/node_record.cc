@@ -34,6 +34,7 @@ void for_each_member(auto& record, auto&& take) {
   take(Field::kHistory, record.history);
   take(Field::kAgreement, record.agreement);
   take(Field::kSettings, record.settings);
+  take(Field::kClock, record.clock_seconds);
 }
 
 // ---- layouts ----

@@ -45,6 +45,7 @@ enum class Field : std::uint8_t {
   kHistory,
   kAgreement,
   kSettings,
+  kClock,
 };
 
 struct MemberEndpoint {
@@ -107,13 +108,15 @@ struct NodeRecord {
   // While it is broken, or consensus has stopped. Without `history` and `digests_compared`.
   std::optional<ConsensusCounts::Agreement> agreement;
   SettingValues settings;
+  std::uint32_t clock_seconds = 0;  // its time of day, since 1970
 };
 
 // Empty, or up to 63 letters, digits and "._-+~" that begin with a letter or digit.
 bool is_label(std::string_view text);
 
 // Invariant: the texts are labels, and the balance has at most kOrdersToldMax orders. The result
-// fits a message: the settings are left out if nearly all other fields have their largest size.
+// fits a message: the settings and the clock are left out if nearly all other fields have their
+// largest size.
 std::vector<std::byte> encode(const NodeRecord& record);
 // Nothing if a field is cut off.
 std::optional<NodeRecord> decode_record(NodeId node, std::span<const std::byte> fields);

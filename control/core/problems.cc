@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "control/core/clock_skew.h"
 #include "control/core/stream_trouble.h"
 #include "control/core/table_problems.h"
 
@@ -90,6 +91,10 @@ class Finder {
       port_down(self, absl::StrCat(" for ", describe_age(now_ - local_.port_since)));
     }
     find_consensus(self);
+    for (const ClockSkew& skew : find_clock_skews(table_, now_)) {
+      add(kWarning, kNode, skew.node, kNoNode, skew.text, {at_node("doctor", skew.node)}).name =
+          "clock_differs";
+    }
     if (are_buffers_low(local_.buffers, local_.buffers_free)) {
       buffers_low(self,
                   absl::StrFormat(": %d of %d are free", local_.buffers_free, local_.buffers));

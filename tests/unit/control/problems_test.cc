@@ -315,6 +315,28 @@ TEST_F(Problems, TellALinkBetweenTwoOthersOnce) {
   EXPECT_EQ(found.text, "node 2: link to node 3 is down; node 1 sees node 3");
 }
 
+TEST_F(Problems, NameTheNodeWhoseClockDiffersFromTheOthers) {
+  constexpr std::uint32_t kNoon = 1'800'000'000;
+  const auto set_clocks = [&](std::uint32_t one, std::uint32_t two, std::uint32_t three) {
+    table_.at(kOne).record.clock_seconds = one;
+    table_.at(kTwo).record.clock_seconds = two;
+    table_.at(kThree).record.clock_seconds = three;
+  };
+  set_clocks(kNoon, kNoon + 120, 0);
+  EXPECT_TRUE(find().empty()) << "node 3 runs an earlier release";
+  set_clocks(kNoon + 3 * 86'400 - 1, kNoon, kNoon + 1);
+  EXPECT_TRUE(only().text.starts_with("node 1: its clock is 3 d ahead of nodes 2 and 3, "))
+      << only().text;
+  EXPECT_TRUE(only().text.ends_with("sudo timedatectl set-ntp true"));
+  set_clocks(kNoon, kNoon, kNoon - 600);
+  EXPECT_TRUE(only().text.starts_with("node 3: its clock is 10 min behind nodes 1 and 2, "))
+      << only().text;
+  set_clocks(kNoon, kNoon, kNoon - 122);
+  EXPECT_STREQ(only().name, "clock_differs");
+  table_.at(kThree).told = now_ - seconds(4);
+  EXPECT_TRUE(find().empty()) << "the age of a record is no difference";
+}
+
 TEST_F(Problems, NameADeadControlProcess) {
   now_ = now_ + seconds(12);
   tell(table_, told(kOne, bits({kTwo, kThree})), now_);

@@ -463,5 +463,16 @@ TEST_F(ProcessTest, BlamesASlowLinkOnceThePeerHadTimeToTellOfAProgram) {
                                          front + "or a program there does not read"}));
 }
 
+TEST_F(ProcessTest, TellsItsClockAndReportsThatOfAPeerIfItDiffers) {
+  start_dataplane();
+  std::uint32_t clock = 0;
+  ASSERT_TRUE(becomes_true([&] { return (clock = record_sent_to(kTwo).clock_seconds) != 0; }));
+  EXPECT_TRUE(becomes_true([&] {
+    post_record(kTwo, {.summary = Summary{}, .clock_seconds = clock + 3 * 86'400 + 3'600});
+    return call("cluster.status").dump().find("node 2: its clock is 3 d ahead of node 1") !=
+           std::string::npos;
+  }));
+}
+
 }  // namespace
 }  // namespace ringroad::control::test
