@@ -10,8 +10,6 @@
 namespace ringroad::control {
 namespace {
 
-constexpr Nanos kQuickFlush = milliseconds(30);
-
 std::string for_long(Nanos time) {
   return time > Nanos{} ? absl::StrCat(" for ", describe_age(time)) : "";
 }
@@ -32,6 +30,10 @@ std::string clock_text(const ConsensusTrouble& trouble) {
 
 // A disk counts as slow for a while after a stall, when its flushes are already quick again.
 std::string disk_text(const ConsensusTrouble& trouble) {
+  if (trouble.flush_time >= kDiskStallMin) {
+    return absl::StrCat("the disk of its consensus log stalls: a flush has waited",
+                        for_long(trouble.flush_time), "; fix: ", kDiskStallFix);
+  }
   if (trouble.flush_time > Nanos{} && trouble.flush_time < kQuickFlush) {
     return "the disk of its consensus log stalled a moment ago, and is quick again; fix: look for "
            "the cause in the kernel's log (dmesg)";
@@ -98,7 +100,7 @@ std::vector<TroubleText> describe(const ConsensusTrouble& trouble, bool is_byzan
   tell(kProblemLeasesStill, true, clock_text);
   tell(kProblemChangeWaits, false,
        [=](const ConsensusTrouble& own) { return change_text(own, is_byzantine); });
-  tell(kProblemDiskSlow, false, disk_text);
+  tell(kProblemDiskSlow, trouble.flush_time >= kDiskStallMin, disk_text);
   tell(kProblemSnapshotDamaged, false, [](const ConsensusTrouble&) -> std::string {
     return "a snapshot on its disk was damaged, and is made anew: the disk is suspect; mend: look "
            "for its errors in the kernel's log (dmesg), and replace it";
@@ -130,9 +132,35 @@ void ConsensusWatch::note_flushes(const ConsensusCounts& counts, Nanos now) {
   const std::uint64_t total_ns = counts.log_write.sum() - flushes_ns_;
   const bool were_quick = flushes != 0 && total_ns / flushes < std::uint64_t{kQuickFlush.count};
   if (counts.batches_stored != batches_stored_ && !were_quick) slow_flush_seen_ = now;
+  // The flushes that end a stall say nothing about the disk's speed.
+  if (flushes != 0 && stalled_for(now) < kDiskStallMin) {
+    latest_flush_time_ = Nanos{static_cast<std::int64_t>(total_ns / flushes)};
+  }
+  const bool waits = counts.last_index > counts.stable_index && !counts.wants_room &&
+                     counts.arriving_bytes_total == 0;
+  if (!waits) {
+    waits_since_.reset();
+  } else if (!waits_since_ || flushes != 0 || counts.stable_index != stable_index_) {
+    waits_since_ = now;
+  }
+  stable_index_ = counts.stable_index;
   batches_stored_ = counts.batches_stored;
   flushes_ = counts.log_write.count();
   flushes_ns_ = counts.log_write.sum();
+}
+
+// The dataplane measures a flush only when it ends, so a frozen disk shows in no average.
+void ConsensusWatch::judge_disk(const ConsensusCounts& counts, Nanos now) {
+  note_flushes(counts, now);
+  if (stalled_for(now) >= kDiskStallMin) {
+    trouble_.problems |= kProblemDiskSlow;
+    trouble_.flush_time = stalled_for(now);
+  } else if (counts.is_disk_slow && now - slow_flush_seen_ < kFlushTold) {
+    trouble_.problems |= kProblemDiskSlow;
+    if (latest_flush_time_ > Nanos{} && latest_flush_time_ < kQuickFlush) {
+      trouble_.flush_time = latest_flush_time_;
+    }
+  }
 }
 
 // What another problem explains is left out: a consensus that stopped, has no leader or no room.
@@ -151,7 +179,7 @@ void ConsensusWatch::tick(const ConsensusCounts& counts, Nanos uptime, Nanos now
   trouble_.flush_time = counts.flush_time;
   trouble_.change_waits_for = counts.change_waits_for;
 
-  note_flushes(counts, now);
+  judge_disk(counts, now);
   const auto judge = [this](std::uint16_t problem, bool is_so) {
     if (is_so) trouble_.problems |= problem;
   };
@@ -163,7 +191,6 @@ void ConsensusWatch::tick(const ConsensusCounts& counts, Nanos uptime, Nanos now
   // see the time move.
   judge(kProblemLeasesStill, counts.clock_still_for >= kClockStillMax && leaderless_looks_ < 2 &&
                                  counts.behind_for < kClockStillMax);
-  judge(kProblemDiskSlow, counts.is_disk_slow && now - slow_flush_seen_ < kFlushTold);
   judge(kProblemChangeWaits, counts.change_waits_for >= kChangeWaitsMax);
   judge(kProblemSnapshotDamaged, has_damage(counts.snapshots_damaged, now));
 }

@@ -8,6 +8,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -31,6 +32,11 @@ inline constexpr Nanos kClockStillMax = seconds(5);
 inline constexpr Nanos kChangeWaitsMax = seconds(3);
 // A disk is judged by its latest flushes. It counts as slow for this long after a slow one.
 inline constexpr Nanos kFlushTold = seconds(10);
+inline constexpr Nanos kQuickFlush = milliseconds(30);
+// A disk stalls if one write has waited so long.
+inline constexpr Nanos kDiskStallMin = seconds(5);
+inline constexpr char kDiskStallFix[] =
+    "find the cause with dmesg, and thaw or replace the disk; restarting the node does not help";
 // A disk that damaged a snapshot stays suspect.
 inline constexpr Nanos kDamageTold = seconds(3'600);
 
@@ -42,7 +48,7 @@ struct ConsensusTrouble {
   Nanos behind_for;
   std::uint64_t arriving_bytes = 0, arriving_bytes_total = 0;  // of the leader's snapshot
   Nanos clock_still_for;
-  Nanos flush_time;
+  Nanos flush_time;  // the average; after a stall the latest, and during one its length
   Nanos change_waits_for;
   std::uint64_t silent_voters = 0;  // without a link from here; a mask of node_bit()
 
@@ -72,6 +78,8 @@ class ConsensusWatch {
  private:
   std::uint32_t count_leader_changes(std::uint64_t total);
   void note_flushes(const ConsensusCounts& counts, Nanos now);
+  void judge_disk(const ConsensusCounts& counts, Nanos now);
+  Nanos stalled_for(Nanos now) const { return now - waits_since_.value_or(now); }
   bool has_damage(std::uint64_t snapshots_damaged, Nanos now);
 
   ConsensusTrouble trouble_;
@@ -80,6 +88,9 @@ class ConsensusWatch {
   std::size_t next_ = 0, count_ = 0;
   std::uint64_t batches_stored_ = 0, snapshots_damaged_ = 0;
   std::uint64_t flushes_ = 0, flushes_ns_ = 0;  // totals at the last tick
+  Nanos latest_flush_time_;                     // the mean of the last tick that saw any
+  std::uint64_t stable_index_ = 0;
+  std::optional<Nanos> waits_since_;  // for entries to become durable, without progress
   Nanos slow_flush_seen_, damage_seen_;
 };
 

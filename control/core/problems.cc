@@ -486,8 +486,10 @@ class Finder {
         node.record.summary ? std::max(node.told, node.link_since) : node.link_since;
     if (now_ - since < NodeTable::kFresh) return;  // it may have begun only now
     add(kWrong, kNode, node.node, kNoNode,
-        absl::StrCat("its link is up, but its control process has told nothing for ",
-                     describe_age(now_ - since), ": is ringroad-control running there?"),
+        absl::StrCat(
+            "its link is up, but its control process has told nothing for ",
+            describe_age(now_ - since),
+            ": is ringroad-control running there? If its disk hangs, a restart does not help"),
         {at_node("node show", node.node), at_node("doctor", node.node)}, kControl);
   }
 

@@ -77,6 +77,10 @@ def test_a_member_that_stays_behind_is_named_everywhere_until_it_has_caught_up(s
     lacks = ("node 3: it lacks ", " entries of consensus")
     for node in cluster.ids:
         wait(lambda node=node: cluster.names(node, *lacks), 120, f"node {node} to name node 3")
+    stalls = "the disk of its consensus log stalls: a flush has waited for "
+    cluster.expect_named(3, "slow_disk", stalls)
+    wait(lambda: cluster.names(1, f"node 3: {stalls}"), 60, "node 1 to name the stall")
+    assert "stalls: a flush has waited" in cluster.ask(3, "raft", "status").text()
     assert cluster.tells(3, "behind") and not cluster.tells(1, "behind")
     answer = cluster.http(3, "/readyz")
     assert " 503 " in answer.splitlines()[0] and "it lacks " in answer, answer

@@ -164,9 +164,38 @@ TEST_F(Trouble, EndsAfterAStallOfTheDiskAlthoughItsAverageIsStillHigh) {
   };
   flush(seconds(30));
   flush(milliseconds(1));
-  EXPECT_EQ(problems(), kProblemDiskSlow);
+  EXPECT_TRUE(text().starts_with("the disk of its consensus log stalled a moment ago")) << text();
   flush(milliseconds(1));
   EXPECT_EQ(problems(), 0);
+}
+
+TEST_F(Trouble, IsAFrozenDiskWhileItsFlushStillWaits) {
+  counts_.flush_time = milliseconds(1);
+  for (int i = 0; i < 10; ++i) {
+    counts_.last_index = ++counts_.stable_index + 1;
+    counts_.log_write.record(1'000'000);
+    pass(1);
+  }
+  pass(4);
+  EXPECT_EQ(problems(), 0) << "a busy log always has entries that are not durable";
+  pass(8);
+  EXPECT_TRUE(
+      text().starts_with("the disk of its consensus log stalls: a flush has waited for "
+                         "12 s; fix: "))
+      << text();
+  EXPECT_TRUE(describe(watch_.trouble()).at(0).is_grave);
+
+  counts_.stable_index = counts_.last_index;
+  ++counts_.batches_stored;
+  counts_.log_write.record(12'000'000'000);
+  counts_.flush_time = milliseconds(1'500);
+  counts_.is_disk_slow = true;
+  pass(1);
+  EXPECT_TRUE(text().starts_with("the disk of its consensus log stalled a moment ago")) << text();
+  ++counts_.last_index;
+  counts_.wants_room = true;
+  pass(10);
+  EXPECT_EQ(problems(), 0) << "a full disk is another problem";
 }
 
 TEST_F(Trouble, IsAChangeOfMembersThatWaitsAndWhoKeepsItWaiting) {

@@ -345,7 +345,7 @@ TEST_F(Problems, NameADeadControlProcess) {
   EXPECT_EQ(found.node, kThree);
   EXPECT_EQ(found.text,
             "node 3: its link is up, but its control process has told nothing for 12 s: is "
-            "ringroad-control running there?");
+            "ringroad-control running there? If its disk hangs, a restart does not help");
 }
 
 TEST_F(Problems, BlameALinkThatIsSlowWhenNoProgramBehindItIs) {

@@ -2,6 +2,7 @@
 // promote, remove, transfer-leader.
 #include <algorithm>
 
+#include "control/core/consensus_trouble.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
 #include "tools/ringroad/formats/fields.h"
@@ -42,6 +43,15 @@ std::string lag_text(const json& answer) {
                     : cat("lacks ", with_commas(count), " ", what, ", and some for ", age);
 }
 
+std::string slow_disk_text(double flush_seconds) {
+  const Nanos flush{static_cast<std::int64_t>(std::clamp(flush_seconds, 0.0, 1e9) * 1e9)};
+  if (flush >= control::kDiskStallMin) {
+    return cat("stalls: a flush has waited for ", age_text(flush_seconds));
+  }
+  if (flush < control::kQuickFlush) return "stalled a moment ago, and is quick again";
+  return cat("a flush takes ", latency_text(flush_seconds), ", too long for a leader");
+}
+
 // What this node has had of its own to wait for, for a second or more.
 template <typename Fact>
 std::string trouble_text(const json& answer, const Fact& fact) {
@@ -65,8 +75,7 @@ std::string trouble_text(const json& answer, const Fact& fact) {
     text += fact("leases", cat("do not run for ", age_text(time("leases_still_seconds"))));
   }
   if (flag_of(answer, "disk_slow")) {
-    text += fact("disk", cat("a flush takes ", latency_text(time("flush_seconds")),
-                             ", too long for a leader"));
+    text += fact("disk", slow_disk_text(time("flush_seconds")));
   }
   return text;
 }
