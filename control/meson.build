@@ -51,7 +51,7 @@ http_parser_dep = declare_dependency(link_with: static_library('ringroad_http_pa
 control_shared_deps = [control_tls_dep, config_dep, host_dep, consensus_machine_dep, json_dep,
   asio_dep, spdlog_dep, http_parser_dep]
 control_shared_lib = static_library('ringroad_control_shared',
-  'audit/record.cc', 'audit/verify.cc', 'base/log.cc', 'base/worker.cc',
+  'audit/record.cc', 'audit/verify.cc', 'base/disk_thread.cc', 'base/log.cc', 'base/worker.cc',
   'methods/byzantine_answers.cc', 'methods/consensus_methods.cc', 'methods/registry_methods.cc',
   'metrics/tcp_user.cc', 'http/http_answer.cc', 'http/http_server.cc', 'http/http_visit.cc',
   'registry/consensus_answer.cc', 'registry/registry_calls.cc', 'registry/registry_link.cc',
@@ -74,6 +74,7 @@ dns_answer_dep = declare_dependency(dependencies: control_core_dep,
 # Everything but main().
 control_deps = [control_shared_dep, report_dep, prometheus_dep, pcap_dep, service_notifier_dep]
 control_lib = static_library('ringroad_control',
+  'audit/audit_file.cc',
   'audit/audit_log.cc', 'audit/audited_handler.cc', 'audit/peers.cc', 'balance/balancing.cc',
   'balance/machine_load.cc', 'balance/result_socket.cc', 'base/published_file.cc',
   'capture/capture.cc', 'capture/packet_filter.cc', 'capture/trace.cc',

@@ -1,23 +1,23 @@
 // The audit log of a node's control process: a line for each handshake, each change and each start,
 // in a file that only its user reads. See record.h for the lines.
 //
-// Faults of the file stop nothing. Lines that cannot be written are counted, and the next line has
-// their number. A line that was cut short, by a crash or a full disk, stays as it is; a line "torn"
-// behind it names it by its hash.
-//
-// A file may be moved away, as logrotate does. Then the next line stands in a new one, and goes on
-// where the old one ended. One thread's.
+// Faults of the file stop nothing, and neither does a disk that hangs. A line is written before the
+// call returns, unless the disk stalls. Then lines wait in memory, and those beyond the queue's
+// limit count as lost. One thread's.
 #pragma once
 
+#include <cstdint>
+#include <functional>
+#include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 
-#include "absl/status/status.h"
+#include "control/audit/audit_file.h"
 #include "control/audit/record.h"
+#include "control/base/disk_thread.h"
 #include "control/base/log.h"
 #include "dataplane/config/config.h"
-#include "dataplane/system/file_descriptor.h"
 
 namespace ringroad::control {
 
@@ -27,39 +27,33 @@ std::string audit_file_of(const NodeConfig& config);
 
 class AuditLog {
  public:
-  // `log` outlives it. An empty path: all calls do nothing.
-  AuditLog(std::string path, NodeId node, Log& log)
-      : path_(std::move(path)), node_(node), log_(log) {}
+  // `log` outlives it. An empty path: all calls do nothing. `rotate_bytes` is as in AuditFile.
+  AuditLog(const std::string& path, NodeId node, Log& log, std::uint64_t rotate_bytes = 0);
 
-  bool is_wanted() const { return !path_.empty(); }
   void write(std::string_view event, const AuditFields& fields = AuditFields::object());
-  // Begins a new file at once, if the old one was moved away. Without a line in it, a process that
-  // is killed now would leave nothing to go on from. Called again and again.
+  // As in AuditFile. Called again and again; it also picks up the results of late writes.
   void look_for_move();
-  // Why it cannot be written, with the mend; empty: it can, as far as is known.
-  const std::string& fault() const { return fault_; }
+  // Why it cannot be written, with the fix; empty: it can, as far as is known.
+  std::string fault(Nanos now) const;
 
   // The last line that tells of this node itself, and not of what its peers said.
-  const AuditMark& own() const { return own_; }
-  // Brings all lines to the disk; may take some milliseconds. False: they may not be there.
-  [[nodiscard]] bool flush();
+  const AuditMark& own() const { return seen_.own; }
+  // Brings all lines to the disk; may take some milliseconds. durable() then equals own().
+  void flush();
+  const AuditMark& durable() const { return seen_.durable; }
 
  private:
-  absl::Status open();
-  absl::Status read_end(std::uint64_t size);
-  void go_on_behind(const AuditMark& mark);
-  absl::Status append(std::string_view event, const AuditFields& fields);
-  absl::Status try_to_write(std::string_view event, const AuditFields& fields);
-  bool is_moved() const;
+  // False: the task was dropped.
+  bool use_file(std::function<void()> task);
 
   const std::string path_;
-  const NodeId node_;
   Log& log_;
-  FileDescriptor file_;
-  AuditMark last_, own_;
-  std::string loose_;  // what stands in the file behind the last whole line
-  std::uint64_t lost_ = 0;
-  std::string fault_;
+  AuditFile file_;  // only tasks use it
+  std::mutex mutex_;
+  AuditFile::State published_;  // by the last task; under `mutex_`
+  AuditFile::State seen_;
+  std::uint64_t dropped_ = 0, lost_logged_ = 0;
+  std::optional<DiskThread> thread_;  // last: it ends before what its tasks use
 };
 
 }  // namespace ringroad::control

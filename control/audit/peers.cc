@@ -12,9 +12,10 @@ void AuditPeers::tick(NodeTable& table, Nanos now) {
   AuditMark& own = table.own().record.audit;
   if (own != log_.own() && now >= next_mark_) {
     next_mark_ = now + kMarkInterval;
-    // A line that a power failure could still take away must not be missed afterwards.
-    if (log_.flush()) own = log_.own();
+    log_.flush();
   }
+  // A line that a power failure could still take away must not be missed afterwards.
+  own = log_.durable();
   for (const NodeEntry& entry : table.entries()) {
     // A node that passes a record on could have changed it.
     const AuditMark& mark = entry.record.audit;

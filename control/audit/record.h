@@ -5,6 +5,9 @@
 // `before` is the SHA-256 of the line before, without its newline; of the first one it is all
 // zeros. So a line can be changed or removed only if all later ones are written anew. The other
 // nodes remember the last line, and notice that.
+//
+// The node's own rotation renames FILE to FILE.1, and so on. Each new file begins with a line
+// "rotation". Before the oldest file is deleted, a line "deletion" names the first line that stays.
 #pragma once
 
 #include <cstddef>
@@ -24,6 +27,15 @@ namespace ringroad::control {
 using AuditFields = nlohmann::ordered_json;
 
 inline constexpr std::size_t kAuditLineBytesMax = 64 * 1024;
+
+inline constexpr int kAuditFilesKept = 8;  // besides the present one
+inline constexpr char kAuditRotation[] = "rotation", kAuditFilesKeptKey[] = "files_kept";
+inline constexpr char kAuditDeletion[] = "deletion", kAuditKeptFromKey[] = "kept_from";
+
+// Number 0 is the present file.
+inline std::string rotated_audit_file(const std::string& path, int number) {
+  return number == 0 ? path : path + "." + std::to_string(number);
+}
 
 struct AuditRecord {
   AuditMark mark;

@@ -1,7 +1,9 @@
 #include "control/audit/verify.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <optional>
+#include <system_error>
 
 #include "control/tls/sha256.h"
 #include "dataplane/base/limits.h"
@@ -47,8 +49,9 @@ class Verifier {
   const std::vector<AuditWitness>& witnesses_;
   const AuditBeginnings& beginnings_;
   AuditVerdict verdict_;
-  std::string head_fault_;            // of first lines that are missing
-  std::optional<std::string> loose_;  // lines that are none, since the last that is one
+  std::optional<std::uint64_t> given_first_;  // by the caller
+  std::uint64_t kept_from_ = 1;               // by the log's own deletions
+  std::optional<std::string> loose_;          // lines that are none, since the last that is one
   // The last line does not continue the one before it. The next tells which of them was changed.
   bool is_in_doubt_ = false;
 };
@@ -98,8 +101,7 @@ void Verifier::begin_at(const AuditRecord& record) {
   verdict_.last = {.sequence = verdict_.first - 1, .hash = record.before};
   auto given = beginnings_.find(record.node);
   if (given == beginnings_.end()) given = beginnings_.find(kNoNode);
-  const std::uint64_t expected = given == beginnings_.end() ? 1 : given->second;
-  if (expected < verdict_.first) head_fault_ = removed(expected, verdict_.first - 1);
+  if (given != beginnings_.end()) given_first_ = given->second;
 }
 
 // If the last line is the one that this one names, the line before it is another than it was.
@@ -159,6 +161,9 @@ void Verifier::note(const AuditRecord& record) {
   verdict_.node = record.node;
   verdict_.last = record.mark;
   verdict_.lost += number_in(record.fields, "lost");
+  if (record.event == kAuditDeletion) {
+    kept_from_ = std::max(kept_from_, number_in(record.fields, kAuditKeptFromKey));
+  }
   if (record.event != "peer") return;
   const std::uint64_t peer = number_in(record.fields, "peer");
   AuditWitness heard{
@@ -195,14 +200,51 @@ void Verifier::check_end() {
 
 AuditVerdict Verifier::end() {
   if (verdict_.fault.empty()) check_end();
-  if (!head_fault_.empty()) {
+  if (const std::uint64_t expected = given_first_.value_or(kept_from_); expected < verdict_.first) {
     verdict_.lacks_only_head = verdict_.fault.empty();
-    verdict_.fault = cat(head_fault_, verdict_.lacks_only_head ? "" : "; ", verdict_.fault);
+    verdict_.fault = cat(removed(expected, verdict_.first - 1),
+                         verdict_.lacks_only_head ? "" : "; ", verdict_.fault);
   }
   return std::move(verdict_);
 }
 
+// Whoever verifies the file tells why it cannot be read.
+std::optional<AuditRecord> first_audit_record(const std::string& path) {
+  std::optional<AuditRecord> first;
+  (void)for_each_line(path, [&](std::string_view line, bool is_whole) {
+    if (is_whole) first = read_audit_record(line);
+    return !first;
+  });
+  return first;
+}
+
+bool is_plain_file(const std::string& path) {
+  std::error_code ignored;
+  return std::filesystem::is_regular_file(path, ignored);
+}
+
+// A pipe is not looked at, since it can be read only once.
+bool follows_own_rotation(const std::string& path) {
+  const auto first = is_plain_file(path) ? first_audit_record(path) : std::nullopt;
+  return first && first->event == kAuditRotation && first->fields.contains(kAuditFilesKeptKey);
+}
+
 }  // namespace
+
+std::vector<std::string> with_rotated_files(const std::vector<std::string>& paths) {
+  std::vector<std::string> all;
+  for (const std::string& path : paths) {
+    const auto is_older = [&](const std::string& other) { return other.starts_with(path + "."); };
+    if (std::ranges::none_of(paths, is_older) && follows_own_rotation(path)) {
+      for (int number = kAuditFilesKept; number > 0; --number) {
+        std::string old = rotated_audit_file(path, number);
+        if (is_plain_file(old)) all.push_back(std::move(old));
+      }
+    }
+    all.push_back(path);
+  }
+  return all;
+}
 
 absl::StatusOr<AuditVerdict> verify_audit_log(const std::vector<std::string>& paths,
                                               const std::vector<AuditWitness>& witnesses,
@@ -225,12 +267,7 @@ std::vector<std::vector<std::string>> part_audit_logs(const std::vector<std::str
   std::vector<std::vector<std::string>> logs;
   std::map<NodeId, std::size_t> latest;  // the index of each node's log
   for (const std::string& path : paths) {
-    std::optional<AuditRecord> first;
-    // Whoever verifies it tells why a file cannot be read.
-    (void)for_each_line(path, [&](std::string_view line, bool is_whole) {
-      if (is_whole) first = read_audit_record(line);
-      return !first;
-    });
+    const std::optional<AuditRecord> first = first_audit_record(path);
     const NodeId node = first ? first->node : kNoNode;
     if (!first || first->mark.sequence == 1 || !latest.contains(node)) {
       latest[node] = logs.size();

@@ -34,8 +34,8 @@ struct AuditVerdict {
   std::vector<AuditWitness> witnessed;
 };
 
-// For a node, the line from which its log has to be there; else that is line 1. The entry of
-// kNoNode holds for nodes without one.
+// For a node, the line from which its log has to be there. The entry of kNoNode holds for nodes
+// without one. The default is line 1, or the first line that the node's own rotation has kept.
 using AuditBeginnings = std::map<NodeId, std::uint64_t>;
 
 // One log in several files: those that were moved away come first, in their order. If its first
@@ -47,6 +47,10 @@ inline absl::StatusOr<AuditVerdict> verify_audit_log(const std::string& path,
                                                      const std::vector<AuditWitness>& witnesses) {
   return verify_audit_log(std::vector{path}, witnesses);
 }
+
+// Puts the files that a node has rotated itself before its present file, oldest first. A log of
+// which the caller names an old file stays as it is.
+std::vector<std::string> with_rotated_files(const std::vector<std::string>& paths);
 
 // Parts files into logs, by the node that wrote them, and keeps their order. A file with line 1
 // begins another log.

@@ -1,13 +1,16 @@
 #include "control/base/log.h"
 
+#include <cstdio>
 #include <cstdlib>
 #include <utility>
 
 #include "absl/time/time.h"
+#include "control/base/disk_thread.h"
 #include "dataplane/config/names.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/text.h"
-#include "spdlog/sinks/stdout_sinks.h"
+#include "spdlog/details/null_mutex.h"
+#include "spdlog/sinks/base_sink.h"
 
 namespace ringroad::control {
 namespace {
@@ -37,6 +40,21 @@ std::string logfmt_value(const Json& value) {
   return dumped(value);
 }
 
+// Standard error may be a file on a disk that hangs. Lines beyond the thread's queue are dropped.
+class StderrSink final : public spdlog::sinks::base_sink<spdlog::details::null_mutex> {
+ protected:
+  void sink_it_(const spdlog::details::log_msg& message) override {
+    std::string text(message.payload.data(), message.payload.size());
+    (void)thread_.run([line = std::move(text) + "\n"] {
+      (void)std::fwrite(line.data(), 1, line.size(), stderr);
+    });
+  }
+  void flush_() override {}
+
+ private:
+  DiskThread thread_;
+};
+
 }  // namespace
 
 Log::Log(spdlog::sink_ptr sink, const Options& options)
@@ -47,7 +65,7 @@ Log::Log(spdlog::sink_ptr sink, const Options& options)
 
 std::unique_ptr<Log> Log::to_stderr(const ControlConfig& config) {
   return std::make_unique<Log>(
-      std::make_shared<spdlog::sinks::stderr_sink_st>(),
+      std::make_shared<StderrSink>(),
       Options{.level = config.log_level,
               .format = config.log_format,
               .journald_prefixes = std::getenv("JOURNAL_STREAM") != nullptr});

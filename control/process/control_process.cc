@@ -59,7 +59,8 @@ ControlProcess::ControlProcess(asio::io_context& loop, Options options, Log& log
       version_(std::move(options.version)),
       look_interval_(options.look_interval),
       started_(monotonic_now()),
-      audit_(audit_file_of(options.config), options.config.local_node.node_id, log),
+      audit_(audit_file_of(options.config), options.config.local_node.node_id, log,
+             std::uint64_t{options.config.control.audit_rotate_mb} << 20),
       audit_peers_(audit_),
       state_(options.config, started_),
       restart_commands_(
@@ -238,7 +239,7 @@ void ControlProcess::tick() {
   audit_.look_for_move();
   audit_peers_.tick(state_.table(), now);
   if (remote_ != nullptr) remote_->tick(now);
-  state_.known().audit_fault = audit_.fault();
+  state_.known().audit_fault = audit_.fault(now);
   state_.tick(now);
   partitions_.tick(state_, now);
   balancing_.set_quorum(state_.network().with_quorum());

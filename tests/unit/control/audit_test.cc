@@ -1,5 +1,6 @@
 // The audit log: lines that follow from each other, whatever happens to process and disk, and what
 // is found out about one that somebody changed.
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -12,11 +13,13 @@
 
 #include "asio/co_spawn.hpp"
 #include "asio/io_context.hpp"
+#include "becomes_true.h"
 #include "control/audit/audited_handler.h"
 #include "control/audit/peers.h"
 #include "control/audit/verify.h"
 #include "control/base/rethrow.h"
 #include "control/rpc/interface.h"
+#include "dataplane/system/clock.h"
 #include "spdlog/sinks/null_sink.h"
 #include "tests/temporary_directory.h"
 
@@ -109,12 +112,12 @@ TEST_F(AuditTest, CountsWhatAFullDiskLostAndGoesOn) {
                     .rlim_max = before.rlim_max};
   ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &full), 0);
   for (int i = 0; i < 3; ++i) log.write("change");
-  const std::string fault_then = log.fault();
+  const std::string fault_then = log.fault(Nanos{});
   ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &before), 0);
   std::signal(SIGXFSZ, old_action);
   EXPECT_NE(fault_then.find("is not written"), std::string::npos) << fault_then;
   log.write("change");
-  EXPECT_EQ(log.fault(), "");
+  EXPECT_EQ(log.fault(Nanos{}), "");
   const AuditVerdict verdict = verify();
   EXPECT_EQ(verdict.fault, "");
   EXPECT_EQ(verdict.lost, 3u);
@@ -158,6 +161,97 @@ TEST_F(AuditTest, GoesOnInANewFileWhenTheOldOneWasMovedAway) {
             (std::vector<std::vector<std::string>>{{oldest, old, path_}, {other}}));
   EXPECT_EQ(part_audit_logs({other, old, path_}),
             (std::vector<std::vector<std::string>>{{other}, {old, path_}}));
+}
+
+class RotatedAuditTest : public AuditTest {
+ protected:
+  static constexpr std::uint64_t kBytes = 1'000;
+
+  std::string old(int number) const { return rotated_audit_file(path_, number); }
+  // Each call is another process. Returns its fault.
+  std::string write(int count) {
+    AuditLog log(path_, kOne, log_, kBytes);
+    for (int i = 0; i < count; ++i) log.write("change");
+    return log.fault(Nanos{});
+  }
+  AuditVerdict verify_kept(const AuditBeginnings& beginnings = {}) {
+    return verify_audit_log(with_rotated_files({path_}), {}, beginnings).value();
+  }
+};
+
+TEST_F(RotatedAuditTest, KeepsEightOldFilesThatVerifyAsOneLog) {
+  write(20);
+  EXPECT_TRUE(std::filesystem::exists(old(2)));
+  EXPECT_EQ(verify_kept().fault, "");
+  EXPECT_EQ(verify_kept().first, 1u);
+  for (int i = 0; i < 80; ++i) {
+    write(1);
+    ASSERT_EQ(verify_kept().fault, "") << i;
+  }
+  for (int number = 1; number <= 8; ++number) {
+    EXPECT_GE(std::filesystem::file_size(old(number)), kBytes);
+    EXPECT_LT(std::filesystem::file_size(old(number)), kBytes + 500);
+  }
+  EXPECT_FALSE(std::filesystem::exists(old(9)));
+  EXPECT_GT(verify_kept().first, 1u);
+  EXPECT_TRUE(verify_kept({{kNoNode, 1}}).lacks_only_head) << "the caller's word goes first";
+  EXPECT_EQ(with_rotated_files({old(1), path_}), (std::vector{old(1), path_}));
+}
+
+TEST_F(RotatedAuditTest, MissesAnOldFileThatSomebodyElseDeleted) {
+  write(100);
+  std::filesystem::rename(old(4), directory_ / "aside");
+  EXPECT_TRUE(verify_kept().fault.ends_with(" were removed")) << verify_kept().fault;
+  std::filesystem::rename(directory_ / "aside", old(4));
+  std::filesystem::remove(old(8));
+  EXPECT_TRUE(verify_kept().lacks_only_head);
+  while (!std::filesystem::exists(old(8))) write(1);
+  EXPECT_TRUE(verify_kept().lacks_only_head) << "a rotation does not cover it up";
+}
+
+TEST_F(RotatedAuditTest, ContinuesTheChainAfterACrashInTheMiddleOfARotation) {
+  write(3);
+  std::filesystem::rename(path_, old(1));
+  write(1);
+  EXPECT_EQ(verify_kept().fault, "");
+  EXPECT_EQ(verify_kept().last.sequence, 5u);
+}
+
+TEST_F(RotatedAuditTest, LosesNothingWhileItCannotRotate) {
+  write(100);
+  std::filesystem::rename(old(8), directory_ / "aside");
+  std::filesystem::create_directory(old(8));
+  const std::uint64_t before = verify_kept().last.sequence;
+  const std::string said = write(100);
+  EXPECT_NE(said.find("is not rotated: a file cannot be renamed"), std::string::npos) << said;
+  std::filesystem::remove(old(8));
+  std::filesystem::rename(directory_ / "aside", old(8));
+  EXPECT_EQ(verify_kept().fault, "");
+  EXPECT_EQ(verify_kept().last.sequence, before + 100);
+  EXPECT_EQ(write(1), "");
+}
+
+// A lease makes open() block, as a frozen disk does.
+TEST_F(AuditTest, QueuesLinesWhileTheDiskHangsAndNamesTheStall) {
+  std::ofstream(path_).close();
+  const auto old_action = std::signal(SIGIO, SIG_IGN);
+  AuditLog log(path_, kOne, log_);
+  FileDescriptor lease{::open(path_.c_str(), O_RDONLY | O_CLOEXEC)};
+  ASSERT_EQ(::fcntl(lease.get(), F_SETLEASE, F_RDLCK), 0);
+  for (std::size_t i = 0; i < DiskThread::kQueuedMax + 3; ++i) log.write("change");
+  EXPECT_EQ(std::filesystem::file_size(path_), 0u);
+  const std::string said = log.fault(monotonic_now() + seconds(5));
+  EXPECT_NE(said.find("stalls: a write has waited for "), std::string::npos) << said;
+  lease.reset();
+  std::signal(SIGIO, old_action);
+  ASSERT_TRUE(test::becomes_true([&] {
+    log.look_for_move();
+    return log.own().sequence == DiskThread::kQueuedMax;
+  }));
+  log.write("change");
+  ASSERT_TRUE(test::becomes_true([&] { return log.fault(monotonic_now() + seconds(5)).empty(); }));
+  EXPECT_EQ(fault(), "");
+  EXPECT_EQ(verify().lost, 3u);
 }
 
 TEST_F(AuditTest, ChecksTheRestOfALogWhoseFirstLinesAreGone) {
@@ -204,7 +298,8 @@ TEST_F(AuditTest, WritesIntoNoFileOfOthers) {
   std::ofstream(path_) << "precious\n";
   AuditLog log(path_, kOne, log_);
   log.write("start");
-  EXPECT_NE(log.fault().find("it holds something else"), std::string::npos) << log.fault();
+  EXPECT_NE(log.fault(Nanos{}).find("it holds something else"), std::string::npos)
+      << log.fault(Nanos{});
   EXPECT_EQ(lines(path_), std::vector<std::string>{"precious"});
 }
 

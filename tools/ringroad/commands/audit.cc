@@ -110,13 +110,14 @@ absl::StatusOr<ExitCode> verify_logs(Session& session, const Given& given) {
   of_peers.erase(kNoNode);
   std::vector<AuditWitness> witnesses;
   std::vector<std::pair<std::string, AuditVerdict>> verdicts;
-  for (const auto& paths : control::part_audit_logs(given.all("--peer"))) {
+  const std::vector<std::string> of_others = control::with_rotated_files(given.all("--peer"));
+  for (const auto& paths : control::part_audit_logs(of_others)) {
     auto verdict = control::verify_audit_log(paths, {}, of_peers);
     if (!verdict.ok()) return verdict.status();
     witnesses.insert(witnesses.end(), verdict->witnessed.begin(), verdict->witnessed.end());
     verdicts.emplace_back(paths.back(), *std::move(verdict));
   }
-  const std::vector<std::string>& own = given.all("FILE");
+  const std::vector<std::string> own = control::with_rotated_files(given.all("FILE"));
   if (own.empty()) return absl::InvalidArgumentError("audit verify: which file? FILE");
   auto verdict = control::verify_audit_log(own, witnesses, *beginnings);
   if (!verdict.ok()) return verdict.status();
@@ -192,9 +193,11 @@ std::vector<Command> audit_commands() {
        .summary = "Reports the first line of an audit log that was changed, removed or truncated.",
        .details = "Each line contains the hash of the previous line. Detecting a truncated or "
                   "completely rewritten log requires another node's log: nodes record each other's "
-                  "last line once a minute. For a rotated log, list all files, oldest first. "
-                  "Missing lines at the start are an error unless --from allows them; the rest is "
-                  "checked either way. Exits with 5 if verification fails.",
+                  "last line once a minute. Files that /control/audit/rotate_mb has rotated are "
+                  "found next to FILE. After logrotate, list all files, oldest first. Missing "
+                  "lines at the start are an error unless the node has logged their deletion, or "
+                  "--from allows them; the rest is checked either way. Exits with 5 if "
+                  "verification fails.",
        .arguments = {files},
        .options = {{"--peer",
                     "another node's audit log; may be repeated",
