@@ -7,18 +7,30 @@
 
 #include "asio/co_spawn.hpp"
 #include "asio/detached.hpp"
+#include "asio/ip/v6_only.hpp"
 #include "control/base/accept_loop.h"
 #include "control/metrics/tcp_user.h"
 #include "dataplane/net/address.h"
 #include "dataplane/system/seats.h"
-#include "dataplane/system/text.h"
 
 namespace ringroad::control {
 namespace {
 
 constexpr int kLastReadsMax = 8;
 
+// An IPv6 socket shows its IPv4 clients as ::ffff:10.0.0.1.
+asio::ip::tcp::endpoint unmapped(const asio::ip::tcp::endpoint& place) {
+  if (place.address().is_v6() && place.address().to_v6().is_v4_mapped()) {
+    return {asio::ip::make_address_v4(asio::ip::v4_mapped, place.address().to_v6()), place.port()};
+  }
+  return place;
+}
+
 }  // namespace
+
+std::string endpoint_text(const asio::ip::tcp::endpoint& place) {
+  return to_string(parse_ip(place.address().to_string()).value_or(IpAddress{}), place.port());
+}
 
 bool is_loopback_name(std::string_view host) {
   const auto parsed = parse_ipv4(host);
@@ -28,7 +40,7 @@ bool is_loopback_name(std::string_view host) {
 HttpVisit::HttpVisit(asio::io_context& loop, asio::ip::tcp::socket socket, std::uint64_t visit)
     : stream(std::move(socket)), deadline(loop), number(visit) {
   asio::error_code ignored;  // it may have left
-  client = stream.socket().remote_endpoint(ignored);
+  client = unmapped(stream.socket().remote_endpoint(ignored));
   server = stream.socket().local_endpoint(ignored);
 }
 
@@ -37,6 +49,7 @@ bool HttpVisit::is_local(const HttpRequest& request) const {
 }
 
 std::optional<uid_t> HttpVisit::user() const {
+  if (!client.address().is_v4()) return std::nullopt;
   return user_of({.address = Ipv4Address{client.address().to_v4().to_uint()},
                   .port = client.port(),
                   .server_port = server.port()});
@@ -47,6 +60,7 @@ asio::error_code HttpServer::listen(const asio::ip::tcp::endpoint& place) {
   acceptor_.close(ignored);
   acceptor_.open(place.protocol(), error);
   if (!error) acceptor_.set_option(asio::socket_base::reuse_address(true), error);
+  if (!error && place.address().is_v6()) acceptor_.set_option(asio::ip::v6_only(false), error);
   if (!error) acceptor_.bind(place, error);
   if (!error) acceptor_.listen(asio::socket_base::max_listen_connections, error);
   if (error) return error;
@@ -64,8 +78,7 @@ asio::error_code HttpServer::listen(const asio::ip::tcp::endpoint& place) {
 
 std::string HttpServer::address() const {
   asio::error_code ignored;
-  const auto place = acceptor_.local_endpoint(ignored);
-  return cat(place.address().to_string(), ":", place.port());
+  return endpoint_text(acceptor_.local_endpoint(ignored));
 }
 
 void HttpServer::close() {

@@ -101,17 +101,11 @@ HttpAnswer answer_to(std::string_view text, const HttpVisit& visit, SnapshotSour
 
 absl::StatusOr<tcp::endpoint> parse_place(std::string_view listen) {
   const auto place = parse_ip_endpoint(listen);
-  if (place && place->address.is_ipv4()) {
-    return tcp::endpoint(asio::ip::address_v4(place->address.ipv4().value), place->port);
-  }
+  if (place) return tcp::endpoint(asio::ip::make_address(to_string(place->address)), place->port);
   return absl::InvalidArgumentError(absl::StrFormat(
-      "metrics: \"%s\" is no place to listen at; an IPv4 address, a colon and a port are, as in "
-      "127.0.0.1:9090",
+      "metrics: \"%s\" is no place to listen at; an address, a colon and a port are, as in "
+      "127.0.0.1:9090 or [::]:9090",
       listen));
-}
-
-std::string text_of(const tcp::endpoint& place) {
-  return absl::StrFormat("%s:%d", place.address().to_string(), place.port());
 }
 
 }  // namespace
@@ -163,11 +157,11 @@ absl::StatusOr<std::unique_ptr<MetricsServer>> MetricsServer::start(asio::io_con
     return absl::ResourceExhaustedError(absl::StrFormat(
         "metrics: cannot listen at %s nor at a port up to %d; \"metrics\": {\"listen\": ...} in "
         "the configuration chooses another",
-        text_of(*asked), place.port()));
+        endpoint_text(*asked), place.port()));
   }
   if (error) {
     return absl::UnavailableError(
-        absl::StrFormat("metrics: cannot listen at %s: %s", text_of(place), error.message()));
+        absl::StrFormat("metrics: cannot listen at %s: %s", endpoint_text(place), error.message()));
   }
   impl->place = impl->address();
   return std::unique_ptr<MetricsServer>(new MetricsServer(std::move(impl)));

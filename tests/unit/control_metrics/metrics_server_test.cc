@@ -95,6 +95,18 @@ TEST(MetricsServer, LetsTheKernelChooseAPortAndTellsWhich) {
   EXPECT_TRUE(answer_to("GET /healthz HTTP/1.0\r\n\r\n", *server).ends_with("\r\n\r\nok\n"));
 }
 
+TEST(MetricsServer, ServesBothFamiliesAtTheIpv6Wildcard) {
+  Sample sample;
+  const auto server = started("[::]:0", sample);
+  ASSERT_NE(server, nullptr);
+  EXPECT_TRUE(server->address().starts_with("[::]:")) << server->address();
+  const std::string request = "GET /page.json HTTP/1.1\r\nHost: localhost\r\n\r\n";
+  EXPECT_TRUE(answer_to(request, *server).ends_with("\r\n\r\n" + std::to_string(::geteuid())));
+  tcp::iostream client(tcp::endpoint(asio::ip::address_v6::loopback(), port_of(*server)));
+  client << request << std::flush;
+  EXPECT_TRUE(std::string(std::istreambuf_iterator<char>(client), {}).ends_with("nobody"));
+}
+
 TEST(MetricsServer, TakesLinesThatEndWithoutACarriageReturn) {
   Sample sample;
   const auto server = started("127.0.0.1:0", sample);
@@ -182,8 +194,8 @@ TEST(MetricsServer, RefusesWhatIsNoPlaceToListenAt) {
     ASSERT_FALSE(server.ok()) << listen;
     EXPECT_EQ(server.status().message(),
               std::string("metrics: \"") + listen +
-                  "\" is no place to listen at; an IPv4 address, a colon and a port are, as in "
-                  "127.0.0.1:9090");
+                  "\" is no place to listen at; an address, a colon and a port are, as in "
+                  "127.0.0.1:9090 or [::]:9090");
   }
 }
 

@@ -20,9 +20,13 @@ std::string print(const ProcessName& process) {
   return cat(process.name, " (process ", process.id, ")");
 }
 
-// /proc/net/tcp's way to write an IPv4 address: eight digits, the last byte first.
+// As /proc/net/tcp and tcp6 write it: eight digits for each four bytes, the last of them first.
 std::string kernel_address(const IpAddress& address) {
-  return absl::StrFormat("%08X", __builtin_bswap32(address.ipv4().value));
+  std::string text;
+  for (std::size_t i = address.is_ipv4() ? 12 : 0; i < address.bytes.size(); ++i) {
+    absl::StrAppendFormat(&text, "%02X", address.bytes[i ^ 3]);
+  }
+  return text;
 }
 
 // The inode of who listens at the endpoint, or at its port on every address.
@@ -37,7 +41,7 @@ std::optional<std::uint64_t> find_listener(const Machine& machine, const IpEndpo
       if (colon == std::string::npos) continue;
       const std::string_view address = fields[1].substr(0, colon);
       const bool everywhere = address.find_first_not_of('0') == std::string::npos;
-      const bool wants_everywhere = wanted == "00000000";
+      const bool wants_everywhere = wanted.find_first_not_of('0') == std::string::npos;
       if (parse_number(fields[1].substr(colon + 1), 16) == endpoint.port &&
           (everywhere || wants_everywhere || address == wanted)) {
         return parse_number(fields[kInode]);
