@@ -3,7 +3,12 @@
 // file finds the node and prints the findings.
 #include "tools/ringroad/commands/doctor.h"
 
+#include <unistd.h>
+
+#include <set>
+
 #include "control/state/restart_commands.h"
+#include "dataplane/host/socket_path.h"
 #include "dataplane/system/text.h"
 #include "tools/ringroad/commands/commands.h"
 #include "tools/ringroad/formats/fields.h"
@@ -75,6 +80,23 @@ Finding missed(const absl::Status& status, const std::optional<Target>& target) 
   return finding;
 }
 
+// The file of the machine's only deployed node, which may have no socket. Empty without such a
+// node.
+std::string only_config_file() {
+  std::vector<std::string> folders = host::socket_directories();
+  if (host::path_from_environment("RINGROAD_RUNTIME_DIR").empty()) {
+    folders.emplace_back(host::kSystemDirectory);  // a reboot removes it
+  }
+  std::set<std::string> files;
+  for (const std::string& folder : folders) {
+    for (std::uint16_t id = 1; id <= kNodesMax; ++id) {
+      const auto file = control::RestartCommands(folder).config_file(NodeId{id});
+      if (file && ::access(file->c_str(), R_OK) == 0) files.insert(*file);
+    }
+  }
+  return files.size() == 1 ? *files.begin() : "";
+}
+
 // Learns about the node from its control process, or from the file alone.
 absl::Status know_the_node(Session& session, const std::string& chosen_file,
                            Examination& examination, std::vector<Finding>& findings) {
@@ -99,6 +121,8 @@ absl::Status know_the_node(Session& session, const std::string& chosen_file,
       const NodeId node{static_cast<std::uint16_t>(*target->node_id)};
       file = target->restart_commands().config_file(node).value_or("");
     }
+  } else if (file.empty()) {
+    file = only_config_file();
   }
   if (file.empty()) return absl::OkStatus();
   auto config = read_config(file);
@@ -135,6 +159,8 @@ absl::StatusOr<std::vector<Finding>> diagnose(Session& session, const std::strin
   std::vector<Finding> findings;
   const auto known = know_the_node(session, config_file, examination, findings);
   if (!known.ok()) return known;
+  // It replaces the first finding, whose advice is to restart the process.
+  if (auto stall = find_disk_wait(examination)) findings.front() = *std::move(stall);
   for (Finding& finding : examine(examination)) findings.push_back(std::move(finding));
   return findings;
 }

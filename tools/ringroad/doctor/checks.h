@@ -5,6 +5,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -58,6 +59,12 @@ void check_certificate(const Machine& machine, Findings& findings);
 // clock.cc
 void check_clock_source(const Machine& machine, Findings& findings);
 void check_time_synchronised(const Machine& machine, Findings& findings);
+// address.cc
+// Nothing if that cannot be read.
+std::optional<bool> kernel_has(const Machine& machine, const IpAddress& address);
+// False unless the kernel lacks it. `pointer` is its key in the configuration.
+bool say_missing_address(const Machine& machine, const IpAddress& address,
+                         const std::string& pointer, Findings& findings);
 // port.cc
 void check_port(const Machine& machine, Findings& findings);
 void check_mtu(const Machine& machine, Findings& findings);

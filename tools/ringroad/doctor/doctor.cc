@@ -58,6 +58,13 @@ Parted part_mend(std::string_view sentence, std::string mend) {
           std::string(sentence.substr(at + kMend.size()))};
 }
 
+std::optional<Finding> find_disk_wait(const Examination& examination) {
+  if (!Machine(examination).control_waits_for_disk()) return std::nullopt;
+  return Finding{Severity::kWrong, "control",
+                 "the control process does not answer, because it waits for a disk",
+                 control::kDiskStallFix};
+}
+
 std::vector<Finding> examine(const Examination& examination) {
   const Machine machine(examination);
   Findings findings;

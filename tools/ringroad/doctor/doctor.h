@@ -37,6 +37,9 @@ struct Examination {
   bool is_control_missed = false;
 };
 
+// The finding about a control process that does not answer because a disk hangs.
+std::optional<Finding> find_disk_wait(const Examination& examination);
+
 // In a fixed order, everything looked at: at least one finding a subject.
 std::vector<Finding> examine(const Examination& examination);
 

@@ -151,6 +151,21 @@ std::string Machine::state_folder() const {
   return has_log ? config_->consensus.directory : "/var/lib/ringroad";
 }
 
+// "4711 (name) T ...", where the name may hold any character.
+char Machine::state_of(std::uint64_t process) const {
+  const std::string text = read(cat("/proc/", process, "/stat")).value_or("");
+  const std::size_t name_end = text.rfind(") ");
+  return name_end == std::string::npos || name_end + 2 >= text.size() ? '\0' : text[name_end + 2];
+}
+
+bool Machine::control_waits_for_disk() const {
+  if (!is_control_missed_ || !config_) return false;
+  const auto sockets = listening_sockets();
+  const auto found = sockets.find(config_->control.socket);
+  const auto owner = found == sockets.end() ? std::nullopt : owner_of_socket(found->second);
+  return owner && state_of(owner->id) == 'D';
+}
+
 NodeId Machine::node() const { return config_ ? config_->local_node.node_id : NodeId{1}; }
 
 control::RestartCommands Machine::restart_commands() const {

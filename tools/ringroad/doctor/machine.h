@@ -91,6 +91,10 @@ class Machine {
   bool is_virtual() const { return has_cpu_flag("hypervisor"); }
 
   // ---- processes ----
+  // The letter in /proc/N/stat; 0 if it cannot be read.
+  char state_of(std::uint64_t process) const;
+  // The control process does not answer, and is in an uninterruptible sleep.
+  bool control_waits_for_disk() const;
   // Inodes of the listening Unix sockets, by path.
   std::map<std::string, std::uint64_t> listening_sockets() const;
   // The process that has the socket with this inode open, if there is one that we may look at.

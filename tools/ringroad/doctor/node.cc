@@ -21,13 +21,9 @@ std::uint64_t header_bytes(const json& link) {
   return is_ipv6 ? Stack::kIpv6AndUdpBytes : Stack::kIpv4AndUdpBytes;
 }
 
-// Whether the process is stopped by a signal or a debugger: "4711 (name) T ...".
+// Whether the process is stopped by a signal or a debugger.
 bool is_halted(const Machine& machine, std::uint64_t process) {
-  const auto text = machine.read(cat("/proc/", process, "/stat"));
-  if (!text) return false;
-  const std::size_t name_end = text->rfind(") ");
-  if (name_end == std::string::npos || name_end + 2 >= text->size()) return false;
-  const char state = (*text)[name_end + 2];
+  const char state = machine.state_of(process);
   return state == 'T' || state == 't';
 }
 

@@ -2,7 +2,6 @@
 // packets of its MTU pass there. Only this end is looked at; what the peers said of theirs is told
 // where links are (node.cc).
 
-#include <algorithm>
 #include "dataplane/config/names.h"
 #include "drivers/capture_file.h"
 #include "drivers/card.h"
@@ -61,16 +60,11 @@ bool say_missing_driver(const Machine& machine, const PortConfig& port, Findings
 
 bool say_shared_address(const Machine& machine, const PortConfig& port, const std::string& at,
                         Findings& findings) {
-  const std::string address =
-      to_string(port.address.value_or(machine.config()->local_node.bind_address));
-  const std::vector<std::string> routes = machine.read_lines("/proc/net/fib_trie");
-  const auto is_local = [&](const std::string& line, const std::string& next) {
-    return line.ends_with("-- " + address) && next.ends_with("/32 host LOCAL");
-  };
-  if (std::ranges::adjacent_find(routes, is_local) == routes.end()) return false;
-  findings.warning(
-      cat("the kernel has ", address, " too, and answers the node's packets with errors"),
-      cat("set ", at, R"( to {"kind": "udp"}, which shares the host's address)"));
+  const IpAddress address = port.address.value_or(machine.config()->local_node.bind_address);
+  if (!kernel_has(machine, address).value_or(false)) return false;
+  findings.warning(cat("the kernel has ", to_string(address),
+                       " too, and answers the node's packets with errors"),
+                   cat("set ", at, R"( to {"kind": "udp"}, which shares the host's address)"));
   return true;
 }
 
@@ -102,7 +96,17 @@ void check_interface(const Machine& machine, const PortConfig& port, const std::
   findings.ok(port.interface, " is up, driver ", driver.value_or("none (a virtual interface)"));
 }
 
-void check_socket_buffers(const Machine& machine, Findings& findings) {
+void check_udp(const Machine& machine, const PortConfig& port, const std::string& at,
+               Findings& findings) {
+  const LocalNodeConfig& node = machine.config()->local_node;
+  const auto is_missing = [&](const std::optional<IpAddress>& address, const std::string& pointer) {
+    return address && say_missing_address(machine, *address, pointer, findings);
+  };
+  if (port.address ? is_missing(port.address, at + "/address")
+                   : is_missing(node.bind_address, "/local_node/bind_address") ||
+                         is_missing(node.bind_address6, "/local_node/bind_address6")) {
+    return;
+  }
   constexpr std::uint64_t kWanted = udp_port::kSocketBufferBytes;
   const std::uint64_t most = machine.read_number("/proc/sys/net/core/rmem_max").value_or(kWanted);
   if (most >= kWanted) return findings.ok("udp, a kernel socket");
@@ -281,7 +285,7 @@ void check_port(const Machine& machine, Findings& findings) {
         check_files(machine, port, at, findings);
         break;
       case PortNeed::kAddress:
-        check_socket_buffers(machine, findings);
+        check_udp(machine, port, at, findings);
         break;
       case PortNeed::kNothing:
         findings.ok(word_of(port.kind), ", which needs nothing");

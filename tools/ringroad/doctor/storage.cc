@@ -18,6 +18,7 @@
 #include "dataplane/core/stream_counts.h"
 #include "dataplane/system/file_descriptor.h"
 #include "tools/ringroad/doctor/checks.h"
+#include "tools/ringroad/formats/fields.h"
 #include "tools/ringroad/terminal/interrupts.h"
 
 namespace ringroad::cli {
@@ -97,6 +98,16 @@ Flushes measure_flushes(const std::string& folder) {
   return flushes;
 }
 
+// A write to such a disk would hang this process too, beyond the reach of any signal.
+bool is_disk_stalled(const Machine& machine) {
+  const auto is_own_stall = [&](const nlohmann::json& problem) {
+    return count_of(problem, "node_id") == machine.status_number("/node_id") &&
+           text_of(problem, "text").ends_with(control::kDiskStallFix);
+  };
+  return machine.control_waits_for_disk() ||
+         std::ranges::any_of(list_of(machine.status(), "problems"), is_own_stall);
+}
+
 double milliseconds(std::chrono::nanoseconds duration) {
   return std::chrono::duration<double, std::milli>(duration).count();
 }
@@ -117,6 +128,9 @@ void check_free_space(const Machine& machine, Findings& findings) {
 }
 
 void check_flush_latency(const Machine& machine, Findings& findings) {
+  if (is_disk_stalled(machine)) {
+    return findings.warning("not measured: a disk stalls", control::kDiskStallFix);
+  }
   // The state's disk, where this user may write; else the one of the sockets.
   std::string folder = machine.closest_folder(machine.state_folder());
   if (!machine.is_writable(folder)) folder = machine.closest_folder(machine.runtime_folder());

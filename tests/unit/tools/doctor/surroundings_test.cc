@@ -352,6 +352,63 @@ TEST_F(Doctor, NamesAMissingDriverAndAnAddressThatTheKernelHasToo) {
   expect("port 0", kWarning, "the kernel has", "udp");
 }
 
+TEST_F(Doctor, NamesTheAddressOfAUdpPortThatTheHostLacks) {
+  config().ports = {{.kind = PortKind::kUdp}};
+  expect("port 0", kOk, "udp");
+  const std::string table =
+      "Main:\n  +-- 0.0.0.0/0 3 0 5\n     |-- 10.77.0.0\n        /24 link UNICAST\n"
+      "     |-- 10.77.0.9\n        /32 host LOCAL\n     |-- 127.0.0.0\n        /8 host LOCAL\n";
+  plant("/proc/net/fib_trie", table + table);
+  expect("port 0", kWrong, "does not have 10.77.0.1 (/local_node/bind_address)",
+         "set /local_node/bind_address to 10.77.0.9, then: sudo systemctl restart");
+  plant("/var/lib/ringroad-deploy/deployment", "cluster=c\ncommand=ringroad-deploy\nfabric=none");
+  plant("/var/lib/ringroad-deploy/node-1.json", "{}");
+  EXPECT_TRUE(worst("port 0").mend.ends_with("ringroad-deploy restart --address 10.77.0.9"))
+      << worst("port 0").mend;
+  plant("/proc/net/fib_trie", table + "     |-- 172.17.0.1\n        /32 host LOCAL");
+  expect("port 0", kWrong, "it has 10.77.0.9, 172.17.0.1", "restart --address IP");
+  for (const char* address : {"10.77.0.9", "127.0.0.5"}) {
+    config().local_node.bind_address = parse_ip(address).value();
+    expect("port 0", kOk, "udp");
+  }
+  config().local_node.bind_address6 = parse_ip("fd00::1");
+  plant("/proc/net/if_inet6",
+        "fd000000000000000000000000000002 02 40 00 80 eth9\n"
+        "fe800000000000000000000000000002 02 40 20 80 eth9");
+  expect("port 0", kWrong, "does not have fd00::1", "set /local_node/bind_address6 to fd00::2,");
+  config().local_node.bind_address6 = parse_ip("fd00::2");
+  expect("port 0", kOk, "udp");
+}
+
+TEST_F(Doctor, NamesADiskThatHangsAndDoesNotWriteToIt) {
+  plant_listeners({{config().control.socket, "4242"}});
+  plant_owner(77, "ringroad-contro", "4242");
+  plant("/proc/77/stat", "77 (ringroad-contro) D 1");
+  EXPECT_FALSE(find_disk_wait(examination_)) << "it answers";
+  examination_.is_control_missed = true;
+  EXPECT_EQ(find_disk_wait(examination_).value().mend, control::kDiskStallFix);
+  expect("flush", kWarning, "not measured", "dmesg");
+  plant("/proc/77/stat", "77 (ringroad-contro) S 1");
+  EXPECT_FALSE(find_disk_wait(examination_));
+
+  const control::ConsensusTrouble stall{.problems = control::kProblemDiskSlow,
+                                        .flush_time = seconds(9)};
+  for (const int node : {1, 2}) {
+    const nlohmann::json problem = {{"node_id", node}, {"text", describe(stall).at(0).text}};
+    examination_.status = {{"node_id", 1}, {"problems", nlohmann::json::array({problem})}};
+    EXPECT_EQ(says("flush", "not measured"), node == 1);
+  }
+}
+
+TEST_F(Doctor, TellsIpv6AddressesOfTheMetricsPortApart) {
+  plant("/proc/net/tcp6",
+        "   0: 000000FD000000000000000001000000:2382 0:0 0A 0:0 00:0 00000000 0 0 4242 1");
+  config().metrics.listen = "[fd00::1]:9090";
+  expect("metrics", kWarning, "taken by", "[fd00::1]:9091");
+  config().metrics.listen = "[fd00::2]:9090";
+  expect("metrics", kOk, "is free");
+}
+
 TEST_F(Doctor, NamesTheUnitsOfANodeThatWasDeployedFromElsewhere) {
   config().host.socket = "/opt/ringroad/run/node-1.sock";
   examination_.status = {{"buffers_total", 4'095},
