@@ -46,6 +46,10 @@ foreach file : import('fs').read('long_cases.txt').split('\n')
       is_parallel: file not in timing_files)
   endif
 endforeach
+test('pod_scripts', find_program('container/pod_scripts_test.py'),
+  args: ['--build', meson.project_build_root()],
+  depends: [dataplane_exe, control_exe, ringroad_exe, fabric_exe],
+  suite: 'e2e', protocol: 'tap', timeout: 300)
 foreach name, file : {'image': 'container/image_test.py',
                       'manifests': 'container/manifests_test.py',
                       'first_hour': 'package/first_hour.py',

@@ -2,6 +2,9 @@
 import os
 import shutil
 import sys
+import typing
+
+import yaml
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import harness  # noqa: E402
@@ -15,6 +18,12 @@ OWN_LIMITS = ("--ulimit=nofile=4096", "--ulimit=nproc=4096")
 # crun refuses a machine that has both versions of control groups. Containers get none here.
 WITHOUT_GROUPS = ('umount --lazy /sys/fs/cgroup; mount -t cgroup2 -o ro none /sys/fs/cgroup; '
                   'exec "$@"')
+
+
+def manifest(name: str) -> dict[str, dict[str, typing.Any]]:
+    """Its documents, by kind."""
+    with open(f"{harness.TREE}/tools/packaging/kubernetes/{name}.yaml", encoding="utf-8") as file:
+        return {document["kind"]: document for document in yaml.safe_load_all(file)}
 
 
 class Engine:

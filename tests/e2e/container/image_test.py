@@ -11,8 +11,7 @@ import shutil
 import sys
 import typing
 
-import yaml
-from engine import IMAGE, USER, Engine, harness
+from engine import IMAGE, USER, Engine, harness, manifest
 from local_cluster.program import Program
 
 sys.path.append(f"{harness.TREE}/tests/e2e/deploy")
@@ -36,11 +35,6 @@ def folder(scene: harness.Scene, name: str, owner: int = 0, mode: int = 0o2777) 
 def write(path: str, text: str) -> None:
     with open(path, "w", encoding="utf-8") as file:
         file.write(text)
-
-
-def manifest(name: str) -> dict[str, Json]:
-    with open(f"{harness.TREE}/tools/packaging/kubernetes/{name}.yaml", encoding="utf-8") as file:
-        return {document["kind"]: document for document in yaml.safe_load_all(file)}
 
 
 def has_hugepages(mb: int) -> bool:
@@ -161,6 +155,7 @@ def check_stateful_set(scene: harness.Scene, name: str, network: Network | None)
         template = folder(scene, pods.volume(node, "template"), mode=0o755)
         for name, text in files.items():
             write(f"{template}/{name}", text)
+        write(f"{folder(scene, pods.volume(node, 'new-logs'), mode=0o755)}/nodes", "1 2 3")
         shutil.copytree(f"{pods.certificates}/node-{node}", pods.volume(node, "certificates"))
         for name in [".", *os.listdir(pods.volume(node, "certificates"))]:
             os.chown(f"{pods.volume(node, 'certificates')}/{name}", 0, USER)
@@ -174,7 +169,7 @@ def check_stateful_set(scene: harness.Scene, name: str, network: Network | None)
     assert pods.ask(1, "ringroad", "registry", "put", "color", "red").code == 0
 
     for node in NODES:
-        write(pods.volume(node, "template/new-logs"), "")
+        os.remove(pods.volume(node, "new-logs/nodes"))
         pods.end(node)
         for name in ("settings", "sockets", "tmp"):
             shutil.rmtree(pods.volume(node, name))

@@ -36,6 +36,16 @@ spec:
               exec ringroad-dataplane --config /tmp/node.json
           env: &env
             - {name: RINGROAD_RUNTIME_DIR, value: /run/ringroad}
+          # Fails only if control reports a stuck dataplane. So a long start passes, and a control
+          # process that is down does not take the dataplane with it.
+          livenessProbe:
+            exec:
+              command:
+                - sh
+                - -c
+                - '! ringroad node show --json --timeout 3 | grep ''"reason": *"has not moved'''
+            timeoutSeconds: 10
+            terminationGracePeriodSeconds: 5  # a stuck dataplane does not react to SIGTERM
           # Whole CPUs, and requests like the limits: the CPU manager then gives them to it alone.
           resources:
             limits: {cpu: 2, memory: 1Gi, hugepages-2Mi: 512Mi, example.com/ringroad: 1}

@@ -4,10 +4,7 @@ kind: ConfigMap
 metadata:
   name: ringroad
 data:
-  # The nodes that may make a log where they have none. Empty this after the first start: a member
-  # that has lost its volume must not vote with a new log.
-  new-logs: "1 2 3"
-  # Each pod puts in its @NODE@, its @ADDRESS@, how it finds its @PEERS@, its @PORT@ and @MEMORY@.
+  # dataplane.sh replaces the words between @ signs in each pod.
   node.json: |
     {
       "local_node": {"node_id": @NODE@, "bind_address": "@ADDRESS@"},
@@ -17,7 +14,7 @@ data:
       "limits": {"nodes_max": 3},
       "security": {"tls": {"directory": "/etc/ringroad/tls"}},
       "consensus": {"directory": "/var/lib/ringroad/log"},
-      "metrics": {"listen": "0.0.0.0:9090"}
+      "metrics": {"listen": "@EVERYWHERE@:9090"}
     }
   dataplane.sh: |
     set -eu
@@ -26,9 +23,16 @@ data:
     install -m 600 /certificates/* /etc/ringroad/tls
     ln -sf /revocations/crl.pem /etc/ringroad/tls/crl.pem
     # format writes the identity last, and refuses a log that was in use.
-    if [ ! -e /var/lib/ringroad/log/identity ] && grep -qw "$node" /template/new-logs; then
-      ringroad-log format --node "$node" --members 1,2,3 /var/lib/ringroad/log
+    if [ ! -e /var/lib/ringroad/log/identity ]; then
+      if grep -qsw "$node" /new-logs/nodes; then
+        ringroad-log format --node "$node" --members 1,2,3 /var/lib/ringroad/log
+      else
+        echo "node $node has no log; fix: if it is no member of a running cluster, list it with:" \
+          "kubectl create configmap ringroad-new-logs --from-literal=nodes=$node"
+      fi
     fi
+    # The kubelet probes the pod's address.
+    case ${POD_IP:-} in *:*) everywhere='[::]' ;; *) everywhere=0.0.0.0 ;; esac
     card=${PCIDEVICE_EXAMPLE_COM_RINGROAD:-}  # see cards.patch
     if [ -n "$card" ]; then
       address=10.77.0.$node port='{"kind": "nic", "device": "'$card'"}' memory=huge
@@ -46,7 +50,7 @@ data:
       peers="\"discovery\": {\"addresses\": [$(echo "$all" | sed 's/.*/"&"/' | paste -sd,)]}"
     fi
     sed "s/@NODE@/$node/g; s/@ADDRESS@/$address/; s/@PEERS@/$peers/; s|@PORT@|$port|
-      s/@MEMORY@/$memory/" /template/node.json >/etc/ringroad/new.json
+      s/@MEMORY@/$memory/; s/@EVERYWHERE@/$everywhere/" /template/node.json >/etc/ringroad/new.json
     mv /etc/ringroad/new.json /etc/ringroad/node.json
     exec ringroad-dataplane --config /etc/ringroad/node.json
 ---
@@ -115,6 +119,16 @@ spec:
             - {name: RINGROAD_RUNTIME_DIR, value: /run/ringroad}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+          # Fails only if control reports a stuck dataplane. So a long start passes, and a control
+          # process that is down does not take the dataplane with it.
+          livenessProbe:
+            exec:
+              command:
+                - sh
+                - -c
+                - '! ringroad node show --json --timeout 3 | grep ''"reason": *"has not moved'''
+            timeoutSeconds: 10
+            terminationGracePeriodSeconds: 5  # a stuck dataplane does not react to SIGTERM
           resources:
             requests: {cpu: 500m}
             # The dataplane's memory budget is half of this. The rest is for programs' arenas.
@@ -125,6 +139,7 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: template, mountPath: /template}
+            - {name: new-logs, mountPath: /new-logs}
             - {name: certificates, mountPath: /certificates, subPathExpr: $(POD)}
             - {name: revocations, mountPath: /revocations}
             - {name: settings, mountPath: /etc/ringroad}
@@ -162,6 +177,9 @@ spec:
             - {name: data, mountPath: /var/lib/ringroad}
       volumes:
         - {name: template, configMap: {name: ringroad}}
+        # The nodes that may create a log. This file must not define the ConfigMap: each apply would
+        # bring it back, and a member that has lost its volume would vote with an empty log.
+        - {name: new-logs, configMap: {name: ringroad-new-logs, optional: true}}
         - name: certificates
           secret:
             secretName: ringroad
