@@ -80,8 +80,16 @@ Finding missed(const absl::Status& status, const std::optional<Target>& target) 
   return finding;
 }
 
-// The file of the machine's only deployed node, which may have no socket. Empty without such a
-// node.
+// That of a node with its sockets in `folder`. Empty if none is known, or this user cannot read it.
+std::string readable_config_file(const std::string& folder, NodeId node) {
+  std::string file = control::RestartCommands(folder).config_file(node).value_or("");
+  if (file.empty() && folder == host::kSystemDirectory) {
+    file = cat("/etc/ringroad/node-", node.value, ".json");
+  }
+  return ::access(file.c_str(), R_OK) == 0 ? file : "";
+}
+
+// The file of the machine's only node, which may have no socket. Empty without such a node.
 std::string only_config_file() {
   std::vector<std::string> folders = host::socket_directories();
   if (host::path_from_environment("RINGROAD_RUNTIME_DIR").empty()) {
@@ -90,10 +98,10 @@ std::string only_config_file() {
   std::set<std::string> files;
   for (const std::string& folder : folders) {
     for (std::uint16_t id = 1; id <= kNodesMax; ++id) {
-      const auto file = control::RestartCommands(folder).config_file(NodeId{id});
-      if (file && ::access(file->c_str(), R_OK) == 0) files.insert(*file);
+      files.insert(readable_config_file(folder, NodeId{id}));
     }
   }
+  files.erase("");
   return files.size() == 1 ? *files.begin() : "";
 }
 
@@ -119,7 +127,7 @@ absl::Status know_the_node(Session& session, const std::string& chosen_file,
     examination.is_control_missed = target.has_value();
     if (file.empty() && target && target->node_id) {
       const NodeId node{static_cast<std::uint16_t>(*target->node_id)};
-      file = target->restart_commands().config_file(node).value_or("");
+      file = readable_config_file(target->socket.substr(0, target->socket.rfind('/')), node);
     }
   } else if (file.empty()) {
     file = only_config_file();

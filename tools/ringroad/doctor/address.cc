@@ -62,8 +62,9 @@ std::string address_fix(const Machine& machine, const std::string& pointer,
   std::string restart = machine.restart_command(control::Restart::kDataplane);
   const std::string ending =
       cat(" restart ", machine.config()->local_node.node_id.value, " dataplane");
+  const std::string change = " restart --address " + address;
   if (pointer == "/local_node/bind_address" &&
-      absl::StrReplaceAll({{ending, " restart --address " + address}}, &restart) != 0) {
+      absl::StrReplaceAll({{ending, change}, {" restart dataplane", change}}, &restart) != 0) {
     return restart;
   }
   return cat("set ", pointer, " to ", address, ", then: ", restart);
