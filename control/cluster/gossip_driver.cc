@@ -70,7 +70,7 @@ NodeIdentity own_identity(const NodeConfig& config, const std::string& version) 
           .zone = label_or_nothing(local.zone),
           .region = label_or_nothing(local.region),
           .version = label_or_nothing(version),
-          .endpoint = {.address = local.bind_address, .port = local.bind_port}};
+          .endpoint = {.address = local.advertised(local.bind_address), .port = local.bind_port}};
 }
 
 GossipDriver::GossipDriver(asio::io_context& loop, DataplaneChannel& channel, NodeModel& state,

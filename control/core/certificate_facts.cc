@@ -4,6 +4,26 @@
 
 namespace ringroad::control {
 
+std::string renewal_fix(const CertificateFacts& facts, NodeId node) {
+  if (facts.deploy_program.empty()) {
+    return absl::StrCat("ringroad cert renew DIR --nodes ", node.value,
+                        ", where DIR has the authority, then copy DIR/node-", node.value, " to ",
+                        facts.directory);
+  }
+  return absl::StrCat("get a token by ", facts.deploy_program, " invite on ",
+                      facts.do_voters_issue ? "a voter" : "the machine that has the authority",
+                      ", then run here: ", facts.deploy_program, " join TOKEN",
+                      facts.deploy_option);
+}
+
+std::string describe_no_issuer(const CertificateFacts& facts) {
+  return absl::StrCat(
+      "no running node can renew certificates or admit machines, and this node's ends on ",
+      facts.valid_until,
+      "; fix: ", facts.do_voters_issue ? "start a voter" : "start the node that has the authority",
+      ", or see \"When no node can issue\" in machines.md");
+}
+
 std::vector<std::string> describe(const CertificateFacts& facts, NodeId node) {
   std::vector<std::string> sentences;
   if (!facts.fault.empty()) {
@@ -14,8 +34,20 @@ std::vector<std::string> describe(const CertificateFacts& facts, NodeId node) {
     sentences.push_back(absl::StrCat(
         "its certificate ", facts.is_expired ? "expired" : "expires", " on ", facts.valid_until,
         facts.is_expired ? ", so its links end with their secrets" : "",
-        "; mend: ringroad cert renew DIR --nodes ", node.value,
-        ", where DIR has the authority, then copy DIR/node-", node.value, " to ", facts.directory));
+        "; mend: ", renewal_fix(facts, node)));
+  }
+  if (!facts.valid_from.empty()) {
+    sentences.push_back(
+        absl::StrCat("its certificate is valid only from ", facts.valid_from,
+                     ", since a clock was or is wrong; fix: set the clock. If that is right, ",
+                     renewal_fix(facts, node)));
+  }
+  if (!facts.gateway_ends.empty()) {
+    sentences.push_back(absl::StrCat(
+        "the certificate of its gateway ", facts.has_gateway_ended ? "expired" : "expires", " on ",
+        facts.gateway_ends,
+        "; fix: replace gateway.pem and gateway.key in /gateway/tls/directory. The node does that "
+        "itself if the certificate is from the cluster's authority, and it may write there"));
   }
   if (!facts.authority_ends.empty()) {
     sentences.push_back(absl::StrCat(

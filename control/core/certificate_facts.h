@@ -23,15 +23,25 @@ struct CertificateFacts {
   // When an authority that it leads to ends, if that is soon; or empty.
   std::string authority_ends{};
   bool has_authority_expired = false;
+  std::string valid_from{};    // if that is still ahead; or empty
+  std::string gateway_ends{};  // when the gateway's certificate ends, if that is soon; or empty
+  bool has_gateway_ended = false;
+  bool do_voters_issue = false;
+  // For a node of init or join: the program that manages it, and what its commands need to find it.
+  std::string deploy_program{}, deploy_option{};
 
-  bool is_believed() const { return !is_expired && !has_authority_expired; }
+  bool is_believed() const { return !is_expired && !has_authority_expired && valid_from.empty(); }
   bool is_fine() const {
     return fault.empty() && is_believed() && !expires_soon && list_ended.empty() &&
-           authority_ends.empty();
+           authority_ends.empty() && gateway_ends.empty();
   }
 };
 
 // A sentence for each thing that is wrong, without the node's name, with its mend.
 std::vector<std::string> describe(const CertificateFacts& facts, NodeId node);
+// The fix for a certificate that other nodes refuse, or soon will.
+std::string renewal_fix(const CertificateFacts& facts, NodeId node);
+// The sentence for a cluster in which no running node can sign certificates.
+std::string describe_no_issuer(const CertificateFacts& facts);
 
 }  // namespace ringroad::control

@@ -33,6 +33,7 @@ void for_each_member(auto& record, auto&& take) {
   take(Field::kStreams, record.streams);
   take(Field::kHistory, record.history);
   take(Field::kAgreement, record.agreement);
+  take(Field::kIssuer, record.issuer);
   take(Field::kSettings, record.settings);
 }
 

@@ -45,6 +45,7 @@ enum class Field : std::uint8_t {
   kHistory,
   kAgreement,
   kSettings,
+  kIssuer,
 };
 
 struct MemberEndpoint {
@@ -107,6 +108,11 @@ struct NodeRecord {
   // While it is broken, or consensus has stopped. Without `history` and `digests_compared`.
   std::optional<ConsensusCounts::Agreement> agreement;
   SettingValues settings;
+  // 0: not known, as from release 0.4.0. 1: it cannot sign certificates. Otherwise it can, and this
+  // is 2 plus the number of authorities above its own.
+  std::uint8_t issuer = 0;
+
+  bool can_issue() const { return issuer >= 2; }
 };
 
 // Empty, or up to 63 letters, digits and "._-+~" that begin with a letter or digit.

@@ -131,6 +131,17 @@ class Finder {
       add(facts.is_believed() ? kWarning : kWrong, kNode, self, kNoNode, sentence,
           {absl::StrCat("ringroad cert show ", facts.directory), at_node("node show", self)});
     }
+    const auto may_issue = [&](const NodeEntry& node) {
+      if (node.node == self || node.is_fresh(now_)) return node.record.issuer != 1;
+      return node.link_up;
+    };
+    auto nodes = table_.nodes();
+    if ((facts.do_voters_issue || !facts.deploy_program.empty()) && local_.attached &&
+        std::ranges::none_of(nodes, may_issue)) {
+      add(kWarning, kNode, self, kNoNode, describe_no_issuer(facts),
+          {at_node("cluster members", self)})
+          .name = "no_issuer";
+    }
   }
 
   // Reports that there is no leader only if no other problem explains it, such as a node that is

@@ -53,6 +53,9 @@ DesiredPeers desired_peers(const NodeConfig& config, const PeerBook& book) {
   DesiredPeers desired{.peers = config.cluster_nodes, .conflicts = {}};
   std::map<IpAddress, NodeId> owners = {
       {config.local_node.bind_address, config.local_node.node_id}};
+  if (config.local_node.advertise_address) {
+    owners.emplace(*config.local_node.advertise_address, config.local_node.node_id);
+  }
   if (config.local_node.bind_address6) {
     owners.emplace(*config.local_node.bind_address6, config.local_node.node_id);
   }

@@ -152,7 +152,7 @@ std::vector<std::byte> Discovery::make_beacon(const IpAddress& own_address, std:
   std::vector<std::byte> datagram = encode(Beacon{.flags = flags,
                                                   .instance = instance_,
                                                   .time_ms = time_ms,
-                                                  .address = own_address,
+                                                  .address = self.advertised(own_address),
                                                   .port = self.bind_port,
                                                   .node = self.node_id,
                                                   .cluster = config_.cluster_name,
@@ -189,6 +189,7 @@ bool Discovery::send_to(std::span<const IpAddress> targets, std::uint16_t flags,
     for (const IpAddress& target : targets) {
       const bool is_group = target == kDiscoveryGroup || target == kDiscoveryGroupIpv6;
       if (target.is_ipv4() != is_ipv4 || !own.has_address() || target == own.address) continue;
+      if (target == config_.local_node.advertise_address) continue;
       if (!is_group && !can_reach(config_, target)) continue;
       if (datagram.empty()) datagram = make_beacon(own.address, flags);
       if (datagram.empty()) return is_sent;
@@ -483,7 +484,8 @@ std::string Discovery::silence_of_addresses(Nanos now) const {
   if (!is_alone || !asked_ || now - *asked_ < kAnswersWithin) return "";
   std::vector<std::string> texts;
   for (const IpAddress& address : listed_addresses()) {
-    if (address != config_.ipv4().address && address != config_.ipv6().address) {
+    if (address != config_.ipv4().address && address != config_.ipv6().address &&
+        address != config_.local_node.advertise_address) {
       texts.push_back(to_string(address));
     }
   }

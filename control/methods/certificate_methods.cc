@@ -1,8 +1,10 @@
 // The first certificate of a new machine: an invitation, and its use. A new member is then
-// added to consensus by the same secret. And the revocation of a node that has left.
+// added to consensus by the same secret, which may also replace a member or readmit one. And the
+// revocation of a node that has left.
 #include <algorithm>
 #include <bit>
 #include <cstdlib>
+#include <optional>
 
 #include "absl/strings/str_cat.h"
 #include "asio/steady_timer.hpp"
@@ -10,6 +12,7 @@
 #include "control/base/wait_for_call.h"
 #include "control/core/partition.h"
 #include "control/methods/method.h"
+#include "control/tls/issuers.h"
 #include "control/tls/revocation_service.h"
 #include "dataplane/config/parse_json.h"
 #include "dataplane/config/shared_settings.h"
@@ -22,6 +25,9 @@ using Json = nlohmann::json;
 
 // Well within what beacons and certificates tolerate, also between two later members.
 constexpr std::int64_t kClockOffsetSecondsMax = 120;
+constexpr int kStrangerSeconds = 4;  // a client without a certificate is served for five
+// By then the other voters know of the id from their lists.
+constexpr int kIdClaimSeconds = 120;
 
 std::uint64_t members_of(const MethodParts& parts) {
   return parts.state.is_live() ? parts.state.report().consensus.members : 0;
@@ -67,7 +73,8 @@ RpcResult invite(MethodParts& parts, const Json& params) {
 }
 
 // Why no member can join now. Empty: one can.
-std::string refusal_of_member(const MethodParts& parts, std::int64_t its_seconds) {
+std::string refusal_of_member(const MethodParts& parts, const Json& params) {
+  const auto its_seconds = params.at("clock_seconds").get<std::int64_t>();
   const std::int64_t offset = its_seconds - wall_clock_now().count / seconds(1).count;
   if (std::abs(offset) > kClockOffsetSecondsMax) {
     return absl::StrCat("this machine's clock is ", std::abs(offset), " s ",
@@ -75,12 +82,15 @@ std::string refusal_of_member(const MethodParts& parts, std::int64_t its_seconds
                         kClockOffsetSecondsMax,
                         " s are allowed; mend: set both clocks, as by timedatectl set-ntp true");
   }
+  if (params.contains("certificate")) return "";  // the quorum may be waiting for this member
   if (members_of(parts) == 0 || parts.state.report().consensus.leader == kNoNode) {
     return "the cluster has no leader; mend: start its nodes, as ringroad cluster status says "
            "there";
   }
   const std::size_t nodes_max = parts.configuration.running().peers_planned() + 1;
-  if (static_cast<std::size_t>(std::popcount(members_of(parts))) < nodes_max) return "";
+  if (static_cast<std::size_t>(std::popcount(members_of(parts))) < nodes_max ||
+      params.contains("replaces"))
+    return "";
   return absl::StrCat(
       "the cluster has its limit of ", nodes_max,
       " nodes; mend: raise /limits/nodes_max on each node, up to 64, and restart it");
@@ -105,7 +115,8 @@ Json cluster_json(const MethodParts& parts, const Joining::Joined& joined) {
                        {"zone", zone},
                        {"is_up", is_up}});
   };
-  add(config.local_node.node_id, config.local_node.bind_address, config.local_node.zone, true);
+  const LocalNodeConfig& own = config.local_node;
+  add(own.node_id, own.advertised(own.bind_address), own.zone, true);
   for (const PeerConfig& peer : config.cluster_nodes)
     add(peer.node_id, peer.address, peer.zone, has_link(parts, peer.node_id));
   return {{"name", config.cluster_name},
@@ -113,33 +124,117 @@ Json cluster_json(const MethodParts& parts, const Joining::Joined& joined) {
           {"first_members", ids_of(joined.first_members)},
           {"members", members},
           {"mtu", config.ports[0].mtu},
+          {"voters_issue", !joined.issuers.empty()},
           {"nodes_max", parts.configuration.running().peers_planned() + 1},
           {"settings", settings_to_copy(parts.configuration.running())}};
 }
 
-RpcResult join(MethodParts& parts, const Json& params) {
-  const auto secret = params.at("secret").get<std::string>();
-  const auto request = params.at("request").get<std::string>();
-  const bool as_member = params.contains("clock_seconds");
-  if (as_member && parts.joining.knows(secret)) {
-    const std::string refusal =
-        refusal_of_member(parts, params["clock_seconds"].get<std::int64_t>());
-    if (!refusal.empty()) return RpcError::failed(refusal);
-  }
-  const auto joined =
-      parts.joining.join(issuer_of(parts), secret, request, monotonic_now(), as_member);
+RpcResult result_of(const MethodParts& parts, const absl::StatusOr<Joining::Joined>& joined) {
   if (!joined.ok()) return RpcError::of(joined.status());
   Json result = {{"schema_version", 1},
                  {"certificate", joined->certificate},
                  {"authority", joined->authority},
                  {"above", joined->above},
                  {"revocations", joined->revocations}};
-  if (as_member) result["cluster"] = cluster_json(parts, *joined);
+  if (!joined->issuers.empty()) result["issuers"] = joined->issuers;
+  if (joined->first_members != 0) result["cluster"] = cluster_json(parts, *joined);
   return result;
 }
 
+RpcResult readmit(MethodParts& parts, const Json& params) {
+  const Certificate old = certificate_in(params.at("certificate").get<std::string>());
+  if (old == nullptr) return RpcError::invalid_params("/params/certificate: expected PEM");
+  const auto check = [&](NodeId node) {
+    if (members_of(parts) != 0 && !has_node(members_of(parts), node)) {
+      return absl::PermissionDeniedError(absl::StrCat(
+          "node ", node.value, " was removed; fix: ringroad-deploy destroy, then join again"));
+    }
+    const Certificate shown = certificate_of(parts.state.config(), node);
+    const bool is_in_use = has_link(parts, node) || node == parts.state.table().self();
+    if (is_in_use && shown != nullptr &&
+        EVP_PKEY_eq(X509_get0_pubkey(shown.get()), X509_get0_pubkey(old.get())) != 1) {
+      return absl::PermissionDeniedError(
+          absl::StrCat("another machine runs as node ", node.value,
+                       "; fix: ringroad-deploy destroy, then join again"));
+    }
+    return absl::OkStatus();
+  };
+  return result_of(
+      parts, parts.joining.readmit(issuer_of(parts), params.at("secret"), params.at("request"),
+                                   old.get(), monotonic_now(), check));
+}
+
+// Removes the old member, and ends its access. A repeated request continues.
+asio::awaitable<std::optional<RpcError>> remove_replaced(MethodParts& parts, const Json& params) {
+  const NodeId node{params.at("replaces").get<std::uint16_t>()};
+  const std::string secret = params.at("secret"), request = params.at("request");
+  const auto replaced = parts.joining.replaced_by(secret, request, monotonic_now());
+  if (!replaced.ok()) co_return RpcError::of(replaced.status());
+  if (*replaced == node) co_return std::nullopt;
+  if (node == parts.state.table().self() || has_link(parts, node)) {
+    co_return RpcError::conflict(absl::StrCat(
+        "node ", node.value, " is running; fix: stop it first, or join without --replace"));
+  }
+  if (has_node(members_of(parts), node)) {
+    Json change = {{"node_id", node.value}, {"timeout_seconds", kStrangerSeconds}};
+    RpcResult removed = co_await parts.registry.run(remove_member, std::move(change), nullptr);
+    if (const auto* error = std::get_if<RpcError>(&removed)) co_return *error;
+    co_await see_report(
+        parts, [node](const NodeReport& now) { return !has_node(now.consensus.members, node); });
+  }
+  // Another request for that id may have got ahead meanwhile.
+  if (parts.joining.replaced_by(secret, request, monotonic_now()).value_or(node) == node)
+    co_return std::nullopt;
+  const absl::Status revoked = revoke_as_issuer(parts.state.config(), node).status();
+  if (!revoked.ok() && !absl::IsNotFound(revoked)) co_return RpcError::of(revoked);
+  const absl::Status status = parts.joining.replace(secret, request, node, monotonic_now());
+  if (!status.ok()) co_return RpcError::of(status);
+  co_return std::nullopt;
+}
+
+// Several voters may be admitting machines at this moment. The registry gives an id to one of them.
+asio::awaitable<RpcResult> admit_member(MethodParts& parts, const Json& params) {
+  const std::string secret = params.at("secret"), request = params.at("request");
+  std::uint64_t refused = 0, claimed = 0;
+  for (;;) {
+    Issuer issuer = issuer_of(parts);
+    issuer.taken |= refused;
+    const auto node = parts.joining.next_id(issuer, secret, request, monotonic_now());
+    if (!node.ok()) co_return RpcError::of(node.status());
+    if (*node == kNoNode || has_node(claimed, *node))
+      co_return result_of(parts,
+                          parts.joining.join(issuer, secret, request, monotonic_now(), true));
+    Json claim = {{"key", absl::StrCat("ringroad/node-ids/", node->value)},
+                  {"ttl_seconds", kIdClaimSeconds},
+                  {"timeout_seconds", kStrangerSeconds}};
+    RpcResult result = co_await parts.registry.run(claim_key, std::move(claim), nullptr);
+    const auto* error = std::get_if<RpcError>(&result);
+    if (error != nullptr && error->kind != "conflict") co_return RpcError::failed(error->message);
+    (error == nullptr ? claimed : refused) |= node_bit(*node);
+  }
+}
+
+asio::awaitable<RpcResult> join(MethodParts& parts, Json params, std::shared_ptr<RpcClient>) {
+  parts.refresh();
+  const std::string secret = params.at("secret"), request = params.at("request");
+  if (!params.contains("clock_seconds")) {
+    co_return result_of(parts,
+                        parts.joining.join(issuer_of(parts), secret, request, monotonic_now()));
+  }
+  if (parts.joining.knows(secret)) {
+    const std::string refusal = refusal_of_member(parts, params);
+    if (!refusal.empty()) co_return RpcError::failed(refusal);
+  }
+  if (params.contains("certificate")) co_return readmit(parts, params);
+  if (params.contains("replaces")) {
+    const std::optional<RpcError> error = co_await remove_replaced(parts, params);
+    if (error) co_return *error;
+  }
+  RpcResult result = co_await admit_member(parts, params);
+  co_return result;
+}
+
 asio::awaitable<RpcResult> enroll(MethodParts& parts, Json params, std::shared_ptr<RpcClient>) {
-  constexpr int kTimeoutSeconds = 4;  // a client without a certificate is served for five
   const auto node =
       parts.joining.member_of(params.at("secret").get<std::string>(),
                               params.at("request").get<std::string>(), monotonic_now());
@@ -149,7 +244,7 @@ asio::awaitable<RpcResult> enroll(MethodParts& parts, Json params, std::shared_p
   if (!has_node(members_of(parts), *node)) {
     if (members_of(parts) == 0 || !has_link(parts, *node))
       co_return RpcError::failed("the inviting node has no link to this one");
-    Json change = {{"node_id", node->value}, {"timeout_seconds", kTimeoutSeconds}};
+    Json change = {{"node_id", node->value}, {"timeout_seconds", kStrangerSeconds}};
     RpcResult added = co_await parts.registry.run(add_learner, std::move(change), nullptr);
     if (const auto* error = std::get_if<RpcError>(&added))
       co_return RpcError::failed(error->message);
@@ -173,8 +268,13 @@ absl::StatusOr<std::vector<std::string>> begin_revocation(const MethodParts& par
                                                       " is a member; fix: ringroad cluster remove ",
                                                       node.value, " --revoke"));
   }
-  if (!config.security.tls_issuer.empty()) return revoke_as_issuer(config, node);
+  if (can_revoke(config, node)) return revoke_as_issuer(config, node);
   const Certificate certificate = certificate_of(config, node);
+  const auto issuers = Issuers::read(config.security.tls_directory);
+  if (issuers.ok() && !issuers->empty()) {
+    std::vector<std::string> marks = issuers->marks_to_revoke(node, certificate.get());
+    if (!marks.empty()) return marks;
+  }
   if (certificate != nullptr) return std::vector{serial_of(certificate.get())};
   return absl::FailedPreconditionError(
       absl::StrCat("this node has not seen the certificate of node ", node.value,
@@ -189,7 +289,7 @@ bool are_revoked(const NodeConfig& config, const std::vector<std::string>& numbe
          });
 }
 
-// Only the node with the authority acts on it. Its answer is the new list.
+// Only a node that can issue acts on it. Its answer is the new list.
 void ask_to_revoke(MethodParts& parts, NodeId node) {
   for (const PeerConfig& peer : parts.state.config().cluster_nodes) {
     if (!has_link(parts, peer.node_id)) continue;
@@ -219,8 +319,8 @@ asio::awaitable<RpcResult> revoke(MethodParts& parts, Json params, std::shared_p
   const auto numbers = begin_revocation(parts, node);
   if (!numbers.ok()) co_return RpcError::failed(std::string(numbers.status().message()));
   const Nanos begun = monotonic_now();
+  const bool is_issuer = can_revoke(parts.state.config(), node);
   for (Nanos next_request = begun; !are_revoked(parts.state.config(), *numbers);) {
-    const bool is_issuer = !parts.state.config().security.tls_issuer.empty();
     if (monotonic_now() >= begun + timeout) {
       co_return RpcError::timed_out(
           is_issuer ? "this node has not installed the new revocation list; fix: see the log of "
@@ -247,7 +347,7 @@ asio::awaitable<RpcResult> revoke(MethodParts& parts, Json params, std::shared_p
 
 std::vector<Method> certificate_methods() {
   return {{.name = "certificate.invite", .read = invite},
-          {.name = "certificate.join", .read = join},
+          {.name = "certificate.join", .act = join},
           {.name = "certificate.revoke", .act = revoke},
           {.name = "cluster.enroll", .act = enroll}};
 }

@@ -498,6 +498,10 @@ Result add_learner(RegistryCall& call, const Json& params) {
   return change(call, params, MembershipVerb::kAddLearner);
 }
 
+Result remove_member(RegistryCall& call, const Json& params) {
+  return change(call, params, MembershipVerb::kRemove);
+}
+
 std::vector<Method> consensus_methods() {
   using enum MembershipVerb;
   return {
@@ -506,7 +510,7 @@ std::vector<Method> consensus_methods() {
       {.name = "consensus.evidence", .ask = evidence},
       {.name = "cluster.add", .ask = add_learner},
       {.name = "cluster.promote", .ask = with<change, kAdd>},
-      {.name = "cluster.remove", .ask = with<change, kRemove>},
+      {.name = "cluster.remove", .ask = remove_member},
       {.name = "cluster.transfer_leader", .ask = transfer, .refuses = refuses_to_lead},
       {.name = "node.drain",
        .ask = with<drain, kDrain>,

@@ -26,7 +26,8 @@ Json member_json(NodeId node, const std::string& name, const std::string& zone,
 std::vector<Json> all_members(const NodeConfig& config, const NodeTable& table, Nanos now) {
   const LocalNodeConfig& local = config.local_node;
   std::vector<Json> members = {member_json(local.node_id, local.name, local.zone,
-                                           local.bind_address, local.bind_port, true)};
+                                           local.advertised(local.bind_address), local.bind_port,
+                                           true)};
   for (const PeerConfig& peer : config.cluster_nodes) {
     members.push_back(member_json(peer.node_id, peer.name, peer.zone, peer.address, peer.port));
   }
@@ -42,12 +43,14 @@ std::vector<Json> all_members(const NodeConfig& config, const NodeTable& table, 
 
 // The member's description of itself. Null values: nothing was heard of it.
 void add_own_word(const NodeEntry* told, Json& member) {
-  for (const char* key : {"region", "version", "services", "load"}) member[key] = nullptr;
+  for (const char* key : {"region", "version", "services", "load", "can_issue"})
+    member[key] = nullptr;
   if (told == nullptr) return;
   member["region"] = told->record.identity.region;
   member["version"] = told->record.identity.version;
   member["services"] = told->record.services;
   member["load"] = told->record.load / 1'000.0;
+  if (told->record.issuer != 0) member["can_issue"] = told->record.can_issue();
 }
 
 RpcResult members(MethodParts& parts, const Json&) {

@@ -86,8 +86,11 @@ std::vector<Method> stream_methods();
 std::vector<Method> signature_methods();
 std::vector<Method> balance_methods();
 
-// The function of cluster.add.
+// The functions of cluster.add and cluster.remove.
 asio::awaitable<RpcResult> add_learner(RegistryCall& call, const nlohmann::json& params);
+asio::awaitable<RpcResult> remove_member(RegistryCall& call, const nlohmann::json& params);
+// Makes "key", which goes after "ttl_seconds". The error is a conflict if the key exists.
+asio::awaitable<RpcResult> claim_key(RegistryCall& call, const nlohmann::json& params);
 
 // A time among the parameters, or `missing` seconds.
 inline Nanos seconds_in(const nlohmann::json& params, const char* key, double missing) {

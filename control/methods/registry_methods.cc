@@ -464,6 +464,21 @@ Result jump(RegistryCall& call, const Json& params) {
 
 }  // namespace
 
+Result claim_key(RegistryCall& call, const Json& params) {
+  RpcResult granted = co_await grant_lease(call, params);
+  const Json* const lease = std::get_if<Json>(&granted);
+  if (lease == nullptr) co_return granted;
+  const std::string key = string_in(params, "key");
+  const RegistryQuestion question{
+      .request = {.kind = Kind::kCompareAndSwap,
+                  .flags = machine::kIfAbsent,
+                  .key = bytes_in(key),
+                  .lease = machine::LeaseId{lease->at("lease").get<std::uint64_t>()}}};
+  const RegistryReply reply = co_await call.ask(question);
+  if (reply.error == DIST_REGISTRY_COMPARE_FAILED) co_return RpcError::conflict("it is taken");
+  co_return written(reply);
+}
+
 std::vector<Method> registry_methods() {
   return {
       {.name = "registry.get", .ask = get},

@@ -232,9 +232,11 @@ asio::awaitable<void> ControlProcess::keep_balance() {
 void ControlProcess::tick() {
   refresh();
   const Nanos now = monotonic_now();
-  keys_.tick(now);
+  keys_.tick(state_.table(), now);
   state_.set_secret_problems(keys_.problems());
   state_.known().certificate = keys_.certificate();
+  restart_commands_.add_advice(state_.table().self(), state_.known().certificate);
+  state_.table().own().record.issuer = keys_.issuer_rank();
   audit_.look_for_move();
   audit_peers_.tick(state_.table(), now);
   if (remote_ != nullptr) remote_->tick(now);

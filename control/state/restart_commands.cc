@@ -30,7 +30,7 @@ bool is_file(const std::string& path) {
   return std::filesystem::is_regular_file(path, ignored);
 }
 
-bool has_line(const std::string& marker, const char* line) {
+bool has_line(const std::string& marker, std::string_view line) {
   return read_file(marker, kMarkerBytesMax).value_or("").find(cat("\n", line, "\n")) !=
          std::string::npos;
 }
@@ -58,15 +58,40 @@ std::optional<RestartCommands::Deployment> RestartCommands::find_deployment(Node
                     .option = absl::StrCat(" --directory ", shell_word(folder_))};
 }
 
+std::optional<RestartCommands::Deployment> RestartCommands::find_joined() const {
+  const auto is_joined = [&](const std::string& directory) {
+    return has_line(cat(root_, directory, "/", kMarker), "fabric=none");
+  };
+  for (const std::string& directory :
+       {cat(folder_, "/", kMarker),
+        std::string(folder_ == kUnitSockets ? kSystemDeployment : "")}) {
+    if (!directory.empty() && is_joined(directory))
+      return Deployment{.directory = directory, .option = ""};
+  }
+  if (!is_joined(folder_)) return std::nullopt;
+  return Deployment{.directory = folder_, .option = cat(" --directory ", shell_word(folder_))};
+}
+
+void RestartCommands::add_advice(NodeId node, CertificateFacts& facts) const {
+  const auto joined = find_joined();
+  if (!joined) return;
+  const std::string marker = cat(root_, joined->directory, "/", kMarker);
+  if (!has_line(marker, cat("node=", node.value))) return;
+  facts.deploy_program = cat(folder_ == kUnitSockets ? "sudo " : "", script_of(marker));
+  facts.deploy_program.pop_back();
+  facts.deploy_option = joined->option;
+}
+
 // The folder of a node that deploy --hosts put here, with sockets in run/ and logs in logs/.
 std::string RestartCommands::host_directory() const {
   return std::filesystem::path(folder_).parent_path().string();
 }
 
 // A node whose sockets are elsewhere was not started by the unit, even where that is installed.
-bool RestartCommands::has_unit(const std::string& program) const {
+bool RestartCommands::has_unit(const std::string& program, NodeId node) const {
   return folder_ == kUnitSockets && std::ranges::any_of(kUnitFolders, [&](const char* units) {
-           return is_file(cat(root_, units, "/", program, "@.service"));
+           return is_file(cat(root_, units, "/", program, "@.service")) ||
+                  is_file(cat(root_, units, "/", program, "@", node.value, ".service"));
          });
 }
 
@@ -81,6 +106,13 @@ std::string RestartCommands::command(const char* verb, NodeId node, Restart rest
     return absl::StrCat(script_of(marker), verb, " ", what, deployment->option);
   }
   if (is_network) return "";
+  if (const auto joined = find_joined()) {
+    const std::string marker = cat(root_, joined->directory, "/", kMarker);
+    const bool is_here = has_line(marker, cat("node=", node.value));
+    return cat(is_here ? "" : cat("on the machine of node ", node.value, ": "),
+               folder_ == kUnitSockets ? "sudo " : "", script_of(marker), verb, " ",
+               restart_name(restart), is_here ? joined->option : "");
+  }
   if (Advice(root_).is_in_container()) {
     return cat(verb, " the container of ringroad-", restart_name(restart));
   }
@@ -92,7 +124,7 @@ std::string RestartCommands::command(const char* verb, NodeId node, Restart rest
                "run deploy --hosts again");
   }
   const std::string program = cat("ringroad-", restart_name(restart));
-  if (has_unit(program)) return cat("sudo systemctl ", verb, " ", program, "@", node.value);
+  if (has_unit(program, node)) return cat("sudo systemctl ", verb, " ", program, "@", node.value);
   return cat(verb, " it by hand: ", program, " --config FILE");
 }
 

@@ -1,8 +1,8 @@
 // The program that can restart a node's processes: tools/deploy_distributed.sh, which is installed
 // as ringroad-deploy, where it deployed the node on this machine, else systemd, else a person. A
 // deployment is known by the files it makes: its marker and the node's configuration, found from
-// the folder that the node's sockets stand in. A node that deploy --hosts put there has units of
-// its own (tools/local_cluster/on_host.sh).
+// the folder that the node's sockets stand in. A node that deploy --hosts of release 0.4.0 put
+// there has units of its own.
 //
 // Looks at the disk when it is asked, keeps nothing and starts nothing.
 #pragma once
@@ -26,6 +26,8 @@ class RestartCommands {
   // nothing, or nothing that we know of, restarts it.
   std::string restart_command(NodeId node, Restart restart) const;
   std::string start_command(NodeId node, Restart restart) const;
+  // Names the deploy program in `facts`, if init or join has made that node here.
+  void add_advice(NodeId node, CertificateFacts& facts) const;
   // The file of a node that was deployed.
   std::optional<std::string> config_file(NodeId node) const;
 
@@ -35,8 +37,10 @@ class RestartCommands {
     std::string option;  // " --directory D", where it was chosen
   };
   std::optional<Deployment> find_deployment(NodeId node) const;
+  // Of this machine's node of init or join, whatever its id.
+  std::optional<Deployment> find_joined() const;
   std::string host_directory() const;
-  bool has_unit(const std::string& program) const;
+  bool has_unit(const std::string& program, NodeId node) const;
   std::string command(const char* verb, NodeId node, Restart restart) const;
 
   std::string folder_, root_;

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <ctime>
 #include <filesystem>
 #include <iterator>
 #include <sstream>
@@ -15,12 +16,14 @@
 #include "control/tls/remote_peer.h"
 #include "dataplane/system/file.h"
 #include "dataplane/system/file_descriptor.h"
+#include "dataplane/system/text.h"
 
 namespace ringroad::control {
 namespace {
 
 constexpr std::size_t kRecordBytesMax = 64 * 1024 * 1024;
 constexpr const char* kJoined = "joined";
+constexpr std::string_view kMarkWord = "mark=", kAfterWord = "after=";
 constexpr long kListSecondsLeftMin = kRevocationDays * 86'400L / 3;
 
 absl::Status make_directory(const std::string& path) {
@@ -32,6 +35,23 @@ absl::Status make_directory(const std::string& path) {
 
 bool is_later(const X509_CRL* list, const X509_CRL* other) {
   return ASN1_TIME_compare(X509_CRL_get0_lastUpdate(list), X509_CRL_get0_lastUpdate(other)) > 0;
+}
+
+absl::Status write_authority(const std::string& directory, const std::string& pem, EVP_PKEY* key) {
+  if (auto status = make_directory(directory); !status.ok()) return status;
+  return replace_files(
+      {{directory + "/ca.key", pem_of(key), 0600}, {directory + "/ca.pem", pem, 0644}});
+}
+
+absl::Status check_not_pending(const std::string& directory) {
+  std::error_code error;
+  if (std::filesystem::exists(directory + "/ca.pem", error) ||
+      !std::filesystem::exists(directory + "/pending", error)) {
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(
+      "this node has no issuing key, since only voters get one; fix: run this on a voter, which "
+      "ringroad raft status lists");
 }
 
 // The file may have them in any order.
@@ -52,6 +72,7 @@ std::string pem_above_first(const std::vector<Certificate>& all) {
 }  // namespace
 
 absl::StatusOr<AuthorityFolder> AuthorityFolder::open(const std::string& directory) {
+  if (auto status = check_not_pending(directory); !status.ok()) return status;
   const std::string path = directory + "/ca.pem";
   auto certificates = read_certificates(path);
   if (!certificates.ok()) return certificates.status();
@@ -62,20 +83,53 @@ absl::StatusOr<AuthorityFolder> AuthorityFolder::open(const std::string& directo
     if ((X509_get_extension_flags(one.get()) & EXFLAG_SS) == 0) between += pem_of(one.get());
   }
   std::string above = pem_above_first(*certificates);
-  return AuthorityFolder(directory, {std::move(certificates->front()), *std::move(key)},
-                         std::move(between), std::move(above));
+  AuthorityFolder folder(directory, {std::move(certificates->front()), *std::move(key)});
+  // Nodes have all issuers in ca.pem, and a chain would not fit into a beacon.
+  if (!folder.is_issuer()) folder.between_ = std::move(between);
+  folder.above_ = std::move(above);
+  folder.depth_ = certificates->size() - 1;
+  return folder;
+}
+
+absl::StatusOr<AuthorityFolder> AuthorityFolder::open_for_node(const std::string& directory,
+                                                               const std::string& node_directory) {
+  auto folder = open(directory);
+  if (!folder.ok() || !folder->is_issuer()) return folder;
+  auto issuers = Issuers::read(node_directory);
+  if (!issuers.ok()) return issuers.status();
+  const auto lists = folder->revocations();
+  if (!lists.ok()) return lists.status();
+  if (lists->own != nullptr) issuers->add(lists->own.get());
+  if (!issuers->may_issue(folder->authority_.certificate.get())) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the issuing key in ", directory,
+                     " is revoked, or from another authority; fix: run this on another voter"));
+  }
+  folder->issuers_ = *std::move(issuers);
+  return folder;
 }
 
 absl::StatusOr<AuthorityFolder> AuthorityFolder::open_or_make(const std::string& directory,
-                                                              const std::string& cluster) {
+                                                              const std::string& cluster,
+                                                              NodeId issuer) {
+  if (auto status = check_not_pending(directory); !status.ok()) return status;
   if (std::filesystem::exists(directory + "/ca.pem")) return open(directory);
-  const auto made = make_authority(cluster);
+  const auto made =
+      issuer == kNoNode ? make_authority(cluster) : make_first_issuer(cluster, issuer);
   if (!made.ok()) return made.status();
-  if (auto status = make_directory(directory); !status.ok()) return status;
-  auto status = replace_files({{directory + "/ca.key", pem_of(made->key.get()), 0600},
-                               {directory + "/ca.pem", pem_of(made->certificate.get()), 0644}});
+  auto status = write_authority(directory, pem_of(made->certificate.get()), made->key.get());
   if (!status.ok()) return status;
   return open(directory);
+}
+
+absl::Status AuthorityFolder::replace(const std::string& directory, std::span<X509* const> chain,
+                                      EVP_PKEY* key) {
+  for (const char* const name : {"/issued.txt", "/crl.pem"}) ::unlink((directory + name).c_str());
+  std::string pem;
+  for (X509* const one : chain) pem += pem_of(one);
+  auto status = write_authority(directory, pem, key);
+  if (status.ok()) ::unlink((directory + "/pending").c_str());
+  return status;
 }
 
 // ---- signing ----
@@ -89,10 +143,25 @@ absl::StatusOr<Identity> AuthorityFolder::issue(const std::string& uri, int days
 }
 
 absl::StatusOr<Certificate> AuthorityFolder::certify(EVP_PKEY* key, const std::string& uri,
-                                                     int days) const {
-  auto made = certify_key(authority_, key, uri, days);
+                                                     int days,
+                                                     std::span<const std::string> hosts) const {
+  auto made = certify_key(authority_, key, uri, days, hosts);
   if (!made.ok()) return made;
   if (auto status = write_down(made->get(), uri); !status.ok()) return status;
+  return made;
+}
+
+absl::StatusOr<Certificate> AuthorityFolder::certify_issuer(EVP_PKEY* key,
+                                                            const std::string& cluster,
+                                                            NodeId node) const {
+  if (!is_issuer()) return absl::FailedPreconditionError("this authority has no further issuers");
+  if (depth_ + 2 > kIssuerChainMax) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the chain of issuers has its limit of ", kIssuerChainMax, "; fix: replace the authority"));
+  }
+  auto made = control::certify_issuer(authority_, key, cluster, node);
+  if (!made.ok()) return made;
+  if (auto status = write_down(made->get(), issuer_uri(cluster, node)); !status.ok()) return status;
   return made;
 }
 
@@ -107,8 +176,11 @@ absl::StatusOr<Certificate> AuthorityFolder::certify_newcomer(EVP_PKEY* key,
 
 absl::Status AuthorityFolder::write_down(const X509* certificate, const std::string& uri) const {
   const std::string file = path("issued.txt");
-  const std::string line = absl::StrCat(serial_of(certificate), " ",
-                                        time_text(X509_get0_notAfter(certificate)), " ", uri, "\n");
+  std::string line =
+      cat(serial_of(certificate), " ", time_text(X509_get0_notAfter(certificate)), " ", uri);
+  if (is_issuer()) line += cat(" ", kMarkWord, issued_mark(certificate));
+  if (is_issuer() && !after_.empty()) line += cat(" ", kAfterWord, after_);
+  line += "\n";
   const FileDescriptor opened{
       ::open(file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644)};
   if (!opened.valid()) return absl::ErrnoToStatus(errno, file);
@@ -156,17 +228,38 @@ absl::StatusOr<std::vector<AuthorityFolder::Issued>> AuthorityFolder::issued() c
   std::istringstream lines(*text);
   for (std::string line; std::getline(lines, line);) {
     std::istringstream words(line);
-    std::string number, date, time, zone, uri, mark;
-    words >> number >> date >> time >> zone >> uri >> mark;
-    all.push_back({number, absl::StrCat(date, " ", time, " ", zone), uri, mark == kJoined});
+    std::string number, date, time, zone, uri;
+    words >> number >> date >> time >> zone >> uri;
+    Issued one{number, absl::StrCat(date, " ", time, " ", zone), uri};
+    for (std::string word; words >> word;) {
+      one.has_joined = one.has_joined || word == kJoined;
+      if (word.starts_with(kMarkWord)) one.mark = word.substr(kMarkWord.size());
+      if (word.starts_with(kAfterWord)) one.after = word.substr(kAfterWord.size());
+    }
+    all.push_back(std::move(one));
   }
   return all;
 }
 
 std::string AuthorityFolder::cluster() const {
+  if (is_issuer()) return parse_uri(uri_of(certificate())).value_or(CertificateName{}).cluster;
   const auto all = issued();
   const auto last = all.ok() && !all->empty() ? parse_uri(all->back().uri) : std::nullopt;
   return last ? last->cluster : "";
+}
+
+bool AuthorityFolder::has_signed_for(NodeId node) const {
+  const auto all = issued();
+  return all.ok() && std::ranges::count(*all, node_uri(cluster(), node), &Issued::uri) != 0;
+}
+
+std::size_t AuthorityFolder::signed_today(const std::string& uri) const {
+  const auto all = issued();
+  if (!all.ok()) return 0;
+  const std::string end = clock_text(std::time(nullptr) + kCertificateDays * 86'400L);
+  const std::string day = end.substr(0, end.find(' '));
+  return static_cast<std::size_t>(std::ranges::count_if(
+      *all, [&](const Issued& one) { return one.uri == uri && one.end.starts_with(day); }));
 }
 
 absl::StatusOr<std::vector<std::string>> AuthorityFolder::numbers_of(NodeId node) const {
@@ -188,6 +281,7 @@ absl::StatusOr<std::vector<std::string>> AuthorityFolder::numbers_of(NodeId node
 }
 
 absl::StatusOr<std::string> AuthorityFolder::number_of(X509* certificate) const {
+  if (is_issuer()) return revoked_mark(certificate);
   if (has_signed(authority_.certificate.get(), certificate)) return serial_of(certificate);
   return absl::InvalidArgumentError(absl::StrCat("the certificate of ", uri_of(certificate),
                                                  " was not signed by the authority in ",
@@ -199,16 +293,35 @@ absl::StatusOr<std::string> AuthorityFolder::revoke(const std::vector<std::strin
   return sign_list(numbers, days, nullptr);
 }
 
-absl::StatusOr<std::vector<std::string>> AuthorityFolder::revoke_node(NodeId node,
-                                                                      X509* shown) const {
+absl::StatusOr<std::vector<std::string>> AuthorityFolder::entries_to_revoke(NodeId node,
+                                                                            X509* shown) const {
+  if (is_issuer()) {
+    // Its own later lists would be refused.
+    if (node == node_of_issuer(certificate())) {
+      return absl::FailedPreconditionError(
+          "an issuing key cannot revoke itself; fix: run this on another voter");
+    }
+    std::vector<std::string> marks = issuers_.marks_to_revoke(node, shown);
+    const std::string name = cluster();
+    for (const Issued& one : issued().value_or(std::vector<Issued>{})) {
+      const bool is_its = one.uri == node_uri(name, node) || one.uri == issuer_uri(name, node);
+      if (is_its && is_issued_mark(one.mark)) marks.push_back(revoked_mark(one.mark));
+    }
+    return marks;
+  }
   auto numbers = numbers_of(node);
   if (absl::IsNotFound(numbers.status())) numbers = std::vector<std::string>{};
+  if (!numbers.ok() || shown == nullptr) return numbers;
+  const auto number = number_of(shown);
+  if (!number.ok()) return number.status();
+  if (std::ranges::count(*numbers, *number) == 0) numbers->push_back(*number);
+  return numbers;
+}
+
+absl::StatusOr<std::vector<std::string>> AuthorityFolder::revoke_node(NodeId node,
+                                                                      X509* shown) const {
+  auto numbers = entries_to_revoke(node, shown);
   if (!numbers.ok()) return numbers;
-  if (shown != nullptr) {
-    const auto number = number_of(shown);
-    if (!number.ok()) return number.status();
-    if (std::ranges::count(*numbers, *number) == 0) numbers->push_back(*number);
-  }
   if (numbers->empty()) {
     return absl::NotFoundError(
         absl::StrCat("the authority knows no valid certificate of node ", node.value,
@@ -218,8 +331,29 @@ absl::StatusOr<std::vector<std::string>> AuthorityFolder::revoke_node(NodeId nod
   if (!lists.ok()) return lists.status();
   const auto is_revoked = [&](const std::string& one) { return is_listed(lists->own.get(), one); };
   if (lists->own != nullptr && std::ranges::all_of(*numbers, is_revoked)) return numbers;
-  if (auto text = revoke(*numbers, kRevocationDays); !text.ok()) return text.status();
+  std::vector<std::string> entries = issuers_.entries_of(node);
+  entries.insert(entries.end(), numbers->begin(), numbers->end());
+  if (auto text = revoke(entries, kRevocationDays); !text.ok()) return text.status();
   return numbers;
+}
+
+absl::StatusOr<std::vector<std::string>> AuthorityFolder::missing_marks(X509_CRL* own) const {
+  std::vector<std::string> marks;
+  if (!is_issuer()) return marks;
+  const auto all = issued();
+  if (absl::IsNotFound(all.status())) return marks;
+  if (!all.ok()) return all.status();
+  const auto add = [&](const std::string& mark) {
+    if (own == nullptr || !is_listed(own, mark)) marks.push_back(mark);
+  };
+  for (const Issued& one : *all) {
+    if (!is_issued_mark(one.mark) || has_ended(one.mark)) continue;
+    add(one.mark);
+    // Another issuer has revoked its holder, and may not have known of this certificate.
+    if (!is_issued_mark(one.after) || issuers_.is_listed(revoked_mark(one.mark))) continue;
+    if (issuers_.is_listed(revoked_mark(one.after))) add(revoked_mark(one.mark));
+  }
+  return marks;
 }
 
 absl::Status AuthorityFolder::update_list(const RevocationLists& others) const {
@@ -232,8 +366,11 @@ absl::Status AuthorityFolder::update_list(const RevocationLists& others) const {
     if (auto text = sign_list({}, kRevocationDays, other.get()); !text.ok()) return text.status();
   }
   const ASN1_TIME* const due = own == nullptr ? nullptr : X509_CRL_get0_nextUpdate(own);
-  if (due == nullptr || seconds_until(due) > kListSecondsLeftMin) return absl::OkStatus();
-  return revoke({}, kRevocationDays).status();
+  const auto marks = missing_marks(own);
+  if (!marks.ok()) return marks.status();
+  const bool is_due = due != nullptr && seconds_until(due) <= kListSecondsLeftMin;
+  if (!is_due && marks->empty()) return absl::OkStatus();
+  return revoke(*marks, kRevocationDays).status();
 }
 
 // The new list also has the entries of `other`, which may be null.

@@ -3,8 +3,10 @@
 //   ca.pem, ca.key   the authority; its key can speak for every node. If it is none of its own
 //                    making, those that lead from it to a root may follow in ca.pem
 //   issued.txt       a line for each certificate that was signed: number, end, URI, and "joined"
-//                    if it is the first of a machine that has come with a token
+//                    if it is the first of a machine that has come with a token. An issuer of
+//                    issuers.h adds mark=MARK, and after=MARK of the certificate that has asked
 //   crl.pem          its revocation list; missing until one is needed. Lists of others may follow
+//   pending          instead of all these: the node gets its issuing key when it becomes a voter
 //
 // A certificate is written down before it leaves. So a node can be revoked with all it has, also
 // what it got without anybody's doing.
@@ -13,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "control/tls/issuers.h"
 #include "control/tls/issuing.h"
 #include "control/tls/revocation_lists.h"
 
@@ -21,15 +24,36 @@ namespace ringroad::control {
 class AuthorityFolder {
  public:
   static absl::StatusOr<AuthorityFolder> open(const std::string& directory);
-  // Makes directory and authority where there is none.
+  // For the node whose own files are in `node_directory`. Fails for an issuer that they do not
+  // admit.
+  static absl::StatusOr<AuthorityFolder> open_for_node(const std::string& directory,
+                                                       const std::string& node_directory);
+  // Makes directory and authority where there is none. With `issuer`, that is the first issuer of
+  // issuers.h, for that node.
   static absl::StatusOr<AuthorityFolder> open_or_make(const std::string& directory,
-                                                      const std::string& cluster);
+                                                      const std::string& cluster,
+                                                      NodeId issuer = kNoNode);
+  // Replaces what the directory has by a new issuer. `chain` leads from it to the root.
+  static absl::Status replace(const std::string& directory, std::span<X509* const> chain,
+                              EVP_PKEY* key);
+
+  // Whether each voter has an authority of its own.
+  bool is_issuer() const { return node_of_issuer(certificate()) != kNoNode; }
+  // After open_for_node(): the node's issuers and lists, and this one's list as it was then.
+  const Issuers& issuers() const { return issuers_; }
+  // The number of authorities above this one.
+  std::size_t depth() const { return depth_; }
+  // What is signed from now on is for the holder of this certificate, and is revoked with it.
+  void sign_for_holder_of(const X509* shown) { after_ = issued_mark(shown); }
 
   // As issue_certificate() and certify_key().
   absl::StatusOr<Identity> issue(const std::string& uri, int days = kCertificateDays,
                                  std::span<const std::string> hosts = {}) const;
   absl::StatusOr<Certificate> certify(EVP_PKEY* key, const std::string& uri,
-                                      int days = kCertificateDays) const;
+                                      int days = kCertificateDays,
+                                      std::span<const std::string> hosts = {}) const;
+  absl::StatusOr<Certificate> certify_issuer(EVP_PKEY* key, const std::string& cluster,
+                                             NodeId node) const;
   // For a machine that joins. Revoked certificates of earlier machines with its id do not count
   // against it.
   absl::StatusOr<Certificate> certify_newcomer(EVP_PKEY* key, const std::string& uri) const;
@@ -38,9 +62,13 @@ class AuthorityFolder {
   std::string cluster() const;
   // The numbers of all certificates signed for a node that have not expired.
   absl::StatusOr<std::vector<std::string>> numbers_of(NodeId node) const;
+  // Whether it has ever signed one for that node.
+  bool has_signed_for(NodeId node) const;
+  // How many certificates for `uri` end on the same day as one that is signed now.
+  std::size_t signed_today(const std::string& uri) const;
   // Whether one of these is on the revocation list, since the latest machine joined as that node.
   absl::StatusOr<bool> has_revoked(NodeId node) const;
-  // The number of a certificate; an error when this authority has not signed it.
+  // The entry that revokes a certificate; an error when this authority cannot revoke it.
   absl::StatusOr<std::string> number_of(X509* certificate) const;
   // Adds numbers to the revocation list, perhaps none, and dates it anew. Returns its text.
   absl::StatusOr<std::string> revoke(const std::vector<std::string>& numbers, int days) const;
@@ -48,7 +76,7 @@ class AuthorityFolder {
   // or null: an authority from a backup has no record of the latest ones.
   absl::StatusOr<std::vector<std::string>> revoke_node(NodeId node, X509* shown) const;
   // Signs the list again if it is soon out of date, or if one of `others` is from this authority
-  // and is later or has further entries. It takes those over.
+  // and is later or has further entries. It takes those over. An issuer also adds its marks.
   absl::Status update_list(const RevocationLists& others) const;
 
   const X509* certificate() const { return authority_.certificate.get(); }
@@ -60,11 +88,8 @@ class AuthorityFolder {
   std::string identity_pem(X509* certificate) const { return pem_of(certificate) + between_; }
 
  private:
-  AuthorityFolder(std::string directory, Identity authority, std::string between, std::string above)
-      : directory_(std::move(directory)),
-        authority_(std::move(authority)),
-        between_(std::move(between)),
-        above_(std::move(above)) {}
+  AuthorityFolder(std::string directory, Identity authority)
+      : directory_(std::move(directory)), authority_(std::move(authority)) {}
   std::string path(const char* name) const { return directory_ + "/" + name; }
   struct Lists {
     RevocationList own;  // null: there is none
@@ -74,10 +99,13 @@ class AuthorityFolder {
   struct Issued {
     std::string number, end, uri;  // ends sort as time passes
     bool has_joined = false;
+    std::string mark{}, after{};
   };
   absl::StatusOr<std::vector<Issued>> issued() const;
   absl::Status write_down(const X509* certificate, const std::string& uri) const;
   absl::StatusOr<std::vector<std::string>> numbers_of(NodeId node, bool since_join) const;
+  absl::StatusOr<std::vector<std::string>> entries_to_revoke(NodeId node, X509* shown) const;
+  absl::StatusOr<std::vector<std::string>> missing_marks(X509_CRL* own) const;
   absl::StatusOr<std::string> sign_list(std::vector<std::string> numbers, int days,
                                         X509_CRL* other) const;
 
@@ -85,6 +113,9 @@ class AuthorityFolder {
   Identity authority_;
   std::string between_;  // the authority and others, without roots; empty: it is one
   std::string above_;
+  std::size_t depth_ = 0;
+  Issuers issuers_;
+  std::string after_;
 };
 
 // Replaces a node's or, by its name, a person's certificate and key. The certificate goes first, as

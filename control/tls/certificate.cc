@@ -207,6 +207,12 @@ long seconds_until(const ASN1_TIME* time) {
   return days * 86'400L + seconds;
 }
 
+Certificate certificate_in(std::string_view pem) {
+  Certificate first(PEM_read_bio_X509(reader_of(pem).get(), nullptr, nullptr, nullptr));
+  ERR_clear_error();
+  return first;
+}
+
 absl::StatusOr<std::vector<Certificate>> read_certificates(const std::string& path) {
   return read_all<Certificate>(path, "certificate", PEM_read_bio_X509);
 }

@@ -68,6 +68,8 @@ long seconds_until(const ASN1_TIME* time);
 
 // Files in PEM. Their errors begin with the path. One damaged block refuses the whole file.
 inline constexpr std::size_t kPemBytesMax = 1024 * 1024;
+// The first certificate in a text; null: there is none.
+Certificate certificate_in(std::string_view pem);
 // All certificates of a file, at least one.
 absl::StatusOr<std::vector<Certificate>> read_certificates(const std::string& path);
 // Once, before any key is read: those read later lie in memory of their own, which is locked and

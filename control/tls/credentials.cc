@@ -4,10 +4,12 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <array>
 #include <limits>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "control/tls/issuers.h"
 #include "control/tls/issuing.h"
 #include "control/tls/revocation_lists.h"
 
@@ -74,6 +76,16 @@ absl::Status use_identity(SSL_CTX* context, const std::vector<Certificate>& chai
   return absl::InvalidArgumentError(
       absl::StrCat(path, ": TLS does not send these certificates (", take_openssl_error(),
                    "); mend: sign them with SHA-256 and a strong key"));
+}
+
+Lifetime lifetime_of(const X509* certificate) {
+  const ASN1_TIME* const from = X509_get0_notBefore(certificate);
+  const ASN1_TIME* const until = X509_get0_notAfter(certificate);
+  const long left = seconds_until(until);
+  return {.is_early = seconds_until(from) > kClockToleranceSeconds,
+          .is_old = left < (unix_seconds(until) - unix_seconds(from)) / 3,
+          .ends_soon = ends_soon(certificate, kAnyTime),
+          .has_ended = left < -kClockToleranceSeconds};
 }
 
 std::string stamp_of_files(const std::string& directory, std::initializer_list<const char*> names) {
@@ -169,18 +181,29 @@ Verdict Credentials::judge(X509* certificate, STACK_OF(X509) * others, const Par
   return judge_certificate(SSL_CTX_get_cert_store(context()), certificate, others, parties, uri);
 }
 
+bool Credentials::has_signer_of(X509* certificate) const {
+  const auto signs = [certificate](const Certificate& one) {
+    return has_signed(one.get(), certificate);
+  };
+  return std::ranges::any_of(std::array{"/ca.pem", "/node.pem"}, [&](const char* name) {
+    const auto all = read_certificates(directory_ + name);
+    return all.ok() && std::ranges::any_of(*all, signs);
+  });
+}
+
 CertificateFacts Credentials::facts() const {
-  const ASN1_TIME* const from = X509_get0_notBefore(certificate_.get());
   const ASN1_TIME* const until = X509_get0_notAfter(certificate_.get());
-  const long left = seconds_until(until);
+  const Lifetime life = lifetime_of(certificate_.get());
   CertificateFacts facts;
   facts.directory = directory_;
   facts.expiry = unix_seconds(until);
   facts.valid_until = time_text(until);
-  facts.is_expired = left < -kClockToleranceSeconds;
-  facts.is_old = left < (facts.expiry - unix_seconds(from)) / 3;
-  facts.expires_soon = ends_soon(certificate_.get(), kAnyTime);
+  if (life.is_early) facts.valid_from = time_text(X509_get0_notBefore(certificate_.get()));
+  facts.is_expired = life.has_ended;
+  facts.is_old = life.is_old;
+  facts.expires_soon = life.ends_soon;
   if (authority_ != nullptr) {
+    facts.do_voters_issue = node_of_issuer(authority_.get()) != kNoNode;
     const ASN1_TIME* const end = X509_get0_notAfter(authority_.get());
     facts.expiry = std::min(facts.expiry, unix_seconds(end));
     facts.has_authority_expired = seconds_until(end) < -kClockToleranceSeconds;
@@ -189,6 +212,8 @@ CertificateFacts Credentials::facts() const {
       facts.authority_ends = time_text(end);
     }
   }
+  // An issuer renews its own list, and one that is off or gone has nothing to add to it.
+  if (facts.do_voters_issue) return facts;
   for (const RevocationList& list : revocations_) {
     const ASN1_TIME* const next = X509_CRL_get0_nextUpdate(list.get());
     if (next != nullptr && seconds_until(next) < 0) facts.list_ended = time_text(next);

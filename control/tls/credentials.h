@@ -28,6 +28,15 @@ absl::StatusOr<std::vector<RevocationList>> believe(SSL_CTX* context, const std:
 absl::Status use_identity(SSL_CTX* context, const std::vector<Certificate>& chain, EVP_PKEY* key,
                           const std::string& path);
 
+// Where a certificate is in its life, by this machine's clock.
+struct Lifetime {
+  bool is_early = false;   // it is not valid yet
+  bool is_old = false;     // two thirds are over
+  bool ends_soon = false;  // three quarters are over
+  bool has_ended = false;
+};
+Lifetime lifetime_of(const X509* certificate);
+
 // A text that changes whenever one of these files does.
 std::string stamp_of_files(const std::string& directory, std::initializer_list<const char*> names);
 
@@ -56,6 +65,9 @@ class Credentials {
                 const std::string& uri) const;
   // Says that the certificate of a peer is revoked by now. Empty: it is not.
   std::string revocation_of(const PeerCertificate& peer, NodeId whose) const;
+
+  // Whether an authority of ca.pem or node.pem has signed it.
+  bool has_signer_of(X509* certificate) const;
 
   // How long the files serve, by the clock on the wall.
   CertificateFacts facts() const;

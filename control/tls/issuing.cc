@@ -3,8 +3,12 @@
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
 
+#include <array>
+
 #include "absl/strings/str_cat.h"
+#include "control/tls/issuers.h"
 #include "control/tls/signature.h"
+#include "dataplane/base/hex.h"
 #include "dataplane/net/address.h"
 #include "dataplane/system/text.h"
 
@@ -56,6 +60,29 @@ absl::StatusOr<Certificate> sign(Certificate made, X509* issuer, EVP_PKEY* key,
     return made;
   }
   return absl::InternalError(absl::StrCat("signing a certificate: ", take_openssl_error()));
+}
+
+// `signer` is null for a root.
+absl::StatusOr<Certificate> make_issuer(EVP_PKEY* key, const std::string& cluster, NodeId node,
+                                        const Identity* signer) {
+  // Revocation lists find their issuer by its name, and a node id may have had several.
+  std::array<unsigned char, 8> tag{};
+  if (RAND_bytes(tag.data(), static_cast<int>(tag.size())) != 1) {
+    return absl::InternalError(absl::StrCat("no random bytes: ", take_openssl_error()));
+  }
+  auto made = draft(absl::StrCat("Ringroad ", node.value, " ", hex_of(tag)), key, kAuthorityDays);
+  if (!made.ok()) return made;
+  X509* const certificate = made->get();
+  X509* const above = signer == nullptr ? certificate : signer->certificate.get();
+  const bool has_extensions =
+      add_extension(certificate, above, NID_basic_constraints, "critical,CA:TRUE") &&
+      add_extension(certificate, above, NID_key_usage, "critical,keyCertSign,cRLSign") &&
+      add_extension(certificate, above, NID_subject_key_identifier, "hash") &&
+      add_extension(certificate, above, NID_subject_alt_name, "URI:" + issuer_uri(cluster, node)) &&
+      (signer == nullptr ||
+       (add_extension(certificate, above, NID_authority_key_identifier, "keyid:always") &&
+        X509_set1_notAfter(certificate, X509_get0_notAfter(above)) == 1));
+  return sign(*std::move(made), above, signer == nullptr ? key : signer->key.get(), has_extensions);
 }
 
 using Time = std::unique_ptr<ASN1_TIME, Freed<ASN1_TIME_free>>;
@@ -114,6 +141,19 @@ absl::StatusOr<Identity> make_authority(const std::string& cluster, int days) {
   auto signed_one = sign(*std::move(made), certificate, key->get(), has_extensions);
   if (!signed_one.ok()) return signed_one.status();
   return Identity{*std::move(signed_one), *std::move(key)};
+}
+
+absl::StatusOr<Identity> make_first_issuer(const std::string& cluster, NodeId node) {
+  auto key = make_key(issuer_uri(cluster, node));
+  if (!key.ok()) return key.status();
+  auto made = make_issuer(key->get(), cluster, node, nullptr);
+  if (!made.ok()) return made.status();
+  return Identity{*std::move(made), *std::move(key)};
+}
+
+absl::StatusOr<Certificate> certify_issuer(const Identity& authority, EVP_PKEY* key,
+                                           const std::string& cluster, NodeId node) {
+  return make_issuer(key, cluster, node, &authority);
 }
 
 absl::StatusOr<Identity> issue_certificate(const Identity& authority, const std::string& uri,
@@ -209,7 +249,11 @@ absl::StatusOr<RevocationList> revoke_serials(const Identity& authority, X509_CR
   STACK_OF(X509_REVOKED)* const earlier =
       before == nullptr ? nullptr : X509_CRL_get_REVOKED(before);
   for (int i = 0; is_done && i < sk_X509_REVOKED_num(earlier); ++i) {
-    is_done = add_entry(made.get(), Revoked(X509_REVOKED_dup(sk_X509_REVOKED_value(earlier, i))));
+    const X509_REVOKED* const entry = sk_X509_REVOKED_value(earlier, i);
+    // Of two lists with one date, the longer one counts as the later one.
+    const bool may_drop = date == now.get() && node_of_issuer(issuer) != kNoNode;
+    if (may_drop && is_outdated_mark(serial_text(X509_REVOKED_get0_serialNumber(entry)))) continue;
+    is_done = add_entry(made.get(), Revoked(X509_REVOKED_dup(entry)));
   }
   for (const std::string& text : serials) {
     const Serial serial = serial_from(text);

@@ -24,6 +24,11 @@ absl::StatusOr<PrivateKey> make_key(const std::string& whose);
 
 // P-256 keys; valid since an hour ago, so that a clock that is slow does no harm.
 absl::StatusOr<Identity> make_authority(const std::string& cluster, int days = kAuthorityDays);
+// The root of a cluster whose voters all issue, with the issuing key of `node`. See issuers.h.
+absl::StatusOr<Identity> make_first_issuer(const std::string& cluster, NodeId node);
+// A further issuer for a key of `node`. It ends with `authority`.
+absl::StatusOr<Certificate> certify_issuer(const Identity& authority, EVP_PKEY* key,
+                                           const std::string& cluster, NodeId node);
 // `hosts` are the names and addresses of a gateway. With any, no node takes the certificate for
 // somebody's identity.
 absl::StatusOr<Identity> issue_certificate(const Identity& authority, const std::string& uri,
@@ -39,8 +44,8 @@ std::string serial_of(const X509* certificate);
 bool is_listed(X509_CRL* list, const std::string& serial);
 std::vector<std::string> serials_in(X509_CRL* list);
 // The authority's next revocation list: the entries of `before`, which may be null, and these
-// numbers. It is never dated earlier than `before`. Nodes warn of it after `days` and go on using
-// it.
+// numbers, without outdated marks. It is never dated earlier than `before`. Nodes warn of it after
+// `days` and go on using it.
 absl::StatusOr<RevocationList> revoke_serials(const Identity& authority, X509_CRL* before,
                                               std::span<const std::string> serials,
                                               int days = kRevocationDays);

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <ranges>
 #include <span>
 
 #include "absl/strings/escaping.h"
@@ -21,7 +22,8 @@ namespace {
 constexpr std::size_t kSecretBytes = 16, kTokensMax = 256;
 
 absl::StatusOr<AuthorityFolder> open_authority(const Issuer& issuer) {
-  if (!issuer.directory.empty()) return AuthorityFolder::open(issuer.directory);
+  if (!issuer.directory.empty())
+    return AuthorityFolder::open_for_node(issuer.directory, issuer.own);
   return absl::FailedPreconditionError(
       "this node signs no certificates; mend: ask the node whose configuration names the "
       "authority's folder in /security/tls/issuer");
@@ -40,6 +42,40 @@ absl::StatusOr<std::string> revocations_of(const Issuer& issuer) {
     }
   }
   return text;
+}
+
+absl::StatusOr<Joining::Joined> answer_with(const Issuer& issuer, const AuthorityFolder& authority,
+                                            X509* certificate) {
+  auto revocations = revocations_of(issuer);
+  if (!revocations.ok()) return revocations.status();
+  Joining::Joined joined{.certificate = authority.identity_pem(certificate),
+                         .authority = authority.authority_pem(),
+                         .revocations = *std::move(revocations),
+                         .above = authority.above_pem(),
+                         .node = node_of(uri_of(certificate), issuer.cluster)};
+  for (const Certificate& one : authority.issuers().certificates())
+    joined.issuers += pem_of(one.get());
+  return joined;
+}
+
+// Dates do not count, and neither does a signer that was revoked meanwhile: the token vouches.
+absl::Status check_old(const Issuer& issuer, const AuthorityFolder& authority, X509* old,
+                       NodeId node) {
+  auto known = read_certificates(issuer.own + "/ca.pem");
+  if (!known.ok()) return known.status();
+  const auto signs = [old](const Certificate& one) { return has_signed(one.get(), old); };
+  const bool is_ours = std::ranges::any_of(*known, signs) ||
+                       (!authority.is_issuer() && authority.number_of(old).ok());
+  if (node == kNoNode || !is_ours) {
+    return absl::PermissionDeniedError(
+        "this machine has a node of another cluster than the token is for");
+  }
+  const auto is_revoked =
+      authority.is_issuer() ? authority.issuers().is_revoked(old) : authority.has_revoked(node);
+  if (!is_revoked.value_or(false)) return is_revoked.status();
+  return absl::PermissionDeniedError(
+      absl::StrCat("the certificate of node ", node.value,
+                   " was revoked; fix: ringroad-deploy destroy, then join again"));
 }
 
 bool is_same(const std::string& a, const std::string& b) {
@@ -100,13 +136,22 @@ absl::StatusOr<Joining::Token*> Joining::find(const std::string& secret, const s
   return &*found;
 }
 
-// The id that this key has got for a join that it has not finished; or none.
-NodeId Joining::id_of(const EVP_PKEY* key, Nanos now) const {
-  for (const Token& token : tokens_) {
+absl::StatusOr<Joining::Token*> Joining::find_of_member(const std::string& secret,
+                                                        const std::string& request, Nanos now,
+                                                        PrivateKey& key) {
+  auto found = find(secret, request, now, key);
+  if (!found.ok() || (*found)->first_members != 0) return found;
+  return absl::PermissionDeniedError(
+      "this token is for ringroad cert join; mend: one of ringroad-deploy invite");
+}
+
+// The token by which this key has got an id, for a join that it has not finished; or null.
+const Joining::Token* Joining::earlier_of(const EVP_PKEY* key, Nanos now) const {
+  for (const Token& token : tokens_ | std::views::reverse) {
     if (token.node == kNoNode || token.first_members == 0 || now >= token.ends) continue;
-    if (!token.is_spent && EVP_PKEY_eq(token.key.get(), key) == 1) return token.node;
+    if (!token.is_spent && EVP_PKEY_eq(token.key.get(), key) == 1) return &token;
   }
-  return kNoNode;
+  return nullptr;
 }
 
 // Never a first member's id: with an empty log, that node could found a second cluster. An unused
@@ -122,8 +167,14 @@ absl::StatusOr<NodeId> Joining::choose_id(const Issuer& issuer, const AuthorityF
   for (std::uint16_t id = 1; id <= kNodesMax; ++id) {
     if ((taken & node_bit(NodeId{id})) != 0) continue;
     const auto numbers = authority.numbers_of(NodeId{id});
-    if (!numbers.ok() || numbers->empty()) return NodeId{id};
-    NodeId& choice = authority.has_revoked(NodeId{id}).value_or(false) ? revoked : reused;
+    const std::vector<std::string> marks = authority.issuers().issued_to(NodeId{id});
+    if ((!numbers.ok() || numbers->empty()) && marks.empty()) return NodeId{id};
+    const auto is_void = [&](const std::string& mark) {
+      return has_ended(mark) || authority.issuers().is_listed(revoked_mark(mark));
+    };
+    const bool is_revoked = marks.empty() ? authority.has_revoked(NodeId{id}).value_or(false)
+                                          : std::ranges::all_of(marks, is_void);
+    NodeId& choice = is_revoked ? revoked : reused;
     if (choice == kNoNode) choice = NodeId{id};
   }
   if (revoked != kNoNode) return revoked;
@@ -135,34 +186,94 @@ absl::StatusOr<Joining::Joined> Joining::join(const Issuer& issuer, const std::s
                                               const std::string& request, Nanos now,
                                               bool as_member) {
   PrivateKey key;
-  const auto found = find(secret, request, now, key);
+  const auto found =
+      as_member ? find_of_member(secret, request, now, key) : find(secret, request, now, key);
   if (!found.ok()) return found.status();
   Token& token = **found;
-  if (as_member != (token.first_members != 0)) {
+  if (!as_member && token.first_members != 0) {
     return absl::PermissionDeniedError(
-        as_member ? "this token is for ringroad cert join; mend: one of ringroad-deploy invite"
-                  : "this token is for ringroad-deploy join; mend: one of ringroad cert invite N");
+        "this token is for ringroad-deploy join; mend: one of ringroad cert invite N");
   }
   const auto authority = open_authority(issuer);
   if (!authority.ok()) return authority.status();
-  auto revocations = revocations_of(issuer);
-  if (!revocations.ok()) return revocations.status();
-  const NodeId known = token.node != kNoNode ? token.node : id_of(key.get(), now);
-  const auto node = known != kNoNode ? known : choose_id(issuer, *authority, token, now);
+  const Token* const known = token.node != kNoNode ? &token : earlier_of(key.get(), now);
+  const auto node = known != nullptr ? known->node : choose_id(issuer, *authority, token, now);
   if (!node.ok()) return node.status();
-  if (as_member && known != kNoNode && authority->has_revoked(*node).value_or(true)) {
+  if (as_member && known != nullptr && !known->mark.empty() &&
+      (authority->is_issuer() ? authority->issuers().is_listed(revoked_mark(known->mark))
+                              : authority->has_revoked(*node).value_or(true))) {
     return absl::PermissionDeniedError("the certificate of this key was revoked");
   }
   const auto certificate = authority->certify_newcomer(key.get(), node_uri(issuer.cluster, *node));
   if (!certificate.ok()) return certificate.status();
+  auto joined = answer_with(issuer, *authority, certificate->get());
+  if (!joined.ok()) return joined;
   token.node = *node;
   token.key = std::move(key);
-  return Joined{.certificate = authority->identity_pem(certificate->get()),
-                .authority = authority->authority_pem(),
-                .revocations = *std::move(revocations),
-                .above = authority->above_pem(),
-                .node = *node,
-                .first_members = token.first_members};
+  token.mark = issued_mark(certificate->get());
+  joined->first_members = token.first_members;
+  return joined;
+}
+
+absl::StatusOr<NodeId> Joining::next_id(const Issuer& issuer, const std::string& secret,
+                                        const std::string& request, Nanos now) {
+  PrivateKey key;
+  const auto token = find_of_member(secret, request, now, key);
+  if (!token.ok()) return token.status();
+  if ((*token)->node != kNoNode || earlier_of(key.get(), now) != nullptr) return kNoNode;
+  const auto authority = open_authority(issuer);
+  if (!authority.ok()) return authority.status();
+  return authority->is_issuer() ? choose_id(issuer, *authority, **token, now) : kNoNode;
+}
+
+absl::StatusOr<NodeId> Joining::replaced_by(const std::string& secret, const std::string& request,
+                                            Nanos now) {
+  PrivateKey key;
+  const auto token = find_of_member(secret, request, now, key);
+  if (!token.ok()) return token.status();
+  if ((*token)->replaces != kNoNode) return (*token)->replaces;
+  const Token* const earlier = earlier_of(key.get(), now);
+  return earlier == nullptr ? kNoNode : earlier->replaces;
+}
+
+absl::Status Joining::replace(const std::string& secret, const std::string& request, NodeId node,
+                              Nanos now) {
+  PrivateKey key;
+  const auto found = find_of_member(secret, request, now, key);
+  if (!found.ok()) return found.status();
+  Token& token = **found;
+  token.replaces = node;
+  token.key = std::move(key);
+  if (has_node(token.first_members, node)) return absl::OkStatus();  // see choose_id()
+  token.node = node;
+  token.mark.clear();
+  return absl::OkStatus();
+}
+
+absl::StatusOr<Joining::Joined> Joining::readmit(const Issuer& issuer, const std::string& secret,
+                                                 const std::string& request, X509* old, Nanos now,
+                                                 absl::FunctionRef<absl::Status(NodeId)> check) {
+  PrivateKey key;
+  const auto token = find_of_member(secret, request, now, key);
+  if (!token.ok()) return token.status();
+  auto authority = open_authority(issuer);
+  if (!authority.ok()) return authority.status();
+  if (EVP_PKEY_eq(X509_get0_pubkey(old), key.get()) != 1) {
+    (void)take_openssl_error();
+    return absl::PermissionDeniedError("the old certificate is for another key");
+  }
+  const NodeId node = node_of(uri_of(old), issuer.cluster);
+  if (auto status = check_old(issuer, *authority, old, node); !status.ok()) return status;
+  if (auto status = check(node); !status.ok()) return status;
+  authority->sign_for_holder_of(old);
+  const auto certificate = authority->certify(key.get(), node_uri(issuer.cluster, node));
+  if (!certificate.ok()) return certificate.status();
+  auto joined = answer_with(issuer, *authority, certificate->get());
+  if (!joined.ok()) return joined;
+  (*token)->key = std::move(key);
+  (*token)->is_spent = true;
+  joined->first_members = (*token)->first_members;
+  return joined;
 }
 
 void Joining::spend(NodeId node) {
@@ -181,7 +292,7 @@ absl::StatusOr<NodeId> Joining::member_of(const std::string& secret, const std::
   PrivateKey key;
   const auto found = find(secret, request, now, key);
   if (!found.ok()) return found.status();
-  if ((*found)->key != nullptr) return (*found)->node;
+  if (!(*found)->mark.empty()) return (*found)->node;
   return absl::PermissionDeniedError("this token has fetched no certificate yet");
 }
 
@@ -189,7 +300,14 @@ std::string hex_hash(const X509* certificate) { return hex_of(hash_of(certificat
 
 bool lead_up_from(const std::vector<Certificate>& authorities, const std::string& hash) {
   for (std::size_t i = 1; i < authorities.size(); ++i) {
-    if (!has_signed(authorities[i].get(), authorities[i - 1].get())) return false;
+    if (has_signed(authorities[i].get(), authorities[i - 1].get())) continue;
+    const auto signs = [&](const Certificate& one) {
+      return has_signed(one.get(), authorities[i].get());
+    };
+    if (node_of_issuer(authorities[i].get()) == kNoNode ||
+        std::ranges::none_of(std::span(authorities).first(i), signs)) {
+      return false;
+    }
   }
   return !authorities.empty() && hex_hash(authorities.front().get()) == hash;
 }

@@ -3,6 +3,7 @@
 // A secret is good for one certificate of one node, within an hour; an invitation anew replaces it.
 // The secret for a new member names no node: that gets a free id, and may then be added to
 // consensus. It may repeat both requests with the same key, since a reply can be lost.
+// That secret also serves a member that returns with an expired certificate.
 // It is kept in memory only, so none outlives the process. One thread's.
 #pragma once
 
@@ -11,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "control/tls/authority_folder.h"
 #include "control/tls/certificate.h"
@@ -44,11 +46,25 @@ class Joining {
     std::string above;  // see AuthorityFolder::above_pem()
     NodeId node;
     std::uint64_t first_members = 0;
+    std::string issuers{};  // all of issuers.h, in PEM
   };
   // `request` is make_request()'s. Anybody may have sent both. Only a certificate uses the secret
   // up.
   absl::StatusOr<Joined> join(const Issuer& issuer, const std::string& secret,
                               const std::string& request, Nanos now, bool as_member = false);
+  // The id that join() would choose for a new member now. kNoNode: the request has one already.
+  absl::StatusOr<NodeId> next_id(const Issuer& issuer, const std::string& secret,
+                                 const std::string& request, Nanos now);
+  // The member that the machine of this request replaces. kNoNode: none.
+  absl::StatusOr<NodeId> replaced_by(const std::string& secret, const std::string& request,
+                                     Nanos now);
+  // From now on the secret is for that machine, which gets the id of `node` if it may have it.
+  absl::Status replace(const std::string& secret, const std::string& request, NodeId node,
+                       Nanos now);
+  // A new certificate for the key of `old`, which may have expired. `check` may refuse its node.
+  absl::StatusOr<Joined> readmit(const Issuer& issuer, const std::string& secret,
+                                 const std::string& request, X509* old, Nanos now,
+                                 absl::FunctionRef<absl::Status(NodeId)> check);
   bool knows(const std::string& secret) const;
   // The new member that has used this secret, with the key of this request.
   absl::StatusOr<NodeId> member_of(const std::string& secret, const std::string& request,
@@ -64,6 +80,8 @@ class Joining {
     std::uint64_t first_members = 0;  // 0: for a certificate only
     PrivateKey key = {};              // the public key that has used it
     bool is_spent = false;
+    NodeId replaces{};
+    std::string mark{};  // the issued mark of its latest certificate; empty: it has got none
   };
   absl::StatusOr<Invitation> add(const Issuer& issuer, Token token);
   // Also returns the request's key.
@@ -71,14 +89,17 @@ class Joining {
                               PrivateKey& key);
   absl::StatusOr<NodeId> choose_id(const Issuer& issuer, const AuthorityFolder& authority,
                                    const Token& token, Nanos now) const;
-  NodeId id_of(const EVP_PKEY* key, Nanos now) const;
+  const Token* earlier_of(const EVP_PKEY* key, Nanos now) const;
+  absl::StatusOr<Token*> find_of_member(const std::string& secret, const std::string& request,
+                                        Nanos now, PrivateKey& key);
 
   std::deque<Token> tokens_;  // the latest ones, also if used or expired
 };
 
 // SHA-256 of a certificate, in hexadecimal.
 std::string hex_hash(const X509* certificate);
-// Whether the first has this hex_hash(), and each other one has signed the one before it.
+// Whether the first has this hex_hash(), and each other one has signed the one before it, or is an
+// issuer that an earlier one has signed.
 bool lead_up_from(const std::vector<Certificate>& authorities, const std::string& hash);
 // Asks for a certificate for this key: a signing request that names nobody, in base64. Empty:
 // OpenSSL refuses.

@@ -3,8 +3,10 @@
 #include <openssl/x509v3.h>
 
 #include <string_view>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "control/tls/issuers.h"
 
 namespace ringroad::control {
 namespace {
@@ -126,6 +128,15 @@ std::string fault_of_purposes(const STACK_OF(X509) * chain) {
   return {};
 }
 
+// OpenSSL asks only the list of a certificate's own signer, and knows no marks.
+int revoked_among_issuers(X509_STORE* believed, const STACK_OF(X509) * chain) {
+  std::vector<X509*> links;
+  links.reserve(static_cast<std::size_t>(sk_X509_num(chain)));
+  for (int i = 0; i < sk_X509_num(chain); ++i) links.push_back(sk_X509_value(chain, i));
+  if (node_of_issuer(links.back()) == kNoNode) return kNone;
+  return Issuers::of_store(believed).revoked_depth(links);
+}
+
 Certificate first_to_end(const STACK_OF(X509) * chain) {
   X509* first = nullptr;
   for (int i = 1; i < sk_X509_num(chain); ++i) {
@@ -148,6 +159,7 @@ Verdict judge_certificate(X509_STORE* believed, X509* certificate, STACK_OF(X509
   const bool is_chained = X509_verify_cert(chain.get()) == 1;
   (void)take_openssl_error();  // the chain has its own
   const STACK_OF(X509)* const all = X509_STORE_CTX_get0_chain(chain.get());
+  if (is_chained && revoked_depth == kNone) revoked_depth = revoked_among_issuers(believed, all);
   Verdict verdict{.fault = {}, .first_to_end = first_to_end(all)};
   if (!is_chained) {
     verdict.error = X509_STORE_CTX_get_error(chain.get());

@@ -85,6 +85,11 @@ void LinkKeys::remember_peer(NodeId peer, const KeyAgreement& agreement) {
 
 // ---- the node's files ----
 
+void LinkKeys::look_at_files() {
+  read_files();
+  if (credentials_ != nullptr) renewer_.look(*credentials_);
+}
+
 void LinkKeys::read_files() {
   const std::string seen =
       stamp_of_files(directory_, {"ca.pem", "node.pem", "node.key", "crl.pem"});
@@ -118,6 +123,8 @@ CertificateFacts LinkKeys::certificate() const {
   if (!is_enabled_ || credentials_ == nullptr) return {};
   CertificateFacts facts = credentials_->facts();
   facts.fault = fault_;
+  facts.gateway_ends = renewer_.gateway().ends;
+  facts.has_gateway_ended = renewer_.gateway().has_ended;
   return facts;
 }
 
@@ -148,7 +155,7 @@ bool LinkKeys::on_message(NodeId from, std::uint32_t type, std::span<const std::
   }
   if (is_renewal) {
     if (credentials_ != nullptr && renewer_.on_message(from, payload, *credentials_, now)) {
-      read_files();
+      look_at_files();
     }
     return true;
   }
@@ -161,16 +168,16 @@ bool LinkKeys::on_message(NodeId from, std::uint32_t type, std::span<const std::
   return true;
 }
 
-void LinkKeys::tick(Nanos now) {
+void LinkKeys::tick(const NodeTable& table, Nanos now) {
   if (!is_enabled_) return;
   revocations_.tick(now);
   if (revocations_.take_change()) next_look_ = now + kListPause;
   if (now >= next_look_) {
     next_look_ = now + kLookInterval;
-    read_files();
+    look_at_files();
     warn_of_files();
-    if (credentials_ != nullptr && renewer_.tick(*credentials_, now)) read_files();
   }
+  if (credentials_ != nullptr && renewer_.tick(*credentials_, table, now)) look_at_files();
   pump();
 }
 

@@ -46,7 +46,7 @@ class LinkKeys {
     on_handshake_ = std::move(call);
   }
   // Once a second.
-  void tick(Nanos now);
+  void tick(const NodeTable& table, Nanos now);
   void on_attached();
   void stop();
 
@@ -56,6 +56,8 @@ class LinkKeys {
   std::map<NodeId, std::string> groups() const;
   // Facts about the files in force. None where frames are plain.
   CertificateFacts certificate() const;
+  // The value of NodeRecord::issuer.
+  std::uint8_t issuer_rank() const { return renewer_.issuer_rank(); }
   const HandshakeCounts& counts() const { return counts_; }
   // Null: there are none.
   std::shared_ptr<const Credentials> credentials() const { return credentials_; }
@@ -63,6 +65,7 @@ class LinkKeys {
  private:
   void recall_peers();
   void remember_peer(NodeId peer, const KeyAgreement& agreement);
+  void look_at_files();
   void read_files();
   void warn_of_files();
   Nanos pump_one(NodeId peer, KeyAgreement& agreement, Nanos now);

@@ -36,7 +36,8 @@ std::vector<std::byte> head_of(RenewalMessage kind, std::uint64_t digest, std::s
 }  // namespace
 
 bool is_revocation_message(std::span<const std::byte> message) {
-  return !message.empty() && message.front() >= std::byte(RenewalMessage::kRevoke);
+  return !message.empty() && message.front() >= std::byte(RenewalMessage::kRevoke) &&
+         message.front() <= std::byte(RenewalMessage::kListAck);
 }
 
 std::vector<std::byte> make_revoke_request(NodeId node) {

@@ -1,5 +1,6 @@
-// Gives a node's revocation lists to its peers, and takes theirs. The messages have the type of
-// renewal.h, and earlier releases ignore them. After byte 0, a RenewalMessage, in little-endian:
+// Gives a node's revocation lists and issuers to its peers, and takes theirs. The messages have the
+// type of renewal.h, and earlier releases ignore them. After byte 0, a RenewalMessage, in
+// little-endian:
 //
 //   kRevoke     node id 2                         asks the authority to revoke that node
 //   kListPart   digest 8, size 4, offset 4, bytes
@@ -23,7 +24,7 @@
 
 namespace ringroad::control {
 
-inline constexpr std::size_t kListBytesMax = std::size_t{256} * 1024;  // about 7,000 entries
+inline constexpr std::size_t kListBytesMax = std::size_t{512} * 1024;  // about 13,000 entries
 
 bool is_revocation_message(std::span<const std::byte> message);
 std::vector<std::byte> make_revoke_request(NodeId node);

@@ -125,7 +125,7 @@ std::vector<std::string> identities_in(const std::string& directory) {
   const std::vector<std::string> files = names_in(directory);
   std::vector<std::string> names;
   for (const std::string& file : files) {
-    if (!file.ends_with(".key") || file == "ca.key") continue;
+    if (!file.ends_with(".key") || file == "ca.key" || file == "gateway.key") continue;
     const std::string name = file.substr(0, file.size() - 4);
     if (std::ranges::binary_search(files, name + ".pem")) names.push_back(name);
   }

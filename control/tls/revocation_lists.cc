@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "control/tls/issuers.h"
 #include "control/tls/issuing.h"
 #include "dataplane/system/file.h"
 
@@ -37,6 +38,27 @@ auto rank_of(X509_CRL* list) {
                     next == nullptr ? 0 : unix_seconds(next));
 }
 
+void drop_lists_of_revoked(std::vector<X509_CRL*>& lists,
+                           const std::vector<Certificate>& authorities) {
+  Issuers all, current;
+  for (const Certificate& one : authorities) all.add(one.get());
+  for (X509_CRL* const list : lists) all.add(list);
+  for (X509_CRL* const list : lists) {
+    if (!all.is_of_revoked(list)) current.add(list);
+  }
+  const auto is_covered = [&](const std::string& one) {
+    return is_issued_mark(one) || current.is_listed(one);
+  };
+  std::erase_if(lists, [&](X509_CRL* list) {
+    return all.is_of_revoked(list) && std::ranges::all_of(serials_in(list), is_covered);
+  });
+}
+
+void append_sorted(std::vector<std::byte>& bytes, std::vector<std::vector<std::byte>> items) {
+  std::ranges::sort(items);
+  for (const auto& item : items) bytes.insert(bytes.end(), item.begin(), item.end());
+}
+
 }  // namespace
 
 bool has_signed_list(X509* authority, X509_CRL* list) {
@@ -48,8 +70,9 @@ bool has_signed_list(X509* authority, X509_CRL* list) {
 }
 
 bool has_entries_of(X509_CRL* list, X509_CRL* other) {
-  return std::ranges::all_of(serials_in(other),
-                             [list](const std::string& one) { return is_listed(list, one); });
+  return std::ranges::all_of(serials_in(other), [list](const std::string& one) {
+    return is_listed(list, one) || (is_issued_mark(one) && has_ended(one));
+  });
 }
 
 bool supersedes(X509_CRL* list, X509_CRL* other) {
@@ -77,10 +100,13 @@ absl::StatusOr<bool> install_lists(const std::string& directory, const Revocatio
   const std::vector<Certificate> authorities = authorities_in(directory, "node");
   std::vector<X509_CRL*> kept;
   for (const RevocationList& list : *before) kept.push_back(list.get());
+  Issuers issuers;
+  for (const Certificate& one : authorities) issuers.add(one.get());
+  for (X509_CRL* const list : kept) issuers.add(list);
   bool has_changed = false;
   for (const RevocationList& list : lists) {
     X509* const signer = signer_of(list.get(), authorities);
-    if (signer == nullptr) continue;
+    if (signer == nullptr || (issuers.has(signer) && !issuers.may_issue(signer))) continue;
     const auto is_rival = [signer](X509_CRL* one) { return has_signed_list(signer, one); };
     const auto stays = [&](X509_CRL* one) { return is_rival(one) && !supersedes(list.get(), one); };
     if (std::ranges::any_of(kept, stays)) continue;
@@ -89,6 +115,7 @@ absl::StatusOr<bool> install_lists(const std::string& directory, const Revocatio
     has_changed = true;
   }
   if (!has_changed) return false;
+  drop_lists_of_revoked(kept, authorities);
   std::string text;
   for (X509_CRL* const list : kept) text += pem_of(list);
   const absl::Status status = replace_files({{directory + "/crl.pem", text, 0644}});
@@ -96,16 +123,20 @@ absl::StatusOr<bool> install_lists(const std::string& directory, const Revocatio
   return true;
 }
 
-std::vector<std::byte> encode_lists(const RevocationLists& lists) {
+std::vector<std::byte> encode_lists(const RevocationLists& lists,
+                                    std::span<const Certificate> issuers) {
+  std::vector<std::vector<std::byte>> first, second;
+  first.reserve(lists.size());
+  second.reserve(issuers.size());
+  for (const RevocationList& list : lists) first.push_back(der_of(list.get(), i2d_X509_CRL));
+  for (const Certificate& one : issuers) second.push_back(der_of(one.get(), i2d_X509));
   std::vector<std::byte> bytes;
-  for (const RevocationList& list : lists) {
-    const std::vector<std::byte> der = der_of(list.get(), i2d_X509_CRL);
-    bytes.insert(bytes.end(), der.begin(), der.end());
-  }
+  append_sorted(bytes, std::move(first));
+  append_sorted(bytes, std::move(second));
   return bytes;
 }
 
-RevocationLists decode_lists(std::span<const std::byte> bytes) {
+RevocationLists decode_lists(std::span<const std::byte> bytes, std::vector<Certificate>* issuers) {
   RevocationLists lists;
   const auto* at = reinterpret_cast<const unsigned char*>(bytes.data());
   const unsigned char* const end = at + bytes.size();
@@ -113,6 +144,11 @@ RevocationLists decode_lists(std::span<const std::byte> bytes) {
     RevocationList list(d2i_X509_CRL(nullptr, &at, end - at));
     if (list == nullptr) break;
     lists.push_back(std::move(list));
+  }
+  while (issuers != nullptr && at < end && issuers->size() < kIssuersMax) {
+    Certificate issuer(d2i_X509(nullptr, &at, end - at));
+    if (issuer == nullptr) break;
+    issuers->push_back(std::move(issuer));
   }
   (void)take_openssl_error();
   return lists;

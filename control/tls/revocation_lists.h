@@ -1,6 +1,7 @@
 // The revocation lists in a node's crl.pem: which of them count, and when another one replaces one.
 //
-// A list is signed, so it may come from anybody. Invariant: install_lists() never drops an entry.
+// A list is signed, so it may come from anybody. Invariant: install_lists() never drops a
+// revocation.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +16,7 @@ namespace ringroad::control {
 using RevocationLists = std::vector<RevocationList>;
 
 bool has_signed_list(X509* authority, X509_CRL* list);
-// Whether `list` has all entries of `other`.
+// Whether `list` has all entries of `other`, apart from the issued marks of ended certificates.
 bool has_entries_of(X509_CRL* list, X509_CRL* other);
 // Whether `list` has all entries of `other`, is not older, and adds something to it.
 bool supersedes(X509_CRL* list, X509_CRL* other);
@@ -26,13 +27,17 @@ absl::StatusOr<RevocationLists> read_lists(const std::string& directory);
 void drop_foreign_lists(RevocationLists& lists, const std::string& directory,
                         const std::string& name = "node");
 // Writes each of `lists` into the directory's crl.pem if it is from an authority of that node, and
-// supersedes what the file has from that authority. Returns whether the file has changed.
+// supersedes what the file has from that authority. The list of a revoked issuer is refused, and
+// removed once others have its revocations. Returns whether the file has changed.
 absl::StatusOr<bool> install_lists(const std::string& directory, const RevocationLists& lists);
 
-// In DER, one after the other.
-std::vector<std::byte> encode_lists(const RevocationLists& lists);
-// Stops at the first damaged list, and after kListsMax.
-RevocationLists decode_lists(std::span<const std::byte> bytes);
-inline constexpr std::size_t kListsMax = 16;
+// In DER, one after the other: the lists, then the issuers. Equal sets give equal bytes.
+std::vector<std::byte> encode_lists(const RevocationLists& lists,
+                                    std::span<const Certificate> issuers = {});
+// Stops at the first damaged item, and after kListsMax lists or kIssuersMax issuers. `issuers` may
+// be null.
+RevocationLists decode_lists(std::span<const std::byte> bytes,
+                             std::vector<Certificate>* issuers = nullptr);
+inline constexpr std::size_t kListsMax = 128, kIssuersMax = 512;
 
 }  // namespace ringroad::control

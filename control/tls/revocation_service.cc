@@ -13,7 +13,17 @@ namespace {
 
 constexpr Nanos kRefreshInterval = seconds(60);  // while no file changes
 
+absl::StatusOr<AuthorityFolder> authority_of(const NodeConfig& config) {
+  if (config.security.tls_issuer.empty()) return absl::NotFoundError("this node has no authority");
+  return AuthorityFolder::open_for_node(config.security.tls_issuer, config.security.tls_directory);
+}
+
 }  // namespace
+
+bool can_revoke(const NodeConfig& config, NodeId node) {
+  const auto authority = authority_of(config);
+  return authority.ok() && node_of_issuer(authority->certificate()) != node;
+}
 
 Certificate certificate_of(const NodeConfig& config, NodeId node) {
   if (node == config.local_node.node_id) {
@@ -26,7 +36,7 @@ Certificate certificate_of(const NodeConfig& config, NodeId node) {
 }
 
 absl::StatusOr<std::vector<std::string>> revoke_as_issuer(const NodeConfig& config, NodeId node) {
-  const auto authority = AuthorityFolder::open(config.security.tls_issuer);
+  const auto authority = authority_of(config);
   if (!authority.ok()) return authority.status();
   return authority->revoke_node(node, certificate_of(config, node).get());
 }
@@ -36,7 +46,9 @@ void RevocationService::set_config(const NodeConfig& config) { config_ = config;
 std::string RevocationService::files_seen() const {
   const SecurityConfig& security = config_.security;
   return stamp_of_files(security.tls_directory, {"ca.pem", "crl.pem"}) +
-         (security.tls_issuer.empty() ? "" : stamp_of_files(security.tls_issuer, {"crl.pem"}));
+         (security.tls_issuer.empty()
+              ? ""
+              : stamp_of_files(security.tls_issuer, {"crl.pem", "issued.txt"}));
 }
 
 void RevocationService::tick(Nanos now) {
@@ -62,7 +74,8 @@ void RevocationService::refresh(Nanos now) {
   auto lists = read_lists(directory);
   if (!lists.ok()) return;
   drop_foreign_lists(*lists, directory);
-  exchange_.set_lists(encode_lists(*lists));
+  const auto issuers = Issuers::read(directory);
+  if (issuers.ok()) exchange_.set_lists(encode_lists(*lists, issuers->certificates()));
 }
 
 // The authority may come from a backup, and then lacks entries that the nodes' lists have.
@@ -70,21 +83,30 @@ absl::Status RevocationService::update_from_authority(const RevocationLists& oth
   const std::string& issuer = config_.security.tls_issuer;
   if (issuer.empty()) return absl::OkStatus();
   auto lists = read_lists(issuer);
-  if (!lists.ok() || (lists->empty() && others.empty())) return lists.status();
-  const auto authority = AuthorityFolder::open(issuer);
-  if (!authority.ok()) return authority.status();
+  if (!lists.ok()) return lists.status();
+  const auto authority = authority_of(config_);
+  // Without lists nothing is missed, and a node without its issuing key is about to get one.
+  const bool is_harmless =
+      (lists->empty() && others.empty()) || absl::IsFailedPrecondition(authority.status());
+  if (!authority.ok()) return is_harmless ? absl::OkStatus() : authority.status();
   if (auto status = authority->update_list(others); !status.ok()) return status;
   lists = read_lists(issuer);
   return lists.ok() ? install(*lists) : lists.status();
 }
 
-absl::Status RevocationService::install(const RevocationLists& lists) {
-  const auto has_changed = install_lists(config_.security.tls_directory, lists);
-  if (has_changed.value_or(false)) {
+// A new issuer may have signed one of the lists, and a list may admit one of the issuers.
+absl::Status RevocationService::install(const RevocationLists& lists,
+                                        std::span<const Certificate> issuers) {
+  const std::string& directory = config_.security.tls_directory;
+  for (bool is_first = true;; is_first = false) {
+    const auto has_issuers = install_issuers(directory, issuers);
+    if (!has_issuers.ok() || (!*has_issuers && !is_first)) return has_issuers.status();
+    has_changed_ = has_changed_ || *has_issuers;
+    const auto has_lists = install_lists(directory, lists);
+    if (!has_lists.value_or(false)) return has_lists.status();
     has_changed_ = true;
     log_.info("revocation list installed");
   }
-  return has_changed.status();
 }
 
 void RevocationService::on_message(NodeId from, std::span<const std::byte> message, Nanos now) {
@@ -94,9 +116,10 @@ void RevocationService::on_message(NodeId from, std::span<const std::byte> messa
     may_have_news = true;
   }
   send(from, exchange_.on_message(from, message, [&](std::span<const std::byte> bytes) {
-    const RevocationLists lists = decode_lists(bytes);
+    std::vector<Certificate> issuers;
+    const RevocationLists lists = decode_lists(bytes, &issuers);
     check(update_from_authority(lists));
-    may_have_news = check(install(lists));
+    may_have_news = check(install(lists, issuers));
     return may_have_news;
   }));
   if (may_have_news) tick(now);
@@ -105,7 +128,7 @@ void RevocationService::on_message(NodeId from, std::span<const std::byte> messa
 // A node may have itself revoked. A member may also ask for a node that is no member, except in the
 // Byzantine mode, where it may be lying. On a plain link anybody can claim to be any node.
 void RevocationService::on_request(NodeId from, NodeId node) {
-  if (config_.security.tls_issuer.empty()) return;
+  if (!can_revoke(config_, node)) return;
   const auto report = std::make_unique<NodeReport>();
   const bool knows_members = channel_.read_report(*report) && !report->consensus.byzantine.is_on;
   const std::uint64_t members = knows_members ? report->consensus.members : 0;

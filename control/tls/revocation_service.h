@@ -1,8 +1,8 @@
 // Keeps a node's crl.pem current, so that a revocation holds on all nodes.
 //
 // Each node gives its lists to each peer after a change, and after each handshake. So a node that
-// was off gets them from any other. The node with the authority also revokes nodes on request,
-// installs the authority's list, and signs that again before it is out of date.
+// was off gets them from any other, and likewise the issuers. A node that can issue also revokes
+// nodes on request, installs the authority's list, and signs that again before it is out of date.
 //
 // The event loop's.
 #pragma once
@@ -23,7 +23,9 @@ namespace ringroad::control {
 // The certificate that `node` has shown to the node with this configuration, which may be `node`
 // itself. Null: it is not known.
 Certificate certificate_of(const NodeConfig& config, NodeId node);
-// For the node with /security/tls/issuer. See AuthorityFolder::revoke_node().
+// Whether the node with this configuration has an authority that can revoke `node`.
+bool can_revoke(const NodeConfig& config, NodeId node);
+// For such a node. See AuthorityFolder::revoke_node().
 absl::StatusOr<std::vector<std::string>> revoke_as_issuer(const NodeConfig& config, NodeId node);
 
 class RevocationService {
@@ -36,14 +38,14 @@ class RevocationService {
   void tick(Nanos now);
   void on_message(NodeId from, std::span<const std::byte> message, Nanos now);
   void on_handshake(NodeId peer) { exchange_.on_handshake(peer); }
-  // Whether it has written crl.pem since the last call.
+  // Whether it has written crl.pem or ca.pem since the last call.
   bool take_change() { return std::exchange(has_changed_, false); }
 
  private:
   std::string files_seen() const;
   void refresh(Nanos now);
   absl::Status update_from_authority(const RevocationLists& others);
-  absl::Status install(const RevocationLists& lists);
+  absl::Status install(const RevocationLists& lists, std::span<const Certificate> issuers = {});
   void on_request(NodeId from, NodeId node);
   bool check(const absl::Status& status);
   void send(NodeId peer, std::span<const std::byte> message);

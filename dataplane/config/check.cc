@@ -489,6 +489,12 @@ std::vector<std::string> keys_of_other_kinds(PortKind kind) {
 
 void check_config(const Json& document, const NodeConfig& config, ConfigFaults& faults) {
   check_networks(config, faults);
+  const auto& advertised = config.local_node.advertise_address;
+  if (advertised && advertised->is_ipv4() != config.local_node.bind_address.is_ipv4()) {
+    faults.add("/local_node/advertise_address",
+               absl::StrCat("\"", to_string(*advertised), "\" is an ", family_of(*advertised),
+                            " address; expected one of the same family as bind_address"));
+  }
   check_peers(config, faults);
   check_ports(document, config, faults);
   check_limits(config, faults);

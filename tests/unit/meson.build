@@ -162,7 +162,7 @@ unit_programs = {
     'tests': {
       'control-tls': ['control_tls', ['authority_folder', 'handshake_stream', 'judge',
         'key_agreement', 'renewal', 'revocation', 'signature', 'list_exchange']],
-      'control-joining': ['control_tls', ['joining']],
+      'control-joining': ['control_tls', ['joining', 'issuers']],
       'control-fips': ['control_tls', ['fips']],
     },
   },

@@ -54,7 +54,7 @@ void renew(const std::string& folder, Bytes bytes) {
     RR_CHECK(answer.size() <= kRenewalBytesMax);
     return;
   }
-  RenewalRequester requester;
+  RenewalRequester requester(purpose_of_renewal(bytes).value_or(Purpose::kNode));
   RR_CHECK(!requester.poll_request(NodeId{1}, node_uri("demo", NodeId{2}), seconds(1)).empty());
   RR_CHECK(!requester.take_answer(NodeId{1}, bytes).ok());
 }
@@ -65,7 +65,10 @@ void exchange_lists(const std::string& folder, Bytes bytes) {
   RR_CHECK(kIsMade);
   const auto install = [&](Bytes lists) {
     RR_CHECK(lists.size() <= kListBytesMax);
-    RR_CHECK(!install_lists(folder, decode_lists(lists)).value_or(true));
+    std::vector<Certificate> issuers;
+    RR_CHECK(!install_lists(folder, decode_lists(lists, &issuers)).value_or(true));
+    RR_CHECK(!install_issuers(folder, issuers).value_or(true));
+    for (const Certificate& one : issuers) RR_CHECK(is_issued_mark(issued_mark(one.get())));
     return true;
   };
   ListExchange exchange;

@@ -124,7 +124,8 @@ absl::StatusOr<Signing> signing_in(const std::string& directory, const Given& gi
         "\" is no name for a cluster; write letters, digits, \".\", \"-\" and \"_\", and a letter "
         "or digit first"));
   }
-  auto authority = AuthorityFolder::open_or_make(directory + "/ca", cluster);
+  const NodeId issuer{static_cast<std::uint16_t>(given.whole("--issuer", 1, kNodesMax, 0))};
+  auto authority = AuthorityFolder::open_or_make(directory + "/ca", cluster, issuer);
   if (!authority.ok()) return authority.status();
   const std::string earlier = authority->cluster();
   if (!given.has("--cluster") && !earlier.empty()) cluster = earlier;
@@ -200,8 +201,11 @@ absl::StatusOr<ExitCode> renew(Session& session, const Given& given) {
   for (const NodeId node : *nodes) {
     const std::string place = folder_of(directory, node);
     const auto before = control::read_certificates(place + "/node.pem");
-    if (!before.ok()) return before.status();
-    const std::string uri = control::uri_of(before->front().get());
+    // A node that has joined with a token has no directory here.
+    const bool is_new = absl::IsNotFound(before.status()) && authority->has_signed_for(node);
+    if (!before.ok() && !is_new) return before.status();
+    const std::string uri = is_new ? control::node_uri(authority->cluster(), node)
+                                   : control::uri_of(before->front().get());
     if (!uri.ends_with(cat("/node/", node.value))) {
       return absl::FailedPreconditionError(cat(printable(place), "/node.pem: is not node ",
                                                node.value,
@@ -209,7 +213,9 @@ absl::StatusOr<ExitCode> renew(Session& session, const Given& given) {
     }
     const auto identity = authority->issue(uri, static_cast<int>(days));
     if (!identity.ok()) return identity.status();
-    if (auto status = write_identity(place, *authority, *identity); !status.ok()) return status;
+    auto status = write_identity(place, *authority, *identity);
+    if (status.ok() && is_new) status = write_believed(place, *authority, directory);
+    if (!status.ok()) return status;
     issued.add({{"node_id", node.value}}, place, *identity);
   }
   return issued.finish(
@@ -233,6 +239,11 @@ absl::StatusOr<std::vector<std::string>> named_numbers(const AuthorityFolder& au
   if (session.settings.node.empty() || session.settings.node_source != "--node") return numbers;
   const auto node = node_id_of("--node", session.settings.node);
   if (!node.ok()) return node.status();
+  if (authority.is_issuer()) {
+    return absl::FailedPreconditionError(
+        cat("--node: other voters may have signed for that node too; fix: ringroad cluster remove ",
+            *node, " --revoke"));
+  }
   const auto theirs = authority.numbers_of(NodeId{static_cast<std::uint16_t>(*node)});
   if (!theirs.ok()) return theirs.status();
   if (theirs->empty()) {
@@ -260,15 +271,17 @@ absl::StatusOr<ExitCode> revoke(Session& session, const Given& given) {
 
   std::vector<std::string> written = {(folder / "crl.pem").string()};
   for (const std::string& beside : identities_in(folder.parent_path().string())) {
+    if (authority->is_issuer()) break;  // they have the lists of other issuers too
     written.push_back(beside + "/crl.pem");
     if (auto status = replace_files({{written.back(), *list, 0644}}); !status.ok()) return status;
   }
   std::string text = numbers->empty() ? "nothing more is revoked; the list has a new date\n"
                                       : cat(plural(numbers->size(), "certificate"), " revoked\n");
   for (const std::string& file : written) text += cat("  ", printable(file), "\n");
-  text +=
-      "next: copy crl.pem to every node, and to people who ask nodes from elsewhere: links to a "
-      "revoked node end in 15 seconds\n";
+  text += authority->is_issuer() ? "next: nothing; this machine's node passes the list on\n"
+                                 : "next: copy crl.pem to every node, and to people who ask nodes "
+                                   "from elsewhere: links to a "
+                                   "revoked node end in 15 seconds\n";
   return session.print({{"schema_version", 1}, {"revoked", *numbers}, {"files", written}}, text);
 }
 
@@ -288,6 +301,10 @@ std::vector<Command> authority_commands() {
                     "certificates in DIR, else ringroad)",
                     "NAME"},
                    days,
+                   {"--issuer",
+                    "for a new CA: each voter gets its own issuing key, and DIR/ca is that of "
+                    "this node",
+                    "NODE"},
                    {"--operator", "for a person who manages nodes from other machines", "NAME"},
                    {"--viewer", "for a person with read-only access", "NAME"},
                    {"--client", "for a program that connects to a gateway", "NAME"},

@@ -8,12 +8,14 @@
 #include <filesystem>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_split.h"
 #include "control/tls/issuing.h"
 #include "control/tls/joining.h"
 #include "control/tls/remote_peer.h"
 #include "dataplane/base/edited_text.h"
+#include "dataplane/base/limits.h"
 #include "dataplane/net/address.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/file.h"
@@ -135,8 +137,21 @@ absl::StatusOr<json> ask_inviter(Session& session, const Token& token, EVP_PKEY*
   return client.call(method, params, session.timeout());
 }
 
+std::vector<std::string> blocks_in(const std::string& pem) {
+  constexpr std::string_view kEnd = "-----END CERTIFICATE-----\n";
+  std::vector<std::string> blocks;
+  for (std::size_t at = 0, end = 0; (end = pem.find(kEnd, at)) != std::string::npos;) {
+    blocks.push_back(pem.substr(at, end + kEnd.size() - at));
+    at = end + kEnd.size();
+  }
+  return blocks;
+}
+
 std::vector<NewFile> files_in(const json& answer, const std::string& directory) {
-  const std::string believed = pem_in(answer, "authority") + pem_in(answer, "above");
+  std::string believed = pem_in(answer, "authority") + pem_in(answer, "above");
+  for (const std::string& issuer : blocks_in(pem_in(answer, "issuers"))) {
+    if (believed.find(issuer) == std::string::npos) believed += issuer;
+  }
   std::vector<NewFile> files = {{directory + "/ca.pem", believed, 0644},
                                 {directory + "/node.pem", pem_in(answer, "certificate"), 0644}};
   const std::string revocations = pem_in(answer, "revocations");
@@ -209,6 +224,45 @@ absl::StatusOr<control::PrivateKey> read_or_make_key(const std::string& path) {
   return key;
 }
 
+// Adds to the member's files, since they may have authorities and lists that the inviter lacks.
+absl::Status take_over(const std::string& fetched, const std::string& directory) {
+  const auto authorities = control::read_certificates(fetched + "/ca.pem");
+  if (!authorities.ok()) return authorities.status();
+  const auto lists = control::read_lists(fetched);
+  if (!lists.ok()) return lists.status();
+  const auto own = read_whole_file(fetched + "/node.pem", control::kPemBytesMax);
+  if (!own.ok()) return own.status();
+  std::vector<X509*> all;
+  all.reserve(authorities->size());
+  for (const control::Certificate& one : *authorities) all.push_back(one.get());
+  absl::Status status = control::append_authorities(directory, all);
+  if (status.ok()) status = control::install_lists(directory, *lists).status();
+  return status.ok() ? replace_files({{directory + "/node.pem", *own, 0644}}) : status;
+}
+
+// The answer is checked in a directory of its own, so a failure leaves the member's files alone.
+absl::StatusOr<std::string> renew_member(const json& answer, const Token& token, EVP_PKEY* key,
+                                         const std::string& directory) {
+  const std::string fetched = directory + "/fetched";
+  std::error_code error;
+  std::filesystem::remove_all(fetched, error);
+  std::filesystem::create_directory(fetched, error);
+  const absl::Cleanup remove = [&] { std::filesystem::remove_all(fetched, error); };
+  std::vector<NewFile> files = files_in(answer, fetched);
+  files.push_back({fetched + "/node.key", control::pem_of(key), 0600});
+  if (auto status = replace_files(files); !status.ok()) return status;
+  auto uri = check_answer(fetched, token);
+  if (!uri.ok()) return uri;
+  if (auto status = take_over(fetched, directory); !status.ok()) return status;
+  return uri;
+}
+
+absl::StatusOr<std::string> keep_answer(const json& answer, const Token& token,
+                                        const std::string& directory) {
+  if (auto status = replace_files(files_in(answer, directory)); !status.ok()) return status;
+  return check_answer(directory, token);
+}
+
 absl::StatusOr<ExitCode> enroll(Session& session, const Given& given) {
   const std::string& directory = given.text("DIR");
   const auto token = parse_token(session, given.text("TOKEN"));
@@ -220,11 +274,17 @@ absl::StatusOr<ExitCode> enroll(Session& session, const Given& given) {
     if (!added.ok()) return added.status();
     return session.print(*added, cat("node ", count_of(*added, "node_id"), " is a member\n"));
   }
-  const auto answer = ask_inviter(session, *token, key->get(), "certificate.join",
-                                  {{"clock_seconds", wall_clock_now().count / seconds(1).count}});
+  json params = {{"clock_seconds", wall_clock_now().count / seconds(1).count}};
+  if (given.has("--replace")) params["replaces"] = given.whole("--replace", 1, kNodesMax, 1);
+  if (given.has("--renew")) {
+    const auto old = control::read_certificates(directory + "/node.pem");
+    if (!old.ok()) return old.status();
+    params["certificate"] = control::pem_of(old->front().get());
+  }
+  const auto answer = ask_inviter(session, *token, key->get(), "certificate.join", params);
   if (!answer.ok()) return answer.status();
-  if (auto status = replace_files(files_in(*answer, directory)); !status.ok()) return status;
-  const auto uri = check_answer(directory, *token);
+  const auto uri = given.has("--renew") ? renew_member(*answer, *token, key->get(), directory)
+                                        : keep_answer(*answer, *token, directory);
   if (!uri.ok()) return uri.status();
   return session.print({{"schema_version", 1}, {"cluster", child_of(*answer, "cluster")}},
                        cat(printable(*uri), "\n"));
@@ -299,7 +359,9 @@ std::vector<Command> join_commands() {
        .summary = "Adds this node to consensus with a token. Used by ringroad-deploy join.",
        .arguments = {{"TOKEN", "the token from ringroad-deploy invite; -: standard input"},
                      {"DIR", "the directory of the node's key", Source::kFile}},
-       .options = {{"--certificate", "run the preceding step: fetch a node id and a certificate"}},
+       .options = {{"--certificate", "run the preceding step: fetch a node id and a certificate"},
+                   {"--replace", "with --certificate: take the place of this member", "NODE"},
+                   {"--renew", "with --certificate: keep the node id of the old one in DIR"}},
        .examples = {{"ringroad cluster enroll - tls --certificate", "before the node starts"}},
        .run = enroll,
        .is_hidden = true},

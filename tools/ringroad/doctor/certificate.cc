@@ -1,5 +1,8 @@
 // Whether the node can prove who it is to others: its files, their rights, dates and clock, judged
 // as another node would.
+#include <filesystem>
+
+#include "control/state/restart_commands.h"
 #include "control/tls/credentials.h"
 #include "tools/ringroad/doctor/checks.h"
 
@@ -31,11 +34,16 @@ void check_certificate(const Machine& machine, Findings& findings) {
     return findings.wrong(what, mend);
   }
   const control::Credentials& own = **read;
+  control::CertificateFacts facts = own.facts();
+  control::RestartCommands(std::filesystem::path(config.control.socket).parent_path().string(),
+                           machine.real(""))
+      .add_advice(node, facts);
   if (const std::string fault = own.fault(); !fault.empty()) {
-    const bool is_early = control::seconds_until(X509_get0_notBefore(own.certificate())) > 0;
-    return findings.wrong(fault, is_early ? "sudo timedatectl set-ntp true" : another);
+    if (control::seconds_until(X509_get0_notBefore(own.certificate())) > 0)
+      return findings.wrong(fault, "sudo timedatectl set-ntp true");
+    return findings.wrong(
+        fault, facts.deploy_program.empty() ? another : control::renewal_fix(facts, node));
   }
-  const control::CertificateFacts facts = own.facts();
   const std::vector<std::string> sentences = control::describe(facts, node);
   for (const std::string& sentence : sentences) {
     const auto [what, mend] = part_mend(sentence, another);

@@ -1,0 +1,95 @@
+// The issuers of a cluster in which each voter has its own issuing key.
+//
+// An issuer is an authority whose certificate names spiffe://CLUSTER/issuer/N. The first one is the
+// root. Each later one is signed by an earlier one, so a client needs only the root to verify any
+// node or gateway. Nodes keep all issuers in ca.pem, and one revocation list of each in crl.pem.
+//
+// An issuer's list has *marks* among its serial numbers. A mark has 20 bytes:
+//
+//   kind 1, node id 1, day on which the certificate ends 2, SHA-256 of its signed part 16
+//
+//   revoked   the certificate is refused, whichever issuer has signed it
+//   issued    the certificate stays valid when the issuer that has signed it is revoked
+//
+// Each issuer marks all that it signs as issued. The issuer that revokes another one takes over
+// that one's marks. Later lists of the revoked issuer are refused, so its key admits nobody else.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "control/tls/certificate.h"
+
+namespace ringroad::control {
+
+// The longest chain of issuers. A handshake has to carry it.
+inline constexpr std::size_t kIssuerChainMax = 64;
+
+std::string issuer_uri(const std::string& cluster, NodeId node);
+// The node whose issuing key this certificate has; kNoNode: it is no issuer.
+NodeId node_of_issuer(const X509* certificate);
+
+// Marks are hexadecimal, like serial_of(). These two return the mark of that kind.
+std::string issued_mark(const X509* certificate);
+std::string revoked_mark(const X509* certificate);
+bool is_issued_mark(const std::string& serial);
+// The following take an issued mark.
+std::string revoked_mark(std::string mark);
+// Whether its certificate has ended, more than `days` ago.
+bool has_ended(const std::string& mark, int days = 0);
+// Whether `serial` is an issued mark that no list needs any more, even where a clock is far off.
+bool is_outdated_mark(const std::string& serial);
+
+// Issuers and revocation lists, and what follows from them. Any thread may use a const one.
+class Issuers {
+ public:
+  // From the directory's ca.pem and crl.pem.
+  static absl::StatusOr<Issuers> read(const std::string& directory);
+  static Issuers of_store(X509_STORE* store);
+
+  // Both take a reference. Certificates that are no issuers are ignored.
+  void add(X509* certificate);
+  void add(X509_CRL* list);
+
+  bool empty() const { return certificates_.empty(); }
+  std::span<const Certificate> certificates() const { return certificates_; }
+  bool has(const X509* issuer) const;
+  bool is_listed(const std::string& serial) const;
+  bool is_revoked(const X509* certificate) const;
+
+  // The certificate and the issuers above it, up to a root. Empty: they do not lead to one.
+  std::vector<X509*> chain_of(X509* certificate) const;
+  // The index of the certificate in `chain` whose revocation voids the first one; -1: none.
+  int revoked_depth(std::span<X509* const> chain) const;
+  // Whether it leads to a root, and no revoked issuer has signed a link of that chain too late.
+  bool is_admitted(X509* certificate) const;
+  bool may_issue(X509* issuer) const { return is_admitted(issuer) && !is_revoked(issuer); }
+
+  // Whether the issuer whose name the list has is revoked.
+  bool is_of_revoked(const X509_CRL* list) const;
+  // The issued marks of a node's certificates and issuers.
+  std::vector<std::string> issued_to(NodeId node) const;
+  // The entries that end a node's access. `shown` is the certificate that it uses, or null.
+  std::vector<std::string> marks_to_revoke(NodeId node, const X509* shown) const;
+  // All entries in the lists of the node's issuers. The list that revokes it takes them over.
+  std::vector<std::string> entries_of(NodeId node) const;
+
+ private:
+  const X509* signer_of(const X509_CRL* list) const;
+  bool was_issued_in_time(const X509* certificate) const;
+  int revoked_issuer(std::span<X509* const> chain) const;
+
+  std::vector<Certificate> certificates_;
+  std::vector<RevocationList> lists_;
+};
+
+// Appends to the directory's ca.pem those of `certificates` that its issuers have admitted. Returns
+// whether the file has changed.
+absl::StatusOr<bool> install_issuers(const std::string& directory,
+                                     std::span<const Certificate> certificates);
+// Appends those that the file lacks, without any check.
+absl::Status append_authorities(const std::string& directory, std::span<X509* const> certificates);
+
+}  // namespace ringroad::control
