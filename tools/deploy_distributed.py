@@ -5,6 +5,7 @@ Each command returns the exit code: 0 done, 1 failed, 2 wrong usage, 3 no such d
 """
 from __future__ import annotations
 
+import errno
 import json
 import os
 import re
@@ -15,7 +16,8 @@ import typing
 if signal.getsignal(signal.SIGINT) != signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # ctrl-C prints no traceback
 
-from local_cluster import ending, joining, places, programs, rolling, single_node, starting
+from local_cluster import (authority, ending, joining, migration, places, programs, rolling,
+                           single_node, starting)
 from local_cluster.command_line import (HELP, Options, check_directory, parse, read_number,
                                         wrong_usage)
 from local_cluster.console import count_nodes, report, say, warn
@@ -35,7 +37,7 @@ def deploy_hosts(options: Options) -> int:
     from local_cluster.hosts import connected, read_hosts
 
     allowed = ("--hosts", "--certificates", "--ssh-config", "--build", "--patience", "--dry-run",
-               "--force", "--byzantine", "--name", "--first-members")
+               "--force", "--byzantine", "--name", "--first-members", "--migrate")
     for option in options:
         if option not in allowed:
             raise wrong_usage(f"{option}: is not for --hosts; each node's configuration decides")
@@ -46,6 +48,8 @@ def deploy_hosts(options: Options) -> int:
 def run_deploy(deployment: Deployment, options: Options) -> int:
     if "--hosts" in options:
         return deploy_hosts(options)
+    if "--migrate" in options:
+        raise wrong_usage("--migrate: is for --hosts")
     if "--cluster-size" not in options:
         raise wrong_usage("deploy: how many nodes? --cluster-size N")
     deployment.cluster_size = options["--cluster-size"]
@@ -120,13 +124,17 @@ def read_target(deployment: Deployment, command: str, words: list[str]) -> list[
         raise Failed(f"node {node} is not in this deployment",
                      f"this machine has node {deployment.node}" if deployment.is_single
                      else f"nodes are 1 to {deployment.cluster_size}", code=3)
-    if which not in ("dataplane", "control", "both"):
+    has_gateway = f"node-{node}-gateway" in deployment.names()
+    if which == "gateway" and deployment.is_single and not has_gateway:
+        raise Failed("this node has no gateway", f"{ME} restart --gateway-listen 0.0.0.0:4222"
+                     + deployment.option, code=3)
+    if which not in ("dataplane", "control", "both", *["gateway"] * has_gateway):
         raise wrong_usage(f'"{which}" is neither "dataplane" nor "control"')
     if which == "control" and not deployment.with_control:
         raise Failed("this deployment was made --without-control", "destroy it, and deploy again",
                      code=3)
-    kinds = ["dataplane"] + ["control"] * deployment.with_control if which == "both" else [which]
-    return [f"node-{node}-{kind}" for kind in kinds]
+    kinds = ["dataplane"] + ["control"] * deployment.with_control + ["gateway"] * has_gateway
+    return [f"node-{node}-{kind}" for kind in (kinds if which == "both" else [which])]
 
 
 def run_change(deployment: Deployment, command: str, words: list[str], is_forced: bool) -> int:
@@ -143,6 +151,8 @@ def run_change(deployment: Deployment, command: str, words: list[str], is_forced
         # A restart of the whole cluster cuts no node off.
         if deployment.is_single or nodes != set(deployment.nodes):
             rolling.check_changes(deployment, sorted(nodes))
+        if deployment.is_single:
+            rolling.check_files(deployment, is_forced=True)
     if command != "start":
         ending.end(deployment, names[::-1])
     if command == "stop":
@@ -209,9 +219,13 @@ def status_of(deployment: Deployment) -> Json:
                 control["process_id"], deployment.control_socket_of(node))
         nodes.append({"node_id": node, "dataplane": facts_of(deployment, f"node-{node}-dataplane"),
                       "control": control, "metrics_listen": metrics or None,
+                      **({"gateway": facts_of(deployment, f"node-{node}-gateway")}
+                         if f"node-{node}-gateway" in deployment.names() else {}),
                       **({"lies": deployment.lies(node)} if deployment.byzantine else {})})
     unwell = [name for name in reversed(deployment.names())
-              if deployment.state(name) in ("dead", "halted")]
+              if deployment.state(name) in ("dead", "halted") or (
+                  name.endswith("-gateway") and deployment.state(name) == "stopped"
+                  and deployment.runs(f"node-{deployment.node}-dataplane"))]
     problems = [problem_of(deployment, name) for name in unwell]
     if deployment.stage != COMPLETE:
         problems.append({"process": "", "text": "its init or join has not finished",
@@ -249,6 +263,11 @@ def run_status(deployment: Deployment, as_json: bool) -> int:
     for node in status["nodes"]:
         say(COLUMNS.format(node["node_id"], *describe(node["dataplane"]),
                            *describe(node["control"]), node["metrics_listen"] or "-"))
+        if "gateway" in node:
+            say(f"gateway    process {', '.join(describe(node['gateway']))}    "
+                + deployment.gateway().get("listen", ""))
+    if deployment.is_single and deployment.node:
+        say(f"config     {deployment.config_of(deployment.node)}")
     for node in filter(deployment.lies, deployment.nodes):
         say(f"node {node} lies, until: {ME} restart {node}{deployment.option}")
     if {deployment.state(name) for name in deployment.names()} == {"dead"}:
@@ -267,6 +286,9 @@ def problem_of(deployment: Deployment, name: str) -> Json:
     if process and process.state():
         return {"process": name, "text": f"{name} is halted (SIGSTOP): it lives, and does nothing",
                 "mend": f"kill -CONT {process.pid}    or {ME} restart {words}"}
+    if not process:
+        return {"process": name, "text": f"{name} is configured, and does not run",
+                "mend": f"{ME} start {words}"}
     return {"process": name, "text": f"{name} has died; its log: {deployment.log_of(name)}",
             "mend": f"{ME} start {words}"}
 
@@ -281,23 +303,29 @@ def duration(seconds: int) -> str:
 def run_logs(deployment: Deployment, words: list[str], follow: bool) -> int:
     deployment.open()
     names = read_target(deployment, "logs", words)
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+    if deployment.has_journal:
+        commands = [deployment.log_of(name).split() for name in names]
+        units = [word for one in commands for word in one[-2:]]
+        os.execvp("journalctl",
+                  [*commands[0][:-2], *units, "-n", "100", "--no-pager", *["-f"] * follow])
     files = [path for path in map(deployment.log_of, names) if os.path.isfile(path)]
     if not files:
         raise Failed(f"{' '.join(names)}: has no log, it was never started")
-    signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     os.execvp("tail", ["tail", "-n", "100", *["-F"] * follow, *files])
 
 
-def run_destroy(deployment: Deployment) -> int:
+def run_destroy(deployment: Deployment, is_forced: bool) -> int:
     has_marker = os.path.isfile(deployment.marker)
     has_join_key = os.path.isfile(f"{deployment.directory}/{JOIN_KEY}")
     if has_marker or not (ending.end_lost(deployment) or has_join_key):
         if os.path.isdir(deployment.directory) and not has_marker:
             raise Failed(f"{deployment.directory}: was not made by deploy, and stays as it is")
         deployment.open_locked()
-        if not deployment.dry_run and single_node.has_running_peers(deployment):
-            single_node.keep_authority(deployment)
+        keeps_key = not (is_forced or deployment.dry_run) and authority.may_be_last(deployment)
         ending.end_all(deployment)
+        if keeps_key:
+            authority.keep(deployment)
         if deployment.node:
             say("if its cluster runs on, then on another node: ringroad cluster remove "
                 f"{deployment.node} --revoke")
@@ -309,15 +337,18 @@ def run_destroy(deployment: Deployment) -> int:
 
 def run_single(deployment: Deployment, command: str, words: list[str], options: Options) -> int:
     """Runs a command that only a machine's one node has."""
-    for option in options.keys() & {"--dry-run", "--rolling"}:
-        raise wrong_usage(f"{option}: is not for {command}{' --device' * (command == 'restart')}")
+    is_edit = command == "restart" and "--device" not in options
+    for option in options.keys() & {"--dry-run", *["--rolling"] * (not is_edit)}:
+        raise wrong_usage(f"{option}: is not for {command}"
+                          + " with these options" * (command == "restart"))
     if command == "join":
         return joining.join(deployment, joining.read_token(words, options), options)
     if words:
         raise wrong_usage(f'{command} takes no "{words[0]}"')
     if command == "leave":
-        return single_node.leave(deployment)
-    run = {"init": joining.init, "invite": joining.invite, "restart": single_node.move_to_card}
+        return single_node.leave(deployment, "--force" in options)
+    run = {"init": joining.init, "invite": joining.invite, "migrate": migration.migrate,
+           "restart": single_node.reconfigure if is_edit else single_node.move_to_card}
     return run[command](deployment, options)
 
 
@@ -330,14 +361,18 @@ def main() -> int:
     deployment = Deployment.at(options.get("--directory"))
     deployment.patience = options.get("--patience", deployment.patience)
     deployment.dry_run = "--dry-run" in options
-    check_directory(deployment.directory)
+    check_directory(deployment.directory if "--directory" in options
+                    else f"{deployment.sockets}/deployment")
     is_restart = command == "restart" and "--device" not in options
-    if "--force" in options and not is_restart and "--hosts" not in options:
-        raise wrong_usage("--force: is for restart and deploy --hosts")
-    if command in ("init", "join", "invite", "leave") or "--device" in options:
+    if "--force" in options and not (is_restart or "--hosts" in options
+                                     or command in ("destroy", "leave", "migrate")):
+        raise wrong_usage("--force: is for restart, destroy, leave, migrate and deploy --hosts")
+    for option in options.keys() & {"--driver-arguments", "--gateway", "--mtu"}:
+        if is_restart:
+            raise wrong_usage(f"{option}: is for restart --device")
+    if command in ("init", "join", "invite", "leave", "migrate") or options.keys() & {
+            "--device", "--address", "--advertise", "--gateway-listen", "--zone", "--region"}:
         return run_single(deployment, command, words, options)
-    for option in options.keys() & {"--address", "--driver-arguments", "--gateway", "--mtu"}:
-        raise wrong_usage(f"{option}: is for restart --device")
     if "--rolling" in options:
         if words:
             raise wrong_usage(f'restart --rolling takes all nodes, and no "{words[0]}"')
@@ -359,7 +394,7 @@ def main() -> int:
         return run_deploy(deployment, options)
     if command == "status":
         return run_status(deployment, "--json" in options)
-    return run_destroy(deployment)
+    return run_destroy(deployment, "--force" in options)
 
 
 if __name__ == "__main__":
@@ -369,3 +404,6 @@ if __name__ == "__main__":
     except Failed as failed:
         report(failed)
         sys.exit(failed.code)
+    except OSError as error:
+        warn(str(error), "free some space there" if error.errno == errno.ENOSPC else "")
+        sys.exit(1)

@@ -9,10 +9,10 @@ from machine import Guest
 
 
 class Rig:
-    def __init__(self, folder, scratch=None, image=None, packages=None, only=""):
+    def __init__(self, folder, scratch=None, image=None, packages=None, only="", released=None):
         """`folder` keeps the logs and the results. `only` is a pattern for the cases to run."""
         self.folder, self.scratch, self.image, self.packages = folder, scratch, image, packages
-        self.only = only
+        self.only, self.released = only, released  # the packages of release 0.4.0
         self.guests = []
         folder.mkdir(parents=True)
 

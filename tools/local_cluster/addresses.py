@@ -10,7 +10,8 @@ import struct
 
 from local_cluster.waiting import Failed
 
-SIOCGIFMTU, IFF_UP = 0x8921, 1
+SIOCGIFMTU, IFF_UP, RTF_REJECT = 0x8921, 1, 0x200
+IFA_F_TEMPORARY, IFA_F_DEPRECATED = 0x01, 0x20
 # Where the address is in a struct sockaddr.
 ADDRESS_BYTES: dict[int, slice] = {socket.AF_INET: slice(4, 8), socket.AF_INET6: slice(8, 24)}
 
@@ -41,6 +42,23 @@ def family_of(ip: str) -> socket.AddressFamily:
     return socket.AF_INET6 if ":" in ip else socket.AF_INET
 
 
+def _table(name: str) -> list[list[str]]:
+    with contextlib.suppress(FileNotFoundError):  # a kernel without IPv6
+        return [line.split() for line in pathlib.Path("/proc/net", name).read_text().splitlines()]
+    return []
+
+
+def _unstable() -> set[str]:
+    """IPv6 privacy addresses last for days only."""
+    return {str(ipaddress.IPv6Address(int(row[0], 16))) for row in _table("if_inet6")
+            if int(row[4], 16) & (IFA_F_TEMPORARY | IFA_F_DEPRECATED)}
+
+
+def _stable() -> list[Address]:
+    unstable = _unstable()
+    return [address for address in of_machine() if address.ip not in unstable]
+
+
 def of_machine() -> list[Address]:
     """Those that other machines may reach, IPv4 first."""
     libc, first, found = ctypes.CDLL(None), ctypes.c_void_p(), []
@@ -68,34 +86,49 @@ def _listed(addresses: list[Address]) -> str:
 def named(ip: str) -> Address:
     if ip.startswith("127."):
         return Address(ip, 8, "lo")
-    for address in of_machine():
+    for address in _stable():
         if address.ip == ip:
             return address
+    if ip in _unstable():
+        raise Failed(f"--address: {ip} is temporary, and a node needs a stable one",
+                     f"name one of these: {_listed(_stable())}", code=2)
     raise Failed(f"--address: {ip} is not an address of this machine, which has "
-                 f"{_listed(of_machine())}", "name one of these: nodes do not work through NAT",
-                 code=2)
+                 f"{_listed(_stable())}",
+                 f"name one of these; behind NAT, use --advertise {ip}", code=2)
 
 
 def default() -> Address:
-    """The only one, or the first on the interface of the default route."""
-    addresses = of_machine()
+    """The first on the interface of a default route, or else the only one."""
+    addresses = _stable()
+    routed = [row[0] for row in _table("route") if row[1] == row[7] == "00000000"]
+    routed += [row[9] for row in _table("ipv6_route")
+               if row[1] == "00" and not int(row[8], 16) & RTF_REJECT]
+    for interface in routed:
+        for address in addresses:
+            if address.interface == interface:
+                return address
     addresses = [one for one in addresses if ":" not in one.ip] or addresses
     if len(addresses) == 1:
         return addresses[0]
-    for line in pathlib.Path("/proc/net/route").read_text().splitlines():
-        interface, destination, *_ = line.split()
-        for address in addresses:
-            if destination == "00000000" and address.interface == interface:
-                return address
     raise Failed(f"which address do the other machines reach? This one has {_listed(addresses)}",
                  "name it with --address IP", code=2)
 
 
+def _stable_beside(ip: str) -> Address:
+    """On the interface of a temporary address, and in its network if possible."""
+    temporary = next(one for one in of_machine() if one.ip == ip)
+    network = ipaddress.ip_interface(f"{ip}/{temporary.prefix_length}").network
+    beside = [one for one in _stable() if one.interface == temporary.interface and ":" in one.ip]
+    beside.sort(key=lambda one: ipaddress.ip_address(one.ip) not in network)
+    return beside[0] if beside else named(ip)
+
+
 def toward(ip: str) -> Address:
-    """The source address of the kernel's route."""
+    """The source address of the kernel's route, or a stable one in its place."""
     with contextlib.suppress(OSError), socket.socket(family_of(ip), socket.SOCK_DGRAM) as probe:
         probe.connect((ip, 1))
-        return named(probe.getsockname()[0])
+        source = probe.getsockname()[0]
+        return _stable_beside(source) if source in _unstable() else named(source)
     raise Failed(f"this machine has no route to {ip}; it has {_listed(of_machine())}",
                  "connect both machines to one network")
 

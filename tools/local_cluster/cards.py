@@ -61,6 +61,7 @@ def choose(build: str, options: Options) -> Card:
 
 def bind(deployment: Deployment, card: Card) -> None:
     deployment.remember("card", card.port["device"])
+    deployment.is_installed = False  # its unit has to reserve hugepages
     if card.is_bound:
         return
     if former := card.former:

@@ -22,11 +22,13 @@ usage: {DEPLOY} COMMAND [options]
 Runs a cluster on several machines, or on this one. It needs no spare NIC, hugepages or root.
 
   init                       start a cluster with this machine's node; prints the next command
-  join TOKEN                 add this machine to that cluster; run it again to resume
-  invite                     print another token, valid for one machine and one hour
+  join TOKEN                 add this machine to that cluster; run it again to resume. On a
+                             machine that has its node, renew an expired certificate
+  invite                     on a voter: print another token, valid for one machine and one hour
   leave                      take this machine's node out of its cluster, revoke its certificates,
                              then remove it
   restart --device CARD      move this machine's node from its socket to a network card
+  migrate                    give a node of release 0.4.0 the files and units of a new one
 
   deploy --cluster-size N    start N nodes (1 to 64) on this machine, with a fabric as their network
   deploy --hosts FILE        one node on each host that the file lists, by ssh; a later run
@@ -36,17 +38,24 @@ Runs a cluster on several machines, or on this one. It needs no spare NIC, hugep
   stop NODE [WHICH]          stop a node; its data is kept
   start [NODE [WHICH]]       start a node; without NODE, start everything that has crashed
   restart NODE [WHICH]       stop a node and start it again
-  restart --rolling          restart all nodes one at a time, while the cluster keeps serving
+  restart --rolling          restart all nodes one at a time, while the cluster keeps serving.
+                             After init or join: this machine's node, when it has its turn
   lie NODE                   after deploy --byzantine: restart it as a member that lies, in the
                              ways that $RINGROAD_LIES lists (default: all); undo with restart NODE
   destroy                    stop all processes and remove everything that deploy created
 
-NODE is a node's number, "fabric" or "all"; WHICH is "dataplane" or "control" (default: both).
+NODE is a node's number, "fabric" or "all"; WHICH is "dataplane", "control" or "gateway" (default:
+all).
 After init or join, NODE may be left out, and "all" means only this machine's node.
 
 Options of init and join, besides --build. Allow TCP port 8801, and UDP ports 8801 and 8899
   --address IP        this machine's address; with --device, the card's own IP/PREFIX;
                       for invite, where the new machine reaches this one
+  --advertise IP      behind NAT: the address at which the other machines reach this one
+  --gateway-listen ADDRESS:PORT
+                      serve NATS clients there, with TLS; the certificate renews itself
+  --zone NAME, --region NAME
+                      where this machine is. restart also takes these and the three above
   --device CARD       bypass the kernel: bind this card, and reserve hugepages (needs root)
   --driver-arguments KEY=VALUE,...
                       with --device: options for the card's DPDK driver
@@ -55,7 +64,9 @@ Options of init and join, besides --build. Allow TCP port 8801, and UDP ports 88
   --name NAME         init: the cluster's name
   --nodes-max N       init: how many nodes the cluster may grow to (default: 16)
   --token-file FILE   join: read the token from this file; - is standard input
-  --zone NAME         join: this machine's availability zone
+  --replace NODE      join: remove that lost or wiped member, revoke it, and take its place
+  --restore FILE      init: start with the keys and streams saved by ringroad cluster backup
+  --single-authority  init: only this machine can invite and renew, instead of each voter
 Options of deploy
   --threads T         I/O threads per node; prints the actual number and what limits it
   --huge-pages P      ensure that P hugepages of 2 MB are free (needs root); nodes can run without
@@ -75,15 +86,18 @@ Options of deploy --hosts, besides --build, --byzantine and --name
                       certificates, next to the hosts file)
   --ssh-config FILE   for ssh -F: ports, keys, jump hosts
   --first-members IDS the initial members, such as 1,2,3, if the cluster has no record of them
+  --migrate           give root's nodes of release 0.4.0 the packaged user, files and units
 Options of all commands
   --directory DIR     the deployment's directory (default: deployment in
-                      $RINGROAD_RUNTIME_DIR, else in {places.user_directory(os.getuid())})
+                      $RINGROAD_RUNTIME_DIR, else in {places.user_directory(os.getuid())};
+                      init and join use ~/.local/state/ringroad, or for root the packages' places)
   --patience SECONDS  timeout for a process to become ready or to stop (default: 20); the startup
                       timeout is this long for every 16 nodes
   --dry-run           print each step, change nothing
   --force             restart --rolling, deploy --hosts: stop a node even if another member lacks
                       a quorum, log entries or copies of streams. restart: accept an edited file
-                      that cuts the node off from its cluster
+                      that cuts the node off from its cluster. destroy, leave: delete the
+                      cluster's last issuing key too. migrate: do not wait for a healthy cluster
   --follow            logs: keep printing until ctrl-C
   --json              status: one JSON object, for scripts
 
@@ -98,8 +112,9 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no such deployment or node, 5 (st
 that should be running is not.
 """
 COMMANDS = ("deploy", "status", "logs", "stop", "start", "restart", "destroy", "lie", "init",
-            "join", "invite", "leave")
+            "join", "invite", "leave", "migrate")
 A_NAME, A_DIRECTORY, AN_ADDRESS, A_WORD, A_FLAG = "name", "directory", "address", "word", ""
+AN_IP, AN_ENDPOINT = "ip", "endpoint"
 Kind = typing.Union[range, str, tuple[str, ...]]  # a tuple has the allowed words
 # By name: the commands that take the option ("" for all), and the kind of its value.
 OPTIONS: dict[str, tuple[str, Kind]] = {
@@ -109,7 +124,7 @@ OPTIONS: dict[str, tuple[str, Kind]] = {
     "--enable-tls": ("deploy", A_FLAG),
     "--plain": ("deploy", A_FLAG),
     "--byzantine": ("deploy", A_FLAG),
-    "--restore": ("deploy", A_DIRECTORY),
+    "--restore": ("deploy init", A_DIRECTORY),
     "--name": ("deploy init", A_NAME),
     "--build": ("deploy init join", A_DIRECTORY),
     "--without-control": ("deploy", A_FLAG),
@@ -126,7 +141,13 @@ OPTIONS: dict[str, tuple[str, Kind]] = {
     "--mtu": ("init join restart", range(1280, 9001)),
     "--nodes-max": ("init", range(2, 65)),
     "--token-file": ("join", A_WORD),
-    "--zone": ("join", A_NAME),
+    "--zone": ("init join restart", A_NAME),
+    "--region": ("init join restart", A_NAME),
+    "--advertise": ("init join restart", AN_IP),
+    "--gateway-listen": ("init join restart", AN_ENDPOINT),
+    "--replace": ("join", range(1, 65)),
+    "--single-authority": ("init", A_FLAG),
+    "--migrate": ("deploy", A_FLAG),
     "--directory": ("", A_DIRECTORY),
     "--patience": ("", range(1, 3601)),
     "--dry-run": ("", A_FLAG),
@@ -166,9 +187,15 @@ def _read_value(option: str, kind: Kind, text: str) -> int | str:
         return text
     if kind == A_NAME and not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}", text):
         raise wrong_usage(f'{option}: "{text}" is not 1 to 63 letters, digits, dots and dashes')
-    if kind == AN_ADDRESS:
+    if kind == AN_ENDPOINT:
+        found = re.fullmatch(r"(?:([0-9.]+)|\[([0-9a-fA-F:.]+)\]):([0-9]{1,5})", text)
+        if not found or not read_number(found[3], range(1, 65536)):
+            raise wrong_usage(f'{option}: "{text}" is not an address and port, like 0.0.0.0:4222')
+        _read_value(option, AN_IP, found[1] or found[2])
+    if kind in (AN_ADDRESS, AN_IP):
         try:
-            address = ipaddress.ip_interface(text)
+            address = ipaddress.ip_interface(text if kind == AN_ADDRESS
+                                             else ipaddress.ip_address(text))
         except ValueError:
             raise wrong_usage(f'{option}: "{text}" is not an IP address') from None
         return str(address if "/" in text else address.ip)

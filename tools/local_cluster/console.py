@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import os
+import subprocess
 import sys
 import typing
 
@@ -27,6 +28,10 @@ def warn(text: str, mend: str = "") -> None:
 
 
 def last_lines(path: str, count: int = 20) -> str:
+    """`path` may also be a command that prints a unit's journal."""
+    if path.startswith("journalctl "):
+        return subprocess.run([*path.split(), "-n", str(count), "-o", "cat", "--no-pager"],
+                              capture_output=True, text=True, errors="replace", check=False).stdout
     with open(path, encoding="utf-8", errors="replace") as file:
         return "".join(file.readlines()[-count:])
 

@@ -6,32 +6,39 @@ last has one file for each process that should run, with its id and start time.
 
 The sockets are in the runtime directory, where the CLI finds them, or in the folder when the user
 chose it. Each process holds a shared lock of the folders: systemd-tmpfiles leaves them alone then,
-however old their files are. Nothing restarts a process that dies, unless it is a unit of systemd.
+however old their files are.
 
 init and join make a deployment without a fabric, with one node of a cluster of several machines.
+Only there does a `manager` restart a process that dies. Under systemd, root's node has its files
+where the packages put them, and the folder keeps little more than the marker.
 """
 from __future__ import annotations
 
 import contextlib
 import dataclasses
 import fcntl
+import json
 import os
 import re
 import stat
 import subprocess
+import sys
 import typing
 
 from local_cluster import node_files, places, programs, traces, units
-from local_cluster.place import DEPLOY, RESERVE
-from local_cluster.process import HALTED, TRACED, Process
+from local_cluster.place import DEPLOY
+from local_cluster.process import HALTED, TRACED, Process, end_all
+from local_cluster.text_file import read_text
+from local_cluster.units import Units
 from local_cluster.waiting import Failed, TimedOut, until
 
 # The first lines of the marker. Reserved hugepages add further lines.
 KEPT = ("cluster", "cluster_size", "build", "sockets", "with_control", "plain", "fabric",
-        "byzantine", "made_directory", "made_sockets", "command", "has_units", "stage")
+        "byzantine", "made_directory", "made_sockets", "command", "manager", "stage")
 FOLDERS = ("consensus", "processes", "logs", "tmp", "tls")
 JOIN_KEY = "join.key"  # all that a failed join leaves: its token works again with this key only
 NEW, ENROLLING, COMPLETE = "new", "enrolling", "complete"  # the stages of init and join
+SUPERVISOR_SCRIPT = f"{os.path.dirname(os.path.abspath(__file__))}/supervisor.py"
 CARD_PAGES = 256  # hugepages for a node on a card
 
 
@@ -62,7 +69,9 @@ class Deployment:
     # Of init and join.
     node: int = 0  # 0: not known yet
     stage: str = COMPLETE
-    has_units: bool = False
+    manager: str = ""  # see units.py; empty: nothing restarts its processes
+    data: str = ""  # the directory of root's consensus log, if it is not the packaged one
+    is_migrating: bool = False  # the copies that migrate makes may exist
     authority: str = ""  # the hash in the token that it has joined by
     card: str = ""  # the PCI address of the node's card
     bound_card: bool = False  # by this program
@@ -72,6 +81,7 @@ class Deployment:
     backup: str = ""  # the file from which the logs are made
     patience: int = 20  # seconds for a process to get ready, or to end
     dry_run: bool = False
+    is_installed: bool = False  # the units and the owner of root's files are up to date
     ports_lock: int | None = None  # a descriptor; see starting.claim_ports()
     locked: typing.IO[str] | None = None
     log_sizes: dict[str, int] = dataclasses.field(default_factory=dict)  # at the launch, by process
@@ -84,7 +94,11 @@ class Deployment:
         users = (os.getuid(), places.caller())
         for sockets in places.known_directories():
             if places.owner_of(f"{sockets}/deployment/deployment") in users:
-                return cls(f"{sockets}/deployment", sockets)
+                path = f"{sockets}/deployment"
+                return cls(os.readlink(path) if os.path.islink(path) else path, sockets)
+        lasting = places.node_directory(places.runtime_directory())
+        if lasting and any(os.path.isfile(f"{lasting}/{one}") for one in ("deployment", JOIN_KEY)):
+            return cls(lasting, places.runtime_directory())
         if "RINGROAD_RUNTIME_DIR" not in os.environ and places.owner_of(
                 f"{places.SYSTEM_NODE}/deployment") == os.getuid():
             return cls(places.SYSTEM_NODE, places.SYSTEM)
@@ -136,10 +150,13 @@ class Deployment:
             self.plain = flags[found.get("plain", "true")]  # as deployments of release 0.1.0 are
             self.fabric = found.get("fabric", "memif")
             self.byzantine = flags[found.get("byzantine", "false")]
-            for key in ("pages_before", "pages_after", "authority", "card", "card_address"):
+            for key in ("pages_before", "pages_after", "authority", "card", "card_address", "data"):
                 setattr(self, key, found.get(key, ""))
-            for key in ("made_mount", "has_units", "bound_card"):
+            for key in ("made_mount", "bound_card", "is_migrating"):
                 setattr(self, key, flags[found.get(key, "false")])
+            earlier = units.OLD_UNITS if flags[found.get("has_units", "false")] else (
+                units.SUPERVISOR if self.is_single else "")
+            self.manager = found.get("manager", earlier)
             self.node, self.stage = int(found.get("node", 0)), found.get("stage", COMPLETE)
             if not (1 <= self.cluster_size <= 64 and self.sockets[0] == self.build[0] == "/"):
                 raise ValueError
@@ -204,30 +221,95 @@ class Deployment:
 
     def names(self) -> list[str]:
         """The names of all processes, in the order in which they are ended."""
-        return [f"node-{node}-{kind}" for node in reversed(self.nodes)
-                for kind in ("control", "dataplane")] + ["fabric"] * (not self.is_single)
+        gateway = f"node-{self.node}-gateway"
+        has_gateway = self.is_single and (self.gateway() or os.path.exists(self.record_of(gateway)))
+        return [gateway] * bool(has_gateway) + [
+            f"node-{node}-{kind}" for node in reversed(self.nodes)
+            for kind in ("control", "dataplane")] + ["fabric"] * (not self.is_single)
+
+    def gateway(self) -> node_files.Json:
+        """The settings of the gateway of a machine's node. Empty while it is to have none."""
+        with contextlib.suppress(Failed, ValueError, AttributeError, KeyError, TypeError):
+            if self.node and self.stage == COMPLETE:
+                settings = dict(json.loads(read_text(self.config_of(self.node)))["gateway"])
+                return settings if settings["listen"] else {}
+        return {}
+
+    @property
+    def is_system(self) -> bool:
+        return self.manager == units.SYSTEM
+
+    @property
+    def systemd(self) -> Units | None:
+        has_units = self.manager not in ("", units.SUPERVISOR)
+        return Units(self.manager, self.directory) if has_units else None
+
+    @property
+    def has_journal(self) -> bool:
+        return self.manager in (units.SYSTEM, units.USER)
+
+    @property
+    def own_sockets(self) -> str:
+        """Where its processes listen. `sockets` may have only links to there."""
+        return places.SYSTEM if self.is_system else self.sockets
+
+    @property
+    def tls_folder(self) -> str:
+        """Root's node gets its own when its id is known."""
+        return (f"{places.SYSTEM_CONFIG}/tls/node-{self.node}" if self.is_system and self.node
+                else f"{self.directory}/tls/node")
+
+    @property
+    def authority_folder(self) -> str:
+        return f"{os.path.dirname(self.tls_folder)}/ca"
+
+    @property
+    def log_folder(self) -> str:
+        """Of the consensus of a machine's node."""
+        packaged = self.is_system and f"{places.SYSTEM_DATA}/node-{self.node}"
+        return self.data or packaged or f"{self.directory}/consensus/node-{self.node}"
+
+    @property
+    def audit_file(self) -> str:
+        folder = places.SYSTEM_DATA if self.is_system else f"{self.directory}/logs"
+        return f"{folder}/node-{self.node}-audit.log"
 
     def config_of(self, node: int) -> str:
-        return node_files.path_of(self.directory, node)
+        return node_files.path_of(places.SYSTEM_CONFIG if self.is_system else self.directory, node)
 
     def control_socket_of(self, node: int) -> str:
-        return f"{self.sockets}/node-{node}-control.sock"
+        return f"{self.own_sockets}/node-{node}-control.sock"
 
     def log_of(self, name: str) -> str:
+        """A file, or the command that prints the journal."""
+        if self.systemd and self.has_journal:
+            return self.systemd.journal_of(name)
         return f"{self.directory}/logs/{name}.log"
 
     def record_of(self, name: str) -> str:
         return f"{self.directory}/processes/{name}"
 
     def process(self, name: str) -> Process | None:
-        """The recorded process of that name, dead or alive; None when it was stopped."""
-        if self.has_units and (pid := units.pid_of(name, self.directory)):
+        """The process of that name, dead or alive; None when it was stopped."""
+        if self.systemd and (pid := self.systemd.pid_of(name)):
             return Process.of(pid)
+        recorded = None
         with contextlib.suppress(OSError):
             with open(self.record_of(name), encoding="ascii", errors="replace") as file:
-                if found := re.fullmatch(r"(\d+) (\d+)\s*", file.read()):
-                    return Process(int(found[1]), int(found[2]))
-        return None
+                found = re.fullmatch(r"(\d+) (\d+)\s*", file.read())
+            # A full disk leaves the record of a machine's node empty.
+            recorded = Process(*map(int, found.groups())) if found else (
+                Process(0, 0) if self.is_single else None)
+        if self.manager != units.SUPERVISOR or (recorded and recorded.state()):
+            return recorded
+        return next(iter(traces.find(self.directory, name.split("-")[2])), recorded)
+
+    def stop_restarts(self, name: str) -> None:
+        """systemd also ends the process."""
+        if self.systemd:
+            self.systemd.stop(name)
+        elif self.manager:
+            end_all(traces.find(self.directory, name.split("-")[2], is_of_supervisor=True))
 
     def state(self, name: str) -> str:
         """running, halted, dead (though it should run) or stopped (by command or never started)."""
@@ -251,22 +333,53 @@ class Deployment:
 
     def launch(self, name: str, command: list[str]) -> None:
         """Starts a process in a session of its own. Its output is appended to its log."""
-        with open(self.log_of(name), "ab") as log, self._folders() as held:
-            self.log_sizes[name] = log.tell()
-            if self.has_units:
-                needs_pages = bool(self.card) and name.endswith("-dataplane")
-                units.start(name, self.directory, self.sockets, command,
-                            [RESERVE, "--pages", str(CARD_PAGES)] * needs_pages)
-                pid = units.pid_of(name, self.directory)
+        record = self.record_of(name)
+        if not self.has_journal:
+            with contextlib.suppress(OSError):
+                self.log_sizes[name] = os.path.getsize(self.log_of(name))
+        try:
+            if self.systemd:
+                if self.manager == units.USER:
+                    self.systemd.write_for_user(name, command, self.sockets)
+                self._write_record(record, Process(0, 0))  # it goes on trying after a failure
+                self.systemd.start(name, waits=not name.endswith("-gateway"))
+                pid = self.systemd.pid_of(name)
             else:
-                pid = subprocess.Popen(  # pylint: disable=consider-using-with
-                    command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                    start_new_session=True, env=dict(os.environ, TMPDIR=f"{self.directory}/tmp"),
-                    pass_fds=held + ([self.ports_lock] if self.ports_lock else [])).pid
-        process, record = Process.of(pid), self.record_of(name)
-        with open(f"{record}.new", "w", encoding="ascii") as file:
-            file.write(f"{process.pid} {process.start}\n")
-        os.replace(f"{record}.new", record)
+                pid = self._spawn(name, command)
+        except OSError as error:
+            raise Failed(f"{name} cannot be started: {error}",
+                         f"free some space there (df {self.directory})") from None
+        self._write_record(record, Process.of(pid))
+
+    def _spawn(self, name: str, command: list[str]) -> int:
+        if self.manager:
+            self.stop_restarts(name)
+            command = [sys.executable, "-ISB", SUPERVISOR_SCRIPT, self.log_of(name), *command]
+        with open(self.log_of(name), "ab") as log, self._folders() as held:
+            child = subprocess.Popen(  # pylint: disable=consider-using-with
+                command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE if self.manager else log,
+                stderr=log, start_new_session=True,
+                env=dict(os.environ, TMPDIR=f"{self.directory}/tmp"),
+                pass_fds=held + ([self.ports_lock] if self.ports_lock else []))
+        if not child.stdout:
+            return child.pid
+        with child.stdout:
+            child.stdout.read()
+        return next((one.pid for one in traces.find(self.directory, name.split("-")[2])), 0)
+
+    def _write_record(self, record: str, process: Process) -> None:
+        """A machine's node is found without it. Any other process would be lost, so it is ended."""
+        try:
+            with open(f"{record}.new", "w", encoding="ascii") as file:
+                file.write(f"{process.pid} {process.start}\n")
+            os.replace(f"{record}.new", record)
+        except OSError as error:
+            if not self.is_single:
+                end_all([process])
+                raise Failed(f"{record}: {error.strerror}",
+                             f"free some space there (df {self.directory})") from None
+            with contextlib.suppress(OSError):
+                os.replace(f"{record}.new", record)
 
     @contextlib.contextmanager
     def _folders(self) -> typing.Iterator[list[int]]:
@@ -276,7 +389,7 @@ class Deployment:
             with contextlib.suppress(OSError):
                 if not (mode := os.stat(path).st_mode) & stat.S_ISVTX:
                     os.chmod(path, mode | stat.S_ISVTX)
-        os.makedirs(self.sockets, exist_ok=True)
+        os.makedirs(self.sockets, mode=0o700, exist_ok=True)
         paths = {self.directory, self.sockets, *(f"{self.directory}/{name}" for name in FOLDERS)}
         opened = [os.open(path, os.O_RDONLY | os.O_DIRECTORY)
                   for path in filter(os.path.isdir, paths)]
@@ -291,6 +404,8 @@ class Deployment:
 
     def said(self, name: str) -> str:
         """The output of a process since this program launched it."""
+        if self.has_journal:
+            return ""
         with open(self.log_of(name), "rb") as log:
             log.seek(self.log_sizes.get(name, 0))
             return log.read().decode(errors="replace")

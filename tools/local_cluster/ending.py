@@ -13,7 +13,7 @@ import re
 import shutil
 import typing
 
-from local_cluster import cards, machine, places, sockets, traces, units
+from local_cluster import cards, installing, machine, places, sockets, traces, units
 from local_cluster.console import say, warn
 from local_cluster.deployment import FOLDERS, JOIN_KEY, Deployment
 from local_cluster.process import HALTED, TRACED, Process
@@ -22,6 +22,9 @@ from local_cluster.process import end_all as end_processes
 
 def end(deployment: Deployment, names: typing.Sequence[str]) -> None:
     """Signals all of these processes, then waits for each."""
+    if deployment.manager == units.SUPERVISOR and not deployment.dry_run:
+        for name in names:
+            deployment.stop_restarts(name)
     # Read once: a stopped unit no longer names its process, and the record may be of an older one.
     processes = {name: process for name in names if (process := deployment.process(name))}
     states = {name: process.state() for name, process in processes.items()}
@@ -33,8 +36,8 @@ def end(deployment: Deployment, names: typing.Sequence[str]) -> None:
         elif state == TRACED:
             say(f"{name}   is halted by a debugger: ends when that lets it go, or is killed in "
                 f"{deployment.patience} s")
-        if deployment.has_units:
-            units.stop(name, deployment.directory)
+        if deployment.systemd:
+            deployment.stop_restarts(name)
         processes[name].ask_to_end()
     for name in names:
         _see_ended(deployment, name, processes.get(name), states.get(name, ""))
@@ -67,7 +70,14 @@ def end_quietly(deployment: Deployment) -> None:
     """Also ends a process that an interrupted command has started, but not recorded."""
     with contextlib.redirect_stdout(io.StringIO()):
         end_all(deployment)
-    end_processes(traces.running_deployments().get(deployment.directory, {}), deployment.patience)
+    _end_traces(deployment)
+
+
+def _end_traces(deployment: Deployment) -> None:
+    for has_supervisors in (True, False):
+        found = traces.running_deployments().get(deployment.directory, {})
+        end_processes([process for process, command in found.items()
+                       if traces.is_supervisor(command) == has_supervisors], deployment.patience)
 
 
 def end_lost(deployment: Deployment) -> bool:
@@ -83,7 +93,7 @@ def end_lost(deployment: Deployment) -> bool:
     deployment.sockets = traces.sockets_of(deployment.directory)
     deployment.made_sockets = deployment.sockets != deployment.directory
     if not deployment.dry_run:
-        end_processes(lost, deployment.patience)
+        _end_traces(deployment)
     return True
 
 
@@ -104,23 +114,24 @@ def remove(deployment: Deployment, keeps_join_key: bool = False) -> None:
         give_machine_back(deployment)
         say(f"would remove {deployment.directory}")
         return
-    for name in deployment.names() if deployment.has_units else ():
-        units.remove(name, deployment.directory)
+    if deployment.is_single:
+        _end_traces(deployment)
+        installing.remove(deployment)
     names = ["fabric", "fabric-control"]
     for node in deployment.nodes:
         names += [f"node-{node}", f"node-{node}-control", f"node-{node}-balance", f"port-{node}"]
         for path in glob.glob(glob.escape(deployment.config_of(node)) + "*"):
             os.unlink(path)
-        for left in ("services", "receivers", "peers.pem"):
+        for left in ("services", "receivers", "peers.pem", "control.sock.peers"):
             with contextlib.suppress(FileNotFoundError):
-                os.unlink(f"{deployment.sockets}/node-{node}-{left}")
+                os.unlink(f"{deployment.own_sockets}/node-{node}-{left}")
     for name in names:
-        path = f"{deployment.sockets}/{name}.sock"
+        path = f"{deployment.own_sockets}/{name}.sock"
         if not sockets.remove(path):
             warn(f"{path}: left there, some process of another deployment listens at it")
         elif name.endswith("-balance"):  # the table beside the socket
             with contextlib.suppress(FileNotFoundError):
-                os.unlink(f"{deployment.sockets}/{name}")
+                os.unlink(f"{deployment.own_sockets}/{name}")
     give_machine_back(deployment)
     for folder in FOLDERS:
         shutil.rmtree(f"{deployment.directory}/{folder}", ignore_errors=True)

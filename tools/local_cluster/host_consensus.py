@@ -8,13 +8,13 @@ import os
 import re
 import typing
 
-from local_cluster import programs, sync
+from local_cluster import membership, programs, sync
 from local_cluster.command_line import Options, wrong_usage
 from local_cluster.console import say, warn
 from local_cluster.host_files import HostFiles
 from local_cluster.hosts import Host
+from local_cluster.membership import VOTERS_MAX
 from local_cluster.node_files import Json
-from local_cluster.starting import VOTERS_MAX
 from local_cluster.waiting import Failed, TimedOut, until
 
 Facts = dict[str, list[str]]  # what on_host.sh has seen
@@ -190,9 +190,14 @@ class HostConsensus:
             except TimedOut:
                 raise Failed(f"{self.hosts[node].name}: has not caught up, and does not vote yet",
                              "run this again") from None
-            self._change("promote", node)
+            if self.is_byzantine:
+                self._change("promote", node)
+        if self.joining and not self.is_byzantine:
+            membership.promote_as_needed(self._await_leader(), self.seen,
+                                         lambda node: self._change("promote", node))
+        for node in self.joining:
             self.hosts[node].run("joined")
-            say(f"{self.hosts[node].name}: added, and votes")
+            say(f"{self.hosts[node].name}: added")
 
 
 def _voter_lines(founding: list[str]) -> dict[int, str]:

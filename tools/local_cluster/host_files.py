@@ -1,10 +1,11 @@
 """The files that deploy --hosts puts on each host: programs, configuration and certificates."""
+import copy
 import functools
 import json
 import os
 import subprocess
 
-from local_cluster import node_files, programs
+from local_cluster import node_files, places, programs, units
 from local_cluster.command_line import Options
 from local_cluster.console import say
 from local_cluster.hosts import File, Host
@@ -20,6 +21,7 @@ FILES = {  # on a host, and below the build directory or in the folder of the in
     "tools/ringroad/ringroad": programs.CLI,
     "tools/ringroad-log/ringroad-log": programs.LOG_TOOL,
     LIBRARY: f"../lib/{os.uname().machine}-linux-gnu/libringroad.so.0" if IS_INSTALLED else LIBRARY}
+GATEWAY = "tools/ringroad-gateway/ringroad-gateway"  # only for hosts that run one
 NOT_BUILT = "ninja -C build    builds the programs"
 
 
@@ -38,14 +40,15 @@ class HostFiles:
             self._complete_plain_list(addresses)
         self._as_written = json.loads(json.dumps(list(map(self.config_of, hosts))))
         for host in hosts:
-            self._check_and_add_folders(host)
+            self._check(host)
 
     def config_of(self, host: Host) -> Json:
         return self.configs[host.node]
 
     def log_folder(self, host: Host) -> str:
-        return str(self.config_of(host).get("consensus", {}).get("directory",
-                                                                 f"{host.directory}/log"))
+        default = (f"{places.SYSTEM_DATA}/node-{host.node}" if host.is_system
+                   else f"{host.directory}/log")
+        return str(self.config_of(host).get("consensus", {}).get("directory", default))
 
     def _complete_plain_list(self, addresses: dict[int, str]) -> None:
         """A configuration that was written before keeps all but its list of peers."""
@@ -70,23 +73,33 @@ class HostFiles:
                 node_files.replace(host.config, config)
                 _checked(f"{self.build}/{programs.CLI}", host.config)
 
-    def _check_and_add_folders(self, host: Host) -> None:
+    def _check(self, host: Host) -> None:
         config = self.config_of(host)
         node = config["local_node"]["node_id"]
         if node != host.node:
             raise Failed(f"{host.config}: /local_node/node_id: {node} is not {host.node}, as its "
                          "line says", code=2)
-        place, run = host.directory, f"{host.directory}/run/node-{node}"
-        _section(config, "host").setdefault("socket", f"{run}.sock")
-        _section(config, "control").setdefault("socket", f"{run}-control.sock")
-        _section(config, "control", "audit").setdefault(
-            "file", f"{place}/logs/node-{node}-audit.log")
-        tls = _section(config, "security", "tls")
-        if tls.get("enabled", True):
-            tls.setdefault("directory", f"{place}/tls")
         if (name := _name_of(config)).lower() != self.cluster.lower():
             raise Failed(f'{host.config}: /cluster/name: "{name}" is not "{self.cluster}", as '
                          "--name or the first configuration says", code=2)
+
+    def place(self, host: Host) -> None:
+        """Completes the host's configuration, once its layout is known. It may be done again."""
+        index = [one.node for one in self.hosts].index(host.node)
+        self.hosts[index] = host
+        config = self.configs[host.node] = copy.deepcopy(self._as_written[index])
+        name = f"node-{host.node}"
+        run = f"{places.SYSTEM if host.is_system else f'{host.directory}/run'}/{name}"
+        logs = places.SYSTEM_DATA if host.is_system else f"{host.directory}/logs"
+        _section(config, "host").setdefault("socket", f"{run}.sock")
+        _section(config, "control").setdefault("socket", f"{run}-control.sock")
+        _section(config, "control", "audit").setdefault("file", f"{logs}/{name}-audit.log")
+        if host.is_system:
+            config["host"].setdefault("group", places.SYSTEM_USER)
+            config["control"]["audit"].setdefault("rotate_mb", node_files.AUDIT_MB)
+        tls = _section(config, "security", "tls")
+        if tls.get("enabled", True):
+            tls.setdefault("directory", _tls_folder(host))
 
     def add_consensus(self, host: Host, is_byzantine: bool) -> None:
         consensus = _section(self.config_of(host), "consensus")
@@ -94,11 +107,10 @@ class HostFiles:
         if is_byzantine:
             consensus["mode"] = "byzantine"
             # Members sign with their keys, also where frames are plain.
-            self.config_of(host)["security"]["tls"].setdefault("directory", f"{host.directory}/tls")
+            self.config_of(host)["security"]["tls"].setdefault("directory", _tls_folder(host))
 
     def gets_certificate(self, host: Host) -> bool:
-        return bool(
-            self.config_of(host)["security"]["tls"].get("directory") == f"{host.directory}/tls")
+        return bool(self.config_of(host)["security"]["tls"].get("directory") == _tls_folder(host))
 
     def make_certificates(self) -> None:
         """Makes the missing ones, unless the authority's key is kept elsewhere."""
@@ -125,17 +137,34 @@ class HostFiles:
         return {f"programs/{name}": File(_read(f"{self.build}/{local}"), 0o755)
                 for name, local in FILES.items()}
 
+    def _system_files(self, host: Host) -> dict[str, File]:
+        tree, files = f"{host.directory}/programs", {}
+        paths = {kind: f"{tree}/{kind}/ringroad-{kind}" for kind in ("dataplane", "control")}
+        if self.config_of(host).get("gateway", {}).get("listen"):
+            paths["gateway"] = f"{tree}/{GATEWAY}"
+            files[f"programs/{GATEWAY}"] = File(_read(f"{self.build}/{programs.GATEWAY}"), 0o755)
+        data = self.config_of(host).get("consensus", {}).get("directory", "")
+        texts = units.system_files(host.node, paths, tree, data, [], may_use_package=False)
+        return files | {f"system/{name}": File(text.encode()) for name, text in texts.items()}
+
     def differing(self, host: Host, seen: list[str]) -> dict[str, File]:
         """`seen` has a line for each file there: its SHA-256 and its path."""
         files = dict(self._programs)
         text = json.dumps(self.configs[host.node], indent=2) + "\n"
         files["node.json"] = File(text.encode(), 0o640)
+        if host.is_system:
+            files.update(self._system_files(host))
         folder = f"{self.certificates}/node-{host.node}"
         if self.gets_certificate(host) and os.path.isdir(folder):
             for name in filter(lambda name: os.path.isfile(f"{folder}/{name}"),
                                sorted(os.listdir(folder))):
                 files[f"tls/{name}"] = File(_read(f"{folder}/{name}"), 0o600)
         return {path: file for path, file in files.items() if f"{file.sha256}  {path}" not in seen}
+
+
+def _tls_folder(host: Host) -> str:
+    return (f"{places.SYSTEM_CONFIG}/tls/node-{host.node}" if host.is_system
+            else f"{host.directory}/tls")
 
 
 def _as_peer(own: Json) -> Json:

@@ -56,6 +56,7 @@ class Host:
     directory: str = DIRECTORY
     ssh_config: str = ""
     is_plain: bool = False  # its configuration is ours to write
+    is_system: bool = False  # its node has the packaged user, files and units
     control_path: str = ""  # the socket of a shared connection; see connected()
 
     @property
@@ -146,7 +147,7 @@ class Host:
     def put(self, files: dict[str, File]) -> None:
         """Copies all files, by their paths in the host's folder, before it replaces any. Fails when
         the folder is another node's."""
-        self.run("claim")
+        self.run("claim", *["system"] * self.is_system)
         packed = io.BytesIO()
         with tarfile.open(fileobj=packed, mode="w") as archive:
             for path, file in files.items():

@@ -6,6 +6,8 @@ A join has three stages, which the marker records:
              does not count the node yet, so a failure undoes all of that.
   enrolling  The node may be a member, so its log stays whatever happens. The next join continues.
   complete   It has caught up, and votes if the cluster needs that.
+
+On a machine whose node is complete, join only renews a certificate that the others refuse.
 """
 from __future__ import annotations
 
@@ -16,12 +18,14 @@ import json
 import os
 import re
 import shlex
+import shutil
+import subprocess
 import sys
 import tempfile
 import typing
 
-from local_cluster import (addresses, ending, members, node_files, places, programs, single_node,
-                           starting)
+from local_cluster import (addresses, authority, ending, members, node_files, places, programs,
+                           single_node, starting)
 from local_cluster.command_line import Options, wrong_usage
 from local_cluster.console import report, say, warn
 from local_cluster.deployment import COMPLETE, ENROLLING, JOIN_KEY, NEW, Deployment
@@ -32,6 +36,7 @@ from local_cluster.text_file import read_text
 from local_cluster.waiting import Failed, TimedOut, ignore_signals, until
 
 NODES_MAX = 16  # by default; each node reserves packet buffers for so many
+ADDRESSES_MAX = 63  # of /discovery/addresses
 HELD_FRAMES_MAX = 65_536
 HEADER_BYTES_MAX = 160  # of IPv6, UDP and an encrypted frame, with a margin
 
@@ -66,7 +71,8 @@ def _undo(deployment: Deployment) -> None:
     kept = f"{deployment.directory}/{JOIN_KEY}"
     if deployment.authority:
         with contextlib.suppress(FileNotFoundError):
-            os.replace(f"{single_node.tls_folder(deployment)}/node.key", kept)
+            shutil.copy2(f"{deployment.tls_folder}/node.key", f"{kept}.new")
+            os.replace(f"{kept}.new", kept)
     ending.remove(deployment, keeps_join_key=os.path.exists(kept))
 
 
@@ -77,8 +83,10 @@ def _open_earlier(deployment: Deployment) -> Deployment | None:
         return None
     earlier.open_locked()
     # The node of an interrupted init may have taken writes.
-    if earlier.stage != NEW or (not earlier.authority and os.path.exists(earlier.log_of(
-            f"node-{earlier.node}-dataplane"))):
+    has_run = any(os.path.exists(path) for path in (
+        earlier.log_of(f"node-{earlier.node}-dataplane"), earlier.audit_file,
+        earlier.record_of(f"node-{earlier.node}-dataplane")))
+    if earlier.stage != NEW or (not earlier.authority and has_run):
         return earlier
     _undo(earlier)
     return None
@@ -105,11 +113,13 @@ def _undoing_failure(deployment: Deployment) -> typing.Iterator[None]:
 
 
 def _say_what_next(deployment: Deployment) -> None:
-    if deployment.sockets not in places.known_directories():
+    if deployment.own_sockets not in places.known_directories():
         say(f"look at  export RINGROAD_RUNTIME_DIR={deployment.sockets}    (so that programs find "
             "the node)")
-    say("note     after a reboot, " + ("systemd starts the node again" if deployment.has_units
-                                       else f"run {DEPLOY} start{deployment.option}"))
+    single_node.say_manager(deployment)
+    if deployment.gateway() and authority.has_key(deployment):
+        say("clients  get their certificates from: ringroad cert create --client NAME "
+            + os.path.dirname(deployment.authority_folder))
     members.say_state(deployment)
 
 
@@ -128,19 +138,21 @@ def init(deployment: Deployment, options: Options) -> int:
     mtu = single_node.mtu_of(port, options)
     with _undoing_failure(deployment):
         single_node.make_folder(deployment)
-        starting.make_certificates(deployment)
-        os.rename(f"{deployment.directory}/tls/node-1", single_node.tls_folder(deployment))
+        starting.make_certificates(deployment,
+                                   *["--issuer", "1"] * ("--single-authority" not in options))
+        os.rename(f"{deployment.directory}/tls/node-1", deployment.tls_folder)
         single_node.create(deployment, port, mtu, {
             "name": deployment.cluster, "node_id": 1, "first_members": single_node.FIRST_MEMBERS,
-            "members": [], "nodes_max": options.get("--nodes-max", NODES_MAX)})
+            "members": [], "nodes_max": options.get("--nodes-max", NODES_MAX)}, options)
         members.await_in_sync(deployment)
     return _finish_init(deployment)
 
 
 def _finish_init(deployment: Deployment) -> int:
     deployment.remember("stage", COMPLETE)
-    say(f"back up  {single_node.authority_folder(deployment)}: it signs and renews all "
-        "certificates")
+    starting.start_missing(deployment)
+    if not authority.do_voters_issue(deployment):
+        say(f"back up  {deployment.authority_folder}: it signs and renews all certificates")
     _say_what_next(deployment)
     say("next     within an hour, on the next machine:")
     say("  " + _join_command(deployment, _make_token(deployment)))
@@ -150,12 +162,17 @@ def _finish_init(deployment: Deployment) -> int:
 def _join_command(deployment: Deployment, token: str) -> str:
     """A host's sockets may have no route to the network of the cards."""
     command = f"{DEPLOY} join {shlex.quote(token)}"
-    return f"sudo {command} --device CARD --address IP/PREFIX" if deployment.card else command
+    if deployment.card:
+        return f"sudo {command} --device CARD --address IP/PREFIX"
+    return command
 
 
 def _make_token(deployment: Deployment, ip: str = "") -> str:
     made = members.call(deployment, "certificate.invite", first_members=single_node.FIRST_MEMBERS)
     host, _, port = made["listen"].rpartition(":")
+    own = single_node.read_config(deployment)["local_node"]
+    if not ip and not deployment.card:
+        ip = own.get("advertise_address", own["bind_address"])
     if not ip and host in ("0.0.0.0", "[::]"):
         try:
             ip = addresses.default().ip
@@ -165,16 +182,36 @@ def _make_token(deployment: Deployment, ip: str = "") -> str:
     return f"{address}/{made['secret']}/{made['authority_sha256']}"
 
 
+def _is_certificate_good(deployment: Deployment) -> bool:
+    done = subprocess.run([f"{deployment.build}/{programs.CLI}", "cert", "check", "--config",
+                           deployment.config_of(deployment.node)], capture_output=True, check=False)
+    return done.returncode == 0
+
+
+def _await_own_certificate(deployment: Deployment) -> None:
+    """A node that was off for long renews it first. A new machine would refuse the old one."""
+    with contextlib.suppress(TimedOut):
+        until(lambda: _is_certificate_good(deployment), deployment.patience, "its certificate")
+
+
 def invite(deployment: Deployment, options: Options) -> int:
     single_node.open_running(deployment, "invite")
-    folder = single_node.authority_folder(deployment)
-    if not os.path.isfile(f"{folder}/ca.key"):
-        raise Failed(f"node {deployment.node} does not have the cluster's authority",
-                     f"run this where init ran. If that machine is lost, copy its tls/ca to "
-                     f"{folder}")
+    ip = options.get("--address", "").partition("/")[0]
     with contextlib.redirect_stdout(sys.stderr):
-        single_node.become_issuer(deployment)
-    say(_make_token(deployment, options.get("--address", "").partition("/")[0]))
+        # The cluster may have got such an authority after this node had joined.
+        if authority.do_voters_issue(deployment) or authority.has_key(deployment):
+            single_node.become_issuer(deployment, ip)
+        if deployment.node not in members.issuers(deployment):
+            authority.await_issuers(deployment)
+    if not authority.has_key(deployment):
+        if voters := sorted(members.issuers(deployment)):
+            raise Failed(f"node {deployment.node} cannot issue certificates",
+                         f"run this on the machine of node {' or '.join(map(str, voters))}")
+        raise Failed(f"node {deployment.node} does not have the cluster's authority",
+                     "start a node that has it. If there is none, see \"When no node can issue\" "
+                     "in machines.md")
+    _await_own_certificate(deployment)
+    say(_make_token(deployment, ip))
     if sys.stdout.isatty():
         say(f"for one machine, within an hour: {_join_command(deployment, 'TOKEN')}", sys.stderr)
     return 0
@@ -184,10 +221,14 @@ def invite(deployment: Deployment, options: Options) -> int:
 
 def join(deployment: Deployment, token: Token, options: Options) -> int:
     earlier = _open_earlier(deployment)
-    if earlier and earlier.authority == token.authority and _must_start_over(earlier, token):
+    is_known = bool(earlier and authority.is_trusted(earlier, token.authority))
+    if earlier and earlier.is_single and earlier.stage == COMPLETE:
+        if _renew_if_refused(earlier, token):
+            return 0
+    elif earlier and is_known and _must_start_over(earlier, token):
         _undo(earlier)
         earlier = None
-    if earlier and earlier.authority == token.authority:
+    if earlier and is_known:
         deployment = earlier
         say(f"continue with node {deployment.node} in {deployment.directory}")
     else:
@@ -200,12 +241,50 @@ def join(deployment: Deployment, token: Token, options: Options) -> int:
         if deployment.stage != COMPLETE:
             _enroll(deployment, token)
         members.await_in_sync(deployment)
-        with members.turn_to_promote(deployment):
+        # Nodes that join at once can see different learners, and would promote too many together.
+        # Without a turn it goes on: one voter too many is better than a failed join.
+        with members.turn(deployment, members.PROMOTING, members.TURN_SECONDS):
             members.promote_as_needed(deployment)
         deployment.remember("stage", COMPLETE)
+        authority.await_issuers(deployment)
+        starting.start_missing(deployment)
         starting.await_heard(deployment)
     _say_what_next(deployment)
     return 0
+
+
+def _renew_if_refused(deployment: Deployment, token: Token) -> bool:
+    """False if the node needs no new certificate. Its data stays in any case."""
+    for name in deployment.names()[:-3:-1]:
+        if not deployment.runs(name):
+            starting.start(deployment, name)
+    if _is_certificate_good(deployment):
+        with contextlib.suppress(TimedOut):
+            until(lambda: members.call(deployment, "raft.status")["leader_id"],
+                  min(deployment.patience, 10), "a leader")
+            return False
+    say(f"ask      {token.ip} for a new certificate of node {deployment.node}")
+    cluster = _ask_inviter(deployment, token, "--certificate", "--renew")["cluster"]
+    config = single_node.read_config(deployment)
+    known = config.setdefault("discovery", {}).setdefault("addresses", [])
+    # The machines that it knew may all have been replaced.
+    known[:] = list(dict.fromkeys([one["address"] for one in cluster["members"]
+                                   if one["node_id"] != deployment.node] + known))[:ADDRESSES_MAX]
+    ending.end(deployment, [f"node-{deployment.node}-control"])
+    node_files.replace(deployment.config_of(deployment.node), config)
+    deployment.is_installed = False
+    starting.start_missing(deployment)
+    members.await_links(deployment, {one["node_id"]: one["address"] for one in cluster["members"]
+                                     if one["is_up"] and one["node_id"] != deployment.node})
+    say(f"renewed  node {deployment.node} has a new certificate, and its links are up")
+    voters = set(members.call(deployment, "raft.status")["voters"])
+    if 2 * len(voters & members.running_nodes(deployment)) > len(voters):
+        with contextlib.suppress(TimedOut):
+            until(lambda: members.call(deployment, "raft.status")["leader_id"],
+                  deployment.patience, "a leader")
+        members.await_in_sync(deployment)
+    members.say_state(deployment)
+    return True
 
 
 def _must_start_over(deployment: Deployment, token: Token) -> bool:
@@ -214,7 +293,7 @@ def _must_start_over(deployment: Deployment, token: Token) -> bool:
         return False
     with contextlib.suppress(CliFailed), tempfile.TemporaryDirectory(
             dir=f"{deployment.directory}/tmp") as folder:
-        os.link(f"{single_node.tls_folder(deployment)}/node.key", f"{folder}/node.key")
+        shutil.copy(f"{deployment.tls_folder}/node.key", folder)
         cluster = _ask_inviter(deployment, token, "--certificate", folder=folder)["cluster"]
         return all(one["node_id"] != deployment.node for one in (cluster, *cluster["members"]))
     return False
@@ -223,33 +302,73 @@ def _must_start_over(deployment: Deployment, token: Token) -> bool:
 def _ask_inviter(deployment: Deployment, token: Token, *options: str, folder: str = "") -> Json:
     try:
         return programs.cli(deployment.build, "cluster", "enroll", "-",
-                            folder or single_node.tls_folder(deployment), "--timeout",
+                            folder or deployment.tls_folder, "--timeout",
                             str(deployment.patience), *options, given=token.text)
     except CliFailed as failed:
         if failed.cli_code == CliFailed.UNREACHABLE:
             failed.mend = f"see that the node there runs, and allow TCP port {token.port} to it"
+        elif "ringroad-deploy destroy" in failed.mend:
+            failed.mend = f"{DEPLOY} destroy{deployment.option}    then join with another token"
         elif failed.cli_code == CliFailed.DENIED or "cert invite" in failed.mend:
             failed.mend = f"get another token from {DEPLOY} invite"
         raise
+
+
+def _same_command(*more: str) -> str:
+    sudo = "sudo " * (os.geteuid() == 0 and "SUDO_UID" in os.environ)
+    return f"{sudo}{DEPLOY} {shlex.join([*sys.argv[1:], *more])}"
+
+
+def _fetch_certificate(deployment: Deployment, token: Token, options: Options) -> Json:
+    """The inviting node needs some seconds to notice that a replaced node is gone."""
+    if "--replace" not in options:
+        return dict(_ask_inviter(deployment, token, "--certificate")["cluster"])
+    say(f"replace  node {options['--replace']}: it is removed, and its certificates are revoked")
+    failures: list[Failed] = []
+
+    def fetch() -> Json:
+        try:
+            return dict(_ask_inviter(deployment, token, "--certificate", "--replace",
+                                     str(options["--replace"]))["cluster"])
+        except CliFailed as failed:
+            if "unknown key" in str(failed):
+                raise Failed("the inviting node runs a release without --replace",
+                             "upgrade it first") from None
+            if failed.cli_code == CliFailed.DENIED:
+                raise
+            failures.append(failed)
+            return {}
+
+    try:
+        return until(fetch, deployment.patience, "the replacement",
+                     report=lambda _: say(f"         waiting: {failures[-1]}"))
+    except TimedOut:
+        raise failures[-1] from None
 
 
 def _start_new_node(deployment: Deployment, token: Token, port: single_node.Port,
                     options: Options) -> None:
     single_node.make_folder(deployment)
     deployment.remember("authority", token.authority)
-    key = f"{single_node.tls_folder(deployment)}/node.key"
+    key = f"{deployment.tls_folder}/node.key"
     os.mkdir(os.path.dirname(key), 0o700)
     with contextlib.suppress(FileNotFoundError):
-        os.link(f"{deployment.directory}/{JOIN_KEY}", key)
+        shutil.copy(f"{deployment.directory}/{JOIN_KEY}", key)
     say(f"ask      {token.ip} for a node id and a certificate")
     try:
-        cluster = _ask_inviter(deployment, token, "--certificate")["cluster"]
+        cluster = _fetch_certificate(deployment, token, options)
     except CliFailed as failed:
         if failed.cli_code == CliFailed.DENIED:
             deployment.authority = ""  # no token is bound to a new key
         raise
+    for member in cluster["members"]:
+        if member["address"] == options.get("--advertise", port.ip):
+            raise Failed(f"{member['address']} is the address of node {member['node_id']}, which "
+                         "is still a member. If this machine takes its place, that node's data and "
+                         "access have to go first", _same_command("--replace",
+                                                                  str(member["node_id"])))
     mtu = single_node.mtu_of(port, options, cluster["mtu"])
-    single_node.create(deployment, port, mtu, cluster)
+    single_node.create(deployment, port, mtu, cluster, options)
     _copy_settings(deployment, _settings_for(cluster, mtu, options.get("--zone", "")))
     members.await_links(deployment, {member["node_id"]: member["address"]
                                      for member in cluster["members"] if member["is_up"]})
@@ -258,8 +377,6 @@ def _start_new_node(deployment: Deployment, token: Token, port: single_node.Port
 def _settings_for(cluster: Json, mtu: int, zone: str) -> Json:
     """The shared settings, and what they require of this node. Release 0.4.0 sends none."""
     settings = copy.deepcopy(cluster.get("settings", {}))
-    if zone:
-        settings["local_node"] = {"zone": zone}
     limits = settings.get("limits", {})
     if "held_frames" in limits and mtu < cluster["mtu"]:
         # Smaller packets split the longest message into more frames.

@@ -1,23 +1,23 @@
 """Links and membership of the node of init or join, as its own control process reports them.
 
-Every such node is a member of consensus. The voters are an odd number where possible, since a
-further one would survive no further failure.
+Every such node is a member of consensus.
 """
 from __future__ import annotations
 
 import contextlib
+import time
 import typing
 
-from local_cluster import addresses, programs, sockets, sync
+from local_cluster import addresses, membership, programs, sockets, sync
 from local_cluster.console import count_nodes, say, warn
 from local_cluster.deployment import Deployment
 from local_cluster.node_files import Json
-from local_cluster.starting import VOTERS_MAX
 from local_cluster.waiting import Failed, TimedOut, until
 
 LINK_PORT, DISCOVERY_PORT = 8801, 8899
 FRAME_STEP_BYTES = 16  # a link's search for the path's MTU is not more exact
-TURN_KEYS, TURN_SECONDS = "ringroad/promoting/", 60
+PROMOTING, RESTARTING = "ringroad/promoting/", "ringroad/restarting/"
+TURN_SECONDS = 60  # of the lease of a turn
 
 
 def call(deployment: Deployment, method: str, **params: typing.Any) -> Json:
@@ -25,8 +25,8 @@ def call(deployment: Deployment, method: str, **params: typing.Any) -> Json:
         return dict(sockets.ask_control(deployment.control_socket_of(deployment.node), method,
                                         deployment.patience, **params))
     except (OSError, ValueError, KeyError) as error:
-        name = next((name for name in deployment.names() if not deployment.runs(name)),
-                    deployment.names()[0])
+        names = deployment.names()[-2:]
+        name = next((name for name in names if not deployment.runs(name)), names[0])
         raise Failed(f"node {deployment.node} fails at {method}: {error}",
                      log=deployment.log_of(name)) from None
 
@@ -67,8 +67,8 @@ def _fault_of_link(deployment: Deployment, node: int, address: str,
                    link: Json | None) -> Failed | None:
     peer = f"node {node} at {address}"
     fix = (f"allow UDP ports {LINK_PORT} and {DISCOVERY_PORT} between all nodes, in both "
-           "directions and without NAT" + "; check the card's cable and network" * bool(
-               deployment.card))
+           "directions; " + ("check the card's cable and network" if deployment.card
+                             else "behind NAT, add --advertise with the outer address"))
     if link is None and not deployment.card:
         try:
             addresses.toward(address)
@@ -120,39 +120,59 @@ def await_in_sync(deployment: Deployment) -> None:
 
 
 @contextlib.contextmanager
-def turn_to_promote(deployment: Deployment) -> typing.Iterator[None]:
-    """Nodes that join at once can see different learners, and would promote too many together.
+def turn(deployment: Deployment, keys: str, seconds: int) -> typing.Iterator[bool]:
+    """Lets nodes that do the same thing at once take turns. Gives false if one other node has had
+    the turn for that many seconds, or if the registry takes no writes.
 
     The oldest key has the turn. It has a lease, so it also goes if this program is killed.
     """
-    lease = str(command(deployment, "registry", "lease", "grant", str(TURN_SECONDS))["lease"])
-    own = f"{TURN_KEYS}{deployment.node}"
+    own, lease, first, since = f"{keys}{deployment.node}", "", "", time.monotonic()
 
-    def is_first() -> bool:
-        keys = command(deployment, "registry", "range", TURN_KEYS)["keys"]
-        return not keys or min(keys, key=lambda one: one["modified_revision"])["key"] == own
+    def is_over() -> bool:
+        nonlocal lease, first, since
+        try:
+            if lease:
+                command(deployment, "registry", "lease", "keep", lease)
+            else:
+                lease = str(command(deployment, "registry", "lease", "grant",
+                                    str(TURN_SECONDS))["lease"])
+            found = command(deployment, "registry", "range", keys)["keys"]
+            if all(one["key"] != own or str(one["lease"]) != lease for one in found):
+                command(deployment, "registry", "put", own, "waits", "--lease", lease)
+                found = command(deployment, "registry", "range", keys)["keys"]
+            oldest = min(found, key=lambda one: one["modified_revision"])["key"] if found else ""
+            if oldest != first:
+                first, since = oldest, time.monotonic()
+        except programs.CliFailed as failed:  # another node's restart may cost an election
+            if failed.cli_code == failed.NOT_FOUND:
+                lease = ""
+        limit = seconds if first else deployment.patience
+        return first == own or time.monotonic() > since + limit
 
     try:
-        command(deployment, "registry", "put", own, "waits", "--lease", lease)
-        with contextlib.suppress(TimedOut):  # one voter too many is better than a failed join
-            until(is_first, TURN_SECONDS, "other joining nodes")
-        yield
+        until(is_over, 64 * seconds, "this node's turn", report=lambda _: say(
+            f"         waiting for node {first.removeprefix(keys)}, which has its turn"
+            if first else "         waiting for the registry"))
+        yield first == own
     finally:
         with contextlib.suppress(Failed):  # it has expired
-            command(deployment, "registry", "lease", "revoke", lease)
+            if lease:
+                command(deployment, "registry", "lease", "revoke", lease)
 
 
 def promote_as_needed(deployment: Deployment, leaving: int = 0) -> None:
     command(deployment, "registry", "session", "list")  # a linearizable read: now the list is new
     status = call(deployment, "raft.status")
-    voters = set(status["voters"]) - {leaving}
     with contextlib.suppress(TimedOut):  # a node that joins right now may have no link here yet
         until(lambda: running_nodes(deployment) >= set(status["learners"]), 5, "the learners")
-    learners = sorted(set(status["learners"]) & running_nodes(deployment) - {leaving})
-    wanted = (min(len(voters) + len(learners), VOTERS_MAX) - 1) | 1
-    for node in learners[:max(0, wanted - len(voters))]:
-        say(f"promote  node {node} to a voter, once it has all entries")
-        command(deployment, "cluster", "promote", str(node))
+    membership.promote_as_needed(status, running_nodes(deployment), lambda node: command(
+        deployment, "cluster", "promote", str(node)), leaving)
+
+
+def issuers(deployment: Deployment) -> set[int]:
+    """The running nodes that can sign certificates."""
+    found = call(deployment, "cluster.members")["members"]
+    return {one["node_id"] for one in found if one.get("can_issue")} & running_nodes(deployment)
 
 
 def revoke_self(deployment: Deployment) -> None:
@@ -167,7 +187,7 @@ def revoke_self(deployment: Deployment) -> None:
     except (OSError, ValueError, KeyError):
         warn(f"the certificates of node {node} are not revoked, so a copy of this machine's key "
              "keeps its access: no node with the cluster's authority has confirmed it",
-             f"on the machine that has the authority: ringroad cluster remove {node} --revoke")
+             f"on a machine that can issue certificates: ringroad cluster remove {node} --revoke")
         return
     if linked:
         warn(f"these nodes still accept the certificate of node {node}: "

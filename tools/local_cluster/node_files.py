@@ -3,6 +3,7 @@
 These are its configuration, node-N.json, and its consensus log when it takes part in consensus. All
 nodes have their sockets in one folder.
 """
+import contextlib
 import json
 import os
 import typing
@@ -11,6 +12,7 @@ from local_cluster import programs
 
 Json = dict[str, typing.Any]
 ZONES = 3
+AUDIT_MB = 16  # of each file of an installed node's audit log
 # With RINGROAD_TIMERS=generous, as the tests set it: a node that gets no CPU for a moment loses
 # neither its links nor its leadership.
 GENEROUS_TIMERS: Json = {
@@ -87,8 +89,14 @@ def save(path: str, document: Json) -> None:
 
 def replace(path: str, document: Json) -> None:
     """As save, but a crash or a full disk leaves the old file."""
-    save(f"{path}.new", document)
-    with open(f"{path}.new", "rb") as file:
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(f"{path}.new")
+    with open(f"{path}.new", "x", encoding="utf-8") as file:  # which follows no link
+        file.write(json.dumps(document, indent=2) + "\n")
+        file.flush()
+        with contextlib.suppress(FileNotFoundError, PermissionError):
+            old = os.lstat(path)
+            os.fchown(file.fileno(), old.st_uid, old.st_gid)
         os.fsync(file.fileno())
     os.replace(f"{path}.new", path)
 

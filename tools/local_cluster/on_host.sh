@@ -1,30 +1,49 @@
 #!/bin/sh
 # What `deploy --hosts` runs on a host: ssh HOST sh -s -- COMMAND DIRECTORY NODE [ARGUMENT...]
 #
-#   where                     the address that ssh has reached, and a folder that the login may use
+#   where                     the address that ssh has reached, a folder that the login may use,
+#                             and whether the node has, or gets, the packaged user, files and units
 #   look FOLDER               the files that are there, with their SHA-256, which processes run,
 #                             whether they were started before the files changed, and the origin of
 #                             the consensus log in FOLDER
-#   claim                     makes DIRECTORY the node's, and fails when it is another's
+#   claim [system]            makes DIRECTORY the node's, and fails when it is another's. With
+#                             system, its node.json and tls are links into /etc/ringroad
 #   place                     puts the files of DIRECTORY/new where they belong
 #   format FOLDER MEMBERS CLUSTER ROLE   makes the consensus log, if there is none
 #   format-byzantine FOLDER FOUNDING TLS ROLE   likewise. ROLE is first or joining
 #   why                       the end of the log of each process that does not run
 #   record MEMBERS            notes the cluster's first members
-#   joined                    notes that the node has become a voter
-#   unit NAME COMMAND SOCKETS BEFORE   only writes a unit, for init and join
-#   stop, start               both processes: units of systemd where that runs
+#   joined                    notes that the node has become a member
+#   install FOLDER            the user and the units in DIRECTORY/system, and the owner of the
+#                             node's files and of its log in FOLDER. Also for init and join
+#   migrate OLD NEW           moves a stopped node of release 0.4.0 and its log into that layout
+#   stop, start FOLDER        both processes: units of systemd where the node has them
 set -eu
 command=$1 directory=$2 node=$3
 shift 3
 log_tool=programs/tools/ringroad-log/ringroad-log
+config=/etc/ringroad/node-$node.json tls=/etc/ringroad/tls/node-$node units=/etc/systemd/system
+audit=node-$node-audit.log
 
 has_systemd() { [ -d /run/systemd/system ] && [ "$(id -u)" = 0 ]; }
-unit_of() { echo "ringroad-node-$node-$1.service"; }
+is_system() { [ -L "$directory/node.json" ]; }
+# Release 0.4.0 wrote them.
+has_old_units() { grep -qsF "append:$directory/logs/" "$units/ringroad-node-$node-"*.service; }
+has_units() { has_systemd && { is_system || has_old_units; }; }
+unit_of() {
+  if is_system; then echo "ringroad-$1@$node"; else echo "ringroad-node-$node-$1"; fi
+}
+log_of() {
+  if is_system; then
+    echo "journalctl -u $(unit_of "$1")"
+  else
+    echo "$directory/logs/node-$node-$1.log"
+  fi
+}
 
 # The id of a unit's process, or of a recorded one if that very process still runs.
 running() {
-  if has_systemd; then
+  if has_units; then
     id=$(systemctl show --property MainPID --value "$(unit_of "$1")")
     if [ "${id:-0}" != 0 ]; then
       echo "$id"
@@ -40,45 +59,97 @@ running() {
   esac
 }
 
-# Started again after a failure, and with the machine. See tools/packaging/systemd.
-write_unit() { # NAME COMMAND SOCKETS [BEFORE]
-  cat > "/etc/systemd/system/$(unit_of "$1")" << UNIT
-[Unit]
-Description=Ringroad node $node: $1
-Wants=network-online.target
-After=network-online.target
-StartLimitIntervalSec=900
-StartLimitBurst=600
+# Copies the files below system/$1 to their places below /. Prints the names of those that changed.
+copy_files() {
+  [ -d "$directory/system/$1" ] || return 0
+  (cd "$directory/system/$1" && find . -type f) | while read -r file; do
+    if [ "$(cat "$directory/system/$1/$file")" != "$(cat "/$file" 2>/dev/null)" ]; then
+      install -D -m 644 "$directory/system/$1/$file" "/$file"
+      echo "$file"
+    fi
+  done
+}
 
-[Service]
-Type=notify
-Environment="RINGROAD_RUNTIME_DIR=$3"
-ExecStartPre=mkdir -p "$3"
-${4:+ExecStartPre=-$4}
-ExecStart=$2
-StandardOutput=append:$directory/logs/node-$node-$1.log
-StandardError=inherit
-Restart=on-failure
-RestartSec=500ms
-RestartPreventExitStatus=2
-TimeoutStopSec=15
-WatchdogSec=10
-LimitMEMLOCK=infinity
-LimitNOFILE=65536
-LimitRTPRIO=20
+install_node() { # FOLDER
+  changed=$(copy_files own)
+  for name in dataplane control gateway; do
+    file=$units/ringroad-$name@$node.service.d/deploy.conf
+    if [ -e "$file" ] && [ ! -e "$directory/system/own$file" ]; then
+      rm "$file"
+      changed=yes
+    fi
+  done
+  # Without a package, nothing has made the user.
+  if ! id ringroad >/dev/null 2>&1 || ! systemctl cat ringroad.target >/dev/null 2>&1; then
+    changed=yes$(copy_files shared)
+    systemd-sysusers /etc/sysusers.d/ringroad.conf
+    systemd-tmpfiles --create /etc/tmpfiles.d/ringroad.conf
+    { udevadm control --reload && udevadm trigger --subsystem-match=vfio; } || true
+  fi
+  for path in "$config"* "$tls" /etc/ringroad/tls/ca "/var/lib/ringroad/$audit" "$1"; do
+    if [ -e "$path" ]; then chown -RhP ringroad:ringroad "$path"; fi
+  done
+  chown -h ringroad:ringroad /etc/ringroad /etc/ringroad/tls /var/lib/ringroad
+  [ -z "$changed" ] || systemctl daemon-reload
+  # A package upgrade restarts the nodes through it.
+  systemctl --quiet is-active ringroad.target || systemctl --quiet enable --now ringroad.target
+}
 
-[Install]
-WantedBy=multi-user.target
-UNIT
-  systemctl daemon-reload
+# Programs find the sockets in the node's folder too.
+link_system() {
+  mkdir -p /etc/ringroad/tls /var/lib/ringroad run
+  chmod 750 /etc/ringroad /var/lib/ringroad
+  [ -d "$tls" ] || mkdir -m 700 "$tls"
+  ln -sfn "$tls" tls
+  for end in .sock -control.sock -balance.sock -balance -services; do
+    ln -sfn "/run/ringroad/node-$node$end" "run/node-$node$end"
+  done
+  ln -sfn "$config" node.json
+}
+
+check_free() {
+  for path in "$config" "$tls/node.pem" "/var/lib/ringroad/node-$node"; do
+    if [ -e "$path" ]; then
+      echo "$path belongs to a node that was set up another way; move it away" >&2
+      exit 1
+    fi
+  done
+}
+
+# Copies first, and removes the old files last, so it can be run again after an interruption.
+migrate() { # OLD NEW
+  [ -e migrating ] || check_free
+  touch migrating
+  if ! is_system; then
+    mkdir -p /etc/ringroad/tls /var/lib/ringroad
+    if [ "$1" != "$2" ] && [ -d "$1" ]; then
+      rm -rf "$2"
+      cp -al "$1" "$2" 2>/dev/null || { rm -rf "$2" && cp -a "$1" "$2"; }
+    fi
+    if [ -d tls ] && [ ! -L tls ]; then
+      rm -rf "$tls"
+      cp -a tls "$tls"
+      mv tls tls.old
+    fi
+    if [ -e "logs/$audit" ]; then cp -a "logs/$audit" /var/lib/ringroad; fi
+    install -m 640 migrated.json "$config"
+    sync
+    for name in control dataplane; do
+      systemctl --quiet disable "ringroad-node-$node-$name" 2>/dev/null || true
+      rm -f "$units/ringroad-node-$node-$name.service"
+    done
+    systemctl daemon-reload
+    link_system
+  fi
+  [ "$1" = "$2" ] || rm -rf "$1"
+  rm -rf tls.old migrated.json migrating
 }
 
 start_process() { # NAME PROGRAM
   [ -z "$(running "$1")" ] || return 0
-  if has_systemd; then
-    write_unit "$1" "$directory/programs/$2 --config $directory/node.json" "$directory/run"
+  if has_units; then
     if ! systemctl --quiet enable --now "$(unit_of "$1")"; then
-      echo "the $1 does not start; its log: $directory/logs/node-$node-$1.log" >&2
+      echo "the $1 does not start; its log: $(log_of "$1")" >&2
       exit 1
     fi
     return 0
@@ -90,7 +161,7 @@ start_process() { # NAME PROGRAM
 
 # A dataplane hands leadership over and lets its messages end, which takes at most two seconds.
 stop_process() { # NAME
-  if has_systemd && [ -e "/etc/systemd/system/$(unit_of "$1")" ]; then
+  if has_units && systemctl cat "$(unit_of "$1")" >/dev/null 2>&1; then
     systemctl stop "$(unit_of "$1")"
   fi
   id=$(running "$1")
@@ -111,6 +182,11 @@ case $command in
     if [ ! -e "$directory" ] && [ ! -w "$(dirname "$directory")" ]; then
       echo "directory $HOME/ringroad"
     fi
+    if is_system || { has_systemd && [ ! -e "$directory/node.json" ]; }; then
+      echo system
+    elif has_systemd; then
+      echo old
+    fi
     ;;
   look)
     if [ -e "$1/identity" ]; then echo log; fi
@@ -126,8 +202,8 @@ case $command in
       if [ -e "$mark" ]; then echo "$mark"; fi
     done
     if [ -s voter ]; then cat voter; fi
-    for place in programs tls node.json; do
-      if [ -e "$place" ]; then find "$place" -type f -exec sha256sum {} +; fi
+    for place in programs system tls node.json; do
+      if [ -e "$place" ]; then find -H "$place" -type f -exec sha256sum {} +; fi
     done | sed 's/^/file /'
     for name in dataplane control; do
       if [ -n "$(running "$name")" ]; then echo "runs $name"; fi
@@ -143,13 +219,19 @@ case $command in
       echo "$directory is the folder of node $other; name another one in the file" >&2
       exit 1
     fi
+    if [ "${1:-}" = system ] && ! is_system; then
+      check_free
+      link_system
+    fi
     ;;
   place)
     cd "$directory/new"
     touch "$directory/outdated"
     find . -type f | while read -r file; do
       mkdir -p "$directory/$(dirname "$file")"
-      mv -f "$file" "$directory/$file"
+      target=$directory/$file
+      if [ "$file" = ./node.json ] && is_system; then target=$config; fi
+      mv -fT "$file" "$target"
     done
     rm -r "$directory/new"
     ;;
@@ -170,15 +252,24 @@ case $command in
     for name in dataplane control; do
       if [ -z "$(running "$name")" ]; then
         echo "its $name has ended:"
-        tail -n 5 "logs/node-$node-$name.log"
+        if is_system; then
+          journalctl -u "$(unit_of "$name")" -n 5 -o cat
+        else
+          tail -n 5 "logs/node-$node-$name.log"
+        fi
       fi
     done
     ;;
   record) echo "$1" > "$directory/first-members" ;;
   joined) rm -f "$directory/joining" ;;
-  unit) write_unit "$@" ;;
+  install) install_node "$1" ;;
+  migrate)
+    cd "$directory"
+    migrate "$@"
+    ;;
   stop)
     cd "$directory"
+    if is_system; then stop_process gateway; fi
     stop_process control
     stop_process dataplane
     ;;
@@ -187,7 +278,12 @@ case $command in
     mkdir -p run logs
     rm -f outdated
     export RINGROAD_RUNTIME_DIR="$directory/run"
+    if is_system; then install_node "${1:-}"; fi
     start_process dataplane dataplane/ringroad-dataplane
     start_process control control/ringroad-control
+    # It ends at once unless the configuration has a gateway, and is ready only with a quorum.
+    if is_system && grep -q '"gateway": {' node.json; then
+      systemctl --quiet enable --now --no-block "$(unit_of gateway)"
+    fi
     ;;
 esac

@@ -7,11 +7,16 @@ from __future__ import annotations
 
 import contextlib
 import glob
+import hashlib
 import os
+import pathlib
+import pwd
 import typing
 
 SYSTEM = "/run/ringroad"  # nodes that systemd starts have it
-SYSTEM_NODE = "/var/lib/ringroad-deploy"  # the folder of root's init or join under systemd
+SYSTEM_NODE = "/var/lib/ringroad-deploy"  # has the marker of root's init or join under systemd
+SYSTEM_CONFIG, SYSTEM_DATA = "/etc/ringroad", "/var/lib/ringroad"  # as in the packages
+SYSTEM_USER = "ringroad"
 
 
 def user_directory(user: int) -> str:
@@ -29,6 +34,43 @@ def _from_environment(name: str) -> str:
 def runtime_directory() -> str:
     """Where a new deployment has its sockets, and its own folder."""
     return _from_environment("RINGROAD_RUNTIME_DIR") or user_directory(os.getuid())
+
+
+def home() -> str:
+    """Empty if the user has none that it may write to."""
+    path = _from_environment("HOME")
+    with contextlib.suppress(KeyError):
+        path = pwd.getpwuid(os.getuid()).pw_dir
+    return path if path and os.access(path, os.W_OK | os.X_OK) else ""
+
+
+def machine_id() -> str:
+    with contextlib.suppress(OSError, ValueError):
+        return f"{int(pathlib.Path('/etc/machine-id').read_text(), 16):032x}"
+    return ""
+
+
+def node_directory(sockets: str) -> str:
+    """Where a user's node keeps its data and keys. Empty without a home.
+
+    Machines may share a home, and each runtime directory may have a node.
+    """
+    digest = hashlib.sha256(os.fsencode(f"{machine_id()} {sockets}")).hexdigest()
+    return home() and f"{home()}/.local/state/ringroad/node-{digest[:8]}"
+
+
+def link(path: str, target: str) -> None:
+    """Makes a symbolic link, unless something else than such a link is there."""
+    with contextlib.suppress(OSError):
+        if os.path.islink(path) and os.readlink(path) != target:
+            os.unlink(path)
+        os.symlink(target, path)
+
+
+def unlink(path: str, target: str) -> None:
+    with contextlib.suppress(OSError):
+        if os.readlink(path) == target:
+            os.unlink(path)
 
 
 def caller() -> int:
@@ -71,9 +113,7 @@ def put_signs(directory: str, nodes: typing.Iterable[int]) -> None:
 
 def remove_signs(directory: str, nodes: typing.Iterable[int]) -> None:
     for sign, target in {_sign(): directory, **_system_signs(directory, nodes)}.items():
-        with contextlib.suppress(OSError):
-            if os.readlink(sign) == target:
-                os.unlink(sign)
+        unlink(sign, target)
 
 
 def possible_directories() -> dict[str, int]:

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -18,17 +19,18 @@ FABRIC, VHOST_FABRIC, DATAPLANE, CONTROL, LOG_TOOL, CLI, GENERATOR = (
         "control/ringroad-control", "tools/ringroad-log/ringroad-log", "tools/ringroad/ringroad",
         "tools/ringroad-gen/ringroad-gen"))
 GATEWAY = "ringroad-gateway" if IS_INSTALLED else "tools/ringroad-gateway/ringroad-gateway"
+OF_NODE = {"dataplane": DATAPLANE, "control": CONTROL, "gateway": GATEWAY}
 LIAR = "tools/ringroad-liar/ringroad-liar"  # a dataplane that lies; never installed
 CARDS_MAX = 32  # ports of VHOST_FABRIC
 
 
 class CliFailed(Failed):
     """With the CLI's own words."""
-    UNREACHABLE, UNHEALTHY, TIMED_OUT, DENIED = 4, 5, 6, 7
+    NOT_FOUND, UNREACHABLE, UNHEALTHY, TIMED_OUT, DENIED = 3, 4, 5, 6, 7
 
     def __init__(self, done: subprocess.CompletedProcess[str]) -> None:
         said = " ".join(done.stderr.split()).removeprefix("ringroad: ")
-        text, _, mend = said.partition("mend: ")
+        text, _, mend = re.sub(r"\bfix: ", "mend: ", said).partition("mend: ")
         super().__init__(text.rstrip("; ") or f"exit code {done.returncode}", mend)
         self.cli_code = done.returncode
 

@@ -21,6 +21,7 @@ def restart_all(deployment: Deployment, is_forced: bool) -> None:
     deployment.check_programs()
     check_files(deployment, is_forced)
     kinds = ["dataplane"] + ["control"] * deployment.with_control
+    kinds += ["gateway"] * bool(deployment.gateway())
     for node in _with_leader_last(deployment):
         check_signals()
         if not is_forced:
@@ -44,7 +45,10 @@ def check_files(deployment: Deployment, is_forced: bool = False) -> None:
 
 def _check_file(deployment: Deployment, node: int) -> None:
     path = deployment.config_of(node)
-    for program in [programs.DATAPLANE] + [programs.CONTROL] * deployment.with_control:
+    # A gateway's first certificate is made after the restart.
+    has_gateway = deployment.gateway() and deployment.runs(f"node-{node}-gateway")
+    for program in ([programs.DATAPLANE] + [programs.CONTROL] * deployment.with_control
+                    + [programs.GATEWAY] * bool(has_gateway)):
         programs.run([*programs.node(deployment.build, program, path), "--check"],
                      f"node {node} would not start with this file; no node was restarted", "")
 
@@ -101,7 +105,8 @@ def _drain(deployment: Deployment, node: int, is_forced: bool) -> None:
 def await_health(deployment: Deployment, otherwise: str) -> None:
     if deployment.dry_run:
         return
-    dead = [name for name in deployment.names() if not deployment.runs(name)
+    dead = [name for name in deployment.names()
+            if not name.endswith("-gateway") and not deployment.runs(name)
             and (deployment.with_control or not name.endswith("-control"))]
     if dead:
         raise Failed(f"{', '.join(dead)}: not running; {otherwise}",

@@ -4,18 +4,16 @@ It finds its peers by asking their addresses, and remembers them. So no other no
 changes when it comes, moves or leaves.
 """
 import contextlib
-import grp
 import json
 import os
 import shutil
 import socket
-import tempfile
 import typing
 
-from local_cluster import (addresses, cards, deploying, ending, members, node_files, places,
-                           programs, rolling, starting, units)
+from local_cluster import (addresses, authority, cards, deploying, ending, installing, members,
+                           node_files, places, programs, rolling, starting, units)
 from local_cluster.command_line import Options, wrong_usage
-from local_cluster.console import report, say
+from local_cluster.console import report, say, warn
 from local_cluster.deployment import CARD_PAGES, FOLDERS, NEW, Deployment
 from local_cluster.node_files import Json
 from local_cluster.place import BUILD, DEPLOY, RESERVE
@@ -24,6 +22,7 @@ from local_cluster.waiting import Failed, catch_signals, ignore_signals
 
 MTU = 1500
 FIRST_MEMBERS = (1,)
+RESTART_SECONDS = 600  # that one node may keep the others waiting
 FORGET_SECONDS = 10  # of nodes that are no members: they have left, or failed to join
 Port = typing.Union[addresses.Address, cards.Card]
 
@@ -32,12 +31,17 @@ def describe(deployment: Deployment, options: Options) -> None:
     """Makes the object that of a new node. It changes no file."""
     deployment.fabric, deployment.cluster_size, deployment.stage = "none", 1, NEW
     deployment.build = options.get("--build", BUILD)
-    deployment.has_units = units.are_available()
-    is_default = "--directory" not in options and "RINGROAD_RUNTIME_DIR" not in os.environ
-    if deployment.has_units and is_default and not os.path.exists(deployment.marker):
-        deployment.directory, deployment.sockets = places.SYSTEM_NODE, places.SYSTEM
-    deployment.check_programs()
+    installing.choose_place(deployment, "--directory" in options)
+    deployment.check_programs(*[programs.GATEWAY] * ("--gateway-listen" in options))
+    _check_gateway_port(options)
     deploying.check_place(deployment)
+
+
+def _check_gateway_port(options: Options) -> None:
+    host, _, port = options.get("--gateway-listen", "").rpartition(":")
+    if host and not addresses.is_free(host.strip("[]"), int(port), socket.SOCK_STREAM):
+        raise Failed(f"--gateway-listen: nothing can listen at {host}:{port}",
+                     "ss -tlpn names a program that has the port; 0.0.0.0 stands for all addresses")
 
 
 def make_folder(deployment: Deployment) -> None:
@@ -45,6 +49,10 @@ def make_folder(deployment: Deployment) -> None:
     deploying.take_place(deployment)
     for name in FOLDERS:
         os.makedirs(f"{deployment.directory}/{name}", mode=0o700, exist_ok=True)
+    os.chmod(f"{deployment.directory}/tls", 0o700)
+    if deployment.is_system:  # the control process reads the marker
+        os.chmod(deployment.directory, 0o755)
+        os.chmod(deployment.marker, 0o644)
 
 
 def choose_port(deployment: Deployment, options: Options, peer: str = "") -> Port:
@@ -74,14 +82,6 @@ def mtu_of(port: Port, options: Options, of_cluster: int = 0) -> int:
     return mtu
 
 
-def tls_folder(deployment: Deployment) -> str:
-    return f"{deployment.directory}/tls/node"
-
-
-def authority_folder(deployment: Deployment) -> str:
-    return f"{deployment.directory}/tls/ca"
-
-
 def read_config(deployment: Deployment) -> Json:
     programs.run([f"{deployment.build}/{programs.CLI}", "config", "check",
                   deployment.config_of(deployment.node)], "nothing was changed", "")
@@ -107,13 +107,26 @@ def _set_port(config: Json, port: Port, mtu: int, peers: list[str]) -> None:
     config["discovery"]["addresses"] = peers
 
 
-def _set_issuer(deployment: Deployment, config: Json) -> None:
+def _set_issuer(deployment: Deployment, config: Json, is_everywhere: bool = False) -> None:
     """New machines ask over TCP. The kernel does not have the address of a card."""
     ip = config["local_node"]["bind_address"]
-    if config["ports"][0]["kind"] != "udp":
+    if is_everywhere or config["ports"][0]["kind"] != "udp":
         ip = "::" if ":" in ip else "0.0.0.0"
-    config["security"]["tls"]["issuer"] = authority_folder(deployment)
+    config["security"]["tls"]["issuer"] = deployment.authority_folder
     config["control"]["remote"] = {"listen": addresses.with_port(ip, members.LINK_PORT)}
+
+
+def _set_options(deployment: Deployment, config: Json, options: Options) -> None:
+    """Those that init, join and restart have in common."""
+    for option, key in (("--zone", "zone"), ("--region", "region"),
+                        ("--advertise", "advertise_address")):
+        if option in options:
+            config["local_node"][key] = options[option]
+    if "--gateway-listen" in options:
+        gateway = config.setdefault("gateway", {})
+        gateway["listen"] = options["--gateway-listen"]
+        if not os.path.isdir(f"{places.SYSTEM_CONFIG}/tls/gateway"):  # the default directory
+            gateway.setdefault("tls", {}).setdefault("directory", deployment.tls_folder)
 
 
 def _take_card(deployment: Deployment, card: cards.Card) -> None:
@@ -122,28 +135,56 @@ def _take_card(deployment: Deployment, card: cards.Card) -> None:
     cards.bind(deployment, card)
 
 
-def create(deployment: Deployment, port: Port, mtu: int, cluster: Json) -> None:
-    """Makes the node's files, and starts it. `cluster` is as certificate.join returns it."""
-    node, group = cluster["node_id"], ""
-    deployment.remember("cluster", cluster["name"])
+def _take_id(deployment: Deployment, node: int) -> None:
+    """Root's keys move to where the packages have them."""
+    staged = deployment.tls_folder, deployment.authority_folder
+    if deployment.is_system:
+        installing.check_free(node)
+        installing.make_system_folders()
     deployment.remember("node", node)
-    if deployment.sockets == places.SYSTEM:
-        with contextlib.suppress(KeyError):
-            group = grp.getgrnam("ringroad").gr_name
+    if not deployment.is_system:
+        installing.choose_user_manager(deployment)
+        return
+    for source, target in zip(staged, (deployment.tls_folder, deployment.authority_folder)):
+        if os.path.isdir(source):
+            shutil.move(source, target)
+    if deployment.directory != places.SYSTEM_NODE:
+        deployment.remember("data", f"{deployment.directory}/consensus/node-{node}")
+
+
+def _make_log(deployment: Deployment, first_members: typing.Iterable[int], backup: str) -> None:
+    place = deployment.build, deployment.log_folder, deployment.node, first_members
+    if not backup:
+        node_files.make_log(*place, deployment.cluster)
+        return
+    say(f"restore  {backup}")
+    programs.run(programs.format_log(*place, "--cluster", deployment.cluster, backup,
+                                     verb="restore"), "nothing was restored", "")
+
+
+def create(deployment: Deployment, port: Port, mtu: int, cluster: Json, options: Options) -> None:
+    """Makes the node's files, and starts it. `cluster` is as certificate.join returns it."""
+    node, group = cluster["node_id"], places.SYSTEM_USER if deployment.is_system else ""
+    deployment.remember("cluster", cluster["name"])
+    _take_id(deployment, node)
     say(f"node     {node} of cluster {deployment.cluster} at {port.ip}, MTU {mtu}, "
-        f"{deployment.security}\n         in {deployment.directory}")
+        f"{deployment.security}\n         in {os.path.dirname(deployment.config_of(node))}")
+    _make_log(deployment, cluster["first_members"], options.get("--restore", ""))
     config = node_files.with_timers({
         "cluster": {"name": deployment.cluster}, "local_node": {"node_id": node},
         "discovery": {"answer": True, "multicast": False, "forget_after_s": FORGET_SECONDS},
         "limits": {"nodes_max": cluster["nodes_max"]},
-        "security": {"tls": {"directory": tls_folder(deployment)}},
-        **node_files.make_log(deployment.build, f"{deployment.directory}/consensus/node-{node}",
-                              node, cluster["first_members"], deployment.cluster),
-        "host": {"socket": f"{deployment.sockets}/node-{node}.sock", "group": group},
+        "security": {"tls": {"directory": deployment.tls_folder}},
+        "consensus": {"directory": deployment.log_folder},
+        "host": {"socket": f"{deployment.own_sockets}/node-{node}.sock", "group": group},
         "control": {"socket": deployment.control_socket_of(node), "group": group,
-                    "audit": {"file": deployment.log_of(f"node-{node}-audit")}}})
+                    "audit": {"file": deployment.audit_file, "rotate_mb": node_files.AUDIT_MB}},
+        "gateway": {"tls": {"directory": deployment.tls_folder}}})
     _set_port(config, port, mtu, [member["address"] for member in cluster["members"]])
-    if os.path.isdir(authority_folder(deployment)):
+    _set_options(deployment, config, options)
+    if cluster.get("voters_issue"):
+        authority.expect_key(deployment)
+    if os.path.isdir(deployment.authority_folder):
         _set_issuer(deployment, config)
     _check_config(deployment, config)
     _write_config(deployment, config)
@@ -152,23 +193,77 @@ def create(deployment: Deployment, port: Port, mtu: int, cluster: Json) -> None:
     starting.start_missing(deployment)
 
 
-def open_running(deployment: Deployment, verb: str) -> None:
+def say_manager(deployment: Deployment) -> None:
+    say("note     " + (
+        "systemd starts the node again after a crash or a reboot" if deployment.systemd else
+        f"the node is started again after a crash. After a reboot, run {DEPLOY} start"
+        + deployment.option))
+    if deployment.manager == units.SUPERVISOR and units.runs_systemd():
+        say(f'         to leave that to systemd: sudo loginctl enable-linger "$USER", then '
+            f"{DEPLOY} migrate{deployment.option}")
+
+
+def open_single(deployment: Deployment, verb: str) -> None:
     deployment.open_locked()
     if not deployment.is_single:
         raise Failed(f"{verb} is for a node of init or join, and {deployment.directory} has a "
                      "cluster on one machine", code=3)
-    if not deployment.node or not all(map(deployment.runs, deployment.names())):
+
+
+def open_running(deployment: Deployment, verb: str) -> None:
+    open_single(deployment, verb)
+    if not deployment.node or not all(map(deployment.runs, deployment.names()[-2:])):
         raise Failed("the node does not run", f"{DEPLOY} start{deployment.option}")
 
 
-def become_issuer(deployment: Deployment) -> None:
-    """For a node that the authority was copied to."""
+def become_issuer(deployment: Deployment, ip: str) -> None:
+    """For a node that the authority was copied to, or that is to be asked at another address."""
     config = read_config(deployment)
-    if not config["security"]["tls"].get("issuer"):
-        _set_issuer(deployment, config)
+    listen = config["control"].get("remote", {}).get("listen", "").rpartition(":")[0].strip("[]")
+    is_elsewhere = listen not in (ip, "0.0.0.0", "::") and any(
+        one.ip == ip for one in addresses.of_machine())
+    if is_elsewhere and ":" in ip and ":" not in config["local_node"]["bind_address"]:
+        raise Failed(f"--address: the node has an IPv4 address, and {ip} is none", code=2)
+    if is_elsewhere or not config["security"]["tls"].get("issuer") or not listen:
+        authority.expect_key(deployment)
+        _set_issuer(deployment, config, is_elsewhere)
+        say(f"listen   at {config['control']['remote']['listen']}, for new machines")
         _write_config(deployment, config)
         ending.end(deployment, [f"node-{deployment.node}-control"])
         starting.start_missing(deployment)
+    elif deployment.is_system:  # root may have copied the key
+        installing.prepare(deployment)
+
+
+def reconfigure(deployment: Deployment, options: Options) -> int:
+    """Restarts the node with another address, zone or gateway. It may be down for want of these."""
+    open_single(deployment, "restart")
+    config = read_config(deployment)
+    if "--address" in options:
+        if config["ports"][0]["kind"] != "udp" or "/" in options["--address"]:
+            raise wrong_usage("--address: without --device, is one of this machine's, for a node "
+                              "on a socket")
+        old, new = config["local_node"]["bind_address"], addresses.named(options["--address"]).ip
+        config["local_node"]["bind_address"] = new
+        for section in (config["control"].get("remote", {}), config.get("gateway", {})):
+            host, _, port = section.get("listen", "").rpartition(":")
+            if host.strip("[]") == old:
+                section["listen"] = addresses.with_port(new, int(port))
+    if "--gateway-listen" in options:
+        deployment.check_programs(programs.GATEWAY)
+        if deployment.manager == units.OLD_UNITS:
+            raise Failed("the units of release 0.4.0 have no gateway", f"sudo {DEPLOY} migrate")
+        if not deployment.runs(f"node-{deployment.node}-gateway"):
+            _check_gateway_port(options)
+    _set_options(deployment, config, options)
+    _check_config(deployment, config)
+    needs_turn = "--rolling" in options and "--force" not in options
+    with _turn_to_stop(deployment) if needs_turn else contextlib.nullcontext():
+        ending.end_all(deployment)
+        _write_config(deployment, config)
+        starting.start_missing(deployment)
+    starting.await_heard(deployment)
+    return 0
 
 
 def move_to_card(deployment: Deployment, options: Options) -> int:
@@ -182,6 +277,8 @@ def move_to_card(deployment: Deployment, options: Options) -> int:
     peers = {node: link["address"] for node, link in members.links_of(deployment).items()}
     _set_port(config, card, mtu_of(card, options, before["ports"][0].get("mtu", MTU)),
               list(peers.values()))
+    config["local_node"].pop("advertise_address", None)
+    _set_options(deployment, config, options)
     if config["security"]["tls"].get("issuer"):
         _set_issuer(deployment, config)
     _check_config(deployment, config)
@@ -201,6 +298,7 @@ def move_to_card(deployment: Deployment, options: Options) -> int:
         ending.give_machine_back(deployment)
         deployment.remember("pages_before", "")
         deployment.remember("made_mount", False)
+        deployment.is_installed = False
         starting.start_missing(deployment)
         raise Failed(f"node {deployment.node} is back on its socket") from None
     members.await_in_sync(deployment)
@@ -209,42 +307,38 @@ def move_to_card(deployment: Deployment, options: Options) -> int:
     return 0
 
 
-def has_running_peers(deployment: Deployment) -> bool:
-    with contextlib.suppress(Failed):
-        return bool(deployment.node) and len(members.running_nodes(deployment)) > 1
-    return False
-
-
-def keep_authority(deployment: Deployment) -> None:
-    """Moves it out of the node's folder, since the other nodes still need it."""
-    if not os.path.isdir(authority_folder(deployment)):
-        return
-    parent = os.path.dirname(places.SYSTEM_NODE if deployment.has_units
-                             else places.user_directory(os.getuid()))
-    kept = shutil.move(authority_folder(deployment),
-                       tempfile.mkdtemp(prefix="ringroad-authority-", dir=parent))
-    say(f"keep     {kept}: it signs and renews the cluster's certificates\n"
-        f"         move it now to tls/ca in another node's folder, and run {DEPLOY} invite there")
-
-
 def _drain(deployment: Deployment) -> None:
     if len(members.call(deployment, "raft.status")["voters"]) > 1:
         members.command(deployment, "node", "drain", str(deployment.node))
 
 
-def restart_safely(deployment: Deployment) -> None:
+@contextlib.contextmanager
+def _turn_to_stop(deployment: Deployment) -> typing.Iterator[None]:
+    """The block stops the node and starts it, while all other nodes stay up."""
+    if not all(map(deployment.runs, deployment.names()[-2:])):
+        raise Failed("the node does not run", f"{DEPLOY} start{deployment.option}")
+    with members.turn(deployment, members.RESTARTING, RESTART_SECONDS) as has_turn:
+        rolling.await_health(deployment, "the node stays as it is")
+        if not has_turn:  # restarts are also the fix for settings that stall all writes
+            warn("the node got no turn, and restarts without one: do not restart another one now")
+        _drain(deployment)
+        yield
+        members.await_in_sync(deployment)
+        rolling.await_health(deployment, "the node was restarted")
+
+
+def restart_safely(deployment: Deployment,
+                   meanwhile: typing.Callable[[], None] = lambda: None) -> None:
     """One node's turn in a rolling restart."""
     deployment.check_programs()
     rolling.check_files(deployment)
-    rolling.await_health(deployment, "the node stays as it is")
-    _drain(deployment)
-    ending.end_all(deployment)
-    starting.start_missing(deployment)
-    members.await_in_sync(deployment)
-    rolling.await_health(deployment, "the node was restarted")
+    with _turn_to_stop(deployment):
+        ending.end_all(deployment)
+        meanwhile()
+        starting.start_missing(deployment)
 
 
-def leave(deployment: Deployment) -> int:
+def leave(deployment: Deployment, is_forced: bool) -> int:
     """The node's files go only when consensus has removed it."""
     open_running(deployment, "leave")
     node, running = deployment.node, members.running_nodes(deployment)
@@ -254,9 +348,11 @@ def leave(deployment: Deployment) -> int:
                      f"{DEPLOY} destroy{deployment.option}    deletes that")
     if was_member := status["leader_id"] or node in status["voters"] + status["learners"]:
         status = _remove_member(deployment, status)
+    keeps_key = not is_forced and authority.may_be_last(deployment)
     members.revoke_self(deployment)
     ending.end_all(deployment)
-    keep_authority(deployment)
+    if keeps_key:
+        authority.keep(deployment)
     ending.remove(deployment)
     say(f"left     node {node} is no member any more, and its files are removed")
     if was_member:
@@ -269,6 +365,7 @@ def _remove_member(deployment: Deployment, status: Json) -> Json:
     try:
         if node in status["voters"]:
             members.promote_as_needed(deployment, leaving=node)
+            authority.await_issuers(deployment, besides=node)
             members.command(deployment, "node", "drain", str(node))
         say(f"remove   node {node}, once the others have all of its entries")
         return members.command(deployment, "cluster", "remove", str(node))

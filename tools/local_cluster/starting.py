@@ -9,17 +9,18 @@ import json
 import math
 import os
 import re
+import shutil
 import socket
 import subprocess
 import time
 import typing
 
-from local_cluster import addresses, machine, node_files, programs, sockets
+from local_cluster import addresses, installing, machine, node_files, programs, sockets
 from local_cluster.console import say
 from local_cluster.deployment import Deployment
+from local_cluster.membership import VOTERS_MAX
 from local_cluster.waiting import Failed, TimedOut, until
 
-VOTERS_MAX = 7  # more members would make consensus slower
 SMALL = 8  # nodes; more of them get less memory each
 BUFFERS, RING_SLOTS = 4095, 256  # of such a node
 HEARD_SECONDS = 6  # control processes exchange their states once a second
@@ -45,9 +46,9 @@ def discovery_of(deployment: Deployment) -> dict[str, object]:
             **({"discovery": {"multicast": True}} if deployment.plain else {})}
 
 
-def make_certificates(deployment: Deployment) -> None:
+def make_certificates(deployment: Deployment, *options: str) -> None:
     command = programs.make_certificates(deployment.build, f"{deployment.directory}/tls",
-                                         deployment.cluster_size, deployment.cluster)
+                                         deployment.cluster_size, deployment.cluster) + [*options]
     if deployment.dry_run:
         say(f"would run    {' '.join(command)}")
         return
@@ -139,12 +140,14 @@ def launch(deployment: Deployment, name: str, dataplane: str = programs.DATAPLAN
         command = ([] if deployment.is_single else machine.on_numa_node(node)) + programs.node(
             deployment.build, dataplane, deployment.config_of(node))
     else:
-        command = programs.node(deployment.build, programs.CONTROL, deployment.config_of(node))
+        command = programs.node(deployment.build, programs.OF_NODE[name.split("-")[2]],
+                                deployment.config_of(node))
     nice = nice_of(deployment.cluster_size) if node else 0
     command = modestly(nice) + command
     if deployment.dry_run:
         say(f"would start  {' '.join(command)}")
         return
+    installing.prepare(deployment)
     deployment.launch(name, command)
     if nice and (process := deployment.process(name)):
         process.renice_session(nice)
@@ -185,6 +188,9 @@ def _can_link(deployment: Deployment, node: int) -> bool:
 
 def start(deployment: Deployment, name: str, program: str = programs.DATAPLANE) -> None:
     """Starts one process, and says when it is ready. `program` is that of a dataplane."""
+    if name.endswith("-gateway"):
+        _start_gateway(deployment, name)
+        return
     launch(deployment, name, program)
     node = node_of(name)
     dataplane, control = f"node-{node}-dataplane", f"node-{node}-control"
@@ -199,6 +205,48 @@ def start(deployment: Deployment, name: str, program: str = programs.DATAPLANE) 
             _can_link(deployment, peer) for peer in deployment.nodes if peer != node))
     if not deployment.dry_run:
         say(f"{name}   ready")
+
+
+def _has_leader(deployment: Deployment) -> bool:
+    with contextlib.suppress(OSError, ValueError, KeyError):
+        path = deployment.control_socket_of(deployment.node)
+        return bool(sockets.ask_control(path, "raft.status")["leader_id"])
+    return False
+
+
+def _start_gateway(deployment: Deployment, name: str) -> None:
+    """A gateway is ready only with a quorum, which may need machines that start later."""
+    settings = deployment.gateway()
+    if not settings:
+        return
+    deployment.check_programs(programs.GATEWAY)
+    tls, control = settings.get("tls", {}), f"node-{deployment.node}-control"
+    if tls.get("enabled", True) and tls.get("directory") == deployment.tls_folder:
+        try:
+            _await(deployment, control, "the gateway's certificate",
+                   lambda: os.path.exists(f"{deployment.tls_folder}/gateway.key"))
+        except Failed as failed:
+            failed.mend = "ringroad cluster status    says whether a node can issue certificates"
+            raise
+    launch(deployment, name)
+    if deployment.dry_run:
+        return
+    with contextlib.suppress(TimedOut):
+        until(lambda: _has_leader(deployment), min(deployment.patience, 5), "a leader")
+    if not _has_leader(deployment):
+        say(f"{name}   started; it serves once the cluster has a quorum")
+        return
+    systemd = deployment.systemd
+
+    def is_ready() -> bool:
+        return systemd.is_ready(name) if systemd else "ready at " in deployment.said(name)
+
+    try:  # the agent name of the one before may still be taken
+        until(is_ready, 2 * deployment.patience, "the gateway", report=lambda waited: say(
+            f"         waiting for {name}, {waited} s"))
+    except TimedOut:
+        raise Failed(f"{name} does not get ready", log=deployment.log_of(name)) from None
+    say(f"{name}   ready   {settings['listen']}")
 
 
 def start_missing(deployment: Deployment) -> None:
@@ -232,8 +280,15 @@ def _await(deployment: Deployment, name: str, what: str,
 
 def await_ready(deployment: Deployment, name: str) -> None:
     """Waits until the fabric or a dataplane has printed that it is ready."""
-    _await(deployment, name, "readiness",
-           lambda: re.search("^ready", deployment.said(name), re.M) is not None)
+    def is_ready() -> bool:
+        said = deployment.said(name)
+        # On a full disk its log stays empty.
+        return bool(re.search("^ready", said, re.M) or (
+            deployment.is_single and not shutil.disk_usage(deployment.directory).free
+            and sockets.listens_at(f"{deployment.own_sockets}/node-{deployment.node}.sock")))
+
+    if not deployment.has_journal:  # systemd has waited for it
+        _await(deployment, name, "readiness", is_ready)
 
 
 def await_links(deployment: Deployment, node: int, count: int) -> None:

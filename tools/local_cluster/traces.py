@@ -12,6 +12,12 @@ from local_cluster.place import DEPLOY
 from local_cluster.process import Process
 from local_cluster.waiting import Failed
 
+PROGRAMS = r"(\S|(?<=\S) (?![-/]))*/ringroad-(dataplane|liar|control|gateway|\w*-?fabric) "
+
+
+def is_supervisor(command: str) -> bool:
+    return "/local_cluster/supervisor.py " in command
+
 
 def name_of_owner(path: str) -> str:
     user = places.owner_of(path)
@@ -46,11 +52,18 @@ def running_deployments() -> dict[str, dict[Process, str]]:
                 command = os.fsdecode(file.read()).replace("\0", " ")
             with open(f"/proc/{entry}/environ", "rb") as file:
                 folder = re.search(rb"(?:^|\0)TMPDIR=(/[^\0]*)/tmp\0", file.read())
-            if folder and re.match(r"\S*/ringroad-(dataplane|liar|control|\w*-?fabric) ", command):
+            if folder and (is_supervisor(command) or re.match(PROGRAMS, command)):
                 path = os.fsdecode(folder[1])
                 if _identity(path) == _identity(f"/proc/{entry}/root{path}"):
                     found.setdefault(path, {})[Process.of(int(entry))] = command
     return found
+
+
+def find(directory: str, kind: str, is_of_supervisor: bool = False) -> list[Process]:
+    """The processes of one program of a machine's node, or their supervisors."""
+    return [process for process, command in running_deployments().get(directory, {}).items()
+            if f"/ringroad-{kind} --config " in command
+            and is_supervisor(command) == is_of_supervisor]
 
 
 def absence_of(directory: str) -> Failed:

@@ -1,62 +1,193 @@
-"""The systemd units of a node that root has made by init or join. on_host.sh writes them."""
+"""The systemd units of an installed node. All are made from the templates of the packages.
+
+Root's node uses the packaged units as they are if its programs are the packaged ones. Otherwise it
+gets copies that name its programs. A user's units have no sandbox, which would need privileges.
+"""
+from __future__ import annotations
+
 import contextlib
+import dataclasses
 import os
-import shlex
+import pathlib
+import pwd
+import re
 import subprocess
 
-from local_cluster import programs
+from local_cluster import places
 from local_cluster.place import ON_HOST
 from local_cluster.waiting import Failed
 
-
-def are_available() -> bool:
-    return os.geteuid() == 0 and os.path.isdir("/run/systemd/system")
-
-
-def _unit_of(name: str) -> str:
-    return f"ringroad-{name}.service"
-
-
-def _path_of(name: str) -> str:
-    return f"/etc/systemd/system/{_unit_of(name)}"
+# What restarts a node's processes. Release 0.4.0 wrote OLD_UNITS, which run as root.
+SYSTEM, USER, SUPERVISOR, OLD_UNITS = "system", "user", "supervisor", "old-units"
+KINDS = ("dataplane", "control", "gateway")
+TEMPLATES = pathlib.Path(ON_HOST).parents[1] / "packaging/systemd"
+SYSTEM_UNITS = "etc/systemd/system"
+PACKAGED_UNITS = ("/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system")
+USER_KEYS = ("Description", "StartLimitIntervalSec", "Type", "Restart", "RestartSec",
+             "RestartPreventExitStatus", "TimeoutStartSec", "TimeoutStopSec", "WatchdogSec")
 
 
-def _systemctl(*words: str) -> str:
-    return subprocess.run(["systemctl", *words], capture_output=True, text=True,
-                          check=False).stdout.strip()
+def runs_systemd() -> bool:
+    return os.path.isdir("/run/systemd/system")
 
 
-def _is_of(name: str, directory: str) -> bool:
-    with contextlib.suppress(FileNotFoundError), open(_path_of(name), encoding="utf-8") as file:
-        return f"append:{directory}/logs/" in file.read()
+def is_root_under_systemd() -> bool:
+    return os.geteuid() == 0 and runs_systemd()
+
+
+def _run(*command: str) -> subprocess.CompletedProcess[str]:
+    """su and cron do not say where the user's systemd is."""
+    environment = {"XDG_RUNTIME_DIR": f"/run/user/{os.getuid()}", **os.environ}
+    try:
+        return subprocess.run(command, capture_output=True, text=True, check=False,
+                              stdin=subprocess.DEVNULL, env=environment)
+    except FileNotFoundError:
+        return subprocess.CompletedProcess(command, 127, "", f"{command[0]} is missing")
+
+
+def try_user_units() -> bool:
+    """Turns lingering on, since the user's systemd would otherwise end with the last login."""
+    if os.geteuid() == 0 or not runs_systemd() or not places.home():
+        return False
+    with contextlib.suppress(KeyError):
+        if not os.path.exists(f"/var/lib/systemd/linger/{pwd.getpwuid(os.getuid()).pw_name}"):
+            if _run("loginctl", "--no-ask-password", "enable-linger").returncode != 0:
+                return False
+        return _run("systemctl", "--user", "show-environment").returncode == 0
     return False
 
 
-def start(name: str, directory: str, sockets: str, command: list[str], before: list[str]) -> None:
-    """Also enables the unit. `before` runs ahead of each start, and may fail."""
-    if os.path.exists(_path_of(name)) and not _is_of(name, directory):
-        raise Failed(f"{_path_of(name)}: belongs to another node on this machine")
-    _, node, kind = name.split("-")
-    programs.run(["sh", ON_HOST, "unit", directory, node, kind, shlex.join(command), sockets,
-                  shlex.join(before)], f"{_path_of(name)}: cannot be written", "")
-    _systemctl("enable", "--now", _unit_of(name))  # the caller shows the log of a failure
+# ---- the files ----
+
+def _template(kind: str) -> str:
+    return (TEMPLATES / f"ringroad-{kind}@.service.in").read_text()
 
 
-def pid_of(name: str, directory: str) -> int:
-    """0 if it does not run."""
-    if not _is_of(name, directory):
-        return 0
-    return int(_systemctl("show", "--property=MainPID", "--value", _unit_of(name)) or 0)
+def _quoted(word: str) -> str:
+    escaped = word.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%")
+    return f'"{escaped}"'
 
 
-def stop(name: str, directory: str) -> None:
-    if _is_of(name, directory):
-        _systemctl("stop", _unit_of(name))
+def _is_packaged(kind: str, program: str) -> bool:
+    for folder in PACKAGED_UNITS:
+        with contextlib.suppress(OSError):
+            text = pathlib.Path(folder, f"ringroad-{kind}@.service").read_text()
+            return f"\nExecStart={program} " in text
+    return False
 
 
-def remove(name: str, directory: str) -> None:
-    if _is_of(name, directory):
-        _systemctl("disable", "--now", _unit_of(name))
-        os.unlink(_path_of(name))
-        _systemctl("daemon-reload")
-        _systemctl("reset-failed", _unit_of(name))
+def system_files(node: int, programs: dict[str, str], tree: str, data: str, more: list[str],
+                 may_use_package: bool = True) -> dict[str, str]:
+    """The texts that `on_host.sh install` puts on a machine, by their paths below its root.
+
+    `programs` has the path of each kind, and `tree` is the directory with them and their libraries.
+    `data` is that of the consensus log. `more` are further lines for the dataplane's service.
+    """
+    files = {f"shared/{target}": (TEMPLATES / name).read_text() for name, target in (
+        ("ringroad.target", f"{SYSTEM_UNITS}/ringroad.target"),
+        ("ringroad.sysusers.conf", "etc/sysusers.d/ringroad.conf"),
+        ("ringroad.tmpfiles.conf", "etc/tmpfiles.d/ringroad.conf"),
+        ("ringroad.udev.rules", "etc/udev/rules.d/70-ringroad.rules"))}
+    for kind, program in programs.items():
+        unit = f"own/{SYSTEM_UNITS}/ringroad-{kind}@{node}.service"
+        binds = []
+        if not (may_use_package and _is_packaged(kind, program)):
+            files[unit] = _template(kind).replace(f"@bindir@/ringroad-{kind}", _quoted(program))
+            binds.append(f"BindReadOnlyPaths={_quoted(tree)}")
+        if kind == "dataplane" and data and not data.startswith(f"{places.SYSTEM_DATA}/"):
+            binds.append(f"BindPaths={_quoted(data)}")
+        # The sandbox hides /home, /root and /tmp, and cannot bind below a hidden directory.
+        lines = binds + ["ProtectHome=tmpfs"] * bool(binds) + more * (kind == "dataplane")
+        if lines:
+            files[f"{unit}.d/deploy.conf"] = "\n".join(["[Service]", *lines, ""])
+    return files
+
+
+def _user_unit(kind: str, command: list[str], directory: str, sockets: str) -> str:
+    kept = [line for line in _template(kind).splitlines()
+            if line.startswith(("[Unit]", "[Service]")) or line.split("=")[0] in USER_KEYS]
+    # Machines may share a home. The lock keeps cleaners of /var/tmp away from the sockets.
+    kept.insert(1, f"ConditionHost={places.machine_id()}" if places.machine_id() else "")
+    locked = ["flock", "--shared", "--no-fork", sockets, *command]
+    return "\n".join([
+        f"# Of the node in {directory}", *kept,
+        f"Environment={_quoted(f'RINGROAD_RUNTIME_DIR={sockets}')}",
+        f"ExecStartPre=mkdir -p -m 700 {_quoted(sockets)}",
+        f"ExecStart={' '.join(map(_quoted, locked))}", "[Install]", "WantedBy=default.target", ""])
+
+
+@dataclasses.dataclass(frozen=True)
+class Units:
+    """Those of the node in `directory`. Methods take a process's name, like node-1-control."""
+    manager: str
+    directory: str
+
+    def unit_of(self, name: str) -> str:
+        _, node, kind = name.split("-")
+        return f"ringroad-{name}" if self.manager == OLD_UNITS else f"ringroad-{kind}@{node}"
+
+    def _file_of(self, name: str) -> pathlib.Path:
+        folder = (f"{places.home()}/.config/systemd/user" if self.manager == USER
+                  else f"/{SYSTEM_UNITS}")
+        return pathlib.Path(folder, f"{self.unit_of(name)}.service")
+
+    def _systemctl(self, *words: str) -> subprocess.CompletedProcess[str]:
+        return _run("systemctl", *["--user"] * (self.manager == USER), *words)
+
+    def is_of_another(self, name: str) -> bool:
+        if self.manager == SYSTEM:
+            return False
+        with contextlib.suppress(FileNotFoundError):
+            return not re.search(rf"(in |append:){re.escape(self.directory)}(\n|/logs/)",
+                                 self._file_of(name).read_text())
+        return False
+
+    def journal_of(self, name: str) -> str:
+        """The command that prints its log."""
+        return f"journalctl {'--user ' * (self.manager == USER)}-u {self.unit_of(name)}"
+
+    def write_for_user(self, name: str, command: list[str], sockets: str) -> None:
+        path = self._file_of(name)
+        text = _user_unit(name.split("-")[2], command, self.directory, sockets)
+        if not path.exists() or path.read_text() != text:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(text)
+            self._systemctl("daemon-reload")
+
+    def start(self, name: str, waits: bool) -> None:
+        """Also enables the unit. If it `waits`, it returns when the process is ready."""
+        if self.manager == OLD_UNITS and not self._file_of(name).exists():
+            raise Failed(f"{name}: release 0.4.0 has made no unit for it",
+                         "sudo ringroad-deploy migrate")
+        done = self._systemctl("enable", "--now", *["--no-block"] * (not waits), self.unit_of(name))
+        if done.returncode != 0:
+            raise Failed(f"{name} does not start: {done.stderr.strip().splitlines()[-1]}",
+                         log=(f"{self.directory}/logs/{name}.log" if self.manager == OLD_UNITS
+                              else self.journal_of(name)))
+
+    def _show(self, name: str, key: str) -> str:
+        return self._systemctl("show", f"--property={key}", "--value",
+                               self.unit_of(name)).stdout.strip()
+
+    def pid_of(self, name: str) -> int:
+        """0 if it does not run."""
+        return 0 if self.is_of_another(name) else int(self._show(name, "MainPID") or 0)
+
+    def is_ready(self, name: str) -> bool:
+        return self._show(name, "ActiveState") == "active"
+
+    def stop(self, name: str) -> None:
+        if not self.is_of_another(name):
+            self._systemctl("stop", self.unit_of(name))
+
+    def remove(self, names: list[str]) -> None:
+        own = [name for name in names if not self.is_of_another(name)]
+        for name in own:
+            self._systemctl("disable", "--now", self.unit_of(name))
+            path = self._file_of(name)
+            path.unlink(missing_ok=True)
+            with contextlib.suppress(OSError):  # further drop-ins are the operator's
+                pathlib.Path(f"{path}.d/deploy.conf").unlink()
+                os.rmdir(f"{path}.d")
+        self._systemctl("daemon-reload")
+        self._systemctl("reset-failed", *map(self.unit_of, own))

@@ -15,12 +15,13 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import harness  # noqa: E402  pylint: disable=wrong-import-position
 from deployment import SCRIPT, running  # noqa: E402  pylint: disable=wrong-import-position
 from harness import Skip, wait  # noqa: E402  pylint: disable=wrong-import-position
+from local_cluster import units
 from local_cluster.host_files import FILES
 from local_cluster.hosts import Host, connected
 # pylint: disable-next=wrong-import-position
 from local_cluster.hosts import SCRIPT as ON_HOST  # noqa: E402
 from local_cluster.process import Process  # noqa: E402  pylint: disable=wrong-import-position
-from local_cluster.programs import CLI  # noqa: E402  pylint: disable=wrong-import-position
+from local_cluster.programs import CLI, OF_NODE
 
 NODES = (1, 2, 3)
 SSHD = """\
@@ -298,48 +299,18 @@ def test_a_byzantine_cluster_is_founded_and_grows(scene):
         assert hosts.check_one_cluster(5)["mode"] == "byzantine"
 
 
-def test_where_systemd_runs_it_gets_units_of_the_node(scene):
-    """systemctl is a stand-in that notes what it is told."""
-    place, units, told = map(scene.path, ("host", "units", "told"))
-    for folder in (place, units, scene.path("bin")):
-        os.mkdir(folder)
-    os.symlink(os.path.abspath(scene.build), f"{place}/programs")
-    with open(scene.path("bin/systemctl"), "w", encoding="ascii") as file:
-        file.write(f'#!/bin/sh\necho "$*" >>{told}\n')
-    os.chmod(file.name, 0o755)
-    alone = ("unshare", "--mount", "sh", "-euc",
-             "mount -t tmpfs tmpfs /run; mkdir -p /run/systemd/system; "
-             'mount --bind "$1/units" /etc/systemd/system; PATH=$1/bin:$PATH; shift; exec "$@"',
-             "sh", scene.directory)  # fmt: skip
-    require("mounts", *alone, "true")
-    for command in ("start", "stop"):
-        done = scene.run("sh", ON_HOST, command, place, 1, prefix=alone)
-        assert done.code == 0, done.tail()
-    with open(told, encoding="ascii") as file:
-        changes = [line for line in file.read().splitlines() if not line.startswith("show")]
-    dataplane, control = (f"ringroad-node-1-{name}.service" for name in ("dataplane", "control"))
-    assert changes == ["daemon-reload", f"--quiet enable --now {dataplane}", "daemon-reload",
-                       f"--quiet enable --now {control}", f"stop {control}",
-                       f"stop {dataplane}"], changes  # fmt: skip
-    with open(scene.program("tools/packaging/systemd/ringroad-dataplane@.service"),
-              encoding="utf-8") as file:
-        packaged = file.read().splitlines()
-    for unit in (dataplane, control):
-        with open(f"{units}/{unit}", encoding="utf-8") as file:
-            written = file.read().splitlines()
-        for key in ("Wants", "StartLimitIntervalSec", "StartLimitBurst", "Restart", "RestartSec",
-                    "RestartPreventExitStatus"):  # fmt: skip
-            (line,) = (line for line in packaged if line.startswith(f"{key}="))
-            assert line in written, f"{unit}: no {line}"
-    with open(scene.path("bin/systemctl"), "a", encoding="ascii") as file:
-        file.write('[ "$2" != enable ]\n')
-    done = scene.run("sh", ON_HOST, "start", place, 1, prefix=alone)
-    log = f"{place}/logs/node-1-dataplane.log"
-    assert done.code == 1 and done.err[-1].endswith(f"does not start; its log: {log}"), done.tail()
-    if shutil.which("systemd-analyze"):
-        found = scene.run("systemd-analyze", "verify", "--man=no", f"{units}/{dataplane}",
-                          f"{units}/{control}")  # fmt: skip
-        assert found.code == 0 and not found.err, found.tail()
+def test_units_for_other_programs_keep_the_packaged_sandbox(scene):
+    """tests/vm runs them."""
+    paths = {kind: os.path.abspath(scene.program(name)) for kind, name in OF_NODE.items()}
+    files = units.system_files(1, paths, os.path.abspath(scene.build), "/srv/100% log", [])
+    for kind, path in paths.items():
+        written = files[f"own/etc/systemd/system/ringroad-{kind}@1.service"].splitlines()
+        with open(scene.program(f"tools/packaging/systemd/ringroad-{kind}@.service"),
+                  encoding="utf-8") as file:
+            differing = set(written) - set(file.read().splitlines())
+        assert differing == {f'ExecStart="{path}" --config /etc/ringroad/node-%i.json'}
+    drop_in = files["own/etc/systemd/system/ringroad-dataplane@1.service.d/deploy.conf"]
+    assert 'BindPaths="/srv/100%% log"' in drop_in, drop_in
 
 
 def test_wrong_files_are_refused_before_any_host_is_asked(scene):

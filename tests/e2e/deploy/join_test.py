@@ -4,21 +4,16 @@ import json
 import os
 import pathlib
 import re
+import signal
 import struct
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import harness
-from machines import Network, check_work, follow_the_readme
+from machines import (Network, blocks_of, check_work, first_and_others, follow_the_readme, links_up,
+                      nats_ping, process_of)
 
 SHORT = "--patience 8"
-
-
-def first_and_others(scene, count, options=""):
-    network = Network(scene)
-    machines = [network.add() for _ in range(count)]
-    machines[0].run(f"ringroad-deploy init {options}")
-    return network, *machines
 
 
 def copy(source, target, folder):
@@ -35,37 +30,58 @@ def edit(machine, node, change):
     return config
 
 
-def links_up(machine):
-    return {link["peer_id"]: link["address"]
-            for link in machine.run("ringroad link show -j", None).json()["links"]
-            if link["state"] == "up"}
-
-
-def test_the_manual_replaces_a_lost_first_machine_and_its_authority(scene):
-    network = Network(scene)
-    _, b, c = follow_the_readme(network)
+def test_the_first_machine_is_replaced_like_any_other(scene):
+    network = Network(scene, has_homes=True)
+    a, b, c = follow_the_readme(network)
+    assert b.folder.startswith("/var/tmp/home/.local/state/ringroad/"), b.folder
     for machine in (b, c):  # they find each other without the node that they joined by
         machine.kill()
+    b.as_root("rm -r /var/tmp/ringroad-*")  # as a cleaner of temporary files would
     assert "nothing of it runs" in b.run("ringroad-deploy status", 5).text()
     for machine in (b, c):
         machine.run("ringroad-deploy start")
     assert b.members() == ([1, 2, 3], [])
+
+    d = network.add()
+    (replace,) = blocks_of("## Replace a machine")
+    said = d.run(f"TOKEN={c.invite()} N=1; {replace.strip()} --gateway-listen 0.0.0.0:4222").out
+    assert said[-1].endswith("survives 1 failure") and d.members() == ([2, 3, 4], []), said
+    check_work(d, c)
+    c.eventually("ringroad cluster status")
+    b.run("ringroad cert create --client anna $DIR/tls; cp -r $DIR/tls/client-anna .")
+    b.run(nats_ping(d.ip))
+    for name in ("gateway", "control", "dataplane"):
+        old = process_of(d, name)
+        os.kill(old, signal.SIGKILL)
+        harness.wait(lambda: process_of(d, name) not in (None, old), 60, f"another {name}")
+    b.eventually(nats_ping(d.ip))
+
+    a.run("ringroad-deploy start; ringroad cert create --operator thief $DIR/tls")
+    said = a.run(f"ringroad registry get from --node {b.ip}:8801 --identity $DIR/tls/operator-*", 7)
+    assert "revoked" in said.text() and list(links_up(b)) == [3, 4], said.tail()
+
+
+def test_the_manual_replaces_a_lost_single_authority(scene):
+    network, a, b, c = first_and_others(scene, 3, "--single-authority")
+    for machine in (b, c):
+        machine.join(a.invite())
+    assert "run this on the machine of node 1" in b.run("ringroad-deploy invite", 1).text()
+    a.run("ringroad-deploy stop; ringroad-deploy destroy; test -s home/.local/state/*/*/ca/ca.key")
+    assert b.await_problem("no running node can renew")["name"] == "no_issuer"
     assert "does not have the cluster's authority" in b.run("ringroad-deploy invite", 1).text()
 
-    page = pathlib.Path(harness.TREE, "tools/manual/machines.md").read_text()
-    remove, take_over, create, replace = re.findall(
-        r"```sh\n(.*?)```", page.split("## When the first machine is lost")[1], re.S)
-    b.run(remove + create)
+    create, replace, take_over = blocks_of("### Replace the authority")
+    b.run(f"ringroad cluster remove 1; {create}")
     copy(b, c, "new")
     for line in replace.splitlines():
         for node, machine in ((2, b), (3, c)):
             count = f"$(grep -c 'certificate taken up' $DIR/logs/node-{node}-control.log || :)"
-            (before,) = machine.run(f"echo {count}; N={node}; {line}").out
+            (before,) = machine.run(f"echo {count}; N={node} OWN=$DIR/tls/node; {line}").out
             machine.eventually(f"test {count} -gt {before}")
         c.run("ringroad registry put key value --timeout 60")
-    (token,) = b.run(f"cd new; {take_over}").out
+    b.run(f"CA=$DIR/tls/ca; {take_over}")
     d = network.add()
-    assert d.join(token).out[-1].endswith("survives 1 failure")
+    assert d.join(c.invite()).out[-1].endswith("survives 1 failure")
     assert d.members() == ([2, 3, 4], [])
     check_work(d, c)
     c.eventually("ringroad cluster status")
@@ -124,7 +140,7 @@ def test_a_killed_join_continues(scene):
         joining.kill()
     for _ in range(2):
         assert c.join(token).out[-1].endswith("survives 1 failure")
-    assert a.members() == ([1, 2, 3], []) and len(c.processes()) == 2
+    assert a.members() == ([1, 2, 3], []) and len(c.processes()) == 4
     c.run("ringroad-deploy restart --rolling")
     a.run("ringroad cluster remove 3 --timeout 60")
     harness.wait(lambda: "token is used" in c.run(
@@ -136,11 +152,12 @@ def test_a_killed_join_continues(scene):
     c.run("echo stage=enrolling >>$DIR/deployment")
     c.join(a.invite())
     assert c.members() == ([1, 2, 4], []) and c.run("ringroad registry get kept").out == ["yes"]
-    a.run("ringroad-deploy destroy; test -s ringroad-authority-*/ca/ca.key")
+    for machine in (a, b, c):  # only the last one keeps its key
+        assert ("keep " in machine.run("ringroad-deploy destroy").text()) == (machine is c)
 
 
 def test_a_revoked_machine_has_no_access_and_its_id_serves_again(scene):
-    _, a, b, c, d, e = first_and_others(scene, 5)
+    _, a, b, c, d, e = first_and_others(scene, 5, "--single-authority")
     for machine in (b, c, d):
         machine.join(a.invite())
     read = f"ringroad registry get synced --node {a.ip}:8801 --identity saved --timeout 60"
@@ -180,7 +197,7 @@ def test_a_clone_does_not_displace_its_original_and_a_moved_node_returns(scene):
     for machine in (b, c):
         machine.join(a.invite())
     c.run("ringroad-deploy stop")
-    clone.as_root(f"cp -a /proc/{c.pid}/root{os.path.dirname(c.folder)} /var/tmp")
+    clone.as_root(f"cp -a /proc/{c.pid}/root/var/tmp/. /var/tmp")
     edit(clone, 3, lambda config: config["local_node"].update(bind_address=clone.ip))
     c.run("ringroad-deploy start")
     c.members()
@@ -252,7 +269,8 @@ def test_machines_join_at_once_by_ipv6_and_leave_one_by_one(scene):
 
     said = a.run("ringroad-deploy leave").text()
     assert said.endswith("survives 1 failure") and not a.processes(), said
-    a.run("test ! -e $DIR; test -s " + re.search(r"keep +(\S+):", said)[1] + "/ca.key")
+    assert "keep " not in said and "not revoked" not in said, said
+    a.run("test -z \"$(find . -name '*.key')\"")
     b, c, d = others
     for machine in others:
         machine.eventually("test -s $DIR/tls/node/crl.pem")
@@ -263,7 +281,7 @@ def test_machines_join_at_once_by_ipv6_and_leave_one_by_one(scene):
     for leaving in (b, c):
         leaving.eventually("ringroad cluster status")
         said = leaving.run(f"ringroad-deploy leave {SHORT}").text()
-        assert "not revoked" in said, said  # the authority has left
+        assert "not revoked" not in said and "keep " not in said, said
     assert d.run("ringroad queue take kept -c 1").out == ["first"]
     assert "last node" in d.run("ringroad-deploy leave", 1).text()
     d.run("ringroad-deploy destroy; test ! -e $DIR")

@@ -8,6 +8,7 @@ import os
 import pathlib
 import re
 import signal
+import struct
 
 import harness
 from local_cluster import programs
@@ -30,8 +31,42 @@ class Machine:
         self.pid = self.holder.pid
         self.inside = ["nsenter", f"--target={self.pid}", "--net", "--mount", "--root", "--wd"]
         self.namespace = os.readlink(f"/proc/{self.pid}/ns/net")
-        self.folder = f"/var/tmp/ringroad-{network.user}/deployment"
+        self.environment = []
+        # Advice names the script as it is called in a source tree.
+        self.advised = f"cd {harness.TREE}; "
         self.scene.at_end.callback(self.kill)
+
+    @property
+    def folder(self):
+        """The node's directory. With a home, the usual path is a link to it."""
+        path = f"/var/tmp/ringroad-{self.network.user}/deployment"
+        with contextlib.suppress(OSError):
+            return os.readlink(f"/proc/{self.pid}/root{path}")
+        return path
+
+    def give_home(self):
+        self.as_root(f"install -d -o {self.network.user} /var/tmp/home")
+        self.environment.append("HOME=/var/tmp/home")
+
+    def wipe(self):
+        self.kill()
+        self.as_root("find /var/tmp -mindepth 1 -delete")
+        self.give_home()
+
+    def set_clock(self, seconds):
+        """Of its programs, also those that run if they were started after the first call."""
+        path = self.scene.path(f"clock-{self.ip}")
+        with open(path, "r+b" if os.path.exists(path) else "wb") as file:
+            file.write(struct.pack("q", seconds))
+        library = os.path.abspath(self.scene.program("tests/e2e/field/libwall_clock.so"))
+        self.environment += [f"TEST_CLOCK={path}", f"LD_PRELOAD={library}"]
+
+    def problems(self):
+        return self.run("ringroad cluster status -j", None).json()["problems"]
+
+    def await_problem(self, text):
+        return harness.wait(lambda: next(
+            (one for one in self.problems() if text in one["text"]), None), 90, text)
 
     def as_root(self, *lines):
         done = self.scene.run("sh", "-ec", "\n".join(lines), prefix=self.inside)
@@ -42,8 +77,9 @@ class Machine:
         return self.scene.start(
             line, "bash", "-eo", "pipefail", "-c", line,
             prefix=[*self.inside, "env", "-i", "--chdir=/var/tmp", f"PATH={self.network.path}",
-                    *self.network.environment, f"DIR={self.folder}", "setpriv", f"--reuid={user}",
-                    f"--regid={user}", "--clear-groups"])
+                    *self.network.environment, *self.environment,
+                    f"DIR={self.folder}", "setpriv", f"--reuid={user}", f"--regid={user}",
+                    "--clear-groups"])
 
     def run(self, line, code=0):
         program = self.start(line)
@@ -77,20 +113,22 @@ class Machine:
         return found
 
     def kill(self):
-        for process in self.processes():
-            process.signal(signal.SIGKILL)
-            process.await_end(60)
+        while processes := self.processes():  # a supervisor may just have started one
+            for process in processes:
+                process.signal(signal.SIGKILL)
+            for process in processes:
+                process.await_end(60)
 
 
 class Network:
     """`root` is a prefix that enters a system with our packages. Without it, machines use the
     scene's build and the scripts in `tree`."""
 
-    def __init__(self, scene, root=(), tree=harness.TREE):
+    def __init__(self, scene, root=(), tree=harness.TREE, has_homes=False):
         if os.geteuid() != 0:
             raise harness.Skip("namespaces and another user take root")
         self.scene, self.root, self.user = scene, root, 1_000_000 + os.getpid()
-        self.environment = ["RINGROAD_TIMERS=generous"]
+        self.environment, self.has_homes = ["RINGROAD_TIMERS=generous"], has_homes
         self.path = "/usr/bin:/bin" if root else f"{self.install(scene.build, tree)}:/usr/bin:/bin"
         self.switch, self.count = Machine(self, 0), 0
         self.switch.as_root("ip link add name lan up type bridge", "nft add table bridge cloud",
@@ -123,6 +161,8 @@ class Network:
                 f"arp saddr ip != {machine.ip}")))
         machine.as_root(f"ip address add {machine.ip}/24 dev eth0", "ip link set eth0 up",
                         f"ip address add fd99::{n}/64 dev eth0", "ethtool -K eth0 tx off")
+        if self.has_homes:
+            machine.give_home()
         return machine
 
     def drop(self, match=""):
@@ -141,6 +181,39 @@ def check_work(one, other):
     assert other.run("ringroad registry get from --timeout 60").out == [one.ip]
     one.run("seq 20 | ringroad queue submit work --timeout 60")
     assert other.run("ringroad queue take work -c 20").out == list(map(str, range(1, 21)))
+
+
+def first_and_others(scene, count, options=""):
+    network = Network(scene, has_homes=True)
+    machines = [network.add() for _ in range(count)]
+    machines[0].run(f"ringroad-deploy init {options}")
+    return network, *machines
+
+
+def links_up(machine):
+    return {link["peer_id"]: link["address"]
+            for link in machine.run("ringroad link show -j", None).json()["links"]
+            if link["state"] == "up"}
+
+
+def process_of(machine, name):
+    return machine.run("ringroad-deploy status --json", None).json()["nodes"][0][name]["process_id"]
+
+
+def blocks_of(heading):
+    """The shell blocks of machines.md between that heading and the next one."""
+    page = pathlib.Path(harness.TREE, "tools/manual/machines.md").read_text()
+    return re.findall(r"```sh\n(.*?)```", page.split(f"\n{heading}\n")[1].split("\n##")[0], re.S)
+
+
+def nats_ping(ip, identity="client-anna/anna"):
+    """A command that greets a gateway with Python's own TLS, as a NATS client does."""
+    return f"python3 {harness.TREE}/tests/e2e/deploy/nats_ping.py {ip} {identity}"
+
+
+def printed_fix(text):
+    """The command behind the last label."""
+    return re.findall(r"(?:mend|fix): +(.*)", text)[-1]
 
 
 def follow_the_readme(network):

@@ -4,7 +4,9 @@ test('field', find_program('field_test.py'),
   depends: [dataplane_exe, fabric_exe, control_exe, log_tool_exe, ringroad_exe, steady, wall_clock,
             aged_certificate],
   suite: 'e2e', protocol: 'tap', timeout: 600)
-test('join', find_program('../deploy/join_test.py'),
-  args: ['--build', meson.project_build_root()],
-  depends: [dataplane_exe, control_exe, log_tool_exe, ringroad_exe, wall_clock],
-  suite: 'e2e', protocol: 'tap', timeout: 900)
+foreach name : ['join', 'chores']
+  test(name, find_program('../deploy' / name + '_test.py'),
+    args: ['--build', meson.project_build_root()],
+    depends: [dataplane_exe, control_exe, log_tool_exe, ringroad_exe, gateway_exe, wall_clock],
+    suite: 'e2e', protocol: 'tap', timeout: 900)
+endforeach

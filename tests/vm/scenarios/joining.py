@@ -6,6 +6,7 @@ import nodes
 from machine import Card, wait
 
 PAGE = manual.TREE / "tools/manual/machines.md"
+DATAPLANE_LOG = "journalctl -b -o cat -u 'ringroad-dataplane@*'"
 
 
 def deploy(guest, line, token="", run=None):
@@ -18,14 +19,20 @@ def deploy(guest, line, token="", run=None):
         user="tester", seconds=600)
 
 
+def check_no_root(guest):
+    found = guest.run("for pid in $(pidof ringroad-{dataplane,control,gateway}); do "
+                      "grep ^Uid: /proc/$pid/status; done").splitlines()
+    assert len(found) >= 2 and not any("0" in line.split() for line in found), found
+
+
 def check(guests, kinds):
     for guest, kind in zip(guests, kinds):
         wait(lambda: guest.succeeds("ringroad cluster status"), "a healthy cluster")
         assert json.loads(guest.run("ringroad port show -j"))["ports"][0]["kind"] == kind
         assert guest.run("ringroad registry get greeting --timeout 60").strip() == "hello"
         if kind == "nic":
-            guest.run("grep -h ^memory /var/lib/ringroad-deploy/logs/*-dataplane.log | tail -1 | "
-                      "grep -E '^memory +huge'")
+            guest.run(f"{DATAPLANE_LOG} | grep ^memory | tail -1 | grep -E '^memory +huge'")
+        check_no_root(guest)
 
 
 def two_join_on_sockets_and_one_on_a_card(a, b, c):
@@ -34,7 +41,7 @@ def two_join_on_sockets_and_one_on_a_card(a, b, c):
     (join,) = manual.blocks("Network cards", page=PAGE)
     said = deploy(c, f"{join.strip()} --driver-arguments speed=25000",
                   a.run("ringroad-deploy invite"))
-    c.run("grep -q '25000 Mb/s' /var/lib/ringroad-deploy/logs/*-dataplane.log")  # as virtio reports
+    c.run(f"{DATAPLANE_LOG} | grep '25000 Mb/s'")  # as virtio reports
     assert said.endswith("survives 1 failure\n"), said
     check((a, b, c), ("udp", "udp", "nic"))
 
@@ -59,7 +66,7 @@ def the_others_move_to_cards_and_a_dead_card_is_given_back(a, b, c):
 def one_leaves_its_card_and_joins_on_a_socket(a, b, c):
     deploy(c, "sudo ringroad-deploy leave")
     c.run(f"ip link show {c.cards[0].interface}; grep -E 'HugePages_Total: +0' /proc/meminfo\n"
-          "test -z \"$(find /etc/systemd/system -name 'ringroad-node-*')\"")
+          "test -z \"$(find /etc/systemd/system -name 'ringroad-*@*')\"")
     deploy(c, "sudo ringroad-deploy join $TOKEN", a.run("ringroad-deploy invite"))
     deploy(c, "sudo ringroad-deploy stop; test -z \"$(pidof ringroad-dataplane)\"\n"
               "sudo ringroad-deploy start")
@@ -67,7 +74,7 @@ def one_leaves_its_card_and_joins_on_a_socket(a, b, c):
 
 def stop_names_the_process_that_systemd_restarted(a, b, c):
     def process():
-        return int(b.run("systemctl show -P MainPID ringroad-node-2-dataplane"))
+        return int(b.run("systemctl show -P MainPID ringroad-dataplane@2"))
     old = process()
     b.run(f"kill -9 {old}")
     new = wait(lambda: (now := process()) != old and now, "a new dataplane")

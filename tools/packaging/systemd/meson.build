@@ -17,6 +17,11 @@ foreach unit : ['ringroad-dataplane@.service', 'ringroad-control@.service',
     install: true, install_dir: systemd_unit_dir)
 endforeach
 install_data('ringroad.target', install_dir: systemd_unit_dir)
+# ringroad-deploy makes the units of other programs, and of users, from the same files.
+install_data('ringroad-dataplane@.service.in', 'ringroad-control@.service.in',
+  'ringroad-gateway@.service.in', 'ringroad.target', 'ringroad.sysusers.conf',
+  'ringroad.tmpfiles.conf', 'ringroad.udev.rules',
+  install_dir: get_option('prefix') / 'share/ringroad/packaging/systemd')
 install_data('ringroad.sysusers.conf', rename: 'ringroad.conf',
   install_dir: get_option('prefix') / 'lib/sysusers.d')
 install_data('ringroad.udev.rules', rename: '70-ringroad.rules',

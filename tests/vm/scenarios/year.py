@@ -1,0 +1,181 @@
+"""A cluster's first year by the manual, from the packages of release 0.4.0 on, under a writer."""
+import concurrent.futures
+import contextlib
+import itertools
+import json
+import re
+import subprocess
+import threading
+
+import manual
+from machine import wait
+from scenarios.joining import PAGE, check_no_root
+
+DAY = 86_400
+PING = (manual.TREE / "tests/e2e/deploy/nats_ping.py").read_bytes()
+WIPE = """systemctl disable --now ringroad-{dataplane,control,gateway}@{1,2,3,4,5} 2>/dev/null || :
+rm -rf /etc/ringroad/* /var/lib/ringroad/* /var/lib/ringroad-* /run/ringroad/* /srv/node
+rm -rf /etc/systemd/system/ringroad-*@*"""
+
+
+class Writer:
+    """Writes a key and an event at a time, on each machine in turn."""
+
+    def __init__(self, guests):
+        self.guests, self.keys, self.events = guests, [], []
+        self.lock = threading.Lock()  # held while it has to pause
+        threading.Thread(target=self._write, daemon=True).start()
+
+    def _write(self):
+        for number, guest in enumerate(itertools.cycle(self.guests)):
+            with self.lock, contextlib.suppress(subprocess.TimeoutExpired):
+                if guest.succeeds(f"ringroad registry put year/{number} {number} --timeout 5"):
+                    self.keys.append(f"year/{number}")
+                    if guest.succeeds(f"ringroad topic publish year e{number} --timeout 5"):
+                        self.events.append(f"e{number}")
+            threading.Event().wait(4)
+
+    def check(self):
+        """Each machine has all that was acknowledged, and new writes are."""
+        before = len(self.events)
+        wait(lambda: len(self.events) > before, "a further write", 300)
+        keys, events = set(self.keys), set(self.events)
+        for guest in self.guests:
+            wait(lambda: guest.succeeds("ringroad cluster status"), "a healthy cluster", 300)
+            found = json.loads(guest.run("ringroad registry range year/ -j --timeout 60"))["keys"]
+            assert keys <= {one["key"] for one in found}, (keys, found)
+            kept = guest.run("ringroad topic follow year --kept --timeout 60")
+            assert events <= set(re.findall(r"e\d+", kept)), (events, kept)
+
+
+def deploy(guest, line, run=None):
+    """As the manual's reader, with timeouts for an emulated CPU."""
+    line = re.sub(r"(sudo )?ringroad-deploy ",
+                  "sudo RINGROAD_TIMERS=generous ringroad-deploy --patience 90 ", line)
+    return (run or guest.run)(line, user="tester", seconds=900)
+
+
+def at_once(guests, work):
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        return list(pool.map(work, guests))
+
+
+def invite(guest):
+    return deploy(guest, "ringroad-deploy invite").strip()
+
+
+def block(heading):
+    return manual.blocks(heading, page=PAGE)[0].strip()
+
+
+def install(guest, packages):
+    guest.copy_packages(packages)
+    guest.run("sudo apt-get install -y ./packages/*.deb", user="tester", seconds=600)
+
+
+def let_days_pass(guests, days):
+    """While the nodes are off."""
+    at_once(guests, lambda guest: guest.run("systemctl stop ringroad.target"))
+    now = int(guests[0].run("date +%s"))
+    for guest in guests:
+        guest.run(f"timedatectl set-time \"$(date -d @{now + days * DAY} '+%F %T')\"")
+    at_once(guests, lambda guest: guest.run("systemctl start --no-block ringroad.target"))
+
+
+def gateway_ends(client, gateway):
+    """Seconds from now. 0: the client is not served."""
+    code, output, _ = client.attempt(f"echo $(( $(python3 - {gateway.address} client/anna) - "
+                                     "$(date +%s) ))", data=PING)
+    return max(0, int(output)) if code == 0 else 0
+
+
+def make_client(guest):
+    guest.run("ringroad cert create --client anna --days 900 /etc/ringroad/tls\n"
+              "rm -rf client; mv /etc/ringroad/tls/client-anna client")
+
+
+def the_upgrade_leaves_nothing_running_as_root(writer, a, b, c):
+    at_once((a, b, c), lambda guest: install(guest, guest.rig.packages))
+    deploy(c, "ringroad-deploy restart --rolling")  # its old units still serve
+    at_once((a, b, c), lambda guest: deploy(guest, block("Nodes of release 0.4.0")))
+    for guest in (a, b, c):
+        check_no_root(guest)
+        guest.run("test -z \"$(find /etc/systemd/system /var/lib/ringroad-deploy "
+                  "-name 'ringroad-node-*' -o -name '*.key')\"")
+    writer.check()
+
+
+def a_gateway_is_one_flag_and_is_restarted(writer, a, b, c):
+    deploy(b, block("A gateway"))
+    make_client(a)
+    assert gateway_ends(a, b) > 80 * DAY
+    b.run("kill -9 $(pidof ringroad-gateway)")
+    wait(lambda: gateway_ends(a, b), "the restarted gateway")
+    check_no_root(b)
+
+
+def expired_machines_return_without_a_quorum(writer, a, b, c):
+    let_days_pass((a, b, c), 100)
+    for guest in (b, c):
+        advice = wait(lambda: re.search(r"token by (.*) on .*, then run here: (.*)",
+                                        guest.attempt("ringroad node show")[1]), "the advice")
+        deploy(guest, advice[2].replace("TOKEN", deploy(a, advice[1]).strip()))
+    writer.check()
+    wait(lambda: gateway_ends(a, b) > 80 * DAY, "the renewed gateway")
+
+
+def a_backup_is_restored_into_new_machines(writer, a, b, c):
+    with writer.lock:
+        b.run("ringroad cluster backup /root/backup")
+        at_once((a, b, c), lambda guest: guest.run(WIPE))
+        deploy(b, f"FILE=/root/backup; {block('Restore into new machines')}")
+    deploy(a, f"ringroad-deploy join {invite(b)} --gateway-listen 0.0.0.0:4222 --zone az-2")
+    c.run("mkdir -p /srv")
+    deploy(c, f"ringroad-deploy join {invite(b)} --directory /srv/node")
+    c.run("test -s /srv/node/consensus/node-3/identity")
+    writer.check()
+
+
+def the_first_machine_is_replaced(writer, a, b, c):
+    b.run(WIPE)
+    said = deploy(b, f"TOKEN={invite(a)} N=1; {block('Replace a machine')}")
+    assert said.endswith("survives 1 failure\n"), said
+    writer.check()
+
+
+def a_wiped_machine_is_told_how_to_return(writer, a, b, c):
+    c.run(WIPE)
+    said = deploy(c, f"ringroad-deploy join {invite(b)}", run=c.refusal)
+    assert deploy(c, said.split("mend: ")[1].split(" ringroad-deploy: ")[0]).endswith("1 failure\n")
+    assert json.loads(c.run("ringroad node show -j"))["node_id"] == 3
+    writer.check()
+
+
+def after_a_year_all_renew_themselves_and_reboot(writer, a, b, c):
+    make_client(c)
+    let_days_pass((a, b, c), 265)
+    writer.check()
+    for guest in (a, b, c):
+        guest.begin_reboot()
+    for guest in (a, b, c):
+        guest.await_boot()
+    writer.check()
+    wait(lambda: gateway_ends(c, a) > 80 * DAY, "the gateway")
+    for guest in (a, b, c):
+        check_no_root(guest)
+
+
+def run(rig):
+    guests = a, b, c = [rig.boot([]) for _ in range(3)]
+    at_once(guests, lambda guest: (guest.await_boot(), install(guest, rig.released)))
+    deploy(a, "ringroad-deploy init")
+    for guest in (b, c):
+        deploy(guest, f"ringroad-deploy join {invite(a)}")
+    a.run("ringroad topic declare year --timeout 60")
+    writer = Writer(guests)
+    for case in (the_upgrade_leaves_nothing_running_as_root, a_gateway_is_one_flag_and_is_restarted,
+                 expired_machines_return_without_a_quorum, a_backup_is_restored_into_new_machines,
+                 the_first_machine_is_replaced, a_wiped_machine_is_told_how_to_return,
+                 after_a_year_all_renew_themselves_and_reboot):
+        rig.case(case, writer, *guests)
+    print(f"the writer had {len(writer.keys)} keys and {len(writer.events)} events acknowledged")

@@ -1,0 +1,152 @@
+"""Puts a machine's node where it belongs, for root and for a user, and removes it from there."""
+from __future__ import annotations
+
+import contextlib
+import glob
+import json
+import os
+import pathlib
+import shutil
+
+from local_cluster import places, programs, units
+from local_cluster.console import warn
+from local_cluster.deployment import CARD_PAGES, Deployment
+from local_cluster.place import IS_INSTALLED, ON_HOST, RESERVE
+from local_cluster.text_file import read_text
+from local_cluster.waiting import Failed
+
+# The same as in tools/manual/hardware.md. DPDK needs physical addresses and I/O ports there.
+CAPABILITIES = "CAP_SYS_ADMIN CAP_SYS_RAWIO CAP_IPC_LOCK CAP_DAC_OVERRIDE"
+WITHOUT_IOMMU = [f"CapabilityBoundingSet={CAPABILITIES}", f"AmbientCapabilities={CAPABILITIES}",
+                 "DeviceAllow=char-uio rw", "ProtectKernelTunables=no", "SystemCallFilter=@raw-io"]
+RUNTIME_FILES = (".sock", "-control.sock", "-balance.sock", "-balance", "-services")
+
+
+def choose_place(deployment: Deployment, is_chosen: bool) -> None:
+    """Sets the manager and the directories of a new node. `is_chosen`: by --directory."""
+    is_system = units.is_root_under_systemd()
+    deployment.manager = units.SYSTEM if is_system else units.SUPERVISOR
+    if is_chosen or os.path.exists(deployment.marker):
+        return
+    if is_system:
+        deployment.directory = places.SYSTEM_NODE
+        if "RINGROAD_RUNTIME_DIR" not in os.environ:
+            deployment.sockets = places.SYSTEM
+    elif lasting := places.node_directory(deployment.sockets):
+        deployment.directory = lasting
+    else:
+        warn(f"this user has no home, so the node's data and keys are in {deployment.directory}, "
+             "which the system may clean", "name a lasting place with --directory")
+
+
+def choose_user_manager(deployment: Deployment) -> None:
+    """For a node that has its id, and does not run."""
+    if deployment.manager != units.SUPERVISOR or not units.try_user_units():
+        return
+    wanted = units.Units(units.USER, deployment.directory)
+    if not any(wanted.is_of_another(f"node-{deployment.node}-{kind}") for kind in units.KINDS):
+        deployment.remember("manager", units.USER)
+
+
+def system_paths(node: int) -> list[str]:
+    return [f"{places.SYSTEM_CONFIG}/node-{node}.json", f"{places.SYSTEM_CONFIG}/tls/node-{node}",
+            f"{places.SYSTEM_CONFIG}/tls/ca", f"{places.SYSTEM_DATA}/node-{node}"]
+
+
+def check_free(node: int) -> None:
+    """Root's node later removes these files, so they must not be another's."""
+    for path in filter(os.path.lexists, system_paths(node)):
+        raise Failed(f"{path}: belongs to a node that was set up another way", "move it away")
+
+
+def make_system_folders() -> None:
+    for path in (places.SYSTEM_CONFIG, f"{places.SYSTEM_CONFIG}/tls", places.SYSTEM_DATA):
+        os.makedirs(path, mode=0o750, exist_ok=True)
+
+
+def _has_iommu(card: str) -> bool:
+    """Also true for a card that keeps its kernel driver."""
+    device = pathlib.Path("/sys/bus/pci/devices", card)
+    if (device / "driver").resolve().name in ("uio_pci_generic", "igb_uio"):
+        return False
+    with contextlib.suppress(OSError):
+        return "noiommu" not in (device / "iommu_group/name").read_text()
+    return True
+
+
+def _data_of(deployment: Deployment) -> str:
+    """The file may name another directory by now."""
+    with contextlib.suppress(Failed, ValueError, KeyError, TypeError):
+        config = json.loads(read_text(deployment.config_of(deployment.node)))
+        return str(config["consensus"]["directory"])
+    return deployment.log_folder
+
+
+def _install_system(deployment: Deployment) -> None:
+    build, more = deployment.build, []
+    if deployment.card:
+        more = [f'ExecStartPre=-+"{RESERVE}" --pages {CARD_PAGES}']
+        more += WITHOUT_IOMMU * (not _has_iommu(deployment.card))
+    paths = {kind: f"{build}/{name}" for kind, name in programs.OF_NODE.items()}
+    tree, data = os.path.dirname(build) if IS_INSTALLED else build, _data_of(deployment)
+    staged = pathlib.Path(deployment.directory, "system")
+    shutil.rmtree(staged, ignore_errors=True)
+    for name, text in units.system_files(deployment.node, paths, tree, data, more).items():
+        (staged / name).parent.mkdir(parents=True, exist_ok=True)
+        (staged / name).write_text(text)
+    programs.run(["sh", ON_HOST, "install", deployment.directory, str(deployment.node), data],
+                 "the node's units cannot be installed", "")
+
+
+def _links_of(deployment: Deployment) -> dict[str, str]:
+    """They lead programs from the runtime directory to the node's files."""
+    links = {}
+    if deployment.sockets not in (deployment.directory, places.SYSTEM,
+                                  os.path.dirname(deployment.directory)):
+        links[f"{deployment.sockets}/deployment"] = deployment.directory
+    if deployment.own_sockets != deployment.sockets:
+        for name in (f"node-{deployment.node}{end}" for end in RUNTIME_FILES):
+            links[f"{deployment.sockets}/{name}"] = f"{deployment.own_sockets}/{name}"
+    return links
+
+
+def prepare(deployment: Deployment) -> None:
+    """Before a process starts. A reboot may have removed the runtime directory."""
+    if not deployment.is_single or deployment.is_installed or deployment.dry_run:
+        return
+    os.makedirs(deployment.sockets, 0o755 if deployment.is_system else 0o700, exist_ok=True)
+    if deployment.sockets != places.SYSTEM and places.owner_of(deployment.sockets) != os.geteuid():
+        raise Failed(f"{deployment.sockets}: is not yours, and the node has its sockets there",
+                     "have it removed")
+    for path, target in _links_of(deployment).items():
+        places.link(path, target)
+    if deployment.is_system:
+        try:
+            _install_system(deployment)
+        except (OSError, Failed) as error:
+            # A node that has run starts with its units as they are, also on a full disk.
+            if not os.path.exists(f"{deployment.directory}/installed"):
+                raise
+            warn(f"the node's units were not updated: {error}")
+        pathlib.Path(deployment.directory, "installed").touch()
+    deployment.is_installed = True
+
+
+def remove_system_files(deployment: Deployment) -> None:
+    config, tls, authority, packaged_data = system_paths(deployment.node)
+    for path in glob.glob(f"{config}*") + glob.glob(f"{deployment.audit_file}*"):
+        os.unlink(path)
+    for path in (tls, authority, packaged_data):
+        shutil.rmtree(path, ignore_errors=True)
+
+
+def remove(deployment: Deployment) -> None:
+    """Removes what the node has outside its directory."""
+    if deployment.systemd and deployment.node:
+        deployment.systemd.remove([f"node-{deployment.node}-{kind}" for kind in units.KINDS])
+    if deployment.is_system and deployment.node:
+        remove_system_files(deployment)
+    for path, target in _links_of(deployment).items():
+        places.unlink(path, target)
+    shutil.rmtree(f"{deployment.directory}/system", ignore_errors=True)
+    pathlib.Path(deployment.directory, "installed").unlink(missing_ok=True)

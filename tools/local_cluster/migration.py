@@ -1,0 +1,176 @@
+"""migrate: gives a node of release 0.4.0 the place and the units of a new one.
+
+The files are copied, as hard links where possible, and the old ones go only after the marker has
+changed. So an interrupted migration leaves the old node whole, and the next one starts over.
+"""
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import glob
+import os
+import shutil
+import subprocess
+import typing
+
+from local_cluster import (ending, installing, node_files, places, programs, single_node, starting,
+                           units)
+from local_cluster.command_line import Options
+from local_cluster.console import say
+from local_cluster.deployment import COMPLETE, FOLDERS, Deployment
+from local_cluster.node_files import Json
+from local_cluster.waiting import Failed
+
+
+def _target_of(old: Deployment) -> Deployment:
+    new = dataclasses.replace(old, is_installed=False)
+    if units.is_root_under_systemd():
+        new.manager = units.SYSTEM
+        if old.directory not in (places.SYSTEM_NODE, f"{old.sockets}/deployment"):
+            new.data = old.log_folder  # the user has chosen that disk
+    if old.directory == f"{old.sockets}/deployment":
+        new.directory = (places.SYSTEM_NODE if new.is_system
+                         else places.node_directory(old.sockets) or old.directory)
+    return new
+
+
+def _moves(old: Deployment, new: Deployment) -> dict[str, str]:
+    """New paths by old ones, the longer first. The rest of tls/ is the operator's certificates."""
+    moves = {old.tls_folder: new.tls_folder, old.log_folder: new.log_folder,
+             old.audit_file: new.audit_file,
+             f"{old.config_of(old.node)}.peers": f"{new.config_of(old.node)}.peers"}
+    for path in glob.glob(f"{glob.escape(old.directory)}/tls/*"):
+        moves.setdefault(path, f"{os.path.dirname(new.tls_folder)}/{os.path.basename(path)}")
+    return {source: target for source, target in moves.items() if source != target}
+
+
+def _moved(value: typing.Any, moves: dict[str, str]) -> typing.Any:
+    if isinstance(value, dict):
+        return {key: _moved(one, moves) for key, one in value.items()}
+    for source, target in moves.items():
+        if isinstance(value, str) and f"{value}/".startswith(f"{source}/"):
+            return target + value[len(source):]
+    return value
+
+
+def _delete(path: str) -> None:
+    if os.path.isdir(path) and not os.path.islink(path):
+        shutil.rmtree(path)
+    elif os.path.lexists(path):
+        os.unlink(path)
+
+
+def _copy(source: str, target: str) -> None:
+    os.makedirs(os.path.dirname(target), mode=0o700, exist_ok=True)
+    for options in ("-al", "-a"):
+        _delete(target)
+        done = subprocess.run(["cp", options, source, target], capture_output=True, text=True,
+                              check=False)
+        if done.returncode == 0:
+            return
+    _delete(target)
+    raise Failed(done.stderr.strip(), f"free some space there (df {os.path.dirname(target)})")
+
+
+def _new_config(old: Deployment, new: Deployment, moves: dict[str, str]) -> Json:
+    config: Json = _moved(single_node.read_config(old), moves)
+    config["control"].setdefault("audit", {}).setdefault("rotate_mb", node_files.AUDIT_MB)
+    if new.is_system:
+        for section, end in (("host", ""), ("control", "-control")):
+            config[section]["socket"] = f"{places.SYSTEM}/node-{new.node}{end}.sock"
+            config[section]["group"] = config[section].get("group") or places.SYSTEM_USER
+    return config
+
+
+def _check_targets(old: Deployment, new: Deployment, moves: dict[str, str]) -> None:
+    if old.is_migrating:
+        return
+    if new.is_system:
+        installing.check_free(new.node)
+    for path in filter(os.path.lexists, (*moves.values(), *{new.marker} - {old.marker})):
+        raise Failed(f"{path}: is there already", "move it away")
+
+
+def _switch(old: Deployment, new: Deployment) -> None:
+    """From here on the node is the new one."""
+    names = [f"node-{old.node}-{kind}" for kind in units.KINDS]
+    if old.systemd:
+        old.systemd.remove(names)
+    with open(old.marker, encoding="utf-8") as file:
+        text = file.read()
+    with open(f"{new.marker}.new", "w", encoding="utf-8") as file:
+        file.write(f"{text}manager={new.manager}\ndata={new.data}\nis_migrating=false\n")
+    os.chmod(file.name, 0o644)
+    os.sync()
+    os.replace(file.name, new.marker)
+    if new.marker != old.marker:
+        os.unlink(old.marker)
+    new.lock()
+
+
+def _move(old: Deployment, new: Deployment, moves: dict[str, str], config: Json) -> None:
+    old.remember("is_migrating", True)
+    for name in FOLDERS:
+        os.makedirs(f"{new.directory}/{name}", mode=0o700, exist_ok=True)
+    if new.is_system:
+        os.chmod(new.directory, 0o755)
+        installing.make_system_folders()
+    present = {source: target for source, target in moves.items() if os.path.exists(source)}
+    for source, target in present.items():
+        _copy(source, target)
+    node_files.replace(new.config_of(new.node), config)
+    _switch(old, new)
+    for source in present:
+        _delete(source)
+    if new.config_of(new.node) != old.config_of(old.node):
+        for path in glob.glob(f"{glob.escape(old.config_of(old.node))}*"):
+            os.unlink(path)
+    if new.directory != old.directory:
+        for path in glob.glob(f"{glob.escape(old.directory)}/*"):
+            if os.path.basename(path) in ("processes", "tmp"):
+                shutil.rmtree(path)
+            else:  # old logs, and files of the operator
+                subprocess.run(["cp", "-a", path, new.directory], check=True)
+                _delete(path)
+        os.rmdir(old.directory)
+    for name in ("services", "balance", "receivers", "peers.pem") * new.is_system:
+        with contextlib.suppress(FileNotFoundError):  # they belong to root
+            os.unlink(f"{old.sockets}/node-{old.node}-{name}")
+
+
+def migrate(deployment: Deployment, options: Options) -> int:
+    single_node.open_single(deployment, "migrate")
+    if deployment.stage != COMPLETE:
+        raise Failed("the node's init or join has not finished", "run that command again")
+    old, new = dataclasses.replace(deployment), _target_of(deployment)
+    wants_units = new.manager == units.SUPERVISOR and units.try_user_units()
+    if (new.manager, new.directory) == (old.manager, old.directory) and not wants_units:
+        say(f"node     {old.node} needs no migration")
+        return 0
+    moves = _moves(old, new)
+    config = _new_config(old, new, moves)
+    _check_targets(old, new, moves)
+    deployment.check_programs(*[programs.GATEWAY] * bool(deployment.gateway()))
+
+    def move() -> None:
+        try:
+            _move(old, new, moves, config)
+        except (Failed, OSError):
+            if os.path.exists(old.marker):
+                deployment.read()
+                starting.start_missing(deployment)
+            raise
+        deployment.directory, deployment.is_installed = new.directory, False
+        deployment.read()
+        installing.choose_user_manager(deployment)
+
+    if "--force" in options or not deployment.runs(f"node-{old.node}-dataplane"):
+        ending.end_all(deployment)
+        move()
+        starting.start_missing(deployment)
+    else:
+        single_node.restart_safely(deployment, move)
+    say(f"moved    node {new.node} has its configuration in {new.config_of(new.node)}, and its "
+        f"data in {config['consensus']['directory']}")
+    single_node.say_manager(deployment)
+    return 0
