@@ -225,7 +225,8 @@ def status_of(deployment: Deployment) -> Json:
     unwell = [name for name in reversed(deployment.names())
               if deployment.state(name) in ("dead", "halted") or (
                   name.endswith("-gateway") and deployment.state(name) == "stopped"
-                  and deployment.runs(f"node-{deployment.node}-dataplane"))]
+                  and deployment.runs(f"node-{deployment.node}-dataplane")
+                  and not deployment.has_foreign_gateway())]
     problems = [problem_of(deployment, name) for name in unwell]
     if deployment.stage != COMPLETE:
         problems.append({"process": "", "text": "its init or join has not finished",

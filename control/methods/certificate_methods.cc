@@ -168,9 +168,14 @@ RpcResult readmit(MethodParts& parts, const Json& params) {
 asio::awaitable<std::optional<RpcError>> remove_replaced(MethodParts& parts, const Json& params) {
   const NodeId node{params.at("replaces").get<std::uint16_t>()};
   const std::string secret = params.at("secret"), request = params.at("request");
-  const auto replaced = parts.joining.replaced_by(secret, request, monotonic_now());
+  const auto replaced =
+      parts.joining.replaced_by(issuer_of(parts), secret, request, monotonic_now());
   if (!replaced.ok()) co_return RpcError::of(replaced.status());
   if (*replaced == node) co_return std::nullopt;
+  if (*replaced != kNoNode) {
+    co_return RpcError::denied(absl::StrCat("this machine has replaced node ", replaced->value,
+                                            " already; fix: repeat that command"));
+  }
   if (node == parts.state.table().self() || has_link(parts, node)) {
     co_return RpcError::conflict(absl::StrCat(
         "node ", node.value, " is running; fix: stop it first, or join without --replace"));
@@ -183,7 +188,8 @@ asio::awaitable<std::optional<RpcError>> remove_replaced(MethodParts& parts, con
         parts, [node](const NodeReport& now) { return !has_node(now.consensus.members, node); });
   }
   // Another request for that id may have got ahead meanwhile.
-  if (parts.joining.replaced_by(secret, request, monotonic_now()).value_or(node) == node)
+  if (parts.joining.replaced_by(issuer_of(parts), secret, request, monotonic_now())
+          .value_or(node) != kNoNode)
     co_return std::nullopt;
   const absl::Status revoked = revoke_as_issuer(parts.state.config(), node).status();
   if (!revoked.ok() && !absl::IsNotFound(revoked)) co_return RpcError::of(revoked);

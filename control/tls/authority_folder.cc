@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <ctime>
 #include <filesystem>
@@ -22,6 +23,8 @@ namespace ringroad::control {
 namespace {
 
 constexpr std::size_t kRecordBytesMax = 64 * 1024 * 1024;
+// Later, the marks that have kept a chain valid are dropped.
+constexpr int kChainCheckedDays = 200;
 constexpr const char* kJoined = "joined";
 constexpr std::string_view kMarkWord = "mark=", kAfterWord = "after=";
 constexpr long kListSecondsLeftMin = kRevocationDays * 86'400L / 3;
@@ -179,7 +182,7 @@ absl::Status AuthorityFolder::write_down(const X509* certificate, const std::str
   std::string line =
       cat(serial_of(certificate), " ", time_text(X509_get0_notAfter(certificate)), " ", uri);
   if (is_issuer()) line += cat(" ", kMarkWord, issued_mark(certificate));
-  if (is_issuer() && !after_.empty()) line += cat(" ", kAfterWord, after_);
+  for (const std::string& mark : after_) line += is_issuer() ? cat(" ", kAfterWord, mark) : "";
   line += "\n";
   const FileDescriptor opened{
       ::open(file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644)};
@@ -234,7 +237,7 @@ absl::StatusOr<std::vector<AuthorityFolder::Issued>> AuthorityFolder::issued() c
     for (std::string word; words >> word;) {
       one.has_joined = one.has_joined || word == kJoined;
       if (word.starts_with(kMarkWord)) one.mark = word.substr(kMarkWord.size());
-      if (word.starts_with(kAfterWord)) one.after = word.substr(kAfterWord.size());
+      if (word.starts_with(kAfterWord)) one.after.push_back(word.substr(kAfterWord.size()));
     }
     all.push_back(std::move(one));
   }
@@ -246,6 +249,14 @@ std::string AuthorityFolder::cluster() const {
   const auto all = issued();
   const auto last = all.ok() && !all->empty() ? parse_uri(all->back().uri) : std::nullopt;
   return last ? last->cluster : "";
+}
+
+bool AuthorityFolder::is_own_making() const {
+  std::array<char, 80> name{};
+  X509_NAME_get_text_by_NID(X509_get_subject_name(certificate()), NID_commonName, name.data(),
+                            static_cast<int>(name.size()));
+  return is_issuer() ||
+         (between_.empty() && std::string_view(name.data()).starts_with("Ringroad "));
 }
 
 bool AuthorityFolder::has_signed_for(NodeId node) const {
@@ -350,8 +361,12 @@ absl::StatusOr<std::vector<std::string>> AuthorityFolder::missing_marks(X509_CRL
     if (!is_issued_mark(one.mark) || has_ended(one.mark)) continue;
     add(one.mark);
     // Another issuer has revoked its holder, and may not have known of this certificate.
-    if (!is_issued_mark(one.after) || issuers_.is_listed(revoked_mark(one.mark))) continue;
-    if (issuers_.is_listed(revoked_mark(one.after))) add(revoked_mark(one.mark));
+    if (one.after.empty() || !std::ranges::all_of(one.after, is_issued_mark) ||
+        has_ended(one.after.front(), kChainCheckedDays) ||
+        issuers_.is_listed(revoked_mark(one.mark))) {
+      continue;
+    }
+    if (issuers_.revoked_depth(one.after) >= 0) add(revoked_mark(one.mark));
   }
   return marks;
 }

@@ -4,7 +4,7 @@
 //                    making, those that lead from it to a root may follow in ca.pem
 //   issued.txt       a line for each certificate that was signed: number, end, URI, and "joined"
 //                    if it is the first of a machine that has come with a token. An issuer of
-//                    issuers.h adds mark=MARK, and after=MARK of the certificate that has asked
+//                    issuers.h adds mark=MARK, and after=MARK for the chain of whoever has asked
 //   crl.pem          its revocation list; missing until one is needed. Lists of others may follow
 //   pending          instead of all these: the node gets its issuing key when it becomes a voter
 //
@@ -43,8 +43,11 @@ class AuthorityFolder {
   const Issuers& issuers() const { return issuers_; }
   // The number of authorities above this one.
   std::size_t depth() const { return depth_; }
-  // What is signed from now on is for the holder of this certificate, and is revoked with it.
-  void sign_for_holder_of(const X509* shown) { after_ = issued_mark(shown); }
+  // What is signed from now on is for the holder of the first certificate of this chain. It is
+  // revoked when the chain turns out to be.
+  void sign_for_holder_of(std::span<X509* const> chain) { after_ = issued_marks(chain); }
+  // Whether Ringroad has made it. Any other may be trusted for hosts outside the cluster.
+  bool is_own_making() const;
 
   // As issue_certificate() and certify_key().
   absl::StatusOr<Identity> issue(const std::string& uri, int days = kCertificateDays,
@@ -99,7 +102,8 @@ class AuthorityFolder {
   struct Issued {
     std::string number, end, uri;  // ends sort as time passes
     bool has_joined = false;
-    std::string mark{}, after{};
+    std::string mark{};
+    std::vector<std::string> after{};
   };
   absl::StatusOr<std::vector<Issued>> issued() const;
   absl::Status write_down(const X509* certificate, const std::string& uri) const;
@@ -115,7 +119,7 @@ class AuthorityFolder {
   std::string above_;
   std::size_t depth_ = 0;
   Issuers issuers_;
-  std::string after_;
+  std::vector<std::string> after_;
 };
 
 // Replaces a node's or, by its name, a person's certificate and key. The certificate goes first, as

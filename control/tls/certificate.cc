@@ -28,6 +28,9 @@ using Bio = std::unique_ptr<BIO, Freed<BIO_free>>;
 constexpr char kMakeAnother[] = "; ringroad cert create makes the right one";
 constexpr int kSecurityBitsMin = 112;  // P-256 has 128, RSA of 2,048 bits 112
 
+// The library would ask for one on the terminal, where nobody is there to give it.
+int no_password(char*, int, int, void*) { return -1; }
+
 Bio reader_of(std::string_view text) {
   return Bio(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
 }
@@ -68,7 +71,7 @@ absl::StatusOr<std::vector<Kind>> read_all(const std::string& path, const char* 
   if (!pem.ok()) return pem.status();
   const Bio bio = reader_of(*pem);
   std::vector<Kind> all;
-  while (auto* one = read_next(bio.get(), nullptr, nullptr, nullptr)) all.emplace_back(one);
+  while (auto* one = read_next(bio.get(), nullptr, no_password, nullptr)) all.emplace_back(one);
   const unsigned long error = ERR_peek_last_error();
   const bool is_end =
       ERR_GET_LIB(error) == ERR_LIB_PEM && ERR_GET_REASON(error) == PEM_R_NO_START_LINE;
@@ -208,7 +211,7 @@ long seconds_until(const ASN1_TIME* time) {
 }
 
 Certificate certificate_in(std::string_view pem) {
-  Certificate first(PEM_read_bio_X509(reader_of(pem).get(), nullptr, nullptr, nullptr));
+  Certificate first(PEM_read_bio_X509(reader_of(pem).get(), nullptr, no_password, nullptr));
   ERR_clear_error();
   return first;
 }
@@ -255,9 +258,7 @@ absl::StatusOr<PrivateKey> read_private_key(const std::string& path) {
   auto pem = read_text_file(path, kPemBytesMax);
   if (!pem.ok()) return pem.status();
   const Bio bio = reader_of(*pem);
-  // No password is asked for: nobody is there to give it.
-  const auto refuse = [](char*, int, int, void*) { return -1; };
-  PrivateKey key(PEM_read_bio_PrivateKey(bio.get(), nullptr, refuse, nullptr));
+  PrivateKey key(PEM_read_bio_PrivateKey(bio.get(), nullptr, no_password, nullptr));
   wipe(pem->data(), pem->size());
   if (key != nullptr) return key;
   ERR_clear_error();

@@ -31,8 +31,8 @@ absl::Status install_issuer(const SecurityConfig& security, const Identity& made
     return absl::InvalidArgumentError("this node's ca.pem or clock does not admit the new issuer");
   }
   const std::vector<X509*> chain = issuers->chain_of(certificate);
-  if (auto status = append_authorities(security.tls_directory, chain); !status.ok()) return status;
-  return AuthorityFolder::replace(security.tls_issuer, chain, made.key.get());
+  const absl::Status status = AuthorityFolder::replace(security.tls_issuer, chain, made.key.get());
+  return status.ok() ? append_authorities(security.tls_directory, chain) : status;
 }
 
 }  // namespace
@@ -66,14 +66,16 @@ void CertificateRenewer::look(const Credentials& credentials) {
   if (security.tls_issuer.empty()) return;
   const auto authority =
       AuthorityFolder::open_for_node(security.tls_issuer, security.tls_directory);
-  if (!authority.ok()) return;
+  // A single authority may be left over from before the cluster's was replaced.
+  if (!authority.ok() || (credentials.facts().do_voters_issue && !authority->is_issuer())) return;
   rank_ = static_cast<std::uint8_t>(2 + std::min(authority->depth(), kIssuerChainMax));
   // While the authority is being replaced, the node's certificate may have another root.
   const Certificate own = certificate_of(config_, config_.local_node.node_id);
   if (own == nullptr) return;
   const std::vector<X509*> chain = authority->issuers().chain_of(own.get());
-  has_foreign_signer_ = chain.size() > 1 && X509_cmp(chain[1], authority->certificate()) != 0 &&
-                        (authority->authority_pem() + authority->above_pem()).ends_with(pem_of(chain.back()));
+  has_foreign_signer_ =
+      chain.size() > 1 && X509_cmp(chain[1], authority->certificate()) != 0 &&
+      (authority->authority_pem() + authority->above_pem()).ends_with(pem_of(chain.back()));
 }
 
 bool CertificateRenewer::is_due(Purpose purpose, const CertificateFacts& facts) const {
@@ -150,6 +152,8 @@ void CertificateRenewer::answer(NodeId from, Purpose purpose, std::span<const st
   // On a plain link anybody can call himself any node.
   if (!can_issue() || !issuer_ || config_.security.accept_plain) return;
   if (purpose == Purpose::kIssuer && !has_node(voters_, from)) return;
+  // A member that lies would pose as another one's gateway.
+  if (purpose == Purpose::kGateway && config_.consensus.mode == ConsensusMode::kByzantine) return;
   const Certificate shown = certificate_of(config_, from);
   const std::vector<std::byte> reply = issuer_->answer(from, message, now, shown.get());
   if (reply.empty()) return;

@@ -224,7 +224,11 @@ CertificateFacts Credentials::facts() const {
 std::string Credentials::revocation_of(const PeerCertificate& peer, NodeId whose) const {
   Verdict verdict = judge(peer.own.get(), peer.others.get(), nodes_as_parties(whose, node_),
                           uri_of(peer.own.get()));
-  return verdict.is_revoked() ? std::move(verdict.fault) : std::string();
+  // Its authority was taken out of ca.pem. If that voids this node's own too, it is a mistake.
+  const bool is_dropped = verdict.error == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN ||
+                          verdict.error == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY;
+  const bool has_ended = verdict.is_revoked() || (is_dropped && fault().empty());
+  return has_ended ? std::move(verdict.fault) : std::string();
 }
 
 }  // namespace ringroad::control

@@ -63,7 +63,8 @@ class Credentials {
   // Judges somebody else's by these files: see judge_certificate().
   Verdict judge(X509* certificate, STACK_OF(X509) * others, const Parties& parties,
                 const std::string& uri) const;
-  // Says that the certificate of a peer is revoked by now. Empty: it is not.
+  // Says that the certificate of a peer is revoked by now, or its authority dropped. Empty: it is
+  // not.
   std::string revocation_of(const PeerCertificate& peer, NodeId whose) const;
 
   // Whether an authority of ca.pem or node.pem has signed it.

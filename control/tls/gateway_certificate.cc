@@ -86,13 +86,13 @@ GatewayCertificate look_at_gateway(const NodeConfig& config, const Credentials& 
   const Lifetime life = lifetime_of(certificate);
   GatewayCertificate found{.hosts = hosts_of(certificate), .ends = {}, .has_ended = life.has_ended};
   if (life.ends_soon) found.ends = time_text(X509_get0_notAfter(certificate));
+  const bool is_obtained = is_beside_node && is_named_for(certificate, config.local_node.node_id);
   if (!credentials.has_signer_of(certificate)) {
-    // The node has obtained it from an authority that was replaced since.
-    found.is_due = is_beside_node && is_named_for(certificate, config.local_node.node_id);
+    found.is_due = is_obtained;  // the cluster's authority was replaced since
     return found;
   }
   found.is_due = life.is_old || life.is_early;
-  if (!is_beside_node) return found;
+  if (!is_obtained) return found;
   // The node has moved, or its gateway has a new name. The machine's own name may change often.
   for (const std::string& host : hosts_of(config)) {
     const bool is_needed = parse_ip(host) || host == without_port(gateway.advertise);

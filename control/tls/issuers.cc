@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <charconv>
 #include <ctime>
-#include <iterator>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -71,6 +70,13 @@ std::string issued_mark(const X509* certificate) {
                          hash_of_signed_part(certificate));
 }
 
+std::vector<std::string> issued_marks(std::span<X509* const> chain) {
+  std::vector<std::string> marks;
+  marks.reserve(chain.size());
+  for (const X509* const one : chain) marks.push_back(issued_mark(one));
+  return marks;
+}
+
 std::string revoked_mark(const X509* certificate) { return revoked_mark(issued_mark(certificate)); }
 
 std::string revoked_mark(std::string mark) {
@@ -135,8 +141,9 @@ bool Issuers::has(const X509* issuer) const {
 }
 
 bool Issuers::is_listed(const std::string& serial) const {
-  return std::ranges::any_of(
-      lists_, [&](const RevocationList& list) { return control::is_listed(list.get(), serial); });
+  return std::ranges::any_of(lists_, [&](const RevocationList& list) {
+    return control::is_listed(list.get(), serial) && signer_of(list.get()) != nullptr;
+  });
 }
 
 bool Issuers::is_revoked(const X509* certificate) const {
@@ -156,10 +163,11 @@ bool Issuers::is_of_revoked(const X509_CRL* list) const {
   return signer != nullptr && is_revoked(signer);
 }
 
-bool Issuers::was_issued_in_time(const X509* certificate) const {
-  const std::string mark = issued_mark(certificate);
+bool Issuers::was_issued_in_time(const std::string& mark) const {
   return std::ranges::any_of(lists_, [&](const RevocationList& list) {
-    return control::is_listed(list.get(), mark) && !is_of_revoked(list.get());
+    if (!control::is_listed(list.get(), mark)) return false;
+    const X509* const signer = signer_of(list.get());
+    return signer != nullptr && !is_revoked(signer);
   });
 }
 
@@ -175,20 +183,25 @@ std::vector<X509*> Issuers::chain_of(X509* certificate) const {
   return {};
 }
 
-int Issuers::revoked_issuer(std::span<X509* const> chain) const {
-  for (std::size_t i = 1; i < chain.size(); ++i) {
-    if (is_revoked(chain[i]) && !was_issued_in_time(chain[i - 1])) return static_cast<int>(i);
+int Issuers::revoked_issuer(std::span<const std::string> marks) const {
+  for (std::size_t i = 1; i < marks.size(); ++i) {
+    if (is_listed(revoked_mark(marks[i])) && !was_issued_in_time(marks[i - 1]))
+      return static_cast<int>(i);
   }
   return -1;
 }
 
+int Issuers::revoked_depth(std::span<const std::string> marks) const {
+  return is_listed(revoked_mark(marks.front())) ? 0 : revoked_issuer(marks);
+}
+
 int Issuers::revoked_depth(std::span<X509* const> chain) const {
-  return is_revoked(chain.front()) ? 0 : revoked_issuer(chain);
+  return revoked_depth(issued_marks(chain));
 }
 
 bool Issuers::is_admitted(X509* certificate) const {
   const std::vector<X509*> chain = chain_of(certificate);
-  return !chain.empty() && revoked_issuer(chain) < 0;
+  return !chain.empty() && revoked_issuer(issued_marks(chain)) < 0;
 }
 
 std::vector<std::string> Issuers::issued_to(NodeId node) const {
@@ -216,8 +229,12 @@ std::vector<std::string> Issuers::entries_of(NodeId node) const {
   std::vector<std::string> entries;
   for (const RevocationList& list : lists_) {
     const X509* const signer = signer_of(list.get());
-    if (signer == nullptr || node_of_issuer(signer) != node || is_revoked(signer)) continue;
-    std::ranges::move(serials_in(list.get()), std::back_inserter(entries));
+    if (signer == nullptr || is_revoked(signer)) continue;
+    const bool is_its = node_of_issuer(signer) == node;
+    for (std::string& serial : serials_in(list.get())) {
+      if (!is_outdated_mark(serial) && (is_its || is_issued_mark(serial)))
+        entries.push_back(std::move(serial));
+    }
   }
   return entries;
 }

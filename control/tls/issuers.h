@@ -35,6 +35,7 @@ NodeId node_of_issuer(const X509* certificate);
 std::string issued_mark(const X509* certificate);
 std::string revoked_mark(const X509* certificate);
 bool is_issued_mark(const std::string& serial);
+std::vector<std::string> issued_marks(std::span<X509* const> chain);
 // The following take an issued mark.
 std::string revoked_mark(std::string mark);
 // Whether its certificate has ended, more than `days` ago.
@@ -56,6 +57,7 @@ class Issuers {
   bool empty() const { return certificates_.empty(); }
   std::span<const Certificate> certificates() const { return certificates_; }
   bool has(const X509* issuer) const;
+  // In the list of one of these issuers.
   bool is_listed(const std::string& serial) const;
   bool is_revoked(const X509* certificate) const;
 
@@ -63,6 +65,8 @@ class Issuers {
   std::vector<X509*> chain_of(X509* certificate) const;
   // The index of the certificate in `chain` whose revocation voids the first one; -1: none.
   int revoked_depth(std::span<X509* const> chain) const;
+  // Likewise for a chain of issued marks.
+  int revoked_depth(std::span<const std::string> marks) const;
   // Whether it leads to a root, and no revoked issuer has signed a link of that chain too late.
   bool is_admitted(X509* certificate) const;
   bool may_issue(X509* issuer) const { return is_admitted(issuer) && !is_revoked(issuer); }
@@ -73,13 +77,14 @@ class Issuers {
   std::vector<std::string> issued_to(NodeId node) const;
   // The entries that end a node's access. `shown` is the certificate that it uses, or null.
   std::vector<std::string> marks_to_revoke(NodeId node, const X509* shown) const;
-  // All entries in the lists of the node's issuers. The list that revokes it takes them over.
+  // What the list that revokes the node takes over: all entries of the node's issuers, and the
+  // issued marks of the others, which somebody else may be revoking at the same time.
   std::vector<std::string> entries_of(NodeId node) const;
 
  private:
   const X509* signer_of(const X509_CRL* list) const;
-  bool was_issued_in_time(const X509* certificate) const;
-  int revoked_issuer(std::span<X509* const> chain) const;
+  bool was_issued_in_time(const std::string& mark) const;
+  int revoked_issuer(std::span<const std::string> marks) const;
 
   std::vector<Certificate> certificates_;
   std::vector<RevocationList> lists_;

@@ -199,11 +199,8 @@ absl::StatusOr<Joining::Joined> Joining::join(const Issuer& issuer, const std::s
   const Token* const known = token.node != kNoNode ? &token : earlier_of(key.get(), now);
   const auto node = known != nullptr ? known->node : choose_id(issuer, *authority, token, now);
   if (!node.ok()) return node.status();
-  if (as_member && known != nullptr && !known->mark.empty() &&
-      (authority->is_issuer() ? authority->issuers().is_listed(revoked_mark(known->mark))
-                              : authority->has_revoked(*node).value_or(true))) {
-    return absl::PermissionDeniedError("the certificate of this key was revoked");
-  }
+  if (auto status = check_not_revoked(*authority, as_member ? known : nullptr); !status.ok())
+    return status;
   const auto certificate = authority->certify_newcomer(key.get(), node_uri(issuer.cluster, *node));
   if (!certificate.ok()) return certificate.status();
   auto joined = answer_with(issuer, *authority, certificate->get());
@@ -226,14 +223,25 @@ absl::StatusOr<NodeId> Joining::next_id(const Issuer& issuer, const std::string&
   return authority->is_issuer() ? choose_id(issuer, *authority, **token, now) : kNoNode;
 }
 
-absl::StatusOr<NodeId> Joining::replaced_by(const std::string& secret, const std::string& request,
-                                            Nanos now) {
+absl::Status Joining::check_not_revoked(const AuthorityFolder& authority, const Token* token) {
+  if (token == nullptr || token->mark.empty()) return absl::OkStatus();
+  const bool is_revoked = authority.is_issuer()
+                              ? authority.issuers().is_listed(revoked_mark(token->mark))
+                              : authority.has_revoked(token->node).value_or(true);
+  return is_revoked ? absl::PermissionDeniedError("the certificate of this key was revoked")
+                    : absl::OkStatus();
+}
+
+absl::StatusOr<NodeId> Joining::replaced_by(const Issuer& issuer, const std::string& secret,
+                                            const std::string& request, Nanos now) {
   PrivateKey key;
   const auto token = find_of_member(secret, request, now, key);
   if (!token.ok()) return token.status();
-  if ((*token)->replaces != kNoNode) return (*token)->replaces;
-  const Token* const earlier = earlier_of(key.get(), now);
-  return earlier == nullptr ? kNoNode : earlier->replaces;
+  const auto authority = open_authority(issuer);
+  if (!authority.ok()) return authority.status();
+  const Token* const known = (*token)->key != nullptr ? *token : earlier_of(key.get(), now);
+  if (auto status = check_not_revoked(*authority, known); !status.ok()) return status;
+  return known == nullptr ? kNoNode : known->replaces;
 }
 
 absl::Status Joining::replace(const std::string& secret, const std::string& request, NodeId node,
@@ -265,7 +273,7 @@ absl::StatusOr<Joining::Joined> Joining::readmit(const Issuer& issuer, const std
   const NodeId node = node_of(uri_of(old), issuer.cluster);
   if (auto status = check_old(issuer, *authority, old, node); !status.ok()) return status;
   if (auto status = check(node); !status.ok()) return status;
-  authority->sign_for_holder_of(old);
+  authority->sign_for_holder_of({&old, 1});
   const auto certificate = authority->certify(key.get(), node_uri(issuer.cluster, node));
   if (!certificate.ok()) return certificate.status();
   auto joined = answer_with(issuer, *authority, certificate->get());

@@ -55,9 +55,9 @@ class Joining {
   // The id that join() would choose for a new member now. kNoNode: the request has one already.
   absl::StatusOr<NodeId> next_id(const Issuer& issuer, const std::string& secret,
                                  const std::string& request, Nanos now);
-  // The member that the machine of this request replaces. kNoNode: none.
-  absl::StatusOr<NodeId> replaced_by(const std::string& secret, const std::string& request,
-                                     Nanos now);
+  // The member that the machine of this request replaces. kNoNode: none. Fails if it was revoked.
+  absl::StatusOr<NodeId> replaced_by(const Issuer& issuer, const std::string& secret,
+                                     const std::string& request, Nanos now);
   // From now on the secret is for that machine, which gets the id of `node` if it may have it.
   absl::Status replace(const std::string& secret, const std::string& request, NodeId node,
                        Nanos now);
@@ -89,6 +89,7 @@ class Joining {
                               PrivateKey& key);
   absl::StatusOr<NodeId> choose_id(const Issuer& issuer, const AuthorityFolder& authority,
                                    const Token& token, Nanos now) const;
+  static absl::Status check_not_revoked(const AuthorityFolder& authority, const Token* token);
   const Token* earlier_of(const EVP_PKEY* key, Nanos now) const;
   absl::StatusOr<Token*> find_of_member(const std::string& secret, const std::string& request,
                                         Nanos now, PrivateKey& key);

@@ -176,7 +176,14 @@ absl::StatusOr<Certificate> RenewalIssuer::certify(Purpose purpose, NodeId node,
       return absl::ResourceExhaustedError(absl::StrCat(
           kSignedInADayMax, " certificates were signed for it today; fix: check its clock"));
     }
-    authority->sign_for_holder_of(shown);
+    authority->sign_for_holder_of(authority->issuers().chain_of(shown));
+  }
+  const auto is_wildcard = [](const std::string& host) { return host.find('*') != host.npos; };
+  if (purpose == Purpose::kGateway &&
+      (!authority->is_own_making() || std::ranges::any_of(hosts, is_wildcard))) {
+    return absl::PermissionDeniedError(
+        "a node gets no certificate for a wildcard, nor for any host from an outside authority; "
+        "fix: ringroad cert create --gateway HOSTS");
   }
   if (purpose == Purpose::kIssuer) return authority->certify_issuer(key->get(), cluster_, node);
   return authority->certify(key->get(), uri, kCertificateDays, hosts);

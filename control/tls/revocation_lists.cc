@@ -41,7 +41,10 @@ auto rank_of(X509_CRL* list) {
 void drop_lists_of_revoked(std::vector<X509_CRL*>& lists,
                            const std::vector<Certificate>& authorities) {
   Issuers all, current;
-  for (const Certificate& one : authorities) all.add(one.get());
+  for (const Certificate& one : authorities) {
+    all.add(one.get());
+    current.add(one.get());
+  }
   for (X509_CRL* const list : lists) all.add(list);
   for (X509_CRL* const list : lists) {
     if (!all.is_of_revoked(list)) current.add(list);

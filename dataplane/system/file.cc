@@ -36,7 +36,10 @@ absl::Status write_new(const std::string& path, const NewFile& file) {
   const bool is_foreign = ::stat(file.path.c_str(), &old) == 0 &&
                           ::fstat(opened.get(), &own) == 0 &&
                           (old.st_uid != own.st_uid || old.st_gid != own.st_gid);
-  if (is_foreign && ::fchown(opened.get(), old.st_uid, old.st_gid) != 0) return fault_at(path);
+  // A file that root has put into this user's directory becomes the user's.
+  const bool may_change_owner = old.st_uid == 0 && own.st_uid != 0;
+  if (is_foreign && !may_change_owner && ::fchown(opened.get(), old.st_uid, old.st_gid) != 0)
+    return fault_at(path);
   if (::fchmod(opened.get(), file.mode) != 0) return fault_at(path);
   for (std::string_view rest = file.text; !rest.empty();) {
     const ssize_t written = ::write(opened.get(), rest.data(), rest.size());

@@ -2,6 +2,7 @@
 import contextlib
 import ctypes
 import dataclasses
+import errno
 import fcntl
 import ipaddress
 import pathlib
@@ -131,6 +132,17 @@ def toward(ip: str) -> Address:
         return _stable_beside(source) if source in _unstable() else named(source)
     raise Failed(f"this machine has no route to {ip}; it has {_listed(of_machine())}",
                  "connect both machines to one network")
+
+
+def is_taken(ip: str, port: int) -> bool:
+    """Whether a program listens at that TCP port."""
+    try:
+        with socket.socket(family_of(ip)) as probe:
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, True)
+            probe.bind((ip, port))
+    except OSError as error:
+        return error.errno == errno.EADDRINUSE
+    return False
 
 
 def is_free(ip: str, port: int, kind: socket.SocketKind) -> bool:

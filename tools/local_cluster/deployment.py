@@ -25,7 +25,7 @@ import subprocess
 import sys
 import typing
 
-from local_cluster import node_files, places, programs, traces, units
+from local_cluster import addresses, node_files, places, programs, traces, units
 from local_cluster.place import DEPLOY
 from local_cluster.process import HALTED, TRACED, Process, end_all
 from local_cluster.text_file import read_text
@@ -101,7 +101,8 @@ class Deployment:
             return cls(lasting, places.runtime_directory())
         if "RINGROAD_RUNTIME_DIR" not in os.environ and places.owner_of(
                 f"{places.SYSTEM_NODE}/deployment") == os.getuid():
-            return cls(places.SYSTEM_NODE, places.SYSTEM)
+            return cls(os.path.realpath(places.SYSTEM_NODE) if os.path.islink(places.SYSTEM_NODE)
+                       else places.SYSTEM_NODE, places.SYSTEM)
         running = traces.running_deployments()  # one may have lost its folder
         lost = (sockets for sockets in places.possible_directories()
                 if f"{sockets}/deployment" in running)
@@ -230,10 +231,16 @@ class Deployment:
     def gateway(self) -> node_files.Json:
         """The settings of the gateway of a machine's node. Empty while it is to have none."""
         with contextlib.suppress(Failed, ValueError, AttributeError, KeyError, TypeError):
-            if self.node and self.stage == COMPLETE:
+            if self.node and self.stage == COMPLETE and self.manager != units.OLD_UNITS:
                 settings = dict(json.loads(read_text(self.config_of(self.node)))["gateway"])
                 return settings if settings["listen"] else {}
         return {}
+
+    def has_foreign_gateway(self) -> bool:
+        """Whether something that this program has not started listens at the gateway's address."""
+        host, _, port = str(self.gateway().get("listen", "")).rpartition(":")
+        return port.isdigit() and self.state(f"node-{self.node}-gateway") == "stopped" and (
+            addresses.is_taken(host.strip("[]"), int(port)))
 
     @property
     def is_system(self) -> bool:

@@ -8,6 +8,7 @@ import subprocess
 from local_cluster import node_files, places, programs, units
 from local_cluster.command_line import Options
 from local_cluster.console import say
+from local_cluster.deployment import SUPERVISOR_SCRIPT
 from local_cluster.hosts import File, Host
 from local_cluster.node_files import Json
 from local_cluster.place import BUILD, IS_INSTALLED
@@ -38,6 +39,7 @@ class HostFiles:
         self.cluster = options.get("--name", _name_of(next(iter(self.configs.values()), {})))
         if hosts[0].is_plain:
             self._complete_plain_list(addresses)
+        self._with_own_certificate: set[int] = set()
         self._as_written = json.loads(json.dumps(list(map(self.config_of, hosts))))
         for host in hosts:
             self._check(host)
@@ -94,12 +96,14 @@ class HostFiles:
         _section(config, "host").setdefault("socket", f"{run}.sock")
         _section(config, "control").setdefault("socket", f"{run}-control.sock")
         _section(config, "control", "audit").setdefault("file", f"{logs}/{name}-audit.log")
+        config["control"]["audit"].setdefault("rotate_mb", node_files.AUDIT_MB)
         if host.is_system:
             config["host"].setdefault("group", places.SYSTEM_USER)
-            config["control"]["audit"].setdefault("rotate_mb", node_files.AUDIT_MB)
         tls = _section(config, "security", "tls")
-        if tls.get("enabled", True):
-            tls.setdefault("directory", _tls_folder(host))
+        if tls.get("directory", f"{host.directory}/tls") != f"{host.directory}/tls":
+            self._with_own_certificate.add(host.node)
+        elif tls.get("enabled", True) or "directory" in tls:
+            tls["directory"] = _tls_folder(host)
 
     def add_consensus(self, host: Host, is_byzantine: bool) -> None:
         consensus = _section(self.config_of(host), "consensus")
@@ -110,7 +114,8 @@ class HostFiles:
             self.config_of(host)["security"]["tls"].setdefault("directory", _tls_folder(host))
 
     def gets_certificate(self, host: Host) -> bool:
-        return bool(self.config_of(host)["security"]["tls"].get("directory") == _tls_folder(host))
+        return host.node not in self._with_own_certificate and (
+            "directory" in self.config_of(host)["security"]["tls"])
 
     def make_certificates(self) -> None:
         """Makes the missing ones, unless the authority's key is kept elsewhere."""
@@ -137,14 +142,16 @@ class HostFiles:
         return {f"programs/{name}": File(_read(f"{self.build}/{local}"), 0o755)
                 for name, local in FILES.items()}
 
-    def _system_files(self, host: Host) -> dict[str, File]:
-        tree, files = f"{host.directory}/programs", {}
+    def _files_to_run(self, host: Host) -> dict[str, File]:
+        """The gateway if it is configured, and what restarts the processes."""
+        config, tree, files = self.config_of(host), f"{host.directory}/programs", {}
         paths = {kind: f"{tree}/{kind}/ringroad-{kind}" for kind in ("dataplane", "control")}
-        if self.config_of(host).get("gateway", {}).get("listen"):
+        if config.get("gateway", {}).get("listen"):
             paths["gateway"] = f"{tree}/{GATEWAY}"
             files[f"programs/{GATEWAY}"] = File(_read(f"{self.build}/{programs.GATEWAY}"), 0o755)
-        data = self.config_of(host).get("consensus", {}).get("directory", "")
-        texts = units.system_files(host.node, paths, tree, data, [], may_use_package=False)
+        if not host.is_system:
+            return files | {"programs/supervisor.py": File(_read(SUPERVISOR_SCRIPT))}
+        texts = units.system_files(config, paths, tree, [], may_use_package=False)
         return files | {f"system/{name}": File(text.encode()) for name, text in texts.items()}
 
     def differing(self, host: Host, seen: list[str]) -> dict[str, File]:
@@ -152,8 +159,7 @@ class HostFiles:
         files = dict(self._programs)
         text = json.dumps(self.configs[host.node], indent=2) + "\n"
         files["node.json"] = File(text.encode(), 0o640)
-        if host.is_system:
-            files.update(self._system_files(host))
+        files.update(self._files_to_run(host))
         folder = f"{self.certificates}/node-{host.node}"
         if self.gets_certificate(host) and os.path.isdir(folder):
             for name in filter(lambda name: os.path.isfile(f"{folder}/{name}"),

@@ -1,7 +1,6 @@
 """Puts a machine's node where it belongs, for root and for a user, and removes it from there."""
 from __future__ import annotations
 
-import contextlib
 import glob
 import json
 import os
@@ -15,10 +14,6 @@ from local_cluster.place import IS_INSTALLED, ON_HOST, RESERVE
 from local_cluster.text_file import read_text
 from local_cluster.waiting import Failed
 
-# The same as in tools/manual/hardware.md. DPDK needs physical addresses and I/O ports there.
-CAPABILITIES = "CAP_SYS_ADMIN CAP_SYS_RAWIO CAP_IPC_LOCK CAP_DAC_OVERRIDE"
-WITHOUT_IOMMU = [f"CapabilityBoundingSet={CAPABILITIES}", f"AmbientCapabilities={CAPABILITIES}",
-                 "DeviceAllow=char-uio rw", "ProtectKernelTunables=no", "SystemCallFilter=@raw-io"]
 RUNTIME_FILES = (".sock", "-control.sock", "-balance.sock", "-balance", "-services")
 
 
@@ -26,6 +21,8 @@ def choose_place(deployment: Deployment, is_chosen: bool) -> None:
     """Sets the manager and the directories of a new node. `is_chosen`: by --directory."""
     is_system = units.is_root_under_systemd()
     deployment.manager = units.SYSTEM if is_system else units.SUPERVISOR
+    if is_system:
+        os.umask(0o022)  # the node's user has to pass through its directories
     if is_chosen or os.path.exists(deployment.marker):
         return
     if is_system:
@@ -64,37 +61,23 @@ def make_system_folders() -> None:
         os.makedirs(path, mode=0o750, exist_ok=True)
 
 
-def _has_iommu(card: str) -> bool:
-    """Also true for a card that keeps its kernel driver."""
-    device = pathlib.Path("/sys/bus/pci/devices", card)
-    if (device / "driver").resolve().name in ("uio_pci_generic", "igb_uio"):
-        return False
-    with contextlib.suppress(OSError):
-        return "noiommu" not in (device / "iommu_group/name").read_text()
-    return True
-
-
-def _data_of(deployment: Deployment) -> str:
-    """The file may name another directory by now."""
-    with contextlib.suppress(Failed, ValueError, KeyError, TypeError):
-        config = json.loads(read_text(deployment.config_of(deployment.node)))
-        return str(config["consensus"]["directory"])
-    return deployment.log_folder
-
-
 def _install_system(deployment: Deployment) -> None:
-    build, more = deployment.build, []
-    if deployment.card:
-        more = [f'ExecStartPre=-+"{RESERVE}" --pages {CARD_PAGES}']
-        more += WITHOUT_IOMMU * (not _has_iommu(deployment.card))
-    paths = {kind: f"{build}/{name}" for kind, name in programs.OF_NODE.items()}
-    tree, data = os.path.dirname(build) if IS_INSTALLED else build, _data_of(deployment)
+    try:
+        config = dict(json.loads(read_text(deployment.config_of(deployment.node))))
+        build = deployment.build
+        files = units.system_files(
+            config, {kind: f"{build}/{name}" for kind, name in programs.OF_NODE.items()},
+            os.path.dirname(build) if IS_INSTALLED else build,
+            [f'ExecStartPre=-+"{RESERVE}" --pages {CARD_PAGES}'] * bool(deployment.card))
+    except (ValueError, KeyError, TypeError, AttributeError):
+        raise Failed(f"{deployment.config_of(deployment.node)}: is no configuration",
+                     "ringroad config check FILE    says why") from None
     staged = pathlib.Path(deployment.directory, "system")
     shutil.rmtree(staged, ignore_errors=True)
-    for name, text in units.system_files(deployment.node, paths, tree, data, more).items():
+    for name, text in files.items():
         (staged / name).parent.mkdir(parents=True, exist_ok=True)
         (staged / name).write_text(text)
-    programs.run(["sh", ON_HOST, "install", deployment.directory, str(deployment.node), data],
+    programs.run(["sh", ON_HOST, "install", deployment.directory, str(deployment.node)],
                  "the node's units cannot be installed", "")
 
 
@@ -104,6 +87,8 @@ def _links_of(deployment: Deployment) -> dict[str, str]:
     if deployment.sockets not in (deployment.directory, places.SYSTEM,
                                   os.path.dirname(deployment.directory)):
         links[f"{deployment.sockets}/deployment"] = deployment.directory
+    if deployment.is_system and deployment.directory != places.SYSTEM_NODE:
+        links[places.SYSTEM_NODE] = deployment.directory
     if deployment.own_sockets != deployment.sockets:
         for name in (f"node-{deployment.node}{end}" for end in RUNTIME_FILES):
             links[f"{deployment.sockets}/{name}"] = f"{deployment.own_sockets}/{name}"

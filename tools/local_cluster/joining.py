@@ -243,7 +243,7 @@ def join(deployment: Deployment, token: Token, options: Options) -> int:
         members.await_in_sync(deployment)
         # Nodes that join at once can see different learners, and would promote too many together.
         # Without a turn it goes on: one voter too many is better than a failed join.
-        with members.turn(deployment, members.PROMOTING, members.TURN_SECONDS):
+        with members.turn(deployment, members.PROMOTING, members.TURN_SECONDS + 10):
             members.promote_as_needed(deployment)
         deployment.remember("stage", COMPLETE)
         authority.await_issuers(deployment)

@@ -5,6 +5,7 @@ Every such node is a member of consensus.
 from __future__ import annotations
 
 import contextlib
+import threading
 import time
 import typing
 
@@ -17,7 +18,7 @@ from local_cluster.waiting import Failed, TimedOut, until
 LINK_PORT, DISCOVERY_PORT = 8801, 8899
 FRAME_STEP_BYTES = 16  # a link's search for the path's MTU is not more exact
 PROMOTING, RESTARTING = "ringroad/promoting/", "ringroad/restarting/"
-TURN_SECONDS = 60  # of the lease of a turn
+TURN_SECONDS = 120  # of the lease of a turn. A node that is down for longer loses its turn
 
 
 def call(deployment: Deployment, method: str, **params: typing.Any) -> Json:
@@ -45,13 +46,26 @@ def running_nodes(deployment: Deployment) -> set[int]:
             *(node for node, link in links_of(deployment).items() if link["state"] == "up")}
 
 
+def _is_narrow(link: Json) -> bool:
+    wanted = min(link["frame_bytes_max"], link["peer_frame_bytes_max"])
+    return bool((link["path_frame_bytes"] or 0) + FRAME_STEP_BYTES <= wanted)
+
+
 def await_links(deployment: Deployment, peers: dict[int, str]) -> None:
     """Waits for a link to each of these nodes, which carries packets of the full MTU."""
     fault: Failed | None = None
+    was_reset: set[int] = set()
 
     def are_up() -> bool:
         nonlocal fault
         links = links_of(deployment)
+        # A peer that stalls while the link probes its path makes it look narrow for a minute.
+        for node in peers.keys() & links.keys() - was_reset:
+            link = links[node]
+            search = 2 + 100 * (link["round_trip_smallest_seconds"] or 0)
+            if link["state"] == "up" and link["since_seconds"] > search and _is_narrow(link):
+                was_reset.add(node)
+                call(deployment, "link.reset", peer_id=node)
         fault = next(filter(None, (_fault_of_link(deployment, node, address, links.get(node))
                                    for node, address in peers.items())), None)
         return fault is None
@@ -85,7 +99,7 @@ def _fault_of_link(deployment: Deployment, node: int, address: str,
     headers = 48 if ":" in address else 28
     wanted = min(link["frame_bytes_max"], link["peer_frame_bytes_max"])
     carried = link["path_frame_bytes"] or 0
-    if carried + FRAME_STEP_BYTES > wanted:
+    if not _is_narrow(link):
         return None
     return Failed(f"the path to {peer} has a smaller MTU than the nodes' {wanted + headers}: "
                   "large packets are lost",
@@ -149,12 +163,21 @@ def turn(deployment: Deployment, keys: str, seconds: int) -> typing.Iterator[boo
         limit = seconds if first else deployment.patience
         return first == own or time.monotonic() > since + limit
 
+    def keep_turn() -> None:
+        while not is_done.wait(TURN_SECONDS / 6):
+            with contextlib.suppress(Failed):  # the node is restarting
+                command(deployment, "registry", "lease", "keep", lease)
+
+    is_done = threading.Event()
     try:
         until(is_over, 64 * seconds, "this node's turn", report=lambda _: say(
             f"         waiting for node {first.removeprefix(keys)}, which has its turn"
             if first else "         waiting for the registry"))
+        if first == own:
+            threading.Thread(target=keep_turn, daemon=True).start()
         yield first == own
     finally:
+        is_done.set()
         with contextlib.suppress(Failed):  # it has expired
             if lease:
                 command(deployment, "registry", "lease", "revoke", lease)

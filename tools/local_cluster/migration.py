@@ -40,7 +40,8 @@ def _moves(old: Deployment, new: Deployment) -> dict[str, str]:
              old.audit_file: new.audit_file,
              f"{old.config_of(old.node)}.peers": f"{new.config_of(old.node)}.peers"}
     for path in glob.glob(f"{glob.escape(old.directory)}/tls/*"):
-        moves.setdefault(path, f"{os.path.dirname(new.tls_folder)}/{os.path.basename(path)}")
+        target = f"{os.path.dirname(new.tls_folder)}/{os.path.basename(path)}"
+        moves.setdefault(path, f"{target}.unused" if target == new.tls_folder else target)
     return {source: target for source, target in moves.items() if source != target}
 
 
@@ -113,7 +114,8 @@ def _move(old: Deployment, new: Deployment, moves: dict[str, str], config: Json)
     for name in FOLDERS:
         os.makedirs(f"{new.directory}/{name}", mode=0o700, exist_ok=True)
     if new.is_system:
-        os.chmod(new.directory, 0o755)
+        for path in (new.directory, f"{new.directory}/consensus"):
+            os.chmod(path, 0o755)
         installing.make_system_folders()
     present = {source: target for source, target in moves.items() if os.path.exists(source)}
     for source, target in present.items():

@@ -14,10 +14,11 @@
 #   why                       the end of the log of each process that does not run
 #   record MEMBERS            notes the cluster's first members
 #   joined                    notes that the node has become a member
-#   install FOLDER            the user and the units in DIRECTORY/system, and the owner of the
-#                             node's files and of its log in FOLDER. Also for init and join
-#   migrate OLD NEW           moves a stopped node of release 0.4.0 and its log into that layout
-#   stop, start FOLDER        both processes: units of systemd where the node has them
+#   install                   the user and the units in DIRECTORY/system, and the owner of the
+#                             node's files. Also for init and join
+#   migrate OLD NEW           stops a node of release 0.4.0, and moves it and its log to that layout
+#   stop, start               the processes: units of systemd where the node has them, and otherwise
+#                             under a supervisor, if there is a python3
 set -eu
 command=$1 directory=$2 node=$3
 shift 3
@@ -26,6 +27,7 @@ config=/etc/ringroad/node-$node.json tls=/etc/ringroad/tls/node-$node units=/etc
 audit=node-$node-audit.log
 
 has_systemd() { [ -d /run/systemd/system ] && [ "$(id -u)" = 0 ]; }
+if has_systemd; then umask 022; fi  # the node's user has to pass through its directories
 is_system() { [ -L "$directory/node.json" ]; }
 # Release 0.4.0 wrote them.
 has_old_units() { grep -qsF "append:$directory/logs/" "$units/ringroad-node-$node-"*.service; }
@@ -50,6 +52,10 @@ running() {
       return 0
     fi
   fi
+  recorded "$1"
+}
+
+recorded() {
   [ -f "run/$1.process" ] || return 0
   read -r id start < "run/$1.process"
   # State, threads and start time in one read, since the process may end at any moment.
@@ -70,11 +76,20 @@ copy_files() {
   done
 }
 
-install_node() { # FOLDER
-  changed=$(copy_files own)
-  for name in dataplane control gateway; do
-    file=$units/ringroad-$name@$node.service.d/deploy.conf
-    if [ -e "$file" ] && [ ! -e "$directory/system/own$file" ]; then
+has_no_iommu() {
+  for path in /sys/bus/pci/drivers/uio_pci_generic/0* /sys/bus/pci/drivers/igb_uio/0* \
+    /dev/vfio/noiommu-*; do
+    if [ -e "$path" ]; then return 0; fi
+  done
+  return 1
+}
+
+install_node() {
+  changed=$(copy_files own) also=own
+  if has_no_iommu; then changed=$changed$(copy_files no-iommu) also=no-iommu; fi
+  for file in "$units"/ringroad-*@"$node".service.d/deploy*.conf; do
+    if [ -e "$file" ] && [ ! -e "$directory/system/own$file" ] &&
+      [ ! -e "$directory/system/$also$file" ]; then
       rm "$file"
       changed=yes
     fi
@@ -86,7 +101,7 @@ install_node() { # FOLDER
     systemd-tmpfiles --create /etc/tmpfiles.d/ringroad.conf
     { udevadm control --reload && udevadm trigger --subsystem-match=vfio; } || true
   fi
-  for path in "$config"* "$tls" /etc/ringroad/tls/ca "/var/lib/ringroad/$audit" "$1"; do
+  { ls -d "$config"*; cat "$directory/system/paths"; } | while read -r path; do
     if [ -e "$path" ]; then chown -RhP ringroad:ringroad "$path"; fi
   done
   chown -h ringroad:ringroad /etc/ringroad /etc/ringroad/tls /var/lib/ringroad
@@ -107,18 +122,21 @@ link_system() {
   ln -sfn "$config" node.json
 }
 
-check_free() {
-  for path in "$config" "$tls/node.pem" "/var/lib/ringroad/node-$node"; do
-    if [ -e "$path" ]; then
-      echo "$path belongs to a node that was set up another way; move it away" >&2
-      exit 1
-    fi
-  done
+check_free() { # PATH
+  if [ -e "$1" ]; then
+    echo "$1 belongs to a node that was set up another way; move it away" >&2
+    exit 1
+  fi
 }
 
 # Copies first, and removes the old files last, so it can be run again after an interruption.
 migrate() { # OLD NEW
-  [ -e migrating ] || check_free
+  if [ ! -e migrating ]; then
+    check_free "$config"
+    [ "$1" = "$2" ] || check_free "$2"
+    [ ! -d tls ] || check_free "$tls"
+  fi
+  stop_all
   touch migrating
   if ! is_system; then
     mkdir -p /etc/ringroad/tls /var/lib/ringroad
@@ -154,13 +172,34 @@ start_process() { # NAME PROGRAM
     fi
     return 0
   fi
-  setsid "$directory/programs/$2" --config "$directory/node.json" \
-    >> "logs/node-$node-$1.log" 2>&1 < /dev/null &
-  echo "$! $(cut -d' ' -f22 "/proc/$!/stat")" > "run/$1.process"
+  log=$directory/logs/node-$node-$1.log
+  stop_supervisor "$1"
+  if python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null; then
+    # The pipe closes once the program has been started and recorded.
+    # shellcheck disable=SC2094  # the supervisor truncates the log, and reads none of it meanwhile
+    {
+      RINGROAD_RECORD=$directory/run/$1.process setsid python3 -ISB programs/supervisor.py "$log" \
+        "$directory/programs/$2" --config "$directory/node.json" 2>> "$log" < /dev/null &
+      record "$1-supervisor"
+    } | cat
+  else
+    setsid "$directory/programs/$2" --config "$directory/node.json" >> "$log" 2>&1 < /dev/null &
+    record "$1"
+  fi
+}
+
+record() { echo "$! $(cut -d' ' -f22 "/proc/$!/stat")" > "run/$1.process"; }
+
+stop_supervisor() { # NAME
+  id=$(recorded "$1-supervisor")
+  if [ -n "$id" ]; then { kill -TERM "$id" && kill -CONT "$id"; } 2>/dev/null || true; fi
+  while [ -n "$(recorded "$1-supervisor")" ]; do sleep 0.05; done
+  rm -f "run/$1-supervisor.process"
 }
 
 # A dataplane hands leadership over and lets its messages end, which takes at most two seconds.
 stop_process() { # NAME
+  stop_supervisor "$1"
   if has_units && systemctl cat "$(unit_of "$1")" >/dev/null 2>&1; then
     systemctl stop "$(unit_of "$1")"
   fi
@@ -174,6 +213,10 @@ stop_process() { # NAME
   done
   if [ -n "$(running "$1")" ]; then kill -KILL "$id" || [ -z "$(running "$1")" ]; fi
   rm -f "run/$1.process"
+}
+
+stop_all() {
+  for name in gateway control dataplane; do stop_process "$name"; done
 }
 
 case $command in
@@ -220,7 +263,7 @@ case $command in
       exit 1
     fi
     if [ "${1:-}" = system ] && ! is_system; then
-      check_free
+      check_free "$config"
       link_system
     fi
     ;;
@@ -262,28 +305,29 @@ case $command in
     ;;
   record) echo "$1" > "$directory/first-members" ;;
   joined) rm -f "$directory/joining" ;;
-  install) install_node "$1" ;;
+  install) install_node ;;
   migrate)
     cd "$directory"
     migrate "$@"
     ;;
   stop)
     cd "$directory"
-    if is_system; then stop_process gateway; fi
-    stop_process control
-    stop_process dataplane
+    stop_all
     ;;
   start)
     cd "$directory"
     mkdir -p run logs
     rm -f outdated
     export RINGROAD_RUNTIME_DIR="$directory/run"
-    if is_system; then install_node "${1:-}"; fi
+    if is_system; then install_node; fi
     start_process dataplane dataplane/ringroad-dataplane
     start_process control control/ringroad-control
-    # It ends at once unless the configuration has a gateway, and is ready only with a quorum.
-    if is_system && grep -q '"gateway": {' node.json; then
+    gateway=tools/ringroad-gateway/ringroad-gateway
+    if [ ! -e "programs/$gateway" ]; then exit 0; fi
+    if is_system; then  # it is ready only with a quorum
       systemctl --quiet enable --now --no-block "$(unit_of gateway)"
+    elif ! has_units; then
+      start_process gateway "$gateway"
     fi
     ;;
 esac

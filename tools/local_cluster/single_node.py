@@ -252,11 +252,14 @@ def reconfigure(deployment: Deployment, options: Options) -> int:
     if "--gateway-listen" in options:
         deployment.check_programs(programs.GATEWAY)
         if deployment.manager == units.OLD_UNITS:
-            raise Failed("the units of release 0.4.0 have no gateway", f"sudo {DEPLOY} migrate")
+            raise Failed("the units of release 0.4.0 have no gateway",
+                         f"sudo {DEPLOY} migrate{deployment.option}")
         if not deployment.runs(f"node-{deployment.node}-gateway"):
             _check_gateway_port(options)
     _set_options(deployment, config, options)
     _check_config(deployment, config)
+    if "--address" not in options:  # the file names one that the machine may have lost
+        rolling.check_files(deployment, "--force" in options)
     needs_turn = "--rolling" in options and "--force" not in options
     with _turn_to_stop(deployment) if needs_turn else contextlib.nullcontext():
         ending.end_all(deployment)

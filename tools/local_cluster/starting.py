@@ -16,7 +16,7 @@ import time
 import typing
 
 from local_cluster import addresses, installing, machine, node_files, programs, sockets
-from local_cluster.console import say
+from local_cluster.console import say, warn
 from local_cluster.deployment import Deployment
 from local_cluster.membership import VOTERS_MAX
 from local_cluster.waiting import Failed, TimedOut, until
@@ -218,6 +218,10 @@ def _start_gateway(deployment: Deployment, name: str) -> None:
     """A gateway is ready only with a quorum, which may need machines that start later."""
     settings = deployment.gateway()
     if not settings:
+        return
+    if deployment.has_foreign_gateway():
+        warn(f"{name} is not started: a program listens at {settings['listen']} already",
+             "if that is a gateway that was started by hand, end it, and run this again")
         return
     deployment.check_programs(programs.GATEWAY)
     tls, control = settings.get("tls", {}), f"node-{deployment.node}-control"

@@ -4,7 +4,8 @@
 
 Its standard output closes once the program has been started. SIGTERM ends only the supervisor, so
 that the caller can then end the program without a race against a restart. The program writes to
-its log itself, and so outlives a supervisor that is killed.
+its log itself, and so outlives a supervisor that is killed. The file that $RINGROAD_RECORD names,
+if any, gets the program's id and start time.
 """
 import contextlib
 import os
@@ -49,13 +50,22 @@ def start(command: list[str]) -> subprocess.Popen:
         preexec_fn=lambda: signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS))
 
 
+def record(pid: int) -> None:
+    with contextlib.suppress(OSError, KeyError):
+        path = os.environ["RINGROAD_RECORD"]
+        with open(f"/proc/{pid}/stat", "rb") as stat, open(f"{path}.new", "wb") as file:
+            file.write(b"%d %s\n" % (pid, stat.read().rsplit(b") ", 1)[1].split()[19]))
+        os.replace(f"{path}.new", path)
+
+
 def supervise(log: str, command: list[str]) -> None:
     signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
     pause = PAUSE_SECONDS
-    while True:
+    while os.path.isdir(os.path.dirname(log)):  # else the node was deleted
         begun = time.monotonic()
         try:
             child = start(command)
+            record(child.pid)
             os.dup2(2, 1)
             while child.poll() is None:
                 if is_asked_to_end(LOOK_SECONDS):

@@ -14,6 +14,7 @@ import re
 import subprocess
 
 from local_cluster import places
+from local_cluster.node_files import Json
 from local_cluster.place import ON_HOST
 from local_cluster.waiting import Failed
 
@@ -23,6 +24,17 @@ KINDS = ("dataplane", "control", "gateway")
 TEMPLATES = pathlib.Path(ON_HOST).parents[1] / "packaging/systemd"
 SYSTEM_UNITS = "etc/systemd/system"
 PACKAGED_UNITS = ("/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system")
+# As ProtectHome=yes, but the node's user can reach what is bound below these directories.
+HIDDEN_HOMES = ["ProtectHome=no", "TemporaryFileSystem=/root:ro,mode=0755 /home:ro,mode=0755",
+                "InaccessiblePaths=-/run/user"]
+# The same as in tools/manual/hardware.md. DPDK needs physical addresses and I/O ports there.
+WITHOUT_IOMMU = """[Service]
+CapabilityBoundingSet=CAP_SYS_ADMIN CAP_SYS_RAWIO CAP_IPC_LOCK CAP_DAC_OVERRIDE
+AmbientCapabilities=CAP_SYS_ADMIN CAP_SYS_RAWIO CAP_IPC_LOCK CAP_DAC_OVERRIDE
+DeviceAllow=char-uio rw
+ProtectKernelTunables=no
+SystemCallFilter=@raw-io
+"""
 USER_KEYS = ("Description", "StartLimitIntervalSec", "Type", "Restart", "RestartSec",
              "RestartPreventExitStatus", "TimeoutStartSec", "TimeoutStopSec", "WatchdogSec")
 
@@ -76,30 +88,55 @@ def _is_packaged(kind: str, program: str) -> bool:
     return False
 
 
-def system_files(node: int, programs: dict[str, str], tree: str, data: str, more: list[str],
+def _audit_file(config: Json) -> str:
+    return str(config.get("control", {}).get("audit", {}).get("file", ""))
+
+
+def own_paths(config: Json) -> list[str]:
+    """What the configuration names for the node alone. It has to belong to the node's user."""
+    tls, gateway = config.get("security", {}).get("tls", {}), config.get("gateway", {})
+    return list(dict.fromkeys(filter(os.path.isabs, (
+        config.get("consensus", {}).get("directory", ""), tls.get("directory", ""),
+        tls.get("issuer", ""), gateway.get("tls", {}).get("directory", ""),
+        gateway.get("tokens_file", ""), _audit_file(config)))))
+
+
+def _outside(config: Json) -> list[str]:
+    """The paths that the packaged sandbox would hide, or make read-only."""
+    sockets = [os.path.dirname(config.get(key, {}).get("socket", ""))
+               for key in ("host", "control")]
+    paths = [os.path.dirname(path) if path == _audit_file(config) else path
+             for path in own_paths(config)]
+    packaged = (f"{places.SYSTEM_CONFIG}/", f"{places.SYSTEM_DATA}/", f"{places.SYSTEM}/")
+    return [path for path in dict.fromkeys(paths + sockets)
+            if os.path.isabs(path) and not f"{path}/".startswith(packaged)]
+
+
+def system_files(config: Json, programs: dict[str, str], tree: str, more: list[str],
                  may_use_package: bool = True) -> dict[str, str]:
-    """The texts that `on_host.sh install` puts on a machine, by their paths below its root.
+    """The texts that `on_host.sh install` takes, by their paths below DIRECTORY/system.
 
     `programs` has the path of each kind, and `tree` is the directory with them and their libraries.
-    `data` is that of the consensus log. `more` are further lines for the dataplane's service.
+    `more` are further lines for the dataplane's service.
     """
     files = {f"shared/{target}": (TEMPLATES / name).read_text() for name, target in (
         ("ringroad.target", f"{SYSTEM_UNITS}/ringroad.target"),
         ("ringroad.sysusers.conf", "etc/sysusers.d/ringroad.conf"),
         ("ringroad.tmpfiles.conf", "etc/tmpfiles.d/ringroad.conf"),
         ("ringroad.udev.rules", "etc/udev/rules.d/70-ringroad.rules"))}
+    files["paths"] = "".join(f"{path}\n" for path in own_paths(config))
     for kind, program in programs.items():
-        unit = f"own/{SYSTEM_UNITS}/ringroad-{kind}@{node}.service"
-        binds = []
+        unit = f"{SYSTEM_UNITS}/ringroad-{kind}@{config['local_node']['node_id']}.service"
+        lines = [f"BindPaths={_quoted('-' + path)}" for path in _outside(config)]
         if not (may_use_package and _is_packaged(kind, program)):
-            files[unit] = _template(kind).replace(f"@bindir@/ringroad-{kind}", _quoted(program))
-            binds.append(f"BindReadOnlyPaths={_quoted(tree)}")
-        if kind == "dataplane" and data and not data.startswith(f"{places.SYSTEM_DATA}/"):
-            binds.append(f"BindPaths={_quoted(data)}")
-        # The sandbox hides /home, /root and /tmp, and cannot bind below a hidden directory.
-        lines = binds + ["ProtectHome=tmpfs"] * bool(binds) + more * (kind == "dataplane")
+            files[f"own/{unit}"] = _template(kind).replace(f"@bindir@/ringroad-{kind}",
+                                                           _quoted(program))
+            lines.append(f"BindReadOnlyPaths={_quoted(tree)}")
+        lines += HIDDEN_HOMES * bool(lines) + more * (kind == "dataplane")
         if lines:
-            files[f"{unit}.d/deploy.conf"] = "\n".join(["[Service]", *lines, ""])
+            files[f"own/{unit}.d/deploy.conf"] = "\n".join(["[Service]", *lines, ""])
+        if kind == "dataplane" and any(one.get("kind") == "nic" for one in config.get("ports", [])):
+            files[f"no-iommu/{unit}.d/deploy-no-iommu.conf"] = WITHOUT_IOMMU
     return files
 
 
@@ -158,7 +195,7 @@ class Units:
         """Also enables the unit. If it `waits`, it returns when the process is ready."""
         if self.manager == OLD_UNITS and not self._file_of(name).exists():
             raise Failed(f"{name}: release 0.4.0 has made no unit for it",
-                         "sudo ringroad-deploy migrate")
+                         f"sudo ringroad-deploy migrate --directory {self.directory}")
         done = self._systemctl("enable", "--now", *["--no-block"] * (not waits), self.unit_of(name))
         if done.returncode != 0:
             raise Failed(f"{name} does not start: {done.stderr.strip().splitlines()[-1]}",
@@ -186,8 +223,9 @@ class Units:
             self._systemctl("disable", "--now", self.unit_of(name))
             path = self._file_of(name)
             path.unlink(missing_ok=True)
+            for drop_in in pathlib.Path(f"{path}.d").glob("deploy*.conf"):
+                drop_in.unlink()
             with contextlib.suppress(OSError):  # further drop-ins are the operator's
-                pathlib.Path(f"{path}.d/deploy.conf").unlink()
                 os.rmdir(f"{path}.d")
         self._systemctl("daemon-reload")
         self._systemctl("reset-failed", *map(self.unit_of, own))

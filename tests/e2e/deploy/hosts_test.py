@@ -262,7 +262,10 @@ def test_a_plain_list_grows_and_never_founds_again(scene):
             hosts.list_plainly(count)
             hosts.deploy()
             hosts.check_one_cluster(count)
-        for name in ("dataplane", "control"):
+        crashed = hosts.pid(1)
+        os.kill(crashed, signal.SIGKILL)
+        wait(lambda: hosts.pid(1) != crashed, 20, "the supervisor")
+        for name in ("dataplane-supervisor", "control-supervisor", "dataplane", "control"):
             os.kill(hosts.pid(1, name), signal.SIGKILL)
         shutil.rmtree(hosts.place(1))
         assert "could found a second cluster" in hosts.deploy(code=1).text()
@@ -302,7 +305,8 @@ def test_a_byzantine_cluster_is_founded_and_grows(scene):
 def test_units_for_other_programs_keep_the_packaged_sandbox(scene):
     """tests/vm runs them."""
     paths = {kind: os.path.abspath(scene.program(name)) for kind, name in OF_NODE.items()}
-    files = units.system_files(1, paths, os.path.abspath(scene.build), "/srv/100% log", [])
+    config = {"local_node": {"node_id": 1}, "consensus": {"directory": "/srv/100% log"}}
+    files = units.system_files(config, paths, os.path.abspath(scene.build), [])
     for kind, path in paths.items():
         written = files[f"own/etc/systemd/system/ringroad-{kind}@1.service"].splitlines()
         with open(scene.program(f"tools/packaging/systemd/ringroad-{kind}@.service"),
@@ -310,7 +314,7 @@ def test_units_for_other_programs_keep_the_packaged_sandbox(scene):
             differing = set(written) - set(file.read().splitlines())
         assert differing == {f'ExecStart="{path}" --config /etc/ringroad/node-%i.json'}
     drop_in = files["own/etc/systemd/system/ringroad-dataplane@1.service.d/deploy.conf"]
-    assert 'BindPaths="/srv/100%% log"' in drop_in, drop_in
+    assert 'BindPaths="-/srv/100%% log"' in drop_in, drop_in
 
 
 def test_wrong_files_are_refused_before_any_host_is_asked(scene):

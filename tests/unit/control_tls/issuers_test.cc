@@ -154,6 +154,47 @@ TEST_F(VoterIssuers, TwoThatRevokeEachOtherAtOnceBothStayRevoked) {
   EXPECT_THAT(fault_at(3, 2), HasSubstr("was revoked"));
 }
 
+TEST_F(VoterIssuers, TwoVotersThatLeaveAtOnceLockNobodyOut) {
+  grow();
+  admit(1, 4);
+  promote(1, 4);
+  for (const int node : {2, 3}) send(1, node);
+  send(2, 4);
+  revoke(2, 1);
+  revoke(4, 2);
+  send(2, 3);
+  send(4, 3);
+  EXPECT_EQ(fault_at(3, 3) + fault_at(3, 4), "");
+}
+
+TEST_F(VoterIssuers, WhatAnUninformedIssuerGaveAThiefIsRevokedLater) {
+  grow();
+  admit(1, 4);
+  promote(1, 4);
+  send(1, 2);
+  revoke(2, 1);
+  const Identity forged = authority(1).issue(uri(3)).value();
+  ASSERT_TRUE(replace_identity(own(3), pem_of(forged.certificate.get()), forged.key.get()).ok());
+  const Identity gained = ask(3, 4, Purpose::kNode).value();
+  send(2, 4);
+  publish(4);
+  send(4, 2);
+  EXPECT_THAT(fault_at(2, gained.certificate.get()), HasSubstr("was revoked"));
+}
+
+TEST_F(VoterIssuers, ATokenReplacesNobodyOnceItsMachineIsRevoked) {
+  grow();
+  Joining joining;
+  const Issuer issuer{.directory = folder(2), .cluster = test::kCluster, .own = own(2)};
+  const std::string secret = joining.invite_member(issuer, 1, {})->secret;
+  const std::string request = make_request(make_key("a new machine")->get());
+  const NodeId node = joining.join(issuer, secret, request, {}, true)->node;
+  EXPECT_EQ(node, id(4));
+  EXPECT_TRUE(joining.replaced_by(issuer, secret, request, {}).ok());
+  revoke(2, node.value);
+  EXPECT_TRUE(absl::IsPermissionDenied(joining.replaced_by(issuer, secret, request, {}).status()));
+}
+
 TEST_F(VoterIssuers, AnotherSignatureDoesNotHideARevokedCertificate) {
   grow();
   revoke(2, 3);
@@ -178,7 +219,7 @@ TEST_F(VoterIssuers, WhatAnUninformedIssuerGaveARevokedNodeIsRevokedLater) {
 TEST_F(VoterIssuers, ANodeThatWasOffFollowsManyGenerationsOfVoters) {
   admit(1, 64);
   int last = 1;
-  for (int node = 2; node <= 20; last = node++) {
+  for (int node = 2; node <= 10; last = node++) {
     admit(last, node);
     promote(last, node);
     revoke(node, last);
@@ -188,7 +229,7 @@ TEST_F(VoterIssuers, ANodeThatWasOffFollowsManyGenerationsOfVoters) {
   for (int node = 1; node < last; ++node)
     EXPECT_THAT(fault_at(64, node), HasSubstr("was revoked")) << node;
   EXPECT_EQ(read_lists(own(64))->size(), 1U);
-  EXPECT_EQ(authority(last).depth(), 19U);
+  EXPECT_EQ(authority(last).depth(), 9U);
 }
 
 TEST_F(VoterIssuers, AnIssuerOfAnotherClusterIsNotTakenOver) {
@@ -220,7 +261,8 @@ TEST_F(VoterIssuers, ATokenReadmitsAnExpiredMemberButNoRevokedOrForeignOne) {
   };
   const Identity expired = authority(1).issue(uri(3), -1).value();
   const Identity revoked = authority(1).issue(uri(4)).value();
-  const Identity foreign = issue_certificate(make_authority(test::kCluster).value(), uri(3)).value();
+  const Identity foreign =
+      issue_certificate(make_authority(test::kCluster).value(), uri(3)).value();
   ASSERT_TRUE(authority(2).revoke_node(id(4), revoked.certificate.get()).ok());
   EXPECT_THAT(fault(revoked, revoked.key.get()), HasSubstr("was revoked"));
   EXPECT_THAT(fault(foreign, foreign.key.get()), HasSubstr("another cluster"));

@@ -59,6 +59,18 @@ TEST_F(Revocation, EndsTheSecretsThatWereAgreedOnWithThatCertificate) {
   EXPECT_FALSE(wire.client.must_end_secrets());
 }
 
+TEST_F(Revocation, EndsTheSecretsOfAPeerWhoseAuthorityWasDropped) {
+  const Identity own = issue(uri_of_one_), other = make_authority(kCluster).value();
+  Wire wire(*read(kOne, own, authority_), good(kTwo));
+  wire.agree();
+  wire.client.set_credentials(*read(kOne, own, other));
+  wire.client.renew_soon(wire.now);
+  EXPECT_FALSE(wire.client.must_end_secrets()) << "this ca.pem refuses the node itself";
+  wire.client.set_credentials(*read(kOne, issue_certificate(other, uri_of_one_).value(), other));
+  wire.client.renew_soon(wire.now);
+  EXPECT_TRUE(wire.client.must_end_secrets());
+}
+
 // The next control process reads it from a file, so the revoked node need not answer.
 TEST_F(Revocation, EndsTheSecretsOfAnEarlierControlProcessWhosePeerIsRecalled) {
   const Identity own = issue(uri_of_one_), theirs = issue(uri_of_two_);

@@ -38,7 +38,7 @@ def a_new_node_of_deploy_hosts_needs_no_package_on_its_host(guest):
     guest.run(f"{WIPE}; rm -rf /opt/ringroad hosts.d certificates\n"
               "mkdir /root/aside; mv /lib/systemd/system/ringroad* /root/aside; userdel ringroad\n"
               "rm -rf /etc/ringroad /var/lib/ringroad /run/ringroad; systemctl daemon-reload")
-    guest.run(f"echo root@{guest.address} >hosts; {HOSTS}", seconds=600)
+    guest.run(f"echo root@{guest.address} /root/node >hosts; {HOSTS}", seconds=600)
     guest.run("ringroad registry put kept again --timeout 60")
     check_no_root(guest)
 

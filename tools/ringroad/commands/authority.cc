@@ -101,6 +101,8 @@ absl::Status write_believed(const std::string& place, const AuthorityFolder& aut
                             const std::string& directory) {
   std::vector<NewFile> files = {
       {place + "/ca.pem", authority.authority_pem() + authority.above_pem(), 0644}};
+  // One issuer's list alone would revoke chains that the lists of the others keep valid.
+  if (authority.is_issuer()) return replace_files(files);
   const auto revoked = read_whole_file(directory + "/ca/crl.pem", control::kPemBytesMax);
   if (revoked.ok()) {
     files.push_back({place + "/crl.pem", *revoked, 0644});
