@@ -77,6 +77,8 @@ def test_a_cluster_that_was_off_for_months_returns_without_a_quorum(scene):
     assert run_advice(b, a).out[-1].startswith("cluster ")
     assert b.run("ringroad registry get kept --timeout 60").out == ["yes"]
     b.eventually("ringroad cluster status")
+    a.run("ringroad-deploy stop; ringroad-deploy destroy; test -s home/.local/state/*/*/ca/ca.key")
+    assert b.await_problem("no running node can renew")["name"] == "no_issuer"
 
 
 def test_voters_and_gateways_renew_themselves_and_a_learner_returns(scene):

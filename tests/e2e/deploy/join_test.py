@@ -66,8 +66,8 @@ def test_the_manual_replaces_a_lost_single_authority(scene):
     for machine in (b, c):
         machine.join(a.invite())
     assert "run this on the machine of node 1" in b.run("ringroad-deploy invite", 1).text()
-    a.run("ringroad-deploy stop; ringroad-deploy destroy; test -s home/.local/state/*/*/ca/ca.key")
-    assert b.await_problem("no running node can renew")["name"] == "no_issuer"
+    a.run("ringroad-deploy destroy --force; test -z \"$(find . -name '*.key')\"")
+    b.await_problem("no running node can renew")
     assert "does not have the cluster's authority" in b.run("ringroad-deploy invite", 1).text()
 
     create, replace, take_over = blocks_of("### Replace the authority")
