@@ -1,36 +1,61 @@
 #!/bin/sh
 # What `deploy --hosts` runs on a host: ssh HOST sh -s -- COMMAND DIRECTORY NODE [ARGUMENT...]
 #
-#   where                     the address that ssh has reached, and a folder that the login may use
+#   where                     the address that ssh has reached, a folder that the login may use,
+#                             and whether the node has, or gets, the packaged user, files and units
 #   look FOLDER               the files that are there, with their SHA-256, which processes run,
 #                             whether they were started before the files changed, and the origin of
 #                             the consensus log in FOLDER
-#   claim                     makes DIRECTORY the node's, and fails when it is another's
+#   claim [system]            makes DIRECTORY the node's, and fails when it is another's. With
+#                             system, its node.json and tls are links into /etc/ringroad
 #   place                     puts the files of DIRECTORY/new where they belong
 #   format FOLDER MEMBERS CLUSTER ROLE   makes the consensus log, if there is none
 #   format-byzantine FOLDER FOUNDING TLS ROLE   likewise. ROLE is first or joining
 #   why                       the end of the log of each process that does not run
 #   record MEMBERS            notes the cluster's first members
-#   joined                    notes that the node has become a voter
-#   unit NAME COMMAND SOCKETS BEFORE   only writes a unit, for init and join
-#   stop, start               both processes: units of systemd where that runs
+#   joined                    notes that the node has become a member
+#   install                   the user and the units in DIRECTORY/system, and the owner of the
+#                             node's files. Also for init and join
+#   migrate OLD NEW           stops a node of release 0.4.0, and moves it and its log to that layout
+#   stop, start               the processes: units of systemd where the node has them, and otherwise
+#                             under a supervisor, if there is a python3
 set -eu
 command=$1 directory=$2 node=$3
 shift 3
 log_tool=programs/tools/ringroad-log/ringroad-log
+config=/etc/ringroad/node-$node.json tls=/etc/ringroad/tls/node-$node units=/etc/systemd/system
+audit=node-$node-audit.log
 
 has_systemd() { [ -d /run/systemd/system ] && [ "$(id -u)" = 0 ]; }
-unit_of() { echo "ringroad-node-$node-$1.service"; }
+if has_systemd; then umask 022; fi  # the node's user has to pass through its directories
+is_system() { [ -L "$directory/node.json" ]; }
+# Release 0.4.0 wrote them.
+has_old_units() { grep -qsF "append:$directory/logs/" "$units/ringroad-node-$node-"*.service; }
+has_units() { has_systemd && { is_system || has_old_units; }; }
+unit_of() {
+  if is_system; then echo "ringroad-$1@$node"; else echo "ringroad-node-$node-$1"; fi
+}
+log_of() {
+  if is_system; then
+    echo "journalctl -u $(unit_of "$1")"
+  else
+    echo "$directory/logs/node-$node-$1.log"
+  fi
+}
 
 # The id of a unit's process, or of a recorded one if that very process still runs.
 running() {
-  if has_systemd; then
+  if has_units; then
     id=$(systemctl show --property MainPID --value "$(unit_of "$1")")
     if [ "${id:-0}" != 0 ]; then
       echo "$id"
       return 0
     fi
   fi
+  recorded "$1"
+}
+
+recorded() {
   [ -f "run/$1.process" ] || return 0
   read -r id start < "run/$1.process"
   # State, threads and start time in one read, since the process may end at any moment.
@@ -40,57 +65,142 @@ running() {
   esac
 }
 
-# Started again after a failure, and with the machine. See tools/packaging/systemd.
-write_unit() { # NAME COMMAND SOCKETS [BEFORE]
-  cat > "/etc/systemd/system/$(unit_of "$1")" << UNIT
-[Unit]
-Description=Ringroad node $node: $1
-Wants=network-online.target
-After=network-online.target
-StartLimitIntervalSec=900
-StartLimitBurst=600
+# Copies the files below system/$1 to their places below /. Prints the names of those that changed.
+copy_files() {
+  [ -d "$directory/system/$1" ] || return 0
+  (cd "$directory/system/$1" && find . -type f) | while read -r file; do
+    if [ "$(cat "$directory/system/$1/$file")" != "$(cat "/$file" 2>/dev/null)" ]; then
+      install -D -m 644 "$directory/system/$1/$file" "/$file"
+      echo "$file"
+    fi
+  done
+}
 
-[Service]
-Type=notify
-Environment="RINGROAD_RUNTIME_DIR=$3"
-ExecStartPre=mkdir -p "$3"
-${4:+ExecStartPre=-$4}
-ExecStart=$2
-StandardOutput=append:$directory/logs/node-$node-$1.log
-StandardError=inherit
-Restart=on-failure
-RestartSec=500ms
-RestartPreventExitStatus=2
-TimeoutStopSec=15
-WatchdogSec=10
-LimitMEMLOCK=infinity
-LimitNOFILE=65536
-LimitRTPRIO=20
+has_no_iommu() {
+  for path in /sys/bus/pci/drivers/uio_pci_generic/0* /sys/bus/pci/drivers/igb_uio/0* \
+    /dev/vfio/noiommu-*; do
+    if [ -e "$path" ]; then return 0; fi
+  done
+  return 1
+}
 
-[Install]
-WantedBy=multi-user.target
-UNIT
-  systemctl daemon-reload
+install_node() {
+  changed=$(copy_files own) also=own
+  if has_no_iommu; then changed=$changed$(copy_files no-iommu) also=no-iommu; fi
+  for file in "$units"/ringroad-*@"$node".service.d/deploy*.conf; do
+    if [ -e "$file" ] && [ ! -e "$directory/system/own$file" ] &&
+      [ ! -e "$directory/system/$also$file" ]; then
+      rm "$file"
+      changed=yes
+    fi
+  done
+  # Without a package, nothing has made the user.
+  if ! id ringroad >/dev/null 2>&1 || ! systemctl cat ringroad.target >/dev/null 2>&1; then
+    changed=yes$(copy_files shared)
+    systemd-sysusers /etc/sysusers.d/ringroad.conf
+    systemd-tmpfiles --create /etc/tmpfiles.d/ringroad.conf
+    { udevadm control --reload && udevadm trigger --subsystem-match=vfio; } || true
+  fi
+  { ls -d "$config"*; cat "$directory/system/paths"; } | while read -r path; do
+    if [ -e "$path" ]; then chown -RhP ringroad:ringroad "$path"; fi
+  done
+  chown -h ringroad:ringroad /etc/ringroad /etc/ringroad/tls /var/lib/ringroad
+  [ -z "$changed" ] || systemctl daemon-reload
+  # A package upgrade restarts the nodes through it.
+  systemctl --quiet is-active ringroad.target || systemctl --quiet enable --now ringroad.target
+}
+
+# Programs find the sockets in the node's folder too.
+link_system() {
+  mkdir -p /etc/ringroad/tls /var/lib/ringroad run
+  chmod 750 /etc/ringroad /var/lib/ringroad
+  [ -d "$tls" ] || mkdir -m 700 "$tls"
+  ln -sfn "$tls" tls
+  for end in .sock -control.sock -balance.sock -balance -services; do
+    ln -sfn "/run/ringroad/node-$node$end" "run/node-$node$end"
+  done
+  ln -sfn "$config" node.json
+}
+
+check_free() { # PATH
+  if [ -e "$1" ]; then
+    echo "$1 belongs to a node that was set up another way; move it away" >&2
+    exit 1
+  fi
+}
+
+# Copies first, and removes the old files last, so it can be run again after an interruption.
+migrate() { # OLD NEW
+  if [ ! -e migrating ]; then
+    check_free "$config"
+    [ "$1" = "$2" ] || check_free "$2"
+    [ ! -d tls ] || check_free "$tls"
+  fi
+  stop_all
+  touch migrating
+  if ! is_system; then
+    mkdir -p /etc/ringroad/tls /var/lib/ringroad
+    if [ "$1" != "$2" ] && [ -d "$1" ]; then
+      rm -rf "$2"
+      cp -al "$1" "$2" 2>/dev/null || { rm -rf "$2" && cp -a "$1" "$2"; }
+    fi
+    if [ -d tls ] && [ ! -L tls ]; then
+      rm -rf "$tls"
+      cp -a tls "$tls"
+      mv tls tls.old
+    fi
+    if [ -e "logs/$audit" ]; then cp -a "logs/$audit" /var/lib/ringroad; fi
+    install -m 640 migrated.json "$config"
+    sync
+    for name in control dataplane; do
+      systemctl --quiet disable "ringroad-node-$node-$name" 2>/dev/null || true
+      rm -f "$units/ringroad-node-$node-$name.service"
+    done
+    systemctl daemon-reload
+    link_system
+  fi
+  [ "$1" = "$2" ] || rm -rf "$1"
+  rm -rf tls.old migrated.json migrating
 }
 
 start_process() { # NAME PROGRAM
   [ -z "$(running "$1")" ] || return 0
-  if has_systemd; then
-    write_unit "$1" "$directory/programs/$2 --config $directory/node.json" "$directory/run"
+  if has_units; then
     if ! systemctl --quiet enable --now "$(unit_of "$1")"; then
-      echo "the $1 does not start; its log: $directory/logs/node-$node-$1.log" >&2
+      echo "the $1 does not start; its log: $(log_of "$1")" >&2
       exit 1
     fi
     return 0
   fi
-  setsid "$directory/programs/$2" --config "$directory/node.json" \
-    >> "logs/node-$node-$1.log" 2>&1 < /dev/null &
-  echo "$! $(cut -d' ' -f22 "/proc/$!/stat")" > "run/$1.process"
+  log=$directory/logs/node-$node-$1.log
+  stop_supervisor "$1"
+  if python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null; then
+    # The pipe closes once the program has been started and recorded.
+    # shellcheck disable=SC2094  # the supervisor truncates the log, and reads none of it meanwhile
+    {
+      RINGROAD_RECORD=$directory/run/$1.process setsid python3 -ISB programs/supervisor.py "$log" \
+        "$directory/programs/$2" --config "$directory/node.json" 2>> "$log" < /dev/null &
+      record "$1-supervisor"
+    } | cat
+  else
+    setsid "$directory/programs/$2" --config "$directory/node.json" >> "$log" 2>&1 < /dev/null &
+    record "$1"
+  fi
+}
+
+record() { echo "$! $(cut -d' ' -f22 "/proc/$!/stat")" > "run/$1.process"; }
+
+stop_supervisor() { # NAME
+  id=$(recorded "$1-supervisor")
+  if [ -n "$id" ]; then { kill -TERM "$id" && kill -CONT "$id"; } 2>/dev/null || true; fi
+  while [ -n "$(recorded "$1-supervisor")" ]; do sleep 0.05; done
+  rm -f "run/$1-supervisor.process"
 }
 
 # A dataplane hands leadership over and lets its messages end, which takes at most two seconds.
 stop_process() { # NAME
-  if has_systemd && [ -e "/etc/systemd/system/$(unit_of "$1")" ]; then
+  stop_supervisor "$1"
+  if has_units && systemctl cat "$(unit_of "$1")" >/dev/null 2>&1; then
     systemctl stop "$(unit_of "$1")"
   fi
   id=$(running "$1")
@@ -105,11 +215,20 @@ stop_process() { # NAME
   rm -f "run/$1.process"
 }
 
+stop_all() {
+  for name in gateway control dataplane; do stop_process "$name"; done
+}
+
 case $command in
   where)
     echo "address $(echo "${SSH_CONNECTION:-}" | cut -d' ' -f3)"
     if [ ! -e "$directory" ] && [ ! -w "$(dirname "$directory")" ]; then
       echo "directory $HOME/ringroad"
+    fi
+    if is_system || { has_systemd && [ ! -e "$directory/node.json" ]; }; then
+      echo system
+    elif has_systemd; then
+      echo old
     fi
     ;;
   look)
@@ -126,8 +245,8 @@ case $command in
       if [ -e "$mark" ]; then echo "$mark"; fi
     done
     if [ -s voter ]; then cat voter; fi
-    for place in programs tls node.json; do
-      if [ -e "$place" ]; then find "$place" -type f -exec sha256sum {} +; fi
+    for place in programs system tls node.json; do
+      if [ -e "$place" ]; then find -H "$place" -type f -exec sha256sum {} +; fi
     done | sed 's/^/file /'
     for name in dataplane control; do
       if [ -n "$(running "$name")" ]; then echo "runs $name"; fi
@@ -143,13 +262,19 @@ case $command in
       echo "$directory is the folder of node $other; name another one in the file" >&2
       exit 1
     fi
+    if [ "${1:-}" = system ] && ! is_system; then
+      check_free "$config"
+      link_system
+    fi
     ;;
   place)
     cd "$directory/new"
     touch "$directory/outdated"
     find . -type f | while read -r file; do
       mkdir -p "$directory/$(dirname "$file")"
-      mv -f "$file" "$directory/$file"
+      target=$directory/$file
+      if [ "$file" = ./node.json ] && is_system; then target=$config; fi
+      mv -fT "$file" "$target"
     done
     rm -r "$directory/new"
     ;;
@@ -170,24 +295,39 @@ case $command in
     for name in dataplane control; do
       if [ -z "$(running "$name")" ]; then
         echo "its $name has ended:"
-        tail -n 5 "logs/node-$node-$name.log"
+        if is_system; then
+          journalctl -u "$(unit_of "$name")" -n 5 -o cat
+        else
+          tail -n 5 "logs/node-$node-$name.log"
+        fi
       fi
     done
     ;;
   record) echo "$1" > "$directory/first-members" ;;
   joined) rm -f "$directory/joining" ;;
-  unit) write_unit "$@" ;;
+  install) install_node ;;
+  migrate)
+    cd "$directory"
+    migrate "$@"
+    ;;
   stop)
     cd "$directory"
-    stop_process control
-    stop_process dataplane
+    stop_all
     ;;
   start)
     cd "$directory"
     mkdir -p run logs
     rm -f outdated
     export RINGROAD_RUNTIME_DIR="$directory/run"
+    if is_system; then install_node; fi
     start_process dataplane dataplane/ringroad-dataplane
     start_process control control/ringroad-control
+    gateway=tools/ringroad-gateway/ringroad-gateway
+    if [ ! -e "programs/$gateway" ]; then exit 0; fi
+    if is_system; then  # it is ready only with a quorum
+      systemctl --quiet enable --now --no-block "$(unit_of gateway)"
+    elif ! has_units; then
+      start_process gateway "$gateway"
+    fi
     ;;
 esac
