@@ -1,6 +1,7 @@
 #include "consensus/machine/retention.h"
 
 #include <algorithm>
+#include <bit>
 #include <iterator>
 
 #include "consensus/machine/entries.h"
@@ -35,6 +36,20 @@ bool needs_span(const Stream& stream, std::uint64_t bytes, Nanos now, bool is_fi
   const std::uint64_t share = stream.keep.bytes_max / kSpansOfLimit;
   return (is_fine ? span.bytes + bytes > std::min(share, kNewSpanBytesMax) : span.bytes >= share) ||
          is_too_long(stream, now - span.begun);
+}
+
+// The memory of spans is counted in powers of two.
+bool has_no_free_span(const Stream& stream) {
+  return stream.spans.size() >= kSpansMin && std::has_single_bit(stream.spans.size());
+}
+
+// A topic within its limit has such a pair among any 32 spans. A queue drops no span.
+bool has_spans_to_join(const Stream& stream) {
+  const auto are_small = [&](const Stream::Span& older, const Stream::Span& newer) {
+    return older.bytes + newer.bytes <= stream.keep.bytes_max / kSpansOfLimit + kNewSpanBytesMax;
+  };
+  return stream.keep.is_queue ||
+         std::ranges::adjacent_find(stream.spans, are_small) != stream.spans.end();
 }
 
 void join_smallest_spans(std::vector<Stream::Span>& spans) {
@@ -120,7 +135,8 @@ void join_closest_losses(Stream& stream) {
 void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, Level level, bool may_grow) {
   const bool is_fine = has_fine_spans(stream, level);
   if (needs_span(stream, bytes, now, is_fine)) {
-    if (stream.spans.size() >= (!may_grow ? kSpansMin : is_fine ? kSpansMax : kCoarseSpansMax)) {
+    if (stream.spans.size() >= (is_fine ? kSpansMax : kCoarseSpansMax) ||
+        (!may_grow && has_no_free_span(stream) && has_spans_to_join(stream))) {
       join_smallest_spans(stream.spans);
     }
     stream.spans.push_back({.begun = now, .ended = now});
@@ -132,6 +148,13 @@ void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, Level level, b
   span.entries += stream.is_scheduled ? 1 : 0;
   stream.bytes += bytes;
   if (is_fine && stream.last % kEntriesBetweenMerges == 0) merge_older_spans(stream);
+}
+
+// An entry that exceeds the limit takes the place of the oldest span.
+bool needs_more_spans(const Stream& stream, std::uint64_t bytes, Nanos now, Level level) {
+  return has_fine_spans(stream, level) && has_no_free_span(stream) &&
+         stream.bytes + bytes <= stream.keep.bytes_max && needs_span(stream, bytes, now, true) &&
+         !has_spans_to_join(stream);
 }
 
 bool make_room(Stream& stream, std::uint64_t bytes, Level level) {

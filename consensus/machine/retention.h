@@ -12,8 +12,11 @@
 
 namespace ringroad::machine {
 
-// Counts a further entry. Without `may_grow`, it joins spans instead of taking more memory.
+// Counts a further entry. Without `may_grow`, it joins spans instead of taking more memory, unless
+// a topic would later drop too much at once.
 void add_to_spans(Stream& stream, std::uint64_t bytes, Nanos now, Level level, bool may_grow);
+// Whether a topic's spans would take more memory for that entry even without `may_grow`.
+bool needs_more_spans(const Stream& stream, std::uint64_t bytes, Nanos now, Level level);
 // Drops old entries, as far as it may, until `bytes` more fit. An empty stream takes any size.
 [[nodiscard]] bool make_room(Stream& stream, std::uint64_t bytes, Level level);
 void drop_span(Stream& stream);

@@ -541,9 +541,10 @@ Answer Streams::post(Stream& stream, const Request& request, std::uint64_t piece
   const auto is_full = [&](StateTable table) {
     return !tables_.shares.admits_row(stream.id.value, table);
   };
+  const bool ends_jobs = text_in(request.key).starts_with("d/");
   // The staged stream was its writer's, and would now count for this one.
-  if (pieces_bytes != 0 && level_ >= kLevelBounds && !stream.is_indexed() &&
-      !text_in(request.key).starts_with("d/") && is_full(StateTable::kStreams)) {
+  if (pieces_bytes != 0 && level_ >= kLevelBounds && !stream.is_indexed() && !ends_jobs &&
+      is_full(StateTable::kStreams)) {
     return no_room(WhenFull::kRefuse);
   }
   Entries entries(stream, tables_, news_, now);
@@ -569,6 +570,10 @@ Answer Streams::post(Stream& stream, const Request& request, std::uint64_t piece
       const Answer kept = append_indexed(stream, entries, item, *terms, pieces_bytes, now);
       if (kept.status != Status::kOk)
         return stop(item.terms ? kept : no_room(stream.keep.when_full));
+    } else if (const auto bytes = item.payload.size() + counted_bytes(pieces_bytes, stream.keep);
+               !ends_jobs && needs_more_spans(stream, bytes, now, level_) &&
+               is_full(StateTable::kMemory)) {
+      return stop(no_room(WhenFull::kRefuse));
     } else if (!append(stream, item.payload, pieces_bytes, now)) {
       return stop(no_room(stream.keep.when_full));
     }
@@ -585,9 +590,11 @@ Answer Streams::post(Stream& stream, const Request& request, std::uint64_t piece
 
 bool Streams::append(Stream& stream, Bytes payload, std::uint64_t pieces_bytes, Nanos now) {
   const std::uint64_t bytes = payload.size() + counted_bytes(pieces_bytes, stream.keep);
+  const std::size_t spans = stream.spans.size();
   if (!make_room(stream, bytes, level_)) return false;
-  add_to_spans(stream, bytes, now, level_,
-               tables_.shares.admits(stream.id.value, StateTable::kMemory));
+  add_to_spans(
+      stream, bytes, now, level_,
+      stream.spans.size() < spans || tables_.shares.admits(stream.id.value, StateTable::kMemory));
   stream.used_at = now;
   news_.appended.push_back({stream.id, stream.last, payload});
   return true;

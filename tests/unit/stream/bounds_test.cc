@@ -89,6 +89,13 @@ class Bounds : public testing::Test {
     while (apply(made).more && commands < 1000) ++commands;
     return commands;
   }
+  // As if a larger member had written the data: nobody has a share of the memory.
+  void exceed_limit() {
+    const std::string value(50'000, 'v');
+    for (int i = 0; i < 500; ++i) apply(put(numbered("k/", i), value));
+    limit(1, kStateBytesMin);
+    ASSERT_GT(used(StateTable::kMemory), with_reserve(state().shares().limit(StateTable::kMemory)));
+  }
   void restart() {
     const std::uint64_t bytes = memory_bytes(state()), hash = driven_.hash();
     auto loaded = restored(snapshot_of(driven_.machine()));
@@ -427,6 +434,45 @@ TEST_F(Bounds, DataAboveANewLimitStaysAndCanBeReadAndDeleted) {
   EXPECT_EQ(deliver_all(), 10U);
   for (int i = 0; i < 500; ++i) apply(erase(numbered("k/", i)));
   EXPECT_EQ(apply(put("k/new", "")).status, Status::kOk);
+}
+
+TEST_F(Bounds, AboveTheLimitAFullTopicStillKeepsAllButASixteenth) {
+  std::vector<std::pair<std::string, std::vector<std::uint64_t>>> topics;  // with sums of sizes
+  const auto publish_next = [&](const std::string& name, std::vector<std::uint64_t>& sums) {
+    const std::string payload = entry_of(std::string(sums.size() % 1500 < 100 ? 3000 : 50, 'x'));
+    sums.push_back(sums.back() + payload.size());
+    return apply(publish(name, {payload})).status;
+  };
+  for (const std::uint64_t bytes_max : {20'000U, 65'536U, 200'000U, 1'000'000U}) {
+    topics.push_back({numbered("t/", bytes_max), {0}});
+    auto& [name, sums] = topics.back();
+    apply(declare(name, {.bytes_max = bytes_max}));
+    while (stream(name).first == 1) publish_next(name, sums);
+  }
+  exceed_limit();
+  const std::uint64_t before = used(StateTable::kMemory);
+  for (auto& [name, sums] : topics) {
+    const std::uint64_t bytes_max = stream(name).keep.bytes_max;
+    for (int i = 0; i < 20'000; ++i) {
+      ASSERT_EQ(publish_next(name, sums), Status::kOk) << name << " at " << i;
+      ASSERT_GE(sums.back() - sums[stream(name).first - 1], bytes_max - bytes_max / 16 - 4096)
+          << name << " at " << i;
+    }
+  }
+  EXPECT_LE(used(StateTable::kMemory), before);
+}
+
+TEST_F(Bounds, AboveTheLimitATopicThatNeedsMoreSpansIsRefusedButDeadLettersAreNot) {
+  for (const char* name : {"t/t", "d/q"}) apply(declare(name, {.bytes_max = 1'000'000}));
+  exceed_limit();
+  const std::uint64_t before = used(StateTable::kMemory);
+  const std::string data(1000, 'x');
+  EXPECT_LT(post("t/t", 2000, each(""), {}, data), 2000U);
+  EXPECT_EQ(state().shares().refused(), StateTable::kMemory);
+  EXPECT_EQ(stream().first, 1U);
+  EXPECT_EQ(used(StateTable::kMemory), before);
+  EXPECT_EQ(post("d/q", 2000, each(""), {}, data), 2000U);
+  EXPECT_LE(stream("d/q").spans.size(), 32U);
 }
 
 TEST_F(Bounds, AFullBucketRefusesOnlyItsOwnPuts) {
