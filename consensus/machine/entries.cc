@@ -146,10 +146,32 @@ std::uint64_t Entries::size_of(std::uint64_t position) const {
   return entry == nullptr ? 0 : entry->size_bytes();
 }
 
-bool Entries::displaces_entry(const PostTerms& terms) const {
+bool Entries::displaces_of_subject(const PostTerms& terms) const {
   const std::uint64_t most = terms.rollup != Rollup::kNone ? 1 : rules_.subject_entries_max;
-  return (most != 0 && tables_.entries.count(stream_.id, terms.subject) >= most) ||
+  return most != 0 && tables_.entries.count(stream_.id, terms.subject) >= most;
+}
+
+bool Entries::displaces_entry(const PostTerms& terms) const {
+  return displaces_of_subject(terms) ||
          (drops_oldest() && limit_met(1, terms.size_bytes) != Rejection::kNone);
+}
+
+// Whether the stream ends up with no more entries, expiries and memory for subjects. The entries
+// may still spread over more blocks, up to one for each.
+bool Entries::replaces_as_much(const PostTerms& terms) const {
+  const EntryIndex& index = tables_.entries;
+  const bool replaces_all = terms.rollup == Rollup::kAll;
+  if (!replaces_all && !displaces_entry(terms)) return false;
+  const std::uint64_t position =
+      displaces_of_subject(terms) ? index.next_of(stream_.id, terms.subject) : stream_.first;
+  const IndexedEntry* const old = index.entry(stream_.id, position);
+  if (old == nullptr) return false;
+  if (replaces_all) return true;
+  if (terms.time_to_live != Nanos{} && tables_.expiries.find({stream_.id, position}) == nullptr)
+    return false;
+  return index.count(stream_.id, terms.subject) > 0 ||
+         (index.count(stream_.id, old->subject.bytes()) == 1 &&
+          subject_memory_bytes(terms.subject.size()) <= subject_memory_bytes(old->subject.size()));
 }
 
 bool Entries::has_space_for(const PostItem& item, const PostTerms& terms) const {
@@ -171,9 +193,10 @@ bool Entries::has_space_for(const PostItem& item, const PostTerms& terms) const 
        size_of(tables_.entries.previous_of(stream_.id, terms.subject)) != terms.size_bytes)) {
     return true;
   }
-  // The new entry may take more memory than the one that it displaces.
-  return has_expiry && displaces_entry(terms) &&
-         shares.admits(holder, StateTable::kMemory, limit + limit / 16) && has_reserve;
+  // Within the reserve, the new entry may take more memory than the one that it displaces.
+  return (has_expiry && displaces_entry(terms) &&
+          shares.admits(holder, StateTable::kMemory, limit + limit / 16) && has_reserve) ||
+         replaces_as_much(terms);
 }
 
 Answer Entries::admit(const PostItem& item, const PostTerms& terms) {

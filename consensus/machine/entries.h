@@ -13,6 +13,9 @@ namespace ringroad::machine {
 // When the first entry of an indexed stream goes by its age.
 Nanos first_expires_at(const Stream& stream);
 
+// What the index needs once for each subject of that size (entry_index.cc).
+std::uint64_t subject_memory_bytes(std::size_t size);
+
 // Changes a stream during one command.
 class Entries {
  public:
@@ -57,7 +60,9 @@ class Entries {
   bool drops_oldest() const;
   Rejection limit_met(std::uint64_t more_entries, std::uint64_t more_bytes) const;
   std::uint64_t size_of(std::uint64_t position) const;
+  bool displaces_of_subject(const PostTerms& terms) const;
   bool displaces_entry(const PostTerms& terms) const;
+  bool replaces_as_much(const PostTerms& terms) const;
   bool is_displaced(std::uint64_t position, const IndexedEntry& entry);
   void trim();
   void sweep();

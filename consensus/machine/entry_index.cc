@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "consensus/machine/entries.h"
 #include "consensus/machine/entry_scan.h"
 
 namespace ringroad::machine {
@@ -16,6 +17,8 @@ constexpr std::size_t kMarkBytes = 16;
 constexpr std::uint64_t kEntryMemoryBytes = 32, kSubjectInBlockMemoryBytes = 32;
 
 }  // namespace
+
+std::uint64_t subject_memory_bytes(std::size_t size) { return 48 + blob_bytes(size + kMarkBytes); }
 
 bool passes(Bytes filter, Bytes subject) {
   for (std::string_view rest = text_in(filter); !rest.empty();) {
@@ -99,7 +102,7 @@ std::uint64_t EntryIndex::mark(const IndexedEntry& entry, std::uint64_t walk,
 
 void EntryIndex::count_subject(std::int64_t sign, StreamId stream, std::size_t size) {
   work_->add(kRowWork / 2);
-  count_row(sign, stream, 48 + blob_bytes(size + kMarkBytes), StateTable::kIndexBytes,
+  count_row(sign, stream, subject_memory_bytes(size), StateTable::kIndexBytes,
             kSubjectBytes + size);
 }
 

@@ -61,19 +61,31 @@ bool is_subject(std::string_view text) {
   return true;
 }
 
-// Without a value, the key was deleted.
-void append_change(State& state, std::string_view key, const Blob* value, Revision revision,
-                   bool is_import = false) {
+// Where the changes of a key become entries.
+struct KeyMirror {
+  const Stream* bucket = nullptr;  // null: nowhere
+  std::string name = {}, subject = {};
+};
+
+KeyMirror mirror_of(const State& state, std::string_view key) {
   const std::size_t slash = key.find('/', kBucketKeys.size());
   if (!key.starts_with(kBucketKeys) || slash == key.npos || !is_subject(key.substr(slash + 1)))
-    return;
+    return {};
   std::string subject(kBucketSubjects);
   subject.append(key.substr(kBucketKeys.size(), slash - kBucketKeys.size())).append(".");
-  const std::string name = std::string("t/").append(subject).append(">");
+  std::string name = std::string("t/").append(subject).append(">");
   subject.append(key.substr(slash + 1));
   const Stream* const bucket = state.streams.find(bytes_in(name));
   if (bucket == nullptr || !bucket->is_indexed() || bucket->index.mirrored_subjects.size() == 0)
-    return;
+    return {};
+  return {bucket, std::move(name), std::move(subject)};
+}
+
+// Without a value, the key was deleted.
+void append_change(State& state, std::string_view key, const Blob* value, Revision revision,
+                   bool is_import = false) {
+  const auto [bucket, name, subject] = mirror_of(state, key);
+  if (bucket == nullptr) return;
   if (StreamTables& tables = state.streams.tables();
       !is_import && tables.tasks.has(bucket->id, TaskKind::kImport)) {
     if (value != nullptr)
@@ -262,6 +274,18 @@ Answer execute_with_record(State& state, const Request& request, Index index) {
   state.streams.set_registry_full(adds_entries(request.kind) && !subjects.empty() &&
                                   is_bucket_full(state, request.key, bucket_key_of(subjects)));
   return state.streams.execute(request, index, state.clock, state.registry.leases());
+}
+
+bool replaces_bucket_value(const State& state, Bytes key, std::size_t value_bytes) {
+  if (!text_in(key).starts_with(kBucketKeys)) return false;
+  const KeyRecord* const old = state.registry.keys().find(key);
+  if (old == nullptr || blob_bytes(value_bytes) > blob_bytes(old->value.size())) return false;
+  const auto [bucket, name, subject] = mirror_of(state, text_in(key));
+  if (bucket == nullptr) return true;
+  const StreamTables& tables = state.streams.tables();
+  const std::uint64_t most = bucket->index.rules.subject_entries_max;
+  return most != 0 && !tables.tasks.has(bucket->id, TaskKind::kImport) &&
+         tables.entries.count(bucket->id, bytes_in(subject)) >= most;
 }
 
 // Streams take turns, so that a long task delays no short one.

@@ -18,6 +18,9 @@ namespace ringroad::machine {
 // Streams::execute(), with the request's record.
 Answer execute_with_record(State& state, const Request& request, Index index);
 
+// Whether a program's write of a bucket's key needs neither a larger value nor a further entry.
+bool replaces_bucket_value(const State& state, Bytes key, std::size_t value_bytes);
+
 // Continues the tasks (tasks.h) at a reading of the clock.
 void continue_tasks(State& state);
 

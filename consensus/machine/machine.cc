@@ -78,8 +78,10 @@ Answer Machine::execute(const Request& request, Index index, Term term) {
 
 Answer Machine::execute_once(const Request& request, Index index) {
   Registry& registry = state_->registry;
-  if (writes_value(request) && !registry.has_memory_for(request.key, request.value.size()))
+  if (writes_value(request) && !registry.has_memory_for(request.key, request.value.size()) &&
+      !replaces_bucket_value(*state_, request.key, request.value.size())) {
     return {.status = Status::kNoRoom};
+  }
   switch (request.kind) {
     case Kind::kPut:
       return registry.put(request);

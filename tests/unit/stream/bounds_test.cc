@@ -475,6 +475,35 @@ TEST_F(Bounds, AboveTheLimitATopicThatNeedsMoreSpansIsRefusedButDeadLettersAreNo
   EXPECT_LE(stream("d/q").spans.size(), 32U);
 }
 
+TEST_F(Bounds, AboveTheLimitWritesThatReplaceAsMuchStillWork) {
+  const PostItem timed{.terms = PostTerms{.time_to_live = seconds(99)}};
+  const PostItem rollup{.terms = PostTerms{.rollup = Rollup::kSubject}};
+  apply(index_of(kBucket, {.rules = {.subject_entries_max = 1, .mirrored_bytes_max = 99}}));
+  apply(index_of("t/$KV.h.>", {.rules = {.subject_entries_max = 2, .mirrored_bytes_max = 99}}));
+  apply(index_of("t/capped", {.rules = {.entries_max = 100}}));
+  apply(index_of("t/t", {.rules = {.allows_rollups = true}}));
+  post(kBucket, 100, each("$KV.b."));
+  post("t/$KV.h.>", 1, each("$KV.h."));
+  post("t/capped", 100, each("a"), timed);
+  post("t/t", 100, each("a"));
+  exceed_limit();
+  const std::uint64_t before = used(StateTable::kMemory);
+
+  EXPECT_EQ(post(kBucket, 101, each("$KV.b."), {.terms = PostTerms{}}, "newer"), 100U);
+  EXPECT_EQ(driven_.value_of("nats/kv/b/7"), "newer");
+  EXPECT_EQ(apply(put("nats/kv/b/7", "later")).status, Status::kOk);
+  EXPECT_EQ(post("t/capped", 1000, each("b"), timed), 1000U);
+  EXPECT_EQ(post("t/t", 101, each("a"), rollup), 100U);
+  EXPECT_EQ(post("t/t", 1, each("b"), {.terms = PostTerms{.rollup = Rollup::kAll}}), 1U);
+
+  // These would add a larger value, an entry, an expiry and a longer subject.
+  EXPECT_EQ(apply(put("nats/kv/b/7", std::string(99, 'v'))).status, Status::kNoRoom);
+  EXPECT_EQ(apply(put("nats/kv/h/0", "later")).status, Status::kNoRoom);
+  EXPECT_EQ(post(kBucket, 1, each("$KV.b."), timed), 0U);
+  EXPECT_EQ(post("t/capped", 1, each(std::string(99, 'c'))), 0U);
+  EXPECT_LE(used(StateTable::kMemory), before);
+}
+
 TEST_F(Bounds, AFullBucketRefusesOnlyItsOwnPuts) {
   driven_ = Driven(Limits{.registry_bytes_max = 8 << 20});
   apply(raise_level(kLevelBounds.value));
