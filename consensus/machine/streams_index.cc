@@ -233,7 +233,7 @@ Answer Streams::use_group(Map::Iterator at, const Request& request, Nanos now) {
       answer.count = group.deliver(request.value);
       answer.value = group.view().describe(now).remaining;
     } else {
-      // Release 0.4.0 does not continue after `more`, so its full batches have to fit.
+      // A full batch normally fits. After `more`, the replica proposes the rest.
       tables_.work.ensure(
           std::clamp<std::uint64_t>(6 * request.value.size(), kBatchWork, 8 * kStepWork));
       std::uint32_t settled = 0;

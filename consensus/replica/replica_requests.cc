@@ -21,6 +21,23 @@ constexpr Nanos kReadingPatience = seconds(20);
 // A replica uses only the first outcomes.
 static_assert(ConsensusCounts::kOutcomes == static_cast<int>(RegistryOutcome::kTooLarge) + 1);
 
+// The acknowledgement without its first settlements. It has no session, since the session would
+// take it for a repeat.
+std::vector<std::byte> rest_of_acknowledgement(machine::Request command, std::uint32_t settled) {
+  std::vector<std::byte> rest;
+  std::uint32_t number = 0;
+  machine::for_each_item<machine::Settlement>(command.value, [&](const machine::Settlement& one) {
+    if (++number > settled) machine::append_item(one, rest);
+    return true;
+  });
+  command.value = rest;
+  command.session = machine::kNoClient;
+  command.number = command.answered = {};
+  std::vector<std::byte> bytes(machine::encoded_bytes(command));
+  machine::encode(command, bytes);
+  return bytes;
+}
+
 }  // namespace
 
 bool Replica::submit(const ClientRequest& request, Nanos now) {
@@ -172,6 +189,22 @@ void Replica::answer_command(std::span<const std::byte> entry, const machine::An
   }
   if (request->kind == machine::Kind::kOpenSession && result.status == machine::Status::kOk) {
     programs_.own(machine::ClientId{result.value}, request->program, now_);
+  }
+  // Programs of release 0.4.0 ignore `more`, so the answer waits until the rest is done. A client
+  // that asks again gets `more` from its session, which leads here too.
+  if (request->kind == machine::Kind::kAcknowledge && result.more && !request->is_abandoned) {
+    const std::vector<std::byte> rest = rest_of_acknowledgement(request->decoded(), result.count);
+    const ClientRequest continuation{.client = request->client,
+                                     .bytes = rest,
+                                     .deadline = request->deadline,
+                                     .program = request->program,
+                                     .share = Share::kServices};
+    if (std::exchange(request->is_admitted, false)) leave_window(*request);
+    requests_.remove(envelope->slot);
+    // Invariant: it fits where the request was, since no share limits it.
+    const bool is_taken = submit(continuation, now_);
+    RR_CHECK(is_taken);
+    return;
   }
   machine::Request decoded;
   const bool is_at_limit = result.status == machine::Status::kNoRoom ||

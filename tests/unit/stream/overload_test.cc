@@ -66,6 +66,40 @@ TEST_F(Overload, MassExpiryDoesNotWaitForTheUsualClock) {
                      seconds(2));
 }
 
+// Programs of release 0.4.0 take any kOk as the end.
+TEST_F(Overload, ALargeAcknowledgementIsAnsweredWhenAllOfItIsDone) {
+  const machine::Bytes topic = machine::bytes_of("t/t"), name = machine::bytes_of("g");
+  const auto group = [&] {
+    const machine::Streams& streams = first().state().streams;
+    return *streams.tables().groups.named(streams.find(topic)->id, name);
+  };
+  for (int i = 0; i < 40; ++i) post(500);
+  cluster_.told(1, machine::group_of("t/t", "g", {.rules = {.acks = machine::Acks::kAll}}));
+  for (int i = 0; i < 100 && group().pending < 20'000; ++i) {
+    machine::OfStream delivery{{.kind = machine::Kind::kDeliver,
+                                .key = topic,
+                                .end = name,
+                                .revision = machine::Revision{group().deliveries},
+                                .after = group().id}};
+    for (std::uint64_t at = 1; at <= 500; ++at)
+      machine::append_item(machine::OfferItem{group().delivered + at}, delivery.value);
+    cluster_.told(1, delivery);
+  }
+  ASSERT_EQ(group().pending, 20'000U);
+  machine::OfStream acknowledgement{
+      {.kind = machine::Kind::kAcknowledge, .key = topic, .end = name}};
+  for (const std::uint64_t position : {1U, 10'000U, 19'990U})
+    machine::append_item(machine::Settlement{.position = position}, acknowledgement.value);
+  const std::uint64_t session = cluster_.told(1, machine::open_session(seconds(99))).answer.value;
+  const std::uint64_t work = first().work();
+  for (const char* attempt : {"first", "repeat"}) {
+    const Told told = cluster_.told(1, machine::numbered(acknowledgement, session, 1));
+    EXPECT_TRUE(is_ok(told) && !told.answer.more) << attempt;
+    EXPECT_EQ(group().pending, 10U) << attempt;
+  }
+  EXPECT_GT(first().work() - work, 2 * machine::kBatchWork);
+}
+
 TEST_F(Overload, OneProgramsWatchesAndLeasesLeaveSomeToAnother) {
   ReplicaConfig config;
   config.requests.waiting_max = 64;
