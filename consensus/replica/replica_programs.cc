@@ -166,10 +166,13 @@ std::uint32_t Replica::close_sessions() {
 bool Replica::is_refused_for_room(const ClientRequest& request, const machine::Request& decoded) {
   if (request.share == Share::kServices || machine::is_query(decoded.kind)) return false;
   const machine::State& state = machine_->state();
-  const Limit limit = limit_met(state, decoded,
-                                {request.share, holder_of(request.program, request.share),
-                                 requests_.use_of(request.program).key_memory_bytes},
-                                growth_);
+  // Keys have no owner, so their expiry and others' deletions do not lower the program's count.
+  // But it cannot hold more than all keys take: at most 8/5 of their bytes, and 64 more for each.
+  const machine::KeyTable& keys = state.registry.keys();
+  std::uint64_t& held = requests_.use_of(request.program).key_memory_bytes;
+  held = std::min<std::uint64_t>(held, keys.bytes() / 5 * 8 + keys.map().size() * 64);
+  const Limit limit = limit_met(
+      state, decoded, {request.share, holder_of(request.program, request.share), held}, growth_);
   if (limit == Limit::kNone) return false;
   const machine::Session* const session = state.sessions.find(decoded.session);
   if (session != nullptr && session->find(decoded.number) != nullptr) return false;

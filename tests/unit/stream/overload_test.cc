@@ -160,5 +160,19 @@ TEST_F(SmallMember, AProgramWithManyKeyPrefixesLeavesTheReserve) {
     EXPECT_TRUE(is_ok(cluster_.told(1, machine::put("other/" + std::to_string(i), value))));
 }
 
+TEST_F(SmallMember, AProgramWhoseKeysAreGoneMayUseTheReserve) {
+  restart_with(machine::kStateBytesMin);
+  const std::string value(50'000, 'v');
+  for (int i = 0; i < 200; ++i) {
+    cluster_.ask_as({1, 1});
+    cluster_.told(1, machine::put("own/key", value));
+    cluster_.ask_as({2, 1});
+    cluster_.told(1, machine::erase("own/key"));
+  }
+  while (is_ok(post(12, 4000)) && posted_ < 10'000) continue;
+  cluster_.ask_as({1, 1});
+  EXPECT_TRUE(is_ok(cluster_.told(1, machine::put("own/key", value))));
+}
+
 }  // namespace
 }  // namespace ringroad::consensus
