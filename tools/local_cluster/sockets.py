@@ -80,7 +80,7 @@ def http_get(address: str, path: str) -> str:
     """The whole answer, its status line first; empty when there is none."""
     host, port = address.rsplit(":", 1)
     try:
-        with socket.create_connection((host, int(port)), timeout=2) as connection:
+        with socket.create_connection((host.strip("[]"), int(port)), timeout=2) as connection:
             connection.sendall(f"GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n".encode())
             with connection.makefile("rb") as answer:
                 return answer.read().decode(errors="replace")

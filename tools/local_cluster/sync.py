@@ -25,7 +25,7 @@ def obstacle(status: Json) -> str:
     the commits, only further restarts help.
     """
     problems = status.get("problems", [])
-    fixed = {"settings_differ", "restart_needed", "no_issuer", *TABLE_PROBLEMS}
+    fixed = {"settings_differ", "restart_needed", "no_issuer", "clock_differs", *TABLE_PROBLEMS}
     states = {"up"}
     if {"settings_differ", "commit_stalled"} <= {problem.get("name") for problem in problems}:
         fixed, states = fixed | {"commit_stalled", "leases_still"}, states | {"degraded"}
