@@ -11,6 +11,7 @@ foreach name, script : {
   'checked_sources': 'clang_tidy_test.py',
   'unity_files': 'relative_unity_test.py',
   'packages': 'setup_test.py',
+  'old_python': 'old_python_test.py',
   'generated_pages': 'manual_test.py',
 }
   test(name, python, args: files(script), suite: 'tidy', protocol: 'tap',

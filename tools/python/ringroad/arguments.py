@@ -2,6 +2,8 @@
 
 It refuses what ctypes would cut or wrap in silence. The library checks the rest.
 """
+from __future__ import annotations
+
 import datetime
 import math
 import re
@@ -14,9 +16,9 @@ from ringroad.library import AgentFollow, AgentKeep, AgentWrite, Buffer, load_ag
 Data = Buffer  # or a str, which is sent as UTF-8
 Kind = typing.Literal["topic", "queue", "inbox", "dead letters"]
 _NO_AGE, _ALL_COPIES = (1 << 64) - 1, (1 << 32) - 1
-Copies = int | typing.Literal["all"]
+Copies = typing.Union[int, typing.Literal["all"]]
 WhenFull = typing.Literal["drop", "wait", "refuse"]
-Since = typing.Literal["now", "beginning"] | int | datetime.datetime
+Since = typing.Union[typing.Literal["now", "beginning"], int, datetime.datetime]
 
 KINDS = ("topic", "queue", "inbox", "dead letters")  # as dist_agent_stream_t
 WHEN_FULL = (None, "drop", "wait", "refuse")  # as dist_agent_full_t

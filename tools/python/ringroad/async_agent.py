@@ -20,9 +20,10 @@ from ringroad.stopping import closing_at_sigterm
 T = typing.TypeVar("T")
 B = typing.TypeVar("B")  # what blocks
 A = typing.TypeVar("A")  # its twin for asyncio
-P = typing.ParamSpec("P")
+if typing.TYPE_CHECKING:  # Python 3.9 has no ParamSpec
+    P = typing.ParamSpec("P")
 Coroutine = typing.Coroutine[typing.Any, typing.Any, T]
-H = typing.TypeVar("H", bound=typing.Callable[[Request], Coroutine[Data | None]])
+H = typing.TypeVar("H", bound=typing.Callable[[Request], Coroutine[typing.Optional[Data]]])
 
 
 async def _run(call: typing.Callable[[], T]) -> T:

@@ -3,6 +3,8 @@ load_balancer.h and service_discovery.h declare them.
 
 ctypes releases the interpreter lock during each call.
 """
+from __future__ import annotations
+
 import ctypes
 import functools
 import typing

@@ -32,8 +32,9 @@ _WRITES_MAX = 1024
 _KEY_BYTES_MAX = 1024
 _PAUSE = 0.05  # seconds, before a watch asks again that got no answer
 _TURN = 0.001  # ... or an empty one: other threads get their turn
-Text = str | bytes
-P = typing.ParamSpec("P")
+Text = typing.Union[str, bytes]
+if typing.TYPE_CHECKING:  # Python 3.9 has no ParamSpec
+    P = typing.ParamSpec("P")
 T = typing.TypeVar("T")
 
 

@@ -25,7 +25,7 @@ _log = logging.getLogger("ringroad")
 in_handler = contextvars.ContextVar("in_handler", default=False)
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
+@dataclasses.dataclass(frozen=True)
 class Request:
     """A call, a job, or an event of a consumer group. An event's `id` is its position."""
     data: bytes
@@ -58,7 +58,7 @@ class Request:
             check(load_agents().dist_agent_extend(pointer))
 
 
-Handler = typing.Callable[[Request], Data | None]
+Handler = typing.Callable[[Request], typing.Optional[Data]]
 H = typing.TypeVar("H", bound=Handler)
 
 
