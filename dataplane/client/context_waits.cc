@@ -13,6 +13,7 @@
 #include "dataplane/client/error.h"
 #include "dataplane/host/process_barrier.h"
 #include "dataplane/system/clock.h"
+#include "dataplane/system/epoll_wait.h"
 
 using ringroad::monotonic_now;
 using ringroad::Nanos;
@@ -90,8 +91,7 @@ void dist_net_context::disarm() {
 // Returns 0 at the limit. `is_bell_only`: the bell alone has ended the sleep.
 int dist_net_context::sleep(const timespec* limit, bool& is_bell_only) {
   std::array<epoll_event, 2> events;
-  const int count =
-      ::epoll_pwait2(connection_->events.get(), events.data(), events.size(), limit, nullptr);
+  const int count = ringroad::wait_for_events(connection_->events.get(), events, limit);
   is_bell_only = count == 1 && events[0].data.fd == connection_->attachment.bell() &&
                  events[0].events == EPOLLIN;
   if (count >= 0 || errno == EINTR) return count;

@@ -10,6 +10,7 @@
 
 #include "dataplane/loop/blind_sleep.h"
 #include "dataplane/loop/loop_loan.h"
+#include "dataplane/system/epoll_wait.h"
 #include "dataplane/system/prompt_thread.h"
 
 namespace ringroad {
@@ -214,7 +215,7 @@ void Loop::block(Nanos duration) {
     timerfd_settime(timer_.get(), 0, &setting, nullptr);
   }
   epoll_event events[8];
-  const int ready = epoll_pwait2(epoll_.get(), events, 8, uses_timer ? nullptr : &timeout, nullptr);
+  const int ready = wait_for_events(epoll_.get(), events, uses_timer ? nullptr : &timeout);
   // Where waiting fails (a kernel before 5.11), sleep by the clock rather than not at all.
   if (ready < 0 && errno != EINTR) {
     const timespec moment{0, options_.sleep_without_signal.count};
