@@ -33,6 +33,7 @@
 #include "dataplane/system/file.h"
 #include "dataplane/system/temporary_folder.h"
 #include "dataplane/system/text.h"
+#include "hugepages/bundled_drivers.h"
 #include "hugepages/topology.h"
 
 namespace ringroad {
@@ -219,8 +220,8 @@ std::vector<std::string> derive_eal_arguments(const CpuPlan& cpus, MemoryMode mo
 
 std::vector<std::string> netvsc_arguments(bool is_hyper_v, std::span<const std::string> eal_extra) {
   constexpr char kDriver[] = "net_vdev_netvsc";
-  const bool would_attach =
-      is_hyper_v && !mentions(eal_extra, kDriver) && mentions(names_in(RTE_EAL_PMD_PATH), kDriver);
+  const bool would_attach = is_hyper_v && !mentions(eal_extra, kDriver) && !are_drivers_bundled() &&
+                            mentions(names_in(RTE_EAL_PMD_PATH), kDriver);
   if (!would_attach) return {};
   return {"--vdev", cat(kDriver, ",ignore=1")};
 }

@@ -9,6 +9,7 @@
 #include "drivers/card_checks.h"
 #include "drivers/host_traffic.h"
 #include "drivers/udp/socket.h"
+#include "hugepages/bundled_drivers.h"
 #include "tools/ringroad/cards/card_binding.h"
 #include "tools/ringroad/doctor/checks.h"
 
@@ -48,7 +49,8 @@ bool say_missing_driver(const Machine& machine, const PortConfig& port, Findings
   const char* const driver = row_of(port.kind).ethdev;
   const std::string folder = "/usr/lib/x86_64-linux-gnu/dpdk/";
   const std::vector<std::string> versions = machine.list(folder);
-  if (driver == nullptr || *driver == '\0' || versions.empty()) return false;
+  if (driver == nullptr || *driver == '\0' || versions.empty() || are_drivers_bundled())
+    return false;
   for (const std::string& version : versions) {
     for (const std::string& file : machine.list(folder + version)) {
       if (file.starts_with(cat("librte_", driver, ".so"))) return false;
