@@ -289,6 +289,13 @@ def main() -> int:
     if not 1 <= options.seconds <= 99:
         parser.error("--seconds takes 1 to 99")
     quickstart = Quickstart(options.build_dir, options.seconds, options.discover)
+    if not options.no_setup:
+        import quickstart_tarball  # an installation has no such module
+        if quickstart_tarball.is_needed():
+            quickstart.has_cluster()  # fails before the build when another cluster runs
+            program = quickstart_tarball.build(f"{options.build_dir}/tarball")
+            os.execv(program, [program, "--seconds", str(options.seconds),
+                               *["--discover"] * options.discover])
     catch_signals()
     try:
         return run(quickstart, with_setup=not options.no_setup)
