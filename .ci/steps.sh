@@ -4,7 +4,7 @@
 
 gate_steps=(format scripts python tests quickstart vm clang clang-tidy)
 full_steps=(long-{sim,e2e,gateway} benchmarks clang-full thread fuzz debian-{unit,nodes} containers
-  releases-{1,2,3,4} vm-power vm-{12,13}-{setups,cards,hosts,joining})
+  tarball releases-{1,2,3,4} vm-power vm-{12,13}-{setups,cards,hosts,joining})
 step_seconds_max=3600  # on 2 CPUs with empty caches; split a step that gets near it
 
 # ---- the gate ----
@@ -149,6 +149,12 @@ step_containers() {
   command -v kube-apiserver ||
     micromamba create -y -p "$kubernetes" -c conda-forge kubernetes-server kubernetes-client
   run_tests containers
+}
+
+# tools/package builds what it needs: here on Debian 12, and otherwise in a root of that release.
+step_tarball() {
+  [[ -f build/build.ninja ]] || meson setup build
+  tests/e2e/package/tarball.py --build build
 }
 
 run_with_release() {
