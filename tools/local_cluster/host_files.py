@@ -1,6 +1,7 @@
 """The files that deploy --hosts puts on each host: programs, configuration and certificates."""
 import copy
 import functools
+import glob
 import json
 import os
 import subprocess
@@ -139,8 +140,14 @@ class HostFiles:
 
     @functools.cached_property
     def _programs(self) -> dict[str, File]:
+        files = dict(FILES)
+        # The programs of the tarball need its libraries, in ../lib as seen from each of them.
+        for path in glob.glob(f"{glob.escape(self.build)}/../lib/ringroad/**", recursive=True):
+            if IS_INSTALLED and os.path.isfile(path):
+                name = os.path.relpath(path, f"{self.build}/..")
+                files[name], files[FILES[LIBRARY][3:]] = f"../{name}", FILES[LIBRARY]
         return {f"programs/{name}": File(_read(f"{self.build}/{local}"), 0o755)
-                for name, local in FILES.items()}
+                for name, local in files.items()}
 
     def _files_to_run(self, host: Host) -> dict[str, File]:
         """The gateway if it is configured, and what restarts the processes."""

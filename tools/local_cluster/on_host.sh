@@ -277,6 +277,7 @@ case $command in
       mv -fT "$file" "$target"
     done
     rm -r "$directory/new"
+    if [ -d "$directory/programs/lib" ]; then ln -sfn ../lib "$directory/programs/tools/lib"; fi
     ;;
   format | format-byzantine)
     cd "$directory"
