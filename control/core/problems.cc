@@ -142,7 +142,7 @@ class Finder {
     };
     auto nodes = table_.nodes();
     if ((facts.do_voters_issue || !facts.deploy_program.empty()) && local_.attached &&
-        std::ranges::none_of(nodes, may_issue)) {
+        facts.is_believed() && std::ranges::none_of(nodes, may_issue)) {
       add(kWarning, kNode, self, kNoNode, describe_no_issuer(facts),
           {at_node("cluster members", self)})
           .name = "no_issuer";

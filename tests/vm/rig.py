@@ -24,13 +24,16 @@ class Rig:
         return self.guests[-1]
 
     def case(self, function, *arguments, label=""):
+        """Returns false if it has failed."""
         name = f"{label}: " * bool(label) + function.__name__.replace("_", " ")
         if not re.search(self.only, name):
-            return
+            return True
         began = time.monotonic()
         with self.catching(name):
             function(*arguments)
             self._report("ok", f"{name} ({time.monotonic() - began:.0f} s)")
+            return True
+        return False
 
     @contextlib.contextmanager
     def catching(self, name):

@@ -33,7 +33,7 @@ class Writer:
                     self.keys.append(f"year/{number}")
                     if guest.succeeds(f"ringroad topic publish year e{number} --timeout 5"):
                         self.events.append(f"e{number}")
-            threading.Event().wait(4)
+            threading.Event().wait(6)
 
     def check(self):
         """Each machine has all that was acknowledged, and new writes are."""
@@ -117,8 +117,8 @@ def a_gateway_is_one_flag_and_is_restarted(writer, a, b, c):
 def expired_machines_return_without_a_quorum(writer, a, b, c):
     let_days_pass((a, b, c), 100)
     for guest in (b, c):
-        advice = wait(lambda: re.search(r"token by (.*) on .*, then run here: (.*)",
-                                        guest.attempt("ringroad node show")[1]), "the advice")
+        advice = wait(lambda: re.search(r'token by (.*?) on .*?, then run here: (.*?)"',
+                                        guest.attempt("ringroad node show -j")[1]), "the advice")
         deploy(guest, advice[2].replace("TOKEN", deploy(a, advice[1]).strip()))
     writer.check()
     wait(lambda: gateway_ends(a, b) > 80 * DAY, "the renewed gateway")
@@ -177,5 +177,6 @@ def run(rig):
                  expired_machines_return_without_a_quorum, a_backup_is_restored_into_new_machines,
                  the_first_machine_is_replaced, a_wiped_machine_is_told_how_to_return,
                  after_a_year_all_renew_themselves_and_reboot):
-        rig.case(case, writer, *guests)
+        if not rig.case(case, writer, *guests):
+            break  # each builds on the one before
     print(f"the writer had {len(writer.keys)} keys and {len(writer.events)} events acknowledged")
