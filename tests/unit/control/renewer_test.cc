@@ -40,6 +40,10 @@ class RenewerTest : public ::testing::Test {
     RR_CHECK(credentials.ok());
     return *credentials;
   }
+  bool tick(const Credentials& credentials, Nanos now) {
+    renewer_.look(credentials);
+    return renewer_.tick(credentials, NodeTable(kSelf, {}, now), now);
+  }
 
   TemporaryDirectory directory_;
   NodeConfig config_;
@@ -51,10 +55,10 @@ class RenewerTest : public ::testing::Test {
 };
 
 TEST_F(RenewerTest, ReplacesAnOldCertificateAndNoYoungOne) {
-  EXPECT_FALSE(renewer_.tick(*with_days(kCertificateDays), seconds(100)));
+  EXPECT_FALSE(tick(*with_days(kCertificateDays), seconds(100)));
   const auto old = with_days(0);
   ASSERT_TRUE(old->facts().is_old);
-  EXPECT_TRUE(renewer_.tick(*old, seconds(200)));
+  EXPECT_TRUE(tick(*old, seconds(200)));
   EXPECT_TRUE(read()->facts().is_fine());
   EXPECT_GT(read()->facts().expiry, old->facts().expiry);
 }
@@ -63,7 +67,7 @@ TEST_F(RenewerTest, KeepsACertificateWhenTheNextWouldNotBeBelieved) {
   const auto old = with_days(0);
   std::filesystem::remove_all(directory_ / "ca");
   ASSERT_TRUE(AuthorityFolder::open_or_make(directory_ / "ca", "demo").ok());  // another one
-  EXPECT_FALSE(renewer_.tick(*old, seconds(200)));
+  EXPECT_FALSE(tick(*old, seconds(200)));
   EXPECT_EQ(read()->hash(), old->hash());
 }
 
