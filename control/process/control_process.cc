@@ -262,6 +262,7 @@ void ControlProcess::tick() {
   streams_.tick(state_.is_live() ? &state_.report().consensus : nullptr, now);
   page_.tick();
   service_.status(service_status());
+  service_.ping();  // on a starved machine, a few long turns of the loop can delay the timer's ping
 }
 
 void ControlProcess::update_services() {
