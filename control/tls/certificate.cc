@@ -11,6 +11,7 @@
 
 #include <algorithm>
 #include <ctime>
+#include <map>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -65,18 +66,16 @@ bool has_whole_blocks(std::string_view pem) {
 
 // All of a kind that the file has, and at least one. `read_next` is the library's function.
 template <typename Kind, typename Read>
-absl::StatusOr<std::vector<Kind>> read_all(const std::string& path, const char* name,
-                                           Read read_next) {
-  const auto pem = read_text_file(path, kPemBytesMax);
-  if (!pem.ok()) return pem.status();
-  const Bio bio = reader_of(*pem);
+absl::StatusOr<std::vector<Kind>> parse_all(const std::string& path, const std::string& pem,
+                                            const char* name, Read read_next) {
+  const Bio bio = reader_of(pem);
   std::vector<Kind> all;
   while (auto* one = read_next(bio.get(), nullptr, no_password, nullptr)) all.emplace_back(one);
   const unsigned long error = ERR_peek_last_error();
   const bool is_end =
       ERR_GET_LIB(error) == ERR_LIB_PEM && ERR_GET_REASON(error) == PEM_R_NO_START_LINE;
   const std::string reason = take_openssl_error();
-  if (!is_end || !has_whole_blocks(*pem)) {
+  if (!is_end || !has_whole_blocks(pem)) {
     return absl::InvalidArgumentError(absl::StrCat(path, ": a ", name, " in it is damaged",
                                                    is_end ? "" : absl::StrCat(" (", reason, ")"),
                                                    "; mend: copy the whole file again"));
@@ -217,7 +216,26 @@ Certificate certificate_in(std::string_view pem) {
 }
 
 absl::StatusOr<std::vector<Certificate>> read_certificates(const std::string& path) {
-  return read_all<Certificate>(path, "certificate", PEM_read_bio_X509);
+  // OpenSSL 3.0 takes about a millisecond for each certificate, and one new revocation list makes
+  // the control process read ca.pem a dozen times.
+  constexpr std::size_t kTextsMax = 16;
+  thread_local std::map<std::string, std::vector<Certificate>> parsed;
+  const auto pem = read_text_file(path, kPemBytesMax);
+  if (!pem.ok()) return pem.status();
+  auto found = parsed.find(*pem);
+  if (found == parsed.end()) {
+    auto all = parse_all<Certificate>(path, *pem, "certificate", PEM_read_bio_X509);
+    if (!all.ok() || pem->find("PRIVATE KEY") != std::string::npos) return all;
+    if (parsed.size() == kTextsMax) parsed.clear();
+    found = parsed.emplace(*pem, *std::move(all)).first;
+  }
+  std::vector<Certificate> shared;
+  shared.reserve(found->second.size());
+  for (const Certificate& one : found->second) {
+    X509_up_ref(one.get());
+    shared.emplace_back(one.get());
+  }
+  return shared;
 }
 
 bool keep_private_keys_apart() {
@@ -275,7 +293,9 @@ absl::StatusOr<PrivateKey> read_private_key(const std::string& path, const X509*
 }
 
 absl::StatusOr<std::vector<RevocationList>> read_revocations(const std::string& path) {
-  return read_all<RevocationList>(path, "revocation list", PEM_read_bio_X509_CRL);
+  const auto pem = read_text_file(path, kPemBytesMax);
+  if (!pem.ok()) return pem.status();
+  return parse_all<RevocationList>(path, *pem, "revocation list", PEM_read_bio_X509_CRL);
 }
 
 std::string pem_of(X509* certificate) {

@@ -198,7 +198,7 @@ TEST_F(VoterIssuers, ATokenReplacesNobodyOnceItsMachineIsRevoked) {
 TEST_F(VoterIssuers, AnotherSignatureDoesNotHideARevokedCertificate) {
   grow();
   revoke(2, 3);
-  const Certificate again = certificate(3);
+  const Certificate again = certificate_in(pem_of(certificate(3).get()));
   const PrivateKey key = read_private_key(folder(1) + "/ca.key").value();
   ASSERT_NE(X509_sign(again.get(), key.get(), EVP_sha256()), 0);
   ASSERT_NE(hash_of(again.get()), hash_of(certificate(3).get()));
