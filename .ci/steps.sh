@@ -4,7 +4,7 @@
 
 gate_steps=(format scripts python tests quickstart vm clang clang-tidy)
 full_steps=(long-{sim,e2e,gateway} benchmarks clang-full thread fuzz debian-{unit,nodes} containers
-  tarball releases-{1,2,3,4} vm-power vm-{12,13}-{setups,cards,hosts,joining} vm-12-{managers,year})
+  tarball releases-{1,2,3,4} vm-power vm-{12,13}-{setups,cards,hosts,joining,managers,year})
 step_seconds_max=3600  # on 2 CPUs with empty caches; split a step that gets near it
 
 # ---- the gate ----
@@ -186,3 +186,5 @@ step_vm_13_setups() { run_vm 13 diagnosis no_iommu numa; }
 step_vm_13_cards() { run_vm 13 cards two_ports; }
 step_vm_13_hosts() { run_vm 13 two_hosts; }
 step_vm_13_joining() { run_vm 13 joining; }
+step_vm_13_managers() { run_vm 13 managers; }
+step_vm_13_year() { run_vm 13 year; }

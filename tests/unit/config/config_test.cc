@@ -64,7 +64,7 @@ Json full() {
     "$schema": "ringroad.schema.json",
     "cluster": {"name": "demo"},
     "local_node": {"node_id": 7, "name": "seven", "zone": "az-1", "region": "north", "bind_address": "10.1.0.7",
-                   "bind_address6": "fd00::7", "bind_port": 9000},
+                   "bind_address6": "fd00::7", "bind_port": 9000, "advertise_address": "192.0.2.7"},
     "cluster_nodes": [
       {"node_id": 9, "name": "nine", "zone": "az-2", "endpoints": [{"address": "192.168.5.9", "port": 8802}]},
       {"node_id": 3, "endpoints": [{"address": "10.1.9.3"}]}

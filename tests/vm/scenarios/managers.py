@@ -36,9 +36,9 @@ def a_node_of_deploy_hosts_keeps_its_old_units_until_it_is_migrated(guest):
 
 def a_new_node_of_deploy_hosts_needs_no_package_on_its_host(guest):
     guest.run(f"{WIPE}; rm -rf /opt/ringroad hosts.d certificates\n"
-              "mkdir /root/aside; mv /lib/systemd/system/ringroad* /root/aside; userdel ringroad\n"
+              "mkdir ~/aside; mv /lib/systemd/system/ringroad* ~/aside; userdel ringroad\n"
               "rm -rf /etc/ringroad /var/lib/ringroad /run/ringroad; systemctl daemon-reload")
-    guest.run(f"echo root@{guest.address} /root/node >hosts; {HOSTS}", seconds=600)
+    guest.run(f"echo root@{guest.address} ~/node >hosts; {HOSTS}", seconds=600)
     guest.run("ringroad registry put kept again --timeout 60")
     check_no_root(guest)
 

@@ -126,9 +126,9 @@ def expired_machines_return_without_a_quorum(writer, a, b, c):
 
 def a_backup_is_restored_into_new_machines(writer, a, b, c):
     with writer.lock:
-        b.run("ringroad cluster backup /root/backup")
+        b.run("ringroad cluster backup /var/tmp/backup")
         at_once((a, b, c), lambda guest: guest.run(WIPE))
-        deploy(b, f"FILE=/root/backup; {block('Restore into new machines')}")
+        deploy(b, f"FILE=/var/tmp/backup; {block('Restore into new machines')}")
     deploy(a, f"ringroad-deploy join {invite(b)} --gateway-listen 0.0.0.0:4222 --zone az-2")
     c.run("mkdir -p /srv")
     deploy(c, f"ringroad-deploy join {invite(b)} --directory /srv/node")
