@@ -136,10 +136,7 @@ def test_a_network_card_may_come_minutes_after_the_boot(scene):
         unit = {key: values[0] for key, values in settings(unit_text(scene, name)).items()}
         for order in ("After", "Wants"):
             assert "network-online.target" in unit[order].split(), f"{name}: {order}"
-        # systemd gives up after this many starts, which follow each other after this long.
-        pause = float(unit["RestartSec"].removesuffix("ms")) / 1000
-        seconds = pause * int(unit["StartLimitBurst"])
-        assert 300 <= seconds < int(unit["StartLimitIntervalSec"]), f"{name}: {seconds} s"
+        assert unit["StartLimitIntervalSec"] == "0", f"systemd would give up on {name}"
 
 
 def test_a_node_that_needs_fips_does_not_start_without_it(scene):
