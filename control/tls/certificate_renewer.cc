@@ -110,7 +110,9 @@ std::vector<NodeId> CertificateRenewer::peers_to_ask(const NodeTable& table, Nan
     if (entry.is_fresh(now) && entry.record.can_issue()) issuers.push_back(peer.node_id);
     if (entry.is_fresh(now) && entry.record.issuer == 0) unknown.push_back(peer.node_id);
   }
-  std::ranges::stable_sort(issuers, {}, [&](NodeId node) { return table.at(node).record.issuer; });
+  std::ranges::sort(issuers, {}, [&](NodeId node) {
+    return std::pair(table.at(node).record.issuer, node.value);
+  });
   issuers.insert(issuers.end(), unknown.begin(), unknown.end());
   return issuers;
 }
