@@ -197,7 +197,8 @@ def test_a_clone_does_not_displace_its_original_and_a_moved_node_returns(scene):
     for machine in (b, c):
         machine.join(a.invite())
     c.run("ringroad-deploy stop")
-    clone.as_root(f"cp -a /proc/{c.pid}/root/var/tmp/. /var/tmp")
+    disk = "/var/tmp"
+    clone.as_root(f"cp -a /proc/{c.pid}/root{disk}/. {disk}")
     edit(clone, 3, lambda config: config["local_node"].update(bind_address=clone.ip))
     c.run("ringroad-deploy start")
     c.members()
