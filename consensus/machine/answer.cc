@@ -64,6 +64,7 @@ template bool AnswerWriter::add(const IndexItem&);
 template bool AnswerWriter::add(const GroupItem&);
 template bool AnswerWriter::add(const OfferItem&);
 template bool AnswerWriter::add(const PositionItem&);
+template bool AnswerWriter::add(const QueueItem&);
 
 // Flattened, as the coders of requests are.
 [[gnu::flatten]] std::size_t AnswerWriter::finish(Kind kind, const Answer& answer, Next next) {
@@ -116,5 +117,6 @@ template bool AnswerReader::take(IndexItem&);
 template bool AnswerReader::take(GroupItem&);
 template bool AnswerReader::take(OfferItem&);
 template bool AnswerReader::take(PositionItem&);
+template bool AnswerReader::take(QueueItem&);
 
 }  // namespace ringroad::machine

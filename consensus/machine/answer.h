@@ -29,6 +29,8 @@
 //   list losses    as read log, with the number of lost entries and the stream's name
 //   read job       as read stream. kNotFound: the entries up to `next` may have it, unindexed
 //   list jobs      jobs (job_items.h)
+//   list queues    queues (job_items.h)
+//   await ends     ids, as positions
 #pragma once
 
 #include "consensus/machine/request.h"
@@ -54,7 +56,8 @@ struct Answer {
   // declare: the stream's last position; take: see Taken; seek: the follower's position
   // publish: the first new position, with `count` entries taken; kNoRoom: the stream's WhenFull
   // post: likewise; with `count` 0, the job's id or event's position that has the first one's key
-  // read stream, await work: the stream's id, 0 if there is none; await work: or below level 4
+  // read stream, await work: the stream's id, 0 if there is none; await work: or below level 4.
+  //   Its `skip` is the level
   // kCompacted: the last revision or position that is gone; the registry's own revision, when a
   //   watch is to begin further ahead
   // kTooLarge: the bytes an answer needs

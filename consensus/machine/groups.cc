@@ -92,10 +92,14 @@ bool GroupView::wants(std::uint64_t position, Bytes subject) const {
 }
 
 std::uint64_t GroupView::room() const {
-  if (group_.rules.acks == Acks::kNone) return kTakenMax;
-  if (!tables_.shares.admits(stream_.id.value, StateTable::kUnacknowledged))
-    return group_.pending == 0 ? 1 : 0;
-  return group_.rules.pending_max - std::min(group_.pending, group_.rules.pending_max);
+  std::uint64_t room =
+      group_.rules.pending_max - std::min(group_.pending, group_.rules.pending_max);
+  if (group_.rules.acks == Acks::kNone) {
+    room = kTakenMax;
+  } else if (!tables_.shares.admits(stream_.id.value, StateTable::kUnacknowledged)) {
+    room = group_.pending == 0 ? 1 : 0;
+  }
+  return std::min(room, stream_.starts_allowed());
 }
 
 void GroupView::scan(Scan& scan, absl::FunctionRef<bool(std::uint64_t)> visit) const {

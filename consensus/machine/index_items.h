@@ -43,7 +43,8 @@ inline constexpr std::uint64_t kStreamGroupsMax = 10'000, kGroupsMax = 1'000'000
 inline constexpr std::uint64_t kStreamFilterBytesMax = 1 << 20;
 
 constexpr bool is_of_index(Kind kind) {
-  return (kind >= Kind::kIndex && kind <= Kind::kAcknowledge) || kind >= Kind::kDescribeIndex;
+  return (kind >= Kind::kIndex && kind <= Kind::kAcknowledge) ||
+         (kind >= Kind::kDescribeIndex && kind <= Kind::kListOffers);
 }
 
 // The first item of a value that was decoded.

@@ -8,6 +8,12 @@
 //   position  8
 //   job       position 8, state 1, zero 1, error size 2, attempts 4, ticket 4, lease 8,
 //             due in 8 (ns), error
+//
+// Level 7 adds:
+//
+//   rules     is paused 1, and 8 (ns) each: start interval, backoff, longest backoff, results' age
+//   queue     rules, delayed 8, name size 2, name
+//   burial    settlement, entry
 #pragma once
 
 #include <optional>
@@ -197,6 +203,52 @@ void code(C& c, J& j) {
   code_id(c, j.lease);
   code_nanos(c, j.due_in);
   c.bytes(j.error);
+}
+
+// The settings of a queue that Keep lacks.
+struct QueueRules {
+  bool is_paused = false;
+  Nanos start_interval = {};  // between two attempts, on average; 0: there is no rate limit
+  Nanos backoff = seconds(1), backoff_max = seconds(64);
+  Nanos results_age = seconds(3600);  // 0: they are not kept
+
+  constexpr bool operator==(const QueueRules&) const = default;
+};
+// Bits of a mask that names them, in that order.
+inline constexpr std::uint32_t kSetsPaused = 1, kSetsRate = 2, kSetsBackoff = 4,
+                               kSetsBackoffMax = 8, kSetsResults = 16, kAllRules = 31;
+
+template <typename C, Coded<QueueRules> R>
+void code(C& c, R& r) {
+  code_flag(c, r.is_paused);
+  for (auto* time : {&r.start_interval, &r.backoff, &r.backoff_max, &r.results_age})
+    code_duration(c, *time);
+  if constexpr (C::kReads) c.require(r.backoff >= milliseconds(1));
+}
+
+struct QueueItem {
+  QueueRules rules;
+  std::uint64_t delayed = 0;
+  Bytes name = {};
+};
+
+template <typename C, Coded<QueueItem> Q>
+void code(C& c, Q& q) {
+  code(c, q.rules);
+  c.number(q.delayed);
+  code_sized(c, q.name, kStreamNameBytesMax);
+}
+
+// A spent job's end, and its dead letter. The letter takes over the job's pieces.
+struct Burial {
+  Settlement end;
+  EntryItem letter;
+};
+
+template <typename C, Coded<Burial> B>
+void code(C& c, B& b) {
+  code(c, b.end);
+  code(c, b.letter);
 }
 
 }  // namespace ringroad::machine

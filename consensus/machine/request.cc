@@ -35,7 +35,7 @@ std::uint16_t flags_of(Kind kind) {
 }
 
 bool is_kind(std::uint8_t kind) {
-  return (kind >= 1 && kind <= 38) || kind == 48 || (kind >= 64 && kind <= 84);
+  return (kind >= 1 && kind <= 40) || (kind >= 48 && kind <= 51) || (kind >= 64 && kind <= 86);
 }
 
 template <typename C, typename R>
@@ -177,6 +177,8 @@ bool session_makes_sense(const Request& r) {
     case Kind::kDescribeMember:
     case Kind::kTakeDigest:
     case Kind::kLimitState:
+    case Kind::kBury:
+    case Kind::kReportClock:
       return r.session == kNoClient && r.number.value == 0 && r.answered.value == 0;
     case Kind::kKeepSession:
     case Kind::kCloseSession:
@@ -207,11 +209,14 @@ bool is_row(Bytes value, std::size_t items_max) {
   return is_good && items >= 1 && items <= items_max;
 }
 
-bool has_only_first_verdicts(Bytes settlements) {
-  bool is_so = true;
-  for_each_item<Settlement>(
-      settlements, [&](const Settlement& job) { return is_so = job.verdict <= Verdict::kWorking; });
-  return is_so;
+bool are_settlements(Bytes value, std::size_t items_max, Verdict last = Verdict::kDead) {
+  std::size_t items = 0;
+  bool are_known = true;
+  const bool is_good = for_each_item<Settlement>(value, [&](const Settlement& job) {
+    are_known = job.verdict <= last;
+    return ++items <= items_max && are_known;
+  });
+  return is_good && are_known && items >= 1 && items <= items_max;
 }
 
 constexpr unsigned kAt = 1, kId = 2, kLease = 4, kTime = 8, kRevision = 16, kLimit = 32;
@@ -246,7 +251,7 @@ bool index_body_makes_sense(const Request& r) {
              (r.value.empty() || is_row<OfferItem>(r.value, kTakenMax));
     case Kind::kAcknowledge:
       return uses(kEnd, kValue | kTime) && r.time >= Nanos{} && r.time <= kTimeToLiveMax &&
-             (r.value.empty() || is_row<Settlement>(r.value, kScanMax));
+             (r.value.empty() || are_settlements(r.value, kScanMax));
     case Kind::kDescribeIndex:
       return uses(0, kAt);
     case Kind::kFindEntry:
@@ -266,16 +271,20 @@ bool cluster_body_makes_sense(const Request& r) {
   if (r.kind == Kind::kJumpRevision) {
     return uses(0, kRevision | kTime | kLimit) && r.time >= Nanos{} && r.limit <= 1;
   }
+  if (r.kind == Kind::kReportClock || r.kind == Kind::kHoldLeases)
+    return uses(kLimit, kTime | kId | kAt | kRevision) && r.time >= Nanos{} && r.limit <= kNodesMax;
   if (r.kind == Kind::kNameHistory) return uses(kId, kTime) && r.time >= Nanos{};
   return r.kind == Kind::kTakeDigest ? uses(0, 0) : uses(kLimit, kId) && r.limit <= kNodesMax;
 }
 
 // Not inlined, so that the other kinds do not pay for it.
-[[gnu::noinline]] bool stream_body_makes_sense(const Request& r) {
+[[gnu::noinline]] bool stream_body_makes_sense(const Request& r, Level level) {
   const auto uses = field_test(r);
-  if (level_of(r.kind) == kLevelHistory || r.kind == Kind::kLimitState)
+  if (level_of(r.kind) == kLevelHistory || r.kind == Kind::kLimitState ||
+      r.kind == Kind::kReportClock || r.kind == Kind::kHoldLeases) {
     return cluster_body_makes_sense(r);
-  if (r.kind == Kind::kListStreams) return uses(0, kEnd | kLimit);
+  }
+  if (r.kind == Kind::kListStreams || r.kind == Kind::kListQueues) return uses(0, kEnd | kLimit);
   if (r.kind == Kind::kListLosses) return uses(0, 0);
   if (r.kind == Kind::kBackUp) return r.key.empty() && (uses(0, 0) || uses(kId | kAt, 0));
   if (r.kind == Kind::kPutWhile) return !r.key.empty() && uses(kEnd | kRevision, kValue);
@@ -308,13 +317,22 @@ bool cluster_body_makes_sense(const Request& r) {
     case Kind::kSettle:
     case Kind::kReport:
       return uses(kId | kValue, kLease | kEnd) &&
-             is_row<Settlement>(r.value, items_max(kTakenMax)) &&
-             (r.kind == Kind::kReport || has_only_first_verdicts(r.value));
+             are_settlements(r.value, items_max(kTakenMax),
+                             r.kind == Kind::kSettle ? Verdict::kWorking
+                             : level < kLevelResults ? Verdict::kDead
+                                                     : Verdict::kRejected);
+    case Kind::kSetQueue:
+      return uses(kValue | kLimit, 0) && r.limit <= kAllRules && is_row<QueueRules>(r.value, 1);
+    case Kind::kBury:
+      return uses(kId | kValue, 0) && is_row<Burial>(r.value, 1);
+    case Kind::kAwaitEnds:
+      return uses(kValue, kAt) && is_row<PositionItem>(r.value, kTakenMax);
     case Kind::kClaim:
       return uses(kId | kLease | kLimit | kRevision, kAt) && r.limit <= kTakenMax &&
              r.revision.value <= UINT32_MAX;
     case Kind::kCancel:
-      return uses(kId | kValue, kRevision) && is_row<Settlement>(r.value, 1);
+      return uses(kId | kValue, kRevision) && are_settlements(r.value, 1);
+    case Kind::kDeleteLetter:
     case Kind::kPurge:
       return uses(kId | kAt, 0);
     case Kind::kShortenKeyWindow:
@@ -329,13 +347,15 @@ bool cluster_body_makes_sense(const Request& r) {
     case Kind::kSeek:
       return uses(kAt | kEnd, kId);
     case Kind::kReadStream:
-      return uses(kAt, kId | kLimit | kTime | kRevision) && r.time >= Nanos{};
+      return uses(kAt, kId | kLimit | kTime | kRevision |
+                           (key.starts_with(kEndedPrefix) ? kLease : 0)) &&
+             r.time >= Nanos{};
     default:
       return uses(0, 0);
   }
 }
 
-bool body_makes_sense(const Request& r) {
+bool body_makes_sense(const Request& r, Level level) {
   const bool of_one_key = !r.has(kOfRange);
   switch (r.kind) {
     case Kind::kPut:
@@ -356,7 +376,7 @@ bool body_makes_sense(const Request& r) {
     case Kind::kAdvanceClock:
       return r.time >= Nanos{0} && r.time <= kClockMax;
     default:
-      return level_of(r.kind) == kLevelFirst || stream_body_makes_sense(r);
+      return level_of(r.kind) == kLevelFirst || stream_body_makes_sense(r, level);
   }
 }
 
@@ -391,7 +411,7 @@ bool body_makes_sense(const Request& r) {
   if (reader.wrong() == Wrong::kTooLarge) return Status::kTooLarge;
   const bool is_good = reader.wrong() == Wrong::kNothing && reader.rest().empty() &&
                        (r.flags & ~flags_of(r.kind)) == 0 && session_makes_sense(r) &&
-                       body_makes_sense(r);
+                       body_makes_sense(r, level);
   return is_good ? Status::kOk : Status::kBadRequest;
 }
 

@@ -89,6 +89,18 @@
 //   limit state         limit: the node; after: the bytes of state that it can hold, or 0
 //   shorten key window  the stream's idempotency keys last for `time` at most
 //
+// Level 7 adds queues' settings and kept results (job_items.h), the verdicts from kPostponed on,
+// and time that passes while nodes are down. In the same layout:
+//
+//   set queue      value: queue rules, of which only those in the mask `limit` count
+//   delete letter  after. Deletes the dead letter at `position`
+//   bury           after, value: a burial. The leader moves a spent job to the dead letters
+//   list queues    those of [key, end) with delayed jobs or rules of their own
+//   await ends     value: ids of jobs. Tells those that the queue no longer has
+//   read stream    of kept results, with `revision`: `lease` is that job's id
+//   report clock   limit: the member; `time`: its wall clock, in ns since 1970
+//   hold leases    limit: a node that is about to restart. Its leases last for `time` at least
+//
 // `delete` and `watch` mean one key, or with kRange all of [key, end), where an empty end is the
 // end of everything; `range` always does. A limit of 0 is the most there is.
 //
@@ -117,8 +129,9 @@ inline constexpr Level kLevelLosses{3};
 inline constexpr Level kLevelJobs{4};
 inline constexpr Level kLevelHistory{5};
 inline constexpr Level kLevelBounds{6};
+inline constexpr Level kLevelResults{7};
 // The highest that this program understands.
-inline constexpr Level kLevelKnown = kLevelBounds;
+inline constexpr Level kLevelKnown = kLevelResults;
 
 enum class Kind : std::uint8_t {
   kNone = 0,
@@ -160,7 +173,12 @@ enum class Kind : std::uint8_t {
   kDescribeMember = 36,
   kTakeDigest = 37,
   kLimitState = 38,
+  kBury = 39,
+  kReportClock = 40,
   kShortenKeyWindow = 48,  // from here on, clients' commands again
+  kSetQueue = 49,
+  kDeleteLetter = 50,
+  kHoldLeases = 51,
   kGet = 64,
   kRange = 65,
   kWatch = 66,
@@ -182,9 +200,12 @@ enum class Kind : std::uint8_t {
   kListSubjects = 82,
   kDescribeGroup = 83,
   kListOffers = 84,
+  kListQueues = 85,
+  kAwaitEnds = 86,
 };
 constexpr Level level_of(Kind kind) {
-  if (kind >= Kind::kLimitState && kind < Kind::kGet) return kLevelBounds;
+  if (kind == Kind::kLimitState || kind == Kind::kShortenKeyWindow) return kLevelBounds;
+  if ((kind >= Kind::kBury && kind < Kind::kGet) || kind >= Kind::kListQueues) return kLevelResults;
   if (kind == Kind::kJumpRevision) return kLevelHistory;
   if (kind >= Kind::kNameHistory && kind < Kind::kGet) return kLevelHistory;
   if ((kind >= Kind::kPost && kind < Kind::kAdvanceClock) || kind >= Kind::kAwaitWork) {

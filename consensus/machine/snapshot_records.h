@@ -206,9 +206,22 @@ void code_schedule(C& c, S& s) {
   code_map(c, s.workers, kQueueWorkersMax, [&c](auto& lease, auto& worker) {
     code_id(c, lease);
     c.number(worker.failures);
+    c.number(worker.retries);
     code_nanos(c, worker.seen_at);
     if constexpr (C::kReads) c.require(worker.seen_at >= Nanos{});
   });
+}
+
+template <typename C, Coded<Stream> S>
+void code_rules(C& c, S& s) {
+  code(c, s.rules);
+  if constexpr (C::kReads) c.require(s.is_scheduled && s.rules != QueueRules{});
+  if (s.rules.start_interval == Nanos{}) return;
+  code_nanos(c, s.credit.time);
+  code_nanos(c, s.credit.filled_at);
+  if constexpr (C::kReads)
+    c.require(s.credit.time >= Nanos{} && s.credit.time <= s.credit_max() &&
+              s.credit.filled_at >= Nanos{});
 }
 
 template <typename C, Coded<IndexState> I>
@@ -235,10 +248,11 @@ void code(C& c, R& r) {
   bool has_losses = s.lost_entries > 0 || !s.lost.empty();
   c.number(spans);
   code_flag(c, has_losses);
-  constexpr unsigned kSchedule = 1, kIndex = 2, kCreator = 4;
+  constexpr unsigned kSchedule = 1, kIndex = 2, kCreator = 4, kRules = 8;
   unsigned parts = (s.is_scheduled || s.unindexed_until != 0 ? kSchedule : 0) |
-                   (s.index.is_on ? kIndex : 0) | (s.creator != 0 ? kCreator : 0);
-  code_enum(c, parts, 8);
+                   (s.index.is_on ? kIndex : 0) | (s.creator != 0 ? kCreator : 0) |
+                   (s.rules != QueueRules{} ? kRules : 0);
+  code_enum(c, parts, 16);
   if constexpr (C::kReads) {
     c.require(spans <= kSpansMax);
     s.spans.resize(std::min<std::size_t>(spans, kSpansMax));
@@ -270,6 +284,7 @@ void code(C& c, R& r) {
   if (has_losses) code_losses(c, s);
   if ((parts & kSchedule) != 0) code_schedule(c, s);
   if ((parts & kIndex) != 0) code(c, s.index);
+  if ((parts & kRules) != 0) code_rules(c, s);
   if ((parts & kCreator) == 0) return;
   c.number(s.creator);
   if constexpr (C::kReads) c.require(s.creator != 0);
@@ -293,7 +308,16 @@ void code(C& c, R& r) {
   code_row_head(c, r);
   c.number(r.key.second);
   code_enum(c, r.value.phase, 5);
-  code_flag(c, r.value.has_crashed);
+  constexpr unsigned kCrashed = 1, kSpent = 2, kExcused = 4;
+  unsigned flags = (r.value.has_crashed ? kCrashed : 0) | (r.value.is_spent ? kSpent : 0) |
+                   (r.value.excused != 0 ? kExcused : 0);
+  code_enum(c, flags, 8);
+  if ((flags & kExcused) != 0) c.number(r.value.excused);
+  if constexpr (C::kReads) {
+    r.value.has_crashed = (flags & kCrashed) != 0;
+    r.value.is_spent = (flags & kSpent) != 0;
+    c.require(((flags & kExcused) != 0) == (r.value.excused != 0));
+  }
   c.number(r.value.passes);
   c.number(r.value.attempts);
   code_nanos(c, r.value.due);

@@ -28,10 +28,18 @@ struct JobHold {
 
 // A lease that has worked on a queue lately.
 struct WorkerRecord {
-  std::uint32_t failures = 0;  // since its last success
+  // Since its last success. Retries are those with a delay of the handler's choice, from level 7
+  // on.
+  std::uint16_t failures = 0, retries = 0;
   Nanos seen_at;
 };
 inline constexpr std::size_t kQueueWorkersMax = 1024;
+
+// The token bucket of a queue's rate limit. Each start takes one start interval of it.
+struct StartCredit {
+  Nanos time, filled_at;
+  bool operator==(const StartCredit&) const = default;
+};
 
 // Entries that no member had: the last position of each range, with the first.
 using LostRanges = absl::btree_map<std::uint64_t, std::uint64_t>;
@@ -85,6 +93,9 @@ struct Stream {
   std::uint64_t unindexed_until = 0;  // JobIds has the ids of all later entries
   std::uint64_t deleted_entries = 0;  // behind `first`; follows from DeletedRanges
   bool is_inbox = false;              // follows from the name
+  // From level 7 on.
+  QueueRules rules;
+  StartCredit credit;
 
   IndexState index;
   std::uint32_t creator = 0;  // the stamp of that program (shares.h), from level 6 on
@@ -96,6 +107,17 @@ struct Stream {
     return machine::lost_until(lost, position);
   }
   std::uint64_t open_jobs() const { return held.size() + returned.size(); }
+  // The bucket holds one start, and those of two readings of the clock.
+  Nanos credit_max() const { return rules.start_interval + kClockStep * 2; }
+  bool lacks_credit() const {
+    return rules.start_interval != Nanos{} && credit.time < credit_max();
+  }
+  // How many jobs a pause and the rate limit allow now.
+  std::uint64_t starts_allowed() const {
+    if (rules.is_paused) return 0;
+    return rules.start_interval == Nanos{} ? kEndOfStream
+                                           : credit.time.count / rules.start_interval.count;
+  }
   // The end of `followers` if there is none.
   decltype(followers)::const_iterator slowest() const;
 };

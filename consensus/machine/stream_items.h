@@ -4,7 +4,7 @@
 //               patience 8 (ns)
 //   entry       size 4, payload. A payload begins with its time 8 (ns since 1970)
 //   settlement  position 8, attempt 4, verdict 1, zero 1, name size 2, result size 4, name, result,
-//               and with kRetry: delay 8 (ns), error size 2, error
+//               and with kRetry or kPostponed: delay 8 (ns), error size 2, error
 //   stream      keep, first 8, last 8, bytes 8, waiting 8, in work 8, oldest age 8 (ns),
 //               followers 4, name size 2, slowest's size 2, name, slowest
 #pragma once
@@ -35,6 +35,10 @@ inline constexpr Nanos kKeptTimeMax = kClockMax / 2;
 // An entry that no message holds has its bytes in a stream of their own: its pieces. The writer
 // fills a temporary stream with the first prefix. The entry takes it over, under the second.
 inline constexpr std::string_view kStagedPrefix = "s/", kPiecesPrefix = "p/";
+// From level 7 on, the results of a queue's jobs are in the stream of its name with this prefix.
+inline constexpr std::string_view kEndedPrefix = "e/";
+// A large result that goes to a submitter too is staged twice. The second name ends in this.
+inline constexpr std::string_view kSecondCopy = "+";
 // Publishers of a stream that can have several requests under way at a time.
 inline constexpr std::size_t kRowsMax = 8;
 
@@ -126,12 +130,20 @@ enum class Verdict : std::uint8_t {
   kPassed,   // as kUntried, and another worker comes first
   kRetry,    // as kFailed, with an error and a delay
   kDead,     // as kDone, though it has failed
+  // From level 7 on.
+  kPostponed,  // as kRetry, and this attempt does not count
+  kRejected,   // as kDead, and not the worker's fault
 };
 inline constexpr std::size_t kJobErrorBytesMax = 512;
 // As a delay: it grows with the attempts (dispatch.h).
 inline constexpr Nanos kBackoff{-1};
 
-// What became of a job. With the first kDone, `result` is appended to the stream `results`.
+constexpr bool ends_job(Verdict verdict) {
+  return verdict == Verdict::kDone || verdict == Verdict::kDead || verdict == Verdict::kRejected;
+}
+
+// What became of a job. With the first kDone, `result` is appended to the stream `results`, if that
+// exists, and to the queue's kept results.
 struct Settlement {
   std::uint64_t position = 0;
   std::uint32_t attempt = 0;  // of a claimed job: its ticket
@@ -146,13 +158,13 @@ template <typename C, Coded<Settlement> S>
 void code(C& c, S& s) {
   c.number(s.position);
   c.number(s.attempt);
-  code_enum(c, s.verdict, 8);
+  code_enum(c, s.verdict, 10);
   c.zeros(1);
   c.template size<std::uint16_t>(s.results, kStreamNameBytesMax);
   c.template size<std::uint32_t>(s.result, kPayloadBytesMax);
   c.bytes(s.results);
   c.bytes(s.result);
-  if (s.verdict == Verdict::kRetry) {
+  if (s.verdict == Verdict::kRetry || s.verdict == Verdict::kPostponed) {
     code_nanos(c, s.delay);
     c.template size<std::uint16_t>(s.error, kJobErrorBytesMax);
     c.bytes(s.error);

@@ -42,6 +42,9 @@ struct JobRecord {
   Phase phase = Phase::kReady;
   bool has_crashed = false;  // its last worker died during the attempt
   std::uint8_t passes = 0;   // since its last attempt
+  // From level 7 on.
+  bool is_spent = false;     // it is ready, has no attempt left, and the leader will bury it
+  std::uint8_t excused = 0;  // attempts that it gets in addition, since failing workers had it
   std::uint32_t attempts = 0;
   Nanos due = {};
   LeaseId returned_by = {};  // other workers come first
@@ -70,6 +73,8 @@ class JobRecords : public StreamTable<EntryKey, JobRecord> {
   bool needs_clock() const { return !timers_.empty(); }
   // The records of jobs that a worker has given back.
   std::uint64_t returned(StreamId queue) const;
+  std::uint64_t delayed(StreamId queue) const;
+  const absl::btree_set<Key>& spent() const { return spent_; }
 
   void add(const Key& key, Value record);
   void erase(Map::Iterator at);
@@ -78,7 +83,8 @@ class JobRecords : public StreamTable<EntryKey, JobRecord> {
   absl::btree_set<std::pair<Nanos, Key>> timers_;
   absl::btree_set<std::tuple<StreamId, Nanos, std::uint64_t>> ready_;
   std::uint64_t error_bytes_ = 0;
-  std::map<StreamId, std::uint64_t> returned_;
+  std::map<StreamId, std::uint64_t> returned_, delayed_;
+  absl::btree_set<Key> spent_;
 };
 
 // Finds a job by its id. Jobs whose ids and positions both count up share a row, under the first
@@ -115,12 +121,15 @@ class IdempotencyKeys : public StreamTable<NameInStream, IdempotencyRecord, Name
   void on_clock(Nanos now);
   // For an older entry, which may have another key with the same expiry.
   void add_unless_taken(const Key& key, Value record);
+  // Frees the key of that job, if it has one.
+  void forget_job(const EntryKey& job);
 
   void add(const Key& key, Value record);
   void erase(Map::Iterator at);
 
  private:
   absl::btree_map<std::pair<Nanos, EntryKey>, Blob> by_expiry_;
+  absl::btree_map<EntryKey, Nanos> expiry_of_job_;  // only entries with an id
 };
 
 struct StreamTables {

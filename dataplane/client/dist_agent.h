@@ -99,6 +99,17 @@ typedef enum {
   DIST_AGENT_RECEIPT = 9  /* of a post: `id` is its token; `data` says why, if `error` is set */
 } dist_agent_kind_t;
 
+typedef enum {
+  DIST_AGENT_JOB_UNKNOWN = 0, /* there never was such a job, or its result is no longer kept */
+  DIST_AGENT_JOB_WAITING = 1,
+  DIST_AGENT_JOB_DELAYED = 2,  /* by its submitter, or before a retry */
+  DIST_AGENT_JOB_RESERVED = 3, /* in a worker's window */
+  DIST_AGENT_JOB_RUNNING = 4,
+  DIST_AGENT_JOB_DEAD = 5,
+  DIST_AGENT_JOB_DONE = 6,
+  DIST_AGENT_JOB_CANCELLED = 7
+} dist_agent_job_state_t;
+
 /* The library makes it. It lives until dist_agent_release(), also beyond its source. Later releases
  * may add members at the end. */
 typedef struct {
@@ -117,6 +128,7 @@ typedef struct {
   dist_agent_bytes_t headers; /* of an event or a job, as it was posted */
   const char* last_error; /* of a job or dead letter: why its previous attempt failed; else "" */
   uint64_t history;       /* that `position` belongs to, for dist_agent_resume(); 0: not known */
+  dist_agent_job_state_t state; /* of a result from dist_agent_watch_job(): the final one */
 } dist_agent_message_t;
 
 /* Waits for the source's next message. Several threads share a source's messages. */
@@ -178,24 +190,33 @@ DIST_NET_API dist_agent_error_t dist_agent_fail(const dist_agent_message_t* mess
 /* As dist_agent_fail(), but the next attempt comes after `delay_ms`, at any worker. */
 DIST_NET_API dist_agent_error_t dist_agent_retry(const dist_agent_message_t* message,
                                                  uint64_t delay_ms, const char* why);
+/* As dist_agent_retry(), but it uses no attempt: for a rate limit, or a service that is down. While
+ * a member runs an earlier release, it acts as dist_agent_pass(). */
+DIST_NET_API dist_agent_error_t dist_agent_postpone(const dist_agent_message_t* message,
+                                                    uint64_t delay_ms, const char* why);
 /* As dist_agent_fail(), but this was the job's last attempt. */
 DIST_NET_API dist_agent_error_t dist_agent_reject(const dist_agent_message_t* message,
                                                   const char* why);
 /* Gives back a job or call that was not begun. It goes to another agent first, and a job uses no
  * attempt. */
 DIST_NET_API dist_agent_error_t dist_agent_pass(const dist_agent_message_t* message);
-/* True about a second after the job was cancelled or given to another worker. An agent that is
- * cut off learns that later. The handler should then stop: from here on its answer is ignored. It
- * does not wait. For a call it says that the caller's timeout is over. */
+/* True within a second after the job was cancelled or has timed out; an agent that is cut off
+ * learns that later. The handler should then stop: from here on its answer is ignored. It does not
+ * wait. A call is revoked when its timeout is over, its caller has closed it, or the caller's lease
+ * has ended. */
 DIST_NET_API bool dist_agent_revoked(const dist_agent_message_t* message);
+/* A number that changes when a message of this service becomes revoked. A program with many
+ * handlers polls this, and calls dist_agent_revoked() only after a change. Also after a stop. */
+DIST_NET_API uint64_t dist_agent_revocations(dist_agent_source_t* service);
 /* The job is still in work: the queue's patience begins anew. It does not wait for the cluster.
  * Unless the queue was declared with a patience, the library does this for a job's first hour. */
 DIST_NET_API dist_agent_error_t dist_agent_extend(const dist_agent_message_t* message);
 
 /* ---- Calls ---------------------------------------------------------------------------------- */
 
-/* Calls the agent with that name, or else one that serves it. It is sent once: after an error other
- * than DIST_AGENT_NO_RECEIVER it may have been done. `replies` gives the parts, and then one
+/* Calls the agent with that name, or else one that serves it. A call that waits for a busy agent
+ * moves to an idle one. It runs at most once: after an error other than DIST_AGENT_NO_RECEIVER it
+ * may have been done. Closing `replies` revokes it. `replies` gives the parts, and then one
  * DIST_AGENT_REPLY or _FAILURE. After `timeout_ms` it gives DIST_AGENT_TIMEOUT instead, and
  * DIST_AGENT_NO_RECEIVER if the agent had gone or does not serve. */
 DIST_NET_API dist_agent_error_t dist_agent_begin_call(dist_agent_t* agent, const char* name,
@@ -326,7 +347,8 @@ DIST_NET_API dist_agent_error_t dist_agent_send(dist_agent_t* agent, const char*
 typedef struct {
   /* NULL, or an idempotency key of 1 to 255 bytes, for a write of one entry. While the stream
    * remembers it, a write with the same key stores nothing. That is no error: `written` then has
-   * the count 0, and the first write's id or position. Only the first write gets a result. */
+   * the count 0, and the first write's id or position. Only the first write gets a result in
+   * `results`; dist_agent_watch_job() gives it to others. Cancelling a job frees its key. */
   const char* key;
   uint64_t key_window_ms; /* how long the key is remembered; default: 10 minutes */
   uint64_t delay_ms;      /* of jobs: no worker gets them earlier */
@@ -345,13 +367,6 @@ DIST_NET_API dist_agent_error_t dist_agent_publish_with(
     dist_agent_t* agent, const char* topic, const dist_agent_bytes_t* events, size_t count,
     const dist_agent_write_t* options, int64_t timeout_ms, dist_agent_written_t* written);
 
-typedef enum {
-  DIST_AGENT_JOB_WAITING = 1,
-  DIST_AGENT_JOB_DELAYED = 2,  /* by its submitter, or before a retry */
-  DIST_AGENT_JOB_RESERVED = 3, /* in a worker's window */
-  DIST_AGENT_JOB_RUNNING = 4,
-  DIST_AGENT_JOB_DEAD = 5
-} dist_agent_job_state_t;
 /* Lives during the visit. Later releases may add members at the end. */
 typedef struct {
   uint64_t id;
@@ -363,9 +378,10 @@ typedef struct {
   size_t size;            /* of its data */
   const char* sender;
   const char* last_error; /* "" without any */
+  uint64_t position;      /* in the queue, or among its dead letters */
 } dist_agent_job_t;
 /* Calls `visit` once, in the caller's thread. DIST_AGENT_NOT_FOUND: the job is finished or
- * cancelled, or there never was one. */
+ * cancelled (see dist_agent_result()), or there never was one. */
 DIST_NET_API dist_agent_error_t
 dist_agent_inspect(dist_agent_t* agent, const char* queue, uint64_t id, int64_t timeout_ms,
                    void (*visit)(void* context, const dist_agent_job_t* job), void* context);
@@ -381,6 +397,57 @@ DIST_NET_API dist_agent_error_t dist_agent_resubmit(dist_agent_t* agent, dist_ag
                                                     const char* name, int64_t timeout_ms,
                                                     uint64_t* count);
 
+/* One page of a queue's jobs, or with DIST_AGENT_DEAD_LETTERS of its dead letters, oldest first:
+ * calls `visit` in the caller's thread for up to `limit` jobs whose position is above `after`. A
+ * page with fewer is the last. It needs the `serve` right. DIST_AGENT_NOT_FOUND: there is no such
+ * queue. */
+DIST_NET_API dist_agent_error_t
+dist_agent_list_jobs(dist_agent_t* agent, dist_agent_stream_t kind, const char* queue,
+                     uint64_t after, uint32_t limit, int64_t timeout_ms,
+                     void (*visit)(void* context, const dist_agent_job_t* job), void* context);
+
+/* DIST_AGENT_UNSUPPORTED, in the following functions for jobs: a member runs an earlier release. */
+
+/* As dist_agent_resubmit(), for one dead letter. DIST_AGENT_NOT_FOUND: none has that id. */
+DIST_NET_API dist_agent_error_t dist_agent_resubmit_one(dist_agent_t* agent, const char* queue,
+                                                        uint64_t id, int64_t timeout_ms);
+/* DIST_AGENT_NOT_FOUND: no dead letter has that id. */
+DIST_NET_API dist_agent_error_t dist_agent_delete_dead_letter(dist_agent_t* agent,
+                                                              const char* queue, uint64_t id,
+                                                              int64_t timeout_ms);
+
+/* A source for dist_agent_watch_job(). */
+DIST_NET_API dist_agent_error_t dist_agent_job_watcher(dist_agent_t* agent,
+                                                       dist_agent_source_t** watcher);
+/* Does not wait. When the job has ended, which may be long ago, the watcher gives one message with
+ * its `id`, `state`, `attempt`, the queue as `name`, and the worker as `sender`: a DIST_AGENT_REPLY
+ * with the result, or a DIST_AGENT_FAILURE that says why. Any agent may watch any job of a queue
+ * that it may call. An error, such as DIST_AGENT_DENIED, ends the watcher. */
+DIST_NET_API dist_agent_error_t dist_agent_watch_job(dist_agent_source_t* watcher,
+                                                     const char* queue, uint64_t id);
+/* Waits for that message; release it. DIST_AGENT_TIMEOUT: the job has not ended. The cluster is
+ * asked once even with a timeout of 0. DIST_AGENT_NOT_FOUND: its state is unknown. */
+DIST_NET_API dist_agent_error_t dist_agent_result(dist_agent_t* agent, const char* queue,
+                                                  uint64_t id, int64_t timeout_ms,
+                                                  const dist_agent_message_t** result);
+
+#define DIST_AGENT_SET_PAUSED 1u
+#define DIST_AGENT_SET_RATE 2u
+#define DIST_AGENT_SET_BACKOFF 4u
+#define DIST_AGENT_SET_BACKOFF_MAX 8u
+#define DIST_AGENT_SET_RESULTS 16u
+typedef struct {
+  bool is_paused; /* it takes jobs, and gives none to workers; running ones go on */
+  double rate;    /* attempts that start in a second, at all workers: 1e-6 to 1e6; 0: no limit */
+  uint64_t backoff_ms;     /* after the first failure, at least 1; it doubles. Default: 1,000 */
+  uint64_t backoff_max_ms; /* up to this, or `backoff_ms` if that is more. Default: 64,000 */
+  uint64_t results_ms;     /* how long results are kept; 0: not at all. Default: an hour */
+} dist_agent_queue_settings_t;
+/* Changes the settings that `which` names, and makes the queue if there is none. */
+DIST_NET_API dist_agent_error_t dist_agent_set_queue(dist_agent_t* agent, const char* queue,
+                                                     const dist_agent_queue_settings_t* settings,
+                                                     uint32_t which, int64_t timeout_ms);
+
 /* Lives during the visit. Later releases may add members at the end. */
 typedef struct {
   const char* name;
@@ -392,6 +459,8 @@ typedef struct {
   uint64_t oldest_age_ms; /* of the oldest kept entry; it may be a little too high */
   uint32_t followers;     /* named ones */
   const char* slowest;    /* of them; "" without any */
+  uint64_t delayed;       /* of the waiting jobs, those that are not due */
+  dist_agent_queue_settings_t queue; /* of a queue */
 } dist_agent_stream_info_t;
 /* Calls `visit` for each stream of the kind, by name, in the caller's thread. */
 DIST_NET_API dist_agent_error_t dist_agent_list_streams(
@@ -430,6 +499,16 @@ DIST_NET_API dist_agent_error_t dist_agent_receipts(dist_agent_t* agent, uint32_
 DIST_NET_API dist_agent_error_t dist_agent_post(dist_agent_t* agent, const dist_agent_post_t* posts,
                                                 size_t count, dist_agent_source_t* receipts,
                                                 size_t* taken);
+
+/* As dist_agent_submit_with(), dist_agent_send() or dist_agent_publish_with(), by `kind`, but it
+ * copies the entries and does not wait. `receipt` gives one DIST_AGENT_RECEIPT: its `error`, with
+ * the reason as `data`, and what dist_agent_written_t has: `first` as `id`, and `count` as
+ * `position`. DIST_AGENT_NOT_FOUND, at once or as the receipt's: the agent does not know that the
+ * topic is kept. Use dist_agent_publish_with() then, which finds out. */
+DIST_NET_API dist_agent_error_t dist_agent_begin_write(
+    dist_agent_t* agent, dist_agent_stream_t kind, const char* name,
+    const dist_agent_bytes_t* entries, size_t count, dist_agent_source_t* results,
+    const dist_agent_write_t* options, int64_t timeout_ms, dist_agent_source_t** receipt);
 
 /* A source of all live events that reach the agent, each once. dist_agent_want() asks for them. */
 DIST_NET_API dist_agent_error_t dist_agent_listen(dist_agent_t* agent,
