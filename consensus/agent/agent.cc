@@ -66,13 +66,8 @@ Agent::Agent(std::unique_ptr<Line> line, std::string name, Nanos time_to_live)
     : last_call(line->draw() >> 24),
       last_job(kJobIdsFirst + line->draw() % kJobIdsDrawn),
       owned_line_(std::move(line)),
-      directory_(line_,
-                 [this](std::string_view key, const Address& address, bool came) {
-                   const bool is_whole_address =
-                       key.starts_with(kAgentNames) || address.type >= kPatternTypeFirst;
-                   if (!came && is_whole_address) line_.courier().on_gone(address, line_.now());
-                   for (const auto& source : sources) source->on_directory(key, address, came);
-                 }),
+      directory_(line_, [this](std::string_view key, const Address& address,
+                               bool came) { on_directory(key, address, came); }),
       presence_(line_, std::move(name), time_to_live, [this] {
         for (const auto& source : sources) source->on_named();
       }) {
@@ -160,16 +155,42 @@ void Agent::on_note(const Address& sender, std::uint32_t type, const Note& note)
     }
   } else if (type != line_.address().type) {
     return;
-  } else if (note.type != Note::Type::kCall) {
-    const auto call = calls.find(note.number);
-    if (call != calls.end()) call->second->on_note(sender, note);
-  } else if (const auto service = services.find(text_in(note.name)); service != services.end()) {
-    service->second->on_note(sender, note);
-  } else if (line_.courier().room(sender, line_.now()) == Room::kFree) {
-    (void)line_.send(
-        sender,
-        encode_note({.type = Note::Type::kNotServed, .number = note.number, .name = note.name}));
+  } else if (note.type == Note::Type::kCall ||
+             (note.type >= Note::Type::kAbandon && note.type <= Note::Type::kAskIdle)) {
+    on_note_to_service(sender, note);
+  } else if (note.type == Note::Type::kIdle) {
+    move_calls(*this, std::string(text_in(note.name)), sender, note.part);
+  } else if (const auto call = calls.find(note.number); call != calls.end()) {
+    call->second->on_note(sender, note);
   }
+}
+
+void Agent::on_note_to_service(const Address& caller, const Note& note) {
+  if (note.type == Note::Type::kAbandon || note.type == Note::Type::kRecall) {
+    const auto open = open_calls.find({caller, note.number});
+    if (open != open_calls.end())
+      open->second.service->on_withdrawn(*open->second.message, note.type);
+  } else if (const auto service = services.find(text_in(note.name)); service != services.end()) {
+    service->second->on_note(caller, note);
+  } else if (note.type == Note::Type::kCall) {
+    tell(caller, {.type = Note::Type::kNotServed, .number = note.number, .name = note.name});
+  }
+}
+
+void Agent::tell(const Address& to, const Note& note) {
+  if (line_.courier().room(to, line_.now()) != Room::kNone) (void)line_.send(to, encode_note(note));
+}
+
+void Agent::on_directory(std::string_view key, const Address& address, bool came) {
+  const bool is_name = key.starts_with(kAgentNames);
+  if (!came && (is_name || address.type >= kPatternTypeFirst))
+    line_.courier().on_gone(address, line_.now());
+  for (auto at = open_calls.lower_bound({address, 0});
+       !came && is_name && at != open_calls.end() && at->first.first == address;) {
+    const OpenCall open = (at++)->second;
+    open.service->on_withdrawn(*open.message, Note::Type::kNotServed);
+  }
+  for (const auto& source : sources) source->on_directory(key, address, came);
 }
 
 void Agent::on_outcome(std::uint64_t token, dist_net_outcome_t outcome) {

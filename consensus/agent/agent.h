@@ -2,8 +2,8 @@
 // messages. Pure: the host of its line supplies time, randomness and waiting.
 //
 // Files: agent.cc (notes, presence), source.cc, calls.cc, worker.cc (services and inboxes),
-// job_control.cc, follower.cc (topics and results), hearing.cc (live events), writing.cc,
-// group_member.cc, ordered_log.cc, terms.cc.
+// job_control.cc, job_watcher.cc, follower.cc (topics and results), hearing.cc (live events),
+// writing.cc, group_member.cc, ordered_log.cc, terms.cc.
 #pragma once
 
 #include <deque>
@@ -43,7 +43,7 @@ struct Hold {
 
 // How a handler gives up a job.
 struct Failure {
-  machine::Verdict verdict = machine::Verdict::kRetry;  // or kDead, or kPassed
+  machine::Verdict verdict = machine::Verdict::kRetry;  // or kDead, kPassed or kPostponed
   Nanos delay = machine::kBackoff;
   std::string_view why = {};
 };
@@ -57,11 +57,13 @@ struct MessageState {
   std::uint64_t call = 0, results = 0;
   Nanos deadline = kNever;
   mutable std::uint32_t parts = 0;  // of the reply, so far
+  bool is_known_queued = false;     // to its caller
   Hold hold;
   bool is_reserved = false;        // it uses no attempt yet, so the program must not get it
   std::uint64_t start_report = 0;  // it starts when the cluster has confirmed this report
   bool is_revoked = false;
   mutable bool knows_revoked = false;  // the program was told
+  bool is_revocation_counted = false;
   std::string error_text;
   bool is_last_attempt = false, is_spent = false;
   Nanos taken_at, extended_at, started_at;
@@ -122,6 +124,10 @@ class Source : public std::enable_shared_from_this<Source> {
   // Of a listener.
   virtual dist_agent_error_t want(const std::string& pattern, bool is_wanted);
   virtual void on_release(const Message& /*message*/) {}
+  // Of a service. See dist_agent_revocations().
+  virtual std::uint64_t revocations() { return 0; }
+  // Of a watcher of jobs.
+  virtual dist_agent_error_t watch_job(const std::string& queue, std::uint64_t id);
   // Of results: what names their stream.
   virtual std::uint64_t results() const { return 0; }
   // Before jobs are submitted with it.
@@ -133,13 +139,17 @@ class Source : public std::enable_shared_from_this<Source> {
   // And what it tells the one that is meant.
   virtual void on_note(const Address& /*from*/, const Note& /*note*/) {}
   virtual void on_outcome(dist_net_outcome_t /*outcome*/) {}
+  // The caller of one of a service's open calls wants it back, or waits no longer.
+  virtual void on_withdrawn(Message& /*call*/, Note::Type /*why*/) {}
 
  protected:
   virtual void on_taken() {}
   // The program asks for so many messages, with those of its threads that wait.
   virtual void on_demand(std::size_t /*wanted*/) {}
-  // The program gets this job now.
-  virtual void on_start(Message& /*job*/) {}
+  // The program gets this message now.
+  virtual void on_start(Message& /*message*/) {}
+  // Or never, since its deadline has passed.
+  virtual void on_expired(const Message& /*call*/) {}
   // A message is whole and admitted. Each one ends in enqueue() or discard().
   virtual void on_whole(MessagePointer message) { enqueue(std::move(message)); }
   void enqueue(MessagePointer message);
@@ -159,6 +169,7 @@ class Source : public std::enable_shared_from_this<Source> {
   bool is_closed() const { return is_closed_; }
   // A thread waits in next().
   bool is_awaited() const { return waiters_ > 0; }
+  std::size_t waiters() const { return waiters_; }
   bool has_ended() const { return end_ != DIST_AGENT_OK; }
   std::size_t queued_bytes() const { return queued_bytes_; }
   template <typename Own>
@@ -221,6 +232,20 @@ struct Term {
   bool is_lost = false;
 };
 
+// What a caller knows of the agents that serve one name.
+struct Servers {
+  std::uint64_t turn = 0;
+  std::map<Address, Nanos> busy_until = {};
+  std::set<std::uint64_t> queued = {};  // its calls that wait at a busy one
+  bool is_asking = false;               // which of them is idle
+};
+
+// A call that a service has received, and not answered.
+struct OpenCall {
+  Message* message = nullptr;
+  Source* service = nullptr;
+};
+
 class Agent final : public std::enable_shared_from_this<Agent>, private Line::Listener {
  public:
   Agent(std::unique_ptr<Line> line, std::string name, Nanos time_to_live);
@@ -240,6 +265,8 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   const std::string& name() const { return presence_.name(); }
   // With the agent's name and address.
   Buffer encode_note(Note note) const;
+  // Sends a short note that may be lost.
+  void tell(const Address& to, const Note& note);
   // With the agent's name and the time.
   Entry new_entry(std::uint64_t id = 0) const;
   MessagePointer make_message(dist_agent_kind_t kind, std::string_view name,
@@ -252,6 +279,9 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   std::set<std::shared_ptr<Source>> sources;
   std::map<std::string, Source*, std::less<>> services;
   std::map<std::uint64_t, Source*> calls;
+  std::map<std::string, Servers, std::less<>> servers;
+  // By their caller and number. They outlast a service that has stopped.
+  std::map<std::pair<Address, std::uint64_t>, OpenCall> open_calls;
   // Closed sources of the inbox that still give letters back. The next one waits, to keep the
   // order.
   std::set<std::shared_ptr<Source>> closing_inboxes;
@@ -269,6 +299,8 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   void on_outcome(std::uint64_t token, dist_net_outcome_t outcome) override;
   void on_rights() override { presence_.on_rights(); }
   MessagePointer spare_message();
+  void on_directory(std::string_view key, const Address& address, bool came);
+  void on_note_to_service(const Address& caller, const Note& note);
 
   bool is_lazy_ = false;
   const std::unique_ptr<Line> owned_line_;
@@ -288,6 +320,9 @@ dist_agent_error_t watch_presence(Agent& agent, const char* service, Nanos deadl
 // calls.cc
 dist_agent_error_t begin_call(Agent& agent, const std::string& name, Bytes data, Nanos deadline,
                               SourceOut source);
+// `server` has so many idle handlers for that name.
+void move_calls(Agent& agent, const std::string& name, const Address& server,
+                std::uint32_t handlers);
 // worker.cc. An empty `service` gets no calls, and an empty `queue` no jobs.
 dist_agent_error_t serve(Agent& agent, const std::string& service, const std::string& queue,
                          std::uint32_t window, Nanos deadline, SourceOut source);
@@ -301,6 +336,19 @@ dist_agent_error_t cancel_job(Agent& agent, const std::string& queue, std::uint6
 dist_agent_error_t resubmit_dead_letters(Agent& agent, dist_agent_stream_t kind,
                                          const std::string& name, Nanos step_timeout,
                                          std::uint64_t& count);
+dist_agent_error_t list_job_page(Agent& agent, dist_agent_stream_t kind, const std::string& queue,
+                                 std::uint64_t after, std::uint32_t limit, Nanos deadline,
+                                 const std::function<void(const dist_agent_job_t&)>& visit);
+dist_agent_error_t delete_dead_letter(Agent& agent, const std::string& queue, std::uint64_t id,
+                                      bool resubmits, Nanos deadline);
+dist_agent_error_t set_queue(Agent& agent, const std::string& queue,
+                             const machine::QueueRules& rules, std::uint32_t which, Nanos deadline);
+// As an error of `what`, from a request of level 7.
+dist_agent_error_t fail_of_jobs(const Reply& reply, const std::string& what);
+// job_watcher.cc
+dist_agent_error_t watch_jobs(Agent& agent, SourceOut source);
+dist_agent_error_t await_result(Agent& agent, const std::string& queue, std::uint64_t id,
+                                Nanos deadline, MessagePointer& result);
 // follower.cc
 // Where `how` begins in a stream that ends at `last`. From the beginning, `start` stays as it is.
 dist_agent_error_t find_start(Line& line, const std::string& stream, const dist_agent_follow_t& how,
@@ -346,6 +394,10 @@ dist_agent_error_t publish_once(Agent& agent, const std::string& topic,
 dist_agent_error_t publish(Agent& agent, const std::string& topic,
                            std::span<const dist_agent_bytes_t> events, std::int64_t timeout_ms,
                            dist_agent_written_t& written);
+// `results` may be null.
+dist_agent_error_t begin_write(Agent& agent, dist_agent_stream_t kind, const std::string& name,
+                               std::span<const dist_agent_bytes_t> entries, Source* results,
+                               const WriteOptions& options, Nanos deadline, SourceOut receipt);
 dist_agent_error_t await_receipts(Agent& agent, Nanos patience, SourceOut source);
 // `receipts` may be null. The posts are checked.
 dist_agent_error_t post(Agent& agent, std::span<const dist_agent_post_t> posts, Source* receipts,

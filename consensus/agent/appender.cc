@@ -64,8 +64,8 @@ std::shared_ptr<Appender> Appenders::of(const std::string& stream) {
 }
 
 // Each piece is an entry with no more of a head than its time.
-void Appenders::stage(Bytes bytes, Nanos deadline, OnStaged on_staged) {
-  const std::string name = std::string(machine::kStagedPrefix) + std::to_string(line_.draw());
+void Appenders::stage(Bytes bytes, Nanos deadline, OnStaged on_staged, std::string name) {
+  if (name.empty()) name = std::string(machine::kStagedPrefix) + std::to_string(line_.draw());
   const auto appender = of(name);
   const auto author = std::make_shared<Author>();
   author->on_written = [name, &self = *author,

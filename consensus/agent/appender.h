@@ -111,7 +111,8 @@ class Appenders {
   // Whether an entry's head and so many bytes share a request.
   bool fits(std::size_t bytes) const { return bytes <= line_.inline_bytes_max(); }
   // Puts the bytes into a temporary stream, for an entry to take over.
-  void stage(Bytes bytes, Nanos deadline, OnStaged on_staged);
+  // Its name is random unless one is given.
+  void stage(Bytes bytes, Nanos deadline, OnStaged on_staged, std::string name = {});
   void clear() { appenders_.clear(); }
 
  private:

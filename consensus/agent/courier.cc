@@ -15,6 +15,11 @@ constexpr std::size_t kAllBytesMax = 256 << 20;  // of all queues, and of all no
 constexpr std::size_t kPieceHeadBytes = 64;
 constexpr std::size_t kNoteBytesMax = kDataBytesMax + (1 << 17);
 
+bool must_wait(dist_net_error_t error, Nanos now, Nanos retries_until) {
+  const bool is_down = error == DIST_NET_DISCONNECTED || error == DIST_NET_NOT_CONNECTED;
+  return error == DIST_NET_WOULD_BLOCK || (is_down && now < retries_until);
+}
+
 }  // namespace
 
 bool Courier::is_moving(const Address& to, const Queue& queue, Nanos now) const {
@@ -32,15 +37,18 @@ Room Courier::room(const Address& to, Nanos now) const {
   return bytes < kNoneBytes ? Room::kFree : Room::kNone;
 }
 
-dist_net_error_t Courier::send(const Address& to, Bytes note, std::uint64_t token, Nanos now) {
+dist_net_error_t Courier::send(const Address& to, Bytes note, std::uint64_t token, Nanos now,
+                               Nanos retries_until) {
   if (note.size() <= bytes_max_ && !queues_.contains(to)) {
     const dist_net_error_t error = transmit_(to, note, token);
-    if (error != DIST_NET_WOULD_BLOCK) return error;
+    if (!must_wait(error, now, retries_until)) return error;
   }
   Queue& queue = queues_[to];
   if (queue.notes.empty()) queue.moved_at = now;
-  queue.notes.push_back(
-      {.note = {note.begin(), note.end()}, .token = token, .serial = Nanos{++last_serial_}});
+  queue.notes.push_back({.note = {note.begin(), note.end()},
+                         .token = token,
+                         .serial = Nanos{++last_serial_},
+                         .retries_until = retries_until});
   queue.bytes += note.size();
   queued_bytes_ += note.size();
   return DIST_NET_SUCCESS;
@@ -73,7 +81,7 @@ Nanos Courier::poll(Nanos now, std::vector<std::uint64_t>& unsent) {
     while (!queue.notes.empty()) {
       Waiting& first = queue.notes.front();
       const dist_net_error_t error = send_some(at->first, first);
-      if (error == DIST_NET_WOULD_BLOCK) break;
+      if (must_wait(error, now, first.retries_until)) break;
       queue.moved_at = now;
       if (error == DIST_NET_SUCCESS && first.sent < first.note.size()) continue;
       if (error != DIST_NET_SUCCESS && first.token != 0) unsent.push_back(first.token);

@@ -40,7 +40,9 @@ class Courier {
   }
   Room room(const Address& to, Nanos now) const;
   // Never DIST_NET_WOULD_BLOCK: ask room() before. The token goes with the last piece.
-  dist_net_error_t send(const Address& to, Bytes note, std::uint64_t token, Nanos now);
+  // Until `retries_until`, the note also waits for a dataplane or a link that is down.
+  dist_net_error_t send(const Address& to, Bytes note, std::uint64_t token, Nanos now,
+                        Nanos retries_until = {});
   // Sends what waits, and returns when to do so again. `unsent` gets the tokens of lost notes.
   Nanos poll(Nanos now, std::vector<std::uint64_t>& unsent);
   // Whether something waits for a receiver that reads.
@@ -59,6 +61,7 @@ class Courier {
     std::uint64_t token = 0;
     std::size_t sent = 0;
     Nanos serial = {};  // tells its pieces from those of others
+    Nanos retries_until = {};
   };
   struct Arriving {
     Nanos serial;

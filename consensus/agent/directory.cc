@@ -31,6 +31,12 @@ std::optional<Address> address_in(std::string_view text) {
 
 // ---- the copy ----
 
+void Directory::start() {
+  if (is_started()) return;
+  ++syncs_wanted_;
+  list(std::string(kAgentKeys));
+}
+
 dist_agent_error_t Directory::sync(Nanos deadline) {
   const std::uint64_t wanted = ++syncs_wanted_;
   if (wanted == 1) list(std::string(kAgentKeys));

@@ -27,6 +27,9 @@ class Directory {
 
   // Waits until the copy has all that was written before this call.
   dist_agent_error_t sync(Nanos deadline);
+  // Begins to make the copy, and does not wait.
+  void start();
+  bool is_started() const { return syncs_wanted_ > 0; }
   // Calls `visit` with the rest of each key that begins so, and its address.
   template <typename Visit>
   void for_each(std::string_view prefix, Visit visit) const {
@@ -84,6 +87,7 @@ class Presence {
 
   const std::string& name() const { return name_; }
   bool is_denied(const std::string& key) const { return denied_.contains(key); }
+  bool has_entered() const { return has_entered_; }
   bool is_named() const { return is_named_; }
   machine::LeaseId lease() const { return lease_; }
   // The cluster has not ended that lease yet.

@@ -61,7 +61,7 @@ bool is_usual_name(std::string_view name) {
 template <typename C, Coded<Note> N>
 void code(C& c, N& n) {
   code_version(c);
-  code_enum(c, n.type, 7);
+  code_enum(c, n.type, 14);
   c.template size<std::uint8_t>(n.name, kNameBytesMax);
   c.template size<std::uint8_t>(n.sender, kNameBytesMax);
   c.number(n.reply_type);
@@ -148,9 +148,12 @@ std::string_view shortened(std::string_view text, std::size_t bytes_max) {
   return text.substr(0, bytes_max);
 }
 
+std::uint64_t marks_of(const DeadLetter& letter) {
+  return (letter.is_of_inbox ? kOfInbox : 0) | (letter.is_lost ? kDataLost : 0);
+}
+
 std::uint64_t encode(const DeadLetter& letter, Buffer& headers) {
-  const std::uint64_t flags =
-      (letter.is_of_inbox ? kOfInbox : 0) | (letter.is_lost ? kDataLost : 0);
+  const std::uint64_t flags = marks_of(letter);
   const std::size_t room = DIST_AGENT_HEADERS_BYTES_MAX - headers.size();
   if (room < kErrorLineBytesMin) return flags;
   std::string line(kErrorHeader);

@@ -44,7 +44,24 @@ inline constexpr std::uint64_t kJobIdsFirst = 2'000'000'000'000'000,
                                kJobIdsDrawn = 6'900'000'000'000'000;
 
 struct Note {
-  enum class Type : std::uint8_t { kCall, kPart, kReply, kFailure, kNotServed, kEvents, kPiece };
+  enum class Type : std::uint8_t {
+    kCall,
+    kPart,
+    kReply,
+    kFailure,
+    kNotServed,
+    kEvents,
+    kPiece,
+    // Releases before 0.5.0 ignore the following ones. calls.cc explains them. To a callee:
+    kAbandon,
+    kRecall,
+    kAskIdle,
+    // To a caller:
+    kQueued,
+    kDequeued,
+    kRecalled,
+    kIdle,  // `part`: handlers
+  };
 
   Type type = Type::kCall;
   std::uint32_t reply_type = 0;  // the message type of its sender
@@ -87,6 +104,8 @@ struct DeadLetter {
   bool is_of_inbox = false, is_lost = false;
   std::size_t header_bytes = 0;  // of the error's line; set by decode_dead_letter()
 };
+// The entry's `results` for a letter without the error.
+std::uint64_t marks_of(const DeadLetter& letter);
 // Adds the error to the headers, as far as it fits. Returns the entry's `results`.
 std::uint64_t encode(const DeadLetter& letter, Buffer& headers);
 // The error points into the headers.
@@ -113,6 +132,9 @@ std::string_view fault_of_name(std::string_view name, bool is_pattern = false);
 std::string stream_name(dist_agent_stream_t kind, std::string_view name);
 // As a job's `results`: they are kept for its sender. Other streams of results have odd numbers.
 inline constexpr std::uint64_t kKeptResults = 2;
+// As a result's `results`: its job was cancelled.
+inline constexpr std::uint64_t kCancelledJob = 10;
+// For the number 0 it is machine::kNoSubmitter.
 std::string results_name(std::uint64_t results, std::string_view submitter = {});
 // The first text behind all that begin with `prefix`. Invariant: it ends in a byte below 0xff.
 std::string end_of(std::string prefix);

@@ -1,4 +1,4 @@
-// Inspects and cancels a job by its id, and submits dead letters again.
+// Inspects, lists and cancels jobs, submits dead letters again, and changes a queue's rules.
 #include <algorithm>
 #include <array>
 
@@ -47,9 +47,7 @@ dist_agent_error_t find_job(Line& line, const std::string& stream, std::uint64_t
       deadline);
   if (job.reply.ok()) return take_job(id, job) ? DIST_AGENT_OK : no_such_job(stream, id);
   if (job.reply.error == DIST_REGISTRY_UNSUPPORTED) {
-    return fail(DIST_AGENT_UNSUPPORTED, job_words(stream, id) +
-                                            ": a member runs an earlier release, or is away since "
-                                            "the upgrade; next: ringroad cluster status");
+    return fail_of_jobs(job.reply, job_words(stream, id));
   }
   if (job.reply.error != DIST_REGISTRY_NOT_FOUND) return job.reply.fail(job_words(stream, id));
   job.indexed_id = {};
@@ -104,6 +102,34 @@ std::string error_of_dead_letter(Line& line, const std::string& stream, const Fo
       decode_dead_letter(job.entry.results, body.first(job.entry.headers_bytes)).error);
 }
 
+void show_job(const FoundJob& job, dist_agent_job_state_t state, const machine::JobItem& item,
+              const std::string& why, const std::function<void(const dist_agent_job_t&)>& visit) {
+  static constexpr std::array kStateNames = {"",         "waiting", "delayed",
+                                             "reserved", "running", "dead"};
+  static_assert(static_cast<int>(machine::JobState::kRunning) == DIST_AGENT_JOB_RUNNING);
+  const std::string sender(text_in(job.entry.sender));
+  visit({.id = job.entry.id,
+         .state = state,
+         .state_name = kStateNames[state],
+         .attempts = state == DIST_AGENT_JOB_DEAD ? job.entry.attempt : item.attempts,
+         .due_in_ms = static_cast<std::uint64_t>(item.due_in.count / 1'000'000),
+         .time_ns = job.entry.time_ns,
+         .size = job.entry.body.size() + job.entry.pieces_bytes - job.entry.headers_bytes,
+         .sender = sender.c_str(),
+         .last_error = why.c_str(),
+         .position = job.position});
+}
+
+// The first entries that the stream keeps from that position on.
+Reply read_from(Line& line, const std::string& stream, std::uint64_t position, std::uint32_t limit,
+                Nanos deadline) {
+  return line.ask({.request = {.kind = Kind::kReadStream,
+                               .key = bytes_in(stream),
+                               .position = machine::LogPosition{position},
+                               .limit = limit}},
+                  deadline);
+}
+
 // Each has a key, so that a step can be repeated, also by two programs at once.
 dist_agent_error_t move_back(Agent& agent, dist_agent_stream_t usual_kind,
                              const std::vector<MessagePointer>& letters, Nanos deadline,
@@ -136,6 +162,10 @@ dist_agent_error_t move_back(Agent& agent, dist_agent_stream_t usual_kind,
     count += written.count;
     if (error != DIST_AGENT_OK) return error;
   }
+  return DIST_AGENT_OK;
+}
+
+dist_agent_error_t purge_through(Agent& agent, const Message& last, Nanos deadline) {
   const std::string dead = stream_name(DIST_AGENT_DEAD_LETTERS, last.name);
   const Reply reply =
       agent.line().ask({.request = {.kind = Kind::kPurge,
@@ -148,12 +178,16 @@ dist_agent_error_t move_back(Agent& agent, dist_agent_stream_t usual_kind,
 
 }  // namespace
 
+dist_agent_error_t fail_of_jobs(const Reply& reply, const std::string& what) {
+  if (reply.error != DIST_REGISTRY_UNSUPPORTED || !reply.reason().empty()) return reply.fail(what);
+  return fail(DIST_AGENT_UNSUPPORTED, what +
+                                          ": a member runs an earlier release, or is away since "
+                                          "the upgrade; next: ringroad cluster status");
+}
+
 dist_agent_error_t inspect_job(Agent& agent, const std::string& queue, std::uint64_t id,
                                Nanos deadline,
                                const std::function<void(const dist_agent_job_t&)>& visit) {
-  static constexpr std::array kStateNames = {"",         "waiting", "delayed",
-                                             "reserved", "running", "dead"};
-  static_assert(static_cast<int>(machine::JobState::kRunning) == DIST_AGENT_JOB_RUNNING);
   const std::string stream = stream_name(DIST_AGENT_QUEUE, queue);
   FoundJob job;
   Reply reply;
@@ -169,20 +203,10 @@ dist_agent_error_t inspect_job(Agent& agent, const std::string& queue, std::uint
       error = DIST_AGENT_NOT_FOUND;  // among those of earlier releases
     if (error == DIST_AGENT_OK) why = error_of_dead_letter(agent.line(), dead, job, deadline);
     state = DIST_AGENT_JOB_DEAD;
-    item.attempts = job.entry.attempt;
   }
   if (error != DIST_AGENT_OK)
     return error == DIST_AGENT_NOT_FOUND ? no_such_job(stream, id) : error;
-  const std::string sender(text_in(job.entry.sender));
-  visit({.id = id,
-         .state = state,
-         .state_name = kStateNames[state],
-         .attempts = item.attempts,
-         .due_in_ms = static_cast<std::uint64_t>(item.due_in.count / 1'000'000),
-         .time_ns = job.entry.time_ns,
-         .size = job.entry.body.size() + job.entry.pieces_bytes - job.entry.headers_bytes,
-         .sender = sender.c_str(),
-         .last_error = why.c_str()});
+  show_job(job, state, item, why, visit);
   return DIST_AGENT_OK;
 }
 
@@ -199,11 +223,10 @@ dist_agent_error_t cancel_job(Agent& agent, const std::string& queue, std::uint6
   Entry failure = agent.new_entry(id);
   failure.attempt = static_cast<std::uint16_t>(state.attempts);
   failure.is_failure = true;
+  failure.results = kCancelledJob;
   failure.body = bytes_in(why);
-  const bool has_result = job.entry.results != 0;
-  const std::string results =
-      has_result ? results_name(job.entry.results, text_in(job.entry.sender)) : "";
-  const Buffer result = has_result ? encode(failure) : Buffer();
+  const std::string results = results_name(job.entry.results, text_in(job.entry.sender));
+  const Buffer result = encode(failure);
   Buffer value;
   machine::append_item(
       machine::Settlement{.position = job.position, .results = bytes_in(results), .result = result},
@@ -234,6 +257,10 @@ dist_agent_error_t resubmit_dead_letters(Agent& agent, dist_agent_stream_t kind,
   error = follow(agent, name, {DIST_AGENT_DEAD_LETTERS, DIST_AGENT_FROM_POSITION, next, nullptr},
                  deadline(), source);
   while (error == DIST_AGENT_OK && next + source->skipped() <= last) {
+    if (!source->has_message()) {  // the rest may have been deleted
+      const Reply rest = read_from(agent.line(), dead, next, 1, deadline());
+      if (rest.ok() && (rest.answer().count == 0 || rest.reader().next().number > last + 1)) break;
+    }
     std::vector<MessagePointer> letters;
     std::size_t bytes = 0;
     do {
@@ -244,9 +271,112 @@ dist_agent_error_t resubmit_dead_letters(Agent& agent, dist_agent_stream_t kind,
     } while (source->has_message() && next <= last && letters.size() < kResubmitStep &&
              bytes < kResubmitStepBytes);
     if (error == DIST_AGENT_OK) error = move_back(agent, kind, letters, deadline(), count);
+    if (error == DIST_AGENT_OK) error = purge_through(agent, *letters.back(), deadline());
   }
   source->close();
   return error;
+}
+
+dist_agent_error_t delete_dead_letter(Agent& agent, const std::string& queue, std::uint64_t id,
+                                      bool resubmits, Nanos deadline) {
+  const std::string dead = stream_name(DIST_AGENT_DEAD_LETTERS, queue);
+  const auto none = [&] {
+    return fail(DIST_AGENT_NOT_FOUND,
+                join("queue ", queue, " has no dead letter with the id ", std::to_string(id)));
+  };
+  FoundJob letter;
+  if (const auto error = find_job(agent.line(), dead, id, deadline, letter))
+    return error == DIST_AGENT_NOT_FOUND ? none() : error;
+  if (resubmits) {
+    // An earlier level would take the job, and keep its letter.
+    const Reply level = agent.line().ask(
+        {.request = {.kind = Kind::kListQueues, .key = bytes_in(dead), .end = bytes_in(dead)}},
+        deadline);
+    if (!level.ok()) return fail_of_jobs(level, job_words(dead, id));
+    std::shared_ptr<Source> source;
+    std::vector<MessagePointer> read(1);
+    std::uint64_t count = 0;
+    auto error = follow(
+        agent, queue, {DIST_AGENT_DEAD_LETTERS, DIST_AGENT_FROM_POSITION, letter.position, nullptr},
+        deadline, source);
+    if (error == DIST_AGENT_OK) error = source->next(deadline, read.front());
+    source->close();
+    if (error == DIST_AGENT_OK && read.front()->position != letter.position) return none();
+    if (error == DIST_AGENT_OK) error = move_back(agent, DIST_AGENT_QUEUE, read, deadline, count);
+    if (error != DIST_AGENT_OK) return error;
+  }
+  const Reply reply =
+      agent.line().ask({.request = {.kind = Kind::kDeleteLetter,
+                                    .key = bytes_in(dead),
+                                    .position = machine::LogPosition{letter.position},
+                                    .after = letter.stream}},
+                       deadline);
+  if (reply.error == DIST_REGISTRY_NOT_FOUND) return resubmits ? DIST_AGENT_OK : none();
+  return reply.ok() ? DIST_AGENT_OK : fail_of_jobs(reply, job_words(dead, id));
+}
+
+dist_agent_error_t list_job_page(Agent& agent, dist_agent_stream_t kind, const std::string& queue,
+                                 std::uint64_t after, std::uint32_t limit, Nanos deadline,
+                                 const std::function<void(const dist_agent_job_t&)>& visit) {
+  constexpr std::uint32_t kJobsInRequest =
+      100;  // with the longest errors, their states fit a reply
+  const std::string stream = stream_name(kind, queue);
+  const bool are_dead = kind == DIST_AGENT_DEAD_LETTERS;
+  for (FoundJob job{.reply = {}, .entry = {}, .position = after, .indexed_id = {}}; limit > 0;) {
+    const Reply read = read_from(agent.line(), stream, job.position + 1,
+                                 std::min(limit, kJobsInRequest), deadline);
+    if (!read.ok()) return read.fail(stream_words(stream));
+    job.stream = read.answer().value;
+    if (job.stream == 0 && !are_dead)
+      return fail(DIST_AGENT_NOT_FOUND, stream_words(stream) + ": there is none");
+    if (read.answer().count == 0) break;
+    Buffer positions;
+    machine::AnswerReader entries = read.reader();
+    for (machine::LogItem item; entries.take(item);)
+      machine::append_item(machine::PositionItem{item.position.value}, positions);
+    Reply listed;
+    if (!are_dead) {
+      listed = agent.line().ask({.request = {.kind = Kind::kListJobs,
+                                             .key = bytes_in(stream),
+                                             .value = positions,
+                                             .after = job.stream}},
+                                deadline);
+      if (!listed.ok()) return fail_of_jobs(listed, stream_words(stream));
+    }
+    machine::AnswerReader states = listed.reader();
+    machine::JobItem state;
+    entries = read.reader();
+    for (machine::LogItem item; entries.take(item) && (are_dead || states.take(state));) {
+      job.entry = decode_entry(item.payload).value_or(Entry{.body = item.payload});
+      job.position = item.position.value;
+      if (!are_dead && state.state == machine::JobState::kGone) continue;
+      --limit;
+      show_job(job,
+               are_dead ? DIST_AGENT_JOB_DEAD : static_cast<dist_agent_job_state_t>(state.state),
+               state,
+               are_dead ? error_of_dead_letter(agent.line(), stream, job, deadline)
+                        : std::string(text_in(state.error)),
+               visit);
+    }
+  }
+  return DIST_AGENT_OK;
+}
+
+dist_agent_error_t set_queue(Agent& agent, const std::string& queue,
+                             const machine::QueueRules& rules, std::uint32_t which,
+                             Nanos deadline) {
+  const std::string stream = stream_name(DIST_AGENT_QUEUE, queue);
+  Buffer keep, value;
+  machine::append_item(rules, value);
+  const RegistryQuestion change{
+      .request = {
+          .kind = Kind::kSetQueue, .key = bytes_in(stream), .value = value, .limit = which}};
+  Reply reply = agent.line().ask(change, deadline);
+  if (reply.error == DIST_REGISTRY_NOT_FOUND) {
+    reply = agent.line().ask(declaration(stream, default_keep(stream), true, keep), deadline);
+    if (reply.ok()) reply = agent.line().ask(change, deadline);
+  }
+  return reply.ok() ? DIST_AGENT_OK : fail_of_jobs(reply, stream_words(stream));
 }
 
 }  // namespace ringroad::agent

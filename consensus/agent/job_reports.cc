@@ -11,7 +11,7 @@ using machine::Verdict;
 JobReports::Row JobReports::row_of(const Hold& hold, machine::Settlement report) {
   if (!hold.is_claim() && report.verdict > Verdict::kWorking) {
     report.verdict = report.verdict == Verdict::kRetry    ? Verdict::kFailed
-                     : report.verdict == Verdict::kDead   ? Verdict::kDone
+                     : machine::ends_job(report.verdict)  ? Verdict::kDone
                      : report.verdict == Verdict::kPassed ? Verdict::kUntried
                                                           : Verdict::kWorking;
   }
@@ -21,11 +21,17 @@ JobReports::Row JobReports::row_of(const Hold& hold, machine::Settlement report)
   return row;
 }
 
+// Of its result: a submitter, or the queue, which keeps it.
+bool JobReports::has_reader(const Message& job) const {
+  return job.results != 0 ||
+         (agent_.line().level() >= machine::kLevelResults && !machine::is_inbox_name(stream_));
+}
+
 JobReports::Row JobReports::ending_of(const Message& job, Verdict verdict, Bytes result) const {
-  if (job.results == 0) return row_of(job.hold, {.position = job.position, .verdict = verdict});
+  if (!has_reader(job)) return row_of(job.hold, {.position = job.position, .verdict = verdict});
   Entry head = agent_.new_entry(job.id);
   head.attempt = static_cast<std::uint16_t>(job.attempt);
-  head.is_failure = verdict == Verdict::kDead;
+  head.is_failure = verdict != Verdict::kDone;
   if (agent_.appenders().fits(result.size())) {
     head.body = result;
   } else {
@@ -43,24 +49,38 @@ std::uint64_t JobReports::add(const Hold& hold, machine::Settlement report) {
   return request;
 }
 
-// A job whose large result is not kept comes again.
+// A job comes again if its submitter cannot get its large result. The queue's copy is optional.
 void JobReports::finish(const Message& job, Bytes result) {
   Row row = ending_of(job, Verdict::kDone, result);
-  if (job.results == 0 || agent_.appenders().fits(result.size())) return add_row(std::move(row));
-  agent_.appenders().stage(
-      result, agent_.line().now() + Line::kPatience,
-      [reports = shared_from_this(), row](const std::string& staged, dist_agent_error_t error,
-                                          std::string_view) {
-        if (error == DIST_AGENT_OK) reports->add_and_send({row.hold, 1, row.bytes, staged});
-      });
+  if (!has_reader(job) || agent_.appenders().fits(result.size())) return add_row(std::move(row));
+  struct Staging {
+    Row row;
+    int left = 1;
+    bool has_failed = false;
+  };
+  const bool has_submitter = job.results != 0;
+  const bool is_staged_twice = has_submitter && agent_.line().level() >= machine::kLevelResults;
+  const std::string name = join(machine::kStagedPrefix, std::to_string(agent_.line().draw()));
+  const auto staging = std::make_shared<Staging>(Staging{std::move(row), is_staged_twice ? 2 : 1});
+  const auto on_staged = [reports = shared_from_this(), staging, name, has_submitter](
+                             const std::string& staged, dist_agent_error_t error,
+                             std::string_view) {
+    if (staged == name && error == DIST_AGENT_OK) staging->row.staged = name;
+    staging->has_failed |= staged == name && error != DIST_AGENT_OK && has_submitter;
+    if (--staging->left == 0 && !staging->has_failed)
+      reports->add_and_send(std::move(staging->row));
+  };
+  const Nanos deadline = agent_.line().now() + Line::kPatience;
+  agent_.appenders().stage(result, deadline, on_staged, name);
+  if (is_staged_twice)
+    agent_.appenders().stage(result, deadline, on_staged, join(name, machine::kSecondCopy));
 }
 
-void JobReports::bury(const Message& job, std::string_view why) {
+void JobReports::bury(const Message& job, std::string_view why, Verdict verdict) {
   why = shortened(why, agent_.line().inline_bytes_max());
   const auto author = std::make_shared<Author>();
   author->on_written = [reports = shared_from_this(),
-                        row =
-                            ending_of(job, Verdict::kDead, bytes_in(why))](const Written& written) {
+                        row = ending_of(job, verdict, bytes_in(why))](const Written& written) {
     if (written.error == DIST_AGENT_OK) reports->add_and_send(row);
   };
   Buffer headers;

@@ -18,7 +18,7 @@ class JobReports final : public std::enable_shared_from_this<JobReports> {
   void finish(const Message& job, Bytes result);
   // The job ends only when the dead letters have it. Otherwise it is given out again. One that was
   // cancelled, or is another worker's, is not buried.
-  void bury(const Message& job, std::string_view why);
+  void bury(const Message& job, std::string_view why, machine::Verdict verdict);
 
   void send();
   void set_listener(OnConfirmed on_confirmed) { on_confirmed_ = std::move(on_confirmed); }
@@ -36,6 +36,7 @@ class JobReports final : public std::enable_shared_from_this<JobReports> {
 
   static Row row_of(const Hold& hold, machine::Settlement report);
   Row ending_of(const Message& job, machine::Verdict verdict, Bytes result) const;
+  bool has_reader(const Message& job) const;
   void add_row(Row row);
   void add_and_send(Row row);
   void send_first();

@@ -25,9 +25,10 @@ class JobTimeout {
 
   constexpr explicit JobTimeout(Nanos of_queue = kDefault) : timeout_(of_queue) {}
 
-  // How often to look at the jobs, and at the queue's setting.
+  // How often to look at the jobs, and at the queue's setting. A handler must learn within a
+  // second that its job is revoked.
   constexpr Nanos check_interval() const {
-    return std::clamp(timeout_ / 6, milliseconds(20), seconds(1));
+    return std::clamp(timeout_ / 6, milliseconds(20), milliseconds(250));
   }
   // `age` is the time since the take or the last extension.
   constexpr bool extends_waiting(Nanos age) const { return age >= timeout_ / 3; }

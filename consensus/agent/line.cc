@@ -255,19 +255,23 @@ void Line::interrupt() {
 // ---- notes ----
 
 dist_net_error_t Line::send(const Address& to, Bytes note, std::uint64_t token) {
-  if (!is_attached_) return DIST_NET_DISCONNECTED;
+  return is_attached_ ? post(to, note, token, {}) : DIST_NET_DISCONNECTED;
+}
+
+dist_net_error_t Line::post(const Address& to, Bytes note, std::uint64_t token,
+                            Nanos retries_until) {
   const Nanos now = this->now();
-  const dist_net_error_t error = courier_->send(to, note, token, now);
+  const dist_net_error_t error = courier_->send(to, note, token, now, retries_until);
   if (courier_->is_busy(now)) wake_before(now + kSendPause);
   return error;
 }
 
-dist_net_error_t Line::send(const Address& to, Bytes note, Nanos deadline) {
+dist_net_error_t Line::send(const Address& to, Bytes note, Nanos deadline, Nanos retries_until) {
   for (Nanos now = this->now(); courier_->room(to, now) != Room::kFree; now = this->now()) {
     if (now >= deadline || is_stopped_) return DIST_NET_WOULD_BLOCK;
     give_way();
   }
-  return send(to, note);
+  return post(to, note, 0, retries_until);
 }
 
 }  // namespace ringroad::agent

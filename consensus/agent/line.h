@@ -88,6 +88,11 @@ class Line {
   }
   // How long a write has taken lately. Timeouts add it, since the cluster may be far away.
   Nanos write_time() const { return write_time_; }
+  // The cluster's level is at least this. Some answers name it.
+  machine::Level level() const { return level_; }
+  void on_level(const RegistryEnd& end) {
+    if (end.error == DIST_REGISTRY_OK) level_ = machine::Level{end.reader().next().skip};
+  }
   const Address& address() const { return address_; }
   // Of data that needs no pieces.
   std::size_t inline_bytes_max() const { return inline_bytes_max_; }
@@ -121,8 +126,10 @@ class Line {
   Courier& courier() { return *courier_; }
   // As Courier::send(). With a token, the listener gets the outcome.
   dist_net_error_t send(const Address& to, Bytes note, std::uint64_t token = 0);
-  // Waits for room until `deadline`.
-  dist_net_error_t send(const Address& to, Bytes note, Nanos deadline);
+  // Waits for room until `deadline`. The courier keeps the note while a node restarts.
+  dist_net_error_t send(const Address& to, Bytes note, Nanos deadline, Nanos retries_until);
+  // False while the node's dataplane is gone.
+  bool is_attached() const { return is_attached_; }
   // Lets others run for a moment, while a receiver catches up.
   virtual void give_way() = 0;
 
@@ -168,9 +175,11 @@ class Line {
   };
 
   void on_write_time(Nanos time);
+  dist_net_error_t post(const Address& to, Bytes note, std::uint64_t token, Nanos retries_until);
 
   Listener* listener_ = nullptr;
   Address address_;
+  machine::Level level_;
   std::size_t inline_bytes_max_ = 0;
   std::optional<Courier> courier_;
   std::map<std::uint32_t, std::uint32_t> bound_;  // types of patterns, with their followers

@@ -31,6 +31,7 @@ class Reading final : public std::enable_shared_from_this<Reading> {
           {.request = {.kind = Kind::kReadStream,
                        .key = bytes_in(range_.stream),
                        .revision = machine::Revision{range_.pieces_of},
+                       .lease = machine::LeaseId{range_.job},
                        .position = machine::LogPosition{at->first},
                        .after = range_.id.value,
                        .limit = static_cast<std::uint32_t>(at->end - at->first)},

@@ -13,6 +13,7 @@ struct Range {
   std::uint64_t first = 1, end = 0;
   std::uint32_t step = 1;  // entries of the first request
   std::uint8_t consistency = DIST_REGISTRY_LEASE;
+  std::uint64_t job = 0;  // for the pieces of a kept result: its id
 };
 
 using OnItem = std::function<void(machine::StreamId, const machine::LogItem&)>;

@@ -150,7 +150,8 @@ void Source::read_pieces() {
              {.stream = entry.pieces_stream,
               .id = entry.stream,
               .pieces_of = entry.position,
-              .end = 2 + entry.pieces_bytes / 1024},
+              .end = 2 + entry.pieces_bytes / 1024,
+              .job = entry.pieces_stream.starts_with(machine::kEndedPrefix) ? entry.id : 0},
              on_piece, on_end);
 }
 
@@ -179,7 +180,7 @@ void Source::notify(std::function<void()> on_ready) {
 dist_agent_error_t Source::next(Nanos deadline, MessagePointer& message, std::size_t wanted) {
   on_demand(waiters_ + std::min<std::size_t>(wanted, machine::kTakenMax));
   if (queue_.empty()) agent_->live().end_gathering();
-  do {
+  for (;;) {
     if (queue_.empty() || agent_->line().is_interrupted()) {
       ++waiters_;
       const auto error =
@@ -193,8 +194,10 @@ dist_agent_error_t Source::next(Nanos deadline, MessagePointer& message, std::si
     queue_.pop_front();
     discard(*message);
     on_taken();
-  } while (message->deadline != kNever && message->deadline <= agent_->line().now());
-  if (message->kind == DIST_AGENT_JOB) on_start(*message);
+    if (message->deadline == kNever || agent_->line().now() < message->deadline) break;
+    on_expired(*std::exchange(message, nullptr));
+  }
+  on_start(*message);
   message->source = shared_from_this();
   return DIST_AGENT_OK;
 }
@@ -230,6 +233,10 @@ dist_agent_error_t Source::extend(const Message&) {
 
 dist_agent_error_t Source::expect_results(Nanos) {
   return fail(DIST_AGENT_INVALID_ARGUMENT, "`results` is not from dist_agent_results()");
+}
+
+dist_agent_error_t Source::watch_job(const std::string&, std::uint64_t) {
+  return fail(DIST_AGENT_INVALID_ARGUMENT, "the source is not from dist_agent_job_watcher()");
 }
 
 dist_agent_error_t Source::want(const std::string&, bool) {

@@ -9,11 +9,13 @@ namespace {
 
 using machine::Verdict;
 
-constexpr std::size_t kWaitingCallsBytesMax = 64 << 20;
-// For room to reply, if the call has as much time left.
-constexpr Nanos kReplyPatience = seconds(5);
-
 bool is_job(const MessagePointer& message) { return message->kind == DIST_AGENT_JOB; }
+
+bool has_lost(Agent& agent, const Message& message) {
+  return message.is_revoked ||
+         (message.kind == DIST_AGENT_JOB ? agent.presence().lease() != message.hold.lease
+                                         : agent.line().now() >= message.deadline);
+}
 
 dist_agent_error_t answered_already() {
   return fail(DIST_AGENT_INVALID_ARGUMENT, "it is answered already");
@@ -34,8 +36,8 @@ dist_agent_error_t serve(Agent& agent, const std::string& service, const std::st
 }
 
 bool is_revoked(Agent& agent, const Message& message) {
-  if (message.kind != DIST_AGENT_JOB) return agent.line().now() >= message.deadline;
-  message.knows_revoked |= message.is_revoked || agent.presence().lease() != message.hold.lease;
+  if (message.kind != DIST_AGENT_JOB) return has_lost(agent, message);
+  message.knows_revoked |= has_lost(agent, message);
   return message.knows_revoked;
 }
 
@@ -86,44 +88,27 @@ void Worker::note_closing() {
   }
 }
 
-// ---- calls ----
-
-void Worker::on_note(const Address& from, const Note& note) {
-  auto call = agent().make_message(DIST_AGENT_CALL, service_, text_in(note.sender), note.data);
-  call->caller = from;
-  call->call = note.number;
-  call->deadline = line().now() + note.time_left;
-  if (queued_bytes() > kWaitingCallsBytesMax) return decline(*call);
-  push(std::move(call));
-}
-
 // The program has not seen it, so another agent may have it.
 void Worker::decline(const Message& message) {
   if (message.kind == DIST_AGENT_JOB) {
     report(message, Verdict::kUntried);
     return;
   }
-  if (line().courier().room(message.caller, line().now()) != Room::kFree) return;
-  (void)line().send(message.caller, agent().encode_note({.type = Note::Type::kNotServed,
-                                                         .number = message.call,
-                                                         .name = bytes_in(service_)}));
+  tell_caller(message, Note::Type::kNotServed);
+  close_call(message);
 }
 
-dist_agent_error_t Worker::reply(const Message& call, Note::Type type, Bytes data) {
-  call.is_answered = type != Note::Type::kPart;
-  const Buffer note = agent().encode_note({.type = type,
-                                           .number = call.call,
-                                           .part = call.parts++,
-                                           .name = bytes_in(service_),
-                                           .data = data});
-  const Nanos deadline = std::min(call.deadline, line().now() + kReplyPatience);
-  const dist_net_error_t error = line().send(call.caller, note, deadline);
-  if (error == DIST_NET_SUCCESS) return DIST_AGENT_OK;
-  return fail(DIST_AGENT_NO_RECEIVER,
-              join("the reply does not reach ", call.sender, ": ",
-                   error == DIST_NET_WOULD_BLOCK    ? "it does not read"
-                   : error == DIST_NET_DISCONNECTED ? "this node's dataplane is gone"
-                                                    : "there is no link to its node"));
+std::uint64_t Worker::revocations() {
+  const auto count = [this](Message& message) {
+    if (message.is_revocation_counted || !has_lost(agent(), message)) return;
+    message.is_revocation_counted = true;
+    ++revocations_;
+  };
+  for (Message* const job : running_) count(*job);
+  for (const auto& [key, call] : agent().open_calls) {
+    if (call.message->source.get() == this) count(*call.message);
+  }
+  return revocations_;
 }
 
 // ---- answers ----
@@ -150,14 +135,20 @@ dist_agent_error_t Worker::give_up(const Message& job, const Failure& failure) {
     decline(job);
     return DIST_AGENT_OK;
   }
-  if (failure.verdict == Verdict::kPassed) {
+  const bool is_new_level = line().level() >= machine::kLevelResults;
+  const bool postpones = failure.verdict == Verdict::kPostponed;
+  const bool is_chosen = failure.verdict == Verdict::kDead || failure.delay != machine::kBackoff;
+  if (failure.verdict == Verdict::kPassed ||
+      (postpones && !(is_new_level && job.hold.is_claim()))) {
     report(job, Verdict::kPassed);
-  } else if ((job.is_last_attempt || failure.verdict == Verdict::kDead) && !job.knows_revoked) {
-    reports_->bury(job, failure.why);
+  } else if (!postpones && (job.is_last_attempt || failure.verdict == Verdict::kDead) &&
+             !job.knows_revoked) {
+    reports_->bury(job, failure.why,
+                   is_chosen && is_new_level ? Verdict::kRejected : Verdict::kDead);
   } else {
     reports_->add(job.hold,
                   {.position = job.position,
-                   .verdict = Verdict::kRetry,
+                   .verdict = postpones ? Verdict::kPostponed : Verdict::kRetry,
                    .delay = failure.delay,
                    .error = bytes_in(shortened(failure.why, machine::kJobErrorBytesMax))});
   }
@@ -182,7 +173,8 @@ void Worker::on_release(const Message& message) {
 
 bool Worker::admits(Message& job, bool is_whole) {
   if (is_whole && !job.is_spent) return true;
-  std::string why = "the worker of its last attempt died or was late";
+  std::string why =
+      *job.last_error != '\0' ? job.last_error : "the worker of its last attempt died or was late";
   if (!is_whole) {  // the dead letter has the reason instead of the data
     why = join("entry ", std::to_string(job.position), " of ", stream_words(stream_)) +
           (job.is_lost ? " is lost" : " is lost: its pieces are gone");
@@ -226,8 +218,9 @@ void Worker::on_whole(MessagePointer message) {
 
 void Worker::on_demand(std::size_t wanted) {
   is_hungry_ = true;
-  is_stalled_ = false;
+  wanted_ = wanted;
   if (queue_.size() >= wanted) return;
+  if (!idle_askers_.empty()) tell_idle();
   starts_.on_demand(running_.size() + wanted, queue_.empty() && !held_back_.empty());
   go_on();
 }
@@ -260,8 +253,13 @@ void Worker::on_confirmed(std::uint64_t request, bool is_whole) {
   go_on();
 }
 
-void Worker::on_start(Message& job) {
+void Worker::on_start(Message& message) {
   is_hungry_ = false;
+  if (message.kind == DIST_AGENT_CALL) {
+    if (message.is_known_queued) tell_caller(message, Note::Type::kDequeued);
+    return;
+  }
+  Message& job = message;
   last_start_ = job.started_at = line().now();
   job.running_slot = running_.size();
   running_.push_back(&job);
@@ -313,6 +311,7 @@ void Worker::ask_for_timeout() {
       {.request = {.kind = Kind::kListStreams, .key = bytes_in(stream_), .end = bytes_in(behind)},
        .consistency = DIST_REGISTRY_STALE},
       [worker = self<Worker>()](const RegistryEnd& end) {
+        worker->line().on_level(end);
         machine::StreamItem queue;
         if (end.error == DIST_REGISTRY_OK && end.reader().take(queue)) {
           worker->timeout_ = JobTimeout(queue.keep.patience);
@@ -324,6 +323,11 @@ void Worker::ask_for_timeout() {
       });
 }
 
+bool Worker::is_overdue(Nanos taken_at, Nanos now) {
+  return now - taken_at >= StartLimit::ahead_max(line().write_time()) ||
+         timeout_.extends_waiting(now - taken_at);
+}
+
 void Worker::check_jobs(Nanos now) {
   for (Message* const job : running_) {
     if (!job->is_revoked &&
@@ -331,26 +335,29 @@ void Worker::check_jobs(Nanos now) {
       renew(*job, now);
     }
   }
-  const auto is_overdue = [&](Nanos started) {
-    return now - started >= StartLimit::ahead_max(line().write_time()) ||
-           timeout_.extends_waiting(now - started);
-  };
-  if (is_overdue(batch_.claimed_at)) reserve_unread();
+  if (is_overdue(batch_.claimed_at, now)) reserve_unread();
   for (const auto& job : unfinished_) {
-    if (is_overdue(job->taken_at)) reserve_again(*job);
+    if (is_overdue(job->taken_at, now)) reserve_again(*job);
   }
   const auto ready = std::ranges::find_if(queue_, is_job);
   // Jobs whose pieces cannot be read here are not extended, so another worker gets them.
   if (ready == queue_.end() && held_back_.empty()) return;
   const Message& first = ready == queue_.end() ? *held_back_.front() : **ready;
-  // An inbox has no other worker.
-  if (timeout_.returns_waiting(now - std::max(last_start_, first.taken_at)) && !is_awaited() &&
-      !is_inbox()) {
-    is_stalled_ = true;
+  const auto reserved =
+      std::ranges::partition_point(held_back_, [](const auto& job) { return !job->is_reserved; });
+  const bool is_busy = !is_hungry_ && !is_awaited();
+  // A program that polls may come back for its job much later.
+  const bool has_waited =
+      is_busy
+          ? is_overdue(first.taken_at, now) ||
+                (reserved != held_back_.end() && is_overdue((*reserved)->taken_at, now))
+          : !is_awaited() && timeout_.returns_waiting(now - std::max(last_start_, first.taken_at));
+  if (has_waited && !is_inbox()) {  // an inbox has no other worker
+    starts_.on_returned(running_.size());
     hold_back_ready();
     return_held_back();
-  } else if (ready != queue_.end() && first.hold.is_claim() && is_overdue(first.taken_at) &&
-             !running_.empty() && !is_hungry_ && !is_awaited()) {
+  } else if (ready != queue_.end() && first.hold.is_claim() && is_overdue(first.taken_at, now) &&
+             !running_.empty() && is_busy) {
     starts_.reset(running_.size());
     hold_back_ready();
     for (const auto& job : held_back_) reserve_again(*job);

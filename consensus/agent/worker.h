@@ -8,7 +8,7 @@
 // Invariants: jobs reach the program in the order of their claims. In `held_back_`, the reserved
 // jobs are the last ones.
 //
-// Files: worker.cc (calls, answers, the window), worker_claims.cc (getting jobs).
+// Files: worker.cc (answers, the window), worker_calls.cc, worker_claims.cc (getting jobs).
 #pragma once
 
 #include "consensus/agent/job_reports.h"
@@ -33,6 +33,8 @@ class Worker final : public Source {
   dist_agent_error_t give_up(const Message& job, const Failure& failure) override;
   dist_agent_error_t extend(const Message& job) override;
   void on_release(const Message& message) override;
+  void on_withdrawn(Message& call, Note::Type why) override;
+  std::uint64_t revocations() override;
 
  private:
   // The jobs of the latest claim. Those from `next` to before `end` are not read yet.
@@ -52,8 +54,7 @@ class Worker final : public Source {
   bool admits(Message& job, bool is_whole) override;
   void on_whole(MessagePointer message) override;
   void on_demand(std::size_t wanted) override;
-  void on_start(Message& job) override;
-  dist_agent_error_t reply(const Message& call, Note::Type type, Bytes data);
+  void on_start(Message& message) override;
   void decline(const Message& message);
   std::uint64_t report(const Message& job, machine::Verdict verdict);
   void forget(const Message& job);
@@ -67,10 +68,21 @@ class Worker final : public Source {
   void renew(Message& job, Nanos now);
   void check_after(Nanos pause);
   void ask_for_timeout();
+  bool is_overdue(Nanos taken_at, Nanos now);
   void check_jobs(Nanos now);
   void check_holds();
 
+  // worker_calls.cc
+  void on_expired(const Message& call) override { close_call(call); }
+  dist_agent_error_t reply(const Message& call, Note::Type type, Bytes data);
+  void tell_caller(const Message& call, Note::Type type);
+  void close_call(const Message& call);
+  void check_calls_later();
+  void check_calls();
+  void tell_idle();
+
   // worker_claims.cc
+  std::uint32_t room() const;
   void maybe_ask();
   void await_work();
   void claim();
@@ -93,8 +105,12 @@ class Worker final : public Source {
   JobTimeout timeout_;
   Nanos last_start_;
   bool is_checking_ = false, is_checking_holds_ = false;
-  bool is_hungry_ = false;   // the program has asked, and got no job since
-  bool is_stalled_ = false;  // it takes no jobs until the program asks for one
+  bool is_hungry_ = false;  // the program has asked, and got nothing since
+  std::size_t wanted_ = 0;  // how many it asked for
+  std::uint64_t revocations_ = 0;
+
+  bool is_checking_calls_ = false;
+  std::set<Address> idle_askers_;
 
   Batch batch_;
   machine::StreamId queue_id_;               // 0: below level 4

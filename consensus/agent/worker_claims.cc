@@ -19,10 +19,15 @@ constexpr std::uint32_t kTicketFirst = 1U << 31;
 
 }  // namespace
 
+std::uint32_t Worker::room() const {
+  const auto most = static_cast<std::uint32_t>(std::min<std::size_t>(window_, starts_.held_max()));
+  return most - std::min(most, open_);
+}
+
 // An inbox claims nothing ahead of a report that gives an earlier message back.
 void Worker::maybe_ask() {
-  if (stream_.empty() || is_closed() || is_asking_ || open_ >= window_ || alone_ != 0 ||
-      is_stalled_ || has_ended() || !agent().presence().is_named() ||
+  if (stream_.empty() || is_closed() || is_asking_ || room() == 0 || alone_ != 0 || has_ended() ||
+      !agent().presence().is_named() ||
       (is_inbox() && (reports_->is_returning() || !agent().closing_inboxes.empty()))) {
     return;
   }
@@ -33,6 +38,7 @@ void Worker::maybe_ask() {
 void Worker::await_work() {
   const bool is_old_node = line().now() < old_node_until_;
   const auto on_end = [worker = self<Worker>(), is_old_node](const RegistryEnd& end) {
+    worker->line().on_level(end);
     worker->may_have_jobs_ = end.reader().answer().count > 0;
     worker->queue_id_ = machine::StreamId{end.reader().answer().value};
     if (is_old_node || end.error != DIST_REGISTRY_UNSUPPORTED)
@@ -53,7 +59,7 @@ void Worker::claim() {
   is_taking_ = true;
   Hold hold{queue_id_, agent().presence().lease()};
   machine::Request request{
-      .kind = Kind::kTake, .key = bytes_in(stream_), .lease = hold.lease, .limit = window_ - open_};
+      .kind = Kind::kTake, .key = bytes_in(stream_), .lease = hold.lease, .limit = room()};
   std::uint64_t starting = request.limit;
   if (queue_id_.value != 0) {
     hold.ticket = kTicketFirst | ++agent().claims;

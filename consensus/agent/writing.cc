@@ -17,18 +17,33 @@ constexpr std::size_t kCallAheadBytes = 2 << 20, kPostedBytesMax = 32 << 20;
 // A request that is under way at the deadline ends within it, and tells why.
 constexpr Nanos kEndPatience = milliseconds(300);
 
-dist_agent_error_t not_sent() {
-  return fail(DIST_AGENT_UNAVAILABLE, "live events were not sent: this node's dataplane is gone");
+// The node may be restarting.
+dist_agent_error_t await_dataplane(Line& line, Nanos deadline) {
+  constexpr Nanos kLookInterval = milliseconds(10);
+  do {
+    if (line.now() >= deadline)
+      return fail(DIST_AGENT_UNAVAILABLE,
+                  "live events were not sent: this node's dataplane is gone");
+    if (const auto error = line.pause(kLookInterval)) return error;
+  } while (!line.is_attached());
+  return DIST_AGENT_OK;
 }
 
+// Events that were on their way when the dataplane ended are lost, and followers see them as
+// missed.
 dist_agent_error_t send_live(Agent& agent, const std::string& topic,
                              std::span<const dist_agent_bytes_t> events, Nanos begun_at,
                              Nanos deadline, dist_agent_written_t& written,
                              const char* to = nullptr) {
+  if (const auto error =
+          agent.line().is_attached() ? DIST_AGENT_OK : await_dataplane(agent.line(), deadline))
+    return error;
   Nanos now = begun_at;
   for (const dist_agent_bytes_t& event : events) {
     while (!agent.live().add(topic, {}, bytes_of(event), {false, to}, now)) {
-      if (!agent.live().flush()) return not_sent();
+      if (const auto error =
+              agent.live().flush() ? DIST_AGENT_OK : await_dataplane(agent.line(), deadline))
+        return error;
       if (now > deadline + kEndPatience) {
         return fail(DIST_AGENT_TIMEOUT, "topic " + topic + ": its followers read too slowly");
       }
@@ -37,27 +52,106 @@ dist_agent_error_t send_live(Agent& agent, const std::string& topic,
     }
     ++written.count;
   }
-  return agent.live().flush_soon(begun_at) ? DIST_AGENT_OK : not_sent();
+  return agent.live().flush_soon(begun_at) ? DIST_AGENT_OK
+                                           : await_dataplane(agent.line(), deadline);
 }
 
 // A gateway does not read kept topics for its clients' subscriptions. So it gets a live copy.
-void tell_gateways(Agent& agent, const std::string& topic,
-                   std::span<const dist_agent_bytes_t> events, Nanos deadline) {
-  if (agent.directory().version() == 0 && agent.directory().sync(deadline)) return;
+std::vector<std::string> gateways_following(Agent& agent, const std::string& topic) {
   const std::vector<Address>& followers = agent.live().followers_of(topic);
-  if (followers.empty()) return;
   std::vector<std::string> gateways;
+  if (followers.empty()) return gateways;
   const auto note = [&](std::string_view node, const Address& address) {
     if (std::ranges::binary_search(followers, address)) {
       gateways.push_back(join(kGatewayNamePrefix, node));
     }
   };
   agent.directory().for_each(join(kAgentNames, kGatewayNamePrefix), note);
-  for (const std::string& gateway : gateways) {
+  return gateways;
+}
+
+void tell_gateways(Agent& agent, const std::string& topic,
+                   std::span<const dist_agent_bytes_t> events, Nanos deadline) {
+  if (agent.directory().version() == 0 && agent.directory().sync(deadline)) return;
+  for (const std::string& gateway : gateways_following(agent, topic)) {
     dist_agent_written_t sent{};
     (void)send_live(agent, topic, events, agent.line().now(), deadline, sent, gateway.c_str());
   }
 }
+
+// Adds entries that are kept to what a write came to.
+void add_written(const Written& some, dist_agent_written_t& written) {
+  if (written.count == 0) written.first = some.first;
+  written.count += some.is_duplicate ? 0 : some.tokens.size();
+}
+
+// One write that nobody waits for.
+class Write final : public Source {
+ public:
+  Write(std::shared_ptr<Agent> agent, std::string stream)
+      : Source(std::move(agent)), stream_(std::move(stream)) {}
+
+  void begin(const Entry& model, std::span<const dist_agent_bytes_t> entries,
+             const WriteOptions& options, Nanos deadline) {
+    first_id_ = model.id;
+    entries_ = entries.size();
+    if (entries.empty()) return finish(DIST_AGENT_OK, {});
+    if (is_of_topic()) gateways_ = gateways_following(agent(), stream_.substr(2));
+    author_->on_written = [this](const Written& some) {
+      if (some.error == DIST_AGENT_OK) add_written(some, written_);
+      if (some.error != DIST_AGENT_OK || author_->unwritten_bytes == 0)
+        finish(some.error, some.why);
+    };
+    timer_ = agent().line().at(deadline + kEndPatience, [this] {
+      const auto error = Reply{}.fail(stream_words(stream_));
+      finish(error, last_error());
+    });
+    const auto appender = agent().appenders().of(stream_);
+    Draft draft{.head = model, .deadline = deadline, .options = options};
+    for (const dist_agent_bytes_t& entry : entries) {
+      draft.data = bytes_of(entry);
+      appender->add(author_, draft);
+      if (model.id != 0) ++draft.head.id;
+      if (!gateways_.empty()) events_.emplace_back(text_in(draft.data));
+    }
+    appender->go_on();
+  }
+
+ private:
+  bool is_of_topic() const { return first_id_ == 0; }
+
+  void on_close() override {
+    author_->has_given_up = true;
+    agent().line().cancel(timer_);
+  }
+
+  void finish(dist_agent_error_t error, std::string_view why) {
+    on_close();
+    const std::string name = stream_.substr(2);
+    if (error == DIST_AGENT_NOT_FOUND && is_of_topic()) agent().kept_topics.erase(name);
+    events_.resize(std::min<std::size_t>(events_.size(), written_.count));
+    for (const std::string& gateway : gateways_) {
+      for (const std::string& event : events_)
+        (void)agent().live().add(name, {}, bytes_in(event), {false, gateway.c_str()},
+                                 agent().line().now());
+      (void)agent().live().flush();
+    }
+    const bool is_duplicate = error == DIST_AGENT_OK && written_.count < entries_;
+    auto receipt = agent().make_message(DIST_AGENT_RECEIPT, name, "", bytes_in(why));
+    receipt->error = error;
+    receipt->id = is_of_topic() || is_duplicate ? written_.first : first_id_;
+    receipt->position = written_.count;
+    push(std::move(receipt));
+    end(DIST_AGENT_INVALID_ARGUMENT, "the write has ended");
+  }
+
+  const std::string stream_;
+  const std::shared_ptr<Author> author_ = std::make_shared<Author>();
+  std::uint64_t first_id_ = 0, entries_ = 0;
+  dist_agent_written_t written_{};
+  std::vector<std::string> gateways_, events_;
+  Line::Timer timer_;
+};
 
 class Receipts final : public Source {
  public:
@@ -111,11 +205,7 @@ dist_agent_error_t append_each(Agent& agent, const std::string& stream, std::siz
       author.get(), [](Author* one) { one->has_given_up = true; });
   author->on_written = [&](const Written& some) {
     changed.notify_one();
-    if (some.error == DIST_AGENT_OK) {
-      if (written.count == 0) written.first = some.first;
-      written.count += some.is_duplicate ? 0 : some.tokens.size();
-      return;
-    }
+    if (some.error == DIST_AGENT_OK) return add_written(some, written);
     error = some.error;
     why = some.why;
     author->has_given_up = true;
@@ -171,9 +261,27 @@ dist_agent_error_t publish_once(Agent& agent, const std::string& topic,
   const auto error = append(agent, stream_name(DIST_AGENT_TOPIC, topic), agent.new_entry(),
                             {&event, 1}, deadline, written, options);
   if (written.count > 0) tell_gateways(agent, topic, {&event, 1}, deadline);
+  if (written.count > 0 && agent.kept_topics.size() < kLiveTopicsMax)
+    agent.kept_topics.insert(topic);
   if (error != DIST_AGENT_NOT_FOUND) return error;
   return fail(error,
               "topic " + topic + " keeps nothing, so it has no idempotency keys; mend: declare it");
+}
+
+dist_agent_error_t begin_write(Agent& agent, dist_agent_stream_t kind, const std::string& name,
+                               std::span<const dist_agent_bytes_t> entries, Source* results,
+                               const WriteOptions& options, Nanos deadline, SourceOut receipt) {
+  const bool is_topic = kind == DIST_AGENT_TOPIC;
+  if (is_topic && !agent.kept_topics.contains(name))
+    return fail(DIST_AGENT_NOT_FOUND, "topic " + name + " is not known to be kept");
+  if (const auto error = results ? results->expect_results(deadline) : DIST_AGENT_OK) return error;
+  Entry model = agent.new_entry(is_topic ? 0 : agent.last_job + 1);
+  model.results = results ? results->results() : 0;
+  agent.last_job += is_topic ? 0 : entries.size();
+  const auto write = std::make_shared<Write>(agent.shared_from_this(), stream_name(kind, name));
+  agent.sources.insert(receipt = write);
+  write->begin(model, entries, options, deadline);
+  return DIST_AGENT_OK;
 }
 
 dist_agent_error_t await_receipts(Agent& agent, Nanos patience, SourceOut source) {

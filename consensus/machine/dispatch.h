@@ -1,8 +1,10 @@
-// When a failed job is tried again, and which worker may have which job. These are rules of
-// level 4.
+// Which worker may have which job. Two rules pull against each other: no due job waits while a
+// worker is idle, and a broken worker does not use up the attempts of the queue's jobs.
 //
-// A worker is failing after three failures without a success. That limits it only while the queue
-// has a healthy worker: without one, the jobs may be at fault.
+// A worker is doubted after three failures or retries without a success, but only while the queue
+// has a worker that is not: otherwise the jobs may be at fault. From level 7 on, a doubted worker
+// still gets jobs, and each job that it fails gets another attempt. After three plain failures it
+// is also limited to a job a second, so that it does not put the whole queue into backoff.
 //
 // Pure.
 #pragma once
@@ -15,16 +17,23 @@
 namespace ringroad::machine {
 
 inline constexpr std::uint32_t kFailingAfter = 3;
-constexpr bool is_failing(const WorkerRecord& worker) { return worker.failures >= kFailingAfter; }
+constexpr bool is_failing(const WorkerRecord& worker) {
+  return std::uint32_t{worker.failures} + worker.retries >= kFailingAfter;
+}
 // Unless it holds a job.
 constexpr bool is_forgotten(const WorkerRecord& worker, Nanos now) {
   return now - worker.seen_at >= seconds(is_failing(worker) ? 600 : 10);
 }
 
+inline std::uint32_t attempts_allowed(const Stream& queue, const JobRecord& job) {
+  return std::min(queue.keep.attempts_max + job.excused, kAttemptsMax);
+}
+
 // For one worker, at one moment.
 class Dispatch {
  public:
-  Dispatch(const Stream& queue, LeaseId lease, Nanos now) : lease_(lease), now_(now) {
+  Dispatch(const Stream& queue, LeaseId lease, Nanos now, Level level)
+      : lease_(lease), now_(now), excuses_(level >= kLevelResults) {
     has_healthy_peer_ = std::ranges::any_of(queue.workers, [lease](const auto& other) {
       return other.first != lease && !is_failing(other.second);
     });
@@ -34,22 +43,35 @@ class Dispatch {
   // A limited worker gets one job now and then, to show that it works again.
   std::uint32_t jobs_max() const {
     if (!is_limited()) return kTakenMax;
-    const Nanos pause = seconds(std::int64_t{1} << std::min(own_.failures - kFailingAfter, 5U));
-    return now_ - own_.seen_at >= pause ? 1 : 0;
+    const std::uint32_t doublings = excuses_ ? 0 : std::min(own_.failures - kFailingAfter, 5U);
+    return now_ - own_.seen_at >= seconds(std::int64_t{1} << doublings) ? 1 : 0;
   }
+  // Its few jobs should not be those that fail everywhere.
+  bool prefers_new_jobs() const { return excuses_ && is_limited(); }
   // The queue does not know idle workers. They get a head start all the same.
   bool may_have(const JobRecord& ready) const {
     const Nanos waited = now_ - ready.due;
+    if (is_doubted() && ready.attempts > 0)
+      return ready.excused < kExcusedMax && waited >= kHeadStart;
     if (is_limited() && ready.attempts > 0) return waited >= seconds(600);
     return lease_ == kNoLease || ready.returned_by != lease_ ||
-           waited >= milliseconds(has_healthy_peer_ ? 2000 : 200);
+           waited >= (has_healthy_peer_ && !excuses_ ? seconds(2) : kHeadStart);
+  }
+  // Whether a job that this worker fails gets another attempt for that.
+  bool excuses(const Stream& queue, const JobRecord& job) const {
+    return is_doubted() && job.excused < kExcusedMax && attempts_allowed(queue, job) < kAttemptsMax;
   }
 
  private:
-  bool is_limited() const { return has_healthy_peer_ && is_failing(own_); }
+  static constexpr Nanos kHeadStart = milliseconds(200);
+  static constexpr std::uint8_t kExcusedMax = 250;
+
+  bool is_doubted() const { return excuses_ && has_healthy_peer_ && is_failing(own_); }
+  bool is_limited() const { return has_healthy_peer_ && own_.failures >= kFailingAfter; }
 
   LeaseId lease_;
   Nanos now_;
+  bool excuses_;
   WorkerRecord own_;
   bool has_healthy_peer_ = false;
 };

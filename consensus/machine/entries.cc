@@ -38,7 +38,9 @@ Nanos first_expires_at(const Stream& stream) {
 
 void Entries::erase(PositionRange range, std::uint64_t pieces_bytes) {
   for (auto at = range.first; stream_.index.is_on && at <= range.last; ++at) unindex(at);
-  if (!stream_.is_indexed()) remove_from_spans(stream_, range, pieces_bytes);
+  // A deleted dead letter counts until its span goes.
+  const bool counts_entries = stream_.keep.is_queue || stream_.index.is_on;
+  if (counts_entries && !stream_.is_indexed()) remove_from_spans(stream_, range, pieces_bytes);
   stream_.used_at = now_;
   const PositionRange joined =
       stream_.deleted_entries == 0 ? range : tables_.deleted.absorb(stream_.id, range);
@@ -92,6 +94,13 @@ void Entries::unindex(std::uint64_t position) {
 }
 
 void Entries::forget_dropped() {
+  while (!stream_.keep.is_queue && stream_.deleted_entries > 0) {
+    const PositionRange deleted = tables_.deleted.from(stream_.id, 0);
+    if (deleted.first > stream_.first) break;
+    stream_.deleted_entries -= tables_.deleted.absorb(stream_.id, deleted).count();
+    stream_.first = std::max(stream_.first, deleted.last + 1);
+    while (!stream_.spans.empty() && stream_.spans.front().last < stream_.first) drop_span(stream_);
+  }
   tables_.groups.for_each(stream_.id, [&](auto group) {
     Group(stream_, tables_, news_, now_, group).forget_dropped();
   });

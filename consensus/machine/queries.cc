@@ -7,6 +7,7 @@
 #include "consensus/machine/index_queries.h"
 #include "consensus/machine/machine.h"
 #include "consensus/machine/queue.h"
+#include "dataplane/base/text_bytes.h"
 
 namespace ringroad::machine {
 
@@ -240,6 +241,39 @@ Answer list_streams(const State& state, const Request& request, AnswerWriter& ou
   return {};
 }
 
+Result list_queues(const State& state, const Request& request, AnswerWriter& out) {
+  if (state.level < kLevelResults) return {.answer = {.status = Status::kUnsupported}};
+  const Streams::Map& map = state.streams.map();
+  for (auto at = map.lower_bound(request.key); at != map.end(); ++at) {
+    const auto& [name, queue] = *at;
+    if (!request.end.empty() && compare_bytes(name.bytes(), request.end) >= 0) break;
+    if (out.items() == bounded(request.limit)) return {.answer = {.more = true}};
+    const std::uint64_t delayed = state.streams.tables().jobs.delayed(queue.id);
+    if (!out.add(QueueItem{queue.rules, delayed, name.bytes()})) return {.answer = cut(out)};
+  }
+  return {};
+}
+
+// A queue with unindexed jobs may still have one whose id it does not find.
+Answer await_ends(const State& state, const Request& request, AnswerWriter& out) {
+  if (state.level < kLevelResults) return {.status = Status::kUnsupported};
+  const Streams& streams = state.streams;
+  const Stream* const queue = streams.find(request.key);
+  const Stream* const results =
+      streams.find(bytes_in(std::string(kEndedPrefix).append(text_in(request.key.subspan(2)))));
+  bool has_room = true;
+  for_each_item<PositionItem>(request.value, [&](const PositionItem& id) {
+    state.work().add(kLookupWork);
+    const bool has_ended =
+        queue == nullptr ||
+        (streams.position_of_job(*queue, id.position) == 0 &&
+         (queue->unindexed_until < queue->first ||
+          (results != nullptr && streams.position_of_job(*results, id.position) != 0)));
+    return has_room = !has_ended || out.add(id);
+  });
+  return has_room ? Answer{} : cut(out);
+}
+
 Answer list_losses(const Streams& streams, const Request& request, AnswerWriter& out) {
   if (streams.lost_entries() == 0) return {};
   streams.tables().work.add(streams.map().size());
@@ -276,13 +310,17 @@ Result answer_to(const State& state, const Request& request, AnswerWriter& out) 
       return read_stream(state.streams, request);
     case Kind::kAwaitJobs:
     case Kind::kAwaitWork:
-      return {.answer = await_jobs(state, request)};
+      return {.answer = await_jobs(state, request), .next = {.skip = state.level.value}};
     case Kind::kReadJob:
       return read_job(state, request);
     case Kind::kListJobs:
       return {.answer = list_jobs(state, request, out)};
     case Kind::kListStreams:
-      return {.answer = list_streams(state, request, out)};
+      return {.answer = list_streams(state, request, out), .next = {.skip = state.level.value}};
+    case Kind::kListQueues:
+      return list_queues(state, request, out);
+    case Kind::kAwaitEnds:
+      return {.answer = await_ends(state, request, out)};
     case Kind::kListLosses:
       return {.answer = list_losses(state.streams, request, out)};
     default:

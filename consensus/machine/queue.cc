@@ -23,7 +23,14 @@ std::uint64_t first_returned(const Stream& inbox, const JobRecords& records) {
   return 0;
 }
 
-Claimed new_jobs(const Stream& queue, const StreamTables& tables, std::uint64_t most) {
+// A worker buries a job that fails its last attempt. One whose failures are excused must not.
+std::uint32_t attempts_told(const Stream& queue, const JobRecord& job, const Dispatch& dispatch) {
+  const std::uint32_t allowed = attempts_allowed(queue, job);
+  return job.attempts < allowed && dispatch.excuses(queue, job) ? allowed + 1 : allowed;
+}
+
+Claimed new_jobs(const Stream& queue, const StreamTables& tables, std::uint64_t most,
+                 const Dispatch& dispatch) {
   // Each job may fail and get a record. So a queue with many retries has to finish those first.
   const Shares& shares = tables.shares;
   const bool lacks_memory = !shares.admits(queue.id.value, StateTable::kMemory) &&
@@ -35,7 +42,8 @@ Claimed new_jobs(const Stream& queue, const StreamTables& tables, std::uint64_t 
   const std::uint64_t end = std::min({queue.next + most, queue.last + 1,
                                       tables.jobs.next_recorded({queue.id, queue.next}),
                                       tables.deleted.from(queue.id, queue.next).first});
-  return {{queue.next, static_cast<std::uint32_t>(end - queue.next), 1, queue.keep.attempts_max}};
+  return {{queue.next, static_cast<std::uint32_t>(end - queue.next), 1,
+           attempts_told(queue, {}, dispatch)}};
 }
 
 }  // namespace
@@ -49,25 +57,30 @@ Claimed next_jobs(const Stream& queue, const StreamTables& tables, LeaseId lease
   }
   tables.work.add(kRowWork + queue.workers.size() / 8 +
                   (queue.is_inbox ? queue.held.size() / 8 : 0));
-  const Dispatch dispatch(queue, queue.is_inbox ? kNoLease : lease, now);
+  const Dispatch dispatch(queue, queue.is_inbox ? kNoLease : lease, now, tables.level);
   const auto fits = [&](const JobRecord& job) {
     return job.phase == Phase::kReady && dispatch.may_have(job);
   };
-  most = std::min<std::uint64_t>(most, dispatch.jobs_max());
+  most = std::min<std::uint64_t>({most, dispatch.jobs_max(), queue.starts_allowed()});
+  if (dispatch.prefers_new_jobs()) {
+    if (const Claimed fresh = new_jobs(queue, tables, most, dispatch); fresh.jobs.count > 0)
+      return fresh;
+  }
   const std::uint64_t first =
       queue.is_inbox ? first_returned(queue, tables.jobs) : tables.jobs.find_ready(queue.id, fits);
-  if (first == 0) return new_jobs(queue, tables, most);
+  if (first == 0) return new_jobs(queue, tables, most, dispatch);
   auto at = tables.jobs.map().find(EntryKey{queue.id, first});
   const JobRecord& model = at->second;
-  Taken jobs{first, 0, std::min(model.attempts, queue.keep.attempts_max) + 1,
-             queue.keep.attempts_max};
+  Taken jobs{first, 0, std::min(model.attempts, attempts_allowed(queue, model)) + 1,
+             attempts_told(queue, model, dispatch)};
   if (planted(Bug::kRepeatUnmarked)) jobs.attempt = 1;
   const bool runs_alone = jobs.is_suspect() && (model.has_crashed || lease == kNoLease);
   if (runs_alone) most = std::min<std::uint64_t>(most, 1);
   for (; jobs.count < most && at != tables.jobs.map().end(); ++at, ++jobs.count) {
     const JobRecord& job = at->second;
     if (at->first != EntryKey{queue.id, first + jobs.count} || !fits(job) ||
-        job.attempts != model.attempts || job.has_crashed != model.has_crashed) {
+        job.attempts != model.attempts || job.has_crashed != model.has_crashed ||
+        job.excused != model.excused) {
       break;
     }
   }
@@ -141,6 +154,7 @@ void Queue::give_out(const Taken& jobs, LeaseId lease, std::uint32_t ticket,
     }
   }
   if (are_new) queue_.next += jobs.count;
+  use_credit(jobs.count);
   advance_next();
   if (!queue_.is_inbox && queue_.workers.size() < kQueueWorkersMax &&
       tables_.shares.admits(queue_.id.value, StateTable::kMemory))
@@ -152,11 +166,13 @@ void Queue::give_out(const Taken& jobs, LeaseId lease, std::uint32_t ticket,
 bool Queue::settle(const Settlement& job, LeaseId lease, std::uint64_t pieces_bytes,
                    Index command) {
   tables_.work.add(2 * kLookupWork);
-  if (job.verdict == Verdict::kDone || job.verdict == Verdict::kDead) {
+  if (ends_job(job.verdict)) {
     const bool had_record = tables_.jobs.take({queue_.id, job.position}).has_value();
     if (queue_.held.erase(job.position) == 0 && !had_record) return planted(Bug::kResultRepeated);
     erase({job.position, job.position}, pieces_bytes);
-    count(lease, job.verdict == Verdict::kDone ? Outcome::kSuccess : Outcome::kFailure);
+    count(lease, job.verdict == Verdict::kDone   ? Outcome::kSuccess
+                 : job.verdict == Verdict::kDead ? Outcome::kFailure
+                                                 : Outcome::kNone);
     return true;
   }
   const auto held = queue_.held.find(job.position);
@@ -175,24 +191,81 @@ bool Queue::settle(const Settlement& job, LeaseId lease, std::uint64_t pieces_by
   if (job.verdict == Verdict::kPassed) {
     // Or jobs that no worker wants would keep all of them from the others.
     record.phase = record.passes == 0 ? Phase::kReady : Phase::kUndated;
-    record.due = record.passes == 0 ? now_ : backoff_after(record.passes, command.value);
+    record.due =
+        record.passes == 0 ? now_ : backoff_after(record.passes, command.value, queue_.rules);
     if (record.passes < UINT8_MAX) ++record.passes;
     record.returned_by = lease;
-  } else if (has_failed) {
-    const bool backs_off = job.delay == kBackoff;
-    record = {.phase = Phase::kUndated,
-              .attempts = record.attempts,
-              .due = backs_off ? backoff_after(record.attempts, command.value) : job.delay,
-              .returned_by = backs_off ? lease : kNoLease,
-              .error = Blob(job.error)};
-    if (!tables_.shares.admits(queue_.id.value, StateTable::kMemory)) record.error = {};
-    if (job.delay == Nanos{}) std::tie(record.phase, record.due) = std::pair(Phase::kReady, now_);
-    if (job.delay != Nanos{}) count(lease, Outcome::kFailure);
+  } else if (has_failed || job.verdict == Verdict::kPostponed) {
+    record = after_failure(std::move(record), job, lease, command);
+  } else {
+    use_credit(-1);
   }
   if (!planted(Bug::kReturnedJobDropped))
     tables_.jobs.add({queue_.id, job.position}, std::move(record));
   return true;
 }
+
+// Before the worker's failure is counted. Invariant: the job is ready.
+void Queue::end_attempt(JobRecord& job, LeaseId worker, bool may_excuse) {
+  if (tables_.level < kLevelResults) return;
+  tables_.work.add(queue_.workers.size() / 64);
+  if (may_excuse && Dispatch(queue_, worker, now_, tables_.level).excuses(queue_, job))
+    ++job.excused;
+  job.is_spent = job.attempts >= attempts_allowed(queue_, job);
+}
+
+JobRecord Queue::after_failure(JobRecord job, const Settlement& failure, LeaseId worker,
+                               Index command) {
+  const bool backs_off = failure.delay == kBackoff,
+             is_postponed = failure.verdict == Verdict::kPostponed;
+  job = {.has_crashed = is_postponed && job.has_crashed,
+         .passes = is_postponed ? std::uint8_t{1} : std::uint8_t{0},  // so it counts as returned
+         .excused = job.excused,
+         .attempts = job.attempts,
+         .due = now_,
+         .returned_by = backs_off ? worker : kNoLease};
+  if (tables_.shares.admits(queue_.id.value, StateTable::kMemory)) job.error = Blob(failure.error);
+  if (!is_postponed) end_attempt(job, worker, failure.delay != Nanos{});
+  if (failure.delay == Nanos{}) return job;
+  const bool is_chosen = !backs_off && tables_.level >= kLevelResults;
+  count(worker, is_chosen ? Outcome::kRetry : Outcome::kFailure);
+  if (job.is_spent) return job;
+  job.phase = Phase::kUndated;
+  job.due = backs_off ? backoff_after(job.attempts, command.value, queue_.rules) : failure.delay;
+  return job;
+}
+
+// ---- rules ----
+
+void Queue::set_rules(const QueueRules& from, std::uint32_t which) {
+  QueueRules& rules = queue_.rules;
+  if ((which & kSetsPaused) != 0) rules.is_paused = from.is_paused;
+  if ((which & kSetsBackoff) != 0) rules.backoff = from.backoff;
+  if ((which & kSetsBackoffMax) != 0) rules.backoff_max = from.backoff_max;
+  if ((which & kSetsResults) != 0) rules.results_age = from.results_age;
+  // Each worker may set the same rate when it starts, which must not refill the bucket.
+  if ((which & kSetsRate) == 0 || rules.start_interval == from.start_interval) return;
+  rules.start_interval = from.start_interval;
+  queue_.credit =
+      from.start_interval == Nanos{} ? StartCredit{} : StartCredit{from.start_interval, now_};
+}
+
+// A job that comes back unstarted returns its credit.
+void Queue::use_credit(std::int64_t starts) {
+  if (queue_.rules.start_interval == Nanos{}) return;
+  refill_credit();
+  Nanos& credit = queue_.credit.time;
+  credit = std::clamp(credit - queue_.rules.start_interval * starts, Nanos{}, queue_.credit_max());
+}
+
+void Queue::refill_credit() {
+  StartCredit& credit = queue_.credit;
+  const Nanos passed =
+      std::clamp(now_ - credit.filled_at, Nanos{}, queue_.credit_max() - credit.time);
+  credit = {credit.time + passed, now_};
+}
+
+// ---- ends and returns ----
 
 bool Queue::cancel(std::uint64_t position, std::uint64_t pieces_bytes) {
   if (describe_job(queue_, tables_, position, now_).state == JobState::kGone) return false;
@@ -211,8 +284,10 @@ void Queue::take_back(std::uint64_t position, bool has_died) {
   if (hold.has_started) {
     record.has_crashed = has_died;
     record.error = Blob(bytes_in(has_died ? "its worker died" : "its worker was late"));
+    end_attempt(record, hold.lease, !has_died);
     count(hold.lease, Outcome::kFailure);
   }
+  if (!hold.has_started) use_credit(-1);
   if (!planted(Bug::kLostJobForgotten)) tables_.jobs.add({queue_.id, position}, std::move(record));
 }
 
@@ -244,6 +319,7 @@ void Queue::give_to_group(std::uint64_t position) {
   JobRecord record = tables_.jobs.take({queue_.id, position}).value_or(JobRecord{});
   record.phase = Phase::kInGroup;
   tables_.jobs.add({queue_.id, position}, std::move(record));
+  use_credit(1);
   if (position == queue_.next) advance_next();
 }
 
@@ -280,8 +356,9 @@ void Queue::count(LeaseId worker, Outcome outcome) {
   if (at == queue_.workers.end()) return;
   WorkerRecord& record = at->second;
   record.seen_at = now_;
-  if (outcome == Outcome::kSuccess) record.failures = 0;
-  if (outcome == Outcome::kFailure) record.failures = std::min(record.failures, kAttemptsMax) + 1;
+  if (outcome == Outcome::kSuccess) record.failures = record.retries = 0;
+  if (outcome == Outcome::kFailure && record.failures <= kAttemptsMax) ++record.failures;
+  if (outcome == Outcome::kRetry && record.retries <= kAttemptsMax) ++record.retries;
 }
 
 }  // namespace ringroad::machine

@@ -8,6 +8,9 @@
 // A job is done by whoever says so first, also by a worker that was late. Only its holder can
 // change it otherwise. An inbox gives out its messages in order, so a retry delays those behind it.
 //
+// From level 7 on, a job that has no attempt left is spent. The leader buries it, unless a worker
+// with room claims it first and does so.
+//
 // Invariant: the job at `next` has no record, and is not deleted, unless a task (tasks.h) is
 // advancing it. Pure.
 #pragma once
@@ -43,14 +46,20 @@ class Queue {
   // While a consumer group has the job, no worker gets it. Invariant: no worker has it.
   void give_to_group(std::uint64_t position);
   void take_from_group(std::uint64_t position);
+  void set_rules(const QueueRules& from, std::uint32_t which);
+  // At a reading of the clock.
+  void refill_credit();
   void forget_workers(const Leases& leases);
   // Moves `next` to the first new job. False: the work is used up first.
   bool advance_some();
 
  private:
-  enum class Outcome : std::uint8_t { kNone, kSuccess, kFailure };
+  enum class Outcome : std::uint8_t { kNone, kSuccess, kFailure, kRetry };
 
   JobRecord release(std::uint64_t position, bool was_tried);
+  void end_attempt(JobRecord& job, LeaseId worker, bool may_excuse);
+  JobRecord after_failure(JobRecord job, const Settlement& failure, LeaseId worker, Index command);
+  void use_credit(std::int64_t starts);
   void erase(PositionRange range, std::uint64_t pieces_bytes);
   void advance_next();
   void count(LeaseId worker, Outcome outcome);

@@ -326,7 +326,7 @@ bool cluster_body_makes_sense(const Request& r) {
     case Kind::kBury:
       return uses(kId | kValue, 0) && is_row<Burial>(r.value, 1);
     case Kind::kAwaitEnds:
-      return uses(kValue, kAt) && is_row<PositionItem>(r.value, kTakenMax);
+      return key.starts_with("q/") && uses(kValue, kAt) && is_row<PositionItem>(r.value, kTakenMax);
     case Kind::kClaim:
       return uses(kId | kLease | kLimit | kRevision, kAt) && r.limit <= kTakenMax &&
              r.revision.value <= UINT32_MAX;

@@ -104,7 +104,7 @@ bool is_first_span_unread(const Stream& stream) {
 std::uint64_t entries_needed(const Streams& streams, const Stream& stream, std::uint64_t first,
                              std::uint64_t last) {
   if (first > last) return 0;
-  if (stream.is_scheduled || stream.is_indexed()) {
+  if (stream.is_scheduled || stream.is_indexed() || stream.deleted_entries > 0) {
     std::uint64_t needed = 0;
     for (auto kept = streams.kept_from(stream, first); kept.first <= last;
          kept = streams.kept_from(stream, kept.last + 1)) {
@@ -210,7 +210,7 @@ void remove_from_spans(Stream& queue, PositionRange range, std::uint64_t pieces_
 
 // A stream with jobs in work needs each reading, since any lease may have ended.
 Nanos due_of(const Stream& stream, Level level) {
-  if (!stream.held.empty() || !stream.workers.empty()) return Nanos{};
+  if (!stream.held.empty() || !stream.workers.empty() || stream.lacks_credit()) return Nanos{};
   if (stream.is_indexed())
     return stream.index.sweep_from != 0 ? Nanos{1} : first_expires_at(stream);
   const Keep& keep = stream.keep;

@@ -37,6 +37,8 @@ inline constexpr Nanos kKeptTimeMax = kClockMax / 2;
 inline constexpr std::string_view kStagedPrefix = "s/", kPiecesPrefix = "p/";
 // From level 7 on, the results of a queue's jobs are in the stream of its name with this prefix.
 inline constexpr std::string_view kEndedPrefix = "e/";
+// As a settlement's `results`: no submitter waits. No stream has this name.
+inline constexpr std::string_view kNoSubmitter = "r/0";
 // A large result that goes to a submitter too is staged twice. The second name ends in this.
 inline constexpr std::string_view kSecondCopy = "+";
 // Publishers of a stream that can have several requests under way at a time.

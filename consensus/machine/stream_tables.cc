@@ -63,6 +63,9 @@ PositionRange DeletedRanges::absorb(StreamId stream, PositionRange range) {
 void JobRecords::add(const Key& key, Value record) {
   if (error_bytes_ + record.error.size() > kErrorBytesMax) record.error = {};
   error_bytes_ += record.error.size();
+  record.is_spent = record.is_spent && record.phase == Phase::kReady;
+  if (record.is_spent) spent_.insert(key);
+  if (record.phase < Phase::kReady) ++delayed_[key.first];
   if (record.attempts + record.passes > 0) ++returned_[key.first];
   count_row(1, key.first, memory_of(record), StateTable::kDelayedJobs, 1);
   if (record.phase < Phase::kReady) timers_.insert({timer_of(record), key});
@@ -73,6 +76,8 @@ void JobRecords::add(const Key& key, Value record) {
 void JobRecords::erase(Map::Iterator at) {
   const auto& [key, record] = *at;
   error_bytes_ -= record.error.size();
+  if (record.is_spent) spent_.erase(key);
+  if (record.phase < Phase::kReady && --delayed_[key.first] == 0) delayed_.erase(key.first);
   if (record.attempts + record.passes > 0 && --returned_[key.first] == 0)
     returned_.erase(key.first);
   count_row(-1, key.first, memory_of(record), StateTable::kDelayedJobs, 1);
@@ -84,6 +89,11 @@ void JobRecords::erase(Map::Iterator at) {
 std::uint64_t JobRecords::returned(StreamId queue) const {
   const auto at = returned_.find(queue);
   return at == returned_.end() ? 0 : at->second;
+}
+
+std::uint64_t JobRecords::delayed(StreamId queue) const {
+  const auto at = delayed_.find(queue);
+  return at == delayed_.end() ? 0 : at->second;
 }
 
 std::optional<JobRecord> JobRecords::take(const Key& key) {
@@ -200,6 +210,7 @@ void IdempotencyKeys::add(const Key& key, Value record) {
   count_row(1, key.first, memory_of(key), StateTable::kMessageIdBytes,
             kRowBytes + key.second.size());
   by_expiry_[{record.expires_at, {key.first, record.position}}] = key.second;
+  if (record.id != 0) expiry_of_job_[{key.first, record.position}] = record.expires_at;
   map_.insert(map_.lower_bound(key), key, record);
 }
 
@@ -208,7 +219,15 @@ void IdempotencyKeys::erase(Map::Iterator at) {
   count_row(-1, key.first, memory_of(key), StateTable::kMessageIdBytes,
             kRowBytes + key.second.size());
   by_expiry_.erase({record.expires_at, {key.first, record.position}});
+  if (record.id != 0) expiry_of_job_.erase({key.first, record.position});
   map_.erase(at);
+}
+
+void IdempotencyKeys::forget_job(const EntryKey& job) {
+  const auto expiry = expiry_of_job_.find(job);
+  if (expiry == expiry_of_job_.end()) return;
+  const auto name = by_expiry_.find({expiry->second, job});
+  if (name != by_expiry_.end()) erase(map_.find(Key{job.first, name->second}));
 }
 
 void IdempotencyKeys::on_clock(Nanos now) {

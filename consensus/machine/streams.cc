@@ -27,15 +27,6 @@ std::uint64_t counted_bytes(std::uint64_t pieces_bytes, const Keep& keep) {
   return pieces_bytes == 0 ? 0 : std::max(pieces_bytes, least);
 }
 
-// The names of one owner sort by position.
-Blob pieces_name(StreamId owner, std::uint64_t position) {
-  std::string name(kPiecesPrefix);
-  for (const std::uint64_t number : {owner.value, position}) {
-    for (int shift = 60; shift >= 0; shift -= 4) name += "0123456789abcdef"[number >> shift & 15];
-  }
-  return Blob(std::as_bytes(std::span(name)));
-}
-
 // Lets the entries with pieces count as they would under the new limit.
 void count_pieces_anew(const Streams::Map& map, Stream& stream, const Keep& keep) {
   auto pieces = map.lower_bound(pieces_name(stream.id, stream.first));
@@ -128,6 +119,14 @@ decltype(Stream::followers)::const_iterator Stream::slowest() const {
   return std::ranges::min_element(followers, {}, [](const auto& one) { return one.second; });
 }
 
+Blob pieces_name(StreamId owner, std::uint64_t position) {
+  std::string name(kPiecesPrefix);
+  for (const std::uint64_t number : {owner.value, position}) {
+    for (int shift = 60; shift >= 0; shift -= 4) name += "0123456789abcdef"[number >> shift & 15];
+  }
+  return Blob(std::as_bytes(std::span(name)));
+}
+
 StreamId home_of(Bytes name, StreamId own) {
   const std::string_view text = text_in(name);
   if (!text.starts_with(kPiecesPrefix)) return own;
@@ -150,6 +149,8 @@ const Stream* Streams::find_for(const Request& read) const {
   const Stream* const stream = find(read.key);
   if (stream == nullptr || read.revision.value == 0 || read.kind == Kind::kReadJob) return stream;
   if (read.after != stream->id.value) return nullptr;
+  if (read.lease != kNoLease && position_of_job(*stream, read.lease.value) != read.revision.value)
+    return nullptr;
   return find(pieces_name(stream->id, read.revision.value).bytes());
 }
 
@@ -165,6 +166,7 @@ Level Streams::level_needed(const Request& command) const {
 
 void Streams::set_level(Level level) {
   const Level before = std::exchange(level_, level);
+  tables_.level = level;
   if (level >= kLevelBounds) {
     tables_.work.set_bounded(true);
     tables_.shares.enable_reserves();
@@ -207,12 +209,12 @@ void Streams::end_change(Map::Iterator at, std::uint64_t first_before, std::size
                          const Sizes& sizes_before) {
   Stream& stream = at->second;
   const StreamId id = stream.id;
-  const std::uint64_t first = stream.first;
   if (Entries entries(stream, tables_, news_, stream.used_at); stream.is_indexed()) {
     entries.update_span();
-  } else if (first != first_before) {
+  } else if (stream.first != first_before) {
     entries.forget_dropped();
   }
+  const std::uint64_t first = stream.first;
   enter(at->first, stream);
   tables_.work.add(kRowWork + stream.followers.size() / 4);
   if (const Sizes sizes = Sizes::of(stream); sizes != sizes_before) {
@@ -260,9 +262,9 @@ void Streams::erase(Map::Iterator at) {
 
 // ---- pieces ----
 
-std::optional<std::uint64_t> Streams::bytes_staged(const Request& request) const {
-  if (request.end.empty()) return 0;
-  const Stream* const staged = find(request.end);
+std::optional<std::uint64_t> Streams::bytes_staged(Bytes name) const {
+  if (name.empty()) return 0;
+  const Stream* const staged = find(name);
   const bool is_whole = staged != nullptr && staged->first == 1 && !staged->keep.is_queue;
   return is_whole ? std::optional(staged->bytes) : std::nullopt;
 }
@@ -324,7 +326,8 @@ bool Streams::load(Bytes name, Stream stream, Index applied, Nanos clock) {
       stream.used_at > clock || stream.open_jobs() > kQueueOpenJobsMax ||
       followers() + stream.followers.size() > tables_.shares.ceiling(kFollowersMax) ||
       !has_valid_spans(stream, clock) || !has_valid_jobs(stream, level_) ||
-      names_.contains(stream.id) || !has_valid_losses(stream)) {
+      names_.contains(stream.id) || !has_valid_losses(stream) ||
+      (level_ < kLevelResults && stream.rules != QueueRules{})) {
     return false;
   }
   for (const Stream::Span& span : stream.spans) stream.bytes += span.bytes;
@@ -361,6 +364,12 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
     case Kind::kReport:
     case Kind::kCancel:
       return settle(at, request, index, now);
+    case Kind::kSetQueue:
+      return set_queue(at, request, now);
+    case Kind::kBury:
+      return bury(at, request, index, now);
+    case Kind::kDeleteLetter:
+      return delete_letter(at, request, now);
     case Kind::kPurge:
       if (at->second.id.value != request.after || at->second.keep.is_queue) {
         return {.status = Status::kNotFound};
@@ -404,7 +413,9 @@ Answer Streams::execute(const Request& request, Index index, Nanos now, const Le
 
 void Streams::remove(Map::Iterator at) {
   const StreamId id = at->second.id;
+  const Blob name = at->first;
   erase(at);
+  (void)results_of(name.bytes(), {}, {});
   if (!drop_pieces(id, StreamNews::kAllGone)) tables_.tasks.add({id, {TaskKind::kDropRows}}, {});
 }
 
@@ -470,7 +481,8 @@ Answer Streams::configure(Map::Iterator at, const Keep& keep, Nanos now) {
       wake(pieces);
     }
   }
-  return change(at, [&](Stream& stream) {
+  const Blob name = at->first;
+  const Answer answer = change(at, [&](Stream& stream) {
     if (level_ >= kLevelLosses && stream.keep.bytes_max != keep.bytes_max) {
       count_pieces_anew(map_, stream, keep);
     }
@@ -483,6 +495,8 @@ Answer Streams::configure(Map::Iterator at, const Keep& keep, Nanos now) {
     }
     return Answer{.value = stream.last};
   });
+  (void)results_of(name.bytes(), {}, now);
+  return answer;
 }
 
 // Lost pieces count as one entry of their owner.
@@ -507,7 +521,7 @@ void Streams::count_lost_entry(Map::Iterator owner) {
 
 // Takes the entries up to the first one without room.
 Answer Streams::publish(Map::Iterator at, const Request& request, Nanos now) {
-  const auto pieces_bytes = bytes_staged(request);
+  const auto pieces_bytes = bytes_staged(request.end);
   if (!pieces_bytes) return {.status = Status::kCompacted};
   const Answer result = change(at, [&](Stream& stream) -> Answer {
     Stream::Row alone;
@@ -588,8 +602,10 @@ Answer Streams::post(Stream& stream, const Request& request, std::uint64_t piece
   return answer;
 }
 
-bool Streams::append(Stream& stream, Bytes payload, std::uint64_t pieces_bytes, Nanos now) {
-  const std::uint64_t bytes = payload.size() + counted_bytes(pieces_bytes, stream.keep);
+bool Streams::append(Stream& stream, Bytes payload, std::uint64_t pieces_bytes, Nanos now,
+                     std::uint64_t bytes_min) {
+  const std::uint64_t bytes =
+      std::max(bytes_min, payload.size() + counted_bytes(pieces_bytes, stream.keep));
   const std::size_t spans = stream.spans.size();
   if (!make_room(stream, bytes, level_)) return false;
   add_to_spans(

@@ -2,8 +2,9 @@
 // followers have read. Payloads are no part of the state. A command hands them on (news()), and
 // each node keeps them on its disk (consensus/stream).
 //
-// Files: streams.cc (commands), streams_jobs.cc (jobs, and the rows of level 4),
-// streams_index.cc (subjects and groups), streams_clock.cc (timers), streams_tasks.cc.
+// Files: streams.cc (commands), streams_jobs.cc (jobs, and the rows of level 4), streams_results.cc
+// (results and dead letters), streams_index.cc (subjects and groups), streams_clock.cc (timers),
+// streams_tasks.cc.
 #pragma once
 
 #include <optional>
@@ -21,6 +22,8 @@ inline constexpr std::uint64_t kStreamsMaxForPieces = kStreamsMax / 10 * 9;
 
 class Entries;
 
+// Of the stream with that entry's pieces. The names of one owner sort by position.
+Blob pieces_name(StreamId owner, std::uint64_t position);
 // The id by which a stream is placed: its own, or for pieces that of their entry's stream.
 StreamId home_of(Bytes name, StreamId own);
 
@@ -154,9 +157,10 @@ class Streams {
   void count_lost_entry(Map::Iterator owner);
   Answer publish(Map::Iterator at, const Request& request, Nanos now);
   // `pieces_bytes` count towards the stream's limit, too.
-  bool append(Stream& stream, Bytes payload, std::uint64_t pieces_bytes, Nanos now);
-  // Of the staged stream that the request names, if any. Nothing: it is not there, or not whole.
-  std::optional<std::uint64_t> bytes_staged(const Request& request) const;
+  bool append(Stream& stream, Bytes payload, std::uint64_t pieces_bytes, Nanos now,
+              std::uint64_t bytes_min = 0);
+  // Of that staged stream; 0 for an empty name. Nothing: it is not there, or not whole.
+  std::optional<std::uint64_t> bytes_staged(Bytes name) const;
   void take_over(Bytes staged, Bytes owner);
   // These two return false if the work is used up first.
   bool drop_pieces(StreamId owner, std::uint64_t end, std::uint64_t from = 0);
@@ -172,13 +176,23 @@ class Streams {
   std::uint64_t room_for_jobs(const Stream& queue) const;
   Answer take(Map::Iterator at, const Request& request, Nanos now, const Leases& leases);
   Answer settle(Map::Iterator at, const Request& request, Index index, Nanos now);
-  void append_result(const Settlement& job, const Request& request, Nanos now);
   void check_workers(Map::Iterator at, Nanos now, const Leases& leases);
   void upgrade_queues();
   void wake(Map::ConstIterator at) {
     news_.changed.push_back({at->first, at->second.id, at->second.first});
   }
   Stream* owner_of_row(StreamId id);
+
+  // streams_results.cc
+  Answer set_queue(Map::Iterator at, const Request& request, Nanos now);
+  Answer bury(Map::Iterator at, const Request& request, Index index, Nanos now);
+  Answer delete_letter(Map::Iterator at, const Request& request, Nanos now);
+  void deliver_results(Bytes queue, std::span<const Settlement> ends, Bytes staged, Index index,
+                       Nanos now);
+  void append_result(const Settlement& job, Bytes staged, Nanos now);
+  void keep_result(Stream& results, Bytes result, std::uint64_t pieces_bytes, Nanos now);
+  // `index` 0: it makes none. The map's end: there is none.
+  Map::Iterator results_of(Bytes queue, Index index, Nanos now);
 
   // streams_index.cc
   Answer declare_index(const Request& request, Index index, Nanos now);

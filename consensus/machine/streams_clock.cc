@@ -2,6 +2,7 @@
 // so that a backlog of one kind does not stop the others.
 #include "consensus/machine/entries.h"
 #include "consensus/machine/groups.h"
+#include "consensus/machine/queue.h"
 #include "consensus/machine/retention.h"
 #include "consensus/machine/streams.h"
 
@@ -55,6 +56,13 @@ void Streams::check_stream(const Blob& name, Nanos now, const Leases& leases) {
   if (at == map_.end()) return;  // it has gone with its owner's entry
   const Stream& old = at->second;
   const bool is_indexed = old.is_indexed();
+  if (old.lacks_credit()) {
+    change(at, [&](Stream& queue) {
+      Queue(queue, tables_, news_, now).refill_credit();
+      return Answer{};
+    });
+    if (!is_indexed && old.held.empty() && old.workers.empty()) return;
+  }
   if (!old.held.empty() || !old.workers.empty()) {
     check_workers(at, now, leases);
     if (!is_indexed) return;

@@ -97,7 +97,7 @@ Answer Streams::take(Map::Iterator at, const Request& request, Nanos now, const 
 Answer Streams::settle(Map::Iterator at, const Request& request, Index index, Nanos now) {
   const StreamId id = at->second.id;
   if (id.value != request.after || !at->second.keep.is_queue) return {.status = Status::kNotFound};
-  if (!bytes_staged(request)) return {.status = Status::kCompacted};
+  if (!bytes_staged(request.end)) return {.status = Status::kCompacted};
   const bool cancels = request.kind == Kind::kCancel, has_large = has_pieces(id);
   const auto apply = [&](Stream& stream, const Settlement& job) {
     if (!stream.is_scheduled) return level2::settle(stream, job, request.lease, now);
@@ -105,8 +105,12 @@ Answer Streams::settle(Map::Iterator at, const Request& request, Index index, Na
     const std::uint64_t pieces_bytes = has_large ? counted_pieces_bytes(stream, job.position) : 0;
     if (!cancels) return queue.settle(job, request.lease, pieces_bytes, index);
     const std::uint64_t job_id = request.revision.value;
-    return (job_id == 0 || position_of_job(stream, job_id) == job.position) &&
-           queue.cancel(job.position, pieces_bytes);
+    if ((job_id != 0 && position_of_job(stream, job_id) != job.position) ||
+        !queue.cancel(job.position, pieces_bytes)) {
+      return false;
+    }
+    if (level_ >= kLevelResults) tables_.keys.forget_job({id, job.position});
+    return true;
   };
   tables_.work.ensure(kBatchWork);
   Answer answer;
@@ -115,29 +119,14 @@ Answer Streams::settle(Map::Iterator at, const Request& request, Index index, Na
     for_each_item<Settlement>(request.value, [&](const Settlement& job) {
       if (!apply(queue, job)) return true;
       ++answer.count;
-      const bool ends = cancels || job.verdict == Verdict::kDone || job.verdict == Verdict::kDead;
-      if (ends && !job.results.empty()) with_results.push_back(job);
+      if ((cancels || ends_job(job.verdict)) && !job.results.empty()) with_results.push_back(job);
       return true;
     });
     if (!queue.is_scheduled) level2::drop_done_jobs(queue);
     return answer;
   });
-  for (const Settlement& job : with_results) append_result(job, request, now);
+  deliver_results(request.key, with_results, request.end, index, now);
   return answer;
-}
-
-void Streams::append_result(const Settlement& job, const Request& request, Nanos now) {
-  const auto results = map_.find(job.results);
-  const std::string_view name = text_in(job.results);
-  if (results == map_.end() || results->second.index.is_on || name.starts_with(kPiecesPrefix) ||
-      name.starts_with(kStagedPrefix)) {
-    return;
-  }
-  const std::uint64_t pieces_bytes = bytes_staged(request).value_or(0);
-  const Answer kept = change(results, [&](Stream& stream) {
-    return Answer{.more = append(stream, job.result, pieces_bytes, now)};
-  });
-  if (kept.more && !request.end.empty()) take_over(request.end, job.results);
 }
 
 void Streams::check_workers(Map::Iterator at, Nanos now, const Leases& leases) {
@@ -196,7 +185,9 @@ bool Streams::accept_row(const EntryKey& last, std::uint64_t first) {
   Stream* const stream = owner_of_row(last.first);
   if (stream == nullptr) return true;
   stream->deleted_entries += last.second + 1 - first;
-  return (stream->is_scheduled || stream->is_indexed()) && stream->first < first &&
+  const bool are_letters =
+      level_ >= kLevelResults && text_in(names_.at(stream->id).bytes()).starts_with("d/");
+  return (stream->is_scheduled || stream->is_indexed() || are_letters) && stream->first < first &&
          first <= last.second && last.second <= stream->last &&
          (stream->next < first || stream->next > last.second) &&
          tables_.deleted.from(stream->id, first - 1).first == kEndOfStream &&
@@ -206,6 +197,10 @@ bool Streams::accept_row(const EntryKey& last, std::uint64_t first) {
 bool Streams::accept_row(const EntryKey& job, const JobRecord& record) {
   const bool is_undated = record.phase == JobRecord::Phase::kUndated;
   if (!is_on_clock(record.due) || (is_undated && record.due > kKeptTimeMax)) return false;
+  if ((record.is_spent && record.phase != JobRecord::Phase::kReady) ||
+      (level_ < kLevelResults && (record.is_spent || record.excused != 0))) {
+    return false;
+  }
   const Stream* const queue = owner_of_row(job.first);
   return queue == nullptr ||
          (queue->is_scheduled && (job.second != queue->next || level_ >= kLevelBounds) &&

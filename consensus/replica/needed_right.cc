@@ -81,6 +81,16 @@ class Asker {
     return is_allowed;
   }
 
+  // A caller needs the job's id, also for the pieces of a large result.
+  bool may_read_result(const machine::Request& request, std::string_view queue) const {
+    const bool reads_pieces = request.kind == Kind::kReadStream && request.revision.value != 0;
+    const std::uint64_t id = request.kind == Kind::kReadJob ? request.revision.value
+                             : reads_pieces                 ? request.lease.value
+                                                            : 0;
+    return machine::is_query(request.kind) &&
+           (may(Right::kServe, queue) || (id >= agent::kJobIdsFirst && may(Right::kCall, queue)));
+  }
+
   bool may_use_stream(const machine::Request& request) const {
     const std::string_view stream = text_in(request.key), kind = stream.substr(0, 2);
     const std::string_view name = stream.substr(kind.size());
@@ -102,7 +112,9 @@ class Asker {
               may(Right::kPublish, name));
     }
     if (kind == "k/") return may(Right::kServe, name);  // the results that are kept for an agent
+    if (kind == machine::kEndedPrefix) return may_read_result(request, name);
     if (kind != "q/" && kind != "i/" && kind != "d/") return false;
+    if (request.kind == Kind::kAwaitEnds && may(Right::kCall, name)) return true;
     // The ids of earlier releases can be guessed.
     const bool names_job = request.revision.value >= agent::kJobIdsFirst &&
                            (request.kind == Kind::kReadJob || request.kind == Kind::kListJobs ||
@@ -177,6 +189,7 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
     case Kind::kReadLog:
       return asker.may(Right::kFollow, kOrderedLogTopic);
     case Kind::kListStreams:
+    case Kind::kListQueues:
       return !reaches(request, "r/") && !reaches(request, machine::kStagedPrefix);
     case Kind::kAcceptLosses:
     case Kind::kListLosses:
@@ -201,8 +214,11 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
       bool are_results = true;
       machine::for_each_item<machine::Settlement>(request.value, [&](const auto& job) {
         const std::string_view kind = text_in(job.results).substr(0, 2);
-        return are_results =
-                   kind.empty() || ((kind == "r/" || kind == "k/") && asker.may_sign(job.result));
+        // Who may cancel one job must not write the result of another.
+        const bool is_its_own = request.kind != Kind::kCancel || request.revision.value == 0 ||
+                                machine::job_id_of(job.result) == request.revision.value;
+        return are_results = kind.empty() || ((kind == "r/" || kind == "k/") && is_its_own &&
+                                              asker.may_sign(job.result));
       });
       return are_results && asker.may_use_stream(request);
     }

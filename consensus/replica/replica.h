@@ -19,7 +19,7 @@
 // Files: replica.cc (start and end, counts), replica_jobs.cc (the log's jobs, its own snapshots),
 // replica_requests.cc (requests of programs), replica_repeats.cc (when they are proposed again),
 // replica_programs.cc (watches, what programs hold), replica_streams.cc (requests that need the
-// disk), replica_admission.cc (when commands enter the log), replica_backup.cc.
+// disk), replica_admission.cc (when commands enter the log), replica_backup.cc, replica_burials.cc.
 #pragma once
 
 #include <array>
@@ -349,6 +349,18 @@ class Replica {
   void refuse_backup_page(RequestSlot slot);
   void on_backup_read(const stream::Read& read);
   void tend_backup();
+
+  // replica_burials.cc
+  void read_spent_jobs();
+  void on_burial_read(const stream::Read& read);
+  void propose_burial(const machine::Blob& queue, machine::StreamId id,
+                      const machine::LogItem& job);
+
+  struct {
+    Nanos next_at;
+    machine::EntryKey next;  // the spent job that the next round begins with
+    std::uint32_t reads = 0;
+  } burials_;
 
   ReplicaConfig config_;
   durable::LogChannel& channel_;

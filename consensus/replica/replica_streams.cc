@@ -62,6 +62,7 @@ void Replica::wake_from(std::size_t first) {
 
 std::uint32_t Replica::serve_streams() {
   if (backup_.id != 0) tend_backup();
+  if (now_ >= burials_.next_at) read_spent_jobs();
   if (now_ >= read_gaps_at_) {
     std::ranges::copy(std::exchange(at_gaps_, {}), std::back_inserter(streams_woken_));
     read_gaps_at_ = kNever;
@@ -112,6 +113,7 @@ void Replica::read_stream(RequestSlot slot, const machine::AnswerReader& index) 
 
 void Replica::on_stream_read(const stream::Read& read) {
   if (read.purpose == stream::Read::Purpose::kBackup) return on_backup_read(read);
+  if (read.purpose == stream::Read::Purpose::kBurial) return on_burial_read(read);
   const RequestSlot slot = slot_of(read);
   if (requests_.find(slot) == nullptr) return;
   if (lacks_reply_space(requests_.at(slot))) return ask_again_soon(slot);

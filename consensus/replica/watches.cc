@@ -28,7 +28,8 @@ Bytes common_of_range(Bytes first, Bytes end) {
 
 bool is_of_stream(const machine::Request& request) {
   return request.kind == machine::Kind::kReadStream || request.kind == machine::Kind::kAwaitJobs ||
-         request.kind == machine::Kind::kAwaitWork || request.kind == machine::Kind::kListOffers;
+         request.kind == machine::Kind::kAwaitWork || request.kind == machine::Kind::kAwaitEnds ||
+         request.kind == machine::Kind::kListOffers;
 }
 
 }  // namespace

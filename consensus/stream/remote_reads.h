@@ -22,7 +22,7 @@ namespace ringroad::stream {
 std::uint64_t mean_item_bytes(const machine::Stream& stream);
 
 struct Read {
-  enum class Purpose : std::uint8_t { kProgram, kBackup, kWalk };
+  enum class Purpose : std::uint8_t { kProgram, kBackup, kWalk, kBurial };
 
   std::uint64_t token = 0;                   // the asker's
   NodeId peer = kNoNode;                     // that asks; else a program does

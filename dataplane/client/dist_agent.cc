@@ -1,4 +1,5 @@
-// The C functions of dist_agent.h, but for those of streams (dist_agent_streams.cc). They check
+// The C functions of dist_agent.h, but for those of streams (dist_agent_streams.cc) and of
+// jobs by their ids (dist_agent_jobs.cc). They check
 // their arguments, take the agent's mutex, and call its verbs (agent/agent.h).
 #include "dataplane/client/dist_agent.h"
 
@@ -264,6 +265,12 @@ dist_agent_error_t dist_agent_retry(const dist_agent_message_t* message, uint64_
   return fail_as(message, why, {.delay = kept_time(delay_ms)});
 }
 
+dist_agent_error_t dist_agent_postpone(const dist_agent_message_t* message, uint64_t delay_ms,
+                                       const char* why) {
+  return fail_as(message, why,
+                 {.verdict = machine::Verdict::kPostponed, .delay = kept_time(delay_ms)});
+}
+
 dist_agent_error_t dist_agent_reject(const dist_agent_message_t* message, const char* why) {
   return fail_as(message, why, {.verdict = machine::Verdict::kDead});
 }
@@ -276,6 +283,15 @@ bool dist_agent_revoked(const dist_agent_message_t* message) {
   return with_agent(agent_of(message), [&](Agent& agent) {
            return is_revoked(agent, own(message)) ? DIST_AGENT_LOST : DIST_AGENT_OK;
          }) != DIST_AGENT_OK;
+}
+
+uint64_t dist_agent_revocations(dist_agent_source_t* service) {
+  std::uint64_t revocations = 0;
+  (void)with_agent(agent_of(service), [&](Agent&) {
+    revocations = service->source->revocations();
+    return DIST_AGENT_OK;
+  });
+  return revocations;
 }
 
 dist_agent_error_t dist_agent_extend(const dist_agent_message_t* message) {

@@ -53,7 +53,29 @@ dist_agent_error_t configure(Agent& agent, const std::string& stream, const mach
   return reply.ok() ? DIST_AGENT_OK : reply.fail(stream_words(stream));
 }
 
-dist_agent_stream_info_t info_of(const machine::StreamItem& item) {
+using QueueItems = std::map<std::string, machine::QueueItem, std::less<>>;
+
+// Below level 7 all queues have the default rules.
+dist_agent_error_t list_queues(Agent& agent, std::string from, const std::string& end,
+                               Nanos deadline, QueueItems& queues) {
+  for (bool has_more = true; has_more;) {
+    const Reply reply = agent.line().ask(
+        {.request = {.kind = Kind::kListQueues, .key = bytes_in(from), .end = bytes_in(end)}},
+        deadline);
+    if (reply.error == DIST_REGISTRY_UNSUPPORTED) break;
+    if (!reply.ok()) return reply.fail("the list of streams");
+    machine::AnswerReader reader = reply.reader();
+    for (machine::QueueItem item; reader.take(item);) {
+      queues[std::string(text_in(item.name))] = {item.rules, item.delayed};
+      from = machine::successor(item.name);
+    }
+    has_more = reader.answer().more;
+  }
+  return DIST_AGENT_OK;
+}
+
+dist_agent_stream_info_t info_of(const machine::StreamItem& item, const machine::QueueItem& queue) {
+  const machine::QueueRules& rules = queue.rules;
   const auto in_ms = [](Nanos time) { return static_cast<std::uint64_t>(time.count / 1'000'000); };
   const machine::Keep& keep = item.keep;
   return {.name = nullptr,
@@ -71,7 +93,15 @@ dist_agent_stream_info_t info_of(const machine::StreamItem& item) {
           .in_work = item.in_work,
           .oldest_age_ms = in_ms(item.oldest_age),
           .followers = item.followers,
-          .slowest = nullptr};
+          .slowest = nullptr,
+          .delayed = std::min(queue.delayed, item.waiting),
+          .queue = {.is_paused = rules.is_paused,
+                    .rate = rules.start_interval == Nanos{}
+                                ? 0
+                                : 1e9 / static_cast<double>(rules.start_interval.count),
+                    .backoff_ms = in_ms(rules.backoff),
+                    .backoff_max_ms = in_ms(rules.backoff_max),
+                    .results_ms = in_ms(rules.results_age)}};
 }
 
 using VisitStream = void (*)(void* context, const dist_agent_stream_info_t* stream);
@@ -80,9 +110,14 @@ using VisitStream = void (*)(void* context, const dist_agent_stream_info_t* stre
 dist_agent_error_t visit_streams(Agent& agent, const std::string& first, const std::string& end,
                                  std::int64_t timeout_ms, VisitStream visit, void* context) {
   if (visit == nullptr) return null_pointer();
-  return list_streams(agent, first, end, deadline_in(timeout_ms), [&](const auto& item) {
+  const Nanos deadline = deadline_in(timeout_ms);
+  QueueItems queues;
+  if (first.starts_with(stream_name(DIST_AGENT_QUEUE, ""))) {
+    if (const auto error = list_queues(agent, first, end, deadline, queues)) return error;
+  }
+  return list_streams(agent, first, end, deadline, [&](const auto& item) {
     const std::string name(text_in(item.name).substr(2)), slowest(text_in(item.slowest));
-    dist_agent_stream_info_t info = info_of(item);
+    dist_agent_stream_info_t info = info_of(item, queues[std::string(text_in(item.name))]);
     info.name = name.c_str();
     info.slowest = slowest.c_str();
     line_of(agent).unlocked([&] { visit(context, &info); });
@@ -253,41 +288,6 @@ dist_agent_error_t dist_agent_submit_with(dist_agent_t* agent, const char* queue
   });
 }
 
-dist_agent_error_t dist_agent_inspect(dist_agent_t* agent, const char* queue, uint64_t id,
-                                      int64_t timeout_ms,
-                                      void (*visit)(void* context, const dist_agent_job_t* job),
-                                      void* context) {
-  return with_agent(agent_of(agent), [&](Agent& self) {
-    if (visit == nullptr) return null_pointer();
-    if (const auto error = check_name(queue)) return error;
-    return inspect_job(self, queue, id, deadline_in(timeout_ms), [&](const dist_agent_job_t& job) {
-      line_of(self).unlocked([&] { visit(context, &job); });
-    });
-  });
-}
-
-dist_agent_error_t dist_agent_cancel(dist_agent_t* agent, const char* queue, uint64_t id,
-                                     int64_t timeout_ms) {
-  return with_agent(agent_of(agent), [&](Agent& self) {
-    if (const auto error = check_name(queue)) return error;
-    return cancel_job(self, queue, id, deadline_in(timeout_ms));
-  });
-}
-
-dist_agent_error_t dist_agent_resubmit(dist_agent_t* agent, dist_agent_stream_t kind,
-                                       const char* name, int64_t timeout_ms, uint64_t* count) {
-  std::uint64_t unasked = 0;
-  std::uint64_t& moved = count ? *count : unasked;
-  moved = 0;
-  return with_agent(agent_of(agent), [&](Agent& self) {
-    if (const auto error = check_stream(kind, name)) return error;
-    if (kind != DIST_AGENT_QUEUE && kind != DIST_AGENT_INBOX) {
-      return invalid("dead letters go back into a queue or an inbox");
-    }
-    return resubmit_dead_letters(self, kind, name, deadline_in(timeout_ms, Nanos{}), moved);
-  });
-}
-
 dist_agent_error_t dist_agent_send(dist_agent_t* agent, const char* to, const void* data,
                                    size_t size, int64_t timeout_ms) {
   return with_agent(agent_of(agent), [&](Agent& self) {
@@ -356,6 +356,25 @@ dist_agent_error_t dist_agent_post(dist_agent_t* agent, const dist_agent_post_t*
     Source* const source = agent_of(receipts) == &self ? receipts->source.get() : nullptr;
     if (const auto error = post(self, {posts, good}, source, done)) return error;
     return good == count ? DIST_AGENT_OK : check_post(posts[good]);
+  });
+}
+
+dist_agent_error_t dist_agent_begin_write(dist_agent_t* agent, dist_agent_stream_t kind,
+                                          const char* name, const dist_agent_bytes_t* entries,
+                                          size_t count, dist_agent_source_t* results,
+                                          const dist_agent_write_t* options, int64_t timeout_ms,
+                                          dist_agent_source_t** receipt) {
+  return make_source(agent, receipt, [&](Agent& self, SourceOut out) {
+    if (const auto error = check_stream(kind, name)) return error;
+    if (const auto error = check_all(entries, count)) return error;
+    WriteOptions how;
+    if (const auto error = read_options(options, count, how)) return error;
+    if (kind == DIST_AGENT_DEAD_LETTERS) return invalid("only workers write dead letters");
+    if (kind != DIST_AGENT_QUEUE && (how.delay != Nanos{} || results != nullptr))
+      return invalid("only jobs can be delayed, or have results");
+    return begin_write(self, kind, name, {entries, count},
+                       results ? results->source.get() : nullptr, how, deadline_in(timeout_ms),
+                       out);
   });
 }
 

@@ -15,7 +15,7 @@ client_lib = static_library('ringroad_client',
   gnu_symbol_visibility: 'hidden')
 
 agent_lib = static_library('ringroad_agent',
-  'agent/threaded_line.cc', 'dist_agent.cc', 'dist_agent_streams.cc',
+  'agent/threaded_line.cc', 'dist_agent.cc', 'dist_agent_jobs.cc', 'dist_agent_streams.cc',
   link_with: agent_core_lib, cpp_args: request_arguments, include_directories: root_inc,
   dependencies: [base_dep, threads_dep], pic: true, gnu_symbol_visibility: 'hidden')
 

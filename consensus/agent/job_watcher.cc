@@ -1,0 +1,192 @@
+// Gives the results of jobs by their ids. One request waits for many jobs of a queue. When it names
+// some that have ended, the watcher reads each from the queue's kept results.
+#include <algorithm>
+#include <list>
+#include <utility>
+
+#include "consensus/agent/agent.h"
+
+namespace ringroad::agent {
+
+namespace {
+
+constexpr std::size_t kIdsInRequest = 256, kReadsInFlight = 32;
+// Ids that come within this time share a request.
+constexpr Nanos kGatherTime = milliseconds(5);
+// To learn a job's state, and to read a result that is known to be there.
+constexpr Nanos kLookTime = seconds(10);
+
+constexpr std::string_view kUnknown =
+    "there never was such a job, or its result is no longer kept; fix: keep results longer";
+
+// The question points into `value`.
+RegistryQuestion which_have_ended(const std::string& queue, const std::set<std::uint64_t>& ids,
+                                  Buffer& value) {
+  for (const std::uint64_t id : ids) machine::append_item(machine::PositionItem{id}, value);
+  return {.request = {.kind = Kind::kAwaitEnds, .key = bytes_in(queue), .value = value}};
+}
+
+class JobWatcher final : public Source {
+ public:
+  using Source::Source;
+
+  dist_agent_error_t watch_job(const std::string& queue, std::uint64_t id) override {
+    if (has_ended()) return DIST_AGENT_OK;  // next() tells why
+    if (id == 0) return fail(DIST_AGENT_INVALID_ARGUMENT, "no job has the id 0");
+    const std::string stream = stream_name(DIST_AGENT_QUEUE, queue);
+    auto wait = std::ranges::find_if(waits_, [&](const Wait& one) {
+      return one.queue == stream && one.ids.size() < kIdsInRequest && !one.ids.contains(id);
+    });
+    if (wait == waits_.end()) wait = waits_.insert(wait, {stream});
+    wait->ids.insert(id);
+    ask_after(kGatherTime, wait);
+    return DIST_AGENT_OK;
+  }
+
+ private:
+  struct Wait {
+    std::string queue;
+    std::set<std::uint64_t> ids = {};
+    std::uint64_t tag = 0;
+    bool has_timer = false;
+  };
+  using At = std::list<Wait>::iterator;
+  struct Ended {
+    std::string results;  // the stream
+    std::uint64_t id = 0;
+  };
+
+  Line& line() { return agent().line(); }
+
+  void ask_after(Nanos pause, At wait) {
+    if (std::exchange(wait->has_timer, true)) return;
+    line().later(pause, [watcher = self<JobWatcher>(), wait] { watcher->ask(wait); });
+  }
+
+  void ask(At wait) {
+    wait->has_timer = false;
+    line().forget(wait->tag);
+    if (wait->ids.empty() || has_ended()) {
+      waits_.erase(wait);
+      return;
+    }
+    Buffer value;
+    RegistryQuestion question = which_have_ended(wait->queue, wait->ids, value);
+    question.flags = host::kWaits;
+    wait->tag =
+        line().ask(question, [watcher = self<JobWatcher>(), wait](const RegistryEnd& ended) {
+          watcher->on_ends(wait, ended);
+        });
+  }
+
+  void on_ends(At wait, const RegistryEnd& ended) {
+    if (end_if_refused(ended, wait->queue)) return;
+    machine::AnswerReader reader = ended.reader();
+    for (machine::PositionItem id; ended.error == DIST_REGISTRY_OK && reader.take(id);) {
+      if (wait->ids.erase(id.position) == 1)
+        to_read_.push_back({join(machine::kEndedPrefix, wait->queue.substr(2)), id.position});
+    }
+    ask_after(ended.error == DIST_REGISTRY_OK ? Nanos{} : Line::kRetryPause, wait);
+    read_more();
+  }
+
+  bool end_if_refused(const RegistryEnd& ended, const std::string& stream) {
+    if (ended.error != DIST_REGISTRY_DENIED && ended.error != DIST_REGISTRY_UNSUPPORTED &&
+        ended.error != DIST_REGISTRY_TOO_LARGE && ended.error != DIST_REGISTRY_NO_CONSENSUS) {
+      return false;
+    }
+    const auto error = fail_of_jobs(Reply::of(ended), stream_words(stream));
+    end(error, last_error());
+    return true;
+  }
+
+  void on_taken() override { read_more(); }
+
+  void read_more() {
+    for (; !to_read_.empty() && reads_ < kReadsInFlight && queued_bytes() < kReadAheadBytes &&
+           !has_ended();
+         to_read_.pop_front()) {
+      ++reads_;
+      read(to_read_.front());
+    }
+  }
+
+  void read(const Ended& job) {
+    line().ask({.request = {.kind = Kind::kReadJob,
+                            .key = bytes_in(job.results),
+                            .revision = machine::Revision{job.id}}},
+               [watcher = self<JobWatcher>(), job](const RegistryEnd& ended) {
+                 watcher->on_result(job, ended);
+               });
+  }
+
+  void on_result(const Ended& job, const RegistryEnd& ended) {
+    if (has_ended() || end_if_refused(ended, job.results)) return;
+    if (ended.error != DIST_REGISTRY_OK && ended.error != DIST_REGISTRY_NOT_FOUND)
+      return line().later(Line::kRetryPause,
+                          [watcher = self<JobWatcher>(), job] { watcher->read(job); });
+    --reads_;
+    machine::AnswerReader reader = ended.reader();
+    machine::LogItem item;
+    const auto entry = reader.take(item) ? decode_entry(item.payload) : std::nullopt;
+    const bool is_known = entry && entry->id == job.id;
+    auto result =
+        agent().make_message(is_known && !entry->is_failure ? DIST_AGENT_REPLY : DIST_AGENT_FAILURE,
+                             job.results.substr(2), is_known ? text_in(entry->sender) : "",
+                             bytes_in(is_known ? "" : kUnknown));
+    if (is_known) {
+      result->fill(*entry, job.results, machine::StreamId{reader.answer().value},
+                   item.position.value);
+      result->state = !entry->is_failure                ? DIST_AGENT_JOB_DONE
+                      : entry->results == kCancelledJob ? DIST_AGENT_JOB_CANCELLED
+                                                        : DIST_AGENT_JOB_DEAD;
+    }
+    result->id = job.id;
+    push(std::move(result));
+    read_more();
+  }
+
+  bool admits(Message& result, bool is_whole) override {
+    if (is_whole) return true;
+    result.kind = DIST_AGENT_FAILURE;
+    result.clear_body();
+    result.append(bytes_in("the job is done, but its large result was not kept"));
+    return true;
+  }
+
+  void on_close() override {
+    for (const Wait& wait : waits_) line().forget(wait.tag);
+  }
+
+  std::list<Wait> waits_;  // each has a request in flight or a timer, and only the timer removes it
+  std::deque<Ended> to_read_;
+  std::size_t reads_ = 0;
+};
+
+}  // namespace
+
+dist_agent_error_t watch_jobs(Agent& agent, SourceOut source) {
+  agent.sources.insert(source = std::make_shared<JobWatcher>(agent.shared_from_this()));
+  return DIST_AGENT_OK;
+}
+
+dist_agent_error_t await_result(Agent& agent, const std::string& queue, std::uint64_t id,
+                                Nanos deadline, MessagePointer& result) {
+  const std::string stream = stream_name(DIST_AGENT_QUEUE, queue);
+  const std::string job = join("job ", std::to_string(id), " of ", stream_words(stream));
+  const auto soon = [&] { return std::max(deadline, agent.line().now() + kLookTime); };
+  if (id == 0) return fail(DIST_AGENT_NOT_FOUND, join(job, ": ", kUnknown));
+  Buffer value;
+  const Reply look = agent.line().ask(which_have_ended(stream, {id}, value), soon());
+  if (!look.ok()) return fail_of_jobs(look, job);
+  std::shared_ptr<Source> watcher;
+  (void)watch_jobs(agent, watcher);
+  (void)watcher->watch_job(queue, id);
+  const auto error = watcher->next(look.answer().count > 0 ? soon() : deadline, result);
+  watcher->close();
+  if (error == DIST_AGENT_TIMEOUT) return fail(error, job + " has not ended");
+  if (error != DIST_AGENT_OK || result->state != DIST_AGENT_JOB_UNKNOWN) return error;
+  return fail(DIST_AGENT_NOT_FOUND, join(job, ": ", kUnknown));
+}
+
+}  // namespace ringroad::agent

@@ -1,0 +1,108 @@
+// The calls of a service. calls.cc says how they move from a busy agent to an idle one.
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
+#include "consensus/agent/worker.h"
+
+namespace ringroad::agent {
+
+namespace {
+
+constexpr std::size_t kWaitingCallsBytesMax = 64 << 20;
+// For room to reply, and for a node that restarts, if the call has as much time left.
+constexpr Nanos kReplyPatience = seconds(5), kReplyRetryTime = seconds(120);
+// A call that is over sooner costs no further note, and no copy of the directory.
+constexpr Nanos kQuickCall = milliseconds(20);
+constexpr std::size_t kIdleAskersMax = 65'536;
+
+}  // namespace
+
+void Worker::on_note(const Address& from, const Note& note) {
+  if (note.type == Note::Type::kAskIdle) {
+    if (idle_askers_.size() < kIdleAskersMax) idle_askers_.insert(from);
+    return tell_idle();
+  }
+  auto call = agent().make_message(DIST_AGENT_CALL, service_, text_in(note.sender), note.data);
+  call->caller = from;
+  call->call = note.number;
+  call->taken_at = line().now();
+  call->deadline = call->taken_at + note.time_left;
+  if (queued_bytes() > kWaitingCallsBytesMax) return tell_caller(*call, Note::Type::kNotServed);
+  if (!agent().open_calls.try_emplace({from, note.number}, OpenCall{call.get(), this}).second)
+    return;
+  push(std::move(call));
+  check_calls_later();
+}
+
+void Worker::tell_caller(const Message& call, Note::Type type) {
+  agent().tell(call.caller, {.type = type, .number = call.call, .name = bytes_in(service_)});
+}
+
+void Worker::close_call(const Message& call) { agent().open_calls.erase({call.caller, call.call}); }
+
+// kNotServed: the caller's lease has ended. If it was only suspended, it may call again.
+void Worker::on_withdrawn(Message& call, Note::Type why) {
+  if (call.source != nullptr) {
+    call.is_revoked |= why != Note::Type::kRecall;
+    return;
+  }
+  if (why != Note::Type::kAbandon)
+    tell_caller(call, why == Note::Type::kRecall ? Note::Type::kRecalled : why);
+  close_call(call);
+  discard(call);
+  queue_.erase(std::ranges::find(queue_, &call, &MessagePointer::get));
+}
+
+void Worker::check_calls_later() {
+  if (std::exchange(is_checking_calls_, true)) return;
+  line().later(kQuickCall, [worker = self<Worker>()] { worker->check_calls(); });
+}
+
+void Worker::check_calls() {
+  is_checking_calls_ = false;
+  const auto is_slow = [now = line().now()](const Message& call) {
+    return now - call.taken_at >= kQuickCall;
+  };
+  for (const MessagePointer& call : queue_ | std::views::reverse) {
+    if (call->is_known_queued) break;
+    if (call->kind != DIST_AGENT_CALL) continue;
+    call->is_known_queued = is_slow(*call);
+    call->is_known_queued ? tell_caller(*call, Note::Type::kQueued) : check_calls_later();
+  }
+  // The directory tells when a caller has gone.
+  Directory& directory = agent().directory();
+  if (directory.is_started() || agent().open_calls.empty()) return;
+  const bool has_slow_call = std::ranges::any_of(
+      agent().open_calls, [&](const auto& open) { return is_slow(*open.second.message); });
+  has_slow_call ? directory.start() : check_calls_later();
+}
+
+void Worker::tell_idle() {
+  if (!queue_.empty() || !(is_hungry_ || is_awaited())) return;
+  const auto handlers = static_cast<std::uint32_t>(std::max(waiters(), wanted_));
+  for (const Address& caller : std::exchange(idle_askers_, {}))
+    agent().tell(caller, {.type = Note::Type::kIdle, .part = handlers, .name = bytes_in(service_)});
+}
+
+dist_agent_error_t Worker::reply(const Message& call, Note::Type type, Bytes data) {
+  call.is_answered = type != Note::Type::kPart;
+  if (call.is_answered) close_call(call);
+  const Buffer note = agent().encode_note({.type = type,
+                                           .number = call.call,
+                                           .part = call.parts++,
+                                           .name = bytes_in(service_),
+                                           .data = data});
+  const Nanos now = line().now(), deadline = call.is_revoked ? now : call.deadline;
+  const dist_net_error_t error =
+      line().send(call.caller, note, std::min(deadline, now + kReplyPatience),
+                  std::min(deadline, now + kReplyRetryTime));
+  if (error == DIST_NET_SUCCESS) return DIST_AGENT_OK;
+  return fail(DIST_AGENT_NO_RECEIVER,
+              join("the reply does not reach ", call.sender, ": ",
+                   error == DIST_NET_WOULD_BLOCK    ? "it does not read"
+                   : error == DIST_NET_DISCONNECTED ? "this node's dataplane is gone"
+                                                    : "there is no link to its node"));
+}
+
+}  // namespace ringroad::agent

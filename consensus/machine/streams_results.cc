@@ -1,0 +1,158 @@
+// What remains of a job that has ended: its result for the submitter, its result by its id, and its
+// dead letter. Also the command that changes a queue's rules.
+#include <algorithm>
+
+#include "consensus/machine/entries.h"
+#include "consensus/machine/queue.h"
+#include "consensus/machine/retention.h"
+#include "consensus/machine/streams.h"
+#include "dataplane/base/text_bytes.h"
+
+namespace ringroad::machine {
+
+namespace {
+
+// A queue's kept results may take this part of its own limit, in addition to it.
+constexpr std::uint64_t kResultsPart = 4;
+// Each result counts at least this much, which bounds the memory of their ids.
+constexpr std::uint64_t kResultBytesMin = 1024;
+
+std::string with_prefix(std::string_view prefix, Bytes queue) {
+  return std::string(prefix).append(text_in(queue).substr(2));
+}
+
+}  // namespace
+
+Answer Streams::set_queue(Map::Iterator at, const Request& request, Nanos now) {
+  if (!at->second.is_scheduled || at->second.is_inbox) return {.status = Status::kBadRequest};
+  change(at, [&](Stream& queue) {
+    Queue(queue, tables_, news_, now).set_rules(item_in<QueueRules>(request.value), request.limit);
+    return Answer{};
+  });
+  (void)results_of(request.key, {}, now);
+  return {};
+}
+
+// ---- results ----
+
+// Their stream follows the queue's settings, and goes with the queue.
+Streams::Map::Iterator Streams::results_of(Bytes queue_name, Index index, Nanos now) {
+  if (level_ < kLevelResults || !text_in(queue_name).starts_with("q/")) return map_.end();
+  const std::string name = with_prefix(kEndedPrefix, queue_name);
+  const Stream* const queue = find(queue_name);
+  auto at = map_.find(bytes_in(name));
+  if (queue == nullptr || queue->rules.results_age == Nanos{}) {
+    if (at != map_.end()) remove(at);
+    return map_.end();
+  }
+  const Keep keep{.is_temporary = true,
+                  .copies = queue->keep.copies,
+                  .bytes_max = std::max<std::uint64_t>(queue->keep.bytes_max / kResultsPart, 1),
+                  .age_max = queue->rules.results_age};
+  if (at == map_.end() && index != Index{}) {
+    program_ = queue->creator;
+    return find_or_make(bytes_in(name), keep, index);
+  }
+  if (at == map_.end() || at->second.keep.is_queue) return map_.end();
+  if (at->second.keep != keep) configure(at, keep, now);
+  return map_.find(bytes_in(name));
+}
+
+// With `staged`, there is one end, whose result is in pieces.
+void Streams::deliver_results(Bytes queue, std::span<const Settlement> ends, Bytes staged,
+                              Index index, Nanos now) {
+  for (const Settlement& job : ends) {
+    if (level_ < kLevelResults || text_in(job.results) != kNoSubmitter)
+      append_result(job, staged, now);
+  }
+  const auto results = ends.empty() ? map_.end() : results_of(queue, index, now);
+  if (results == map_.end()) return;
+  std::string pieces(text_in(staged));
+  if (!pieces.empty() && find(staged) == nullptr) pieces += kSecondCopy;
+  const std::uint64_t pieces_bytes = bytes_staged(bytes_in(pieces)).value_or(0);
+  const Blob name = results->first;
+  change(results, [&](Stream& stream) {
+    for (const Settlement& job : ends) keep_result(stream, job.result, pieces_bytes, now);
+    return Answer{};
+  });
+  if (pieces_bytes != 0) take_over(bytes_in(pieces), name.bytes());
+}
+
+void Streams::append_result(const Settlement& job, Bytes staged, Nanos now) {
+  const auto results = map_.find(job.results);
+  const std::string_view name = text_in(job.results);
+  if (results == map_.end() || results->second.index.is_on || name.starts_with(kPiecesPrefix) ||
+      name.starts_with(kStagedPrefix)) {
+    return;
+  }
+  const std::uint64_t pieces_bytes = bytes_staged(staged).value_or(0);
+  const Answer kept = change(results, [&](Stream& stream) {
+    return Answer{.more = append(stream, job.result, pieces_bytes, now)};
+  });
+  if (kept.more && !staged.empty()) take_over(staged, job.results);
+}
+
+void Streams::keep_result(Stream& results, Bytes result, std::uint64_t pieces_bytes, Nanos now) {
+  const std::uint64_t id = job_id_of(result);
+  JobIds& ids = tables_.ids;
+  tables_.work.add(kLookupWork);
+  if (!append(results, result, pieces_bytes, now, kResultBytesMin) || id == 0 ||
+      ids.enter(results.id, id, results.last)) {
+    return;
+  }
+  if (ids.position_of(results.id, id) != 0) {  // a dead letter was submitted again
+    ids.forget(results.id, id);
+    if (ids.enter(results.id, id, results.last)) return;
+  }
+  // The table of ids is full. Old results make space for the next ones.
+  if (results.spans.size() > 1) drop_span(results);
+}
+
+// ---- dead letters ----
+
+// The leader proposes it again while the job is spent, so a refusal loses nothing.
+Answer Streams::bury(Map::Iterator at, const Request& request, Index index, Nanos now) {
+  const auto [end, letter] = item_in<Burial>(request.value);
+  const StreamId id = at->second.id;
+  const JobRecord* const job = tables_.jobs.find({id, end.position});
+  if (id.value != request.after || job == nullptr || !job->is_spent)
+    return {.status = Status::kStale};
+  const std::uint64_t counted_bytes = counted_pieces_bytes(at->second, end.position);
+  const Blob pieces = pieces_name(id, end.position);
+  const Stream* const large = find(pieces.bytes());
+  const std::uint64_t pieces_bytes = large == nullptr ? 0 : large->bytes;
+  const std::string dead = with_prefix("d/", request.key);
+  program_ = at->second.creator;
+  const auto letters = find_or_make(bytes_in(dead), {}, index);
+  if (letters == map_.end()) return {.status = Status::kNoRoom};
+  // A command can make only one stream, since its index is the id. The results may need one too.
+  if (letters->second.id.value == index.value) return {.status = Status::kStale};
+  const Answer kept = change(letters, [&](Stream& stream) {
+    if (!append(stream, letter.payload, pieces_bytes, now))
+      return Answer{.status = Status::kNoRoom};
+    const std::uint64_t job_id = job_id_of(letter.payload);
+    if (job_id != 0 && !index_last_job(stream, job_id)) stream.unindexed_until = stream.last;
+    return Answer{};
+  });
+  if (kept.status != Status::kOk) return kept;
+  if (pieces_bytes != 0) take_over(pieces.bytes(), bytes_in(dead));
+  change(map_.find(request.key), [&](Stream& queue) {
+    return Answer{.more = Queue(queue, tables_, news_, now).cancel(end.position, counted_bytes)};
+  });
+  if (!end.results.empty()) deliver_results(request.key, {&end, 1}, {}, index, now);
+  return {};
+}
+
+Answer Streams::delete_letter(Map::Iterator at, const Request& request, Nanos now) {
+  const std::uint64_t position = request.position.value;
+  if (!text_in(request.key).starts_with("d/") || at->second.keep.is_queue)
+    return {.status = Status::kBadRequest};
+  if (at->second.id.value != request.after || !keeps(at->second, tables_, position))
+    return {.status = Status::kNotFound};
+  return change(at, [&](Stream& letters) {
+    Entries(letters, tables_, news_, now).erase({position, position}, 0);
+    return Answer{};
+  });
+}
+
+}  // namespace ringroad::machine
