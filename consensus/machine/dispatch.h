@@ -4,7 +4,8 @@
 // A worker is doubted after three failures or retries without a success, but only while the queue
 // has a worker that is not: otherwise the jobs may be at fault. From level 7 on, a doubted worker
 // still gets jobs, and each job that it fails gets another attempt. After three plain failures it
-// is also limited to a job a second, so that it does not put the whole queue into backoff.
+// is also limited to a job a second, so that it does not go through the whole queue. Other workers
+// may have a job that it has failed at once.
 //
 // Pure.
 #pragma once
@@ -33,7 +34,7 @@ inline std::uint32_t attempts_allowed(const Stream& queue, const JobRecord& job)
 class Dispatch {
  public:
   Dispatch(const Stream& queue, LeaseId lease, Nanos now, Level level)
-      : lease_(lease), now_(now), excuses_(level >= kLevelResults) {
+      : rules_(queue.rules), lease_(lease), now_(now), excuses_(level >= kLevelResults) {
     has_healthy_peer_ = std::ranges::any_of(queue.workers, [lease](const auto& other) {
       return other.first != lease && !is_failing(other.second);
     });
@@ -51,8 +52,11 @@ class Dispatch {
   // The queue does not know idle workers. They get a head start all the same.
   bool may_have(const JobRecord& ready) const {
     const Nanos waited = now_ - ready.due;
-    if (is_doubted() && ready.attempts > 0)
-      return ready.excused < kExcusedMax && waited >= kHeadStart;
+    if (is_doubted() && ready.attempts > 0) {
+      const bool backs_off = ready.excused > 0 && ready.returned_by != kNoLease;
+      const Nanos pause = backs_off ? backoff_after(ready.attempts, 0, rules_) : Nanos{};
+      return ready.excused < kExcusedMax && waited >= std::max(pause, kHeadStart);
+    }
     if (is_limited() && ready.attempts > 0) return waited >= seconds(600);
     return lease_ == kNoLease || ready.returned_by != lease_ ||
            waited >= (has_healthy_peer_ && !excuses_ ? seconds(2) : kHeadStart);
@@ -69,6 +73,7 @@ class Dispatch {
   bool is_doubted() const { return excuses_ && has_healthy_peer_ && is_failing(own_); }
   bool is_limited() const { return has_healthy_peer_ && own_.failures >= kFailingAfter; }
 
+  const QueueRules& rules_;
   LeaseId lease_;
   Nanos now_;
   bool excuses_;

@@ -225,11 +225,12 @@ JobRecord Queue::after_failure(JobRecord job, const Settlement& failure, LeaseId
          .due = now_,
          .returned_by = backs_off ? worker : kNoLease};
   if (tables_.shares.admits(queue_.id.value, StateTable::kMemory)) job.error = Blob(failure.error);
+  const std::uint8_t excused = job.excused;
   if (!is_postponed) end_attempt(job, worker, failure.delay != Nanos{});
   if (failure.delay == Nanos{}) return job;
   const bool is_chosen = !backs_off && tables_.level >= kLevelResults;
   count(worker, is_chosen ? Outcome::kRetry : Outcome::kFailure);
-  if (job.is_spent) return job;
+  if (job.is_spent || (backs_off && job.excused != excused)) return job;
   job.phase = Phase::kUndated;
   job.due = backs_off ? backoff_after(job.attempts, command.value, queue_.rules) : failure.delay;
   return job;

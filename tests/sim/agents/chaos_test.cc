@@ -1,6 +1,8 @@
 // Random paths, jobs, handlers and faults. RINGROAD_SEEDS says how many seeds.
 #include <cstdlib>
 
+#include "consensus/machine/dispatch.h"
+#include "consensus/machine/queue.h"
 #include "tests/sim/agents/team.h"
 
 namespace ringroad::agent {
@@ -9,7 +11,7 @@ namespace {
 class ChaosRun {
  public:
   explicit ChaosRun(std::uint64_t seed)
-      : team_(seed, seed % 4 == 0, random_path(seed)), is_earlier_(seed % 4 == 0) {}
+      : path_(random_path(seed)), team_(seed, seed % 4 == 0, path_), is_earlier_(seed % 4 == 0) {}
 
   void run() {
     team_.declare([&](machine::Keep& keep) {
@@ -17,11 +19,12 @@ class ChaosRun {
       if (draw(2) == 0) keep.patience = seconds(2);
     });
     for (int i = 0; i < 3; ++i) hire();
+    team_.each_step([this] { check_that_no_job_waits(); });
     for (int i = 0; i < 40; ++i) {
       if (i == 15 && std::exchange(is_earlier_, false)) upgrade();
       act();
       team_.run_for(milliseconds(draw(400)));
-      check_snapshot();
+      team_.check_snapshot();
     }
     is_calm_ = true;
     team_.run_for(seconds(5));
@@ -46,8 +49,9 @@ class ChaosRun {
   struct Submitted {
     std::string data;
     Nanos not_before;
-    bool is_cancelled = false;
+    bool is_cancelled = false, has_kept_result = false;
     std::uint32_t passes = 0;
+    std::uint32_t excused = 0;  // as far as seen
   };
 
   std::uint32_t draw(std::size_t bound) {
@@ -62,7 +66,8 @@ class ChaosRun {
       plan.failure = Failure{.delay = choice < 15 ? machine::kBackoff : seconds(draw(3))};
     if (choice < 6)
       plan.failure = Failure{choice < 4 ? machine::Verdict::kPassed : machine::Verdict::kDead};
-    if (choice < 4) ++jobs_[job.id].passes;
+    if (choice == 21) plan.failure = Failure{machine::Verdict::kPostponed, seconds(draw(3))};
+    if (choice < 4 || choice == 21) ++jobs_[job.id].passes;
     plan.crashes = choice == 20;
     return plan;
   }
@@ -79,6 +84,7 @@ class ChaosRun {
   void upgrade() {
     team_.set_earlier_release(false);
     EXPECT_TRUE(team_.run_until([&] { return team_.queue().is_scheduled; }));
+    calm_since_ = team_.now();
   }
 
   void submit() {
@@ -90,6 +96,8 @@ class ChaosRun {
     const std::uint64_t first = team_.submit(count, data, {.delay = delay});
     for (std::uint64_t id = first; id < first + count; ++id) {
       jobs_[id].data = data;
+      jobs_[id].has_kept_result = id == first && !was_earlier_;
+      ids_.push_back(id);
       jobs_[id].not_before = now + delay;
     }
   }
@@ -103,32 +111,80 @@ class ChaosRun {
       World::halt(worker);
       team_.run_for(milliseconds(draw(5000)));
       World::halt(worker, false);
+      calm_since_ = team_.now();  // it may have to get its name again
     } else if (choice == 10) {
       const std::uint16_t node = any_node();
+      calm_since_ = kNever;
       team_.cluster.cut_power(node, raft::durable::Unflushed::kSome);
       team_.run_for(milliseconds(1 + draw(4000)));
       team_.cluster.start(node);
       EXPECT_TRUE(team_.run_until([&] { return team_.cluster.any(node).has_whole_streams(); }));
+      calm_since_ = team_.now();
     } else if (choice == 11) {
+      calm_since_ = kNever;
       team_.cluster.isolate(any_node());
       team_.run_for(milliseconds(draw(4000)));
       team_.cluster.heal();
+      calm_since_ = team_.now();
     } else if (!is_earlier_) {
       auto& [id, job] = *std::next(jobs_.rbegin(), draw(std::min<std::size_t>(jobs_.size(), 40)));
       job.is_cancelled |= team_.cancel(id) == DIST_AGENT_OK;
     }
   }
 
-  // A snapshot that the replica is writing has the state to itself.
-  void check_snapshot() {
-    if (team_.cluster.any(1).is_saving()) return;
-    auto& state = const_cast<machine::State&>(team_.cluster.any(1).machine().state());
-    machine::SnapshotReader reader;
-    Buffer piece(1 + draw(4000));
-    for (machine::SnapshotWriter writer(state); !writer.is_done();) {
-      ASSERT_TRUE(reader.feed(Bytes(piece).first(writer.write(piece))));
+  // The first rule: no due job waits, in the queue or in a window, while a capable worker is idle.
+  void check_that_no_job_waits() {
+    const Nanos now = team_.now();
+    if (now.count / 1'000'000 % 20 != 0 || !team_.cluster.runs(1) || is_earlier_) return;
+    const machine::State& state = team_.cluster.any(1).machine().state();
+    const machine::Stream* const queue = state.streams.find(bytes_in("q/work"));
+    if (queue == nullptr || !queue->is_scheduled) return;
+    std::map<std::uint64_t, Nanos> due;
+    for (std::uint64_t at = queue->first; at <= std::min<std::uint64_t>(queue->last, ids_.size());
+         ++at) {
+      const machine::JobRecord* const record = state.streams.tables().jobs.find({queue->id, at});
+      if (record != nullptr) jobs_[ids_[at - 1]].excused = record->excused;
+      const machine::JobItem job = describe_job(*queue, state.streams.tables(), at, state.clock);
+      // A halted worker keeps its window until its lease ends.
+      const bool waits = job.state == machine::JobState::kWaiting ||
+                         (job.state == machine::JobState::kReserved && is_running(job.lease));
+      if (waits) due[at] = due_since_.try_emplace(at, now).first->second;
     }
-    EXPECT_EQ(hash_of(*reader.finish()), hash_of(state));
+    due_since_ = std::move(due);
+    if (calm_since_ == kNever) return;
+    // A claim takes up to three round trips, and each of them may meet a loss.
+    const Nanos limit = milliseconds(1500) + path_.round_trip * 16;
+    for (const auto& [worker, idle_since] : team_.idle_since) {
+      if (!is_capable(*queue, *worker, state)) continue;
+      for (const auto& [position, since] : due_since_) {
+        const Nanos waited = now - std::max({since, idle_since, calm_since_ + seconds(5)});
+        if (waited <= limit) continue;
+        ADD_FAILURE() << "job " << position << " waits next to " << worker->name() << " at "
+                      << now.count;
+        calm_since_ = kNever;
+        return;
+      }
+    }
+  }
+
+  bool is_running(machine::LeaseId lease) const {
+    return std::ranges::any_of(workers_, [lease](Agent* worker) {
+      return worker->presence().lease() == lease && !World::is_halted(*worker);
+    });
+  }
+
+  // It has not been failing, and runs no job that may kill it.
+  bool is_capable(const machine::Stream& queue, Agent& worker, const machine::State& state) {
+    const machine::LeaseId lease = worker.presence().lease();
+    const auto record = queue.workers.find(lease);
+    const bool has_suspect = std::ranges::any_of(queue.held, [&](const auto& hold) {
+      const auto* const job = state.streams.tables().jobs.find({queue.id, hold.first});
+      return hold.second.lease == lease && job != nullptr && job->has_crashed;
+    });
+    const bool is_capable =
+        !has_suspect && (record == queue.workers.end() || !is_failing(record->second));
+    if (!is_capable) team_.idle_since[&worker] = team_.now();
+    return is_capable;
   }
 
   void check_jobs() {
@@ -140,23 +196,36 @@ class ChaosRun {
       if (!result.is_ok && !job.is_cancelled) {
         EXPECT_EQ(team_.inspect(id).state, "dead");
       }
+      if (MessagePointer kept; job.has_kept_result) {
+        ASSERT_EQ(await_result(*team_.boss, "work", id, team_.soon(), kept), DIST_AGENT_OK)
+            << last_error();
+        EXPECT_TRUE(kept->text() == result.text) << kept->text().substr(0, 100);
+        EXPECT_EQ(kept->state, result.is_ok       ? DIST_AGENT_JOB_DONE
+                               : job.is_cancelled ? DIST_AGENT_JOB_CANCELLED
+                                                  : DIST_AGENT_JOB_DEAD);
+      }
       std::set<std::uint32_t> attempts;
       for (const Team::Start& start : starts) {
-        EXPECT_TRUE(start.at >= job.not_before && start.attempt <= attempts_max_);
+        EXPECT_TRUE(start.at >= job.not_before && start.attempt <= attempts_max_ + job.excused);
         attempts.insert(start.attempt);
       }
       EXPECT_LE(starts.size(), attempts.size() + job.passes) << "an attempt ran twice";
     }
   }
 
+  const consensus::ReplicaCluster::Path path_;
   Team team_;
   const std::uint32_t attempts_max_ = 1 + draw(5);
   bool is_earlier_, is_calm_ = false;
+  const bool was_earlier_ = is_earlier_;
+  Nanos calm_since_;                          // the latest fault of the cluster has ended
+  std::map<std::uint64_t, Nanos> due_since_;  // by position
+  std::vector<std::uint64_t> ids_;            // likewise, from 1 on
   std::vector<Agent*> workers_;
   std::map<std::uint64_t, Submitted> jobs_;
 };
 
-TEST(Chaos, EachJobEndsOnceWithinItsAttempts) {
+TEST(Chaos, EachJobEndsOnceWithinItsAttemptsAndWaitsForNoIdleWorker) {
   const char* const seeds = std::getenv("RINGROAD_SEEDS");
   for (std::uint64_t seed = 1; seed <= (seeds ? std::stoull(seeds) : 6) && !HasFailure(); ++seed) {
     SCOPED_TRACE(join("seed ", std::to_string(seed)));

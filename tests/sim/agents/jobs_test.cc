@@ -21,11 +21,11 @@ TEST(Retries, AllJobsSucceedNextToABrokenWorker) {
     team.hire("broken", always(kFails), {.threads = broken_threads, .node = 3});
     team.submit(100);
     EXPECT_EQ(team.finish(seconds(30)), 100U);
-    EXPECT_LE(starts_at(team, "broken"), std::ptrdiff_t(broken_threads + 15));
+    EXPECT_LE(starts_at(team, "broken"), std::ptrdiff_t(broken_threads + 30)) << "one a second";
   }
 }
 
-TEST(Retries, AWorkerThatAlwaysAsksForOneGetsLessWorkToo) {
+TEST(Retries, AWorkerThatAlwaysAsksForOneFailsNoJobEither) {
   Team team;
   team.hire("good", always({seconds(1)}), {.threads = 4});
   team.hire("limited", always({.failure = Failure{.delay = seconds(1)}}));
@@ -208,7 +208,7 @@ TEST(Attempts, AHungWorkerReturnsItsWindowAndGoesOnLater) {
             {.window = 4});
   team.run_for(seconds(1));
   Agent& other = team.hire("other", always({}));
-  EXPECT_TRUE(team.run_until([&] { return team.results.size() == 3; }, seconds(35)));
+  EXPECT_TRUE(team.run_until([&] { return team.results.size() == 3; }, seconds(1)));
   other.close();
   team.submit(1);
   EXPECT_EQ(team.finish(seconds(100)), 5U);
@@ -262,10 +262,10 @@ TEST(JobIds, AJobIsInspectedAndCancelledInEachState) {
   const std::uint64_t first = team.submit(4),
                       delayed = team.submit(1, "job", {.delay = seconds(9)});
   team.hire("only", always({seconds(20)}), {.window = 2, .heeds_revocation = true});
-  team.run_for(seconds(1));
-  for (const auto& [id, state] : {std::pair{delayed, "delayed"},
+  ASSERT_TRUE(team.run_until([&] { return team.starts.size() == 1; }));
+  for (const auto& [id, state] : {std::pair{first + 1, "reserved"},
+                                  {delayed, "delayed"},
                                   {first + 2, "waiting"},
-                                  {first + 1, "reserved"},
                                   {first, "running"}}) {
     EXPECT_EQ(team.inspect(id).state, state);
     EXPECT_EQ(team.cancel(id), DIST_AGENT_OK);
@@ -276,7 +276,7 @@ TEST(JobIds, AJobIsInspectedAndCancelledInEachState) {
   EXPECT_EQ(team.results[first].text, "cancelled by boss");
   EXPECT_EQ(team.revocations, 1U);
   EXPECT_EQ(team.starts.size(), 2U);
-  EXPECT_EQ(team.index().tables().rows(), 0U);
+  EXPECT_FALSE(team.index().tables().has_rows(team.queue().id));
 }
 
 TEST(JobIds, AgentsDrawDifferentOnesAndShareKeys) {
@@ -378,22 +378,6 @@ TEST(Upgrade, JobsInEachStateGoOnUnderTheNewRules) {
   EXPECT_EQ(team.finish(seconds(300)), 39U);
   EXPECT_EQ(team.starts.size(), 39U + 2);
   EXPECT_EQ(team.queue().bytes, 0U);
-}
-
-TEST(Calls, GoToAWorkerThatIsFullOfJobs) {
-  Team team;
-  team.hire("only",
-            [](const Message& one) { return Plan{seconds(one.kind == DIST_AGENT_JOB ? 1 : 0)}; },
-            {.window = 16});
-  team.submit(16);
-  team.run_for(milliseconds(500));
-  const std::string data(300'000, 'c');
-  std::shared_ptr<Source> call;
-  MessagePointer reply;
-  ASSERT_EQ(begin_call(*team.boss, "work", bytes_in(data), team.now() + seconds(2), call),
-            DIST_AGENT_OK);
-  ASSERT_EQ(call->next(team.soon(), reply), DIST_AGENT_OK);
-  EXPECT_TRUE(reply->text() == data);
 }
 
 }  // namespace

@@ -60,7 +60,7 @@ TEST(Space, FinishedJobsBehindOpenOnesFreeTheLimitAndTheDisk) {
     EXPECT_EQ(team.cluster.any(node).counts().streams.damaged_files, 0U);
   }
   EXPECT_EQ(team.finish(seconds(90)), 2004U);
-  EXPECT_EQ(team.index().lost_entries() + team.index().tables().rows(), 0U);
+  EXPECT_EQ(team.index().lost_entries() + team.index().tables().has_rows(team.queue().id), 0U);
 }
 
 TEST(Space, AMemberFetchesScatteredJobsIntoFewFiles) {

@@ -24,6 +24,11 @@ Agent& Team::hire(const std::string& name, const Handler& handler, const WorkerO
   EXPECT_EQ(serve(agent, "work", "q/work", window, soon(), source), DIST_AGENT_OK);
   each_step([=, this, threads = std::make_shared<std::vector<Thread>>(options.threads)] {
     for (Thread& thread : *threads) run_thread(*source, thread, handler, options);
+    const bool is_idle =
+        !is_halted(source->agent()) &&
+        std::ranges::any_of(*threads, [](const Thread& one) { return one.job == nullptr; });
+    is_idle ? void(idle_since.try_emplace(&source->agent(), now()))
+            : void(idle_since.erase(&source->agent()));
   });
   return agent;
 }
@@ -33,6 +38,8 @@ void Team::run_thread(Source& source, Thread& thread, const Handler& handler,
   for (Agent& agent = source.agent(); !is_halted(agent); thread.job.reset()) {
     if (thread.job == nullptr) {
       if (source.next({}, thread.job) != DIST_AGENT_OK) return;
+      idle_since.erase(&agent);
+      thread.started_at = now();
       starts.push_back(
           {agent.name(), thread.job->last_error, thread.job->id, thread.job->attempt, now()});
       thread.plan = handler(*thread.job);
@@ -40,7 +47,7 @@ void Team::run_thread(Source& source, Thread& thread, const Handler& handler,
     const Message& job = *thread.job;
     const bool stops = options.heeds_revocation && is_revoked(agent, job);
     revocations += stops ? 1 : 0;
-    if (!stops && now() < job.started_at + thread.plan.time) return;
+    if (!stops && now() < thread.started_at + thread.plan.time) return;
     if (thread.plan.crashes) return halt(agent);
     EXPECT_EQ(thread.plan.failure ? source.give_up(job, *thread.plan.failure)
                                   : source.answer(job, Note::Type::kReply,
@@ -80,6 +87,18 @@ std::size_t Team::finish(Nanos limit) {
   EXPECT_TRUE(run_until([this] { return results.size() == submitted; }, limit))
       << results.size() << " results of " << submitted;
   return std::ranges::count_if(results, [](const auto& one) { return one.second.is_ok; });
+}
+
+// A snapshot that the replica is writing has the state to itself.
+void Team::check_snapshot() {
+  if (cluster.any(1).is_saving()) return;
+  auto& state = const_cast<machine::State&>(cluster.any(1).machine().state());
+  machine::SnapshotReader reader;
+  Buffer piece(1 + prng.below(4000));
+  for (machine::SnapshotWriter writer(state); !writer.is_done();) {
+    ASSERT_TRUE(reader.feed(Bytes(piece).first(writer.write(piece))));
+  }
+  EXPECT_EQ(hash_of(*reader.finish()), hash_of(state));
 }
 
 std::vector<Team::Start> Team::starts_of(std::uint64_t id) const {

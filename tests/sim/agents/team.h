@@ -49,6 +49,9 @@ class Team : public World {
   Agent& hire(const std::string& name, const Handler& handler, const WorkerOptions& options = {});
   void declare(const std::function<void(machine::Keep&)>& change,
                const std::string& stream = "q/work");
+  void set(const machine::QueueRules& rules, std::uint32_t which) {
+    EXPECT_EQ(set_queue(*boss, "work", rules, which, soon()), DIST_AGENT_OK) << last_error();
+  }
   // Returns the first id.
   std::uint64_t submit(std::size_t count, const std::string& data = "job",
                        const WriteOptions& options = {});
@@ -56,6 +59,8 @@ class Team : public World {
   dist_agent_error_t cancel(std::uint64_t id) { return cancel_job(*boss, "work", id, soon()); }
   // Waits until each job has a result. Returns how many have succeeded.
   std::size_t finish(Nanos limit = seconds(60));
+  // Node 1's state is written and read again.
+  void check_snapshot();
   std::vector<Start> starts_of(std::uint64_t id) const;
   const machine::Stream& queue(std::uint16_t node = 1) {
     return *index(node).find(bytes_in("q/work"));
@@ -65,11 +70,14 @@ class Team : public World {
   std::vector<Start> starts;
   std::map<std::uint64_t, Result> results;
   std::size_t submitted = 0, revocations = 0;
+  // Since when a worker has had a free thread without a break.
+  std::map<Agent*, Nanos> idle_since;
 
  private:
   struct Thread {
     MessagePointer job;
     Plan plan;
+    Nanos started_at;
   };
   void run_thread(Source& source, Thread& thread, const Handler& handler,
                   const WorkerOptions& options);

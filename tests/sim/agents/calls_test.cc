@@ -1,0 +1,128 @@
+// Which agent gets a call, and how its handler learns that the caller has left.
+#include "tests/sim/agents/team.h"
+
+namespace ringroad::agent {
+namespace {
+
+using Call = std::shared_ptr<Source>;
+
+Call call(Team& team, Agent& caller, const std::string& name = "work",
+          Nanos timeout = seconds(600)) {
+  Call made;
+  EXPECT_EQ(begin_call(caller, name, bytes_in("call"), team.now() + timeout, made), DIST_AGENT_OK)
+      << last_error();
+  return made;
+}
+
+bool have_replies(const std::vector<Call>& calls) {
+  return std::ranges::all_of(calls, &Source::has_message);
+}
+
+TEST(Calls, GoToAWorkerThatIsFullOfJobs) {
+  Team team;
+  team.hire("only",
+            [](const Message& one) { return Plan{seconds(one.kind == DIST_AGENT_JOB ? 1 : 0)}; },
+            {.window = 16});
+  team.submit(16);
+  team.run_for(milliseconds(500));
+  const std::string data(300'000, 'c');
+  std::shared_ptr<Source> call;
+  MessagePointer reply;
+  ASSERT_EQ(begin_call(*team.boss, "work", bytes_in(data), team.now() + seconds(2), call),
+            DIST_AGENT_OK);
+  ASSERT_EQ(call->next(team.soon(), reply), DIST_AGENT_OK);
+  EXPECT_TRUE(reply->text() == data);
+}
+
+TEST(Calls, AvoidAnAgentThatRunsALongJob) {
+  Team team;
+  const auto handler = [](const Message& one) {
+    return Plan{seconds(one.kind == DIST_AGENT_JOB ? 25 : 0)};
+  };
+  for (const char* name : {"ann", "ben"}) team.hire(name, handler);
+  team.submit(1);
+  team.run_for(seconds(1));
+  for (int i = 0; i < 10; ++i) {
+    const Call one = call(team, *team.boss);
+    EXPECT_TRUE(team.run_until([&] { return one->has_message(); }, milliseconds(100)));
+  }
+  EXPECT_EQ(team.starts.size(), 11U) << "each runs once";
+}
+
+TEST(Calls, ThatWaitMoveToAnAgentThatComesLater) {
+  for (const std::size_t count : {1, 10, 1000}) {
+    Team team;
+    team.hire("hung", always({seconds(500)}));
+    const Call first = call(team, *team.boss);
+    std::vector<Call> calls;
+    for (std::size_t i = 0; i < count; ++i) calls.push_back(call(team, *team.boss));
+    team.run_for(seconds(5));
+    team.hire("new", always({}), {.threads = 4});
+    EXPECT_TRUE(team.run_until([&] { return have_replies(calls); }, seconds(3)));
+    EXPECT_EQ(team.starts.size(), count + 1);
+  }
+}
+
+TEST(Calls, ToTwoServicesInTurnReachAllAgents) {
+  Team team;
+  std::vector<std::shared_ptr<Source>> services(4);
+  for (std::size_t i = 0; i < services.size(); ++i) {
+    const std::string name = i % 2 == 0 ? "even" : "odd";
+    ASSERT_EQ(serve(team.open(join("w", std::to_string(i))), name, "q/" + name, 1, team.soon(),
+                    services[i]),
+              DIST_AGENT_OK);
+  }
+  for (int i = 0; i < 4; ++i) call(team, *team.boss, i % 2 == 0 ? "even" : "odd");
+  EXPECT_TRUE(team.run_until([&] { return have_replies(services); }, milliseconds(10)));
+}
+
+TEST(Calls, NeverWaitWhileAHandlerIsIdle) {
+  for (std::uint64_t seed = 1; seed <= 5; ++seed) {
+    Team team(seed);
+    for (const char* name : {"a", "b", "c"}) {
+      team.hire(name,
+                [&](const Message&) {
+                  return Plan{milliseconds(team.prng.below(team.prng.below(5) == 0 ? 5000 : 100))};
+                },
+                {.threads = 1 + team.prng.below(3)});
+    }
+    const std::array callers = {team.boss, &team.open("other", 3)};
+    std::vector<Call> calls;
+    Nanos all_started_at;
+    while (calls.size() < 100 || !have_replies(calls)) {
+      if (calls.size() < 100 && team.prng.below(50) == 0)
+        calls.push_back(call(team, *callers[team.prng.below(2)]));
+      team.step();
+      if (team.starts.size() == calls.size()) all_started_at = team.now();
+      for (const auto& [worker, since] : team.idle_since)
+        ASSERT_LT(team.now() - std::max(since, all_started_at), milliseconds(700))
+            << "seed " << seed;
+    }
+    EXPECT_EQ(team.starts.size(), 100U);
+  }
+}
+
+TEST(Calls, AreRevokedWhenTheCallerLeaves) {
+  enum class How : std::uint8_t { kClosesCall, kClosesAgent, kTimesOut, kIsKilled };
+  for (const How how : {How::kClosesCall, How::kClosesAgent, How::kTimesOut, How::kIsKilled}) {
+    Team team;
+    Agent& worker = team.hire("only", always({seconds(100)}), {.heeds_revocation = true});
+    Source& service = *worker.services.at("work");
+    Agent& caller = team.open("caller", 3);
+    const Nanos timeout = seconds(how == How::kTimesOut ? 2 : 600);
+    const std::array calls = {call(team, caller, "work", timeout),
+                              call(team, caller, "work", timeout)};
+    team.run_for(milliseconds(1900));
+    EXPECT_EQ(team.revocations + service.revocations(), 0U);
+    if (how == How::kClosesCall) std::ranges::for_each(calls, &Source::close);
+    if (how == How::kClosesAgent) caller.close();
+    if (how == How::kIsKilled) World::halt(caller);
+    team.run_for(milliseconds(how == How::kIsKilled ? 3500 : 500));
+    EXPECT_EQ(team.revocations, 1U);
+    EXPECT_EQ(team.starts.size(), 1U) << "the waiting call never starts";
+    EXPECT_TRUE(worker.open_calls.empty());
+  }
+}
+
+}  // namespace
+}  // namespace ringroad::agent
