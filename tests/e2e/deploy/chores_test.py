@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """What happens to the nodes of init and join over time. Each printed fix is run."""
+import json
 import os
 import pathlib
 import re
@@ -168,7 +169,10 @@ def test_a_machine_behind_nat_joins_invites_and_moves(scene):
     network.switch.as_root("nft flush chain bridge cloud own")
     c.as_root(f"ip address del {c.ip}/24 dev eth0", "ip address add 10.99.0.33/24 dev eth0")
     c.run("ringroad-deploy restart", 1)
-    c.run("ringroad-deploy restart --address 10.99.0.33")
+    findings = json.loads("".join(c.run("ringroad doctor --json", 5).out))["findings"]
+    (fix,) = {one["mend"] for one in findings if f"not have {c.ip}" in one["text"]}
+    assert fix.endswith("ringroad-deploy restart --address 10.99.0.33"), fix
+    c.run(fix)
     harness.wait(lambda: links_up(a).get(3) == "10.99.0.33", 90, "the moved node")
     a.as_root("ip address add 10.99.0.11/24 dev eth0")
     (token,) = a.run("ringroad-deploy invite --address 10.99.0.11").out

@@ -109,6 +109,7 @@ TEST(Calls, AreRevokedWhenTheCallerLeaves) {
     Agent& worker = team.hire("only", always({seconds(100)}), {.heeds_revocation = true});
     Source& service = *worker.services.at("work");
     Agent& caller = team.open("caller", 3);
+    ASSERT_EQ(caller.directory().sync(team.soon()), DIST_AGENT_OK);  // for equal deadlines
     const Nanos timeout = seconds(how == How::kTimesOut ? 2 : 600);
     const std::array calls = {call(team, caller, "work", timeout),
                               call(team, caller, "work", timeout)};
