@@ -11,8 +11,9 @@ namespace ringroad::agent {
 namespace {
 
 constexpr std::size_t kIdsInRequest = 256, kReadsInFlight = 32;
-// Ids that come within this time share a request.
-constexpr Nanos kGatherTime = milliseconds(5);
+// Ids that come within the first time share a request. A node keeps a request that was replaced for
+// some seconds, so one that is in flight is replaced only after the second.
+constexpr Nanos kGatherTime = milliseconds(2), kReplaceTime = milliseconds(250);
 // To learn a job's state, and to read a result that is known to be there.
 constexpr Nanos kLookTime = seconds(10);
 
@@ -39,7 +40,8 @@ class JobWatcher final : public Source {
     });
     if (wait == waits_.end()) wait = waits_.insert(wait, {stream});
     wait->ids.insert(id);
-    ask_after(kGatherTime, wait);
+    if (wait->timer) return DIST_AGENT_OK;
+    ask_after(wait->tag == 0 ? kGatherTime : kReplaceTime + line().write_time() * 2, wait);
     return DIST_AGENT_OK;
   }
 
@@ -48,7 +50,7 @@ class JobWatcher final : public Source {
     std::string queue;
     std::set<std::uint64_t> ids = {};
     std::uint64_t tag = 0;
-    bool has_timer = false;
+    std::optional<Line::Timer> timer = {};
   };
   using At = std::list<Wait>::iterator;
   struct Ended {
@@ -59,12 +61,13 @@ class JobWatcher final : public Source {
   Line& line() { return agent().line(); }
 
   void ask_after(Nanos pause, At wait) {
-    if (std::exchange(wait->has_timer, true)) return;
-    line().later(pause, [watcher = self<JobWatcher>(), wait] { watcher->ask(wait); });
+    if (wait->timer) line().cancel(*wait->timer);
+    wait->timer = line().at(line().now() + pause,
+                            [watcher = self<JobWatcher>(), wait] { watcher->ask(wait); });
   }
 
   void ask(At wait) {
-    wait->has_timer = false;
+    wait->timer.reset();
     line().forget(wait->tag);
     if (wait->ids.empty() || has_ended()) {
       waits_.erase(wait);

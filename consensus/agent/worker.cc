@@ -219,7 +219,7 @@ void Worker::on_whole(MessagePointer message) {
 void Worker::on_demand(std::size_t wanted) {
   is_hungry_ = true;
   wanted_ = wanted;
-  if (queue_.size() >= wanted) return;
+  if (queue_.size() >= wanted && !has_returned_) return;
   if (!idle_askers_.empty()) tell_idle();
   starts_.on_demand(running_.size() + wanted, queue_.empty() && !held_back_.empty());
   go_on();
@@ -260,6 +260,7 @@ void Worker::on_start(Message& message) {
     return;
   }
   Message& job = message;
+  has_returned_ = false;
   last_start_ = job.started_at = line().now();
   job.running_slot = running_.size();
   running_.push_back(&job);
@@ -346,14 +347,16 @@ void Worker::check_jobs(Nanos now) {
   const auto reserved =
       std::ranges::partition_point(held_back_, [](const auto& job) { return !job->is_reserved; });
   const bool is_busy = !is_hungry_ && !is_awaited();
-  // A program that polls may come back for its job much later.
+  // A program that polls may come back for its job much later. One that is always busy with calls
+  // would never start a job if it returned each.
   const bool has_waited =
-      is_busy
+      is_busy && !has_returned_
           ? is_overdue(first.taken_at, now) ||
                 (reserved != held_back_.end() && is_overdue((*reserved)->taken_at, now))
           : !is_awaited() && timeout_.returns_waiting(now - std::max(last_start_, first.taken_at));
   if (has_waited && !is_inbox()) {  // an inbox has no other worker
     starts_.on_returned(running_.size());
+    has_returned_ = true;
     hold_back_ready();
     return_held_back();
   } else if (ready != queue_.end() && first.hold.is_claim() && is_overdue(first.taken_at, now) &&

@@ -105,8 +105,9 @@ class Worker final : public Source {
   JobTimeout timeout_;
   Nanos last_start_;
   bool is_checking_ = false, is_checking_holds_ = false;
-  bool is_hungry_ = false;  // the program has asked, and got nothing since
-  std::size_t wanted_ = 0;  // how many it asked for
+  bool is_hungry_ = false;     // the program has asked, and got nothing since
+  bool has_returned_ = false;  // jobs that had to wait, and has started none since
+  std::size_t wanted_ = 0;     // how many it asked for
   std::uint64_t revocations_ = 0;
 
   bool is_checking_calls_ = false;

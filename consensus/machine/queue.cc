@@ -307,6 +307,8 @@ JobRecord Queue::release(std::uint64_t position, bool was_tried) {
   JobRecord record = tables_.jobs.take({queue_.id, position}).value_or(JobRecord{});
   record.phase = Phase::kReady;
   record.attempts = queue_.held.extract(position).mapped().attempt - (was_tried ? 0 : 1);
+  record.is_spent =
+      tables_.level >= kLevelResults && record.attempts >= attempts_allowed(queue_, record);
   return record;
 }
 

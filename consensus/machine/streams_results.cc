@@ -21,6 +21,19 @@ std::string with_prefix(std::string_view prefix, Bytes queue) {
   return std::string(prefix).append(text_in(queue).substr(2));
 }
 
+// Old results give way long before their ids could take memory that other data needs.
+bool must_give_way(const Stream& results, const StreamTables& tables) {
+  constexpr std::uint64_t kFewIds = 4096;
+  const Shares& shares = tables.shares;
+  const auto is_scarce = [&](StateTable table) {
+    return shares.used(table) >= shares.limit(table) / 3 * 2;
+  };
+  return (is_scarce(StateTable::kMemory) || is_scarce(StateTable::kJobIds)) &&
+         results.spans.size() > 2 &&
+         shares.used_by(results.id.value, StateTable::kJobIds) > kFewIds &&
+         !tables.tasks.has(results.id, TaskKind::kDropRows);
+}
+
 }  // namespace
 
 Answer Streams::set_queue(Map::Iterator at, const Request& request, Nanos now) {
@@ -66,16 +79,22 @@ void Streams::deliver_results(Bytes queue, std::span<const Settlement> ends, Byt
       append_result(job, staged, now);
   }
   const auto results = ends.empty() ? map_.end() : results_of(queue, index, now);
-  if (results == map_.end()) return;
-  std::string pieces(text_in(staged));
-  if (!pieces.empty() && find(staged) == nullptr) pieces += kSecondCopy;
-  const std::uint64_t pieces_bytes = bytes_staged(bytes_in(pieces)).value_or(0);
-  const Blob name = results->first;
-  change(results, [&](Stream& stream) {
-    for (const Settlement& job : ends) keep_result(stream, job.result, pieces_bytes, now);
-    return Answer{};
-  });
-  if (pieces_bytes != 0) take_over(bytes_in(pieces), name.bytes());
+  const std::string second = std::string(text_in(staged)).append(kSecondCopy);
+  if (results != map_.end()) {
+    const Bytes pieces = staged.empty() || find(staged) != nullptr ? staged : bytes_in(second);
+    const std::uint64_t pieces_bytes = bytes_staged(pieces).value_or(0);
+    const Blob name = results->first;
+    change(results, [&](Stream& stream) {
+      if (must_give_way(stream, tables_)) drop_span(stream);
+      for (const Settlement& job : ends) keep_result(stream, job.result, pieces_bytes, now);
+      return Answer{};
+    });
+    if (pieces_bytes != 0) take_over(pieces, name.bytes());
+  }
+  if (staged.empty() || level_ < kLevelResults) return;
+  for (const Bytes unused : {staged, bytes_in(second)}) {
+    if (const auto at = map_.find(unused); at != map_.end()) remove(at);
+  }
 }
 
 void Streams::append_result(const Settlement& job, Bytes staged, Nanos now) {
@@ -100,12 +119,9 @@ void Streams::keep_result(Stream& results, Bytes result, std::uint64_t pieces_by
       ids.enter(results.id, id, results.last)) {
     return;
   }
-  if (ids.position_of(results.id, id) != 0) {  // a dead letter was submitted again
-    ids.forget(results.id, id);
-    if (ids.enter(results.id, id, results.last)) return;
-  }
-  // The table of ids is full. Old results make space for the next ones.
-  if (results.spans.size() > 1) drop_span(results);
+  if (ids.position_of(results.id, id) == 0) return;  // the table of ids is full
+  ids.forget(results.id, id);                        // a dead letter was submitted again
+  (void)ids.enter(results.id, id, results.last);
 }
 
 // ---- dead letters ----
@@ -115,7 +131,7 @@ Answer Streams::bury(Map::Iterator at, const Request& request, Index index, Nano
   const auto [end, letter] = item_in<Burial>(request.value);
   const StreamId id = at->second.id;
   const JobRecord* const job = tables_.jobs.find({id, end.position});
-  if (id.value != request.after || job == nullptr || !job->is_spent)
+  if (id.value != request.after || job == nullptr || !job->is_spent || request.key.size() <= 2)
     return {.status = Status::kStale};
   const std::uint64_t counted_bytes = counted_pieces_bytes(at->second, end.position);
   const Blob pieces = pieces_name(id, end.position);

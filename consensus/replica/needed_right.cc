@@ -25,6 +25,12 @@ bool is_usual_queue(const machine::Keep& keep) {
   return fields(keep) == fields(machine::kUsualQueue);
 }
 
+// Who may cancel a job must not write a success, or the result of another job.
+bool is_failure_of(machine::Bytes result, std::uint64_t job) {
+  const auto entry = agent::decode_entry(result);
+  return entry && entry->id == job && entry->is_failure;
+}
+
 class Asker {
  public:
   Asker(const Rights& rights, Rights::Grant grant) : permit_{&rights, grant} {}
@@ -214,9 +220,8 @@ bool is_allowed(const Rights& rights, Rights::Grant grant, const machine::Reques
       bool are_results = true;
       machine::for_each_item<machine::Settlement>(request.value, [&](const auto& job) {
         const std::string_view kind = text_in(job.results).substr(0, 2);
-        // Who may cancel one job must not write the result of another.
         const bool is_its_own = request.kind != Kind::kCancel || request.revision.value == 0 ||
-                                machine::job_id_of(job.result) == request.revision.value;
+                                is_failure_of(job.result, request.revision.value);
         return are_results = kind.empty() || ((kind == "r/" || kind == "k/") && is_its_own &&
                                               asker.may_sign(job.result));
       });

@@ -17,6 +17,17 @@ constexpr std::uint64_t kBurialsMax = 256, kBurialBytesMax = 256 << 10;
 // A read may never end, if the job's only copy is away.
 constexpr std::uint32_t kBurialReadsMax = 1024;
 
+// Or each round would put the jobs' data into the log in vain.
+bool may_bury(const machine::Streams& streams, const machine::Blob& queue) {
+  if (queue.size() <= 2) return false;
+  const machine::Stream* const letters =
+      streams.find(bytes_in(std::string("d").append(text_in(queue.bytes()).substr(1))));
+  return letters == nullptr || letters->keep.when_full == machine::WhenFull::kDropOldest ||
+         letters->spans.empty() ||
+         letters->bytes + stream::mean_item_bytes(*streams.find(queue.bytes())) <=
+             letters->keep.bytes_max;
+}
+
 }  // namespace
 
 void Replica::read_spent_jobs() {
@@ -34,7 +45,7 @@ void Replica::read_spent_jobs() {
        ++at, ++jobs) {
     const auto [id, position] = *at;
     const auto found = streams.find(id);
-    if (found == streams.map().end()) continue;
+    if (found == streams.map().end() || !may_bury(streams, found->first)) continue;
     const machine::Stream& queue = found->second;
     bytes += stream::mean_item_bytes(queue);
     ++burials_.reads;

@@ -9,6 +9,7 @@ if any, gets the program's id and start time.
 """
 import contextlib
 import os
+import pathlib
 import shutil
 import signal
 import subprocess
@@ -45,9 +46,15 @@ def note(text: str) -> None:
 
 
 def start(command: list[str]) -> subprocess.Popen:
-    return subprocess.Popen(  # pylint: disable=consider-using-with,subprocess-popen-preexec-fn
+    child = subprocess.Popen(  # pylint: disable=consider-using-with,subprocess-popen-preexec-fn
         command, stdout=2, close_fds=False,
         preexec_fn=lambda: signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS))
+    # The caller finds the program by its arguments and environment. The kernel shows those a moment
+    # after Popen() has returned.
+    with contextlib.suppress(OSError):
+        while child.poll() is None and not pathlib.Path(f"/proc/{child.pid}/environ").read_bytes():
+            time.sleep(0.001)
+    return child
 
 
 def record(pid: int) -> None:

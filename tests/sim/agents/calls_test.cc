@@ -49,6 +49,21 @@ TEST(Calls, AvoidAnAgentThatRunsALongJob) {
   EXPECT_EQ(team.starts.size(), 11U) << "each runs once";
 }
 
+TEST(Calls, StarveNoJob) {
+  for (const Nanos time : {milliseconds(300), seconds(5)}) {
+    Team team;
+    team.hire("only", always({time}));
+    std::vector<Call> calls = {call(team, *team.boss), call(team, *team.boss)};
+    team.submit(3);
+    EXPECT_TRUE(team.run_until(
+        [&] {
+          for (Call& one : calls) one = one->has_message() ? call(team, *team.boss) : one;
+          return team.results.size() == 3;
+        },
+        time * 20));
+  }
+}
+
 TEST(Calls, ThatWaitMoveToAnAgentThatComesLater) {
   for (const std::size_t count : {1, 10, 1000}) {
     Team team;

@@ -96,6 +96,16 @@ TEST(Results, AreBoundedByTimeAndSizeAndGoWithTheirQueue) {
   EXPECT_EQ(team.index().find(bytes_in("e/work")), nullptr);
 }
 
+TEST(Results, LeaveNoPiecesIfTheQueueKeepsNone) {
+  Team team;
+  team.set({.results_age = {}}, machine::kSetsResults);
+  team.hire("only", always({}));
+  const std::size_t streams = team.index().map().size();
+  EXPECT_EQ(ending_of(team, submit_unawaited(team, std::string(300'000, 'r'))).state,
+            DIST_AGENT_JOB_UNKNOWN);
+  EXPECT_EQ(team.index().map().size(), streams);
+}
+
 TEST(Results, LetAKilledPlannerGoOnWithoutRunningAStepAgain) {
   constexpr std::size_t kSteps = 600;
   Team team;
