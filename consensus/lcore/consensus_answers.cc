@@ -89,6 +89,12 @@ std::string describe(const machine::Request& request) {
     case machine::Kind::kSettle:
     case machine::Kind::kReport:
       return absl::StrCat("settle jobs of ", key);
+    case machine::Kind::kSetQueue:
+      return absl::StrCat("change the rules of ", key);
+    case machine::Kind::kBury:
+      return absl::StrCat("bury a job of ", key);
+    case machine::Kind::kDeleteLetter:
+      return absl::StrCat("delete an entry of ", key);
     case machine::Kind::kSeek:
       return absl::StrCat("move a follower of ", key);
     case machine::Kind::kPutWhile:

@@ -12,7 +12,7 @@
 // Level 7 adds:
 //
 //   rules     is paused 1, and 8 (ns) each: start interval, backoff, longest backoff, results' age
-//   queue     rules, delayed 8, name size 2, name
+//   queue     rules, delayed 8, deleted 8, name size 2, name
 //   burial    settlement, entry
 #pragma once
 
@@ -228,7 +228,7 @@ void code(C& c, R& r) {
 
 struct QueueItem {
   QueueRules rules;
-  std::uint64_t delayed = 0;
+  std::uint64_t delayed = 0, deleted = 0;
   Bytes name = {};
 };
 
@@ -236,6 +236,7 @@ template <typename C, Coded<QueueItem> Q>
 void code(C& c, Q& q) {
   code(c, q.rules);
   c.number(q.delayed);
+  c.number(q.deleted);
   code_sized(c, q.name, kStreamNameBytesMax);
 }
 

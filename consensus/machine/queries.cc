@@ -249,7 +249,8 @@ Result list_queues(const State& state, const Request& request, AnswerWriter& out
     if (!request.end.empty() && compare_bytes(name.bytes(), request.end) >= 0) break;
     if (out.items() == bounded(request.limit)) return {.answer = {.more = true}};
     const std::uint64_t delayed = state.streams.tables().jobs.delayed(queue.id);
-    if (!out.add(QueueItem{queue.rules, delayed, name.bytes()})) return {.answer = cut(out)};
+    if (!out.add(QueueItem{queue.rules, delayed, queue.deleted_entries, name.bytes()}))
+      return {.answer = cut(out)};
   }
   return {};
 }

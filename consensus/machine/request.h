@@ -95,7 +95,7 @@
 //   set queue      value: queue rules, of which only those in the mask `limit` count
 //   delete letter  after. Deletes the dead letter at `position`
 //   bury           after, value: a burial. The leader moves a spent job to the dead letters
-//   list queues    the rules and delayed jobs of those in [key, end), limit
+//   list queues    the rules, delayed jobs and deleted entries of those in [key, end), limit
 //   await ends     value: ids of jobs. Tells those that the queue no longer has
 //   read stream    of kept results, with `revision`: `lease` is that job's id
 //   report clock   limit: the member; `time`: its wall clock, in ns since 1970

@@ -39,6 +39,8 @@ inline constexpr std::string_view kStagedPrefix = "s/", kPiecesPrefix = "p/";
 inline constexpr std::string_view kEndedPrefix = "e/";
 // As a settlement's `results`: no submitter waits. No stream has this name.
 inline constexpr std::string_view kNoSubmitter = "r/0";
+// A member writes this in its place while a disk is nearly full. The queue then keeps no result.
+inline constexpr std::string_view kDiscardedResult = "r/-";
 // A large result that goes to a submitter too is staged twice. The second name ends in this.
 inline constexpr std::string_view kSecondCopy = "+";
 // Publishers of a stream that can have several requests under way at a time.

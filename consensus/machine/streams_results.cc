@@ -86,7 +86,10 @@ void Streams::deliver_results(Bytes queue, std::span<const Settlement> ends, Byt
     const Blob name = results->first;
     change(results, [&](Stream& stream) {
       if (must_give_way(stream, tables_)) drop_span(stream);
-      for (const Settlement& job : ends) keep_result(stream, job.result, pieces_bytes, now);
+      for (const Settlement& job : ends) {
+        if (text_in(job.results) != kDiscardedResult)
+          keep_result(stream, job.result, pieces_bytes, now);
+      }
       return Answer{};
     });
     if (pieces_bytes != 0) take_over(pieces, name.bytes());

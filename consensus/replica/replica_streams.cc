@@ -27,6 +27,17 @@ bool may_use_reserve(const machine::Request& request, const stream::Keeper::Full
          (name.starts_with("d/") || name.starts_with(machine::kStagedPrefix));
 }
 
+// Jobs must be able to end, and their optional results must not take the log's disk.
+void discard_unawaited_results(const machine::Request& report, std::span<std::byte> its_bytes) {
+  machine::for_each_item<machine::Settlement>(report.value, [&](const machine::Settlement& job) {
+    if (text_in(job.results) == machine::kNoSubmitter) {
+      std::ranges::copy(bytes_in(machine::kDiscardedResult),
+                        its_bytes.begin() + (job.results.data() - its_bytes.data()));
+    }
+    return true;
+  });
+}
+
 }  // namespace
 
 // ---- what the machine has done ----
@@ -164,6 +175,12 @@ void Replica::answer_with_entries(RequestSlot slot, const stream::Read& read) {
 // from the state, also while a disk is full.
 void Replica::submit_of_streams(RequestSlot slot, const machine::Request& request) {
   const auto full = machine::adds_entries(request.kind) ? keeper_.full_disk(now_) : std::nullopt;
+  if (request.kind == Kind::kReport && request.end.empty()) {
+    const auto nearly_full = keeper_.full_disk(now_);
+    if (Request& own = requests_.at(slot);
+        nearly_full && nearly_full->free_bytes < stream::kReserveBytes / 2)
+      discard_unawaited_results(own.decoded(), own.bytes());
+  }
   const machine::Session* const session = machine_->state().sessions.find(request.session);
   if (full && !may_use_reserve(request, *full) &&
       (session == nullptr || session->find(request.number) == nullptr)) {

@@ -461,6 +461,7 @@ typedef struct {
   const char* slowest;    /* of them; "" without any */
   uint64_t delayed;       /* of the waiting jobs, those that are not due */
   dist_agent_queue_settings_t queue; /* of a queue */
+  uint64_t deleted; /* of a queue or dead letters: positions from `first` to `last` that are gone */
 } dist_agent_stream_info_t;
 /* Calls `visit` for each stream of the kind, by name, in the caller's thread. */
 DIST_NET_API dist_agent_error_t dist_agent_list_streams(

@@ -66,7 +66,7 @@ dist_agent_error_t list_queues(Agent& agent, std::string from, const std::string
     if (!reply.ok()) return reply.fail("the list of streams");
     machine::AnswerReader reader = reply.reader();
     for (machine::QueueItem item; reader.take(item);) {
-      queues[std::string(text_in(item.name))] = {item.rules, item.delayed};
+      queues[std::string(text_in(item.name))] = {item.rules, item.delayed, item.deleted};
       from = machine::successor(item.name);
     }
     has_more = reader.answer().more;
@@ -101,7 +101,8 @@ dist_agent_stream_info_t info_of(const machine::StreamItem& item, const machine:
                                 : 1e9 / static_cast<double>(rules.start_interval.count),
                     .backoff_ms = in_ms(rules.backoff),
                     .backoff_max_ms = in_ms(rules.backoff_max),
-                    .results_ms = in_ms(rules.results_age)}};
+                    .results_ms = in_ms(rules.results_age)},
+          .deleted = std::min(queue.deleted, item.last + 1 - item.first)};
 }
 
 using VisitStream = void (*)(void* context, const dist_agent_stream_info_t* stream);
@@ -112,7 +113,7 @@ dist_agent_error_t visit_streams(Agent& agent, const std::string& first, const s
   if (visit == nullptr) return null_pointer();
   const Nanos deadline = deadline_in(timeout_ms);
   QueueItems queues;
-  if (first.starts_with(stream_name(DIST_AGENT_QUEUE, ""))) {
+  if (machine::has_job_ids(first)) {
     if (const auto error = list_queues(agent, first, end, deadline, queues)) return error;
   }
   return list_streams(agent, first, end, deadline, [&](const auto& item) {

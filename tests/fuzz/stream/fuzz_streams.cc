@@ -44,27 +44,56 @@ void job_command(Driven& driven, fuzz::Input& input, const Request& model) {
     std::array<std::byte, 200> answer{};
     (void)driven.machine().query(encoded(made), answer);
   } else {
+    const std::string result = entry_of(entry_of("", small(8)));
     if (request.kind == Kind::kReport) request.lease = model.lease;
-    append_item(Settlement{model.position.value,
-                           1,
-                           static_cast<Verdict>(small(8)),
-                           {},
-                           {},
-                           Nanos{small(3)} + kBackoff,
-                           bytes_of("why")},
-                made.value);
+    append_item(
+        Settlement{model.position.value, 1, static_cast<Verdict>(small(10)), bytes_of(kNoSubmitter),
+                   bytes_of(result), Nanos{small(3)} + kBackoff, bytes_of("why")},
+        made.value);
   }
   driven.apply(made);
 }
 
+// Of level 7.
+void queue_command(Driven& driven, fuzz::Input& input, const Request& model) {
+  const auto small = [&input](unsigned count) { return input.take<std::uint8_t>() % count; };
+  constexpr std::array kKinds = {Kind::kSetQueue, Kind::kBury, Kind::kDeleteLetter,
+                                 Kind::kAwaitEnds, Kind::kListQueues};
+  OfStream made{{.kind = kKinds[small(kKinds.size())], .key = model.key}};
+  Request& request = made.request;
+  const std::string entry = entry_of(entry_of("", small(8)));
+  if (request.kind == Kind::kSetQueue) {
+    request.limit = 1 + small(kAllRules);
+    append_item(QueueRules{small(4) == 0, seconds(small(3)), seconds(1 + small(3)),
+                           seconds(small(9)), seconds(small(40))},
+                made.value);
+  } else if (request.kind == Kind::kBury) {
+    request.after = model.after;
+    append_item(
+        Burial{{model.position.value, 0, Verdict::kDead, bytes_of(kNoSubmitter), bytes_of(entry)},
+               {bytes_of(entry)}},
+        made.value);
+  } else if (request.kind == Kind::kDeleteLetter) {
+    request.after = model.after;
+    request.position = model.position;
+  } else if (request.kind == Kind::kAwaitEnds) {
+    append_item(PositionItem{small(8)}, made.value);
+  }
+  driven.apply(raise_level(kLevelResults.value));
+  driven.apply(made);
+  std::array<std::byte, 200> answer{};
+  (void)driven.machine().query(encoded(made), answer);
+}
+
 void command(Driven& driven, fuzz::Input& input) {
   const auto small = [&input](unsigned count) { return input.take<std::uint8_t>() % count; };
-  const std::string name = std::array{"q/a", "i/b", "c", "s/"}[small(4)];
+  const std::string name =
+      std::array{"q/a", "i/b", "c", "s/", "q/a", "d/a", "e/a", "q/a"}[small(8)];
   const Stream* const stream = driven.machine().state().streams.find(bytes_of(name));
   const std::uint64_t id = stream == nullptr ? 1 : stream->id.value, lease = 2 + small(2);
   const std::uint64_t near = (stream == nullptr ? 1 : stream->first) + small(4);
   const std::string payload = entry_of(std::string(small(50), 'x'));
-  switch (small(20)) {
+  switch (small(22)) {
     case 0:
       driven.apply(declare(name, {.is_queue = small(2) == 0,
                                   .is_temporary = small(8) == 0,
@@ -112,11 +141,11 @@ void command(Driven& driven, fuzz::Input& input) {
       if (small(4) == 0) driven.apply(remove_stream(name));
       break;
     default:
-      job_command(driven, input,
-                  {.key = bytes_of(name),
-                   .lease = LeaseId{lease},
-                   .position = LogPosition{near},
-                   .after = id});
+      (small(5) == 0 ? queue_command : job_command)(driven, input,
+                                                    {.key = bytes_of(name),
+                                                     .lease = LeaseId{lease},
+                                                     .position = LogPosition{near},
+                                                     .after = id});
   }
 }
 
@@ -161,7 +190,7 @@ void check_built_note(fuzz::Input& input) {
         agent::LiveEvent{.name = bytes_of(small(2) == 0 ? "a" : "b"), .data = bytes_of("event")},
         events);
   }
-  agent::Note note{.type = static_cast<agent::Note::Type>(small(6)),
+  agent::Note note{.type = static_cast<agent::Note::Type>(small(14)),
                    .name = bytes_of("a"),
                    .sender = bytes_of("b"),
                    .data = events};

@@ -116,6 +116,41 @@ TEST(Rights, ASubmitterReachesAJobOnlyByItsId) {
   EXPECT_FALSE(may({.kind = Kind::kPurge, .key = bytes_of("d/printer")}));
 }
 
+TEST(Rights, ASubmitterReadsAResultOnlyByItsIdAndChangesNoRule) {
+  const Bytes results = bytes_of("e/printer");
+  const Revision id{agent::kJobIdsFirst};
+  EXPECT_TRUE(may({.kind = Kind::kReadJob, .key = results, .revision = id}));
+  EXPECT_FALSE(may({.kind = Kind::kReadJob, .key = bytes_of("e/other"), .revision = id}));
+  EXPECT_FALSE(may(read_stream("e/printer", 1)));
+  Request pieces{.kind = Kind::kReadStream, .key = results, .revision = Revision{1}};
+  EXPECT_FALSE(may(pieces));
+  pieces.lease = LeaseId{id.value};
+  EXPECT_TRUE(may(pieces));
+  EXPECT_TRUE(may(read_stream("e/jobs.a", 1)));
+  EXPECT_FALSE(may(publish("e/jobs.a", {entry_of("")})) || may(remove_stream("e/jobs.a")));
+  EXPECT_TRUE(may({.kind = Kind::kAwaitEnds, .key = bytes_of("q/printer")}));
+  EXPECT_FALSE(may({.kind = Kind::kAwaitEnds, .key = bytes_of("q/other")}));
+  EXPECT_FALSE(may({.kind = Kind::kSetQueue, .key = bytes_of("q/printer")}) ||
+               may({.kind = Kind::kDeleteLetter, .key = bytes_of("d/printer")}));
+  EXPECT_FALSE(may({.kind = Kind::kListQueues}));
+}
+
+TEST(Rights, ACancelWritesOnlyAFailureOfItsOwnJob) {
+  const auto may_cancel = [](std::uint64_t id, bool is_failure) {
+    const agent::Buffer result = agent::encode(
+        agent::Entry{.id = id, .is_failure = is_failure, .sender = bytes_of("agent-1")});
+    agent::Buffer value;
+    append_item(Settlement{.position = 1, .results = bytes_of(kNoSubmitter), .result = result},
+                value);
+    return may({.kind = Kind::kCancel,
+                .key = bytes_of("q/printer"),
+                .value = value,
+                .revision = Revision{agent::kJobIdsFirst}});
+  };
+  EXPECT_TRUE(may_cancel(agent::kJobIdsFirst, true));
+  EXPECT_FALSE(may_cancel(agent::kJobIdsFirst, false) || may_cancel(agent::kJobIdsFirst + 1, true));
+}
+
 TEST(Rights, TheKeysOfTheGatewayNeedThoseOfItsClients) {
   EXPECT_TRUE(may(put("nats/kv/notes/color", "")) && may(put("natsume", "")));
   EXPECT_FALSE(may(put("nats/kv/other/color", "")) || may(erase("nats/consumers/a/b")));
