@@ -1,9 +1,15 @@
 """Agents, messages, a registry, services and balancing for the programs of a Ringroad cluster.
 
 agent.py        a program with a name: calls, jobs, topics, inboxes, leaders and presence
-async_agent.py  the same for asyncio
-sources.py      what an agent reads: events, letters, parts of replies, results and presence
-serving.py      the threads that answer an agent's calls and jobs
+queues.py       its methods for jobs
+keys.py         its registry
+async_agent.py  the same for asyncio; async_keys.py for the registry
+infos.py        what it reports of agents, streams and jobs
+sources.py      what it reads: events, letters and presence; also calls.py and results.py
+writes.py       what it writes: events, jobs and letters
+serving.py      the threads that answer its calls and jobs; dispatcher.py for tasks
+deliveries.py   a handler's request, and the answer to it
+waiters.py      how a thread or a task waits for the library
 stopping.py     an orderly stop at SIGTERM
 node.py         the attachment to a node: send, broadcast, receive, request and reply, asyncio
 arrivals.py     what comes from there: messages, replies and outcomes
@@ -15,19 +21,23 @@ library.py      libringroad by ctypes, for the others
 """
 from ringroad.agent import Agent, AgentInfo, JobInfo, StreamInfo, Term, Topic
 from ringroad.async_agent import AsyncAgent
+from ringroad.deliveries import Request
 from ringroad.errors import (AgentError, Closed, Denied, Disconnected, Failed, Full, HistoryLost,
                              InvalidArgument, Lost, NameTaken, NoReceiver, NotConnected, NotFound,
-                             NotLast, Pass, RegistryError, Reject, Retry, RingroadError, TimedOut,
-                             TooLarge, Unavailable, Undelivered, Unsupported, WouldBlock)
+                             NotLast, Pass, Postpone, RegistryError, Reject, Retry, RingroadError,
+                             TimedOut, TooLarge, Unavailable, Undelivered, Unsupported, WouldBlock)
 from ringroad.node import HIGH, LOW, NORMAL, Claim, Message, Node, Outcome
 from ringroad.registry import Event, Item, Lease, Registry, Write
-from ringroad.serving import Request, Service
+from ringroad.results import JobResult
+from ringroad.serving import Service
 from ringroad.sources import Change, DeadLetter, Done, Entry, Source
+from ringroad.writes import Written
 
 __all__ = ["HIGH", "LOW", "NORMAL", "Agent", "AgentError", "AgentInfo", "AsyncAgent", "Change",
            "Claim", "Closed", "DeadLetter", "Denied", "Disconnected", "Done", "Entry", "Event",
-           "Failed", "Full", "HistoryLost", "InvalidArgument", "Item", "JobInfo", "Lease", "Lost",
-           "Message", "NameTaken", "NoReceiver", "Node", "NotConnected", "NotFound", "NotLast",
-           "Outcome", "Pass", "Registry", "RegistryError", "Reject", "Request", "Retry",
-           "RingroadError", "Service", "Source", "StreamInfo", "Term", "TimedOut", "TooLarge",
-           "Topic", "Unavailable", "Undelivered", "Unsupported", "WouldBlock", "Write"]
+           "Failed", "Full", "HistoryLost", "InvalidArgument", "Item", "JobInfo", "JobResult",
+           "Lease", "Lost", "Message", "NameTaken", "NoReceiver", "Node", "NotConnected",
+           "NotFound", "NotLast", "Outcome", "Pass", "Postpone", "Registry", "RegistryError",
+           "Reject", "Request", "Retry", "RingroadError", "Service", "Source", "StreamInfo", "Term",
+           "TimedOut", "TooLarge", "Topic", "Unavailable", "Undelivered", "Unsupported",
+           "WouldBlock", "Write", "Written"]

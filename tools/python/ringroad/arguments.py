@@ -12,8 +12,10 @@ import time
 import typing
 
 from ringroad.errors import AGENT_INVALID, AgentError, agent_error
-from ringroad.library import AgentFollow, AgentKeep, AgentWrite, Buffer, load_agents
+from ringroad.library import (AgentFollow, AgentKeep, AgentQueueSettings, AgentWrite, Buffer,
+                              buffer_of, load_agents)
 
+TIMEOUT = 10  # longer than an election, a restart of the node, or the lease of a killed agent
 Data = Buffer  # or a str, which is sent as UTF-8
 Kind = typing.Literal["topic", "queue", "inbox", "dead letters"]
 _NO_AGE, _ALL_COPIES = (1 << 64) - 1, (1 << 32) - 1
@@ -48,7 +50,9 @@ def bytes_of(data: Data) -> bytes:
     """A copy, unless it cannot change. A write may outlast its call, after ctrl-C."""
     if isinstance(data, bytes):
         return data
-    return data.encode() if isinstance(data, str) else memoryview(data).tobytes()
+    if isinstance(data, str):
+        return data.encode()
+    return buffer_of(data, "bytes, another buffer or a str").tobytes()
 
 
 def sized(data: Data) -> tuple[bytes, int]:
@@ -82,11 +86,28 @@ def job_id_of(number: int) -> int:
     return count_of(number, "a job's id", (1 << 64) - 1, least=0)
 
 
+def _duration_ms(seconds: float, what: str, least: int = 1) -> int:
+    return count_of(seconds * 1000, f"{what}, in ms,", int(_FOR_EVER) * 1000, least)
+
+
 def write_of(key: str | None, key_window: float | None, delay: float = 0) -> AgentWrite:
-    most = int(_FOR_EVER) * 1000
-    window_ms = 0 if key_window is None else count_of(key_window * 1000, "key_window, in ms,", most)
-    return AgentWrite(maybe_name_of(key), window_ms,
-                      count_of(delay * 1000, "delay, in ms,", most, least=0))
+    window_ms = 0 if key_window is None else _duration_ms(key_window, "key_window")
+    return AgentWrite(maybe_name_of(key), window_ms, _duration_ms(delay, "delay", least=0))
+
+
+def queue_settings_of(paused: bool | None = None, rate: float | None = None,
+                      backoff: float | None = None, backoff_max: float | None = None,
+                      results: float | None = None) -> tuple[AgentQueueSettings, int]:
+    """The settings, and a DIST_AGENT_SET_ bit for each one that is given."""
+    settings = AgentQueueSettings(bool(paused), rate or 0)
+    if backoff is not None:
+        settings.backoff_ms = _duration_ms(backoff, "backoff")
+    if backoff_max is not None:
+        settings.backoff_max_ms = _duration_ms(backoff_max, "backoff_max")
+    if results is not None:
+        settings.results_ms = _duration_ms(results, "results", least=0)
+    given = (paused, rate, backoff, backoff_max, results)
+    return settings, sum(1 << bit for bit, value in enumerate(given) if value is not None)
 
 
 def choice_of(word: object, what: str, words: tuple[object, ...]) -> int:
@@ -103,6 +124,16 @@ def timeout_ms(seconds: float | None) -> int:
 def deadline_in(seconds: float | None) -> float:
     """On the clock of time.monotonic()."""
     return math.inf if seconds is None else time.monotonic() + seconds
+
+
+def ms_until(deadline: float) -> int:
+    return timeout_ms(deadline - time.monotonic())
+
+
+def seconds_until(deadline: float) -> float | None:
+    """None: there is no deadline."""
+    left = deadline - time.monotonic()
+    return None if left > _FOR_EVER else max(0, left)
 
 
 def keep_of(keep: str | None, when_full: WhenFull | None, attempts: int | None,

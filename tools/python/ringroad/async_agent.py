@@ -1,56 +1,50 @@
-"""Agents for asyncio. Each method lets a helper thread call that of agent.py, and awaits it.
+"""Agents for asyncio. The methods are those of agent.py and queues.py.
 
-A cancelled write may still be done. A cancelled read loses nothing: the next read gets its result.
+Calls, writes, reads and handlers wait without a thread. Short requests, such as declare() or
+inspect(), share three threads per agent. Only opening, closing and lead() take a thread each.
+
+Cancelling a call revokes it at the callee. A cancelled write may still be done. A cancelled next()
+loses nothing: the next read gets its result.
 """
 from __future__ import annotations
 
 import asyncio
 import functools
 import inspect
+import math
 import typing
 
-from ringroad import helpers
-from ringroad.agent import TIMEOUT, Agent, Term, Topic
-from ringroad.arguments import Data, Since
+from ringroad import calls, results
+from ringroad.agent import Agent, Term, Topic
+from ringroad.arguments import TIMEOUT, Data, Since, deadline_in, write_of
+from ringroad.async_keys import AsyncKeys
 from ringroad.attachment import Owned
-from ringroad.serving import Request, Service
-from ringroad.sources import Source
-from ringroad.stopping import closing_at_sigterm
+from ringroad.dispatcher import AsyncHandler, Dispatcher
+from ringroad.results import KEY_WINDOW, JobResult
+from ringroad.serving import Service
+from ringroad.sources import Done, Entry, Source
+from ringroad.twins import Twin, in_own_thread, pooled
+from ringroad.waiters import Coroutine, TaskWaiter, Waiter
+from ringroad.writes import StreamWrite, Written, write_if_last
 
 T = typing.TypeVar("T")
 B = typing.TypeVar("B")  # what blocks
 A = typing.TypeVar("A")  # its twin for asyncio
 if typing.TYPE_CHECKING:  # Python 3.9 has no ParamSpec
     P = typing.ParamSpec("P")
-Coroutine = typing.Coroutine[typing.Any, typing.Any, T]
-H = typing.TypeVar("H", bound=typing.Callable[[Request], Coroutine[typing.Optional[Data]]])
-
-
-async def _run(call: typing.Callable[[], T]) -> T:
-    """What a cancelled call has opened is closed."""
-    future = helpers.start(call)
-    try:
-        return await asyncio.wrap_future(future)
-    except asyncio.CancelledError:
-        helpers.abandon(future, lambda made: isinstance(made, (Agent, Term)) and made.close())
-        raise
-
-
-class _Twin(typing.Generic[B]):
-    """`blocking` is the object for threads that does the work."""
-
-    def __init__(self, blocking: B) -> None:
-        self.blocking = blocking
+H = typing.TypeVar("H", bound=AsyncHandler)
+_POOL_THREADS = 3
 
 
 class Opening(typing.Generic[A]):
     """What is still to be opened: by `await`, `async with` or, for a source, `async for`."""
 
-    def __init__(self, call: typing.Callable[[], B], twin: typing.Callable[[B], A]) -> None:
-        self._call, self._twin = call, twin
+    def __init__(self, call: typing.Callable[[], Coroutine[B]],
+                 twin: typing.Callable[[B, Waiter], A], waiter: Waiter) -> None:
+        self._call, self._twin, self._waiter = call, twin, waiter
 
     async def _open(self) -> A:
-        return self._twin(await _run(self._call))
+        return self._twin(await self._call(), self._waiter)
 
     def __await__(self) -> typing.Generator[typing.Any, None, A]:
         return self._open().__await__()
@@ -64,43 +58,47 @@ class Opening(typing.Generic[A]):
         await self._opened.__aexit__(*raised)
 
     async def __aiter__(self: Opening[AsyncSource[T]]) -> typing.AsyncIterator[T]:
-        async for found in await self:
-            yield found
+        source = await self
+        try:
+            async for found in source:
+                yield found
+        finally:
+            source.give_back()
 
 
-def _awaited(method: typing.Callable[typing.Concatenate[B, P], T]
-             ) -> typing.Callable[typing.Concatenate[_Twin[B], P], Coroutine[T]]:
+def _opening(method: typing.Callable[typing.Concatenate[Twin[B], P], Coroutine[T]],
+             twin: typing.Callable[[T, Waiter], A]
+             ) -> typing.Callable[typing.Concatenate[Twin[B], P], Opening[A]]:
     @functools.wraps(method)
-    async def call(self: _Twin[B], /, *arguments: P.args, **named: P.kwargs) -> T:
-        return await _run(lambda: method(self.blocking, *arguments, **named))
-    return call
-
-
-def _opening(method: typing.Callable[typing.Concatenate[B, P], T], twin: typing.Callable[[T], A]
-             ) -> typing.Callable[typing.Concatenate[_Twin[B], P], Opening[A]]:
-    @functools.wraps(method)
-    def call(self: _Twin[B], /, *arguments: P.args, **named: P.kwargs) -> Opening[A]:
-        return Opening(lambda: method(self.blocking, *arguments, **named), twin)
+    def call(self: Twin[B], /, *arguments: P.args, **named: P.kwargs) -> Opening[A]:
+        return Opening(lambda: method(self, *arguments, **named), twin, self._waiter)
     return call
 
 
 def _reading(method: typing.Callable[typing.Concatenate[B, P], Source[T]]
-             ) -> typing.Callable[typing.Concatenate[_Twin[B], P], Opening[AsyncSource[T]]]:
-    twin: typing.Callable[[typing.Any], AsyncSource[T]] = AsyncSource
-    return _opening(method, twin)
+             ) -> typing.Callable[typing.Concatenate[Twin[B], P], Opening[AsyncSource[T]]]:
+    twin: typing.Callable[[typing.Any, Waiter], AsyncSource[T]] = AsyncSource
+    return _opening(pooled(method), twin)
+
+
+def _source(waiter: Waiter,
+            call: typing.Callable[[], Coroutine[Source[T]]]) -> Opening[AsyncSource[T]]:
+    twin: typing.Callable[[typing.Any, Waiter], AsyncSource[T]] = AsyncSource
+    return Opening(call, twin, waiter)
 
 
 class AsyncSource(Owned, typing.Generic[T]):
     """As Source, for one task at a time."""
 
-    def __init__(self, blocking: Source[T]) -> None:
-        self.blocking = blocking
+    def __init__(self, blocking: Source[T], waiter: Waiter) -> None:
+        self.blocking, self._waiter = blocking, waiter
         self._reading: asyncio.Future[T | None] | None = None  # outlasts a task that gives up
 
     async def next(self, timeout: float | None = None) -> T | None:
-        if self._reading is None:
-            self._reading = asyncio.wrap_future(helpers.start(self.blocking.next))
-            self._reading.add_done_callback(lambda read: read.exception())  # or asyncio logs it
+        if self._reading is None or self._reading.cancelled():
+            self._reading = asyncio.ensure_future(self.blocking._next(self._waiter, math.inf))
+            # asyncio logs an exception that nobody retrieves.
+            self._reading.add_done_callback(lambda read: read.cancelled() or read.exception())
         reading = self._reading
         await asyncio.wait([reading], timeout=timeout)
         if not reading.done():
@@ -121,37 +119,50 @@ class AsyncSource(Owned, typing.Generic[T]):
         return self
 
     async def __aexit__(self, kind: object, *_: object) -> None:
-        await (self.close() if kind is None else _run(self.give_back))
+        if kind is None:
+            await self.close()
+        else:
+            self.give_back()
 
     async def close(self) -> None:
-        # What a helper has read meanwhile, the program has not seen.
-        await _run(self.give_back if self._reading else self.blocking.close)
+        if self._reading:  # the program has not seen what that has read
+            self.give_back()
+        else:
+            self.blocking.close()
 
     def give_back(self) -> None:
         self.blocking.give_back()
 
 
-class AsyncService(_Twin[Service]):
+class AsyncService(Twin[Service]):
     """A decorator for an `async def`. It holds up the event loop for one write to the cluster."""
 
     def __call__(self, handler: H) -> H:
         if not inspect.iscoroutinefunction(handler):
             raise TypeError("a handler of an AsyncAgent is an `async def`")
-        loop = asyncio.get_running_loop()
-        self.blocking(
-            lambda request: asyncio.run_coroutine_threadsafe(handler(request), loop).result())
+        service, loop = self.blocking, asyncio.get_running_loop()
+        service._start(
+            lambda source: Dispatcher(service._agent, source, handler, service._workers, loop), 1)
         return typing.cast(H, handler)
 
-    close = _awaited(Service.close)
+    close = in_own_thread(Service.close)
 
 
-class AsyncTopic(_Twin[Topic]):
-    publish = _awaited(Topic.publish)
-    publish_if_last = _awaited(Topic.publish_if_last)
+class AsyncTopic(Twin[Topic]):
+    async def publish(self, *events: Data, key: str | None = None, key_window: float | None = None,
+                      timeout: float | None = TIMEOUT) -> Written:
+        return await StreamWrite(self.blocking.agent._handle, "topic", self.blocking.name, events,
+                                 write_of(key, key_window),
+                                 deadline_in(timeout)).perform(self._waiter)
+
+    async def publish_if_last(self, last: int, event: Data, timeout: float | None = TIMEOUT) -> int:
+        return await write_if_last(self._waiter, self.blocking.agent._handle, self.blocking.name,
+                                   last, event, timeout)
+
     follow = _reading(Topic.follow)
 
 
-class AsyncTerm(_Twin[Term]):
+class AsyncTerm(Twin[Term]):
     @property
     def number(self) -> int:
         return self.blocking.number
@@ -160,8 +171,11 @@ class AsyncTerm(_Twin[Term]):
     def lost(self) -> bool:
         return self.blocking.lost
 
-    put = _awaited(Term.put)
-    close = _awaited(Term.close)
+    put = pooled(Term.put)
+
+    async def close(self) -> None:
+        """Resigns."""
+        self.blocking.close()
 
     async def __aenter__(self) -> AsyncTerm:
         return self
@@ -170,15 +184,17 @@ class AsyncTerm(_Twin[Term]):
         await self.close()
 
 
-class AsyncAgent(_Twin[Agent]):
+class AsyncAgent(Twin[Agent]):
     """Takes the arguments of Agent. `async with` or `await` opens it."""
 
     def __init__(self, name: str | None = None, node: int = 0, **options: typing.Any) -> None:
         self._open = functools.partial(Agent, name, node, **options)
+        self._waiter = TaskWaiter(_POOL_THREADS)
 
     async def __aenter__(self) -> AsyncAgent:
         if "blocking" not in vars(self):
-            self.blocking = await _run(self._open)
+            self.blocking = await self._waiter.call_long(self._open, Agent.close)
+            self.keys = AsyncKeys(self.blocking.keys)
         return self
 
     def __await__(self) -> typing.Generator[typing.Any, None, AsyncAgent]:
@@ -189,7 +205,7 @@ class AsyncAgent(_Twin[Agent]):
 
     if not typing.TYPE_CHECKING:
         def __getattr__(self, name: str) -> typing.NoReturn:
-            if name == "blocking":
+            if name in ("blocking", "keys"):
                 raise ValueError("this agent is not open: use `async with`, or await it")
             raise AttributeError(f"an agent has no {name}")
 
@@ -207,39 +223,91 @@ class AsyncAgent(_Twin[Agent]):
 
     def serve(self, name: str | None = None, *, workers: int = 1, window: int | None = None,
               timeout: float | None = TIMEOUT) -> AsyncService:
-        """As Agent.serve(). Up to `workers` handlers run at once, as tasks of this event loop."""
+        """As Agent.serve(). Up to `workers` handlers run at once, as tasks of this event loop.
+
+        A task is cancelled when its request is revoked, or when the grace of close() is over.
+        """
         return AsyncService(self.blocking.serve(name, workers=workers, window=window,
-                                                timeout=timeout))
+                                                timeout=timeout), self._waiter)
 
     def consume(self, topic: str, group: str, *, since: Since = "now", workers: int = 1,
                 window: int | None = None, timeout: float | None = TIMEOUT) -> AsyncService:
         """As Agent.consume(), with handlers as for serve()."""
         return AsyncService(self.blocking.consume(topic, group, since=since, workers=workers,
-                                                  window=window, timeout=timeout))
+                                                  window=window, timeout=timeout), self._waiter)
 
     async def wait(self, timeout: float | None = None) -> bool:
         """As Agent.wait()."""
-        with closing_at_sigterm():
-            return await _run(lambda: self.blocking.wait(timeout))
+        return await self.blocking._wait(self._waiter, timeout)
 
-    close = _awaited(Agent.close)
-    call = _awaited(Agent.call)
-    call_parts = _reading(Agent.call_parts)
-    submit = _awaited(Agent.submit)
-    inspect = _awaited(Agent.inspect)
-    cancel = _awaited(Agent.cancel)
-    resubmit = _awaited(Agent.resubmit)
-    map = _reading(Agent.map)
+    async def call(self, name: str, data: Data = b"", timeout: float | None = TIMEOUT) -> bytes:
+        """As Agent.call(). Cancelling the task revokes the call."""
+        return await calls.call(self._waiter, self.blocking._handle, name, data, timeout)
+
+    def call_parts(self, name: str, data: Data = b"",
+                   timeout: float | None = TIMEOUT) -> Opening[AsyncSource[bytes]]:
+        """As Agent.call_parts(). Leaving `async for` or `async with` early revokes the call."""
+        return _source(self._waiter, lambda: calls.call_parts(
+            self._waiter, self.blocking._handle, name, data, timeout))
+
+    async def submit(self, queue: str, *jobs: Data, delay: float = 0, key: str | None = None,
+                     key_window: float | None = None, timeout: float | None = TIMEOUT) -> Written:
+        """As Agent.submit()."""
+        return await StreamWrite(self.blocking._handle, "queue", queue, jobs,
+                                 write_of(key, key_window, delay),
+                                 deadline_in(timeout)).perform(self._waiter)
+
+    def map(self, queue: str, payloads: typing.Iterable[Data], *, deadline: float | None = None,
+            window: int = 64, keys: typing.Iterable[str] | None = None,
+            key_window: float = KEY_WINDOW) -> Opening[AsyncSource[Done]]:
+        """As Agent.map(). A helper thread reads payloads that have no length, like a generator."""
+        return _source(self._waiter, lambda: results.map_jobs(
+            self._waiter, self.blocking._handle, queue, payloads, deadline, window, keys,
+            key_window))
+
+    async def result(self, queue: str, job: int, timeout: float | None = TIMEOUT) -> JobResult:
+        """As Agent.result()."""
+        return await results.result(self._waiter, self.blocking._handle, queue, job, timeout)
+
+    async def send(self, to: str, data: Data, timeout: float | None = TIMEOUT) -> None:
+        """As Agent.send()."""
+        await StreamWrite(self.blocking._handle, "inbox", to, [data], None,
+                          deadline_in(timeout)).perform(self._waiter)
+
+    def inbox(self, *, window: int = 1) -> Opening[AsyncSource[Entry]]:
+        """As Agent.inbox()."""
+        async def open_inbox() -> Source[Entry]:
+            return self.blocking.inbox(window=window)
+        return _source(self._waiter, open_inbox)
+
+    async def publish(self, topic: str, *events: Data, key: str | None = None,
+                      key_window: float | None = None, timeout: float | None = TIMEOUT) -> Written:
+        """As Agent.publish()."""
+        return await self._topic(topic).publish(*events, key=key, key_window=key_window,
+                                                timeout=timeout)
+
+    async def publish_if_last(self, topic: str, last: int, event: Data,
+                              timeout: float | None = TIMEOUT) -> int:
+        """As Agent.publish_if_last()."""
+        return await self._topic(topic).publish_if_last(last, event, timeout)
+
+    def _topic(self, name: str) -> AsyncTopic:
+        return AsyncTopic(Topic(self.blocking, name), self._waiter)
+
+    close = in_own_thread(Agent.close)
+    inspect = pooled(Agent.inspect)
+    jobs = pooled(Agent.jobs)
+    cancel = pooled(Agent.cancel)
+    resubmit = pooled(Agent.resubmit)
+    delete_dead_letter = pooled(Agent.delete_dead_letter)
+    pause = pooled(Agent.pause)
+    resume = pooled(Agent.resume)
     dead_letters = _reading(Agent.dead_letters)
-    send = _awaited(Agent.send)
-    inbox = _reading(Agent.inbox)
-    topic = _opening(Agent.topic, AsyncTopic)
-    publish = _awaited(Agent.publish)
-    publish_if_last = _awaited(Agent.publish_if_last)
+    topic = _opening(pooled(Agent.topic), AsyncTopic)
     follow = _reading(Agent.follow)
-    declare = _awaited(Agent.declare)
-    remove = _awaited(Agent.remove)
-    streams = _awaited(Agent.streams)
-    agents = _awaited(Agent.agents)
+    declare = pooled(Agent.declare)
+    remove = pooled(Agent.remove)
+    streams = pooled(Agent.streams)
+    agents = pooled(Agent.agents)
     presence = _reading(Agent.presence)
-    lead = _opening(Agent.lead, AsyncTerm)
+    lead = _opening(in_own_thread(Agent.lead, Term.close), AsyncTerm)

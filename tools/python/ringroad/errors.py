@@ -6,7 +6,11 @@ import ctypes
 # Of dist_net_error_t.
 WOULD_BLOCK, DISCONNECTED, NOT_CONNECTED, UNAVAILABLE, TIMEOUT = -1, -5, -7, -14, -16
 REGISTRY_TIMED_OUT, REGISTRY_COMPACTED = -4, 3  # of dist_registry_error_t
-AGENT_TIMEOUT, AGENT_FAILED, AGENT_INVALID, AGENT_CLOSED = -1, -3, -7, -12  # of dist_agent_error_t
+# Of dist_agent_error_t.
+AGENT_TIMEOUT, AGENT_FAILED, AGENT_INVALID, AGENT_NOT_FOUND = -1, -3, -7, -8
+AGENT_CLOSED, AGENT_DISCONNECTED = -12, -13
+FORK_ADVICE = ("was opened before os.fork(), as with gunicorn --preload; fix: open another in each "
+               "child process, on first use or in gunicorn's post_fork hook")
 
 
 class RingroadError(Exception):
@@ -96,6 +100,10 @@ class Retry(Failed):
         self.after = after
 
 
+class Postpone(Retry):
+    """As Retry, but it uses no attempt: for a rate limit, or a service that is down."""
+
+
 class Reject(Failed):
     """A handler raises it to fail its job for good."""
 
@@ -124,7 +132,7 @@ class InvalidArgument(AgentError, ValueError):
 
 
 class NotFound(AgentError):
-    """There is no such topic or queue."""
+    """There is no such topic or queue, or a job's result is unknown."""
 
 
 class Lost(AgentError):
@@ -165,9 +173,15 @@ _REGISTRY_CLASSES: dict[int, type[RegistryError]] = {
 
 _AGENT_CLASSES: dict[int, type[AgentError]] = {
     AGENT_TIMEOUT: AgentTimedOut, -2: NoReceiver, AGENT_FAILED: Failed, -4: NameTaken, -5: Full,
-    -6: TooLarge, AGENT_INVALID: InvalidArgument, -8: NotFound, -9: Lost, -10: Unavailable,
-    -11: AgentUnsupported, AGENT_CLOSED: Closed, -13: AgentDisconnected, -15: Denied,
-    -16: NotLast}
+    -6: TooLarge, AGENT_INVALID: InvalidArgument, AGENT_NOT_FOUND: NotFound, -9: Lost,
+    -10: Unavailable, -11: AgentUnsupported, AGENT_CLOSED: Closed,
+    AGENT_DISCONNECTED: AgentDisconnected, -15: Denied, -16: NotLast}
+
+
+def is_node_away(error: RingroadError) -> bool:
+    """Whether an attachment has failed because the dataplane does not run."""
+    has_net_code = not isinstance(error, (AgentError, RegistryError))
+    return has_net_code and error.code in (UNAVAILABLE, DISCONNECTED)
 
 
 def last_error(library: ctypes.CDLL) -> RingroadError:
@@ -189,7 +203,9 @@ def registry_error(library: ctypes.CDLL, code: int, registry: ctypes.c_void_p) -
 
 def agent_error(library: ctypes.CDLL, code: int, text: str | None = None) -> AgentError:
     """With that text, or else with that of this thread's last error."""
-    if text is None:
+    if code == AGENT_DISCONNECTED:
+        text = f"this agent {FORK_ADVICE}"
+    elif text is None:
         text = library.dist_agent_last_error().decode(errors="replace")
     reason = library.dist_agent_strerror(code).decode().removeprefix("DIST_AGENT_")
     return _AGENT_CLASSES.get(code, AgentError)(text, code, reason=reason)

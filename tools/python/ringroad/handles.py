@@ -32,6 +32,7 @@ def check(code: int) -> None:
 
 class Handle:
     """`with handle as pointer` keeps it from being freed. That raises Closed after close()."""
+    on_close: typing.Callable[[], None] | None = None  # wakes a task that waits for a source
 
     def __init__(self, what: str, free: Function, agent: Handle | None = None) -> None:
         self.what, self.pointer, self.is_closed = what, ctypes.c_void_p(), False
@@ -66,14 +67,18 @@ class Handle:
                 self._agent.__exit__()
 
     def close(self) -> None:
-        """It does not wait for the users. An agent closes its handles, too."""
+        """Does not wait for the users, but wakes those of a source. An agent closes its handles."""
         with self._counting.lock:
             if self.is_closed:
                 return
             self.is_closed = True
-            handles = self._handles.copy()
+            handles, is_in_use = self._handles.copy(), self._users > 1
         for handle in handles:
             handle.close()
+        if is_in_use and self._free is load_agents().dist_agent_source_close:
+            load_agents().dist_agent_source_stop(self.pointer)
+        if on_close := self.on_close:
+            on_close()
         self.__exit__()
 
     def call(self, function: Function, *arguments: object) -> None:
@@ -97,6 +102,15 @@ class Handle:
         """A new handle of this agent, from a function that may wait."""
         return interruptibly(
             lambda: Handle(what, free, self).fill(function, self.pointer, *arguments), Handle.close)
+
+    def source(self, what: str, function: Function, *arguments: object) -> Handle:
+        """A new source of this agent. It calls the function in this thread."""
+        return Handle(what, load_agents().dist_agent_source_close, self).fill(
+            function, self.pointer, *arguments)
+
+    def make_source(self, what: str, function: Function, *arguments: object) -> Handle:
+        """As source(), from a function that may wait."""
+        return self.make(what, load_agents().dist_agent_source_close, function, *arguments)
 
 
 def message_at(pointer: ctypes.c_void_p) -> tuple[AgentMessage, bytes]:

@@ -2,10 +2,11 @@
 
 Python handles ctrl-C in its main thread, and only between two calls of the library. A write cannot
 be cut into short calls, since each might be done. So a helper makes the call, and the main thread
-waits for the helper. Tasks of asyncio do the same.
+waits for the helper. Tasks of asyncio do the same where the library has no non-blocking function.
 
 The pools of the standard library do not fit. They have few threads, and hold up the program's end.
 """
+import collections
 import concurrent.futures
 import contextvars
 import queue
@@ -65,15 +66,57 @@ class Helpers(Renewed):
 start = Helpers().start
 
 
+class Pool(Renewed):
+    """Makes calls in order, in at most `size` helpers. A call that is queued can be cancelled."""
+    _queued: collections.deque[tuple[Future[typing.Any], typing.Callable[[], object]]]
+
+    def __init__(self, size: int) -> None:
+        super().__init__()
+        self._size = size
+
+    def renew(self) -> None:
+        self._lock, self._queued, self._busy = threading.Lock(), collections.deque(), 0
+
+    def start(self, call: typing.Callable[[], T]) -> Future[T]:
+        future: Future[T] = Future()
+        with self._lock:
+            if self._busy == self._size:
+                self._queued.append((future, call))
+                return future
+            self._busy += 1
+        future.set_running_or_notify_cancel()
+        start(lambda: self._work(future, call))
+        return future
+
+    def _work(self, future: Future[typing.Any], call: typing.Callable[[], object]) -> None:
+        while True:
+            try:
+                future.set_result(call())
+            except BaseException as error:
+                future.set_exception(error)
+            with self._lock:
+                while self._queued and not self._queued[0][0].set_running_or_notify_cancel():
+                    self._queued.popleft()
+                if not self._queued:
+                    self._busy -= 1
+                    return
+                future, call = self._queued.popleft()
+
+
 def abandon(future: Future[T], undo: typing.Callable[[T], object]) -> None:
     """Nobody waits for the result any more. `undo` gets it, if there is one."""
-    future.add_done_callback(lambda _: future.exception() or undo(future.result()))
+    if not future.cancel():
+        future.add_done_callback(lambda _: future.exception() or undo(future.result()))
+
+
+def is_main_thread() -> bool:
+    return threading.current_thread() is threading.main_thread()
 
 
 def interruptibly(call: typing.Callable[[], T],
                   undo: typing.Callable[[T], object] = lambda _: None) -> T:
     """Makes a call that may wait. After ctrl-C the call goes on, and `undo` gets its result."""
-    if threading.current_thread() is not threading.main_thread():
+    if not is_main_thread():
         return call()
     future = start(call)
     try:

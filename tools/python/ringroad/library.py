@@ -9,7 +9,7 @@ import ctypes
 import functools
 import typing
 from ctypes import POINTER, c_bool, c_char, c_char_p, c_float, c_int, c_int32, c_int64, c_size_t
-from ctypes import c_uint16, c_uint32, c_uint64, c_void_p
+from ctypes import c_double, c_uint16, c_uint32, c_uint64, c_void_p
 
 from ringroad.errors import Unsupported
 
@@ -118,7 +118,7 @@ class AgentMessage(ctypes.Structure):
                 ("sender", c_char_p), ("position", c_uint64), ("missed", c_uint64),
                 ("id", c_uint64), ("time_ns", c_uint64), ("attempt", c_uint32), ("node", c_uint32),
                 ("error", c_int), ("headers", AgentBytes), ("last_error", c_char_p),
-                ("history", c_uint64)]
+                ("history", c_uint64), ("state", c_int)]
 
 
 class AgentKeep(ctypes.Structure):
@@ -140,10 +140,16 @@ class AgentFollow(ctypes.Structure):
     _fields_ = [("kind", c_int), ("from", c_int), ("at", c_uint64), ("follower", c_char_p)]
 
 
+class AgentQueueSettings(ctypes.Structure):
+    _fields_ = [("is_paused", c_bool), ("rate", c_double), ("backoff_ms", c_uint64),
+                ("backoff_max_ms", c_uint64), ("results_ms", c_uint64)]
+
+
 class AgentStreamInfo(ctypes.Structure):
     _fields_ = [("name", c_char_p), ("keep", AgentKeep), ("first", c_uint64), ("last", c_uint64),
                 ("bytes", c_uint64), ("waiting", c_uint64), ("in_work", c_uint64),
-                ("oldest_age_ms", c_uint64), ("followers", c_uint32), ("slowest", c_char_p)]
+                ("oldest_age_ms", c_uint64), ("followers", c_uint32), ("slowest", c_char_p),
+                ("delayed", c_uint64), ("queue", AgentQueueSettings)]
 
 
 class AgentWrite(ctypes.Structure):
@@ -154,7 +160,8 @@ class AgentWrite(ctypes.Structure):
 class AgentJob(ctypes.Structure):
     _fields_ = [("id", c_uint64), ("state", c_int), ("state_name", c_char_p),
                 ("attempts", c_uint32), ("due_in_ms", c_uint64), ("time_ns", c_uint64),
-                ("size", c_size_t), ("sender", c_char_p), ("last_error", c_char_p)]
+                ("size", c_size_t), ("sender", c_char_p), ("last_error", c_char_p),
+                ("position", c_uint64)]
 
 
 VisitJob = ctypes.CFUNCTYPE(None, c_void_p, POINTER(AgentJob))
@@ -244,6 +251,8 @@ AGENTS: Functions = {
     "dist_agent_name": (c_char_p, c_void_p),
     "dist_agent_data_bytes_max": (c_size_t, c_void_p),
     "dist_agent_next": (c_int, c_void_p, c_int64, _MADE),
+    "dist_agent_next_many": (c_int, c_void_p, c_int64, _MADE, c_size_t, POINTER(c_size_t)),
+    "dist_agent_notify": (None, c_void_p, c_void_p, c_void_p),
     "dist_agent_release": (None, c_void_p),
     "dist_agent_source_stop": (None, c_void_p),
     "dist_agent_source_close": (None, c_void_p),
@@ -258,15 +267,13 @@ AGENTS: Functions = {
     "dist_agent_revoked": (c_bool, c_void_p),
     "dist_agent_extend": (c_int, c_void_p),
     "dist_agent_begin_call": (c_int, c_void_p, c_char_p, *_KEY, c_int64, _MADE),
-    "dist_agent_call": (c_int, c_void_p, c_char_p, *_KEY, c_int64, _MADE),
+    "dist_agent_audience": (c_uint32, c_void_p, c_char_p),
     "dist_agent_declare": (c_int, c_void_p, c_int, c_char_p, POINTER(AgentKeep), c_int64),
     "dist_agent_remove": (c_int, c_void_p, c_int, c_char_p, c_char_p, c_int64),
-    "dist_agent_publish": (c_int, c_void_p, c_char_p, *_ENTRIES, c_int64, _WRITTEN),
     "dist_agent_consume": (c_int, c_void_p, c_char_p, POINTER(AgentFollow), c_uint32, c_int64,
                            _MADE),
     "dist_agent_follow": (c_int, c_void_p, c_char_p, POINTER(AgentFollow), c_int64, _MADE),
     "dist_agent_results": (c_int, c_void_p, c_int64, _MADE),
-    "dist_agent_submit": (c_int, c_void_p, c_char_p, *_ENTRIES, c_void_p, c_int64, _WRITTEN),
     "dist_agent_submit_with": (c_int, c_void_p, c_char_p, *_ENTRIES, c_void_p, POINTER(AgentWrite),
                                c_int64, _WRITTEN),
     "dist_agent_publish_with": (c_int, c_void_p, c_char_p, *_ENTRIES, POINTER(AgentWrite), c_int64,
@@ -290,9 +297,22 @@ AGENTS: Functions = {
 
 # Each is declared when it is first used.
 LATER: Functions = {
+    "dist_agent_begin_write": (c_int, c_void_p, c_int, c_char_p, *_ENTRIES, c_void_p,
+                               POINTER(AgentWrite), c_int64, _MADE),
+    "dist_agent_delete_dead_letter": (c_int, c_void_p, c_char_p, c_uint64, c_int64),
+    "dist_agent_job_watcher": (c_int, c_void_p, _MADE),
+    "dist_agent_list_jobs": (c_int, c_void_p, c_int, c_char_p, c_uint64, c_uint32, c_int64,
+                             VisitJob, c_void_p),
+    "dist_agent_postpone": (c_int, c_void_p, c_uint64, c_char_p),
+    "dist_agent_resubmit_one": (c_int, c_void_p, c_char_p, c_uint64, c_int64),
+    "dist_agent_result": (c_int, c_void_p, c_char_p, c_uint64, c_int64, _MADE),
     "dist_agent_resume": (c_int, c_void_p, c_char_p, POINTER(AgentFollow), c_uint64, c_int64,
                           _MADE),
+    "dist_agent_revocations": (c_uint64, c_void_p),
+    "dist_agent_set_queue": (c_int, c_void_p, c_char_p, POINTER(AgentQueueSettings), c_uint32,
+                             c_int64),
     "dist_agent_skipped": (c_uint64, c_void_p),
+    "dist_agent_watch_job": (c_int, c_void_p, c_char_p, c_uint64),
     "dist_net_accepted_nodes": (c_uint64,),
     "dist_registry_lease_hold": (c_int, c_void_p, c_uint64, c_uint32, POINTER(c_uint64)),
     "dist_registry_poll_writes": (c_int, c_void_p, c_uint32, POINTER(RegistryWrite),
@@ -354,9 +374,9 @@ def later(name: str) -> typing.Callable[..., typing.Any]:
 
 
 @functools.cache
-def has_history() -> bool:
-    """Whether the library's AgentMessage has that field."""
-    return hasattr(load(), "dist_agent_resume")
+def has(name: str) -> bool:
+    """Whether the library has a function of LATER, and so the struct members that came with it."""
+    return hasattr(load(), name)
 
 
 def options(node: int, config: str | None, socket: str | None, name: str | None = None) -> Options:
@@ -366,6 +386,15 @@ def options(node: int, config: str | None, socket: str | None, name: str | None 
     return Options(config_file, path, own_name, node, 0)
 
 
+def buffer_of(data: Buffer, accepted: str = "bytes or another buffer") -> memoryview:
+    """Raises a TypeError that says what to pass instead."""
+    try:
+        return memoryview(data)
+    except TypeError:
+        raise TypeError(f"expected {accepted}, not {type(data).__name__}; fix: serialize it, for "
+                        "example with json.dumps(value).encode()") from None
+
+
 def pointer_to(payload: Buffer) -> tuple[bytes | int, int, object]:
     """A pointer to the payload's bytes, their number, and what must live as long as the pointer.
 
@@ -373,7 +402,7 @@ def pointer_to(payload: Buffer) -> tuple[bytes | int, int, object]:
     """
     if isinstance(payload, bytes):
         return payload, len(payload), payload
-    view = memoryview(payload)
+    view = buffer_of(payload)
     if view.readonly or not view.c_contiguous or not view.nbytes:
         copy = view.tobytes()
         return copy, len(copy), copy

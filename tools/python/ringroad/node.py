@@ -13,8 +13,8 @@ import typing
 from ringroad.arguments import node_of
 from ringroad.arrivals import REPLIES, TYPE_MAX, Arrivals, Message, Outcome, Question, reply_to
 from ringroad.attachment import Attachment, Claim
-from ringroad.errors import (DISCONNECTED, UNAVAILABLE, Disconnected, NotConnected, RingroadError,
-                             TimedOut, WouldBlock, last_error)
+from ringroad.errors import (Disconnected, NotConnected, RingroadError, TimedOut, WouldBlock,
+                             is_node_away, last_error)
 from ringroad.library import Buffer, NodeInfo, Outgoing, later, options, pointer_to
 from ringroad.waiting import Tasks, Threads
 
@@ -105,8 +105,7 @@ class Node:
                                                                      mode))
                     self._use(attachment)
                 except RingroadError as error:
-                    is_away = error.code in (UNAVAILABLE, DISCONNECTED)
-                    if not is_away or time.monotonic() >= deadline:
+                    if not is_node_away(error) or time.monotonic() >= deadline:
                         raise
                     time.sleep(0.1)
 

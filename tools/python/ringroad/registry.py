@@ -1,11 +1,13 @@
 """Keys and values that the cluster agrees on, with leases, watches and an ordered log.
 
 Each call but put_nowait() and propose_nowait() blocks until there is an answer, at most `timeout`
-seconds. In a task, call it by asyncio.to_thread(). Threads may share a registry; their calls take
-turns. A child after os.fork() opens a registry of its own.
+seconds. Tasks use AsyncAgent.keys. Threads may share a registry; their calls take turns. A child
+after os.fork() opens a registry of its own.
 """
 from __future__ import annotations
 
+import collections
+import contextlib
 import ctypes
 import functools
 import os
@@ -13,26 +15,29 @@ import threading
 import time
 import typing
 
-from ringroad.arguments import node_of
-from ringroad.attachment import Owned
-from ringroad.errors import (REGISTRY_COMPACTED, REGISTRY_TIMED_OUT, HistoryLost, RegistryError,
-                             Unsupported, last_error, registry_error)
-from ringroad.library import (Options, RegistryCompare, RegistryEntry, RegistryEvent, RegistryItem,
-                              RegistryResult, RegistryWatch, RegistryWrite, later, load,
-                              load_revisions, options)
+from ringroad.arguments import bytes_of, node_of
+from ringroad.attachment import Attachment, Owned
+from ringroad.errors import (FORK_ADVICE, REGISTRY_COMPACTED, REGISTRY_TIMED_OUT, HistoryLost,
+                             RegistryError, RingroadError, Unsupported, is_node_away, last_error,
+                             registry_error)
+from ringroad.library import (NodeInfo, Options, RegistryCompare, RegistryEntry, RegistryEvent,
+                              RegistryItem, RegistryResult, RegistryWatch, RegistryWrite, later,
+                              load, load_revisions, options)
+from ringroad.stopping import in_handler
 from ringroad.waiting import SLICE, Renewed
 
 LINEARIZABLE, LEASE, STALE = 0, 1, 2  # dist_registry_consistency_t
 _NOT_FOUND, _COMPARE_FAILED, _LEASE_UNKNOWN = 1, 2, 4
-_NO_ROOM = 9
+_TOO_LARGE, _NO_ROOM = 8, 9
 # No leader, no quorum, log full, disconnected, busy, transferring, draining: a watch outlives them.
 _PASSING = (-1, -2, -3, REGISTRY_TIMED_OUT, -7, -11, -12, -13)
 _IF_REVISION, _IF_VALUE, _IF_ABSENT = 1, 2, 4
 _PAGE = 64
 _WRITES_MAX = 1024
 _KEY_BYTES_MAX = 1024
-_PAUSE = 0.05  # seconds, before a watch asks again that got no answer
-_TURN = 0.001  # ... or an empty one: other threads get their turn
+PAUSE = 0.05  # seconds, before a watch asks again that got no answer
+_ATTACH_PATIENCE = 5  # seconds that a late attachment waits for a node that restarts
+_TURN = 0.001  # seconds, after an empty answer: other threads get their turn
 Text = typing.Union[str, bytes]
 if typing.TYPE_CHECKING:  # Python 3.9 has no ParamSpec
     P = typing.ParamSpec("P")
@@ -75,13 +80,9 @@ class Write:
         return self._outcome
 
 
-def _bytes(text: Text) -> bytes:
-    return text.encode() if isinstance(text, str) else bytes(text)
-
-
 def _sized(text: Text | None) -> tuple[bytes | None, int]:
     """A pointer and a size."""
-    data = None if text is None else _bytes(text)
+    data = None if text is None else bytes_of(text)
     return data, len(data or b"")
 
 
@@ -89,15 +90,15 @@ def _ms(seconds: float) -> int:
     return min(max(0, int(seconds * 1000)), 0xffffffff)
 
 
-def _end_of(prefix: bytes) -> bytes:
+def end_of(prefix: bytes) -> bytes:
     """The first key behind all with that prefix. Empty: the end of everything."""
     head = prefix.rstrip(b"\xff")
     return head[:-1] + bytes([head[-1] + 1]) if head else b""
 
 
-def _after(key: bytes) -> bytes:
+def after(key: bytes) -> bytes:
     """The next key that there may be. No longer one begins with a key of full length."""
-    return key + b"\0" if len(key) < _KEY_BYTES_MAX else _end_of(key)
+    return key + b"\0" if len(key) < _KEY_BYTES_MAX else end_of(key)
 
 
 def _copy(address: int | None, size: int) -> bytes:
@@ -146,20 +147,21 @@ class Items(typing.Iterator[Item]):
     def __init__(self, start: bytes,
                  read: typing.Callable[[bytes], tuple[list[Item], bool, int | None]]) -> None:
         self._start, self._read, self._more = start, read, True
-        self._page: typing.Iterator[Item] = iter(())
+        self._page: collections.deque[Item] = collections.deque()
         self._revision: int | None = None
 
     def __next__(self) -> Item:
-        while (item := next(self._page, None)) is None:
-            if not self._more:
-                raise StopIteration
-            self._read_on()
-        return item
+        self._refill()
+        if not self._page:
+            raise StopIteration
+        return self._page.popleft()
 
-    def _read_on(self) -> None:
+    def _refill(self) -> None:
+        if self._page or not self._more:
+            return
         found, self._more, revision = self._read(self._start)
-        self._page = iter(found)
-        self._start = _after(found[-1].key) if found else self._start
+        self._page.extend(found)
+        self._start = after(found[-1].key) if found else self._start
         if self._revision is None:
             self._revision = revision
 
@@ -171,7 +173,7 @@ class Items(typing.Iterator[Item]):
         """
         load_revisions()  # raises Unsupported if the pages do not tell it
         if self._revision is None:
-            self._read_on()
+            self._refill()
         return self._revision or 0
 
 
@@ -206,11 +208,15 @@ class Registry(Renewed):
                  socket: str | None = None) -> None:
         super().__init__()
         self._library, self._process = load(), os.getpid()
-        node = node_of(node, config, socket)
-        self._handle: _Handle | None = _Handle(options(node, config, socket))
+        self._options = options(node_of(node, config, socket), config, socket)
+        self._is_closed = False
         self._writes: dict[int, Write] = {}  # in flight, by token
         self._last_token = 0
         self._reports, self._report_count = (RegistryWrite * _WRITES_MAX)(), ctypes.c_uint32()
+        self._handle = self._first_handle()
+
+    def _first_handle(self) -> _Handle | None:
+        return _Handle(self._options)
 
     def renew(self) -> None:
         self.lock = threading.Lock()
@@ -228,21 +234,59 @@ class Registry(Renewed):
 
     @_in_turn
     def close(self) -> None:
-        self._handle = None
+        """Handlers of an agent can go on using it, since their agent may be closed later."""
+        self._handle, self._is_closed = None, True
+
+    def _check_open(self) -> None:
+        if self._is_closed and not in_handler.get():
+            raise ValueError("this registry is closed")
+
+    def _check_usable(self) -> None:
+        self._check_open()
+        if not self.is_own:
+            raise RegistryError(f"this registry {FORK_ADVICE}")
 
     @property
     def _pointer(self) -> ctypes.c_void_p:
+        self._check_usable()
         if self._handle is None:
-            raise ValueError("this registry is closed")
-        if not self.is_own:
-            raise RegistryError("this registry was opened before os.fork(): open another one here")
+            self._handle = self._attach_late()
         return self._handle.pointer
+
+    def _attach_late(self) -> _Handle:
+        while self._writes:
+            self._writes.popitem()[1]._outcome = RegistryError(
+                "the registry was closed before this write had ended; it may have been done")
+        deadline = time.monotonic() + _ATTACH_PATIENCE
+        while True:
+            try:
+                return _Handle(self._options)
+            except RingroadError as error:
+                if not is_node_away(error) or time.monotonic() >= deadline:
+                    raise
+                time.sleep(PAUSE)
+
+    def _error(self, code: int, explained_by: ctypes.c_void_p) -> RegistryError:
+        if code != _TOO_LARGE:
+            return registry_error(self._library, code, explained_by)
+        text = self._too_large_text()
+        return RegistryError(text, code, reason=text)
+
+    def _too_large_text(self) -> str:
+        info = NodeInfo()
+        with contextlib.suppress(RingroadError):
+            attachment = Attachment(self._options)
+            self._library.dist_net_get_node_info(attachment.pointer, info)
+        size = f" of {info.message_bytes_max:,} bytes" if info.message_bytes_max else ""
+        return (f"too large: a key is at most {_KEY_BYTES_MAX:,} bytes, and a value 1 MiB. With a "
+                f"header, both must fit in one message{size} (/limits/message_bytes_max); fix: "
+                "raise that limit, or put large data into a durable topic or a job")
 
     def _call(self, name: str, *arguments: object, accepted: tuple[int, ...] = ()) -> int:
         """Calls a function of the library. Raises its error unless it is an accepted one."""
         code: int = getattr(self._library, name)(self._pointer, *arguments)
         if code and code not in accepted:
-            raise registry_error(self._library, code, self._pointer)
+            raise self._error(code, self._pointer)
         return code
 
     @property
@@ -297,8 +341,8 @@ class Registry(Renewed):
     def items(self, prefix: Text = b"", *, consistency: int = LINEARIZABLE,
               timeout: float = 5) -> Items:
         """All keys with that prefix, in order."""
-        end = _end_of(_bytes(prefix))
-        return Items(_bytes(prefix), lambda start: self._range(start, end, consistency, timeout))
+        end = end_of(bytes_of(prefix))
+        return Items(bytes_of(prefix), lambda start: self._range(start, end, consistency, timeout))
 
     @_in_turn
     def _range(self, start: bytes, end: bytes, consistency: int,
@@ -356,8 +400,8 @@ class Registry(Renewed):
         such values. Other calls wait up to 0.2 s for a watch: one that has much to do has a
         registry of its own.
         """
-        start = _bytes(key)
-        end = _end_of(start) if prefix else None
+        start = bytes_of(key)
+        end = end_of(start) if prefix else None
         state, heard = RegistryWatch(next_revision=revision), time.monotonic()
         while timeout is None or time.monotonic() - heard < timeout:
             found = self._changes(start, end, state)
@@ -365,7 +409,7 @@ class Registry(Renewed):
                 yield from found
                 heard = time.monotonic()
             else:
-                time.sleep(_PAUSE if found is None else _TURN)
+                time.sleep(PAUSE if found is None else _TURN)
 
     @_in_turn
     def _changes(self, start: bytes, end: bytes | None, state: RegistryWatch) -> list[Event] | None:
@@ -415,9 +459,8 @@ class Registry(Renewed):
         for report in self._reports[:self._report_count.value]:
             if write := self._writes.get(report.token):
                 explains = self._pointer if report.error == _NO_ROOM else ctypes.c_void_p()
-                write._outcome = (
-                    registry_error(self._library, report.error, explains) if report.error
-                    else report.position or report.revision)
+                write._outcome = (self._error(report.error, explains) if report.error
+                                  else report.position or report.revision)
                 del self._writes[report.token]
         self._report_count.value = 0
 

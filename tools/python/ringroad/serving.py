@@ -1,65 +1,65 @@
-"""The threads that answer the calls and jobs of one service."""
+"""A service, and the threads that run its handler. dispatcher.py runs handlers as asyncio tasks."""
 from __future__ import annotations
 
-import contextlib
-import contextvars
-import dataclasses
 import inspect
 import logging
 import math
 import threading
-import time
 import typing
 
-from ringroad.arguments import Data, count_of, maybe_name_of, sized, text_of, timeout_ms
-from ringroad.errors import Closed, Disconnected, Failed, NotFound, Pass, Reject, Retry
-from ringroad.handles import Handle, check, message_at
+from ringroad.arguments import Data, count_of, maybe_name_of, seconds_until, text_of, timeout_ms
+from ringroad.deliveries import Delivery, Request
+from ringroad.errors import Closed, Disconnected, NotFound, Retry
+from ringroad.handles import Handle
 from ringroad.library import AgentFollow, load_agents
-from ringroad.sources import receive
+from ringroad.stopping import in_handler
+from ringroad.waiters import receive
 
-_JOB = 2  # of dist_agent_kind_t
 _WINDOW_MAX = 1024
-_WHY_CHARACTERS_MAX = 500
 _log = logging.getLogger("ringroad")
-# A handler that closes its service or agent must not wait for itself. Its tasks inherit this.
-in_handler = contextvars.ContextVar("in_handler", default=False)
-
-
-@dataclasses.dataclass(frozen=True)
-class Request:
-    """A call, a job, or an event of a consumer group. An event's `id` is its position."""
-    data: bytes
-    name: str  # of the service
-    sender: str
-    is_job: bool
-    id: int  # of a job, as submit() told it
-    attempt: int  # of a job, from 1 on. Above 1 it was perhaps done before
-    _message: Handle = dataclasses.field(repr=False)
-    last_error: str = ""  # why the job's previous attempt failed
-
-    @property
-    def revoked(self) -> bool:
-        """The job was cancelled, or is another worker's now; or the caller waits no longer.
-
-        The handler should then stop. What it returns for a job is ignored.
-        """
-        with contextlib.suppress(Closed), self._message as pointer:
-            return bool(load_agents().dist_agent_revoked(pointer))
-        return True
-
-    def reply_part(self, data: Data) -> None:
-        """Sends a part of the reply to a call. The handler's result is the last part."""
-        with self._message as pointer:
-            check(load_agents().dist_agent_reply_part(pointer, *sized(data)))
-
-    def extend(self) -> None:
-        """Says that a job is still in work: its queue's patience begins anew."""
-        with self._message as pointer:
-            check(load_agents().dist_agent_extend(pointer))
-
-
 Handler = typing.Callable[[Request], typing.Optional[Data]]
 H = typing.TypeVar("H", bound=Handler)
+UNFINISHED = "the worker stopped before its handler had finished"
+
+
+class Runner:
+    """Runs the handlers of one service. Its threads end when the last handler has."""
+
+    def __init__(self, agent: Handle, source: Handle) -> None:
+        self.agent, self.source = agent, source
+        self.running: set[Delivery] = set()
+
+    def work(self) -> None:
+        """The body of each thread. It raises Closed when the service stops."""
+        raise NotImplementedError
+
+    def cancel(self) -> None:
+        """Asks the running handlers to stop, where that is possible."""
+
+    def abandon(self) -> None:
+        """Gives back the requests of the running handlers. Their answers are then ignored."""
+        for delivery in self.running.copy():
+            delivery.fail(Retry(UNFINISHED, after=0))
+
+
+class _Threads(Runner):
+    def __init__(self, agent: Handle, source: Handle, handler: Handler) -> None:
+        super().__init__(agent, source)
+        self._handler = handler
+
+    def work(self) -> None:
+        while message := receive(self.agent, self.source, math.inf):
+            self._handle(Delivery(message))
+
+    def _handle(self, delivery: Delivery) -> None:
+        self.running.add(delivery)
+        try:
+            result = self._handler(delivery.request)
+        except BaseException as error:  # also sys.exit(), which would end only this thread
+            delivery.fail(error)
+        else:
+            delivery.finish(result)
+        self.running.discard(delivery)
 
 
 class Service:
@@ -71,31 +71,33 @@ class Service:
         self._agent, self._name, self._timeout = agent, maybe_name_of(name), timeout
         self._workers = count_of(workers, "workers", _WINDOW_MAX)
         self._window = count_of(workers if window is None else window, "window", _WINDOW_MAX)
-        self._source: Handle | None = None
+        self._runner: Runner | None = None
         self._threads: list[threading.Thread] = []
 
     def __call__(self, handler: H) -> H:
-        if self._source:
-            raise ValueError("this service has a handler")
         if inspect.iscoroutinefunction(handler) or inspect.isgeneratorfunction(handler):
             raise TypeError("a handler returns its result: AsyncAgent serves with `async def`, "
                             "and Request.reply_part() sends parts")
+        self._start(lambda source: _Threads(self._agent, source, handler), self._workers)
+        return handler
+
+    def _start(self, runner_for: typing.Callable[[Handle], Runner], threads: int) -> None:
+        if self._runner:
+            raise ValueError("this service has a handler")
         library = load_agents()
         join, how = (library.dist_agent_serve, []) if self._group is None else (
             library.dist_agent_consume, [self._group])
-        self._source = self._agent.make(
-            "service", library.dist_agent_source_close, join, self._name, *how,
-            self._window, timeout_ms(self._timeout))
-        for _ in range(self._workers):
-            thread = threading.Thread(target=self._work, args=(self._source, handler), daemon=True,
+        self._runner = runner_for(self._agent.make_source(
+            "service", join, self._name, *how, self._window, timeout_ms(self._timeout)))
+        for _ in range(threads):
+            thread = threading.Thread(target=self._work, args=(self._runner,), daemon=True,
                                       name=f"ringroad worker {text_of(self._name)}")
             thread.start()
             self._threads.append(thread)
-        return handler
 
     @property
     def is_over(self) -> bool:
-        return bool(self._source and self._source.is_closed) and not any(
+        return bool(self._runner and self._runner.source.is_closed) and not any(
             thread.is_alive() for thread in self._threads)
 
     def close(self) -> None:
@@ -105,25 +107,19 @@ class Service:
 
     def stop(self) -> None:
         """Takes no more requests, and returns at once."""
-        if self._source:
-            with contextlib.suppress(Closed), self._source as pointer:
-                load_agents().dist_agent_source_stop(pointer)
-            self._source.close()
+        if self._runner:
+            self._runner.source.close()
 
     def join(self, deadline: float = math.inf) -> None:
         """`deadline` is a value of time.monotonic()."""
         if not in_handler.get():
             for thread in self._threads:
-                thread.join(min(deadline - time.monotonic(), threading.TIMEOUT_MAX))
+                thread.join(seconds_until(deadline))
 
-    def _work(self, source: Handle, handler: Handler) -> None:
+    def _work(self, runner: Runner) -> None:
         in_handler.set(True)
         try:
-            while message := receive(self._agent, source, math.inf):
-                try:
-                    _answer(message, handler)
-                finally:
-                    message.close()
+            runner.work()
         except (Closed, Disconnected):
             pass
         except NotFound as error:
@@ -131,35 +127,32 @@ class Service:
             self.stop()
 
 
-def _answer(handle: Handle, handler: Handler) -> None:
-    library = load_agents()
-    with handle as pointer:
-        message, data = message_at(pointer)
-        request = Request(data, text_of(message.name), text_of(message.sender),
-                          message.kind == _JOB, message.id, message.attempt, handle,
-                          text_of(message.last_error))
-        try:
-            result = handler(request)
-            check(library.dist_agent_finish(pointer, *sized(b"" if result is None else result)))
-        except BaseException as error:  # also sys.exit(), which would end only this thread
-            is_refusal = isinstance(error, Failed)
-            if isinstance(error, Closed) and request.is_job:
-                _log.warning("a job of %s has failed: %s", request.name, error)
-            elif not is_refusal and not isinstance(error, Closed):
-                _log.exception("the handler of %s has failed", request.name)
-            why = str(error) if is_refusal else f"{type(error).__name__}: {error}"
-            _give_up(pointer, error, why[:_WHY_CHARACTERS_MAX].replace("\0", " ").encode(
-                errors="replace"))
+class Services:
+    """Those of one agent, for closing it."""
 
+    def __init__(self) -> None:
+        self._all: set[Service] = set()
 
-def _give_up(message: object, error: BaseException, why: bytes) -> None:
-    """If this fails, the release of the message gives it back."""
-    library = load_agents()
-    if isinstance(error, Retry):
-        library.dist_agent_retry(message, math.ceil(error.after * 1000), why)
-    elif isinstance(error, Reject):
-        library.dist_agent_reject(message, why)
-    elif isinstance(error, Pass):
-        library.dist_agent_pass(message)
-    else:
-        library.dist_agent_fail(message, why)
+    def add(self, service: Service) -> Service:
+        self._all.difference_update([one for one in self._all.copy() if one.is_over])
+        self._all.add(service)
+        return service
+
+    def _runners(self) -> list[Runner]:
+        return [service._runner for service in self._all.copy() if service._runner]
+
+    def stop(self) -> None:
+        for service in self._all.copy():
+            service.stop()
+
+    def join(self, deadline: float) -> None:
+        for service in self._all.copy():
+            service.join(deadline)
+
+    def cancel(self) -> None:
+        for runner in self._runners():
+            runner.cancel()
+
+    def abandon(self) -> None:
+        for runner in self._runners():
+            runner.abandon()

@@ -1,5 +1,6 @@
 """An orderly stop at SIGTERM, for programs that do not handle that signal themselves."""
 import contextlib
+import contextvars
 import os
 import signal
 import threading
@@ -15,7 +16,9 @@ class _Closable(typing.Protocol):
 
 
 agents: "weakref.WeakSet[_Closable]" = weakref.WeakSet()  # of this process
-_is_stopping = threading.Event()
+is_stopping = threading.Event()
+# A handler that closes its service or agent must not wait for itself. Its tasks inherit this.
+in_handler = contextvars.ContextVar("in_handler", default=False)
 
 
 def _close_and_terminate() -> None:
@@ -31,7 +34,7 @@ def _close_and_terminate() -> None:
 
 def _on_signal(*_: object) -> None:
     _restore()
-    _is_stopping.set()
+    is_stopping.set()
     threading.Thread(target=_close_and_terminate, name="ringroad stop").start()
 
 
@@ -58,9 +61,3 @@ def closing_at_sigterm() -> typing.Iterator[None]:
         yield
     finally:
         _restore()
-
-
-def block_if_stopping() -> None:
-    """Without this module the program would have ended, so its further code does not run."""
-    if _is_stopping.is_set():
-        threading.Event().wait()

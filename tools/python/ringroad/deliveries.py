@@ -1,0 +1,133 @@
+"""A request on its way through a handler, and the answer that the handler's outcome stands for."""
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import dataclasses
+import logging
+import math
+import threading
+import typing
+
+from ringroad.arguments import Data, sized, text_of
+from ringroad.errors import Closed, Failed, Pass, Postpone, Reject, Retry, TooLarge
+from ringroad.handles import Handle, check, message_at
+from ringroad.library import has, later, load_agents
+
+_JOB = 2  # of dist_agent_kind_t
+_WHY_CHARACTERS_MAX = 500
+_log = logging.getLogger("ringroad")
+
+
+@dataclasses.dataclass(frozen=True)
+class Request:
+    """A call, a job, or an event of a consumer group. An event's `id` is its position."""
+    data: bytes
+    name: str  # of the service
+    sender: str
+    is_job: bool
+    id: int  # of a job, as submit() told it
+    attempt: int  # of a job, from 1 on. Above 1 it was perhaps done before
+    _message: Handle = dataclasses.field(repr=False)
+    last_error: str = ""  # why the job's previous attempt failed
+
+    @property
+    def revoked(self) -> bool:
+        """The job was cancelled or has timed out, or the caller waits no longer.
+
+        The handler should then stop; a task is cancelled. What it returns for a job is ignored.
+        """
+        with contextlib.suppress(Closed), self._message as pointer:
+            return bool(load_agents().dist_agent_revoked(pointer))
+        return True
+
+    def reply_part(self, data: Data) -> None:
+        """Sends a part of the reply to a call. The handler's result is the last part."""
+        with self._message as pointer:
+            check(load_agents().dist_agent_reply_part(pointer, *sized(data)))
+
+    def extend(self) -> None:
+        """Says that a job is still in work: its queue's patience begins anew."""
+        with self._message as pointer:
+            check(load_agents().dist_agent_extend(pointer))
+
+
+class Delivery:
+    """Holds a message until its first answer, also if the agent is closed meanwhile.
+
+    The handler answers it, or the thread that closes the agent does when the grace is over.
+    """
+
+    def __init__(self, handle: Handle) -> None:
+        self._handle, self._lock = handle, threading.RLock()
+        self._pointer: ctypes.c_void_p | None = handle.__enter__()  # None once it is answered
+        message, data = message_at(self._pointer)
+        self.request = Request(data, text_of(message.name), text_of(message.sender),
+                               message.kind == _JOB, message.id, message.attempt, handle,
+                               text_of(message.last_error))
+
+    @property
+    def is_revoked(self) -> bool:
+        """Unlike Request.revoked, it stays false when the agent is closed."""
+        with self._lock:
+            return bool(self._pointer and load_agents().dist_agent_revoked(self._pointer))
+
+    def finish(self, result: Data | None) -> None:
+        """The handler has returned. A result that cannot be sent fails a job for good."""
+        try:
+            self._answer(self._send_result, result)
+        except Exception as error:
+            self.fail(error)
+
+    def fail(self, error: BaseException) -> None:
+        """The handler has raised `error`."""
+        request, is_refusal = self.request, isinstance(error, Failed)
+        if self._pointer is None:
+            return
+        if isinstance(error, Closed) and request.is_job:
+            _log.warning("a job of %s has failed: %s", request.name, error)
+        elif not is_refusal and not isinstance(error, Closed):
+            _log.error("the handler of %s has failed", request.name, exc_info=error)
+        self._answer(self._give_up, error)
+
+    def _answer(self, send: typing.Callable[[ctypes.c_void_p, typing.Any], None],
+                outcome: object) -> None:
+        with self._lock:
+            if self._pointer is None:
+                return
+            send(self._pointer, outcome)
+            self._pointer = None
+        self._handle.close()
+        self._handle.__exit__()
+
+    def _send_result(self, message: ctypes.c_void_p, result: Data | None) -> None:
+        try:
+            check(load_agents().dist_agent_finish(message, *_result_of(result)))
+        except (TypeError, UnicodeError, TooLarge) as error:
+            why = f"{type(error).__name__}: {error}"
+            _log.error("the handler of %s has failed: %s", self.request.name, why)
+            self._give_up(message, Reject(why))
+
+    def _give_up(self, message: ctypes.c_void_p, error: BaseException) -> None:
+        """If this fails, the release of the message gives it back."""
+        library = load_agents()
+        text = str(error) if isinstance(error, Failed) else f"{type(error).__name__}: {error}"
+        why = text[:_WHY_CHARACTERS_MAX].replace("\0", " ").encode(errors="replace")
+        is_postponed = isinstance(error, Postpone) and self.request.is_job
+        if isinstance(error, Pass) or is_postponed and not has("dist_agent_postpone"):
+            library.dist_agent_pass(message)
+        elif isinstance(error, Retry):
+            retry = later("dist_agent_postpone") if is_postponed else library.dist_agent_retry
+            retry(message, math.ceil(error.after * 1000), why)
+        elif isinstance(error, Reject):
+            library.dist_agent_reject(message, why)
+        else:
+            library.dist_agent_fail(message, why)
+
+
+def _result_of(result: Data | None) -> tuple[bytes, int]:
+    try:
+        return sized(b"" if result is None else result)
+    except TypeError:
+        raise TypeError(f"the handler returned a {type(result).__name__}; fix: return bytes, a str "
+                        "or None, for example json.dumps(result)") from None
