@@ -74,9 +74,10 @@ def test_a_task_learns_that_its_job_is_cancelled(scene):
             @me.serve("work")
             async def work(request):
                 await steps.put((request.id, request.revoked))
-                while not request.revoked:
-                    await asyncio.sleep(0.01)
-                await steps.put("stopped")
+                try:
+                    await asyncio.Event().wait()
+                finally:
+                    await steps.put(request.revoked and "stopped")
 
             late, job = await me.submit("work", "a", delay=3600), await me.submit("work", "b")
             assert await steps.get() == (job, False)
@@ -151,7 +152,7 @@ def test_handlers_use_the_agent_during_an_orderly_stop(scene):
 
     assert steps.get(timeout=LONG) == "started"
     other.close(grace=0.1)  # that handler would never end by itself
-    assert steps.get_nowait() == []
+    assert steps.get(timeout=LONG) == []
 
 
 if __name__ == "__main__":

@@ -101,6 +101,8 @@ class Dispatcher(Runner):
         is_cancelled_here = self._tasks.pop(delivery, None) is None
         if not task.cancelled():
             error = task.exception()
+        elif delivery.is_revoked:
+            error = Failed("it was cancelled, or has timed out")
         elif is_cancelled_here:
             error = Retry(UNFINISHED, after=0)
         else:

@@ -10,12 +10,13 @@ import contextlib
 import threading
 import time
 import typing
+import weakref
 
 from ringroad import helpers
 from ringroad.arguments import bytes_of, deadline_in
-from ringroad.errors import AGENT_CLOSED, Closed, RingroadError, agent_error, is_node_away
+from ringroad.errors import AGENT_CLOSED, Closed, RingroadError, agent_error
 from ringroad.library import RegistryWatch, load_agents
-from ringroad.registry import PAUSE, Event, Registry, Text, after, end_of
+from ringroad.registry import PAUSE, Event, Registry, Text, after, end_of, history_lost, is_passing
 from ringroad.waiters import THREAD, Waiter, run
 from ringroad.wakeups import Flag
 
@@ -31,6 +32,7 @@ class Watch:
         self.start = bytes_of(key)
         self.end = end_of(self.start) if is_prefix else after(self.start)
         self.revision = revision  # of the next event
+        self.is_checked = False  # that `revision` does not lie ahead of the registry
         self.error: Exception | None = None  # ends the watch
         self.unread: collections.deque[Event] = collections.deque()
         self.changed = Flag()
@@ -58,6 +60,7 @@ class Watch:
         with contextlib.suppress(Closed):
             if not self.revision:
                 self.revision = 1 + await waiter.call(self._keys._present_revision, deadline_in(5))
+                self.is_checked = True
             while True:
                 self.changed.clear()
                 if self.unread:
@@ -113,7 +116,7 @@ class _Feed:
         try:
             while self._watches == watches:
                 self._keys._check_open()
-                events = registry._changes_if_attached(start, end, state)
+                events = self._ask(registry, watches, start, end, state)
                 if events is None:
                     time.sleep(PAUSE)
                     continue
@@ -128,9 +131,32 @@ class _Feed:
             oldest = min(watch.revision for watch in watches)
             for watch in watches:
                 if watch.revision == oldest:
-                    watch.error = error
-                    self.remove(watch)
-                    watch.changed.set()
+                    self._end(watch, error)
+
+    def _ask(self, registry: Keys, watches: set[Watch], start: bytes, end: bytes,
+             state: RegistryWatch) -> list[Event] | None:
+        """None: there is no answer now. A watch outlasts any restart of its node."""
+        try:
+            self._check_revisions(registry, watches)
+            return registry._changes(start, end, state)
+        except RingroadError as error:
+            if is_passing(error):
+                return None
+            raise
+
+    def _check_revisions(self, registry: Keys, watches: set[Watch]) -> None:
+        """The library checks only the oldest revision, at which the feed begins."""
+        if unchecked := [watch for watch in watches if not watch.is_checked]:
+            present = registry._present_revision()
+            for watch in unchecked:
+                watch.is_checked = True
+                if watch.revision > present + 1:
+                    self._end(watch, history_lost(watch.revision, present))
+
+    def _end(self, watch: Watch, error: Exception) -> None:
+        watch.error = error
+        self.remove(watch)
+        watch.changed.set()
 
 
 class Keys(Registry):
@@ -139,7 +165,7 @@ class Keys(Registry):
     def __init__(self, node: int, *, config: str | None, socket: str | None) -> None:
         super().__init__(node, config=config, socket=socket)
         self._another = lambda: Keys(node, config=config, socket=socket)
-        self._feeds: dict[object, _Feed] = {}
+        self._feeds: typing.MutableMapping[object, _Feed] = weakref.WeakValueDictionary()
 
     def _first_handle(self) -> None:
         return None
@@ -163,16 +189,6 @@ class Keys(Registry):
         with contextlib.closing(Watch(self, key, prefix, revision)) as watch:
             while event := run(watch.next(THREAD, timeout)):
                 yield event
-
-    def _changes_if_attached(self, start: bytes, end: bytes,
-                             state: RegistryWatch) -> list[Event] | None:
-        """None: there is no answer now. A watch outlasts any restart of its node."""
-        try:
-            return self._changes(start, end, state)
-        except RingroadError as error:
-            if is_node_away(error):
-                return None
-            raise
 
     def _present_revision(self) -> int:
         self.get("ringroad/revision")  # any answer has the revision

@@ -110,9 +110,13 @@ def _item(item: RegistryItem) -> Item:
                 item.modified, item.version, item.lease)
 
 
-def _history_lost(watch: RegistryWatch) -> HistoryLost:
-    """`compacted` is either the end of what is gone, or the registry's own revision."""
-    wanted, known = watch.next_revision, watch.compacted
+def is_passing(error: RingroadError) -> bool:
+    """Whether a watch asks again after that error."""
+    return error.code in _PASSING if isinstance(error, RegistryError) else is_node_away(error)
+
+
+def history_lost(wanted: int, known: int) -> HistoryLost:
+    """`known` is either the end of what is gone, or the registry's own revision."""
     text = (f"the events from revision {wanted} to {known} are no longer kept" if wanted <= known
             else f"revision {wanted} lies ahead: the registry is at {known}, as after a restore")
     return HistoryLost(f"{text}; read the keys again, and watch from revision {known + 1}",
@@ -418,7 +422,7 @@ class Registry(Renewed):
         code = self._call("dist_registry_watch", *_sized(start), *_sized(end), _ms(SLICE), events,
                           _PAGE, state, accepted=(*_PASSING, REGISTRY_COMPACTED))
         if code == REGISTRY_COMPACTED:
-            raise _history_lost(state)
+            raise history_lost(state.next_revision, state.compacted)
         if code:
             return None
         return [Event(self._library.dist_registry_event_name(event.type).decode().removeprefix(
