@@ -55,7 +55,7 @@ def with_agents(test: typing.Callable[..., typing.Any]) -> Test:
 def script(scene: harness.Scene, text: str) -> harness.Program:
     """Returns when the program has printed "ready"."""
     return scene.start_ready("script", [
-        sys.executable, "-uc",
+        sys.executable, "-W", "ignore:This process", "-uc",  # Python 3.12 warns of fork()
         "import asyncio, os, ringroad, sys, threading\n" + textwrap.dedent(text)])
 
 
@@ -295,6 +295,9 @@ def test_mistakes_name_their_fix(scene: harness.Scene, me: Agent, worker: Agent)
 
     # The parent forks and exits while a task waits.
     program = script(scene, """
+        async def child(parent):
+            async with ringroad.AsyncAgent(node=2) as me:
+                await me.send(parent, "ready")
         async def main():
             me = await ringroad.AsyncAgent(node=3)
             letters = await me.inbox()
@@ -305,9 +308,9 @@ def test_mistakes_name_their_fix(scene: harness.Scene, me: Agent, worker: Agent)
                         call()
                     except ringroad.RingroadError as error:
                         print("post_fork" in str(error))
+                asyncio.run(child(me.name))
                 os._exit(0)
             assert os.wait()[1] == 0
-            await me.send(me.name, "ready")
             print((await letters.next()).data.decode())
             await letters.next(0.01)
         asyncio.run(main())""")
@@ -324,6 +327,7 @@ async def test_tasks_write_as_threads_do(_: harness.Scene, me: AsyncAgent,
     jobs = [await me.submit("twice", "job", key="key"), me.blocking.submit("twice", "", key="key")]
     assert jobs[0] == jobs[1] and [job.is_duplicate for job in jobs] == [False, True]
     assert await me.publish("kept", "x", "y") == 3 and await me.publish_if_last("kept", 4, "") == 5
+    assert await me.publish("kept") == 0 and await me.submit("twice")
     await raises(me.publish("live", "event", key="key"), ringroad.NotFound, "declare it")
 
     # Writes that wait for room hold up no other request, even the first writes to a topic.
@@ -339,6 +343,10 @@ async def test_tasks_write_as_threads_do(_: harness.Scene, me: AsyncAgent,
         await me.remove("topic", "kept")
         await asyncio.gather(*writes, return_exceptions=True)
     assert await me.publish("kept", "now live") == 0
+    await me.topic("kept", keep="1 MiB")
+    assert [await me.publish("kept", "kept again") for _ in range(2)] == [1, 2]
+    position = await me.publish("ringroad.log", "entry")
+    assert position and await me.publish("ringroad.log", "entry") == position + 1
 
 
 async def followers_of(me: AsyncAgent, topic: str) -> int:

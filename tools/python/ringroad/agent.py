@@ -62,6 +62,7 @@ class Agent(Queues):
                      count_of(lease * 1000, "lease, in ms,", least=100), timeout_ms(timeout))
         self._process, self._is_freed = os.getpid(), Flag()
         self._services, self.keys = Services(), Keys(node, config=config, socket=socket)
+        self._live_topics: set[bytes] = set()  # see StreamWrite.publish()
         self._handle = helpers.interruptibly(
             lambda: Handle("agent", self._free).fill(library.dist_agent_open, *arguments),
             Handle.close)

@@ -151,9 +151,10 @@ class AsyncService(Twin[Service]):
 class AsyncTopic(Twin[Topic]):
     async def publish(self, *events: Data, key: str | None = None, key_window: float | None = None,
                       timeout: float | None = TIMEOUT) -> Written:
-        return await StreamWrite(self.blocking.agent._handle, "topic", self.blocking.name, events,
-                                 write_of(key, key_window),
-                                 deadline_in(timeout)).perform(self._waiter)
+        agent = self.blocking.agent
+        write = StreamWrite(agent._handle, "topic", self.blocking.name, events,
+                            write_of(key, key_window), deadline_in(timeout))
+        return await write.publish(self._waiter, agent._live_topics)
 
     async def publish_if_last(self, last: int, event: Data, timeout: float | None = TIMEOUT) -> int:
         return await write_if_last(self._waiter, self.blocking.agent._handle, self.blocking.name,

@@ -18,6 +18,7 @@ from ringroad.library import (AgentBytes, AgentPost, AgentWrite, AgentWritten, h
 from ringroad.waiters import THREAD, Waiter
 
 _IF_LAST = 2  # of a post's flags
+_LIVE_TOPICS_MAX = 65_536
 
 
 class Written(int):
@@ -43,11 +44,6 @@ async def _await_receipt(waiter: Waiter, agent: Handle, source: Handle) -> _Rece
                             agent_error(load_agents(), code, text_of(why)) if code else None)
 
 
-def _close_if_begun(made: object) -> None:
-    if isinstance(made, Handle):
-        made.close()
-
-
 class StreamWrite:
     """One write of any number of entries. `results` is the source for the results of jobs."""
 
@@ -63,17 +59,26 @@ class StreamWrite:
     async def perform(self, waiter: Waiter) -> Written:
         if waiter is THREAD or not has("dist_agent_begin_write"):
             return await waiter.call_long(self._block)
-        if self._kind != "topic":
-            return await self.end(waiter, self.begin())
-        begun = await self._begin_topic(waiter)
-        if isinstance(begun, Written):
-            return begun
-        try:
-            return await self.end(waiter, begun)
-        except NotFound as error:
-            if error.written:
-                raise
-        return await waiter.call(self._block, self._deadline)  # the topic is no longer kept
+        return await self.end(waiter, self.begin())
+
+    async def publish(self, waiter: Waiter, live_topics: set[bytes]) -> Written:
+        """As perform(), for a task. The library has only a blocking function for live events.
+
+        `live_topics` were live at their last publish, which saves trying to begin a write.
+        """
+        if not has("dist_agent_begin_write"):
+            return await self.perform(waiter)
+        if self._name not in live_topics:
+            if (kept := await self._publish_if_kept(waiter)) is not None:
+                return kept
+        written = await waiter.call(self._block, self._deadline)
+        if len(live_topics) >= _LIVE_TOPICS_MAX:
+            live_topics.clear()
+        if written:
+            live_topics.discard(self._name)
+        else:
+            live_topics.add(self._name)
+        return written
 
     def begin(self) -> Handle:
         """Does not wait. Pass the result to end()."""
@@ -86,18 +91,25 @@ class StreamWrite:
         first, count, error = await _await_receipt(waiter, self._agent, begun)
         return self._outcome(first, count, error)
 
-    async def _begin_topic(self, waiter: Waiter) -> Handle | Written:
-        with contextlib.suppress(NotFound):  # the agent does not know that the topic is kept
-            return self.begin()
-        return await waiter.call(self._begin_or_publish, self._deadline, _close_if_begun)
+    async def _publish_if_kept(self, waiter: Waiter) -> Written | None:
+        """If the agent does not know the topic, an empty publish looks it up.
 
-    def _begin_or_publish(self) -> Handle | Written:
-        """An empty publish finds out whether the topic is kept. So no helper waits for room."""
-        self._agent.call(load_agents().dist_agent_publish_with, self._name, None, 0, None,
-                         ms_until(self._deadline), None)
-        with contextlib.suppress(NotFound):
-            return self.begin()
-        return self._block()
+        So the first writes to a full topic do not wait for room in the threads of the pool.
+        """
+        if (written := await self._publish_if_known(waiter)) is not None:
+            return written
+        await waiter.call(
+            lambda: self._agent.call(load_agents().dist_agent_publish_with, self._name, None, 0,
+                                     None, ms_until(self._deadline), None), self._deadline)
+        return await self._publish_if_known(waiter)
+
+    async def _publish_if_known(self, waiter: Waiter) -> Written | None:
+        try:
+            return await self.perform(waiter)
+        except NotFound as error:
+            if error.written:
+                raise
+            return None
 
     def _block(self) -> Written:
         library, written = load_agents(), AgentWritten()
