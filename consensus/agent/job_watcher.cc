@@ -181,7 +181,10 @@ dist_agent_error_t await_result(Agent& agent, const std::string& queue, std::uin
   if (id == 0) return fail(DIST_AGENT_NOT_FOUND, join(job, ": ", kUnknown));
   Buffer value;
   const Reply look = agent.line().ask(which_have_ended(stream, {id}, value), soon());
-  if (!look.ok()) return fail_of_jobs(look, job);
+  if (!look.ok()) {  // a timeout would say that the job has not ended
+    const auto error = fail_of_jobs(look, job);
+    return error == DIST_AGENT_TIMEOUT ? DIST_AGENT_UNAVAILABLE : error;
+  }
   std::shared_ptr<Source> watcher;
   (void)watch_jobs(agent, watcher);
   (void)watcher->watch_job(queue, id);

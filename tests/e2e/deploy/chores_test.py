@@ -171,8 +171,8 @@ def test_a_machine_behind_nat_joins_invites_and_moves(scene):
     c.run("ringroad-deploy restart", 1)
     findings = json.loads("".join(c.run("ringroad doctor --json", 5).out))["findings"]
     (fix,) = {one["mend"] for one in findings if f"not have {c.ip}" in one["text"]}
-    assert fix.endswith("ringroad-deploy restart --address 10.99.0.33"), fix
-    c.run(fix)
+    assert fix.endswith(" restart --address 10.99.0.33"), fix
+    c.run(c.advised + fix)
     harness.wait(lambda: links_up(a).get(3) == "10.99.0.33", 90, "the moved node")
     a.as_root("ip address add 10.99.0.11/24 dev eth0")
     (token,) = a.run("ringroad-deploy invite --address 10.99.0.11").out

@@ -199,7 +199,7 @@ def test_a_clone_does_not_displace_its_original_and_a_moved_node_returns(scene):
     c.run("ringroad-deploy stop")
     disk = "/var/tmp"
     clone.as_root(f"cp -a /proc/{c.pid}/root{disk}/. {disk}")
-    edit(clone, 3, lambda config: config["local_node"].update(bind_address=clone.ip))
+    clone.run(f"sed -i 's/{c.ip}/{clone.ip}/g' $DIR/node-3.json")
     c.run("ringroad-deploy start")
     c.members()
     harness.wait(lambda: 3 in links_up(a) and 3 in links_up(b), 90, "the links of node 3")
