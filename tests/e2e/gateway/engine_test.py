@@ -232,6 +232,15 @@ def settings_and_infos(wire):
     wait(lambda: not wire.api("CONSUMER.NAMES.I")["consumers"], 20, "the idle consumer to go")
     wire.ask("SUB $JS.API.CONSUMER.> api\r\nPUB $JS.API.CONSUMER.INFO.L.c _INBOX.no 0\r\n\r\n")
     yield wire.next().subject
+    wire.ask("UNSUB api\r\n")
+    yield change("CREATE", "X", mirror_direct=True)["error"]["err_code"]
+    yield wire.api("CONSUMER.CREATE.L", stream_name="L",
+                   config={"filter_subjects": ["L", ""]})["error"]
+    yield wire.api("STREAM.MSG.GET.L", last_by_subj="no.name.")["error"]
+    wire.store("L")
+    wire.ask("SUB $JS.ACK.L.> acks\r\n")
+    wire.publish(reply := wire.pull("L.c").reply, "+ACK")
+    yield wire.next() == (reply, "", b"", b"+ACK")
 
 
 def test_consumers_and_settings_behave_as_on_nats_server(scene):

@@ -99,7 +99,7 @@ bool Router::route(const Client& from, const InFlight& in_flight, const Message&
     pass(subject.starts_with(kAnswerPrefix) ? cluster_.services : cluster_.jetstream,
          letter(Letter::Kind::kMessage));
     if (bool has_group = false;
-        subject.starts_with("$JS.API.") && from.permissions.allow(Right::kPublish, subject)) {
+        subject.starts_with(kJetStreamPrefix) && from.permissions.allow(Right::kPublish, subject)) {
       Reach watchers = reach;
       watchers.groups = false;
       spread(message, watchers, false, has_group);

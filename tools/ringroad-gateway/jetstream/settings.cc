@@ -170,6 +170,8 @@ std::optional<Refusal> fault_of_limits(Fields& fields, const ConsumerSettings& s
        10115, "consumer max request expires needs to be >= 1ms"},
       {fields.is_set("filter_subject") && filter.size() > 1, 10136,
        "consumer cannot have both FilterSubject and FilterSubjects specified"},
+      {std::ranges::count(filter, "") > 0, 10139,
+       "consumer filter in FilterSubjects cannot be empty"},
       {std::ranges::any_of(filter, overlaps_another), 10138,
        "consumer subject filters cannot overlap"},
       {settings.start == Start::kLastPerSubject && filter.empty(), 10094,

@@ -13,6 +13,7 @@ constexpr std::size_t kStreamsMax = 10'000, kDetailsMax = 100'000;
 constexpr Nanos kFirstTimeTimeout = seconds(1);
 
 Refusal other_name() { return {400, 10056, "stream name in subject does not match request"}; }
+Refusal no_message() { return {404, 10037, "no message found"}; }
 Json success() { return {{"success", true}}; }
 
 Json account_of(std::uint64_t bytes, std::size_t streams, std::size_t consumers) {
@@ -173,6 +174,12 @@ Task<Json> JetStream::write_stream(Request& request, Stream stream, bool sets_co
   if (!stream.lets_manage(may)) co_return stream.denied();
   if (stream.is_bucket() && stream.revision == 0 && settings.json["retention"] == "workqueue")
     co_return bad_stream(not_offered("a bucket that is a work queue"));
+  // Release 0.4.0 accepted it, and clients send a stream's settings back with each update.
+  const auto has_mirror_direct = [](const Stream* one) {
+    return one != nullptr && Fields(one->settings.json).is_set("mirror_direct");
+  };
+  if (has_mirror_direct(&stream) && !has_mirror_direct(request.stream.get()))
+    co_return bad_stream(not_offered("mirror_direct"));
   for (const std::string& subject : settings.subjects) {
     if (!stream.is_bucket() && !may.allow(Right::kFollow, subject)) {
       co_return Refusal{403, 10003, cat("/rights does not let this client follow ", subject)};
@@ -333,11 +340,10 @@ Task<agent::StoredEntry> JetStream::find_message(Request& request) {
   const std::string filter = fields.text("next_by_subj", last_of);
   const std::uint64_t sequence = fields.count("seq");
   const bool is_forwards = sequence != 0 || fields.is_set("next_by_subj");
-  if (!fields.are_right() || last_of.empty() != is_forwards ||
-      (!filter.empty() && !is_pattern(filter)))
-    co_return bad_request();
+  if (!fields.are_right() || last_of.empty() != is_forwards) co_return bad_request();
   if (fields.is_set("batch") || fields.is_set("start_time"))
     co_return bad_request(not_offered("batch and start_time"));
+  if (!filter.empty() && !is_pattern(filter)) co_return no_message();
   const Engine::Search search{is_forwards ? std::max<std::uint64_t>(sequence, 1) : kStreamEnd,
                               !is_forwards, true};
   // A large message can be replaced while it is read.
@@ -345,7 +351,7 @@ Task<agent::StoredEntry> JetStream::find_message(Request& request) {
     agent::StoredEntry entry = co_await engine_.find(request.stream->key(), filter, search);
     if (entry.position == 0 || entry.position == lost ||
         (filter.empty() && entry.position != sequence))
-      co_return Refusal{404, 10037, "no message found"};
+      co_return no_message();
     if (!entry.is_lost) co_return entry;
     lost = entry.position;
   }
