@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "dataplane/base/gateway_name.h"
+
 namespace ringroad::agent {
 namespace {
 
@@ -235,6 +237,7 @@ void GroupReader::on_offers(const RegistryEnd& end, std::uint64_t check) {
   yields_until_ = kNever;
   may_read_ahead_ = reader.next().skip >= machine::kLevelBounds.value && !is_of_queue() &&
                     !host_->has_acks() && !seen_.is_contended;
+  may_report_ = reader.next().skip >= machine::kLevelResults.value && host_->reports_spent();
   fetch_offers(reader, wanted(), std::bind_front(&GroupReader::on_fetched, shared_from_this()));
 }
 
@@ -263,6 +266,7 @@ void GroupReader::on_fetched(const Offers& offers, Fetched fetched) {
     host_->on_error({.error = fetched.error});
     return end_round(Line::kRetryPause);
   }
+  if (may_report_ && take_spent(offers, fetched)) return reserve_spent();
   for (const machine::OfferItem& offer : offers) {
     StoredEntry* const entry = entry_at(fetched, offer.position);
     if (entry == nullptr) break;
@@ -299,6 +303,44 @@ void GroupReader::offer_round() {
   if (ahead_ == nullptr)
     ahead_ = std::make_shared<ReadAhead>(ReadAhead{round_.back().offer.position + 1});
   read_ahead();
+}
+
+bool GroupReader::is_agents_job(const StoredEntry& entry) const {
+  return is_of_queue() && !entry.sender.starts_with(kGatewayNamePrefix);
+}
+
+// Makes a round of the spent entries at the front. An agent's job is alone in its round.
+bool GroupReader::take_spent(const Offers& offers, Fetched& fetched) {
+  for (const machine::OfferItem& offer : offers) {
+    StoredEntry* const entry = entry_at(fetched, offer.position);
+    if (!offer.is_spent || entry == nullptr || entry->is_lost) break;
+    const bool is_alone = is_agents_job(*entry);
+    if (!is_alone || round_.empty()) round_.push_back({offer, std::move(*entry)});
+    if (is_alone) break;
+  }
+  return !round_.empty();
+}
+
+void GroupReader::reserve_spent() {
+  Buffer offers;
+  for (const Delivery& one : round_)
+    machine::append_item(machine::OfferItem{one.offer.position, 0, false, false, true}, offers);
+  line_.ask(delivery_of(offers), [self = shared_from_this()](const RegistryEnd& end) {
+    if (end.error != DIST_REGISTRY_OK) return self->end_round(Line::kRetryPause);
+    self->round_.resize(std::min<std::size_t>(end.reader().answer().count, self->round_.size()));
+    if (self->round_.empty() || self->host_ == nullptr) return self->end_round({});
+    self->host_->report_spent(self->round_, std::bind_front(&GroupReader::on_reported, self));
+  });
+}
+
+// An agent waits for the end of its job, so that one becomes a dead letter.
+void GroupReader::on_reported(bool is_reported) {
+  if (!is_reported || is_round_outdated()) return end_round(Line::kRetryPause);
+  if (is_agents_job(round_.front().entry)) return bury(true, true);
+  for (const Delivery& one : round_)
+    settle({one.offer.position, one.offer.attempt - 1, Verdict::kPassed});
+  batches_before_round_ = batches_.size();
+  end_round({});
 }
 
 // A job ends only when its dead letter is kept. A key stores that once, if there is room for it.
@@ -340,19 +382,22 @@ void GroupReader::bury(bool is_pending, bool is_keyed) {
   appender->go_on();
 }
 
+RegistryQuestion GroupReader::delivery_of(Bytes offers) const {
+  return {.request = {.kind = Kind::kDeliver,
+                      .key = bytes_in(stream_),
+                      .end = bytes_in(group_),
+                      .value = offers,
+                      .revision = machine::Revision{seen_.deliveries},
+                      .after = seen_.id},
+          .flags = host_ != nullptr && host_->ignores_drain() ? host::kGoesOn : std::uint8_t{0}};
+}
+
 void GroupReader::deliver(bool is_for_host) {
   Buffer offers;
   for (const Delivery& one : round_) machine::append_item(one.offer, offers);
-  line_.ask({.request = {.kind = Kind::kDeliver,
-                         .key = bytes_in(stream_),
-                         .end = bytes_in(group_),
-                         .value = offers,
-                         .revision = machine::Revision{seen_.deliveries},
-                         .after = seen_.id},
-             .flags = host_ != nullptr && host_->ignores_drain() ? host::kGoesOn : std::uint8_t{0}},
-            [self = shared_from_this(), is_for_host](const RegistryEnd& end) {
-              self->on_deliver(end, is_for_host);
-            });
+  line_.ask(delivery_of(offers), [self = shared_from_this(), is_for_host](const RegistryEnd& end) {
+    self->on_deliver(end, is_for_host);
+  });
 }
 
 void GroupReader::on_deliver(const RegistryEnd& end, bool is_for_host) {

@@ -40,6 +40,11 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
     virtual bool has_acks() const { return true; }
     // Whether the reader may keep a waiting read at the node. If not, it polls.
     virtual bool may_wait() { return true; }
+    // If not, or below level 7, entries without attempts end without a report.
+    virtual bool reports_spent() const { return false; }
+    // Only one reader at a time gets an entry. Unless `on_end` gets true, it is reported again.
+    virtual void report_spent(std::span<const Delivery> /*spent*/,
+                              const std::function<void(bool)>& /*on_end*/) {}
     // The reader tries again by itself.
     virtual void on_error(const Reply& reply) = 0;
 
@@ -111,7 +116,12 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
   void on_offers(const RegistryEnd& end, std::uint64_t check);
   void on_fetched(const Offers& offers, Fetched fetched);
   void offer_round();
+  bool is_agents_job(const StoredEntry& entry) const;
+  bool take_spent(const Offers& offers, Fetched& fetched);
+  void reserve_spent();
+  void on_reported(bool is_reported);
   void bury(bool is_pending, bool is_keyed);
+  RegistryQuestion delivery_of(Bytes offers) const;
   void deliver(bool is_for_host);
   void on_deliver(const RegistryEnd& end, bool is_for_host);
   void end_round(Nanos pause);
@@ -135,7 +145,7 @@ class GroupReader final : public std::enable_shared_from_this<GroupReader> {
   std::uint32_t round_restores_ = 0;  // of the line, when the offers came
   std::uint64_t last_number_ = 0;     // of its own deliveries
   std::uint64_t maybe_lost_ = 0, maybe_deleted_ = 0;
-  bool may_read_ahead_ = false;
+  bool may_read_ahead_ = false, may_report_ = false;
   std::shared_ptr<ReadAhead> ahead_;  // only while the state is kBusy
   Nanos yields_until_ = kNever;
   std::deque<Batch> batches_;

@@ -10,6 +10,8 @@ namespace {
 constexpr std::uint64_t kOffersBytesMax = 4 << 20;
 // Up to this distance, reading the entries between two offers costs less than a second read.
 constexpr std::uint64_t kNearPositions = 8, kNearBytesMax = 2048;
+// How long a reader may take to report a spent entry, before another one does.
+constexpr Nanos kReservationTime = seconds(5);
 
 }  // namespace
 
@@ -22,7 +24,8 @@ bool is_needed(const Stream& stream, const StreamTables& tables, std::uint64_t p
     tables.work.add(at->second.pending > 0 ? kLookupWork : 1);
     if (position >= at->second.cursor
             ? group.wants(position, subject)
-            : at->second.pending > 0 && tables.pending.find(group.key(position)) != nullptr)
+            : (at->second.pending > 0 && tables.pending.find(group.key(position)) != nullptr) ||
+                  group.first_aside(position) == position)
       return true;
   }
   tables.work.add(stream.followers.size());
@@ -55,10 +58,20 @@ bool drop_pending(Stream& stream, StreamTables& tables, StreamNews& news, Nanos 
 
 // ---- looking ----
 
-std::uint64_t GroupView::first_needed() const {
-  if (group_.pending == 0) return group_.cursor;
+std::uint64_t GroupView::first_aside(std::uint64_t from) const {
+  if (tables_.level < kLevelResults || group_.rules.attempts_max == 0) return 0;
   tables_.work.add(kLookupWork);
-  return tables_.pending.first_from(key(0));
+  return tables_.pending.first_from(aside_key(from));
+}
+
+std::uint64_t GroupView::first_needed() const {
+  std::uint64_t first = group_.cursor;
+  if (group_.pending > 0) {
+    tables_.work.add(kLookupWork);
+    first = tables_.pending.first_from(key(0));
+  }
+  const std::uint64_t aside = first_aside(0);
+  return aside == 0 ? first : std::min(first, aside);
 }
 
 GroupItem GroupView::describe(Nanos now) const {
@@ -183,8 +196,11 @@ std::vector<OfferItem> GroupView::offers(std::uint32_t count_max, std::uint64_t 
 void Group::configure(const GroupDeclaration& declaration, bool is_new) {
   const bool has_other_filter = !same_bytes(group_.filter.bytes(), declaration.filter);
   const bool is_follower = is_new ? declaration.rules.is_follower : group_.rules.is_follower;
+  const bool has_aside = view_.first_aside(0) != 0;
   tables_.groups.count(-1, at_->first, group_);
   group_.rules = declaration.rules;
+  // first_aside() saves its lookup for a group without a limit.
+  if (has_aside && group_.rules.attempts_max == 0) group_.rules.attempts_max = UINT32_MAX;
   group_.rules.is_follower = is_follower;
   group_.filter = Blob(declaration.filter);
   group_.timeouts = Blob(declaration.timeouts);
@@ -225,14 +241,16 @@ void Group::move_follower() {
 }
 
 void Group::remove() {
-  const std::uint64_t id = group_.id;
+  const std::uint64_t id = group_.id, aside_id = view_.aside_key(0).second.group;
   if (group_.rules.is_follower) stream_.followers.erase(at_->first.second);
   if (group_.record_key.size() > 0) {
     news_.keys.push_back({std::string(text_in(group_.record_key.bytes())), std::nullopt});
   }
   tables_.groups.erase(at_);
-  if (!drop_pending(stream_, tables_, news_, now_, id))
-    tables_.tasks.add({stream_.id, {TaskKind::kDropPending, id}}, {});
+  for (const std::uint64_t rows : {id, aside_id}) {
+    if (!drop_pending(stream_, tables_, news_, now_, rows))
+      tables_.tasks.add({stream_.id, {TaskKind::kDropPending, rows}}, {});
+  }
   if (stream_.is_indexed() && stream_.index.rules.keeps_for_groups) {
     Entries(stream_, tables_, news_, now_).begin_sweep();
   }
@@ -318,7 +336,8 @@ void Group::on_erase(std::uint64_t position, Bytes subject) {
     return at >= group_.cursor && at < group_.counted_end;
   };
   if (position < group_.cursor) {
-    if (group_.pending > 0 && take_pending(position)) move_follower();
+    if (group_.pending > 0 && take_pending(position)) return move_follower();
+    take_aside(position);
   } else if (has_counted(subject) && view_.wants(position, subject)) {
     if (is_counted(position) && group_.remaining > 0) --group_.remaining;
     // The entry before it becomes the last one of its subject.
@@ -402,8 +421,20 @@ bool Group::deliver_deleted(std::uint64_t position, std::int64_t& budget) {
   return true;
 }
 
+bool Group::reserve_spent(std::uint64_t position) {
+  const PendingRecord* const old = tables_.pending.find(view_.key(position));
+  if (old == nullptr || old->due != Nanos{} || !view_.is_spent(old->attempts)) return false;
+  PendingRecord row = *old;
+  row.due = now_ + kReservationTime + kClockStep;
+  take_pending(position);
+  add_pending(position, row);
+  return true;
+}
+
 bool Group::deliver(const OfferItem& offer, std::int64_t& budget) {
   const std::uint64_t position = offer.position;
+  if (tables_.level >= kLevelResults && offer.is_spent && offer.attempt == 0)
+    return reserve_spent(position);
   if (tables_.work.is_bounded() && group_.rules.acks == Acks::kNone && !stream_.keep.is_queue &&
       !offer.is_spent && position > group_.delivered && !keeps(stream_, tables_, position)) {
     return deliver_deleted(position, budget);
@@ -445,9 +476,23 @@ void Group::finish(std::uint64_t position) {
   entries.remove_if_unneeded(position);
 }
 
-// A spent job stays until a reader has written its dead letter.
+// Invariant: it is kept, and no longer pending.
+void Group::set_aside(std::uint64_t position, PendingRecord row) {
+  if (!stream_.is_indexed() || !(stream_.keep.is_queue || stream_.index.rules.keeps_for_groups))
+    return;
+  row.due = {};
+  tables_.pending.add(view_.aside_key(position), row);
+}
+
+bool Group::take_aside(std::uint64_t position) {
+  if (view_.first_aside(position) != position) return false;
+  tables_.pending.erase(tables_.pending.map().find(view_.aside_key(position)));
+  return true;
+}
+
 void Group::make_ready(std::uint64_t position, PendingRecord row) {
-  if (view_.is_spent(row.attempts) && !stream_.keep.is_queue) return finish(position);
+  if (view_.is_spent(row.attempts) && !stream_.keep.is_queue && tables_.level < kLevelResults)
+    return finish(position);
   row.due = {};
   add_pending(position, row);
 }
@@ -496,10 +541,14 @@ void Group::settle_one(const Settlement& settlement) {
     const IndexedEntry* const job = tables_.entries.entry(stream_.id, at);
     return job != nullptr && view_.first_attempt(at) > 1 && view_.wants(at, job->subject.bytes());
   };
-  if ((verdict == Verdict::kDone || verdict == Verdict::kDead) && (row || is_tried_job()))
+  if ((verdict == Verdict::kDone || verdict == Verdict::kDead) &&
+      (row || take_aside(position) || is_tried_job()))
     return finish(position);
   if (!row) return;
   if (attempt != 0 && attempt != row->attempts) return add_pending(position, *row);
+  if (verdict == Verdict::kPassed && tables_.level >= kLevelResults &&
+      view_.is_spent(row->attempts))
+    return set_aside(position, *row);
   if (verdict == Verdict::kWorking || delay > Nanos{}) {
     row->due = delay > Nanos{} ? now_ + delay + kClockStep : due_of(row->attempts);
     return add_pending(position, *row);

@@ -9,6 +9,14 @@
 // In a queue, an acknowledgement deletes the job, and groups share the jobs with workers. Filters
 // and queues need an indexed stream.
 //
+// An entry without attempts is spent. Below level 7 a topic's spent entry ends at once, and a
+// reader moves a spent job to the dead letters. From level 7 on, each waits for a reader to report
+// it. The reader reserves it, by delivering it as spent with attempt 0, and afterwards settles it
+// with kPassed. If the reader dies in between, the reservation times out.
+//
+// A queue, or a topic that keeps entries for its groups, then sets the entry aside. It is no longer
+// pending, but stays until it is acknowledged or deleted, or the group is removed.
+//
 // Invariant: pending entries are kept, and lie before the cursor, except for the rows that a task
 // (tasks.h) is dropping. Pure.
 #pragma once
@@ -46,6 +54,12 @@ class GroupView {
   PendingRecords::Key key(std::uint64_t position) const {
     return {stream_.id, {group_.id, position}};
   }
+  // The rows of entries that are set aside are among the pending ones, under an id of no group.
+  PendingRecords::Key aside_key(std::uint64_t position) const {
+    return {stream_.id, {group_.id | std::uint64_t{1} << 63, position}};
+  }
+  // The first entry from that position on that is set aside. 0: none.
+  std::uint64_t first_aside(std::uint64_t from) const;
   bool wants(std::uint64_t position, Bytes subject) const;
   // How many further entries may be pending.
   std::uint64_t room() const;
@@ -108,6 +122,9 @@ class Group {
   void settle_one(const Settlement& settlement);
   bool advance(std::int64_t& budget);
   bool deliver(const OfferItem& offer, std::int64_t& budget);
+  bool reserve_spent(std::uint64_t position);
+  void set_aside(std::uint64_t position, PendingRecord row);
+  bool take_aside(std::uint64_t position);
   void add_pending(std::uint64_t position, const PendingRecord& row);
   void make_ready(std::uint64_t position, PendingRecord row);
   void finish(std::uint64_t position);

@@ -8,8 +8,8 @@ gateway_json_deps = [gateway_core_dep, system_dep, control_tls_dep, absl_time_de
   threads_dep, declare_dependency(link_with: [agent_lib, client_lib, attachment_lib],
     dependencies: [consensus_machine_dep, core_dep])]
 gateway_json_lib = static_library('ringroad_gateway_json',
-  'jetstream/catalog.cc', 'jetstream/consumer_api.cc', 'jetstream/engine.cc',
-  'jetstream/migration.cc', 'jetstream/records.cc', 'jetstream/settings.cc',
+  'jetstream/advisory.cc', 'jetstream/catalog.cc', 'jetstream/consumer_api.cc',
+  'jetstream/engine.cc', 'jetstream/migration.cc', 'jetstream/records.cc', 'jetstream/settings.cc',
   'jetstream/stream_api.cc', 'server/greeting.cc',
   # What each message passes through.
   link_with: static_library('ringroad_gateway_messages',

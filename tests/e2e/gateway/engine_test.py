@@ -8,8 +8,8 @@ import signal
 import sys
 import threading
 
-from gateway_scene import (EXPLICIT, Gateways, as_agent, connect, connect_to_nats_2_10, harness,
-                           make)
+from gateway_scene import (ADVISORIES, EXPLICIT, Gateways, as_agent, connect, connect_to_nats_2_10,
+                           harness, make)
 from harness import wait
 
 HOUR = 3600 * 10**9
@@ -169,7 +169,7 @@ def test_a_killed_gateway_takes_nothing_with_it(scene):
         for job in jobs:
             b.request(job.reply, "-NAK")
     assert b.fetch("Q.c", 1)[0].status == "404 No Messages"
-    assert as_agent(scene, "print(me.streams('dead letters')['Q'].last)") == ["40"]
+    assert (state(b, "Q")["messages"], b.api("CONSUMER.INFO.Q.c")["num_ack_pending"]) == (40, 0)
     b.store("S")
     assert waiting.next().delivery == (3001, 1)
     b.request(messages[2].reply, "-NAK 200ms")
@@ -368,6 +368,8 @@ def test_limits_and_purges_hold_for_agents_and_free_the_disk(scene):
 def test_an_agents_job_has_its_result_after_an_ack_or_after_max_deliver(scene):
     _, a, b = two_gateways(scene)
     make(a, "Q", PATIENT | {"max_deliver": 2}, retention="workqueue")
+    a.api("STREAM.CREATE.DEAD", name="DEAD", subjects=[ADVISORIES + ">"])
+    state(b, "DEAD")
     scene.offer_python_client()
     boss = scene.start("boss", "env", "RINGROAD_NODE=1", *scene.python(), "-c", "import ringroad\n"
                        "with ringroad.Agent('boss') as me: print(sorted((bool(one.error), "
@@ -379,6 +381,8 @@ def test_an_agents_job_has_its_result_after_an_ack_or_after_max_deliver(scene):
     a.fetch("Q.c", 1)
     assert boss.finish(60) == 0, boss.tail()
     assert boss.out == ["[(False, 1), (True, 1), (True, 2)]"], boss.tail()
+    assert (state(a, "Q")["messages"], state(a, "DEAD")["messages"]) == (0, 2)
+    assert as_agent(scene, "print(me.streams('dead letters')['Q'].last)") == ["1"]
 
 
 def test_an_agent_joins_a_consumer_as_its_group(scene):

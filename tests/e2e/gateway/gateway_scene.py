@@ -21,6 +21,7 @@ from harness import Program, Scene, Skip, programs  # noqa: E402
 Json = dict[str, typing.Any]
 OPEN: Json = {"tls": {"enabled": False}, "anonymous": True}
 EXPLICIT: Json = {"durable_name": "c", "ack_policy": "explicit"}
+ADVISORIES = "$JS.EVENT.ADVISORY.CONSUMER."
 GO_PACKAGES = "/usr/share/gocode"
 
 

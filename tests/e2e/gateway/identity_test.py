@@ -10,7 +10,7 @@ import ssl
 import sys
 import typing
 
-from gateway_scene import OPEN, Gateways, Wire, connect, harness, start_nats_server
+from gateway_scene import ADVISORIES, OPEN, Gateways, Wire, connect, harness, start_nats_server
 from harness import Scene, Skip, programs
 
 REFUSED = b"-ERR 'Authorization Violation'\r\nCLOSED"
@@ -86,7 +86,7 @@ def test_rights_decide_what_each_may_do(scene: Scene) -> None:
     tokens = write_tokens(scene, "admin", "tom")
     gateways = Gateways(
         scene, gateway={"tls": {"enabled": False}, "tokens_file": tokens},
-        rights=rules({"who": "client:tom", "publish": ["news.tom", "*.*.tom"],
+        rights=rules({"who": "client:tom", "publish": ["news.tom", "*.*.tom", "MINE"],
                       "follow": ["news.*", "NEWS", "*.*.tom"], "call": ["help", "JOBS"]}))
     admin, tom = (connect(scene, gateways.ports[1], auth_token=f"{name}-token")
                   for name in ("admin", "tom"))
@@ -96,7 +96,8 @@ def test_rights_decide_what_each_may_do(scene: Scene) -> None:
     for talk in ("PUB secret 0\r\n\r\n", "SUB secret 1\r\n", "SUB secret q 1\r\n", "SUB > 1\r\n"):
         assert b"Permissions Violation" in (said := tom.ask(talk)) and said == real.ask(talk), said
     for talk in ("SUB _INBOX.> 1\r\n", "SUB news.a q 1\r\n", "PUB help secret 0\r\n\r\n",
-                 "PUB help news.tom 0\r\n\r\n"):
+                 "PUB help news.tom 0\r\n\r\n", f"SUB {ADVISORIES}> 1\r\n", "SUB $JS.ACK.> 1\r\n",
+                 f"PUB {ADVISORIES}MAX_DELIVERIES.JOBS.c 0\r\n\r\n"):
         assert b"Permissions Violation" in tom.ask(talk), talk
     assert b"Permissions Violation" in admin.ask("PUB $RINGROAD.GATEWAYS 0\r\n\r\n")
 
@@ -121,6 +122,7 @@ def test_rights_decide_what_each_may_do(scene: Scene) -> None:
             ("CONSUMER.CREATE.NEWS", {"config": {"deliver_subject": "elsewhere"}}),
             ("STREAM.DELETE.JOBS", {}), ("STREAM.CREATE.SECRET", {"name": "SECRET"}),
             ("STREAM.UPDATE.SECRET", {"name": "SECRET", "retention": "workqueue"}),
+            ("STREAM.CREATE.MINE", {"name": "MINE", "subjects": [ADVISORIES + ">"]}),
             ("STREAM.CREATE.MINE", {"name": "MINE", "subjects": ["mine"]})):
         assert tom.api(subject, **request)["error"]["code"] == 403, subject
     for subject in ("SECRET\0.a.tom", "ringroad-gateway.a.tom"):

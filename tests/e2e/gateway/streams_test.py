@@ -5,9 +5,10 @@ import json
 import pathlib
 import signal
 import sys
+import typing
 
-from gateway_scene import (EXPLICIT, Gateways, Json, Wire, as_agent, connect, harness, make,
-                           start_nats_server)
+from gateway_scene import (ADVISORIES, EXPLICIT, Gateways, Json, Wire, as_agent, connect,
+                           connect_to_nats_2_10, harness, make, start_nats_server)
 from harness import Scene, wait
 
 CONTRADICTIONS: list[Json] = [
@@ -205,6 +206,75 @@ def test_no_client_takes_a_delivery_off_the_count(scene: Scene) -> None:
     wire.publish(first.reply, "-GONE somebody")
     wire.request(first.reply, "-NAK")
     assert wire.pull("S.c").reply.startswith("$JS.ACK.S.c.2.")
+
+
+def dead_letter_recipe(wire: Wire, worker: Wire, watcher: Wire) -> typing.Iterator[object]:
+    """What a client sees of messages that run out of attempts, or are terminated."""
+    def advisory() -> object:
+        live, stored = watcher.next(), work_off(wire, "DEAD")
+        fields = json.loads(stored)
+        assert live.data == stored and fields.pop("id") and fields.pop("timestamp"), (live, stored)
+        return live.subject, fields
+
+    def await_messages(stream: str, count: int) -> None:
+        wait(lambda: wire.api(f"STREAM.INFO.{stream}")["state"]["messages"] == count, 20, stream)
+
+    subjects = [ADVISORIES + event + ".>" for event in ("MAX_DELIVERIES", "MSG_TERMINATED")]
+    make(wire, "DEAD", subjects=subjects)
+    watcher.ask(f"SUB {subjects[0]} 1\r\nSUB {subjects[1]} 2\r\nSUB ready 3\r\n")
+    wait(lambda: worker.ask("PUB ready 0\r\n\r\n") or watcher.ask(), 20, "the subscriptions")
+    watcher.ask("UNSUB 3\r\n")
+    watcher.messages.clear()
+    for name in "limits", "interest", "workqueue":
+        make(worker, name, {"max_deliver": 2, "ack_wait": 3600 * 10**9}, retention=name)
+        for data in "acked late", "deleted", "left", "terminated":
+            worker.store(name, data)
+        replies = []
+        for _ in range(7):
+            replies.append(worker.pull(name + ".c").reply)
+            worker.request(replies[-1], "-NAK" if len(replies) < 7 else "+TERM bad input ")
+        yield [advisory() for _ in range(4)]
+        yield [wire.api(f"STREAM.MSG.GET.{name}", seq=at)["message"]["data"] for at in (1, 2, 3)]
+        worker.request(replies[1], "+ACK")
+        yield wire.api(f"STREAM.MSG.DELETE.{name}", seq=2)["success"]
+        await_messages(name, 3 if name == "limits" else 1)
+        yield wire.api(f"CONSUMER.INFO.{name}.c")["num_ack_pending"]
+        wire.api(f"CONSUMER.DELETE.{name}.c")
+    await_messages("interest", 0)
+    make(wire, "workqueue", retention="workqueue")
+    yield work_off(wire, "workqueue")
+
+
+def test_advisories_and_spent_messages_are_those_of_nats_server(scene: Scene) -> None:
+    real = connect_to_nats_2_10(scene)
+    gateways = Gateways(scene, 2)
+    gateways.await_each_other()
+    ours = dead_letter_recipe(*(connect(scene, gateways.ports[node]) for node in (1, 2, 1)))
+    theirs = dead_letter_recipe(real, *(connect(scene, real.info["port"]) for _ in range(2)))
+    for one, other in zip(ours, theirs, strict=True):
+        assert one == other, (one, other)
+
+
+def test_a_message_that_times_out_without_a_reader_is_reported_once(scene: Scene) -> None:
+    gateways = Gateways(scene, 2)
+    a, b, watcher = (connect(scene, gateways.ports[node]) for node in (1, 2, 1))
+    make(a, "DEAD", subjects=[ADVISORIES + ">"], max_msgs=30, discard="new")
+    make(b, "S", {"max_deliver": 1, "ack_wait": 10**8})
+    watcher.ask(f"SUB {ADVISORIES}> 1\r\n")
+    for _ in range(40):
+        b.store("S")
+    b.fetch("S.c", 40)
+    make(b, "clock", {"ack_wait": 10**8})
+    b.store("clock")
+    assert [b.pull("clock.c").delivery for _ in range(2)] == [(1, 1), (1, 2)]
+    for wire in a, b:
+        wire.publish("$JS.API.CONSUMER.MSG.NEXT.S.c", "7", wire.inbox(7))
+    assert sorted(json.loads(watcher.next().data)["stream_seq"] for _ in range(40)) == [
+        *range(1, 41)]
+    wait(lambda: a.api("CONSUMER.INFO.S.c")["num_ack_pending"] == 0, 20, "the settlements")
+    assert a.api("STREAM.INFO.DEAD")["state"]["messages"] == 30
+    wait(lambda: any("DEAD refuses advisories" in one.text() for one in gateways.programs.values()),
+         20, "the warning")
 
 
 if __name__ == "__main__":

@@ -78,8 +78,10 @@ TEST_F(Subjects, RandomCommandsKeepTheCountsAndASnapshotContinuesAlike) {
     const bool is_bounded = seed > 150;
     const int shift = static_cast<int>(8 + seed % 5);
     driven.machine().state().work().shrink_allowances(shift);
-    for (const Request& first :
-         {raise_level(is_bounded ? 6 : 4), grant(seconds(30)), grant(seconds(9999))})
+    for (const Request& first : {raise_level(seed > 275   ? 7
+                                             : is_bounded ? 6
+                                                          : 4),
+                                 grant(seconds(30)), grant(seconds(9999))})
       driven.apply(first);
     for (int round = 0; round < 20; ++round) {
       auto state = restored(snapshot_of(driven.machine()));
@@ -151,6 +153,31 @@ TEST_F(Subjects, OfTwoReadersWithTheSameOffersOneGetsThemUntilTheTimeout) {
     pass(kClockStep);
   }
   EXPECT_EQ(topic().entries(), 0U);
+}
+
+TEST_F(Subjects, ASpentEntryIsOfferedUntilAReaderHasReportedItAndIsThenSetAside) {
+  driven_.apply(raise_level(7));
+  driven_.apply(index_of("t/t", {.rules = {.keeps_for_groups = true}}));
+  driven_.apply(group_of("t/t", "g", {.rules = {.attempts_max = 1}}));
+  post("a", 1);
+  driven_.apply(delivery_of(driven_, "t/t", "g", 9));
+  for (int reader = 1; reader <= 2; ++reader) {  // the first one dies
+    pass(seconds(6));
+    const OfStream offered = delivery_of(driven_, "t/t", "g", 9);
+    const OfStream reservation = with_item(offered.request, OfferItem{1, 0, false, false, true});
+    EXPECT_EQ(driven_.apply(reservation).count, 1U);
+    EXPECT_EQ(driven_.apply(reservation).count, 0U);
+  }
+  const Request settle{.kind = Kind::kAcknowledge, .key = bytes_of("t/t"), .end = bytes_of("g")};
+  driven_.apply(with_item(settle, Settlement{1, 1, Verdict::kPassed}));
+  driven_.apply(group_of("t/t", "g", {.filter = bytes_of("*")}));
+  pass(seconds(6));
+  EXPECT_TRUE(delivery_of(driven_, "t/t", "g", 9).value.empty());
+  EXPECT_EQ(topic().entries(), 1U);
+  EXPECT_NE(restored(snapshot_of(driven_.machine())), nullptr);
+  driven_.apply(with_item(settle, Settlement{1, 1, Verdict::kDone}));
+  EXPECT_EQ(topic().entries(), 0U);
+  EXPECT_EQ(driven_.machine().state().streams.tables().pending.map().size(), 0U);
 }
 
 TEST_F(Subjects, RetentionForGroupsWaitsForANamedFollower) {

@@ -80,13 +80,14 @@ void Router::on_interest(const Subscription& subscription, bool has_come) {
 bool Router::route(const Client& from, const InFlight& in_flight, const Message& message,
                    const Reach& reach) {
   const std::string_view subject = message.subject;
+  const bool is_request = is_jetstream_request(subject);
   const auto letter = [&](Letter::Kind kind) {
     Letter made{.kind = kind,
                 .message = OwnedMessage::of(message),
                 .permissions = from.permissions,
                 .client = from.id};
     if (kind == Letter::Kind::kMessage) {
-      const std::size_t extra_bytes = !subject.starts_with(kJetStreamPrefix) ? 0
+      const std::size_t extra_bytes = !is_request                       ? 0
                                       : subject.starts_with("$JS.API.") ? InFlight::kRequestBytes
                                                                         : InFlight::kAckBytes;
       made.charge = in_flight.charge(made.size() + extra_bytes);
@@ -95,33 +96,34 @@ bool Router::route(const Client& from, const InFlight& in_flight, const Message&
   };
   // Only gateways say that. It would take a delivery off the count, and end another's pull.
   if (subject.starts_with(kAckPrefix) && message.data.starts_with(kGoneVerdict)) return true;
-  if (subject.starts_with(kAnswerPrefix) || subject.starts_with(kJetStreamPrefix)) {
+  if (subject.starts_with(kAnswerPrefix) || is_request) {
     pass(subject.starts_with(kAnswerPrefix) ? cluster_.services : cluster_.jetstream,
          letter(Letter::Kind::kMessage));
-    if (bool has_group = false;
-        subject.starts_with(kJetStreamPrefix) && from.permissions.allow(Right::kPublish, subject)) {
+    if (bool has_group = false; is_request && from.permissions.allow(Right::kPublish, subject)) {
       Reach watchers = reach;
       watchers.groups = false;
       spread(message, watchers, false, has_group);
     }
     return true;
   }
-  bool is_taken = false, is_kept_there = false;
-  if (!capture_index_.is_empty()) {
-    for (const auto* const found : capture_index_.match(subject)) {
-      is_taken = true;
-      is_kept_there |= found->second.front()->is_topic;
-    }
-    if (is_taken) pass(cluster_.jetstream, letter(Letter::Kind::kMessage));
-  }
+  const Capture* const capture = capture_of(subject);
+  const bool is_taken = capture != nullptr;
+  if (is_taken) pass(cluster_.jetstream, letter(Letter::Kind::kMessage));
   bool has_group = false;
-  const bool is_received = spread(message, reach, is_kept_there, has_group);
+  const bool is_received = spread(message, reach, is_taken && capture->is_topic, has_group);
   if (!message.reply.empty() && reach.groups && !is_taken && !has_group && !is_gateway(subject) &&
       (audience_of(subject) & DIST_AGENT_SERVED) != 0) {
     pass(cluster_.services, letter(Letter::Kind::kCall));
     return true;
   }
   return is_taken || is_received;
+}
+
+// The subjects of streams do not overlap.
+const Router::Capture* Router::capture_of(std::string_view subject) {
+  if (capture_index_.is_empty()) return nullptr;
+  const auto& found = capture_index_.match(subject);
+  return found.empty() ? nullptr : found.front()->second.front();
 }
 
 // To subscribers and queue groups, wherever they are. `is_kept_there`: agents that follow the topic
@@ -329,8 +331,10 @@ void Router::on_letter(const Letter& letter) {
     cluster_.services.put(
         {.message = {.subject = letter.message.reply, .headers = std::string(kNoResponders)}});
   } else {
+    const Capture* const stream =
+        message.subject.starts_with(kEventPrefix) ? capture_of(message.subject) : nullptr;
     bool has_group = false;
-    const bool is_received = spread(message, {}, false, has_group);
+    const bool is_received = spread(message, {}, stream != nullptr && stream->is_topic, has_group);
     if (!is_received && message.reply.starts_with(kAckPrefix)) return_delivery(message);
   }
 }

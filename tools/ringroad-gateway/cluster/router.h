@@ -56,6 +56,7 @@ class Router {
     std::size_t slot = 0;
   };
 
+  const Capture* capture_of(std::string_view subject);
   bool spread(const Message& message, const Reach& reach, bool is_kept_there, bool& has_group);
   void return_delivery(const Message& message);
   void post(const Message& message, std::string_view topic, std::string_view to,

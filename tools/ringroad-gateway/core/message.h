@@ -31,6 +31,8 @@ inline constexpr std::string_view kLineEnd = "\r\n";
 inline constexpr std::string_view kNoResponders = "NATS/1.0 503\r\n\r\n";
 // The reply subjects of a consumer's deliveries.
 inline constexpr std::string_view kAckPrefix = "$JS.ACK.";
+// A client's verdict that ends a message unprocessed. A reason may follow it.
+inline constexpr std::string_view kTermVerdict = "+TERM";
 // A gateway's own verdict on a delivery: nobody subscribes to the subject that follows it.
 inline constexpr std::string_view kGoneVerdict = "-GONE ";
 

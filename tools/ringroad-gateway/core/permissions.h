@@ -21,7 +21,13 @@ inline constexpr std::string_view kOwnPrefix = "$RINGROAD.";
 inline constexpr std::string_view kAnswerPrefix = "$CALL.";
 // JetStream's interface. It judges each request by the stream that it names.
 inline constexpr std::string_view kJetStreamPrefix = "$JS.";
+// JetStream's advisories. For rights, subscriptions and streams they are ordinary subjects.
+inline constexpr std::string_view kEventPrefix = "$JS.EVENT.";
 inline constexpr std::string_view kInboxPrefix = "_INBOX.";
+
+inline bool is_jetstream_request(std::string_view subject) {
+  return subject.starts_with(kJetStreamPrefix) && !subject.starts_with(kEventPrefix);
+}
 
 // Any thread may use a copy.
 struct Permissions {
@@ -35,7 +41,7 @@ struct Permissions {
   bool allow_sending(Right right, std::string_view subject) const {
     if (subject.starts_with(kOwnPrefix)) return false;
     return allow(right, subject) || subject.starts_with(kInboxPrefix) ||
-           subject.starts_with(kAnswerPrefix) || subject.starts_with(kJetStreamPrefix);
+           subject.starts_with(kAnswerPrefix) || is_jetstream_request(subject);
   }
   // As a reply subject, or a consumer's. Others send there on this client's behalf, and reach
   // subscribers and queue groups alike.

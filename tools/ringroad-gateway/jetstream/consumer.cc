@@ -31,7 +31,7 @@ std::optional<machine::Settlement> read_verdict(std::uint64_t sequence, std::uin
     settlement.verdict = Verdict::kUntried;
   } else if (text.starts_with("+WPI")) {
     settlement.verdict = Verdict::kWorking;
-  } else if (text.starts_with("+TERM")) {
+  } else if (text.starts_with(kTermVerdict)) {
     settlement.verdict = Verdict::kDead;
     settlement.error = bytes_in("its consumer terminated it");
   } else if (!text.empty() && text != "+ACK" && text != "+OK" && !text.starts_with("+NXT")) {
@@ -78,13 +78,14 @@ std::string Pull::read(std::string_view request, const ConsumerSettings& setting
 
 Consumer::Consumer(agent::Line& line, agent::Appenders& appenders, const std::string& gateway,
                    Outlet& outlet, ConsumerShares& shares, const Stream& stream,
-                   ConsumerPointer record, std::function<void()> on_missing)
+                   ConsumerPointer record, std::function<void()> on_missing, Advise advise)
     : line_(line),
       outlet_(outlet),
       shares_(shares),
       stream_key_(stream.key()),
       record_(std::move(record)),
       on_missing_(std::move(on_missing)),
+      advise_(std::move(advise)),
       reader_(std::make_shared<agent::GroupReader>(line, appenders, gateway, stream_key_,
                                                    record_->name, static_cast<Host&>(*this))),
       sent_at_(line.now()) {
@@ -362,6 +363,18 @@ void Consumer::on_delivered(std::span<agent::Delivery> delivered) {
     pull.planned = pull.planned_bytes = 0;
   }
   wake();
+}
+
+void Consumer::report_spent(std::span<const agent::Delivery> spent,
+                            const std::function<void(bool)>& on_end) {
+  std::vector<Advisory> advisories;
+  for (const agent::Delivery& one : spent) {
+    const DeliveryId last{.deliveries = one.offer.attempt - 1,
+                          .stream_sequence = one.offer.position,
+                          .time_ns = one.entry.time_ns};
+    advisories.push_back(Advisory::of_max_deliveries(*record_, last, line_.wall_clock()));
+  }
+  advise_(std::move(advisories), on_end);
 }
 
 void Consumer::on_empty(std::uint64_t check) {

@@ -8,6 +8,7 @@
 #include "consensus/agent/group_reader.h"
 #include "tools/ringroad-gateway/core/message.h"
 #include "tools/ringroad-gateway/core/shares.h"
+#include "tools/ringroad-gateway/jetstream/advisory.h"
 #include "tools/ringroad-gateway/jetstream/catalog.h"
 
 namespace ringroad::gateway {
@@ -58,10 +59,13 @@ struct Pull {
 
 class Consumer final : agent::GroupReader::Host {
  public:
+  // Publishes them, and calls back with whether all were stored and sent.
+  using Advise = std::function<void(std::vector<Advisory>, std::function<void(bool)>)>;
+
   // `on_missing`: the engine has no such group.
   Consumer(agent::Line& line, agent::Appenders& appenders, const std::string& gateway,
            Outlet& outlet, ConsumerShares& shares, const Stream& stream, ConsumerPointer record,
-           std::function<void()> on_missing);
+           std::function<void()> on_missing, Advise advise);
   ~Consumer();
   Consumer(const Consumer&) = delete;
   Consumer& operator=(const Consumer&) = delete;
@@ -104,6 +108,9 @@ class Consumer final : agent::GroupReader::Host {
   bool ignores_drain() const override { return true; }
   bool has_acks() const override { return settings().acks != machine::Acks::kNone; }
   bool may_wait() override;
+  bool reports_spent() const override { return true; }
+  void report_spent(std::span<const agent::Delivery> spent,
+                    const std::function<void(bool)>& on_end) override;
 
   agent::Line& line_;
   Outlet& outlet_;
@@ -112,6 +119,7 @@ class Consumer final : agent::GroupReader::Host {
   const std::string stream_key_;
   ConsumerPointer record_;
   const std::function<void()> on_missing_;
+  const Advise advise_;
   const std::shared_ptr<agent::GroupReader> reader_;
   agent::Line::Timer timer_{kNever, 0};
   std::uint64_t describe_tag_ = 0;

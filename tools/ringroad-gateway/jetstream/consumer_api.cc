@@ -238,9 +238,12 @@ Consumer& JetStream::running(const Stream& stream, const ConsumerPointer& consum
   const std::string path = consumer->path();
   if (const auto found = running_.find(path); found != running_.end()) return found->second;
   const auto on_missing = [this, name = consumer->stream] { migration_of(name, false); };
+  const auto on_advisories = [this](std::vector<Advisory> all, std::function<void(bool)> on_end) {
+    start(advise_all(std::move(all), std::move(on_end)));
+  };
   return running_
       .try_emplace(path, line_, appenders_, name_, outlet_, consumer_shares_, stream, consumer,
-                   on_missing)
+                   on_missing, on_advisories)
       .first->second;
 }
 
@@ -289,16 +292,30 @@ Task<Json> JetStream::pull(Request& request) {
 Task<Json> JetStream::acknowledge(Request& request) {
   const OwnedMessage& message = request.letter.message;
   std::string_view rest = request.rest;
-  std::uint64_t count = 0, sequence = 0, time_ns = 0;
-  if (!parse_count(take_part(rest), count) || !parse_count(take_part(rest), sequence))
+  DeliveryId id;
+  if (!parse_count(take_part(rest), id.deliveries) ||
+      !parse_count(take_part(rest), id.stream_sequence))
     co_return no_consumer();
-  (void)take_part(rest);  // the consumer's sequence number
+  (void)parse_count(take_part(rest), id.consumer_sequence);
   // Some clients compose this subject themselves, with a made-up time.
   constexpr std::uint64_t kTimeNsMin = 1'000'000'000'000'000;
-  if (!parse_count(take_part(rest), time_ns) || time_ns < kTimeNsMin) time_ns = 0;
+  if (!parse_count(take_part(rest), id.time_ns) || id.time_ns < kTimeNsMin) id.time_ns = 0;
+  // The advisory goes first: if the gateway dies in between, the message is delivered again.
+  if (message.data.starts_with(kTermVerdict) && id.stream_sequence != 0 &&
+      request.consumer->settings.acks != machine::Acks::kNone) {
+    Task<> advised = advise(Advisory::of_termination(
+        *request.consumer, id, std::string_view(message.data).substr(kTermVerdict.size()),
+        line_.wall_clock()));
+    const std::optional<Refusal> refusal = co_await advised.refusal();
+    if (refusal) co_return Json();  // some clients take any answer for a confirmation
+    const ConsumerPointer present = find_consumer(request.stream_name, request.consumer_name);
+    if (present == nullptr || present->created != request.consumer->created)
+      co_return no_consumer();
+    request.consumer = present;
+  }
   running(*request.stream, request.consumer)
-      .on_acknowledgement(sequence, static_cast<std::uint32_t>(count), time_ns, message.data,
-                          message.reply, request.letter.client);
+      .on_acknowledgement(id.stream_sequence, static_cast<std::uint32_t>(id.deliveries), id.time_ns,
+                          message.data, message.reply, request.letter.client);
   co_return Json();
 }
 

@@ -99,7 +99,7 @@ const JetStream::Method* JetStream::find_method(std::string_view& subject) {
 
 JetStream::Lane JetStream::lane_of(const Letter& letter) {
   std::string_view subject = letter.message.subject;
-  if (!subject.starts_with(kJetStreamPrefix)) {
+  if (!is_jetstream_request(subject)) {
     const auto& found = subjects_.match(subject);
     return {found.empty() ? "" : found.front()->second.front()->stream->settings.name};
   }
@@ -110,7 +110,7 @@ JetStream::Lane JetStream::lane_of(const Letter& letter) {
 }
 
 bool JetStream::has_space_for(const Letter& letter, const Lane& lane) const {
-  const bool is_request = letter.message.subject.starts_with(kJetStreamPrefix);
+  const bool is_request = is_jetstream_request(letter.message.subject);
   return is_request ? requests_.has_space_for(lane.stream, consumer_shares_.waiting_reads.used())
                     : post_bytes_.has_space_for(lane.stream);
 }
@@ -154,8 +154,7 @@ void JetStream::poll() {
 }
 
 void JetStream::admit(Letter letter) {
-  if (!letter.message.subject.starts_with(kJetStreamPrefix))
-    return publish(std::move(letter), false);
+  if (!is_jetstream_request(letter.message.subject)) return publish({.letter = std::move(letter)});
   start(serve(std::move(letter)));
 }
 
@@ -384,7 +383,8 @@ Task<> JetStream::run_migration(std::string stream, bool may_create) {
     if (refusal) {
       refuse(post, *refusal);
     } else {
-      publish(std::move(post.letter), true);
+      post.is_repeated = true;
+      publish(std::move(post));
     }
   }
   flush();

@@ -8,6 +8,7 @@
 #include <unordered_map>
 
 #include "tools/ringroad-gateway/cluster/mailbox.h"
+#include "tools/ringroad-gateway/jetstream/advisory.h"
 #include "tools/ringroad-gateway/jetstream/consumer.h"
 #include "tools/ringroad-gateway/jetstream/records.h"
 
@@ -53,12 +54,16 @@ class JetStream {
     StreamPointer stream;
     std::size_t slot = 0;
   };
+  using OnEnd = std::function<void(std::optional<Refusal>)>;
   struct Post {
-    StreamPointer stream;
+    StreamPointer stream = {};
     Letter letter;
     bool is_repeated = false;  // after a migration
     Nanos held_at = {};
     Shares<std::string>::Claim claim = {};
+    // An advisory has these in place of a message id and a reply subject.
+    std::string key = {};
+    OnEnd on_end = {};
   };
   // A message whose stream has used up its share. Its client is not read meanwhile.
   struct Deferred {
@@ -71,7 +76,6 @@ class JetStream {
     bool is_of_consumers = false;
     auto operator<=>(const Lane&) const = default;
   };
-  using OnEnd = std::function<void(std::optional<Refusal>)>;
   struct Migration {
     std::vector<OnEnd> waiters;
     std::vector<Post> posts;
@@ -124,13 +128,16 @@ class JetStream {
   std::vector<StreamPointer> streams_for(const Request& request) const;
 
   // publishing.cc
-  void publish(Letter letter, bool is_repeated);
+  void publish(Post post);
   void append(Post post, machine::PostTerms terms);
   void hold(Post post);
   void refuse_overdue(Migration& migration);
   void on_written(const agent::Written& written);
   void refuse(const Post& post, const Refusal& refusal);
+  void notify(const Post& post, std::optional<Refusal> refusal);
   Task<> refuse_with_last_id(Post post);
+  Task<> advise(Advisory advisory);
+  Task<> advise_all(std::vector<Advisory> advisories, std::function<void(bool)> on_end);
 
   // consumer_api.cc
   Task<Json> create_consumer(Request& request);
@@ -155,7 +162,7 @@ class JetStream {
   agent::Appenders appenders_{line_};
   Records stream_records_, consumer_records_;
   Nanos answered_at_;
-  std::set<std::string_view> warned_of_;
+  std::set<std::string> warned_of_;
 
   Shares<std::string> post_bytes_, requests_;  // in flight, by stream
   ConsumerShares consumer_shares_;

@@ -2,6 +2,7 @@
 #include "dataplane/system/text.h"
 #include "tools/ringroad-gateway/jetstream/jetstream.h"
 #include "tools/ringroad-gateway/jetstream/stored_message.h"
+#include "tools/ringroad-gateway/log.h"
 
 namespace ringroad::gateway {
 namespace {
@@ -58,11 +59,13 @@ std::optional<Refusal> read_terms(const Message& message, const StreamSettings& 
 
 }  // namespace
 
-void JetStream::publish(Letter letter, bool is_repeated) {
-  const auto& found = subjects_.match(letter.message.subject);
-  if (found.empty())
-    return outlet_.send(letter.message.reply, {.headers = std::string(kNoResponders)});
-  Post post{found.front()->second.front()->stream, std::move(letter), is_repeated};
+void JetStream::publish(Post post) {
+  const auto& found = subjects_.match(post.letter.message.subject);
+  if (found.empty()) {
+    notify(post, std::nullopt);
+    return outlet_.send(post.letter.message.reply, {.headers = std::string(kNoResponders)});
+  }
+  post.stream = found.front()->second.front()->stream;
   const Stream& stream = *post.stream;
   const Permissions& may = post.letter.permissions;
   if (stream.settings.is_silent) post.letter.message.reply.clear();
@@ -85,7 +88,8 @@ void JetStream::append(Post post, machine::PostTerms terms) {
   const Message message = post.letter.message.view();
   const std::string headers =
       encode_envelope({.subject = message.subject, .headers = message.headers}, stream.topic);
-  const std::string key = key_of_id(header_of(message.headers, kMessageIdHeader).value_or(""));
+  const std::string key =
+      key_of_id(header_of(message.headers, kMessageIdHeader).value_or(post.key));
   const std::string expected_key =
       key_of_id(header_of(message.headers, "Nats-Expected-Last-Msg-Id").value_or(""));
   const std::string mirror_head = stream.is_bucket() ? mirror_head_of(message) : "";
@@ -130,7 +134,7 @@ void JetStream::hold(Post post) {
 // Their clients are about to give up, and to send them again.
 void JetStream::refuse_overdue(Migration& migration) {
   std::erase_if(migration.posts, [&](const Post& post) {
-    if (post.letter.message.reply.empty() ||
+    if ((post.letter.message.reply.empty() && !post.on_end) ||
         line_.now() - post.held_at < kClusterTimeout - seconds(1))
       return false;
     migration.posts_bytes -= post.letter.size();
@@ -150,6 +154,7 @@ void JetStream::on_written(const agent::Written& written) {
       outlet_.send(
           post.letter.message.reply,
           {.data = cat(head, sequence++, written.is_duplicate ? R"(,"duplicate":true})" : "}")});
+      notify(post, std::nullopt);
     } else if (written.rejection == Rejection::kNoIndex || written.error == DIST_AGENT_NOT_FOUND) {
       hold(std::move(post));
     } else if (written.rejection == Rejection::kOtherLastKey) {
@@ -157,7 +162,10 @@ void JetStream::on_written(const agent::Written& written) {
     } else if (written.rejection != Rejection::kNone) {
       refuse(post, refusal_of(written.rejection, written.first, written.why));
     } else {
-      refuse(post, {503, 10077, std::string(written.why)});
+      Refusal refusal{503, 10077, std::string(written.why)};
+      refusal.is_timeout =
+          written.error == DIST_AGENT_TIMEOUT || written.error == DIST_AGENT_UNAVAILABLE;
+      refuse(post, refusal);
     }
     while (auto waiter = after_posts_.extract(token))
       line_.later({}, [set = waiter.mapped()] { set({}); });
@@ -170,6 +178,13 @@ void JetStream::refuse(const Post& post, const Refusal& refusal) {
   Json json = refusal.json();
   json.update({{"stream", post.stream->settings.name}, {"seq", 0}});
   outlet_.send(post.letter.message.reply, {.data = text_of(json)});
+  notify(post, refusal);
+}
+
+// Later, because the caller may be inside an appender.
+void JetStream::notify(const Post& post, std::optional<Refusal> refusal) {
+  if (post.on_end)
+    line_.later({}, [on_end = post.on_end, refusal = std::move(refusal)] { on_end(refusal); });
 }
 
 Task<> JetStream::refuse_with_last_id(Post refused) {
@@ -179,6 +194,40 @@ Task<> JetStream::refuse_with_last_id(Post refused) {
   Refusal refusal = refusal_of(machine::Rejection::kOtherLastKey, 0);
   refusal.description += state.value().last_key;
   refuse(post, refusal);
+  co_return Done{};
+}
+
+// ---- advisories ----
+
+// It ends at once unless a stream captures the subject. A stream that is full or sealed must not
+// stop the consumer, so only a temporary refusal is passed on.
+Task<> JetStream::advise(Advisory advisory) {
+  if (const auto& found = subjects_.match(advisory.subject); !found.empty()) {
+    const std::string stream = found.front()->second.front()->stream->settings.name;
+    Future<std::optional<Refusal>> stored;
+    publish({.letter = {.message = {.subject = advisory.subject, .data = advisory.json},
+                        .permissions = {.grant = Rights::kEverything}},
+             .key = advisory.id,
+             .on_end = stored.setter()});
+    flush();
+    const std::optional<Refusal> refusal = co_await stored;
+    if (refusal && refusal->is_temporary()) co_return *refusal;
+    if (refusal && warned_of_.insert("stream " + stream).second)
+      log(cat("warning: the stream ", stream, " refuses advisories: ", refusal->description));
+  }
+  outlet_.send(advisory.subject, {.data = std::move(advisory.json)});
+  co_return Done{};
+}
+
+Task<> JetStream::advise_all(std::vector<Advisory> advisories, std::function<void(bool)> on_end) {
+  std::deque<Task<>> tasks;
+  for (Advisory& one : advisories) tasks.push_back(advise(std::move(one)));
+  bool are_sent = true;
+  for (Task<>& task : tasks) {
+    const std::optional<Refusal> refusal = co_await task.refusal();
+    are_sent = are_sent && !refusal;
+  }
+  std::exchange(on_end, {})(are_sent);
   co_return Done{};
 }
 

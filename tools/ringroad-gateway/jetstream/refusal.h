@@ -11,7 +11,10 @@ struct Refusal {
   std::string description;
   bool is_outdated = false;  // the gateway knew too little, so it tries again
   bool is_conflict = false;  // only because another request has changed a record
+  bool is_timeout = false;   // the cluster has not answered in time
 
+  // Whether the same request may succeed soon, though nobody changes a limit.
+  bool is_temporary() const { return is_timeout || number == 10008; }
   Json json() const {
     return {{"error", {{"code", status}, {"err_code", number}, {"description", description}}}};
   }

@@ -34,7 +34,7 @@ std::optional<Refusal> fault_of_subjects(const StreamSettings& settings) {
     if (overlap(subject, "$JS.API.>")) return bad_stream("subjects overlap with jetstream api");
     for (const std::string_view taken :
          {kJetStreamPrefix, kOwnPrefix, kAnswerPrefix, kGatewayNamePrefix}) {
-      if (subject.starts_with(taken))
+      if (subject.starts_with(taken) && !subject.starts_with(kEventPrefix))
         return bad_stream(not_offered(cat("streams of ", taken, ">")));
     }
     const auto overlaps = [&](const std::string& other) { return overlap(subject, other); };
