@@ -25,6 +25,9 @@ using namespace ringroad::gateway;
 constexpr int kFailed = 1, kUsage = 2;
 // An earlier gateway of the node keeps its name until its lease ends.
 constexpr std::int64_t kStartPatienceMs = 30'000;
+// Files that keep changing, or look unfinished, are read after so many checks. A revocation must
+// not wait for ever.
+constexpr int kUnsettledChecksMax = 10;
 
 // The configuration, and the files that it names.
 class Files {
@@ -33,6 +36,7 @@ class Files {
 
   absl::Status read() {
     stamp_ = stamp();
+    unsettled_checks_ = 0;
     auto read = read_config(path_);
     if (!read.ok()) return read.status();
     if (door == nullptr && read->security.fips) {
@@ -53,6 +57,17 @@ class Files {
     return absl::OkStatus();
   }
   bool have_changed() const { return stamp() != stamp_; }
+  // Call it once a second. A half-written file would revoke clients, so it waits for the writer.
+  bool are_due() {
+    if (!have_changed()) return false;
+    const std::string before = std::exchange(checked_stamp_, stamp());
+    if (++unsettled_checks_ > kUnsettledChecksMax) return true;
+    if (before != checked_stamp_) return false;
+    if (!Door::has_unfinished_tokens(config.gateway)) return true;
+    if (std::exchange(logged_stamp_, before) != before)
+      log("waiting for the rest of /gateway/tokens_file: it is empty, or its last line has no end");
+    return false;
+  }
 
   NodeConfig config;
   std::shared_ptr<const Door> door;
@@ -72,7 +87,8 @@ class Files {
   }
 
   const std::string path_;
-  std::string stamp_;
+  std::string stamp_, checked_stamp_, logged_stamp_;
+  int unsettled_checks_ = 0;
 };
 
 absl::Status agent_error() { return absl::UnavailableError(dist_agent_last_error()); }
@@ -89,12 +105,12 @@ bool run_loop(Server& server, Files& files, JetStreamThread& jetstream, ServiceN
     server.tick(now, has_quorum);
     notifier.ping();
     notifier.status(plural(server.connection_count(), "connection"));
-    if (!files.have_changed()) continue;
+    if (!files.are_due()) continue;
     if (const absl::Status status = files.read(); !status.ok()) {
       log(cat("the changed files are not used: ", message_of(status)));
     } else if (files.config.gateway != started) {
       return true;
-    } else {
+    } else if (!files.have_changed()) {  // else a writer began while they were read
       server.replace_door(files.door);
     }
   }

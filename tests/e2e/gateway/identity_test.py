@@ -32,13 +32,12 @@ def tls_of(scene: Scene, identity: str = "") -> ssl.SSLContext:
 
 def write_tokens(scene: Scene, *names: str) -> str:
     """The token of each is its name, with "-token" behind it. Saved as by Notepad."""
-    # Renamed into place, because a gateway that reads the truncated file revokes every token.
-    new = pathlib.Path(scene.path("tokens.new"))
-    new.write_text("".join(
+    path = pathlib.Path(scene.path("tokens"))
+    path.write_text("".join(
         f"{hashlib.sha256(f'{name}-token'.encode()).hexdigest().upper()} {name} # a comment\n"
         for name in names),
         "utf-8-sig", newline="\r\n")
-    return str(new.replace(scene.path("tokens")))
+    return str(path)
 
 
 def test_certificates_and_tokens_let_in_until_they_are_taken_back(scene: Scene) -> None:
@@ -69,6 +68,8 @@ def test_certificates_and_tokens_let_in_until_they_are_taken_back(scene: Scene) 
     una = connect(scene, port, tls_of(scene), user="una", **{"pass": "una-token"})
     cert(scene, "revoke", "--ca", scene.path("tls/ca"), scene.path("tls/client-anna/anna.pem"))
     assert anna.read() == REVOKED
+    pathlib.Path(scene.path("tokens")).write_bytes(b"")
+    gateways.programs[1].wait_for("waiting for the rest of /gateway/tokens_file")
     write_tokens(scene, "una")
     assert tom.read() == REVOKED
     assert una.ask("SUB large 1\r\n") == b""

@@ -20,6 +20,12 @@ std::vector<std::string> Door::files_of(const GatewayConfig& config) {
   return files;
 }
 
+bool Door::has_unfinished_tokens(const GatewayConfig& config) {
+  if (config.tokens_file.empty()) return false;
+  const auto text = read_text_file(config.tokens_file, kTokensBytesMax);
+  return text.ok() && !text->ends_with('\n');
+}
+
 absl::StatusOr<std::shared_ptr<const Door>> Door::read(const NodeConfig& config) {
   const GatewayConfig& gateway = config.gateway;
   if (!gateway.tls_enabled && gateway.tokens_file.empty() && !gateway.anonymous) {

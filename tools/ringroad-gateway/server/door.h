@@ -19,6 +19,8 @@ class Door {
   static absl::StatusOr<std::shared_ptr<const Door>> read(const NodeConfig& config);
   // The files that it reads.
   static std::vector<std::string> files_of(const GatewayConfig& config);
+  // Whether the tokens file is empty or ends within a line, as it does while it is being written.
+  static bool has_unfinished_tokens(const GatewayConfig& config);
 
   bool has_tls() const { return context_ != nullptr; }
   // Whether a client is asked for its token.
