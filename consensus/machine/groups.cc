@@ -134,7 +134,7 @@ std::uint32_t GroupView::first_attempt(std::uint64_t position) const {
   if (!stream_.keep.is_queue) return 1;
   tables_.work.add(kLookupWork);
   if (const JobRecord* const job = tables_.jobs.find({stream_.id, position})) {
-    return job->phase == JobRecord::Phase::kReady ? job->attempts + 1 : 0;
+    return job->phase == JobRecord::Phase::kReady && !job->is_spent ? job->attempts + 1 : 0;
   }
   return stream_.held.contains(position) ? 0 : 1;
 }
@@ -149,7 +149,7 @@ bool GroupView::is_returned_job(std::uint64_t position) const {
 std::vector<OfferItem> GroupView::offers(std::uint32_t count_max, std::uint64_t from,
                                          bool& needs_step) const {
   std::vector<OfferItem> offers;
-  std::uint64_t bytes = 0, room = this->room();
+  std::uint64_t bytes = 0, starts = stream_.starts_allowed();
   const auto is_full = [&] { return offers.size() == count_max || bytes >= kOffersBytesMax; };
   const auto add = [&](OfferItem offer) {
     const std::uint64_t before = offers.empty() ? kEndOfStream : offers.back().position;
@@ -167,8 +167,13 @@ std::vector<OfferItem> GroupView::offers(std::uint32_t count_max, std::uint64_t 
   for (auto at = tables_.pending.first_ready_from(key(std::max(from, stream_.first)));
        at != 0 && !is_full(); at = tables_.pending.first_ready_from(key(at + 1))) {
     const std::uint32_t attempts = tables_.pending.find(key(at))->attempts;
+    if (!is_spent(attempts)) {
+      if (starts == 0) break;
+      --starts;
+    }
     add({.position = at, .attempt = attempts + 1, .is_spent = is_spent(attempts)});
   }
+  std::uint64_t room = std::min(this->room(), starts);
   const auto add_first = [&](std::uint64_t at) {
     if (room == 0 || is_full()) return false;
     if (const std::uint32_t attempt = first_attempt(at)) {
@@ -443,9 +448,12 @@ bool Group::deliver(const OfferItem& offer, std::int64_t& budget) {
   const bool is_new = position >= group_.cursor;
   if (const PendingRecord* const old =
           is_new ? nullptr : tables_.pending.find(view_.key(position))) {
-    if (old->due != Nanos{}) return false;
+    if (old->due != Nanos{} || (!offer.is_spent && stream_.starts_allowed() == 0)) return false;
     row = {.number = old->number, .attempts = old->attempts + 1};
     take_pending(position);
+    // The rate limit counts each attempt.
+    if (!offer.is_spent && stream_.rules.start_interval != Nanos{})
+      Queue(stream_, tables_, news_, now_).give_to_group(position);
   } else {
     if (view_.room() == 0) return false;
     if (is_new ? !advance(budget) || group_.cursor != position : !view_.is_returned_job(position))

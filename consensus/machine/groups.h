@@ -65,8 +65,8 @@ class GroupView {
   std::uint64_t room() const;
   // Visits the entries that the group wants, as EntryIndex::scan() does.
   void scan(Scan& scan, absl::FunctionRef<bool(std::uint64_t)> visit) const;
-  // The attempt that a first delivery would be. 0: a worker or another group has the job, or it is
-  // delayed.
+  // The attempt that a first delivery would be. 0: a worker or another group has the job, it is
+  // delayed, or it is about to become a dead letter.
   std::uint32_t first_attempt(std::uint64_t position) const;
   // A job before the cursor that the group can have now.
   bool is_returned_job(std::uint64_t position) const;

@@ -277,5 +277,32 @@ def test_a_message_that_times_out_without_a_reader_is_reported_once(scene: Scene
          20, "the warning")
 
 
+def set_queue(scene: Scene, paused: bool, rate: float) -> None:
+    as_agent(scene, "import ctypes as c, struct; lib = c.CDLL('libringroad.so'); a = c.c_void_p(); "
+             "wait = c.c_int64(20_000); "
+             "assert lib.dist_agent_open(None, None, 0, wait, c.byref(a)) == 0; "
+             f"settings = struct.pack('?dQQQ', {paused}, {rate}, 0, 0, 0); "
+             "assert lib.dist_agent_set_queue(a, b'Q', settings, 3, wait) == 0")
+
+
+def test_a_consumer_waits_while_its_queue_is_paused_or_over_its_rate(scene: Scene) -> None:
+    port = Gateways(scene).ports[1]
+    wire, worker = connect(scene, port), connect(scene, port)
+    make(wire, "Q", retention="workqueue")
+    for _ in range(4):
+        wire.store("Q")
+    first = wire.pull("Q.c")
+    set_queue(scene, True, 0)
+    wire.request(first.reply, "-NAK")
+    worker.publish("$JS.API.CONSUMER.MSG.NEXT.Q.c", "4", worker.inbox(4))
+    worker.ask()
+    assert wire.fetch("Q.c", 1)[0].status == "404 No Messages" and worker.ask() == b""
+    set_queue(scene, False, 0.001)
+    assert worker.next().delivery == (1, 2)
+    assert wire.fetch("Q.c", 1)[0].status == "404 No Messages" and worker.ask() == b""
+    set_queue(scene, False, 10)
+    assert [worker.next().delivery for _ in range(3)] == [(2, 1), (3, 1), (4, 1)]
+
+
 if __name__ == "__main__":
     harness.main(sys.modules[__name__])
