@@ -91,7 +91,9 @@ void GroupReader::send_batch(const std::vector<StoredEntry>& entries) {
     const auto entry = std::ranges::lower_bound(entries, one.position, {}, &StoredEntry::position);
     const bool is_found = entry != entries.end() && entry->position == one.position;
     if (entry_time_ns != 0 && (!is_found || entry->time_ns != entry_time_ns)) continue;
-    if (!is_found || entry->results == 0 || !ends_entry(one) || !is_of_queue()) {
+    // From level 7 on, the queue keeps a job's result even if no submitter waits for it.
+    if (!is_found || !ends_entry(one) || !is_of_queue() ||
+        (entry->results == 0 && !is_agents_job(*entry))) {
       machine::append_item(one, value);
       continue;
     }
