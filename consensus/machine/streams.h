@@ -200,7 +200,7 @@ class Streams {
   Answer backfill(Stream& stream, const Request& request, Nanos now);
   void complete_index(Stream& stream, Nanos now);
   Answer declare_group(Stream& stream, const Request& request, Index index, Nanos now);
-  Answer use_group(Map::Iterator at, const Request& request, Nanos now);
+  Answer use_group(Map::Iterator at, const Request& request, Index index, Nanos now);
   Answer append_indexed(Stream& stream, Entries& entries, const PostItem& item,
                         const PostTerms& terms, std::uint64_t pieces_bytes, Nanos now);
   bool may_declare(const Stream& stream, const GroupRecord* known,

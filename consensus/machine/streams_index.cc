@@ -147,7 +147,7 @@ void Streams::append_mirrored(Bytes name, Blob payload, const PostTerms& terms, 
 
 Answer Streams::execute_on_index(Map::Iterator at, const Request& request, Index index, Nanos now) {
   if (request.kind == Kind::kDeliver || request.kind == Kind::kAcknowledge)
-    return use_group(at, request, now);
+    return use_group(at, request, index, now);
   if (request.after != 0 && request.after != at->second.id.value)
     return {.status = Status::kNotFound};
   return change(at, [&](Stream& stream) -> Answer {
@@ -212,7 +212,7 @@ Answer Streams::declare_group(Stream& stream, const Request& request, Index inde
 }
 
 // Readers that wait are woken only if the offers may have changed.
-Answer Streams::use_group(Map::Iterator at, const Request& request, Nanos now) {
+Answer Streams::use_group(Map::Iterator at, const Request& request, Index index, Nanos now) {
   const auto found = tables_.groups.map().find(std::pair{at->second.id, request.end});
   if (found == tables_.groups.map().end()) return {.status = Status::kNotFound};
   GroupRecord& record = tables_.groups.map().change(found);
@@ -252,7 +252,7 @@ Answer Streams::use_group(Map::Iterator at, const Request& request, Nanos now) {
     group.on_use();
     return answer;
   });
-  for (const Settlement& job : with_results) append_result(job, {}, now);
+  deliver_results(request.key, with_results, {}, index, now);
   return result;
 }
 

@@ -278,11 +278,7 @@ def test_a_message_that_times_out_without_a_reader_is_reported_once(scene: Scene
 
 
 def set_queue(scene: Scene, paused: bool, rate: float) -> None:
-    as_agent(scene, "import ctypes as c, struct; lib = c.CDLL('libringroad.so'); a = c.c_void_p(); "
-             "wait = c.c_int64(20_000); "
-             "assert lib.dist_agent_open(None, None, 0, wait, c.byref(a)) == 0; "
-             f"settings = struct.pack('?dQQQ', {paused}, {rate}, 0, 0, 0); "
-             "assert lib.dist_agent_set_queue(a, b'Q', settings, 3, wait) == 0")
+    as_agent(scene, f"me.declare('queue', 'Q', rate={rate}); me.{'pause' if paused else 'resume'}('Q')")
 
 
 def test_a_consumer_waits_while_its_queue_is_paused_or_over_its_rate(scene: Scene) -> None:
