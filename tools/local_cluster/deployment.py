@@ -93,8 +93,8 @@ class Deployment:
             return cls(directory, directory)
         users = (os.getuid(), places.caller())
         for sockets in places.known_directories():
-            if places.owner_of(f"{sockets}/deployment/deployment") in users:
-                path = f"{sockets}/deployment"
+            path = f"{sockets}/deployment"  # in /run/ringroad, the node's user could make it
+            if places.owner_of(path) in users and places.owner_of(f"{path}/deployment") in users:
                 return cls(os.readlink(path) if os.path.islink(path) else path, sockets)
         lasting = places.node_directory(places.runtime_directory())
         if lasting and any(os.path.isfile(f"{lasting}/{one}") for one in ("deployment", JOIN_KEY)):
@@ -179,6 +179,8 @@ class Deployment:
         self.open()
         self.lock()
         self.open()
+        if self.is_system:
+            units.check_links(self.directory, self.node)
 
     def lock(self) -> None:
         """Waits for the lock that a program must hold to change the deployment."""

@@ -88,6 +88,8 @@ class HostFiles:
 
     def place(self, host: Host) -> None:
         """Completes the host's configuration, once its layout is known. It may be done again."""
+        if host.is_system:
+            units.check_directory(host.directory)
         index = [one.node for one in self.hosts].index(host.node)
         self.hosts[index] = host
         config = self.configs[host.node] = copy.deepcopy(self._as_written[index])
@@ -158,7 +160,9 @@ class HostFiles:
             files[f"programs/{GATEWAY}"] = File(_read(f"{self.build}/{programs.GATEWAY}"), 0o755)
         if not host.is_system:
             return files | {"programs/supervisor.py": File(_read(SUPERVISOR_SCRIPT))}
-        texts = units.system_files(config, paths, tree, [], may_use_package=False)
+        # This configuration is the operator's copy, which the node's user cannot write.
+        texts = units.system_files(host.node, config, paths, tree, data=self.log_folder(host),
+                                   writable=units.outside(config), more={}, may_use_package=False)
         return files | {f"system/{name}": File(text.encode()) for name, text in texts.items()}
 
     def differing(self, host: Host, seen: list[str]) -> dict[str, File]:

@@ -23,6 +23,8 @@ def choose_place(deployment: Deployment, is_chosen: bool) -> None:
     deployment.manager = units.SYSTEM if is_system else units.SUPERVISOR
     if is_system:
         os.umask(0o022)  # the node's user has to pass through its directories
+    if is_system and is_chosen:
+        units.check_directory(deployment.directory)
     if is_chosen or os.path.exists(deployment.marker):
         return
     if is_system:
@@ -52,6 +54,7 @@ def system_paths(node: int) -> list[str]:
 
 def check_free(node: int) -> None:
     """Root's node later removes these files, so they must not be another's."""
+    units.check_links(places.SYSTEM_NODE, node)
     for path in filter(os.path.lexists, system_paths(node)):
         raise Failed(f"{path}: belongs to a node that was set up another way", "move it away")
 
@@ -62,13 +65,16 @@ def make_system_folders() -> None:
 
 
 def _install_system(deployment: Deployment) -> None:
+    reserve = f'ExecStartPre=-+"{RESERVE}" --pages {CARD_PAGES}'
     try:
         config = dict(json.loads(read_text(deployment.config_of(deployment.node))))
         build = deployment.build
         files = units.system_files(
-            config, {kind: f"{build}/{name}" for kind, name in programs.OF_NODE.items()},
-            os.path.dirname(build) if IS_INSTALLED else build,
-            [f'ExecStartPre=-+"{RESERVE}" --pages {CARD_PAGES}'] * bool(deployment.card))
+            deployment.node, config,
+            {kind: f"{build}/{name}" for kind, name in programs.OF_NODE.items()},
+            os.path.dirname(build) if IS_INSTALLED else build, data=deployment.data,
+            writable=[deployment.data, *map(units.granted, units.outside(config))],
+            more={"dataplane": [reserve] * bool(deployment.card)})
     except (ValueError, KeyError, TypeError, AttributeError):
         raise Failed(f"{deployment.config_of(deployment.node)}: is no configuration",
                      "ringroad config check FILE    says why") from None
@@ -77,8 +83,9 @@ def _install_system(deployment: Deployment) -> None:
     for name, text in files.items():
         (staged / name).parent.mkdir(parents=True, exist_ok=True)
         (staged / name).write_text(text)
-    programs.run(["sh", ON_HOST, "install", deployment.directory, str(deployment.node)],
-                 "the node's units cannot be installed", "")
+    done = programs.run(["sh", ON_HOST, "install", deployment.directory, str(deployment.node)],
+                        "the node's units cannot be installed", "")
+    units.warn_of_foreign(done.stdout)
 
 
 def _links_of(deployment: Deployment) -> dict[str, str]:
@@ -118,6 +125,7 @@ def prepare(deployment: Deployment) -> None:
 
 
 def remove_system_files(deployment: Deployment) -> None:
+    units.check_links(deployment.directory, deployment.node)
     config, tls, authority, packaged_data = system_paths(deployment.node)
     for path in glob.glob(f"{config}*") + glob.glob(f"{deployment.audit_file}*"):
         os.unlink(path)

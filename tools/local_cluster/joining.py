@@ -25,7 +25,7 @@ import tempfile
 import typing
 
 from local_cluster import (addresses, authority, ending, members, node_files, places, programs,
-                           single_node, starting)
+                           single_node, starting, units)
 from local_cluster.command_line import Options, wrong_usage
 from local_cluster.console import report, say, warn
 from local_cluster.deployment import COMPLETE, ENROLLING, JOIN_KEY, NEW, Deployment
@@ -68,6 +68,8 @@ def read_token(words: list[str], options: Options) -> Token:
 def _undo(deployment: Deployment) -> None:
     """A token that has fetched a certificate works again only with the same key."""
     ending.end_quietly(deployment)
+    if deployment.is_system:
+        units.check_links(deployment.directory, deployment.node)
     kept = f"{deployment.directory}/{JOIN_KEY}"
     if deployment.authority:
         with contextlib.suppress(FileNotFoundError):

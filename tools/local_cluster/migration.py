@@ -87,9 +87,20 @@ def _check_targets(old: Deployment, new: Deployment, moves: dict[str, str]) -> N
     if old.is_migrating:
         return
     if new.is_system:
+        units.check_directory(new.directory)
         installing.check_free(new.node)
     for path in filter(os.path.lexists, (*moves.values(), *{new.marker} - {old.marker})):
         raise Failed(f"{path}: is there already", "move it away")
+
+
+def _check_outside(new: Deployment, config: Json) -> None:
+    """The node has run as root, and its new user gets no file outside the node's directories."""
+    for path in units.outside(config):
+        if path != new.data and not units.granted(path):
+            raise Failed(f"{path}: the configuration names it, and the user {places.SYSTEM_USER} "
+                         "will not get it", f"move it below {places.SYSTEM_CONFIG} or "
+                         f"{places.SYSTEM_DATA}, and name that in the configuration; --force "
+                         "migrates without it")
 
 
 def _switch(old: Deployment, new: Deployment) -> None:
@@ -151,6 +162,11 @@ def migrate(deployment: Deployment, options: Options) -> int:
         return 0
     moves = _moves(old, new)
     config = _new_config(old, new, moves)
+    if new.is_system and not old.is_system:  # until now only root could write the configuration
+        log = os.path.normpath(config["consensus"]["directory"])
+        new.data = "" if places.is_of_system_user(log) else log
+    if new.is_system and "--force" not in options:
+        _check_outside(new, config)
     _check_targets(old, new, moves)
     deployment.check_programs(*[programs.GATEWAY] * bool(deployment.gateway()))
 

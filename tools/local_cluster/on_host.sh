@@ -15,7 +15,9 @@
 #   record MEMBERS            notes the cluster's first members
 #   joined                    notes that the node has become a member
 #   install                   the user and the units in DIRECTORY/system, and the owner of the
-#                             node's files. Also for init and join
+#                             node's files. Prints the paths whose owner it may not change. Also
+#                             for init and join, as is the next one
+#   check-links               fails if the node's user has put a link where root reads or writes
 #   migrate OLD NEW           stops a node of release 0.4.0, and moves it and its log to that layout
 #   stop, start               the processes: units of systemd where the node has them, and otherwise
 #                             under a supervisor, if there is a python3
@@ -84,7 +86,39 @@ has_no_iommu() {
   return 1
 }
 
+# Root would follow them, to files that the node's user may not read or write.
+check_links() {
+  link=$(find /etc/ringroad/tls "$tls" /etc/ringroad/tls/ca "$config" \
+    "/var/lib/ringroad/node-$node" -maxdepth 1 -type l ! -user 0 -print -quit 2>/dev/null || true)
+  if [ -n "$link" ]; then
+    echo "$link is a link that root has not made; see who did, and remove it" >&2
+    exit 1
+  fi
+}
+
+is_in_own_directory() { # REAL_PATH
+  case $1 in
+    "$(realpath /etc/ringroad)"/* | "$(realpath /var/lib/ringroad)"/*) return 0 ;;
+  esac
+  return 1
+}
+
+# The node's user can write the configuration that names PATH, and replace parts of PATH with links
+# at any moment. So this enters the parent directory first, and then asks where it is.
+hand_over() ( # PATH
+  [ -e "$1" ] || return 0
+  cd -P "${1%/*}/"
+  if is_in_own_directory "$(pwd -P)/${1##*/}/" ||
+    grep -qsxF -e "$1" "$directory/system/data"; then
+    PATH=/usr/bin:/bin find "./${1##*/}" -ignore_readdir_race ! -type l ! -user ringroad \
+      -execdir chown -h ringroad:ringroad {} +
+  elif [ "$(stat -L -c %U "$1")" != ringroad ]; then
+    echo "foreign $1"
+  fi
+)
+
 install_node() {
+  check_links
   changed=$(copy_files own) also=own
   if has_no_iommu; then changed=$changed$(copy_files no-iommu) also=no-iommu; fi
   for file in "$units"/ringroad-*@"$node".service.d/deploy*.conf; do
@@ -101,10 +135,11 @@ install_node() {
     systemd-tmpfiles --create /etc/tmpfiles.d/ringroad.conf
     { udevadm control --reload && udevadm trigger --subsystem-match=vfio; } || true
   fi
-  { ls -d "$config"*; cat "$directory/system/paths"; } | while read -r path; do
-    if [ -e "$path" ]; then chown -RhP ringroad:ringroad "$path"; fi
+  for path in "$config"*; do hand_over "$path"; done
+  while IFS= read -r path; do hand_over "$path"; done < "$directory/system/paths"
+  for path in /etc/ringroad /etc/ringroad/tls /var/lib/ringroad; do
+    [ -L "$path" ] || chown -h ringroad:ringroad "$path"
   done
-  chown -h ringroad:ringroad /etc/ringroad /etc/ringroad/tls /var/lib/ringroad
   [ -z "$changed" ] || systemctl daemon-reload
   # A package upgrade restarts the nodes through it.
   systemctl --quiet is-active ringroad.target || systemctl --quiet enable --now ringroad.target
@@ -131,6 +166,7 @@ check_free() { # PATH
 
 # Copies first, and removes the old files last, so it can be run again after an interruption.
 migrate() { # OLD NEW
+  check_links
   if [ ! -e migrating ]; then
     check_free "$config"
     [ "$1" = "$2" ] || check_free "$2"
@@ -262,6 +298,7 @@ case $command in
       echo "$directory is the folder of node $other; name another one in the file" >&2
       exit 1
     fi
+    if [ "${1:-}" = system ]; then check_links; fi
     if [ "${1:-}" = system ] && ! is_system; then
       check_free "$config"
       link_system
@@ -282,6 +319,7 @@ case $command in
   format | format-byzantine)
     cd "$directory"
     if [ -e "$1/identity" ]; then exit 0; fi
+    if is_system; then check_links; fi
     if [ "$4" = joining ]; then touch joining; fi
     if [ "$command" = format ]; then
       echo "$2" > first-members
@@ -307,6 +345,7 @@ case $command in
   record) echo "$1" > "$directory/first-members" ;;
   joined) rm -f "$directory/joining" ;;
   install) install_node ;;
+  check-links) check_links ;;
   migrate)
     cd "$directory"
     migrate "$@"
@@ -320,7 +359,6 @@ case $command in
     mkdir -p run logs
     rm -f outdated
     export RINGROAD_RUNTIME_DIR="$directory/run"
-    if is_system; then install_node; fi
     start_process dataplane dataplane/ringroad-dataplane
     start_process control control/ringroad-control
     gateway=tools/ringroad-gateway/ringroad-gateway

@@ -19,6 +19,11 @@ SYSTEM_CONFIG, SYSTEM_DATA = "/etc/ringroad", "/var/lib/ringroad"  # as in the p
 SYSTEM_USER = "ringroad"
 
 
+def is_of_system_user(path: str) -> bool:
+    """Whether that normalized path is in a directory that the user of root's node can write."""
+    return f"{path}/".startswith((f"{SYSTEM_CONFIG}/", f"{SYSTEM_DATA}/", f"{SYSTEM}/"))
+
+
 def user_directory(user: int) -> str:
     """Outlives logout and the machine's restart. No other machine shares it, as a home may be."""
     lasts = os.access("/var/tmp", os.W_OK | os.X_OK)

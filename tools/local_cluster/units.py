@@ -2,6 +2,9 @@
 
 Root's node uses the packaged units as they are if its programs are the packaged ones. Otherwise it
 gets copies that name its programs. A user's units have no sandbox, which would need privileges.
+
+The user of root's node can write its configuration. So nothing in that file may give the user a
+further file, or a line of its own in a unit.
 """
 from __future__ import annotations
 
@@ -11,9 +14,13 @@ import os
 import pathlib
 import pwd
 import re
+import shlex
+import stat
 import subprocess
+import typing
 
 from local_cluster import places
+from local_cluster.console import warn
 from local_cluster.node_files import Json
 from local_cluster.place import ON_HOST
 from local_cluster.waiting import Failed
@@ -75,8 +82,14 @@ def _template(kind: str) -> str:
     return (TEMPLATES / f"ringroad-{kind}@.service.in").read_text()
 
 
+def _one_line(text: str) -> str:
+    if not text.isprintable():
+        raise Failed(f"{text!r}: a node's paths may have only printable characters")
+    return text
+
+
 def _quoted(word: str) -> str:
-    escaped = word.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%")
+    escaped = _one_line(word).replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%")
     return f'"{escaped}"'
 
 
@@ -92,32 +105,74 @@ def _audit_file(config: Json) -> str:
     return str(config.get("control", {}).get("audit", {}).get("file", ""))
 
 
+def _absolute(*paths: str) -> list[str]:
+    """Those that are, each once and without dots."""
+    return list(dict.fromkeys(os.path.normpath("/" + _one_line(path).lstrip("/"))
+                              for path in paths if os.path.isabs(path)))
+
+
 def own_paths(config: Json) -> list[str]:
     """What the configuration names for the node alone. It has to belong to the node's user."""
     tls, gateway = config.get("security", {}).get("tls", {}), config.get("gateway", {})
-    return list(dict.fromkeys(filter(os.path.isabs, (
+    return _absolute(
         config.get("consensus", {}).get("directory", ""), tls.get("directory", ""),
         tls.get("issuer", ""), gateway.get("tls", {}).get("directory", ""),
-        gateway.get("tokens_file", ""), _audit_file(config)))))
+        gateway.get("tokens_file", ""), _audit_file(config))
 
 
-def _outside(config: Json) -> list[str]:
+def outside(config: Json) -> list[str]:
     """The paths that the packaged sandbox would hide, or make read-only."""
     sockets = [os.path.dirname(config.get(key, {}).get("socket", ""))
                for key in ("host", "control")]
-    paths = [os.path.dirname(path) if path == _audit_file(config) else path
+    paths = [os.path.dirname(path) if path in _absolute(_audit_file(config)) else path
              for path in own_paths(config)]
-    packaged = (f"{places.SYSTEM_CONFIG}/", f"{places.SYSTEM_DATA}/", f"{places.SYSTEM}/")
-    return [path for path in dict.fromkeys(paths + sockets)
-            if os.path.isabs(path) and not f"{path}/".startswith(packaged)]
+    return [path for path in _absolute(*paths, *sockets) if not places.is_of_system_user(path)]
 
 
-def system_files(config: Json, programs: dict[str, str], tree: str, more: list[str],
+def granted(path: str) -> str:
+    """The part of that path which root has given to the node's user. Empty if there is none."""
+    with contextlib.suppress(KeyError, OSError):
+        user = pwd.getpwnam(places.SYSTEM_USER).pw_uid
+        for part in (*reversed(pathlib.Path(path).parents), pathlib.Path(path)):
+            facts = part.lstat()
+            if facts.st_uid == user:
+                return str(part)
+            if facts.st_mode & stat.S_IWOTH:  # anybody can make files there. Links have it too
+                break
+    return ""
+
+
+def check_directory(path: str) -> None:
+    """Root takes units and programs from the directory of its node."""
+    if places.is_of_system_user(os.path.normpath(path)):
+        raise Failed(f"{path}: the user {places.SYSTEM_USER} can write there, and root has to "
+                     "trust the files in a node's directory", "choose another directory", code=2)
+
+
+def check_links(directory: str, node: int) -> None:
+    """Call it before root reads or writes the node's files."""
+    done = _run("sh", ON_HOST, "check-links", directory, str(node))
+    if done.returncode != 0:
+        raise Failed(done.stderr.strip())
+
+
+def warn_of_foreign(said: str, where: str = "") -> None:
+    """`said` is the output of `on_host.sh install`."""
+    for path in re.findall(r"^foreign (.*)", said, re.M):
+        warn(f"{where}{path}: is outside the node's directories, so its owner is not changed",
+             f"put a copy below {places.SYSTEM_CONFIG} or {places.SYSTEM_DATA}, and name that in "
+             f"the configuration. Or, if only this node needs it: sudo chown -R "
+             f"{places.SYSTEM_USER}: {shlex.quote(path)}")
+
+
+def system_files(node: int, config: Json, programs: dict[str, str], tree: str, *, data: str,
+                 writable: typing.Sequence[str], more: dict[str, list[str]],
                  may_use_package: bool = True) -> dict[str, str]:
     """The texts that `on_host.sh install` takes, by their paths below DIRECTORY/system.
 
     `programs` has the path of each kind, and `tree` is the directory with them and their libraries.
-    `more` are further lines for the dataplane's service.
+    `data` is the consensus directory that root has chosen, and `writable` is opened in the sandbox.
+    `more` has further lines for the service of each kind.
     """
     files = {f"shared/{target}": (TEMPLATES / name).read_text() for name, target in (
         ("ringroad.target", f"{SYSTEM_UNITS}/ringroad.target"),
@@ -125,14 +180,17 @@ def system_files(config: Json, programs: dict[str, str], tree: str, more: list[s
         ("ringroad.tmpfiles.conf", "etc/tmpfiles.d/ringroad.conf"),
         ("ringroad.udev.rules", "etc/udev/rules.d/70-ringroad.rules"))}
     files["paths"] = "".join(f"{path}\n" for path in own_paths(config))
+    files["data"] = "".join(f"{path}\n" for path in _absolute(data)
+                            if not places.is_of_system_user(path))
     for kind, program in programs.items():
-        unit = f"{SYSTEM_UNITS}/ringroad-{kind}@{config['local_node']['node_id']}.service"
-        lines = [f"BindPaths={_quoted('-' + path)}" for path in _outside(config)]
+        unit = f"{SYSTEM_UNITS}/ringroad-{kind}@{node}.service"
+        lines = [f"BindPaths={_quoted('-' + path)}" for path in _absolute(*writable)
+                 if not places.is_of_system_user(path)]
         if not (may_use_package and _is_packaged(kind, program)):
             files[f"own/{unit}"] = _template(kind).replace(f"@bindir@/ringroad-{kind}",
                                                            _quoted(program))
             lines.append(f"BindReadOnlyPaths={_quoted(tree)}")
-        lines += HIDDEN_HOMES * bool(lines) + more * (kind == "dataplane")
+        lines += HIDDEN_HOMES * bool(lines) + more.get(kind, [])
         if lines:
             files[f"own/{unit}.d/deploy.conf"] = "\n".join(["[Service]", *lines, ""])
         if kind == "dataplane" and any(one.get("kind") == "nic" for one in config.get("ports", [])):

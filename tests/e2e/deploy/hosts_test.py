@@ -305,8 +305,9 @@ def test_a_byzantine_cluster_is_founded_and_grows(scene):
 def test_units_for_other_programs_keep_the_packaged_sandbox(scene):
     """tests/vm runs them."""
     paths = {kind: os.path.abspath(scene.program(name)) for kind, name in OF_NODE.items()}
-    config = {"local_node": {"node_id": 1}, "consensus": {"directory": "/srv/100% log"}}
-    files = units.system_files(config, paths, os.path.abspath(scene.build), [])
+    config = {"consensus": {"directory": "/srv/100% log"}}
+    files = units.system_files(1, config, paths, os.path.abspath(scene.build), data="",
+                               writable=units.outside(config), more={})
     for kind, path in paths.items():
         written = files[f"own/etc/systemd/system/ringroad-{kind}@1.service"].splitlines()
         with open(scene.program(f"tools/packaging/systemd/ringroad-{kind}@.service"),

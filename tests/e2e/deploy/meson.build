@@ -19,6 +19,9 @@ test('hosts', find_program('hosts_test.py'),
   args: ['--build', meson.project_build_root()],
   depends: [dataplane_exe, fabric_exe, control_exe, log_tool_exe, ringroad_exe],
   suite: 'e2e', protocol: 'tap', timeout: 1200)
+test('units', find_program('units_test.py'),
+  args: ['--build', meson.project_build_root()],
+  suite: 'e2e', protocol: 'tap', timeout: 240)
 test('quickstart', find_program('quickstart_test.py'),
   args: ['--build', meson.project_build_root()],
   suite: 'e2e', protocol: 'tap', timeout: 240)

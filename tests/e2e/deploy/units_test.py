@@ -1,0 +1,148 @@
+#!/usr/bin/env python3
+"""What init, join and deploy --hosts do on a machine with systemd. tests/vm runs the real one.
+
+Here systemctl only records its arguments, and the system's directories are the test's own.
+"""
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import harness
+from local_cluster.place import ON_HOST
+
+SERVICE, LOGIN = 64001, 64002  # the ids of the users ringroad and anna
+ENTER = """\
+mount --bind "$0/etc" /etc; mount --bind "$0/lib" /var/lib; mount --bind "$0/run" /run
+exec "$@"
+"""
+SYSTEMCTL = """#!/bin/sh
+echo "$*" >> {root}/calls
+case $* in *MainPID*) echo 0 ;; esac
+"""
+OPEN = """\
+import sys
+from local_cluster import installing, waiting
+from local_cluster.deployment import Deployment
+node = Deployment({directory!r}, {sockets!r}, build="/build", fabric="none", node=1,
+                  manager={manager!r}, data={data!r}, cluster_size=1)
+try:
+    {code}
+except waiting.Failed as failed:
+    sys.exit(str(failed))
+"""
+
+
+class System:
+    def __init__(self, scene):
+        if os.geteuid() != 0 or subprocess.run(["unshare", "--mount", "true"]).returncode != 0:
+            raise harness.Skip("only root makes mount namespaces")
+        self.scene, self.root = scene, pathlib.Path(scene.directory)
+        self.root.chmod(0o755)
+        self.write("etc/passwd", f"root:x:0:0::/:\nringroad:x:{SERVICE}:{SERVICE}::/:\n"
+                                 f"anna:x:{LOGIN}:{LOGIN}::{self.root}/home:\n")
+        self.write("etc/group", f"root:x:0:\nringroad:x:{SERVICE}:\n")
+        self.write("etc/machine-id", "12" * 16 + "\n")
+        shutil.copy("/etc/ld.so.cache", self.root / "etc")
+        self.write("bin/systemctl", SYSTEMCTL.format(root=self.root)).chmod(0o755)
+        self.write("bin/loginctl", "#!/bin/sh\nexit 1\n").chmod(0o755)
+        self.write("calls").chmod(0o666)
+        for name in ("run/systemd/system", "etc/ringroad/tls", "lib/ringroad", "node", "home"):
+            (self.root / name).mkdir(parents=True)
+        os.chown(self.root / "home", LOGIN, LOGIN)
+
+    def write(self, name, text=""):
+        path = self.root / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+        return path
+
+    def run(self, *command, user=0, code=0):
+        done = self.scene.run(
+            "unshare", "--mount", "sh", "-ec", ENTER, self.root, "env", "-i",
+            f"PATH={self.root}/bin:/usr/bin:/bin", f"PYTHONPATH={harness.TREE}/tools",
+            f"HOME={self.root}/home", "setpriv", f"--reuid={user}", f"--regid={user}",
+            "--clear-groups", *command)
+        assert done.code == code, done.tail()
+        return done.text()
+
+    def python(self, line, user=0, code=0, **fields):
+        """Runs that line with `node`, a node of init."""
+        fields = {"directory": f"{self.root}/node", "sockets": "/run/ringroad",
+                  "manager": "system", "data": "", **fields}
+        return self.run("python3", "-Bc", OPEN.format(code=line, **fields), user=user, code=code)
+
+    def install(self, config, **fields):
+        """As before each start of root's node."""
+        self.write("etc/ringroad/node-1.json", json.dumps({"local_node": {"node_id": 1}, **config}))
+        return self.python("installing.prepare(node)", **fields)
+
+    def drop_in(self, kind):
+        path = self.root / f"etc/systemd/system/ringroad-{kind}@1.service.d/deploy.conf"
+        return path.read_text()
+
+
+def test_the_configuration_gets_the_user_no_file_outside_its_directories(scene):
+    system = System(scene)
+    own = [system.write(name) for name in ("etc/ringroad/tls/node-1/node.key", "disk/log/identity")]
+    foreign = [system.write(name) for name in ("etc/shared/key", "etc/secret", "linked/ca/key")]
+    (system.root / "lib/ringroad/link").symlink_to(system.root / "linked")
+    config = {"consensus": {"directory": f"{system.root}/disk/log"},
+              "security": {"tls": {"directory": "/etc/ringroad/tls/node-1/",
+                                   "issuer": "/var/lib/ringroad/link/ca"}},
+              "gateway": {"tls": {"directory": "/etc/shared"},
+                          "tokens_file": "/etc/ringroad/../secret"}}
+    said = system.install(config, data=f"{system.root}/disk/log")
+    assert [path.stat().st_uid for path in own + foreign] == [SERVICE] * 2 + [0] * 3
+    assert said.count("its owner is not changed") == 3, said
+    assert "disk/log" in system.drop_in("dataplane") and "shared" not in system.drop_in("gateway")
+
+    (fix,) = (line.split("sudo ")[1] for line in said.splitlines() if line.endswith("/shared"))
+    system.run("sh", "-c", fix)
+    assert "shared" not in system.install(config)
+    assert 'BindPaths="-/etc/shared"' in system.drop_in("gateway")
+
+
+def test_the_configuration_writes_no_line_and_no_name_of_a_unit(scene):
+    system = System(scene)
+    assert "printable" in system.install({"host": {"socket": "/a\nUser=root\n/b"}}, code=1)
+    system.install({"local_node": {"node_id": "2"}})
+    assert not list(system.root.glob("etc/systemd/system/*@2*"))
+
+
+def test_root_follows_no_link_of_the_nodes_user(scene):
+    system = System(scene)
+    kept = system.write("other/ca/ca.key")
+    link = system.root / "etc/ringroad/tls"
+    link.rmdir()
+    link.symlink_to(system.root / "other")
+    os.lchown(link, SERVICE, SERVICE)
+    for line in ("installing.remove_system_files(node)",
+                 "node.write(node.marker); node.open_locked()"):
+        assert "root has not made" in system.python(line, code=1)
+    system.run("sh", ON_HOST, "claim", system.root / "host", 1, "system", code=1)
+    assert kept.exists() and os.listdir(system.root / "other") == ["ca"]
+    system.write("other/deployment")
+    (system.root / "run/ringroad").mkdir()
+    link.rename(system.root / "run/ringroad/deployment")
+    assert "other" not in system.python("print(Deployment.at(None).directory)")
+    assert "can write there" in system.python("installing.choose_place(node, True)", code=1,
+                                              directory="/var/lib/ringroad/node")
+
+
+def test_a_migration_refuses_paths_that_the_new_user_will_not_get(scene):
+    system = System(scene)
+    config = {"control": {}, "host": {}, "consensus": {"directory": "/srv/log"},
+              "security": {"tls": {"directory": "/etc/shared"}}}
+    said = system.python(
+        "from local_cluster import migration, single_node; node.write(node.marker); "
+        f"single_node.read_config = lambda _: {config}; migration.migrate(node, {{}})",
+        manager="old-units", code=1)
+    assert "/etc/shared: the configuration names it" in said, said
+
+
+if __name__ == "__main__":
+    harness.main(sys.modules[__name__])
