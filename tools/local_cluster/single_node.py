@@ -41,7 +41,8 @@ def _check_gateway_port(options: Options) -> None:
     host, _, port = options.get("--gateway-listen", "").rpartition(":")
     if host and not addresses.is_free(host.strip("[]"), int(port), socket.SOCK_STREAM):
         raise Failed(f"--gateway-listen: nothing can listen at {host}:{port}",
-                     "ss -tlpn names a program that has the port; 0.0.0.0 stands for all addresses")
+                     "ss -tlpn names a program that has the port; 0.0.0.0 stands for all addresses"
+                     + "; ports below 1024 need root" * (int(port) < 1024 and os.geteuid() != 0))
 
 
 def make_folder(deployment: Deployment) -> None:
@@ -254,7 +255,9 @@ def reconfigure(deployment: Deployment, options: Options) -> int:
         if deployment.manager == units.OLD_UNITS:
             raise Failed("the units of release 0.4.0 have no gateway",
                          f"sudo {DEPLOY} migrate{deployment.option}")
-        if not deployment.runs(f"node-{deployment.node}-gateway"):
+        ports = {listen.rpartition(":")[2] for listen in (
+            options["--gateway-listen"], deployment.gateway().get("listen", ""))}
+        if len(ports) > 1 or not deployment.runs(f"node-{deployment.node}-gateway"):
             _check_gateway_port(options)
     _set_options(deployment, config, options)
     _check_config(deployment, config)

@@ -42,6 +42,8 @@ DeviceAllow=char-uio rw
 ProtectKernelTunables=no
 SystemCallFilter=@raw-io
 """
+LOW_PORTS = ["CapabilityBoundingSet=CAP_NET_BIND_SERVICE",
+             "AmbientCapabilities=CAP_NET_BIND_SERVICE"]
 USER_KEYS = ("Description", "StartLimitIntervalSec", "Type", "Restart", "RestartSec",
              "RestartPreventExitStatus", "TimeoutStartSec", "TimeoutStopSec", "WatchdogSec")
 
@@ -129,6 +131,11 @@ def outside(config: Json) -> list[str]:
     return [path for path in _absolute(*paths, *sockets) if not places.is_of_system_user(path)]
 
 
+def _has_low_port(section: Json) -> bool:
+    port = section.get("listen", "").rpartition(":")[2]
+    return port.isdecimal() and 0 < int(port) < 1024
+
+
 def granted(path: str) -> str:
     """The part of that path which root has given to the node's user. Empty if there is none."""
     with contextlib.suppress(KeyError, OSError):
@@ -191,6 +198,8 @@ def system_files(node: int, config: Json, programs: dict[str, str], tree: str, *
                                                            _quoted(program))
             lines.append(f"BindReadOnlyPaths={_quoted(tree)}")
         lines += HIDDEN_HOMES * bool(lines) + more.get(kind, [])
+        if kind == "gateway" and _has_low_port(config.get("gateway", {})):
+            lines += LOW_PORTS
         if lines:
             files[f"own/{unit}.d/deploy.conf"] = "\n".join(["[Service]", *lines, ""])
         if kind == "dataplane" and any(one.get("kind") == "nic" for one in config.get("ports", [])):

@@ -227,5 +227,12 @@ def test_a_node_in_a_temporary_directory_is_migrated(scene):
     network.add().join(a.invite())
 
 
+def test_a_users_gateway_is_not_moved_to_a_port_that_it_cannot_bind(scene):
+    _, a = first_and_others(scene, 1, "--gateway-listen 0.0.0.0:4222")
+    before = process_of(a, "gateway")
+    assert "need root" in a.run("ringroad-deploy restart --gateway-listen 0.0.0.0:443", 1).text()
+    assert process_of(a, "gateway") == before
+
+
 if __name__ == "__main__":
     harness.main(sys.modules[__name__])

@@ -144,5 +144,14 @@ def test_a_migration_refuses_paths_that_the_new_user_will_not_get(scene):
     assert "/etc/shared: the configuration names it" in said, said
 
 
+def test_only_a_gateway_with_a_low_port_may_bind_one(scene):
+    system = System(scene)
+    for port in (443, 4222):
+        system.install({"gateway": {"listen": f"0.0.0.0:{port}"}})
+        for key in ("CapabilityBoundingSet", "AmbientCapabilities"):
+            assert (f"\n{key}=CAP_NET_BIND_SERVICE" in system.drop_in("gateway")) == (port == 443)
+        assert "CAP_" not in system.drop_in("control")
+
+
 if __name__ == "__main__":
     harness.main(sys.modules[__name__])

@@ -112,6 +112,9 @@ def a_gateway_is_one_flag_and_is_restarted(writer, a, b, c):
     b.run("kill -9 $(pidof ringroad-gateway)")
     wait(lambda: gateway_ends(a, b), "the restarted gateway")
     check_no_root(b)
+    deploy(c, "ringroad-deploy restart --rolling --gateway-listen 0.0.0.0:443")
+    c.run("exec 3<>/dev/tcp/127.0.0.1/443")
+    check_no_root(c)
 
 
 def expired_machines_return_without_a_quorum(writer, a, b, c):
