@@ -13,7 +13,6 @@ from local_cluster.command_line import Options, wrong_usage
 from local_cluster.console import say, warn
 from local_cluster.host_files import HostFiles
 from local_cluster.hosts import Host
-from local_cluster.membership import VOTERS_MAX
 from local_cluster.node_files import Json
 from local_cluster.waiting import Failed, TimedOut, until
 
@@ -31,10 +30,6 @@ class HostConsensus:
         self.files, self.seen, self.seconds = files, seen, 3 * options.get("--patience", 20)
         self.hosts = {host.node: host for host in files.hosts}
         self.with_log = [node for node in sorted(seen) if seen[node]["log"]]
-        others = [node for node, host in sorted(self.hosts.items())
-                  if node not in self.with_log and files.log_folder(host)]
-        self.members = self.with_log + others[:max(0, VOTERS_MAX - len(self.with_log))]
-        self.new = [node for node in self.members if node in seen and node not in self.with_log]
         self.founding = seen[self.with_log[0]]["founding"] if self.with_log else []
         wants_byzantine = "--byzantine" in options or any(
             config.get("consensus", {}).get("mode") == "byzantine"
@@ -43,12 +38,20 @@ class HostConsensus:
             raise Failed("--byzantine: this cluster agrees by Raft, and cannot change its mode",
                          code=2)
         self.is_byzantine = wants_byzantine or bool(self.founding)
-        for node in self.members:
-            files.add_consensus(self.hosts[node], self.is_byzantine)
         starts_over = "--force" in options and not self.with_log and not any(
             facts["runs"] for facts in seen.values())
         self.has_run = not starts_over and any(facts["logs"] for facts in seen.values())
-        self.first = self._find_first(options) if self.with_log else set(self.members)
+        others = [node for node, host in sorted(self.hosts.items())
+                  if node not in self.with_log and files.log_folder(host)]
+        outsiders = [node for node, facts in seen.items()
+                     if self.has_run and facts["logs"] and not facts["first"]]
+        self.members = membership.choose_members(self.with_log, others, outsiders,
+                                                 self.is_byzantine)
+        self.new = [node for node in self.members if node in seen and node not in self.with_log]
+        for node in self.members:
+            files.add_consensus(self.hosts[node], self.is_byzantine)
+        self.first = self._find_first(options) if self.with_log else membership.choose_founders(
+            self.members, self.is_byzantine)
         self.joining = [node for node in self.members if node in seen and (
             seen[node]["joining"] if node in self.with_log
             else self.has_run or node not in self.first)]
@@ -100,7 +103,8 @@ class HostConsensus:
         # Only a first deployment has no certificates yet. Its first host would have the oldest log.
         is_first_run = not os.path.isdir(self.files.certificates) and min(self.hosts) in lost and (
             not any(facts["node"] for facts in self.seen.values()))
-        if not is_first_run or self.is_byzantine or 2 * len(lost) <= len(self.first):
+        has_majority = 2 * len(lost) > len(self.first) and 2 * len(self.new) > len(self.members)
+        if not is_first_run or self.is_byzantine or not has_majority:
             raise Failed(f"a cluster may exist on the hosts that do not answer ({_ids(away)}), so "
                          "none is founded", "run this again when all of them answer")
 

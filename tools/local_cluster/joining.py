@@ -29,13 +29,13 @@ from local_cluster import (addresses, authority, ending, members, node_files, pl
 from local_cluster.command_line import Options, wrong_usage
 from local_cluster.console import report, say, warn
 from local_cluster.deployment import COMPLETE, ENROLLING, JOIN_KEY, NEW, Deployment
+from local_cluster.membership import MEMBERS_MAX
 from local_cluster.node_files import Json
 from local_cluster.place import DEPLOY
 from local_cluster.programs import CliFailed
 from local_cluster.text_file import read_text
 from local_cluster.waiting import Failed, TimedOut, ignore_signals, until
 
-NODES_MAX = 16  # by default; each node reserves packet buffers for so many
 ADDRESSES_MAX = 63  # of /discovery/addresses
 HELD_FRAMES_MAX = 65_536
 HEADER_BYTES_MAX = 160  # of IPv6, UDP and an encrypted frame, with a margin
@@ -145,7 +145,7 @@ def init(deployment: Deployment, options: Options) -> int:
         os.rename(f"{deployment.directory}/tls/node-1", deployment.tls_folder)
         single_node.create(deployment, port, mtu, {
             "name": deployment.cluster, "node_id": 1, "first_members": single_node.FIRST_MEMBERS,
-            "members": [], "nodes_max": options.get("--nodes-max", NODES_MAX)}, options)
+            "members": [], "nodes_max": options.get("--nodes-max", MEMBERS_MAX)}, options)
         members.await_in_sync(deployment)
     return _finish_init(deployment)
 

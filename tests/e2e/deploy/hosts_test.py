@@ -2,6 +2,7 @@
 """deploy --hosts: the hosts are network namespaces, each with a real sshd. The nodes of a plain
 list use the hosts' addresses, and the others a fabric whose socket all of them see."""
 
+import collections
 import contextlib
 import json
 import os
@@ -10,12 +11,14 @@ import shutil
 import signal
 import subprocess
 import sys
+import types
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import harness  # noqa: E402  pylint: disable=wrong-import-position
 from deployment import SCRIPT, running  # noqa: E402  pylint: disable=wrong-import-position
 from harness import Skip, wait  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster import units
+from local_cluster.host_consensus import HostConsensus
 from local_cluster.host_files import FILES
 from local_cluster.hosts import Host, connected
 # pylint: disable-next=wrong-import-position
@@ -269,6 +272,36 @@ def test_a_plain_list_grows_and_never_founds_again(scene):
             os.kill(hosts.pid(1, name), signal.SIGKILL)
         shutil.rmtree(hosts.place(1))
         assert "could found a second cluster" in hosts.deploy(code=1).text()
+
+
+def test_hosts_get_the_members_and_voters_that_joins_would_give(_):
+    def plan(count, facts=lambda node: {}, *options):
+        nodes = range(1, count + 1)
+        files = types.SimpleNamespace(
+            hosts=[Host(node, "", "") for node in nodes], configs={}, log_folder=lambda _: "log",
+            add_consensus=lambda *_: None, gets_certificate=lambda _: True)
+        seen = {node: collections.defaultdict(list, facts(node)) for node in nodes}
+        made = HostConsensus(files, seen, dict.fromkeys(options))
+        return len(made.members), len(made.first), made.joining
+
+    assert [plan(count) for count in (1, 2, 4, 6, 8)] == [
+        (1, 1, []), (2, 1, [2]), (4, 3, [4]), (6, 5, [6]), (8, 7, [8])]
+    assert plan(64) == (16, 7, list(range(8, 17)))
+    assert [plan(count, lambda _: {}, "--byzantine") for count in (4, 9)] == [
+        (4, 4, []), (7, 7, [])]
+    member = {"log": [""], "logs": [""], "first": ["1,2,3,4"]}
+    assert plan(4, lambda _: member) == (4, 4, [])
+    # Node 8 has run outside consensus, and node 9 is new.
+    assert plan(9, lambda node: {8: {"logs": [""]}, 9: {}}.get(node, member)) == (8, 4, [9])
+
+
+def test_an_even_number_of_hosts_has_a_learner(scene):
+    with Hosts(scene, (1, 2, 3, 4)) as hosts:
+        hosts.list_plainly(4)
+        hosts.deploy()
+        hosts.ask(4, "registry", "put", "first", "key")
+        status = hosts.ask(4, "raft", "status", "-j").json()
+        assert (status["voters"], status["learners"]) == ([1, 2, 3], [4]), status
 
 
 def test_a_bad_change_stops_at_the_first_node(scene):
