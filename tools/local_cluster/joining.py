@@ -362,6 +362,11 @@ def _start_new_node(deployment: Deployment, token: Token, port: single_node.Port
     except CliFailed as failed:
         if failed.cli_code == CliFailed.DENIED:
             deployment.authority = ""  # no token is bound to a new key
+        elif "/limits/nodes_max" in failed.mend:  # the refusal does not name the members
+            failed.notes.append(f"for a further node, {failed.mend}")
+            failed.notes.append("if this machine takes the place of node N, which ringroad cluster "
+                                "status shows as down on any member:")
+            failed.mend = _same_command("--replace", "N")
         raise
     for member in cluster["members"]:
         if member["address"] == options.get("--advertise", port.ip):

@@ -234,5 +234,15 @@ def test_a_users_gateway_is_not_moved_to_a_port_that_it_cannot_bind(scene):
     assert process_of(a, "gateway") == before
 
 
+def test_a_wiped_machine_of_a_full_cluster_is_told_to_replace_its_node(scene):
+    _, a, b = first_and_others(scene, 2, "--nodes-max 2")
+    b.join(a.invite())
+    b.wipe()
+    said = b.join(a.invite(), code=1).text()
+    assert "raise /limits/nodes_max" in said and "--replace N" in printed_fix(said), said
+    b.run(b.advised + printed_fix(said).replace("--replace N", "--replace 2"))
+    assert b.members() == ([1], [2])
+
+
 if __name__ == "__main__":
     harness.main(sys.modules[__name__])
