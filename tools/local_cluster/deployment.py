@@ -39,6 +39,7 @@ FOLDERS = ("consensus", "processes", "logs", "tmp", "tls")
 JOIN_KEY = "join.key"  # all that a failed join leaves: its token works again with this key only
 NEW, ENROLLING, COMPLETE = "new", "enrolling", "complete"  # the stages of init and join
 SUPERVISOR_SCRIPT = f"{os.path.dirname(os.path.abspath(__file__))}/supervisor.py"
+RUNTIME_FILES = (".sock", "-control.sock", "-balance.sock", "-balance", "-services")
 CARD_PAGES = 256  # hugepages for a node on a card
 
 
@@ -283,6 +284,18 @@ class Deployment:
         folder = places.SYSTEM_DATA if self.is_system else f"{self.directory}/logs"
         return f"{folder}/node-{self.node}-audit.log"
 
+    def links(self) -> dict[str, str]:
+        """They lead programs from the runtime directory to the files of a machine's node."""
+        links = {}
+        if self.sockets not in (self.directory, places.SYSTEM, os.path.dirname(self.directory)):
+            links[f"{self.sockets}/deployment"] = self.directory
+        if self.is_system and self.directory != places.SYSTEM_NODE:
+            links[places.SYSTEM_NODE] = self.directory
+        if self.own_sockets != self.sockets:
+            for name in (f"node-{self.node}{end}" for end in RUNTIME_FILES):
+                links[f"{self.sockets}/{name}"] = f"{self.own_sockets}/{name}"
+        return links
+
     def config_of(self, node: int) -> str:
         return node_files.path_of(places.SYSTEM_CONFIG if self.is_system else self.directory, node)
 
@@ -349,7 +362,7 @@ class Deployment:
         try:
             if self.systemd:
                 if self.manager == units.USER:
-                    self.systemd.write_for_user(name, command, self.sockets)
+                    self.systemd.write_for_user(name, command, self.sockets, self.links())
                 self._write_record(record, Process(0, 0))  # it goes on trying after a failure
                 self.systemd.start(name, waits=not name.endswith("-gateway"))
                 pid = self.systemd.pid_of(name)

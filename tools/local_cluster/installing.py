@@ -14,8 +14,6 @@ from local_cluster.place import IS_INSTALLED, ON_HOST, RESERVE
 from local_cluster.text_file import read_text
 from local_cluster.waiting import Failed
 
-RUNTIME_FILES = (".sock", "-control.sock", "-balance.sock", "-balance", "-services")
-
 
 def choose_place(deployment: Deployment, is_chosen: bool) -> None:
     """Sets the manager and the directories of a new node. `is_chosen`: by --directory."""
@@ -66,6 +64,8 @@ def make_system_folders() -> None:
 
 def _install_system(deployment: Deployment) -> None:
     reserve = f'ExecStartPre=-+"{RESERVE}" --pages {CARD_PAGES}'
+    # The control process takes its advice from the marker, and the sandbox hides homes and /tmp.
+    marker = units.bind_read_only(deployment.marker)
     try:
         config = dict(json.loads(read_text(deployment.config_of(deployment.node))))
         build = deployment.build
@@ -74,7 +74,8 @@ def _install_system(deployment: Deployment) -> None:
             {kind: f"{build}/{name}" for kind, name in programs.OF_NODE.items()},
             os.path.dirname(build) if IS_INSTALLED else build, data=deployment.data,
             writable=[deployment.data, *map(units.granted, units.outside(config))],
-            more={"dataplane": [reserve] * bool(deployment.card)})
+            more={"dataplane": [reserve] * bool(deployment.card),
+                  "control": [marker] * (deployment.directory != places.SYSTEM_NODE)})
     except (ValueError, KeyError, TypeError, AttributeError):
         raise Failed(f"{deployment.config_of(deployment.node)}: is no configuration",
                      "ringroad config check FILE    says why") from None
@@ -88,20 +89,6 @@ def _install_system(deployment: Deployment) -> None:
     units.warn_of_foreign(done.stdout)
 
 
-def _links_of(deployment: Deployment) -> dict[str, str]:
-    """They lead programs from the runtime directory to the node's files."""
-    links = {}
-    if deployment.sockets not in (deployment.directory, places.SYSTEM,
-                                  os.path.dirname(deployment.directory)):
-        links[f"{deployment.sockets}/deployment"] = deployment.directory
-    if deployment.is_system and deployment.directory != places.SYSTEM_NODE:
-        links[places.SYSTEM_NODE] = deployment.directory
-    if deployment.own_sockets != deployment.sockets:
-        for name in (f"node-{deployment.node}{end}" for end in RUNTIME_FILES):
-            links[f"{deployment.sockets}/{name}"] = f"{deployment.own_sockets}/{name}"
-    return links
-
-
 def prepare(deployment: Deployment) -> None:
     """Before a process starts. A reboot may have removed the runtime directory."""
     if not deployment.is_single or deployment.is_installed or deployment.dry_run:
@@ -110,7 +97,7 @@ def prepare(deployment: Deployment) -> None:
     if deployment.sockets != places.SYSTEM and places.owner_of(deployment.sockets) != os.geteuid():
         raise Failed(f"{deployment.sockets}: is not yours, and the node has its sockets there",
                      "have it removed")
-    for path, target in _links_of(deployment).items():
+    for path, target in deployment.links().items():
         places.link(path, target)
     if deployment.is_system:
         try:
@@ -139,7 +126,7 @@ def remove(deployment: Deployment) -> None:
         deployment.systemd.remove([f"node-{deployment.node}-{kind}" for kind in units.KINDS])
     if deployment.is_system and deployment.node:
         remove_system_files(deployment)
-    for path, target in _links_of(deployment).items():
+    for path, target in deployment.links().items():
         places.unlink(path, target)
     shutil.rmtree(f"{deployment.directory}/system", ignore_errors=True)
     pathlib.Path(deployment.directory, "installed").unlink(missing_ok=True)

@@ -95,6 +95,10 @@ def _quoted(word: str) -> str:
     return f'"{escaped}"'
 
 
+def bind_read_only(path: str) -> str:
+    return f"BindReadOnlyPaths={_quoted(path)}"
+
+
 def _is_packaged(kind: str, program: str) -> bool:
     for folder in PACKAGED_UNITS:
         with contextlib.suppress(OSError):
@@ -196,8 +200,9 @@ def system_files(node: int, config: Json, programs: dict[str, str], tree: str, *
         if not (may_use_package and _is_packaged(kind, program)):
             files[f"own/{unit}"] = _template(kind).replace(f"@bindir@/ringroad-{kind}",
                                                            _quoted(program))
-            lines.append(f"BindReadOnlyPaths={_quoted(tree)}")
-        lines += HIDDEN_HOMES * bool(lines) + more.get(kind, [])
+            lines.append(bind_read_only(tree))
+        lines += more.get(kind, [])
+        lines += HIDDEN_HOMES * any(line.startswith("Bind") for line in lines)
         if kind == "gateway" and _has_low_port(config.get("gateway", {})):
             lines += LOW_PORTS
         if lines:
@@ -207,7 +212,9 @@ def system_files(node: int, config: Json, programs: dict[str, str], tree: str, *
     return files
 
 
-def _user_unit(kind: str, command: list[str], directory: str, sockets: str) -> str:
+def _user_unit(kind: str, command: list[str], directory: str, sockets: str,
+               links: dict[str, str]) -> str:
+    """A reboot may remove the directory `sockets`, and the links in it."""
     kept = [line for line in _template(kind).splitlines()
             if line.startswith(("[Unit]", "[Service]")) or line.split("=")[0] in USER_KEYS]
     # Machines may share a home. The lock keeps cleaners of /var/tmp away from the sockets.
@@ -217,6 +224,7 @@ def _user_unit(kind: str, command: list[str], directory: str, sockets: str) -> s
         f"# Of the node in {directory}", *kept,
         f"Environment={_quoted(f'RINGROAD_RUNTIME_DIR={sockets}')}",
         f"ExecStartPre=mkdir -p -m 700 {_quoted(sockets)}",
+        *(f"ExecStartPre=-ln -sfT {_quoted(to)} {_quoted(path)}" for path, to in links.items()),
         f"ExecStart={' '.join(map(_quoted, locked))}", "[Install]", "WantedBy=default.target", ""])
 
 
@@ -250,9 +258,10 @@ class Units:
         """The command that prints its log."""
         return f"journalctl {'--user ' * (self.manager == USER)}-u {self.unit_of(name)}"
 
-    def write_for_user(self, name: str, command: list[str], sockets: str) -> None:
+    def write_for_user(self, name: str, command: list[str], sockets: str,
+                       links: dict[str, str]) -> None:
         path = self._file_of(name)
-        text = _user_unit(name.split("-")[2], command, self.directory, sockets)
+        text = _user_unit(name.split("-")[2], command, self.directory, sockets, links)
         if not path.exists() or path.read_text() != text:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text)

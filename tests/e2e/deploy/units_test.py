@@ -6,6 +6,8 @@ Here systemctl only records its arguments, and the system's directories are the 
 import json
 import os
 import pathlib
+import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -151,6 +153,26 @@ def test_only_a_gateway_with_a_low_port_may_bind_one(scene):
         for key in ("CapabilityBoundingSet", "AmbientCapabilities"):
             assert (f"\n{key}=CAP_NET_BIND_SERVICE" in system.drop_in("gateway")) == (port == 443)
         assert "CAP_" not in system.drop_in("control")
+
+
+def test_the_sandbox_shows_control_a_marker_in_a_home(scene):
+    system = System(scene)
+    system.install({}, directory=f"{system.root}/home")
+    assert f'BindReadOnlyPaths="{system.root}/home/deployment"' in system.drop_in("control")
+    assert "deployment" not in system.drop_in("gateway")
+
+
+def test_a_users_unit_leads_to_the_marker_after_a_reboot(scene):
+    system = System(scene)
+    home = system.root / "home"
+    system.python("import os; os.makedirs(node.directory + '/processes'); node.write(node.marker); "
+                  "node.launch('node-1-control', ['true'])", user=LOGIN, manager="user",
+                  directory=f"{home}/node", sockets=f"{home}/runtime")
+    unit = (home / ".config/systemd/user/ringroad-control@1.service").read_text()
+    for line in 2 * re.findall("^ExecStartPre=-?(.*)", unit, re.M):
+        system.run(*shlex.split(line), user=LOGIN)
+    assert (home / "runtime/deployment/deployment").is_file()
+    assert not (home / "node/node").exists()
 
 
 if __name__ == "__main__":
