@@ -42,7 +42,10 @@ def deploy_hosts(options: Options) -> int:
         if option not in allowed:
             raise wrong_usage(f"{option}: is not for --hosts; each node's configuration decides")
     with connected(read_hosts(options["--hosts"], options.get("--ssh-config", ""))) as hosts:
-        return HostDeployment(hosts, options).deploy()
+        deployment = HostDeployment(hosts, options)
+        code = deployment.deploy()
+    deployment.files.say_expiry()
+    return code
 
 
 def run_deploy(deployment: Deployment, options: Options) -> int:

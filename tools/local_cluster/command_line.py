@@ -8,6 +8,7 @@ import difflib
 import ipaddress
 import os
 import re
+import shlex
 import sys
 import typing
 
@@ -239,6 +240,16 @@ def parse(arguments: list[str]) -> tuple[list[str], Options]:
 def _did_you_mean(word: str, candidates: typing.Iterable[str]) -> str:
     near = difflib.get_close_matches(word, candidates, 1)
     return f'; did you mean "{near[0]}"?' if near else ""
+
+
+def as_this_user(command: str) -> str:
+    return "sudo " * (os.geteuid() == 0 and "SUDO_UID" in os.environ) + command
+
+
+def same_command(*more: str, without: typing.Container[str] = ()) -> str:
+    """For advice. `without` has options that take no value."""
+    words = [word for word in sys.argv[1:] if word not in without]
+    return as_this_user(f"{DEPLOY} {shlex.join([*words, *more])}")
 
 
 def check_directory(path: str) -> None:

@@ -4,10 +4,11 @@ import functools
 import glob
 import json
 import os
+import shlex
 import subprocess
 
 from local_cluster import node_files, places, programs, units
-from local_cluster.command_line import Options
+from local_cluster.command_line import Options, as_this_user, same_command
 from local_cluster.console import say
 from local_cluster.deployment import SUPERVISOR_SCRIPT
 from local_cluster.hosts import File, Host
@@ -139,6 +140,22 @@ class HostFiles:
                      "name another folder with --certificates")
         say(f"made     {self.certificates}: keep its ca/ca.key apart" if is_new
             else f"made     certificates for {', '.join(missing)}")
+
+    def say_expiry(self) -> None:
+        """Nothing renews the certificates, unless a configuration names an issuer."""
+        paths = {host.node: f"{self.certificates}/node-{host.node}/node.pem" for host in self.hosts
+                 if self.gets_certificate(host)}
+        if not paths or self.dry_run or any(config["security"]["tls"].get("issuer")
+                                            for config in self.configs.values()):
+            return
+        first = min(programs.cli(self.build, "cert", "show", path)["certificates"][0]["valid_until"]
+                    for path in paths.values())
+        renew = shlex.join([f"{self.build}/{programs.CLI}", "cert", "renew", self.certificates,
+                            "--nodes", ",".join(map(str, paths))])
+        has_key = os.path.isfile(f"{self.certificates}/ca/ca.key")
+        say(f"expiry   links fail on {first}, when a certificate expires. Before that, "
+            f"{'' if has_key else 'put ca/ca.key back, and '}run:\n  {as_this_user(renew)}\n"
+            f"  {same_command(without=('--force', '--migrate'))}")
 
     @functools.cached_property
     def _programs(self) -> dict[str, File]:

@@ -26,7 +26,7 @@ import typing
 
 from local_cluster import (addresses, authority, ending, members, node_files, places, programs,
                            single_node, starting, units)
-from local_cluster.command_line import Options, wrong_usage
+from local_cluster.command_line import Options, same_command, wrong_usage
 from local_cluster.console import report, say, warn
 from local_cluster.deployment import COMPLETE, ENROLLING, JOIN_KEY, NEW, Deployment
 from local_cluster.membership import MEMBERS_MAX
@@ -316,11 +316,6 @@ def _ask_inviter(deployment: Deployment, token: Token, *options: str, folder: st
         raise
 
 
-def _same_command(*more: str) -> str:
-    sudo = "sudo " * (os.geteuid() == 0 and "SUDO_UID" in os.environ)
-    return f"{sudo}{DEPLOY} {shlex.join([*sys.argv[1:], *more])}"
-
-
 def _fetch_certificate(deployment: Deployment, token: Token, options: Options) -> Json:
     """The inviting node needs some seconds to notice that a replaced node is gone."""
     if "--replace" not in options:
@@ -366,14 +361,14 @@ def _start_new_node(deployment: Deployment, token: Token, port: single_node.Port
             failed.notes.append(f"for a further node, {failed.mend}")
             failed.notes.append("if this machine takes the place of node N, which ringroad cluster "
                                 "status shows as down on any member:")
-            failed.mend = _same_command("--replace", "N")
+            failed.mend = same_command("--replace", "N")
         raise
     for member in cluster["members"]:
         if member["address"] == options.get("--advertise", port.ip):
             raise Failed(f"{member['address']} is the address of node {member['node_id']}, which "
                          "is still a member. If this machine takes its place, that node's data and "
-                         "access have to go first", _same_command("--replace",
-                                                                  str(member["node_id"])))
+                         "access have to go first", same_command("--replace",
+                                                                 str(member["node_id"])))
     mtu = single_node.mtu_of(port, options, cluster["mtu"])
     single_node.create(deployment, port, mtu, cluster, options)
     _copy_settings(deployment, _settings_for(cluster, mtu, options.get("--zone", "")))

@@ -304,6 +304,23 @@ def test_an_even_number_of_hosts_has_a_learner(scene):
         assert (status["voters"], status["learners"]) == ([1, 2, 3], [4]), status
 
 
+def test_the_printed_commands_renew_the_certificates(scene):
+    def expiry(node):
+        shown = hosts.ask(node, "cert", "show", f"{hosts.place(node)}/tls/node.pem", "-j").json()
+        return shown["certificates"][0]["valid_until"]
+
+    with Hosts(scene) as hosts:
+        scene.run(scene.program(CLI), "cert", "create", "--cluster", "ringroad", "--nodes", "1-3",
+                  "--days", 50, scene.path("certificates"))
+        notice, *commands = hosts.deploy("--force").out[-3:]
+        before = min(map(expiry, NODES))
+        assert before in notice and "--force" not in commands[1], (notice, commands)
+        done = scene.run("env", "-C", harness.TREE, "sh", "-ec", "\n".join(commands),
+                         prefix=hosts.inside(0), seconds=400)
+        after = min(map(expiry, NODES))
+        assert done.code == 0 and after > before and after in done.out[-3], done.tail()
+
+
 def test_a_bad_change_stops_at_the_first_node(scene):
     with Hosts(scene) as hosts:
         hosts.deploy()
