@@ -176,7 +176,9 @@ class HostFiles:
             paths["gateway"] = f"{tree}/{GATEWAY}"
             files[f"programs/{GATEWAY}"] = File(_read(f"{self.build}/{programs.GATEWAY}"), 0o755)
         if not host.is_system:
-            return files | {"programs/supervisor.py": File(_read(SUPERVISOR_SCRIPT))}
+            files["programs/supervisor.py"] = File(_read(SUPERVISOR_SCRIPT))
+            texts = units.user_files(host.node, paths, host.directory)
+            return files | {f"user/{name}": File(text.encode()) for name, text in texts.items()}
         # This configuration is the operator's copy, which the node's user cannot write.
         texts = units.system_files(host.node, config, paths, tree, data=self.log_folder(host),
                                    writable=units.outside(config), more={}, may_use_package=False)

@@ -19,36 +19,72 @@
 #                             for init and join, as is the next one
 #   check-links               fails if the node's user has put a link where root reads or writes
 #   migrate OLD NEW           stops a node of release 0.4.0, and moves it and its log to that layout
-#   stop, start               the processes: units of systemd where the node has them, and otherwise
-#                             under a supervisor, if there is a python3
+#   linger                    fails unless the user's systemd runs, and outlasts the login. Also for
+#                             init and join
+#   manager                   what a node without units lacks: a supervisor, or lingering
+#   stop, start               the processes: units of the system's or the user's systemd where that
+#                             works, and otherwise under a supervisor, if there is a python3
 set -eu
 command=$1 directory=$2 node=$3
 shift 3
 log_tool=programs/tools/ringroad-log/ringroad-log
 config=/etc/ringroad/node-$node.json tls=/etc/ringroad/tls/node-$node units=/etc/systemd/system
 audit=node-$node-audit.log
+user_units=${HOME:-}/.config/systemd/user
 
 has_systemd() { [ -d /run/systemd/system ] && [ "$(id -u)" = 0 ]; }
 if has_systemd; then umask 022; fi  # the node's user has to pass through its directories
 is_system() { [ -L "$directory/node.json" ]; }
 # Release 0.4.0 wrote them.
 has_old_units() { grep -qsF "append:$directory/logs/" "$units/ringroad-node-$node-"*.service; }
-has_units() { has_systemd && { is_system || has_old_units; }; }
+is_user_under_systemd() { [ -d /run/systemd/system ] && [ "$(id -u)" != 0 ]; }
+scope=--system
+if is_user_under_systemd; then scope=--user; fi
+# su and cron do not say where the user's systemd is.
+manage() { XDG_RUNTIME_DIR=${XDG_RUNTIME_DIR:-/run/user/$(id -u)} systemctl "$scope" "$@"; }
+has_user_systemd() { is_user_under_systemd && manage show-environment >/dev/null 2>&1; }
+lingers() { [ -e "/var/lib/systemd/linger/$(id -un 2>/dev/null)" ]; }
+is_own_unit() { grep -qsxF "# Of the node in $directory" "$1"; }
+has_user_units() { is_own_unit "$user_units/ringroad-dataplane@$node.service" && has_user_systemd; }
+has_units() { has_user_units || { has_systemd && { is_system || has_old_units; }; }; }
+has_journal() { is_system || has_user_units; }
 unit_of() {
-  if is_system; then echo "ringroad-$1@$node"; else echo "ringroad-node-$node-$1"; fi
+  if has_journal; then echo "ringroad-$1@$node"; else echo "ringroad-node-$node-$1"; fi
 }
 log_of() {
-  if is_system; then
-    echo "journalctl -u $(unit_of "$1")"
+  if has_journal; then
+    echo "journalctl $scope -u $(unit_of "$1")"
   else
     echo "$directory/logs/node-$node-$1.log"
   fi
 }
 
+# Turns lingering on, since the user's systemd would otherwise end with the last login.
+linger() {
+  is_user_under_systemd && { lingers || loginctl --no-ask-password enable-linger 2>/dev/null; } &&
+    has_user_systemd
+}
+
+# Another node of this user may have the same number.
+has_place_for_user_units() {
+  for file in "$user_units"/ringroad-*@"$node".service; do
+    if [ -e "$file" ] && ! is_own_unit "$file"; then return 1; fi
+  done
+  [ -w "${HOME:-}" ]
+}
+
+install_user_units() {
+  mkdir -p "$user_units"
+  for file in user/*.service; do
+    sed "s/@machine@/$(cat /etc/machine-id 2>/dev/null)/" "$file" > "$user_units/${file#user/}"
+  done
+  manage daemon-reload
+}
+
 # The id of a unit's process, or of a recorded one if that very process still runs.
 running() {
   if has_units; then
-    id=$(systemctl show --property MainPID --value "$(unit_of "$1")")
+    id=$(manage show --property MainPID --value "$(unit_of "$1")")
     if [ "${id:-0}" != 0 ]; then
       echo "$id"
       return 0
@@ -199,18 +235,20 @@ migrate() { # OLD NEW
   rm -rf tls.old migrated.json migrating
 }
 
+has_python() { python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null; }
+
 start_process() { # NAME PROGRAM
   [ -z "$(running "$1")" ] || return 0
+  stop_supervisor "$1"
   if has_units; then
-    if ! systemctl --quiet enable --now "$(unit_of "$1")"; then
+    if ! manage --quiet enable --now "$(unit_of "$1")"; then
       echo "the $1 does not start; its log: $(log_of "$1")" >&2
       exit 1
     fi
     return 0
   fi
   log=$directory/logs/node-$node-$1.log
-  stop_supervisor "$1"
-  if python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null; then
+  if has_python; then
     # The pipe closes once the program has been started and recorded.
     # shellcheck disable=SC2094  # the supervisor truncates the log, and reads none of it meanwhile
     {
@@ -236,8 +274,8 @@ stop_supervisor() { # NAME
 # A dataplane hands leadership over and lets its messages end, which takes at most two seconds.
 stop_process() { # NAME
   stop_supervisor "$1"
-  if has_units && systemctl cat "$(unit_of "$1")" >/dev/null 2>&1; then
-    systemctl stop "$(unit_of "$1")"
+  if has_units && manage cat "$(unit_of "$1")" >/dev/null 2>&1; then
+    manage stop "$(unit_of "$1")"
   fi
   id=$(running "$1")
   [ -n "$id" ] || return 0
@@ -281,13 +319,18 @@ case $command in
       if [ -e "$mark" ]; then echo "$mark"; fi
     done
     if [ -s voter ]; then cat voter; fi
-    for place in programs system tls node.json; do
+    for place in programs system user tls node.json; do
       if [ -e "$place" ]; then find -H "$place" -type f -exec sha256sum {} +; fi
     done | sed 's/^/file /'
     for name in dataplane control; do
       if [ -n "$(running "$name")" ]; then echo "runs $name"; fi
     done
     if [ -e outdated ]; then echo outdated; fi
+    # A restart hands the node to the user's systemd.
+    if [ -n "$(recorded dataplane)" ] && lingers && has_user_systemd &&
+      has_place_for_user_units; then
+      echo outdated
+    fi
     ;;
   claim)
     mkdir -p "$directory"
@@ -334,8 +377,8 @@ case $command in
     for name in dataplane control; do
       if [ -z "$(running "$name")" ]; then
         echo "its $name has ended:"
-        if is_system; then
-          journalctl -u "$(unit_of "$name")" -n 5 -o cat
+        if has_journal; then
+          journalctl "$scope" -u "$(unit_of "$name")" -n 5 -o cat
         else
           tail -n 5 "logs/node-$node-$name.log"
         fi
@@ -346,6 +389,12 @@ case $command in
   joined) rm -f "$directory/joining" ;;
   install) install_node ;;
   check-links) check_links ;;
+  linger) linger ;;
+  manager)
+    if has_units; then exit 0; fi
+    if ! has_python; then echo unsupervised; fi
+    if is_user_under_systemd; then echo "login $(id -un)"; fi
+    ;;
   migrate)
     cd "$directory"
     migrate "$@"
@@ -359,12 +408,16 @@ case $command in
     mkdir -p run logs
     rm -f outdated
     export RINGROAD_RUNTIME_DIR="$directory/run"
+    if [ -z "$(running dataplane)" ] && has_place_for_user_units && linger; then
+      stop_all
+      install_user_units
+    fi
     start_process dataplane dataplane/ringroad-dataplane
     start_process control control/ringroad-control
     gateway=tools/ringroad-gateway/ringroad-gateway
     if [ ! -e "programs/$gateway" ]; then exit 0; fi
-    if is_system; then  # it is ready only with a quorum
-      systemctl --quiet enable --now --no-block "$(unit_of gateway)"
+    if has_journal; then  # it is ready only with a quorum
+      manage --quiet enable --now --no-block "$(unit_of gateway)"
     elif ! has_units; then
       start_process gateway "$gateway"
     fi

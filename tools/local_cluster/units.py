@@ -67,15 +67,8 @@ def _run(*command: str) -> subprocess.CompletedProcess[str]:
 
 
 def try_user_units() -> bool:
-    """Turns lingering on, since the user's systemd would otherwise end with the last login."""
-    if os.geteuid() == 0 or not runs_systemd() or not places.home():
-        return False
-    with contextlib.suppress(KeyError):
-        if not os.path.exists(f"/var/lib/systemd/linger/{pwd.getpwuid(os.getuid()).pw_name}"):
-            if _run("loginctl", "--no-ask-password", "enable-linger").returncode != 0:
-                return False
-        return _run("systemctl", "--user", "show-environment").returncode == 0
-    return False
+    """Turns lingering on, if the system lets the user."""
+    return bool(places.home()) and _run("sh", ON_HOST, "linger", "", "").returncode == 0
 
 
 # ---- the files ----
@@ -213,12 +206,12 @@ def system_files(node: int, config: Json, programs: dict[str, str], tree: str, *
 
 
 def _user_unit(kind: str, command: list[str], directory: str, sockets: str,
-               links: dict[str, str]) -> str:
+               links: dict[str, str], machine: str) -> str:
     """A reboot may remove the directory `sockets`, and the links in it."""
     kept = [line for line in _template(kind).splitlines()
             if line.startswith(("[Unit]", "[Service]")) or line.split("=")[0] in USER_KEYS]
     # Machines may share a home. The lock keeps cleaners of /var/tmp away from the sockets.
-    kept.insert(1, f"ConditionHost={places.machine_id()}" if places.machine_id() else "")
+    kept.insert(1, f"ConditionHost={machine}" if machine else "")
     locked = ["flock", "--shared", "--no-fork", sockets, *command]
     return "\n".join([
         f"# Of the node in {directory}", *kept,
@@ -226,6 +219,13 @@ def _user_unit(kind: str, command: list[str], directory: str, sockets: str,
         f"ExecStartPre=mkdir -p -m 700 {_quoted(sockets)}",
         *(f"ExecStartPre=-ln -sfT {_quoted(to)} {_quoted(path)}" for path, to in links.items()),
         f"ExecStart={' '.join(map(_quoted, locked))}", "[Install]", "WantedBy=default.target", ""])
+
+
+def user_files(node: int, programs: dict[str, str], directory: str) -> dict[str, str]:
+    """The units that `on_host.sh start` takes from DIRECTORY/user. It fills in the machine's id."""
+    return {f"ringroad-{kind}@{node}.service": _user_unit(
+        kind, [program, "--config", f"{directory}/node.json"], directory, f"{directory}/run", {},
+        "@machine@") for kind, program in programs.items()}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -261,7 +261,8 @@ class Units:
     def write_for_user(self, name: str, command: list[str], sockets: str,
                        links: dict[str, str]) -> None:
         path = self._file_of(name)
-        text = _user_unit(name.split("-")[2], command, self.directory, sockets, links)
+        text = _user_unit(name.split("-")[2], command, self.directory, sockets, links,
+                          places.machine_id())
         if not path.exists() or path.read_text() != text:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text)

@@ -14,6 +14,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import harness
+from local_cluster import units
 from local_cluster.place import ON_HOST
 
 SERVICE, LOGIN = 64001, 64002  # the ids of the users ringroad and anna
@@ -173,6 +174,48 @@ def test_a_users_unit_leads_to_the_marker_after_a_reboot(scene):
         system.run(*shlex.split(line), user=LOGIN)
     assert (home / "runtime/deployment/deployment").is_file()
     assert not (home / "node/node").exists()
+
+
+def host_of(system):
+    """The directory of anna's node of deploy --hosts, with programs that end at once."""
+    directory = system.root / "home/ringroad"
+    paths = {kind: system.write(f"home/ringroad/programs/{kind}/ringroad-{kind}", "#!/bin/sh\n")
+             for kind in ("dataplane", "control")}
+    for name, text in units.user_files(1, {kind: str(path) for kind, path in paths.items()},
+                                       str(directory)).items():
+        system.write(f"home/ringroad/user/{name}", text)
+    for path in (directory, *directory.rglob("*")):
+        os.chown(path, LOGIN, LOGIN)
+        path.chmod(0o755)
+    return directory
+
+
+def test_a_users_node_of_deploy_hosts_gets_user_units_where_lingering_works(scene):
+    system = System(scene)
+    directory = host_of(system)
+
+    def on_host(command):
+        return system.run("sh", ON_HOST, command, directory, 1, user=LOGIN)
+
+    system.write("bin/python3", "#!/bin/sh\nexit 1\n").chmod(0o755)
+    on_host("start")
+    assert re.search("unsupervised.*login anna", on_host("manager"), re.S)
+    assert not (system.root / "home/.config").exists()
+
+    system.write("lib/systemd/linger/anna")
+    on_host("start")
+    on_host("stop")
+    assert not on_host("manager").strip()
+    calls = (system.root / "calls").read_text().splitlines()
+    assert [call for call in calls if re.search("enable|stop", call)][:3] == [
+        "--user --quiet enable --now ringroad-dataplane@1",
+        "--user --quiet enable --now ringroad-control@1", "--user stop ringroad-gateway@1"], calls
+    unit = system.root / "home/.config/systemd/user/ringroad-control@1.service"
+    assert f"ConditionHost={'12' * 16}\n" in unit.read_text()
+
+    unit.write_text("# Of the node in /elsewhere\n")
+    on_host("start")
+    assert unit.read_text() == "# Of the node in /elsewhere\n"
 
 
 if __name__ == "__main__":

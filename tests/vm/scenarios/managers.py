@@ -75,10 +75,21 @@ def both_return_after_a_reboot(guest):
               user="tester")
 
 
+def a_users_node_of_deploy_hosts_returns_after_a_reboot(guest):
+    registry = "RINGROAD_RUNTIME_DIR=~/ringroad/run ringroad registry"
+    guest.run(f"{WIPE}; systemctl daemon-reload")
+    guest.run(f"echo tester@{guest.address} ~/ringroad >hosts; {HOSTS}\n"
+              f"{registry} put kept yes --timeout 60", user="tester", seconds=600)
+    guest.reboot()
+    wait(lambda: guest.succeeds(f"{registry} get kept", user="tester"), "the node", 300)
+    assert "restarted" not in guest.run(HOSTS, user="tester", seconds=600)
+
+
 def run(rig):
     guest = rig.boot([])
     guest.await_boot()
     for case in (a_node_of_deploy_hosts_keeps_its_old_units_until_it_is_migrated,
                  a_new_node_of_deploy_hosts_needs_no_package_on_its_host,
-                 a_users_node_moves_from_the_supervisor_to_systemd, both_return_after_a_reboot):
+                 a_users_node_moves_from_the_supervisor_to_systemd, both_return_after_a_reboot,
+                 a_users_node_of_deploy_hosts_returns_after_a_reboot):
         rig.case(case, guest)
