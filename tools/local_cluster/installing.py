@@ -65,7 +65,7 @@ def make_system_folders() -> None:
 def _install_system(deployment: Deployment) -> None:
     reserve = f'ExecStartPre=-+"{RESERVE}" --pages {CARD_PAGES}'
     # The control process takes its advice from the marker, and the sandbox hides homes and /tmp.
-    marker = units.bind_read_only(deployment.marker)
+    marker = units.bind_read_only(f"-{deployment.marker}")
     try:
         config = dict(json.loads(read_text(deployment.config_of(deployment.node))))
         build = deployment.build

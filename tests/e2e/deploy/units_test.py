@@ -159,7 +159,7 @@ def test_only_a_gateway_with_a_low_port_may_bind_one(scene):
 def test_the_sandbox_shows_control_a_marker_in_a_home(scene):
     system = System(scene)
     system.install({}, directory=f"{system.root}/home")
-    assert f'BindReadOnlyPaths="{system.root}/home/deployment"' in system.drop_in("control")
+    assert f'BindReadOnlyPaths="-{system.root}/home/deployment"' in system.drop_in("control")
     assert "deployment" not in system.drop_in("gateway")
 
 
