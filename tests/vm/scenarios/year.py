@@ -22,30 +22,46 @@ class Writer:
     """Writes a key and an event at a time, on each machine in turn."""
 
     def __init__(self, guests):
-        self.guests, self.keys, self.events = guests, [], []
+        self.guests, self.keys, self.events = guests, [], []  # the numbers that were acknowledged
+        self.sent = []  # of all events. One that has timed out may be stored, also after later ones
         self.lock = threading.Lock()  # held while it has to pause
         threading.Thread(target=self._write, daemon=True).start()
 
     def _write(self):
         for number, guest in enumerate(itertools.cycle(self.guests)):
             with self.lock, contextlib.suppress(subprocess.TimeoutExpired):
-                if guest.succeeds(f"ringroad registry put year/{number} {number} --timeout 5"):
-                    self.keys.append(f"year/{number}")
+                if guest.succeeds(f"ringroad registry put year/{number} v{number} --timeout 5"):
+                    self.keys.append(number)
+                    self.sent.append(number)
                     if guest.succeeds(f"ringroad topic publish year e{number} --timeout 5"):
-                        self.events.append(f"e{number}")
+                        self.events.append(number)
             threading.Event().wait(6)
 
     def check(self):
-        """Each machine has all that was acknowledged, and new writes are."""
+        """Each machine has all that was acknowledged, in one order, and new writes are."""
         before = len(self.events)
         wait(lambda: len(self.events) > before, "a further write", 300)
-        keys, events = set(self.keys), set(self.events)
+        keys, events, longest = list(self.keys), list(self.events), []
         for guest in self.guests:
             wait(lambda: guest.succeeds("ringroad cluster status"), "a healthy cluster", 300)
-            found = json.loads(guest.run("ringroad registry range year/ -j --timeout 60"))["keys"]
-            assert keys <= {one["key"] for one in found}, (keys, found)
-            kept = guest.run("ringroad topic follow year --kept --timeout 60")
-            assert events <= set(re.findall(r"e\d+", kept)), (events, kept)
+            found = guest.run("ringroad registry range year/ -j --limit 1000000 --timeout 60")
+            check_values(keys, json.loads(found)["keys"])
+            lines = guest.run("ringroad topic follow year --kept --timeout 60").splitlines()
+            kept = [int(line.removeprefix("e")) for line in lines]
+            check_order(events, self.sent, kept)
+            shorter, longest = sorted((longest, kept), key=len)
+            assert longest[:len(shorter)] == shorter, (shorter, longest)
+
+
+def check_values(acknowledged, found):
+    values = {int(one["key"].removeprefix("year/")): one["value"] for one in found}
+    assert set(acknowledged) <= values.keys(), (acknowledged, values)
+    assert all(value == f"v{number}" for number, value in values.items()), values
+
+
+def check_order(acknowledged, sent, kept):
+    assert len(set(kept)) == len(kept) and set(kept) <= set(sent), (sent, kept)
+    assert [one for one in kept if one in acknowledged] == acknowledged, (acknowledged, kept)
 
 
 def deploy(guest, line, run=None):
