@@ -96,7 +96,7 @@ def _check_targets(old: Deployment, new: Deployment, moves: dict[str, str]) -> N
 def _check_outside(new: Deployment, config: Json) -> None:
     """The node has run as root, and its new user gets no file outside the node's directories."""
     for path in units.outside(config):
-        if path != new.data and not units.granted(path):
+        if path != new.data and os.path.exists(path) and not units.granted(path):
             raise Failed(f"{path}: the configuration names it, and the user {places.SYSTEM_USER} "
                          "will not get it", f"move it below {places.SYSTEM_CONFIG} or "
                          f"{places.SYSTEM_DATA}, and name that in the configuration; --force "

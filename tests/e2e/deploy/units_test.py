@@ -138,6 +138,7 @@ def test_root_follows_no_link_of_the_nodes_user(scene):
 
 def test_a_migration_refuses_paths_that_the_new_user_will_not_get(scene):
     system = System(scene)
+    system.write("etc/shared/node.key")
     config = {"control": {}, "host": {}, "consensus": {"directory": "/srv/log"},
               "security": {"tls": {"directory": "/etc/shared"}}}
     said = system.python(
