@@ -43,9 +43,10 @@ def deploy_hosts(options: Options) -> int:
             raise wrong_usage(f"{option}: is not for --hosts; each node's configuration decides")
     with connected(read_hosts(options["--hosts"], options.get("--ssh-config", ""))) as hosts:
         deployment = HostDeployment(hosts, options)
-        code = deployment.deploy()
-    deployment.files.say_expiry()
-    return code
+        try:
+            return deployment.deploy()
+        finally:  # a certificate near its end also fails the health check
+            deployment.files.say_expiry()
 
 
 def run_deploy(deployment: Deployment, options: Options) -> int:

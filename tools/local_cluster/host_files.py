@@ -9,7 +9,7 @@ import subprocess
 
 from local_cluster import node_files, places, programs, units
 from local_cluster.command_line import Options, as_this_user, same_command
-from local_cluster.console import say
+from local_cluster.console import report, say
 from local_cluster.deployment import SUPERVISOR_SCRIPT
 from local_cluster.hosts import File, Host
 from local_cluster.node_files import Json
@@ -143,13 +143,17 @@ class HostFiles:
 
     def say_expiry(self) -> None:
         """Nothing renews the certificates, unless a configuration names an issuer."""
-        paths = {host.node: f"{self.certificates}/node-{host.node}/node.pem" for host in self.hosts
-                 if self.gets_certificate(host)}
+        paths = {host.node: path for host in self.hosts if self.gets_certificate(host)
+                 and os.path.isfile(path := f"{self.certificates}/node-{host.node}/node.pem")}
         if not paths or self.dry_run or any(config["security"]["tls"].get("issuer")
                                             for config in self.configs.values()):
             return
-        first = min(programs.cli(self.build, "cert", "show", path)["certificates"][0]["valid_until"]
-                    for path in paths.values())
+        try:
+            first = min(programs.cli(self.build, "cert", "show", path)["certificates"][0]
+                        ["valid_until"] for path in paths.values())
+        except Failed as failed:  # it must not hide the deployment's own result
+            report(failed)
+            return
         renew = shlex.join([f"{self.build}/{programs.CLI}", "cert", "renew", self.certificates,
                             "--nodes", ",".join(map(str, paths))])
         has_key = os.path.isfile(f"{self.certificates}/ca/ca.key")

@@ -9,6 +9,7 @@ import os
 import re
 import shutil
 import signal
+import struct
 import subprocess
 import sys
 import types
@@ -310,9 +311,14 @@ def test_the_printed_commands_renew_the_certificates(scene):
         return shown["certificates"][0]["valid_until"]
 
     with Hosts(scene) as hosts:
-        scene.run(scene.program(CLI), "cert", "create", "--cluster", "ringroad", "--nodes", "1-3",
-                  "--days", 50, scene.path("certificates"))
-        notice, *commands = hosts.deploy("--force").out[-3:]
+        with open(scene.path("clock"), "wb") as clock:  # they have ten days left
+            clock.write(struct.pack("q", -80 * 86_400))
+        library = os.path.abspath(scene.program("tests/e2e/field/libwall_clock.so"))
+        scene.run("env", f"TEST_CLOCK={clock.name}", f"LD_PRELOAD={library}", scene.program(CLI),
+                  "cert", "create", "--cluster", "ringroad", "--nodes", "1-3",
+                  scene.path("certificates"))
+        notice, *commands = hosts.deploy("--force", code=1, seconds=4).out[-3:]
+        commands[1] += " --patience 60"
         before = min(map(expiry, NODES))
         assert before in notice and "--force" not in commands[1], (notice, commands)
         done = scene.run("env", "-C", harness.TREE, "sh", "-ec", "\n".join(commands),
