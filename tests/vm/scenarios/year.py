@@ -14,7 +14,7 @@ from scenarios.joining import PAGE, check_no_root
 DAY = 86_400
 PING = (manual.TREE / "tests/e2e/deploy/nats_ping.py").read_bytes()
 WIPE = """systemctl disable --now ringroad-{dataplane,control,gateway}@{1,2,3,4,5} 2>/dev/null || :
-rm -rf /etc/ringroad/* /var/lib/ringroad/* /var/lib/ringroad-* /run/ringroad/* /home/node
+rm -rf /etc/ringroad/* /var/lib/ringroad/* /var/lib/ringroad-* /run/ringroad/* ~tester/node
 rm -rf /etc/systemd/system/ringroad-*@*"""
 
 
@@ -149,8 +149,8 @@ def a_backup_is_restored_into_new_machines(writer, a, b, c):
         at_once((a, b, c), lambda guest: guest.run(WIPE))
         deploy(b, f"FILE=/var/tmp/backup; {block('Restore into new machines')}")
     deploy(a, f"ringroad-deploy join {invite(b)} --gateway-listen 0.0.0.0:4222 --zone az-2")
-    deploy(c, f"ringroad-deploy join {invite(b)} --directory /home/node")
-    c.run("test -s /home/node/consensus/node-3/identity\n"
+    deploy(c, f"ringroad-deploy join {invite(b)} --directory ~tester/node")
+    c.run("test -s ~tester/node/consensus/node-3/identity\n"
           "nsenter -m -t $(pidof ringroad-control) test -s /var/lib/ringroad-deploy/deployment")
     writer.check()
 
