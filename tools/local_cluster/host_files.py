@@ -4,11 +4,12 @@ import functools
 import glob
 import json
 import os
+import shlex
 import subprocess
 
 from local_cluster import node_files, places, programs, units
-from local_cluster.command_line import Options
-from local_cluster.console import say
+from local_cluster.command_line import Options, as_this_user, same_command
+from local_cluster.console import report, say
 from local_cluster.deployment import SUPERVISOR_SCRIPT
 from local_cluster.hosts import File, Host
 from local_cluster.node_files import Json
@@ -88,6 +89,8 @@ class HostFiles:
 
     def place(self, host: Host) -> None:
         """Completes the host's configuration, once its layout is known. It may be done again."""
+        if host.is_system:
+            units.check_directory(host.directory)
         index = [one.node for one in self.hosts].index(host.node)
         self.hosts[index] = host
         config = self.configs[host.node] = copy.deepcopy(self._as_written[index])
@@ -138,6 +141,26 @@ class HostFiles:
         say(f"made     {self.certificates}: keep its ca/ca.key apart" if is_new
             else f"made     certificates for {', '.join(missing)}")
 
+    def say_expiry(self) -> None:
+        """Nothing renews the certificates, unless a configuration names an issuer."""
+        paths = {host.node: path for host in self.hosts if self.gets_certificate(host)
+                 and os.path.isfile(path := f"{self.certificates}/node-{host.node}/node.pem")}
+        if not paths or self.dry_run or any(config["security"]["tls"].get("issuer")
+                                            for config in self.configs.values()):
+            return
+        try:
+            first = min(programs.cli(self.build, "cert", "show", path)["certificates"][0]
+                        ["valid_until"] for path in paths.values())
+        except Failed as failed:  # it must not hide the deployment's own result
+            report(failed)
+            return
+        renew = shlex.join([f"{self.build}/{programs.CLI}", "cert", "renew", self.certificates,
+                            "--nodes", ",".join(map(str, paths))])
+        has_key = os.path.isfile(f"{self.certificates}/ca/ca.key")
+        say(f"expiry   links fail on {first}, when a certificate expires. Before that, "
+            f"{'' if has_key else 'put ca/ca.key back, and '}run:\n  {as_this_user(renew)}\n"
+            f"  {same_command(without=('--force', '--migrate'))}")
+
     @functools.cached_property
     def _programs(self) -> dict[str, File]:
         files = dict(FILES)
@@ -157,8 +180,12 @@ class HostFiles:
             paths["gateway"] = f"{tree}/{GATEWAY}"
             files[f"programs/{GATEWAY}"] = File(_read(f"{self.build}/{programs.GATEWAY}"), 0o755)
         if not host.is_system:
-            return files | {"programs/supervisor.py": File(_read(SUPERVISOR_SCRIPT))}
-        texts = units.system_files(config, paths, tree, [], may_use_package=False)
+            files["programs/supervisor.py"] = File(_read(SUPERVISOR_SCRIPT))
+            texts = units.user_files(host.node, paths, host.directory)
+            return files | {f"user/{name}": File(text.encode()) for name, text in texts.items()}
+        # This configuration is the operator's copy, which the node's user cannot write.
+        texts = units.system_files(host.node, config, paths, tree, data=self.log_folder(host),
+                                   writable=units.outside(config), more={}, may_use_package=False)
         return files | {f"system/{name}": File(text.encode()) for name, text in texts.items()}
 
     def differing(self, host: Host, seen: list[str]) -> dict[str, File]:

@@ -14,8 +14,6 @@ from local_cluster.place import IS_INSTALLED, ON_HOST, RESERVE
 from local_cluster.text_file import read_text
 from local_cluster.waiting import Failed
 
-RUNTIME_FILES = (".sock", "-control.sock", "-balance.sock", "-balance", "-services")
-
 
 def choose_place(deployment: Deployment, is_chosen: bool) -> None:
     """Sets the manager and the directories of a new node. `is_chosen`: by --directory."""
@@ -23,6 +21,8 @@ def choose_place(deployment: Deployment, is_chosen: bool) -> None:
     deployment.manager = units.SYSTEM if is_system else units.SUPERVISOR
     if is_system:
         os.umask(0o022)  # the node's user has to pass through its directories
+    if is_system and is_chosen:
+        units.check_directory(deployment.directory)
     if is_chosen or os.path.exists(deployment.marker):
         return
     if is_system:
@@ -52,6 +52,7 @@ def system_paths(node: int) -> list[str]:
 
 def check_free(node: int) -> None:
     """Root's node later removes these files, so they must not be another's."""
+    units.check_links(places.SYSTEM_NODE, node)
     for path in filter(os.path.lexists, system_paths(node)):
         raise Failed(f"{path}: belongs to a node that was set up another way", "move it away")
 
@@ -62,13 +63,19 @@ def make_system_folders() -> None:
 
 
 def _install_system(deployment: Deployment) -> None:
+    reserve = f'ExecStartPre=-+"{RESERVE}" --pages {CARD_PAGES}'
+    # The control process takes its advice from the marker, and the sandbox hides homes and /tmp.
+    marker = units.bind_read_only(f"-{deployment.marker}")
     try:
         config = dict(json.loads(read_text(deployment.config_of(deployment.node))))
         build = deployment.build
         files = units.system_files(
-            config, {kind: f"{build}/{name}" for kind, name in programs.OF_NODE.items()},
-            os.path.dirname(build) if IS_INSTALLED else build,
-            [f'ExecStartPre=-+"{RESERVE}" --pages {CARD_PAGES}'] * bool(deployment.card))
+            deployment.node, config,
+            {kind: f"{build}/{name}" for kind, name in programs.OF_NODE.items()},
+            os.path.dirname(build) if IS_INSTALLED else build, data=deployment.data,
+            writable=[deployment.data, *map(units.granted, units.outside(config))],
+            more={"dataplane": [reserve] * bool(deployment.card),
+                  "control": [marker] * (deployment.directory != places.SYSTEM_NODE)})
     except (ValueError, KeyError, TypeError, AttributeError):
         raise Failed(f"{deployment.config_of(deployment.node)}: is no configuration",
                      "ringroad config check FILE    says why") from None
@@ -77,22 +84,9 @@ def _install_system(deployment: Deployment) -> None:
     for name, text in files.items():
         (staged / name).parent.mkdir(parents=True, exist_ok=True)
         (staged / name).write_text(text)
-    programs.run(["sh", ON_HOST, "install", deployment.directory, str(deployment.node)],
-                 "the node's units cannot be installed", "")
-
-
-def _links_of(deployment: Deployment) -> dict[str, str]:
-    """They lead programs from the runtime directory to the node's files."""
-    links = {}
-    if deployment.sockets not in (deployment.directory, places.SYSTEM,
-                                  os.path.dirname(deployment.directory)):
-        links[f"{deployment.sockets}/deployment"] = deployment.directory
-    if deployment.is_system and deployment.directory != places.SYSTEM_NODE:
-        links[places.SYSTEM_NODE] = deployment.directory
-    if deployment.own_sockets != deployment.sockets:
-        for name in (f"node-{deployment.node}{end}" for end in RUNTIME_FILES):
-            links[f"{deployment.sockets}/{name}"] = f"{deployment.own_sockets}/{name}"
-    return links
+    done = programs.run(["sh", ON_HOST, "install", deployment.directory, str(deployment.node)],
+                        "the node's units cannot be installed", "")
+    units.warn_of_foreign(done.stdout)
 
 
 def prepare(deployment: Deployment) -> None:
@@ -103,7 +97,7 @@ def prepare(deployment: Deployment) -> None:
     if deployment.sockets != places.SYSTEM and places.owner_of(deployment.sockets) != os.geteuid():
         raise Failed(f"{deployment.sockets}: is not yours, and the node has its sockets there",
                      "have it removed")
-    for path, target in _links_of(deployment).items():
+    for path, target in deployment.links().items():
         places.link(path, target)
     if deployment.is_system:
         try:
@@ -118,6 +112,7 @@ def prepare(deployment: Deployment) -> None:
 
 
 def remove_system_files(deployment: Deployment) -> None:
+    units.check_links(deployment.directory, deployment.node)
     config, tls, authority, packaged_data = system_paths(deployment.node)
     for path in glob.glob(f"{config}*") + glob.glob(f"{deployment.audit_file}*"):
         os.unlink(path)
@@ -131,7 +126,7 @@ def remove(deployment: Deployment) -> None:
         deployment.systemd.remove([f"node-{deployment.node}-{kind}" for kind in units.KINDS])
     if deployment.is_system and deployment.node:
         remove_system_files(deployment)
-    for path, target in _links_of(deployment).items():
+    for path, target in deployment.links().items():
         places.unlink(path, target)
     shutil.rmtree(f"{deployment.directory}/system", ignore_errors=True)
     pathlib.Path(deployment.directory, "installed").unlink(missing_ok=True)

@@ -25,17 +25,17 @@ import tempfile
 import typing
 
 from local_cluster import (addresses, authority, ending, members, node_files, places, programs,
-                           single_node, starting)
-from local_cluster.command_line import Options, wrong_usage
+                           single_node, starting, units)
+from local_cluster.command_line import Options, same_command, wrong_usage
 from local_cluster.console import report, say, warn
 from local_cluster.deployment import COMPLETE, ENROLLING, JOIN_KEY, NEW, Deployment
+from local_cluster.membership import MEMBERS_MAX
 from local_cluster.node_files import Json
 from local_cluster.place import DEPLOY
 from local_cluster.programs import CliFailed
 from local_cluster.text_file import read_text
 from local_cluster.waiting import Failed, TimedOut, ignore_signals, until
 
-NODES_MAX = 16  # by default; each node reserves packet buffers for so many
 ADDRESSES_MAX = 63  # of /discovery/addresses
 HELD_FRAMES_MAX = 65_536
 HEADER_BYTES_MAX = 160  # of IPv6, UDP and an encrypted frame, with a margin
@@ -68,6 +68,8 @@ def read_token(words: list[str], options: Options) -> Token:
 def _undo(deployment: Deployment) -> None:
     """A token that has fetched a certificate works again only with the same key."""
     ending.end_quietly(deployment)
+    if deployment.is_system:
+        units.check_links(deployment.directory, deployment.node)
     kept = f"{deployment.directory}/{JOIN_KEY}"
     if deployment.authority:
         with contextlib.suppress(FileNotFoundError):
@@ -143,7 +145,7 @@ def init(deployment: Deployment, options: Options) -> int:
         os.rename(f"{deployment.directory}/tls/node-1", deployment.tls_folder)
         single_node.create(deployment, port, mtu, {
             "name": deployment.cluster, "node_id": 1, "first_members": single_node.FIRST_MEMBERS,
-            "members": [], "nodes_max": options.get("--nodes-max", NODES_MAX)}, options)
+            "members": [], "nodes_max": options.get("--nodes-max", MEMBERS_MAX)}, options)
         members.await_in_sync(deployment)
     return _finish_init(deployment)
 
@@ -314,11 +316,6 @@ def _ask_inviter(deployment: Deployment, token: Token, *options: str, folder: st
         raise
 
 
-def _same_command(*more: str) -> str:
-    sudo = "sudo " * (os.geteuid() == 0 and "SUDO_UID" in os.environ)
-    return f"{sudo}{DEPLOY} {shlex.join([*sys.argv[1:], *more])}"
-
-
 def _fetch_certificate(deployment: Deployment, token: Token, options: Options) -> Json:
     """The inviting node needs some seconds to notice that a replaced node is gone."""
     if "--replace" not in options:
@@ -360,13 +357,18 @@ def _start_new_node(deployment: Deployment, token: Token, port: single_node.Port
     except CliFailed as failed:
         if failed.cli_code == CliFailed.DENIED:
             deployment.authority = ""  # no token is bound to a new key
+        elif "/limits/nodes_max" in failed.mend:  # the refusal does not name the members
+            failed.notes.append(f"for a further node, {failed.mend}")
+            failed.notes.append("if this machine takes the place of node N, which ringroad cluster "
+                                "status shows as down on any member:")
+            failed.mend = same_command("--replace", "N")
         raise
     for member in cluster["members"]:
         if member["address"] == options.get("--advertise", port.ip):
             raise Failed(f"{member['address']} is the address of node {member['node_id']}, which "
                          "is still a member. If this machine takes its place, that node's data and "
-                         "access have to go first", _same_command("--replace",
-                                                                  str(member["node_id"])))
+                         "access have to go first", same_command("--replace",
+                                                                 str(member["node_id"])))
     mtu = single_node.mtu_of(port, options, cluster["mtu"])
     single_node.create(deployment, port, mtu, cluster, options)
     _copy_settings(deployment, _settings_for(cluster, mtu, options.get("--zone", "")))

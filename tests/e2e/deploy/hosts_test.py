@@ -2,20 +2,24 @@
 """deploy --hosts: the hosts are network namespaces, each with a real sshd. The nodes of a plain
 list use the hosts' addresses, and the others a fabric whose socket all of them see."""
 
+import collections
 import contextlib
 import json
 import os
 import re
 import shutil
 import signal
+import struct
 import subprocess
 import sys
+import types
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import harness  # noqa: E402  pylint: disable=wrong-import-position
 from deployment import SCRIPT, running  # noqa: E402  pylint: disable=wrong-import-position
 from harness import Skip, wait  # noqa: E402  pylint: disable=wrong-import-position
 from local_cluster import units
+from local_cluster.host_consensus import HostConsensus
 from local_cluster.host_files import FILES
 from local_cluster.hosts import Host, connected
 # pylint: disable-next=wrong-import-position
@@ -271,6 +275,58 @@ def test_a_plain_list_grows_and_never_founds_again(scene):
         assert "could found a second cluster" in hosts.deploy(code=1).text()
 
 
+def test_hosts_get_the_members_and_voters_that_joins_would_give(_):
+    def plan(count, facts=lambda node: {}, *options):
+        nodes = range(1, count + 1)
+        files = types.SimpleNamespace(
+            hosts=[Host(node, "", "") for node in nodes], configs={}, log_folder=lambda _: "log",
+            add_consensus=lambda *_: None, gets_certificate=lambda _: True)
+        seen = {node: collections.defaultdict(list, facts(node)) for node in nodes}
+        made = HostConsensus(files, seen, dict.fromkeys(options))
+        return len(made.members), len(made.first), made.joining
+
+    assert [plan(count) for count in (1, 2, 4, 6, 8)] == [
+        (1, 1, []), (2, 1, [2]), (4, 3, [4]), (6, 5, [6]), (8, 7, [8])]
+    assert plan(64) == (16, 7, list(range(8, 17)))
+    assert [plan(count, lambda _: {}, "--byzantine") for count in (4, 9)] == [
+        (4, 4, []), (7, 7, [])]
+    member = {"log": [""], "logs": [""], "first": ["1,2,3,4"]}
+    assert plan(4, lambda _: member) == (4, 4, [])
+    # Node 8 has run outside consensus, and node 9 is new.
+    assert plan(9, lambda node: {8: {"logs": [""]}, 9: {}}.get(node, member)) == (8, 4, [9])
+
+
+def test_an_even_number_of_hosts_has_a_learner(scene):
+    with Hosts(scene, (1, 2, 3, 4)) as hosts:
+        hosts.list_plainly(4)
+        hosts.deploy()
+        hosts.ask(4, "registry", "put", "first", "key")
+        status = hosts.ask(4, "raft", "status", "-j").json()
+        assert (status["voters"], status["learners"]) == ([1, 2, 3], [4]), status
+
+
+def test_the_printed_commands_renew_the_certificates(scene):
+    def expiry(node):
+        shown = hosts.ask(node, "cert", "show", f"{hosts.place(node)}/tls/node.pem", "-j").json()
+        return shown["certificates"][0]["valid_until"]
+
+    with Hosts(scene) as hosts:
+        with open(scene.path("clock"), "wb") as clock:  # they have ten days left
+            clock.write(struct.pack("q", -80 * 86_400))
+        library = os.path.abspath(scene.program("tests/e2e/field/libwall_clock.so"))
+        scene.run("env", f"TEST_CLOCK={clock.name}", f"LD_PRELOAD={library}", scene.program(CLI),
+                  "cert", "create", "--cluster", "ringroad", "--nodes", "1-3",
+                  scene.path("certificates"))
+        notice, *commands = hosts.deploy("--force", code=1, seconds=4).out[-3:]
+        commands[1] += " --patience 60"
+        before = min(map(expiry, NODES))
+        assert before in notice and "--force" not in commands[1], (notice, commands)
+        done = scene.run("env", "-C", harness.TREE, "sh", "-ec", "\n".join(commands),
+                         prefix=hosts.inside(0), seconds=400)
+        after = min(map(expiry, NODES))
+        assert done.code == 0 and after > before and after in done.out[-3], done.tail()
+
+
 def test_a_bad_change_stops_at_the_first_node(scene):
     with Hosts(scene) as hosts:
         hosts.deploy()
@@ -305,8 +361,9 @@ def test_a_byzantine_cluster_is_founded_and_grows(scene):
 def test_units_for_other_programs_keep_the_packaged_sandbox(scene):
     """tests/vm runs them."""
     paths = {kind: os.path.abspath(scene.program(name)) for kind, name in OF_NODE.items()}
-    config = {"local_node": {"node_id": 1}, "consensus": {"directory": "/srv/100% log"}}
-    files = units.system_files(config, paths, os.path.abspath(scene.build), [])
+    config = {"consensus": {"directory": "/srv/100% log"}}
+    files = units.system_files(1, config, paths, os.path.abspath(scene.build), data="",
+                               writable=units.outside(config), more={})
     for kind, path in paths.items():
         written = files[f"own/etc/systemd/system/ringroad-{kind}@1.service"].splitlines()
         with open(scene.program(f"tools/packaging/systemd/ringroad-{kind}@.service"),

@@ -14,7 +14,7 @@ from scenarios.joining import PAGE, check_no_root
 DAY = 86_400
 PING = (manual.TREE / "tests/e2e/deploy/nats_ping.py").read_bytes()
 WIPE = """systemctl disable --now ringroad-{dataplane,control,gateway}@{1,2,3,4,5} 2>/dev/null || :
-rm -rf /etc/ringroad/* /var/lib/ringroad/* /var/lib/ringroad-* /run/ringroad/* /srv/node
+rm -rf /etc/ringroad/* /var/lib/ringroad/* /var/lib/ringroad-* /run/ringroad/* ~tester/node
 rm -rf /etc/systemd/system/ringroad-*@*"""
 
 
@@ -22,30 +22,46 @@ class Writer:
     """Writes a key and an event at a time, on each machine in turn."""
 
     def __init__(self, guests):
-        self.guests, self.keys, self.events = guests, [], []
+        self.guests, self.keys, self.events = guests, [], []  # the numbers that were acknowledged
+        self.sent = []  # of all events. One that has timed out may be stored, also after later ones
         self.lock = threading.Lock()  # held while it has to pause
         threading.Thread(target=self._write, daemon=True).start()
 
     def _write(self):
         for number, guest in enumerate(itertools.cycle(self.guests)):
             with self.lock, contextlib.suppress(subprocess.TimeoutExpired):
-                if guest.succeeds(f"ringroad registry put year/{number} {number} --timeout 5"):
-                    self.keys.append(f"year/{number}")
+                if guest.succeeds(f"ringroad registry put year/{number} v{number} --timeout 5"):
+                    self.keys.append(number)
+                    self.sent.append(number)
                     if guest.succeeds(f"ringroad topic publish year e{number} --timeout 5"):
-                        self.events.append(f"e{number}")
+                        self.events.append(number)
             threading.Event().wait(6)
 
     def check(self):
-        """Each machine has all that was acknowledged, and new writes are."""
+        """Each machine has all that was acknowledged, in one order, and new writes are."""
         before = len(self.events)
         wait(lambda: len(self.events) > before, "a further write", 300)
-        keys, events = set(self.keys), set(self.events)
+        keys, events, longest = list(self.keys), list(self.events), []
         for guest in self.guests:
             wait(lambda: guest.succeeds("ringroad cluster status"), "a healthy cluster", 300)
-            found = json.loads(guest.run("ringroad registry range year/ -j --timeout 60"))["keys"]
-            assert keys <= {one["key"] for one in found}, (keys, found)
-            kept = guest.run("ringroad topic follow year --kept --timeout 60")
-            assert events <= set(re.findall(r"e\d+", kept)), (events, kept)
+            found = guest.run("ringroad registry range year/ -j --limit 1000000 --timeout 60")
+            check_values(keys, json.loads(found)["keys"])
+            lines = guest.run("ringroad topic follow year --kept --timeout 60").splitlines()
+            kept = [int(line.removeprefix("e")) for line in lines]
+            check_order(events, self.sent, kept)
+            shorter, longest = sorted((longest, kept), key=len)
+            assert longest[:len(shorter)] == shorter, (shorter, longest)
+
+
+def check_values(acknowledged, found):
+    values = {int(one["key"].removeprefix("year/")): one["value"] for one in found}
+    assert set(acknowledged) <= values.keys(), (acknowledged, values)
+    assert all(value == f"v{number}" for number, value in values.items()), values
+
+
+def check_order(acknowledged, sent, kept):
+    assert len(set(kept)) == len(kept) and set(kept) <= set(sent), (sent, kept)
+    assert [one for one in kept if one in acknowledged] == acknowledged, (acknowledged, kept)
 
 
 def deploy(guest, line, run=None):
@@ -112,6 +128,9 @@ def a_gateway_is_one_flag_and_is_restarted(writer, a, b, c):
     b.run("kill -9 $(pidof ringroad-gateway)")
     wait(lambda: gateway_ends(a, b), "the restarted gateway")
     check_no_root(b)
+    deploy(c, "ringroad-deploy restart --rolling --gateway-listen 0.0.0.0:443")
+    c.run("exec 3<>/dev/tcp/127.0.0.1/443")
+    check_no_root(c)
 
 
 def expired_machines_return_without_a_quorum(writer, a, b, c):
@@ -130,9 +149,9 @@ def a_backup_is_restored_into_new_machines(writer, a, b, c):
         at_once((a, b, c), lambda guest: guest.run(WIPE))
         deploy(b, f"FILE=/var/tmp/backup; {block('Restore into new machines')}")
     deploy(a, f"ringroad-deploy join {invite(b)} --gateway-listen 0.0.0.0:4222 --zone az-2")
-    c.run("mkdir -p /srv")
-    deploy(c, f"ringroad-deploy join {invite(b)} --directory /srv/node")
-    c.run("test -s /srv/node/consensus/node-3/identity")
+    deploy(c, f"ringroad-deploy join {invite(b)} --directory ~tester/node")
+    c.run("test -s ~tester/node/consensus/node-3/identity\n"
+          "nsenter -m -t $(pidof ringroad-control) test -s /var/lib/ringroad-deploy/deployment")
     writer.check()
 
 

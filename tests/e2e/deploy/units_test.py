@@ -1,0 +1,223 @@
+#!/usr/bin/env python3
+"""What init, join and deploy --hosts do on a machine with systemd. tests/vm runs the real one.
+
+Here systemctl only records its arguments, and the system's directories are the test's own.
+"""
+import json
+import os
+import pathlib
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import harness
+from local_cluster import units
+from local_cluster.place import ON_HOST
+
+SERVICE, LOGIN = 64001, 64002  # the ids of the users ringroad and anna
+ENTER = """\
+mount --bind "$0/etc" /etc; mount --bind "$0/lib" /var/lib; mount --bind "$0/run" /run
+exec "$@"
+"""
+SYSTEMCTL = """#!/bin/sh
+echo "$*" >> {root}/calls
+case $* in *MainPID*) echo 0 ;; esac
+"""
+OPEN = """\
+import sys
+from local_cluster import installing, waiting
+from local_cluster.deployment import Deployment
+node = Deployment({directory!r}, {sockets!r}, build="/build", fabric="none", node=1,
+                  manager={manager!r}, data={data!r}, cluster_size=1)
+try:
+    {code}
+except waiting.Failed as failed:
+    sys.exit(str(failed))
+"""
+
+
+class System:
+    def __init__(self, scene):
+        if os.geteuid() != 0 or subprocess.run(["unshare", "--mount", "true"]).returncode != 0:
+            raise harness.Skip("only root makes mount namespaces")
+        self.scene, self.root = scene, pathlib.Path(scene.directory)
+        self.root.chmod(0o755)
+        self.write("etc/passwd", f"root:x:0:0::/:\nringroad:x:{SERVICE}:{SERVICE}::/:\n"
+                                 f"anna:x:{LOGIN}:{LOGIN}::{self.root}/home:\n")
+        self.write("etc/group", f"root:x:0:\nringroad:x:{SERVICE}:\n")
+        self.write("etc/machine-id", "12" * 16 + "\n")
+        shutil.copy("/etc/ld.so.cache", self.root / "etc")
+        self.write("bin/systemctl", SYSTEMCTL.format(root=self.root)).chmod(0o755)
+        self.write("bin/loginctl", "#!/bin/sh\nexit 1\n").chmod(0o755)
+        self.write("calls").chmod(0o666)
+        for name in ("run/systemd/system", "etc/ringroad/tls", "lib/ringroad", "node", "home"):
+            (self.root / name).mkdir(parents=True)
+        os.chown(self.root / "home", LOGIN, LOGIN)
+
+    def write(self, name, text=""):
+        path = self.root / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+        return path
+
+    def run(self, *command, user=0, code=0):
+        done = self.scene.run(
+            "unshare", "--mount", "sh", "-ec", ENTER, self.root, "env", "-i",
+            f"PATH={self.root}/bin:/usr/bin:/bin", f"PYTHONPATH={harness.TREE}/tools",
+            f"HOME={self.root}/home", "setpriv", f"--reuid={user}", f"--regid={user}",
+            "--clear-groups", *command)
+        assert done.code == code, done.tail()
+        return done.text()
+
+    def python(self, line, user=0, code=0, **fields):
+        """Runs that line with `node`, a node of init."""
+        fields = {"directory": f"{self.root}/node", "sockets": "/run/ringroad",
+                  "manager": "system", "data": "", **fields}
+        return self.run("python3", "-Bc", OPEN.format(code=line, **fields), user=user, code=code)
+
+    def install(self, config, **fields):
+        """As before each start of root's node."""
+        self.write("etc/ringroad/node-1.json", json.dumps({"local_node": {"node_id": 1}, **config}))
+        return self.python("installing.prepare(node)", **fields)
+
+    def drop_in(self, kind):
+        path = self.root / f"etc/systemd/system/ringroad-{kind}@1.service.d/deploy.conf"
+        return path.read_text()
+
+
+def test_the_configuration_gets_the_user_no_file_outside_its_directories(scene):
+    system = System(scene)
+    own = [system.write(name) for name in ("etc/ringroad/tls/node-1/node.key", "disk/log/identity")]
+    foreign = [system.write(name) for name in ("etc/shared/key", "etc/secret", "linked/ca/key")]
+    (system.root / "lib/ringroad/link").symlink_to(system.root / "linked")
+    config = {"consensus": {"directory": f"{system.root}/disk/log"},
+              "security": {"tls": {"directory": "/etc/ringroad/tls/node-1/",
+                                   "issuer": "/var/lib/ringroad/link/ca"}},
+              "gateway": {"tls": {"directory": "/etc/shared"},
+                          "tokens_file": "/etc/ringroad/../secret"}}
+    said = system.install(config, data=f"{system.root}/disk/log")
+    assert [path.stat().st_uid for path in own + foreign] == [SERVICE] * 2 + [0] * 3
+    assert said.count("its owner is not changed") == 3, said
+    assert "disk/log" in system.drop_in("dataplane") and "shared" not in system.drop_in("gateway")
+
+    (fix,) = (line.split("sudo ")[1] for line in said.splitlines() if line.endswith("/shared"))
+    system.run("sh", "-c", fix)
+    assert "shared" not in system.install(config)
+    assert 'BindPaths="-/etc/shared"' in system.drop_in("gateway")
+
+
+def test_the_configuration_writes_no_line_and_no_name_of_a_unit(scene):
+    system = System(scene)
+    assert "printable" in system.install({"host": {"socket": "/a\nUser=root\n/b"}}, code=1)
+    system.install({"local_node": {"node_id": "2"}})
+    assert not list(system.root.glob("etc/systemd/system/*@2*"))
+
+
+def test_root_follows_no_link_of_the_nodes_user(scene):
+    system = System(scene)
+    kept = system.write("other/ca/ca.key")
+    link = system.root / "etc/ringroad/tls"
+    link.rmdir()
+    link.symlink_to(system.root / "other")
+    os.lchown(link, SERVICE, SERVICE)
+    for line in ("installing.remove_system_files(node)",
+                 "node.write(node.marker); node.open_locked()"):
+        assert "root has not made" in system.python(line, code=1)
+    system.run("sh", ON_HOST, "claim", system.root / "host", 1, "system", code=1)
+    assert kept.exists() and os.listdir(system.root / "other") == ["ca"]
+    system.write("other/deployment")
+    (system.root / "run/ringroad").mkdir()
+    link.rename(system.root / "run/ringroad/deployment")
+    assert "other" not in system.python("print(Deployment.at(None).directory)")
+    assert "can write there" in system.python("installing.choose_place(node, True)", code=1,
+                                              directory="/var/lib/ringroad/node")
+
+
+def test_a_migration_refuses_paths_that_the_new_user_will_not_get(scene):
+    system = System(scene)
+    system.write("etc/shared/node.key")
+    config = {"control": {}, "host": {}, "consensus": {"directory": "/srv/log"},
+              "security": {"tls": {"directory": "/etc/shared"}}}
+    said = system.python(
+        "from local_cluster import migration, single_node; node.write(node.marker); "
+        f"single_node.read_config = lambda _: {config}; migration.migrate(node, {{}})",
+        manager="old-units", code=1)
+    assert "/etc/shared: the configuration names it" in said, said
+
+
+def test_only_a_gateway_with_a_low_port_may_bind_one(scene):
+    system = System(scene)
+    for port in (443, 4222):
+        system.install({"gateway": {"listen": f"0.0.0.0:{port}"}})
+        for key in ("CapabilityBoundingSet", "AmbientCapabilities"):
+            assert (f"\n{key}=CAP_NET_BIND_SERVICE" in system.drop_in("gateway")) == (port == 443)
+        assert "CAP_" not in system.drop_in("control")
+
+
+def test_the_sandbox_shows_control_a_marker_in_a_home(scene):
+    system = System(scene)
+    system.install({}, directory=f"{system.root}/home")
+    assert f'BindReadOnlyPaths="-{system.root}/home/deployment"' in system.drop_in("control")
+    assert "deployment" not in system.drop_in("gateway")
+
+
+def test_a_users_unit_leads_to_the_marker_after_a_reboot(scene):
+    system = System(scene)
+    home = system.root / "home"
+    system.python("import os; os.makedirs(node.directory + '/processes'); node.write(node.marker); "
+                  "node.launch('node-1-control', ['true'])", user=LOGIN, manager="user",
+                  directory=f"{home}/node", sockets=f"{home}/runtime")
+    unit = (home / ".config/systemd/user/ringroad-control@1.service").read_text()
+    for line in 2 * re.findall("^ExecStartPre=-?(.*)", unit, re.M):
+        system.run(*shlex.split(line), user=LOGIN)
+    assert (home / "runtime/deployment/deployment").is_file()
+    assert not (home / "node/node").exists()
+
+
+def host_of(system):
+    """The directory of anna's node of deploy --hosts, with programs that end at once."""
+    directory = system.root / "home/ringroad"
+    paths = {kind: system.write(f"home/ringroad/programs/{kind}/ringroad-{kind}", "#!/bin/sh\n")
+             for kind in ("dataplane", "control")}
+    for name, text in units.user_files(1, {kind: str(path) for kind, path in paths.items()},
+                                       str(directory)).items():
+        system.write(f"home/ringroad/user/{name}", text)
+    for path in (directory, *directory.rglob("*")):
+        os.chown(path, LOGIN, LOGIN)
+        path.chmod(0o755)
+    return directory
+
+
+def test_a_users_node_of_deploy_hosts_gets_user_units_where_lingering_works(scene):
+    system = System(scene)
+    directory = host_of(system)
+
+    def on_host(command):
+        return system.run("sh", ON_HOST, command, directory, 1, user=LOGIN)
+
+    system.write("bin/python3", "#!/bin/sh\nexit 1\n").chmod(0o755)
+    on_host("start")
+    assert re.search("unsupervised.*login anna", on_host("manager"), re.S)
+    assert not (system.root / "home/.config").exists()
+
+    system.write("lib/systemd/linger/anna")
+    on_host("start")
+    on_host("stop")
+    assert not on_host("manager").strip()
+    calls = (system.root / "calls").read_text().splitlines()
+    assert [call for call in calls if re.search("enable|stop", call)][:3] == [
+        "--user --quiet enable --now ringroad-dataplane@1",
+        "--user --quiet enable --now ringroad-control@1", "--user stop ringroad-gateway@1"], calls
+    unit = system.root / "home/.config/systemd/user/ringroad-control@1.service"
+    assert f"ConditionHost={'12' * 16}\n" in unit.read_text()
+
+    unit.write_text("# Of the node in /elsewhere\n")
+    on_host("start")
+    assert unit.read_text() == "# Of the node in /elsewhere\n"
+
+
+if __name__ == "__main__":
+    harness.main(sys.modules[__name__])
