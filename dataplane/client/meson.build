@@ -36,7 +36,7 @@ client = shared_library('ringroad', '../core/balance_choice.cc', '../host/socket
   link_depends: 'exports.map', version: meson.project_version(), soversion: '0', install: true)
 client_dep = declare_dependency(link_with: client, include_directories: root_inc)
 install_headers('dist_net.h', 'dist_registry.h', 'load_balancer.h', 'service_discovery.h',
-  'dist_agent.h', 'ringroad.hpp', 'ringroad_writes.hpp', subdir: 'ringroad')
+  'dist_agent.h', 'ringroad.hpp', 'ringroad_jobs.hpp', 'ringroad_writes.hpp', subdir: 'ringroad')
 
 import('pkgconfig').generate(client, name: 'ringroad', filebase: 'ringroad', subdirs: ['ringroad'],
   description: 'Messages between the programs of a Ringroad cluster')

@@ -13,19 +13,22 @@
 //
 // Threads. Any thread may use any object. No thread may use one while it is moved, closed or ended.
 //
-// The file is long because programs shall need only one header.
+// The file is long because most programs need only this header. ringroad_jobs.hpp adds jobs'
+// results by id, and queues' settings.
 #ifndef RINGROAD_HPP
 #define RINGROAD_HPP
 
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
 #include <iterator>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <span>
 #include <stdexcept>
@@ -104,6 +107,12 @@ using Handle = std::unique_ptr<T, Closer<T, kClose>>;
 
 inline void check(dist_agent_error_t error, Written written = {}) {
   if (error != DIST_AGENT_OK) throw Error(error, dist_agent_last_error(), written);
+}
+
+// As check(), but DIST_AGENT_NOT_FOUND is no error.
+inline bool was_found(dist_agent_error_t error) {
+  if (error != DIST_AGENT_NOT_FOUND) check(error);
+  return error == DIST_AGENT_OK;
 }
 
 inline std::int64_t to_ms(Duration timeout) {
@@ -224,6 +233,7 @@ class Message {
   std::uint32_t attempt() const { return message_->attempt; }  // above 1: perhaps done before
   std::string_view last_error() const { return message_->last_error; }  // of a job or dead letter
   raft_node_id_t node() const { return message_->node; }
+  dist_agent_job_state_t state() const { return message_->state; }  // of Queue::result()
   const dist_agent_message_t* handle() const { return message_.get(); }
 
   // Replies to a call, or acknowledges a job.
@@ -244,17 +254,28 @@ class Message {
     internal::check(
         dist_agent_retry(message_.get(), internal::to_long_ms(delay), std::string(why).c_str()));
   }
+  // As retry(), but it uses no attempt: for a rate limit, or a service that is down.
+  void postpone(Duration delay, std::string_view why = {}) const {
+    internal::check(
+        dist_agent_postpone(message_.get(), internal::to_long_ms(delay), std::string(why).c_str()));
+  }
   // Fails a job for good.
   void reject(std::string_view why) const {
     internal::check(dist_agent_reject(message_.get(), std::string(why).c_str()));
   }
   // Gives it to another agent, without using an attempt.
   void pass() const { internal::check(dist_agent_pass(message_.get())); }
-  // The job was cancelled, or is another worker's now. The handler should stop.
-  bool revoked() const { return dist_agent_revoked(message_.get()); }
+  // The handler should stop, since its answer is no longer wanted: after a cancellation, a timeout,
+  // the caller's leaving, or the grace time of Server::stop().
+  bool revoked() const {
+    return (is_abandoned_ != nullptr && *is_abandoned_) || dist_agent_revoked(message_.get());
+  }
 
  private:
+  friend class Server;
+
   internal::Handle<const dist_agent_message_t, dist_agent_release> message_;
+  const std::atomic<bool>* is_abandoned_ = nullptr;  // of its Server
 };
 
 // Where messages come from. A `for` loop over it waits for each. The loop over a call's replies
@@ -328,51 +349,106 @@ class [[nodiscard]] Server {
  public:
   template <typename Handler>
   Server(Source source, Handler handler, std::uint32_t workers)
-      : state_(std::make_unique<State>(std::move(source))) {
+      : owner_(std::make_unique<Owner>(std::move(source), std::max(workers, 1U))) {
     const auto shared = std::make_shared<Handler>(std::move(handler));
-    for (std::uint32_t i = 0; i < std::max(workers, 1U); ++i) {
-      state_->threads.emplace_back([state = state_.get(), shared] { work(*state, *shared); });
+    for (Worker& worker : owner_->state->workers) {
+      worker.thread = std::thread([state = owner_->state, &worker, shared] {
+        work(*state, worker, *shared);
+        const std::lock_guard lock(state->mutex);
+        worker.has_ended = true;
+        state->worker_ended.notify_all();
+      });
     }
   }
 
   // Takes no more requests, and returns at once. Running handlers finish, and may use the agent.
-  void stop() const { dist_agent_source_stop(state_->source.handle()); }
+  // After `grace`, wait() and the destructor abandon them: their requests fail and are revoked().
+  // An abandoned handler runs on in its thread, so all that it refers to must stay alive.
+  void stop(Duration grace = kForever) const { owner_->state->stop(grace); }
   // Serves until stop() or Agent::interrupt(). Throws if an error has ended the workers. For one
   // thread only.
   void wait() const {
-    state_->join();
-    if (state_->failure) std::rethrow_exception(state_->failure);
+    owner_->state->join();
+    if (owner_->state->failure) std::rethrow_exception(owner_->state->failure);
   }
+  // Whether wait() has abandoned a handler.
+  bool has_abandoned() const { return owner_->state->has_abandoned; }
 
  private:
+  using Clock = std::chrono::steady_clock;
   static constexpr Duration kTurn{50};  // between two looks whether the server ends
 
+  struct Worker {
+    std::thread thread;
+    const Message* message = nullptr;  // that its handler has
+    bool has_ended = false;
+  };
+
+  // Shared with the threads, since abandoned ones outlive the Server.
   struct State {
-    explicit State(Source served) : source(std::move(served)) {}
-    ~State() {
-      is_ending = true;
+    State(Source served, std::uint32_t count) : source(std::move(served)), workers(count) {}
+
+    void stop(Duration grace) {
       dist_agent_source_stop(source.handle());
-      join();
+      if (grace == kForever) return;
+      const std::lock_guard lock(mutex);
+      deadline = std::min(deadline, Clock::now() + Duration(internal::to_short_ms(grace)));
     }
     void join() {
-      for (std::thread& thread : threads) {
-        if (thread.joinable()) thread.join();
+      std::unique_lock lock(mutex);
+      const auto is_awaited = [this](const Worker& worker) {
+        return worker.thread.joinable() && !worker.has_ended &&
+               (worker.message == nullptr || Clock::now() < deadline);
+      };
+      while (std::ranges::any_of(workers, is_awaited)) worker_ended.wait_for(lock, kTurn);
+      for (Worker& worker : workers) {
+        if (!worker.thread.joinable()) continue;
+        worker.has_ended ? worker.thread.join() : abandon(worker);
       }
+    }
+    void abandon(Worker& worker) {
+      is_ending = has_abandoned = true;
+      (void)dist_agent_retry(worker.message->handle(), 0, "its worker was stopped");
+      worker.thread.detach();
+    }
+    void set_message(Worker& worker, const Message* message) {
+      const std::lock_guard lock(mutex);
+      worker.message = message;
     }
     void end_by_exception() {
       if (!is_ending.exchange(true)) failure = std::current_exception();
     }
 
     Source source;
-    std::atomic<bool> is_ending = false;
+    std::atomic<bool> is_ending = false, has_abandoned = false;
     std::exception_ptr failure;
-    std::vector<std::thread> threads;
+    std::mutex mutex;  // for the members below
+    std::condition_variable worker_ended;
+    std::vector<Worker> workers;
+    Clock::time_point deadline = Clock::time_point::max();
+  };
+
+  struct Owner {
+    Owner(Source source, std::uint32_t workers)
+        : state(std::make_shared<State>(std::move(source), workers)) {}
+    ~Owner() {
+      state->is_ending = true;
+      state->stop(kForever);
+      state->join();
+    }
+    std::shared_ptr<State> state;
   };
 
   template <typename Handler>
-  static void work(State& state, Handler& handler) try {
+  static void work(State& state, Worker& worker, Handler& handler) try {
     while (!state.is_ending) {
-      if (const auto message = state.source.poll(kTurn)) answer(*message, handler);
+      std::optional<Message> message = state.source.poll(kTurn);
+      if (!message) continue;
+      message->is_abandoned_ = &state.has_abandoned;
+      state.set_message(worker, &*message);
+      const auto clear = [&state](Worker* busy) { state.set_message(*busy, nullptr); };
+      const std::unique_ptr<Worker, decltype(clear)> at_end(&worker, clear);
+      answer(*message, handler);
     }
   } catch (const Error& error) {
     if (error.code() != DIST_AGENT_INTERRUPTED) state.end_by_exception();
@@ -402,7 +478,7 @@ class [[nodiscard]] Server {
     }
   }
 
-  std::unique_ptr<State> state_;
+  std::unique_ptr<Owner> owner_;
 };
 
 // ---- Streams -----------------------------------------------------------------------------------
@@ -418,6 +494,14 @@ struct Keep {
   std::uint32_t copies = 0;  // 1, 3 or 5 members keep it on their disks; by default all
 };
 
+// As dist_agent_queue_settings_t.
+struct QueueSettings {
+  bool is_paused = false;
+  double rate = 0;  // attempts that start per second, over all workers; 0: no limit
+  Duration backoff{}, backoff_max{};
+  Duration keep_results{};
+};
+
 // As dist_agent_stream_info_t.
 struct StreamInfo {
   std::string name;
@@ -429,6 +513,8 @@ struct StreamInfo {
   Duration oldest_age{};
   std::uint32_t followers = 0;
   std::string slowest;
+  std::uint64_t delayed = 0;  // of the waiting jobs, those that are not due
+  QueueSettings queue = {};
 };
 
 // Where a follower begins.
@@ -548,7 +634,43 @@ struct JobInfo {
   Time time;
   std::size_t size;
   std::string sender, last_error;
+  std::uint64_t position = 0;
 };
+
+namespace internal {
+
+inline StreamInfo info_of(const dist_agent_stream_info_t& stream) {
+  const dist_agent_keep_t& keep = stream.keep;
+  const dist_agent_queue_settings_t& queue = stream.queue;
+  return {.name = stream.name,
+          .keep = {keep.bytes_max, Duration(keep.age_max_ms), keep.when_full, keep.attempts_max,
+                   Duration(keep.patience_ms), keep.copies},
+          .first = stream.first,
+          .last = stream.last,
+          .bytes = stream.bytes,
+          .waiting = stream.waiting,
+          .in_work = stream.in_work,
+          .oldest_age = Duration(stream.oldest_age_ms),
+          .followers = stream.followers,
+          .slowest = stream.slowest,
+          .delayed = stream.delayed,
+          .queue = {queue.is_paused, queue.rate, Duration(queue.backoff_ms),
+                    Duration(queue.backoff_max_ms), Duration(queue.results_ms)}};
+}
+
+// Visitors for the library. `context` is a Collector of StreamInfo or of JobInfo.
+inline void collect_stream(void* context, const dist_agent_stream_info_t* stream) {
+  Collector<StreamInfo>::visit(context, [&](auto& all) { all.push_back(info_of(*stream)); });
+}
+inline void collect_job(void* context, const dist_agent_job_t* job) {
+  Collector<JobInfo>::visit(context, [&](auto& all) {
+    all.push_back({job->id, job->state, job->state_name, job->attempts, Duration(job->due_in_ms),
+                   Time(std::chrono::nanoseconds(job->time_ns)), job->size, job->sender,
+                   job->last_error, job->position});
+  });
+}
+
+}  // namespace internal
 
 struct MapOptions {
   std::size_t window = 64;       // jobs that are submitted and have no result yet
@@ -631,6 +753,7 @@ class Agent {
   // What waits throws DIST_AGENT_INTERRUPTED, now and from now on. Servers take no more work.
   void interrupt() const { dist_agent_interrupt(handle()); }
   dist_agent_t* handle() const { return agent_.get(); }
+  const internal::SharedAgent& shared_handle() const { return agent_; }  // keeps the agent open
 
   // Serves the calls and jobs of a name. An empty one: the calls to the agent's own name.
   template <typename Handler>
@@ -706,29 +829,19 @@ class Agent {
     internal::check(error, written);
     return written;
   }
-  // Nothing: it is finished or cancelled, or there never was one.
+  // Nothing: it is finished or cancelled (see Queue::result()), or there never was one.
   std::optional<JobInfo> inspect(std::string_view queue, std::uint64_t id,
                                  Duration timeout = kDefaultTimeout) const {
     internal::Collector<JobInfo> found;
-    const auto visit = [](void* context, const dist_agent_job_t* job) {
-      internal::Collector<JobInfo>::visit(context, [&](auto& all) {
-        all.push_back({job->id, job->state, job->state_name, job->attempts,
-                       Duration(job->due_in_ms), Time(std::chrono::nanoseconds(job->time_ns)),
-                       job->size, job->sender, job->last_error});
-      });
-    };
     const auto error = dist_agent_inspect(handle(), internal::Name(queue).get(), id,
-                                          internal::to_ms(timeout), visit, &found);
-    if (error == DIST_AGENT_NOT_FOUND) return std::nullopt;
-    internal::check(error);
+                                          internal::to_ms(timeout), internal::collect_job, &found);
+    if (!internal::was_found(error)) return std::nullopt;
     return found.take().front();
   }
   // False: it has ended already, or there never was one.
   bool cancel(std::string_view queue, std::uint64_t id, Duration timeout = kDefaultTimeout) const {
-    const auto error =
-        dist_agent_cancel(handle(), internal::Name(queue).get(), id, internal::to_ms(timeout));
-    if (error != DIST_AGENT_NOT_FOUND) internal::check(error);
-    return error == DIST_AGENT_OK;
+    return internal::was_found(
+        dist_agent_cancel(handle(), internal::Name(queue).get(), id, internal::to_ms(timeout)));
   }
   // Moves the dead letters back. Returns how many.
   std::uint64_t resubmit(std::string_view queue, dist_agent_stream_t kind = DIST_AGENT_QUEUE,
@@ -827,12 +940,8 @@ class Agent {
   std::vector<StreamInfo> streams(dist_agent_stream_t kind,
                                   Duration timeout = kDefaultTimeout) const {
     internal::Collector<StreamInfo> found;
-    const auto visit = [](void* context, const dist_agent_stream_info_t* stream) {
-      internal::Collector<StreamInfo>::visit(context,
-                                             [&](auto& all) { all.push_back(info_of(*stream)); });
-    };
-    internal::check(
-        dist_agent_list_streams(handle(), kind, internal::to_ms(timeout), visit, &found));
+    internal::check(dist_agent_list_streams(handle(), kind, internal::to_ms(timeout),
+                                            internal::collect_stream, &found));
     return found.take();
   }
 
@@ -871,21 +980,6 @@ class Agent {
  private:
   static std::uint32_t window_of(const ServeOptions& options) {
     return options.window != 0 ? options.window : options.workers;
-  }
-
-  static StreamInfo info_of(const dist_agent_stream_info_t& stream) {
-    const dist_agent_keep_t& keep = stream.keep;
-    return {.name = stream.name,
-            .keep = {keep.bytes_max, Duration(keep.age_max_ms), keep.when_full, keep.attempts_max,
-                     Duration(keep.patience_ms), keep.copies},
-            .first = stream.first,
-            .last = stream.last,
-            .bytes = stream.bytes,
-            .waiting = stream.waiting,
-            .in_work = stream.in_work,
-            .oldest_age = Duration(stream.oldest_age_ms),
-            .followers = stream.followers,
-            .slowest = stream.slowest};
   }
 
   internal::SharedAgent agent_;

@@ -131,7 +131,8 @@ def include_directions(tree):
 INSTALLED = ("dataplane/client/dist_net.h", "dataplane/client/dist_registry.h",
              "dataplane/client/load_balancer.h", "dataplane/client/service_discovery.h",
              "dataplane/client/dist_agent.h", "dataplane/client/ringroad.hpp",
-             "dataplane/client/dist_embedded.h", "dataplane/client/ringroad_writes.hpp")
+             "dataplane/client/dist_embedded.h", "dataplane/client/ringroad_writes.hpp",
+             "dataplane/client/ringroad_jobs.hpp")
 
 
 def includes_from_root(tree):
