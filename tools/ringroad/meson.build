@@ -22,6 +22,7 @@ cli_lib = static_library('ringroad_cli', mcp_sources,
   'doctor/clock.cc', 'doctor/cpu.cc', 'doctor/doctor.cc', 'doctor/kernels.cc', 'doctor/leaks.cc',
   'doctor/limits.cc', 'doctor/machine.cc', 'doctor/memory.cc', 'doctor/node.cc', 'doctor/port.cc',
   'doctor/sockets.cc', 'doctor/storage.cc', 'doctor/port_state.cc', 'commands/cluster_data.cc',
+  'agents/job_results.cc', 'agents/queue_settings.cc',
   cpp_args: [coroutine_args, version_argument],
   override_options: cold_options, dependencies: cli_dependencies)
 cli_dep = declare_dependency(link_with: [cli_lib, agent_lib],

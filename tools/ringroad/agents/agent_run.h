@@ -30,6 +30,7 @@ absl::Status status_of(const Error& error);
 const std::string& typed_name(const Given& given, const char* word);
 
 Duration duration_of(double seconds);
+inline double seconds_of(Duration time) { return std::chrono::duration<double>(time).count(); }
 inline Duration timeout_of(const Session& session) { return duration_of(session.timeout()); }
 Duration time_until(Deadline deadline);
 

@@ -14,6 +14,7 @@
 #include "dataplane/base/hex.h"
 #include "dataplane/system/file.h"
 #include "dataplane/system/text.h"
+#include "tools/ringroad/agents/job_id.h"
 #include "tools/ringroad/formats/fields.h"
 #include "tools/ringroad/terminal/draw.h"
 
@@ -87,7 +88,9 @@ json json_of(const Message& message) {
                                               : "failure";
   }
   if (kind == DIST_AGENT_EVENT) line["missed"] = message.missed();
-  if (message.attempt() != 0) {
+  const bool has_state = message.state() != DIST_AGENT_JOB_UNKNOWN;
+  if (has_state) line["state"] = final_state_name(message.state());
+  if (message.attempt() != 0 || has_state) {
     line["id"] = message.id();
     line["attempt"] = message.attempt();
   }

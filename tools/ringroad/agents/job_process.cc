@@ -79,7 +79,8 @@ void end_group(pid_t group, std::chrono::steady_clock::time_point kill_at) {
 }  // namespace
 
 absl::StatusOr<HandlerExit> run_handler(const std::string& command, const Message& job,
-                                        std::size_t bytes_max) {
+                                        std::size_t bytes_max,
+                                        const std::function<bool()>& must_stop) {
   const auto failure = [] {
     return absl::InternalError(cat("the command cannot be run: ", std::strerror(errno)));
   };
@@ -105,7 +106,7 @@ absl::StatusOr<HandlerExit> run_handler(const std::string& command, const Messag
     const auto now = std::chrono::steady_clock::now();
     if (!fits || (kill_at && now >= *kill_at)) {
       ::kill(-child, SIGKILL);
-    } else if (!kill_at && job.revoked()) {
+    } else if (!kill_at && ended != child && must_stop()) {
       ::kill(-child, SIGTERM);
       kill_at = now + kKillAfter;
     }
@@ -115,7 +116,7 @@ absl::StatusOr<HandlerExit> run_handler(const std::string& command, const Messag
     return HandlerExit{1, "",
                        cat("the command wrote more than ", with_commas(bytes_max), " bytes\n")};
   return HandlerExit{WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status),
-                     std::move(output.text), std::move(errors.text)};
+                     std::move(output.text), std::move(errors.text), kill_at.has_value()};
 }
 
 }  // namespace ringroad::cli

@@ -1,6 +1,7 @@
 #include "tools/ringroad/agents/streams.h"
 
 #include "dataplane/system/text.h"
+#include "tools/ringroad/agents/queue_settings.h"
 #include "tools/ringroad/formats/fields.h"
 #include "tools/ringroad/terminal/units.h"
 #include "tools/ringroad/terminal/view.h"
@@ -13,8 +14,6 @@ using nlohmann::json;
 constexpr std::size_t kLinesBytes = 64 * 1024;
 constexpr double kYearSeconds = 365 * 86'400;
 constexpr Duration kQuietTurn{1'000};  // without an event, before a look whether any is left
-
-double seconds_of(Duration time) { return std::chrono::duration<double>(time).count(); }
 
 const char* word_of(dist_agent_full_t when_full) {
   if (when_full == DIST_AGENT_WAIT) return "wait";
@@ -52,10 +51,6 @@ json limits_json(const Keep& keep, bool is_topic) {
   return limits;
 }
 
-std::string span_text(Duration time) {
-  return time.count() % 1'000 == 0 ? age_text(seconds_of(time)) : cat(seconds_of(time), " s");
-}
-
 std::string limits_text(const Keep& keep, bool is_topic) {
   const std::string text =
       cat("keeps up to ", bytes_text(static_cast<double>(keep.bytes_max)),
@@ -88,6 +83,7 @@ json stream_json(const StreamInfo& stream, dist_agent_stream_t kind) {
               {"bytes", stream.bytes},
               {"oldest_age_seconds", has_entries ? json(seconds_of(stream.oldest_age)) : json()}};
   row.update(limits_json(stream.keep, kind == DIST_AGENT_TOPIC));
+  if (kind == DIST_AGENT_QUEUE) row.update(queue_settings_json(stream.queue));
   return row;
 }
 
@@ -119,15 +115,22 @@ Option copies_option() {
 absl::StatusOr<ExitCode> declare_stream(Session& session, const Given& given,
                                         dist_agent_stream_t kind, const std::string& name) {
   const Keep keep = typed_limits(given);
+  const QueueChanges changes = typed_queue_changes(given);
+  if (!changes.empty() && kind != DIST_AGENT_QUEUE)
+    throw WrongValue{"an inbox has no rate limit, backoff or results; leave those options out"};
   return run_agent(session, {}, [&](const Agent& agent) -> absl::StatusOr<ExitCode> {
+    // First, so that nothing changes in a cluster that does not support it.
+    if (!changes.empty()) Queue(agent, name, timeout_of(session)).configure(changes);
     agent.declare(kind, name, keep, timeout_of(session));
     const auto after = find_stream(session, agent, kind, name);
     if (!after) return absl::AbortedError(cat(printable(name), ": removed meanwhile"));
     const bool is_topic = kind == DIST_AGENT_TOPIC;
     json answer = {{"schema_version", 1}, {"name", name}};
     answer.update(limits_json(after->keep, is_topic));
-    return session.print(answer,
-                         cat(printable(name), " ", limits_text(after->keep, is_topic), "\n"));
+    if (kind == DIST_AGENT_QUEUE) answer.update(queue_settings_json(after->queue));
+    return session.print(
+        answer, cat(printable(name), " ", limits_text(after->keep, is_topic), "\n",
+                    changes.empty() ? "" : cat("  ", queue_settings_text(after->queue), "\n")));
   });
 }
 

@@ -1,11 +1,13 @@
-// queue list, submit, take, dead, declare, remove: jobs that are kept until they are acknowledged.
-// An agent's inbox is a queue too, which --inbox chooses.
+// queue list, submit, take, dead, declare, pause, resume, remove: jobs that are kept until they are
+// acknowledged. An agent's inbox is a queue too, which --inbox chooses.
 #include <condition_variable>
 #include <map>
 #include <mutex>
 #include <thread>
 
 #include "dataplane/system/text.h"
+#include "tools/ringroad/agents/job_results.h"
+#include "tools/ringroad/agents/queue_settings.h"
 #include "tools/ringroad/agents/streams.h"
 #include "tools/ringroad/commands/agents.h"
 #include "tools/ringroad/formats/fields.h"
@@ -16,9 +18,6 @@ namespace ringroad::cli {
 namespace {
 
 using nlohmann::json;
-
-constexpr std::size_t kOpenJobsMax = 1'024;  // beyond them, submit --wait reads no more input
-constexpr Duration kInputTurn{20};           // between two looks at the input, while jobs are open
 
 dist_agent_stream_t queue_kind_of(const Given& given) {
   return given.has("--inbox") ? DIST_AGENT_INBOX : DIST_AGENT_QUEUE;
@@ -47,6 +46,8 @@ json fetch_queues(const Session& session, const Agent& agent, dist_agent_stream_
   for (const StreamInfo& queue : agent.streams(kind, timeout)) {
     queues.push_back(stream_json(queue, kind));
     queues.back().update({{"waiting", queue.waiting},
+                          {"due", queue.waiting - std::min(queue.delayed, queue.waiting)},
+                          {"delayed", queue.delayed},
                           {"in_work", queue.in_work},
                           {"dead", dead[queue.name]},
                           {"agents", takers[queue.name]}});
@@ -56,23 +57,31 @@ json fetch_queues(const Session& session, const Agent& agent, dist_agent_stream_
 
 std::string draw_queues(const json& answer, const Look& look, bool is_inbox) {
   const auto agents = [](const json& queue) {
-    const bool is_left = count_of(queue, "agents") == 0 && count_of(queue, "waiting") != 0;
+    const bool is_left = count_of(queue, "agents") == 0 && count_of(queue, "due") != 0;
     return Cell{figure_text(queue, "agents"), is_left ? Tone::kWarning : Tone::kPlain};
+  };
+  const auto rate = [](const json& queue) -> Cell {
+    if (flag_of(queue, "paused")) return {"paused", Tone::kWarning};
+    const auto limit = number_of(queue, "rate_per_second");
+    return limit ? rate_limit_text(*limit) : "-";
   };
   const Table table =
       table_of(list_of(answer, "queues"),
                {{{is_inbox ? "INBOX" : "QUEUE", false, 12}, field("name")},
-                {{"WAITING", true}, field("waiting", figure_text)},
+                {{"WAITING", true}, field("due", figure_text)},
+                {{"DELAYED", true}, field("delayed", figure_text)},
                 {{"IN-WORK", true}, field("in_work", figure_text)},
                 {{"DEAD", true}, field("dead", figure_text)},
                 {{"AGENTS", true}, agents},
                 {{"OLDEST", true}, field("oldest_age_seconds", age_text)},
                 {{"SIZE", true}, field("bytes", bytes_text)},
+                {{"RATE", true, 0, is_inbox}, rate},
                 {{"LIMIT", true, 0, true}, field("bytes_max", bytes_text)},
                 {{"FULL", false, 0, true}, field("when_full")},
                 {{"COPIES", true, 0, true}, field("copies", figure_text)},
                 {{"ATTEMPTS", true, 0, true}, field("attempts_max", figure_text)},
-                {{"PATIENCE", true, 0, true}, field("patience_seconds", age_text)}});
+                {{"PATIENCE", true, 0, true}, field("patience_seconds", age_text)},
+                {{"RESULTS", true, 0, true}, field("keep_results_seconds", age_text)}});
   if (!table.is_empty()) return table.text(look);
   return cat("there is no ", is_inbox ? "inbox" : "queue",
              "; next: ringroad queue submit --help\n");
@@ -88,101 +97,6 @@ absl::StatusOr<ExitCode> list_queues(Session& session, const Given& given) {
 }
 
 // ---- submit ------------------------------------------------------------------------------------
-
-// The results of jobs, printed in the order of the jobs.
-class Results {
- public:
-  Results(Session& session, const Given& given, ringroad::Source source)
-      : session_(session), printer_(session, given), source_(std::move(source)) {}
-
-  const ringroad::Source& source() const { return source_; }
-  std::size_t open_count() const { return open_.size(); }
-  bool has_failed() const { return has_failed_; }
-
-  void expect(Written written) {
-    for (std::uint64_t i = 0; i < written.count; ++i) open_[written.first + i];
-    unanswered_ += written.count;
-  }
-
-  // Waits for one result, and prints those whose turn it is.
-  void await(Duration timeout) {
-    std::optional<Message> result = source_.poll(timeout);
-    if (result) missed_ += result->missed();
-    const auto job = result ? open_.find(result->id()) : open_.end();
-    if (job != open_.end() && !job->second) {
-      job->second = std::move(result);
-      --unanswered_;
-    }
-    for (; !open_.empty(); open_.erase(open_.begin())) {
-      if (open_.begin()->second) {
-        print(*open_.begin()->second);
-      } else if (unanswered_ <= missed_) {  // only now is it known which ones were dropped
-        tell_dropped();
-      } else {
-        break;
-      }
-    }
-  }
-
- private:
-  void tell_dropped() {
-    --unanswered_;
-    --missed_;
-    has_failed_ = true;
-    session_.tell(cat("job ", with_commas(++printed_),
-                      " has ended, but its result was dropped: up to 1 GiB of them waits for an "
-                      "hour; mend: read the output sooner"));
-  }
-
-  void print(const Message& result) {
-    ++printed_;
-    const bool is_failure = result.kind() == DIST_AGENT_FAILURE;
-    if (!is_failure || session_.is_json()) printer_.print(result);
-    if (!is_failure) return;
-    has_failed_ = true;
-    session_.tell(cat("job ", with_commas(printed_), " failed after ",
-                      plural(result.attempt(), "attempt"), ": ", printable(result.text())));
-  }
-
-  Session& session_;
-  EntryPrinter printer_;
-  ringroad::Source source_;
-  std::map<std::uint64_t, std::optional<Message>> open_;  // by id, which rises with each job
-  std::uint64_t unanswered_ = 0;                          // of these
-  std::uint64_t missed_ = 0;  // of those: they have ended, and their results were dropped
-  std::uint64_t printed_ = 0;
-  bool has_failed_ = false;
-};
-
-absl::StatusOr<ExitCode> submit_and_wait(Session& session, const Given& given, const Agent& agent,
-                                         EntryReader& reader, Deadline deadline) {
-  Results results(session, given, agent.results(timeout_of(session)));
-  const auto write = [&](const std::vector<std::string>& jobs) {
-    const Written written = agent.submit_all_with(
-        given.text("QUEUE"), jobs, write_options_of(session, given), &results.source());
-    results.expect(written);
-    return written;
-  };
-  Written total{};
-  absl::Status status;  // after wrong input, the results of the jobs before it are still printed
-  const auto has_input = [&] { return status.ok() && !reader.is_at_end(); };
-  while ((has_input() || results.open_count() != 0) && !session.out.is_closed()) {
-    if (session.interrupts.stop_signal() != 0) return interrupted();
-    if (results.open_count() != 0 && Clock::now() >= deadline) {
-      return absl::DeadlineExceededError(
-          cat("no result in time for ", plural(results.open_count(), "job"),
-              "; the queue keeps what is not done; next: ringroad queue list"));
-    }
-    const bool may_read = has_input() && results.open_count() < kOpenJobsMax;
-    if (may_read && (results.open_count() == 0 || !reader.would_wait())) {
-      status = write_batch(agent, reader, total, write);
-    } else {
-      results.await(may_read ? kInputTurn : time_until(deadline));
-    }
-  }
-  if (!status.ok()) return with_count(status, total.count, "job", "submitted");
-  return results.has_failed() ? ExitCode::kFailed : ExitCode::kOk;
-}
 
 Written send_all(const Session& session, const Agent& agent, const std::string& to,
                  const std::vector<std::string>& jobs) {
@@ -219,8 +133,6 @@ absl::StatusOr<ExitCode> submit_jobs(Session& session, const Given& given) {
   const WriteOptions options = write_options_of(session, given);
   if (is_inbox && (options.key || given.has("--delay")))
     throw WrongValue{"--inbox takes no delay and no idempotency key"};
-  if (waits && options.key)
-    throw WrongValue{"--wait: a repeated job gives no result; leave out --idempotency-key"};
   const Until until(given);
   EntryReader reader(session, given);
   const AgentPlan plan{.name = typed_name(given, "--name"),
@@ -306,7 +218,7 @@ absl::StatusOr<ExitCode> take_jobs(Session& session, const Given& given) {
   });
 }
 
-// ---- dead, declare, remove ---------------------------------------------------------------------
+// ---- dead, declare, pause, remove --------------------------------------------------------------
 
 absl::StatusOr<ExitCode> print_dead_letters(Session& session, const Given& given) {
   const std::string& name = typed_name(given, "QUEUE");
@@ -332,6 +244,20 @@ absl::StatusOr<ExitCode> declare_queue(Session& session, const Given& given) {
   return declare_stream(session, given, queue_kind_of(given), typed_name(given, "QUEUE"));
 }
 
+absl::StatusOr<ExitCode> set_paused(Session& session, const Given& given, bool is_paused) {
+  const std::string& name = typed_name(given, "QUEUE");
+  return run_agent(session, {}, [&](const Agent& agent) -> absl::StatusOr<ExitCode> {
+    // The library would create a queue with a mistyped name, and the intended one would run on.
+    if (!find_stream(session, agent, DIST_AGENT_QUEUE, name)) {
+      return absl::NotFoundError(
+          cat(printable(name), ": no such queue; next: ringroad queue list"));
+    }
+    Queue(agent, name, timeout_of(session)).configure({.is_paused = is_paused});
+    return session.print({{"schema_version", 1}, {"name", name}, {"paused", is_paused}},
+                         cat(is_paused ? "paused " : "resumed ", queue_text(given), "\n"));
+  });
+}
+
 absl::StatusOr<ExitCode> remove_queue(Session& session, const Given& given) {
   const std::string& name = typed_name(given, "QUEUE");
   const bool is_dead = given.has("--dead");
@@ -352,9 +278,10 @@ std::vector<Command> queue_commands() {
   return {
       {.path = "queue list",
        .summary = "Lists the queues, with their numbers of jobs and workers.",
-       .details = "WAITING jobs are not assigned to an agent, and may be delayed. IN-WORK jobs are "
-                  "assigned but not yet acknowledged. DEAD jobs have failed their last attempt; "
-                  "queue dead prints them.",
+       .details = "WAITING jobs are due, but not assigned to an agent. DELAYED jobs are not due "
+                  "yet. IN-WORK jobs are assigned but not yet acknowledged. DEAD jobs have failed "
+                  "their last attempt; queue dead prints them. RATE shows a rate limit or a pause. "
+                  "In JSON, waiting is the sum of due and delayed.",
        .options = {{"--inbox", "list agent inboxes instead"}},
        .examples = {{"ringroad queue list", "all queues"},
                     {"ringroad queue list -o wide --watch", "with their limits, live"}},
@@ -365,7 +292,8 @@ std::vector<Command> queue_commands() {
        .details = "The jobs are durable on a majority when the command exits. The first job "
                   "creates the queue, which needs no workers yet. With --wait, results are printed "
                   "in job order. If a job then fails its last attempt, or its result was dropped "
-                  "unread, the command reports it on stderr and exits with 1.",
+                  "unread, the command reports it on stderr and exits with 1. If the idempotency "
+                  "key is a duplicate, --wait prints the result of the first job with that key.",
        .arguments = {queue, text_argument("job")},
        .options = joined({input_options("job"),
                           key_options("job"),
@@ -400,8 +328,8 @@ std::vector<Command> queue_commands() {
        .run = take_jobs},
       {.path = "queue dead",
        .summary = "Prints the jobs that have failed their last attempt.",
-       .details = "They are kept until you run queue remove --dead. With -j, each includes its id "
-                  "and last error. queue resubmit retries them.",
+       .details = "They are kept until you run queue delete-dead or queue remove --dead. With -j, "
+                  "each includes its id and last error. queue resubmit retries them.",
        .arguments = {{"QUEUE", "the name of a queue, or of an agent with an inbox"}},
        .options = joined(
            {{{"--follow", "keep printing new dead letters"}}, until_options(), output_options()}),
@@ -409,24 +337,42 @@ std::vector<Command> queue_commands() {
                     {"ringroad queue dead resize -j --follow", "as JSON, and wait for more"}},
        .run = print_dead_letters},
       {.path = "queue declare",
-       .summary = "Creates a queue, or changes its limits.",
-       .details = "Omitted limits are unchanged. A queue never drops jobs: when it is full, "
+       .summary = "Creates a queue, or changes its limits and settings.",
+       .details = "Omitted ones are unchanged. A queue never drops jobs: when it is full, "
                   "submitters either wait or fail immediately.",
        .arguments = {queue},
-       .options = {{"--size", "maximum size: 500K, 64M, 2G (default: 1 GiB)", "BYTES"},
-                   {"--attempts", "attempts before a job becomes a dead letter (default: 5)", "N"},
-                   {"--patience", "the job timeout; if none is set, a job may run for one hour",
-                    "SECONDS"},
-                   {"--when-full",
-                    "wait or refuse (default: wait)",
-                    "WHAT",
-                    Source::kNothing,
-                    {"wait", "refuse"}},
-                   copies_option(),
-                   inbox},
+       .options =
+           joined({{{"--size", "maximum size: 500K, 64M, 2G (default: 1 GiB)", "BYTES"},
+                    {"--attempts", "attempts before a job becomes a dead letter (default: 5)", "N"},
+                    {"--patience", "the job timeout; if none is set, a job may run for one hour",
+                     "SECONDS"},
+                    {"--when-full",
+                     "wait or refuse (default: wait)",
+                     "WHAT",
+                     Source::kNothing,
+                     {"wait", "refuse"}},
+                    copies_option()},
+                   queue_setting_options(),
+                   {inbox}}),
        .examples = {{"ringroad queue declare resize --attempts 3 --patience 10m",
-                     "three attempts, of ten minutes each"}},
+                     "three attempts, of ten minutes each"},
+                    {"ringroad queue declare ask --rate 500/m --backoff 10",
+                     "for a service with a rate limit"}},
        .run = declare_queue},
+      {.path = "queue pause",
+       .summary = "Stops a queue from starting jobs.",
+       .details = "The queue still accepts jobs, and running jobs continue. It stays paused until "
+                  "queue resume, even across restarts. Calls to its name are not affected.",
+       .arguments = {queue},
+       .examples = {{"ringroad queue pause ask", "while a service that its jobs need is down"}},
+       .run = [](Session& session,
+                 const Given& given) { return set_paused(session, given, true); }},
+      {.path = "queue resume",
+       .summary = "Lets a paused queue start jobs again.",
+       .arguments = {queue},
+       .examples = {{"ringroad queue resume ask", "after queue pause"}},
+       .run = [](Session& session,
+                 const Given& given) { return set_paused(session, given, false); }},
       {.path = "queue remove",
        .summary = "Removes a queue with its jobs, or its dead letters.",
        .details = "The jobs are deleted permanently. The next job recreates the queue with the "
