@@ -12,7 +12,7 @@ namespace {
 constexpr std::size_t kHeldMax = 32;
 
 std::string revoked_text(const std::string& id) {
-  return cat("Job ", id, " was cancelled, or given to another agent.");
+  return cat("Job ", id, " was cancelled, timed out, or was given to another agent.");
 }
 
 const char* answer(const Message& job, const std::string& text, Jobs::Ending ending,
@@ -24,6 +24,9 @@ const char* answer(const Message& job, const std::string& text, Jobs::Ending end
     case Jobs::Ending::kFinal:
       job.reject(text);
       return "Failed for good. It is a dead letter now.";
+    case Jobs::Ending::kPostponed:
+      job.postpone(delay, text);
+      return "Postponed. This attempt does not count.";
     case Jobs::Ending::kPassed:
       job.pass();
       return "Passed on. It comes back to you only if no other agent takes it.";
@@ -80,6 +83,7 @@ std::string Jobs::take(const std::string& queue, Wait& wait, Duration time) {
     const auto held = std::ranges::find(held_, queue, &Held::queue);
     if (held != held_.end() && held->job.revoked()) {
       const std::string text = revoked_text(held->id);
+      mailbox_.remove_notice(held->id);
       held_.erase(held);
       return text + " Stop working on it.\nNext: take_job for another.";
     }
@@ -112,11 +116,29 @@ std::string Jobs::take(const std::string& queue, Wait& wait, Duration time) {
   return words_of(held_.back());
 }
 
+// Asks the cluster, since the library learns of a cancellation only after a moment. Throws an Error
+// if the node is away.
+bool Jobs::has_ended(const std::string& id) try {
+  std::unique_lock lock(mutex_);
+  const auto held = std::ranges::find(held_, id, &Held::id);
+  if (held == held_.end()) return false;
+  const std::string queue = held->queue;
+  const std::uint64_t number = held->job.id();
+  lock.unlock();
+  const auto job = member_.agent.inspect(queue, number, member_.terms.timeout);
+  return number != 0 && (!job || job->state == DIST_AGENT_JOB_DEAD);
+} catch (const Error& error) {
+  if (error.code() != DIST_AGENT_UNSUPPORTED && error.code() != DIST_AGENT_DENIED) throw;
+  member_.check_node();
+  return false;
+}
+
 std::string Jobs::finish(const std::string& id, const std::string& text, Ending ending,
                          Duration delay) {
   if (id.starts_with("call-")) throw Refusal{"That is a call's id.\nNext: answer_call."};
-  member_.check_node();
+  const bool is_over = has_ended(id);
   const std::lock_guard lock(mutex_);
+  mailbox_.remove_notice(id);
   const auto held = std::ranges::find(held_, id, &Held::id);
   if (held == held_.end()) {
     throw Refusal{cat("You hold no job ", in_quotes(id),
@@ -125,7 +147,7 @@ std::string Jobs::finish(const std::string& id, const std::string& text, Ending 
   }
   const std::string next = cat("\nNext: take_job queue=", in_quotes(held->queue), " for another.");
   held->source.close();
-  if (held->job.revoked()) {
+  if (is_over || held->job.revoked()) {
     held_.erase(held);
     throw Refusal{cat(revoked_text(id), " Your answer is not used.", next)};
   }
@@ -159,6 +181,13 @@ void Jobs::tend(Clock::time_point now) {
     return true;
   });
   for (Held& held : held_) {
+    if (held.is_revoked) continue;
+    if (held.job.revoked()) {
+      held.is_revoked = true;
+      held.source.close();
+      mailbox_.add_notice(held.id, revoked_text(held.id) + " Stop working on it.");
+      continue;
+    }
     held.extension.maybe_extend(held.job, now);
     const dist_agent_message_t* call = nullptr;
     while (dist_agent_next(held.source.handle(), 0, &call) == DIST_AGENT_OK) {

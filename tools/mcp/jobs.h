@@ -21,13 +21,13 @@ class Jobs {
 
   // Shows the same job again while it is not finished.
   std::string take(const std::string& queue, Wait& wait, Duration time);
-  enum class Ending : std::uint8_t { kDone, kFailed, kRetry, kFinal, kPassed };
-  // `delay` is that of kRetry.
+  enum class Ending : std::uint8_t { kDone, kFailed, kRetry, kPostponed, kFinal, kPassed };
+  // `delay` is that of kRetry and kPostponed.
   std::string finish(const std::string& id, const std::string& text, Ending ending, Duration delay);
   // A job that the model never got goes back.
   void settle(RequestNumber request, Fate fate);
   bool has_shown(RequestNumber request);
-  // Several times a second.
+  // Several times a second: extends jobs, fails old ones, and reports revoked ones.
   void tend(Clock::time_point now);
 
  private:
@@ -37,10 +37,12 @@ class Jobs {
     Source source;  // lets others see who works on the queue; closed before the job is answered
     Clock::time_point end;
     Extension extension;
-    RequestNumber shown_by;  // none: the model has it
+    RequestNumber shown_by;   // none: the model has it
+    bool is_revoked = false;  // and the mailbox was told
   };
 
   std::string words_of(const Held& held);
+  bool has_ended(const std::string& id);
 
   Member& member_;
   Mailbox& mailbox_;

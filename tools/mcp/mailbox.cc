@@ -104,36 +104,49 @@ void Mailbox::collect_letters(const Source& inbox) {
   }
 }
 
-void Mailbox::collect_results() {
+bool Mailbox::has_unshown_result(std::uint64_t job) const {
+  return std::ranges::any_of(items_, [job](const Item& item) {
+    return item.kind == Kind::kResult && item.message && item.message->id() == job &&
+           !item.showing.is_shown();
+  });
+}
+
+void Mailbox::collect_results(bool of_watched) {
   const auto remark = [this](std::string text) {
     items_.push_back({.kind = Kind::kResult, .heading = std::move(text), .is_remark = true});
   };
-  while (results_ && submits_ == 0 && has_room(Kind::kResult)) {
+  std::shared_ptr<const Source>& source = of_watched ? watcher_ : results_;
+  while (source && submits_ == 0 && has_room(Kind::kResult)) {
     std::optional<Message> result;
     try {
-      result = results_->poll();
+      result = source->poll();
     } catch (const Error& error) {
       if (error.code() == DIST_AGENT_INTERRUPTED) throw;
-      results_.reset();
-      submitted_.clear();
-      remark(cat("No results come for your jobs so far: ", one_line(error.what())));
+      source.reset();
+      std::erase_if(submitted_,
+                    [&](const auto& job) { return job.second.is_watched == of_watched; });
+      remark(cat("No results come for your ", of_watched ? "repeated " : "",
+                 "jobs so far: ", one_line(error.what())));
     }
     if (!result) return;
     if (result->missed() > 0) {
       remark(cat("Missed: ", plural(result->missed(), "result"), " of your jobs, now gone."));
     }
     if (result->id() == 0) continue;
-    const auto queue = submitted_.extract(result->id());
+    const auto known = submitted_.extract(result->id());
+    // A job that an earlier server of this name submitted can have its result in both sources.
+    if (!known && (of_watched || has_unshown_result(result->id()))) continue;
     const std::string id = job_name(result->id());
-    const std::string job = queue ? cat(id, " in ", in_quotes(queue.mapped())) : "earlier " + id;
-    items_.push_back(
-        {.kind = Kind::kResult,
-         .heading = result->kind() == DIST_AGENT_REPLY
-                        ? cat("Result of your ", job, " ", from_agent(*result))
-                        : cat("Failure of your ", job, " after ",
-                              plural(result->attempt(), "attempt"), ", ", from_agent(*result)),
-         .message = std::move(result)});
-    if (!queue) items_.back().showing.mark_as_repeat();
+    const std::string job =
+        known ? cat("your ", id, " in ", in_quotes(known.mapped().queue)) : "your earlier " + id;
+    if (of_watched && result->state() == DIST_AGENT_JOB_UNKNOWN) {
+      remark(cat("The result of ", job, " is no longer kept."));
+      continue;
+    }
+    items_.push_back({.kind = Kind::kResult,
+                      .heading = result_heading(*result, job),
+                      .message = std::move(result)});
+    if (!known) items_.back().showing.mark_as_repeat();
   }
 }
 
@@ -144,9 +157,30 @@ void Mailbox::collect() {
     if (reply) items_.push_back(*std::move(reply));
   }
   while (auto call = calls_ && has_room(Kind::kCall) ? calls_->poll() : std::nullopt) {
-    items_.push_back(item_of_call(*std::move(call)));
+    if (!call->revoked()) items_.push_back(item_of_call(*std::move(call)));
   }
-  collect_results();
+  for (const bool of_watched : {false, true}) collect_results(of_watched);
+}
+
+void Mailbox::push_notice(const std::string& id, const std::string& text) {
+  if (!has_room(Kind::kNotice)) return;
+  items_.push_back({.kind = Kind::kNotice, .heading = text, .id = id, .is_remark = true});
+  ++arrivals_;
+  member_.bell.ring();
+}
+
+void Mailbox::erase_notice(const std::string& id) {
+  items_.remove_if([&](const Item& item) { return item.kind == Kind::kNotice && item.id == id; });
+}
+
+void Mailbox::add_notice(const std::string& id, const std::string& text) {
+  const std::lock_guard lock(mutex_);
+  push_notice(id, text);
+}
+
+void Mailbox::remove_notice(const std::string& id) {
+  const std::lock_guard lock(mutex_);
+  erase_notice(id);
 }
 
 // ---- what is shown ----
@@ -248,11 +282,14 @@ std::string Mailbox::answer(const std::string& id, const std::string& text, bool
   std::list<Item> taken;  // a reply may wait for room, so not under the lock
   {
     const std::lock_guard lock(mutex_);
+    erase_notice(id);
     const auto item = std::ranges::find_if(items_, [&](const Item& one) { return one.id == id; });
     if (item == items_.end()) {
-      throw Refusal{cat("No call ", in_quotes(id), " is open. It is answered, or older than ",
-                        time_text(member_.terms.hold), ".\nNext: ", advice(),
-                        "send_letter to reach its caller.")};
+      throw Refusal{
+          cat("No call ", in_quotes(id),
+              " is open. It is answered, its caller has stopped waiting, or it is older than ",
+              time_text(member_.terms.hold), ".\nNext: ", advice(),
+              "send_letter to reach its caller.")};
     }
     taken.splice(taken.end(), items_, item);
   }
@@ -279,10 +316,12 @@ std::string Mailbox::call(const std::string& whom, const std::string& text, Wait
     if (is_bad) throw Refusal{words + "Next: list_agents, or send_letter."};
     return words + "Next: call_agent again, if you have another question.";
   }
-  // Also if it was cancelled: the other agent has the call, and its reply shall not be lost.
   const std::string id = own.id;
   own.replies = attach(std::move(own.replies));
+  own.shown_by = wait.request();
   const std::lock_guard lock(mutex_);
+  // Closing its source revokes the call. settle() does that for a later cancellation.
+  if (wait.is_ended()) throw Refusal{"The call was cancelled.\nNext: call_agent, to ask again."};
   own_calls_.push_back(std::move(own));
   member_.bell.ring();
   return cat("No reply yet to your ", id, ". It stays open for ", time_text(member_.terms.hold),
@@ -313,14 +352,33 @@ std::string Mailbox::submit(const std::string& queue, const std::string& text,
   };
   const auto [count, job] = member_.agent.submit_with(queue, text, options, results.get());
   if (count == 0) {
-    return cat("Not stored again: ", job_name(job),
-               " has that key. Its result goes to its first submitter.\nNext: inspect_job shows "
-               "its state.");
+    return cat("Not stored again: ", job_name(job), " has that key.", await_duplicate(queue, job));
   }
   lock.lock();
-  submitted_[job] = queue;
+  submitted_[job] = {queue};
   return cat("The queue ", in_quotes(queue), " keeps it as ", job_name(job),
              " until an agent has finished it.\nNext: wait_for_messages brings its result.");
+}
+
+// Makes wait_for_messages bring the result of a key's first job. Returns the end of a tool's text.
+std::string Mailbox::await_duplicate(const std::string& queue, std::uint64_t job) {
+  constexpr char kComes[] = "\nNext: wait_for_messages brings its result.";
+  const auto is_expected = [&] { return submitted_.contains(job) || has_unshown_result(job); };
+  if (const std::lock_guard lock(mutex_); is_expected()) return kComes;
+  try {
+    (void)member_.queue(queue).result(job);  // a watcher would report these errors only later
+  } catch (const Error& error) {
+    if (error.code() == DIST_AGENT_NOT_FOUND)
+      return " Its result is no longer kept.\nNext: submit_job with another key, to run it again.";
+    if (error.code() != DIST_AGENT_UNSUPPORTED) throw;
+    return " Its result goes to its first submitter.\nNext: inspect_job shows its state.";
+  }
+  const std::lock_guard lock(mutex_);
+  if (is_expected()) return kComes;
+  if (!watcher_) watcher_ = std::make_shared<Source>(attach(job_watcher(member_.agent)));
+  member_.queue(queue).watch(job, *watcher_);
+  submitted_[job] = {queue, true};
+  return kComes;
 }
 
 std::string Mailbox::look(Wait& wait) {
@@ -351,6 +409,11 @@ void Mailbox::settle(RequestNumber request, Fate fate) {
     if (item.kind == Kind::kLetter) (void)dist_agent_finish(item.message->handle(), "", 0);
     return true;
   });
+  own_calls_.remove_if([&](OwnCall& call) {
+    if (call.shown_by != request) return false;
+    call.shown_by = RequestNumber::kNone;
+    return fate == Fate::kLost;
+  });
   member_.bell.ring();
 }
 
@@ -366,7 +429,8 @@ void Mailbox::show_calls_again() {
 
 bool Mailbox::has_shown(RequestNumber request) {
   const std::lock_guard lock(mutex_);
-  return std::ranges::any_of(items_,
+  return std::ranges::count(own_calls_, request, &OwnCall::shown_by) > 0 ||
+         std::ranges::any_of(items_,
                              [&](const Item& item) { return item.showing.is_shown_by(request); });
 }
 
@@ -376,7 +440,13 @@ void Mailbox::tend(Clock::time_point now) {
   for (auto next = items_.begin(); next != items_.end();) {
     const auto item = next++;
     if (item->kind == Kind::kLetter) item->extension.maybe_extend(*item->message, now);
-    if (item->kind == Kind::kCall && now >= item->end) late.splice(late.end(), items_, item);
+    if (item->kind != Kind::kCall) continue;
+    const bool is_revoked = item->message->revoked();
+    if (is_revoked && item->showing.is_shown()) {
+      push_notice(item->id,
+                  cat("The caller of ", item->id, " has stopped waiting. Stop working on it."));
+    }
+    if (is_revoked || now >= item->end) late.splice(late.end(), items_, item);
   }
 }
 

@@ -1,5 +1,6 @@
-// What comes for the agent: letters, calls, late replies, and the results of its jobs. Functions
-// return a tool's text, and throw a Refusal or an Error. Any thread may use it.
+// What comes for the agent: letters, calls, late replies, the results of its jobs, and notices
+// about revoked work. Functions return a tool's text, and throw a Refusal or an Error. Any thread
+// may use it.
 //
 // A message is shown, and stays until settle() says that the client has it. A call stays until it
 // is answered. The inbox is open only during a wait: a letter that the library holds unseen would
@@ -29,6 +30,10 @@ class Mailbox {
                      const WriteOptions& options);
   // Shows a call that came from another source, and keeps it for answer().
   std::string adopt(Message call, const Wait& wait);
+  // Tells the model that a call or job which it works on was revoked.
+  void add_notice(const std::string& id, const std::string& text);
+  // The model has learned that in another way.
+  void remove_notice(const std::string& id);
   // What waits. Nothing counts as shown by that.
   std::string look(Wait& wait);
   std::size_t count_unshown_calls();
@@ -39,11 +44,11 @@ class Mailbox {
   // The open ones, for a client that starts again.
   void show_calls_again();
   bool has_shown(RequestNumber request);
-  // Several times a second: extends letters, and ends calls that were open for too long.
+  // Several times a second: extends letters, and ends calls that are revoked or too old.
   void tend(Clock::time_point now);
 
  private:
-  enum class Kind { kLetter, kCall, kReply, kResult };
+  enum class Kind { kLetter, kCall, kReply, kResult, kNotice };
   struct Item {
     std::string_view text() const { return message ? message->text() : reply; }
 
@@ -51,7 +56,7 @@ class Mailbox {
     std::string heading;
     std::optional<Message> message = {};
     std::string reply = {};  // its parts, joined
-    std::string id = {};     // of a call
+    std::string id = {};     // of a call, or of what a notice is about
     Clock::time_point end = {};
     Extension extension = {};
     bool is_bad = false;     // a call has failed
@@ -63,16 +68,25 @@ class Mailbox {
     Source replies;
     Clock::time_point end;
     std::string parts = {};
+    RequestNumber shown_by = RequestNumber::kNone;  // none: the model knows its id
+  };
+  struct Submitted {
+    std::string queue;
+    bool is_watched = false;  // its key was a duplicate, so its result comes from `watcher_`
   };
 
   Source attach(Source source);
   Item item_of_call(Message call);
   std::optional<Item> poll_reply(OwnCall& call) const;
   std::string words_of(const Item& item, std::size_t bytes_max);
+  std::string await_duplicate(const std::string& queue, std::uint64_t job);
   // These need the lock.
   bool has_room(Kind kind) const;
   void collect_letters(const Source& inbox);
-  void collect_results();
+  void collect_results(bool of_watched);
+  bool has_unshown_result(std::uint64_t job) const;
+  void push_notice(const std::string& id, const std::string& text);
+  void erase_notice(const std::string& id);
   void collect();
   // Empty: another request has shown them.
   std::string show_news(const Wait& wait);
@@ -90,7 +104,8 @@ class Mailbox {
   Duration inbox_patience_{};
   std::atomic<int> submits_ = 0;  // under way. A result waits for them: its job may be one of them
   std::shared_ptr<const Source> results_;  // it ends before the items, so they are not read
-  std::map<std::uint64_t, std::string> submitted_;  // the queue of each job without a result
+  std::shared_ptr<const Source> watcher_;
+  std::map<std::uint64_t, Submitted> submitted_;  // the jobs without a result
 };
 
 }  // namespace ringroad::mcp

@@ -31,20 +31,12 @@ std::vector<StreamInfo> Member::streams(dist_agent_stream_t kind) const try {
 }
 
 std::optional<StreamInfo> Member::describe(dist_agent_stream_t kind, std::string_view name) const {
-  StreamInfo info;
-  const auto visit = [](void* context, const dist_agent_stream_info_t* stream) {
-    auto& found = *static_cast<StreamInfo*>(context);
-    found.first = stream->first;
-    found.last = stream->last;
-    found.waiting = stream->waiting;
-    found.keep.patience = Duration(stream->keep.patience_ms);
-  };
+  internal::Collector<StreamInfo> found;
   const auto error = dist_agent_describe(agent.handle(), kind, internal::Name(name).get(),
-                                         terms.timeout.count(), visit, &info);
+                                         terms.timeout.count(), internal::collect_stream, &found);
   if (error == DIST_AGENT_NOT_FOUND || error == DIST_AGENT_UNSUPPORTED) return std::nullopt;
   internal::check(error);
-  info.name = name;
-  return info;
+  return found.take().front();
 }
 
 StreamInfo Member::glance(dist_agent_stream_t kind, std::string_view name) const try {
@@ -113,6 +105,13 @@ std::string job_name(std::uint64_t id) { return cat("job-", id); }
 std::string from_agent(const Message& message) {
   if (message.sender().empty()) return "from an unknown sender";
   return "from agent " + in_quotes(message.sender());
+}
+
+std::string result_heading(const Message& result, std::string_view job) {
+  if (result.kind() == DIST_AGENT_REPLY) return cat("Result of ", job, " ", from_agent(result));
+  if (result.state() == DIST_AGENT_JOB_CANCELLED) return cat("Cancellation of ", job);
+  return cat("Failure of ", job, " after ", plural(result.attempt(), "attempt"), ", ",
+             from_agent(result));
 }
 
 std::string time_text(Duration time) {

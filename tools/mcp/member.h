@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "dataplane/client/ringroad.hpp"
+#include "dataplane/client/ringroad_jobs.hpp"
 #include "tools/mcp/quoter.h"
 #include "tools/mcp/wait.h"
 
@@ -27,6 +27,7 @@ struct Member {
   void check_node() const { (void)agent.agents(terms.timeout); }
   // For a wait that brought nothing: a line if the node is away, and else nothing.
   std::string remark_on_node(const Wait& wait) const;
+  Queue queue(std::string_view name) const { return {agent, name, terms.timeout}; }
   std::vector<StreamInfo> streams(dist_agent_stream_t kind) const;
   // Nothing: there is no such stream.
   std::optional<StreamInfo> describe(dist_agent_stream_t kind, std::string_view name) const;
@@ -58,6 +59,8 @@ class Extension {
 // "job-" and the id that programs see.
 std::string job_name(std::uint64_t id);
 std::string from_agent(const Message& message);  // from agent "bob"
-std::string time_text(Duration time);            // "20 s", "10 min"
+// The heading of a job's result or failure. `job` names it.
+std::string result_heading(const Message& result, std::string_view job);
+std::string time_text(Duration time);  // "20 s", "10 min"
 
 }  // namespace ringroad::mcp

@@ -74,6 +74,22 @@ struct Request {
 };
 Request parse_request(std::string_view line);
 
+// Collects a line byte by byte. Of a line that is too long it keeps only the outermost object, so
+// that the error can have the request's id. Clients often write the id behind the parameters.
+class RequestLine {
+ public:
+  void add(char byte);
+  // Starts the next line. Nothing: this one was blank.
+  std::optional<Request> take();
+
+ private:
+  void add_to_outline(char byte);
+
+  std::string text_;  // once it is too long: with a 0 for each nested object or array
+  bool is_too_long_ = false, is_in_string_ = false, is_escaped_ = false;
+  std::int64_t depth_ = 0;
+};
+
 // Each is one line without its end.
 std::string result_line(const Request& request, Json result);
 // It leaves out an id that names no single request.

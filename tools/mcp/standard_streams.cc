@@ -10,7 +10,6 @@
 #include <deque>
 #include <utility>
 
-#include "control/rpc/message.h"
 #include "dataplane/base/check.h"
 #include "dataplane/system/file_descriptor.h"
 #include "tools/mcp/transports.h"
@@ -95,20 +94,18 @@ class Outbox {
   std::deque<Written> unread_;
 };
 
-// Reads what is there, and hands over each whole line. One that is too long is cut a byte above the
-// limit, so that its parser refuses it. False at the end of the input.
-bool read_lines(std::string& line, const std::function<void(const std::string&)>& on_line) {
+// Reads what is there, and hands over each whole request. False at the end of the input.
+bool read_requests(RequestLine& line, const std::function<void(Request)>& on_request) {
   char bytes[16 * 1024];
   const ssize_t count = ::read(STDIN_FILENO, bytes, sizeof bytes);
   if (count < 0 && (errno == EINTR || errno == EAGAIN)) return true;
   for (const char byte : count > 0 ? std::string_view(bytes, static_cast<std::size_t>(count))
                                    : std::string_view("\n")) {
     if (byte != '\n') {
-      if (line.size() <= control::kRpcLineBytesMax) line += byte;
-      continue;
+      line.add(byte);
+    } else if (auto request = line.take()) {
+      on_request(*std::move(request));
     }
-    if (line.find_first_not_of(" \t\r") != line.npos) on_line(line);
-    line.clear();
   }
   return count > 0;
 }
@@ -123,7 +120,7 @@ bool has_reader_left(int patience_ms) {
 absl::Status serve_standard_streams(Server& server, cli::Session& session, int signals) {
   Outbox outbox;
   const auto client = std::make_shared<Client>(Client{outbox.sender_for(nullptr)});
-  std::string line;
+  RequestLine line;
   bool has_input = true;
   while (has_input && !session.out.is_closed() && session.interrupts.stop_signal() == 0) {
     pollfd polled[] = {{STDIN_FILENO, POLLIN, 0},
@@ -134,9 +131,8 @@ absl::Status serve_standard_streams(Server& server, cli::Session& session, int s
     if (polled[1].revents != 0) break;
     outbox.write(session.out);
     if (polled[0].revents == 0) continue;
-    has_input = read_lines(line, [&](const std::string& whole) {
+    has_input = read_requests(line, [&](Request request) {
       outbox.tell_delivered(server, client);
-      Request request = parse_request(whole);
       const Send send = outbox.sender_for(request.id.value_or(nullptr));
       server.receive(client, std::move(request), send);
     });

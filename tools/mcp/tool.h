@@ -38,6 +38,7 @@ class Arguments {
  public:
   explicit Arguments(Json values) : values_(std::move(values)) {}
 
+  bool has(const char* name) const { return !child_of(values_, name).is_null(); }
   std::string text(const char* name) const;
   std::optional<std::uint64_t> number(const char* name) const;
   bool flag(const char* name) const;
@@ -56,7 +57,7 @@ struct Tool {
   const char* name;
   Effect effect;
   const char* description;
-  std::array<Parameter, 6> parameters;
+  std::array<Parameter, 7> parameters;
   // Returns the result's text. Throws a Refusal or an Error.
   std::string (*run)(Desk&, const Arguments&, Wait&);
 };

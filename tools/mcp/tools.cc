@@ -5,6 +5,7 @@
 #include "tools/mcp/desk.h"
 #include "tools/mcp/job_tools.h"
 #include "tools/mcp/tool.h"
+#include "tools/ringroad/agents/queue_settings.h"
 
 namespace ringroad::mcp {
 namespace {
@@ -47,6 +48,14 @@ std::string list_agents(Desk& desk, const Arguments& given, Wait&) {
              rows.empty() ? "No other such agent is there.\n" : rows_text(rows), "Next: ", next);
 }
 
+std::string describe_queue(const StreamInfo& queue) {
+  const std::uint64_t delayed = std::min(queue.delayed, queue.waiting);
+  return cat(plural(queue.waiting - delayed, "job"), " waiting, ",
+             delayed == 0 ? "" : with_commas(delayed) + " delayed, ", with_commas(queue.in_work),
+             " in work", queue.queue.is_paused ? "; paused" : "",
+             queue.queue.rate == 0 ? "" : "; rate limit " + cli::rate_limit_text(queue.queue.rate));
+}
+
 std::string list_streams(Desk& desk, const Arguments& given, Wait&) {
   const std::string prefix = given.text("prefix");
   std::vector<std::string> rows;
@@ -56,8 +65,7 @@ std::string list_streams(Desk& desk, const Arguments& given, Wait&) {
       if (!stream.name.starts_with(prefix)) continue;
       const std::string name = in_quotes(stream.name);
       if (kind == DIST_AGENT_QUEUE) {
-        rows.push_back(cat("Queue ", name, ": ", plural(stream.waiting, "job"), " waiting, ",
-                           with_commas(stream.in_work), " in work"));
+        rows.push_back(cat("Queue ", name, ": ", describe_queue(stream)));
       } else if (kind == DIST_AGENT_DEAD_LETTERS) {
         if (stream.first > stream.last) continue;
         rows.push_back(cat("Dead letters of ", name, ": ",
@@ -220,7 +228,7 @@ constexpr Tool kTools[] = {
      Tool::kAdds,
      "Puts work into a queue, for whichever agent takes it. It is given out again if that agent "
      "fails. Use it when it does not matter who does the work. The result comes by "
-     "wait_for_messages.",
+     "wait_for_messages, also for a repeat with the same key.",
      {{kQueue,
        text_of("All that the worker needs to know."),
        {"delay_seconds", Parameter::kNumber, false, "No agent gets it earlier."},
@@ -240,6 +248,8 @@ constexpr Tool kTools[] = {
        text_of("The result, or why there is none."),
        {"failed", Parameter::kFlag, false, "True gives the job back, for another attempt."},
        {"retry_seconds", Parameter::kNumber, false, "Gives it back, for an attempt so much later."},
+       {"postpone_seconds", Parameter::kNumber, false,
+        "As retry_seconds, but uses no attempt: for a rate limit or an outage."},
        {"give_up", Parameter::kFlag, false, "True fails it for good: nobody could do it."},
        {"pass_on", Parameter::kFlag, false,
         "True leaves it to another agent: you have not begun."}}},
@@ -250,6 +260,20 @@ constexpr Tool kTools[] = {
      "late.",
      {kQueue, kJobId},
      inspect_job},
+    {"job_result",
+     Tool::kReads,
+     "Returns how a job ended, with its result, or waits for that. Use it for a job that another "
+     "agent submitted, or to read a result again. Results are kept for an hour by default.",
+     {kQueue, kJobId, kWaitSeconds},
+     job_result},
+    {"list_jobs",
+     Tool::kReads,
+     "Shows a queue's unfinished jobs with their ids and states, the oldest first. Use it to find "
+     "a job to cancel or resubmit.",
+     {{kQueue,
+       {"dead", Parameter::kFlag, false, "True shows the jobs that failed for good instead."},
+       {"after", Parameter::kNumber, false, "For a next page, as the previous one showed it."}}},
+     list_jobs},
     {"cancel_job",
      Tool::kReplaces,
      "Removes a job, also a running one. Use it when the work is not needed any more.",
@@ -257,9 +281,29 @@ constexpr Tool kTools[] = {
      cancel_job},
     {"resubmit_dead_jobs",
      Tool::kAdds,
-     "Puts all jobs that failed for good back into their queue. Use it once the cause is fixed.",
-     {kQueue},
+     "Puts jobs that failed for good back into their queue. Use it once the cause is fixed.",
+     {{kQueue, {"id", Parameter::kText, false, "Only this job. Without it, all of them."}}},
      resubmit_dead_jobs},
+    {"delete_dead_job",
+     Tool::kReplaces,
+     "Deletes one job that failed for good. Use it when that job should never be tried again.",
+     {kQueue, kJobId},
+     delete_dead_job},
+    {"configure_queue",
+     Tool::kReplaces,
+     "Changes the given settings of a queue for all agents, and shows all its settings. Use it to "
+     "pause a queue while its jobs cannot succeed, or to stay within a service's rate limit.",
+     {{kQueue,
+       {"paused", Parameter::kFlag, false,
+        "True: it accepts jobs, but starts none. False resumes it."},
+       {"rate_per_minute", Parameter::kNumber, false,
+        "Attempts that may start, over all workers. 0: no limit."},
+       {"backoff_seconds", Parameter::kNumber, false,
+        "The delay after a job's first failure. It then doubles."},
+       {"backoff_max_seconds", Parameter::kNumber, false, "The longest such delay."},
+       {"keep_results_seconds", Parameter::kNumber, false,
+        "How long job_result finds a result. 0: none are kept."}}},
+     configure_queue},
     {"remove_queue",
      Tool::kReplaces,
      "Removes a queue that has no jobs. Use it for one that was made by mistake.",

@@ -22,7 +22,7 @@ async function connect(transport, isStateless) {
   await client.connect(transport);
   if (isStateless) assert.equal(client.getNegotiatedProtocolVersion(), "2026-07-28");
   assert.match(client.getInstructions(), /^You are the agent/);
-  assert.equal((await client.listTools()).tools.length, 20);
+  assert.equal((await client.listTools()).tools.length, 24);
   const call = (request, options) =>
     isStateless ? client.callTool(request, options) : client.callTool(request, undefined, options);
   return {

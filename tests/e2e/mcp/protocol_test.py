@@ -139,5 +139,87 @@ def test_models_share_a_job_id_and_decide_what_becomes_of_the_job(scene):
     assert '"work"' not in ann.use("list_streams")
 
 
+def work(model, queue, **ending):
+    job = id_in(model.use("take_job", queue=queue, wait_seconds=LONG), "job")
+    return model.use("finish_job", id=job, **ending)
+
+
+def a_killed_planner_gets_its_results_by_their_keys(cluster, ann, ben):
+    planner = Model(cluster.scene, "planner", 1)
+    jobs = [id_in(planner.use("submit_job", queue="steps", text=key, key=key), "job")
+            for key in "ab"]
+    planner.kill()
+    work(ben, "steps", text="A")
+    assert foreign(ben.use("job_result", queue="steps", id=jobs[0], wait_seconds=LONG)) == ["A"]
+    assert "No result" in ben.use("job_result", queue="steps", id=jobs[1], wait_seconds=1)
+    assert "Nothing is known" in ben.refused("job_result", queue="steps", id="7")
+    for key in "abb":
+        assert "Not stored again" in ann.use("submit_job", queue="steps", text=key, key=key)
+    assert foreign(ann.news()) == ["A"]
+    work(ben, "steps", text="B")
+    assert f'your {jobs[1]} in "steps" from agent "ben":\n> B\nNext' in ann.news()
+
+
+def a_queue_is_configured_and_its_jobs_are_listed(cluster, ann, ben):
+    assert "is new" in ann.use("configure_queue", queue="many", paused=True, rate_per_minute=6000)
+    assert "paused; rate limit 100/s; backoff 5 s" in ann.use(
+        "configure_queue", queue="many", backoff_seconds=5)
+    ann.refused("configure_queue", queue="many", backoff_seconds=0)
+    first = cluster.json(1, "queue", "submit", "many", *range(52))["first_id"]
+    page = ann.use("list_jobs", queue="many")
+    rest = ann.use("list_jobs", queue="many", after=int(page.split("after=")[1]))
+    assert (page.count("is waiting"), rest.count("is waiting")) == (50, 2), (page, rest)
+    assert "paused;" not in ann.use("configure_queue", queue="many", paused=False)
+    assert "Postponed" in work(ben, "many", text="429", postpone_seconds=3600)
+    for _ in range(2):
+        work(ben, "many", text="nonsense", give_up=True)
+    wait(lambda: foreign(ann.use("list_jobs", queue="many", dead=True)) == ["nonsense"] * 2, 20,
+         "two dead letters")
+    assert "Attempts so far: 0" in ann.use("inspect_job", queue="many", id=str(first))
+    ann.refused("resubmit_dead_jobs", queue="many", id="")
+    ann.use("delete_dead_job", queue="many", id=str(first + 2))
+    assert "no dead job" in ann.refused("resubmit_dead_jobs", queue="many", id=str(first + 2))
+    streams = ann.use("list_streams", prefix="many")
+    assert "49 jobs waiting, 1 delayed" in streams and '"many": 1 job that' in streams, streams
+    assert "1 job again" in ann.use("resubmit_dead_jobs", queue="many", id=str(first + 1))
+
+
+def a_model_learns_that_its_work_is_revoked(cluster, ann, ben):
+    def take_and_cancel():
+        cluster.ask(1, "queue", "submit", "gone", "x")
+        job = id_in(ben.use("take_job", queue="gone", wait_seconds=LONG), "job")
+        ann.use("cancel_job", queue="gone", id=job)
+        return job
+
+    assert "not used" in ben.refused("finish_job", id=take_and_cancel(), text="too late")
+    assert f"{take_and_cancel()} was cancelled" in ben.news()
+    for seconds in (LONG, 1):  # the client cancels during the wait, and just after it
+        asked = ann.begin_tool("call_agent", to="ben", text="?", wait_seconds=seconds)
+        call = id_in(ben.news(), "call")
+        if seconds == 1:
+            ann.finish(asked)
+        ann.cancel(asked)
+        assert f"caller of {call} has stopped waiting" in ben.news()
+        ben.refused("answer_call", id=call, text="too late")
+
+
+def the_error_for_a_long_request_has_its_id(_, ann, __):
+    params = {"id": "inner", "text": '\\"}' * (1 << 19)}
+    for line in ({"id": "first", "jsonrpc": "2.0", "method": "ping", "params": params},
+                 {"method": "ping", "params": params, "jsonrpc": "2.0", "id": 'la"st{'}):
+        ann.write(json.dumps(line).encode())
+        assert "at most 1,048,576 bytes" in ann.finish(line["id"])["error"]["message"]
+
+
+def test_results_settings_and_revocations(scene):
+    cluster = Cluster(scene, count=1)
+    ann, ben = Model(scene, "ann", 1), Model(scene, "ben", 1)
+    for case in (a_killed_planner_gets_its_results_by_their_keys,
+                 a_queue_is_configured_and_its_jobs_are_listed,
+                 a_model_learns_that_its_work_is_revoked, the_error_for_a_long_request_has_its_id):
+        print(f"# {case.__name__}", flush=True)
+        case(cluster, ann, ben)
+
+
 if __name__ == "__main__":
     harness.main(sys.modules[__name__])

@@ -287,8 +287,8 @@ def read_only_changes_nothing(cluster: Cluster, ann: Model, _: Model) -> None:
     ann.use("publish", topic="open", text="seen", keep=True)
     guest = Model(cluster.scene, "guest", 3, "--read-only")
     offered = [tool["name"] for tool in guest.ask("tools/list")["result"]["tools"]]
-    assert offered == ["list_agents", "list_streams", "follow_topic", "inspect_job", "list_notes",
-                       "read_note", "read_more"], offered
+    assert offered == ["list_agents", "list_streams", "follow_topic", "inspect_job", "job_result",
+                       "list_jobs", "list_notes", "read_note", "read_more"], offered
     for tool in ann.ask("tools/list")["result"]["tools"]:
         assert tool["annotations"]["readOnlyHint"] == (tool["name"] in offered), tool
         if tool["name"] not in offered:
