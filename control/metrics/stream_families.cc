@@ -40,6 +40,13 @@ void add_stream_families(const StreamFigures& figures, FamilyList& families) {
   };
   const auto any = [](const ListedStream&) { return true; };
   const auto of_jobs = &ListedStream::has_jobs;
+  // Nobody works results off, so their age and backlog would only hide those of other streams.
+  const auto is_read = [](const ListedStream& stream) {
+    return stream.kind != StreamKind::kResults;
+  };
+  const auto is_followed = [&](const ListedStream& stream) {
+    return is_read(stream) && !stream.has_jobs();
+  };
   families.gauge("dist_stream_entries", "Events or unfinished jobs stored in the stream.");
   add(&ListedStream::entries, any);
   families.gauge("dist_stream_bytes", "Bytes stored in the stream.");
@@ -48,12 +55,12 @@ void add_stream_families(const StreamFigures& figures, FamilyList& families) {
   add(&ListedStream::bytes_max, any);
   families.gauge("dist_stream_oldest_age_seconds",
                  "Approximate age of the stream's oldest entry; 0 if the stream is empty.");
-  add(&ListedStream::oldest_age, any);
+  add(&ListedStream::oldest_age, is_read);
   families.counter("dist_stream_appended_total", "Entries appended since the stream was created.");
   add(&ListedStream::appended, any);
   families.gauge("dist_stream_waiting_entries",
                  "Unclaimed jobs, or events that the slowest named follower has not read.");
-  add(&ListedStream::waiting, any);
+  add(&ListedStream::waiting, is_read);
   families.gauge("dist_stream_jobs_in_work", "Jobs currently claimed by an agent.");
   add(&ListedStream::in_work, of_jobs);
   families.counter("dist_stream_jobs_done_total",
@@ -63,7 +70,7 @@ void add_stream_families(const StreamFigures& figures, FamilyList& families) {
                  "How long jobs have been waiting with none in progress or completed.");
   add(&ListedStream::untaken_for, of_jobs);
   families.gauge("dist_stream_followers", "Named followers of the stream.");
-  add(&ListedStream::followers, std::not_fn(of_jobs));
+  add(&ListedStream::followers, is_followed);
   families.gauge("dist_stream_slowest_follower_info",
                  "Always 1. The label names the slowest follower. Absent while none is behind.");
   for (const ListedStream& stream : figures.listed) {

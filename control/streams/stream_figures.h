@@ -11,10 +11,11 @@
 
 namespace ringroad::control {
 
-// As dist_agent_stream_t. The last has the library's own streams, such as those for results.
-enum class StreamKind : std::uint8_t { kTopic, kQueue, kInbox, kDeadLetters, kOther };
-inline constexpr std::array<const char*, 5> kStreamKindNames = {"topic", "queue", "inbox",
-                                                                "dead_letters", "other"};
+// The first four are as in dist_agent_stream_t. kResults has the results that a queue keeps, under
+// its name. kOther has the library's own streams, such as those that bring results to a submitter.
+enum class StreamKind : std::uint8_t { kTopic, kQueue, kInbox, kDeadLetters, kResults, kOther };
+inline constexpr std::array<const char*, 6> kStreamKindNames = {"topic",        "queue",   "inbox",
+                                                                "dead_letters", "results", "other"};
 inline constexpr std::size_t kListedOfKindMax = 25;
 
 struct ListedStream {

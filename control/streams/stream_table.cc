@@ -21,7 +21,9 @@ StreamKind take_stream_kind(std::string_view& name) {
     name.remove_prefix(front.size());
     return static_cast<StreamKind>(kind);
   }
-  return StreamKind::kOther;
+  if (!name.starts_with(machine::kEndedPrefix)) return StreamKind::kOther;
+  name.remove_prefix(machine::kEndedPrefix.size());
+  return StreamKind::kResults;
 }
 
 // Only the library checks names, and Prometheus refuses a whole scrape for one that is no UTF-8.

@@ -305,7 +305,7 @@ std::unique_ptr<MetricsSnapshot> full_snapshot() {
     snapshot->applications.rows[i] = program(i + 1, 1'000 * i);
   }
   using enum StreamKind;
-  for (const StreamKind kind : {kTopic, kQueue, kInbox, kDeadLetters}) {
+  for (const StreamKind kind : {kTopic, kQueue, kInbox, kDeadLetters, kResults}) {
     for (std::size_t i = 0; i < kListedOfKindMax; ++i) {
       add_stream(kind, std::to_string(i), snapshot->streams);
     }

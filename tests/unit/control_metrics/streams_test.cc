@@ -120,6 +120,18 @@ TEST(StreamTable, ListsTheStreamsOfEachKindThatMatterMostAndCountsAll) {
   EXPECT_EQ(figures.kinds[1].waiting, 500'501u);
 }
 
+TEST(StreamTable, CountsKeptResultsApartFromTheirQueue) {
+  StreamTable table;
+  const StreamFigures figures =
+      look_at(table, 0, {{.name = "e/a", .last = 7}, {.name = "q/a", .first = 8, .last = 7}});
+  const ListedStream& results = figures.listed.at(1);
+  EXPECT_STREQ(name_of(results.kind), "results");
+  EXPECT_EQ(results.name, "a");
+  EXPECT_EQ(results.bytes, 70u);
+  EXPECT_EQ(figures.kinds[static_cast<std::size_t>(StreamKind::kQueue)].streams, 1u);
+  EXPECT_EQ(figures.kinds[static_cast<std::size_t>(StreamKind::kOther)].streams, 0u);
+}
+
 TEST(StreamFamilies, NoNameSpoilsAScrape) {
   StreamTable table;
   const auto snapshot = sample_snapshot();
