@@ -67,9 +67,10 @@ std::string list_streams(Desk& desk, const Arguments& given, Wait&) {
       if (kind == DIST_AGENT_QUEUE) {
         rows.push_back(cat("Queue ", name, ": ", describe_queue(stream)));
       } else if (kind == DIST_AGENT_DEAD_LETTERS) {
-        if (stream.first > stream.last) continue;
-        rows.push_back(cat("Dead letters of ", name, ": ",
-                           plural(stream.last + 1 - stream.first, "job"), " that failed for good"));
+        const std::uint64_t count = cli::dead_letter_count(stream);
+        if (count == 0) continue;
+        rows.push_back(
+            cat("Dead letters of ", name, ": ", plural(count, "job"), " that failed for good"));
       } else if (kind == DIST_AGENT_INBOX) {
         if (stream.waiting == 0) continue;
         rows.push_back(cat("Inbox of ", name, ": ", plural(stream.waiting, "letter"), " waiting"));

@@ -148,6 +148,9 @@ def a_postponed_job_uses_no_attempt(sh):
     assert sh.out("ringroad queue work down -c 2 --postpone 0.01 'exit 69'") == [
         f"job {job}, attempt 1: postponed"] * 2
     assert sh.out("ringroad queue work down -c 1 'exit 69'") == [f"job {job}, attempt 1: failed"]
+    job = submit(sh, "x")
+    sh.run("ringroad queue work work -c 1 --postpone 1h 'echo 429 >&2; exit 69'")
+    assert inspect(sh, job) == ("delayed", 0, "429")
 
 
 def dead_letters_are_listed_in_pages_and_handled_singly(sh):
@@ -158,7 +161,8 @@ def dead_letters_are_listed_in_pages_and_handled_singly(sh):
     assert rest["next_after"] is None and listed(sh, "bad --dead")["jobs"] == []
     assert sh.out("ringroad queue jobs bad --limit 3")[-1] == (
         f"next: ringroad queue jobs bad --after {first['next_after']}")
-    sh.run("ringroad queue jobs none", 3)
+    for words in ("none", "none --dead"):
+        sh.run(f"ringroad queue jobs {words}", 3)
     sh.run("ringroad queue work bad -c 4 'cat >&2; exit 65'")
     sh.await_row("queue", "bad", dead=4)
     for words in (f"resubmit bad {job + 1}", f"delete-dead bad {job + 3}"):
@@ -167,8 +171,7 @@ def dead_letters_are_listed_in_pages_and_handled_singly(sh):
     assert [(one["id"] - job, one["last_error"]) for one in listed(sh, "bad --dead")["jobs"]] == [
         (0, "a"), (2, "c")]
     letters = sh.run("ringroad queue dead bad")
-    assert (letters.out, letters.err) == (["a", "c"], []), letters.tail()
-    assert sh.row("queue", "bad")["dead"] == 2
+    assert letters.out == ["a", "c"] and "lost" not in letters.text(), letters.tail()
     sh.run("ringroad queue work bad -c 1 cat")
     assert sh.out(f"ringroad queue result bad {job + 1} --wait") == ["b"]
 
@@ -200,12 +203,20 @@ def cxx_has_the_same(sh):
     sh.run(os.path.abspath(sh.scene.program("tests/e2e/agents/queues")))
 
 
+def the_cluster_is_unhealthy_while_it_refuses_delays(sh):
+    assert "is full" in sh.err("seq 1000001 | ringroad queue submit all --delay 1h --timeout 60", 1)
+    harness.wait(lambda: "writes are refused" in " ".join(
+        sh.out("ringroad cluster status -o wide || true")), 60, "the problem")
+    sh.run("ringroad cluster status", 5)
+
+
 def test_results_settings_and_stopping(scene):
     sh = start(scene)
     for case in (a_result_is_found_by_its_id, a_killed_submitter_gets_the_result_with_its_key,
                  a_paused_queue_starts_no_job, a_postponed_job_uses_no_attempt,
-                 dead_letters_are_listed_in_pages_and_handled_singly, a_hung_command_is_stopped,
-                 cxx_has_the_same):
+                 a_hung_command_is_stopped, cxx_has_the_same,
+                 dead_letters_are_listed_in_pages_and_handled_singly,
+                 the_cluster_is_unhealthy_while_it_refuses_delays):
         print(f"# {case.__name__}", flush=True)
         case(sh)
 

@@ -34,7 +34,7 @@ void a_postponed_job_keeps_its_attempt_and_its_result_is_found(const Agent& me) 
   queue.resume();
   jobs.next(kLong).postpone(1ms, "busy");
   const Message job = jobs.next(kLong);
-  expect(job.attempt() == 1 && job.last_error() == "busy");
+  expect(job.attempt() == 1 && me.inspect("cc.steps", id).value().last_error == "busy");
   job.finish("result");
   expect(watcher.next(kLong).text() == "result");
   expect(queue.result(id).value().state() == DIST_AGENT_JOB_DONE && queue.jobs().empty());

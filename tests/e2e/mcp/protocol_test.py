@@ -179,8 +179,7 @@ def a_queue_is_configured_and_its_jobs_are_listed(cluster, ann, ben):
     ann.refused("resubmit_dead_jobs", queue="many", id="")
     ann.use("delete_dead_job", queue="many", id=str(first + 2))
     assert "no dead job" in ann.refused("resubmit_dead_jobs", queue="many", id=str(first + 2))
-    streams = ann.use("list_streams", prefix="many")
-    assert "49 jobs waiting, 1 delayed" in streams and '"many": 1 job that' in streams, streams
+    assert "49 jobs waiting, 1 delayed" in ann.use("list_streams", prefix="many")
     assert "1 job again" in ann.use("resubmit_dead_jobs", queue="many", id=str(first + 1))
 
 

@@ -137,8 +137,9 @@ bool print_result(Session& session, const EntryPrinter& printer, const Message& 
   const bool is_failure = result.kind() == DIST_AGENT_FAILURE;
   if (!is_failure || session.is_json()) printer.print(result);
   if (!is_failure) return true;
-  session.tell(cat(job, " failed after ", plural(result.attempt(), "attempt"), ": ",
-                   printable(result.text())));
+  const bool is_cancelled = result.state() == DIST_AGENT_JOB_CANCELLED;
+  session.tell(cat(job, is_cancelled ? "" : " failed after " + plural(result.attempt(), "attempt"),
+                   ": ", printable(result.text())));
   return false;
 }
 

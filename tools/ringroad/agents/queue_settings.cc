@@ -86,4 +86,8 @@ std::string span_text(Duration time) {
   return time.count() % 1'000 == 0 ? age_text(seconds_of(time)) : cat(seconds_of(time), " s");
 }
 
+std::uint64_t dead_letter_count(const StreamInfo& letters) {
+  return letters.last + 1 - letters.first;
+}
+
 }  // namespace ringroad::cli

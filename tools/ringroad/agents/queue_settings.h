@@ -1,4 +1,4 @@
-// A queue's pause, rate limit, backoff and retention of results, as they are typed and shown.
+// A queue's settings as they are typed and shown, and the count of its dead letters.
 #pragma once
 
 #include <string>
@@ -19,5 +19,7 @@ nlohmann::json queue_settings_json(const QueueSettings& settings);
 std::string queue_settings_text(const QueueSettings& settings);
 std::string rate_limit_text(double per_second);  // "10/s", "6/m", as --rate takes it
 std::string span_text(Duration time);            // "0.5 s", "24 h"
+
+std::uint64_t dead_letter_count(const StreamInfo& letters);
 
 }  // namespace ringroad::cli

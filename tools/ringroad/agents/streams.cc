@@ -61,6 +61,22 @@ std::string limits_text(const Keep& keep, bool is_topic) {
   return cat(text, "; ", plural(keep.attempts_max, "attempt"), " of ", span_text(keep.patience));
 }
 
+// A follower cannot tell deleted dead letters from dropped or lost ones.
+std::string gap_text(dist_agent_stream_t kind, std::uint64_t count, bool is_lost) {
+  if (kind == DIST_AGENT_DEAD_LETTERS)
+    return cat("skipped ", plural(count, "dead letter"), ", deleted or no longer kept");
+  return is_lost ? cat(plural(count, "event"), " lost; next: ringroad cluster losses")
+                 : cat("missed ", plural(count, "event"));
+}
+
+// The stream's last position stays when its last dead letter is deleted.
+bool has_dead_letter(const Agent& agent, const std::string& queue, std::uint64_t first,
+                     std::uint64_t last, Duration timeout) {
+  const auto letters = Queue(agent, queue, timeout)
+                           .jobs({.after = first - 1, .limit = 1, .kind = DIST_AGENT_DEAD_LETTERS});
+  return !letters.empty() && letters.front().position <= last;
+}
+
 }  // namespace
 
 std::vector<Option> joined(std::initializer_list<std::vector<Option>> lists) {
@@ -216,13 +232,15 @@ ExitCode print_events(Session& session, const Agent& agent, const std::string& p
     if (!event) {
       if (const std::uint64_t now = source.skipped(); lines.empty() && now > skipped) {
         session.tell(cat(printable(pattern), ": ",
-                         plural(now - std::exchange(skipped, now), "event"),
-                         " lost; next: ringroad cluster losses"));
+                         gap_text(options.kind, now - std::exchange(skipped, now), true)));
         if (kept && next + skipped > kept->last) break;
       }
       // The rest may have been dropped meanwhile.
       const bool is_quiet = kept && lines.empty() && !until.is_over(session);
-      is_last = is_quiet && !has_more(find_stream(session, agent, options.kind, pattern));
+      is_last =
+          is_quiet && !(options.kind == DIST_AGENT_DEAD_LETTERS
+                            ? has_dead_letter(agent, pattern, next, kept->last, options.timeout)
+                            : has_more(find_stream(session, agent, options.kind, pattern)));
       flush();
       continue;
     }
@@ -233,7 +251,8 @@ ExitCode print_events(Session& session, const Agent& agent, const std::string& p
     next = event->position() + 1;
     if (event->missed() != 0 && !opens_copy) {
       flush();
-      session.tell(cat(printable(event->name()), ": missed ", plural(event->missed(), "event")));
+      session.tell(
+          cat(printable(event->name()), ": ", gap_text(options.kind, event->missed(), false)));
     }
     if (options.follower.empty()) {
       lines += printer.line_of(*event);

@@ -132,9 +132,15 @@ json job_json(const JobInfo& job) {
           {"last_error", job.last_error.empty() ? json() : json(printable(job.last_error))}};
 }
 
-json fetch_jobs(const Session& session, const Agent& agent, const std::string& name, JobPage page) {
+json fetch_jobs(Session& session, const Agent& agent, const std::string& name, JobPage page) {
   const std::uint32_t limit = page.limit++;  // one more shows whether there is a next page
   std::vector<JobInfo> found = Queue(agent, name, timeout_of(session)).jobs(page);
+  // The library lists no dead letters for a mistyped name.
+  if (found.empty() && !find_stream(session, agent, DIST_AGENT_QUEUE, name) &&
+      !find_stream(session, agent, page.kind, name)) {
+    throw Error(DIST_AGENT_NOT_FOUND,
+                cat(printable(name), ": no such queue; next: ringroad queue list"));
+  }
   const bool has_more = found.size() > limit;
   if (has_more) found.pop_back();
   json jobs = json::array();

@@ -33,7 +33,7 @@ json fetch_queues(const Session& session, const Agent& agent, dist_agent_stream_
   const Duration timeout = timeout_of(session);
   std::map<std::string, std::uint64_t> dead, takers;
   for (const StreamInfo& letters : agent.streams(DIST_AGENT_DEAD_LETTERS, timeout)) {
-    if (letters.first <= letters.last) dead[letters.name] = letters.last - letters.first + 1;
+    dead[letters.name] = dead_letter_count(letters);
   }
   for (const AgentInfo& other : agent.agents(timeout)) {
     if (kind == DIST_AGENT_INBOX) {
