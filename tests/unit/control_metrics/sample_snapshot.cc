@@ -195,7 +195,7 @@ void add_stream(StreamKind kind, const std::string& name, StreamFigures& figures
                       .done = 708,
                       .oldest_age = seconds(709),
                       .untaken_for = seconds(710)};
-  if (!stream.has_jobs()) stream.slowest = "reader-of-" + name;
+  if (!stream.has_jobs() && kind != StreamKind::kResults) stream.slowest = "reader-of-" + name;
   figures.listed.push_back(stream);
   figures.kinds[static_cast<std::size_t>(kind)] = {
       .streams = 711, .bytes = 712, .waiting = 713, .appended = 714};
