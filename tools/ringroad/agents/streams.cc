@@ -1,6 +1,7 @@
 #include "tools/ringroad/agents/streams.h"
 
 #include "dataplane/system/text.h"
+#include "tools/ringroad/agents/queue_settings.h"
 #include "tools/ringroad/formats/fields.h"
 #include "tools/ringroad/terminal/units.h"
 #include "tools/ringroad/terminal/view.h"
@@ -13,8 +14,6 @@ using nlohmann::json;
 constexpr std::size_t kLinesBytes = 64 * 1024;
 constexpr double kYearSeconds = 365 * 86'400;
 constexpr Duration kQuietTurn{1'000};  // without an event, before a look whether any is left
-
-double seconds_of(Duration time) { return std::chrono::duration<double>(time).count(); }
 
 const char* word_of(dist_agent_full_t when_full) {
   if (when_full == DIST_AGENT_WAIT) return "wait";
@@ -52,10 +51,6 @@ json limits_json(const Keep& keep, bool is_topic) {
   return limits;
 }
 
-std::string span_text(Duration time) {
-  return time.count() % 1'000 == 0 ? age_text(seconds_of(time)) : cat(seconds_of(time), " s");
-}
-
 std::string limits_text(const Keep& keep, bool is_topic) {
   const std::string text =
       cat("keeps up to ", bytes_text(static_cast<double>(keep.bytes_max)),
@@ -64,6 +59,22 @@ std::string limits_text(const Keep& keep, bool is_topic) {
           "; when full: ", word_of(keep.when_full));
   if (is_topic) return text;
   return cat(text, "; ", plural(keep.attempts_max, "attempt"), " of ", span_text(keep.patience));
+}
+
+// A follower cannot tell deleted dead letters from dropped or lost ones.
+std::string gap_text(dist_agent_stream_t kind, std::uint64_t count, bool is_lost) {
+  if (kind == DIST_AGENT_DEAD_LETTERS)
+    return cat("skipped ", plural(count, "dead letter"), ", deleted or no longer kept");
+  return is_lost ? cat(plural(count, "event"), " lost; next: ringroad cluster losses")
+                 : cat("missed ", plural(count, "event"));
+}
+
+// The stream's last position stays when its last dead letter is deleted.
+bool has_dead_letter(const Agent& agent, const std::string& queue, std::uint64_t first,
+                     std::uint64_t last, Duration timeout) {
+  const auto letters = Queue(agent, queue, timeout)
+                           .jobs({.after = first - 1, .limit = 1, .kind = DIST_AGENT_DEAD_LETTERS});
+  return !letters.empty() && letters.front().position <= last;
 }
 
 }  // namespace
@@ -88,6 +99,7 @@ json stream_json(const StreamInfo& stream, dist_agent_stream_t kind) {
               {"bytes", stream.bytes},
               {"oldest_age_seconds", has_entries ? json(seconds_of(stream.oldest_age)) : json()}};
   row.update(limits_json(stream.keep, kind == DIST_AGENT_TOPIC));
+  if (kind == DIST_AGENT_QUEUE) row.update(queue_settings_json(stream.queue));
   return row;
 }
 
@@ -119,15 +131,22 @@ Option copies_option() {
 absl::StatusOr<ExitCode> declare_stream(Session& session, const Given& given,
                                         dist_agent_stream_t kind, const std::string& name) {
   const Keep keep = typed_limits(given);
+  const QueueChanges changes = typed_queue_changes(given);
+  if (!changes.empty() && kind != DIST_AGENT_QUEUE)
+    throw WrongValue{"an inbox has no rate limit, backoff or results; leave those options out"};
   return run_agent(session, {}, [&](const Agent& agent) -> absl::StatusOr<ExitCode> {
+    // First, so that nothing changes in a cluster that does not support it.
+    if (!changes.empty()) Queue(agent, name, timeout_of(session)).configure(changes);
     agent.declare(kind, name, keep, timeout_of(session));
     const auto after = find_stream(session, agent, kind, name);
     if (!after) return absl::AbortedError(cat(printable(name), ": removed meanwhile"));
     const bool is_topic = kind == DIST_AGENT_TOPIC;
     json answer = {{"schema_version", 1}, {"name", name}};
     answer.update(limits_json(after->keep, is_topic));
-    return session.print(answer,
-                         cat(printable(name), " ", limits_text(after->keep, is_topic), "\n"));
+    if (kind == DIST_AGENT_QUEUE) answer.update(queue_settings_json(after->queue));
+    return session.print(
+        answer, cat(printable(name), " ", limits_text(after->keep, is_topic), "\n",
+                    changes.empty() ? "" : cat("  ", queue_settings_text(after->queue), "\n")));
   });
 }
 
@@ -213,13 +232,15 @@ ExitCode print_events(Session& session, const Agent& agent, const std::string& p
     if (!event) {
       if (const std::uint64_t now = source.skipped(); lines.empty() && now > skipped) {
         session.tell(cat(printable(pattern), ": ",
-                         plural(now - std::exchange(skipped, now), "event"),
-                         " lost; next: ringroad cluster losses"));
+                         gap_text(options.kind, now - std::exchange(skipped, now), true)));
         if (kept && next + skipped > kept->last) break;
       }
       // The rest may have been dropped meanwhile.
       const bool is_quiet = kept && lines.empty() && !until.is_over(session);
-      is_last = is_quiet && !has_more(find_stream(session, agent, options.kind, pattern));
+      is_last =
+          is_quiet && !(options.kind == DIST_AGENT_DEAD_LETTERS
+                            ? has_dead_letter(agent, pattern, next, kept->last, options.timeout)
+                            : has_more(find_stream(session, agent, options.kind, pattern)));
       flush();
       continue;
     }
@@ -230,7 +251,8 @@ ExitCode print_events(Session& session, const Agent& agent, const std::string& p
     next = event->position() + 1;
     if (event->missed() != 0 && !opens_copy) {
       flush();
-      session.tell(cat(printable(event->name()), ": missed ", plural(event->missed(), "event")));
+      session.tell(
+          cat(printable(event->name()), ": ", gap_text(options.kind, event->missed(), false)));
     }
     if (options.follower.empty()) {
       lines += printer.line_of(*event);
