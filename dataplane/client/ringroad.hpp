@@ -515,6 +515,7 @@ struct StreamInfo {
   std::string slowest;
   std::uint64_t delayed = 0;  // of the waiting jobs, those that are not due
   QueueSettings queue = {};
+  std::uint64_t deleted = 0;  // of a queue or dead letters: positions that are gone since `first`
 };
 
 // Where a follower begins.
@@ -655,7 +656,8 @@ inline StreamInfo info_of(const dist_agent_stream_info_t& stream) {
           .slowest = stream.slowest,
           .delayed = stream.delayed,
           .queue = {queue.is_paused, queue.rate, Duration(queue.backoff_ms),
-                    Duration(queue.backoff_max_ms), Duration(queue.results_ms)}};
+                    Duration(queue.backoff_max_ms), Duration(queue.results_ms)},
+          .deleted = stream.deleted};
 }
 
 // Visitors for the library. `context` is a Collector of StreamInfo or of JobInfo.

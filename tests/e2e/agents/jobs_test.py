@@ -174,6 +174,7 @@ def dead_letters_are_listed_in_pages_and_handled_singly(sh):
     assert letters.out == ["a", "c"] and "lost" not in letters.text(), letters.tail()
     sh.run("ringroad queue work bad -c 1 cat")
     assert sh.out(f"ringroad queue result bad {job + 1} --wait") == ["b"]
+    assert sh.row("queue", "bad")["dead"] == 2
 
 
 def a_hung_command_is_stopped(sh):

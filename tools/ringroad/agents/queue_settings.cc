@@ -87,7 +87,7 @@ std::string span_text(Duration time) {
 }
 
 std::uint64_t dead_letter_count(const StreamInfo& letters) {
-  return letters.last + 1 - letters.first;
+  return letters.last + 1 - letters.first - letters.deleted;
 }
 
 }  // namespace ringroad::cli
