@@ -35,6 +35,7 @@ class Dispatch {
  public:
   Dispatch(const Stream& queue, LeaseId lease, Nanos now, Level level)
       : rules_(queue.rules), lease_(lease), now_(now), excuses_(level >= kLevelResults) {
+    has_workers_ = !queue.workers.empty();
     has_healthy_peer_ = std::ranges::any_of(queue.workers, [lease](const auto& other) {
       return other.first != lease && !is_failing(other.second);
     });
@@ -58,6 +59,8 @@ class Dispatch {
       return ready.excused < kExcusedMax && waited >= std::max(pause, kHeadStart);
     }
     if (is_limited() && ready.attempts > 0) return waited >= seconds(600);
+    // Without a known worker, no reading of the clock would announce the head start's end.
+    if (excuses_ && !has_workers_) return true;
     return lease_ == kNoLease || ready.returned_by != lease_ ||
            waited >= (has_healthy_peer_ && !excuses_ ? seconds(2) : kHeadStart);
   }
@@ -78,7 +81,7 @@ class Dispatch {
   Nanos now_;
   bool excuses_;
   WorkerRecord own_;
-  bool has_healthy_peer_ = false;
+  bool has_workers_ = false, has_healthy_peer_ = false;
 };
 
 }  // namespace ringroad::machine
