@@ -318,9 +318,10 @@ void RegistryClient::on_opening_ended(Place opening) {
     has_ended_.reset();
     return;
   }
-  const bool may_pass = ran_out_of_time(call.end.error) || call.end.error == hindrance_;
+  const bool is_passing = ran_out_of_time(call.end.error) || call.end.error == hindrance_ ||
+                          is_due_to_restart(call.end.error);
   for (const Place place : std::deque(unnumbered_)) {
-    if (may_pass && calls_[place].deadline > call.deadline) continue;
+    if (is_passing && calls_[place].deadline > call.deadline) continue;
     end(place, call.end.error, call.end.body);
   }
 }
@@ -380,6 +381,7 @@ void RegistryClient::on_unsent(dist_registry_error_t error, Nanos now) {
 }
 
 void RegistryClient::on_lost() {
+  is_node_restarting_ = true;
   for (Place place = 0; place < calls_.size(); ++place) {
     if (calls_[place].state != State::kSent) continue;
     calls_[place].may_be_done = true;
@@ -416,6 +418,7 @@ void RegistryClient::on_reply(machine::Bytes bytes, Nanos now) {
     return on_refusal(*place, error_of(header.outcome), now, body);
   }
   if (calls_[*place].verb != RegistryVerb::kAsk) return end(*place, DIST_REGISTRY_OK, body);
+  if (calls_[*place].consistency != DIST_REGISTRY_STALE) is_node_restarting_ = false;
   on_answer(*place, body, now);
 }
 
@@ -440,11 +443,17 @@ void RegistryClient::on_restore() {
   }
 }
 
+// A node that has just started reaches no quorum until its links are up.
+bool RegistryClient::is_due_to_restart(dist_registry_error_t error) const {
+  return options_.outlasts_restarts && (error == DIST_REGISTRY_DRAINING ||
+                                        (error == DIST_REGISTRY_NO_QUORUM && is_node_restarting_));
+}
+
 void RegistryClient::on_refusal(Place place, dist_registry_error_t error, Nanos now,
                                 machine::Bytes body) {
   Call& call = calls_[place];
-  const bool may_pass =
-      (options_.insists && error != DIST_REGISTRY_BAD_REQUEST) || ran_out_of_time(error);
+  const bool may_pass = (options_.insists && error != DIST_REGISTRY_BAD_REQUEST) ||
+                        ran_out_of_time(error) || is_due_to_restart(error);
   if (!may_pass || now + kPause >= call.deadline) return end(place, error, body);
   call.may_be_done |= is_doubtful(error);
   if (error == DIST_REGISTRY_TIMED_OUT && call.doublings < kDoublingsMax) ++call.doublings;

@@ -62,6 +62,8 @@ class RegistryClient {
     Nanos patience = seconds(1);
     Nanos grace = milliseconds(100);  // for the way of a reply, beyond any patience or deadline
     bool insists = false;             // also asks again after refusals that may pass, as a full log
+    // Also asks again while the node is drained, and until it has a quorum after its restart.
+    bool outlasts_restarts = false;
   };
   // Not for a driver's questions.
   static constexpr std::uint64_t kNoTag = ~std::uint64_t{0};
@@ -169,6 +171,7 @@ class RegistryClient {
   void number_writes();
   void on_opening_ended(Place opening);
 
+  bool is_due_to_restart(dist_registry_error_t error) const;
   void on_refusal(Place place, dist_registry_error_t error, Nanos now, machine::Bytes body = {});
   void on_restore();
   void on_answer(Place place, machine::Bytes body, Nanos now);
@@ -184,6 +187,7 @@ class RegistryClient {
   // Why the first of `queued_` was not sent, and when it is tried again.
   dist_registry_error_t hindrance_ = DIST_REGISTRY_OK;
   Nanos send_again_at_;
+  bool is_node_restarting_ = false;  // it was gone, and has shown no quorum since
 
   std::uint16_t restore_tag_ = 0;  // of the latest reply that had one
   std::uint32_t restores_ = 0;

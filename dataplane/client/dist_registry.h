@@ -160,8 +160,9 @@ DIST_NET_API dist_registry_error_t dist_registry_lease_grant(dist_registry_t* re
 /* As dist_registry_lease_grant(), and the lease is renewed until it is revoked or the handle
  * closed. A thread of the library does that, also while the node is drained, and after it has
  * restarted. The lease ends when the program does. It may end before, if for three quarters of
- * `ttl_ms` the program is halted, or its node is away or has no majority.
- * dist_registry_lease_keep_alive() tells that. */
+ * `ttl_ms` the program is halted, or its node has crashed or is cut off from the majority.
+ * dist_registry_lease_keep_alive() tells that. A node that is stopped on purpose has two minutes
+ * to come back. */
 DIST_NET_API dist_registry_error_t dist_registry_lease_hold(dist_registry_t* registry,
                                                             uint64_t ttl_ms, uint32_t timeout_ms,
                                                             uint64_t* lease);
@@ -323,10 +324,11 @@ typedef enum {
  * now. TRANSFER: this is under way; dist_consensus_status() shows when it is done.
  *
  * A node that is drained refuses new work of its programs: to put keys, to grant leases and to
- * append to the log (DIST_REGISTRY_DRAINING). It hands leadership over, to the most suitable voter
- * that answers; should it be elected again, again. It goes on to answer reads and watches, to keep
- * leases, to delete keys, to vote, and to carry messages between programs. It stays so until it is
- * told to stop, or its dataplane ends. */
+ * append to the log. These calls wait for the drain to end, and return DIST_REGISTRY_DRAINING when
+ * their timeout is over. The node hands leadership over, to the most suitable voter that answers;
+ * should it be elected again, again. It goes on to answer reads and watches, to keep leases, to
+ * delete keys, to vote, and to carry messages between programs. It stays so until it is told to
+ * stop, or its dataplane ends. */
 DIST_NET_API dist_registry_error_t dist_consensus_change(dist_registry_t* registry,
                                                          dist_consensus_change_t change,
                                                          raft_node_id_t node, uint32_t timeout_ms);

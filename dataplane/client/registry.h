@@ -60,7 +60,7 @@ struct dist_registry final : ringroad::client::Forkable {
   std::mutex mutex_;
   bool is_of_parent_ = false;
   dist_net_context_t* context_;
-  ringroad::RegistryClient client_{{}};
+  ringroad::RegistryClient client_{{.outlasts_restarts = true}};
   std::vector<std::byte> body_;
   // Pipelined writes have the tags from 1 on.
   std::vector<std::uint64_t> tokens_;  // by tag - 1

@@ -262,6 +262,29 @@ TEST_F(RegistryClientTest, AWatchLearnsItsPositionFirstAndMovesOnWhileItIsQuiet)
   EXPECT_EQ(next_.number, 3U) << "also after an error";
 }
 
+TEST_F(RegistryClientTest, AWriteWaitsThroughADrainAndARestart) {
+  client_ = RegistryClient({.outlasts_restarts = true});
+  open_session();
+  const auto refuse = [this](RegistryOutcome outcome) {
+    reply(send_one(), outcome);
+    pass(seconds(1));
+  };
+  ask(put("a"), 1);
+  refuse(RegistryOutcome::kDraining);
+  client_.on_lost();
+  refuse(RegistryOutcome::kNoQuorum);
+  answer_all();
+  EXPECT_EQ(ends_.at(1), DIST_REGISTRY_OK);
+
+  ask(put("b"), 2);
+  refuse(RegistryOutcome::kNoQuorum);
+  EXPECT_EQ(ends_.at(2), DIST_REGISTRY_NO_QUORUM) << "a minority still says so at once";
+
+  ask(put("c"), 3, seconds(2));
+  for (int i = 0; i < 3; ++i) refuse(RegistryOutcome::kDraining);
+  EXPECT_EQ(ends_.at(3), DIST_REGISTRY_DRAINING);
+}
+
 TEST_F(RegistryClientTest, APageIsNotAskedForTwiceWhileItsNodeStandsStill) {
   ask({.request = {.kind = Kind::kReadAll}}, 1, seconds(10));
   const Sent page = send_one();
