@@ -69,7 +69,7 @@ void wait_until(const std::function<bool()>& is_done, Nanos most, const sigset_t
   }
 }
 
-// Before the end: another node leads, and no message's outcome stays unknown.
+// Before the end: another node leads, leases are held, and no message's outcome stays unknown.
 void take_leave(Runtime& runtime, consensus::ConsensusThreads* consensus, const sigset_t& signals) {
   if (consensus != nullptr) {
     wait_until([consensus] { return consensus->hand_over(); }, seconds(1), signals);

@@ -56,6 +56,11 @@ std::string describe(const machine::Request& request) {
       return absl::StrCat("record the zone of node ", request.limit);
     case machine::Kind::kLimitState:
       return absl::StrCat("record the memory of node ", request.limit);
+    case machine::Kind::kReportClock:
+      return absl::StrCat("the clock of node ", request.limit);
+    case machine::Kind::kHoldLeases:
+      return absl::StrCat("node ", request.limit,
+                          request.time == Nanos{} ? " is back" : " is about to restart");
     case machine::Kind::kShortenKeyWindow:
       return absl::StrCat("shorten the duplicate window of ", key);
     case machine::Kind::kJumpRevision:

@@ -131,8 +131,9 @@ bool ConsensusThreads::hand_over() {
   const auto drain = [&] {
     for (const Member& member : members_) {
       member.lcore->drain();
-      is_done = is_done && !member.lcore->leads_others();
+      is_done = is_done && !member.lcore->leads_others() && !member.lcore->is_announcing_restart();
     }
+    if (forwarding_.lcore != nullptr && !forwarding_.lcore->announce_restart()) is_done = false;
   };
   return !loop_.call(drain, seconds(1)) || is_done;
 }

@@ -45,8 +45,8 @@ class ConsensusThreads {
   void stop();
   Loop& loop() { return loop_; }
 
-  // Before a stop, so that nobody has to wait for an election: all nodes hand leadership over. Ask
-  // until it returns true: no node leads others any more.
+  // Before a stop, so that nobody has to wait for an election: all nodes hand leadership over. They
+  // also ask the cluster to keep their programs' leases. Call it until it returns true.
   bool hand_over();
 
   // Lines for the operator: first about the start, then about each change that keeps a node from

@@ -1,11 +1,21 @@
 #include "consensus/lcore/forwarding_lcore.h"
 
 #include <algorithm>
+#include <utility>
+#include <vector>
 
+#include "consensus/replica/planned_restart.h"
 #include "dataplane/system/clock.h"
 #include "dataplane/system/random_seed.h"
 
 namespace ringroad::consensus {
+
+namespace {
+
+// No io lcore has this lane.
+constexpr forward::Asker kNodeItself{.lane = UINT8_MAX};
+
+}  // namespace
 
 ForwardingLcore::ForwardingLcore(Node& node, Loop& loop, std::size_t unsent_bytes_max)
     : RegistryLcore(node, loop,
@@ -42,10 +52,27 @@ std::uint32_t ForwardingLcore::poll(Nanos) {
   forwarder_.poll(now, raft::NodeSet{node_.links_up()});
   // Before the replies leave, so that a retry meets the new value.
   is_forwarding_.store(!forwarder_.finds_no_consensus(), std::memory_order_relaxed);
+  has_had_member_ = has_had_member_ || forwarder_.member() != kNoNode;
   member_.store(forwarder_.member(), std::memory_order_relaxed);
   replies_lost_.store(answers_lost_, std::memory_order_relaxed);
   end_pass(taken > 0);
   return static_cast<std::uint32_t>(taken);
+}
+
+bool ForwardingLcore::announce_restart() {
+  if (!has_had_member_ || announcement_ == Announcement::kAnswered) return true;
+  if (std::exchange(announcement_, Announcement::kSent) == Announcement::kSent) return false;
+  const machine::Request request =
+      restart_announcement(node_.config().local_node.node_id, random_seed());
+  std::vector<std::byte> body(machine::encoded_bytes(request));
+  machine::encode(request, body);
+  host::RegistryRequestHeader header{};
+  header.version = host::kRegistryVersion;
+  header.verb = host::RegistryVerb::kAsk;
+  header.patience_ms = 500;
+  forwarder_.submit(kNodeItself, static_cast<std::uint8_t>(Share::kServices), header, body,
+                    monotonic_now());
+  return false;
 }
 
 void ForwardingLcore::on_peer_message(NodeId from, std::span<const std::byte> bytes, Nanos now) {
@@ -61,6 +88,11 @@ void ForwardingLcore::on_request(const ProgramRequest& request, Nanos now) {
 
 void ForwardingLcore::on_reply(const forward::Asker& asker, const host::RegistryReplyHeader& reply,
                                forward::Bytes body) {
+  if (asker.lane == kNodeItself.lane) {
+    const bool is_answered = reply.outcome == host::RegistryOutcome::kDone;
+    announcement_ = is_answered ? Announcement::kAnswered : Announcement::kUnsent;
+    return;
+  }
   const ProgramName to{asker.program, asker.lane, asker.generation};
   if (is_attached(to)) answer(to, reply, body);
 }

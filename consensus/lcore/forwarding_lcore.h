@@ -18,6 +18,9 @@ class ForwardingLcore final : public RegistryLcore {
 
   std::uint32_t poll(Nanos now) override;
   Nanos next_deadline() const override { return forwarder_.next_deadline(); }
+  // Before a stop: asks the cluster to keep the leases of this node's programs. Call it until it
+  // returns true.
+  bool announce_restart();
   // From any thread: the member that serves this node, or kNoNode.
   NodeId member() const { return member_.load(std::memory_order_relaxed); }
   // From any thread: replies that found no buffer. Their programs ask again.
@@ -39,6 +42,8 @@ class ForwardingLcore final : public RegistryLcore {
                 forward::Bytes body);
 
   forward::Forwarder forwarder_;
+  bool has_had_member_ = false;
+  enum class Announcement : std::uint8_t { kUnsent, kSent, kAnswered } announcement_{};
   std::atomic<bool> is_forwarding_ = true;
   std::atomic<NodeId> member_ = kNoNode;
   std::atomic<std::uint64_t> replies_lost_ = 0;

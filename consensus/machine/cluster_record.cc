@@ -30,6 +30,7 @@ void begin_new_history(State& state, Bytes backup_id, raft::NodeSet members) {
   origin.add(backup_id);
   origin.add(std::as_bytes(std::span(&members, 1)));
   state.cluster = {.origin = origin.value() | 1, .number_base = state.cluster.number_base};
+  state.registry.absences() = {};
   // So a client learns of the restore before any of its writes takes effect.
   while (state.sessions.size() > 0) state.sessions.remove(state.sessions.last());
   state.level = std::max(state.level, kLevelBounds);
@@ -77,12 +78,29 @@ Answer Machine::limit_state(const Request& request) {
   return {};
 }
 
+// With a time, the node is about to stop. Without one, it is back.
+Answer Machine::hold_leases(const Request& request) {
+  Absences& absences = state_->registry.absences();
+  const NodeId node{static_cast<std::uint16_t>(request.limit)};
+  const auto run = static_cast<std::uint32_t>(request.after);
+  if (request.time != Nanos{}) {
+    absences.begin(node, run, state_->uptime() + request.time);
+  } else if (absences.by_node.at(node.value).run == run) {
+    absences.end(node, state_->uptime());
+  }
+  return {};
+}
+
 void Machine::note_members(raft::EntryId entry, raft::NodeSet members) {
   ClusterRecord& cluster = state_->cluster;
   if (is_halted_ || cluster.history == 0) return;
   ++cluster.changes;
   cluster.latest_change = entry;
-  for (const NodeId id : cluster.described - members) cluster.members.at(id.value) = {};
+  for (const NodeId id : cluster.described - members) {
+    cluster.members.at(id.value) = {};
+    state_->registry.absences().end(id, state_->uptime());
+  }
+  cluster.clocks.calibrated = cluster.clocks.calibrated & members;
   cluster.described = cluster.described & members;
   follow_smallest_member(*state_);
 }

@@ -7,6 +7,7 @@
 
 #include "consensus/core/entry.h"
 #include "consensus/core/node_set.h"
+#include "consensus/machine/downtime.h"
 #include "consensus/machine/ids.h"
 
 namespace ringroad::machine {
@@ -38,6 +39,7 @@ struct ClusterRecord {
   // The members that have written their facts in this history. Others' facts are empty.
   raft::NodeSet described;
   std::array<MemberFacts, kNodesMax + 1> members{};  // by node id
+  WallClocks clocks;                                 // from level 7 on
 
   // Restored, and the members have yet to agree on an id.
   bool awaits_name() const { return origin != 0 && history == 0; }

@@ -1,4 +1,4 @@
-// Ends leases and sessions that their owners no longer renew. Times are on the cluster's clock,
+// Ends leases and sessions that their owners no longer renew. Times are the cluster's uptime,
 // which is replicated data: it stands still until the leader has a reading of its own committed.
 //
 // A renewal is not dated by the clock as it stands, which may be far behind; it is dated by the
@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "absl/container/btree_set.h"
+#include "consensus/machine/absences.h"
 #include "consensus/machine/shares.h"
 #include "consensus/machine/snapshot_map.h"
 #include "dataplane/base/check.h"
@@ -88,6 +89,19 @@ class Deadlines {
   // The first to end at `now` or before.
   bool any_due(Nanos now) const { return !ends_.empty() && ends_.begin()->first <= now; }
   Id first_due() const { return ends_.begin()->second; }
+  // Gives the first due record more time if its holder's node is restarting. False: it has to end.
+  bool extend_first_due(Nanos now, const Absences& absences) {
+    constexpr Nanos kGraceMax = seconds(60);
+    if (absences.nodes.empty()) return false;  // a lookup would count as work
+    const auto at = map_.find(first_due());
+    const Nanos until = absences.protects_until(at->second.time_to_live, kGraceMax);
+    if (until <= now) return false;
+    ends_.erase(ends_.begin());
+    Record& record = map_.change(at);
+    record.expires_at = std::min(until, now + record.time_to_live);
+    ends_.insert({record.expires_at, at->first});
+    return true;
+  }
 
  private:
   void count(const Record& record, std::int64_t sign) {

@@ -17,7 +17,7 @@ struct GroupRecord {
   std::uint64_t remaining = 0, counted_end = 1;
   // From level 6 on. If not empty, `remaining` lacks this subject and all later ones.
   Blob uncounted_subject = {};
-  Nanos expires_at = kNever, subscribed_until = {};
+  Nanos expires_at = kNever, subscribed_until = {};  // in uptime (downtime.h)
   bool is_contended = false;
   // These follow from PendingRecords.
   std::uint64_t pending = 0, repeated = 0;
@@ -54,7 +54,7 @@ class GroupRecords : public StreamTable<NameInStream, GroupRecord, NameInStreamL
 struct PendingRecord {
   std::uint64_t number = 0;  // of its first delivery
   std::uint32_t attempts = 0;
-  Nanos due = {};  // 0: it is ready to be delivered again
+  Nanos due = {};  // in uptime; 0: it is ready to be delivered again
 };
 
 struct GroupPosition {

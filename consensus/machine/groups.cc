@@ -71,7 +71,7 @@ GroupItem GroupView::describe(Nanos now) const {
                  .pending = group_.pending,
                  .repeated = group_.repeated,
                  .remaining = stream_.is_indexed() ? group_.remaining : unread,
-                 .has_subscriber = group_.subscribed_until > now + kClockStep,
+                 .has_subscriber = group_.subscribed_until > tables_.uptime(now) + kClockStep,
                  .is_contended = group_.is_contended};
   if (const std::uint64_t first = tables_.pending.first_from(key(0))) {
     item.floor_number = tables_.pending.find(key(first))->number - 1;
@@ -214,7 +214,7 @@ void Group::configure(const GroupDeclaration& declaration, bool is_new) {
 }
 
 void Group::on_use() {
-  tables_.groups.renew(group_, now_);
+  tables_.groups.renew(group_, tables_.uptime(now_));
   move_follower();
 }
 
@@ -358,7 +358,7 @@ Nanos Group::due_of(std::uint32_t attempt) const {
   const std::size_t step = std::clamp<std::size_t>(attempt, 1, timeouts.size() / 8) - 1;
   const auto timeout =
       std::min<std::uint64_t>(load_le<std::uint64_t>(&timeouts[8 * step]), kKeptTimeMax.count);
-  return now_ + Nanos{static_cast<std::int64_t>(timeout)} + kClockStep;
+  return tables_.uptime(now_) + Nanos{static_cast<std::int64_t>(timeout)} + kClockStep;
 }
 
 void Group::add_pending(std::uint64_t position, const PendingRecord& row) {
@@ -501,7 +501,7 @@ void Group::settle_one(const Settlement& settlement) {
   if (!row) return;
   if (attempt != 0 && attempt != row->attempts) return add_pending(position, *row);
   if (verdict == Verdict::kWorking || delay > Nanos{}) {
-    row->due = delay > Nanos{} ? now_ + delay + kClockStep : due_of(row->attempts);
+    row->due = delay > Nanos{} ? tables_.uptime(now_) + delay + kClockStep : due_of(row->attempts);
     return add_pending(position, *row);
   }
   if (verdict == Verdict::kUntried && row->due != Nanos{} && row->attempts > 0) --row->attempts;

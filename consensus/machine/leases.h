@@ -27,6 +27,10 @@ class Leases : public Deadlines<LeaseId, Lease> {
   void detach(LeaseId id, const Blob& key);
   // The first of its keys in order; nullptr when it has none.
   const Blob* first_key(LeaseId id) const;
+  // Whether the jobs of that lease are safe from their timeouts, because its node is restarting.
+  bool is_restarting(LeaseId id, Nanos uptime) const;
+
+  Absences absences;
 
  private:
   using Attached = std::pair<LeaseId, Blob>;

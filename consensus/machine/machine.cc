@@ -55,6 +55,8 @@ Answer Machine::execute(const Request& request, Index index, Term term) {
       return describe_member(request);
     case Kind::kLimitState:
       return limit_state(request);
+    case Kind::kReportClock:
+      return report_clock(request, term);
     case Kind::kTakeDigest:
       return {};  // the replica's work
     case Kind::kOpenSession:
@@ -102,6 +104,8 @@ Answer Machine::execute_once(const Request& request, Index index) {
                            .value};
     case Kind::kJumpRevision:
       return jump_revision(request);
+    case Kind::kHoldLeases:
+      return hold_leases(request);
     case Kind::kPutWhile: {
       const KeyRecord* const guard = registry.keys().find(request.end);
       const bool holds = guard != nullptr && guard->created == request.revision;
@@ -114,13 +118,14 @@ Answer Machine::execute_once(const Request& request, Index index) {
 
 Answer Machine::advance_clock(const Request& request, Term term) {
   if (request.term != term) return {.status = Status::kStale};
-  state_->clock = std::max(state_->clock, request.time);
-  state_->registry.on_clock(state_->clock);
-  state_->sessions.on_clock(state_->clock);
+  const Nanos clock = std::min(request.time + state_->streams.tables().downtime, kClockMax);
+  state_->clock = std::max(state_->clock, clock);
+  state_->registry.on_clock(state_->uptime());
+  state_->sessions.on_clock(state_->uptime(), state_->registry.absences());
   state_->streams.on_clock(state_->clock, state_->registry.leases());
   continue_tasks(*state_);
   has_backlog_ = state_->work().has_postponed();
-  return {.value = static_cast<std::uint64_t>(state_->clock.count)};
+  return {.value = static_cast<std::uint64_t>(state_->uptime().count)};
 }
 
 Answer Machine::raise_level(const Request& request) {

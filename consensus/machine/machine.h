@@ -19,7 +19,8 @@
 // with the state's clock as it was when it had applied the first entry of its own term, plus its
 // own time since then. It takes the reading before it proposes what came in since the last one. A
 // reading whose term is not that of its entry is refused, and the clock never goes back. Why
-// nothing ends early by this: deadlines.h.
+// nothing ends early by this: deadlines.h. These readings are the cluster's uptime. From level 7
+// on, streams also count its downtime (downtime.h).
 #pragma once
 
 #include <memory>
@@ -62,7 +63,8 @@ class Machine {
 
   bool is_halted() const { return is_halted_; }
   Index applied() const { return state_->applied; }
-  Nanos cluster_time() const { return state_->clock; }
+  // The leader's latest reading.
+  Nanos cluster_time() const { return state_->uptime(); }
   Level level() const { return state_->level; }
   // When these move there is something new for watchers and subscribers.
   Revision revision() const { return state_->registry.revision(); }
@@ -82,6 +84,9 @@ class Machine {
   Answer jump_revision(const Request& request);
   Answer describe_member(const Request& request);
   Answer limit_state(const Request& request);
+  Answer hold_leases(const Request& request);
+  // downtime.cc
+  Answer report_clock(const Request& request, Term term);
 
   Level known_;
   bool is_halted_ = false, has_backlog_ = false;

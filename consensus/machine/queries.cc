@@ -116,7 +116,7 @@ Result read_log(const ApplicationLog& log, const Request& request, AnswerWriter&
 template <typename Record>
 Nanos time_left(const State& state, const Record& record) {
   return record.expires_at == kNever ? record.time_to_live
-                                     : std::max(record.expires_at - state.clock, Nanos{0});
+                                     : std::max(record.expires_at - state.uptime(), Nanos{0});
 }
 
 Answer lease_left(const State& state, const Request& request) {

@@ -145,9 +145,9 @@ void Queue::give_out(const Taken& jobs, LeaseId lease, std::uint32_t ticket,
       jobs.first == queue_.next && !tables_.tasks.has(queue_.id, TaskKind::kAdvanceQueue);
   tables_.work.add(jobs.count * kLookupWork);
   for (std::uint64_t at = jobs.first; at < jobs.first + jobs.count; ++at) {
-    queue_.held.insert(queue_.held.end(), {at,
-                                           {jobs.attempt, lease, now_ + queue_.keep.patience,
-                                            ticket, at - jobs.first < starting}});
+    queue_.held.insert(
+        queue_.held.end(),
+        {at, {jobs.attempt, lease, timeout_at(), ticket, at - jobs.first < starting}});
     if (auto record = are_new ? std::nullopt : tables_.jobs.take({queue_.id, at})) {
       record->phase = Phase::kHeld;
       tables_.jobs.add({queue_.id, at}, *std::move(record));
@@ -183,7 +183,7 @@ bool Queue::settle(const Settlement& job, LeaseId lease, std::uint64_t pieces_by
   }
   if (job.verdict == Verdict::kWorking || job.verdict == Verdict::kWaiting) {
     hold.has_started = job.verdict == Verdict::kWorking;
-    hold.due = now_ + queue_.keep.patience;
+    hold.due = timeout_at();
     return true;
   }
   const bool has_failed = job.verdict == Verdict::kFailed || job.verdict == Verdict::kRetry;

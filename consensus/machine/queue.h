@@ -61,6 +61,7 @@ class Queue {
   JobRecord after_failure(JobRecord job, const Settlement& failure, LeaseId worker, Index command);
   void use_credit(std::int64_t starts);
   void erase(PositionRange range, std::uint64_t pieces_bytes);
+  Nanos timeout_at() const { return tables_.uptime(now_) + queue_.keep.patience; }
   void advance_next();
   void count(LeaseId worker, Outcome outcome);
 

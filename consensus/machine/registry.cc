@@ -211,11 +211,18 @@ void Registry::end_lease(LeaseId id, EventType why) {
   history_.trim(*limits_);
 }
 
+// A stopped node's services must not stay listed. Its control process registers them again.
+bool Registry::is_of_services(LeaseId id) const {
+  const Blob* const key = leases_.first_key(id);
+  return key != nullptr && text_in(key->bytes()).starts_with(kServiceKeys);
+}
+
 void Registry::on_clock(Nanos now) {
   leases_.on_clock(now);
   std::uint64_t deleted = 0;
   for (std::uint32_t i = 0; i < kExpirationsMax && leases_.any_due(now); ++i) {
     const LeaseId id = leases_.first_due();
+    if (!is_of_services(id) && leases_.extend_first_due(now, absences())) continue;
     deleted += leases_.find(id)->keys;
     end_lease(id, EventType::kExpire);
     if (deleted >= kDeletesMax) return;
@@ -246,6 +253,12 @@ void Leases::detach(LeaseId id, const Blob& key) {
 const Blob* Leases::first_key(LeaseId id) const {
   const auto at = attached_.lower_bound(Attached{id, Blob()});
   return at == attached_.end() || at->first != id ? nullptr : &at->second;
+}
+
+bool Leases::is_restarting(LeaseId id, Nanos uptime) const {
+  constexpr Nanos kGraceMax = seconds(5);
+  const Lease* const lease = absences.nodes.empty() ? nullptr : find(id);
+  return lease != nullptr && uptime < absences.protects_until(lease->time_to_live, kGraceMax);
 }
 
 Lease& Leases::change(LeaseId id) {

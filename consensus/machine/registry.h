@@ -18,6 +18,8 @@ class Registry {
   const KeyTable& keys() const { return keys_; }
   const Leases& leases() const { return leases_; }
   const History& history() const { return history_; }
+  const Absences& absences() const { return leases_.absences; }
+  Absences& absences() { return leases_.absences; }
 
   // Commands, as Request describes them.
   Answer put(const Request& request);
@@ -48,6 +50,7 @@ class Registry {
   Answer store(KeyTable::Place place, Bytes key, Bytes value, LeaseId lease);
   // Returns the place of the next key.
   KeyTable::Place erase_at(KeyTable::Place place, EventType why);
+  bool is_of_services(LeaseId id) const;
   void end_lease(LeaseId id, EventType why);
 
   const Limits* limits_;

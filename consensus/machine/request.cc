@@ -2,6 +2,8 @@
 
 #include <bit>
 
+#include "consensus/machine/absences.h"
+#include "consensus/machine/downtime.h"
 #include "consensus/machine/index_items.h"
 #include "dataplane/base/coder.h"
 #include "dataplane/base/limits.h"
@@ -271,8 +273,15 @@ bool cluster_body_makes_sense(const Request& r) {
   if (r.kind == Kind::kJumpRevision) {
     return uses(0, kRevision | kTime | kLimit) && r.time >= Nanos{} && r.limit <= 1;
   }
-  if (r.kind == Kind::kReportClock || r.kind == Kind::kHoldLeases)
-    return uses(kLimit, kTime | kId | kAt | kRevision) && r.time >= Nanos{} && r.limit <= kNodesMax;
+  if (r.kind == Kind::kReportClock) {
+    return uses(kLimit | kId, kTime | kAt | kRevision) && r.limit <= kNodesMax &&
+           r.time >= Nanos{} && r.time < kClockMax &&
+           r.revision.value <= static_cast<std::uint64_t>(ClockReport::kLastOfTerm);
+  }
+  if (r.kind == Kind::kHoldLeases) {
+    return uses(kLimit | kId, kTime) && r.limit <= kNodesMax && r.after <= UINT32_MAX &&
+           r.time >= Nanos{} && r.time <= kAbsenceMax;
+  }
   if (r.kind == Kind::kNameHistory) return uses(kId, kTime) && r.time >= Nanos{};
   return r.kind == Kind::kTakeDigest ? uses(0, 0) : uses(kLimit, kId) && r.limit <= kNodesMax;
 }

@@ -98,8 +98,10 @@
 //   list queues    the rules and delayed jobs of those in [key, end), limit
 //   await ends     value: ids of jobs. Tells those that the queue no longer has
 //   read stream    of kept results, with `revision`: `lease` is that job's id
-//   report clock   limit: the member; `time`: its wall clock, in ns since 1970
-//   hold leases    limit: a node that is about to restart. Its leases last for `time` at least
+//   report clock   limit: the member; after: the term; `time`: its wall clock, in ns since 1970.
+//                  `revision` and `position`: see ClockReport (downtime.h)
+//   hold leases    limit: a node; after: its run. It is away for `time` at most (absences.h).
+//                  Without `time`, it is back. A member takes it only from that node itself
 //
 // `delete` and `watch` mean one key, or with kRange all of [key, end), where an empty end is the
 // end of everything; `range` always does. A limit of 0 is the most there is.

@@ -46,9 +46,11 @@ Answer Sessions::close(ClientId id) {
   return {.status = remove(id) ? Status::kOk : Status::kSessionUnknown};
 }
 
-void Sessions::on_clock(Nanos now) {
+void Sessions::on_clock(Nanos now, const Absences& absences) {
   Deadlines::on_clock(now);
-  for (std::uint32_t i = 0; i < kExpirationsMax && any_due(now); ++i) remove(first_due());
+  for (std::uint32_t i = 0; i < kExpirationsMax && any_due(now); ++i) {
+    if (!extend_first_due(now, absences)) remove(first_due());
+  }
 }
 
 }  // namespace ringroad::machine

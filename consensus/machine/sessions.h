@@ -64,7 +64,7 @@ class Sessions : public Deadlines<ClientId, Session> {
     session->remember(request.number, answer);
     return answer;
   }
-  void on_clock(Nanos now);
+  void on_clock(Nanos now, const Absences& absences);
 
  private:
   const Limits* limits_;

@@ -30,7 +30,10 @@ SnapshotHeader header_of(const State& s) {
                      s.registry.keys().map().size(), s.registry.history().events().size(),
                      s.log.entries().size(), s.streams.map().size(), s.streams.tables().rows()},
           .cluster = s.cluster,
-          .turns = s.streams.turns()};
+          .turns = s.streams.turns(),
+          .downtime = s.streams.tables().downtime,
+          .resumed_at = s.streams.tables().resumed_at,
+          .absences = s.registry.absences()};
 }
 
 // Calls `with` for the row's record. `previous` gives the position of the entry before that one

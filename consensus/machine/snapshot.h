@@ -16,7 +16,8 @@
 //                  cluster's record follows: history 8, named at 8, origin 8, number base 8,
 //                  changes 4, zero 4, the latest one's term 8 and index 8, the described members 8,
 //                  and for each of them: zone 8. From level 6 on: each one's limit of the state 8,
-//                  and the turns of streams 3 x 8
+//                  and the turns of streams 3 x 8. From level 7 on: downtime 8, resumed at 8, and
+//                  the members' wall clocks and the absences (snapshot_time.h)
 //   leases         id 8, time to live 8, expires at 8
 //   sessions       id 8, time to live 8, expires at 8, answered 8, highest 8, count 4, zero 4, and
 //                  for each answer: number 8, status 1, more 1, zero 2, count 4, revision 8, value
@@ -85,6 +86,8 @@ struct SnapshotHeader {
   std::array<std::uint64_t, kCounts> counts{};  // from kLeases on
   ClusterRecord cluster;
   Streams::Turns turns{};
+  Nanos downtime, resumed_at;
+  Absences absences;
 
   std::uint64_t count(Section s) const {
     return counts[static_cast<std::size_t>(s) - static_cast<std::size_t>(Section::kLeases)];

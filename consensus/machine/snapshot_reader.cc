@@ -136,6 +136,9 @@ SnapshotReader::Taken SnapshotReader::take_header(Bytes& rest) {
     state_->cluster = h.cluster;
     follow_smallest_member(*state_);
     state_->streams.turns() = h.turns;
+    state_->streams.tables().downtime = h.downtime;
+    state_->streams.tables().resumed_at = h.resumed_at;
+    state_->registry.absences() = h.absences;
     state_->registry.revision_ = h.revision;
     state_->registry.history_.set_compacted(h.compacted);
     state_->log.entries().start_at(h.log_first.value);
@@ -207,7 +210,7 @@ bool SnapshotReader::load_lease(const LeaseItem& item) {
   if (!is_next || item.id == kNoLease || item.id.value > highest_id()) return false;
   const Lease& lease = item.lease;
   if (!is_time_to_live(lease.time_to_live) ||
-      !is_deadline(lease.expires_at, lease.time_to_live, header_.clock)) {
+      !is_deadline(lease.expires_at, lease.time_to_live, state_->uptime())) {
     return false;
   }
   leases.add(item.id, lease);
@@ -220,7 +223,7 @@ bool SnapshotReader::load_session(SessionItem& item) {
   const bool is_next = sessions.map().size() == 0 || sessions.last() < item.id;
   if (!is_next || item.id == kNoClient || item.id.value > highest_id()) return false;
   if (!is_time_to_live(session.time_to_live) ||
-      !is_deadline(session.expires_at, session.time_to_live, header_.clock)) {
+      !is_deadline(session.expires_at, session.time_to_live, state_->uptime())) {
     return false;
   }
   // The highest is remembered unless the client has its answer.

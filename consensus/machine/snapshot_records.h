@@ -3,6 +3,7 @@
 #pragma once
 
 #include "consensus/machine/snapshot.h"
+#include "consensus/machine/snapshot_time.h"
 #include "dataplane/base/coder.h"
 
 namespace ringroad::machine {
@@ -60,9 +61,7 @@ void code(C& c, R& r) {
   c.zeros(4);
   code_id(c, r.latest_change.term);
   code_id(c, r.latest_change.index);
-  std::uint64_t described = r.described.bits();
-  c.number(described);
-  if constexpr (C::kReads) r.described = raft::NodeSet{described};
+  code_nodes(c, r.described);
   for (const NodeId id : r.described) c.number(r.members[id.value].zone);
 }
 
@@ -89,6 +88,7 @@ void code(C& c, H& h) {
     if constexpr (C::kReads) c.require(bytes <= kUnlimited);
   }
   for (auto* turn : {&h.turns.workers, &h.turns.sweeps, &h.turns.tasks}) code_id(c, *turn);
+  if (h.level >= kLevelResults) code_times(c, h);
 }
 
 template <typename C, Coded<LeaseItem> L>

@@ -21,13 +21,15 @@ struct State {
   Limits limits;
   Level level = kLevelFirst;
   Index applied;
-  Nanos clock;
+  Nanos clock;  // includes the downtime
   ClusterRecord cluster;
   Streams streams;
   Registry registry{limits, streams.tables().shares, work()};
   Sessions sessions{limits, streams.tables().shares};
   ApplicationLog log;
 
+  // The time of leases and sessions (downtime.h).
+  Nanos uptime() const { return streams.tables().uptime(clock); }
   // Of the whole state.
   const Shares& shares() const { return streams.tables().shares; }
   Work& work() const { return streams.tables().work; }

@@ -20,7 +20,7 @@ inline constexpr std::size_t kLostRangesMax = 4096;
 struct JobHold {
   std::uint32_t attempt = 0;
   LeaseId lease;
-  Nanos due;
+  Nanos due;  // in uptime (downtime.h)
   // From level 4 on.
   std::uint32_t ticket = 0;  // tells this hold from the worker's earlier ones of the job
   bool has_started = true;   // so `attempt` counts

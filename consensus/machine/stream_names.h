@@ -21,6 +21,7 @@ constexpr bool has_job_ids(std::string_view stream) {
 inline constexpr std::string_view kBucketSubjects = "$KV.", kBucketKeys = "nats/kv/";
 // The gateway's records of consumers, and the keys of services and agents.
 inline constexpr std::string_view kConsumerKeys = "nats/consumers/", kSystemKeys = "ringroad/";
+inline constexpr std::string_view kServiceKeys = "ringroad/service/";
 
 // "$KV.notes."; empty if the stream is no bucket.
 constexpr std::string_view bucket_subjects_of(std::string_view stream) {

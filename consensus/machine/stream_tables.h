@@ -147,7 +147,11 @@ struct StreamTables {
   GroupRecords groups;
   PendingRecords pending;
   Tasks tasks;
+  // From level 7 on (downtime.h): of all outages, and the clock after the latest one.
+  Nanos downtime, resumed_at;
 
+  // For the timeouts of workers and consumers, which can do nothing while the cluster is down.
+  Nanos uptime(Nanos clock) const { return clock - downtime; }
   std::uint64_t rows() const;
   // These two leave out tasks, which end by themselves.
   bool has_rows(StreamId stream) const;

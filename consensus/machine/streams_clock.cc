@@ -76,6 +76,15 @@ void Streams::check_stream(const Blob& name, Nanos now, const Leases& leases) {
     });
     return;
   }
+  if (old.keep.is_temporary && due_of(old, level_) < tables_.resumed_at + old.keep.age_max) {
+    // Its owner could not use it during the outage, so its age starts again.
+    change(at, [&](Stream& stream) {
+      stream.used_at = std::max(stream.used_at, tables_.resumed_at);
+      for (Stream::Span& span : stream.spans) span.ended = std::max(span.ended, tables_.resumed_at);
+      return Answer{};
+    });
+    return;
+  }
   if (old.spans.empty()) {
     erase(at);
     return;
@@ -126,7 +135,7 @@ void Streams::expire_index_rows(Nanos now) {
   }
   tables_.work.ensure();
   for (std::uint32_t i = 0; i < kRowsPerReading; ++i) {
-    const auto key = tables_.pending.first_due(now);
+    const auto key = tables_.pending.first_due(tables_.uptime(now));
     if (!key || !tables_.work.allows_more()) break;
     const auto time_out = [&, row = key->second](Stream& stream) {
       const auto group = tables_.groups.with_id(row.group);
@@ -141,7 +150,7 @@ void Streams::expire_index_rows(Nanos now) {
   }
   tables_.work.ensure();
   for (std::uint32_t i = 0; i < kExpirationsMax; ++i) {
-    const auto group = tables_.groups.first_idle(now);
+    const auto group = tables_.groups.first_idle(tables_.uptime(now));
     if (group == tables_.groups.map().end() || !tables_.work.allows_more()) break;
     const auto remove = [&](Stream& stream) { Group(stream, tables_, news_, now, group).remove(); };
     if (!change_owner(group->first.first, remove)) tables_.groups.erase(group);

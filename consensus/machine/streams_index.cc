@@ -216,8 +216,8 @@ Answer Streams::use_group(Map::Iterator at, const Request& request, Nanos now) {
   const auto found = tables_.groups.map().find(std::pair{at->second.id, request.end});
   if (found == tables_.groups.map().end()) return {.status = Status::kNotFound};
   GroupRecord& record = tables_.groups.map().change(found);
-  tables_.groups.renew(record, now);
-  if (request.time != Nanos{}) record.subscribed_until = now + request.time;
+  tables_.groups.renew(record, tables_.uptime(now));
+  if (request.time != Nanos{}) record.subscribed_until = tables_.uptime(now) + request.time;
   if (request.kind == Kind::kAcknowledge && request.value.empty()) return {};
   if (request.kind == Kind::kDeliver &&
       (record.id != request.after || record.deliveries != request.revision.value)) {

@@ -13,11 +13,14 @@ namespace ringroad::machine {
 namespace {
 
 // Most jobs in a row have one worker, so its lease is looked up once.
-std::vector<std::uint64_t> lost_jobs(const Stream& queue, Nanos now, const Leases& leases) {
+std::vector<std::uint64_t> lost_jobs(const Stream& queue, Nanos uptime, const Leases& leases) {
   std::vector<std::uint64_t> lost;
-  LeaseId living;
+  LeaseId living, restarting;
   for (const auto& [position, hold] : queue.held) {
-    if (hold.due <= now || (hold.lease != living && leases.find(hold.lease) == nullptr)) {
+    const bool is_late = hold.due <= uptime;
+    if (is_late && (hold.lease == restarting || leases.is_restarting(hold.lease, uptime))) {
+      restarting = hold.lease;
+    } else if (is_late || (hold.lease != living && leases.find(hold.lease) == nullptr)) {
       lost.push_back(position);
     } else {
       living = hold.lease;
@@ -132,7 +135,7 @@ Answer Streams::settle(Map::Iterator at, const Request& request, Index index, Na
 void Streams::check_workers(Map::Iterator at, Nanos now, const Leases& leases) {
   const Stream& queue = at->second;
   tables_.work.add(queue.held.size() / 2 + queue.workers.size() * kLookupWork);
-  const std::vector<std::uint64_t> lost = lost_jobs(queue, now, leases);
+  const std::vector<std::uint64_t> lost = lost_jobs(queue, tables_.uptime(now), leases);
   const bool forgets = std::ranges::any_of(queue.workers, [&](const auto& worker) {
     return leases.find(worker.first) == nullptr || is_forgotten(worker.second, now);
   });

@@ -141,6 +141,8 @@ std::uint32_t RaftReplica::poll(Nanos now) {
   if (is_stopped()) return work;
   maybe_give_way();
   work += maybe_readmit();
+  report_clock();
+  report_absences();
   propose_clock();  // before requests, which may fill the log
   maybe_raise_level();
   maybe_name_history();
@@ -148,9 +150,12 @@ std::uint32_t RaftReplica::poll(Nanos now) {
   maybe_order_digest();
   maybe_probe(all_members().contains(self()));
   repeat_lost_requests();
-  work += propose_requests();
-  work += start_reads(raft::ReadMode::kLease);
-  work += start_reads(raft::ReadMode::kSafe);
+  const bool is_settling = awaits_downtime();
+  if (!is_settling) work += propose_requests();
+  if (!is_settling || wants_room()) {
+    work += start_reads(raft::ReadMode::kLease);
+    work += start_reads(raft::ReadMode::kSafe);
+  }
   apply_work_ = 0;
   raft_->hold_committed(keeper_.has_backlog());
   for (std::uint32_t i = 0;
@@ -190,6 +195,12 @@ bool RaftReplica::has_clock_backlog() const {
 }
 
 void RaftReplica::propose_clock() {
+  // Renewals wait meanwhile, so the time of leases must not pass.
+  if (awaits_downtime()) {
+    clock_base_ = machine_->cluster_time();
+    clock_since_ = now_;
+    return;
+  }
   const Nanos interval = has_clock_backlog() ? kBacklogInterval : config_.clock_interval;
   if (raft_->role() != raft::Role::kLeader || clock_term_ != raft_->term() ||
       now_ - clock_proposed_at_ < interval || !needs_clock()) {

@@ -3,7 +3,7 @@
 // Files: raft_start.cc, raft_replica.cc (inputs, time), raft_ready.cc (the batch),
 // raft_snapshots.cc, raft_memory.cc (the bound of the log, and who has enough memory to join),
 // raft_members.cc (members, and who should lead), raft_levels.cc (when streams begin),
-// raft_history.cc (one history, and digests).
+// raft_history.cc (one history, and digests), raft_time.cc (downtime and planned restarts).
 #pragma once
 
 #include "consensus/core/codec.h"
@@ -42,6 +42,8 @@ class RaftReplica final : public Replica {
   Nanos timeout() const override { return raft_->election_timeout(); }
   bool has_whole_streams() const override;
 
+  // After leave(): the cluster has yet to confirm that it keeps this node's leases.
+  bool is_announcing_restart() const;
   void transfer_leader(NodeId to);
   void set_zone_loss(raft::ZoneLossPolicy policy) { raft_->set_zone_loss(policy); }
   void limit_inflight(std::uint32_t messages) { raft_->limit_inflight(messages); }
@@ -139,6 +141,15 @@ class RaftReplica final : public Replica {
   bool hears_quorum() const override;
   void propose_clock();
   bool has_clock_backlog() const;
+
+  // raft_time.cc
+  bool awaits_downtime() const;
+  void report_clock();
+  void maybe_report_offset();
+  void report_for_new_term(bool is_in_term);
+  void propose_clock_report(machine::ClockReport purpose, Nanos wall_clock, std::uint64_t detail);
+  bool is_back(NodeId node) const;
+  void report_absences();
 
   // raft_levels.cc
   bool may_raise_level() const override { return true; }
@@ -288,6 +299,15 @@ class RaftReplica final : public Replica {
   Nanos clock_base_;
   Nanos clock_since_;
   Nanos clock_proposed_at_;
+
+  struct {
+    bool has_reached_term = false;  // since its start, it has applied an entry of a current term
+    Nanos uptime;                   // the cluster's, in the previous pass
+    Nanos is_current_until;         // no outage before this is long enough to be counted
+    Term round_term;                // the one that it reports for, until that is settled
+    Nanos round_began_at;
+    Nanos report_at, offset_at, absences_at;  // the earliest next proposals
+  } time_;
 };
 
 // The machine of a folder's snapshot; a new one with those limits if the snapshot is empty.

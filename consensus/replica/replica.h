@@ -104,7 +104,7 @@ struct ReplicaConfig {
   // Members compare digests of their state at this interval, plus a second for each MiB of it.
   Nanos digest_interval = seconds(10);
   std::uint64_t zone = 0;  // machine::zone_number() of this node's zone
-  // The time since 1970. Read only to name a history.
+  // The time since 1970. It names a history, and measures downtime. 0: there is no such clock.
   std::function<Nanos()> wall_clock = [] { return Nanos{}; };
   durable::OnProgress on_progress;  // called only during the start
 };

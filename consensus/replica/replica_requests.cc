@@ -21,6 +21,12 @@ constexpr Nanos kReadingPatience = seconds(20);
 // A replica uses only the first outcomes.
 static_assert(ConsensusCounts::kOutcomes == static_cast<int>(RegistryOutcome::kTooLarge) + 1);
 
+// A forwarding node may hold its own leases. No program may, since it would outlive its death.
+bool may_ask(const ClientRequest& request, const machine::Request& decoded) {
+  if (decoded.kind != machine::Kind::kHoldLeases) return !machine::is_internal(decoded.kind);
+  return request.share == Share::kServices && request.program.node().value == decoded.limit;
+}
+
 // The acknowledgement without its first settlements. It has no session, since the session would
 // take it for a repeat.
 std::vector<std::byte> rest_of_acknowledgement(machine::Request command, std::uint32_t settled) {
@@ -44,7 +50,7 @@ bool Replica::submit(const ClientRequest& request, Nanos now) {
   now_ = std::max(now_, now);
   machine::Request decoded;
   machine::Status status = machine::decode(request.bytes, machine::kLevelKnown, decoded);
-  if (status == machine::Status::kOk && machine::is_internal(decoded.kind)) {
+  if (status == machine::Status::kOk && !may_ask(request, decoded)) {
     status = machine::Status::kBadRequest;
   }
   const auto tell = [&](RegistryOutcome outcome, const machine::Answer& answer) {

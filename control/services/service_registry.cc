@@ -11,6 +11,7 @@
 #include "absl/strings/str_format.h"
 #include "consensus/client/consensus_questions.h"
 #include "consensus/client/registry_words.h"
+#include "consensus/machine/stream_names.h"
 #include "control/services/program_life.h"
 #include "control/services/service_text.h"
 #include "dataplane/client/service_view.h"
@@ -24,7 +25,7 @@ namespace {
 using Json = nlohmann::json;
 using machine::Kind;
 
-constexpr std::string_view kServicePrefix = "ringroad/service/";
+constexpr std::string_view kServicePrefix = machine::kServiceKeys;
 constexpr std::size_t kSlotDigits = 5;
 
 constexpr Nanos kFollowPatience = milliseconds(500);

@@ -63,6 +63,13 @@ class SimulatedLine final : public Line {
     return DIST_NET_SUCCESS;
   }
 
+  consensus::Program program() {
+    if (!world_.names_programs) return {};
+    const consensus::Program program{.place = address().type - kAgentTypeFirst};
+    world_.cluster.any(own_node()).programs().set_name(program, "agent");
+    return program;
+  }
+
   void send_requests() {
     while (const auto request = client_.poll_request(now())) {
       host::RegistryRequestHeader header{};
@@ -75,7 +82,8 @@ class SimulatedLine final : public Line {
                      own_node(), {.bytes = body,
                                   .consistency = consensus::Consistency{header.consistency},
                                   .waits = (header.flags & host::kWaits) != 0,
-                                  .deadline = now() + milliseconds(header.patience_ms)})) {
+                                  .deadline = now() + milliseconds(header.patience_ms),
+                                  .program = program()})) {
         in_flight_[*number] = {header, static_cast<Kind>(body[1])};
       } else {
         reply(header, host::RegistryOutcome::kBusy, {});

@@ -44,6 +44,7 @@ class World {
 
   consensus::StreamCluster cluster;
   Prng prng;
+  bool names_programs = false;  // as a real node does, so that leases have a holder
 
  private:
   friend class SimulatedLine;

@@ -127,6 +127,7 @@ void Node::run() {
 bool Node::take_part(const durable::Recovered& recovered) {
   consensus::ReplicaConfig config = world_.scenario().replica;
   config.raft.id = id_;
+  config.wall_clock = [this] { return seconds(1'800'000'000) + local_now(); };
   channel_ = std::make_unique<durable::LogChannel>(consensus::Replica::kJobs);
   auto replica = consensus::RaftReplica::start(config, files_, recovered, *channel_, *this, *this,
                                                prng_.fork(), local_now());

@@ -140,7 +140,7 @@ bool ReplicaCluster::try_start(std::uint16_t id) {
   node.service = std::make_unique<durable::LogService>(*node.log, *node.files, *node.channel);
   ReplicaConfig config = config_;
   config.raft.id = node.id;
-  config.wall_clock = [this] { return kWallClockAtZero + now_; };
+  config.wall_clock = [this, &node] { return kWallClockAtZero + now_ + node.clock_error; };
   node.message_bytes_max = config.message_bytes_max;
   node.run = ++runs_;
   node.splitter = std::make_unique<forward::MessageSplitter>(

@@ -90,6 +90,9 @@ class ReplicaCluster {
   void set_release_level(std::uint16_t node, machine::Level level) { levels_[node] = level; }
   // Time moves in such steps. Longer ones make minutes cheap.
   void set_step(Nanos step) { step_ = step; }
+  // Time passes without a step, as it does while no node runs.
+  void skip(Nanos time) { now_ = now_ + time; }
+  void set_clock_error(std::uint16_t node, Nanos error) { nodes_.at(node)->clock_error = error; }
   // While its disk is stalled, nothing that the node writes is done.
   void stall_disk(std::uint16_t node, bool is_stalled) { nodes_.at(node)->is_stalled = is_stalled; }
 
@@ -188,6 +191,7 @@ class ReplicaCluster {
     std::uint32_t run = 0;  // tells its starts apart
     std::unique_ptr<forward::MessageSplitter> splitter;
     bool is_stalled = false;
+    Nanos clock_error;  // of its wall clock
     std::optional<Buffers> buffers;
   };
   struct Flight {
