@@ -84,7 +84,7 @@ GroupItem GroupView::describe(Nanos now) const {
                  .pending = group_.pending,
                  .repeated = group_.repeated,
                  .remaining = stream_.is_indexed() ? group_.remaining : unread,
-                 .has_subscriber = group_.subscribed_until > now + kClockStep,
+                 .has_subscriber = group_.subscribed_until > tables_.uptime(now) + kClockStep,
                  .is_contended = group_.is_contended};
   if (const std::uint64_t first = tables_.pending.first_from(key(0))) {
     item.floor_number = tables_.pending.find(key(first))->number - 1;
@@ -235,7 +235,7 @@ void Group::configure(const GroupDeclaration& declaration, bool is_new) {
 }
 
 void Group::on_use() {
-  tables_.groups.renew(group_, now_);
+  tables_.groups.renew(group_, tables_.uptime(now_));
   move_follower();
 }
 
@@ -382,7 +382,7 @@ Nanos Group::due_of(std::uint32_t attempt) const {
   const std::size_t step = std::clamp<std::size_t>(attempt, 1, timeouts.size() / 8) - 1;
   const auto timeout =
       std::min<std::uint64_t>(load_le<std::uint64_t>(&timeouts[8 * step]), kKeptTimeMax.count);
-  return now_ + Nanos{static_cast<std::int64_t>(timeout)} + kClockStep;
+  return tables_.uptime(now_) + Nanos{static_cast<std::int64_t>(timeout)} + kClockStep;
 }
 
 void Group::add_pending(std::uint64_t position, const PendingRecord& row) {
@@ -430,7 +430,7 @@ bool Group::reserve_spent(std::uint64_t position) {
   const PendingRecord* const old = tables_.pending.find(view_.key(position));
   if (old == nullptr || old->due != Nanos{} || !view_.is_spent(old->attempts)) return false;
   PendingRecord row = *old;
-  row.due = now_ + kReservationTime + kClockStep;
+  row.due = tables_.uptime(now_) + kReservationTime + kClockStep;
   take_pending(position);
   add_pending(position, row);
   return true;
@@ -558,7 +558,7 @@ void Group::settle_one(const Settlement& settlement) {
       view_.is_spent(row->attempts))
     return set_aside(position, *row);
   if (verdict == Verdict::kWorking || delay > Nanos{}) {
-    row->due = delay > Nanos{} ? now_ + delay + kClockStep : due_of(row->attempts);
+    row->due = delay > Nanos{} ? tables_.uptime(now_) + delay + kClockStep : due_of(row->attempts);
     return add_pending(position, *row);
   }
   if (verdict == Verdict::kUntried && row->due != Nanos{} && row->attempts > 0) --row->attempts;
