@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Outages and planned restarts of real nodes. tests/sim/agents has the ranges of their lengths."""
 import concurrent.futures
+import contextlib
 import os
 import queue
 import sys
@@ -25,7 +26,9 @@ def test_a_delay_counts_the_time_that_all_nodes_were_stopped(scene):
     harness.wait(lambda: me.inspect("work", job).due_in < delay - 1, LONG, "the delay to begin")
     for node in cluster.dataplanes.values():
         node.end(LONG)
-    time.sleep(downtime)
+    with contextlib.suppress(ringroad.RingroadError):
+        me.submit("work", "too late", timeout=downtime)
+        raise AssertionError("a stopped cluster took a job")
     scene.dataplanes(cluster.configs.values())
     counted = delay - me.inspect("work", job, timeout=LONG).due_in
     assert downtime - 1 <= counted <= time.monotonic() - submitted_at, counted
