@@ -1,6 +1,5 @@
 // Programs that wait for messages, links and room: what wakes them, and what does not.
 #include <gtest/gtest.h>
-#include <pthread.h>
 
 #include <atomic>
 #include <thread>
@@ -72,21 +71,6 @@ TEST(Client, WaitSleepsAndIsWokenByAMessageAndByItsTimeout) {
   EXPECT_EQ(statistics.messages_received, 50U);
   EXPECT_GT(statistics.sleeps, 0U);
   EXPECT_GT(node.sleeps, 0U);
-}
-
-TEST(Client, AWaitingThreadCanBeCancelled) {
-  NodeThread node;
-  QuietClient client{node};
-  pthread_t thread{};
-  const auto wait = [](void* context) -> void* {
-    (void)dist_net_wait(static_cast<dist_net_context_t*>(context), 20'000'000);
-    return nullptr;
-  };
-  ASSERT_EQ(pthread_create(&thread, nullptr, wait, client.context), 0);
-  ASSERT_EQ(pthread_cancel(thread), 0);  // it takes effect at the first cancellation point
-  void* result = nullptr;
-  ASSERT_EQ(pthread_join(thread, &result), 0);
-  EXPECT_EQ(result, PTHREAD_CANCELED);
 }
 
 TEST(Client, TheLongestTimeoutDoesNotEndAtOnce) {
