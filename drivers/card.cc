@@ -123,7 +123,7 @@ bool Card::takes_physical_addresses() const {
 std::string Card::group_blockers_text() const {
   if (group_blockers.empty() || is_bifurcated()) return "";
   return cat(group_blockers.front().name,
-             " is in its IOMMU group: DPDK gets the card once that is free, too; mend: ",
+             " is in its IOMMU group: DPDK gets the card once that is free, too; fix: ",
              group_blockers.front().mend);
 }
 
@@ -251,7 +251,7 @@ absl::Status check_binding(const Card& card) {
   return absl::FailedPreconditionError(
       cat(card.address, " is bound to ",
           card.driver.empty() ? "no driver" : cat("the kernel's driver ", card.driver),
-          ", and DPDK cannot drive it; mend: ", Advice().bind_card(card.address)));
+          ", and DPDK cannot drive it; fix: ", Advice().bind_card(card.address)));
 }
 
 }  // namespace ringroad

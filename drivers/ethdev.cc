@@ -231,7 +231,7 @@ bool Ethdev::attach() {
   }
   if (const auto card = find_card(absl::StrCat(name_, "@", which_.index)); card.ok()) {
     if (const auto fault = find_cut_off(*card, CutOff::kLockout)) {
-      rte_log(RTE_LOG_WARNING, RTE_LOGTYPE_USER1, "port nic: %s; mend: %s\n", fault->cause.c_str(),
+      rte_log(RTE_LOG_WARNING, RTE_LOGTYPE_USER1, "port nic: %s; fix: %s\n", fault->cause.c_str(),
               fault->fix.c_str());
       next_probe_ = monotonic_now() + seconds(60);
       return false;

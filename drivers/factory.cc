@@ -181,7 +181,7 @@ absl::StatusOr<std::vector<Card>> cards_of(std::span<const PortConfig> ports) {
     cards.push_back(card.value_or(missing_card(port.device)));
     if (const auto fault = find_cut_off(cards.back(), CutOff::kLockout)) {
       return absl::FailedPreconditionError(
-          absl::StrCat("port nic: ", fault->cause, "; mend: ", fault->fix));
+          absl::StrCat("port nic: ", fault->cause, "; fix: ", fault->fix));
     }
   }
   if (faults.empty() || faults.size() < ports.size()) return cards;
@@ -205,7 +205,7 @@ absl::StatusOr<std::unique_ptr<Port>> make_port(const PortConfig& config, std::u
     if (const HostTraffic traffic = host_traffic_of(interface); traffic.has_ssh) {
       return absl::FailedPreconditionError(absl::StrCat(
           "port af_xdp: ", traffic.text,
-          ", and the node would take all its packets; mend: use another interface, or a udp port"));
+          ", and the node would take all its packets; fix: use another interface, or a udp port"));
     }
   }
   std::string name = absl::StrCat("port ", row.name);

@@ -46,7 +46,7 @@ absl::StatusOr<std::unique_ptr<Ethdev>> open_card(const absl::StatusOr<Card>& ca
   auto device = Ethdev::find(card->address, port_on(*card));
   if (!absl::IsUnavailable(device.status())) return device;
   const CardFault fault = explain_failed_probe(*card);
-  return absl::FailedPreconditionError(cat(fault.cause, "; mend: ", fault.fix));
+  return absl::FailedPreconditionError(cat(fault.cause, "; fix: ", fault.fix));
 }
 
 absl::StatusOr<std::unique_ptr<Ethdev>> open_virtual_card(const std::string& name) {

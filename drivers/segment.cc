@@ -47,7 +47,7 @@ class SegmentPort final : public SingleQueuePort {
     if (ring_ == nullptr) {
       return absl::ResourceExhaustedError(
           absl::StrCat("segment port ", name, ": no ring of ", kRingPackets,
-                       " packets; mend: more memory for EAL, or another name"));
+                       " packets; fix: more memory for EAL, or another name"));
     }
     bell_.reset(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
     if (!bell_.valid()) return absl::ErrnoToStatus(errno, "eventfd of a segment port");

@@ -252,7 +252,8 @@ absl::StatusOr<std::unique_ptr<Eal>> Eal::start(std::span<const std::string> arg
   if (!cpus.ok()) return cpus.status();
   const TemporaryFolder folder;  // for EAL's runtime files
   if (folder.path().empty()) {
-    return absl::ErrnoToStatus(errno, "cannot make a folder for EAL; set TMPDIR to a writable one");
+    return absl::ErrnoToStatus(errno,
+                               "cannot make a directory for EAL; set TMPDIR to a writable one");
   }
   const RuntimeDirectory directory(folder.path());
 

@@ -131,7 +131,7 @@ absl::StatusOr<MemoryChoice> choose_plain(std::uint64_t total, const MemoryOffer
         "/memory/buffers: packet buffers need ", megabytes(total), ", ",
         offer.limit_file.empty() ? cat("this machine has ", left, " available")
                                  : cat("the limit in ", offer.limit_file, " leaves ", left),
-        "\n  mend: set /memory/buffers, /limits/held_frames or the ports' mtu lower",
+        "\n  fix: set /memory/buffers, /limits/held_frames or the ports' mtu lower",
         offer.limit_file.empty() ? "" : ", or raise that limit"));
   }
   return MemoryChoice{MemoryMode::kNone, std::move(reason)};
@@ -214,7 +214,7 @@ absl::StatusOr<MemoryChoice> choose_memory_mode(MemoryMode wanted,
     }
     return absl::ResourceExhaustedError(
         absl::StrCat("/memory/mode: \"huge\" asked for ", megabytes(demand.bytes), ", ", *lacking,
-                     "\n  mend: ", mend, "    or set /memory/mode to \"auto\""));
+                     "\n  fix: ", mend, "    or set /memory/mode to \"auto\""));
   }
   return MemoryChoice{MemoryMode::kHuge,
                       absl::StrCat("huge: ", megabytes(total), " in 2 MB pages")};

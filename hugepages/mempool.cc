@@ -40,7 +40,7 @@ absl::Status creation_error(const std::string& name, const PoolPlan& plan, int e
   if (error == EEXIST) return absl::AlreadyExistsError(what + "a pool of that name exists");
   if (error != ENOMEM) return absl::ErrnoToStatus(error, what + rte_strerror(error));
   return absl::ResourceExhaustedError(
-      absl::StrCat(what, "EAL has not that much memory there\n  mend: ",
+      absl::StrCat(what, "EAL has not that much memory there\n  fix: ",
                    rte_eal_has_hugepages() != 0
                        ? cat("reserve more pages (", Advice().reserve_hugepages(512), ")")
                        : "give EAL more (\"-m\" in /eal_extra)",

@@ -32,7 +32,7 @@ def generate(context, *options, depth=DEPTH):
 def describe(result, depth):
     rate, latency = result["msgs_per_s"], result["latency_ns"]
     return (f"{rate / 1e3:.0f} K/s, p50 {latency['p50'] / 1e6:.2f} ms, p99 "
-            f"{latency['p99'] / 1e6:.2f} ms with {CLIENTS * depth} under way")
+            f"{latency['p99'] / 1e6:.2f} ms with {CLIENTS * depth} in flight")
 
 
 def embedded(figure, read_percent=0):

@@ -197,7 +197,7 @@ int main(int argc, char** argv) {
   const std::string memory = std::to_string(256 * nodes);
   if (!start_eal(argv[0], {"--no-huge", "-m", memory})) return 1;
   const TemporaryFolder own(folder);
-  if (own.path().empty()) return perf::fail("no folder can be made in " + folder);
+  if (own.path().empty()) return perf::fail("no directory can be made in " + folder);
   const int code =
       run(failover->parsed(), is_byzantine ? ConsensusMode::kByzantine : ConsensusMode::kRaft,
           times, nodes, own.path(), seed);

@@ -361,7 +361,7 @@ FIGURES = [
         ours=program("log_append", "--size", 4096, "--batch", 16),
         baseline=program("write_flush", "--bytes", 65536),
         baseline_name="pwrite and fdatasync of the same pattern",
-        medium="the disk of the temporary folder (TMPDIR); batches of 64 KB, a flush each",
+        medium="the disk of the temporary directory (TMPDIR); batches of 64 KB, a flush each",
         limit="the disk, one flush at a time: {baseline}", to_reach=0.9),
     Figure(
         name="consensus.embedded.256B", unit="ops/s", rounds_max=3,

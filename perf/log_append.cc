@@ -109,7 +109,7 @@ int main(int argc, char** argv) {
   app.add_option("--seconds", run_seconds, "how long to run")->capture_default_str();
   if (const auto code = parse_command_line(app, argc, argv)) return *code;
   const TemporaryFolder own(folder);
-  if (own.path().empty()) return perf::fail("no folder can be made in " + folder);
+  if (own.path().empty()) return perf::fail("no directory can be made in " + folder);
   const absl::Status status = measure(own.path(), size, batch, run_seconds);
   return status.ok() ? 0 : perf::fail(std::string{status.message()});
 }

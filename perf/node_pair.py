@@ -46,7 +46,7 @@ def open_cluster(context: Context, *programs: str) -> TemporaryCluster:
 def certified(cluster: TemporaryCluster, nodes: int = 2) -> typing.Callable[[int], Json]:
     """Makes certificates. Returns the keys that a node's configuration needs."""
     programs.run(programs.make_certificates(cluster.build, cluster.path("tls"), nodes, "perf"),
-                 "no certificates", f"make room in {cluster.directory}")
+                 "no certificates", f"free some space in {cluster.directory}")
     return lambda node: {"cluster": {"name": "perf"},
                          "security": {"tls": {"directory": cluster.path(f"tls/node-{node}")}}}
 

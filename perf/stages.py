@@ -115,7 +115,7 @@ def record(context: Context, size: int, rate: str, seconds: float,
             if not source.alive():
                 raise NotMeasured("the generator ended before perf did")
             if source.finish(20) != 0:
-                raise NotMeasured(f"ringroad-gen run: exit code {source.code}\n{source.tail()}")
+                raise NotMeasured(f"ringroad gen run: exit code {source.code}\n{source.tail()}")
         samples = parse_samples(run_perf(
             ["script", "-i", data, "--no-inline", "-F", "pid,ip,sym"], 60))
     return measure.pick(json.loads(source.out[-1]), "msgs_per_s"), [samples[pid] for pid in ends]

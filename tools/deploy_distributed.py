@@ -23,7 +23,7 @@ from local_cluster.command_line import (HELP, Options, check_directory, parse, r
 from local_cluster.console import count_nodes, report, say, warn
 from local_cluster.deploying import deploy
 from local_cluster.deployment import COMPLETE, JOIN_KEY, Deployment
-from local_cluster.place import BUILD, IS_INSTALLED, RESERVE, ROOT, DEPLOY as ME
+from local_cluster.place import BUILD, IS_INSTALLED, IS_ON_PATH, MAIN, RESERVE, ROOT, DEPLOY as ME
 from local_cluster.sockets import metrics_address_of
 from local_cluster.waiting import Failed
 
@@ -99,7 +99,7 @@ def say_what_next(deployment: Deployment) -> None:
             "them)")
     say(f"look at  {ME} status{where}")
     if deployment.with_control and os.access(cli, os.X_OK):
-        say(f"look at  {cli.removeprefix(ROOT + '/')} cluster status")
+        say(f"look at  {MAIN if IS_ON_PATH else cli.removeprefix(ROOT + '/')} cluster status")
     if deployment.byzantine and deployment.cluster_size >= 4 and not IS_INSTALLED:
         say(f"try      {ME} lie 2{where}")
     say(f"stop     {ME} destroy{where}")
@@ -181,7 +181,7 @@ def run_lie(deployment: Deployment, words: list[str]) -> int:
     node = starting.node_of(name)
     if not deployment.byzantine:
         raise Failed("this deployment agrees by Raft, which survives no liar",
-                     f"destroy it, then {ME} deploy --byzantine --cluster-size 4", code=3)
+                     f"destroy it, then {MAIN} deploy --byzantine --cluster-size 4", code=3)
     if node > starting.VOTERS_MAX:
         raise Failed(f"node {node} takes no part in consensus",
                      f"voters are 1 to {starting.VOTERS_MAX}", code=3)

@@ -43,3 +43,11 @@ install_data('../hugepages/reserve', rename: 'ringroad-hugepages',
   install_dir: get_option('prefix') / 'bin', install_mode: 'rwxr-xr-x')
 # Where the released commits have it.
 install_data('../hugepages/reserve', install_dir: cluster_tools, install_mode: 'rwxr-xr-x')
+
+run_command('dev/link_programs', meson.project_build_root(), 'control/ringroad-control',
+  'dataplane/ringroad-dataplane', 'tools/distributed_network_demo/distributed_network_demo',
+  'tools/ringroad/ringroad', 'tools/ringroad-cluster/ringroad-cluster',
+  'tools/ringroad-fabric/ringroad-fabric', 'tools/ringroad-gateway/ringroad-gateway',
+  'tools/ringroad-gen/ringroad-gen', 'tools/ringroad-kernels/ringroad-kernels',
+  'tools/ringroad-log/ringroad-log', 'tools/ringroad-vhost-fabric/ringroad-vhost-fabric',
+  check: true)

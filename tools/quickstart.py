@@ -6,6 +6,7 @@ fails or is interrupted leaves nothing running.
 import argparse
 import json
 import os
+import shlex
 import select
 import signal
 import subprocess
@@ -259,15 +260,19 @@ def run(quickstart: Quickstart, with_setup: bool) -> int:
     page = quickstart.page_address()
     check_signals()
     quickstart.is_deploying = False
-    cli = f"{quickstart.build}/{programs.CLI}"
-    further = "man ringroad" if IS_INSTALLED else "tools/test, and the README's first program"
+    top = os.path.dirname(BUILD) if IS_INSTALLED else quickstart.build
+    cli = f"{top}/bin/ringroad"
+    further = "man ringroad" if IS_INSTALLED else "the README's first program, and tools/test"
+    setup = ""
+    if os.path.isfile(f"{top}/env"):  # a build or a tarball
+        cli, setup = "ringroad", f"\nset PATH   . {shlex.quote(f'{top}/env')}"
     say(f"""
-running    {nodes} nodes and a fabric, in {quickstart.deployment.directory}
+running    {nodes} nodes and a fabric, in {quickstart.deployment.directory}{setup}
 look at    {cli} cluster status
            {cli} top
-           {DEPLOY} status
+           {cli} deploy status
 live page  {page}
-stop       {DEPLOY} destroy
+stop       {cli} deploy destroy
 next       {further}""")
     return 0
 

@@ -36,7 +36,7 @@ class PresenceSource final : public Source {
   void tell(std::string_view who, const Address& address, bool came) {
     if (has_ended() || !fault_of_name(who).empty()) return;
     if (queue_.size() == kUnreadMax) {
-      return end(DIST_AGENT_FULL, "100000 changes of presence were not read; mend: ask anew");
+      return end(DIST_AGENT_FULL, "100000 changes of presence were not read; fix: ask again");
     }
     auto message = agent().make_message(came ? DIST_AGENT_CAME : DIST_AGENT_WENT, service_, who);
     message->node = address.node;

@@ -183,7 +183,7 @@ dist_agent_error_t Presence::await_name(Nanos deadline) {
   }
   if (trouble_.error != DIST_REGISTRY_COMPARE_FAILED) return trouble_.fail("agent " + name_);
   return fail(DIST_AGENT_NAME_TAKEN, "another agent has the name " + name_ +
-                                         "; mend: another name; next: ringroad agent list");
+                                         "; fix: another name; next: ringroad agent list");
 }
 
 // A short patience, so that the reason of a failure is known soon.

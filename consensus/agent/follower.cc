@@ -124,7 +124,7 @@ class Follower : public Hearer {
            matches(std::string_view(pattern_).substr(2), stream.substr(2));
   }
   std::string too_many() const {
-    return "more than 1024 kept topics match " + pattern_.substr(2) + "; mend: a narrower pattern";
+    return "more than 1024 kept topics match " + pattern_.substr(2) + "; fix: a narrower pattern";
   }
   RegistryQuestion entering(const std::string& stream, std::uint64_t position) const {
     return {.request = {.kind = Kind::kSeek,
@@ -376,7 +376,7 @@ class Results final : public Follower {
     const machine::AnswerReader reader = ended.reader();
     if (reader.answer().value == 0) {
       return end(DIST_AGENT_FULL,
-                 "results were dropped unread, since the agent was away for an hour; mend: submit "
+                 "results were dropped unread, since the agent was away for an hour; fix: submit "
                  "the open jobs again");
     }
     const std::uint64_t first = reader.next().number;
@@ -457,7 +457,7 @@ dist_agent_error_t find_start(Line& line, const std::string& stream, const dist_
 dist_agent_error_t fail_ahead(const std::string& what, std::uint64_t position, std::uint64_t last) {
   return fail(DIST_AGENT_NOT_FOUND, what + ": position " + std::to_string(position) +
                                         " lies ahead: it ends at " + std::to_string(last) +
-                                        ", and may have been restored or made anew; mend: follow "
+                                        ", and may have been restored or made again; fix: follow "
                                         "it from its beginning, or from now");
 }
 

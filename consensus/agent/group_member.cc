@@ -142,7 +142,7 @@ dist_agent_error_t consume(Agent& agent, const std::string& topic, const dist_ag
   if (reply.error == DIST_REGISTRY_COMPARE_FAILED) {
     const std::string_view why =
         reply.reason().empty()
-            ? "it has no room for more groups and named followers; fix: remove some"
+            ? "it has no space for more groups and named followers; fix: remove some"
             : reply.reason();
     return fail(DIST_AGENT_FULL, stream_words(stream).append(": ").append(why));
   }

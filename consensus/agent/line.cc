@@ -15,7 +15,7 @@ constexpr Nanos kSendPause = milliseconds(1);
 constexpr Nanos kWriteTimeMax = seconds(1);
 
 constexpr std::string_view kDenial =
-    "this user has no right to that; mend: a rule in /rights of the node's configuration";
+    "this user has no right to that; fix: a rule in /rights of the node's configuration";
 
 thread_local std::string agent_error;
 
@@ -60,7 +60,7 @@ dist_agent_error_t Reply::fail(const std::string& what) const {
       return as(DIST_AGENT_FULL, reason.empty() ? text_of(error) : reason);
     case DIST_REGISTRY_UNSUPPORTED:
       return as(DIST_AGENT_UNSUPPORTED,
-                reason.empty() ? "this node runs an earlier release; mend: upgrade it" : reason);
+                reason.empty() ? "this node runs an earlier release; fix: upgrade it" : reason);
     case DIST_REGISTRY_DENIED:
       return as(DIST_AGENT_DENIED, kDenial);
     case DIST_REGISTRY_COMPARE_FAILED:

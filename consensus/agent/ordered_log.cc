@@ -61,7 +61,7 @@ dist_agent_error_t follow_ordered_log(Agent& agent, const dist_agent_follow_t& h
                                       SourceOut source) {
   if (how.follower != nullptr || how.from == DIST_AGENT_FROM_TIME) {
     return fail(DIST_AGENT_INVALID_ARGUMENT,
-                "the ordered log keeps no times and no followers; mend: follow it from a position");
+                "the ordered log keeps no times and no followers; fix: follow it from a position");
   }
   const Reply look = agent.line().ask(reading_at(0), deadline);
   if (!look.ok()) return look.fail("the ordered log");

@@ -72,7 +72,7 @@ dist_agent_error_t put_while_leading(Term& term, Bytes key, Bytes value, Nanos d
     if (reply.error != DIST_REGISTRY_COMPARE_FAILED) return reply.fail("a leader's put");
     term.is_lost = true;
   }
-  return fail(DIST_AGENT_LOST, "the term has ended, and nothing was put; mend: lead again");
+  return fail(DIST_AGENT_LOST, "the term has ended, and nothing was put; fix: lead again");
 }
 
 // Until it is done, or the agent ends: else nobody could lead while the lease lasts.

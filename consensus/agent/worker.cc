@@ -28,7 +28,7 @@ dist_agent_error_t serve(Agent& agent, const std::string& service, const std::st
   agent.presence().enter();
   if (agent.services.contains(service)) {
     return fail(DIST_AGENT_NAME_TAKEN,
-                "this agent serves " + service + " already; mend: let threads share its source");
+                "this agent serves " + service + " already; fix: let threads share its source");
   }
   const auto worker = std::make_shared<Worker>(agent.shared_from_this(), service, queue, window);
   agent.sources.insert(source = worker);

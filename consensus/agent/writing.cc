@@ -265,7 +265,7 @@ dist_agent_error_t publish_once(Agent& agent, const std::string& topic,
     agent.kept_topics.insert(topic);
   if (error != DIST_AGENT_NOT_FOUND) return error;
   return fail(error,
-              "topic " + topic + " keeps nothing, so it has no idempotency keys; mend: declare it");
+              "topic " + topic + " keeps nothing, so it has no idempotency keys; fix: declare it");
 }
 
 dist_agent_error_t begin_write(Agent& agent, dist_agent_stream_t kind, const std::string& name,

@@ -73,7 +73,7 @@ const char* text_of(dist_registry_error_t error) {
       {DIST_REGISTRY_NOT_VOTER, "that node is no voter, so it cannot lead"},
       {DIST_REGISTRY_OTHER_VERSION,
        "this program and the node's dataplane speak different protocol versions"},
-      {DIST_REGISTRY_OTHER_CHANGE, "another change of the members is under way"},
+      {DIST_REGISTRY_OTHER_CHANGE, "another change of the members is in progress"},
       {DIST_REGISTRY_LOSES_QUORUM, "the voters that answer would be no majority any more"},
       {DIST_REGISTRY_NEEDS_OTHERS, "this node asks for the change, and more voters have to"},
       {DIST_REGISTRY_OTHER_MODE, "the cluster's mode of consensus has no such thing"},

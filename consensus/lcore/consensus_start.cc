@@ -15,7 +15,7 @@ namespace ringroad::consensus {
 
 namespace {
 
-constexpr char kRestart[] = "; mend: make room there, then start this node again";
+constexpr char kRestart[] = "; fix: free some space there, then start this node again";
 
 absl::Status refuse(const LcoreConfig& config, absl::StatusCode code, absl::string_view why) {
   return absl::Status(code, absl::StrCat("/consensus/directory: ", config.directory, ": ", why));
@@ -26,7 +26,7 @@ absl::Status no_log(const LcoreConfig& config, absl::string_view why) {
   const auto node = config.replica.raft.id.value;
   return refuse(
       config, absl::StatusCode::kNotFound,
-      absl::StrCat(why, "; mend: ringroad-log format makes the log of a new node. If node ", node,
+      absl::StrCat(why, "; fix: ringroad log format makes the log of a new node. If node ", node,
                    " was a member before: first ringroad cluster remove ", node,
                    " at another node, afterwards ringroad cluster add ", node,
                    " and ringroad cluster promote ", node));
@@ -43,20 +43,20 @@ absl::Status check_owner(const LcoreConfig& config, const durable::Recovered& re
     return refuse(
         config, absl::StatusCode::kFailedPrecondition,
         absl::StrCat("the log is of cluster \"", owner.cluster, "\", not of \"", config.cluster,
-                     "\"; mend: another directory, or the other cluster's /cluster/name"));
+                     "\"; fix: another directory, or the other cluster's /cluster/name"));
   }
   if (owner.node != config.replica.raft.id) {
     return refuse(
         config, absl::StatusCode::kFailedPrecondition,
         absl::StrCat("the log is node ", owner.node.value, "'s, not node ",
-                     config.replica.raft.id.value, "'s; mend: each node its own directory"));
+                     config.replica.raft.id.value, "'s; fix: each node its own directory"));
   }
   if (owner.is_byzantine != (config.mode == ConsensusMode::kByzantine)) {
     const char* const mode = owner.is_byzantine ? "\"byzantine\"" : "\"raft\"";
     return refuse(config, absl::StatusCode::kFailedPrecondition,
                   absl::StrCat("the log is of mode ", mode,
-                               ", and a cluster keeps its mode; mend: ", "/consensus/mode ", mode,
-                               ", or a new cluster by ringroad-log "
+                               ", and a cluster keeps its mode; fix: ", "/consensus/mode ", mode,
+                               ", or a new cluster by ringroad log "
                                "format --mode, and a backup restored there"));
   }
   return absl::OkStatus();

@@ -171,13 +171,13 @@ void ConsensusThreads::look(Member& member) {
   };
   compare(
       member.wanted_room, member.lcore->wants_room(),
-      "WARNING  consensus: the disk has no room for more of the log; this node leads nobody and "
+      "WARNING  consensus: the disk has no space for more of the log; this node leads nobody and "
       "stores nothing until there is",
-      "log      there is room again");
+      "log      there is space again");
   compare(member.snapshot_lacked_room, member.lcore->snapshot_lacks_room(),
-          "WARNING  consensus: the disk has no room for a snapshot; the log grows meanwhile, and "
+          "WARNING  consensus: the disk has no space for a snapshot; the log grows meanwhile, and "
           "another is tried within a minute",
-          "log      a snapshot has found room");
+          "log      a snapshot has found space");
   const auto count = [&](std::uint64_t& before, std::uint64_t now, const std::string& text) {
     if (now > before) events_.push_back({member.node, text + std::to_string(now - before)});
     before = now;

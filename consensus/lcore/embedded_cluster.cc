@@ -107,7 +107,7 @@ absl::StatusOr<std::unique_ptr<EmbeddedCluster>> EmbeddedCluster::create(
     const EmbeddedOptions& options) {
   if (options.nodes < 1 || options.nodes > kNodesMax) {
     return absl::InvalidArgumentError(
-        absl::StrCat("an embedded cluster of ", options.nodes, " nodes; mend: 1 to ", kNodesMax));
+        absl::StrCat("an embedded cluster of ", options.nodes, " nodes; fix: 1 to ", kNodesMax));
   }
   RR_CHECK(options.program != nullptr);
   auto configs = make_nodes(options);

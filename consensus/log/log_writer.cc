@@ -32,7 +32,7 @@ void grow(std::unique_ptr<std::byte[]>& buffer, std::uint64_t used, std::uint64_
 }  // namespace
 
 const char* name_of(Outcome outcome) {
-  constexpr const char* kNames[] = {"ok", "no room for another segment",
+  constexpr const char* kNames[] = {"ok", "no space for another segment",
                                     "an entry too large for a record",
                                     "a write or a flush has failed"};
   return kNames[static_cast<std::size_t>(outcome)];
@@ -370,7 +370,7 @@ absl::Status format(FileSystem& files, const LogConfig& config, const Identity& 
   const auto found = recover(files);
   if (!found.ok()) return found.status();
   if (found->standing != Standing::kFresh) {
-    return absl::AlreadyExistsError("the folder holds a node's log or what is left of one");
+    return absl::AlreadyExistsError("the directory holds a node's log or what is left of one");
   }
   // The rest of an earlier format() that was interrupted.
   const auto names = files.list();
@@ -388,7 +388,7 @@ absl::Status format_behind(FileSystem& files, const LogConfig& config, const Ide
   LogWriter log(files, config);
   log.state_.first_members = log.state_.configuration.state = snapshot.conf;
   const PoolStep room = log.pool_.ensure(1);
-  if (room == PoolStep::kNoRoom) return absl::ResourceExhaustedError("no room for a segment");
+  if (room == PoolStep::kNoRoom) return absl::ResourceExhaustedError("no space for a segment");
   if (room == PoolStep::kFailed) return log.pool_.failure();
   Outcome outcome = log.next_segment();
   if (outcome == Outcome::kOk && !snapshot.empty()) {
@@ -396,7 +396,7 @@ absl::Status format_behind(FileSystem& files, const LogConfig& config, const Ide
                           .restored = &snapshot});
   }
   if (outcome == Outcome::kOk) outcome = log.flush_file();
-  if (outcome == Outcome::kNoRoom) return absl::ResourceExhaustedError("no room for a segment");
+  if (outcome == Outcome::kNoRoom) return absl::ResourceExhaustedError("no space for a segment");
   if (outcome != Outcome::kOk) return log.failure();
   return write_identity(files, identity);
 }

@@ -21,7 +21,7 @@ namespace fs = std::filesystem;
 
 absl::Status error_of(int error, const std::string& what) {
   if (error == ENOSPC || error == EDQUOT) {
-    return absl::ResourceExhaustedError(absl::StrCat(what, ": no room left"));
+    return absl::ResourceExhaustedError(absl::StrCat(what, ": no space left"));
   }
   if (error == EIO) return absl::DataLossError(absl::StrCat(what, ": I/O error"));
   return absl::ErrnoToStatus(error, what);
@@ -93,8 +93,8 @@ absl::Status lock_for_writing(const FileDescriptor& folder, const std::string& p
     ::usleep(10'000);
   }
   return absl::UnavailableError(
-      absl::StrCat("another process is using this folder; mend: stop it (fuser -v ", path,
-                   " names it), or give each node a folder of its own"));
+      absl::StrCat("another process is using this directory; fix: stop it (fuser -v ", path,
+                   " names it), or give each node a directory of its own"));
 }
 
 }  // namespace

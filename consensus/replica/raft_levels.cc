@@ -117,8 +117,8 @@ void RaftReplica::refuse_for_level(NodeId member) {
            absl::StrCat(
                machine_->level() < machine::kLevelStreams ? "the first stream" : "this change",
                " needs a word of each member, and node ", member.value,
-               outbox_.is_connected(member) ? " runs an earlier release; mend: upgrade"
-                                            : " is away; mend: start",
+               outbox_.is_connected(member) ? " runs an earlier release; fix: upgrade"
+                                            : " is away; fix: start",
                " it, or ringroad cluster remove ", member.value));
   }
 }

@@ -16,14 +16,15 @@ constexpr Nanos kOtherModeTold = seconds(10);
 // The state after damage that leaves no usable log.
 std::string admit_anew(NodeId self, bool is_byzantine) {
   if (is_byzantine) {
-    return "; mend: add a member with a new id and a new key, and remove this one, as the manual's "
+    return "; fix: add a member with a new id and a new key, and remove this one, as the manual's "
            "page on the Byzantine mode says";
   }
   const std::string node = absl::StrCat(self.value);
-  return absl::StrCat("; mend, while a majority of the others runs: ringroad cluster remove ", node,
-                      ", an empty folder, ringroad-log format, a start of this node, then ringroad "
-                      "cluster add ",
-                      node, " and, when it has caught up, ringroad cluster promote ", node);
+  return absl::StrCat(
+      "; fix, while a majority of the others runs: ringroad cluster remove ", node,
+      ", an empty directory, ringroad log format, a start of this node, then ringroad "
+      "cluster add ",
+      node, " and, when it has caught up, ringroad cluster promote ", node);
 }
 
 }  // namespace

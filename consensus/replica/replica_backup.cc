@@ -19,12 +19,12 @@ constexpr Nanos kBackupIdleMin = seconds(3), kBackupIdleMax = seconds(60);
 void Replica::begin_backup(RequestSlot slot) {
   if (!may_raise_level()) {
     return refuse(slot, {.status = machine::Status::kUnsupported},
-                  "the Byzantine mode keeps only keys; mend: ringroad registry backup");
+                  "the Byzantine mode keeps only keys; fix: ringroad registry backup");
   }
   const bool is_done = backup_.source != nullptr && backup_.source->is_done();
   if (backup_.id != 0 && !is_done && now_ - backup_.asked_at < kBackupIdleMin) {
     return refuse(slot, {.status = machine::Status::kNoRoom},
-                  "this node makes another backup; mend: wait, or ask another node (--node N)");
+                  "this node makes another backup; fix: wait, or ask another node (--node N)");
   }
   backup_ = {.id = ++last_context_ % (std::uint64_t{1} << 52) + 1, .asked_at = now_, .source = {}};
   tend_backup();
@@ -39,7 +39,7 @@ void Replica::answer_backup(RequestSlot slot) {
   if (request.after != backup_.id || request.position.value - pages > 1) {
     return refuse(slot, {.status = machine::Status::kCompacted},
                   "this backup has ended: the node was restarted, or took over the leader's state, "
-                  "or the backup was read too slowly; mend: begin it again");
+                  "or the backup was read too slowly; fix: begin it again");
   }
   backup_.asked_at = now_;
   if (backup_.source == nullptr) {
@@ -76,7 +76,7 @@ void Replica::refuse_backup_page(RequestSlot slot) {
                       owner == streams.map().end()
                           ? "a stream that is gone"
                           : machine::stream_words(text_in(owner->first.bytes())),
-                      "; mend: start or remove the members that are down, make room on full "
+                      "; fix: start or remove the members that are down, free some space on full "
                       "disks, and begin again"));
 }
 

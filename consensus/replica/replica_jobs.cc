@@ -40,7 +40,7 @@ std::uint32_t Replica::finish_jobs() {
       vitals_.on_flush(latest_flush_, now_);
     }
     if (job->outcome != durable::Outcome::kOk) {
-      stop(channel_.why() + "; mend: a disk that takes writes, then a restart of this node");
+      stop(channel_.why() + "; fix: a disk that takes writes, then a restart of this node");
     }
     if (!is_stopped() && job->errand != nullptr) finish_errand();
     if (!is_stopped()) on_stored(place, *job);

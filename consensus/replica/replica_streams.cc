@@ -97,7 +97,7 @@ std::uint32_t Replica::serve_streams() {
 void Replica::finish_errand() {
   if (const absl::Status status = keeper_.on_errand_done(now_); !status.ok()) {
     stop(absl::StrCat(status.message(),
-                      "; mend: a disk that takes writes, then a restart of this node"));
+                      "; fix: a disk that takes writes, then a restart of this node"));
   }
 }
 
@@ -190,14 +190,14 @@ void Replica::submit_of_streams(RequestSlot slot, const machine::Request& reques
                    .value = static_cast<std::uint64_t>(machine::WhenFull::kRefuse)},
                   absl::StrCat("the disk of node ", node.value, " has ", full->free_bytes >> 20,
                                " MiB free, and streams leave ", stream::kReserveBytes >> 20,
-                               " to the log; mend: make room, or let streams keep less"));
+                               " to the log; fix: free some space, or let streams keep less"));
   }
   if (machine_->level() >= machine_->state().streams.level_needed(request)) {
     return queue_of_streams(slot, request);
   }
   if (may_raise_level()) return to_raise_.push_back(slot);
   refuse(slot, {.status = machine::Status::kUnsupported},
-         "the Byzantine mode keeps no streams; mend: a cluster with /consensus/mode \"raft\"");
+         "the Byzantine mode keeps no streams; fix: a cluster with /consensus/mode \"raft\"");
 }
 
 // A member that is behind may not know all members. Under load each is a little behind.

@@ -202,22 +202,22 @@ std::string describe(Limit limit, const machine::State& state, machine::LeaseId 
                           "; next: ringroad registry lease list");
     case Limit::kLeaseKeys:
       return absl::StrCat("lease ", lease.value, " has ", limits.lease_keys_max,
-                          " keys, as many as one may have; mend: a second lease");
+                          " keys, as many as one may have; fix: a second lease");
     case Limit::kKeys:
       return absl::StrCat("the registry has ", registry.keys().map().size(), " keys of at most ",
                           limits.keys_max, ", some of them left to services and agents",
-                          most(StateTable::kKeys), "; mend: delete some of them");
+                          most(StateTable::kKeys), "; fix: delete some of them");
     case Limit::kBytes:
       return absl::StrCat("the registry's keys and values take ", registry.keys().bytes(),
                           " bytes of at most ", limits.registry_bytes_max,
                           ", some of them left to services and agents", most(StateTable::kKeyBytes),
-                          "; mend: delete some of them");
+                          "; fix: delete some of them");
     case Limit::kMemory:
       return describe_table(StateTable::kMemory, state, holders, programs);
     case Limit::kNone:
       break;
   }
-  return "a limit of the cluster's state was reached just now; mend: try again";
+  return "a limit of the cluster's state was reached just now; fix: try again";
 }
 
 std::string describe_group_limits() {
@@ -232,12 +232,12 @@ std::string describe_full(const machine::Streams& streams, const machine::Reques
   const machine::Stream* const stream = streams.find(request.key);
   if (stream == nullptr) {
     return absl::StrCat("the cluster has ", streams.map().size(), " streams of at most ",
-                        machine::kStreamsMax, "; mend: remove some of them");
+                        machine::kStreamsMax, "; fix: remove some of them");
   }
   if (request.kind == Kind::kSeek) {
     return absl::StrCat("it has ", stream->followers.size(), " named followers of at most ",
                         machine::kStreamFollowersMax, ", and the cluster ", streams.followers(),
-                        " of ", machine::kFollowersMax, "; mend: remove some of them");
+                        " of ", machine::kFollowersMax, "; fix: remove some of them");
   }
   if (const machine::IndexRules& rules = stream->index.rules;
       rules.refuses_full_subject || rules.is_sealed ||
@@ -250,17 +250,17 @@ std::string describe_full(const machine::Streams& streams, const machine::Reques
   if (stream->keep.is_queue) {
     return absl::StrCat(kept, ", from job ", stream->first, " on, which ",
                         stream->held.contains(stream->first) ? "is in work" : "no worker has",
-                        "; mend: more workers, or a higher limit");
+                        "; fix: more workers, or a higher limit");
   }
   const auto slowest = stream->slowest();
   if (slowest == stream->followers.end()) {
     return absl::StrCat(kept, ", and has no named follower that would read them",
-                        "; mend: such a follower, or a higher limit");
+                        "; fix: such a follower, or a higher limit");
   }
   const machine::Bytes name = slowest->first.bytes();
   return absl::StrCat(kept, ", and follower ", std::string(text_in(name)),
                       " has yet to read position ", slowest->second, " of ", stream->last,
-                      "; mend: let it read, or remove it");
+                      "; fix: let it read, or remove it");
 }
 
 }  // namespace ringroad::consensus

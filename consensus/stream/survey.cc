@@ -64,8 +64,8 @@ Finding Survey::on_member(NodeId member, const machine::Streams& streams) const 
                                : ", some of " + machine::stream_words(text_in(at->first.bytes()));
     return {Is::kStuck,
             absl::StrCat(node, " lacks ", entries_text(report.entries_missing), of,
-                         ", and cannot fetch or store them; mend: start the members that are down, "
-                         "or make room on its disk")};
+                         ", and cannot fetch or store them; fix: start the members that are down, "
+                         "or free some space on its disk")};
   }
   if (report.entries_left == 0) return {};
   return {Is::kInProgress, absl::StrCat(node, " has ", entries_text(report.entries_left),
@@ -107,12 +107,12 @@ Finding Survey::on_removal(NodeId leaving, const Members& members, const machine
   if (!only_there.empty()) {
     return {Is::kRefused,
             absl::StrCat("node ", leaving.value, " has the only copy of ", only_there.text(),
-                         "; mend: declare those with --copies 3, and try again")};
+                         "; fix: declare those with --copies 3, and try again")};
   }
   if (at_risk.empty()) return worst;
   return {Is::kStuck,
           absl::StrCat("too few other members confirm that they have ", at_risk.text(),
-                       "; mend: start or remove those that are down, and upgrade older ones")};
+                       "; fix: start or remove those that are down, and upgrade older ones")};
 }
 
 }  // namespace ringroad::stream

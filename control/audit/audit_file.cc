@@ -85,8 +85,9 @@ void AuditFile::write(Nanos time, std::string_view event, const AuditFields& fie
   time_ = time;
   if (const absl::Status status = try_to_write(event, fields); !status.ok()) {
     count_lost(1);
-    state_.fault = cat("the audit log ", printable(path_), " is not written: ", message_of(status),
-                       "; mend: make room and rights there, or change /control/audit/file");
+    state_.fault =
+        cat("the audit log ", printable(path_), " is not written: ", message_of(status),
+            "; fix: free some space there, correct the permissions, or change /control/audit/file");
     return;
   }
   maybe_rotate();

@@ -37,7 +37,7 @@ absl::Status give_to_group(const FileDescriptor& file, const std::string& path,
   const auto id = find_group(group);
   if (!group.empty() && !id) {
     return absl::NotFoundError(cat(printable(path), ": no group is named \"", printable(group),
-                                   "\"; mend: ", Advice().add_group(group)));
+                                   "\"; fix: ", Advice().add_group(group)));
   }
   const bool is_done = (!id || ::fchown(file.get(), static_cast<uid_t>(-1), *id) == 0) &&
                        ::fchmod(file.get(), id ? 0640 : 0600) == 0;

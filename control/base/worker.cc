@@ -22,7 +22,7 @@ asio::awaitable<RpcResult> result_of(Work work) {
 
 asio::awaitable<RpcResult> Worker::run(Work work) {
   if (waiting_ >= kWorkWaitingMax) {
-    co_return RpcError::busy(absl::StrCat(waiting_, " requests wait already; mend: try again"));
+    co_return RpcError::busy(absl::StrCat(waiting_, " requests wait already; fix: try again"));
   }
   ++waiting_;
   RpcResult result =

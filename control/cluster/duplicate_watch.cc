@@ -118,7 +118,7 @@ std::vector<std::string> DuplicateWatch::unproven(const NodeModel& state, Nanos 
     sentences.push_back(cat("frames in the name of node ", peer.node_id.value, " come from ",
                             to_string(seen->address), ", but /cluster_nodes has it at ",
                             to_string(peer.address),
-                            "; mend: correct that if the node has moved, or give the other machine "
+                            "; fix: correct that if the node has moved, or give the other machine "
                             "another /local_node/node_id"));
     if (sentences.size() == kUnprovenMax) break;
   }

@@ -38,7 +38,7 @@ const char* describe_event(GossipEventKind kind) {
     case GossipEventKind::kReturned:
       return "member returned";
     case GossipEventKind::kReplaced:
-      return "member replaced: it started anew, or is another machine";
+      return "member replaced: it started again, or is another machine";
     case GossipEventKind::kChanged:
       return "member changed its name, place or version";
     default:

@@ -88,7 +88,7 @@ asio::awaitable<absl::Status> DataplaneStepper::take(ConfigStep step) {
     case Answer::kTimedOut:
       co_return absl::DeadlineExceededError("the dataplane did not answer in time");
     case Answer::kBusy:
-      co_return absl::ResourceExhaustedError("the dataplane has too many commands under way");
+      co_return absl::ResourceExhaustedError("the dataplane has too many commands in flight");
     case Answer::kAnswered:
       break;
   }

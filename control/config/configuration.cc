@@ -51,7 +51,7 @@ std::string print_document(const Json& document) {
 std::string way_around(const absl::Status& written) {
   const bool is_refused = absl::IsPermissionDenied(written) || absl::IsFailedPrecondition(written);
   if (!is_refused) return "";
-  return absl::StrCat("; mend: change the file itself, then: kill -HUP ", ::getpid());
+  return absl::StrCat("; fix: change the file itself, then: kill -HUP ", ::getpid());
 }
 
 // With a name that the node's certificate does not have, all its links would end. Empty: it has it,
@@ -288,7 +288,7 @@ asio::awaitable<RpcResult> Configuration::reload() {
 }
 
 asio::awaitable<RpcResult> Configuration::carry_out(Plan plan) {
-  if (is_changing_) co_return RpcError::conflict("another change is under way; try again");
+  if (is_changing_) co_return RpcError::conflict("another change is in progress; try again");
   const std::vector<ConfigChange> changes = changes_between(applied_, plan.config, running_);
   const auto owners = std::ranges::find_if(
       changes, [](const ConfigChange& change) { return is_owner_only(change.pointer); });

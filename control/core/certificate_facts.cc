@@ -34,7 +34,7 @@ std::vector<std::string> describe(const CertificateFacts& facts, NodeId node) {
     sentences.push_back(absl::StrCat(
         "its certificate ", facts.is_expired ? "expired" : "expires", " on ", facts.valid_until,
         facts.is_expired ? ", so its links end with their secrets" : "",
-        "; mend: ", renewal_fix(facts, node)));
+        "; fix: ", renewal_fix(facts, node)));
   }
   if (!facts.valid_from.empty()) {
     sentences.push_back(
@@ -53,13 +53,13 @@ std::vector<std::string> describe(const CertificateFacts& facts, NodeId node) {
     sentences.push_back(absl::StrCat(
         "the authority of its certificate ", facts.has_authority_expired ? "expired" : "expires",
         " on ", facts.authority_ends,
-        ", and all that it signed with it; mend: make another authority by ringroad cert create "
+        ", and all that it signed with it; fix: make another authority by ringroad cert create "
         "NEW, add NEW/ca/ca.pem to the ca.pem of every node, then replace their certificates"));
   }
   if (!facts.list_ended.empty()) {
     sentences.push_back(absl::StrCat(
         "its revocation list was due to be replaced on ", facts.list_ended,
-        " and is still used; mend: ringroad cert revoke --ca DIR/ca, where DIR has the authority, "
+        " and is still used; fix: ringroad cert revoke --ca DIR/ca, where DIR has the authority, "
         "then copy DIR/ca/crl.pem to ",
         facts.directory));
   }

@@ -43,7 +43,7 @@ std::string disk_text(const ConsensusTrouble& trouble) {
           ? absl::StrFormat("takes %.0f ms", static_cast<double>(trouble.flush_time.count) / 1e6)
           : "takes long";
   return absl::StrCat("a flush of its consensus log ", time,
-                      ", too long for a leader; mend: a faster disk for /consensus/directory, or "
+                      ", too long for a leader; fix: a faster disk for /consensus/directory, or "
                       "one of its own");
 }
 
@@ -102,7 +102,7 @@ std::vector<TroubleText> describe(const ConsensusTrouble& trouble, bool is_byzan
        [=](const ConsensusTrouble& own) { return change_text(own, is_byzantine); });
   tell(kProblemDiskSlow, trouble.flush_time >= kDiskStallMin, disk_text);
   tell(kProblemSnapshotDamaged, false, [](const ConsensusTrouble&) -> std::string {
-    return "a snapshot on its disk was damaged, and is made anew: the disk is suspect; mend: look "
+    return "a snapshot on its disk was damaged, and is made again: the disk is suspect; fix: look "
            "for its errors in the kernel's log (dmesg), and replace it";
   });
   return texts;
@@ -204,7 +204,7 @@ bool is_catching_up(const ConsensusCounts& counts, Nanos uptime) {
 std::string unsynced_reason(const ConsensusCounts& counts) {
   if (!counts.is_here) return "";
   if (counts.is_stopped) return "its consensus has stopped";
-  if (counts.wants_room) return "its disk has no room for the log";
+  if (counts.wants_room) return "its disk has no space for the log";
   if (counts.streams.health.is(StreamState::kDiskFull)) return "its disk has no space for streams";
   // One old machine must not make Kubernetes take all members of a restored cluster out of service.
   ConsensusCounts::Agreement agreement = counts.agreement;

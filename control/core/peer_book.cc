@@ -190,7 +190,7 @@ std::string describe(const DuplicateId& duplicate, NodeId self) {
                                             ", is node ", duplicate.node.value, " too")
                              : absl::StrCat("two live machines are node ", duplicate.node.value,
                                             ", at ", to_string(low), " and ", to_string(high));
-  return absl::StrCat(who, "; mend: give one of them another /local_node/node_id");
+  return absl::StrCat(who, "; fix: give one of them another /local_node/node_id");
 }
 
 std::vector<DuplicateId> PeerBook::duplicates(Nanos now) const {

@@ -222,7 +222,7 @@ class Finder {
                        local_.byzantine.is_on ? "with Raft, and this node in the Byzantine mode"
                                               : "in the Byzantine mode, and this node with Raft",
                        ": they ignore each other; all nodes need the same /consensus/mode, and "
-                       "folders made for it"),
+                       "directories made for it"),
           {at_node("config show", peer), at_node("consensus status", self)});
     });
   }
@@ -596,7 +596,7 @@ class Finder {
 
   void no_room(NodeId node) {
     add(kWrong, kNode, node, kNoNode,
-        "its disk has no room for another segment of the log: consensus waits until there is",
+        "its disk has no space for another segment of the log: consensus waits until there is",
         {at_node("raft status", node), at_node("doctor", node)});
   }
 

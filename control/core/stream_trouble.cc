@@ -20,15 +20,16 @@ std::vector<StreamProblem> describe(const StreamHealth& health) {
   }
   if (health.is(StreamState::kDiskFull)) {
     all.push_back(
-        {.text = StrCat("disk full: it has ", health.free_bytes >> 20, " MiB free, and below ",
-                        StreamHealth::kReserveBytes >> 20,
-                        " all publishers are refused; mend: make room, or let streams keep less"),
+        {.text =
+             StrCat("disk full: it has ", health.free_bytes >> 20, " MiB free, and below ",
+                    StreamHealth::kReserveBytes >> 20,
+                    " all publishers are refused; fix: free some space, or let streams keep less"),
          .is_grave = true,
          .next = "doctor"});
   }
   if (health.is(StreamState::kLimitReached)) {
     all.push_back({.text = "limit reached: the cluster takes no further stream or named follower; "
-                           "mend: remove those that are not needed",
+                           "fix: remove those that are not needed",
                    .is_grave = true,
                    .is_of_cluster = true,
                    .next = "topic list"});
@@ -36,8 +37,8 @@ std::vector<StreamProblem> describe(const StreamHealth& health) {
   if (health.entries_missing > 0) {
     all.push_back(
         {.text = StrCat("streams are under-replicated: it lacks ", entries(health.entries_missing),
-                        ", and cannot fetch or store them; mend: start or remove the "
-                        "members that are down, or make room on its disk"),
+                        ", and cannot fetch or store them; fix: start or remove the "
+                        "members that are down, or free some space on its disk"),
          .is_grave = true});
   }
   if (health.keepers_away != 0) {

@@ -44,7 +44,7 @@ std::optional<PeerConfig> peer_at_free_places(const DiscoveredPeer& peer,
 std::string contradiction(const PeerConfig& listed, const Beacon& told) {
   return cat("node ", told.node.value, " says that it is at ", to_string(told.address, told.port),
              ", but /cluster_nodes has ", to_string(listed.address, listed.port),
-             ", which counts; mend: remove it there, or correct it");
+             ", which counts; fix: remove it there, or correct it");
 }
 
 }  // namespace
@@ -84,7 +84,7 @@ DesiredPeers desired_peers(const NodeConfig& config, const PeerBook& book) {
     if (owner == node) continue;
     desired.conflicts.push_back(cat("node ", node.value, " says that it is at ",
                                     to_string(peer->place.address), ", which is node ", owner.value,
-                                    "'s; mend: give one of them another /local_node/bind_address"));
+                                    "'s; fix: give one of them another /local_node/bind_address"));
   }
   std::ranges::sort(desired.peers, {}, &PeerConfig::node_id);
   return desired;

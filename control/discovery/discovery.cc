@@ -171,7 +171,7 @@ std::vector<std::byte> Discovery::make_beacon(const IpAddress& own_address, std:
   if (datagram.size() > kDatagramBytesMax) {
     signing_fault_ =
         cat("its certificates take a beacon to ", datagram.size(), " bytes of at most ",
-            kDatagramBytesMax, "; mend: a P-256 key, signed by the authority itself");
+            kDatagramBytesMax, "; fix: a P-256 key, signed by the authority itself");
     return {};
   }
   signing_fault_.clear();
@@ -494,7 +494,7 @@ std::string Discovery::silence_of_addresses(Nanos now) const {
   texts.resize(texts.size() - further);
   return cat("no node answers at ", join(texts, ", "),
              further == 0 ? "" : cat(" and ", further, " more"),
-             "; mend: in /discovery/addresses or DNS, name a node of this cluster that runs");
+             "; fix: in /discovery/addresses or DNS, name a node of this cluster that runs");
 }
 
 std::vector<std::string> Discovery::problems(Nanos now) const {

@@ -149,7 +149,7 @@ class Lookup {
     if (!open(ARES_FLAG_IGNTC).ok()) return fault;
     ask({wanted});
     if (!has_cut_off_answer_) return fault;
-    return "the answer is too long for UDP, and TCP is refused; mend: let TCP through to port 53";
+    return "the answer is too long for UDP, and TCP is refused; fix: let TCP through to port 53";
   }
 
   // For each name the records of the type that is wanted, at most as many as a cluster has nodes.

@@ -147,17 +147,17 @@ RpcError lacks_key(const ConsensusReport& report, std::uint16_t node) {
   if (has_node(report.byzantine.with_outdated_founding, NodeId{node})) {
     return RpcError::conflict(absl::StrCat(
         "nothing is changed: node ", node, " has an outdated founding file, so liars could give ",
-        "it a false state; mend: make its folder anew, from a founding whose voter lines name ",
+        "it a false state; fix: make its directory again, from a founding whose voter lines name ",
         describe_nodes(report.voters), "; next: ringroad consensus status"));
   }
   if (has_key(report, NodeId{node})) {
     return RpcError::conflict(absl::StrCat(
-        "nothing is changed: node ", node, " offers the key of another member; mend: make its ",
-        "folder anew with a key of its own; next: ringroad consensus status"));
+        "nothing is changed: node ", node, " offers the key of another member; fix: make its ",
+        "directory again with a key of its own; next: ringroad consensus status"));
   }
   return RpcError::conflict(absl::StrCat(
       "nothing is changed: node ", node, " has offered no key of its own to node ", report.node,
-      "; mend: start it in the Byzantine mode, with a folder made from this cluster's founding ",
+      "; fix: start it in the Byzantine mode, with a directory made from this cluster's founding ",
       "file; next: ringroad link show ", node));
 }
 

@@ -52,7 +52,7 @@ RpcResult invite(MethodParts& parts, const Json& params) {
   const std::string listen = parts.process().remote_listen;
   if (listen.empty()) {
     return RpcError::failed(
-        "no other machine can ask this node; mend: an address and port in /control/remote/listen");
+        "no other machine can ask this node; fix: an address and port in /control/remote/listen");
   }
   std::uint64_t first = 0;
   for (const Json& id : params.value("first_members", Json::array()))
@@ -80,11 +80,11 @@ std::string refusal_of_member(const MethodParts& parts, const Json& params) {
     return absl::StrCat("this machine's clock is ", std::abs(offset), " s ",
                         offset > 0 ? "ahead of" : "behind", " that of the inviting node, and ",
                         kClockOffsetSecondsMax,
-                        " s are allowed; mend: set both clocks, as by timedatectl set-ntp true");
+                        " s are allowed; fix: set both clocks, as by timedatectl set-ntp true");
   }
   if (params.contains("certificate")) return "";  // the quorum may be waiting for this member
   if (members_of(parts) == 0 || parts.state.report().consensus.leader == kNoNode) {
-    return "the cluster has no leader; mend: start its nodes, as ringroad cluster status says "
+    return "the cluster has no leader; fix: start its nodes, as ringroad cluster status says "
            "there";
   }
   const std::size_t nodes_max = parts.configuration.running().peers_planned() + 1;
@@ -93,7 +93,7 @@ std::string refusal_of_member(const MethodParts& parts, const Json& params) {
     return "";
   return absl::StrCat(
       "the cluster has its limit of ", nodes_max,
-      " nodes; mend: raise /limits/nodes_max on each node, up to 64, and restart it");
+      " nodes; fix: raise /limits/nodes_max on each node, up to 64, and restart it");
 }
 
 // Defaults are left out: in the new node's file they would outlast a release that changes them.
@@ -147,7 +147,7 @@ RpcResult readmit(MethodParts& parts, const Json& params) {
   const auto check = [&](NodeId node) {
     if (members_of(parts) != 0 && !has_node(members_of(parts), node)) {
       return absl::PermissionDeniedError(absl::StrCat(
-          "node ", node.value, " was removed; fix: ringroad-deploy destroy, then join again"));
+          "node ", node.value, " was removed; fix: ringroad deploy destroy, then join again"));
     }
     const Certificate shown = certificate_of(parts.state.config(), node);
     const bool is_in_use = has_link(parts, node) || node == parts.state.table().self();
@@ -155,7 +155,7 @@ RpcResult readmit(MethodParts& parts, const Json& params) {
         EVP_PKEY_eq(X509_get0_pubkey(shown.get()), X509_get0_pubkey(old.get())) != 1) {
       return absl::PermissionDeniedError(
           absl::StrCat("another machine runs as node ", node.value,
-                       "; fix: ringroad-deploy destroy, then join again"));
+                       "; fix: ringroad deploy destroy, then join again"));
     }
     return absl::OkStatus();
   };

@@ -319,7 +319,7 @@ RpcError loses_quorum(const ConsensusReport& status, std::uint16_t node, Members
       is_byzantine(status) ? "quorum answers" : "majority answers and stores");
   if (silent != 0) absl::StrAppend(&text, " (silent: ", describe_nodes(silent), ")");
   return RpcError::conflict(absl::StrCat(text,
-                                         "; mend: start those that are down, or mend their disks; "
+                                         "; fix: start those that are down, or fix their disks; "
                                          "or insist with --force: nothing can be written then "
                                          "until they are back"));
 }
@@ -454,7 +454,7 @@ std::string refuses_to_lead(const NodeTable& table, const Json& params) {
   const bool is_drained = node != nullptr && node->is_fresh(monotonic_now()) &&
                           node->record.summary->consensus == ConsensusPart::kDrained;
   if (!is_drained) return "";
-  return absl::StrCat("node ", id, " is drained, and would hand leadership over again; mend: ",
+  return absl::StrCat("node ", id, " is drained, and would hand leadership over again; fix: ",
                       "ringroad node undrain ", id);
 }
 
@@ -464,7 +464,7 @@ std::string refuses_to_drain(const NodeTable& table, const Json& params) {
   if (const auto away = table.find(table.self())->record.streams.keepers_away;
       std::popcount(away) > 1) {
     return absl::StrCat("nothing is changed: ", describe_nodes(away),
-                        " are away, so this node may have the last copy of a stream; mend: start "
+                        " are away, so this node may have the last copy of a stream; fix: start "
                         "them, or insist with --force");
   }
   for (const NodeEntry& node : table.nodes()) {

@@ -44,7 +44,7 @@ std::optional<RpcError> outcome_fault(const MethodParts& parts,
       if (auto fault = fault_of_dataplane(parts)) return fault;
       return RpcError::timed_out(absl::StrCat("node ", peer.value, ": no answer in time"));
     case DataplaneChannel::Answer::kBusy:
-      return RpcError::busy("the dataplane has too many commands under way; try again");
+      return RpcError::busy("the dataplane has too many commands in flight; try again");
     case DataplaneChannel::Answer::kAnswered:
       break;
   }
@@ -63,7 +63,7 @@ std::optional<RpcError> outcome_fault(const MethodParts& parts,
       return RpcError::unreachable(
           absl::StrCat("node ", peer.value, " has nobody there who answers"));
     case ControlResult::kBusy:
-      return RpcError::busy("the dataplane has too much under way; try again");
+      return RpcError::busy("the dataplane has too many requests in flight; try again");
     default:
       return RpcError::failed(describe(outcome.result));
   }

@@ -96,13 +96,13 @@ RpcResult members(MethodParts& parts, const Json&) {
 std::optional<RpcError> fault_of_asking(const MethodParts& parts, const IpAddress& address) {
   if (!parts.discovery.is_on()) {
     return RpcError::failed(
-        "discovery is off at this node; mend: set /discovery/answer to true in its configuration, "
+        "discovery is off at this node; fix: set /discovery/answer to true in its configuration, "
         "and remove the nodes from /cluster_nodes that are to be discovered");
   }
   if (!can_reach(parts.configuration.running(), address)) {
     return RpcError::failed(
         absl::StrCat(to_string(address),
-                     " is no host that this node has a way to; mend: the address of another "
+                     " is no host that this node has a way to; fix: the address of another "
                      "node, or /ports/0/gateway"));
   }
   return fault_of_dataplane(parts);
@@ -131,7 +131,7 @@ asio::awaitable<RpcResult> join_by_address(MethodParts& parts, Json params,
   // A new one is in force within seconds, so this is known at the end only.
   if (!parts.discovery.has_identity()) {
     co_return RpcError::failed(absl::StrCat(
-        "this node has no certificate, and the others believe no node without one; mend: ringroad "
+        "this node has no certificate, and the others believe no node without one; fix: ringroad "
         "cluster join ",
         to_string(address), " --token TOKEN, with what ringroad cert invite ",
         parts.state.config().local_node.node_id.value, " prints on the node that signs"));
@@ -139,7 +139,7 @@ asio::awaitable<RpcResult> join_by_address(MethodParts& parts, Json params,
   co_return RpcError::timed_out(absl::StrCat(
       "no node of cluster ", parts.state.config().cluster_name, " answers at ",
       to_string(address, port),
-      "; mend: see that its control process runs, that it has /discovery/answer, and that both "
+      "; fix: see that its control process runs, that it has /discovery/answer, and that both "
       "nodes' certificates are of one authority"));
 }
 

@@ -198,15 +198,15 @@ RpcError error_of_reading(const RegistryReply& reply) {
     case DIST_REGISTRY_COMPACTED:
       return RpcError::conflict(
           "registry: this reading of all keys has ended: the node was restarted, or took over the "
-          "leader's state, or nobody continued the reading; mend: begin it again");
+          "leader's state, or nobody continued the reading; fix: begin it again");
     case DIST_REGISTRY_NO_ROOM:
       return RpcError::busy(
-          "registry: this node has as many backups under way as it allows; mend: try again in a "
+          "registry: this node has as many backups in progress as it allows; fix: try again in a "
           "minute, or ask another node (--node N)");
     case DIST_REGISTRY_TOO_LARGE:
       return RpcError::failed(
           "registry: a key with its value is larger than this node's /limits/message_bytes_max; "
-          "mend: raise that, or ask a node where it is higher (--node N)");
+          "fix: raise that, or ask a node where it is higher (--node N)");
     default:
       return error_of(reply);
   }
@@ -289,7 +289,7 @@ RpcError lost_history(std::uint64_t from, const machine::Answer& refusal) {
           : absl::StrCat("revision ", from, " lies ahead: the registry is at ", compacted,
                          ", as after a restore");
   return RpcError::failed(absl::StrCat("registry: ", why,
-                                       "; mend: read the keys again (ringroad registry range), and "
+                                       "; fix: read the keys again (ringroad registry range), and "
                                        "watch with --from ",
                                        compacted + 1));
 }

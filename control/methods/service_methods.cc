@@ -18,7 +18,7 @@ constexpr std::size_t kServicesOfAnswer = 256;
 
 RpcError no_such_process() {
   return RpcError::denied(
-      "the control process does not see the program that asks: it runs in another container; mend: "
+      "the control process does not see the program that asks: it runs in another container; fix: "
       "let both share their process ids");
 }
 

@@ -26,7 +26,7 @@ RpcError no_certificate() {
   return RpcError::failed(
       "the node has no certificate in force, so it neither signs nor checks; next: ringroad "
       "cluster "
-      "status    mend: ringroad cert create, and no \"enabled\": false in /security/tls");
+      "status    fix: ringroad cert create, and no \"enabled\": false in /security/tls");
 }
 
 RpcResult make_now(const Keys& keys, const std::string& data) {

@@ -65,7 +65,7 @@ constexpr Metric<RpcCounts> kRpcMetrics[] = {
      "Connections to the JSON-RPC socket that were closed because the user lacks permission.",
      of<&RpcCounts::refused>},
     {kCounter, "dist_rpc_connections_displaced_total",
-     "Connections to the JSON-RPC socket that were closed to make room for a new client.",
+     "Connections to the JSON-RPC socket that were closed to admit a new client.",
      of<&RpcCounts::displaced>},
     {kCounter, "dist_rpc_requests_total", "JSON-RPC requests answered, errors included.",
      of<&RpcCounts::requests>},

@@ -70,7 +70,7 @@ absl::Status take_cpu(const std::optional<std::uint32_t>& wanted) {
   if (sched_setaffinity(0, sizeof cpus, &cpus) == 0 || !wanted) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat(
       "/cpu/control: ", *wanted, ": this process cannot run there: ", std::strerror(errno),
-      "; mend: one of those that taskset -cp $$ prints"));
+      "; fix: one of those that taskset -cp $$ prints"));
 }
 
 int run_process(const std::string& file, const NodeConfig& config) {
@@ -82,7 +82,7 @@ int run_process(const std::string& file, const NodeConfig& config) {
   // A plain node may have a key, too, for those who ask from other machines.
   const bool are_keys_apart = keep_private_keys_apart();
   if (config.security.tls_enabled && !(are_keys_apart && can_protect_more())) {
-    log->warning("secrets may reach the swap disk, since no more memory can be locked; mend: " +
+    log->warning("secrets may reach the swap disk, since no more memory can be locked; fix: " +
                  Advice().raise(Advice::Limit::kLockedMemory));
   }
   ControlProcess process(loop, {.config_file = file, .config = config, .version = RINGROAD_VERSION},

@@ -296,7 +296,7 @@ std::string ControlProcess::dataplane_fault() {
   if (fault.empty()) return "";
   const NodeId self = state_.config().local_node.node_id;
   return absl::StrCat(fault,
-                      "; mend: ", restart_commands_.restart_command(self, Restart::kDataplane));
+                      "; fix: ", restart_commands_.restart_command(self, Restart::kDataplane));
 }
 
 void ControlProcess::snapshot(MetricsSnapshot& out) {

@@ -128,7 +128,7 @@ asio::awaitable<std::shared_ptr<DataplaneChannel::Session>> DataplaneChannel::at
   if (session->attachment->node() != options_.node) {
     note_away(absl::StrCat(options_.socket, " belongs to node ", session->attachment->node().value,
                            ", not to node ", options_.node.value,
-                           "; mend: give each node a /host/socket of its own"));
+                           "; fix: give each node a /host/socket of its own"));
     co_return nullptr;
   }
   if (!Session::watch(session->bell, session->attachment->bell())) {
@@ -225,7 +225,7 @@ const char* describe(host::ControlResult result) {
     case host::ControlResult::kNotConnected:
       return "the link is not up";
     case host::ControlResult::kBusy:
-      return "the dataplane has too much under way; try again";
+      return "the dataplane has too many requests in flight; try again";
     case host::ControlResult::kNoReceiver:
       return "nobody there takes it";
     case host::ControlResult::kNotSent:
@@ -331,7 +331,7 @@ asio::awaitable<absl::Status> DataplaneChannel::set_rights(Rights rights) {
                                 asio::redirect_error(asio::use_awaitable, error));
   }
   if (!host::has_confirmed_rights(sent->get())) {
-    co_return absl::UnavailableError("the dataplane did not confirm them; mend: restart it");
+    co_return absl::UnavailableError("the dataplane did not confirm them; fix: restart it");
   }
   rights_ = std::move(rights);
   co_return absl::OkStatus();

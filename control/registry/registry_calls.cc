@@ -104,7 +104,7 @@ asio::awaitable<RpcResult> RegistryCalls::run(Method method, nlohmann::json para
   if (bytes_ + bytes > kRegistryCallBytesMax ||
       viewers_bytes_ + of_viewer > kRegistryCallBytesMax / 2) {
     co_return RpcError::busy(absl::StrCat(running_.size(),
-                                          " requests wait for consensus already; mend: try again "
+                                          " requests wait for consensus already; fix: try again "
                                           "when one of them has its answer"));
   }
   if (auto error = read_bytes(params)) co_return *error;

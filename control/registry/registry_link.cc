@@ -178,7 +178,7 @@ asio::awaitable<void> RegistryLink::attach() {
     asio::error_code error;
     events_.assign(::fcntl(dist_net_event_fd(context_), F_DUPFD_CLOEXEC, 0), error);
     if (error) {
-      result = RpcError::busy("no descriptor is left to ask consensus; mend: " +
+      result = RpcError::busy("no descriptor is left to ask consensus; fix: " +
                               Advice().raise(Advice::Limit::kFiles));
     }
     if (error || is_stopped_) detach();
@@ -207,14 +207,14 @@ void RegistryLink::detach() {
 RpcError may_not_open(const std::string& reason) {
   return RpcError::denied(absl::StrCat(
       "the dataplane's socket may not be opened: ", reason,
-      "; mend: ask as the user that runs the node, or join the group that /host/group of its "
+      "; fix: ask as the user that runs the node, or join the group that /host/group of its "
       "configuration names"));
 }
 
 RpcError error_of(const RegistryReply& reply) {
   if (reply.fault) return *reply.fault;
   const std::string reason(reason_of({.error = reply.error, .body = reply.body}));
-  if (!reason.empty()) return RpcError::failed(absl::StrCat("consensus: no room: ", reason));
+  if (!reason.empty()) return RpcError::failed(absl::StrCat("consensus: no space: ", reason));
   const std::string text = absl::StrCat("consensus: ", dist_registry_strerror(reply.error));
   const std::string looking = absl::StrCat(text, "; next: ringroad raft status");
   switch (reply.error) {
@@ -229,25 +229,24 @@ RpcError error_of(const RegistryReply& reply) {
       return RpcError::unreachable(looking);
     case DIST_REGISTRY_DRAINING:
       return RpcError::unreachable(absl::StrCat(
-          text, "; mend: ask another node (--node N), or end that: ringroad node undrain N"));
+          text, "; fix: ask another node (--node N), or end that: ringroad node undrain N"));
     case DIST_REGISTRY_OTHER_CHANGE:
       return RpcError::conflict(absl::StrCat(
-          text, ", or this one from before; mend: try again when it is done; next: ringroad raft ",
+          text, ", or this one from before; fix: try again when it is done; next: ringroad raft ",
           "status"));
     case DIST_REGISTRY_DENIED:
       return RpcError::denied(absl::StrCat(
           text, "; fix: add a rule to /rights, or ask as root or the user that runs the node"));
     case DIST_REGISTRY_BUSY:
-      return RpcError::busy(
-          absl::StrCat(text, "; mend: try again, or ask another node (--node N)"));
+      return RpcError::busy(absl::StrCat(text, "; fix: try again, or ask another node (--node N)"));
     case DIST_REGISTRY_OTHER_VERSION:
       return RpcError::failed(
-          absl::StrCat(text, "; mend: restart ringroad-dataplane; next: ringroad version"));
+          absl::StrCat(text, "; fix: restart ringroad-dataplane; next: ringroad version"));
     case DIST_REGISTRY_NO_CONSENSUS:
       return RpcError::unreachable(
           absl::StrCat(text,
-                       "; mend: set it in the node's configuration, and make its folder with "
-                       "ringroad-log format"));
+                       "; fix: set it in the node's configuration, and make its directory with "
+                       "ringroad log format"));
     case DIST_REGISTRY_DISCONNECTED:
       return RpcError::unreachable(absl::StrCat(text, "; next: ringroad cluster status"));
     case DIST_REGISTRY_TIMED_OUT:

@@ -50,9 +50,9 @@ void set_up(tcp::socket& socket) {
 std::string refusal_of(const RemotePeer& peer, bool is_browser) {
   if (!peer.uri.empty()) return "";
   if (!peer.fault.empty()) return peer.fault;
-  return is_browser ? "no certificate was shown; mend: import one into the browser, as PKCS #12; "
+  return is_browser ? "no certificate was shown; fix: import one into the browser, as PKCS #12; "
                       "ringroad cert create --viewer NAME makes it"
-                    : "no certificate was shown; mend: ask with --identity DIR, as ringroad cert "
+                    : "no certificate was shown; fix: ask with --identity DIR, as ringroad cert "
                       "create --operator NAME makes it";
 }
 
@@ -102,7 +102,7 @@ absl::Status RemoteListener::start() {
     acceptor_.close(ignored);  // so that another start() may find the port free
     return absl::UnavailableError(
         absl::StrCat("/control/remote/listen: ", options_.listen, ": ", error.message(),
-                     "; mend: a free port and an address of this machine"));
+                     "; fix: a free port and an address of this machine"));
   }
   read_credentials();
   asio::co_spawn(loop_,

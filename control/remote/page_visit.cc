@@ -15,7 +15,7 @@ HttpAnswer answer_to(std::string_view text, std::string refusal,
   if (text.empty()) {
     return {.status = 431,
             .body = absl::StrCat("the request has more than ", kHttpRequestBytesMax,
-                                 " bytes; mend: delete this address's cookies\n")};
+                                 " bytes; fix: delete this address's cookies\n")};
   }
   const auto request = parse_http_request(text);
   if (!request) return {.status = 400, .body = "this is no HTTP request\n"};

@@ -216,7 +216,7 @@ std::optional<RpcError> RpcServer::Connection::refusal_of(const std::string& met
   const RpcRole least = server_.interface_.role_of(method);
   if (peer_.role < least) {
     return RpcError::denied(absl::StrCat(method, " takes the role of ", word_of(least), ", and ",
-                                         peer_.name, " is ", word_of(peer_.role), "; mend: ",
+                                         peer_.name, " is ", word_of(peer_.role), "; fix: ",
                                          least == RpcRole::kOwner
                                              ? "ask on the node's own machine, as root or the user "
                                                "that runs the node"
@@ -225,7 +225,7 @@ std::optional<RpcError> RpcServer::Connection::refusal_of(const std::string& met
   const std::string& local = server_.interface_.local_command(method);
   if (peer_.user || local.empty()) return std::nullopt;
   return RpcError::denied(absl::StrCat(
-      method, " is answered on the node's own machine only; mend: log in there and use ", local));
+      method, " is answered on the node's own machine only; fix: log in there and use ", local));
 }
 
 asio::awaitable<void> RpcServer::Connection::write(Self self) {

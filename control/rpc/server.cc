@@ -148,7 +148,7 @@ void RpcServer::make_room() {
   }
   const std::size_t displaced = choose_displaced(seats);
   if (const std::uint64_t count = ++counts_.displaced; is_worth_a_line(count)) {
-    log_.info("all connections of the control socket are taken: one makes room",
+    log_.info("all connections of the control socket are taken: one is closed",
               {{"user_id", seats[displaced].user},
                {"busy", seats[displaced].is_busy},
                {"displaced", count}});

@@ -59,7 +59,7 @@ std::optional<std::uint32_t> slot_of(const machine::KeyItem& item) {
 }
 
 RpcError too_many_wait() {
-  return RpcError::busy(absl::StrCat(kWritesWaitingMax, " requests wait already; mend: try again"));
+  return RpcError::busy(absl::StrCat(kWritesWaitingMax, " requests wait already; fix: try again"));
 }
 
 RegistryReply done() { return {.error = DIST_REGISTRY_OK}; }

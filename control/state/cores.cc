@@ -47,7 +47,7 @@ std::string why_there(IdlePolicy idle, bool is_named, const char* key, bool is_o
     return "it polls: a performance core to itself, where there is one";
   }
   return is_on_fast ? "it needs performance cores, and sleeps when idle"
-                    : "it sleeps when idle, and runs where there is room";
+                    : "it sleeps when idle, and runs on any free CPU";
 }
 
 // The threads' names are those that the programs give them.

@@ -540,7 +540,7 @@ std::string NodeModel::duplicate_of_address() const {
   const LocalNodeConfig& own = config_.local_node;
   return absl::StrCat("another live machine has this node's address, ", to_string(own.bind_address),
                       own.bind_address6 ? absl::StrCat(" or ", to_string(*own.bind_address6)) : "",
-                      "; mend: stop it if it is a copy of this node, or give one of them another "
+                      "; fix: stop it if it is a copy of this node, or give one of them another "
                       "/local_node/node_id and bind_address",
                       own.bind_address6 ? " or bind_address6" : "");
 }

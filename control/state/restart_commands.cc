@@ -14,7 +14,7 @@ namespace {
 // As tools/local_cluster/deployment.py names them.
 constexpr char kMarker[] = "deployment";
 constexpr char kScript[] = "tools/deploy_distributed.sh ";
-constexpr char kInstalledScript[] = "ringroad-deploy ";
+constexpr char kInstalledScript[] = "ringroad deploy ";
 constexpr char kSystemDeployment[] = "/var/lib/ringroad-deploy";
 constexpr char kHostConfig[] = "/node.json";
 constexpr std::size_t kMarkerBytesMax = 4096;
@@ -35,9 +35,13 @@ bool has_line(const std::string& marker, std::string_view line) {
          std::string::npos;
 }
 
+bool is_installed_marker(const std::string& marker) {
+  return has_line(marker, "command=ringroad-deploy");
+}
+
 // The marker tells which of the two scripts made it. Nothing else of its text is taken over.
 const char* script_of(const std::string& marker) {
-  return has_line(marker, "command=ringroad-deploy") ? kInstalledScript : kScript;
+  return is_installed_marker(marker) ? kInstalledScript : kScript;
 }
 
 }  // namespace
@@ -77,7 +81,9 @@ void RestartCommands::add_advice(NodeId node, CertificateFacts& facts) const {
   if (!joined) return;
   const std::string marker = cat(root_, joined->directory, "/", kMarker);
   if (!has_line(marker, cat("node=", node.value))) return;
-  facts.deploy_program = cat(folder_ == kUnitSockets ? "sudo " : "", script_of(marker));
+  // Installed, join and invite are commands of ringroad itself.
+  facts.deploy_program = cat(folder_ == kUnitSockets ? "sudo " : "",
+                             is_installed_marker(marker) ? "ringroad " : kScript);
   facts.deploy_program.pop_back();
   facts.deploy_option = joined->option;
 }

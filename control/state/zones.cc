@@ -35,12 +35,12 @@ std::vector<std::string> zone_warnings(const NodeConfig& config) {
   if (zones.size() <= wanted) {
     warnings.push_back(absl::StrCat(
         "/consensus/quorum_zones: ", wanted, " of ", zones.size(),
-        " zones: nothing commits while one of them is lost; mend: voters in a further zone"));
+        " zones: nothing commits while one of them is lost; fix: voters in a further zone"));
   }
   if (nowhere != 0) {
     warnings.push_back(absl::StrCat("/consensus/quorum_zones: ", describe_nodes(nowhere),
                                     " without a zone: what is stored there counts for no zone; "
-                                    "mend: set its zone"));
+                                    "fix: set its zone"));
   }
   return warnings;
 }

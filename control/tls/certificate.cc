@@ -78,7 +78,7 @@ absl::StatusOr<std::vector<Kind>> parse_all(const std::string& path, const std::
   if (!is_end || !has_whole_blocks(pem)) {
     return absl::InvalidArgumentError(absl::StrCat(path, ": a ", name, " in it is damaged",
                                                    is_end ? "" : absl::StrCat(" (", reason, ")"),
-                                                   "; mend: copy the whole file again"));
+                                                   "; fix: copy the whole file again"));
   }
   if (!all.empty()) return all;
   return absl::InvalidArgumentError(absl::StrCat(path, ": no ", name, " in PEM is there"));
@@ -263,7 +263,7 @@ absl::Status check_rights(const std::string& path) {
   struct statvfs place;
   const bool is_fixed = ::statvfs(path.c_str(), &place) == 0 && (place.f_flag & ST_RDONLY) != 0;
   return absl::PermissionDeniedError(absl::StrCat(
-      path, ": others can read this key\n  mend: ",
+      path, ": others can read this key\n  fix: ",
       is_fixed ? "" : absl::StrCat("chmod 600 ", path, "    or, for a mounted secret: "),
       "mount it with mode 0440 and the node's group (a Kubernetes secret's defaultMode, and "
       "fsGroup)"));

@@ -75,7 +75,7 @@ absl::Status use_identity(SSL_CTX* context, const std::vector<Certificate>& chai
   if (is_used) return absl::OkStatus();
   return absl::InvalidArgumentError(
       absl::StrCat(path, ": TLS does not send these certificates (", take_openssl_error(),
-                   "); mend: sign them with SHA-256 and a strong key"));
+                   "); fix: sign them with SHA-256 and a strong key"));
 }
 
 Lifetime lifetime_of(const X509* certificate) {

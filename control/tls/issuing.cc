@@ -195,8 +195,8 @@ absl::StatusOr<Certificate> certify_key(const Identity& authority, EVP_PKEY* key
   if (seconds_until(end) < 0) {
     return absl::FailedPreconditionError(
         absl::StrCat("the authority expired on ", time_text(end),
-                     ", and nobody believes what it signs; mend: ringroad cert create NEW, in "
-                     "another folder, makes another"));
+                     ", and nobody believes what it signs; fix: ringroad cert create NEW, in "
+                     "another directory, makes another"));
   }
   const bool is_too_long = ASN1_TIME_compare(X509_get0_notAfter(certificate), end) > 0;
   if (is_too_long && X509_set1_notAfter(certificate, end) != 1) {

@@ -25,8 +25,8 @@ absl::StatusOr<AuthorityFolder> open_authority(const Issuer& issuer) {
   if (!issuer.directory.empty())
     return AuthorityFolder::open_for_node(issuer.directory, issuer.own);
   return absl::FailedPreconditionError(
-      "this node signs no certificates; mend: ask the node whose configuration names the "
-      "authority's folder in /security/tls/issuer");
+      "this node signs no certificates; fix: ask the node whose configuration names the "
+      "authority's directory in /security/tls/issuer");
 }
 
 // Without these, the new machine would believe who was revoked.
@@ -75,7 +75,7 @@ absl::Status check_old(const Issuer& issuer, const AuthorityFolder& authority, X
   if (!is_revoked.value_or(false)) return is_revoked.status();
   return absl::PermissionDeniedError(
       absl::StrCat("the certificate of node ", node.value,
-                   " was revoked; fix: ringroad-deploy destroy, then join again"));
+                   " was revoked; fix: ringroad deploy destroy, then join again"));
 }
 
 bool is_same(const std::string& a, const std::string& b) {
@@ -114,8 +114,8 @@ absl::StatusOr<Joining::Invitation> Joining::add(const Issuer& issuer, Token tok
 absl::StatusOr<Joining::Token*> Joining::find(const std::string& secret, const std::string& request,
                                               Nanos now, PrivateKey& key) {
   const auto refuse = [](const char* why) {
-    return absl::PermissionDeniedError(absl::StrCat(
-        "this token ", why, "; mend: get another one, by the command that printed it"));
+    return absl::PermissionDeniedError(
+        absl::StrCat("this token ", why, "; fix: get another one, by the command that printed it"));
   };
   const auto found = std::ranges::find_if(
       tokens_, [&](const Token& token) { return is_same(token.secret, secret); });
@@ -142,7 +142,7 @@ absl::StatusOr<Joining::Token*> Joining::find_of_member(const std::string& secre
   auto found = find(secret, request, now, key);
   if (!found.ok() || (*found)->first_members != 0) return found;
   return absl::PermissionDeniedError(
-      "this token is for ringroad cert join; mend: one of ringroad-deploy invite");
+      "this token is for ringroad cert join; fix: one of ringroad invite");
 }
 
 // The token by which this key has got an id, for a join that it has not finished; or null.
@@ -192,7 +192,7 @@ absl::StatusOr<Joining::Joined> Joining::join(const Issuer& issuer, const std::s
   Token& token = **found;
   if (!as_member && token.first_members != 0) {
     return absl::PermissionDeniedError(
-        "this token is for ringroad-deploy join; mend: one of ringroad cert invite N");
+        "this token is for ringroad join; fix: one of ringroad cert invite N");
   }
   const auto authority = open_authority(issuer);
   if (!authority.ok()) return authority.status();

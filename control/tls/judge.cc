@@ -107,7 +107,7 @@ std::string words_for(int error, int depth, const X509* certificate, const Parti
     case X509_V_ERR_UNHANDLED_CRITICAL_CRL_EXTENSION:
       return absl::StrCat("can't be looked up in ", judge, "'s crl.pem (",
                           X509_verify_cert_error_string(error),
-                          "); get the list anew from its authority");
+                          "); get the list again from its authority");
     default:
       return absl::StrCat("is not from an authority that ", judge, " believes (",
                           X509_verify_cert_error_string(error), "); give both the same ca.pem");

@@ -99,7 +99,7 @@ void LinkKeys::read_files() {
   if (!read.ok()) {
     fault_ = std::string(read.status().message());
     if (absl::IsNotFound(read.status())) {
-      absl::StrAppend(&fault_, "; mend: ringroad cert create --cluster ", cluster_, " --nodes ",
+      absl::StrAppend(&fault_, "; fix: ringroad cert create --cluster ", cluster_, " --nodes ",
                       self_.value, " DIR, where DIR has the authority, then copy DIR/node-",
                       self_.value, " to ", directory_);
     }

@@ -16,9 +16,9 @@ namespace {
 constexpr std::string_view kScheme = "spiffe://";
 constexpr std::size_t kUriBytesMax = 256;
 constexpr const char* kNamesNobody =
-    "the certificate names nobody of a cluster; mend: one that ringroad cert create makes";
+    "the certificate names nobody of a cluster; fix: one that ringroad cert create makes";
 constexpr const char* kOtherAuthority =
-    "the node that answers does not show the authority that the token names; mend: a token that it "
+    "the node that answers does not show the authority that the token names; fix: a token that it "
     "has printed itself, by ringroad cert invite N";
 
 // Where an SSL object keeps its RemotePeer: asio takes the library's own place for such data.
@@ -59,10 +59,10 @@ std::string fault_of_chain(SSL* tls, X509_STORE_CTX* chain, const RemotePeer& pe
     const std::string expected = absl::StrCat("the certificate names ", uri, ", not a node ");
     if (end == RemoteEnd::kServer) {
       return absl::StrCat(expected, "of cluster ", peer.cluster,
-                          "; mend: ask with an identity of the node's cluster");
+                          "; fix: ask with an identity of the node's cluster");
     }
     return absl::StrCat(expected, "or a person of cluster ", peer.cluster,
-                        "; mend: one that ringroad cert create --cluster ", peer.cluster, " makes");
+                        "; fix: one that ringroad cert create --cluster ", peer.cluster, " makes");
   }
   X509_STORE* const believed =
       shown != nullptr ? shown.get() : SSL_CTX_get_cert_store(SSL_get_SSL_CTX(tls));
@@ -162,7 +162,8 @@ absl::StatusOr<std::shared_ptr<const Credentials>> read_identity(const std::stri
         directory, ": ",
         names.empty() ? "no NAME.pem with its NAME.key is there"
                       : absl::StrCat("several identities are there: ", absl::StrJoin(names, ", ")),
-        "; mend: a folder of ca.pem and one of each, as ringroad cert create --operator NAME makes "
+        "; fix: a directory of ca.pem and one of each, as ringroad cert create --operator NAME "
+        "makes "
         "it"));
   }
   const std::string path = absl::StrCat(directory, "/", names.front(), ".pem");

@@ -61,7 +61,7 @@ absl::Status check_not_revoked(const AuthorityFolder& authority, NodeId node, X5
   if (!is_revoked.value_or(false)) return is_revoked.status();
   return absl::PermissionDeniedError(
       absl::StrCat("a certificate of node ", node.value,
-                   " was revoked; mend: ringroad cert renew DIR --nodes ", node.value));
+                   " was revoked; fix: ringroad cert renew DIR --nodes ", node.value));
 }
 
 }  // namespace

@@ -15,7 +15,7 @@ using TlsContext = std::unique_ptr<SSL_CTX, Freed<SSL_CTX_free>>;
 // Whether handshakes can agree on keys by ML-KEM. It takes OpenSSL 3.5.
 bool has_post_quantum();
 inline constexpr char kNoPostQuantum[] =
-    "/security/tls/post_quantum: \"required\" takes ML-KEM, which OpenSSL lacks here; mend: "
+    "/security/tls/post_quantum: \"required\" takes ML-KEM, which OpenSSL lacks here; fix: "
     "OpenSSL "
     "3.5, as in Debian 13, or \"preferred\"";
 

@@ -43,7 +43,7 @@ std::string use_fips_alone() {
     (void)prctl(PR_SET_DUMPABLE, 0);
     return {};
   }
-  return "OpenSSL has no FIPS provider here (Debian 12 ships none); mend: install "
+  return "OpenSSL has no FIPS provider here (Debian 12 ships none); fix: install "
          "openssl-provider-fips, run openssl fipsinstall, and name its file and section in "
          "openssl.cnf (man fips_module); or do without FIPS";
 }

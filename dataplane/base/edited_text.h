@@ -8,7 +8,7 @@
 
 namespace ringroad {
 
-inline constexpr const char* kUtf16Fault = "UTF-16 text; mend: save it as UTF-8";
+inline constexpr const char* kUtf16Fault = "UTF-16 text; fix: save it as UTF-8";
 
 // By its byte order mark, or by ASCII characters of two bytes at its start.
 constexpr bool is_utf16(std::string_view text) {

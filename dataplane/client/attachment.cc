@@ -23,7 +23,7 @@ namespace {
 constexpr int kAnswerMilliseconds = 5'000;
 
 constexpr const char* kNoFiles =
-    "this program has as many open files as it may; mend: close some, or raise that limit";
+    "this program has as many open files as it may; fix: close some, or raise that limit";
 
 bool has_free_file(int socket) {
   return FileDescriptor{::fcntl(socket, F_DUPFD_CLOEXEC, 0)}.valid();

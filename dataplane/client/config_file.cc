@@ -48,7 +48,7 @@ dist_net_error_t read_config_file(const std::string& path, ConfigFile& config) {
 dist_net_error_t find_only_node(raft_node_id_t& node_id) {
   const auto nodes = host::nodes_here(host::kHostSuffix);
   if (nodes.empty()) {
-    return fail(DIST_NET_UNAVAILABLE, "no node runs on this machine; mend: start one" +
+    return fail(DIST_NET_UNAVAILABLE, "no node runs on this machine; fix: start one" +
                                           host::nodes_elsewhere(host::kHostSuffix));
   }
   if (nodes.size() > 1) {

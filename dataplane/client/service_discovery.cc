@@ -274,7 +274,7 @@ int32_t service_discovery_lookup(const service_discovery_query_t* query,
   ServiceNode* node = find_service_node();
   if (node == nullptr) return DIST_NET_NOT_STARTED;
   if (services == nullptr || count == 0) {
-    return fail(DIST_NET_INVALID_ARGUMENT, "services: there is no room for one");
+    return fail(DIST_NET_INVALID_ARGUMENT, "services: there is no space for one");
   }
   count = std::min<std::uint32_t>(count, SERVICE_DISCOVERY_SERVICES_MAX);
   const Nanos now = ringroad::monotonic_now();

@@ -64,7 +64,7 @@ dist_net_error_t dist_net_sign(dist_net_context_t* context, const void* data, si
     const std::size_t room = std::exchange(*signature_size, made->size());
     if (room < made->size()) {
       return fail(DIST_NET_TOO_LARGE, "the signature has " + std::to_string(made->size()) +
-                                          " bytes, and there is room for " + std::to_string(room));
+                                          " bytes, and there is space for " + std::to_string(room));
     }
     std::memcpy(signature, made->data(), made->size());
     return DIST_NET_SUCCESS;

@@ -55,7 +55,7 @@ class StrictReader final : public nlohmann::json_sax<Json> {
     const std::size_t column = what.find("column ");
     const std::size_t colon = column == what.npos ? what.npos : what.find(": ", column);
     if (colon != what.npos) what.remove_prefix(colon + 2);
-    if (is_comment(position)) what = "a comment, and JSON has none; mend: take it out";
+    if (is_comment(position)) what = "a comment, and JSON has none; fix: take it out";
     const std::string_view before = text_.substr(0, position == 0 ? 0 : position - 1);
     const std::size_t line_start = before.rfind('\n');
     const auto lines = static_cast<std::size_t>(std::ranges::count(before, '\n'));

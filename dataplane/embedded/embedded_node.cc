@@ -125,7 +125,7 @@ absl::StatusOr<std::unique_ptr<EmbeddedNode>> EmbeddedNode::start(const NodeConf
                                                                   bool is_held) {
   static std::atomic_flag was_called;
   if (was_called.test_and_set()) {
-    return absl::AbortedError("DPDK starts only once in a process; mend: start the program again");
+    return absl::AbortedError("DPDK starts only once in a process; fix: start the program again");
   }
   std::unique_ptr<EmbeddedNode> node(new EmbeddedNode(std::move(log)));
   std::future<absl::Status> started = node->started_.get_future();

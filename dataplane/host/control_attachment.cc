@@ -23,7 +23,7 @@ namespace {
 constexpr std::size_t kPacketBytesMax = 64 * 1024;
 
 constexpr const char* kOtherBuild =
-    "the dataplane is of another build than this control process; mend: restart both";
+    "the dataplane is of another build than this control process; fix: restart both";
 
 }  // namespace
 

@@ -248,14 +248,13 @@ std::string HostServer::missing_text(int error) {
   rlimit files{};
   if (error == 0) return "the dataplane has no memory for it";
   if (error != EMFILE || ::getrlimit(RLIMIT_NOFILE, &files) != 0) {
-    return cat("the dataplane has no room for it: ", std::strerror(error));
+    return cat("the dataplane has no space for it: ", std::strerror(error));
   }
   const Advice advice;
-  return cat("the dataplane has ", with_commas(files.rlim_cur),
-             " open files, and may have no more; mend: ",
-             advice.is_in_container()
-                 ? advice.raise(Advice::Limit::kFiles)
-                 : "a higher LimitNOFILE= (systemd) or ulimit -n, and a restart");
+  return cat(
+      "the dataplane has ", with_commas(files.rlim_cur), " open files, and may have no more; fix: ",
+      advice.is_in_container() ? advice.raise(Advice::Limit::kFiles)
+                               : "a higher LimitNOFILE= (systemd) or ulimit -n, and a restart");
 }
 
 void HostServer::send_reason(int socket, const std::string& reason) {

@@ -364,7 +364,7 @@ bool HostServer::on_bind(Client& client, std::uint32_t type, std::uint32_t mode)
     return refuse_for(Reply::kTaken, owner_text(client, asked->type, asked->mode));
   }
   if (result != BindResult::kBound) {
-    return refuse_for(Reply::kTooMany, "the node's programs have bound all types it has room for");
+    return refuse_for(Reply::kTooMany, "the node's programs have bound all types it has space for");
   }
   if (takes_one) client.bindings.push_back(*asked);
   if (asked->mode == BindMode::kCatchAll) client.has_catch_all = true;

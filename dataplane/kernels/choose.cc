@@ -104,7 +104,7 @@ absl::StatusOr<const Kernels*> choose_kernels(const std::string& wanted,
     if (missing.empty()) return kernels;
     return absl::FailedPreconditionError(
         absl::StrCat(source, ": \"", wanted, "\" kernels need ", missing,
-                     ", which this machine does not offer; mend: \"auto\", which takes ",
+                     ", which this machine does not offer; fix: \"auto\", which takes ",
                      kernel_set_name(best_kernels().set), " here"));
   }
   return absl::InvalidArgumentError(

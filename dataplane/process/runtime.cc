@@ -39,13 +39,13 @@ constexpr Nanos kPortPatience = seconds(2);
 
 std::string port_mend_of(const PortConfig& port) {
   if (!port.interface.empty()) {
-    return absl::StrFormat("port     has no link; mend: is the interface up? ip link show %s",
+    return absl::StrFormat("port     has no link; fix: is the interface up? ip link show %s",
                            port.interface);
   }
-  if (port.kind != PortKind::kMemif) return "port     has no link; mend: ringroad doctor";
+  if (port.kind != PortKind::kMemif) return "port     has no link; fix: ringroad doctor";
   return absl::StrFormat(
       "port     memif has no link yet: nobody answers at %s as id %d\n"
-      "         mend: start the fabric, or the other node (%s there); both ends name the same "
+      "         fix: start the fabric, or the other node (%s there); both ends name the same "
       "socket and id",
       port.socket, port.id,
       port.role == MemifRole::kMaster ? "\"role\": \"slave\"" : "\"role\": \"master\"");

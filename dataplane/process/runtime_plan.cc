@@ -90,7 +90,7 @@ absl::Status plan_eal(const NodeConfig& config, std::span<const NodeConfig> othe
     if (!may_know_physical_addresses()) {
       return absl::PermissionDeniedError(absl::StrCat(
           "port nic: no IOMMU translates for ", card->address,
-          ", which therefore needs root's rights (CAP_SYS_ADMIN); mend: ",
+          ", which therefore needs root's rights (CAP_SYS_ADMIN); fix: ",
           card->has_iommu ? Advice().bind_card(card->address)
           : Advice().is_in_container()
               ? "start the container as root, with the capability SYS_ADMIN"
@@ -234,14 +234,14 @@ std::string describe_security(const NodeConfig& config) {
   std::string text = "security frames are encrypted, once control processes have agreed on keys\n";
   if (config.security.fips && config.security.suite != AeadSuite::kAes256GcmRandomNonce) {
     absl::StrAppend(&text,
-                    "WARNING  nonces are counted outside the FIPS provider; mend: set "
+                    "WARNING  nonces are counted outside the FIPS provider; fix: set "
                     "/security/tls/suite to \"",
                     std::string(suite_name(AeadSuite::kAes256GcmRandomNonce)), "\" on all nodes\n");
   }
   if (!can_protect_more()) {
-    absl::StrAppend(
-        &text, "WARNING  secrets may reach the swap disk: no more memory can be locked; mend: ",
-        Advice().raise(Advice::Limit::kLockedMemory), "\n");
+    absl::StrAppend(&text,
+                    "WARNING  secrets may reach the swap disk: no more memory can be locked; fix: ",
+                    Advice().raise(Advice::Limit::kLockedMemory), "\n");
   }
   return text;
 }

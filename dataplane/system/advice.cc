@@ -46,7 +46,7 @@ bool is_installed() {
 }
 
 const char* deploy_tool() {
-  return is_installed() ? "ringroad-deploy" : "tools/deploy_distributed.sh";
+  return is_installed() ? "ringroad deploy" : "tools/deploy_distributed.sh";
 }
 
 Advice::Advice(const std::string& root)

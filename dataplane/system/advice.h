@@ -13,7 +13,7 @@ bool is_installed();
 // The name of tools/deploy_distributed.sh beside the running program.
 const char* deploy_tool();
 
-// Each function returns a command, or a few words, to stand behind "mend: ".
+// Each function returns a command, or a few words, to stand behind "fix: ".
 class Advice {
  public:
   enum class Limit : std::uint8_t { kFiles, kLockedMemory, kThreads };

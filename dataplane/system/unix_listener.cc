@@ -63,12 +63,12 @@ absl::Status remove_stale(const std::string& path, const UnixAddress& address, i
   if (is_sign(path) && ::unlink(path.c_str()) == 0) return absl::OkStatus();
   if (!S_ISSOCK(status.st_mode)) {
     return absl::AlreadyExistsError(
-        cat(path, " is there and is no socket; mend: remove it or choose another path"));
+        cat(path, " is there and is no socket; fix: remove it or choose another path"));
   }
   const bool is_used = connect_to(address, type | SOCK_NONBLOCK).valid();
   if (is_used || (errno != ECONNREFUSED && errno != ENOENT)) {
     return absl::AlreadyExistsError(cat(path,
-                                        " is in use by another process; mend: stop that process "
+                                        " is in use by another process; fix: stop that process "
                                         "(ss -xlp | grep ",
                                         path, ") or choose another path"));
   }
@@ -109,7 +109,7 @@ absl::StatusOr<UnixListener> UnixListener::open(const std::string& path,
   const auto group = find_group(options.group);
   if (!options.group.empty() && !group) {
     return absl::NotFoundError(cat("no group is named \"", printable(options.group),
-                                   "\"; mend: ", Advice().add_group(options.group)));
+                                   "\"; fix: ", Advice().add_group(options.group)));
   }
   const std::string parent = std::filesystem::path{path}.parent_path().string();
   const std::string directory = parent.empty() ? "." : parent;
@@ -145,9 +145,8 @@ absl::StatusOr<UnixListener> UnixListener::open_abstract(const std::string& name
   if (!listener.valid()) return failed("socket");
   if (::bind(listener.get(), address->get(), address->size) != 0) {
     if (errno != EADDRINUSE) return failed(cat("bind to @", name));
-    return absl::AlreadyExistsError(
-        cat("@", name,
-            " is in use by another process; mend: stop that process or choose another name"));
+    return absl::AlreadyExistsError(cat(
+        "@", name, " is in use by another process; fix: stop that process or choose another name"));
   }
   if (::listen(listener.get(), kBacklog) != 0) return failed(cat("listen at @", name));
   return listener;

@@ -16,7 +16,7 @@ absl::StatusOr<UnixAddress> address_of(const std::string& path) {
   const auto address = is_abstract(path) ? abstract_address(path.substr(1)) : unix_address(path);
   if (address) return *address;
   return absl::InvalidArgumentError(cat("memif socket \"", printable(path),
-                                        "\": mend: a path of 1 to ", kSocketPathBytesMax,
+                                        "\": fix: a path of 1 to ", kSocketPathBytesMax,
                                         " bytes, or \"@name\" for a socket without a file"));
 }
 
@@ -33,12 +33,12 @@ absl::StatusOr<FileDescriptor> connect_to_master(const std::string& path) {
   const int error = errno;
   const std::string name = cat("memif socket \"", path, "\": ");
   if (error == ENOENT || error == ECONNREFUSED || error == EAGAIN) {
-    return absl::UnavailableError(cat(name, "no master listens there yet; mend: start it"));
+    return absl::UnavailableError(cat(name, "no master listens there yet; fix: start it"));
   }
   return absl::FailedPreconditionError(
       cat(name, "cannot be connected to: ", std::strerror(error),
-          error == EACCES ? "; mend: run as the master's user, or as a member of its group"
-                          : "; mend: check that a memif master owns it"));
+          error == EACCES ? "; fix: run as the master's user, or as a member of its group"
+                          : "; fix: check that a memif master owns it"));
 }
 
 SocketResult receive_message(int socket, Incoming* out) {

@@ -36,7 +36,7 @@ class UdpPort final : public Port {
     }
     if (capabilities_.receive_buffer_bytes < udp_port::kSocketBufferBytes) {
       fall_short(cat("receive buffer: the kernel grants ", capabilities_.receive_buffer_bytes >> 10,
-                     " KB, which may limit the rate; mend: sysctl net.core.rmem_max=",
+                     " KB, which may limit the rate; fix: sysctl net.core.rmem_max=",
                      udp_port::kSocketBufferBytes));
     }
     for (const IpEndpoint& local : options_.local) {

@@ -32,7 +32,7 @@ absl::Status socket_error(const IpEndpoint& local) {
       : error == EACCES      ? "use a port above 1023"
                              : "allow this program sockets of that address family";
   return absl::FailedPreconditionError(cat("port udp ", to_string(local.address, local.port), ": ",
-                                           std::strerror(error), "; mend: ", fix));
+                                           std::strerror(error), "; fix: ", fix));
 }
 
 // `sharing` is SO_REUSEADDR, SO_REUSEPORT or 0.

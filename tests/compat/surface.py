@@ -50,6 +50,8 @@ def read_names(path: str) -> typing.Iterator[str]:
 def flags(command: list[str]) -> typing.Iterator[str]:
     """The flags of a command and of the commands below it, as its --help lists them."""
     text = subprocess.run([*command, "--help"], capture_output=True, text=True, check=False).stdout
+    if len(command) == 1 and "ringroad help all" in text:  # the CLI's --help has only groups
+        text = subprocess.check_output([*command, "help", "all"], text=True)
     name = " ".join([command[0].rsplit("/", 1)[1], *command[1:]])
     section = ""
     for line in text.replace("\\\n", "").splitlines():  # an example may continue with a flag

@@ -18,13 +18,13 @@ def offer_npm_packages(scene: Scene, *scripts: str) -> str:
     import the packages. `scripts` are copied there, since Node.js looks beside the script."""
     node = shutil.which("node")
     if node is None:
-        raise Skip("there is no Node.js; mend: apt-get install npm && tools/setup --tests")
+        raise Skip("there is no Node.js; fix: apt-get install npm && tools/setup --tests")
     release = subprocess.run([node, "--version"], capture_output=True, text=True, check=True).stdout
     if int(release.lstrip("v").split(".")[0]) < NODE_RELEASE_LEAST:
         raise Skip(f"the packages of npm need Node.js {NODE_RELEASE_LEAST}, not {release.strip()}")
     installed = os.path.join(INSTALLED, "package.json")
     if not os.path.exists(installed) or not filecmp.cmp(WANTED, installed, shallow=False):
-        raise Skip("the packages of npm are not installed; mend: tools/setup --tests")
+        raise Skip("the packages of npm are not installed; fix: tools/setup --tests")
     if not os.path.lexists(scene.path("node_modules")):
         os.symlink(os.path.join(INSTALLED, "node_modules"), scene.path("node_modules"))
     for script in scripts:

@@ -46,7 +46,7 @@ def test_a_changed_default() -> None:
     """A changed default fails the check until the script has written it into the page."""
     with changed(SCHEMA, '"default": 8801', '"default": 8802') as tree:
         assert generate(tree, "--check") == (
-            1, f"{KEYS} is outdated; mend: run tools/manual/generate.py\n")
+            1, f"{KEYS} is outdated; fix: run tools/manual/generate.py\n")
         assert "8802" not in (tree / KEYS).read_text("utf-8")
         assert generate(tree) == (0, "") and generate(tree, "--check") == (0, "")
         row = "| `/local_node/bind_port` | integer, 1 to 65,535 | `8802` | dataplane |"

@@ -5,6 +5,7 @@ import re
 
 TREE = pathlib.Path(__file__).resolve().parents[2]
 PAGE = TREE / "tools/manual/hardware.md"
+DEPLOYING = r"ringroad(?:[- ]deploy| init| join| invite| leave)(?= |$|\n)"  # take --patience
 
 
 def blocks(heading, language="sh", page=PAGE):

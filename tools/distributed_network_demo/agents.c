@@ -113,7 +113,7 @@ static bool succeeds(Team* team, const char* call, dist_agent_error_t error) {
   if (error == DIST_AGENT_OK) return true;
   team->code = fail(kExitFailed,
                     "%s: %s\n"
-                    "  mend: tools/deploy_distributed.sh deploy %s    whose nodes keep queues",
+                    "  fix: tools/deploy_distributed.sh deploy %s    whose nodes keep queues",
                     call, dist_agent_last_error(), deploy_options(team->demo));
   return false;
 }
@@ -192,7 +192,7 @@ static void take_results(Team* team) {
   } else if (now_ns() - team->heard_ns > (int64_t)kPatienceMs * 1000000) {
     team->code = fail(kExitFailed,
                       "no result for %d seconds\n"
-                      "  mend: ringroad cluster status    says what is wrong",
+                      "  fix: ringroad cluster status    says what is wrong",
                       kPatienceMs / 1000);
   }
 }
@@ -253,7 +253,7 @@ int run_agents(Demo* demo) {
   Team team = {.demo = demo, .code = -1};
   const int gate = start_workers(&team);
   if (gate < 0) {
-    team.code = fail(kExitFailed, "the workers cannot be started\n  mend: raise ulimit -u or -n");
+    team.code = fail(kExitFailed, "the workers cannot be started\n  fix: raise ulimit -u or -n");
   } else if (join_cluster(&team)) {
     close(gate);
     dispatch(&team);

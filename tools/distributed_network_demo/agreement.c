@@ -20,12 +20,12 @@ int report_registry_error(const Demo* demo, const char* call, dist_registry_erro
   if (error == DIST_REGISTRY_NO_CONSENSUS) {
     return fail(kExitFailed,
                 "%s: %s\n"
-                "  mend: tools/deploy_distributed.sh deploy %s    whose nodes agree",
+                "  fix: tools/deploy_distributed.sh deploy %s    whose nodes agree",
                 call, text, deploy_options(demo));
   }
   return fail(error == DIST_REGISTRY_DISCONNECTED ? kExitUnreachable : kExitFailed,
               "%s: %s\n"
-              "  mend: ringroad raft status --node %u    says who is missing",
+              "  fix: ringroad raft status --node %u    says who is missing",
               call, text, demo->options.node_id);
 }
 
@@ -36,7 +36,7 @@ int open_registry(const Demo* demo, dist_registry_t** registry) {
   if (dist_registry_open(&options, registry) != DIST_NET_SUCCESS) {
     return fail(kExitUnreachable,
                 "dist_registry_open: %s\n"
-                "  mend: ringroad node show --node %u    says whether it runs, and who is attached",
+                "  fix: ringroad node show --node %u    says whether it runs, and who is attached",
                 dist_net_last_error(), demo->options.node_id);
   }
   printf(

@@ -32,7 +32,7 @@ static uint64_t bit_of(uint32_t node) { return (uint64_t)1 << (node - 1); }
 static int refuse_cluster(const char* why) {
   return fail(kExitFailed,
               "%s\n"
-              "  mend: tools/deploy_distributed.sh deploy --byzantine --cluster-size 4    (destroy "
+              "  fix: tools/deploy_distributed.sh deploy --byzantine --cluster-size 4    (destroy "
               "this deployment first)",
               why);
 }
@@ -52,7 +52,7 @@ static int choose_liar(Counting* run) {
   if ((status.accused & bit_of(own)) != 0) {
     return fail(kExitFailed,
                 "node %u has lied, and a program has to trust its own node\n"
-                "  mend: start the demo with another --node-id",
+                "  fix: start the demo with another --node-id",
                 own);
   }
   const uint64_t accused = status.accused & status.voters;

@@ -64,7 +64,7 @@ int attach(Demo* demo) {
   if (error != DIST_NET_SUCCESS) {
     return fail(error == DIST_NET_CONFIGURATION ? kExitUsage : kExitUnreachable,
                 "%s\n"
-                "  mend: tools/deploy_distributed.sh deploy %s    or name a running "
+                "  fix: tools/deploy_distributed.sh deploy %s    or name a running "
                 "node with --config FILE",
                 dist_net_last_error(), deploy_options(demo));
   }
@@ -88,7 +88,7 @@ int bind_type(uint32_t type, const char* what) {
   return fail(
       kExitFailed, "type 0x%x: %s%s", type, dist_net_last_error(),
       error == DIST_NET_TYPE_TAKEN
-          ? "\n  mend: another demo runs on this node; wait for its end, or take another node"
+          ? "\n  fix: another demo runs on this node; wait for its end, or take another node"
           : "");
 }
 

@@ -48,7 +48,7 @@ static void print_help(FILE* out) {
 static int refuse(const char* option, const char* value, const char* why) {
   return fail(kExitUsage,
               "%s: \"%s\" %s\n"
-              "  mend: distributed_network_demo --help lists what it takes",
+              "  fix: distributed_network_demo --help lists what it takes",
               option, value, why);
 }
 
@@ -90,7 +90,7 @@ static int check_complete(const Options* options) {
   if (missing == NULL) return -1;
   return fail(kExitUsage,
               "it needs %s\n"
-              "  mend: distributed_network_demo --node-id 1 --scenario 1 --duration 10",
+              "  fix: distributed_network_demo --node-id 1 --scenario 1 --duration 10",
               missing);
 }
 
@@ -132,7 +132,7 @@ int read_options(int argc, char** argv, Options* options) {
         print_help(stdout);
         return kExitOk;
       default: /* getopt has said what is wrong */
-        fputs("  mend: distributed_network_demo --help lists what it takes\n", stderr);
+        fputs("  fix: distributed_network_demo --help lists what it takes\n", stderr);
         return kExitUsage;
     }
   }

@@ -10,11 +10,12 @@ import os
 import re
 import shlex
 import sys
+import textwrap
 import typing
 
 from local_cluster import places
 from local_cluster.console import say
-from local_cluster.place import BUILD, DEPLOY, IS_INSTALLED
+from local_cluster.place import BUILD, DEPLOY, IS_INSTALLED, MAIN, MAIN_COMMANDS
 from local_cluster.waiting import Failed
 
 HELP = f"""\
@@ -103,8 +104,8 @@ Options of all commands
   --json              status: one JSON object, for scripts
 
 Examples
-  {DEPLOY} init
-  {DEPLOY} deploy --cluster-size 3
+  {MAIN} init
+  {MAIN} deploy --cluster-size 3
   {DEPLOY} stop 2 control
   {DEPLOY} status
   {DEPLOY} destroy
@@ -207,6 +208,24 @@ def _read_value(option: str, kind: Kind, text: str) -> int | str:
     return text if kind != A_DIRECTORY else "/" + os.path.abspath(text).lstrip("/")
 
 
+def help_of(command: str) -> str:
+    """The parts of HELP about init, join, invite or leave. For other commands, all of it."""
+    if command not in MAIN_COMMANDS or command == "deploy":
+        return HELP.rstrip()
+    entries = re.findall(r"(?m)^  (\S+)(.*(?:\n {4,}.*)*)", HELP.partition("\nExamples")[0])
+    options: dict[str, str] = {}
+    for name, text in entries:
+        if name in OPTIONS and command in (OPTIONS[name][0].split() or [command]):
+            options.setdefault(name, f"  {name}{text}")
+    if command != "leave":
+        del options["--force"]
+    arguments, summary = re.split(r" {2,}", dict(entries)[command], maxsplit=1)
+    ports = ["Allow TCP port 8801, and UDP ports 8801 and 8899.", ""] * ("--mtu" in options)
+    return "\n".join([f"usage: {MAIN} {command}{arguments} [options]", "",
+                      textwrap.fill(" ".join(summary.split()), 100), "", *ports,
+                      "Options", *options.values()])
+
+
 def parse(arguments: list[str]) -> tuple[list[str], Options]:
     """Returns the command with its words, and the options. Handles --help itself."""
     rest, words, options = list(arguments), [], Options()
@@ -221,12 +240,14 @@ def parse(arguments: list[str]) -> tuple[list[str], Options]:
                 raise wrong_usage(f"{option} takes a value")
             options[option] = _read_value(option, kind, text if equals else rest.pop(0))
         elif word in ("-h", "--help"):
-            say(HELP.rstrip())
+            say(help_of(words[0] if words else ""))
             sys.exit(0)
         elif word in OPTIONS:
             options[word] = True
         else:
             raise wrong_usage(f'"{word}" is not an option{_did_you_mean(option, OPTIONS)}')
+    if not words and options.keys() & {"--cluster-size", "--hosts"}:
+        words.append("deploy")  # so that "ringroad deploy" need not repeat the word
     command = words[0] if words else ""
     if command and command not in COMMANDS:
         raise wrong_usage(f'"{command}" is not a command{_did_you_mean(command, COMMANDS)} '
@@ -249,7 +270,8 @@ def as_this_user(command: str) -> str:
 def same_command(*more: str, without: typing.Container[str] = ()) -> str:
     """For advice. `without` has options that take no value."""
     words = [word for word in sys.argv[1:] if word not in without]
-    return as_this_user(f"{DEPLOY} {shlex.join([*words, *more])}")
+    program = MAIN if words and words[0] in MAIN_COMMANDS else DEPLOY
+    return as_this_user(f"{program} {shlex.join([*words, *more])}")
 
 
 def check_directory(path: str) -> None:

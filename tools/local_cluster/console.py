@@ -6,10 +6,10 @@ import subprocess
 import sys
 import typing
 
-from local_cluster.place import DEPLOY
+from local_cluster.place import MAIN
 from local_cluster.waiting import Failed
 
-NAME = os.path.basename(DEPLOY)
+NAME = os.path.basename(MAIN)
 
 
 def say(text: str = "", stream: typing.TextIO | None = None) -> None:
@@ -24,7 +24,7 @@ def say(text: str = "", stream: typing.TextIO | None = None) -> None:
 def warn(text: str, mend: str = "") -> None:
     say(f"{NAME}: {text}", sys.stderr)
     if mend:
-        say(f"  mend: {mend}", sys.stderr)
+        say(f"  fix: {mend}", sys.stderr)
 
 
 def last_lines(path: str, count: int = 20) -> str:
@@ -45,7 +45,7 @@ def report(failed: Failed) -> None:
     for note in failed.notes:
         warn(note)
     if failed.mend:
-        say(f"  mend: {failed.mend}", sys.stderr)
+        say(f"  fix: {failed.mend}", sys.stderr)
 
 
 def count_nodes(count: int) -> str:

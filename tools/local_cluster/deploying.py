@@ -12,7 +12,7 @@ import os
 from local_cluster import ending, machine, places, starting, traces
 from local_cluster.console import count_nodes, report, say, warn
 from local_cluster.deployment import JOIN_KEY, Deployment, is_own
-from local_cluster.place import DEPLOY
+from local_cluster.place import DEPLOY, MAIN
 from local_cluster.waiting import Failed, catch_signals, check_signals, ignore_signals
 
 
@@ -61,7 +61,7 @@ def check_place(deployment: Deployment) -> None:
         deployment.read()
         if deployment.is_single:
             raise Failed(f"this machine has a node of cluster {deployment.cluster}, in {directory}",
-                         f"{DEPLOY} status    or {DEPLOY} leave")
+                         f"{DEPLOY} status    or {MAIN} leave")
         count = sum(map(deployment.runs, deployment.names()))
         raise Failed(f"cluster {deployment.cluster}, {count_nodes(deployment.cluster_size)}, is "
                      f"deployed in {directory}, and {count} of its processes run",
@@ -106,7 +106,7 @@ def take_place(deployment: Deployment) -> None:
         with contextlib.suppress(FileNotFoundError):
             os.unlink(draft)
         ending.remove_folders(deployment)
-        raise Failed(f"{directory}: cannot be written to", f"make room there (df {runtime}), or "
+        raise Failed(f"{directory}: cannot be written to", f"free space there (df {runtime}), or "
                      "choose another --directory") from None
     finally:
         with contextlib.suppress(FileNotFoundError):

@@ -26,7 +26,7 @@ import sys
 import typing
 
 from local_cluster import addresses, node_files, places, programs, traces, units
-from local_cluster.place import DEPLOY
+from local_cluster.place import DEPLOY, PROGRAM
 from local_cluster.process import HALTED, TRACED, Process, end_all
 from local_cluster.text_file import read_text
 from local_cluster.units import Units
@@ -63,7 +63,7 @@ class Deployment:
     byzantine: bool = False  # the mode of consensus
     made_directory: bool = True
     made_sockets: bool = False
-    command: str = DEPLOY  # control/state/restart_commands.cc reads it
+    command: str = PROGRAM  # control/state/restart_commands.cc reads it
     pages_before: str = ""
     pages_after: str = ""
     made_mount: bool = False

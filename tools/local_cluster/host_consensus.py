@@ -71,7 +71,7 @@ class HostConsensus:
         if len(set(known.values())) > 1:
             warn("the hosts' logs have different first members: "
                  + "; ".join(f"node {node} has {ids}" for node, ids in known.items()),
-                 "stop the nodes that came later, and move their log folders away")
+                 "stop the nodes that came later, and move their log directories away")
             if self.new:
                 raise Failed("no further log is made, and nothing was changed")
             return set()

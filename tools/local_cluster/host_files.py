@@ -137,7 +137,7 @@ class HostFiles:
             say(f"would run    {' '.join(command)}")
             return
         programs.run(command, f"{self.certificates}: the certificates cannot be made",
-                     "name another folder with --certificates")
+                     "name another directory with --certificates")
         say(f"made     {self.certificates}: keep its ca/ca.key apart" if is_new
             else f"made     certificates for {', '.join(missing)}")
 

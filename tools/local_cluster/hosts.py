@@ -200,7 +200,7 @@ def read_hosts(path: str, ssh_config: str = "") -> list[Host]:
         place = host.place()
         other = nodes_at.setdefault(place, host.node)
         if other != host.node:
-            raise Failed(f"{path}: nodes {other} and {host.node} get one folder, {place[-1]} on "
+            raise Failed(f"{path}: nodes {other} and {host.node} get one directory, {place[-1]} on "
                          f"{host.destination}", "name another at the end of a line: "
                          f"{place[-1]}-{host.node}", code=2)
     return hosts

@@ -31,7 +31,7 @@ from local_cluster.console import report, say, warn
 from local_cluster.deployment import COMPLETE, ENROLLING, JOIN_KEY, NEW, Deployment
 from local_cluster.membership import MEMBERS_MAX
 from local_cluster.node_files import Json
-from local_cluster.place import DEPLOY
+from local_cluster.place import DEPLOY, MAIN
 from local_cluster.programs import CliFailed
 from local_cluster.text_file import read_text
 from local_cluster.waiting import Failed, TimedOut, ignore_signals, until
@@ -61,7 +61,7 @@ def read_token(words: list[str], options: Options) -> Token:
         return read_token([], {"--token-file": words[0]})
     if not found:
         raise Failed("that is not a token, or a part of it is missing",
-                     f"use the whole line that {DEPLOY} invite prints", code=2)
+                     f"use the whole line that {MAIN} invite prints", code=2)
     return Token(found[0], *found.groups())
 
 
@@ -110,7 +110,7 @@ def _undoing_failure(deployment: Deployment) -> typing.Iterator[None]:
             warn("nothing runs here, and no cluster counts this machine")
         else:
             warn(f"node {deployment.node} may be a member already, and stays",
-                 f"the same command continues; {DEPLOY} leave{deployment.option} undoes it")
+                 f"the same command continues; {MAIN} leave{deployment.option} undoes it")
         sys.exit(failed.code)
 
 
@@ -163,7 +163,7 @@ def _finish_init(deployment: Deployment) -> int:
 
 def _join_command(deployment: Deployment, token: str) -> str:
     """A host's sockets may have no route to the network of the cards."""
-    command = f"{DEPLOY} join {shlex.quote(token)}"
+    command = f"{MAIN} join {shlex.quote(token)}"
     if deployment.card:
         return f"sudo {command} --device CARD --address IP/PREFIX"
     return command
@@ -179,7 +179,7 @@ def _make_token(deployment: Deployment, ip: str = "") -> str:
         try:
             ip = addresses.default().ip
         except Failed as failed:
-            raise Failed(str(failed), f"{DEPLOY} invite --address IP{deployment.option}") from None
+            raise Failed(str(failed), f"{MAIN} invite --address IP{deployment.option}") from None
     address = addresses.with_port(ip, port) if ip else made["listen"]
     return f"{address}/{made['secret']}/{made['authority_sha256']}"
 
@@ -309,10 +309,10 @@ def _ask_inviter(deployment: Deployment, token: Token, *options: str, folder: st
     except CliFailed as failed:
         if failed.cli_code == CliFailed.UNREACHABLE:
             failed.mend = f"see that the node there runs, and allow TCP port {token.port} to it"
-        elif "ringroad-deploy destroy" in failed.mend:
+        elif re.search("ringroad[- ]deploy destroy", failed.mend):
             failed.mend = f"{DEPLOY} destroy{deployment.option}    then join with another token"
         elif failed.cli_code == CliFailed.DENIED or "cert invite" in failed.mend:
-            failed.mend = f"get another token from {DEPLOY} invite"
+            failed.mend = f"get another token from {MAIN} invite"
         raise
 
 

@@ -102,8 +102,8 @@ def reserve_pages(program: str, pages: int, dry_run: bool) -> str:
     free = sum(count_free_pages().values())
     reason = told.split("\n", 1)[0].split(": ", 1)[-1]
     say(f"pages    {pages} asked for, {free} given: {reason}")
-    if "mend: " in told:
-        say(f"         mend: {told.rsplit('mend: ', 1)[1]}")
+    if "fix: " in told:
+        say(f"         fix: {told.rsplit('fix: ', 1)[1]}")
     if free > 0:
         say("         nodes take what is there and do without (no-huge) when it is not enough")
         return "auto"

@@ -112,7 +112,7 @@ def make_log(build: str, folder: str, node: int, members: typing.Iterable[int],
 def _format(command: list[str], folder: str) -> None:
     room = os.path.dirname(os.path.dirname(folder))
     programs.run(command, f"{folder}: the log cannot be made",
-                 f"make room there (df {room}): 32 MB a node")
+                 f"free some space there (df {room}): 32 MB a node")
 
 
 def make_founding(build: str, keys: str, members: typing.Iterable[int], *options: str) -> str:

@@ -338,7 +338,7 @@ case $command in
     ln -s "$node" node 2>/dev/null || true  # of two at once, one makes it
     other=$(readlink node)
     if [ "$other" != "$node" ]; then
-      echo "$directory is the folder of node $other; name another one in the file" >&2
+      echo "$directory belongs to node $other; name another one in the file" >&2
       exit 1
     fi
     if [ "${1:-}" = system ]; then check_links; fi

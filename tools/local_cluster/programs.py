@@ -30,7 +30,7 @@ class CliFailed(Failed):
 
     def __init__(self, done: subprocess.CompletedProcess[str]) -> None:
         said = " ".join(done.stderr.split()).removeprefix("ringroad: ")
-        text, _, mend = re.sub(r"\bfix: ", "mend: ", said).partition("mend: ")
+        text, _, mend = re.sub(r"\bmend(?=: )", "fix", said).partition("fix: ")  # 0.4.0's label
         super().__init__(text.rstrip("; ") or f"exit code {done.returncode}", mend)
         self.cli_code = done.returncode
 

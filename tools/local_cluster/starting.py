@@ -53,7 +53,7 @@ def make_certificates(deployment: Deployment, *options: str) -> None:
         say(f"would run    {' '.join(command)}")
         return
     programs.run(command, f"{deployment.directory}/tls: the certificates cannot be made",
-                 f"make room there (df {deployment.directory})"
+                 f"free some space there (df {deployment.directory})"
                  f"{'' if deployment.byzantine else ', or deploy --plain'}")
 
 

@@ -81,7 +81,7 @@ def reason_of(status: Json, commit: int) -> str:
     if status.get("stopped"):
         return "has stopped its consensus"
     if status.get("wants_room"):
-        return "has no room for its log"
+        return "has no space for its log"
     if status["leader_id"] is None:
         return "has no quorum"
     behind = max(0, commit - status["applied_index"])

@@ -8,7 +8,7 @@ import pwd
 import re
 
 from local_cluster import places, sockets
-from local_cluster.place import DEPLOY
+from local_cluster.place import DEPLOY, MAIN
 from local_cluster.process import Process
 from local_cluster.waiting import Failed
 
@@ -83,4 +83,4 @@ def absence_of(directory: str) -> Failed:
         if found and places.owner_of(found[1]) is not None:
             return Failed(f"{text}; nodes of {name_of_owner(found[1])} run in {found[1]}",
                           f"as that user: ringroad cluster status --node {path}", code=3)
-    return Failed(text, f"{DEPLOY} deploy --cluster-size 3    or name it with --directory", code=3)
+    return Failed(text, f"{MAIN} deploy --cluster-size 3    or name it with --directory", code=3)

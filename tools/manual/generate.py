@@ -279,7 +279,7 @@ def errors_page(tree: pathlib.Path) -> str:
     names = {name for rows in found.values() for name, _, _ in rows}
     if differing := sorted(names ^ ADVICE.keys()):
         raise SourceError(f"the headers and ADVICE differ in {', '.join(differing)}; "
-                          f"mend: give ADVICE in {SCRIPT} one entry for each constant")
+                          f"fix: give ADVICE in {SCRIPT} one entry for each constant")
     heads = ["constant", "value", "cause", "retry", "what to do"]
     return ERRORS_OPENING + "".join(
         f"\n## {heading}\n\n{text}\n\n" + table(
@@ -309,7 +309,7 @@ def main() -> int:
         if path.exists() and path.read_text("utf-8") == text:
             continue
         if options.check:
-            print(f"tools/manual/{name} is outdated; mend: run {SCRIPT}", file=sys.stderr)
+            print(f"tools/manual/{name} is outdated; fix: run {SCRIPT}", file=sys.stderr)
             code = 1
         else:
             path.write_text(text, "utf-8")

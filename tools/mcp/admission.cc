@@ -58,7 +58,7 @@ std::optional<control::HttpAnswer> refusal_of(const control::HttpRequest& reques
   if (door.token.empty() && !door.is_own_user) {
     return refused(403,
                    "only programs of the server's own user may connect, to 127.0.0.1 or localhost; "
-                   "mend: ringroad mcp --token-file FILE");
+                   "fix: ringroad mcp --token-file FILE");
   }
   if (!door.token.empty() && !has_token(request, door.token)) {
     return refused(401, "the header needs the server's token: Authorization: Bearer TOKEN",

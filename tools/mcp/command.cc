@@ -30,7 +30,7 @@ absl::StatusOr<std::string> read_token(const std::string& path) {
   }
   return absl::InvalidArgumentError(
       cat(printable(path), ": a token is one word of at least ", kTokenBytesMin,
-          " characters; mend: (umask 077; head -c 24 /dev/urandom | base64 > ",
+          " characters; fix: (umask 077; head -c 24 /dev/urandom | base64 > ",
           shell_word(printable(path)), ")"));
 }
 
@@ -47,14 +47,14 @@ absl::StatusOr<mcp::HttpTerms> http_terms_of(Session& session, const Given& give
     if (!token.ok()) return token.status();
     if (struct stat file{}; stat(path.c_str(), &file) == 0 && (file.st_mode & S_IROTH) != 0) {
       session.tell(
-          cat("other users may read the token, and then act as this agent; mend: chmod "
+          cat("other users may read the token, and then act as this agent; fix: chmod "
               "o-r ",
               shell_word(printable(path))));
     }
     return mcp::HttpTerms{*place, *token};
   }
   if (!control::is_loopback_name(to_string(place->address))) {
-    throw WrongValue{"--listen: other machines could act as this agent; mend: --token-file FILE"};
+    throw WrongValue{"--listen: other machines could act as this agent; fix: --token-file FILE"};
   }
   return mcp::HttpTerms{*place, ""};
 }

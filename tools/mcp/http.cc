@@ -285,7 +285,7 @@ absl::Status serve_http(Server& server, const HttpTerms& terms, cli::Session& se
   if (const auto error = listener->listen({address, terms.place.port})) {
     return absl::InternalError(cat("cannot listen at ", to_string(terms.place.address), ":",
                                    terms.place.port, ": ", error.message(),
-                                   "; mend: another --listen"));
+                                   "; fix: another --listen"));
   }
   if (!address.is_loopback()) {
     session.tell("HTTP is not encrypted: others on the network can read the token and all texts");

@@ -50,7 +50,7 @@ void Notes::check(dist_registry_error_t error, bool is_write) {
         "message of the node: 64,000 bytes by default.\nNext: split it into several notes."};
   }
   if (error == DIST_REGISTRY_NO_ROOM) {
-    throw Refusal{cat("There is no room: ", one_line(dist_registry_reason(registry_.get())),
+    throw Refusal{cat("There is no space: ", one_line(dist_registry_reason(registry_.get())),
                       ".\nNext: delete_note for those that nobody needs.")};
   }
   throw Refusal{cat("The registry says ", dist_registry_strerror(error), ".\nNext: ",

@@ -192,7 +192,7 @@ void Server::receive_one(const ClientPointer& client, Request request, const Sen
 RequestNumber Server::start(const ClientPointer& client, Request request,
                             std::function<void(Work&)> run) {
   if (works_.size() >= kWorksMax) {
-    throw Fault{Fault::kBusy, cat(kWorksMax, " requests are under way; wait for one to end")};
+    throw Fault{Fault::kBusy, cat(kWorksMax, " requests are in flight; wait for one to end")};
   }
   Work& work = works_.emplace_back(desk_.member.bell, RequestNumber{++started_});
   work.client = client;

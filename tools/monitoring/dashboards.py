@@ -56,8 +56,8 @@ DASHBOARDS: dict[str, list[Panel]] = {
         ("Entries a batch", "none", {
             "node {{node}}": "rate(dist_raft_log_entries_total[~]) / "
                              "rate(dist_raft_log_batches_total[~])"}),
-        ("Stopped, or out of room", "none", {"node {{node}} stopped": "dist_raft_stopped",
-                                             "node {{node}} wants room": "dist_raft_wants_room"}),
+        ("Stopped, or out of space", "none", {"node {{node}} stopped": "dist_raft_stopped",
+                                             "node {{node}} needs space": "dist_raft_wants_room"}),
         ("Tables: use of the limit", "percentunit", {
             "{{table}}": "max by (table) (dist_table_used / dist_table_limit)"}),
         ("Tables: largest holders", "percentunit", {

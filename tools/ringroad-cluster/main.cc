@@ -42,18 +42,18 @@ absl::Status check_together(const std::vector<std::string>& paths,
     };
     if (port.kind != PortKind::kMemif || port.role == MemifRole::kMaster) {
       return refuse(
-          "/ports/0: is not a memif slave; mend: \"kind\": \"memif\", \"role\": \"slave\"");
+          "/ports/0: is not a memif slave; fix: \"kind\": \"memif\", \"role\": \"slave\"");
     }
     if (port.socket != first.socket) {
       return refuse("/ports/0/socket: ", port.socket, " is not ", first.socket, " as in ",
-                    paths.front(), "; mend: the same for all");
+                    paths.front(), "; fix: the same for all");
     }
     if (port.id < 1 || port.id > kPortsMax) {
       return refuse("/ports/0/id: ", port.id, " is not 1 to ", kPortsMax,
-                    "; mend: an id in that range");
+                    "; fix: an id in that range");
     }
     const auto refuse_other = [&](const char* field) {
-      return refuse(field, ": is not as in ", paths.front(), "; mend: the same for all");
+      return refuse(field, ": is not as in ", paths.front(), "; fix: the same for all");
     };
     if (configs[i].cpu != configs.front().cpu) return refuse_other("/cpu");
     if (configs[i].memory.mode != configs.front().memory.mode) return refuse_other("/memory/mode");

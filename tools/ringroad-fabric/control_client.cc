@@ -77,7 +77,7 @@ absl::StatusOr<std::string> ask(const std::string& socket_path, std::string_view
   if (!socket.valid()) {
     const char* const why = std::strerror(address ? errno : ENAMETOOLONG);
     return absl::UnavailableError(cat("cannot connect to ", printable(socket_path), ": ", why,
-                                      "; mend: start a fabric with this path as its --control"));
+                                      "; fix: start a fabric with this path as its --control"));
   }
   setsockopt(socket.get(), SOL_SOCKET, SO_RCVTIMEO, &kPatience, sizeof kPatience);
   const std::string request = cat(line, "\n");

@@ -101,7 +101,7 @@ void PolledFabric::check_open_files(Nanos now) {
   files_check_at_ = now + seconds(60);
   std::fprintf(stderr,
                "ringroad-fabric: it is at its limit of %lu open files, so nodes and commands "
-               "cannot connect\n  mend: %s\n",
+               "cannot connect\n  fix: %s\n",
                limit.rlim_cur, Advice().raise(Advice::Limit::kFiles).c_str());
 }
 

@@ -47,7 +47,7 @@ class Files {
       if (!parse_ip_endpoint(read->gateway.listen)) {
         return absl::InvalidArgumentError(
             cat(path_, ": /gateway/listen: \"", read->gateway.listen,
-                "\" is no address and port; mend: one like 0.0.0.0:4222 or [::]:4222"));
+                "\" is no address and port; fix: one like 0.0.0.0:4222 or [::]:4222"));
       }
       auto made = Door::read(*read);
       if (!made.ok()) return made.status();
@@ -152,7 +152,7 @@ absl::StatusOr<bool> serve(Files& files, int stop, ServiceNotifier& notifier) {
   log(cat("ready at ", where, " as agent ", name));
   notifier.ready("0 connections");
   const bool has_changed = run_loop(server, files, **jetstream, notifier);
-  log(has_changed ? "/gateway has changed: starting anew" : "stopping");
+  log(has_changed ? "/gateway has changed: starting again" : "stopping");
   if (!has_changed) notifier.stopping();
   (*jetstream)->dismiss("409 Server Shutdown");
   server.leave();

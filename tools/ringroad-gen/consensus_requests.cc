@@ -74,7 +74,7 @@ void ConsensusRole::on_end(const RegistryEnd& end) {
     if (++state_.counters.refused == 1) {
       failure_ = absl::StrCat("the registry refused a request (status ",
                               static_cast<int>(end.reader().answer().status), ") for key \"",
-                              slot.key, "\"; mend: fewer clients, or less depth or size");
+                              slot.key, "\"; fix: fewer clients, or less depth or size");
     }
     if (slot.ask == Ask::kRemove) has_keys_ = false;  // or it would be asked again
   }

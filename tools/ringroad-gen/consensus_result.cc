@@ -129,7 +129,7 @@ Result consensus_result(const ConsensusSnapshot& total, const ConsensusFacts& fa
     result.remarks.push_back(
         cat("late: at ", with_commas(c.late),
             " looks all places were taken when a request was due; its latency counts from then; "
-            "mend: more --clients or --depth, or a lower --rate"));
+            "fix: more --clients or --depth, or a lower --rate"));
   }
   result.details = consensus_details(result, c, facts, seconds);
   return result;

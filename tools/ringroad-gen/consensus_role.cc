@@ -251,8 +251,8 @@ void ConsensusRole::publish() { latency_.settle(state_.at); }
 void ConsensusRole::on_outcome(NodeId /*peer*/, std::uint64_t /*token*/, Outcome outcome) {
   if (outcome == Outcome::kNoReceiver && failure_.empty()) {
     failure_ =
-        "this node takes no part in consensus; mend: give it /consensus/directory and a log "
-        "(ringroad-log format), or ask another node with --node";
+        "this node takes no part in consensus; fix: give it /consensus/directory and a log "
+        "(ringroad log format), or ask another node with --node";
   }
 }
 
@@ -277,8 +277,7 @@ DeliverResult ConsensusRole::on_message(const InboundMessage& message) {
   if (outcome < state_.counters.outcomes.size()) ++state_.counters.outcomes[outcome];
   if (header.outcome == host::RegistryOutcome::kMalformed ||
       header.outcome == host::RegistryOutcome::kOtherVersion) {
-    failure_ =
-        "the node does not understand what it is asked; mend: use a generator of its version";
+    failure_ = "the node does not understand what it is asked; fix: use a generator of its version";
   }
   RegistryClient& registry = clients_[client].registry;
   registry.on_reply(bytes, state_.at);

@@ -182,7 +182,7 @@ std::optional<TrialResult> Qualifier::run(const Trial& trial) {
   result.summary = summarize(*snapshot, made->facts, Nanos{});
   if (qualification_.trials() == 0 && !result.summary.by_receiver) {
     give_up(kExitUnreachable, absl::StrCat("nothing reports from node ", facts_.peer().value,
-                                           "; start there: ringroad-gen sink"));
+                                           "; start there: ringroad gen sink"));
     return std::nullopt;
   }
   const auto& refused = snapshot->send.refused;

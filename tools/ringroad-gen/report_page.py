@@ -203,7 +203,7 @@ def main(folder: str, output: str) -> None:
         else:
             results[path.stem] = result
     if not results:
-        sys.exit(f"ringroad-gen: {folder}: no results there; mend: ringroad-gen run ... --json > "
+        sys.exit(f"ringroad-gen: {folder}: no results there; fix: ringroad gen run ... --json > "
                  f"{folder}/NAME.json")
     pathlib.Path(output).write_text("\n".join(page(results)), encoding="utf-8")
     print(output)

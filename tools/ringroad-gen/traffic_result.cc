@@ -113,7 +113,7 @@ std::vector<std::string> traffic_remarks(const Summary& total, const RunFacts& f
   if (total.no_receiver > 0) {
     remarks.push_back(
         cat("no receiver: ", with_commas(total.no_receiver),
-            " messages found nothing bound to their type; start there: ringroad-gen sink"));
+            " messages found nothing bound to their type; start there: ringroad gen sink"));
   }
   return remarks;
 }

@@ -151,7 +151,7 @@ absl::StatusOr<BackupSummary> write_backup(FolderState& folder, const std::strin
       at += count;
       if (count > 0) continue;
       const StreamGap gap = folder.gap_at(name, stream, at);
-      if (++gaps <= kGapsToldMax) err << "not in this folder: " << gap.text() << "\n";
+      if (++gaps <= kGapsToldMax) err << "not in this directory: " << gap.text() << "\n";
       at = gap.last + 1;
     }
   }
@@ -189,7 +189,8 @@ absl::Status write_folder(std::istream& file, const BackupSummary& checked,
       return true;
     });
     if (store.write() || !store.failure().ok()) return store.failure();
-    return absl::ResourceExhaustedError("the disk has no room for the streams; mend: make room");
+    return absl::ResourceExhaustedError(
+        "the disk has no space for the streams; fix: free some space");
   };
   const auto checksum = read_all(file, meter_on(err, "restored"), take);
   if (!checksum.ok()) return checksum.status();
@@ -207,13 +208,13 @@ absl::Status check_empty(const std::string& folder) {
   std::erase(names, "lost+found");
   if (names.empty()) return absl::OkStatus();
   return absl::FailedPreconditionError(
-      cat(printable(folder), ": is not empty; mend: move it away, or name a new folder"));
+      cat(printable(folder), ": is not empty; fix: move it away, or name a new directory"));
 }
 
 int refuse_file(const std::string& path, const absl::Status& status, std::ostream& err) {
   const bool is_damaged = absl::IsDataLoss(status);
   err << "ringroad-log: " << printable(path) << (is_damaged ? ": is damaged: " : ": ")
-      << status.message() << (is_damaged ? "; nothing is changed; mend: use another copy\n" : "\n");
+      << status.message() << (is_damaged ? "; nothing is changed; fix: use another copy\n" : "\n");
   return is_damaged ? kExitDamaged : kExitFailed;
 }
 
@@ -221,7 +222,7 @@ absl::Status can_back_up(const raft::durable::Recovered& found) {
   if (found.standing == raft::durable::Standing::kDamaged) return absl::DataLossError(found.why);
   if (found.identity.is_byzantine) {
     return absl::FailedPreconditionError(
-        "the Byzantine mode keeps only keys; mend: start the node, and run ringroad registry "
+        "the Byzantine mode keeps only keys; fix: start the node, and run ringroad registry "
         "backup --stale");
   }
   return found.intact_last().value > 0
@@ -243,7 +244,7 @@ absl::StatusOr<BackupSummary> check_backup(std::istream& file, std::ostream& err
   std::optional<BackupSummary> summary = checker.summary();
   if (!fits || !summary) {
     return absl::FailedPreconditionError(
-        "holds no state that this release understands; mend: use the release that made it");
+        "holds no state that this release understands; fix: use the release that made it");
   }
   summary->checksum = *checksum;
   return *summary;

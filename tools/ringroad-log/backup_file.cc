@@ -64,8 +64,8 @@ absl::Status check_first_line(std::string_view line) {
   return absl::FailedPreconditionError(
       line.starts_with(kMagic) ? "is damaged, or a backup by a later release"
       : line.starts_with("{\"cluster\":")
-          ? "has only keys; mend: start a new cluster, and run ringroad registry restore"
-          : "is no backup by ringroad cluster backup or ringroad-log backup");
+          ? "has only keys; fix: start a new cluster, and run ringroad registry restore"
+          : "is no backup by ringroad cluster backup or ringroad log backup");
 }
 
 }  // namespace
@@ -88,8 +88,7 @@ absl::Status FileWriter::open() {
                                 ? "is a link, not a regular file"
                                 : file_type_fault(path_, Pipes::kRefused);
   if (!fault.empty())
-    return absl::FailedPreconditionError(
-        cat(printable(path_), ": ", fault, "; mend: another name"));
+    return absl::FailedPreconditionError(cat(printable(path_), ": ", fault, "; fix: another name"));
   std::string draft = path_ + ".part-XXXXXX";
   const int descriptor = ::mkostemp(draft.data(), O_CLOEXEC);
   if (descriptor < 0) return failure();

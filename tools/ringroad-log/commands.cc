@@ -77,7 +77,7 @@ int fail(const absl::Status& status, std::ostream& err) {
 
 int fail_to_format(const absl::Status& status, const std::string& folder, std::ostream& err) {
   if (!absl::IsAlreadyExists(status)) return fail(status, err);
-  err << "ringroad-log: " << folder << ": there is a log already: ringroad-log inspect " << folder
+  err << "ringroad-log: " << folder << ": there is a log already: ringroad log inspect " << folder
       << "\n";
   return kExitFailed;
 }
@@ -85,7 +85,7 @@ int fail_to_format(const absl::Status& status, const std::string& folder, std::o
 absl::StatusOr<Recovered> recover_log(FileSystem& files) {
   auto recovered = recover(files);
   if (recovered.ok() && recovered->standing == Standing::kFresh) {
-    return absl::NotFoundError("there is no log in this folder");
+    return absl::NotFoundError("there is no log in this directory");
   }
   return recovered;
 }
@@ -93,7 +93,7 @@ absl::StatusOr<Recovered> recover_log(FileSystem& files) {
 std::optional<ConfState> first_members(const FormatOptions& options, std::ostream& err) {
   if (options.members.empty()) {
     err << "ringroad-log: --members is required\n"
-           "  mend: name the cluster's first members, like --members 1,2,3\n";
+           "  fix: name the cluster's first members, like --members 1,2,3\n";
     return std::nullopt;
   }
   ConfState members;
@@ -118,7 +118,7 @@ int format(const FormatOptions& options, std::ostream& out, std::ostream& err) {
   if (options.mode == "byzantine") return format_from_founding(options, out, err);
   if (!options.founding.empty() || !options.key.empty()) {
     err << "ringroad-log: " << (options.founding.empty() ? "--key" : "--founding")
-        << ": is for the Byzantine mode\n  mend: add --mode byzantine\n";
+        << ": is for the Byzantine mode\n  fix: add --mode byzantine\n";
     return kExitUsage;
   }
   const std::optional<ConfState> members = first_members(options, err);

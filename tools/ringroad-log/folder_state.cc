@@ -33,7 +33,7 @@ absl::StatusOr<std::unique_ptr<FolderState>> FolderState::open(
   }
   if (!folder->machine_->is_halted()) return folder;
   return absl::FailedPreconditionError(
-      "a later release has written this log; mend: use its ringroad-log");
+      "a later release has written this log; fix: use its ringroad-log");
 }
 
 void FolderState::apply(const raft::Entry& entry) {

@@ -20,10 +20,10 @@ using byzantine::Members;
 
 constexpr char kMendKey[] =
     "name the node's node.key; ringroad cert create makes one for each node";
-constexpr char kMendFounding[] = "copy the file that ringroad-log found printed, unchanged";
+constexpr char kMendFounding[] = "copy the file that ringroad log found printed, unchanged";
 
 absl::Status wrong(std::string_view what, std::string_view why, std::string_view mend) {
-  return absl::InvalidArgumentError(cat(what, ": ", why, "\n  mend: ", mend));
+  return absl::InvalidArgumentError(cat(what, ": ", why, "\n  fix: ", mend));
 }
 
 // Errors begin with the path.
@@ -121,7 +121,7 @@ absl::StatusOr<std::string> read_key_file(const FormatOptions& options, const Me
                    ? cat("the founding names another key for node ", node.value)
                    : cat("it is the key of node ", owner.value, ", not of node ", node.value),
                cat("name the key of node ", node.value,
-                   members.voters.contains(node) ? " that ringroad-log found was given" : ""));
+                   members.voters.contains(node) ? " that ringroad log found was given" : ""));
 }
 
 int refuse(const absl::Status& status, std::ostream& err) {
@@ -150,7 +150,7 @@ int format_from_founding(const FormatOptions& options, std::ostream& out, std::o
   }
   if (options.founding.empty() || options.key.empty()) {
     return refuse(wrong("--mode byzantine", "it needs --founding FILE and --key FILE",
-                        "ringroad-log found --help shows the steps"),
+                        "ringroad log found --help shows the steps"),
                   err);
   }
   const auto founding = read_founding_file(options);

@@ -22,23 +22,23 @@ is damage, which the node repairs from its peers. On a running node, the last re
 may appear torn.)";
 
 constexpr char kEnd[] = R"(Examples:
-  ringroad-log format --node 1 --members 1,2,3 /var/lib/ringroad/node-1   for a new cluster
-  ringroad-log found --help                              the same for the Byzantine mode
-  ringroad-log inspect /var/lib/ringroad/node-1          a summary of the contents
-  ringroad-log inspect --records --json DIR              every record, for scripts
-  ringroad-log verify DIR && echo intact                 check every byte for damage
+  ringroad log format --node 1 --members 1,2,3 /var/lib/ringroad/node-1   for a new cluster
+  ringroad log found --help                              the same for the Byzantine mode
+  ringroad log inspect /var/lib/ringroad/node-1          a summary of the contents
+  ringroad log inspect --records --json DIR              every record, for scripts
+  ringroad log verify DIR && echo intact                 check every byte for damage
   ringroad-log export --from 100 --to 200 DIR | jq .     entries, one JSON object per line
-  ringroad-log restore --node 1 --members 1,2,3 FILE DIR   a new cluster, from a backup
+  ringroad log restore --node 1 --members 1,2,3 FILE DIR   a new cluster, from a backup
 
 Exit codes:
   0 intact   1 failed   2 wrong usage   3 no such directory, or no log in it   5 damaged)";
 
 constexpr char kFoundEnd[] = R"(Create the founding file once, and copy it to each node:
   ringroad cert create --cluster ringroad --nodes 1-4 tls
-  ringroad-log found 1=tls/node-1/node.pem 2=tls/node-2/node.pem \
+  ringroad log found 1=tls/node-1/node.pem 2=tls/node-2/node.pem \
     3=tls/node-3/node.pem 4=tls/node-4/node.pem > founding
 Then, on each node:
-  ringroad-log format --mode byzantine --node 1 --founding founding \
+  ringroad log format --mode byzantine --node 1 --founding founding \
     --key tls/node-1/node.key /var/lib/ringroad/node-1
 and in its configuration: "consensus": {"mode": "byzantine", "directory": ...})";
 
@@ -90,7 +90,7 @@ ringroad::args::App* add_restore(ringroad::args::App& app, Options& options, For
   ringroad::args::App* command = app.add_subcommand(
       "restore", "like format, but the new cluster starts with the data of a backup");
   command->footer("Checks the whole file first. Restore the same file for each of --members.");
-  command->add_option("FILE", options.file, "from ringroad cluster backup, or ringroad-log backup")
+  command->add_option("FILE", options.file, "from ringroad cluster backup, or ringroad log backup")
       ->required();
   add_node_options(command, node);
   command->add_flag("--json", options.is_json, "print one JSON object");
@@ -117,7 +117,7 @@ ringroad::args::App* add_format(ringroad::args::App& app, FormatOptions& options
       ->capture_default_str()
       ->check(ringroad::args::one_of({"raft", "byzantine"}));
   command->add_option("--founding", options.founding,
-                      "byzantine: the file that ringroad-log found printed");
+                      "byzantine: the file that ringroad log found printed");
   command->add_option("--key", options.key,
                       "byzantine: the node's private key, node.key; copied into the directory");
   return command;

@@ -125,7 +125,7 @@ void print_state(const json& report, std::ostream& out) {
                       ", the last of term ", number(entries["last_term"])));
   }
   if (report["hard_state"].is_null()) {
-    line(out, "hard state", "not known: this node must not vote until it is admitted anew");
+    line(out, "hard state", "not known: this node must not vote until it is admitted again");
   } else {
     const json& hard = report["hard_state"];
     line(out, "hard state",
@@ -259,7 +259,7 @@ std::string describe(const Damage& damage) { return damage_text(damage_json(dama
 
 void print(const json& report, std::ostream& out) {
   const std::string standing = text_of(report, "standing");
-  line(out, "folder",
+  line(out, "directory",
        report.contains("why") ? absl::StrCat(standing, ": ", text_of(report, "why")) : standing);
   if (!report["identity"].is_null()) {
     const json& identity = report["identity"];

@@ -105,7 +105,7 @@ absl::StatusOr<Cards> open_cards(const CardsOptions& options) {
   }
   if (::access(options.socket_directory.c_str(), W_OK | X_OK) != 0) {
     return absl::InvalidArgumentError(cat("--socket-dir: ", options.socket_directory, ": ",
-                                          std::strerror(errno), "; name a folder of yours"));
+                                          std::strerror(errno), "; name a directory of yours"));
   }
   const NodeConfig config = config_of(options);
   std::optional<HugepageTurn> turn{std::in_place};

@@ -21,7 +21,7 @@ enum class ExitCode : int {
 };
 
 inline constexpr const char* kEarlierRelease =
-    "the node's control process is of an earlier release; mend: restart it";
+    "the node's control process is of an earlier release; fix: restart it";
 
 // The exit code of any failure but kUnhealthy, which has an answer.
 ExitCode exit_code_of(const absl::Status& status);

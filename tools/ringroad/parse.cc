@@ -114,11 +114,27 @@ absl::Status name_arguments(const Command& command, const std::vector<std::strin
   return absl::OkStatus();
 }
 
+// The other program has its own options and its own help.
+absl::StatusOr<Parsed> for_program(const Command& command, const Line& line) {
+  Parsed parsed{.path = command.path, .command = &command};
+  std::vector<std::string>& words = parsed.given.values[command.arguments.front().name];
+  words = line.arguments();
+  for (const auto& [name, values] : line.globals().values) {
+    if (name != "--help") {
+      return refuse(command.path, cat(name, ": write the options of ", command.path, " after it"));
+    }
+    words.push_back(name);
+  }
+  return parsed;
+}
+
 }  // namespace
 
 absl::Status Line::take(const std::string& word) {
   if (open_ != nullptr) {
     set(*std::exchange(open_, nullptr), word);
+  } else if (command_ != nullptr && !command_->program.empty()) {
+    arguments_.push_back(word);
   } else if (is_plain_ || !is_option(word)) {
     if (command_ == nullptr) return take_name(word);
     arguments_.push_back(word);
@@ -223,6 +239,9 @@ absl::StatusOr<Parsed> parse(const Tree& tree, const std::vector<std::string>& w
   Parsed parsed{.path = line.path(), .given = line.given(), .globals = line.globals()};
   const bool asks_version = parsed.globals.has("--version");
   if (asks_version) parsed.path = "version";
+  if (const Command* command = tree.find(parsed.path); command && !command->program.empty()) {
+    return for_program(*command, line);
+  }
   parsed.wants_help = parsed.globals.has("--help");
   if (parsed.wants_help) return parsed;
   parsed.command = tree.find(parsed.path);

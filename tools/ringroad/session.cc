@@ -99,7 +99,7 @@ absl::Status Session::require_local(std::string_view why) const {
   if (!parse_remote(settings.node)) return absl::OkStatus();
   return absl::FailedPreconditionError(
       cat(printable(settings.node), ": ", why,
-          "; mend: log in on that machine and type the command there, without --node"));
+          "; fix: log in on that machine and type the command there, without --node"));
 }
 
 absl::Status Session::with_context(const absl::Status& status) const {
@@ -115,7 +115,7 @@ absl::Status Session::with_context(const absl::Status& status) const {
   }
   if (!client_ && absl::IsUnavailable(status)) {
     text += others_here(*target_);
-    text += cat("; mend: ", start_command(target_->node_id), others_elsewhere(*target_));
+    text += cat("; fix: ", start_command(target_->node_id), others_elsewhere(*target_));
   }
   // If the control process itself answers "timed out", that is about the request, and no restart
   // helps.

@@ -45,6 +45,7 @@ class Session {
   Interrupts& interrupts;
   Settings settings;
   bool is_drawing = false;       // frames on a screen: nothing else may be written there
+  bool is_shell = false;         // more commands follow in this process
   bool is_control_away = false;  // and the user was told so
 
   // Asks the control process; connects when there is no connection. Errors begin with the name of

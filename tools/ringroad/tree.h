@@ -86,6 +86,9 @@ struct Command {
   Run run;
   bool is_view = false;    // shows what changes: takes --watch
   bool is_hidden = false;  // of no use to people at a prompt
+  // For a command that another program runs: that program and its first arguments. The words after
+  // the command are not parsed, and arrive as the argument "ARGUMENT".
+  std::vector<std::string> program = {};
 
   std::string noun() const { return path.substr(0, path.find(' ')); }
   std::string verb() const;  // empty when the noun is all
@@ -96,7 +99,15 @@ struct Noun {
   std::string summary;
 };
 
+// The commands for one task, as the top of --help lists them.
+struct Group {
+  std::string name;
+  std::string summary;
+  std::vector<std::string> first_words;
+};
+
 struct Tree {
+  std::vector<Group> groups;
   std::vector<Noun> nouns;  // of commands with a verb
   std::vector<Command> commands;
   std::vector<Option> globals;

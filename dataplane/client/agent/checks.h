@@ -49,7 +49,7 @@ inline dist_agent_error_t check_data(const void* data, std::size_t size) {
   if (size <= kDataBytesMax) return DIST_AGENT_OK;
   return fail(DIST_AGENT_TOO_LARGE,
               join(std::to_string(size), " bytes are more than the limit of ",
-                   std::to_string(kDataBytesMax), " (16 MiB); mend: smaller pieces"));
+                   std::to_string(kDataBytesMax), " (16 MiB); fix: smaller pieces"));
 }
 
 inline dist_agent_error_t check_all(const dist_agent_bytes_t* all, std::size_t count) {
@@ -93,7 +93,7 @@ dist_agent_error_t with_agent(Agent* agent, Verb verb) noexcept {
     if (agent == nullptr) return null_pointer();
     if (line_of(*agent).is_of_parent()) {
       return fail(DIST_AGENT_DISCONNECTED,
-                  "the agent belongs to the process that forked this one; mend: open another");
+                  "the agent belongs to the process that forked this one; fix: open another");
     }
     const std::shared_ptr<Agent> kept = agent->shared_from_this();  // beyond its mutex
     const auto lock = line_of(*agent).lock();

@@ -60,7 +60,7 @@ dist_agent_error_t ThreadedLine::start(const dist_net_options_t* where) {
   if (error != DIST_NET_SUCCESS) return fail(DIST_AGENT_UNAVAILABLE, dist_net_last_error());
   bell_ = FileDescriptor{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
   if (!bell_.valid()) {
-    return fail(DIST_AGENT_NO_MEMORY, "no descriptor is left; mend: raise the limit of open files");
+    return fail(DIST_AGENT_NO_MEMORY, "no descriptor is left; fix: raise the limit of open files");
   }
   begin({info.node_id, type}, info.message_bytes_max);
   const client::SignalsBlocked blocked;

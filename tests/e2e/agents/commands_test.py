@@ -333,7 +333,7 @@ def test_without_a_node_each_command_says_so(scene: harness.Scene) -> None:
                   "topic remove a", "queue list", "queue submit a x", "queue take a",
                   "queue dead a", "queue declare a", "queue remove a", "agent list",
                   "agent call a x"):
-        assert "mend: " in shell.err(f"ringroad {words}", 4)
+        assert "fix: " in shell.err(f"ringroad {words}", 4)
 
 
 if __name__ == "__main__":

@@ -210,7 +210,7 @@ def test_a_card_without_an_iommu_takes_rights_that_the_node_asks_for(scene):
     assert "CAP_SYS_ADMIN" not in machine.run(*plan).text()
     # Under systemd, root may lack them as well.
     limited = (shutil.which("setpriv"), "--bounding-set=-sys_admin", "--inh-caps=-sys_admin")
-    for mend in (f"mend: sudo ringroad port bind {address}", "drop-in"):
+    for mend in (f"fix: sudo ringroad port bind {address}", "drop-in"):
         refused = machine.run(*plan, user=limited)
         assert refused.code == 1 and "CAP_SYS_ADMIN" in refused.text(), refused.tail()
         assert mend in refused.text(), refused.tail()

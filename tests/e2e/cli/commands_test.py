@@ -209,11 +209,11 @@ def test_whom_to_ask_is_the_only_one_or_the_lowest_that_answers(scene):
         "(another one: --node N)"), process.tail()
     third.close()
     absent = cli.run("node", "show", "--node", "9", code=4)
-    assert "; nodes here: 1, 2, 3; mend: " in absent.err[0], absent.tail()
+    assert "; nodes here: 1, 2, 3; fix: " in absent.err[0], absent.tail()
     process = cli.run("node", "show", "--node", "1", code=4)
     assert process.err == [
         f"ringroad: node 1: no control process answers at {cli.socket(1)}: connection refused; "
-        "mend: systemctl start ringroad-control@1, tools/deploy_distributed.sh start 1 control, "
+        "fix: systemctl start ringroad-control@1, tools/deploy_distributed.sh start 1 control, "
         "or ringroad-control --config FILE"
     ], process.tail()
     scene.environment["RINGROAD_NODE"] = "3"
@@ -228,7 +228,7 @@ def test_nobody_there_is_unreachable_and_says_what_starts_it(scene):
     cli.fake.close()
     os.unlink(cli.socket())
     said = cli.run("cluster", "status", code=4).err[0]
-    assert "mend: systemctl start" in said, said
+    assert "fix: systemctl start" in said, said
 
 
 def test_a_socket_that_may_not_be_opened_is_denied(scene):
@@ -248,10 +248,10 @@ def test_whom_may_not_be_asked_is_denied_when_nobody_was_named_too(scene):
     second = fake_control.FakeControl(cli.socket(2), {})
     for node in (1, 2):
         os.chmod(cli.socket(node), 0o660)
-    for mode, what, mend in ((0o700, scene.directory, "mend: ask as the user that runs the node"),
+    for mode, what, mend in ((0o700, scene.directory, "fix: ask as the user that runs the node"),
                              (0o755, f"node 1: {cli.socket(1)}",
                               "user root runs the node, and no /control/group lets others in; "
-                              "mend: sudo -u root ringroad ...")):  # fmt: skip
+                              "fix: sudo -u root ringroad ...")):  # fmt: skip
         os.chmod(scene.directory, mode)
         process = scene.run(cli.program, "node", "show", prefix=nobody)
         assert process.code == 7, process.tail()
@@ -327,6 +327,19 @@ def test_watching_into_a_pipe_prints_an_object_a_line(scene):
     assert process.finish() == 0, process.tail()
 
 
+def test_other_programs_run_as_commands_with_their_own_help_and_exit_codes(scene):
+    cli = Cli(scene)
+    assert "--rate" in cli.run("gen", "run", "--help").text()
+    assert "inspect" in cli.run("help", "log").text()
+    assert "--cluster-size" in cli.run("deploy", "--help").text()
+    for command, own, other in (("init", "--nodes-max", "--replace"), ("join", "--zone", "--name"),
+                                ("invite", "--address", "--mtu"), ("leave", "--force", "--zone")):
+        text = cli.run(command, "--help").text()
+        assert text.startswith(f"usage: ringroad {command} "), text
+        assert f"\n  {own} " in text and f"\n  {other} " not in text, text
+    assert "fix: ringroad deploy --cluster-size 3" in cli.run("deploy", "status", code=3).text()
+
+
 def test_readers_that_leave_are_no_error(scene):
     cli = Cli(scene)
     for words in ("--help", "cluster status --watch=0.1", "top --interval 0.1",
@@ -397,7 +410,7 @@ def test_doctor_names_a_control_process_that_is_gone(scene):
     process = scene.run(cli.program, "doctor", "--node", "1")
     assert process.code == 5, process.tail()
     assert process.out[0].startswith("wrong    control "), process.tail()
-    assert "mend: start it by hand: ringroad-control --config FILE" in "\n".join(process.out)
+    assert "fix: start it by hand: ringroad-control --config FILE" in "\n".join(process.out)
     answer = scene.run(cli.program, "doctor", "--node", "1", "-j").json()
     assert answer["findings"][0]["severity"] == "wrong" and answer["schema_version"] == 1
 

@@ -66,7 +66,7 @@ def test_standard_input_is_sent_as_it_is_and_listed_as_hex_and_json(scene):
 def test_what_could_not_be_sent_is_said_with_what_to_do(scene):
     (one, _), nodes = two_nodes(scene)
     nobody = one.run("send", "2", "12", "x", "--node", "1", code=1)
-    assert ("no program on node 2 is bound to type 12; mend: ringroad listen 12 --node 2"
+    assert ("no program on node 2 is bound to type 12; fix: ringroad listen 12 --node 2"
             in nobody.out[0]), nobody.tail()  # fmt: skip
     unknown = one.run("send", "9", "7", "x", "--node", "1", code=3)
     said = unknown.text()

@@ -41,6 +41,8 @@ def test_exit_quit_and_help_are_the_shells_own(scene):
         terminal = start_shell(cli)
         terminal.type("help link reset\r")
         assert "usage: ringroad link reset" in plain(terminal.wait_for(PROMPT))
+        terminal.type("log --help\r")  # another program, after which the shell goes on
+        assert "inspect" in plain(terminal.wait_for(PROMPT))
         terminal.type("ringroad node show\r")
         assert "node-1" in plain(terminal.wait_for(PROMPT))
         terminal.type(word + "\r")

@@ -15,7 +15,7 @@ HOSTILE = "a\x1b]0;b\x07\x1b[2Jc\x7f\u009b1m\nd"
 
 def commands(cli):
     """All commands that people type, as the program lists them."""
-    text = cli.run("--help").text()
+    text = cli.run("help", "all").text()
     listed = text.partition("\ncommands")[2].partition("\noptions")[0]
     found = re.findall(r"^  ([a-z]\S*(?: [a-z]\S*)?)(?:  |$)", listed, re.MULTILINE)
     assert len(found) > 50 and ["cluster", "status"] in [path.split() for path in found], found

@@ -108,11 +108,11 @@ def test_files_that_do_not_go_together_are_refused_by_name(scene):
     for changes, words in (
         ({"ports": [{**port, "id": 1}]}, ["/ports/0/id", "1 is also that of", first]),
         ({"ports": [{**port, "id": 0}]}, ["/ports/0/id", "0 is not 1 to"]),
-        ({"ports": [{**port, "socket": "/tmp/other.sock"}]}, ["/ports/0/socket", "mend:"]),
+        ({"ports": [{**port, "socket": "/tmp/other.sock"}]}, ["/ports/0/socket", "fix:"]),
         ({"ports": [{**port, "role": "master"}]}, ["/ports/0", "memif slave"]),
         ({"ports": [{"kind": "null"}]}, ["/ports/0", "memif slave"]),
         ({"local_node": {"node_id": 1, "bind_address": "10.77.0.2"}}, ["/local_node/node_id"]),
-        ({"cpu": {"idle": "poll"}}, ["/cpu", "mend:"]),
+        ({"cpu": {"idle": "poll"}}, ["/cpu", "fix:"]),
     ):
         second = scene.config(2, [1], **changes)
         said = refusal(scene, first, second)

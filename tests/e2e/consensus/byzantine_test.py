@@ -289,7 +289,7 @@ def test_a_folder_of_one_mode_does_not_start_in_the_other(scene: Scene) -> None:
         config = scene.config(node, [], consensus=dict(logs[node]["consensus"], mode=configured))
         refused = scene.run(scene.program(programs.DATAPLANE), "--config", config)
         assert refused.code == 1, refused.tail()
-        for words in (f'the log is of mode "{made}"', f'mend: /consensus/mode "{made}"'):
+        for words in (f'the log is of mode "{made}"', f'fix: /consensus/mode "{made}"'):
             assert words in refused.err[-1], refused.tail()
 
 

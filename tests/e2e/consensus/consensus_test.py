@@ -282,7 +282,7 @@ def test_what_is_wrong_with_a_log_is_said_before_the_node_runs(scene):
     program = scene.program("dataplane/ringroad-dataplane")
     missing = scene.config(1, [], consensus={"directory": scene.path("nowhere")})
     refused = scene.run(program, "--config", missing)
-    assert refused.code == 1 and "ringroad-log format" in refused.err[-1], refused.tail()
+    assert refused.code == 1 and "ringroad log format" in refused.err[-1], refused.tail()
     folder = scene.path("log-1")
     tool = scene.program("tools/ringroad-log/ringroad-log")
     assert scene.run(tool, "format", "--node", 1, "--members", "1", "--cluster", "mine",
@@ -309,7 +309,7 @@ def test_a_wiped_node_does_not_come_back_under_its_name_unasked(scene):
         if is_there:
             os.mkdir(folder)
         refused = scene.run(program, "--config", cluster.configs[wiped])
-        assert refused.code == 1 and "ringroad-log format" in refused.err[-1], refused.tail()
+        assert refused.code == 1 and "ringroad log format" in refused.err[-1], refused.tail()
         assert not is_there or not os.listdir(folder), os.listdir(folder)
     # After it is removed, formatted and added, it has all entries again.
     leader = cluster.leader()

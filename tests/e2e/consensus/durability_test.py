@@ -253,7 +253,7 @@ def test_a_backup_beside_a_writer_restores_keys_streams_followers_and_open_jobs(
     over.set()
     writer.join()
     me.close()
-    assert "ringroad-log restore" in cluster.ask(1, "registry", "restore", file, code=1).text()
+    assert "ringroad log restore" in cluster.ask(1, "registry", "restore", file, code=1).text()
     restore_all(cluster, file)
     me = agent(scene, 2)
     assert cluster.json(3, "registry", "get", "color")["value"] == "blue"

@@ -96,7 +96,7 @@ def test_the_log_is_shown_over_many_pages_and_says_what_is_no_longer_there(scene
     indexes = [entry["index"] for entry in wait(many_entries, 60, "more than a page of them")]
     assert indexes == list(range(indexes[0], indexes[0] + len(indexes))), indexes
     gone = cluster.ask(1, "raft", "log", "--from", 1, code=3)
-    assert "is in the snapshot; mend: --from " in gone.err[-1], gone.tail()
+    assert "is in the snapshot; fix: --from " in gone.err[-1], gone.tail()
     early = cluster.ask(1, "raft", "log", "--from", 1_000_000, code=3)
     assert "is not there yet: the last is " in early.err[-1], early.tail()
     cluster.ask(1, "raft", "log", "--from", 0, code=2)

@@ -120,7 +120,7 @@ def test_a_change_of_members_and_leases_that_wait_are_named_until_they_go_on(sce
     wait(lambda: "a change of the members" in cluster.doctor(1), 60, "doctor", removal)
     wait(lambda: cluster.status(1)["change_waits_seconds"] > 3, 60, "raft status", removal)
     second = cluster.ask(1, "cluster", "remove", 2, "--timeout", 1, code=1)
-    assert "another change of the members is under way" in second.err[-1], second.tail()
+    assert "another change of the members is in progress" in second.err[-1], second.tail()
     cluster.free(2, 3)
     assert removal.finish() == 0, removal.tail()
     assert removal.out == ["node 3 is removed; voters: 1, 2"], removal.tail()

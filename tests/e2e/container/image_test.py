@@ -190,7 +190,7 @@ def check_stateful_set(scene: harness.Scene, name: str, network: Network | None)
     pods.end(3)
     shutil.rmtree(pods.volume(3, "data"))
     pods.start(3)
-    pods.running[3][0].wait_for("ringroad-log format")
+    pods.running[3][0].wait_for("ringroad log format")
     assert not os.path.exists(pods.volume(3, "data/log/identity")), "it would vote again"
 
 

@@ -187,7 +187,7 @@ def test_without_consensus_or_control_it_says_what_to_do(scene):
     scene.start_nodes(1)
     for scenario in (3, 4, 5, 6, 7):
         refused = demo(scene, 1, scenario, 1)
-        assert refused.finish() == 1 and "mend: " in refused.text(), refused.tail()
+        assert refused.finish() == 1 and "fix: " in refused.text(), refused.tail()
 
 
 def test_what_is_wrong_at_the_command_line_is_told_with_its_mend(scene):
@@ -204,7 +204,7 @@ def test_what_is_wrong_at_the_command_line_is_told_with_its_mend(scene):
     ):
         process = demo(scene, *arguments)
         assert process.finish() == code, f"{arguments}\n{process.tail()}"
-        assert text in process.text() and "mend: " in process.text(), process.tail()
+        assert text in process.text() and "fix: " in process.text(), process.tail()
     named = scene.run(
         scene.program("tools/distributed_network_demo/distributed_network_demo"), "--help"
     )

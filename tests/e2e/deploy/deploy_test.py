@@ -251,7 +251,7 @@ def test_what_is_wrong_at_the_command_line_is_told_with_its_mend(scene):
             (("deploy", "--cluster-sise=3"), 2, 'did you mean "--cluster-size"?'),
         ):
             shown = deployment.run(*arguments)
-            assert_answers(shown, code, text, "mend: ")
+            assert_answers(shown, code, text, "fix: ")
             assert len(shown.text()) < 1000, shown.text()[:1000]
         deployment.succeed("deploy", "--cluster-size", 2)
         for arguments, code, text in (
@@ -263,7 +263,7 @@ def test_what_is_wrong_at_the_command_line_is_told_with_its_mend(scene):
             (("lie", "1"), 3, "deploy --byzantine"),
             (("stop", "1", "everything"), 2, "dataplane"),
         ):
-            assert_answers(deployment.run(*arguments), code, text, "mend: ")
+            assert_answers(deployment.run(*arguments), code, text, "fix: ")
         deployment.succeed("destroy")
         deployment.assert_nothing_left()
 

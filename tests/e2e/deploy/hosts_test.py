@@ -67,7 +67,7 @@ def find_sshd():
         if os.access(f"{folder}/usr/sbin/sshd", os.X_OK):
             libraries = (f"{folder}{place}/x86_64-linux-gnu" for place in ("/lib", "/usr/lib"))
             return f"{folder}/usr/sbin/sshd", ":".join(libraries)
-    raise Skip("there is no sshd; mend: tools/setup --tests")
+    raise Skip("there is no sshd; fix: tools/setup --tests")
 
 
 def name_parts(sshd: str) -> list[str]:
@@ -393,7 +393,7 @@ def test_wrong_files_are_refused_before_any_host_is_asked(scene):
     both = "1 one.example node-1.json\n2 {} node-2.json {}\n"
     for host in ("one.example", "root@ONE.example", "ssh://one.example:22"):
         said = refused(both.format(host, "/opt/./ringroad/"))
-        assert "nodes 1 and 2 get one folder" in said and "mend: name another" in said, said
+        assert "nodes 1 and 2 get one directory" in said and "fix: name another" in said, said
     pair = both.format("one.example", "/opt/second")
     for odd, text in (
         ({"security": {"tls": []}}, "node-2.json: /security/tls: "),
@@ -417,7 +417,7 @@ def test_a_folder_on_a_host_is_one_nodes(scene):
     for node, code in ((1, 0), (1, 0), (2, 1)):
         done = scene.run("sh", ON_HOST, "claim", place, node)
         assert done.code == code, done.tail()
-    assert "is the folder of node 1" in done.text(), done.tail()
+    assert "belongs to node 1" in done.text(), done.tail()
 
 
 if __name__ == "__main__":

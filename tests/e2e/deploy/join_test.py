@@ -118,7 +118,7 @@ def test_a_failed_join_names_the_cause_and_leaves_no_member(scene):
     c.run("test ! -e $DIR")
     a.eventually("ringroad cluster status")
     b.as_root("mount -o remount,size=8M /var/tmp")
-    refused("make room")
+    refused("free some space")
     b.as_root("mount -o remount,size=1G /var/tmp", "ip link set eth0 mtu 1400")
     refused("eth0 has a smaller MTU.*--mtu 1400")
     b.as_root("ip link set eth0 mtu 1500")
@@ -258,7 +258,7 @@ def test_machines_join_at_once_by_ipv6_and_leave_one_by_one(scene):
     rights = [{"who": "*", "follow": ["news"]}]
     edit(a, 1, lambda config: config.update(rights=rights))
     a.run("ringroad config apply $DIR/node-1.json")
-    ways = ("ringroad-deploy join {}", "echo {} | ringroad-deploy join -",
+    ways = ("ringroad-deploy join {}", "echo {} | ringroad join -",
             r"printf '\xef\xbb\xbf%s \r\n' {} >token; ringroad-deploy join --token-file token")
     lines = [way.format(a.invite()) for way in ways]
     for joining in [machine.start(line) for machine, line in zip(others, lines)]:
@@ -268,7 +268,7 @@ def test_machines_join_at_once_by_ipv6_and_leave_one_by_one(scene):
     for machine in others:
         machine.run("grep -q news $DIR/node-?.json")
 
-    said = a.run("ringroad-deploy leave").text()
+    said = a.run("ringroad leave").text()
     assert said.endswith("survives 1 failure") and not a.processes(), said
     assert "keep " not in said and "not revoked" not in said, said
     a.run("test -z \"$(find . -name '*.key')\"")

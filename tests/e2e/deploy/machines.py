@@ -219,7 +219,7 @@ def printed_fix(text):
 def follow_the_readme(network):
     """Then the first machine is killed. Returns all three."""
     machines, token = {name: network.add() for name in "abc"}, ""
-    steps = re.findall(r"^([abc])\$ (.*?) *(?:#.*)?$",
+    steps = re.findall(r"^\| ([abc]) \| `(.*?)` \|",
                        pathlib.Path(harness.TREE, "README.md").read_text(), re.M)
     assert len(steps) == 4, steps
     for name, line in steps:

@@ -66,7 +66,7 @@ def test_a_run_prints_a_line_a_step_and_a_table_and_leaves_its_cluster(scene: Sc
             scene, 0, *(f"[{step}/8]" for step in range(1, 9)), "node 1 led and was killed",
             "node 3 got it as attempt 2", "live page  http://127.0.0.1:9093/page",
             "the CLI says cluster status", "the CLI says link show", "running    three nodes",
-            "checksummed by the avx2 kernels", "deploy_distributed.sh destroy")  # fmt: skip
+            "checksummed by the avx2 kernels", "ringroad deploy destroy")  # fmt: skip
         assert run.text().count("2.5 ms") == 6, run.text()
         first = running(scene)
         assert len(first) == CLUSTER, first

@@ -48,7 +48,7 @@ def test_no_node_stops_while_another_member_is_not_in_sync(_):
                            ({"applied_index": 7}, "node 3 lacks 4993 entries"),
                            ({"applied_index": 4999, "behind_seconds": 2}, "node 3 lacks 1 "),
                            ({"stopped": "disk"}, "node 3 has stopped"),
-                           ({"wants_room": True}, "node 3 has no room"),
+                           ({"wants_room": True}, "node 3 has no space"),
                            ({"learners": [3, 9]}, "node 9 is a member")):
         stopped, refusal = roll((0, IN_SYNC | change))
         assert stopped == 0 and reason in refusal, (change, stopped, refusal)

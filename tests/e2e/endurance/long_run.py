@@ -106,7 +106,7 @@ def five_nodes(build: str, name: str, **options: object) -> typing.Iterator[Faul
     try:
         harness.programs.check(build, True, False, "memif", *NEEDED)
     except Failed as reason:
-        sys.exit(f"{reason}; mend: tools/test builds them")
+        sys.exit(f"{reason}; fix: tools/test builds them")
     with harness.Scene(build) as scene:
         scene.offer_python_client()
         cluster = FaultCluster(scene, NODES, is_sealed=True, **options)

@@ -101,7 +101,7 @@ def test_the_manuals_programs_for_node_and_go_print_what_it_says(scene: Scene) -
 
 def test_the_manuals_program_for_python_prints_what_it_says(scene: Scene) -> None:
     if importlib.util.find_spec("nats") is None:
-        raise Skip("NATS's client for Python is not in Debian; mend: pip install nats-py")
+        raise Skip("NATS's client for Python is not in Debian; fix: pip install nats-py")
     run_examples(scene, "ask.py")
 
 

@@ -76,7 +76,7 @@ def start_nats_server(scene: Scene, configuration: str = "") -> int:
     """Returns its port."""
     program = programs.nats_server()
     if program is None:
-        raise Skip("nats-server is not installed; mend: tools/setup --tests")
+        raise Skip("nats-server is not installed; fix: tools/setup --tests")
     port = held_port(scene)
     pathlib.Path(scene.path("nats.conf")).write_text(
         f'listen: "127.0.0.1:{port}"\njetstream {{store_dir: "{scene.path("nats")}"}}\n'
@@ -95,7 +95,7 @@ def connect_to_nats_2_10(scene: Scene) -> "Wire":
 def build_go(scene: Scene, source: str) -> str:
     """Returns the program's path."""
     if not shutil.which("go") or not os.path.isdir(f"{GO_PACKAGES}/src/github.com/nats-io/nats.go"):
-        raise Skip("Go or its client of NATS is not installed; mend: tools/setup --tests")
+        raise Skip("Go or its client of NATS is not installed; fix: tools/setup --tests")
     program = scene.path(pathlib.Path(source).stem + "-go")
     built = subprocess.run(
         ["go", "build", "-o", program, source], capture_output=True, text=True, check=False,

@@ -278,7 +278,8 @@ def test_a_message_that_times_out_without_a_reader_is_reported_once(scene: Scene
 
 
 def set_queue(scene: Scene, paused: bool, rate: float) -> None:
-    as_agent(scene, f"me.declare('queue', 'Q', rate={rate}); me.{'pause' if paused else 'resume'}('Q')")
+    verb = "pause" if paused else "resume"
+    as_agent(scene, f"me.declare('queue', 'Q', rate={rate}); me.{verb}('Q')")
 
 
 def test_a_consumer_waits_while_its_queue_is_paused_or_over_its_rate(scene: Scene) -> None:

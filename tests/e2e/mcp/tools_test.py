@@ -211,7 +211,7 @@ def waits_hold_up_nothing_and_can_be_cancelled(cluster: Cluster, ann: Model, ben
     assert foreign(ben.news()) == ["late"]
     assert queue(cluster, "calm") == (1, 0) and not any(map(ben.answer_to, waits))
     many = [ben.begin_tool("follow_topic", topic="calm", wait_seconds=LONG) for _ in range(49)]
-    assert "under way" in ben.finish(many[-1])["error"]["message"]
+    assert "in flight" in ben.finish(many[-1])["error"]["message"]
     assert ben.ask("ping")["result"] == {}
     for number in many:
         ben.cancel(number)
@@ -351,7 +351,7 @@ def http_lets_in_only_whom_it_knows(cluster: Cluster, *_: Model) -> None:
     pathlib.Path(scene.path("token")).write_text(token + "\n", encoding="ascii")
     os.chmod(scene.path("token"), 0o644)
     locked = Listener(scene, "locked", 1, "--token-file", scene.path("token"))
-    assert "mend: chmod o-r" in locked.program.text(), locked.program.tail()
+    assert "fix: chmod o-r" in locked.program.text(), locked.program.tail()
     for shown, status in ((None, 401), (f"Bearer {token[:-1]}x", 401), (f"Bearer {token}", 200)):
         assert locked.ask(*listing, {"Authorization": shown})[0] == status, shown
     if os.geteuid() == 0:
@@ -363,7 +363,7 @@ def http_lets_in_only_whom_it_knows(cluster: Cluster, *_: Model) -> None:
                 user=65534, capture_output=True, text=True, check=True)
             assert other.stdout == status, other
     taken = scene.run(*command(scene, 1, "--listen", str(own.port)))
-    assert taken.code == 1 and "mend: another --listen" in taken.text(), taken.tail()
+    assert taken.code == 1 and "fix: another --listen" in taken.text(), taken.tail()
     for server in (own, locked):
         server.program.kill(signal.SIGTERM)
         assert server.program.finish() == 0, server.program.tail()
@@ -510,11 +510,11 @@ def test_the_units_command_has_the_rights_of_its_user(scene: harness.Scene) -> N
 
 def test_wrong_options_and_a_missing_node_are_named(scene: harness.Scene) -> None:
     pathlib.Path(scene.path("short")).write_text("secret", encoding="ascii")
-    for options, code, words in ((["--listen", "0.0.0.0:0"], 2, "mend: --token-file"),
+    for options, code, words in ((["--listen", "0.0.0.0:0"], 2, "fix: --token-file"),
                                  (["--listen", "here"], 2, "a port"),
                                  (["--token-file", scene.path("short")], 2, "needs --listen"),
                                  (["--listen", "0", "--token-file", scene.path("short")], 2, "16"),
-                                 ([], 4, "mend: ")):
+                                 ([], 4, "fix: ")):
         ended = scene.run(*command(scene, 1, *options))
         assert ended.code == code and words in ended.text() and not ended.out, ended.tail()
 

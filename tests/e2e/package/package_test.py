@@ -110,7 +110,7 @@ def test_packages_install_run_and_go(scene: harness.Scene) -> None:
     assert "tools/" not in told and "perf/run" not in told, told
     check_three_machines(scene)
     told = in_root(scene, "ringroad-hugepages --help; ringroad cluster status --node 9 2>&1 || :")
-    assert "usage: ringroad-hugepages" in told and "ringroad-deploy start 9" in told, told
+    assert "usage: ringroad-hugepages" in told and "ringroad deploy start 9" in told, told
 
     with open(scene.path("packages/main.c"), "w", encoding="ascii") as file:
         file.write(PROGRAM)
@@ -172,11 +172,11 @@ def test_an_installation_works_below_any_prefix(scene: harness.Scene) -> None:
     succeed(scene, os.path.join(os.path.dirname(deploy), "ringroad-gen"), "--help")
     try:
         told = succeed(scene, deploy, "deploy", "--cluster-size", "2", "--patience", "60").text()
-        assert "frames are encrypted" in told and "ringroad-deploy destroy" in told, told
+        assert "frames are encrypted" in told and "ringroad deploy destroy" in told, told
         assert scene.run(deploy, "stop", "2", "control").code == 0
         asked = scene.run(os.path.join(os.path.dirname(deploy), "ringroad"), "cluster", "status",
                           "--node", "2")
-        assert "ringroad-deploy start 2 control" in asked.text(), asked.tail()
+        assert "ringroad deploy start 2 control" in asked.text(), asked.tail()
         assert "programs/control/ringroad-control, " in would_copy(scene, deploy)
     finally:
         succeed(scene, deploy, "destroy")

@@ -23,18 +23,17 @@ NAMESPACES = ("unshare", "--mount-proc", "--pid", "--fork", "--kill-child")
 USE = f"""cd /tmp; top='{PLACE}'
 getconf GNU_LIBC_VERSION; python3 --version
 "$top/bin/ringroad-quickstart" --seconds 1
+. "$top/env"
 for example in agents async_agents; do
-  PYTHONPATH=$top/lib/python LD_LIBRARY_PATH=$top/lib/x86_64-linux-gnu RINGROAD_NODE=1 \\
-    python3 "$top/share/doc/ringroad/tools/python/examples/$example.py"
+  RINGROAD_NODE=1 python3 "$top/share/doc/ringroad/tools/python/examples/$example.py"
 done
-PATH=$top/bin:$PATH
-ringroad-deploy restart --rolling
+ringroad deploy restart --rolling
 ringroad-deploy destroy
-ringroad-deploy deploy --cluster-size 2 --fabric vhost
+ringroad deploy --cluster-size 2 --fabric vhost
 ringroad-deploy destroy
-ringroad-deploy init --address 192.0.2.1
+ringroad init --address 192.0.2.1
 ringroad registry put greeting hello
-ringroad-deploy invite
+ringroad invite
 ringroad-deploy destroy
 for program in "$top"/bin/*; do "$program" --help >/dev/null; done
 """

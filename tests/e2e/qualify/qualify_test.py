@@ -78,7 +78,7 @@ def test_a_peer_without_a_sink_is_named(scene):
     scene.fabric(2)
     scene.dataplane(scene.config(2, [1]))
     run, result = qualify(scene, "--peer", 2)
-    assert run.code == 4 and "ringroad-gen sink" in "\n".join(run.err), run.tail()
+    assert run.code == 4 and "ringroad gen sink" in "\n".join(run.err), run.tail()
     assert not result["passed"] and "node 2" in result["faults"][0], result
 
 

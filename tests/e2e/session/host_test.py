@@ -25,7 +25,7 @@ def test_doctor_finds_a_stopped_node_whose_address_is_gone(scene: harness.Scene)
     doctor = scene.run(scene.program(CLI), "doctor", "--json")
     found = [one for one in doctor.json()["findings"] if "not have 203.0.113.7" in one["text"]]
     assert doctor.code == 5 and len(found) == 1, doctor.tail()
-    assert found[0]["mend"].startswith("ringroad-deploy restart --address "), found
+    assert found[0]["mend"].startswith("ringroad deploy restart --address "), found
 
 
 def test_a_rotated_audit_log_verifies_by_its_one_name(scene: harness.Scene) -> None:

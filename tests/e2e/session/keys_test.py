@@ -97,7 +97,7 @@ def test_wrong_or_missing_files_keep_links_down_and_are_named(scene):
         session.wait_for_problem(r"node 2", 1)
         os.remove(session.path("tls/node-3/node.key"))
         restart_without_links(session, 3)
-        session.wait_for_problem(r"node.key: .*mend: ringroad cert create .* --nodes 3 DIR", 3)
+        session.wait_for_problem(r"node.key: .*fix: ringroad cert create .* --nodes 3 DIR", 3)
 
 
 def test_links_need_no_control_process_once_they_have_a_secret(scene):

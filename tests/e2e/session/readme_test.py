@@ -22,7 +22,6 @@ CONFIGURATION = "tools/manual/configuration.md"
 # By page, its sections with commands. They run in this order, and each leaves the cluster as the
 # next one needs it.
 ON_A_CLUSTER = {
-    "README.md": ["Ringroad", "A first program"],
     "tools/manual/clusters.md": ["On this machine"],
     "tools/manual/operations.md": ["Look at consensus", "Take a node down for maintenance",
                                    "Back up and restore", "Back up the registry"],
@@ -30,6 +29,7 @@ ON_A_CLUSTER = {
     "tools/distributed_network_demo/README.md": ["Run it"],
 }  # fmt: skip
 ON_THEIR_OWN = {
+    "README.md": ["Ringroad", "A first program"],
     CONFIGURATION: ["By hand"],
     "tools/manual/security.md": ["Encryption"],
     "tools/manual/install.md": ["Debian packages"],  # tests/e2e/package does what it says
@@ -66,18 +66,14 @@ class Shell:
             if name != "build":
                 os.symlink(os.path.join(TREE, name), os.path.join(self.root, name))
         os.symlink(os.path.abspath(scene.build), os.path.join(self.root, "build"))
-        programs = ("tools/ringroad-fabric", "tools/ringroad-gen", "tools/ringroad", "control")
-        folders = (f"{self.root}/build/{name}" for name in programs)
-        scene.environment.update(PATH=":".join([*folders, scene.environment["PATH"]]),
-                                 LC_ALL="C.UTF-8")
+        scene.environment.update(LC_ALL="C.UTF-8")
+        for name in ("PYTHONPATH", "LD_LIBRARY_PATH"):  # build/env has to set them
+            scene.environment.pop(name, None)
         self.background = []
 
     def run(self, command):
-        if command.startswith("tools/deploy_distributed.sh deploy "):
-            # The script follows the link to the real tree, and would take the build/ there.
-            command += f" --build '{os.path.abspath(self.scene.build)}'"
-        shell = Program("bash", ["bash", "-c", f"cd '{self.root}'\n{command.rstrip('& ')}"],
-                        self.scene.environment, own_session=True)  # fmt: skip
+        script = f"cd '{self.root}'; . build/env\n{command.rstrip('& ')}"
+        shell = Program("bash", ["bash", "-ec", script], self.scene.environment, own_session=True)
         if command.endswith("&"):
             self.background.append((command, shell))
             return ""
@@ -128,15 +124,20 @@ def run_first_program(shell):
     assert sorted(printed.split()) == ["b'HELLO'", "b'ONE'", "b'TWO'"], printed
 
 
+def paste_first_commands(shell):
+    """As one script, without retries."""
+    commands = dict(blocks("README.md")[0])["A first program"]
+    assert shell.run("\n".join(commands)).splitlines().count("hello") == 2
+
+
 def test_a_cluster_is_deployed_asked_and_ended_as_it_is_shown(scene):
     shell = Shell(scene)
     try:
-        shell.run("tools/deploy_distributed.sh deploy --cluster-size 3")
+        shell.run("ringroad deploy --cluster-size 3")
         run_first_program(shell)
+        paste_first_commands(shell)
         for _, commands in (block for page in ON_A_CLUSTER for block in blocks(page)[0]):
             for command in commands:
-                if command in ELSEWHERE:
-                    continue
                 if command == "wait":
                     shell.finish()
                 elif command.startswith("curl"):
@@ -160,8 +161,8 @@ def test_messages_flow_by_hand_as_it_is_shown(scene):
     found, (shown, *_) = blocks(CONFIGURATION)
     commands = dict(found)["By hand"]
     assert [command.split()[0] for command in commands] == [
-        "ringroad", "ringroad-fabric", "ringroad-control", "ringroad-control", "ringroad-gen",
-        "ringroad-gen"]  # fmt: skip
+        "ringroad", "ringroad-fabric", "ringroad-control", "ringroad-control", "ringroad",
+        "ringroad"]  # fmt: skip
     swapped = {"1": "2", "2": "1"}
     for name, text in (
         ("node1.json", shown),

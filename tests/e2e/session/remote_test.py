@@ -117,7 +117,7 @@ def test_a_port_that_was_taken_answers_at_the_next_start_once_it_is_free(scene):
                 let_ask(session, address)
                 refused = session.run("restart", 1, "control")
                 assert refused.code == 1, refused.tail()
-                assert f"{address}: Address already in use; mend: a free port" in refused.text()
+                assert f"{address}: Address already in use; fix: a free port" in refused.text()
             session.succeed("start", 1, "control")
         assert session.json("node", "show", "--node", address, *there)["node_id"] == 1
 

@@ -96,7 +96,7 @@ class Session(Deployment):
 
     def mend(self, said):
         """Runs the one command that the CLI has named as a mend."""
-        mends = re.findall(r"mend: tools/deploy_distributed.sh (.*)", said)
+        mends = re.findall(r"fix: tools/deploy_distributed.sh (.*)", said)
         assert len(mends) == 1, said
         self.succeed(*mends[0].split())
 
@@ -106,7 +106,7 @@ class Session(Deployment):
         shown = self.cli("doctor", "--node", node, code=None)
         for line in shown.out:
             assert len(line) <= 80, f"doctor: {len(line)} columns: {line}"
-        return [f"{one['subject']}: {one['text']} mend: {one['mend']}"
+        return [f"{one['subject']}: {one['text']} fix: {one['mend']}"
                 for one in answer["findings"] if one["severity"] == "wrong"]  # fmt: skip
 
     def wait_for_doctor(self, node, pattern):

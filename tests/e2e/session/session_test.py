@@ -207,7 +207,7 @@ def test_a_cut_link_is_found_with_the_cli_alone_and_mended(scene):
         session.cli("ping", "3", "-c", "1", "--node", "1", code=4)
         # Node 2 is told by the others of a link that is not its own.
         session.wait_for_problem(r"link to node [13] is down", node=2)
-        wait(lambda: "mend:" in status(), 20, "the others to tell that they see node 3")
+        wait(lambda: "fix:" in status(), 20, "the others to tell that they see node 3")
         session.mend(status())
         session.wait_until_healthy()
 
@@ -264,7 +264,7 @@ def test_a_dead_dataplane_is_one_problem_and_mended_as_said(scene):
         gone = own["dataplane"]["away_seconds"]
         assert abs(port["since_seconds"] - gone) < 5, (port, gone)
         session.wait_for_doctor(3, "sockets: its dataplane does not run.*"
-                                "mend: tools/deploy_distributed.sh start 3 dataplane")  # fmt: skip
+                                "fix: tools/deploy_distributed.sh start 3 dataplane")  # fmt: skip
         session.mend(session.text("cluster", "status", "--node", "1", code=5))
         session.wait_until_healthy()
 
@@ -276,7 +276,7 @@ def test_a_dead_fabric_is_wrong_for_doctor_and_mended_as_said(scene):
         before = uptime()
         session.kill("fabric")
         session.wait_for_doctor(2, "port 0: .*nobody serves .*fabric.sock.*"
-                                "mend: tools/deploy_distributed.sh restart fabric")  # fmt: skip
+                                "fix: tools/deploy_distributed.sh restart fabric")  # fmt: skip
         wait(lambda: len(session.problems(1)) == 1, 20, "one cause to be told once")
         port = session.json("port", "show", "--node", "1")["ports"][0]
         assert port["up"] is False and port["since_seconds"] < uptime() - before + 2, port
@@ -319,7 +319,7 @@ def test_a_dead_control_process_is_found_and_started_again(scene):
         said = session.doctor(3)
         told = [line for line in said if "control" in line]
         assert len(told) == 1, said
-        assert told[0].endswith("mend: tools/deploy_distributed.sh start 3 control"), told
+        assert told[0].endswith("fix: tools/deploy_distributed.sh start 3 control"), told
         assert not any("rm " in line for line in said), said
         session.mend(session.text("cluster", "status", "--node", "1", code=5))
         session.wait_until_healthy()
@@ -380,7 +380,7 @@ def test_traffic_is_traced_and_a_program_that_does_not_read_is_found(scene):
             assert [program["process_id"] for program in programs] == [sink.child.pid], programs
             assert programs[0]["does_read"] is False, programs
             assert "NO" in session.text("app", "show", "--node", "2")
-            session.wait_for_doctor(2, f"programs: .*is halted.*mend: kill -CONT {sink.child.pid}")
+            session.wait_for_doctor(2, f"programs: .*is halted.*fix: kill -CONT {sink.child.pid}")
         finally:
             sink.child.send_signal(signal.SIGCONT)
         wait(moves, 20, "messages to flow again")

@@ -32,9 +32,9 @@ def test_a_stopped_dataplane_is_down_for_all_and_for_its_own_control(scene):
             assert shown["state"] == "down" and shown["dataplane"]["moves"] is False, shown
             assert "has not moved" in shown["dataplane"]["reason"], shown
             assert shown["buffers_free"] is None and shown["loops"] == [], shown
-            assert "mend: tools/deploy_distributed.sh restart 3 dataplane" in session.text(
+            assert "fix: tools/deploy_distributed.sh restart 3 dataplane" in session.text(
                 "node", "show", "--node", "3")  # fmt: skip
-            session.wait_for_doctor(3, "node: the dataplane .*is halted.*mend: kill -CONT")
+            session.wait_for_doctor(3, "node: the dataplane .*is halted.*fix: kill -CONT")
             links = session.result("link.list", "link", "show", "--node", "3")
             assert not links["links"] and links["problems"], links
             wait(lambda: http(address, "/readyz")[0] == 503, 20, "node 3 to be unready")
@@ -51,7 +51,7 @@ def test_a_stopped_dataplane_is_down_for_all_and_for_its_own_control(scene):
                 json.dump(changed, file)
             said = session.refused("config", "apply", path, "--node", "3", codes=(4,))
             assert "nothing was changed: the dataplane has not moved" in said, said
-            assert "mend: tools/deploy_distributed.sh restart 3 dataplane" in said, said
+            assert "fix: tools/deploy_distributed.sh restart 3 dataplane" in said, said
             for noun in ("app", "port", "link"):
                 assert "! node 3: its dataplane has not moved" in session.text(
                     noun, "show", "--node", "3")  # fmt: skip
@@ -80,7 +80,7 @@ def test_a_stopped_control_process_holds_up_nobody_and_catches_up(scene):
             traffic = scene.generator("run", "--node", session.path("node-1.json"), "--to", "2",
                                       "--rate", "1k", "--duration", "3s", "--json")  # fmt: skip
             said = session.refused("node", "show", "--node", "2", codes=(6,))
-            assert "did not answer in time" in said and "mend:" in said, said
+            assert "did not answer in time" in said and "fix:" in said, said
             session.wait_for_problem("node 2: its link is up, but its control process has told "
                                      "nothing for")  # fmt: skip
             assert session.state_of(2, asked=1) == "unknown"

@@ -132,7 +132,7 @@ def test_a_node_that_is_not_there_is_said_with_those_that_are(scene):
         for words in (["node", "show", "--node", 9], ["node", "drain", 9],
                       ["listen", 7, "--node", 9]):  # fmt: skip
             said = session.text(*words, code=4)
-            assert "; nodes here: 1, 2, 3; mend: " in said, said
+            assert "; nodes here: 1, 2, 3; fix: " in said, said
         said = session.text("link", "show", 9, "--node", 1, code=3)
         assert "no peer with id 9 is configured; those that are: 2, 3" in said, said
         said = session.text("send", 9, 7, "x", "--node", 1, code=3)

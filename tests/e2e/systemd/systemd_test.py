@@ -147,7 +147,7 @@ def test_a_node_that_needs_fips_does_not_start_without_it(scene):
         assert run.code == 2, run.tail()  # which systemd does not try again
         (line,) = run.err
         assert line.startswith(f"ringroad-{name}: /security/tls/fips: OpenSSL has no FIPS"), line
-        assert "mend: " in line, line
+        assert "fix: " in line, line
 
 
 def test_a_wrong_configuration_is_not_tried_again(scene):

@@ -136,8 +136,8 @@ def test_each_io_lcore_receives_its_lane_on_a_socket_of_its_own(scene):
 
     config = json.loads(pathlib.Path(pair.configs[1]).read_text("utf-8"))
     config["host"] = {"socket": scene.path("twin.sock")}
-    for address, words in ((LOOPBACK[1], "Address already in use; mend: stop the program"),
-                           ("192.0.2.77", "mend: use an address that this host has")):
+    for address, words in ((LOOPBACK[1], "Address already in use; fix: stop the program"),
+                           ("192.0.2.77", "fix: use an address that this host has")):
         config["local_node"]["bind_address"] = address
         pathlib.Path(scene.path("twin.json")).write_text(json.dumps(config), "utf-8")
         twin = scene.run(*programs.node(scene.build, programs.DATAPLANE, scene.path("twin.json")))

@@ -34,7 +34,7 @@ def test_a_node_runs_on_a_mounted_configuration_and_a_read_only_key(scene: harne
         person.run("sudo", "mount", "-o", options, f"{inside}/{name}", f"{inside}/{name}")
 
     log = pathlib.Path(f"{outside}/logs/node-1-control.log")
-    for mode, text in ((0o444, "mend: mount it with mode 0440"), (0o440, "certificate read")):
+    for mode, text in ((0o444, "fix: mount it with mode 0440"), (0o440, "certificate read")):
         os.chmod(key, mode)
         before = len(log.read_bytes())
         person.deploy("restart", 1, "control")

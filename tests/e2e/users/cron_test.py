@@ -84,7 +84,7 @@ def test_a_cluster_is_found_by_its_user_from_everywhere(scene: harness.Scene) ->
     place = f"/var/tmp/ringroad-{person.id}"
     said = person.ask("cluster", "status", code=4, variables=other).text()
     assert said.endswith(f"export RINGROAD_RUNTIME_DIR={place}"), said
-    assert "mend: systemctl start" in said, said
+    assert "fix: systemctl start" in said, said
     said = person.deploy("status", code=3, variables=other).text()
     assert f"status --directory {place}/deployment" in said and "--cluster-size" not in said, said
     person.deploy("destroy", way="cron")

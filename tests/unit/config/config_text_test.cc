@@ -144,9 +144,9 @@ TEST(ConfigFaults, FilesOfOtherEditorsAreReadOrCalledByTheirName) {
   std::string wide;
   for (const char c : text) wide += {c, '\0'};
   for (const std::string& encoded : {wide, "\xff\xfe" + wide, "\xfe\xff" + ('\0' + wide)}) {
-    EXPECT_EQ(error_of(encoded), "n.json: UTF-16 text; mend: save it as UTF-8");
+    EXPECT_EQ(error_of(encoded), "n.json: UTF-16 text; fix: save it as UTF-8");
   }
-  const std::string said = ": not JSON: a comment, and JSON has none; mend: take it out";
+  const std::string said = ": not JSON: a comment, and JSON has none; fix: take it out";
   EXPECT_EQ(error_of("{\n  // the first\n}"), "n.json:2:3" + said);
   EXPECT_EQ(error_of("{\"a\": 1 /* one */}"), "n.json:1:9" + said);
   EXPECT_EQ(error_of("\xef\xbb\xbf# all\r\n{}"), "n.json:1:4" + said);

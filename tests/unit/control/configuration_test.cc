@@ -370,7 +370,7 @@ TEST_F(ConfigurationTest, WritesIntoAFileThatIsAMount) {
   ::umount(path_.c_str());
   ASSERT_TRUE(std::holds_alternative<RpcError>(refused));
   const std::string& said = std::get<RpcError>(refused).message;
-  EXPECT_NE(said.find("Read-only file system; nothing was changed; mend: change the file itself, "
+  EXPECT_NE(said.find("Read-only file system; nothing was changed; fix: change the file itself, "
                       "then: kill -HUP "),
             std::string::npos)
       << said;

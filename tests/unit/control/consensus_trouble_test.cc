@@ -308,7 +308,7 @@ TEST(InSync, NeedsAQuorumTheLogAndWholeStreams) {
   EXPECT_EQ(unsynced_reason(ConsensusCounts{}), "") << "a node without consensus";
   EXPECT_EQ(reason_with(&ConsensusCounts::is_drained, true), "");
   EXPECT_EQ(reason_with(&ConsensusCounts::is_stopped, true), "its consensus has stopped");
-  EXPECT_EQ(reason_with(&ConsensusCounts::wants_room, true), "its disk has no room for the log");
+  EXPECT_EQ(reason_with(&ConsensusCounts::wants_room, true), "its disk has no space for the log");
   EXPECT_EQ(reason_with(&ConsensusCounts::leader, kNoNode), "it has no quorum");
   EXPECT_EQ(reason_with(&ConsensusCounts::behind_for, kInSyncBehindMax * 2), behind);
   EXPECT_EQ(reason_with(&ConsensusCounts::entries_behind, kInSyncEntriesMax + 1), behind);

@@ -47,7 +47,7 @@ TEST_F(Cores, EachThreadIsShownWithItsCpusAndTheReason) {
             "io-0 on 2: named in /cpu/io\n"
             "io-2 on 3: named in /cpu/io\n"
             "io-10 on 5: named in /cpu/io\n"
-            "consensus on 4: it sleeps when idle, and runs where there is room\n"
+            "consensus on 4: it sleeps when idle, and runs on any free CPU\n"
             "control on 0-7: it sleeps most of the time\n");
 }
 
@@ -59,7 +59,7 @@ TEST_F(Cores, OnAHybridProcessorControlIsOnTheEfficientCoresAndLoopsOnTheOthers)
   EXPECT_EQ(efficient_cpus(root()), (std::vector<std::uint32_t>{4, 5, 6, 7}));
   EXPECT_EQ(shown({}),
             "io-0 on 0-3: it needs performance cores, and sleeps when idle\n"
-            "consensus on 0-7: it sleeps when idle, and runs where there is room\n"
+            "consensus on 0-7: it sleeps when idle, and runs on any free CPU\n"
             "control on 4-7: efficient cores are enough for it\n");
 }
 

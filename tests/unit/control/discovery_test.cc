@@ -170,7 +170,7 @@ TEST_F(DiscoveryTest, SaysThatNoListedAddressAnswers) {
   EXPECT_THAT(one.discovery->problems(now_), IsEmpty()) << "it may yet";
   pass(10);
   EXPECT_THAT(one.discovery->problems(now_),
-              ElementsAre(HasSubstr("no node answers at 10.0.1.99; mend:")));
+              ElementsAre(HasSubstr("no node answers at 10.0.1.99; fix:")));
   add(2, 99, {.answer = true});
   pass(12);
   EXPECT_THAT(one.discovery->problems(now_), IsEmpty());

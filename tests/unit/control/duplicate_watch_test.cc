@@ -77,7 +77,7 @@ TEST_F(DuplicateWatchTest, NamesBothMachinesOnceTheNodeItselfTellsOfTheOther) {
   hear(kTwo, kThree, 9);
   EXPECT_THAT(told(), IsEmpty()) << "node 2 can't know";
   hear(kThree, kThree, 9);
-  EXPECT_THAT(told(), ElementsAre("two live machines are node 3, at 10.0.1.3 and 10.0.1.9; mend: "
+  EXPECT_THAT(told(), ElementsAre("two live machines are node 3, at 10.0.1.3 and 10.0.1.9; fix: "
                                   "give one of them another /local_node/node_id"));
   pass(100, [&] { hear(kThree, kThree, 9); });
   EXPECT_EQ(watch_.found(), 1u) << "one event";
@@ -98,7 +98,7 @@ TEST_F(DuplicateWatchTest, SaysWhatWasSeenOfANodeThatMovedOrOfAMachineThatProves
   EXPECT_THAT(told(), IsEmpty()) << "a second machine may still prove itself";
   pass(5, [&] { see(kThree, 9); });
   EXPECT_THAT(told(), ElementsAre(HasSubstr("frames in the name of node 3 come from 10.0.1.9, but "
-                                            "/cluster_nodes has it at 10.0.1.3; mend: ")));
+                                            "/cluster_nodes has it at 10.0.1.3; fix: ")));
   EXPECT_EQ(watch_.found(), 0u) << "nothing is proven";
 
   NodeConfig corrected = config_;

@@ -149,7 +149,7 @@ TEST_F(Problems, NameACertificateThatEndsWithItsDateAndMend) {
   ASSERT_EQ(found.size(), 1u);
   EXPECT_EQ(found[0].severity, ProblemSeverity::kWarning);
   EXPECT_EQ(found[0].text,
-            "node 1: its certificate expires on 2027-03-20 14:05 UTC; mend: ringroad cert renew "
+            "node 1: its certificate expires on 2027-03-20 14:05 UTC; fix: ringroad cert renew "
             "DIR --nodes 1, where DIR has the authority, then copy DIR/node-1 to /tls");
   EXPECT_EQ(found[0].next.front(), "ringroad cert show /tls");
 
@@ -296,7 +296,7 @@ TEST_F(Problems, TellOfAnotherNodesConsensusThatStoppedOrHasNoRoom) {
             "node 2: its consensus has stopped: its log could not be read, written or applied");
   EXPECT_EQ(found[0].restart, Restart::kNothing) << "of a damaged log it mends nothing";
   EXPECT_EQ(found[1].text,
-            "node 3: its disk has no room for another segment of the log: consensus waits until "
+            "node 3: its disk has no space for another segment of the log: consensus waits until "
             "there is");
   EXPECT_EQ(found[1].next[0], "ringroad raft status --node 3");
 }
@@ -534,7 +534,7 @@ TEST_F(Loss, OfALeaderIsToldOnceAnElectionMustHaveEndedAndNothingElseExplainsIt)
 TEST_F(Loss, OfTheDiskStopsConsensusAndIsTold) {
   facts_.consensus_wants_room = true;
   EXPECT_EQ(find()[0].text,
-            "node 1: its disk has no room for another segment of the log: consensus waits until "
+            "node 1: its disk has no space for another segment of the log: consensus waits until "
             "there is");
   facts_.consensus_stopped = true;
   ASSERT_EQ(find().size(), 1u);

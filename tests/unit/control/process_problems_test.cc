@@ -30,7 +30,7 @@ TEST_F(ProcessTest, CallsANodeDownWhoseDataplaneStandsStillUntilItGoesOn) {
   document["limits"]["dead_after_ms"] = 2'000;
   const Json refusal = call("config.apply", {{"document", document}});
   for (const char* part : {"unreachable", "nothing was changed: the dataplane has not moved",
-                           "mend: restart it by hand: ringroad-dataplane --config FILE"}) {
+                           "fix: restart it by hand: ringroad-dataplane --config FILE"}) {
     EXPECT_TRUE(says(refusal, part)) << part << refusal;
   }
   EXPECT_EQ(told(), std::vector<std::string>{});
@@ -52,7 +52,7 @@ TEST_F(ProcessTest, SaysOfADataplaneThatStoppedJustNowThatItDidOnceItMustHaveAns
   EXPECT_EQ(kind_of(answer), "unreachable");
   const std::string text = answer["error"]["message"];
   EXPECT_TRUE(std::regex_search(
-      text, std::regex("has not moved for [0-9]+ s: it is stopped, or stuck; mend: ")))
+      text, std::regex("has not moved for [0-9]+ s: it is stopped, or stuck; fix: ")))
       << text;
   static_assert(kAnswerPatience < seconds(5), "the CLI waits no longer than that");
   EXPECT_EQ(std::ranges::count(dataplane_->commands(), ControlCommandKind::kResetLink,
@@ -300,7 +300,7 @@ TEST_F(ProcessTest, NamesAnotherMachineWithItsAddress) {
   start_dataplane();
   const auto is_named = [this] {
     return says(call("cluster.status")["problems"],
-                "another live machine has this node's address, 10.0.1.1; mend: stop");
+                "another live machine has this node's address, 10.0.1.1; fix: stop");
   };
   EXPECT_FALSE(is_named());
   EXPECT_TRUE(becomes_true([&] {
@@ -324,7 +324,7 @@ TEST(NodeModel, NamesBothAddressesOfTheNodeWhenAnotherMachineHasOne) {
   model.tick(now);
   const std::vector<std::string> told = model.local_facts().discovery;
   ASSERT_EQ(told.size(), 1u);
-  EXPECT_NE(told[0].find("address, 10.0.1.1 or fd00::1; mend: stop"), std::string::npos) << told[0];
+  EXPECT_NE(told[0].find("address, 10.0.1.1 or fd00::1; fix: stop"), std::string::npos) << told[0];
 }
 
 TEST_F(ProcessTest, NamesTheSidesOfTheNetworkAndWhichNodesLiveBeyondACut) {

@@ -120,7 +120,7 @@ TEST_F(Remote, TellsClientsWhyTheyAreNotBelieved) {
               HasSubstr("expired on"));
   EXPECT_THAT(
       refusal_of(ask_as(person_uri("other", "operator", "anna"), authority_, "node.status")),
-      HasSubstr("names spiffe://other/operator/anna, not a node or a person of cluster demo; mend: "
+      HasSubstr("names spiffe://other/operator/anna, not a node or a person of cluster demo; fix: "
                 "one that ringroad cert create --cluster demo makes"));
   EXPECT_THAT(refusal_of(ask_as(person_uri(kCluster, "owner", "root"), authority_, "node.status")),
               HasSubstr("names spiffe://demo/owner/root"));

@@ -374,7 +374,7 @@ TEST_F(Rpc, AnswersFromElsewhereWhatTheRoleAllows) {
   const Json refused = viewer.call("link.reset", {{"peer_id", 2}});
   EXPECT_EQ(refused["error"]["data"]["kind"], "denied");
   EXPECT_EQ(refused["error"]["message"],
-            "link.reset takes the role of operator, and spiffe://demo/viewer/ada is viewer; mend: "
+            "link.reset takes the role of operator, and spiffe://demo/viewer/ada is viewer; fix: "
             "ask with the certificate of one");
 }
 
@@ -384,7 +384,7 @@ TEST_F(Rpc, NamesWhatToUseThereOfWhatIsAnsweredThereOnly) {
   TestClient away(join({.name = "spiffe://demo/operator/bob", .role = RpcRole::kOperator}));
   const Json refused = away.call("signature.make", signed_data);
   EXPECT_EQ(refused["error"]["message"],
-            "signature.make is answered on the node's own machine only; mend: log in there and use "
+            "signature.make is answered on the node's own machine only; fix: log in there and use "
             "dist_net_sign()");
   TestClient here(path_);
   EXPECT_TRUE(here.call("signature.make", signed_data).contains("result"));

@@ -75,7 +75,7 @@ TEST_F(Folder, IsNotOpenedWithAKeyThatOthersCanRead) {
   (void)open();
   ASSERT_EQ(::chmod((path_ + "/ca.key").c_str(), 0644), 0);
   EXPECT_THAT(std::string(AuthorityFolder::open(path_).status().message()),
-              HasSubstr("mend: chmod 600"));
+              HasSubstr("fix: chmod 600"));
 }
 
 }  // namespace

@@ -76,7 +76,7 @@ TEST(FipsMissing, IsSaidWithTheMendAndChangesNothing) {
   const std::string fault = use_fips_alone();
   if (fault.empty()) GTEST_SKIP() << "this machine has a FIPS provider";
   EXPECT_NE(fault.find("no FIPS provider"), std::string::npos) << fault;
-  EXPECT_NE(fault.find("mend: "), std::string::npos) << fault;
+  EXPECT_NE(fault.find("fix: "), std::string::npos) << fault;
   EXPECT_FALSE(is_fips_alone());
 }
 

@@ -86,7 +86,7 @@ TEST_F(JoiningTest, GivesEachNewMemberAFreeIdAndLetsOnlyItsKeyRepeat) {
   issuer_.taken = 0b10;  // node 1 founded the cluster, and is gone
   const std::string first = token(), second = token(), other = make_request(make_key("")->get());
   EXPECT_FALSE(joining_.member_of(first, request_, kNow).ok());
-  EXPECT_THAT(fault(first, request_), HasSubstr("is for ringroad-deploy join"));
+  EXPECT_THAT(fault(first, request_), HasSubstr("is for ringroad join"));
   EXPECT_EQ(id_of(first, request_), 3);
   EXPECT_EQ(id_of(first, request_), 3);
   EXPECT_EQ(id_of(token(), request_), 3);

@@ -341,7 +341,7 @@ TEST_F(Agreement, ReadsOnlyFilesThatFitTogether) {
   EXPECT_TRUE(read(NodeId{1}, own, authority_).ok());
   ASSERT_EQ(::chmod((directory_ / "node.key").c_str(), 0644), 0);
   const auto open_key = Credentials::read(directory_.path(), kCluster, NodeId{1});
-  EXPECT_THAT(std::string(open_key.status().message()), HasSubstr("mend: chmod 600"));
+  EXPECT_THAT(std::string(open_key.status().message()), HasSubstr("fix: chmod 600"));
   EXPECT_THAT(std::string(read(NodeId{2}, own, authority_).status().message()),
               HasSubstr("names spiffe://demo/node/1, not spiffe://demo/node/2"));
   Identity mixed = issue(node_uri(kCluster, NodeId{1}));

@@ -139,10 +139,10 @@ TEST_F(CardTest, BifurcatedDriversAreNeverCalledWronglyBound) {
   EXPECT_TRUE(check_binding(card("3b:00.1")).ok());
   EXPECT_FALSE(card("3b:00.1").is_bifurcated());
   EXPECT_EQ(std::string(check_binding(card("eth0")).message()),
-            "0000:3b:00.0 is bound to the kernel's driver i40e, and DPDK cannot drive it; mend: "
+            "0000:3b:00.0 is bound to the kernel's driver i40e, and DPDK cannot drive it; fix: "
             "sudo ringroad port bind 0000:3b:00.0");
   EXPECT_EQ(std::string(check_binding(card("5e:00.1")).message()),
-            "0000:5e:00.1 is bound to no driver, and DPDK cannot drive it; mend: sudo ringroad "
+            "0000:5e:00.1 is bound to no driver, and DPDK cannot drive it; fix: sudo ringroad "
             "port bind 0000:5e:00.1");
 }
 

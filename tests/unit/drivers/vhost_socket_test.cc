@@ -57,7 +57,7 @@ TEST_F(VhostSocketPath, IsNotTakenFromSomebodyWhoListens) {
   const auto other = UnixListener::open(path_, {.type = SOCK_STREAM});
   ASSERT_TRUE(other.ok()) << other.status();
   const absl::Status status = free_vhost_socket("net_vhost0", of_vhost_);
-  EXPECT_NE(std::string(status.message()).find(" is in use by another process; mend: "),
+  EXPECT_NE(std::string(status.message()).find(" is in use by another process; fix: "),
             std::string::npos)
       << status;
   EXPECT_TRUE(std::filesystem::exists(path_));

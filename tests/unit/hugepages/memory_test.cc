@@ -511,7 +511,7 @@ TEST_F(FakeMachine, HugeWithoutPagesIsAnErrorWithItsMend) {
   ASSERT_FALSE(choice.ok());
   EXPECT_EQ(std::string(choice.status().message()),
             "/memory/mode: \"huge\" asked for 512 MB, 0 of 256 pages are free on NUMA node 0\n"
-            "  mend: sudo hugepages/reserve --mb 512    or set /memory/mode to \"auto\"");
+            "  fix: sudo hugepages/reserve --mb 512    or set /memory/mode to \"auto\"");
 }
 
 TEST_F(FakeMachine, TheNodeThatLacksPagesIsNamed) {
@@ -522,7 +522,7 @@ TEST_F(FakeMachine, TheNodeThatLacksPagesIsNamed) {
   ASSERT_FALSE(choice.ok());
   EXPECT_EQ(std::string(choice.status().message()),
             "/memory/mode: \"huge\" asked for 64 MB, 10 of 32 pages are free on NUMA node 1\n"
-            "  mend: sudo hugepages/reserve --mb 64 --node 1    or set /memory/mode to \"auto\"");
+            "  fix: sudo hugepages/reserve --mb 64 --node 1    or set /memory/mode to \"auto\"");
 }
 
 TEST_F(FakeMachine, NoneIgnoresPagesButNotMemory) {

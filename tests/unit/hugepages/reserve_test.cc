@@ -149,7 +149,7 @@ TEST_F(Reserve, RefusesWhatMemoryCannotGive) {
                        "NUMA node 0: 400 MB more are asked for, this machine can spare "
                        "390 MB there"))
       << r.output;
-  EXPECT_TRUE(contains(r.output, "mend: ")) << r.output;
+  EXPECT_TRUE(contains(r.output, "fix: ")) << r.output;
   EXPECT_EQ(reserve("--mb 390").code, 0);
 }
 
@@ -177,7 +177,7 @@ TEST_F(Reserve, TellsWhatTheKernelDidNotGive) {
   const Result r = reserve("--pages 32");
   EXPECT_EQ(r.code, 1);
   EXPECT_TRUE(contains(r.output, "the kernel gave 16 of 28 pages, 24 MB are lacking")) << r.output;
-  EXPECT_TRUE(contains(r.output, "mend: run it again after a restart")) << r.output;
+  EXPECT_TRUE(contains(r.output, "fix: run it again after a restart")) << r.output;
 }
 
 TEST_F(Reserve, CompactsMemoryAndAsksAgain) {

@@ -66,8 +66,8 @@ def check_order(acknowledged, sent, kept):
 
 def deploy(guest, line, run=None):
     """As the manual's reader, with timeouts for an emulated CPU."""
-    line = re.sub(r"(sudo )?ringroad-deploy ",
-                  "sudo RINGROAD_TIMERS=generous ringroad-deploy --patience 90 ", line)
+    line = re.sub(f"(?:sudo )?({manual.DEPLOYING})",
+                  r"sudo RINGROAD_TIMERS=generous \1 --patience 90", line)
     return (run or guest.run)(line, user="tester", seconds=900)
 
 
@@ -165,7 +165,7 @@ def the_first_machine_is_replaced(writer, a, b, c):
 def a_wiped_machine_is_told_how_to_return(writer, a, b, c):
     c.run(WIPE)
     said = deploy(c, f"ringroad-deploy join {invite(b)}", run=c.refusal)
-    assert deploy(c, said.split("mend: ")[1].split(" ringroad-deploy: ")[0]).endswith("1 failure\n")
+    assert deploy(c, said.split("fix: ")[1].split(" ringroad: ")[0]).endswith("1 failure\n")
     assert json.loads(c.run("ringroad node show -j"))["node_id"] == 3
     writer.check()
 

@@ -117,7 +117,7 @@ def add_licences(top: Path, packages: set[str]) -> None:
         "packages of Debian 12. PACKAGE.copyright has each licence. The texts that those files\n"
         "refer to are in common-licenses. `apt-get source SOURCE=VERSION` fetches the sources.\n"
         "Each library has a new search path. libstdc++ takes arc4random from libbsd instead of\n"
-        "glibc, and librte_eal has no default folder for drivers.\n\n"
+        "glibc, and librte_eal has no default directory for drivers.\n\n"
         + output("dpkg-query", "-W", "-f", "${Package}: ${source:Package}=${source:Version}\n",
                  *sorted(packages)), "utf-8")
 

@@ -340,8 +340,8 @@ def load() -> Library:
     try:
         library = ctypes.CDLL(NAME)
     except OSError as reason:
-        raise Unsupported(f"{reason}; install libringroad0, or name the library's folder in "
-                          "LD_LIBRARY_PATH") from None
+        raise Unsupported(f"{reason}; install libringroad0, or for a build or a tarball run: "
+                          ". DIRECTORY/env") from None
     return declare(library, FUNCTIONS)
 
 

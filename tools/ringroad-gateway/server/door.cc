@@ -30,7 +30,7 @@ absl::StatusOr<std::shared_ptr<const Door>> Door::read(const NodeConfig& config)
   const GatewayConfig& gateway = config.gateway;
   if (!gateway.tls_enabled && gateway.tokens_file.empty() && !gateway.anonymous) {
     return absl::InvalidArgumentError(
-        "/gateway: no client could come in; mend: /gateway/tls/enabled, /gateway/tokens_file or "
+        "/gateway: no client could come in; fix: /gateway/tls/enabled, /gateway/tokens_file or "
         "/gateway/anonymous");
   }
   std::shared_ptr<Door> door(new Door);
@@ -41,7 +41,7 @@ absl::StatusOr<std::shared_ptr<const Door>> Door::read(const NodeConfig& config)
     if (const absl::Status status = door->read_tls(gateway.tls_directory); !status.ok()) {
       return absl::InvalidArgumentError(
           cat("/gateway/tls/directory: ", message_of(status),
-              "\n  mend: the folder that ringroad cert create --gateway HOSTS makes"));
+              "\n  fix: the directory that ringroad cert create --gateway HOSTS makes"));
     }
   }
   if (!gateway.tokens_file.empty()) {
@@ -112,7 +112,7 @@ absl::StatusOr<std::string> Door::name_of(SSL* tls, const std::string& token_has
     if (!name || uri != control::person_uri(cluster_, "client", name->name)) {
       return absl::PermissionDeniedError(cat("its certificate names no client of cluster ",
                                              cluster_,
-                                             "; mend: ringroad cert create --client NAME"));
+                                             "; fix: ringroad cert create --client NAME"));
     }
     const control::Verdict verdict = control::judge_certificate(
         SSL_CTX_get_cert_store(context_.get()), certificate, SSL_get_peer_cert_chain(tls),

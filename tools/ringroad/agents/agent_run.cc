@@ -122,7 +122,7 @@ absl::StatusOr<ExitCode> run_agent(Session& session, const AgentPlan& plan, cons
 absl::Status status_of(const Error& error) {
   if (error.code() == DIST_AGENT_INTERRUPTED) return interrupted();
   const std::string_view text = error.what();
-  const bool has_advice = text.find("mend: ") != text.npos || text.find("next: ") != text.npos;
+  const bool has_advice = text.find("fix: ") != text.npos || text.find("next: ") != text.npos;
   const bool needs_advice = !has_advice && error.code() == DIST_AGENT_UNAVAILABLE;
   return {code_of(error.code()), cat(text, needs_advice ? "; next: ringroad cluster status" : "")};
 }

@@ -211,7 +211,7 @@ absl::Status EntryReader::add_lines(std::size_t bytes_max, std::vector<std::stri
   const bool is_too_long = line_.size() > (is_hex_ ? 2 : 1) * bytes_max + kBlankBytesMax;
   if (is_too_long && is_first && line_.find('\r') != line_.npos) {
     return refuse(cat("larger than ", with_commas(bytes_max),
-                      R"( bytes; mend: if CR ends its lines, pipe it through tr '\r' '\n')"));
+                      R"( bytes; fix: if CR ends its lines, pipe it through tr '\r' '\n')"));
   }
   if (is_too_long) return add(std::exchange(line_, {}), bytes_max, entries);
   if (!is_at_end_ || without_byte_order_mark(line_).empty()) return absl::OkStatus();
@@ -226,7 +226,7 @@ absl::Status EntryReader::add(std::string entry, std::size_t bytes_max,
     absl::StripAsciiWhitespace(&entry);
   }
   if (entry.size() > (is_hex_ ? 2 : 1) * bytes_max) {
-    return refuse(cat("larger than ", with_commas(bytes_max), " bytes; mend: split it"));
+    return refuse(cat("larger than ", with_commas(bytes_max), " bytes; fix: split it"));
   }
   if (is_hex_) {
     if (entry.size() % 2 != 0 || entry.find_first_not_of("0123456789abcdefABCDEF") != entry.npos) {

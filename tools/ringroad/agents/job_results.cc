@@ -63,7 +63,7 @@ class Results {
     has_failed_ = true;
     session_.tell(cat("job ", with_commas(++printed_),
                       " has ended, but its result was dropped: up to 1 GiB of them waits for an "
-                      "hour; mend: read the output sooner"));
+                      "hour; fix: read the output sooner"));
   }
 
   void print(const Message& result) {

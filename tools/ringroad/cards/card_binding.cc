@@ -37,7 +37,7 @@ std::string caveats_of(Card card, const std::string& driver, const std::string& 
   if (!card.group_blockers.empty()) {
     text = cat("; but ", card.group_blockers_text());
   } else if (const auto fault = find_machine_fault(card, "", root)) {
-    text = cat("; but ", fault->cause, "; mend: ", fault->fix);
+    text = cat("; but ", fault->cause, "; fix: ", fault->fix);
   }
   if (!card.takes_physical_addresses()) return text;
   return cat(
@@ -50,7 +50,7 @@ std::string caveats_of(Card card, const std::string& driver, const std::string& 
 absl::StatusOr<CardBinding> plan_sharing(const Card& card, bool may_cut_off,
                                          const std::string& root) {
   if (const auto fault = find_cut_off(card, CutOff::kAny, root); fault && !may_cut_off) {
-    return absl::FailedPreconditionError(cat(fault->cause, "; mend: ", fault->fix));
+    return absl::FailedPreconditionError(cat(fault->cause, "; fix: ", fault->fix));
   }
   return CardBinding{
       .address = card.address,
@@ -74,7 +74,7 @@ absl::StatusOr<CardBinding> plan_bind(const std::string& device, bool may_cut_of
   if (driver.empty()) {
     return absl::FailedPreconditionError(
         cat(card->address, " has no IOMMU group, without which ", kDpdkDriver,
-            " does not take it; mend: ", kIommuMend,
+            " does not take it; fix: ", kIommuMend,
             ". Where the machine has no IOMMU, the card may reach all memory instead: ",
             no_iommu_advice(card->address)));
   }
@@ -85,7 +85,7 @@ absl::StatusOr<CardBinding> plan_bind(const std::string& device, bool may_cut_of
   }
   if (const HostTraffic traffic = host_traffic_of(*card, root); traffic.exists() && !may_cut_off) {
     return absl::FailedPreconditionError(
-        cat(traffic.text, ", which binding would cut; mend: another card, or --yes-cut-me-off"));
+        cat(traffic.text, ", which binding would cut; fix: another card, or --yes-cut-me-off"));
   }
   return CardBinding{card->address,
                      {"driverctl", "set-override", card->address, driver},

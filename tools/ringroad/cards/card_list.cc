@@ -17,7 +17,7 @@ std::string note_on(const absl::StatusOr<CardBinding>& binding, const std::strin
   Card bound = binding->card;
   if (!binding->driver.empty()) bound.driver = binding->driver;
   const auto fault = find_machine_fault(bound, "", root);
-  return fault ? cat(fault->cause, "; mend: ", fault->fix) : "";
+  return fault ? cat(fault->cause, "; fix: ", fault->fix) : "";
 }
 
 json card_json(const Card& card, const std::string& root) {

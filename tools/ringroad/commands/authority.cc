@@ -150,14 +150,14 @@ absl::StatusOr<ExitCode> create_for(const Person& person, Session& session, cons
   Issued issued(session);
   issued.add({{"uri", uri}}, place, *identity);
   if (person.kind == "gateway") {
-    return issued.finish("copy that folder to its node, as /etc/ringroad/tls/gateway");
+    return issued.finish("copy that directory to its node, as /etc/ringroad/tls/gateway");
   }
   if (person.kind == "client") {
     return issued.finish(
-        cat("give that folder to the client; /rights knows it as client:", person.name));
+        cat("give that directory to the client; /rights knows it as client:", person.name));
   }
   return issued.finish(
-      cat("give that folder to its owner, who asks a node with: ringroad cluster status --node "
+      cat("give that directory to its owner, who asks a node with: ringroad cluster status --node "
           "HOST:PORT --identity ",
           shell_word(place)));
 }
@@ -183,8 +183,9 @@ absl::StatusOr<ExitCode> create(Session& session, const Given& given) {
     if (!status.ok()) return status;
     issued.add({{"node_id", node.value}}, place, *identity);
   }
-  return issued.finish(cat("copy each folder to its node, as /etc/ringroad/tls/node-N, and keep ",
-                           printable(directory), "/ca/ca.key where nobody else can read it"));
+  return issued.finish(
+      cat("copy each directory to its node, as /etc/ringroad/tls/node-N, and keep ",
+          printable(directory), "/ca/ca.key where nobody else can read it"));
 }
 
 absl::StatusOr<ExitCode> renew(Session& session, const Given& given) {
@@ -193,8 +194,8 @@ absl::StatusOr<ExitCode> renew(Session& session, const Given& given) {
   if (given.has("--nodes")) nodes = nodes_of(given.text("--nodes"));
   if (!nodes.ok()) return nodes.status();
   if (nodes->empty()) {
-    return absl::NotFoundError(
-        cat(printable(directory), ": no node's folder is there; ringroad cert create makes them"));
+    return absl::NotFoundError(cat(
+        printable(directory), ": no node's directory is there; ringroad cert create makes them"));
   }
   const auto days = given.whole("--days", 1, kDaysMax, control::kCertificateDays);
   const auto authority = AuthorityFolder::open(directory + "/ca");

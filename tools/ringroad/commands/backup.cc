@@ -230,8 +230,8 @@ absl::StatusOr<ExitCode> restore(Session& session, const Given& given) {
   const std::string& path = given.text("FILE");
   if (std::error_code ignored; std::filesystem::is_regular_file(path, ignored) &&
                                read_file(path, backup::kMagic.size()) == backup::kMagic) {
-    return absl::FailedPreconditionError(cat(
-        printable(path), ": is a backup of a whole cluster; mend: ringroad-log restore --help"));
+    return absl::FailedPreconditionError(
+        cat(printable(path), ": is a backup of a whole cluster; fix: ringroad log restore --help"));
   }
   const auto text = read_text_file(path, kBackupBytesMax);
   if (!text.ok()) return text.status();
@@ -242,7 +242,7 @@ absl::StatusOr<ExitCode> restore(Session& session, const Given& given) {
   if (!is_used.ok()) return is_used.status();
   if (*is_used) {
     return absl::FailedPreconditionError(
-        "the registry has keys already; mend: --overwrite writes over those that the backup has, "
+        "the registry has keys already; fix: --overwrite writes over those that the backup has, "
         "and keeps the others");
   }
   if (auto status = jump_past(session, *backup, given.has("--overwrite")); !status.ok()) {

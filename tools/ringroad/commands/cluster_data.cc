@@ -118,8 +118,8 @@ std::vector<Command> cluster_data_commands() {
       {.path = "cluster backup",
        .summary = "Saves a point-in-time backup of all keys and streams to a file.",
        .details = "Includes follower positions, open jobs and the ordered log. Writes can continue "
-                  "during the backup. ringroad-log restore creates a new cluster's data "
-                  "directories from the file. If the majority is lost, use ringroad-log backup on "
+                  "during the backup. ringroad log restore creates a new cluster's data "
+                  "directories from the file. If the majority is lost, use ringroad log backup on "
                   "one node's data directory instead.",
        .arguments = {{"FILE", "the output file; replaced once the backup is complete",
                       Source::kFile}},

@@ -8,6 +8,8 @@
 
 namespace ringroad::cli {
 
+std::vector<Command> program_commands();
+std::vector<Command> help_commands();
 std::vector<Command> cluster_commands();
 std::vector<Command> node_commands();
 std::vector<Command> drain_commands();

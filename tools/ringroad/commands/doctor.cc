@@ -32,7 +32,7 @@ Tone tone_of(Severity severity) {
 // Each mend is on a line of its own, for copying. One that is too long continues in the next line:
 // after an "&&", where a shell waits for more, or else after a backslash.
 std::string mend_text(std::string mend, const Look& look) {
-  constexpr std::string_view kOr = "    or", kAnd = " && ", kFront = "         mend: ";
+  constexpr std::string_view kOr = "    or", kAnd = " && ", kFront = "         fix: ";
   const std::string indent(kFront.size(), ' ');
   std::string text;
   for (std::string_view front = kFront; !mend.empty(); front = "           or: ") {

@@ -44,7 +44,7 @@ absl::StatusOr<std::string> address_to_ask(const Given& given, const std::string
   if (place && !is_none) return address;
   return absl::InvalidArgumentError(
       cat("by which address does the new machine reach this one? It listens at ", printable(listen),
-          "; mend: --at HOST:PORT"));
+          "; fix: --at HOST:PORT"));
 }
 
 absl::StatusOr<ExitCode> invite(Session& session, const Given& given) {
@@ -91,7 +91,7 @@ absl::Status write_new(const std::string& path, const std::string& text, mode_t 
   const bool is_there = absl::IsAlreadyExists(made);
   return absl::FailedPreconditionError(
       cat(std::string(made.message()),
-          is_there ? "; mend: another folder, or move that one away" : ""));
+          is_there ? "; fix: another directory, or move that one away" : ""));
 }
 
 // Checks the signing node's answer: the authority that the token names, those above it, and a
@@ -186,7 +186,7 @@ absl::StatusOr<std::string> make_identity(Session& session, const std::string& t
   for (const char* name : {"/ca.pem", "/node.pem"}) {
     if (!std::filesystem::exists(directory + name, error)) continue;
     return absl::FailedPreconditionError(
-        cat(printable(directory), name, ": is there already; mend: another folder"));
+        cat(printable(directory), name, ": is there already; fix: another directory"));
   }
   const auto key = control::make_key("this machine");
   if (!key.ok()) return key.status();
@@ -207,7 +207,7 @@ absl::StatusOr<ExitCode> join_by_token(Session& session, const Given& given) {
   if (!uri.ok()) return uri.status();
   return session.print({{"schema_version", 1}, {"uri", *uri}, {"directory", directory}},
                        cat(printable(directory), ": ", printable(*uri),
-                           "\nnext: name this folder in /security/tls/directory of the node's "
+                           "\nnext: name this directory in /security/tls/directory of the node's "
                            "configuration\n"));
 }
 
@@ -356,8 +356,8 @@ std::vector<Command> join_commands() {
                      "on a node without a certificate"}},
        .run = with_fips<join_cluster>},
       {.path = "cluster enroll",
-       .summary = "Adds this node to consensus with a token. Used by ringroad-deploy join.",
-       .arguments = {{"TOKEN", "the token from ringroad-deploy invite; -: standard input"},
+       .summary = "Adds this node to consensus with a token. Used by ringroad join.",
+       .arguments = {{"TOKEN", "the token from ringroad invite; -: standard input"},
                      {"DIR", "the directory of the node's key", Source::kFile}},
        .options = {{"--certificate", "run the preceding step: fetch a node id and a certificate"},
                    {"--replace", "with --certificate: take the place of this member", "NODE"},

@@ -194,7 +194,7 @@ absl::StatusOr<ExitCode> reset_link(Session& session, const Given& given) {
   if (!answer.ok()) return answer.status();
   return session.print(
       *answer, session.with_node(cat("link to node ", *peer,
-                                     " starts anew; next: ringroad link show ", *peer, "\n")));
+                                     " starts again; next: ringroad link show ", *peer, "\n")));
 }
 
 }  // namespace

@@ -87,7 +87,7 @@ std::string explanation(Session& session, const dist_net_outcome_report_t& repor
   switch (report.outcome) {
     case DIST_NET_NO_RECEIVER:
       return cat("; no program on node ", report.node, " is bound to type ", type,
-                 "; mend: ringroad listen ", type, " --node ", report.node);
+                 "; fix: ringroad listen ", type, " --node ", report.node);
     case DIST_NET_NOT_SENT: {
       if (report.error == DIST_NET_SUCCESS) return "";
       if (report.error == DIST_NET_NOT_CONNECTED) {

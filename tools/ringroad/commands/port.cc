@@ -1,8 +1,6 @@
 // port show: the node's ports and what went through them, with what was dropped or put off, by
 // reason. port list, bind and unbind: the machine's cards, and whether the kernel or DPDK has them.
 #include <signal.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -16,6 +14,7 @@
 #include "tools/ringroad/commands/commands.h"
 #include "tools/ringroad/formats/fields.h"
 #include "tools/ringroad/terminal/draw.h"
+#include "tools/ringroad/terminal/other_program.h"
 #include "tools/ringroad/terminal/units.h"
 #include "tools/ringroad/terminal/view.h"
 
@@ -105,30 +104,13 @@ absl::StatusOr<ExitCode> show_ports(Session& session, const Given& given) {
 
 // ---- bind, unbind ----
 
-// With our streams, and with the signals that we have blocked for ourselves.
 absl::Status run_program(const std::vector<std::string>& command) {
-  std::vector<std::string> copies = command;
-  std::vector<char*> words;
-  words.reserve(copies.size() + 1);
-  for (std::string& word : copies) words.push_back(word.data());
-  words.push_back(nullptr);
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  sigset_t none;
-  sigemptyset(&none);
-  posix_spawnattr_setsigmask(&attributes, &none);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-  pid_t child = 0;
-  const int error = posix_spawnp(&child, words[0], nullptr, &attributes, words.data(), environ);
-  posix_spawnattr_destroy(&attributes);
-  if (error != 0) {
+  const auto code = run_and_wait(command);
+  if (!code.ok()) {
     return absl::FailedPreconditionError(
-        cat(words[0], ": ", std::strerror(error), "; mend: sudo apt install ", words[0]));
+        cat(message_of(code.status()), "; fix: sudo apt install ", command[0]));
   }
-  int status = 0;
-  while (waitpid(child, &status, 0) < 0 && errno == EINTR) {
-  }
-  if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return absl::OkStatus();
+  if (*code == 0) return absl::OkStatus();
   return absl::FailedPreconditionError(cat(join(command, " "), ": failed; see its message above"));
 }
 
@@ -153,7 +135,7 @@ absl::StatusOr<ExitCode> carry_out(Session& session, const Given& given,
       !given.has("--dry-run") && binding->cut_off == CardBinding::Override::kRecord;
   if ((is_done || records) && geteuid() != 0) {
     return absl::PermissionDeniedError(
-        cat(binding->address, ": only root may bind it; mend: the same with sudo"));
+        cat(binding->address, ": only root may bind it; fix: the same with sudo"));
   }
   if (!given.has("--dry-run") && geteuid() == 0) {
     if (absl::Status status = change_binding(*binding); !status.ok()) return status;

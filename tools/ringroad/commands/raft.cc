@@ -156,14 +156,14 @@ std::string draw_status(const json& answer, const Look& look) {
   }
   text += trouble_text(answer, fact);
   if (flag_of(answer, "wants_room")) {
-    text += fact("disk", "no room for another segment of the log: it waits until there is");
+    text += fact("disk", "no space for another segment of the log: it waits until there is");
   }
   if (const std::string streams = streams_text(answer); !streams.empty()) {
     text += fact("streams", streams);
   }
   text += fact("members", cat("voters ", ids_text(child_of(answer, "voters")), "; learners ",
                               ids_text(child_of(answer, "learners")),
-                              flag_of(answer, "joint") ? "; a change is under way" : ""));
+                              flag_of(answer, "joint") ? "; a change is in progress" : ""));
   text += has_slots(answer)
               ? slots_facts(answer, look)
               : fact("log", cat("entries ", number("first_index"), " to ", number("last_index"),
@@ -189,7 +189,7 @@ std::string draw_status(const json& answer, const Look& look) {
             : cat("keys ", of("keys", "keys_max"), ", ",
                   bytes("registry_bytes", "registry_bytes_max"), "; leases ",
                   of("leases", "leases_max"), "; sessions ", of("sessions", "sessions_max"), "; ");
-    text += fact("room", cat(registry, "the log ", bytes("log_bytes", "log_bytes_max")));
+    text += fact("space", cat(registry, "the log ", bytes("log_bytes", "log_bytes_max")));
   }
   if (const std::uint64_t smallest = count_of(answer, "smallest_member_id"); smallest != 0) {
     text += fact("limits", cat("follow the memory budget of node ", smallest));
@@ -347,7 +347,7 @@ std::vector<Command> raft_commands() {
       status_command("raft"),
       {.path = "cluster add",
        .summary = "Adds a node to consensus as a non-voting member.",
-       .details = cat("Create its data directory with ringroad-log format. Once it has caught up, "
+       .details = cat("Create its data directory with ringroad log format. Once it has caught up, "
                       "run cluster promote. ",
                       waits),
        .arguments = {node},

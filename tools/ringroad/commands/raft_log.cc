@@ -30,7 +30,7 @@ Range range_of(const Given& given) {
 absl::Status compacted(std::uint64_t from, std::uint64_t first) {
   return absl::NotFoundError(cat("raft log: entry ", with_commas(from),
                                  " is no longer kept here: what is before entry ",
-                                 with_commas(first), " is in the snapshot; mend: --from ", first));
+                                 with_commas(first), " is in the snapshot; fix: --from ", first));
 }
 
 absl::Status not_there_yet(std::uint64_t from, std::uint64_t last) {

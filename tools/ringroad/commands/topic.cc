@@ -62,7 +62,7 @@ absl::Status publish_one_if_last(const Session& session, const Agent& agent,
   } catch (const Error& error) {
     if (error.code() != DIST_AGENT_NOT_LAST) throw;
     return with_text(status_of(error),
-                     cat(error.what(), "; mend: read up to there, then --if-last ", error.last()));
+                     cat(error.what(), "; fix: read up to there, then --if-last ", error.last()));
   }
   return absl::OkStatus();
 }

@@ -38,10 +38,35 @@ std::vector<Option> global_options() {
   };
 }
 
+std::vector<Group> groups() {
+  return {
+      {"start",
+       "Set up a cluster, on several machines or on this one.",
+       {"init", "join", "invite", "leave", "deploy"}},
+      {"cluster",
+       "Watch the cluster; change its members and settings; back it up.",
+       {"cluster", "node", "top", "config", "lb", "consensus", "raft"}},
+      {"data",
+       "Read and write keys, events and messages.",
+       {"registry", "topic", "send", "listen"}},
+      {"agents",
+       "Work with jobs, and with the programs that use the cluster.",
+       {"queue", "agent", "service", "app", "mcp"}},
+      {"network",
+       "Inspect and measure links, ports and network cards.",
+       {"link", "port", "ping", "gen", "capture", "trace"}},
+      {"secure", "Manage certificates, and read the audit log.", {"cert", "audit"}},
+      {"diagnose",
+       "Find and report problems.",
+       {"doctor", "support", "log", "version", "completion", "help"}},
+  };
+}
+
 }  // namespace
 
 Tree ringroad_tree() {
   Tree tree;
+  tree.groups = groups();
   tree.nouns = {{"cluster", "Cluster status, membership and backups."},
                 {"node", "Status and draining of a single node."},
                 {"port", "The node's ports, and network cards for them."},
@@ -61,14 +86,15 @@ Tree ringroad_tree() {
                 {"completion", "Shell completion."}};
   tree.globals = global_options();
   for (const auto commands :
-       {cluster_commands,     node_commands,       drain_commands,        port_commands,
-        link_commands,        app_commands,        config_commands,       authority_commands,
-        certificate_commands, join_commands,       audit_commands,        ping_commands,
-        message_commands,     registry_commands,   raft_commands,         raft_log_commands,
-        capture_commands,     trace_commands,      top_commands,          doctor_commands,
-        version_commands,     completion_commands, balance_commands,      service_commands,
-        topic_commands,       queue_commands,      job_commands,          agent_commands,
-        mcp_commands,         backup_commands,     cluster_data_commands, support_commands}) {
+       {program_commands,   cluster_commands,     node_commands,       drain_commands,
+        port_commands,      link_commands,        app_commands,        config_commands,
+        authority_commands, certificate_commands, join_commands,       audit_commands,
+        ping_commands,      message_commands,     registry_commands,   raft_commands,
+        raft_log_commands,  capture_commands,     trace_commands,      top_commands,
+        doctor_commands,    version_commands,     completion_commands, balance_commands,
+        service_commands,   topic_commands,       queue_commands,      job_commands,
+        agent_commands,     mcp_commands,         backup_commands,     cluster_data_commands,
+        support_commands,   help_commands}) {
     auto noun = commands();
     std::move(noun.begin(), noun.end(), std::back_inserter(tree.commands));
   }

@@ -28,7 +28,7 @@ void check_certificate(const Machine& machine, Findings& findings) {
   if (!read.ok()) {
     const std::string text(message_of(read.status()));
     const bool is_hidden =
-        absl::IsPermissionDenied(read.status()) && text.find("mend: ") == std::string::npos;
+        absl::IsPermissionDenied(read.status()) && text.find("fix: ") == std::string::npos;
     if (is_hidden) return findings.ok("not checked, since this user cannot read it: ", text);
     const auto [what, mend] = part_mend(text, another);
     return findings.wrong(what, mend);

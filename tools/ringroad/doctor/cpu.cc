@@ -162,7 +162,7 @@ void check_throttling(const Machine& machine, Findings& findings) {
   findings.warning(
       cat(cpus_text(cpus), cpus.size() == 1 ? " was" : " were", " slowed down by heat ",
           with_commas(times), times == 1 ? " time" : " times", " since the machine started"),
-      cat("mend the cooling, and see whether it still grows: grep . ", kCpuFolder,
+      cat("fix the cooling, and see whether it still grows: grep . ", kCpuFolder,
           "/cpu*/thermal_throttle/core_throttle_count"));
 }
 

@@ -50,12 +50,12 @@ constexpr std::array kChecks = {
 }  // namespace
 
 Parted part_mend(std::string_view sentence, std::string mend) {
-  constexpr std::string_view kMend = "mend: ";
-  const std::size_t at = sentence.find(kMend);
+  // Nodes of 0.4.0 and earlier send the other label.
+  const std::size_t at = std::min(sentence.find("fix: "), sentence.find("mend: "));
   if (at == std::string_view::npos) return {std::string(sentence), std::move(mend)};
   const std::string_view text = sentence.substr(0, at);
   return {std::string(text.substr(0, text.find_last_not_of("; \n") + 1)),
-          std::string(sentence.substr(at + kMend.size()))};
+          std::string(sentence.substr(sentence.find(' ', at) + 1))};
 }
 
 std::optional<Finding> find_disk_wait(const Examination& examination) {

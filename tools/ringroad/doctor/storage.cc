@@ -33,8 +33,8 @@ constexpr std::chrono::seconds kMeasureMax{2};
 
 std::string look_mend(const Machine& machine, const std::string& folder) {
   return cat("df -h ", shell_word(folder),
-             "; make room: ", machine.advice().as_root("du -xh --max-depth=2 "), shell_word(folder),
-             " | sort -h | tail");
+             "; free some space: ", machine.advice().as_root("du -xh --max-depth=2 "),
+             shell_word(folder), " | sort -h | tail");
 }
 
 void say_space(const Machine& machine, const std::string& folder, bool has_log,
@@ -42,7 +42,7 @@ void say_space(const Machine& machine, const std::string& folder, bool has_log,
   struct statvfs space{};
   if (statvfs(machine.real(folder).c_str(), &space) != 0) {
     return findings.warning(
-        cat("not known: room in ", folder, " is not readable: ", std::strerror(errno)),
+        cat("not known: space in ", folder, " is not readable: ", std::strerror(errno)),
         machine.advice().as_root("ringroad doctor"));
   }
   const std::uint64_t free = space.f_bavail * space.f_frsize;

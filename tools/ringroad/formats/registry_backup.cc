@@ -139,13 +139,13 @@ absl::StatusOr<RegistryBackup> read_backup(std::string_view text) {
   }
   if (count_of(*head, "version") != kBackupVersion) {
     return wrong_line(1, cat("/version: ", count_of(*head, "version"),
-                             " is not known here; mend: use a newer ringroad"));
+                             " is not known here; fix: use a newer ringroad"));
   }
   // The last line is the checksum of all others.
   const std::size_t last = text.substr(0, text.size() - 1).rfind('\n') + 1;
   if (last == 0 || text.substr(last) != checksum_line(text.substr(0, last))) {
     return absl::FailedPreconditionError(
-        "its checksum is wrong: it was cut off or changed; mend: use another backup");
+        "its checksum is wrong: it was cut off or changed; fix: use another backup");
   }
   RegistryBackup backup;
   backup.cluster = text_of(*head, "cluster");

@@ -36,7 +36,7 @@ std::string wishes_facts(const json& mode, const Look& look) {
     text += fact_line(look, "wish",
                       cat("cluster ", wish, ": asked at ", named_nodes(nodes), "; ",
                           nodes.size() >= needed
-                              ? "it is under way"
+                              ? "it is in progress"
                               : cat(plural(needed - nodes.size(), "more voter"), " must ask")));
   }
   return text;

@@ -124,7 +124,7 @@ std::string limits_text(const json& answer, const Look& look) {
   if (!messages.empty() && std::ranges::all_of(messages, lacks_program)) {
     note(
         "program and ring are not known: the programs use a libringroad of an older release; "
-        "mend: restart them with today's");
+        "fix: restart them with today's");
   }
   return text;
 }
@@ -181,12 +181,12 @@ std::string no_trace_table_text(const json& answer) {
   const std::string front =
       absl::StrFormat("node %d: nothing to trace in %.1f s: ", count_of(answer, "node_id"),
                       number_of(answer, "seconds").value_or(0));
-  if (peers.empty()) return cat(front, "no link is up; mend: ringroad link show");
+  if (peers.empty()) return cat(front, "no link is up; fix: ringroad link show");
   if (std::ranges::none_of(peers, watches)) {
-    return cat(front, peer_fault(peers.front()), "; mend: ringroad cluster status");
+    return cat(front, peer_fault(peers.front()), "; fix: ringroad cluster status");
   }
   return cat(front,
-             "no program here sent a message to a linked node; mend: trace while programs send, "
+             "no program here sent a message to a linked node; fix: trace while programs send, "
              "for longer with --for 30, or each message with --every 1");
 }
 

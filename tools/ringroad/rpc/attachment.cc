@@ -37,7 +37,7 @@ const ErrorWords& words_of(dist_net_error_t error) {
     ErrorWords words;
   } kWords[] = {
       {DIST_NET_WOULD_BLOCK,
-       {absl::StatusCode::kResourceExhausted, "there was no room for the message",
+       {absl::StatusCode::kResourceExhausted, "there was no space for the message",
         "next: ringroad link show"}},
       {DIST_NET_INVALID_ARGUMENT,
        {absl::StatusCode::kInvalidArgument, "the client library does not take such an argument",
@@ -52,9 +52,9 @@ const ErrorWords& words_of(dist_net_error_t error) {
        {absl::StatusCode::kUnavailable, "the link to it is down", "next: ringroad link show"}},
       {DIST_NET_TOO_LARGE,
        {absl::StatusCode::kInvalidArgument, "larger than a message may be",
-        "mend: /limits/message_bytes_max of all nodes; next: ringroad config show"}},
+        "fix: /limits/message_bytes_max of all nodes; next: ringroad config show"}},
       {DIST_NET_BAD_PRIORITY,
-       {absl::StatusCode::kInvalidArgument, "not a priority of messages", "mend: one from 1 to 7"}},
+       {absl::StatusCode::kInvalidArgument, "not a priority of messages", "fix: one from 1 to 7"}},
       {DIST_NET_TYPE_TAKEN,
        {absl::StatusCode::kAlreadyExists, "another program is bound to that type alone",
         "next: ringroad app show"}},
@@ -74,10 +74,10 @@ const ErrorWords& words_of(dist_net_error_t error) {
       {DIST_NET_VERSION,
        {absl::StatusCode::kInternal,
         "this program and the dataplane speak different protocol versions",
-        "mend: restart ringroad-dataplane; next: ringroad version"}},
+        "fix: restart ringroad-dataplane; next: ringroad version"}},
       {DIST_NET_TIMEOUT,
        {absl::StatusCode::kDeadlineExceeded, "no answer came in time",
-        "mend: give it longer with --timeout SECONDS"}},
+        "fix: give it longer with --timeout SECONDS"}},
   };
   static constexpr ErrorWords kOther = {absl::StatusCode::kInternal, "the client library refused",
                                         "next: ringroad doctor"};
@@ -101,7 +101,7 @@ std::string known_nodes(Session& session) {
 absl::Status socket_denied(const std::string& what) {
   return absl::PermissionDeniedError(
       cat("the dataplane's socket may not be opened: ", what,
-          "; mend: ask as the user that runs the node, or join the group that /host/group of its "
+          "; fix: ask as the user that runs the node, or join the group that /host/group of its "
           "configuration names"));
 }
 

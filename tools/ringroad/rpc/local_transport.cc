@@ -24,11 +24,11 @@ std::string who_may(const std::string& socket) {
   struct stat info{};
   const bool is_seen = ::stat(socket.c_str(), &info) == 0;
   if (is_seen && Advice().is_in_container()) {
-    return cat("mend: ", Advice().run_as(info.st_uid, info.st_gid));
+    return cat("fix: ", Advice().run_as(info.st_uid, info.st_gid));
   }
   const passwd* const owner = is_seen ? ::getpwuid(info.st_uid) : nullptr;
   if (owner == nullptr) {
-    return "mend: join the group that /control/group of the node's configuration names, or ask as "
+    return "fix: join the group that /control/group of the node's configuration names, or ask as "
            "the user that runs the node";
   }
   const std::string user = printable(owner->pw_name);
@@ -38,13 +38,13 @@ std::string who_may(const std::string& socket) {
   const group* const members = has_group ? ::getgrgid(info.st_gid) : nullptr;
   if (members == nullptr) {
     return cat("user ", user,
-               " runs the node, and no /control/group lets others in; mend: ", as_user);
+               " runs the node, and no /control/group lets others in; fix: ", as_user);
   }
   const std::string name = printable(members->gr_name);
   return cat("user ", user, " runs the node, and /control/group is ", name,
-             "; mend: sudo usermod "
+             "; fix: sudo usermod "
              "-aG ",
-             name, " $USER, then log in anew    or: ", as_user);
+             name, " $USER, then log in again    or: ", as_user);
 }
 
 absl::Status connect_error(const std::string& socket, int error) {

@@ -24,7 +24,7 @@ using control::RemotePeer;
 using control::Tls;
 
 constexpr const char* kNobody =
-    "; mend: /control/remote/listen of the node's configuration, and let this port through";
+    "; fix: /control/remote/listen of the node's configuration, and let this port through";
 
 int limited(std::size_t size) {
   return static_cast<int>(
@@ -130,7 +130,7 @@ class RemoteTransport final : public Transport {
     if (!peer_->fault.empty()) return absl::FailedPreconditionError(peer_->fault);
     return absl::UnavailableError(
         cat(address_, " ended the TLS handshake (", reason,
-            "); mend: the port that /control/remote/listen names, on a node that has its "
+            "); fix: the port that /control/remote/listen names, on a node that has its "
             "certificate"));
   }
   Moved moved(int result) {
@@ -204,8 +204,8 @@ absl::StatusOr<std::unique_ptr<Transport>> connect_remote(const std::string& add
                                                           Interrupts& interrupts) {
   if (identity.empty()) {
     return absl::InvalidArgumentError(
-        "a node on another machine wants to know who asks; mend: --identity DIR, or "
-        "RINGROAD_IDENTITY, a folder that ringroad cert create --operator NAME made");
+        "a node on another machine wants to know who asks; fix: --identity DIR, or "
+        "RINGROAD_IDENTITY, a directory that ringroad cert create --operator NAME made");
   }
   const auto credentials = control::read_identity(identity);
   if (!credentials.ok()) return credentials.status();

@@ -24,6 +24,13 @@ std::string socket_of(std::uint32_t id) {
   return host::find_socket(NodeId{static_cast<std::uint16_t>(id)}, host::kControlSuffix);
 }
 
+// Such commands take no --node.
+bool runs_other_program(std::string_view command) {
+  const Tree tree = ringroad_tree();
+  const Command* found = tree.find(command.substr(0, command.find(' ')));
+  return found != nullptr && !found->program.empty();
+}
+
 Target of_node(std::uint32_t id) { return {.socket = socket_of(id), .node_id = id}; }
 
 // The folder in which the node was deployed, by its files.
@@ -64,11 +71,12 @@ std::string restart_command(std::optional<std::uint32_t> node_id) {
 
 std::string with_node(std::string text, const std::string& node) {
   if (node.empty()) return text;
-  for (const std::string_view lead : {"next: ringroad ", "mend: ringroad "}) {
+  for (const std::string_view lead : {"next: ringroad ", "fix: ringroad "}) {
     for (std::size_t at = text.find(lead); at != std::string::npos; at = text.find(lead, at + 1)) {
       const std::size_t end = std::min(text.find_first_of(";\n)", at), text.size());
       const std::string_view command = std::string_view{text}.substr(at, end - at);
-      const bool is_asking = command.find("--node") == std::string_view::npos;
+      const bool is_asking = command.find("--node") == std::string_view::npos &&
+                             !runs_other_program(command.substr(lead.size()));
       if (is_asking) text.insert(end, cat(" --node ", node));
     }
   }
@@ -95,12 +103,12 @@ absl::StatusOr<Target> choose_target(const std::string& text, const std::string&
     if (access(directories.front().c_str(), R_OK | X_OK) != 0 && errno == EACCES) {
       return absl::PermissionDeniedError(
           cat(directories.front(),
-              ": permission denied; mend: ask as the user that runs the node, or name a socket "
+              ": permission denied; fix: ask as the user that runs the node, or name a socket "
               "with --node"));
     }
     const std::string problem =
         cat("no control process: no node-N-control.sock in ", absl::StrJoin(directories, " or "));
-    return absl::UnavailableError(cat(problem, "; mend: ", start_command({}),
+    return absl::UnavailableError(cat(problem, "; fix: ", start_command({}),
                                       "; or name its socket with --node",
                                       host::nodes_elsewhere(host::kControlSuffix)));
   }
@@ -127,7 +135,7 @@ absl::StatusOr<Target> choose_target(const std::string& text, const std::string&
   if (!denied.ok()) return denied;
   return absl::UnavailableError(
       cat("none of ", ids.size(),
-          " control sockets on this machine answers; mend: ", start_command(ids.front())));
+          " control sockets on this machine answers; fix: ", start_command(ids.front())));
 }
 
 }  // namespace ringroad::cli

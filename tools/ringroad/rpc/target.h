@@ -34,7 +34,7 @@ absl::StatusOr<Target> choose_target(const std::string& text, const std::string&
 // The ids of the control sockets on this machine, ascending, whether they answer or not.
 std::vector<std::uint32_t> control_sockets_here();
 
-// Adds this node, as --node names it, to the commands after "next: " or "mend: ". Commands that
+// Adds this node, as --node names it, to the commands after "next: " or "fix: ". Commands that
 // name a node, or need none, stay. Unchanged when `node` is empty.
 std::string with_node(std::string text, const std::string& node);
 

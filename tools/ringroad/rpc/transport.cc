@@ -10,7 +10,7 @@ absl::Status interrupted() { return absl::CancelledError("interrupted"); }
 
 absl::Status too_late(std::string_view name, std::string_view what) {
   return absl::DeadlineExceededError(cat("the control process at ", name, " ", what,
-                                         " in time; mend: give it longer with --timeout SECONDS"));
+                                         " in time; fix: give it longer with --timeout SECONDS"));
 }
 
 std::string reason_of(int error) {

@@ -39,7 +39,9 @@ class Completion {
     for (std::size_t i = 0; i + 1 < words.size(); ++i) line_.take(words[i]).IgnoreError();
     const std::string& last = words.back();
     const std::size_t equals = last.find('=');
-    if (const Option* open = line_.open()) {
+    if (line_.command() != nullptr && !line_.command()->program.empty()) {
+      offer_next(last);  // the other program's options are not known here
+    } else if (const Option* open = line_.open()) {
       offer_values(open->source, open->words, last);
     } else if (last.starts_with("--") && equals != std::string::npos && !line_.is_plain()) {
       const Option* option = line_.find_option(last.substr(0, equals));
@@ -65,9 +67,11 @@ class Completion {
     for (const std::string& word : words) offer(word, prefix);
     if (source == Source::kFile) candidates_.wants_files = true;
     if (source == Source::kCommand) {
+      for (const Group& group : tree_.groups) offer(group.name, prefix);
       for (const std::string& word : tree_.first_words()) offer(word, prefix);
     }
-    if (source != Source::kNothing && source != Source::kFile && live_) {
+    if (source != Source::kNothing && source != Source::kFile && source != Source::kCommand &&
+        live_) {
       const std::string& node = line_.globals().text("--node");
       for (const std::string& word : live_(source, node)) offer(word, prefix);
     }

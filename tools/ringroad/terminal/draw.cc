@@ -202,7 +202,7 @@ std::string problems_text(const json& answer, const Look& look) {
     text += cat(" ", wrapped(lines_of(problem, "text"), look.columns - 2, "  "), "\n");
     text += next_lines(problem, look);
     const std::string mend = text_of(problem, "mend");
-    if (!mend.empty()) text += command_lines("  mend: ", mend, look.columns);
+    if (!mend.empty()) text += command_lines("  fix: ", mend, look.columns);
   }
   return text;
 }

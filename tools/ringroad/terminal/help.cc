@@ -34,7 +34,7 @@ std::string options_text(std::string_view title, const std::vector<Option>& opti
 std::string commands_text(const Tree& tree, std::string_view noun) {
   std::string text;
   for (const Command& command : tree.commands) {
-    if (command.is_hidden || (!noun.empty() && command.noun() != noun)) continue;
+    if (command.is_hidden || command.noun() != noun) continue;
     text += entry(command.path, command.summary);
   }
   return text;
@@ -68,7 +68,37 @@ std::string command_help(const Tree& tree, const Command& command) {
   return text;
 }
 
+std::string overview(const Tree& tree) {
+  constexpr std::size_t kIndent = 12;
+  std::string text = cat(kIntroduction, "\n\nusage: ringroad COMMAND [OPTION...]\n\n");
+  for (const Group& group : tree.groups) {
+    text += cat(padded(group.name, kIndent - 2), group.summary, "\n", std::string(kIndent, ' '),
+                join(group.first_words, ", "), "\n");
+  }
+  return cat(text, "\nfirst try:  ringroad cluster status    or ringroad doctor\n",
+             "more help:  ringroad help GROUP, ringroad help all, ringroad COMMAND --help\n");
+}
+
 }  // namespace
+
+std::string group_help(const Tree& tree, const std::string& name) {
+  std::string summary, commands;
+  bool has_globals = false;
+  for (const Group& group : tree.groups) {
+    if (name != group.name && name != "all") continue;
+    summary = name == "all" ? kIntroduction : group.summary;
+    for (const std::string& word : group.first_words) {
+      commands += commands_text(tree, word);
+      const Command* command = tree.find(word);
+      has_globals = has_globals || command == nullptr || command->program.empty();
+    }
+  }
+  if (commands.empty()) return {};
+  return cat(summary,
+             "\n\nusage: ringroad COMMAND [OPTION...]\n\ncommands (add --help for details):\n",
+             commands, has_globals ? options_text("options for all commands", tree.globals) : "",
+             "\nexit codes: ", kExitCodes, "\n");
+}
 
 std::string help_text(const Tree& tree, const std::string& path) {
   if (const Command* command = tree.find(path)) return command_help(tree, *command);
@@ -77,10 +107,7 @@ std::string help_text(const Tree& tree, const std::string& path) {
                " COMMAND [OPTION...]\n\ncommands:\n", commands_text(tree, noun->name),
                "\nadd --help to a command for details\n");
   }
-  return cat(kIntroduction,
-             "\n\nusage: ringroad COMMAND [OPTION...]\n\ncommands (add --help for details):\n",
-             commands_text(tree, ""), options_text("options for all commands", tree.globals),
-             "\nexit codes: ", kExitCodes, "\n");
+  return overview(tree);
 }
 
 }  // namespace ringroad::cli

@@ -83,7 +83,7 @@ ManualPage command_page(const Tree& tree, const Command& command) {
   for (const Argument& argument : command.arguments)
     text += entry(argument.name, "", argument.help);
   text += options_section("OPTIONS", command.options);
-  text += options_section("OPTIONS FOR ALL COMMANDS", tree.globals);
+  if (command.program.empty()) text += options_section("OPTIONS FOR ALL COMMANDS", tree.globals);
   text += ".SH EXAMPLES\n";
   for (const Example& example : command.examples) text += entry(example.line, "", example.meaning);
   text += cat(exit_status(), ".SH SEE ALSO\n\\fBringroad\\fR(1)\n");
@@ -94,7 +94,7 @@ ManualPage command_page(const Tree& tree, const Command& command) {
 
 std::vector<ManualPage> manual_pages(const Tree& tree) {
   std::vector<ManualPage> pages;
-  std::string text = head("ringroad", "inspects and manages a running Ringroad node");
+  std::string text = head("ringroad", "sets up, inspects and manages a Ringroad cluster");
   text +=
       cat(".SH SYNOPSIS\n\\fBringroad\\fR \\fICOMMAND\\fR [\\fIOPTION\\fR...]\n.SH DESCRIPTION\n",
           kIntroduction, "\n.SH COMMANDS\n");
@@ -102,7 +102,8 @@ std::vector<ManualPage> manual_pages(const Tree& tree) {
     if (command.is_hidden) continue;
     text += cat(".TP\n\\fBringroad\\-", roff(dashed(command.path)), "\\fR(1)\n",
                 roff(command.summary), "\n");
-    pages.push_back(command_page(tree, command));
+    // ringroad-gen and the like have their own pages, under the same names.
+    if (command.program.size() != 1) pages.push_back(command_page(tree, command));
   }
   text += options_section("OPTIONS FOR ALL COMMANDS", tree.globals);
   text += cat(kEnvironment, exit_status());

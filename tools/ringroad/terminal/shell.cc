@@ -150,7 +150,7 @@ void Shell::take_terminal_back() {
 Candidates Shell::candidates_for(const std::vector<std::string>& words) {
   Candidates candidates = complete(session_.tree, words, live_from(session_));
   if (words.size() == 1) {
-    for (const char* own : {"help", "exit", "quit"}) {
+    for (const char* own : {"exit", "quit"}) {
       if (std::string_view{own}.starts_with(words[0])) candidates.words.emplace_back(own);
     }
   }
@@ -214,15 +214,12 @@ bool Shell::run_line(const std::string& line) {
   if (!words->empty() && words->front() == "ringroad") words->erase(words->begin());
   if (words->empty()) return true;
   if (words->front() == "exit" || words->front() == "quit") return false;
-  if (words->front() == "help") {
-    words->erase(words->begin());
-    words->emplace_back("--help");
-  }
   last_ = run_words(session_, *words);
   return true;
 }
 
 ExitCode Shell::run() {
+  session_.is_shell = true;
   session_.talk.write("help lists the commands, tab completes, ctrl-D leaves\n");
   for (;;) {
     int count = 0;

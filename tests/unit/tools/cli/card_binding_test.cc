@@ -87,7 +87,7 @@ TEST_F(CardBindingTest, TheDefaultRouteIsKept) {
   plant_routes(route("eth0", "00000000", "00000000"));
   EXPECT_EQ(
       refusal("eth0"),
-      "0000:3b:00.0 (eth0) carries the default route, which binding would cut; mend: another card, "
+      "0000:3b:00.0 (eth0) carries the default route, which binding would cut; fix: another card, "
       "or --yes-cut-me-off");
   EXPECT_EQ(refusal("eth1"), "");
   EXPECT_TRUE(plan_bind("eth0", true, cards_.root()).ok());
@@ -188,7 +188,7 @@ TEST_F(CardBindingTest, NamesWhatElseIsInTheIommuGroup) {
   const auto bound = plan_bind(kCard, false, cards_.root());
   ASSERT_TRUE(bound.ok()) << bound.status();
   EXPECT_THAT(bound->text, HasSubstr("; but 0000:3b:00.1 (i40e) is in its IOMMU group"));
-  EXPECT_THAT(bound->text, HasSubstr("mend: sudo ringroad port bind 0000:3b:00.1"));
+  EXPECT_THAT(bound->text, HasSubstr("fix: sudo ringroad port bind 0000:3b:00.1"));
   cards_.plant_card("0000:3b:00.1", "vfio-pci", "");
   EXPECT_THAT(plan_bind(kCard, false, cards_.root())->text, Not(HasSubstr("IOMMU group")));
 }

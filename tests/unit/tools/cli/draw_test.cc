@@ -117,7 +117,7 @@ TEST(ClusterText, NamesTheCommandThatMendsWhole) {
   json answer = cluster(1);
   const std::string mend = "tools/deploy_distributed.sh restart 3 dataplane --directory /tmp/where";
   answer["problems"][0]["mend"] = mend;
-  EXPECT_THAT(cluster_text(answer, {}), HasSubstr("\n  mend: " + mend + "\n"));
+  EXPECT_THAT(cluster_text(answer, {}), HasSubstr("\n  fix: " + mend + "\n"));
 }
 
 TEST(ClusterText, ShowsBothLinesOfAProblem) {
@@ -195,12 +195,12 @@ TEST(TopFrame, WrapsAFault) {
 }
 
 TEST(CommandLines, GoOnBehindABackslashWhichAShellTakes) {
-  EXPECT_EQ(command_lines("  mend: ", "short one", 80), "  mend: short one\n");
+  EXPECT_EQ(command_lines("  fix: ", "short one", 80), "  fix: short one\n");
   const std::string directory = "/tmp/" + std::string(60, 'd');
-  EXPECT_EQ(command_lines(
-                "  mend: ", "tools/deploy_distributed.sh restart 3 --directory " + directory, 80),
-            "  mend: tools/deploy_distributed.sh restart 3 --directory \\\n          " + directory +
-                "\n");
+  EXPECT_EQ(
+      command_lines("  fix: ", "tools/deploy_distributed.sh restart 3 --directory " + directory,
+                    80),
+      "  fix: tools/deploy_distributed.sh restart 3 --directory \\\n          " + directory + "\n");
   // A word stays whole, however long.
   EXPECT_EQ(command_lines("next: ", std::string(90, 'x'), 80),
             "next: " + std::string(90, 'x') + "\n");

@@ -76,7 +76,7 @@ TEST_F(RemoteClient, SaysWhatIsWrongAndHowToMendIt) {
   const auto fault = [](const absl::StatusOr<json>& answer) {
     return answer.ok() ? "no fault" : std::string(answer.status().message());
   };
-  EXPECT_THAT(fault(ask(address(), "")), HasSubstr("mend: --identity DIR"));
+  EXPECT_THAT(fault(ask(address(), "")), HasSubstr("fix: --identity DIR"));
   std::filesystem::create_directories(directory_ / "empty");
   EXPECT_THAT(fault(ask(address(), directory_ / "empty")), HasSubstr("no NAME.pem"));
 

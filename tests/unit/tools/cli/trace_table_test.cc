@@ -95,7 +95,7 @@ TEST(TraceTable, OfNothingNamesWhyAndAMend) {
   away["peers"][0]["answer"] = "none";
   EXPECT_THAT(no_trace_table_text(away), HasSubstr("node 2 does not answer"));
   away["peers"] = json::array();
-  EXPECT_THAT(no_trace_table_text(away), HasSubstr("no link is up; mend: ringroad link show"));
+  EXPECT_THAT(no_trace_table_text(away), HasSubstr("no link is up; fix: ringroad link show"));
 }
 
 // Answers are not trusted.

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "tools/ringroad/parse.h"
+#include "tools/ringroad/rpc/target.h"
 #include "tools/ringroad/terminal/complete.h"
 #include "tools/ringroad/terminal/help.h"
 #include "tools/ringroad/terminal/manual.h"
@@ -83,7 +84,8 @@ TEST_F(TreeTest, HelpFits80Columns) {
   for (const Noun& noun : tree_.nouns) paths.push_back(noun.name);
   for (const Command& command : tree_.commands) paths.push_back(command.path);
   for (const auto& path : paths) {
-    const std::string text = help_text(tree_, path);
+    const std::string text =
+        help_text(tree_, path) + group_help(tree_, path.empty() ? "all" : path);
     std::size_t begin = 0;
     while (begin < text.size()) {
       const std::size_t end = text.find('\n', begin);
@@ -92,6 +94,37 @@ TEST_F(TreeTest, HelpFits80Columns) {
       begin = end + 1;
     }
   }
+}
+
+TEST_F(TreeTest, HelpIsOneScreenWithEachCommandInOneGroup) {
+  const std::string screen = help_text(tree_, "");
+  EXPECT_LE(std::ranges::count(screen, '\n'), 23);
+  std::vector<std::string> grouped;
+  for (const Group& group : tree_.groups) {
+    const std::string text = group_help(tree_, group.name);
+    for (const std::string& word : group.first_words) {
+      grouped.push_back(word);
+      EXPECT_THAT(screen, HasSubstr(" " + word));
+      EXPECT_THAT(text, HasSubstr("\n  " + word + " ")) << group.name;
+    }
+  }
+  EXPECT_THAT(grouped, testing::UnorderedElementsAreArray(tree_.first_words()));
+  EXPECT_THAT(group_help(tree_, "agents"), Not(HasSubstr("link show")));
+  EXPECT_EQ(group_help(tree_, "link"), "");
+}
+
+TEST_F(TreeTest, WordsForAnotherProgramArriveAsTheyWereTyped) {
+  const auto parsed = parse(tree_, {"gen", "run", "--node", "2", "--", "-h", "--unknown", ""});
+  ASSERT_TRUE(parsed.ok()) << parsed.status();
+  EXPECT_THAT(parsed->given.all("ARGUMENT"),
+              ElementsAre("run", "--node", "2", "--", "-h", "--unknown", ""));
+  EXPECT_THAT(parse(tree_, {"-h", "init"})->given.all("ARGUMENT"), ElementsAre("--help"));
+  EXPECT_THAT(fault({"--node", "2", "gen", "sink"}), HasSubstr("options of gen after it"));
+}
+
+TEST_F(TreeTest, AdviceGetsTheNodeOnlyWhereTheCommandTakesOne) {
+  EXPECT_EQ(with_node("fix: ringroad link reset 3", "2"), "fix: ringroad link reset 3 --node 2");
+  EXPECT_EQ(with_node("fix: ringroad deploy start 1", "2"), "fix: ringroad deploy start 1");
 }
 
 TEST_F(TreeTest, OptionsStandAnywhere) {
@@ -171,6 +204,7 @@ TEST_F(TreeTest, EachArgumentOfEachCommandArrivesAsItWasTyped) {
     for (const Argument& argument : command.arguments) {
       for (const std::string& word : words) {
         if (!argument.words.empty()) break;
+        if (!command.program.empty()) break;  // it passes on "--" too
         const bool is_like_option = word.starts_with("-") && word != "-" && word != "-5";
         for (const bool is_marked : {true, false}) {
           if (!is_marked && is_like_option) continue;
@@ -312,6 +346,7 @@ TEST_F(TreeTest, EveryCommandPeopleTypeHasAPage) {
   EXPECT_THAT(names, Contains("ringroad.1"));
   EXPECT_THAT(names, Contains("ringroad-cluster-status.1"));
   EXPECT_THAT(names, Not(Contains("ringroad-man.1")));
+  EXPECT_THAT(names, Not(Contains("ringroad-gen.1")));  // it would hide that program's own page
 }
 
 }  // namespace

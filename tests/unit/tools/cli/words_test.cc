@@ -19,9 +19,9 @@ using nlohmann::json;
 TEST(Commands, ThatATextNamesAskWhomItsReaderAsked) {
   EXPECT_EQ(with_node("the link is down (node 2); next: ringroad link show", "3"),
             "the link is down (node 2); next: ringroad link show --node 3");
-  EXPECT_EQ(with_node("mend: /limits/x; next: ringroad config show; or none\n", "3"),
-            "mend: /limits/x; next: ringroad config show --node 3; or none\n");
-  EXPECT_EQ(with_node("mend: ringroad listen 7 --node 2", "3"), "mend: ringroad listen 7 --node 2");
+  EXPECT_EQ(with_node("fix: /limits/x; next: ringroad config show; or none\n", "3"),
+            "fix: /limits/x; next: ringroad config show --node 3; or none\n");
+  EXPECT_EQ(with_node("fix: ringroad listen 7 --node 2", "3"), "fix: ringroad listen 7 --node 2");
   EXPECT_EQ(with_node("next: ringroad link show", ""), "next: ringroad link show");
 }
 

@@ -233,7 +233,7 @@ TEST_F(Doctor, NamesTheScriptThatDeployedTheNode) {
          "tools/deploy_distributed.sh start 1 dataplane --directory /run/ringroad");
   plant("/run/ringroad/deployment", "cluster=demo\ncommand=ringroad-deploy");
   expect("sockets", kWrong, "dataplane",
-         "ringroad-deploy start 1 dataplane --directory /run/ringroad");
+         "ringroad deploy start 1 dataplane --directory /run/ringroad");
 }
 
 TEST_F(Doctor, MeasuresFlushesAndRoom) {
@@ -363,7 +363,7 @@ TEST_F(Doctor, NamesTheAddressOfAUdpPortThatTheHostLacks) {
          "set /local_node/bind_address to 10.77.0.9, then: sudo systemctl restart");
   plant("/var/lib/ringroad-deploy/deployment", "cluster=c\ncommand=ringroad-deploy\nfabric=none");
   plant("/var/lib/ringroad-deploy/node-1.json", "{}");
-  EXPECT_TRUE(worst("port 0").mend.ends_with("ringroad-deploy restart --address 10.77.0.9"))
+  EXPECT_TRUE(worst("port 0").mend.ends_with("ringroad deploy restart --address 10.77.0.9"))
       << worst("port 0").mend;
   plant("/proc/net/fib_trie", table + "     |-- 172.17.0.1\n        /32 host LOCAL");
   expect("port 0", kWrong, "it has 10.77.0.9, 172.17.0.1", "restart --address IP");

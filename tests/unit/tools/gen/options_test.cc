@@ -231,7 +231,7 @@ TEST(OptionsTest, HelpTeachesByExampleAndIsNoError) {
   const auto result = read({"--help"});
   const std::string said = testing::internal::GetCapturedStdout();
   EXPECT_EQ(std::get<int>(result), kExitOk);
-  EXPECT_THAT(said, HasSubstr("ringroad-gen run --to 2 --rate 1M --duration 10s"));
+  EXPECT_THAT(said, HasSubstr("ringroad gen run --to 2 --rate 1M --duration 10s"));
 }
 
 TEST(TrafficPlanTest, AllMeansThePeersAndABroadcast) {

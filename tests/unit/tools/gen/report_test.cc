@@ -153,7 +153,7 @@ TEST_F(ReportTest, WithoutAReceiverItSaysSoAndWhatToStart) {
   EXPECT_EQ(total.received, 0U);
   EXPECT_EQ(total.lost, 1'000U);
   EXPECT_EQ(total.latency_kind, LatencyKind::kNone);
-  EXPECT_THAT(final_table(total, facts_), HasSubstr("start there: ringroad-gen sink"));
+  EXPECT_THAT(final_table(total, facts_), HasSubstr("start there: ringroad gen sink"));
   EXPECT_TRUE(nlohmann::json::parse(to_json(total, facts_))["latency_ns"]["p99"].is_null());
 }
 

@@ -62,7 +62,7 @@ class Founded : public ::testing::Test {
     err_.str("");
     EXPECT_EQ(format(options, out_, err_), kExitUsage);
     EXPECT_FALSE(std::filesystem::exists(options.folder));
-    EXPECT_THAT(err_.str(), HasSubstr("\n  mend: "));
+    EXPECT_THAT(err_.str(), HasSubstr("\n  fix: "));
     return err_.str();
   }
 
