@@ -60,10 +60,12 @@ void Clients::close() {
 
 // A write takes a round trip and a flush, and then half of `think_us_max` on average. Clients that
 // also read are writers, too: they can fill a small log.
-void Clients::slow_writers(std::uint32_t times) {
-  constexpr std::uint32_t kWriteUs = 4'000;
+void Clients::slow_writers(std::uint32_t times, Nanos between_commits) {
+  // A client waits for each answer, so its pause has to grow with the time that a write takes.
+  const auto write_us = static_cast<std::uint32_t>(
+      std::max(4'000L, between_commits.count / 1'000 * std::ssize(clients_)));
   for (Client& client : clients_) {
-    client.think_us_max = (client.think_us_max + 2 * kWriteUs) * times;
+    client.think_us_max = (client.think_us_max + 2 * write_us) * times;
   }
 }
 

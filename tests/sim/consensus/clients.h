@@ -27,7 +27,7 @@ class Clients {
   // nothing while it is at it.
   void restore();
   // Each writer needs about `times` as long for a write from now on.
-  void slow_writers(std::uint32_t times);
+  void slow_writers(std::uint32_t times, Nanos between_commits);
   // Each client completes its request and one more write, then rests.
   void close();
   bool are_resting() const;

@@ -131,7 +131,9 @@ std::string Liveness::watch() {
         (was_outrun_ || is_window_saturated()) && broken.find(kStaysBehind) != std::string::npos;
     if (!is_excused || std::exchange(has_slowed_writers_, true)) return broken;
     world_.note(kNoNode, "writers have outrun a member, and are slowed");
-    world_.clients().slow_writers(kSlowedBy);
+    const auto commits =
+        static_cast<std::int64_t>(committed_.back().value - committed_.front().value);
+    world_.clients().slow_writers(kSlowedBy, Nanos{kBehindMax.count / std::max(commits, 1L)});
     healed = world_.scheduler().now();
   }
 }
