@@ -16,7 +16,7 @@ from model import Listener, command, foreign  # noqa: E402
 from npm_packages import offer_npm_packages  # noqa: E402
 
 
-def shown(language: str, page: str = "languages.md", heading: str = "An agent with tools") -> str:
+def shown(language: str, page: str = "mcp.md", heading: str = "An agent with tools") -> str:
     """The manual's first block in that language below the heading."""
     text = pathlib.Path(harness.TREE, "tools/manual", page).read_text(encoding="utf-8")
     return text.partition(f"# {heading}\n")[2].partition(f"```{language}\n")[2].partition("```")[0]
