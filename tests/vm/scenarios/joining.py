@@ -1,5 +1,6 @@
 """init and join under systemd: sockets, a card, the move to cards, a reboot and leave."""
 import json
+import re
 
 import manual
 import nodes
@@ -9,10 +10,15 @@ PAGE = manual.TREE / "tools/manual/machines.md"
 DATAPLANE_LOG = "journalctl -b -o cat -u 'ringroad-dataplane@*'"
 
 
+def with_long_timeouts(line):
+    """Runs the commands that manage a node as root, with timeouts for an emulated CPU."""
+    return re.sub(r"(?:sudo )?(ringroad[- ]deploy \w+|ringroad (?:init|join|invite|leave))",
+                  r"sudo RINGROAD_TIMERS=generous \1 --patience 90", line)
+
+
 def deploy(guest, line, token="", run=None):
-    """With timeouts for an emulated CPU. The card's address is the guest's with a 1 in front."""
-    line = line.replace("sudo ringroad-deploy",
-                        "sudo RINGROAD_TIMERS=generous ringroad-deploy --patience 90")
+    """The card's address is the guest's with a 1 in front."""
+    line = with_long_timeouts(line)
     address = guest.address.replace(".0.", ".0.1")
     return (run or guest.run)(
         f"TOKEN={token.strip()} CARD={guest.cards[0].interface} ADDRESS={address}\n{line}",

@@ -9,7 +9,7 @@ import threading
 
 import manual
 from machine import wait
-from scenarios.joining import PAGE, check_no_root
+from scenarios.joining import PAGE, check_no_root, with_long_timeouts
 
 DAY = 86_400
 PING = (manual.TREE / "tests/e2e/deploy/nats_ping.py").read_bytes()
@@ -65,10 +65,8 @@ def check_order(acknowledged, sent, kept):
 
 
 def deploy(guest, line, run=None):
-    """As the manual's reader, with timeouts for an emulated CPU."""
-    line = re.sub(r"(sudo )?ringroad-deploy ",
-                  "sudo RINGROAD_TIMERS=generous ringroad-deploy --patience 90 ", line)
-    return (run or guest.run)(line, user="tester", seconds=900)
+    """As the manual's reader."""
+    return (run or guest.run)(with_long_timeouts(line), user="tester", seconds=900)
 
 
 def at_once(guests, work):
