@@ -49,7 +49,7 @@ def blocks(page):
             section = match[1]
         elif match[2] == "json":
             shown.append(match[3])
-        elif not match[2] and re.match(r"build|tools|ringroad|curl", match[3]):
+        elif not match[2] and re.match(r"build|tools|ringroad|curl|distributed_", match[3]):
             commands = [re.sub(r"\s+#.*", "", line).strip() for line in match[3].splitlines()]
             found.append((section, [command for command in commands if command]))
     return found, shown

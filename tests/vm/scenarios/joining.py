@@ -10,10 +10,15 @@ PAGE = manual.TREE / "tools/manual/machines.md"
 DATAPLANE_LOG = "journalctl -b -o cat -u 'ringroad-dataplane@*'"
 
 
+def with_long_timeouts(line):
+    """Runs the commands that manage a node as root, with timeouts for an emulated CPU."""
+    return re.sub(r"(?:sudo )?(ringroad[- ]deploy \w+|ringroad (?:init|join|invite|leave))",
+                  r"sudo RINGROAD_TIMERS=generous \1 --patience 90", line)
+
+
 def deploy(guest, line, token="", run=None):
-    """With timeouts for an emulated CPU. The card's address is the guest's with a 1 in front."""
-    line = re.sub(f"sudo ({manual.DEPLOYING})", r"sudo RINGROAD_TIMERS=generous \1 --patience 90",
-                  line)
+    """The card's address is the guest's with a 1 in front."""
+    line = with_long_timeouts(line)
     address = guest.address.replace(".0.", ".0.1")
     return (run or guest.run)(
         f"TOKEN={token.strip()} CARD={guest.cards[0].interface} ADDRESS={address}\n{line}",
