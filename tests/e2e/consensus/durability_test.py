@@ -281,7 +281,8 @@ def test_one_folder_restores_a_cluster_and_a_damaged_file_changes_nothing(scene)
     assert "another process" in log_tool(scene, "backup", scene.path("log-3"), file, code=1).text()
     cluster.kill(3)
     stream_damage.cut(scene, 3, events[150])  # the log has these
-    assert log_tool(scene, "backup", scene.path("log-3"), file, "--json").json()["streams"] == 3
+    # The topic, the queue, its dead letters and its results.
+    assert log_tool(scene, "backup", scene.path("log-3"), file, "--json").json()["streams"] == 4
     whole, damaged = pathlib.Path(file).read_bytes(), pathlib.Path(scene.path("damaged"))
     for bad in whole[:-1], whole[:5000], whole + b"\n", whole.replace(b"event 7 ", b"event 8 "):
         damaged.write_bytes(bad)

@@ -42,6 +42,7 @@ class StreamInfo(_StreamTuple):
     backoff: float = 0
     backoff_max: float = 0
     results: float = 0
+    deleted: int = 0  # positions from `first` to `last` that are gone; also of dead letters
 
 
 class _JobTuple(typing.NamedTuple):
@@ -79,5 +80,5 @@ def stream_info(stream: AgentStreamInfo) -> StreamInfo:
         queue = stream.queue
         info.delayed, info.paused, info.rate = stream.delayed, queue.is_paused, queue.rate
         info.backoff, info.backoff_max = queue.backoff_ms / 1000, queue.backoff_max_ms / 1000
-        info.results = queue.results_ms / 1000
+        info.results, info.deleted = queue.results_ms / 1000, stream.deleted
     return info

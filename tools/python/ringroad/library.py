@@ -149,7 +149,7 @@ class AgentStreamInfo(ctypes.Structure):
     _fields_ = [("name", c_char_p), ("keep", AgentKeep), ("first", c_uint64), ("last", c_uint64),
                 ("bytes", c_uint64), ("waiting", c_uint64), ("in_work", c_uint64),
                 ("oldest_age_ms", c_uint64), ("followers", c_uint32), ("slowest", c_char_p),
-                ("delayed", c_uint64), ("queue", AgentQueueSettings)]
+                ("delayed", c_uint64), ("queue", AgentQueueSettings), ("deleted", c_uint64)]
 
 
 class AgentWrite(ctypes.Structure):
