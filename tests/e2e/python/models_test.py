@@ -409,6 +409,8 @@ def test_a_queue_is_paused_listed_and_repaired(_: harness.Scene, me: Agent, work
     assert [me.delete_dead_letter("admin", first) for _ in range(2)] == [True, False]
     assert [me.resubmit("admin", first + 1) for _ in range(2)] == [1, 0]
     assert [job.id for job in me.jobs("admin", dead=True)] == [first + 2]
+    dead = me.streams("dead letters")["admin"]
+    assert dead.last + 1 - dead.first - dead.deleted == 1, (dead, dead.deleted)
     assert me.inspect("admin", first + 1).state == "waiting"
 
 
