@@ -336,7 +336,7 @@ TEST_F(Rpc, LetsAnotherInWhenAllConnectionsAreTaken) {
   TearDown();  // the log is the loop's until it ends
   const std::string text = logged_.str();
   std::uint64_t lines = 0;
-  for (std::size_t at = 0; (at = text.find("makes room", at)) != text.npos; ++at) ++lines;
+  for (std::size_t at = 0; (at = text.find("is closed", at)) != text.npos; ++at) ++lines;
   EXPECT_GE(server_->counts().displaced, 8u);
   EXPECT_EQ(lines, std::bit_width(std::uint64_t{server_->counts().displaced})) << "ever fewer:\n"
                                                                                << text;

@@ -200,7 +200,7 @@ TEST(CommandLines, GoOnBehindABackslashWhichAShellTakes) {
   EXPECT_EQ(
       command_lines("  fix: ", "tools/deploy_distributed.sh restart 3 --directory " + directory,
                     80),
-      "  fix: tools/deploy_distributed.sh restart 3 --directory \\\n          " + directory + "\n");
+      "  fix: tools/deploy_distributed.sh restart 3 --directory \\\n         " + directory + "\n");
   // A word stays whole, however long.
   EXPECT_EQ(command_lines("next: ", std::string(90, 'x'), 80),
             "next: " + std::string(90, 'x') + "\n");
