@@ -18,7 +18,8 @@ constexpr Nanos kGatherTime = milliseconds(2), kReplaceTime = milliseconds(250);
 constexpr Nanos kLookTime = seconds(10);
 
 constexpr std::string_view kUnknown =
-    "there never was such a job, or its result is no longer kept; fix: keep results longer";
+    "it is unknown: it never existed, its queue was removed, or its result is no longer kept; "
+    "fix: check the id and the queue's `results` setting";
 
 // The question points into `value`.
 RegistryQuestion which_have_ended(const std::string& queue, const std::set<std::uint64_t>& ids,

@@ -317,6 +317,8 @@ void Worker::ask_for_timeout() {
         if (end.error == DIST_REGISTRY_OK && end.reader().take(queue)) {
           worker->timeout_ = JobTimeout(queue.keep.patience);
           worker->check_jobs(worker->line().now());
+        }
+        if (end.error == DIST_REGISTRY_OK) {  // also when the queue was removed
           worker->check_holds();
           worker->go_on();
         }

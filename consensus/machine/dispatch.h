@@ -2,10 +2,11 @@
 // worker is idle, and a broken worker does not use up the attempts of the queue's jobs.
 //
 // A worker is doubted after three failures or retries without a success, but only while the queue
-// has a worker that is not: otherwise the jobs may be at fault. From level 7 on, a doubted worker
-// still gets jobs, and each job that it fails gets another attempt. After three plain failures it
-// is also limited to a job a second, so that it does not go through the whole queue. Other workers
-// may have a job that it has failed at once.
+// has a healthier one: otherwise the jobs may be at fault. From level 7 on, a doubted worker still
+// gets jobs, and each job that it fails gets another attempt. Other workers may have that job at
+// once. After a hundred different jobs have failed there, it is limited to a job a second, so that
+// it does not go through the whole queue. A lower count would let a few bad jobs stall a good
+// worker.
 //
 // Pure.
 #pragma once
@@ -17,12 +18,16 @@
 
 namespace ringroad::machine {
 
-inline constexpr std::uint32_t kFailingAfter = 3;
+inline constexpr std::uint32_t kFailingAfter = 3, kLimitedAfter = 100;
 constexpr bool is_failing(const WorkerRecord& worker) {
   return std::uint32_t{worker.failures} + worker.retries >= kFailingAfter;
 }
+// Lower is healthier. A worker that asks for retries, as at a rate limit, is not broken.
+constexpr int suspicion_of(const WorkerRecord& worker) {
+  return worker.failures >= kFailingAfter ? 2 : is_failing(worker) ? 1 : 0;
+}
 // Unless it holds a job.
-constexpr bool is_forgotten(const WorkerRecord& worker, Nanos now) {
+constexpr bool is_stale(const WorkerRecord& worker, Nanos now) {
   return now - worker.seen_at >= seconds(is_failing(worker) ? 600 : 10);
 }
 
@@ -36,10 +41,10 @@ class Dispatch {
   Dispatch(const Stream& queue, LeaseId lease, Nanos now, Level level)
       : rules_(queue.rules), lease_(lease), now_(now), excuses_(level >= kLevelResults) {
     has_workers_ = !queue.workers.empty();
-    has_healthy_peer_ = std::ranges::any_of(queue.workers, [lease](const auto& other) {
-      return other.first != lease && !is_failing(other.second);
-    });
     if (const auto own = queue.workers.find(lease); own != queue.workers.end()) own_ = own->second;
+    has_healthy_peer_ = std::ranges::any_of(queue.workers, [&](const auto& other) {
+      return other.first != lease && suspicion_of(other.second) < std::max(suspicion_of(own_), 1);
+    });
   }
 
   // A limited worker gets one job now and then, to show that it works again.
@@ -48,8 +53,8 @@ class Dispatch {
     const std::uint32_t doublings = excuses_ ? 0 : std::min(own_.failures - kFailingAfter, 5U);
     return now_ - own_.seen_at >= seconds(std::int64_t{1} << doublings) ? 1 : 0;
   }
-  // Its few jobs should not be those that fail everywhere.
-  bool prefers_new_jobs() const { return excuses_ && is_limited(); }
+  // Jobs that fail everywhere should not keep it from showing that it works.
+  bool prefers_new_jobs() const { return is_doubted() && own_.failures >= kFailingAfter; }
   // The queue does not know idle workers. They get a head start all the same.
   bool may_have(const JobRecord& ready) const {
     const Nanos waited = now_ - ready.due;
@@ -74,7 +79,9 @@ class Dispatch {
   static constexpr std::uint8_t kExcusedMax = 250;
 
   bool is_doubted() const { return excuses_ && has_healthy_peer_ && is_failing(own_); }
-  bool is_limited() const { return has_healthy_peer_ && own_.failures >= kFailingAfter; }
+  bool is_limited() const {
+    return has_healthy_peer_ && own_.failures >= (excuses_ ? kLimitedAfter : kFailingAfter);
+  }
 
   const QueueRules& rules_;
   LeaseId lease_;

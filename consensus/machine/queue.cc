@@ -87,6 +87,12 @@ Claimed next_jobs(const Stream& queue, const StreamTables& tables, LeaseId lease
   return {jobs, runs_alone};
 }
 
+bool is_forgotten(LeaseId lease, const WorkerRecord& worker, const Leases& leases, Nanos now,
+                  bool keeps_healthy) {
+  return leases.find(lease) == nullptr ||
+         (is_stale(worker, now) && (is_failing(worker) || !keeps_healthy));
+}
+
 JobItem describe_job(const Stream& queue, const StreamTables& tables, std::uint64_t position,
                      Nanos now) {
   JobItem job{.position = position};
@@ -229,7 +235,7 @@ JobRecord Queue::after_failure(JobRecord job, const Settlement& failure, LeaseId
   if (!is_postponed) end_attempt(job, worker, failure.delay != Nanos{});
   if (failure.delay == Nanos{}) return job;
   const bool is_chosen = !backs_off && tables_.level >= kLevelResults;
-  count(worker, is_chosen ? Outcome::kRetry : Outcome::kFailure);
+  count(worker, is_chosen ? Outcome::kRetry : failure_in(job.attempts));
   if (job.is_spent || (backs_off && job.excused != excused)) return job;
   job.phase = Phase::kUndated;
   job.due = backs_off ? backoff_after(job.attempts, command.value, queue_.rules) : failure.delay;
@@ -286,19 +292,19 @@ void Queue::take_back(std::uint64_t position, bool has_died) {
     record.has_crashed = has_died;
     record.error = Blob(bytes_in(has_died ? "its worker died" : "its worker was late"));
     end_attempt(record, hold.lease, !has_died);
-    count(hold.lease, Outcome::kFailure);
+    count(hold.lease, failure_in(hold.attempt));
   }
   if (!hold.has_started) use_credit(-1);
   if (!planted(Bug::kLostJobForgotten)) tables_.jobs.add({queue_.id, position}, std::move(record));
 }
 
-void Queue::forget_workers(const Leases& leases) {
+void Queue::forget_workers(const Leases& leases, bool keeps_healthy) {
   for (const auto& [position, hold] : queue_.held) {
     const auto worker = queue_.workers.find(hold.lease);
     if (worker != queue_.workers.end()) worker->second.seen_at = now_;
   }
   absl::erase_if(queue_.workers, [&](const auto& worker) {
-    return leases.find(worker.first) == nullptr || is_forgotten(worker.second, now_);
+    return is_forgotten(worker.first, worker.second, leases, now_, keeps_healthy);
   });
 }
 
@@ -354,6 +360,12 @@ void Queue::advance_next() {
   if (!advance_some()) tables_.tasks.add({queue_.id, {TaskKind::kAdvanceQueue}}, {});
 }
 
+// A job that fails again says little about its worker.
+Queue::Outcome Queue::failure_in(std::uint32_t attempt) const {
+  return attempt > 1 && tables_.level >= kLevelResults ? Outcome::kRepeatedFailure
+                                                       : Outcome::kFailure;
+}
+
 void Queue::count(LeaseId worker, Outcome outcome) {
   const auto at = queue_.workers.find(worker);
   if (at == queue_.workers.end()) return;
@@ -361,6 +373,7 @@ void Queue::count(LeaseId worker, Outcome outcome) {
   record.seen_at = now_;
   if (outcome == Outcome::kSuccess) record.failures = record.retries = 0;
   if (outcome == Outcome::kFailure && record.failures <= kAttemptsMax) ++record.failures;
+  if (outcome == Outcome::kRepeatedFailure && record.failures < kFailingAfter) ++record.failures;
   if (outcome == Outcome::kRetry && record.retries <= kAttemptsMax) ++record.retries;
 }
 

@@ -23,6 +23,9 @@ namespace ringroad::machine {
 // What a claim for `most` jobs would get. kNoLease: a worker that dispatch.h does not limit.
 Claimed next_jobs(const Stream& queue, const StreamTables& tables, LeaseId lease,
                   std::uint64_t most, Nanos now, const Leases& leases);
+// Whether the queue drops its record of a worker that holds no job.
+bool is_forgotten(LeaseId lease, const WorkerRecord& worker, const Leases& leases, Nanos now,
+                  bool keeps_healthy);
 // The error points into the tables.
 JobItem describe_job(const Stream& queue, const StreamTables& tables, std::uint64_t position,
                      Nanos now);
@@ -49,12 +52,12 @@ class Queue {
   void set_rules(const QueueRules& from, std::uint32_t which);
   // At a reading of the clock.
   void refill_credit();
-  void forget_workers(const Leases& leases);
+  void forget_workers(const Leases& leases, bool keeps_healthy);
   // Moves `next` to the first new job. False: the work is used up first.
   bool advance_some();
 
  private:
-  enum class Outcome : std::uint8_t { kNone, kSuccess, kFailure, kRetry };
+  enum class Outcome : std::uint8_t { kNone, kSuccess, kFailure, kRepeatedFailure, kRetry };
 
   JobRecord release(std::uint64_t position, bool was_tried);
   void end_attempt(JobRecord& job, LeaseId worker, bool may_excuse);
@@ -63,6 +66,7 @@ class Queue {
   void erase(PositionRange range, std::uint64_t pieces_bytes);
   Nanos timeout_at() const { return tables_.uptime(now_) + queue_.keep.patience; }
   void advance_next();
+  Outcome failure_in(std::uint32_t attempt) const;
   void count(LeaseId worker, Outcome outcome);
 
   Stream& queue_;

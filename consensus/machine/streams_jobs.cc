@@ -136,12 +136,18 @@ void Streams::check_workers(Map::Iterator at, Nanos now, const Leases& leases) {
   const Stream& queue = at->second;
   tables_.work.add(queue.held.size() / 2 + queue.workers.size() * kLookupWork);
   const std::vector<std::uint64_t> lost = lost_jobs(queue, tables_.uptime(now), leases);
+  const bool has_jobs = queue.is_scheduled && has_jobs_for(queue, kNoLease, now, leases);
+  // A healthy worker that is busy with calls claims nothing, and must still count as a peer.
+  const bool keeps_healthy =
+      level_ >= kLevelResults &&
+      (has_jobs || std::ranges::any_of(queue.workers, [now](const auto& worker) {
+         return !is_stale(worker.second, now);
+       }));
   const bool forgets = std::ranges::any_of(queue.workers, [&](const auto& worker) {
-    return leases.find(worker.first) == nullptr || is_forgotten(worker.second, now);
+    return is_forgotten(worker.first, worker.second, leases, now, keeps_healthy);
   });
   if (lost.empty() && !forgets) {
-    // A worker's turn may have come by time alone.
-    if (queue.is_scheduled && has_jobs_for(queue, kNoLease, now, leases)) wake(at);
+    if (has_jobs) wake(at);  // a worker's turn may have come by time alone
     return;
   }
   change(at, [&](Stream& stream) {
@@ -156,7 +162,7 @@ void Streams::check_workers(Map::Iterator at, Nanos now, const Leases& leases) {
         level2::take_back(stream, position);
       }
     }
-    if (forgets) scheduled.forget_workers(leases);
+    if (forgets) scheduled.forget_workers(leases, keeps_healthy);
     return Answer{};
   });
 }

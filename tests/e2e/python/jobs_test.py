@@ -41,6 +41,19 @@ def test_all_jobs_succeed_next_to_a_broken_worker(scene):
     assert [done.error for done in results] == [None] * 100
 
 
+def test_all_jobs_succeed_next_to_a_worker_that_returns_a_dict(scene):
+    cluster = Cluster(scene)
+    failures = []
+
+    @cluster.agent("good", 2).serve("work")
+    def good(_):
+        harness.wait(lambda: len(failures) >= 5, LONG, "the broken worker")
+
+    cluster.agent("broken", 3).serve("work")(lambda request: failures.append(request.id) or {})
+    results = cluster.agent("boss", 1).map("work", map(str, range(20)), deadline=LONG)
+    assert [done.error for done in results] == [None] * 20
+
+
 def test_a_handler_passes_retries_and_rejects_and_the_job_is_submitted_again(scene):
     cluster = Cluster(scene)
     me, runs = cluster.agent("boss", 1), queue.Queue()

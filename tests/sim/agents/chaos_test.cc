@@ -156,8 +156,14 @@ class ChaosRun {
     const Nanos limit = milliseconds(1500) + path_.round_trip * 16;
     for (const auto& [worker, idle_since] : team_.idle_since) {
       if (!is_capable(*queue, *worker, state)) continue;
+      // A doubted worker leaves failed jobs to healthier ones for a backoff.
+      const auto record = queue->workers.find(worker->presence().lease());
+      if (record != queue->workers.end() && is_failing(record->second)) doubted_at_[worker] = now;
       for (const auto& [position, since] : due_since_) {
-        const Nanos waited = now - std::max({since, idle_since, calm_since_ + seconds(5)});
+        const bool was_tried =
+            describe_job(*queue, state.streams.tables(), position, state.clock).attempts > 0;
+        const Nanos waited = now - std::max({since, idle_since, calm_since_ + seconds(5),
+                                             was_tried ? doubted_at_[worker] : Nanos{}});
         if (waited <= limit) continue;
         ADD_FAILURE() << "job " << position << " waits next to " << worker->name() << " at "
                       << now.count;
@@ -173,7 +179,7 @@ class ChaosRun {
     });
   }
 
-  // It has not been failing, and runs no job that may kill it.
+  // It has not failed very many jobs, and runs no job that may kill it.
   bool is_capable(const machine::Stream& queue, Agent& worker, const machine::State& state) {
     const machine::LeaseId lease = worker.presence().lease();
     const auto record = queue.workers.find(lease);
@@ -181,8 +187,8 @@ class ChaosRun {
       const auto* const job = state.streams.tables().jobs.find({queue.id, hold.first});
       return hold.second.lease == lease && job != nullptr && job->has_crashed;
     });
-    const bool is_capable =
-        !has_suspect && (record == queue.workers.end() || !is_failing(record->second));
+    const bool is_capable = !has_suspect && (record == queue.workers.end() ||
+                                             record->second.failures < machine::kLimitedAfter);
     if (!is_capable) team_.idle_since[&worker] = team_.now();
     return is_capable;
   }
@@ -222,6 +228,7 @@ class ChaosRun {
   std::map<std::uint64_t, Nanos> due_since_;  // by position
   std::vector<std::uint64_t> ids_;            // likewise, from 1 on
   std::vector<Agent*> workers_;
+  std::map<Agent*, Nanos> doubted_at_;
   std::map<std::uint64_t, Submitted> jobs_;
 };
 

@@ -21,7 +21,41 @@ TEST(Retries, AllJobsSucceedNextToABrokenWorker) {
     team.hire("broken", always(kFails), {.threads = broken_threads, .node = 3});
     team.submit(100);
     EXPECT_EQ(team.finish(seconds(30)), 100U);
-    EXPECT_LE(starts_at(team, "broken"), std::ptrdiff_t(broken_threads + 30)) << "one a second";
+  }
+}
+
+TEST(Retries, ABrokenWorkerDoesNotGoThroughALongQueue) {
+  Team team;
+  team.hire("good", always({seconds(1)}));
+  team.hire("broken", always(kFails), {.threads = 4});
+  team.submit(5000);
+  team.run_for(seconds(30));
+  EXPECT_LE(starts_at(team, "broken"), 100 + 4 + 30) << "then one a second";
+}
+
+TEST(Retries, AllJobsSurviveABrokenWorkerNextToOneAtARateLimit) {
+  Team team;
+  team.hire("limited", [&, end = team.now() + seconds(40)](const Message&) {
+    return team.now() < end ? Plan{seconds(1), Failure{.delay = seconds(10)}} : Plan{};
+  });
+  team.submit(30);
+  team.run_for(seconds(4));
+  team.hire("broken", always(kFails));
+  EXPECT_EQ(team.finish(), 30U);
+}
+
+TEST(Retries, AllJobsSurviveABrokenWorkerNextToOneInALongCall) {
+  for (const Nanos delay : {seconds(1), seconds(30)}) {
+    Team team;
+    team.hire("good", [](const Message& one) {
+      return Plan{seconds(one.kind == DIST_AGENT_CALL ? 100 : 0)};
+    });
+    std::shared_ptr<Source> call;
+    ASSERT_EQ(begin_call(*team.boss, "work", {}, team.now() + seconds(200), call), DIST_AGENT_OK);
+    team.submit(10);
+    team.run_for(delay);
+    team.hire("broken", always(kFails));
+    EXPECT_EQ(team.finish(seconds(110)), 10U);
   }
 }
 

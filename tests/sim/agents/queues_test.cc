@@ -42,6 +42,17 @@ TEST(IdleWorkers, GetAGoodJobAfterBadOnes) {
   }
 }
 
+TEST(IdleWorkers, ReachGoodJobsBehindManyBadOnes) {
+  Team team;
+  hire_next_to_a_busy_worker(team, failing_with({}));
+  for (std::size_t round = 1; round <= 3; ++round) {
+    team.submit(50, "bad");
+    team.submit(10, "good");
+    EXPECT_TRUE(team.run_until([&] { return team.results.size() == round * 10; }, seconds(2)));
+    team.run_for(seconds(2));
+  }
+}
+
 TEST(IdleWorkers, GetTheJobsInABusyWorkersWindow) {
   for (const Nanos time : {milliseconds(15), milliseconds(400), seconds(20)}) {
     Team team;
@@ -145,6 +156,16 @@ TEST(Revocation, ReachesTheHandlerWithinHalfASecond) {
     EXPECT_TRUE(team.run_until([&] { return service.revocations() == 1; },
                                milliseconds(cancels ? 500 : 600)));
   }
+}
+
+TEST(Revocation, FollowsTheRemovalOfTheQueue) {
+  Team team;
+  Source& service = *team.hire("only", always({seconds(100)})).services.at("work");
+  team.submit(1);
+  team.run_for(seconds(3));
+  const machine::Request removal{.kind = Kind::kRemoveStream, .key = bytes_in("q/work")};
+  ASSERT_TRUE(team.boss->line().ask({.request = removal}, team.soon()).ok());
+  EXPECT_TRUE(team.run_until([&] { return service.revocations() == 1; }, milliseconds(500)));
 }
 
 }  // namespace

@@ -12,10 +12,11 @@ import typing
 from ringroad.arguments import Data, sized, text_of
 from ringroad.errors import Closed, Failed, Pass, Postpone, Reject, Retry, TooLarge
 from ringroad.handles import Handle, check, message_at
-from ringroad.library import has, later, load_agents
+from ringroad.library import VisitAgent, has, later, load_agents
 
 _JOB = 2  # of dist_agent_kind_t
 _WHY_CHARACTERS_MAX = 500
+_LIST_TIMEOUT_MS = 1000
 _log = logging.getLogger("ringroad")
 
 
@@ -58,8 +59,8 @@ class Delivery:
     The handler answers it, or the thread that closes the agent does when the grace is over.
     """
 
-    def __init__(self, handle: Handle) -> None:
-        self._handle, self._lock = handle, threading.RLock()
+    def __init__(self, agent: Handle, handle: Handle) -> None:
+        self._agent, self._handle, self._lock = agent, handle, threading.RLock()
         self._pointer: ctypes.c_void_p | None = handle.__enter__()  # None once it is answered
         message, data = message_at(self._pointer)
         self.request = Request(data, text_of(message.name), text_of(message.sender),
@@ -73,7 +74,7 @@ class Delivery:
             return bool(self._pointer and load_agents().dist_agent_revoked(self._pointer))
 
     def finish(self, result: Data | None) -> None:
-        """The handler has returned. A result that cannot be sent fails a job for good."""
+        """The handler has returned."""
         try:
             self._answer(self._send_result, result)
         except Exception as error:
@@ -106,7 +107,16 @@ class Delivery:
         except (TypeError, UnicodeError, TooLarge) as error:
             why = f"{type(error).__name__}: {error}"
             _log.error("the handler of %s has failed: %s", self.request.name, why)
-            self._give_up(message, Reject(why))
+            # This handler would return the same again, but another agent's may be correct.
+            retries = isinstance(error, TypeError) and self.request.is_job and self._has_peers()
+            self._give_up(message, Failed(why) if retries else Reject(why))
+
+    def _has_peers(self) -> bool:
+        services: list[bytes] = []
+        visit = VisitAgent(lambda _, __, ___, service: services.append(service))
+        with contextlib.suppress(Closed), self._agent as agent:
+            load_agents().dist_agent_list_agents(agent, _LIST_TIMEOUT_MS, visit, None)
+        return services.count(self.request.name.encode()) > 1
 
     def _give_up(self, message: ctypes.c_void_p, error: BaseException) -> None:
         """If this fails, the release of the message gives it back."""

@@ -63,7 +63,7 @@ class Dispatcher(Runner):
             while left:
                 message = Handle("message", library.dist_agent_release, self.agent)
                 message.pointer.value = left.pop()
-                deliveries.append(Delivery(message))
+                deliveries.append(Delivery(self.agent, message))
         except BaseException:  # the agent was closed meanwhile
             for pointer in left:
                 library.dist_agent_release(pointer)

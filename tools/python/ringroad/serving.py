@@ -49,7 +49,7 @@ class _Threads(Runner):
 
     def work(self) -> None:
         while message := receive(self.agent, self.source, math.inf):
-            self._handle(Delivery(message))
+            self._handle(Delivery(self.agent, message))
 
     def _handle(self, delivery: Delivery) -> None:
         self.running.add(delivery)
