@@ -158,6 +158,8 @@ void Agent::on_note(const Address& sender, std::uint32_t type, const Note& note)
   } else if (note.type == Note::Type::kCall ||
              (note.type >= Note::Type::kAbandon && note.type <= Note::Type::kAskIdle)) {
     on_note_to_service(sender, note);
+  } else if (note.type == Note::Type::kAskArrived) {
+    answer_whether_arrived(sender, note);
   } else if (note.type == Note::Type::kIdle) {
     move_calls(*this, std::string(text_in(note.name)), sender, note.part);
   } else if (const auto call = calls.find(note.number); call != calls.end()) {
@@ -177,7 +179,22 @@ void Agent::on_note_to_service(const Address& caller, const Note& note) {
   }
 }
 
+// A reply that was confirmed has reached the caller before this answer. One that was given up has
+// not, so then only silence is safe.
+void Agent::answer_whether_arrived(const Address& caller, const Note& question) {
+  Note answer{.type = Note::Type::kDequeued, .number = question.number, .name = question.name};
+  if (const auto open = open_calls.find({caller, question.number}); open != open_calls.end()) {
+    const Message& call = *open->second.message;
+    if (call.is_known_queued && call.source == nullptr) answer.type = Note::Type::kQueued;
+  } else if (!reliable_sender_.is_sending(caller, question.number)) {
+    if (reliable_sender_.may_have_lost(caller)) return;
+    answer.type = Note::Type::kRecalled;
+  }
+  tell(caller, answer);
+}
+
 void Agent::tell(const Address& to, const Note& note) {
+  if (note.number != 0) return reliable_sender_.send(to, note.number, encode_note(note));
   if (line_.courier().room(to, line_.now()) != Room::kNone) (void)line_.send(to, encode_note(note));
 }
 
@@ -195,6 +212,7 @@ void Agent::on_directory(std::string_view key, const Address& address, bool came
 
 void Agent::on_outcome(std::uint64_t token, dist_net_outcome_t outcome) {
   if (const auto call = calls.find(token); call != calls.end()) call->second->on_outcome(outcome);
+  reliable_sender_.on_outcome(token, outcome);
 }
 
 }  // namespace ringroad::agent

@@ -12,6 +12,7 @@
 
 #include "consensus/agent/appender.h"
 #include "consensus/agent/live.h"
+#include "consensus/agent/reliable_sender.h"
 
 namespace ringroad::agent {
 
@@ -57,7 +58,8 @@ struct MessageState {
   std::uint64_t call = 0, results = 0;
   Nanos deadline = kNever;
   mutable std::uint32_t parts = 0;  // of the reply, so far
-  bool is_known_queued = false;     // to its caller
+  mutable bool has_lost_part = false;
+  bool is_known_queued = false;  // to its caller
   Hold hold;
   bool is_reserved = false;        // it uses no attempt yet, so the program must not get it
   std::uint64_t start_report = 0;  // it starts when the cluster has confirmed this report
@@ -262,10 +264,11 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   Presence& presence() { return presence_; }
   Appenders& appenders() { return appenders_; }
   LivePublisher& live() { return live_; }
+  ReliableSender& reliable_sender() { return reliable_sender_; }
   const std::string& name() const { return presence_.name(); }
   // With the agent's name and address.
   Buffer encode_note(Note note) const;
-  // Sends a short note that may be lost.
+  // Sends a short note. One about a call is sent until it arrives; others may be lost.
   void tell(const Address& to, const Note& note);
   // With the agent's name and the time.
   Entry new_entry(std::uint64_t id = 0) const;
@@ -301,6 +304,7 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   MessagePointer spare_message();
   void on_directory(std::string_view key, const Address& address, bool came);
   void on_note_to_service(const Address& caller, const Note& note);
+  void answer_whether_arrived(const Address& caller, const Note& question);
 
   bool is_lazy_ = false;
   const std::unique_ptr<Line> owned_line_;
@@ -308,6 +312,7 @@ class Agent final : public std::enable_shared_from_this<Agent>, private Line::Li
   Directory directory_;
   Presence presence_;
   Appenders appenders_{line_};
+  ReliableSender reliable_sender_{line_};
   LivePublisher live_{line_, directory_, presence_.name()};
   std::vector<MessagePointer> spare_messages_;
 };

@@ -5,6 +5,11 @@
 // caller asks all servers to say when they are idle (kAskIdle, kIdle). It then takes calls back
 // (kRecall, kRecalled), and sends them there. So a call's data travels again only to an idle
 // server.
+//
+// A link may break with notes in flight. Replies are sent again (reliable_sender.h), and the caller
+// puts their parts in order. A call is not: its caller asks whether it has arrived (kAskArrived),
+// and gets kRecalled if it has not. Each sending of a call has a new number, so that a repeated
+// answer to an earlier one has no effect.
 #include <algorithm>
 #include <utility>
 
@@ -23,6 +28,13 @@ constexpr Nanos kBusyTime = seconds(1);
 constexpr std::size_t kServedNamesMax = 4096;
 // A caller without a lease takes one for a longer call, so that its callee learns of its death.
 constexpr Nanos kLeaseDelay = milliseconds(100);
+// Agents attach again so soon after their node has restarted.
+constexpr Nanos kAttachTime = milliseconds(500);
+// Releases before 0.5.0 do not answer kAskArrived.
+constexpr int kQuestionsMax = 10;
+constexpr Nanos kQuestionPause = milliseconds(200);
+
+constexpr std::string_view kPartLost = "a part of the reply was lost with the link";
 
 Servers& servers_of(Agent& agent, const std::string& name) {
   if (const auto known = agent.servers.find(name); known != agent.servers.end())
@@ -92,7 +104,8 @@ class Call final : public Source {
     agent().calls[number_] = this;
     const auto time_out = [this] {
       set_queued(false);
-      if (has_lost_link_ && callee_.first.empty()) return end(DIST_AGENT_NO_RECEIVER, nobody());
+      if ((has_lost_link_ || unattached_since_ != kNever) && callee_.first.empty())
+        return end(DIST_AGENT_NO_RECEIVER, nobody());
       end(DIST_AGENT_TIMEOUT, name_ + " did not reply in time");
     };
     if (deadline_ <= agent().line().now()) return time_out();
@@ -108,31 +121,26 @@ class Call final : public Source {
 
   void on_note(const Address& from, const Note& note) override {
     if (has_ended() || from != callee_.second) return;
+    has_arrived_ = true;
     set_queued(note.type == Note::Type::kQueued);
     if (note.type == Note::Type::kQueued || note.type == Note::Type::kDequeued) return;
     if (note.type == Note::Type::kNotServed) return try_another();
-    if (note.type == Note::Type::kRecalled) {
-      callee_ = {};
-      return send();
-    }
-    if (queued_bytes() > kUnreadPartsBytesMax) return fail_with("256 MiB of parts were not read");
-    const bool is_part = note.type == Note::Type::kPart;
-    const dist_agent_kind_t kind = is_part                           ? DIST_AGENT_PART
+    if (note.type == Note::Type::kRecalled) return send_again();
+    if (queued_bytes() + early_bytes_ > kUnreadPartsBytesMax)
+      return fail_with("256 MiB of parts were not read");
+    const dist_agent_kind_t kind = note.type == Note::Type::kPart    ? DIST_AGENT_PART
                                    : note.type == Note::Type::kReply ? DIST_AGENT_REPLY
                                                                      : DIST_AGENT_FAILURE;
-    if (kind != DIST_AGENT_FAILURE && note.part != parts_++) {
-      return fail_with("a part of the reply was lost with the link");
-    }
-    push(agent().make_message(kind, name_, text_in(note.sender), note.data));
-    is_answered_ = !is_part;
-    if (is_answered_) end(DIST_AGENT_INVALID_ARGUMENT, "the call has ended");
+    on_part(agent().make_message(kind, name_, text_in(note.sender), note.data), note);
   }
 
   void on_outcome(dist_net_outcome_t outcome) override {
     if (has_ended() || outcome == DIST_NET_DELIVERED) return;
+    if (outcome == DIST_NET_UNKNOWN) return ask_whether_arrived(number_, kQuestionsMax);
     has_lost_link_ |= outcome == DIST_NET_NOT_SENT;
-    if (outcome != DIST_NET_UNKNOWN) return try_another();
-    fail_with("the link failed, and the call may have been done");
+    if (outcome == DIST_NET_NO_RECEIVER)
+      unattached_since_ = std::min(unattached_since_, agent().line().now());
+    try_another();
   }
 
   // Its reply may still be on its way.
@@ -145,18 +153,67 @@ class Call final : public Source {
   }
 
   std::string nobody() const {
-    return tried_.empty() && !has_lost_link_
+    return tried_.empty() && !has_lost_link_ && unattached_since_ == kNever
                ? "no agent has or serves the name " + name_ + "; next: ringroad agent list"
                : "no agent takes calls to " + name_ +
                      ": those that should are gone, cut off, or do not serve it";
   }
 
  private:
+  // The note's `time_left` says how long its sender repeats the parts before it.
+  void on_part(MessagePointer part, const Note& note) {
+    const bool is_repeated = note.time_left > Nanos{};
+    if (note.part == parts_ || (part->kind == DIST_AGENT_FAILURE && !is_repeated)) {
+      deliver(std::move(part));
+    } else if (note.part > parts_ && !is_repeated) {
+      fail_with(kPartLost);
+    } else if (note.part > parts_ && !early_.contains(note.part)) {
+      if (early_.empty()) fail_unless_it_comes(note.time_left);
+      early_bytes_ += sizeof(Message) + part->size;
+      early_.emplace(note.part, std::move(part));
+    }
+    while (!has_ended() && !early_.empty() && early_.begin()->first == parts_) {
+      early_bytes_ -= sizeof(Message) + early_.begin()->second->size;
+      deliver(std::move(early_.extract(early_.begin()).mapped()));
+    }
+  }
+
+  void deliver(MessagePointer part) {
+    ++parts_;
+    is_answered_ = part->kind != DIST_AGENT_PART;
+    push(std::move(part));
+    if (is_answered_) end(DIST_AGENT_INVALID_ARGUMENT, "the call has ended");
+  }
+
+  void fail_unless_it_comes(Nanos timeout) {
+    Line& line = agent().line();
+    line.cancel(gap_timer_);
+    gap_timer_ = line.at(line.now() + timeout, [this, timeout, missing = parts_] {
+      if (parts_ == missing) return fail_with(kPartLost);
+      if (!early_.empty()) fail_unless_it_comes(timeout);
+    });
+  }
+
+  // Only questions that leave this node count, since the link may be down for a restart.
+  void ask_whether_arrived(std::uint64_t number, int questions_left) {
+    if (has_ended() || has_arrived_ || number != number_) return;
+    if (questions_left == 0) return fail_with("the link failed, and the call may have been done");
+    Line& line = agent().line();
+    const Buffer question = agent().encode_note(
+        {.type = Note::Type::kAskArrived, .number = number_, .name = bytes_in(name_)});
+    if (line.send(callee_.second, question) == DIST_NET_SUCCESS) --questions_left;
+    line.later(kQuestionPause + line.write_time(), [call = self<Call>(), number, questions_left] {
+      call->ask_whether_arrived(number, questions_left);
+    });
+  }
+
   void send() {
     while (!has_ended()) {
       const auto callee = choose(true);
       // Its node may be restarting. Otherwise its lease will end.
-      if (!callee && has_lost_link_ && !tried_.empty()) {
+      const bool may_attach =
+          unattached_since_ != kNever && agent().line().now() - unattached_since_ < kAttachTime;
+      if (!callee && (has_lost_link_ || may_attach) && !tried_.empty()) {
         tried_.clear();
         return agent().line().later(Line::kRetryPause, [call = self<Call>()] { call->send(); });
       }
@@ -199,7 +256,16 @@ class Call final : public Source {
   }
 
   void try_another() {
-    tried_.insert(std::exchange(callee_, {}).second);
+    tried_.insert(callee_.second);
+    send_again();
+  }
+
+  void send_again() {
+    set_queued(false);
+    callee_ = {};
+    has_arrived_ = false;
+    agent().calls.erase(std::exchange(number_, ++agent().last_call));
+    agent().calls[number_] = this;
     send();
   }
 
@@ -217,18 +283,22 @@ class Call final : public Source {
                    {.type = Note::Type::kAbandon, .number = number_, .name = bytes_in(name_)});
     agent().calls.erase(number_);
     agent().line().cancel(timer_);
+    agent().line().cancel(gap_timer_);
   }
 
   const std::string name_;
   const Buffer data_;
   const Nanos deadline_;
-  const std::uint64_t number_;
-  Line::Timer timer_;
+  std::uint64_t number_;
+  Line::Timer timer_, gap_timer_;
+  Nanos unattached_since_ = kNever;  // a callee's node has first reported no receiver
   Callee callee_;
   std::set<Address> tried_;
   Address idle_server_;  // for which it was recalled
   std::uint32_t parts_ = 0;
-  bool is_queued_ = false, is_answered_ = false, has_lost_link_ = false;
+  std::map<std::uint32_t, MessagePointer> early_;  // parts behind a missing one
+  std::size_t early_bytes_ = 0;
+  bool is_queued_ = false, is_answered_ = false, has_lost_link_ = false, has_arrived_ = false;
 };
 
 }  // namespace

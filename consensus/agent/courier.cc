@@ -14,11 +14,7 @@ constexpr std::size_t kSoonBytes = 256 << 10, kNoneBytes = 8 << 20;  // of one q
 constexpr std::size_t kAllBytesMax = 256 << 20;  // of all queues, and of all notes that arrive
 constexpr std::size_t kPieceHeadBytes = 64;
 constexpr std::size_t kNoteBytesMax = kDataBytesMax + (1 << 17);
-
-bool must_wait(dist_net_error_t error, Nanos now, Nanos retries_until) {
-  const bool is_down = error == DIST_NET_DISCONNECTED || error == DIST_NET_NOT_CONNECTED;
-  return error == DIST_NET_WOULD_BLOCK || (is_down && now < retries_until);
-}
+constexpr std::uint64_t kTokenOfPiece = std::uint64_t{1} << 47;
 
 }  // namespace
 
@@ -37,18 +33,15 @@ Room Courier::room(const Address& to, Nanos now) const {
   return bytes < kNoneBytes ? Room::kFree : Room::kNone;
 }
 
-dist_net_error_t Courier::send(const Address& to, Bytes note, std::uint64_t token, Nanos now,
-                               Nanos retries_until) {
+dist_net_error_t Courier::send(const Address& to, Bytes note, std::uint64_t token, Nanos now) {
   if (note.size() <= bytes_max_ && !queues_.contains(to)) {
     const dist_net_error_t error = transmit_(to, note, token);
-    if (!must_wait(error, now, retries_until)) return error;
+    if (error != DIST_NET_WOULD_BLOCK) return error;
   }
   Queue& queue = queues_[to];
   if (queue.notes.empty()) queue.moved_at = now;
-  queue.notes.push_back({.note = {note.begin(), note.end()},
-                         .token = token,
-                         .serial = Nanos{++last_serial_},
-                         .retries_until = retries_until});
+  queue.notes.push_back(
+      {.note = {note.begin(), note.end()}, .token = token, .serial = Nanos{++last_serial_}});
   queue.bytes += note.size();
   queued_bytes_ += note.size();
   return DIST_NET_SUCCESS;
@@ -70,18 +63,31 @@ dist_net_error_t Courier::send_some(const Address& to, Waiting& waiting) {
                                   .sender = nameless,
                                   .data = part});
   }
-  const auto error = transmit_(to, message, part.size() == rest.size() ? waiting.token : 0);
+  const bool is_marked = waiting.token != 0 && part.size() < rest.size();
+  const auto error = transmit_(to, message, waiting.token | (is_marked ? kTokenOfPiece : 0));
   if (error == DIST_NET_SUCCESS) waiting.sent += part.size();
   return error;
 }
 
+// A receiver may attach, or a link come back, between two pieces.
+std::optional<dist_net_outcome_t> Courier::on_outcome(std::uint64_t token,
+                                                      dist_net_outcome_t outcome) {
+  if ((token & kTokenOfPiece) != 0) {
+    if (outcome != DIST_NET_DELIVERED) incomplete_.insert(token & ~kTokenOfPiece);
+    return std::nullopt;
+  }
+  const bool is_incomplete = incomplete_.erase(token) == 1;
+  return is_incomplete && outcome == DIST_NET_DELIVERED ? DIST_NET_UNKNOWN : outcome;
+}
+
 Nanos Courier::poll(Nanos now, std::vector<std::uint64_t>& unsent) {
+  unsent = std::exchange(dropped_, {});
   for (auto at = queues_.begin(); at != queues_.end();) {
     Queue& queue = at->second;
     while (!queue.notes.empty()) {
       Waiting& first = queue.notes.front();
       const dist_net_error_t error = send_some(at->first, first);
-      if (must_wait(error, now, first.retries_until)) break;
+      if (error == DIST_NET_WOULD_BLOCK) break;
       queue.moved_at = now;
       if (error == DIST_NET_SUCCESS && first.sent < first.note.size()) continue;
       if (error != DIST_NET_SUCCESS && first.token != 0) unsent.push_back(first.token);
@@ -102,6 +108,9 @@ bool Courier::is_busy(Nanos now) const {
 void Courier::on_gone(const Address& address, Nanos now) {
   const auto at = queues_.find(address);
   if (at == queues_.end() || is_moving(address, at->second, now)) return;
+  for (const Waiting& waiting : at->second.notes) {
+    if (waiting.token != 0) dropped_.push_back(waiting.token);
+  }
   queued_bytes_ -= at->second.bytes;
   queues_.erase(at);
 }

@@ -7,6 +7,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <set>
 
 #include "consensus/agent/formats.h"
 
@@ -39,10 +40,10 @@ class Courier {
     path_time_ = time;
   }
   Room room(const Address& to, Nanos now) const;
-  // Never DIST_NET_WOULD_BLOCK: ask room() before. The token goes with the last piece.
-  // Until `retries_until`, the note also waits for a dataplane or a link that is down.
-  dist_net_error_t send(const Address& to, Bytes note, std::uint64_t token, Nanos now,
-                        Nanos retries_until = {});
+  // Never DIST_NET_WOULD_BLOCK: ask room() before. Tokens are below 2^47.
+  dist_net_error_t send(const Address& to, Bytes note, std::uint64_t token, Nanos now);
+  // Turns the outcomes of messages into those of notes. None: it is of a piece before the last.
+  std::optional<dist_net_outcome_t> on_outcome(std::uint64_t token, dist_net_outcome_t outcome);
   // Sends what waits, and returns when to do so again. `unsent` gets the tokens of lost notes.
   Nanos poll(Nanos now, std::vector<std::uint64_t>& unsent);
   // Whether something waits for a receiver that reads.
@@ -61,7 +62,6 @@ class Courier {
     std::uint64_t token = 0;
     std::size_t sent = 0;
     Nanos serial = {};  // tells its pieces from those of others
-    Nanos retries_until = {};
   };
   struct Arriving {
     Nanos serial;
@@ -86,6 +86,8 @@ class Courier {
   std::size_t queued_bytes_ = 0, arrived_bytes_ = 0;
   std::map<Way, Arriving> arriving_;
   std::int64_t last_serial_ = 0;
+  std::set<std::uint64_t> incomplete_;  // the tokens of notes of which a piece may be lost
+  std::vector<std::uint64_t> dropped_;  // by on_gone()
 };
 
 }  // namespace ringroad::agent

@@ -61,7 +61,7 @@ bool is_usual_name(std::string_view name) {
 template <typename C, Coded<Note> N>
 void code(C& c, N& n) {
   code_version(c);
-  code_enum(c, n.type, 14);
+  code_enum(c, n.type, 15);
   c.template size<std::uint8_t>(n.name, kNameBytesMax);
   c.template size<std::uint8_t>(n.sender, kNameBytesMax);
   c.number(n.reply_type);

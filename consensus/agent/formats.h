@@ -61,12 +61,14 @@ struct Note {
     kDequeued,
     kRecalled,
     kIdle,  // `part`: handlers
+    // To a callee:
+    kAskArrived,
   };
 
   Type type = Type::kCall;
   std::uint32_t reply_type = 0;  // the message type of its sender
   std::uint64_t number = 0;      // of the call; of a piece: the whole note's size
-  Nanos time_left = {};          // of a call; of a piece: its note's serial number
+  Nanos time_left = {};          // of a call; of a reply: for retries; of a piece: a serial
   std::uint32_t part = 0;        // of a reply: how many came before; of a piece: bytes
   Bytes name = {}, sender = {}, data = {};
 };

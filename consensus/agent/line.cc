@@ -157,7 +157,7 @@ void Line::run_timers(Nanos now) {
 Nanos Line::end_pass(Nanos now) {
   std::vector<std::uint64_t> unsent;
   const Nanos send_at = courier_->poll(now, unsent);
-  for (const std::uint64_t token : unsent) listener_->on_outcome(token, DIST_NET_NOT_SENT);
+  for (const std::uint64_t token : unsent) on_outcome(token, DIST_NET_NOT_SENT);
   answered_.notify_all();
   return std::min({client_.next_deadline(), timers_.empty() ? kNever : timers_.begin()->first.first,
                    unsent.empty() ? send_at : now});
@@ -255,23 +255,19 @@ void Line::interrupt() {
 // ---- notes ----
 
 dist_net_error_t Line::send(const Address& to, Bytes note, std::uint64_t token) {
-  return is_attached_ ? post(to, note, token, {}) : DIST_NET_DISCONNECTED;
-}
-
-dist_net_error_t Line::post(const Address& to, Bytes note, std::uint64_t token,
-                            Nanos retries_until) {
+  if (!is_attached_) return DIST_NET_DISCONNECTED;
   const Nanos now = this->now();
-  const dist_net_error_t error = courier_->send(to, note, token, now, retries_until);
+  const dist_net_error_t error = courier_->send(to, note, token, now);
   if (courier_->is_busy(now)) wake_before(now + kSendPause);
   return error;
 }
 
-dist_net_error_t Line::send(const Address& to, Bytes note, Nanos deadline, Nanos retries_until) {
+bool Line::await_space(const Address& to, Nanos deadline) {
   for (Nanos now = this->now(); courier_->room(to, now) != Room::kFree; now = this->now()) {
-    if (now >= deadline || is_stopped_) return DIST_NET_WOULD_BLOCK;
+    if (now >= deadline || is_stopped_) return false;
     give_way();
   }
-  return post(to, note, 0, retries_until);
+  return true;
 }
 
 }  // namespace ringroad::agent

@@ -126,8 +126,8 @@ class Line {
   Courier& courier() { return *courier_; }
   // As Courier::send(). With a token, the listener gets the outcome.
   dist_net_error_t send(const Address& to, Bytes note, std::uint64_t token = 0);
-  // Waits for room until `deadline`. The courier keeps the note while a node restarts.
-  dist_net_error_t send(const Address& to, Bytes note, Nanos deadline, Nanos retries_until);
+  // False: the courier has no space for that receiver by `deadline`.
+  bool await_space(const Address& to, Nanos deadline);
   // False while the node's dataplane is gone.
   bool is_attached() const { return is_attached_; }
   // Lets others run for a moment, while a receiver catches up.
@@ -154,7 +154,8 @@ class Line {
   void run_timers(Nanos now);
   void on_message(raft_node_id_t node, std::uint32_t type, Bytes payload);
   void on_outcome(std::uint64_t token, dist_net_outcome_t outcome) {
-    listener_->on_outcome(token, outcome);
+    if (const auto of_note = courier_->on_outcome(token, outcome))
+      listener_->on_outcome(token, *of_note);
   }
   void on_end(const RegistryEnd& end);
   // Returns when the next pass is due.
@@ -175,7 +176,6 @@ class Line {
   };
 
   void on_write_time(Nanos time);
-  dist_net_error_t post(const Address& to, Bytes note, std::uint64_t token, Nanos retries_until);
 
   Listener* listener_ = nullptr;
   Address address_;

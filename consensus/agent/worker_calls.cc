@@ -10,8 +10,8 @@ namespace ringroad::agent {
 namespace {
 
 constexpr std::size_t kWaitingCallsBytesMax = 64 << 20;
-// For room to reply, and for a node that restarts, if the call has as much time left.
-constexpr Nanos kReplyPatience = seconds(5), kReplyRetryTime = seconds(120);
+// For space to reply, if the call has as much time left.
+constexpr Nanos kReplyPatience = seconds(5);
 // A call that is over sooner costs no further note, and no copy of the directory.
 constexpr Nanos kQuickCall = milliseconds(20);
 constexpr std::size_t kIdleAskersMax = 65'536;
@@ -87,22 +87,29 @@ void Worker::tell_idle() {
 
 dist_agent_error_t Worker::reply(const Message& call, Note::Type type, Bytes data) {
   call.is_answered = type != Note::Type::kPart;
-  if (call.is_answered) close_call(call);
-  const Buffer note = agent().encode_note({.type = type,
-                                           .number = call.call,
-                                           .part = call.parts++,
-                                           .name = bytes_in(service_),
-                                           .data = data});
+  const std::uint32_t part = call.parts++;
   const Nanos now = line().now(), deadline = call.is_revoked ? now : call.deadline;
-  const dist_net_error_t error =
-      line().send(call.caller, note, std::min(deadline, now + kReplyPatience),
-                  std::min(deadline, now + kReplyRetryTime));
-  if (error == DIST_NET_SUCCESS) return DIST_AGENT_OK;
+  const bool has_space = line().await_space(call.caller, std::min(deadline, now + kReplyPatience));
+  // A caller that lost its lease may still wait, so it gets at least the end of the call.
+  if (has_space || call.is_answered) {
+    const bool is_whole = has_space && !call.is_revoked && !call.has_lost_part;
+    const Note::Type sent = has_space ? type : Note::Type::kFailure;
+    agent().reliable_sender().send(
+        call.caller, call.call,
+        agent().encode_note({.type = sent,
+                             .number = call.call,
+                             .time_left = is_whole ? ReliableSender::kRetryTime : Nanos{},
+                             .part = part,
+                             .name = bytes_in(service_),
+                             .data = has_space ? data : bytes_in("the caller did not read")}),
+        call.is_answered ? call.deadline : deadline);
+  }
+  // Only now, or a question during the wait would be answered with "it never arrived".
+  if (call.is_answered) close_call(call);
+  if (has_space) return DIST_AGENT_OK;
+  call.has_lost_part = true;
   return fail(DIST_AGENT_NO_RECEIVER,
-              join("the reply does not reach ", call.sender, ": ",
-                   error == DIST_NET_WOULD_BLOCK    ? "it does not read"
-                   : error == DIST_NET_DISCONNECTED ? "this node's dataplane is gone"
-                                                    : "there is no link to its node"));
+              join("the reply does not reach ", call.sender, ": it does not read"));
 }
 
 }  // namespace ringroad::agent

@@ -90,6 +90,36 @@ class Hanging:
         return request.data
 
 
+# Keeps streamed calls without a timeout in flight, to a server on the next node.
+CALLS_UNTIL_SIGNAL = """
+    import signal
+    async def main():
+        stop, runs = asyncio.Event(), set()
+        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
+        server, me = ringroad.AsyncAgent(node={node} % 3 + 1), ringroad.AsyncAgent(node={node})
+        async with server, me:
+            @server.serve("parts{node}", workers=8)
+            async def parts(request):
+                assert request.data not in runs
+                runs.add(request.data)
+                for part in range(10):
+                    request.reply_part(str(part))
+                    await asyncio.sleep(0.002)
+                return request.data
+            async def call(data):
+                got = [part async for part in me.call_parts("parts{node}", data, timeout=None)]
+                assert got == [b"%d" % part for part in range(10)] + [data], got
+            async def keep_calling(task):
+                while not stop.is_set():
+                    await call(b"%d %d" % (task, len(runs)))
+            await call(b"first")
+            print("ready", flush=True)
+            await asyncio.gather(*map(keep_calling, range(8)))
+        print("each ran once")
+    asyncio.run(main())
+"""
+
+
 def test_the_example_outlasts_a_killed_planner_and_a_rolling_restart(scene: harness.Scene) -> None:
     """It comes first, because it needs its own deployment with the default timers."""
     use_client(scene)
@@ -102,7 +132,11 @@ def test_the_example_outlasts_a_killed_planner_and_a_rolling_restart(scene: harn
         killed.kill()
         planner = example(scene, "models", 2, "plan")
         planner.wait_until(lambda: planner.out, "the second planner")
+        callers = [script(scene, CALLS_UNTIL_SIGNAL.format(node=node)) for node in (1, 2, 3)]
         session.succeed("restart", "--rolling")
+        for caller in callers:
+            caller.end(LONG)
+            assert caller.out == ["ready", "each ran once"] and not caller.err, caller.tail()
         assert planner.finish(3 * LONG) == 0, planner.tail()
         assert sorted(planner.out) == sorted(f"{step} answer to {step}" for step in range(200)), (
             planner.out)

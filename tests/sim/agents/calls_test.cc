@@ -117,6 +117,55 @@ TEST(Calls, NeverWaitWhileAHandlerIsIdle) {
   }
 }
 
+// Each call's data is its number and padding. The handler returns it in three parts.
+TEST(Calls, RunOnceAndGetAllPartsInOrderWhileLinksBreak) {
+  for (std::uint64_t seed = 1; seed <= 5; ++seed) {
+    SCOPED_TRACE(seed);
+    Team team(seed);
+    std::multiset<int> runs;
+    for (const char* name : {"a", "b"}) {
+      team.hire(name, [&](const Message& one) {
+        runs.insert(std::stoi(std::string(one.text())));
+        for (const char* part : {"0", "1"})
+          EXPECT_EQ(one.source->answer(one, Note::Type::kPart, bytes_in(part)), DIST_AGENT_OK);
+        return Plan{milliseconds(team.prng.below(team.prng.below(20) == 0 ? 1000 : 5))};
+      });
+    }
+    team.message_faults_percent = 15;
+    std::vector<std::string> sent;
+    std::vector<Call> calls(200);
+    for (Call& one : calls) {
+      sent.push_back(
+          std::to_string(sent.size()).append(team.prng.below(20) == 0 ? 200'000 : 0, '.'));
+      ASSERT_EQ(begin_call(*team.boss, "work", bytes_in(sent.back()), team.soon(), one),
+                DIST_AGENT_OK);
+      team.run_for(milliseconds(team.prng.below(20)));
+    }
+    for (std::size_t i = 0; i < calls.size(); ++i) {
+      for (const std::string& expected : {std::string("0"), std::string("1"), sent[i]}) {
+        MessagePointer part;
+        ASSERT_EQ(calls[i]->next(team.soon(), part), DIST_AGENT_OK) << last_error();
+        ASSERT_TRUE(part->text() == expected) << part->text().substr(0, 100);
+      }
+    }
+    team.run_for(seconds(5));
+    EXPECT_EQ(runs.size(), calls.size());
+  }
+}
+
+TEST(Calls, GetTheirReplyAfterAnOutageAsLongAsARestart) {
+  Team team;
+  team.hire("only", always({seconds(1)}));
+  const Call one = call(team, *team.boss);
+  team.run_for(milliseconds(500));
+  team.message_faults_percent = 100;
+  team.run_for(seconds(120));
+  team.message_faults_percent = 0;
+  MessagePointer reply;
+  ASSERT_EQ(one->next(team.now() + seconds(3), reply), DIST_AGENT_OK);
+  EXPECT_EQ(reply->kind, DIST_AGENT_REPLY);
+}
+
 TEST(Calls, AreRevokedWhenTheCallerLeaves) {
   enum class How : std::uint8_t { kClosesCall, kClosesAgent, kTimesOut, kIsKilled };
   for (const How how : {How::kClosesCall, How::kClosesAgent, How::kTimesOut, How::kIsKilled}) {

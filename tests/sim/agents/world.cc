@@ -31,6 +31,7 @@ class SimulatedLine final : public Line {
     }
     for (const auto& [node, note] : std::exchange(notes_, {}))
       on_message(node, address().type, note);
+    for (const auto& [token, outcome] : std::exchange(outcomes_, {})) on_outcome(token, outcome);
     client_.on_time(now());
     while (const auto end = client_.poll_end()) on_end(*end);
     if (is_attached_) send_requests();
@@ -57,9 +58,17 @@ class SimulatedLine final : public Line {
   void wake_before(Nanos) override {}
   void on_request(Nanos) override {}
   bool bind_shared(std::uint32_t, bool) override { return false; }
-  dist_net_error_t transmit(const Address& to, Bytes note, std::uint64_t) override {
-    of(*world_.agents_.at(to.type - kAgentTypeFirst))
-        .notes_.emplace_back(own_node(), Buffer(note.begin(), note.end()));
+  dist_net_error_t transmit(const Address& to, Bytes note, std::uint64_t token) override {
+    constexpr std::array kFaults = {DIST_NET_NOT_SENT, DIST_NET_NO_RECEIVER, DIST_NET_UNKNOWN};
+    const std::uint32_t percent = world_.message_faults_percent;
+    const bool fails = percent != 0 && world_.prng.below(100) < percent;
+    if (fails && world_.prng.below(4) == 0) return DIST_NET_NOT_CONNECTED;
+    const auto outcome = fails ? kFaults[world_.prng.below(kFaults.size())] : DIST_NET_DELIVERED;
+    if (token != 0) outcomes_.emplace_back(token, outcome);
+    if (!fails || (outcome == DIST_NET_UNKNOWN && world_.prng.below(2) == 0)) {
+      of(*world_.agents_.at(to.type - kAgentTypeFirst))
+          .notes_.emplace_back(own_node(), Buffer(note.begin(), note.end()));
+    }
     return DIST_NET_SUCCESS;
   }
 
@@ -117,6 +126,7 @@ class SimulatedLine final : public Line {
   World& world_;
   std::map<std::uint64_t, InFlight> in_flight_;
   std::vector<std::pair<raft_node_id_t, Buffer>> notes_;
+  std::vector<std::pair<std::uint64_t, dist_net_outcome_t>> outcomes_;
 };
 
 consensus::ReplicaCluster::Path random_path(std::uint64_t seed) {

@@ -44,7 +44,8 @@ class World {
 
   consensus::StreamCluster cluster;
   Prng prng;
-  bool names_programs = false;  // as a real node does, so that leases have a holder
+  bool names_programs = false;               // as a real node does, so that leases have a holder
+  std::uint32_t message_faults_percent = 0;  // as when links break and nodes restart
 
  private:
   friend class SimulatedLine;
