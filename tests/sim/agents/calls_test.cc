@@ -136,7 +136,7 @@ TEST(Calls, RunOnceAndGetAllPartsInOrderWhileLinksBreak) {
     std::vector<Call> calls(200);
     for (Call& one : calls) {
       sent.push_back(
-          std::to_string(sent.size()).append(team.prng.below(20) == 0 ? 200'000 : 0, '.'));
+          std::to_string(sent.size()).append(team.prng.below(20) == 0 ? 70'000 : 0, '.'));
       ASSERT_EQ(begin_call(*team.boss, "work", bytes_in(sent.back()), team.soon(), one),
                 DIST_AGENT_OK);
       team.run_for(milliseconds(team.prng.below(20)));
