@@ -85,7 +85,9 @@ void Agent::close() {
   live_.end_gathering();
   while (!sources.empty()) std::shared_ptr(*sources.begin())->close();
   if (presence_.is_named() || is_lazy_) {
-    line_.finish_questions(line_.now() + kClosePatience + line_.write_time() * kWritesToClose);
+    reliable_sender_.retry_now();
+    line_.finish_questions(line_.now() + kClosePatience + line_.write_time() * kWritesToClose,
+                           [this] { return reliable_sender_.awaits_outcomes(); });
   }
   const bool has_lease = presence_.lease() != machine::kNoLease;
   presence_.leave();
@@ -187,7 +189,7 @@ void Agent::answer_whether_arrived(const Address& caller, const Note& question) 
     const Message& call = *open->second.message;
     if (call.is_known_queued && call.source == nullptr) answer.type = Note::Type::kQueued;
   } else if (!reliable_sender_.is_sending(caller, question.number)) {
-    if (reliable_sender_.may_have_lost(caller)) return;
+    if (reliable_sender_.may_have_lost(caller, question.number)) return;
     answer.type = Note::Type::kRecalled;
   }
   tell(caller, answer);

@@ -91,10 +91,10 @@ void Line::begin(const Address& address, std::size_t message_bytes_max) {
   ask_for_rights();
 }
 
-void Line::finish_questions(Nanos deadline) {
-  await(answered_, deadline, [this] {
+void Line::finish_questions(Nanos deadline, const std::function<bool()>& is_busy) {
+  await(answered_, deadline, [&] {
     return !is_attached_ ||
-           (!courier_->is_busy(now()) &&
+           (!courier_->is_busy(now()) && !(is_busy && is_busy()) &&
             std::ranges::all_of(asked_, [](const auto& one) { return one.second.waits; }));
   });
 }
@@ -262,9 +262,9 @@ dist_net_error_t Line::send(const Address& to, Bytes note, std::uint64_t token) 
   return error;
 }
 
-bool Line::await_space(const Address& to, Nanos deadline) {
-  for (Nanos now = this->now(); courier_->room(to, now) != Room::kFree; now = this->now()) {
-    if (now >= deadline || is_stopped_) return false;
+bool Line::await_space(Nanos deadline, const std::function<bool()>& has_space) {
+  while (!has_space()) {
+    if (now() >= deadline || is_stopped_) return false;
     give_way();
   }
   return true;

@@ -77,7 +77,8 @@ class Line {
 
   void set_listener(Listener& listener) { listener_ = &listener; }
   // Waits until `deadline` for the requests in flight, except for those that wait for news.
-  void finish_questions(Nanos deadline);
+  // It also waits while `is_busy()`.
+  void finish_questions(Nanos deadline, const std::function<bool()>& is_busy = nullptr);
 
   // How often the cluster was restored from a backup while this line was open.
   std::uint32_t restores() const { return client_.restores(); }
@@ -126,8 +127,8 @@ class Line {
   Courier& courier() { return *courier_; }
   // As Courier::send(). With a token, the listener gets the outcome.
   dist_net_error_t send(const Address& to, Bytes note, std::uint64_t token = 0);
-  // False: the courier has no space for that receiver by `deadline`.
-  bool await_space(const Address& to, Nanos deadline);
+  // False: there is none by `deadline`.
+  bool await_space(Nanos deadline, const std::function<bool()>& has_space);
   // False while the node's dataplane is gone.
   bool is_attached() const { return is_attached_; }
   // Lets others run for a moment, while a receiver catches up.

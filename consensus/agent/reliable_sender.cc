@@ -2,49 +2,73 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 namespace ringroad::agent {
 
 namespace {
 
-constexpr std::size_t kPendingBytesMax = 256 << 20, kEntryBytes = 256;
-constexpr std::size_t kReceiversWithLossesMax = 65'536;  // from then on, all count as such
+constexpr std::size_t kPendingBytesMax = 256 << 20, kCallBytesMax = 8 << 20, kEntryBytes = 256;
+constexpr std::size_t kLossesMax = 65'536;  // from then on, any note may be lost
 constexpr Nanos kPauseMin = milliseconds(20), kPauseMax = seconds(2);
 
 }  // namespace
 
 void ReliableSender::send(const Address& to, std::uint64_t call, Buffer note, Nanos deadline) {
-  if (bytes_ > kPendingBytesMax) {
-    (void)line_.send(to, note);
-    return record_loss(to);
-  }
   const Nanos now = line_.now();
+  if (bytes_ > kPendingBytesMax) {
+    if (line_.courier().room(to, now) != Room::kNone) (void)line_.send(to, note);
+    return record_loss({to, call});
+  }
   bytes_ += note.size() + kEntryBytes;
-  transmit(pending_.emplace_hint(
-      pending_.end(), ++last_token_,
-      Pending{to, call, std::move(note), now, std::min(deadline, now + kRetryTime)}));
+  transmit(pending_.emplace_hint(pending_.end(), ++last_token_,
+                                 Pending{{to, call}, std::move(note), now, deadline}));
 }
 
 void ReliableSender::transmit(Map::iterator at) {
-  if (line_.send(at->second.to, at->second.note, at->first) != DIST_NET_SUCCESS) retry_later(at);
+  const Pending& pending = at->second;
+  if (retries_.contains(pending.key) ||
+      line_.send(pending.key.first, pending.note, at->first) != DIST_NET_SUCCESS) {
+    return retry_later(at);
+  }
+  ++in_flight_;
 }
 
-// Invariant: a pending note waits either for its outcome or for one timer.
 void ReliableSender::on_outcome(std::uint64_t token, dist_net_outcome_t outcome) {
   const auto at = pending_.find(token);
   if (at == pending_.end()) return;
+  --in_flight_;
   outcome == DIST_NET_DELIVERED ? erase(at) : retry_later(at);
 }
 
 // The pause grows with the note's age, so a receiver that has died costs few attempts.
 void ReliableSender::retry_later(Map::iterator at) {
-  const Nanos now = line_.now();
-  if (now >= at->second.deadline) {
-    record_loss(at->second.to);
+  const Pending& pending = at->second;
+  const Nanos now = line_.now(), age = now - pending.first_sent_at;
+  if (now >= pending.deadline || age >= kRetryTime) {
+    if (now < pending.deadline) record_loss(pending.key);
     return erase(at);
   }
-  line_.later(std::clamp((now - at->second.first_sent_at) / 4, kPauseMin, kPauseMax),
-              [this, at] { transmit(at); });
+  Retry& next = retries_[pending.key];
+  if (next.tokens.empty()) {
+    next.timer = line_.at(now + std::clamp(age / 4, kPauseMin, kPauseMax),
+                          [this, key = pending.key] { retry(key); });
+  }
+  next.tokens.insert(at->first);
+  next.bytes += pending.note.size() + kEntryBytes;
+}
+
+void ReliableSender::retry(const Key& key) {
+  const auto due = retries_.extract(key);
+  line_.cancel(due.mapped().timer);
+  for (const std::uint64_t token : due.mapped().tokens) transmit(pending_.find(token));
+}
+
+void ReliableSender::retry_now() {
+  std::vector<Key> keys;
+  keys.reserve(retries_.size());
+  for (const auto& one : retries_) keys.push_back(one.first);
+  for (const Key& key : keys) retry(key);
 }
 
 void ReliableSender::erase(Map::iterator at) {
@@ -52,17 +76,23 @@ void ReliableSender::erase(Map::iterator at) {
   pending_.erase(at);
 }
 
-void ReliableSender::record_loss(const Address& to) {
-  if (with_losses_.size() < kReceiversWithLossesMax) with_losses_.insert(to);
+void ReliableSender::record_loss(const Key& key) {
+  if (losses_.size() < kLossesMax) losses_.insert(key);
 }
 
 bool ReliableSender::is_sending(const Address& to, std::uint64_t call) const {
-  return std::ranges::any_of(
-      pending_, [&](const auto& one) { return one.second.call == call && one.second.to == to; });
+  return std::ranges::any_of(pending_,
+                             [&](const auto& one) { return one.second.key == Key{to, call}; });
 }
 
-bool ReliableSender::may_have_lost(const Address& to) const {
-  return with_losses_.size() == kReceiversWithLossesMax || with_losses_.contains(to);
+bool ReliableSender::may_have_lost(const Address& to, std::uint64_t call) const {
+  return losses_.size() == kLossesMax || losses_.contains({to, call});
+}
+
+bool ReliableSender::has_space(const Address& to, std::uint64_t call) const {
+  const auto at = retries_.find({to, call});
+  return at == retries_.end() ||
+         (at->second.bytes < kCallBytesMax && bytes_ < kPendingBytesMax / 2);
 }
 
 }  // namespace ringroad::agent

@@ -21,28 +21,41 @@ class ReliableSender {
   // Ignores the tokens of others.
   void on_outcome(std::uint64_t token, dist_net_outcome_t outcome);
   bool is_sending(const Address& to, std::uint64_t call) const;
-  // Whether it has ever given up a note to that receiver.
-  bool may_have_lost(const Address& to) const;
+  // Whether it has given up a note before its deadline.
+  bool may_have_lost(const Address& to, std::uint64_t call) const;
+  // False: so much of this call waits for a retry that its handler should wait too.
+  bool has_space(const Address& to, std::uint64_t call) const;
+  // For an agent that closes.
+  void retry_now();
+  bool awaits_outcomes() const { return in_flight_ > 0; }
 
  private:
+  using Key = std::pair<Address, std::uint64_t>;  // a receiver and a call
   struct Pending {
-    Address to;
-    std::uint64_t call = 0;
+    Key key;
     Buffer note;
     Nanos first_sent_at, deadline;
   };
   using Map = std::map<std::uint64_t, Pending>;  // by token
+  // Later notes of the call join it, since releases before 0.5.0 need them in order.
+  struct Retry {
+    std::set<std::uint64_t> tokens;
+    std::size_t bytes = 0;
+    Line::Timer timer;
+  };
 
   void transmit(Map::iterator at);
   void retry_later(Map::iterator at);
+  void retry(const Key& key);
   void erase(Map::iterator at);
-  void record_loss(const Address& to);
+  void record_loss(const Key& key);
 
   Line& line_;
-  Map pending_;
-  std::size_t bytes_ = 0;
+  Map pending_;  // each is in flight or in `retries_`
+  std::map<Key, Retry> retries_;
+  std::size_t bytes_ = 0, in_flight_ = 0;
   std::uint64_t last_token_ = std::uint64_t{1} << 45;  // above the numbers of calls
-  std::set<Address> with_losses_;
+  std::set<Key> losses_;
 };
 
 }  // namespace ringroad::agent

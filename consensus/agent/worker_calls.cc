@@ -89,7 +89,10 @@ dist_agent_error_t Worker::reply(const Message& call, Note::Type type, Bytes dat
   call.is_answered = type != Note::Type::kPart;
   const std::uint32_t part = call.parts++;
   const Nanos now = line().now(), deadline = call.is_revoked ? now : call.deadline;
-  const bool has_space = line().await_space(call.caller, std::min(deadline, now + kReplyPatience));
+  const bool has_space = line().await_space(std::min(deadline, now + kReplyPatience), [&] {
+    return line().courier().room(call.caller, line().now()) == Room::kFree &&
+           agent().reliable_sender().has_space(call.caller, call.call);
+  });
   // A caller that lost its lease may still wait, so it gets at least the end of the call.
   if (has_space || call.is_answered) {
     const bool is_whole = has_space && !call.is_revoked && !call.has_lost_part;
@@ -101,15 +104,15 @@ dist_agent_error_t Worker::reply(const Message& call, Note::Type type, Bytes dat
                              .time_left = is_whole ? ReliableSender::kRetryTime : Nanos{},
                              .part = part,
                              .name = bytes_in(service_),
-                             .data = has_space ? data : bytes_in("the caller did not read")}),
+                             .data = has_space ? data : bytes_in("the reply could not be sent")}),
         call.is_answered ? call.deadline : deadline);
   }
   // Only now, or a question during the wait would be answered with "it never arrived".
   if (call.is_answered) close_call(call);
   if (has_space) return DIST_AGENT_OK;
   call.has_lost_part = true;
-  return fail(DIST_AGENT_NO_RECEIVER,
-              join("the reply does not reach ", call.sender, ": it does not read"));
+  return fail(DIST_AGENT_NO_RECEIVER, join("the reply does not reach ", call.sender,
+                                           ": it does not read, or its link is down"));
 }
 
 }  // namespace ringroad::agent

@@ -26,9 +26,11 @@ constexpr bool is_failing(const WorkerRecord& worker) {
 constexpr int suspicion_of(const WorkerRecord& worker) {
   return worker.failures >= kFailingAfter ? 2 : is_failing(worker) ? 1 : 0;
 }
+// A worker may have stopped serving, and kept its lease.
+inline constexpr Nanos kWorkerMemoryMax = seconds(600);
 // Unless it holds a job.
 constexpr bool is_stale(const WorkerRecord& worker, Nanos now) {
-  return now - worker.seen_at >= seconds(is_failing(worker) ? 600 : 10);
+  return now - worker.seen_at >= (is_failing(worker) ? kWorkerMemoryMax : seconds(10));
 }
 
 inline std::uint32_t attempts_allowed(const Stream& queue, const JobRecord& job) {

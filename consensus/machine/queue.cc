@@ -90,7 +90,7 @@ Claimed next_jobs(const Stream& queue, const StreamTables& tables, LeaseId lease
 bool is_forgotten(LeaseId lease, const WorkerRecord& worker, const Leases& leases, Nanos now,
                   bool keeps_healthy) {
   return leases.find(lease) == nullptr ||
-         (is_stale(worker, now) && (is_failing(worker) || !keeps_healthy));
+         (keeps_healthy ? now - worker.seen_at >= kWorkerMemoryMax : is_stale(worker, now));
 }
 
 JobItem describe_job(const Stream& queue, const StreamTables& tables, std::uint64_t position,

@@ -136,18 +136,20 @@ void Streams::check_workers(Map::Iterator at, Nanos now, const Leases& leases) {
   const Stream& queue = at->second;
   tables_.work.add(queue.held.size() / 2 + queue.workers.size() * kLookupWork);
   const std::vector<std::uint64_t> lost = lost_jobs(queue, tables_.uptime(now), leases);
-  const bool has_jobs = queue.is_scheduled && has_jobs_for(queue, kNoLease, now, leases);
+  const auto has_jobs = [&] {
+    return queue.is_scheduled && has_jobs_for(queue, kNoLease, now, leases);
+  };
   // A healthy worker that is busy with calls claims nothing, and must still count as a peer.
   const bool keeps_healthy =
       level_ >= kLevelResults &&
-      (has_jobs || std::ranges::any_of(queue.workers, [now](const auto& worker) {
-         return !is_stale(worker.second, now);
-       }));
+      (std::ranges::any_of(queue.workers,
+                           [now](const auto& worker) { return !is_stale(worker.second, now); }) ||
+       has_jobs());
   const bool forgets = std::ranges::any_of(queue.workers, [&](const auto& worker) {
     return is_forgotten(worker.first, worker.second, leases, now, keeps_healthy);
   });
   if (lost.empty() && !forgets) {
-    if (has_jobs) wake(at);  // a worker's turn may have come by time alone
+    if (has_jobs()) wake(at);  // a worker's turn may have come by time alone
     return;
   }
   change(at, [&](Stream& stream) {

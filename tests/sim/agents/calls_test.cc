@@ -166,6 +166,20 @@ TEST(Calls, GetTheirReplyAfterAnOutageAsLongAsARestart) {
   EXPECT_EQ(reply->kind, DIST_AGENT_REPLY);
 }
 
+TEST(Calls, GetTheReplyOfAnAgentThatClosesJustAfterAnOutage) {
+  Team team;
+  Agent& worker = team.hire("only", always({seconds(1)}));
+  const Call one = call(team, *team.boss);
+  team.run_for(milliseconds(500));
+  team.message_faults_percent = 100;
+  team.run_for(seconds(20));
+  team.message_faults_percent = 0;
+  worker.close();
+  MessagePointer reply;
+  ASSERT_EQ(one->next(team.soon(), reply), DIST_AGENT_OK);
+  EXPECT_EQ(reply->kind, DIST_AGENT_REPLY);
+}
+
 TEST(Calls, AreRevokedWhenTheCallerLeaves) {
   enum class How : std::uint8_t { kClosesCall, kClosesAgent, kTimesOut, kIsKilled };
   for (const How how : {How::kClosesCall, How::kClosesAgent, How::kTimesOut, How::kIsKilled}) {

@@ -59,6 +59,17 @@ TEST(Retries, AllJobsSurviveABrokenWorkerNextToOneInALongCall) {
   }
 }
 
+TEST(Retries, ABadJobDiesAlthoughAWorkerHasStoppedServing) {
+  Team team;
+  Agent& former = team.hire("former", always({}));
+  team.submit(1);
+  team.finish();
+  former.services.at("work")->close();
+  team.hire("only", always(kFails));
+  team.submit(1);
+  EXPECT_EQ(team.finish(seconds(700)), 1U);
+}
+
 TEST(Retries, AWorkerThatAlwaysAsksForOneFailsNoJobEither) {
   Team team;
   team.hire("good", always({seconds(1)}), {.threads = 4});

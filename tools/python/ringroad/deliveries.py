@@ -16,7 +16,7 @@ from ringroad.library import VisitAgent, has, later, load_agents
 
 _JOB = 2  # of dist_agent_kind_t
 _WHY_CHARACTERS_MAX = 500
-_LIST_TIMEOUT_MS = 1000
+_LIST_TIMEOUT_MS = 250  # it may block an event loop
 _log = logging.getLogger("ringroad")
 
 
@@ -112,11 +112,14 @@ class Delivery:
             self._give_up(message, Failed(why) if retries else Reject(why))
 
     def _has_peers(self) -> bool:
-        services: list[bytes] = []
-        visit = VisitAgent(lambda _, __, ___, service: services.append(service))
+        """Whether another agent serves this queue. True if that cannot be found out quickly."""
+        library, offers = load_agents(), set()
+        visit = VisitAgent(lambda _, name, node, service: offers.add((name, service)))
         with contextlib.suppress(Closed), self._agent as agent:
-            load_agents().dist_agent_list_agents(agent, _LIST_TIMEOUT_MS, visit, None)
-        return services.count(self.request.name.encode()) > 1
+            if library.dist_agent_list_agents(agent, _LIST_TIMEOUT_MS, visit, None) == 0:
+                me, queue = library.dist_agent_name(agent), self.request.name.encode()
+                return any(name != me and service == queue for name, service in offers)
+        return True
 
     def _give_up(self, message: ctypes.c_void_p, error: BaseException) -> None:
         """If this fails, the release of the message gives it back."""
