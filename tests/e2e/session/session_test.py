@@ -207,7 +207,7 @@ def test_a_cut_link_is_found_with_the_cli_alone_and_mended(scene):
         session.cli("ping", "3", "-c", "1", "--node", "1", code=4)
         # Node 2 is told by the others of a link that is not its own.
         session.wait_for_problem(r"link to node [13] is down", node=2)
-        wait(lambda: "fix:" in status(), 20, "the others to tell that they see node 3")
+        wait(lambda: "fix: tools/" in status(), 20, "the others to tell that they see node 3")
         session.mend(status())
         session.wait_until_healthy()
 
