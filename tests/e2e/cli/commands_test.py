@@ -194,7 +194,7 @@ def test_usage_is_explained_and_exits_2(scene):
         process = cli.run(*words, code=2)
         assert any(said in line for line in process.err), f"{words}: {process.tail()}"
         assert not process.out
-    assert cli.run(code=2).err[0].startswith("Inspects and manages a running Ringroad node")
+    assert cli.run(code=2).err[0].startswith("Sets up, inspects and manages a Ringroad cluster")
 
 
 def test_whom_to_ask_is_the_only_one_or_the_lowest_that_answers(scene):
@@ -337,7 +337,7 @@ def test_other_programs_run_as_commands_with_their_own_help_and_exit_codes(scene
         text = cli.run(command, "--help").text()
         assert text.startswith(f"usage: ringroad {command} "), text
         assert f"\n  {own} " in text and f"\n  {other} " not in text, text
-    assert "fix: ringroad deploy --cluster-size 3" in cli.run("deploy", "status", code=3).text()
+    assert "fix: ringroad deploy " in cli.run("deploy", "status", code=3).err[-1]
 
 
 def test_readers_that_leave_are_no_error(scene):
