@@ -337,7 +337,7 @@ def test_other_programs_run_as_commands_with_their_own_help_and_exit_codes(scene
         text = cli.run(command, "--help").text()
         assert text.startswith(f"usage: ringroad {command} "), text
         assert f"\n  {own} " in text and f"\n  {other} " not in text, text
-    assert "fix: ringroad deploy " in cli.run("deploy", "status", code=3).err[-1]
+    assert cli.run("deploy", "status", code=3).err[0].startswith("ringroad: nothing is deployed")
 
 
 def test_readers_that_leave_are_no_error(scene):
