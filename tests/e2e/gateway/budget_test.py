@@ -206,7 +206,8 @@ def fill_delayed_jobs(cluster: Cluster) -> Filling:
             refusal = str(error)
         yield Full("memory_bytes", "later", refusal)
     with cluster.agent() as agent:
-        assert cluster.tables()["delayed_jobs"]["used"] >= len(firsts) * len(batch)
+        wait(lambda: cluster.tables()["delayed_jobs"]["used"] >= len(firsts) * len(batch), TIMEOUT,
+             "the status to count all delayed jobs")
         for first in firsts[::-20]:
             job = agent.inspect("later", first, TIMEOUT)
             assert job and job.state == "delayed", job
