@@ -234,8 +234,9 @@ def test_joined_machines_are_upgraded_one_by_one(old: Scene, new: Scene) -> None
     machines[0].network.install(new.build, TREE)
     for machine in machines:  # a package would replace the programs in place
         machine.run(f"echo build={new.build} >>$DIR/deployment; ringroad-deploy restart --rolling")
-        assert all(os.readlink(f"/proc/{one.pid}/exe") in map(new.program, (
-            programs.DATAPLANE, programs.CONTROL)) for one in machine.processes())
+        running = {os.readlink(f"/proc/{one.pid}/exe") for one in machine.processes()}
+        running -= {path for path in running if "/python3" in path}  # the supervisor
+        assert running == set(map(new.program, (programs.DATAPLANE, programs.CONTROL))), running
     joined_data.resume(machines)
 
 
