@@ -45,7 +45,7 @@ ip link set own up; ip link set other up
 mount -t proc proc "$1/proc"
 for folder in /dev /sys; do mount --rbind $folder "$1$folder"; done
 mount -t tmpfs tmpfs "$1/dev/shm"
-chroot --userspec=65534:65534 "$1" /usr/bin/env -i PATH=/usr/bin HOME=/tmp sh -exc "$2"
+chroot --userspec=65534:65534 "$1" /usr/bin/env -i PATH=/usr/bin HOME=/tmp bash -exc "$2"
 """
 
 
@@ -132,6 +132,14 @@ def test_each_library_is_the_archives_own_and_has_a_licence(scene: harness.Scene
     assert "Apache License" in (top / "LICENSE").read_text()
 
 
+def test_env_changes_nothing_in_a_shell_that_cannot_locate_it(scene: harness.Scene) -> None:
+    top = Path(scene.path("top"))
+    unpack(scene, top)
+    ended = succeed(scene, "dash", "-c", '. "$1/env" || echo "$PATH"', "dash", str(top))
+    assert ended.out == [scene.environment["PATH"]], ended.tail()
+    assert "fix: use bash or zsh" in ended.text(), ended.tail()
+
+
 def plant(path: Path, body: str) -> None:
     path.write_text(f"#!/bin/sh\n{body}\n")
     path.chmod(0o755)
@@ -160,7 +168,7 @@ def test_the_quickstart_builds_it_in_a_debian_root_on_an_older_system(scene: har
         '"$1/tools/quickstart" --seconds 1 --build-dir "$2"; '
         '"$2/tarball/bin/ringroad-deploy" destroy', "sh", str(TREE), folder, seconds=1800).text()
     assert_quickstart_succeeded(told)
-    assert f"{folder}/tarball/bin/ringroad cluster status" in told, told
+    assert f". {folder}/tarball/env\nlook at    ringroad cluster status" in told, told
 
 
 if __name__ == "__main__":
