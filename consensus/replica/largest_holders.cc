@@ -1,5 +1,7 @@
 #include "consensus/replica/largest_holders.h"
 
+#include <iterator>
+
 #include "absl/strings/str_cat.h"
 #include "consensus/machine/holder.h"
 #include "consensus/machine/stream_names.h"
@@ -46,15 +48,16 @@ void LargestHolders::update(const machine::State& state, Nanos now) {
   for (std::size_t i = 0; i < most.size(); ++i)
     most[i] = state.shares().used_by(largest_[i], static_cast<StateTable>(i));
   const auto& holders = state.shares().holders();
-  auto at = holders.lower_bound(next_);
-  for (int seen = 0; at != holders.end() && seen < kHoldersAtOnce; ++at, ++seen) {
+  // Downwards, since new streams get higher ids: an upward pass might never reach the programs.
+  auto at = std::make_reverse_iterator(holders.upper_bound(next_));
+  for (int seen = 0; at != holders.rend() && seen < kHoldersAtOnce; ++at, ++seen) {
     for (std::size_t i = 0; i < most.size(); ++i) {
       if (at->second.amounts[i] <= most[i]) continue;
       most[i] = at->second.amounts[i];
       largest_[i] = at->first;
     }
   }
-  next_ = at == holders.end() ? 0 : at->first;
+  next_ = at == holders.rend() ? kHighest : at->first;
 }
 
 LargestHolders::Holder LargestHolders::of(StateTable table, const machine::State& state,

@@ -24,7 +24,8 @@ class LargestHolders {
 
  private:
   std::array<machine::HolderId, kStateTableNames.size()> largest_{};
-  machine::HolderId next_ = 0;
+  static constexpr machine::HolderId kHighest = ~machine::HolderId{0};
+  machine::HolderId next_ = kHighest;
   Nanos next_at_;
 };
 

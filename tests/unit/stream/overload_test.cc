@@ -122,6 +122,19 @@ TEST_F(Overload, OneProgramsWatchesAndLeasesLeaveSomeToAnother) {
   }
 }
 
+TEST(LargestHolders, FindAProgramWhileItCreatesStreamsFasterThanTheSearchGoes) {
+  machine::State state({});
+  machine::Shares& shares = state.streams.tables().shares;
+  LargestHolders largest;
+  machine::HolderId stream = 0;
+  for (int round = 1; round <= 4; ++round) {
+    for (int i = 0; i < 5000; ++i) shares.add(++stream, StateTable::kMemory, 100);
+    shares.add(machine::program_holder(0), StateTable::kMemory, 500'000);
+    largest.update(state, milliseconds(20 * round));
+    EXPECT_EQ(largest.of(StateTable::kMemory, state, Programs()).name, "an unnamed program");
+  }
+}
+
 class SmallMember : public Overload {
  protected:
   void restart_with(std::uint64_t state_bytes_max) {
