@@ -9,7 +9,6 @@ namespace ringroad::agent {
 namespace {
 
 constexpr std::size_t kPendingBytesMax = 256 << 20, kCallBytesMax = 8 << 20, kEntryBytes = 256;
-constexpr std::size_t kLossesMax = 65'536;  // from then on, any note may be lost
 constexpr Nanos kPauseMin = milliseconds(20), kPauseMax = seconds(2);
 
 }  // namespace
@@ -18,9 +17,10 @@ void ReliableSender::send(const Address& to, std::uint64_t call, Buffer note, Na
   const Nanos now = line_.now();
   if (bytes_ > kPendingBytesMax) {
     if (line_.courier().room(to, now) != Room::kNone) (void)line_.send(to, note);
-    return record_loss({to, call});
+    return lost_calls_.add(to, call);
   }
   bytes_ += note.size() + kEntryBytes;
+  ++pending_counts_[{to, call}];
   transmit(pending_.emplace_hint(pending_.end(), ++last_token_,
                                  Pending{{to, call}, std::move(note), now, deadline}));
 }
@@ -46,7 +46,7 @@ void ReliableSender::retry_later(Map::iterator at) {
   const Pending& pending = at->second;
   const Nanos now = line_.now(), age = now - pending.first_sent_at;
   if (now >= pending.deadline || age >= kRetryTime) {
-    if (now < pending.deadline) record_loss(pending.key);
+    if (now < pending.deadline) lost_calls_.add(pending.key.first, pending.key.second);
     return erase(at);
   }
   Retry& next = retries_[pending.key];
@@ -73,20 +73,9 @@ void ReliableSender::retry_now() {
 
 void ReliableSender::erase(Map::iterator at) {
   bytes_ -= at->second.note.size() + kEntryBytes;
+  const auto count = pending_counts_.find(at->second.key);
+  if (--count->second == 0) pending_counts_.erase(count);
   pending_.erase(at);
-}
-
-void ReliableSender::record_loss(const Key& key) {
-  if (losses_.size() < kLossesMax) losses_.insert(key);
-}
-
-bool ReliableSender::is_sending(const Address& to, std::uint64_t call) const {
-  return std::ranges::any_of(pending_,
-                             [&](const auto& one) { return one.second.key == Key{to, call}; });
-}
-
-bool ReliableSender::may_have_lost(const Address& to, std::uint64_t call) const {
-  return losses_.size() == kLossesMax || losses_.contains({to, call});
 }
 
 bool ReliableSender::has_space(const Address& to, std::uint64_t call) const {

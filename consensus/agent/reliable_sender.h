@@ -6,6 +6,7 @@
 #include <set>
 
 #include "consensus/agent/line.h"
+#include "consensus/agent/lost_calls.h"
 
 namespace ringroad::agent {
 
@@ -20,9 +21,13 @@ class ReliableSender {
   void send(const Address& to, std::uint64_t call, Buffer note, Nanos deadline = kNever);
   // Ignores the tokens of others.
   void on_outcome(std::uint64_t token, dist_net_outcome_t outcome);
-  bool is_sending(const Address& to, std::uint64_t call) const;
+  bool is_sending(const Address& to, std::uint64_t call) const {
+    return pending_counts_.contains({to, call});
+  }
   // Whether it has given up a note before its deadline.
-  bool may_have_lost(const Address& to, std::uint64_t call) const;
+  bool may_have_lost(const Address& to, std::uint64_t call) const {
+    return lost_calls_.may_contain(to, call);
+  }
   // False: so much of this call waits for a retry that its handler should wait too.
   bool has_space(const Address& to, std::uint64_t call) const;
   // For an agent that closes.
@@ -48,14 +53,14 @@ class ReliableSender {
   void retry_later(Map::iterator at);
   void retry(const Key& key);
   void erase(Map::iterator at);
-  void record_loss(const Key& key);
 
   Line& line_;
   Map pending_;  // each is in flight or in `retries_`
+  std::map<Key, std::size_t> pending_counts_;
   std::map<Key, Retry> retries_;
   std::size_t bytes_ = 0, in_flight_ = 0;
   std::uint64_t last_token_ = std::uint64_t{1} << 45;  // above the numbers of calls
-  std::set<Key> losses_;
+  LostCalls lost_calls_;
 };
 
 }  // namespace ringroad::agent

@@ -180,6 +180,19 @@ TEST(Calls, GetTheReplyOfAnAgentThatClosesJustAfterAnOutage) {
   EXPECT_EQ(reply->kind, DIST_AGENT_REPLY);
 }
 
+TEST(LostCalls, OfACallerThatDiedDoNotCountAgainstLaterCallsOrOtherCallers) {
+  const Address dead{1, 10}, other{2, 10};
+  constexpr std::uint64_t kFirst = 123'456'789, kCount = 3 * LostCalls::kEntriesMax;
+  LostCalls lost;
+  for (std::uint64_t i = 0; i < kCount; ++i) lost.add(dead, kFirst + i);
+  lost.add(dead, kFirst << 8);  // our own call to that agent
+  EXPECT_TRUE(lost.may_contain(dead, kFirst) && lost.may_contain(dead, kFirst + kCount - 1));
+  EXPECT_FALSE(lost.may_contain(dead, kFirst + kCount));
+  EXPECT_FALSE(lost.may_contain(other, kFirst));
+  for (std::uint32_t type = 0; type <= LostCalls::kEntriesMax; ++type) lost.add({3, type}, 1);
+  EXPECT_TRUE(lost.may_contain({3, LostCalls::kEntriesMax}, 1)) << "a full table forgets nothing";
+}
+
 TEST(Calls, AreRevokedWhenTheCallerLeaves) {
   enum class How : std::uint8_t { kClosesCall, kClosesAgent, kTimesOut, kIsKilled };
   for (const How how : {How::kClosesCall, How::kClosesAgent, How::kTimesOut, How::kIsKilled}) {
