@@ -5,6 +5,7 @@ allows: exit codes, JSON against the schemas, tables against golden files, and w
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import sys
@@ -337,7 +338,10 @@ def test_other_programs_run_as_commands_with_their_own_help_and_exit_codes(scene
         text = cli.run(command, "--help").text()
         assert text.startswith(f"usage: ringroad {command} "), text
         assert f"\n  {own} " in text and f"\n  {other} " not in text, text
-    assert cli.run("deploy", "status", code=3).err[0].startswith("ringroad: nothing is deployed")
+    refusal = cli.run("deploy", "status", code=3).err
+    assert refusal[0].startswith("ringroad: nothing is deployed"), refusal
+    # The advice depends on what else runs on this machine.
+    assert re.search(r"fix: .*(ringroad (deploy|cluster) |sudo)", refusal[-1]), refusal
 
 
 def test_readers_that_leave_are_no_error(scene):
