@@ -1,6 +1,7 @@
 #include "control/tls/revocation_lists.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <tuple>
 
 #include "control/tls/issuers.h"
@@ -62,6 +63,16 @@ void append_sorted(std::vector<std::byte>& bytes, std::vector<std::vector<std::b
   for (const auto& item : items) bytes.insert(bytes.end(), item.begin(), item.end());
 }
 
+absl::Status keep_link(const std::string& directory) {
+  std::error_code error;
+  const std::filesystem::path target = std::filesystem::read_symlink(directory + "/crl.pem", error);
+  if (error) return absl::OkStatus();
+  const std::string kept = directory + "/" + kLinkedLists;
+  std::filesystem::remove(kept, error);
+  std::filesystem::create_symlink(target, kept, error);
+  return error ? absl::ErrnoToStatus(error.value(), kept) : absl::OkStatus();
+}
+
 }  // namespace
 
 bool has_signed_list(X509* authority, X509_CRL* list) {
@@ -82,8 +93,8 @@ bool supersedes(X509_CRL* list, X509_CRL* other) {
   return rank_of(list) > rank_of(other) && has_entries_of(list, other);
 }
 
-absl::StatusOr<RevocationLists> read_lists(const std::string& directory) {
-  auto lists = read_revocations(directory + "/crl.pem");
+absl::StatusOr<RevocationLists> read_lists(const std::string& directory, const std::string& name) {
+  auto lists = read_revocations(directory + "/" + name);
   if (absl::IsNotFound(lists.status())) return RevocationLists{};
   return lists;
 }
@@ -121,7 +132,8 @@ absl::StatusOr<bool> install_lists(const std::string& directory, const Revocatio
   drop_lists_of_revoked(kept, authorities);
   std::string text;
   for (X509_CRL* const list : kept) text += pem_of(list);
-  const absl::Status status = replace_files({{directory + "/crl.pem", text, 0644}});
+  absl::Status status = keep_link(directory);
+  if (status.ok()) status = replace_files({{directory + "/crl.pem", text, 0644}});
   if (!status.ok()) return status;
   return true;
 }

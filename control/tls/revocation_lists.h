@@ -21,8 +21,13 @@ bool has_entries_of(X509_CRL* list, X509_CRL* other);
 // Whether `list` has all entries of `other`, is not older, and adds something to it.
 bool supersedes(X509_CRL* list, X509_CRL* other);
 
-// The lists in the directory's crl.pem. None if there is no such file.
-absl::StatusOr<RevocationLists> read_lists(const std::string& directory);
+// A crl.pem that is a symbolic link belongs to whatever updates its target, such as a kubelet.
+// install_lists() keeps the link under this name, so that later updates can still be read.
+inline constexpr const char* kLinkedLists = "crl.linked.pem";
+
+// The lists in a file of the directory. None if there is no such file.
+absl::StatusOr<RevocationLists> read_lists(const std::string& directory,
+                                           const std::string& name = "crl.pem");
 // Removes the lists that no authority of the directory's ca.pem or NAME.pem has signed.
 void drop_foreign_lists(RevocationLists& lists, const std::string& directory,
                         const std::string& name = "node");

@@ -45,7 +45,7 @@ void RevocationService::set_config(const NodeConfig& config) { config_ = config;
 
 std::string RevocationService::files_seen() const {
   const SecurityConfig& security = config_.security;
-  return stamp_of_files(security.tls_directory, {"ca.pem", "crl.pem"}) +
+  return stamp_of_files(security.tls_directory, {"ca.pem", "crl.pem", kLinkedLists}) +
          (security.tls_issuer.empty()
               ? ""
               : stamp_of_files(security.tls_issuer, {"crl.pem", "issued.txt"}));
@@ -70,6 +70,8 @@ void RevocationService::refresh(Nanos now) {
   const std::string& directory = config_.security.tls_directory;
   next_refresh_ = now + kRefreshInterval;
   files_seen_ = files_seen();
+  const auto linked = read_lists(directory, kLinkedLists);
+  if (check(linked.status()) && !linked->empty()) check(install(*linked));
   if (const auto own = read_lists(directory); own.ok()) check(update_from_authority(*own));
   auto lists = read_lists(directory);
   if (!lists.ok()) return;

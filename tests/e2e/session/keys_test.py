@@ -2,6 +2,7 @@
 """Encrypted links of three real nodes: who gets a secret, and what becomes of links without."""
 
 import os
+import pathlib
 import shutil
 import signal
 import sys
@@ -85,6 +86,25 @@ def test_a_revoked_node_loses_its_links_until_it_has_a_new_certificate(scene):
              "node 1 to have its other link alone")  # fmt: skip
         session.cli("cert", "renew", session.path("tls"), "--nodes", "3")
         session.succeed("start", 3, "control")
+        session.wait_until_healthy()
+
+
+def test_a_linked_revocation_list_is_still_read_after_a_peer_has_passed_on_its_own(scene):
+    """As in Kubernetes, where the kubelets update a secret's volumes at different times."""
+    with Session(scene) as session:
+        ca, secret = scene.path("elsewhere/ca"), scene.path("secret.pem")
+        shutil.copytree(session.path("tls/ca"), ca)
+        linked = pathlib.Path(session.path("tls/node-2/crl.pem"))
+        linked.unlink(missing_ok=True)
+        linked.symlink_to(secret)
+        session.cli("cert", "create", "--nodes", "9", scene.path("elsewhere"))
+        session.cli("cert", "revoke", "--ca", ca, "--node", "9")
+        shutil.copy(f"{ca}/crl.pem", session.path("tls/node-1/crl.pem"))
+        wait(linked.exists, 30, "node 2 to get node 1's list")
+        session.cli("cert", "revoke", "--ca", ca, "--node", "3")
+        shutil.copy(f"{ca}/crl.pem", secret)
+        session.wait_for_problem(r"node 3's certificate was revoked", 2)
+        session.cli("cert", "renew", session.path("tls"), "--nodes", "3")
         session.wait_until_healthy()
 
 
