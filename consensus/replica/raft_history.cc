@@ -20,6 +20,13 @@ bool is_vote_request(raft::MessageType type) {
   return type == raft::MessageType::kVote || type == raft::MessageType::kPreVote;
 }
 
+// Whether the message can help a node with an empty log to lead. `message` is for such a node.
+bool elects_empty_log(const raft::Message& message) {
+  const bool is_vote = message.type == raft::MessageType::kVoteResponse ||
+                       message.type == raft::MessageType::kPreVoteResponse;
+  return is_vote ? !message.reject : is_vote_request(message.type) && message.index == Index{};
+}
+
 }  // namespace
 
 // ---- the own stamp ----
@@ -88,6 +95,7 @@ bool RaftReplica::accept_stamp(NodeId from, const Stamped& message) {
     return false;
   }
   reports_.on_same_history(from);
+  has_met_history_ = has_met_history_ || peer.is_named;
   if (peer.is_report) reports_.on_report(from, message.report, now_);
   if (own.is_named && peer.changes > std::max(own.changes, newer_members_.changes)) {
     newer_members_ = {peer.changes, peer.latest_change, from};
@@ -109,6 +117,9 @@ bool RaftReplica::accept_sender(NodeId from, const std::optional<HistoryStamp>& 
       return false;
     }
   }
+  // New members may be a majority of the initial ones, and must not found a second cluster.
+  if (has_met_history_ && raft_->log().last_index() == Index{} && elects_empty_log(message))
+    return false;
   const bool leads = is_leaders(message.type), asks_for_vote = is_vote_request(message.type);
   if (!leads && !asks_for_vote && message.type != raft::MessageType::kTimeoutNow) return true;
   if (message.term < raft_->term()) return true;  // it only gets this node's term as an answer

@@ -284,8 +284,9 @@ class RaftReplica final : public Replica {
   Nanos describe_at_;
 
   PeerReports reports_{config_.raft.id};
-  raft::NodeSet stamping_;     // peers whose latest message had a stamp
-  raft::NodeSet reported_to_;  // since their link came up
+  raft::NodeSet stamping_;        // peers whose latest message had a stamp
+  raft::NodeSet reported_to_;     // since their link came up
+  bool has_met_history_ = false;  // a peer has shown a named one since this node's start
   Nanos look_for_peers_at_, report_at_;
   struct {
     Index index;

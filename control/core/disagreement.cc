@@ -136,9 +136,10 @@ class DisagreementFinder {
           "it has another history than ", describe_nodes(found.others), with_companions(found),
           ", so they refuse each other: it has ", history_of(found.nodes), ", and the other side ",
           history_of(found.others),
-          "; fix: keep the side that was restored last, even if it is the smaller one. Stop each "
+          "; fix: keep the side that was restored last, even if it is the smaller one; without a "
+          "restore, keep the side whose logs are older. Stop each "
           "node of the other side, move its /consensus/directory aside, and restore the same "
-          "backup there. If that restore did not list the node, or it has been a member since, "
+          "backup there. If no restore has listed the node, or it has been a member since, "
           "remove it and add it as a new member instead");
       found_.push_back(std::move(found));
     }

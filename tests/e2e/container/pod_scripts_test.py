@@ -48,7 +48,7 @@ def test_a_pod_listens_in_its_family_and_makes_a_log_only_if_listed(scene: harne
         assert "formatted" not in said and f"create configmap {volume['name']} " in said, said
         config = json.loads((root / "etc/ringroad/node.json").read_text())
         assert config["metrics"]["listen"] == listen, config
-    for nodes, formats in (("1 3 12", False), ("1 2 3", True)):
+    for nodes, formats in (("1 3 12", False), ("2 3", False), ("2", True), ("1 2 3", True)):
         pathlib.Path(f"{root}{mounts['new-logs']}/nodes").write_text(nodes)
         assert ("formatted" in start("10.1.2.3").out) == formats, nodes
     os.makedirs(root / "var/lib/ringroad/log/identity")

@@ -160,6 +160,32 @@ TEST(History, ANewClusterKeepsOutAnAbsentMemberThatBringsAnOldDisk) {
   EXPECT_EQ(cluster.agreement(1).of_earlier_release, 0b100U);
 }
 
+TEST(History, NewLogsThatAreAMajorityOfTheInitialMembersFoundNoSecondCluster) {
+  RestoringCluster cluster(3);
+  const auto change = [&](ConfChangeType type, NodeId id) {
+    return cluster.await(cluster.ask(1, {type, id})).outcome;
+  };
+  await_name(cluster, kThree);
+  ASSERT_TRUE(cluster.writes(1, "old"));
+  for (const NodeId id : NodeSet{0b110}) {
+    ASSERT_EQ(change(ConfChangeType::kRemoveNode, id), RegistryOutcome::kDone);
+    cluster.run_for(seconds(1));
+    cluster.kill(id.value);
+    cluster.format(id.value);
+  }
+  cluster.run_for(seconds(1));
+  for (const NodeId id : NodeSet{0b110}) cluster.start(id.value);
+  EXPECT_FALSE(cluster.writes(2, "split", seconds(15)));
+  cluster.isolate(1);
+  EXPECT_FALSE(cluster.writes(3, "split", seconds(15))) << "nor while the old member is away";
+  cluster.heal();
+  for (const NodeId id : NodeSet{0b110}) {
+    for (const auto type : {ConfChangeType::kAddLearner, ConfChangeType::kAddNode})
+      ASSERT_EQ(change(type, id), RegistryOutcome::kDone);
+    EXPECT_EQ(cluster.value_of(id.value, "old"), "v");
+  }
+}
+
 TEST(History, ACopyThatChangedItsMembersByItselfIsAnotherHistory) {
   const auto at = [](std::uint32_t changes, std::uint64_t index) {
     return HistoryStamp{.is_named = true,

@@ -24,11 +24,14 @@ data:
     ln -sf /revocations/crl.pem /etc/ringroad/tls/crl.pem
     # format writes the identity last, and refuses a log that was in use.
     if [ ! -e /var/lib/ringroad/log/identity ]; then
-      if grep -qsw "$node" /new-logs/nodes; then
-        ringroad-log format --node "$node" --members 1,2,3 /var/lib/ringroad/log
-      else
+      if ! grep -qsw "$node" /new-logs/nodes; then
         echo "node $node has no log; fix: if it is no member of a running cluster, list it with:" \
           "kubectl create configmap ringroad-new-logs --from-literal=nodes=$node"
+      elif [ "$(grep -ow '[123]' /new-logs/nodes | sort -u | wc -l)" = 2 ]; then
+        echo "two empty logs could form a second cluster; fix: list one node in" \
+          "ringroad-new-logs, restart its pod, and add and promote it before the next"
+      else
+        ringroad-log format --node "$node" --members 1,2,3 /var/lib/ringroad/log
       fi
     fi
     # The kubelet probes the pod's address.
