@@ -36,7 +36,6 @@ dist_agent_error_t serve(Agent& agent, const std::string& service, const std::st
 }
 
 bool is_revoked(Agent& agent, const Message& message) {
-  if (message.kind != DIST_AGENT_JOB) return has_lost(agent, message);
   message.knows_revoked |= has_lost(agent, message);
   return message.knows_revoked;
 }

@@ -86,6 +86,11 @@ void Worker::tell_idle() {
 }
 
 dist_agent_error_t Worker::reply(const Message& call, Note::Type type, Bytes data) {
+  // The handler may have stopped early, and a caller that was only cut off still waits.
+  if (type == Note::Type::kReply && call.knows_revoked) {
+    type = Note::Type::kFailure;
+    data = bytes_in("the call was revoked while it ran, since its caller seemed to be gone");
+  }
   call.is_answered = type != Note::Type::kPart;
   const std::uint32_t part = call.parts++;
   const Nanos now = line().now(), deadline = call.is_revoked ? now : call.deadline;

@@ -203,7 +203,7 @@ DIST_NET_API dist_agent_error_t dist_agent_pass(const dist_agent_message_t* mess
 /* True within a second after the job was cancelled or has timed out; an agent that is cut off
  * learns that later. The handler should then stop: from here on its answer is ignored. It does not
  * wait. A call is revoked when its timeout is over, its caller has closed it, or the caller's lease
- * has ended. */
+ * has ended. Once this has returned true, a caller that still waits gets a failure as the reply. */
 DIST_NET_API bool dist_agent_revoked(const dist_agent_message_t* message);
 /* A number that changes when a message of this service becomes revoked. A program with many
  * handlers polls this, and calls dist_agent_revoked() only after a change. Also after a stop. */

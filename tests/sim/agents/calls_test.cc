@@ -193,6 +193,22 @@ TEST(LostCalls, OfACallerThatDiedDoNotCountAgainstLaterCallsOrOtherCallers) {
   EXPECT_TRUE(lost.may_contain({3, LostCalls::kEntriesMax}, 1)) << "a full table forgets nothing";
 }
 
+TEST(Calls, OfACallerThatWasAwayFailIfTheHandlerStoppedEarly) {
+  for (const bool stops : {true, false}) {
+    Team team;
+    team.hire("only", always({seconds(8)}), {.heeds_revocation = stops});
+    Agent& caller = team.open("caller", 3);
+    const Call one = call(team, caller);
+    team.run_for(seconds(1));
+    World::halt(caller);
+    team.run_for(seconds(6));
+    World::halt(caller, false);
+    MessagePointer reply;
+    ASSERT_EQ(one->next(team.soon(), reply), DIST_AGENT_OK);
+    EXPECT_EQ(reply->kind, stops ? DIST_AGENT_FAILURE : DIST_AGENT_REPLY) << reply->text();
+  }
+}
+
 TEST(Calls, AreRevokedWhenTheCallerLeaves) {
   enum class How : std::uint8_t { kClosesCall, kClosesAgent, kTimesOut, kIsKilled };
   for (const How how : {How::kClosesCall, How::kClosesAgent, How::kTimesOut, How::kIsKilled}) {

@@ -36,7 +36,7 @@ class Request:
     def revoked(self) -> bool:
         """The job was cancelled or has timed out, or the caller waits no longer.
 
-        The handler should then stop; a task is cancelled. What it returns for a job is ignored.
+        The handler should then stop; a task is cancelled. What it returns is ignored.
         """
         with contextlib.suppress(Closed), self._message as pointer:
             return bool(load_agents().dist_agent_revoked(pointer))
