@@ -180,6 +180,7 @@ class Finder {
     trouble(self, local_.consensus);
     streams(self, local_.streams);
     find_members(self);
+    find_absent_members(self);
     find_full_limits(self);
   }
 
@@ -307,6 +308,25 @@ class Finder {
           absl::StrCat("consensus still counts ", describe_nodes(gone),
                        ", which left or failed long ago"),
           {at_node("cluster members", self), command("remove", gone)});
+    }
+  }
+
+  // Such a node looks healthy, also to itself, but the cluster survives one failure less.
+  void find_absent_members(NodeId self) {
+    constexpr Nanos kStartTime = seconds(10);
+    for (const NodeEntry& node : table_.nodes()) {
+      const auto& summary = node.record.summary;
+      if (!has_node(local_.members, node.node) || node.node == self || !node.link_up ||
+          node.is_earlier_release || !node.is_fresh(now_) || !summary ||
+          summary->consensus != ConsensusPart::kNone || summary->uptime < kStartTime) {
+        continue;
+      }
+      add(kWarning, kNode, node.node, kNoNode,
+          "it is a member of consensus, but runs none; fix: set its /consensus/directory again "
+          "and restart it, or remove it from the members",
+          {at_node("config show", node.node),
+           absl::StrCat("ringroad cluster remove ", node.node.value)})
+          .name = "member_absent";
     }
   }
 

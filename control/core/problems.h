@@ -129,6 +129,7 @@ struct LocalFacts {
   std::string audit_fault;  // why the audit log is not written; empty: nothing is wrong with it
   std::vector<std::string> discovery;  // what keeps nodes from finding each other, a sentence each
   NetworkShape network;                // without sides: not known
+  std::uint64_t members = 0;           // of consensus, if this node runs it
   MemberGaps member_gaps;
   std::string zone_fault;  // why entries are in fewer zones than asked for; empty: they are not
 };

@@ -570,6 +570,7 @@ LocalFacts NodeModel::local_facts() const {
   facts.streams = report_->consensus.streams.health;
   facts.byzantine = report_->consensus.byzantine;
   facts.of_other_mode = report_->consensus.of_other_mode;
+  facts.members = report_->consensus.members | report_->consensus.byzantine.voters;
   facts.unread_programs = programs_that(&ProgramRates::is_unread);
   facts.slow_programs = programs_that(&ProgramRates::is_slow);
   facts.unread = has_unread();

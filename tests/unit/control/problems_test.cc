@@ -44,6 +44,20 @@ class Problems : public testing::Test {
 
 TEST_F(Problems, AreNoneWhenAllIsWell) { EXPECT_TRUE(find().empty()); }
 
+TEST_F(Problems, NameAMemberThatRunsWithoutConsensus) {
+  Summary summary = told(kThree, bits({kOne, kTwo}));
+  summary.uptime = seconds(10);
+  tell(table_, summary, now_);
+  facts_.members = bits({kOne, kTwo});
+  EXPECT_TRUE(find().empty()) << "node 3 is no member, and node 2 has just started";
+  facts_.members |= node_bit(kThree);
+  EXPECT_STREQ(only().name, "member_absent");
+  EXPECT_EQ(only().next.back(), "ringroad cluster remove 3");
+  summary.consensus = ConsensusPart::kFollower;
+  tell(table_, summary, now_);
+  EXPECT_TRUE(find().empty());
+}
+
 TEST_F(Problems, WarnOfEachTableBeforeItIsFullAndAreGraveIfItRefusesWrites) {
   for (std::size_t i = 0; i < kStateTableNames.size(); ++i) {
     const std::string name = kStateTableNames[i];
