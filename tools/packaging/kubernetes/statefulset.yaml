@@ -122,6 +122,8 @@ spec:
             - {name: RINGROAD_RUNTIME_DIR, value: /run/ringroad}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+          # The pod's programs end first. Otherwise the cluster keeps their locks for two minutes.
+          lifecycle: {preStop: {sleep: {seconds: 5}}}
           # Fails only if control reports a stuck dataplane. So a long start passes, and a control
           # process that is down does not take the dataplane with it.
           livenessProbe:
