@@ -86,7 +86,7 @@ dist_net_error_t dist_net_context::attach() {
                                             std::to_string(offer.node_id) + ", not of node " +
                                             std::to_string(where_.node_id));
   }
-  connection->transmit = std::make_unique<TransmitHalf>(connection->attachment);
+  connection->transmit = std::make_unique<TransmitHalf>(connection->attachment, remainder_);
   connection->receive = std::make_unique<ReceiveHalf>(connection->attachment);
   connection->events = FileDescriptor{::epoll_create1(EPOLL_CLOEXEC)};
   if (!connection->events.valid() ||
@@ -96,6 +96,7 @@ dist_net_error_t dist_net_context::attach() {
   }
   const std::scoped_lock lock{transmit_lock_};  // not during a fork
   connection_ = std::move(connection);
+  remainder_ = {};
   embedded_ = hooks_of_node(connection_->attachment.socket(), connection_->attachment.home());
   is_lost_ = false;
   changes_seen_ = 0;
@@ -106,6 +107,12 @@ dist_net_error_t dist_net_context::reconnect() {
   std::unique_ptr<Connection> old;
   {
     const std::scoped_lock lock{transmit_lock_};
+    if (connection_ != nullptr) {
+      if (!is_lost_.exchange(true)) connection_->transmit->end_all();
+      remainder_ = connection_->transmit->take_remainder();
+      remainder_.statistics.messages_received += connection_->receive->messages_received();
+      remainder_.statistics.bytes_received += connection_->receive->bytes_received();
+    }
     old = std::move(connection_);
   }
   channels_.clear();
@@ -135,6 +142,7 @@ void dist_net_context::before_fork() {
 }
 
 void dist_net_context::after_fork(bool is_child) {
+  if (is_child) remainder_ = {};  // the parent's messages
   if (connection_ != nullptr) {
     for (const auto& local : channels_) local->channel->after_fork(is_child);
     connection_->attachment.after_fork(is_child);
@@ -329,6 +337,16 @@ std::int32_t dist_net_context::poll_outcomes(dist_net_outcome_report_t* reports,
   return static_cast<std::int32_t>(last);
 }
 
+std::uint32_t dist_net_context::take_remaining_outcomes(
+    std::span<dist_net_outcome_report_t> reports) {
+  const std::scoped_lock lock{transmit_lock_};
+  auto& outcomes = remainder_.outcomes;
+  const std::ptrdiff_t taken = std::min(std::ssize(reports), std::ssize(outcomes));
+  std::copy_n(outcomes.begin(), taken, reports.begin());
+  outcomes.erase(outcomes.begin(), outcomes.begin() + taken);
+  return static_cast<std::uint32_t>(taken);
+}
+
 std::int32_t dist_net_context::receive(dist_net_message_t* messages, std::uint32_t count) {
   std::uint32_t taken = connection_->receive->receive(messages, count);
   if (taken == 0 && poll_node()) taken = connection_->receive->receive(messages, count);
@@ -408,8 +426,8 @@ dist_net_error_t dist_net_context::statistics(dist_net_statistics_t& statistics)
     if (!is_lost_) connection_->transmit->drain();
     statistics = connection_->transmit->statistics();
   }
-  statistics.messages_received = connection_->receive->messages_received();
-  statistics.bytes_received = connection_->receive->bytes_received();
+  statistics.messages_received += connection_->receive->messages_received();
+  statistics.bytes_received += connection_->receive->bytes_received();
   statistics.sleeps = sleeps_.load(std::memory_order_relaxed);
   statistics.bells_rung += bells_.load(std::memory_order_relaxed);
   if (error != DIST_NET_SUCCESS) return error;

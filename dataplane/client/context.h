@@ -29,7 +29,7 @@ struct dist_net_context final : ringroad::client::Forkable {
   ~dist_net_context();
 
   dist_net_error_t attach();
-  // As attach(), after the old attachment was lost; binds again.
+  // As attach(), after the old attachment was lost; binds again. Keeps outcomes and statistics.
   dist_net_error_t reconnect();
   bool is_attached() const { return connection_ != nullptr; }
   // Looks whether the dataplane is still there: a system call. Invariant: is_attached().
@@ -60,6 +60,8 @@ struct dist_net_context final : ringroad::client::Forkable {
   std::int32_t claim_burst(std::size_t size, std::span<dist_net_claim_t> claims);
   std::uint32_t commit_burst(std::span<dist_net_claim_t> claims, const dist_net_outgoing_t& common);
   std::int32_t poll_outcomes(dist_net_outcome_report_t* reports, std::uint32_t count);
+  // Likewise while a failed reconnect() has left the context without an attachment.
+  std::uint32_t take_remaining_outcomes(std::span<dist_net_outcome_report_t> reports);
   std::int32_t receive(dist_net_message_t* messages, std::uint32_t count);
   void release(const dist_net_message_t* messages, std::uint32_t count);
 
@@ -126,6 +128,8 @@ struct dist_net_context final : ringroad::client::Forkable {
   std::uint32_t flags_;
   std::unique_ptr<Connection> connection_;
   std::unique_ptr<Connection> parents_;  // holds the payloads that were received before a fork
+  // Of the previous connection, until the next one takes it over. Under transmit_lock_.
+  ringroad::client::TransmitHalf::Remainder remainder_;
   ringroad::client::EmbeddedHooks* embedded_ = nullptr;
   std::atomic<bool> is_lost_{false};
   ringroad::client::SpinLock transmit_lock_, release_lock_;

@@ -37,6 +37,11 @@ Default& default_state() {
   return state;
 }
 
+// Attached or not. Null: the default context has not been started.
+dist_net_context* or_default(dist_net_context_t* context) {
+  return context != nullptr ? context : default_state().context.get();
+}
+
 dist_net_error_t last() { return dist_net_error_details().error; }
 
 // Runs `call` with that context, or the default one. Returns why there is none.
@@ -103,7 +108,7 @@ const ConfigFile* ringroad::client::default_node() {
 }
 
 dist_net_context* ringroad::client::find_context(dist_net_context_t* context) {
-  dist_net_context* found = context != nullptr ? context : default_state().context.get();
+  dist_net_context* found = or_default(context);
   if (found == nullptr) {
     fail(DIST_NET_NOT_STARTED);
   } else if (!found->is_attached()) {
@@ -193,7 +198,7 @@ void dist_net_close(dist_net_context_t* context) { delete context; }
 
 dist_net_error_t dist_net_reconnect(dist_net_context_t* context) {
   return guarded([&] {
-    dist_net_context* found = context != nullptr ? context : default_state().context.get();
+    dist_net_context* found = or_default(context);
     return found == nullptr ? fail(DIST_NET_NOT_STARTED) : found->reconnect();
   });
 }
@@ -316,7 +321,12 @@ void dist_net_abandon(dist_net_context_t* context, dist_net_claim_t* claim) {
 
 int32_t dist_net_poll_outcomes(dist_net_context_t* context, dist_net_outcome_report_t* reports,
                                uint32_t count) {
-  dist_net_context* found = find_context(context);
+  dist_net_context* found = or_default(context);
+  if (found != nullptr && !found->is_attached() && reports != nullptr) {
+    const std::uint32_t taken = found->take_remaining_outcomes({reports, count});
+    if (taken != 0) return static_cast<int32_t>(taken);
+  }
+  found = find_context(context);
   if (found == nullptr) return last();
   if (reports == nullptr && count != 0) return fail(DIST_NET_INVALID_ARGUMENT);
   return found->poll_outcomes(reports, count);

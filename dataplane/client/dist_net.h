@@ -188,7 +188,9 @@ DIST_NET_API void dist_net_close(dist_net_context_t* context);
 
 /* After DIST_NET_DISCONNECTED: attaches again and restores the bindings. The outcome of messages
  * without one becomes DIST_NET_UNKNOWN; or DIST_NET_NOT_SENT if the dataplane stopped in order, and
- * had not taken them. Received payloads, claims and local channels are no longer valid. */
+ * had not taken them. dist_net_poll_outcomes() reports these and all other uncollected outcomes
+ * before or after this call, even if it fails. The statistics go on, except for the dataplane's own
+ * counts. Received payloads, claims and local channels are no longer valid. */
 DIST_NET_API dist_net_error_t dist_net_reconnect(dist_net_context_t* context);
 
 typedef struct {

@@ -36,7 +36,7 @@ struct Kind {
 
 }  // namespace
 
-TransmitHalf::TransmitHalf(Attachment& attachment)
+TransmitHalf::TransmitHalf(Attachment& attachment, const Remainder& previous)
     : attachment_(attachment),
       control_(attachment.control()),
       ring_(attachment.at<host::TransmitDescriptor>(attachment.offer().geometry.transmit_ring)),
@@ -50,7 +50,11 @@ TransmitHalf::TransmitHalf(Attachment& attachment)
       records_(kTransmitUnits),
       asked_(kTransmitUnits),
       free_records_(kTransmitUnits),
-      outcomes_(kOutcomesMax) {}
+      outcomes_(kOutcomesMax),
+      outcome_tail_(static_cast<std::uint32_t>(previous.outcomes.size())),
+      statistics_(previous.statistics) {
+  std::ranges::copy(previous.outcomes, outcomes_.begin());
+}
 
 std::uint32_t TransmitHalf::send(dist_net_outgoing_t* messages, std::uint32_t count) {
   if (wants_stamps()) [[unlikely]]

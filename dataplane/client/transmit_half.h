@@ -32,7 +32,14 @@ class TransmitHalf {
  public:
   static constexpr std::uint32_t kOutcomesMax = 2 * host::kTransmitUnits;
 
-  explicit TransmitHalf(Attachment& attachment);
+  // What the program can still read of an attachment that has ended.
+  struct Remainder {
+    std::vector<dist_net_outcome_report_t> outcomes;  // not collected yet, oldest first
+    dist_net_statistics_t statistics{};
+  };
+
+  // Continues with the outcomes and statistics of the previous attachment.
+  TransmitHalf(Attachment& attachment, const Remainder& previous);
 
   // Copies of the payloads of up to `count` messages, in order. Sets `accepted` of those it took
   // and of the one it refused, if any. Returns how many it took.
@@ -60,6 +67,7 @@ class TransmitHalf {
   std::uint32_t take_outcomes(dist_net_outcome_report_t* reports, std::uint32_t count);
   // The attachment is lost: everything without outcome ends as unknown.
   void end_all();
+  Remainder take_remainder();  // after end_all()
 
   bool is_known(std::uint32_t node) const;
   bool is_connected(std::uint32_t node) const;

@@ -240,4 +240,11 @@ void TransmitHalf::end_all() {
   }
 }
 
+TransmitHalf::Remainder TransmitHalf::take_remainder() {
+  const std::uint32_t count = outcome_tail_ - outcome_head_;
+  Remainder remainder{std::vector<dist_net_outcome_report_t>(count), statistics_};
+  take_outcomes(remainder.outcomes.data(), count);
+  return remainder;
+}
+
 }  // namespace ringroad::client

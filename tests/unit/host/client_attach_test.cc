@@ -147,6 +147,40 @@ TEST_F(RestartedNode, IsBoundToAgainByReconnecting) {
   EXPECT_EQ(client.receive(), "again");
 }
 
+TEST_F(RestartedNode, LeavesOutcomesAndStatisticsToTheProgramThatReconnects) {
+  ASSERT_EQ(client.send(1, 7, "read"), DIST_NET_SUCCESS);
+  ASSERT_EQ(client.receive(), "read");
+  node->pause();
+  for (std::uint64_t token = 0; token < 3; ++token) {
+    ASSERT_EQ(client.send(2, 1, "left", DIST_NET_WANT_OUTCOME, token), DIST_NET_SUCCESS);
+  }
+  node = nullptr;
+  const auto expect_not_sent = [&](std::uint64_t token) {
+    dist_net_outcome_report_t report{};
+    ASSERT_EQ(dist_net_poll_outcomes(client, &report, 1), 1) << token;
+    EXPECT_EQ(report.token, token);
+    EXPECT_EQ(report.outcome, DIST_NET_NOT_SENT);
+  };
+  ASSERT_EQ(dist_net_reconnect(client), DIST_NET_UNAVAILABLE);
+  expect_not_sent(0);
+  ASSERT_EQ(dist_net_reconnect(client), DIST_NET_UNAVAILABLE);
+  node = start();
+  ASSERT_EQ(dist_net_reconnect(client), DIST_NET_SUCCESS);
+  expect_not_sent(1);
+  restart();
+  ASSERT_EQ(dist_net_reconnect(client), DIST_NET_SUCCESS);
+  expect_not_sent(2);
+  dist_net_outcome_report_t report{};
+  EXPECT_EQ(dist_net_poll_outcomes(client, &report, 1), 0);
+  dist_net_statistics_t statistics{};
+  ASSERT_EQ(dist_net_get_statistics(client, &statistics), DIST_NET_SUCCESS);
+  EXPECT_EQ(statistics.messages_sent, 4U);
+  EXPECT_EQ(statistics.delivered, 1U);
+  EXPECT_EQ(statistics.not_sent, 3U);
+  EXPECT_EQ(statistics.messages_received, 1U);
+  EXPECT_EQ(statistics.bytes_received, 4U);
+}
+
 TEST_F(RestartedNode, IsBoundToInTheModeThatTheTypeHadLast) {
   {
     Client competitor{socket};
